@@ -45,6 +45,9 @@ func (s *Slot) inRoot(spec Spec) ([]string, error) {
 	if !namespaces(s.box.level) {
 		return nil, fmt.Errorf("isolation level %v: %w", s.box.level, errNoNamespaces)
 	}
+	if err := CheckLayout(spec.Root, spec.InMemory...); err != nil {
+		return nil, err
+	}
 	var argv []string
 	if s.box.level == attest.IsolationUserns {
 		argv = append(argv, asRoot...)
@@ -61,9 +64,10 @@ func (s *Slot) inRoot(spec Spec) ([]string, error) {
 		argv = append(argv, "--cap-add", c)
 	}
 	if spec.Install {
-		argv = append(argv, "--bind", spec.Root, "/", "--perms", "1777", "--tmpfs", "/tmp", "--perms", "0755", "--tmpfs", "/run")
-		for _, dir := range spec.InMemory {
-			argv = append(argv, "--perms", "0755", "--tmpfs", dir)
+		size := strconv.Itoa(tmpBytes)
+		argv = append(argv, "--bind", spec.Root, "/", "--perms", "1777", "--size", size, "--tmpfs", "/tmp")
+		for _, dir := range append([]string{"/run"}, spec.InMemory...) {
+			argv = append(argv, "--perms", "0755", "--size", size, "--tmpfs", dir)
 		}
 		argv = append(append(argv, processArgs...), mountArgs(spec.Mounts)...)
 		return append(argv, "--chdir", "/", "--"), nil

@@ -1,0 +1,54 @@
+package sandbox
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+)
+
+// ErrLayout is wrapped by errors about a root directory in which no command can run safely.
+var ErrLayout = errors.New("unsafe root directory")
+
+// maxUserFile bounds /etc/passwd and /etc/group of a root directory, in bytes.
+const maxUserFile = 1 << 20
+
+// CheckLayout refuses a root directory that has a link or a special file where the sandbox reads
+// or mounts something, or at one of dirs. The sandbox does both from outside, where a link that a
+// package made would lead to the host's files. What is missing is not refused. No command may
+// change the directory meanwhile.
+func CheckLayout(root string, dirs ...string) error {
+	for _, dir := range slices.Concat(ownDirs, []string{"etc", "var/tmp"}, dirs) {
+		at := "/"
+		for name := range strings.SplitSeq(dir, "/") {
+			at = path.Join(at, name)
+			if err := checkEntry(root, at, "directory", fs.FileInfo.IsDir); err != nil {
+				return err
+			}
+		}
+	}
+	small := func(info fs.FileInfo) bool { return info.Mode().IsRegular() && info.Size() <= maxUserFile }
+	for _, file := range []string{"/etc/passwd", "/etc/group"} {
+		if err := checkEntry(root, file, "file of at most 1 MiB", small); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func checkEntry(root, name, kind string, is func(fs.FileInfo) bool) error {
+	info, err := os.Lstat(filepath.Join(root, name))
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return nil
+	case err != nil:
+		return err
+	case !is(info):
+		return fmt.Errorf("%w: %s is not a plain %s", ErrLayout, name, kind)
+	}
+	return nil
+}
