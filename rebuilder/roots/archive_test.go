@@ -59,7 +59,7 @@ var system = sync.OnceValues(func() (string, error) {
 	}
 	files := []string{"/usr/sbin/start-stop-daemon", "/usr/sbin/ldconfig", "/etc/passwd", "/etc/group"}
 	for _, program := range []string{
-		"sh", "bash", "cat", "chmod", "chown", "cp", "diff", "dpkg", "dpkg-deb", "dpkg-query", "dpkg-split", "env", "find", "id", "ls", "mkdir", "prlimit", "rm", "setpriv", "tar",
+		"sh", "bash", "cat", "chmod", "chown", "cp", "diff", "dpkg", "dpkg-deb", "dpkg-query", "dpkg-split", "env", "find", "head", "id", "ln", "ls", "mkdir", "prlimit", "rm", "setpriv", "tar",
 	} {
 		program = "/usr/bin/" + program
 		files = append(files, program)
@@ -93,11 +93,14 @@ var system = sync.OnceValues(func() (string, error) {
 	return dir, packDeb(dir, "base", "1.0", "Essential: yes\n")
 })
 
+func controlOf(name, version, fields string) string {
+	return "Package: " + name + "\nVersion: " + version + "\nArchitecture: all\nMaintainer: Test <test@example.org>\nDescription: test\n" + fields
+}
+
 // packDeb makes a package of the directory NAME in dir.
 func packDeb(dir, name, version, fields string) error {
 	control := filepath.Join(dir, name, "DEBIAN", "control")
-	text := "Package: " + name + "\nVersion: " + version + "\nArchitecture: all\nMaintainer: Test <test@example.org>\nDescription: test\n" + fields
-	if err := errors.Join(os.MkdirAll(filepath.Dir(control), 0o755), os.WriteFile(control, []byte(text), 0o644)); err != nil {
+	if err := errors.Join(os.MkdirAll(filepath.Dir(control), 0o755), os.WriteFile(control, []byte(controlOf(name, version, fields)), 0o644)); err != nil {
 		return err
 	}
 	out, err := exec.Command("dpkg-deb", "--root-owner-group", "-Zgzip", "-z1", "--build", filepath.Join(dir, name), filepath.Join(dir, name+"_"+version+"_all.deb")).CombinedOutput()
@@ -111,7 +114,7 @@ func packDeb(dir, name, version, fields string) error {
 type content map[string]string
 
 // newArchive serves the basic system and more packages.
-func newArchive(t *testing.T, packages map[string]content) *archive {
+func newArchive(t *testing.T, packages map[string]content, packed ...string) *archive {
 	t.Helper()
 	defer syscall.Umask(syscall.Umask(0o022))
 	basic, err := system()
@@ -131,6 +134,9 @@ func newArchive(t *testing.T, packages map[string]content) *archive {
 		}
 	}
 	add(nil, filepath.Join(basic, "base_1.0_all.deb"))
+	for _, deb := range packed {
+		add(nil, deb)
+	}
 	for name, files := range packages {
 		var fields string
 		for path, text := range files {
@@ -267,4 +273,17 @@ func openStore(t *testing.T, c roots.Config) *roots.Store {
 	}
 	t.Cleanup(func() { _ = s.Close() })
 	return s
+}
+
+// namesIn lists a directory.
+func namesIn(t *testing.T, dir ...string) (names []string) {
+	t.Helper()
+	entries, err := os.ReadDir(filepath.Join(dir...))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, e := range entries {
+		names = append(names, e.Name())
+	}
+	return names
 }

@@ -4,8 +4,11 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"iter"
+	"os"
 	"path"
 	"path/filepath"
+	"strconv"
 	"strings"
 
 	"github.com/reprosign/reprosign/attest"
@@ -22,12 +25,6 @@ const (
 	dpkgPath     = "/var/lib/dpkg"
 	dpkgDisk     = "/run/dpkg"
 )
-
-// unpackDebian unpacks the files of packages that dpkg itself needs, with the host's tar. All
-// belong to whoever unpacks: dpkg installs them again.
-const unpackDebian = `set -e
-for f in /data/*; do tar -x --no-same-owner --keep-directory-symlink -C /root-directory -f "$f"; done
-`
 
 // installDebianPackages is what debootstrap does too: first the packages that all others may
 // rely on, then the rest, which dpkg configures in the order of their dependencies. Services
@@ -58,23 +55,7 @@ func installDebian(ctx context.Context, i *installation) error {
 	if err != nil {
 		return err
 	}
-	data, err := i.slot.Dir("data", sandbox.AgentWrites)
-	if err != nil {
-		return err
-	}
-	for n, p := range first {
-		if err := i.copyData(p, fmt.Sprintf("%s/%04d", data, n)); err != nil {
-			return err
-		}
-	}
-	if err := i.slot.Give(i.dir); err != nil {
-		return err
-	}
-	err = i.run(ctx, "unpacking the first packages", sandbox.Spec{
-		Command: []string{"/bin/sh", "-c", unpackDebian},
-		Mounts:  []sandbox.Mount{{Host: data, Inside: "/data"}, {Host: i.dir, Inside: "/root-directory", Writable: true}},
-	})
-	if err != nil {
+	if err := i.unpack(ctx, first, copyData); err != nil {
 		return err
 	}
 	command := []string{"/bin/sh", "-c", installDebianPackages, "sh", fmt.Sprint(len(first))}
@@ -86,31 +67,42 @@ func installDebian(ctx context.Context, i *installation) error {
 		Mounts: []sandbox.Mount{
 			{Host: i.store.files.dir, Inside: packagesPath}, {Host: filepath.Join(i.dir, dpkgPath), Inside: dpkgDisk, Writable: true},
 		},
-		InMemory: []string{dpkgPath},
+		InMemory: []string{dpkgPath}, // so the sandbox refuses a link there, which the mount above would follow
 		Env:      map[string]string{"PATH": "/usr/sbin:/usr/bin:/sbin:/bin", "HOME": "/root", "DEBIAN_FRONTEND": "noninteractive", "DEBCONF_NONINTERACTIVE_SEEN": "true"},
 	})
 }
 
 // copyData copies the member of a package that holds its files.
-func (i *installation) copyData(p buildenv.Package, to string) error {
+func copyData(to io.Writer, from *io.SectionReader) error {
+	data, name, err := packaging.DebData(from, from.Size())
+	if err != nil {
+		return fmt.Errorf("%w: %w", attest.ErrMalformed, err)
+	}
+	if strings.HasSuffix(name, ".zst") { // as in Ubuntu
+		if _, err := os.Stat("/usr/bin/zstd"); err != nil {
+			return &MachineError{sandbox.Fault{Cause: attest.CauseConfiguration, Remedy: "install the package zstd"}, err}
+		}
+	}
+	_, err = io.Copy(to, data)
+	return err
+}
+
+// control returns the fields of a package, and reserves room for it.
+func (i *installation) control(p buildenv.Package) (deb822.Paragraph, error) {
 	f, err := i.store.files.open(p.File)
 	if err != nil {
-		return fmt.Errorf("package %s: %w", p, err)
+		return nil, err
 	}
 	defer f.Close()
-	data, _, err := packaging.DebData(f, p.Size)
+	says, fields, err := packaging.ReadFields(f, p.Size, packaging.Deb)
 	if err != nil {
-		return fmt.Errorf("package %s: %w: %w", p, attest.ErrMalformed, err)
+		return nil, fmt.Errorf("%w: %w", attest.ErrMalformed, err)
 	}
-	out, err := createReadable(to)
-	if err != nil {
-		return err
+	if says.Name != p.Name || says.Version != p.Version || says.Architecture != p.Architecture {
+		return nil, fmt.Errorf("%w: the file says %s %s %s", attest.ErrMalformed, says.Name, says.Version, says.Architecture)
 	}
-	if _, err := io.Copy(out, data); err != nil {
-		_ = out.Close()
-		return err
-	}
-	return out.Close()
+	kibibytes, _ := strconv.ParseUint(fields.Get("Installed-Size"), 10, 32) // the field is optional
+	return fields, i.reserve(int64(kibibytes) << 10)
 }
 
 // essential splits the packages into those that all others may rely on, with what these
@@ -119,20 +111,10 @@ func (i *installation) essential() (first, rest []buildenv.Package, err error) {
 	fields := make([]deb822.Paragraph, len(i.list.Packages))
 	provides := map[string][]int{} // packages by name, virtual ones too
 	for n, p := range i.list.Packages {
-		f, err := i.store.files.open(p.File)
-		if err != nil {
+		if fields[n], err = i.control(p); err != nil {
 			return nil, nil, fmt.Errorf("package %s: %w", p, err)
 		}
-		says, control, err := packaging.ReadFields(f, p.Size, packaging.Deb)
-		_ = f.Close()
-		if err != nil {
-			return nil, nil, fmt.Errorf("package %s: %w: %w", p, attest.ErrMalformed, err)
-		}
-		if says.Name != p.Name || says.Version != p.Version || says.Architecture != p.Architecture {
-			return nil, nil, fmt.Errorf("package %s: %w: the file says %s %s %s", p, attest.ErrMalformed, says.Name, says.Version, says.Architecture)
-		}
-		fields[n] = control
-		for name := range names(p.Name + "," + control.Get("Provides")) {
+		for name := range names(p.Name + "," + fields[n].Get("Provides")) {
 			provides[name] = append(provides[name], n)
 		}
 	}
@@ -168,7 +150,7 @@ func (i *installation) essential() (first, rest []buildenv.Package, err error) {
 }
 
 // names yields the names in a list of dependencies, of all alternatives.
-func names(dependencies string) func(yield func(string) bool) {
+func names(dependencies string) iter.Seq[string] {
 	return func(yield func(string) bool) {
 		for d := range strings.FieldsFuncSeq(dependencies, func(r rune) bool { return r == ',' || r == '|' }) {
 			name, _, _ := strings.Cut(strings.TrimSpace(d), " ")

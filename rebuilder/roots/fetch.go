@@ -150,7 +150,7 @@ func (s *Store) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		http.NotFound(w, r)
 		return
 	}
-	file, err := s.files.openAny(digest)
+	file, err := s.files.openVouched(digest)
 	if err != nil {
 		http.NotFound(w, r)
 		return

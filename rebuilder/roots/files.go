@@ -33,7 +33,7 @@ type files struct {
 // kept is a file that is there.
 type kept struct {
 	size  int64
-	until time.Time
+	until time.Time // zero until an archive has vouched for a list with this file
 }
 
 const partial = ".part-"
@@ -107,7 +107,7 @@ func (f *files) store(r io.Reader, want buildenv.File) error {
 	defer func() { _ = os.Remove(part.Name()) }()
 	hash := sha256.New()
 	size, err := io.Copy(io.MultiWriter(part, hash), io.LimitReader(r, want.Size+1))
-	if err := errors.Join(err, part.Close()); err != nil {
+	if err := errors.Join(err, part.Sync(), part.Close()); err != nil {
 		return err
 	}
 	if got := attest.Digest(hash.Sum(nil)); size != want.Size || got != want.SHA256 {
@@ -118,11 +118,13 @@ func (f *files) store(r io.Reader, want buildenv.File) error {
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.known[want.SHA256] == nil {
-		f.known[want.SHA256] = &kept{size: want.Size, until: time.Now()}
-		f.total += want.Size
+	if err := os.Rename(part.Name(), f.path(want.SHA256)); err != nil {
+		return err
 	}
-	return os.Rename(part.Name(), f.path(want.SHA256))
+	k := cmp.Or(f.known[want.SHA256], &kept{})
+	f.total += want.Size - k.size // it may replace a damaged file
+	k.size, f.known[want.SHA256] = want.Size, k
+	return nil
 }
 
 // keep notes how long the files of a list are wanted.
@@ -155,6 +157,17 @@ func filesOf(l buildenv.List) []buildenv.File {
 	return all
 }
 
+// discard removes those of the caller's pinned files that nobody vouched for, and nobody else uses.
+func (f *files) discard(refused []buildenv.File) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for _, file := range refused {
+		if k := f.known[file.SHA256]; k != nil && k.until.IsZero() && f.pinned[file.SHA256] == 1 {
+			f.remove(file.SHA256)
+		}
+	}
+}
+
 // trim removes files until those that are left are within the limit. Files in use stay.
 func (f *files) trim() {
 	defer f.report()
@@ -162,28 +175,33 @@ func (f *files) trim() {
 		return
 	}
 	var idle []attest.Digest
-	for d := range f.known {
+	var unvouched int64 // they must not displace others
+	for d, k := range f.known {
 		if f.pinned[d] == 0 {
 			idle = append(idle, d)
+		} else if k.until.IsZero() {
+			unvouched += k.size
 		}
 	}
-	slices.SortFunc(idle, func(a, b attest.Digest) int {
-		return cmp.Compare(f.known[a].until.UnixNano(), f.known[b].until.UnixNano())
-	})
-	now := time.Now()
+	slices.SortFunc(idle, func(a, b attest.Digest) int { return f.known[a].until.Compare(f.known[b].until) })
 	for _, d := range idle {
-		if f.total <= f.limit {
+		if f.total-unvouched <= f.limit {
 			return
 		}
-		if err := os.Remove(f.path(d)); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			continue
-		}
-		if f.known[d].until.After(now) {
-			f.metrics.early.Inc()
-		}
-		f.total -= f.known[d].size
-		delete(f.known, d)
+		f.remove(d)
 	}
+}
+
+// remove removes a file. If that fails, the file still counts.
+func (f *files) remove(d attest.Digest) {
+	if err := os.Remove(f.path(d)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return
+	}
+	if f.known[d].until.After(time.Now()) {
+		f.metrics.early.Inc()
+	}
+	f.total -= f.known[d].size
+	delete(f.known, d)
 }
 
 func (f *files) report() {
@@ -191,13 +209,12 @@ func (f *files) report() {
 	f.metrics.limit.Set(float64(f.limit))
 }
 
-// openAny opens a file of any size.
-func (f *files) openAny(d attest.Digest) (*os.File, error) {
+// openVouched opens a file of any size, if an archive has vouched for it.
+func (f *files) openVouched(d attest.Digest) (*os.File, error) {
 	f.mu.Lock()
-	k := f.known[d]
-	f.mu.Unlock()
-	if k == nil {
+	defer f.mu.Unlock()
+	if k := f.known[d]; k == nil || k.until.IsZero() {
 		return nil, fs.ErrNotExist
 	}
-	return f.open(buildenv.File{SHA256: d, Size: k.size})
+	return os.Open(f.path(d))
 }

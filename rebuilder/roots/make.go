@@ -9,47 +9,23 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"time"
 
 	"golang.org/x/sys/unix"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/buildenv"
-	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/durable"
-	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
-
-// ErrInstall is wrapped by errors about packages that cannot be installed together. It is
-// the list's fault, and the log says more.
-var ErrInstall = errors.New("the packages cannot be installed together")
 
 const (
 	rootsDir = "roots"
 	newRoot  = ".new-"
-	// vouchedEnd is the ending of a file beside a complete root directory, which holds the
-	// digest of the archives that vouched for the list.
+	// vouchedEnd is the ending of a file beside a complete root directory. It holds the machine's
+	// boot id, and the digest of the archives that vouched for the list. Nobody waits for the
+	// directory's files to reach the disk, so after a new boot they may be incomplete.
 	vouchedEnd = ".vouched"
-
-	installTime = time.Hour
-	rootBytes   = 32 << 30
+	bootIDFile = "/proc/sys/kernel/random/boot_id"
 )
-
-// installers make a root directory, by the format of the packages. They find it empty, and
-// leave it as a build sees it.
-var installers = map[policy.IndexFormat]func(context.Context, *installation) error{
-	policy.IndexApt:    installDebian,
-	policy.IndexPacman: installPacman,
-}
-
-// installation is a root directory that is being made.
-type installation struct {
-	list  buildenv.List
-	dir   string // the new root directory
-	slot  *sandbox.Slot
-	store *Store
-	log   io.Writer
-}
 
 func lockDirectory(dir string) (*os.File, error) {
 	f, err := os.Open(dir)
@@ -66,10 +42,12 @@ func (s *Store) rootDir(d attest.Digest) string {
 	return filepath.Join(s.cfg.Dir, rootsDir, d.String())
 }
 
-// findRoots takes over complete root directories, and removes what a crash left.
+// findRoots takes over complete root directories, and removes what a crash or an earlier boot left.
 func (s *Store) findRoots(ctx context.Context) error {
 	dir := filepath.Join(s.cfg.Dir, rootsDir)
-	if err := os.MkdirAll(dir, 0o755); err != nil {
+	// Root directories hold programs that are setuid root, also old ones. Other users of this
+	// machine must not reach them.
+	if err := errors.Join(os.MkdirAll(dir, 0o700), os.Chmod(dir, 0o700)); err != nil {
 		return err
 	}
 	entries, err := os.ReadDir(dir)
@@ -78,21 +56,21 @@ func (s *Store) findRoots(ctx context.Context) error {
 	}
 	for _, e := range entries {
 		path := filepath.Join(dir, e.Name())
-		digest, notRoot := attest.ParseDigest(e.Name())
-		vouched, err := os.ReadFile(path + vouchedEnd)
-		rules, unread := attest.ParseDigest(string(vouched))
+		digest, notRoot := attest.ParseDigest(strings.TrimSuffix(e.Name(), vouchedEnd))
+		mark, err := os.ReadFile(s.rootDir(digest) + vouchedEnd)
+		vouched, sameBoot := strings.CutPrefix(string(mark), s.boot)
+		rules, unread := attest.ParseDigest(vouched)
 		switch {
-		case strings.HasSuffix(e.Name(), vouchedEnd):
-		case errors.Join(notRoot, err, unread) == nil:
+		case errors.Join(notRoot, err, unread) != nil || !sameBoot:
+			if err := s.cfg.Sandbox.RemoveRoot(ctx, path); err != nil {
+				return err
+			}
+		case e.IsDir():
 			info, err := e.Info()
 			if err != nil {
 				return err
 			}
 			s.roots[digest] = &root{ready: true, used: info.ModTime(), vouched: rules}
-		default:
-			if err := s.cfg.Sandbox.RemoveRoot(ctx, path); err != nil {
-				return err
-			}
 		}
 	}
 	return s.dropRoots(ctx)
@@ -108,18 +86,13 @@ func (s *Store) makeRoot(ctx context.Context, list buildenv.List, digest, rules 
 	if err != nil {
 		return errors.Join(err, os.Remove(dir))
 	}
-	install, known := installers[list.Format]
-	if !known {
-		err = fmt.Errorf("%w: this agent cannot install packages of format %s", ErrInstall, list.Format)
-	} else {
-		err = install(ctx, &installation{list, dir, slot, s, log})
-	}
-	err = errors.Join(err, slot.Close())
+	i := &installation{list: list, dir: dir, slot: slot, store: s, log: log}
+	err = errors.Join(i.install(ctx), slot.Close())
 	if err == nil {
 		err = os.Rename(dir, s.rootDir(digest))
 	}
 	if err == nil {
-		err = durable.Replace(s.rootDir(digest)+vouchedEnd, []byte(rules.String()), 0o644)
+		err = durable.Replace(s.rootDir(digest)+vouchedEnd, []byte(s.boot+rules.String()), 0o644)
 	}
 	if err != nil {
 		return errors.Join(err, s.cfg.Sandbox.RemoveRoot(context.WithoutCancel(ctx), dir))
@@ -164,41 +137,3 @@ func (s *Store) dropRoots(ctx context.Context) error {
 		}
 	}
 }
-
-// createReadable creates a file that the slot's user can read, whatever the agent's umask.
-func createReadable(name string) (*os.File, error) {
-	f, err := os.Create(name)
-	if err != nil {
-		return nil, err
-	}
-	if err := f.Chmod(0o644); err != nil {
-		return nil, errors.Join(err, f.Close())
-	}
-	return f, nil
-}
-
-// run runs a step of the installation. Only a fault of the machine is no [ErrInstall].
-func (i *installation) run(ctx context.Context, what string, spec sandbox.Spec) error {
-	spec.Log, spec.Timeout = i.log, installTime
-	spec.Limits.DiskBytes = rootBytes
-	result, err := i.slot.Run(ctx, spec)
-	switch {
-	case err != nil:
-		return fmt.Errorf("%s: %w", what, err)
-	case result.Fault.Cause != "":
-		return &MachineError{result.Fault, fmt.Errorf("%s ended with status %d, and the machine is why: %s", what, result.ExitCode, result.Fault.Cause)}
-	case !result.OK():
-		return fmt.Errorf("%w: %s ended with status %d; the build log says more", ErrInstall, what, result.ExitCode)
-	}
-	return nil
-}
-
-// MachineError is a fault of this machine that its operator can mend.
-type MachineError struct {
-	sandbox.Fault
-
-	err error
-}
-
-// Error implements error.
-func (m *MachineError) Error() string { return m.err.Error() }

@@ -29,8 +29,12 @@ func TestPacmansPackagesAreInstalledByTheirOwnPacman(t *testing.T) {
 		t.Fatal(err)
 	}
 	box := newSandbox(t)
+	a := &archive{rules: repository.Archive, data: data}
+	t.Run("unless they are too large", func(t *testing.T) {
+		wantTooLarge(t, refusal(t, a, roots.Config{Dir: publicDir(t), Sandbox: box, RootBytes: 1000}), list.Packages[0].String()+": with it")
+	})
 	store := openStore(t, roots.Config{Dir: publicDir(t), Sandbox: box})
-	said := build(t, box, store, &archive{rules: repository.Archive, data: data}, "cat /etc/installed-by-script; stat -c '%U %a' /usr/bin /usr/bin/bash; pacman -Q")
+	said := build(t, box, store, a, "cat /etc/installed-by-script; stat -c '%U %a' /usr/bin /usr/bin/bash; pacman -Q")
 	const want = "filesystem\nroot 755\nroot 755\n"
 	if packages, ok := strings.CutPrefix(said, want); !ok || strings.Count(packages, "\n") != len(installed) {
 		t.Errorf("got\n%s\nwant %q and %d packages", said, want, len(installed))

@@ -1,6 +1,7 @@
 package roots
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -20,8 +21,9 @@ import (
 
 // Defaults where a Config leaves zero.
 const (
-	DefaultLimit = 40 << 30 // bytes of packages
-	DefaultRoots = 16       // root directories, of about 500 MB each
+	DefaultLimit     = 40 << 30 // bytes of packages
+	DefaultRoots     = 16       // root directories, of about 500 MB each
+	DefaultRootBytes = 32 << 30 // of one root directory
 )
 
 // Config says where a store keeps what, and where it gets packages from.
@@ -31,6 +33,8 @@ type Config struct {
 	// Limit bounds the packages that are kept, in bytes; Roots the root directories.
 	Limit int64
 	Roots int
+	// RootBytes bounds the size of one root directory.
+	RootBytes int64
 	// Sandbox runs what installs packages.
 	Sandbox *sandbox.Sandbox
 	// Client makes the requests; nil is a client with Go's defaults.
@@ -49,6 +53,7 @@ type Store struct {
 	files   *files
 	metrics *metrics
 	lock    *os.File
+	boot    string // changes when the machine starts
 
 	mu    sync.Mutex
 	roots map[attest.Digest]*root
@@ -57,8 +62,8 @@ type Store struct {
 // root is the root directory of one list. Its lock is held while it is made.
 type root struct {
 	making sync.Mutex
-	users  int // builds, and those that wait for it
-	ready  bool
+	users  int  // builds, and those that wait for it
+	ready  bool // changed only with this lock and the store's
 	used   time.Time
 	// vouched is the digest of the archives that vouched for the list: a policy may drop one.
 	vouched attest.Digest
@@ -86,21 +91,23 @@ type Root struct {
 // Release ends the use of the directory.
 func (r *Root) Release() { r.release() }
 
-// Open opens a store. Root directories of an earlier process are used again.
+// Open opens a store. Root directories of an earlier process are used again, unless the machine
+// was restarted.
 func Open(ctx context.Context, cfg Config) (*Store, error) {
-	if cfg.Limit == 0 {
-		cfg.Limit = DefaultLimit
-	}
-	if cfg.Roots == 0 {
-		cfg.Roots = DefaultRoots
-	}
+	cfg.Limit = cmp.Or(cfg.Limit, DefaultLimit)
+	cfg.Roots = cmp.Or(cfg.Roots, DefaultRoots)
+	cfg.RootBytes = cmp.Or(cfg.RootBytes, DefaultRootBytes)
 	if cfg.Log == nil {
 		cfg.Log = slog.New(slog.DiscardHandler)
 	}
 	if cfg.Client == nil {
 		cfg.Client = &http.Client{Transport: &http.Transport{Proxy: http.ProxyFromEnvironment, IdleConnTimeout: time.Minute}}
 	}
-	s := &Store{cfg: cfg, metrics: newMetrics(), roots: map[attest.Digest]*root{}}
+	boot, err := os.ReadFile(bootIDFile)
+	if err != nil {
+		return nil, err
+	}
+	s := &Store{cfg: cfg, boot: string(boot), metrics: newMetrics(), roots: map[attest.Digest]*root{}}
 	lock, err := lockDirectory(cfg.Dir)
 	if err != nil {
 		return nil, err
@@ -185,24 +192,26 @@ func (s *Store) ensure(ctx context.Context, r *root, list buildenv.List, digest 
 	if !r.ready || r.vouched != rules {
 		open := func(f buildenv.File) (io.ReadCloser, error) { return s.open(ctx, f, list, w.Archives) }
 		if err := list.Vouch(w.Archives, open); err != nil {
+			s.files.discard(filesOf(list))
 			return err
 		}
 		r.vouched = rules
 	}
+	defer s.files.keep(list, w.Keep) // also the part that was downloaded, for the next attempt
 	if r.ready {
-		s.files.keep(list, w.Keep)
 		return nil
 	}
 	began := time.Now()
 	if err := s.fetch(ctx, list, w.Archives); err != nil {
 		return err
 	}
-	s.files.keep(list, w.Keep)
 	fetched := time.Now()
 	if err := s.makeRoot(ctx, list, digest, rules, log); err != nil {
 		return err
 	}
+	s.mu.Lock()
 	r.ready = true
+	s.mu.Unlock()
 	s.metrics.made.Observe(time.Since(began).Seconds())
 	s.cfg.Log.InfoContext(ctx, "build environment installed", slog.Any("environment", digest), slog.Int("packages", len(list.Packages)),
 		slog.Duration("download", fetched.Sub(began).Round(time.Millisecond)), slog.Duration("installation", time.Since(fetched).Round(time.Millisecond)))

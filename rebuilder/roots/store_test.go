@@ -2,14 +2,16 @@ package roots_test
 
 import (
 	"bytes"
-	"context"
 	"errors"
 	"io"
+	"maps"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/buildenv"
@@ -92,18 +94,13 @@ func TestListsAndPackagesThatAreNotAsTheyShouldBeAreRefused(t *testing.T) {
 			a.list.Packages = a.list.Packages[1:]
 			a.encode(t)
 		}, roots.ErrInstall, "lacks the basic system"},
-		"script that fails": {map[string]content{"tool": {"DEBIAN/postinst": "#!/bin/sh\nexit 3\n"}}, func(*testing.T, *archive) {}, roots.ErrInstall, "installing the packages"},
+		"script that fails": {map[string]content{"tool": {"DEBIAN/postinst": "#!/bin/sh\nexit 3\n"}, "useful": {}}, func(*testing.T, *archive) {}, roots.ErrInstall, "at package tool 1.0"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			a := newArchive(t, test.packages)
 			test.change(t, a)
-			config := a.config(t, box)
-			s := openStore(t, config)
-			if _, err := s.Root(t.Context(), a.wanted(), io.Discard); !errors.Is(err, test.is) || !strings.Contains(err.Error(), test.want) {
+			if err := refusal(t, a, a.config(t, box)); !errors.Is(err, test.is) || !strings.Contains(err.Error(), test.want) {
 				t.Errorf("got %v, want …%s…", err, test.want)
-			}
-			if left, err := os.ReadDir(filepath.Join(config.Dir, "roots")); err != nil || len(left) > 0 {
-				t.Errorf("left behind: %v, %v", left, err)
 			}
 		})
 	}
@@ -149,38 +146,85 @@ func TestWhatWasNotUsedForLongGoesFirst(t *testing.T) {
 	box := newSandbox(t)
 	one, two := newArchive(t, map[string]content{"one": {"one": "1"}}), newArchive(t, map[string]content{"two": {"two": "2"}})
 	config := one.config(t, box)
-	config.Open = func(ctx context.Context, f buildenv.File) (io.ReadCloser, error) {
-		if r, err := one.open(ctx, f); err == nil {
-			return r, nil
-		}
-		return two.open(ctx, f)
-	}
+	maps.Copy(one.indexes, two.indexes)
 	config.Roots, config.Limit = 1, one.list.Packages[0].Size+1 // the basic system, and nothing else
 	s := openStore(t, config)
 	build(t, box, s, one, "true")
 	build(t, box, s, two, "true")
-	kept := func(dir string) (names []string) {
-		entries, err := os.ReadDir(filepath.Join(config.Dir, dir))
-		if err != nil {
-			t.Fatal(err)
-		}
-		for _, e := range entries {
-			names = append(names, e.Name())
-		}
-		return names
-	}
-	if got := kept("roots"); len(got) != 2 || !strings.HasPrefix(got[0], attest.SHA256(two.data).String()) { // with its mark
+	if got := namesIn(t, config.Dir, "roots"); len(got) != 2 || !strings.HasPrefix(got[0], attest.SHA256(two.data).String()) { // with its mark
 		t.Errorf("kept root directories %q, want that of the second list", got)
 	}
-	var size int64
-	for _, name := range kept("packages") {
+	if size := sizeOfPackages(t, config); size > config.Limit {
+		t.Errorf("%d bytes of packages are kept, the limit is %d", size, config.Limit)
+	}
+}
+
+func sizeOfPackages(t *testing.T, config roots.Config) (size int64) {
+	t.Helper()
+	for _, name := range namesIn(t, config.Dir, "packages") {
 		info, err := os.Stat(filepath.Join(config.Dir, "packages", name))
 		if err != nil {
 			t.Fatal(err)
 		}
 		size += info.Size()
 	}
-	if size > config.Limit {
-		t.Errorf("%d bytes of packages are kept, the limit is %d", size, config.Limit)
+	return size
+}
+
+func TestPackagesStayAsLongAsTheirSuiteSays(t *testing.T) {
+	box := newSandbox(t)
+	kept, later := newArchive(t, map[string]content{"kept": {}}), newArchive(t, map[string]content{"later": {}})
+	maps.Copy(kept.indexes, later.indexes)
+	config, wanted := kept.config(t, box), kept.wanted()
+	wanted.Keep = time.Hour
+	s := openStore(t, config)
+	root, err := s.Root(t.Context(), wanted, io.Discard)
+	if err != nil {
+		t.Fatal(err)
+	}
+	root.Release()
+	if err := s.Close(); err != nil {
+		t.Fatal(err)
+	}
+	want := namesIn(t, config.Dir, "packages")
+	config.Limit = sizeOfPackages(t, config)
+	build(t, box, openStore(t, config), later, "true")
+	if got := namesIn(t, config.Dir, "packages"); !slices.Equal(got, want) {
+		t.Errorf("kept %q, want %q", got, want)
+	}
+}
+
+func TestFilesOfARefusedListAreNotKept(t *testing.T) {
+	a := newArchive(t, nil)
+	a.list.Indexes[0].Release = a.index([]byte("whatever the publisher likes"))
+	a.encode(t)
+	config := a.config(t, newSandbox(t))
+	if err := refusal(t, a, config); !errors.Is(err, buildenv.ErrUnvouched) {
+		t.Error(err)
+	}
+	if left := namesIn(t, config.Dir, "packages"); left != nil {
+		t.Errorf("left behind: %q", left)
+	}
+}
+
+func TestWhatAPowerFailureCutOffIsNotUsed(t *testing.T) {
+	a, box := newArchive(t, map[string]content{"tool": {"usr/tool": "whole"}}), newSandbox(t)
+	config := a.config(t, box)
+	s := openStore(t, config)
+	build(t, box, s, a, "true")
+	root := filepath.Join(config.Dir, "roots", attest.SHA256(a.data).String())
+	mark, err := os.ReadFile(root + ".vouched")
+	if err != nil {
+		t.Fatal(err)
+	}
+	mark[0]++ // the id of another boot
+	if err := errors.Join(
+		s.Close(), os.WriteFile(root+".vouched", mark, 0o600), box.RemoveRoot(t.Context(), filepath.Join(root, "usr/tool")),
+		os.Truncate(filepath.Join(config.Dir, "packages", a.list.Packages[1].SHA256.String()), 1),
+	); err != nil {
+		t.Fatal(err)
+	}
+	if got := build(t, box, openStore(t, config), a, "cat /usr/tool"); got != "whole" {
+		t.Errorf("the file holds %q", got)
 	}
 }

@@ -1,0 +1,127 @@
+package roots_test
+
+import (
+	"archive/tar"
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/rebuilder/roots"
+)
+
+// rawDeb writes a package of empty files and links, also such as dpkg-deb would not pack. It is
+// named attack, so it is unpacked before the basic system.
+func rawDeb(t *testing.T, fields string, files ...*tar.Header) string {
+	t.Helper()
+	pack := func(text string, headers ...*tar.Header) string {
+		var out bytes.Buffer
+		w := tar.NewWriter(&out)
+		var err error
+		for _, h := range headers {
+			h.Mode, h.Size = 0o644, int64(len(text))
+			err = errors.Join(err, w.WriteHeader(h))
+		}
+		_, unwritten := io.WriteString(w, text)
+		if err := errors.Join(err, unwritten, w.Close()); err != nil {
+			t.Fatal(err)
+		}
+		return out.String()
+	}
+	deb := []byte("!<arch>\n")
+	for _, member := range [][2]string{
+		{"debian-binary", "2.0\n"},
+		{"control.tar", pack(controlOf("attack", "1.0", fields), &tar.Header{Name: "./control"})},
+		{"data.tar", pack("", files...)},
+	} {
+		deb = fmt.Appendf(deb, "%-16s%-12d%-6d%-6d%-8d%-10d`\n%s", member[0], 0, 0, 0, 644, len(member[1]), member[1])
+	}
+	name := filepath.Join(t.TempDir(), "attack_1.0_all.deb")
+	if err := os.WriteFile(name, deb, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return name
+}
+
+func link(name, target string) *tar.Header {
+	return &tar.Header{Typeflag: tar.TypeSymlink, Name: name, Linkname: target}
+}
+
+// refusal returns why a store makes no root directory of an archive's packages.
+func refusal(t *testing.T, a *archive, c roots.Config) error {
+	t.Helper()
+	_, err := openStore(t, c).Root(t.Context(), a.wanted(), io.Discard)
+	if err == nil {
+		t.Fatal("the packages were installed")
+	}
+	if left := namesIn(t, c.Dir, "roots"); left != nil {
+		t.Errorf("left behind: %q", left)
+	}
+	return err
+}
+
+func TestNoPackageReachesFilesOutsideItsRoot(t *testing.T) {
+	const essential = "Essential: yes\n"
+	box, host := newSandbox(t), publicDir(t)
+	key := filepath.Join(host, "key")
+	if err := errors.Join(os.Chmod(host, 0o777), os.WriteFile(key, []byte("secret"), 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	script := func(text string) map[string]content {
+		return map[string]content{"attack": {"DEBIAN/postinst": "#!/bin/sh\n" + text}}
+	}
+	for name, test := range map[string]struct {
+		archive *archive
+		want    string
+	}{
+		"path with dots": {
+			newArchive(t, nil, rawDeb(t, essential, &tar.Header{Name: "./../../../.." + host + "/new"})), "at package attack 1.0",
+		},
+		"file below a link": {
+			newArchive(t, nil, rawDeb(t, "", link("./out", host), &tar.Header{Name: "./out/new"})), "at package attack 1.0",
+		},
+		"dpkg's directory is a link": {
+			newArchive(t, nil, rawDeb(t, essential, link("./var/lib/dpkg", "../../opt"), &tar.Header{Name: "./opt/file"})), "/var/lib/dpkg is not a plain directory",
+		},
+		"list of users is a link": {newArchive(t, script("ln -sf "+key+" /etc/passwd")), "/etc/passwd is not a plain file"},
+		"mount point is a link":   {newArchive(t, script("rm -r /var/tmp; ln -s "+host+" /var/tmp")), "/var/tmp is not a plain directory"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			if err := refusal(t, test.archive, test.archive.config(t, box)); !errors.Is(err, roots.ErrInstall) || !strings.Contains(err.Error(), test.want) {
+				t.Errorf("got %v, want …%s…", err, test.want)
+			}
+			if got := namesIn(t, host); !slices.Equal(got, []string{"key"}) {
+				t.Errorf("the host's directory holds %q", got)
+			}
+		})
+	}
+}
+
+// wantTooLarge expects a fault of the disk, which uses up no attempt.
+func wantTooLarge(t *testing.T, err error, want string) {
+	t.Helper()
+	if fault, ok := errors.AsType[*roots.MachineError](err); !ok || fault.Cause != attest.CauseDisk || !strings.Contains(err.Error(), want) {
+		t.Errorf("got %v, want a fault of the disk and …%s…", err, want)
+	}
+}
+
+func TestAPackageThatFillsTheDiskIsNamed(t *testing.T) {
+	box := newSandbox(t)
+	for name, huge := range map[string]content{
+		"announced": {"control": "Installed-Size: 70000\n"},
+		"by script": {"DEBIAN/postinst": "#!/bin/sh\nhead -c 70M /dev/zero >/huge"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			a := newArchive(t, map[string]content{"huge": huge})
+			config := a.config(t, box)
+			config.RootBytes = 64 << 20
+			wantTooLarge(t, refusal(t, a, config), "package huge 1.0")
+		})
+	}
+}

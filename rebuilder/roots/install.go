@@ -1,0 +1,160 @@
+package roots
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strconv"
+	"time"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/buildenv"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/rebuilder/sandbox"
+)
+
+// ErrInstall is wrapped by errors about packages that cannot be installed together. It is
+// the list's fault, and the log says more.
+var ErrInstall = errors.New("the packages cannot be installed together")
+
+// MachineError is a fault of this machine that its operator can mend.
+type MachineError struct {
+	sandbox.Fault
+
+	err error
+}
+
+// Error implements error.
+func (m *MachineError) Error() string { return m.err.Error() }
+
+const installTime = time.Hour // of one step
+
+// installers make a root directory, by the format of the packages. They find it empty, and
+// leave it as a build sees it.
+var installers = map[policy.IndexFormat]func(context.Context, *installation) error{
+	policy.IndexApt:    installDebian,
+	policy.IndexPacman: installPacman,
+}
+
+// installation is a root directory that is being made.
+type installation struct {
+	list     buildenv.List
+	dir      string // the new root directory
+	slot     *sandbox.Slot
+	store    *Store
+	log      io.Writer
+	reserved int64 // bytes
+}
+
+func (i *installation) install(ctx context.Context) error {
+	install, known := installers[i.list.Format]
+	if !known {
+		return fmt.Errorf("%w: this agent cannot install packages of format %s", ErrInstall, i.list.Format)
+	}
+	err := install(ctx, i)
+	if err == nil {
+		err = sandbox.CheckLayout(i.dir)
+	}
+	if errors.Is(err, sandbox.ErrLayout) {
+		return fmt.Errorf("%w: %w; report the package that makes it to the archive", ErrInstall, err)
+	}
+	return err
+}
+
+// reserve counts bytes that a package announces, before they are written. The sandbox stops
+// packages that write more than they say.
+func (i *installation) reserve(bytes int64) error {
+	limit := i.store.cfg.RootBytes
+	if bytes > limit-i.reserved {
+		return &MachineError{
+			sandbox.Fault{Cause: attest.CauseDisk, Remedy: "ask the publisher for a smaller build environment"},
+			fmt.Errorf("with it the build environment has more than %d bytes", limit),
+		}
+	}
+	i.reserved += bytes
+	return nil
+}
+
+// unpackFiles unpacks one archive for each argument with the host's tar. All files belong to
+// whoever unpacks.
+const unpackFiles = `set -e
+n=0
+for name; do
+	echo "Unpacking $name"
+	tar -x -p --no-same-owner --keep-directory-symlink -C /root-directory -f "/data/$n"
+	n=$((n+1))
+done
+`
+
+// tarOf writes the files of a package as an archive for tar.
+type tarOf func(to io.Writer, from *io.SectionReader) error
+
+// unpack puts the files of packages into the root directory, so that the package manager among
+// them can run. It then installs them again.
+func (i *installation) unpack(ctx context.Context, packages []buildenv.Package, write tarOf) error {
+	data, err := i.slot.Dir("data", sandbox.AgentWrites)
+	if err != nil {
+		return err
+	}
+	command := []string{"/bin/sh", "-c", unpackFiles, "sh"}
+	for n, p := range packages {
+		if ctx.Err() != nil {
+			return context.Cause(ctx)
+		}
+		if err := i.writeTar(p, filepath.Join(data, strconv.Itoa(n)), write); err != nil {
+			return fmt.Errorf("package %s: %w", p, err)
+		}
+		command = append(command, p.Name)
+	}
+	if err := i.slot.Give(i.dir); err != nil {
+		return err
+	}
+	return i.run(ctx, "unpacking the packages", sandbox.Spec{
+		Command: command,
+		Mounts:  []sandbox.Mount{{Host: data, Inside: "/data"}, {Host: i.dir, Inside: "/root-directory", Writable: true}},
+	})
+}
+
+func (i *installation) writeTar(p buildenv.Package, name string, write tarOf) error {
+	from, err := i.store.files.open(p.File)
+	if err != nil {
+		return err
+	}
+	defer from.Close()
+	to, err := os.Create(name)
+	if err != nil {
+		return err
+	}
+	// The slot's user must read it, whatever the agent's umask.
+	return errors.Join(to.Chmod(0o644), write(to, io.NewSectionReader(from, 0, p.Size)), to.Close())
+}
+
+// run runs a step of the installation. Only a fault of the machine is no [ErrInstall].
+func (i *installation) run(ctx context.Context, what string, spec sandbox.Spec) error {
+	seen := &progress{packages: i.list.Packages}
+	spec.Log, spec.Timeout = io.MultiWriter(i.log, seen), installTime
+	spec.Limits.DiskBytes = i.store.cfg.RootBytes
+	result, err := i.slot.Run(ctx, spec)
+	if err != nil {
+		return fmt.Errorf("%s: %w", what, err)
+	}
+	ended := fmt.Sprintf("%s ended with status %d", what, result.ExitCode)
+	if seen.at != nil {
+		ended += " at package " + seen.at.String()
+	}
+	switch {
+	case result.TimedOut:
+		return &MachineError{
+			sandbox.Fault{Cause: attest.CauseOther, Remedy: "run fewer builds at one time, or put packages.dir on a faster disk"},
+			fmt.Errorf("%s, after the limit of %v", ended, installTime),
+		}
+	case result.Fault.Cause != "":
+		return &MachineError{result.Fault, fmt.Errorf("%s, because of this machine: %s", ended, result.Fault.Cause)}
+	case !result.OK():
+		return fmt.Errorf("%w: %s; the build log says more", ErrInstall, ended)
+	}
+	return nil
+}
