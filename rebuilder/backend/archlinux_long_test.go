@@ -231,6 +231,9 @@ func TestLongAPublishedPackageOfArchLinuxIsRebuiltFromItsBuildInfo(t *testing.T)
 	if report.Outcome != attest.Built {
 		t.Fatalf("%s: %v\n%s", report.Outcome, report.Err, log.String())
 	}
+	if got := report.Environment[attest.EnvironmentList]; got != root.Digest.String() {
+		t.Errorf("the statement would name the environment %q, want %v", got, root.Digest)
+	}
 	var got, want []string
 	for _, a := range report.Artifacts {
 		got = append(got, a.Name+" "+a.SHA256.String())

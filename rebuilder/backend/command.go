@@ -79,6 +79,9 @@ func (command) Check(job Job) error {
 			return refuse("source name %q is not usable", s.Name)
 		}
 	}
+	if s, pinned := environmentOf(job.Recipe.Sources); pinned {
+		return refuse("source %q is a build environment, which only the back-ends debian and archlinux use", s.Name)
+	}
 	_, err := inputOf(job.Recipe)
 	return err
 }

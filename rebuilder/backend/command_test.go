@@ -18,6 +18,7 @@ import (
 	gocmp "github.com/google/go-cmp/cmp"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/buildenv"
 	"github.com/reprosign/reprosign/rebuilder/backend"
 )
 
@@ -229,6 +230,12 @@ func TestReadingPackagesEndsWithTheTimeOfTheBuild(t *testing.T) {
 	if err := slot.Close(); err != nil {
 		t.Error(err)
 	}
+}
+
+func TestACommandWithABuildEnvironmentIsTheRecipesFault(t *testing.T) {
+	s := newShell(t, "echo x > $REPROSIGN_OUT/x")
+	s.job.Recipe.Sources[0].Name = buildenv.SourceName
+	wantOutcome(t, s.run(s.backend, s.job), attest.BuildFailed, "is a build environment")
 }
 
 func TestAnExecutableThatChangedIsNeverRun(t *testing.T) {

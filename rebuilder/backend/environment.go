@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"maps"
 	"os"
 	"os/exec"
 	"runtime"
@@ -30,9 +29,9 @@ func environment(ctx context.Context, b Backend, job Job) (map[string]string, er
 	if err := unix.Uname(&uname); err != nil {
 		return env, fmt.Errorf("asking for the kernel: %w", err)
 	}
-	env["kernel"] = unix.ByteSliceToString(uname.Release[:])
-	env["cpu"] = cpuModel()
-	env["os"] = osRelease()
+	env["kernel"] = printable(unix.ByteSliceToString(uname.Release[:]))
+	env["cpu"] = printable(cpuModel())
+	env["os"] = printable(osRelease())
 	if pinned, ok := environmentOf(job.Recipe.Sources); ok {
 		env[attest.EnvironmentList] = pinned.SHA256.String()
 		return env, nil
@@ -48,8 +47,7 @@ func environment(ctx context.Context, b Backend, job Job) (map[string]string, er
 	if err != nil {
 		return env, fmt.Errorf("asking the toolchain of back-end %s: %w", b.Name(), err)
 	}
-	maps.Copy(env, tools)
-	for name, value := range env {
+	for name, value := range tools {
 		env[name] = printable(value)
 	}
 	return env, nil
