@@ -117,7 +117,7 @@ func (d *demo) prepare(ctx context.Context) error {
 		return err
 	default:
 		d.releases = append(d.releases, debianRebuild(codename))
-		if d.archives, err = archivesOf("/etc/apt", codename); err != nil {
+		if d.archives, err = archivesOf(ctx, codename); err != nil {
 			return err
 		}
 	}
@@ -168,25 +168,6 @@ func (d *demo) lookUpSources(ctx context.Context) error {
 			return fmt.Errorf("looking up the source of %s: %w", r.name, err)
 		}
 	}
-	return nil
-}
-
-func (d *demo) lookUpDebian(ctx context.Context, r *release) error {
-	dir, err := d.place.directory(publicDir, "archive")
-	if err != nil {
-		return err
-	}
-	a, err := openArchive(ctx, dir, r.codename)
-	if err != nil {
-		return err
-	}
-	published, err := a.find(ctx, r.name)
-	if err != nil {
-		return err
-	}
-	r.fillDebian(published)
-	d.screen.event("archive", "publishes %s %s: %d source files, and a .deb with SHA-256 %s…",
-		r.name, r.version, len(published.sources), published.binary.sha256.String()[:16])
 	return nil
 }
 

@@ -61,9 +61,9 @@ func (d *demo) release(ctx context.Context, r *release) error {
 	return nil
 }
 
-// acceptable reports whether the release ended as it should. Debian's package
-// is equal to the archive's where the toolchain is; elsewhere it is lawful
-// that it is not, and that the HSM stays silent.
+// acceptable reports whether the release ended as it should. Debian's package is known to be
+// equal for Debian 12. Other releases may have replaced the tools that it was built with; then a
+// conflict is the right end.
 func (r *release) acceptable(status *bus.ReleaseStatus) bool {
 	return status.State == r.end || r.claim != "" && r.codename != "bookworm" && status.State == "conflict"
 }
@@ -72,7 +72,7 @@ func (r *release) acceptable(status *bus.ReleaseStatus) bool {
 func (d *demo) submit(ctx context.Context, r *release) error {
 	args := append(d.publisherArgs("submit"), "--suite", r.suite, "--arch", d.architecture, "-o", "json")
 	if r.claim != "" {
-		args = append(args, "pkg:deb/debian/"+r.name+"@"+url.PathEscape(r.version), "--cache", d.place.party(publisherName, "cache"))
+		args = append(args, "pkg:deb/debian/"+r.name+"@"+url.PathEscape(r.version), "--cache", d.place.party(archiveDir))
 	} else {
 		recipe, err := attest.MarshalCanonical(r.recipe)
 		if err != nil {

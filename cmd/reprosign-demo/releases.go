@@ -71,14 +71,9 @@ func debianRebuild(codename string) *release {
 		name: debianName, suite: repositorySuite, codename: codename, end: "signed", backend: "debian", kind: backend.KindDeb,
 		story: "A Debian package. Four rebuilders build it from Debian's source. Only the coordinator gets the .deb that\n" +
 			"Debian published, and compares. (Rebuilders could have downloaded this file instead of building it, and the\n" +
-			"evidence says so.) In this suite, no rebuilder may get another result.",
+			"evidence says so.) In this suite, no rebuilder may get another result. Each agent first installs its own\n" +
+			"build environment from Debian's packages, which takes about a minute.",
 	}
-}
-
-// fillDebian completes the release with what the archive says right now.
-func (r *release) fillDebian(p *published) {
-	r.version, r.claim = p.version, p.path
-	r.recipe = attest.Recipe{Backend: r.backend, Parameters: map[string]string{}, Sources: p.sources}
 }
 
 // The Go program, in two versions that never change.
