@@ -5,6 +5,7 @@ package cmd_test
 import (
 	"cmp"
 	"slices"
+	"strings"
 	"testing"
 
 	sources "github.com/reprosign/reprosign/internal/archive"
@@ -16,8 +17,9 @@ const tries = 10
 
 func TestLongRecentDebianPackagesAreRebuiltWithTheSameBytes(t *testing.T) {
 	w := newDebianBuilder(t)
-	recent, earlier := w.updates(t)
+	recent, earlier := w.updates(t, 2<<20)
 	updates := slices.Concat(recent, earlier)
+	var equal sources.Plan // the last one, whose environment is still there
 	for _, kind := range []struct {
 		name  string
 		among []sources.Available
@@ -41,6 +43,7 @@ func TestLongRecentDebianPackagesAreRebuiltWithTheSameBytes(t *testing.T) {
 				}
 				results := w.rebuild(t, plans)
 				if !slices.ContainsFunc(results, func(r rebuilt) bool { return !r.equal() }) {
+					equal = plans[len(plans)-1]
 					return
 				}
 				t.Log(results)
@@ -50,5 +53,13 @@ func TestLongRecentDebianPackagesAreRebuiltWithTheSameBytes(t *testing.T) {
 			}
 			t.Errorf("none of %d is equal to what Debian published", tried)
 		})
+	}
+	if equal.Source == "" {
+		return
+	}
+	const recorded = "/srv/as-recorded/source"
+	equal.Recipe.Parameters["build_path"] = recorded
+	if r := w.follow(t, equal); r.cause != "" || !strings.Contains(r.log, " in "+recorded+"\n") {
+		t.Errorf("not built in %s: %v", recorded, r)
 	}
 }

@@ -72,12 +72,10 @@ func newDebianBuilder(t *testing.T) *debianBuilder {
 	return w
 }
 
-// smallSource is how many bytes the packages of an update may have. Larger ones can build for hours.
-const smallSource = 2 << 20
-
-// updates returns the small updates of the stable release: those since the last point release,
-// and earlier ones. A point release removes versions that the earlier ones were built with.
-func (w *debianBuilder) updates(t *testing.T) (recent, earlier []sources.Available) {
+// updates returns the updates of the stable release whose packages have at most size bytes: those
+// since the last point release, and earlier ones. A point release removes versions that the earlier
+// ones were built with.
+func (w *debianBuilder) updates(t *testing.T, size int64) (recent, earlier []sources.Available) {
 	t.Helper()
 	release, err := sources.OpenApt(t.Context(), sources.Config{Archives: w.archives[:1], Architecture: "amd64", Cache: w.cache})
 	if err != nil {
@@ -91,7 +89,7 @@ func (w *debianBuilder) updates(t *testing.T) (recent, earlier []sources.Availab
 	update := regexp.MustCompile(`[+~]deb\d+u\d+$`)
 	for _, a := range w.apt.Available() {
 		switch {
-		case !update.MatchString(a.Version) || a.Size > smallSource:
+		case !update.MatchString(a.Version) || a.Size > size:
 		case released[a.Name] == a.Version:
 			earlier = append(earlier, a)
 		default:
@@ -105,20 +103,22 @@ func (w *debianBuilder) updates(t *testing.T) (recent, earlier []sources.Availab
 type rebuilt struct {
 	source, packages   string // what was built of it: any or all
 	differing          []string
+	difference         string // the first one in these files
 	files              int
 	environment, build time.Duration
 	cause              string // why it gave nothing
-	log                string // the end of the build log, if files differ or are missing
+	log                string // of the build
 }
 
 func (r rebuilt) equal() bool { return r.cause == "" && len(r.differing) == 0 }
 
 func (r rebuilt) String() string {
+	end := r.log[max(0, len(r.log)-4000):]
 	switch {
 	case r.cause != "":
-		return fmt.Sprintf("%s (%s): %s\n%s", r.source, r.packages, r.cause, r.log)
+		return fmt.Sprintf("%s (%s): %s\n%s", r.source, r.packages, r.cause, end)
 	case len(r.differing) > 0:
-		return fmt.Sprintf("%s (%s): %d of %d files differ: %s\n%s", r.source, r.packages, len(r.differing), r.files, strings.Join(r.differing, ", "), r.log)
+		return fmt.Sprintf("%s (%s): %d of %d files differ: %s; %s\n%s", r.source, r.packages, len(r.differing), r.files, strings.Join(r.differing, ", "), r.difference, end)
 	}
 	return fmt.Sprintf("%s (%s): all %d files equal", r.source, r.packages, r.files)
 }
@@ -183,25 +183,51 @@ func (w *debianBuilder) follow(t *testing.T, p sources.Plan) rebuilt {
 	if err == nil {
 		defer root.Release()
 		r.environment = time.Since(began)
+		built := t.TempDir()
 		report := backend.Run(t.Context(), backend.Debian(backend.Fetcher{Client: w.client, Open: func(_ context.Context, s attest.Source) (io.ReadCloser, error) {
 			return os.Open(w.files[s.SHA256])
 		}}), backend.Job{
 			Source: p.Source, Version: p.Version, Architecture: p.Architecture, Recipe: p.Recipe, Archives: w.archives,
-		}, slot, backend.Options{Log: &log, Roots: w.store, Timeout: time.Hour})
+		}, slot, backend.Options{Log: &log, Keep: built, Roots: w.store, Timeout: time.Hour})
 		r.build, err = report.Finished.Sub(report.Started), report.Err
 		for _, f := range p.Published {
 			if !slices.ContainsFunc(report.Artifacts, func(a attest.Artifact) bool { return a.Name == f.Name && a.SHA256 == f.SHA256 }) {
 				r.differing = append(r.differing, f.Name)
+				if r.difference == "" && err == nil {
+					r.difference = firstDifference(t, w.download(t, f), filepath.Join(built, f.Name))
+				}
 			}
 		}
 	}
 	if err != nil {
 		r.cause = err.Error()
 	}
-	if !r.equal() {
-		r.log = log.String()[max(0, log.Len()-4000):]
-	}
+	r.log = log.String()
 	return r
+}
+
+func (w *debianBuilder) download(t *testing.T, p sources.Published) (path string) {
+	t.Helper()
+	path, err := w.apt.Download(t.Context(), p, t.TempDir())
+	if err != nil {
+		t.Fatal(err)
+	}
+	return path
+}
+
+// changedLine matches a line of diffoscope's output that only the second file has.
+var changedLine = regexp.MustCompile(`(?m)^(?:│ )+\+(.*\S.*)$`)
+
+// firstDifference returns the first line of the built package's content that the published one lacks.
+func firstDifference(t *testing.T, published, built string) string {
+	t.Helper()
+	// Without the lists of files, whose sizes only follow from the difference.
+	out, err := exec.CommandContext(t.Context(), "diffoscope", "--exclude-directory-metadata=recursive", published, built).Output()
+	line := changedLine.FindSubmatch(out)
+	if line == nil {
+		return fmt.Sprintf("diffoscope shows no other content (%v)", err)
+	}
+	return strings.Join(strings.Fields(strings.ReplaceAll(string(line[1]), "|", `\|`)), " ")
 }
 
 // debianKeyring is in the package debian-archive-keyring.

@@ -3,6 +3,7 @@
 package cmd_test
 
 import (
+	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -15,51 +16,98 @@ import (
 	sources "github.com/reprosign/reprosign/internal/archive"
 )
 
-// TestBenchDebianShare rebuilds random packages among Debian's last stable updates, and prints how
-// many are equal to the published ones. REPROSIGN_SHARE is how many, 20 if it is not set.
+const (
+	week = 7 * 24 * time.Hour
+	// How many bytes the packages of an update may have: all, and the compiled ones. Larger
+	// updates can build for hours.
+	largestUpdate   = 64 << 20
+	largestCompiled = 5 << 20
+)
+
+// update is a source with the date of its changelog. Archives do not say when they published it.
+type update struct {
+	plans []sources.Plan
+	date  time.Time
+}
+
+// TestBenchDebianShare rebuilds Debian's last stable updates, and prints how many are equal to the
+// published ones. REPROSIGN_SHARE is how many, 20 if it is not set.
 func TestBenchDebianShare(t *testing.T) {
-	want := 20
-	if text := os.Getenv("REPROSIGN_SHARE"); text != "" {
-		var err error
-		if want, err = strconv.Atoi(text); err != nil {
-			t.Fatal(err)
-		}
+	want, err := strconv.Atoi(cmp.Or(os.Getenv("REPROSIGN_SHARE"), "20"))
+	if err != nil {
+		t.Fatal(err)
 	}
 	w := newDebianBuilder(t)
-	recent, earlier := w.updates(t)
-	random := rand.New(rand.NewPCG(uint64(time.Now().Unix()/86400), 0)) // the same packages all day
-	for _, some := range [][]sources.Available{recent, earlier} {
-		random.Shuffle(len(some), func(i, j int) { some[i], some[j] = some[j], some[i] })
-	}
-	candidates := slices.Concat(recent, earlier)
-	t.Logf("%d updates since the last point release come first", len(recent))
+	updates := w.lastUpdates(t, want)
 	var table strings.Builder
-	tried, equal := 0, 0
-	for _, a := range candidates {
-		if tried == want {
-			break
-		}
-		plans := w.plans(t, a)
-		if plans == nil {
-			continue
-		}
-		tried++
-		results := w.rebuild(t, plans)
+	equal := 0
+	for _, u := range updates {
 		same := true
-		for _, r := range results {
-			outcome := "equal"
+		for _, r := range w.rebuild(t, u.plans) {
+			outcome, cause := "equal", ""
 			if r.cause != "" {
-				outcome, _, _ = strings.Cut(r.cause, "\n")
+				outcome = "failed"
+				cause, _, _ = strings.Cut(r.cause, "\n")
 			} else if len(r.differing) > 0 {
-				outcome = fmt.Sprintf("%d of %d files differ", len(r.differing), r.files)
+				outcome, cause = fmt.Sprintf("%d of %d files differ", len(r.differing), r.files), r.difference
 			}
 			same = same && r.equal()
-			fmt.Fprintf(&table, "| %s | %s | %s | %.0f | %.0f |\n", r.source, r.packages, outcome, r.environment.Seconds(), r.build.Seconds())
-			t.Log(r.environment, r.build, r) // the table comes last, after hours
+			fmt.Fprintf(&table, "| %s | %s | %s | %s | %.0f | %.0f | %s |\n",
+				r.source, u.date.Format(time.DateOnly), r.packages, outcome, r.environment.Seconds(), r.build.Seconds(), cause)
+			t.Log(r.environment, r.build, r) // the table comes last, after an hour
 		}
 		if same {
 			equal++
 		}
 	}
-	t.Logf("%d of %d sources equal, among %d stable updates\n| Source | Build | Result | Environment (s) | Build (s) |\n| --- | --- | --- | --- | --- |\n%s", equal, tried, len(candidates), table.String())
+	t.Logf("%d of %d sources are equal\n| Source | Date | Build | Result | Environment (s) | Build (s) | Cause |\n| --- | --- | --- | --- | --- | --- | --- |\n%s",
+		equal, len(updates), &table)
+}
+
+// lastUpdates chooses n updates at random: first among those of the last week, then of the week
+// before, and so on.
+func (w *debianBuilder) lastUpdates(t *testing.T, n int) []update {
+	t.Helper()
+	today := time.Now().Truncate(24 * time.Hour)
+	random := rand.New(rand.NewPCG(uint64(today.Unix()), 0)) // the same packages all day
+	recent, earlier := w.updates(t, largestUpdate)
+	for _, some := range [][]sources.Available{recent, earlier} {
+		random.Shuffle(len(some), func(i, j int) { some[i], some[j] = some[j], some[i] })
+	}
+	var all []update
+	for i, a := range slices.Concat(recent, earlier) {
+		if i >= len(recent) && len(all) >= n {
+			break
+		}
+		if plans := w.plans(t, a); plans != nil && compiledBytes(plans) <= largestCompiled {
+			all = append(all, update{plans, w.dateOf(t, plans[0].Published[0])})
+		}
+	}
+	slices.SortStableFunc(all, func(a, b update) int { return cmp.Compare(today.Sub(a.date)/week, today.Sub(b.date)/week) })
+	return all[:min(n, len(all))]
+}
+
+func compiledBytes(plans []sources.Plan) (sum int64) {
+	for _, p := range plans {
+		for _, f := range p.Published {
+			if !strings.HasSuffix(f.Name, "_all.deb") {
+				sum += f.Size
+			}
+		}
+	}
+	return sum
+}
+
+// dateOf reads the time of a package's first member (ar(5)), which dpkg takes from the changelog.
+func (w *debianBuilder) dateOf(t *testing.T, p sources.Published) time.Time {
+	t.Helper()
+	deb, err := os.ReadFile(w.download(t, p))
+	if err != nil {
+		t.Fatal(err)
+	}
+	seconds, err := strconv.ParseInt(strings.TrimSpace(string(deb[24:36])), 10, 64)
+	if err != nil {
+		t.Fatalf("%s: %v", p.Name, err)
+	}
+	return time.Unix(seconds, 0).UTC()
 }
