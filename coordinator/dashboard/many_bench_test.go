@@ -5,6 +5,8 @@ package dashboard_test
 import (
 	"context"
 	"fmt"
+	"strings"
+	"syscall"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -83,12 +85,14 @@ func (h *house) fill(n int) {
 		 SELECT a.release, a.suite, a.source, a.name, 'deb', a.source, f.version, f.architecture, 'equal', a.sha256, f.opened_at, f.g > :n - :sources
 		   FROM artifacts a JOIN of f ON f.id = a.release`,
 		`VACUUM ANALYZE`, // which would begin by itself while pages are measured
+		`CHECKPOINT`,
 	} {
 		started := time.Now()
 		_, err := conn.Exec(ctx, numbered(sql, n))
 		must(h.t, err)
 		h.t.Logf("%6.1f s: %.60s", time.Since(started).Seconds(), sql)
 	}
+	syscall.Sync() // or the kernel writes these gigabytes while pages are measured
 	// The dashboard shows the log as far as a signed checkpoint covers it.
 	c := translog.Checkpoint{Origin: h.world.Log.Key.Name(), Size: int64(1000 + 2*n)}
 	note, err := c.Sign(h.world.Log.Key)
@@ -100,5 +104,5 @@ func (h *house) fill(n int) {
 
 // numbered puts the numbers into the text of a statement.
 func numbered(sql string, n int) string {
-	return replaceWords(sql, map[string]string{":n": fmt.Sprint(n), ":sources": fmt.Sprint(sources)})
+	return strings.NewReplacer(":n", fmt.Sprint(n), ":sources", fmt.Sprint(sources)).Replace(sql)
 }

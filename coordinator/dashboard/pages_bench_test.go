@@ -15,15 +15,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/attest"
 )
-
-func replaceWords(text string, words map[string]string) string {
-	for word, by := range words {
-		text = strings.ReplaceAll(text, word, by)
-	}
-	return text
-}
 
 // TestBenchPages asks for pages at a steady rate, as many users do, and prints how long the
 // answers took. REPROSIGN_RELEASES is how many releases there are, a million if it is not set.
@@ -37,42 +30,61 @@ func TestBenchPages(t *testing.T) {
 	h := newHouse(t)
 	h.publish()
 	h.fill(n)
-	ids, err := h.reader.Listing(t.Context(), coordinator.Filter{State: coordinator.Signed}, 2000)
-	must(t, err)
-	pick := func(format string) func(int) string {
-		return func(i int) string { return fmt.Sprintf(format, ids[i*37%len(ids)].Release) }
+	t.Logf("| Page | Median (ms) | 99 of 100 (ms) |")
+	for _, page := range measuredPages {
+		median, slow := h.load(func(i int) string { return aboutRelease(page, 1+i*7919%n, n) })
+		t.Logf("| `%s` | %.1f | %.1f |", page, median, slow)
 	}
-	number := func(format string) func(int) string {
-		return func(i int) string { return fmt.Sprintf(format, i*7919%min(sources, n)) }
+}
+
+// measuredPages have words in capitals, which differ from one request to the next.
+var measuredPages = []string{
+	"/",
+	"/releases",
+	"/releases?state=conflict",
+	"/releases?suite=testing&architecture=arm64",
+	"/releases?source=NAME",
+	"/releases?version=VERSION",
+	"/releases?rebuilder=REBUILDER&state=conflict",
+	"/releases?rebuilder=REBUILDER&state=held",
+	"/releases?suite=stable&architecture=riscv64",
+	"/releases?until=DAY",
+	"/releases?before=TIME.RELEASE",
+	"/releases/RELEASE",
+	"/packages/NAME",
+	"/search?q=NAME",
+	"/search?q=NAME-unknown",
+	"/search?q=DIGEST",
+	"/rebuilders",
+	"/rebuilders/REBUILDER",
+	"/suites/stable",
+	"/policies/1",
+	"/log",
+	"/log/ENTRY",
+	"/feeds/suites/stable.atom",
+	"/feeds/packages/NAME.atom",
+	"/feeds/rebuilders/REBUILDER.atom",
+	"/api/v1/releases?votes=true",
+	"/api/v1/releases/RELEASE",
+	"/api/v1/packages",
+	"/api/v1/packages/NAME/badge.svg",
+	"/api/v1/packages/binary?name=NAME",
+	"/api/v0/pkgs/list?name=NAME",
+}
+
+// aboutRelease completes a page with what fill has written about release g of n, or about a signed
+// one beside it.
+func aboutRelease(page string, g, n int) string {
+	g = max(50, min(g, n-1000))
+	if g%50 == 1 || g%50 == 2 {
+		g -= g % 50
 	}
-	same := func(path string) func(int) string { return func(int) string { return path } }
-	older := ids[len(ids)-1]
-	next := fmt.Sprintf("%d.%v", int64(older.Opened), older.Release)
-	t.Logf("| Page | Median | 99 of 100 |")
-	for _, c := range []struct {
-		name string
-		path func(int) string
-	}{
-		{"first page", same("/")},
-		{"list of releases", same("/releases")},
-		{"list, one state", same("/releases?state=conflict")},
-		{"list, one suite and architecture", same("/releases?suite=testing")},
-		{"list, one source", number("/releases?source=package-%d")},
-		{"list, continued", same("/releases?before=" + next)},
-		{"release", pick("/releases/%v")},
-		{"release as JSON", pick("/api/v1/releases/%v")},
-		{"package", number("/packages/package-%d")},
-		{"search by name", number("/search?q=package-%d")},
-		{"search without a result", number("/search?q=PACKAGE-9%dx")},
-		{"rebuilders", same("/rebuilders")},
-		{"rebuilder", func(i int) string { return fmt.Sprintf("/rebuilders/rebuilder-%d", 1+i%7) }},
-		{"suite", same("/suites/stable")},
-		{"log", same("/log")},
-		{"log entry", func(i int) string { return fmt.Sprint("/log/", 1024+i*7919%n) }},
-	} {
-		median, slow := h.load(c.path)
-		t.Logf("| %s | %.1f ms | %.1f ms |", c.name, median, slow)
-	}
+	opened := time.Now().Add(time.Duration(g-n) * 30 * time.Second)
+	return strings.NewReplacer(
+		"NAME", fmt.Sprint("package-", g%sources), "VERSION", fmt.Sprint("1.", g/sources), "REBUILDER", fmt.Sprint("rebuilder-", 1+g%7),
+		"RELEASE", attest.SHA256(fmt.Append(nil, "release ", g)).String(), "DIGEST", attest.SHA256(fmt.Append(nil, "file ", g)).String(),
+		"DAY", opened.Format(time.DateOnly), "TIME", fmt.Sprint(opened.Unix()), "ENTRY", fmt.Sprint(1024+g),
+	).Replace(page)
 }
 
 // load asks for a page 50 times a second, without waiting for answers, and returns the median
