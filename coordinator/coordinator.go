@@ -61,7 +61,7 @@ type Config struct {
 	OnPolicy func(ctx context.Context, v *policy.Version) error
 	// UnsignedAfter and RetryAfter are for tests; zero means [UnsignedAfter] and [RetryAfter].
 	UnsignedAfter, RetryAfter time.Duration
-	Log                       *slog.Logger
+	Log                       *slog.Logger // nil discards
 }
 
 // Coordinator moves releases through their states. Any number may run over one store.
@@ -93,6 +93,9 @@ type Coordinator struct {
 // New returns a coordinator. [Coordinator.Prepare] comes next, then
 // [Coordinator.Run] and, beside it, the request API.
 func New(c Config) (*Coordinator, error) {
+	if c.Log == nil {
+		c.Log = slog.New(slog.DiscardHandler)
+	}
 	if c.Key.Algorithm() != attest.ECDSAP256 {
 		return nil, fmt.Errorf("opening key is %v, must be %v", c.Key.Algorithm(), attest.ECDSAP256)
 	}

@@ -59,7 +59,7 @@ type Config struct {
 	Certificates []Certificate
 	// Now is the clock; its time becomes the time of decisions.
 	Now func() time.Time
-	Log *slog.Logger
+	Log *slog.Logger // nil discards
 }
 
 // Signer decides and signs. It is safe for concurrent use.
@@ -81,6 +81,9 @@ type Signer struct {
 // New returns a signer. It returns an error if the device's key is not the one in its
 // certificate, so that a wrong configuration is found at the start.
 func New(c Config) (*Signer, error) {
+	if c.Log == nil {
+		c.Log = slog.New(slog.DiscardHandler)
+	}
 	if c.Key.Algorithm() != attest.ECDSAP256 {
 		return nil, fmt.Errorf("statement key is %v, must be %v", c.Key.Algorithm(), attest.ECDSAP256)
 	}

@@ -5,7 +5,6 @@ import (
 	"context"
 	"crypto"
 	"crypto/ed25519"
-	"log/slog"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -143,18 +142,17 @@ func (b *bench) startSigner(t testing.TB, pinned *attest.Envelope) *signer.Signe
 	if err != nil {
 		t.Fatal(err)
 	}
-	quiet := slog.New(slog.DiscardHandler)
-	memory, err := ledger.Open(ledger.Config{Directory: t.TempDir(), Trust: trust, Reader: b.shelf, Log: quiet})
+	memory, err := ledger.Open(ledger.Config{Directory: t.TempDir(), Trust: trust, Reader: b.shelf})
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = memory.Close() })
-	if b.book, err = promise.Open(promise.Config{Directory: b.state, Log: quiet}); err != nil {
+	if b.book, err = promise.Open(promise.Config{Directory: b.state}); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = b.book.Close() })
 	s, err := signer.New(signer.Config{
-		Trust: trust, Ledger: watched{memory, b}, Promises: b.book, Key: b.Signer, Now: func() time.Time { return b.now() }, Log: quiet, Files: b.files, LinkKey: b.linkKey,
+		Trust: trust, Ledger: watched{memory, b}, Promises: b.book, Key: b.Signer, Now: func() time.Time { return b.now() }, Files: b.files, LinkKey: b.linkKey,
 		Certificates: append([]signer.Certificate{{Certificate: b.Certificate, Key: b.device}}, b.certificates...),
 	})
 	if err != nil {
@@ -611,7 +609,7 @@ func TestSignerRefusesACertificateWhoseKeyTheDeviceDoesNotHold(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, err = signer.New(signer.Config{
-		Trust: trust, Key: w.Signer, Now: time.Now, Log: slog.New(slog.DiscardHandler),
+		Trust: trust, Key: w.Signer, Now: time.Now,
 		Certificates: []signer.Certificate{{Certificate: w.Certificate, Key: &device{private: evidencetest.Ed25519("another")}}},
 	})
 	if err == nil || !strings.Contains(err.Error(), "another key") {

@@ -37,7 +37,7 @@ type Config struct {
 	// it from the log; nobody else may.
 	Trust  *policy.Chain
 	Reader Reader
-	Log    *slog.Logger
+	Log    *slog.Logger // nil discards
 }
 
 // Ledger is a verified copy of what the log says. It is safe for concurrent use.
@@ -69,6 +69,9 @@ type Ledger struct {
 // Open reads the ledger's file. After a fork that an earlier run met, it knows
 // nothing and says why.
 func Open(c Config) (*Ledger, error) {
+	if c.Log == nil {
+		c.Log = slog.New(slog.DiscardHandler)
+	}
 	l := &Ledger{
 		directory: c.Directory, reader: c.Reader, log: c.Log, metrics: newMetrics(), turn: make(chan struct{}, 1),
 		pinned: c.Trust.Newest(), own: map[attest.Digest]struct{}{},

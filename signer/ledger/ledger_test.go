@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"os"
 	"path/filepath"
 	"slices"
@@ -82,7 +81,7 @@ func open(tb testing.TB, dir string, pinned *attest.Envelope, s ledger.Reader) (
 	if err != nil {
 		tb.Fatal(err)
 	}
-	l, err := ledger.Open(ledger.Config{Directory: dir, Trust: chain, Reader: s, Log: slog.New(slog.DiscardHandler)})
+	l, err := ledger.Open(ledger.Config{Directory: dir, Trust: chain, Reader: s})
 	if err == nil {
 		tb.Cleanup(func() { _ = l.Close() })
 	}

@@ -50,7 +50,7 @@ type Config struct {
 	// Used says that the signer has worked before: then a file that is not there
 	// was lost, and none is made in its place.
 	Used bool
-	Log  *slog.Logger
+	Log  *slog.Logger // nil discards
 }
 
 // Book holds the promises of a signer. It is safe for concurrent use.
@@ -90,6 +90,9 @@ type batch struct {
 // end, is an error, and so is a used signer's file that is not there. An empty file
 // promises nothing: then the log alone says what was signed.
 func Open(c Config) (*Book, error) {
+	if c.Log == nil {
+		c.Log = slog.New(slog.DiscardHandler)
+	}
 	began := time.Now()
 	b := &Book{
 		count: newCount(), broken: make(chan struct{}),

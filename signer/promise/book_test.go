@@ -6,7 +6,6 @@ import (
 	"crypto/sha512"
 	"errors"
 	"fmt"
-	"log/slog"
 	"os"
 	"path/filepath"
 	"slices"
@@ -24,7 +23,7 @@ const certificate = "d8e8fca2dc0f896fd7cb4cb0031ba249aaaaaaaa"
 
 func open(tb testing.TB, dir string) (*promise.Book, error) {
 	tb.Helper()
-	b, err := promise.Open(promise.Config{Directory: dir, Log: slog.New(slog.DiscardHandler)})
+	b, err := promise.Open(promise.Config{Directory: dir})
 	if err == nil {
 		tb.Cleanup(func() { _ = b.Close() })
 	}
@@ -220,7 +219,7 @@ func TestAnyOtherDamageIsRefused(t *testing.T) {
 
 func TestAUsedSignersFileThatIsGoneIsNotMadeAnew(t *testing.T) {
 	dir := t.TempDir()
-	config := promise.Config{Directory: dir, Used: true, Log: slog.New(slog.DiscardHandler)}
+	config := promise.Config{Directory: dir, Used: true}
 	for range 2 {
 		if _, err := promise.Open(config); err == nil || !strings.Contains(err.Error(), "is gone") || !strings.Contains(err.Error(), fileOf(dir)) {
 			t.Errorf("opened: %v", err)

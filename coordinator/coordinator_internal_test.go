@@ -1,0 +1,27 @@
+package coordinator
+
+import (
+	"context"
+	"errors"
+	"testing"
+
+	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
+	"github.com/reprosign/reprosign/attest/policy"
+)
+
+func TestWithoutALogWarningsAreDiscarded(t *testing.T) {
+	w := evidencetest.New(t, evidencetest.Options{})
+	trust, err := policy.Pin(w.Envelope)
+	if err != nil {
+		t.Fatal(err)
+	}
+	c, err := New(Config{Trust: trust, Key: w.Coordinator})
+	if err != nil {
+		t.Fatal(err)
+	}
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	if err := c.retrying(ctx, "a test", func(context.Context) error { return ErrUnavailable }); !errors.Is(err, context.Canceled) {
+		t.Errorf("got %v, want the end of the context", err)
+	}
+}
