@@ -28,7 +28,9 @@ func (a *Apt) Available() []Available {
 		component, _, _ := strings.Cut(s.list.Name, "/source/")
 		of := Available{Archive: s.list.index.archive.Name, Component: component, Name: name, Version: s.version, Installer: s.installer}
 		for _, b := range a.publishedFrom(s) {
-			of.Rebuild = max(of.Rebuild, b.rebuild())
+			if packaging.CompareVersions(b.rebuild(), of.Rebuild) > 0 {
+				of.Rebuild = b.rebuild()
+			}
 			of.Dependent = of.Dependent || b.architecture != packaging.Independent
 			of.Independent = of.Independent || b.architecture == packaging.Independent
 			of.Size += b.size
