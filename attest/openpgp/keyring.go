@@ -23,25 +23,45 @@ var ErrNotVouched = errors.New("no permitted key has signed this")
 
 // Keyring holds certificates of others, in any form that go-crypto reads, such as those of
 // a distribution's archive. What reprosign itself signs is verified with [Verify].
-type Keyring struct{ entities gocrypto.EntityList }
+type Keyring struct{ permitted permittedKeys }
 
-// ReadKeyring reads certificates, binary or armored, and keeps those whose primary key has
-// one of the fingerprints. It fails if none has.
+// permittedKeys holds whole certificates, but lets go-crypto verify only with the keys that
+// the fingerprints permit.
+type permittedKeys struct {
+	gocrypto.EntityList
+
+	fingerprints []string
+}
+
+func (p permittedKeys) names(key *pgp.PublicKey) bool {
+	return slices.Contains(p.fingerprints, fingerprintOf(key))
+}
+
+// KeysByIdUsage implements [gocrypto.KeyRing].
+func (p permittedKeys) KeysByIdUsage(id uint64, usage byte) []gocrypto.Key { //nolint:staticcheck // go-crypto chose the name
+	return slices.DeleteFunc(p.EntityList.KeysByIdUsage(id, usage), func(k gocrypto.Key) bool {
+		return !p.names(k.Entity.PrimaryKey) && !p.names(k.PublicKey)
+	})
+}
+
+// ReadKeyring reads certificates, binary or armored, and keeps those in which a key has one of
+// the fingerprints. It fails if none has. The fingerprint of a primary key permits all signing
+// keys of its certificate, that of a subkey only this subkey.
 func ReadKeyring(data []byte, fingerprints []string) (Keyring, error) {
 	all, err := readKeyring(data)
 	if err != nil {
 		return Keyring{}, err
 	}
-	var k Keyring
+	p := permittedKeys{fingerprints: fingerprints}
 	for _, e := range all {
-		if slices.Contains(fingerprints, fingerprintOf(e)) {
-			k.entities = append(k.entities, e)
+		if p.names(e.PrimaryKey) || slices.ContainsFunc(e.Subkeys, func(s gocrypto.Subkey) bool { return p.names(s.PublicKey) }) {
+			p.EntityList = append(p.EntityList, e)
 		}
 	}
-	if len(k.entities) == 0 {
+	if len(p.EntityList) == 0 {
 		return Keyring{}, fmt.Errorf("reading keyring: %w: it holds none of %s", ErrNotVouched, strings.Join(fingerprints, ", "))
 	}
-	return k, nil
+	return Keyring{p}, nil
 }
 
 // Fingerprints returns the fingerprints of the primary keys of certificates, binary or armored,
@@ -53,7 +73,7 @@ func Fingerprints(data []byte) ([]string, error) {
 	}
 	fingerprints := make([]string, len(all))
 	for i, e := range all {
-		fingerprints[i] = fingerprintOf(e)
+		fingerprints[i] = fingerprintOf(e.PrimaryKey)
 	}
 	return fingerprints, nil
 }
@@ -73,13 +93,13 @@ func readKeyring(data []byte) (gocrypto.EntityList, error) {
 	return all, nil
 }
 
-func fingerprintOf(e *gocrypto.Entity) string {
-	return strings.ToUpper(hex.EncodeToString(e.PrimaryKey.Fingerprint))
+func fingerprintOf(key *pgp.PublicKey) string {
+	return strings.ToUpper(hex.EncodeToString(key.Fingerprint))
 }
 
 // Write writes the certificates in binary form, without signatures of other people.
 func (k Keyring) Write(w io.Writer) error {
-	for _, e := range k.entities {
+	for _, e := range k.permitted.EntityList {
 		if err := e.Serialize(w); err != nil {
 			return fmt.Errorf("writing keyring: %w", err)
 		}
@@ -153,7 +173,7 @@ func (k Keyring) verify(signatures []byte, kind pgp.SignatureType, open func() (
 			return malformed("%w", err)
 		}
 		s, ok := p.(*pgp.Signature)
-		if !ok || s.SigType != kind || s.IssuerKeyId == nil || len(k.entities.KeysById(*s.IssuerKeyId)) == 0 {
+		if !ok || s.SigType != kind || s.IssuerKeyId == nil || len(k.permitted.KeysByIdUsage(*s.IssuerKeyId, pgp.KeyFlagSign)) == 0 {
 			continue
 		}
 		var one bytes.Buffer
@@ -167,7 +187,7 @@ func (k Keyring) verify(signatures []byte, kind pgp.SignatureType, open func() (
 		// Old versions of an archive are signed by keys that have expired since. The policy
 		// says which keys may sign, not the clock.
 		then := &pgp.Config{Time: func() time.Time { return s.CreationTime }}
-		if _, err = gocrypto.CheckDetachedSignature(k.entities, signed, &one, then); err == nil {
+		if _, err = gocrypto.CheckDetachedSignature(k.permitted, signed, &one, then); err == nil {
 			return nil
 		}
 		errs = append(errs, err)

@@ -16,7 +16,8 @@ type Archive struct {
 	// Format is the form of its index. The packages of an apt archive are vouched for by the
 	// signed index, those of a pacman archive by a signature of their own.
 	Format IndexFormat `json:"format"`
-	// Keys are fingerprints of primary keys, of which one must have signed.
+	// Keys are fingerprints of keys, of which one must have signed. A primary key stands for
+	// its subkeys too, a subkey only for itself.
 	Keys []string `json:"keys"`
 	Name string   `json:"name"`
 	// Release is the directory below dists, such as trixie; for pacman the name of the database.

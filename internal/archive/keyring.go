@@ -71,7 +71,7 @@ func readKeyring(name string) ([]byte, error) {
 	return io.ReadAll(io.LimitReader(f, openpgp.MaxKeyring+1))
 }
 
-// of returns the certificates of archives, each once.
+// of returns the certificates of archives, one for each fingerprint.
 func (k keyrings) of(archives ...policy.Archive) []byte {
 	var all []byte
 	var seen []string
