@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
@@ -9,7 +8,6 @@ import (
 	"path/filepath"
 	"runtime"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -123,7 +121,7 @@ func (a *app) importArchives(ctx context.Context, i importing, targets []string)
 	if apt == nil {
 		return fmt.Errorf("suite %s has no package archives in the policy", i.request.Suite)
 	}
-	wanted, err := a.wantedSources(apt, targets)
+	wanted, err := a.wantedSources(apt, packaging.Architecture(i.request.Architecture), targets)
 	if err != nil {
 		return err
 	}
@@ -145,76 +143,19 @@ func (a *app) importArchives(ctx context.Context, i importing, targets []string)
 		a.print("Remembered %s in %s. The next run requests what is published after this one.", count(len(wanted), "source"), i.state)
 		return nil
 	}
-	slices.SortStableFunc(wanted, func(x, y archive.Available) int { return i.rank(x) - i.rank(y) })
+	slices.SortStableFunc(wanted, func(x, y wantedSource) int { return i.rank(x) - i.rank(y) })
 	r := &importRun{app: a, conn: conn, apt: apt, key: key, importing: i, shown: a.newProgress(len(wanted)), memory: memory}
 	return r.all(ctx, wanted)
 }
 
 // rank is lower for what is requested first.
-func (i importing) rank(s archive.Available) int {
+func (i importing) rank(s wantedSource) int {
 	for n, pattern := range i.first {
 		if ok, _ := path.Match(pattern, s.Name); ok {
 			return n
 		}
 	}
 	return len(i.first)
-}
-
-// wantedSources returns the sources that the arguments mean, in the order of the arguments.
-func (a *app) wantedSources(apt *archive.Apt, targets []string) ([]archive.Available, error) {
-	available := apt.Available()
-	if len(targets) == 0 {
-		return available, nil
-	}
-	if slices.Equal(targets, []string{"-"}) {
-		return a.sourcesFromInput(available)
-	}
-	var wanted []archive.Available
-	for _, t := range targets {
-		name, component, _ := strings.Cut(t, ":")
-		before := len(wanted)
-		for _, s := range available {
-			if s.Archive == name && (component == "" || s.Component == component) {
-				wanted = append(wanted, s)
-			}
-		}
-		if len(wanted) == before {
-			return nil, usagef("%s: no source of that archive is there; the suite may build with %s", t, apt)
-		}
-	}
-	return wanted, nil
-}
-
-func (a *app) sourcesFromInput(available []archive.Available) ([]archive.Available, error) {
-	byName := map[string]archive.Available{}
-	for _, s := range available {
-		byName[s.Name] = s
-	}
-	var wanted []archive.Available
-	lines := bufio.NewScanner(a.stdin)
-	lines.Buffer(nil, maxURLLine)
-	for number := 1; lines.Scan(); number++ {
-		line := strings.TrimSpace(strings.TrimPrefix(lines.Text(), "\ufeff"))
-		if line == "" {
-			continue
-		}
-		p, err := parsePackageURL(line)
-		if err != nil {
-			return nil, fmt.Errorf("line %d: %w", number, err)
-		}
-		s, known := byName[p.name]
-		if !known {
-			s.Name = p.name // the archive knows the sources of packages
-		}
-		if p.version != "" {
-			s.Version = p.version
-		}
-		wanted = append(wanted, s)
-	}
-	if err := lines.Err(); err != nil {
-		return nil, fmt.Errorf("reading package URLs: %w", err)
-	}
-	return wanted, nil
 }
 
 // importRun is one run of import.
@@ -233,7 +174,7 @@ type importRun struct {
 	failed   int
 }
 
-func (r *importRun) all(ctx context.Context, wanted []archive.Available) error {
+func (r *importRun) all(ctx context.Context, wanted []wantedSource) error {
 	defer r.shown.clear()
 	for _, s := range wanted {
 		err := r.one(ctx, s)
@@ -270,8 +211,15 @@ func (r *importRun) told(requested int) error {
 }
 
 // one requests the releases of a source.
-func (r *importRun) one(ctx context.Context, s archive.Available) error {
-	plans, err := r.apt.Published(ctx, s.Name, s.Version, archive.Build{})
+func (r *importRun) one(ctx context.Context, s wantedSource) error {
+	if r.memory.has(s) { // through another package URL of this run
+		return nil
+	}
+	build := archive.Build{Packages: s.only}
+	if missing := r.memory.missing(s); len(missing) == 1 {
+		build.Packages = missing[0]
+	}
+	plans, err := r.apt.Published(ctx, s.Name, s.Version, build)
 	if err != nil {
 		return err
 	}

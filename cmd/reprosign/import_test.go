@@ -2,7 +2,9 @@ package main
 
 import (
 	"bytes"
+	"context"
 	"fmt"
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -17,16 +19,37 @@ import (
 // imports runs the command, and returns what was requested and what it printed.
 func (p *archiveUser) imports(t *testing.T, stdin string, args ...string) (requested []string, printed string) {
 	t.Helper()
+	status, requested, printed := p.tryImport(t.Context(), t, stdin, args...)
+	if status != exitOK {
+		t.Fatalf("status %d\n%s", status, printed)
+	}
+	return requested, printed
+}
+
+// tryImport is imports for a run that may fail.
+func (p *archiveUser) tryImport(ctx context.Context, t *testing.T, stdin string, args ...string) (status int, requested []string, printed string) {
+	t.Helper()
 	var out bytes.Buffer
 	file := func(name string) string { return filepath.Join(p.dir, name) }
 	args = append([]string{"import", "--suite", evidencetest.Suite, "--archive-keyring", p.archive.Keyring, "--cache", file("cache")}, args...)
-	if status := run(t.Context(), args, strings.NewReader(stdin), &out, &out, p.environ()); status != exitOK {
-		t.Fatalf("status %d\n%s", status, &out)
-	}
+	status = run(ctx, args, strings.NewReader(stdin), &out, &out, p.environ())
 	for _, r := range p.requested(t) {
 		requested = append(requested, fmt.Sprintf("%s %s %s", r.Source, r.Version, r.Recipe.Parameters["build"]))
 	}
-	return requested, out.String()
+	return status, requested, out.String()
+}
+
+// wantImport imports package URLs, or the archive if there are none, and compares what was requested.
+func (p *archiveUser) wantImport(t *testing.T, urls string, want ...string) {
+	t.Helper()
+	target := "-"
+	if urls == "" {
+		target = "trixie"
+	}
+	got, printed := p.imports(t, urls, target)
+	if diff := cmp.Diff(want, got); diff != "" {
+		t.Errorf("-want +got:\n%s\n%s", diff, printed)
+	}
 }
 
 func TestAnArchiveIsRequestedOnceAndThenWhatChanges(t *testing.T) {
@@ -69,5 +92,61 @@ func TestPackageURLsAreImportedFromStandardInput(t *testing.T) {
 	got, printed := p.imports(t, "\ufeffpkg:deb/debian/libfoo@1.0-1\r\n\r\n", "-")
 	if diff := cmp.Diff([]string{"foo 1.0-1 any", "foo 1.0-1 all"}, got); diff != "" {
 		t.Errorf("-want +got:\n%s\n%s", diff, printed)
+	}
+}
+
+func TestUpdatesAreImportedUnlessAURLNamesAVersion(t *testing.T) {
+	t.Parallel()
+	for urls, want := range map[string][]string{
+		"pkg:deb/debian/libfoo\npkg:deb/debian/foo-doc": {"foo 1.0-2 any"},
+		"pkg:deb/debian/libfoo@1.0-1":                   nil,
+	} {
+		p := newArchiveUser(t)
+		p.wantImport(t, urls, "foo 1.0-1 any", "foo 1.0-1 all")
+		p.wantImport(t, urls)
+		p.archive.Clear()
+		p.archive.Stock(t)
+		p.archive.AddSource(t, archivetest.Source{Name: "foo", Version: "1.0-2"})
+		p.archive.Add(t, archivetest.Package{Name: "libfoo", Version: "1.0-2", Source: "foo"})
+		p.archive.Publish(t, time.Now())
+		p.wantImport(t, urls, want...)
+	}
+}
+
+func TestTypeAndArchitectureOfAnImportedURLCount(t *testing.T) {
+	t.Parallel()
+	p := newArchiveUser(t)
+	for url, why := range map[string]string{"pkg:alpm/arch/foo": `type "alpm"`, "pkg:deb/debian/foo?arch=s390x": "a package for s390x"} {
+		if status, got, printed := p.tryImport(t.Context(), t, url, "-"); status != exitUsage || got != nil || !strings.Contains(printed, why) {
+			t.Errorf("%s: status %d, requested %q\n%s", url, status, got, printed)
+		}
+	}
+	p.wantImport(t, "pkg:deb/debian/foo?arch=all", "foo 1.0-1 all")
+	p.wantImport(t, "pkg:deb/debian/foo?arch=amd64\npkg:deb/debian/foo?arch=source", "foo 1.0-1 any")
+}
+
+func TestABuildThatIsPublishedLaterIsImported(t *testing.T) {
+	t.Parallel()
+	for _, first := range []string{"--changed", "--changed=false"} {
+		p := newArchiveUser(t)
+		p.archive.AddSource(t, archivetest.Source{Name: "bar", Version: "2.0-1"})
+		p.archive.Add(t, archivetest.Package{Name: "bar-doc", Version: "2.0-1", Source: "bar", Architecture: "all"})
+		p.archive.Publish(t, time.Now())
+		p.imports(t, "", first)
+		p.archive.Add(t, archivetest.Package{Name: "bar", Version: "2.0-1"})
+		p.archive.Publish(t, time.Now())
+		p.wantImport(t, "", "bar 2.0-1 any")
+	}
+}
+
+func TestWhatAnEarlierVersionImportedIsNotRequestedAgain(t *testing.T) {
+	t.Parallel()
+	p := newArchiveUser(t)
+	state := filepath.Join(p.dir, "state")
+	if err := os.WriteFile(state, []byte("foo 1.0-1\nlibfoo \n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if got, printed := p.imports(t, "", "--state", state); got != nil {
+		t.Errorf("requested %q\n%s", got, printed)
 	}
 }

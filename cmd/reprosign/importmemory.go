@@ -6,14 +6,16 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/reprosign/reprosign/internal/archive"
 	"github.com/reprosign/reprosign/internal/durable"
 )
 
-// importMemory is a file with a line for each source that was requested: its name, its version
-// and that of a binary-only rebuild.
+// importMemory is a file with a line for each build that was requested: the source's name, its
+// version with that of a binary-only rebuild, and any or all. A line without the last word, as
+// earlier versions wrote it, stands for both builds.
 type importMemory struct {
 	file *os.File
 	seen map[string]bool
@@ -46,16 +48,36 @@ func openMemory(path string) (m *importMemory, fresh bool, err error) {
 	}
 }
 
-func remembered(s archive.Available) string { return s.Name + " " + s.Version + s.Rebuild }
+func remembered(s wantedSource) string { return s.Name + " " + s.Version + s.Rebuild }
 
-func (m *importMemory) has(s archive.Available) bool { return m.seen[remembered(s)] }
+func (m *importMemory) hasBuild(s wantedSource, b archive.Packages) bool {
+	return m.seen[remembered(s)] || m.seen[remembered(s)+" "+string(b)]
+}
 
-// add remembers a source. What a crash loses of the last seconds is requested again, and then
-// is the same release if the archive has not changed.
-func (m *importMemory) add(s archive.Available) error {
-	m.seen[remembered(s)] = true
-	_, err := m.file.WriteString(remembered(s) + "\n")
-	return err
+// missing returns the builds of a source that are still to be requested.
+func (m *importMemory) missing(s wantedSource) []archive.Packages {
+	return slices.DeleteFunc(s.builds(), func(b archive.Packages) bool { return m.hasBuild(s, b) })
+}
+
+// has reports whether nothing of a source is left to request.
+func (m *importMemory) has(s wantedSource) bool {
+	if len(s.builds()) == 0 { // the archives may have removed it since it was requested
+		return m.hasBuild(s, archive.Dependent) || m.hasBuild(s, archive.Independent)
+	}
+	return len(m.missing(s)) == 0
+}
+
+// add remembers the builds of a source. What a crash loses of the last seconds is requested
+// again, and then is the same release if the archive has not changed.
+func (m *importMemory) add(s wantedSource) error {
+	for _, b := range m.missing(s) {
+		line := remembered(s) + " " + string(b)
+		m.seen[line] = true
+		if _, err := m.file.WriteString(line + "\n"); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // Close ends the use of the file.
