@@ -32,6 +32,7 @@ type coordinator struct {
 	withdrawn []*attest.Envelope  // withdrawals that stand
 	policies  []*attest.Envelope  // that were submitted
 	onPolicy  func(*attest.Envelope)
+	onStatus  func()
 
 	signing indexSigner // of repository indexes
 }
@@ -168,6 +169,11 @@ var errNotFound = bus.Errorf(bus.KindNotFound, "no such release, or none that ma
 
 // Status implements bus.API.
 func (c *coordinator) Status(ctx context.Context, q bus.StatusRequest) bus.StatusReply {
+	c.mu.Lock()
+	if c.onStatus != nil {
+		c.onStatus()
+	}
+	c.mu.Unlock()
 	if !q.Index.IsZero() {
 		return c.signing.status(q)
 	}

@@ -71,7 +71,7 @@ remembers what is there, and requests nothing. Run it with a timer, since archiv
 	f.StringVar(&i.request.Architecture, "arch", "", "architecture, named as in the policy (default that of this machine)")
 	f.StringVar(&i.state, "state", "", "file that remembers what was requested (default import-SUITE in --cache)")
 	f.StringArrayVar(&i.first, "first", nil, "sources that are requested before the others, a name or a pattern; may be given several times")
-	f.IntVar(&i.open, "open", i.open, "how many releases may be open at the same time")
+	f.IntVar(&i.open, "open", i.open, "how many releases may be open at the same time, with those of earlier runs")
 	f.BoolVar(&i.changed, "changed", false, "request only what was published since the last run")
 	i.archives.flags(cmd)
 	outputFlag(cmd, &i.output, "text", "json")
@@ -145,6 +145,9 @@ func (a *app) importArchives(ctx context.Context, i importing, targets []string)
 	}
 	slices.SortStableFunc(wanted, func(x, y wantedSource) int { return i.rank(x) - i.rank(y) })
 	r := &importRun{app: a, conn: conn, apt: apt, key: key, importing: i, shown: a.newProgress(len(wanted)), memory: memory}
+	if r.waiting, err = memory.openReleases(); err != nil {
+		return err
+	}
 	return r.all(ctx, wanted)
 }
 
@@ -169,7 +172,7 @@ type importRun struct {
 	shown  *progress
 	memory *importMemory
 
-	waiting  []attest.Digest // open releases
+	waiting  []attest.Digest // releases of this run and earlier ones that may still be open
 	releases []attest.Digest // all that were requested
 	failed   int
 }
@@ -240,6 +243,9 @@ func (r *importRun) one(ctx context.Context, s wantedSource) error {
 			return err
 		}
 		r.waiting, r.releases = append(r.waiting, reply.Release), append(r.releases, reply.Release)
+		if err := r.memory.setOpenReleases(r.waiting); err != nil {
+			return err
+		}
 	}
 	return r.memory.add(s)
 }

@@ -150,3 +150,28 @@ func TestWhatAnEarlierVersionImportedIsNotRequestedAgain(t *testing.T) {
 		t.Errorf("requested %q\n%s", got, printed)
 	}
 }
+
+func TestImportWaitsForTheReleasesOfEarlierRuns(t *testing.T) {
+	t.Parallel()
+	p := newArchiveUser(t)
+	if err := p.coordinator.set(t, "building"); err != nil {
+		t.Fatal(err)
+	}
+	p.wantImport(t, "pkg:deb/debian/foo?arch=all", "foo 1.0-1 all")
+
+	ctx, interrupt := context.WithCancel(t.Context())
+	defer interrupt()
+	p.coordinator.mu.Lock()
+	p.coordinator.onStatus = interrupt
+	p.coordinator.mu.Unlock()
+	if _, got, printed := p.tryImport(ctx, t, "", "--open", "1"); got != nil || ctx.Err() == nil {
+		t.Fatalf("requested %q without a look at the open release\n%s", got, printed)
+	}
+
+	if err := p.coordinator.set(t, "signed"); err != nil {
+		t.Fatal(err)
+	}
+	if got, printed := p.imports(t, "", "--open", "1"); !cmp.Equal(got, []string{"foo 1.0-1 any"}) {
+		t.Errorf("after the release ended, %q was requested\n%s", got, printed)
+	}
+}

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/archive"
 	"github.com/reprosign/reprosign/internal/durable"
 )
@@ -78,6 +79,35 @@ func (m *importMemory) add(s wantedSource) error {
 		}
 	}
 	return nil
+}
+
+// openPath names a second file, with a line for each release that may still be open. The lock
+// on the first file guards it too.
+func (m *importMemory) openPath() string { return m.file.Name() + ".open" }
+
+// openReleases returns the releases whose end no run has seen.
+func (m *importMemory) openReleases() ([]attest.Digest, error) {
+	data, err := os.ReadFile(m.openPath())
+	if err != nil && !errors.Is(err, os.ErrNotExist) {
+		return nil, err
+	}
+	var releases []attest.Digest
+	for word := range strings.FieldsSeq(string(data)) {
+		release, err := attest.ParseDigest(word)
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w; remove the file to count open releases from zero", m.openPath(), err)
+		}
+		releases = append(releases, release)
+	}
+	return releases, nil
+}
+
+func (m *importMemory) setOpenReleases(releases []attest.Digest) error {
+	var data []byte
+	for _, release := range releases {
+		data = fmt.Appendln(data, release)
+	}
+	return durable.Replace(m.openPath(), data, 0o600)
 }
 
 // Close ends the use of the file.
