@@ -35,6 +35,7 @@ type Rebuild struct {
 	Opened        attest.Time
 	Built         attest.Time // when the release was decided or ended
 	HasLink       bool        // there is an attestation in rebuilderd's format
+	Comparison    int         // number of the first comparison of its file that has a text; 0 if none has
 }
 
 // OpenRelease is a release that rebuilders still build.

@@ -79,7 +79,6 @@ type inventory struct {
 	changed  time.Time
 	packages []binaryPackage // by name and id
 	builds   []rebuild       // by id
-	releases map[int32]attest.Digest
 
 	mu    sync.Mutex
 	lists map[string]file // answers of version 0, by filter and encoding
@@ -120,20 +119,23 @@ func (s *inventories) get(ctx context.Context) (*inventory, error) {
 }
 
 func newInventory(packages []coordinator.Rebuild, changed time.Time) *inventory {
-	in := &inventory{changed: changed, releases: map[int32]attest.Digest{}, lists: map[string]file{}}
+	in := &inventory{changed: changed, lists: map[string]file{}}
 	builds := map[int32]*rebuild{}
 	for _, p := range packages {
 		distribution, status := distributionOf(p.Kind), statusOf(p)
-		var attested *int32
+		var attested, compared *int32
 		if p.HasLink && status == statusGood {
 			attested = new(p.ID)
+		}
+		if p.Comparison != 0 {
+			compared = new(p.ID)
 		}
 		in.packages = append(in.packages, binaryPackage{
 			numbered: numbered{p.ID}, Name: p.Name, SourceName: p.Source, Version: p.Version, Distribution: distribution, Release: p.Suite,
 			Architecture: p.Architecture, URL: "/releases/" + p.Release.String(), Status: status, BuildID: p.Build, LastSeen: naive(p.Opened),
-			ArtifactID: attested, AttestationLogID: attested, SeenInLastSync: true, builtAt: naive(p.Built),
+			ArtifactID: attested, AttestationLogID: attested, DiffoscopeLogID: compared, SeenInLastSync: true,
+			builtAt: naive(p.Built), releaseID: p.Release, comparison: p.Comparison,
 		})
-		in.releases[p.Build] = p.Release
 		build := builds[p.Build]
 		if build == nil {
 			build = &rebuild{
@@ -150,7 +152,27 @@ func newInventory(packages []coordinator.Rebuild, changed time.Time) *inventory 
 		in.builds = append(in.builds, *build)
 	}
 	slices.SortFunc(in.builds, func(a, b rebuild) int { return int(a.ID) - int(b.ID) })
+	numberCompared(in.packages)
 	return in
+}
+
+// numberCompared gives an artifact id to packages with a comparison: without one, rebuildctl
+// does not ask for it. But repro-threshold asks for the attestation of every artifact id that
+// a version has, and gives up on a host at the first one that is missing. So a version that
+// is attested in another suite gets none.
+func numberCompared(packages []binaryPackage) {
+	type version struct{ name, version, architecture string }
+	attested := map[version]bool{}
+	for _, p := range packages {
+		if p.AttestationLogID != nil {
+			attested[version{p.Name, p.Version, p.Architecture}] = true
+		}
+	}
+	for i, p := range packages {
+		if p.DiffoscopeLogID != nil && !attested[version{p.Name, p.Version, p.Architecture}] {
+			packages[i].ArtifactID = p.DiffoscopeLogID
+		}
+	}
 }
 
 // errNothing is how rebuilderd says that there is nothing.
@@ -238,25 +260,4 @@ func (b *Board) workers(ctx context.Context) ([]worker, error) {
 		workers[i].ID = int32(i + 1)
 	}
 	return workers, nil
-}
-
-// rebuildLog tells what each rebuilder made of a release, since there is no log of all of them.
-func (b *Board) rebuildLog(r *http.Request) (any, error) {
-	id, err := numberIn(r, "id")
-	if err != nil {
-		return nil, err
-	}
-	in, err := b.inventories.get(r.Context())
-	if err != nil {
-		return nil, err
-	}
-	release, ok := in.releases[id]
-	if !ok {
-		return nil, errNothing
-	}
-	v, err := b.reader.View(r.Context(), release)
-	if err != nil {
-		return nil, err
-	}
-	return file{data: logOf(v), contentType: typeText, cache: cacheCheck}, nil
 }

@@ -8,40 +8,21 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/reprosign/reprosign/internal/box/boxtest"
 )
 
-// clients is a Debian root with programs that were written for rebuilderd.
-func clients(t *testing.T) (root string) {
-	t.Helper()
-	repositories, err := exec.CommandContext(t.Context(), "apt-get", "indextargets", "--format", "$(REPO_URI)", "Label: Debian").Output()
-	must(t, err)
-	lines := strings.Fields(string(repositories))
-	if len(lines) == 0 {
-		t.Fatal("apt of this machine knows no repository of Debian")
+// The rebuildctl of trixie speaks version 0 of the API, that of forky version 1.
+func TestLongProgramsForRebuilderdWork(t *testing.T) {
+	for _, suite := range []string{"trixie", "forky"} {
+		t.Run(suite, func(t *testing.T) { runClients(t, boxtest.DebianRoot(t, suite, "debian-repro-status", "rebuildctl")) })
 	}
-	root = filepath.Join(t.TempDir(), "root")
-	out, err := exec.CommandContext(t.Context(), "mmdebstrap", "--variant=extract", "--hook-dir=/usr/share/mmdebstrap/hooks/merged-usr",
-		"--include=debian-repro-status,rebuildctl", "trixie", root, "deb "+lines[0]+" trixie main").CombinedOutput()
-	if err != nil {
-		t.Fatalf("making a Debian root: %v\n%s", err, out)
-	}
-	// The packages are unpacked, not configured: that would make this list, without which the
-	// programs do not start.
-	var certificates []byte
-	files, err := filepath.Glob(filepath.Join(root, "usr/share/ca-certificates/mozilla/*.crt"))
-	must(t, err)
-	for _, name := range files {
-		data, err := os.ReadFile(name)
-		must(t, err)
-		certificates = append(certificates, data...)
-	}
-	must(t, os.WriteFile(filepath.Join(root, "etc/ssl/certs/ca-certificates.crt"), certificates, 0o600))
-	return root
 }
 
-func TestLongProgramsForRebuilderdWork(t *testing.T) {
+func runClients(t *testing.T, root string) {
+	t.Helper()
 	h, _, split, _ := archive(t)
-	root := clients(t)
+	h.compare(split.ID, ageFile)
 	run := func(program string, args ...string) string {
 		t.Helper()
 		// Each is told the address of this test's server: without it they would ask others.
@@ -63,5 +44,6 @@ func TestLongProgramsForRebuilderdWork(t *testing.T) {
 		t.Errorf("what differs: %s", list)
 	}
 	wantText(t, run("rebuildctl", "pkgs", "log", "--name", "age"), "age 2.0 for amd64", "differs")
+	wantText(t, run("rebuildctl", "pkgs", "diffoscope", "--name", "age"), differenceOf(ageFile))
 	wantText(t, run("rebuildctl", "queue", "ls"), "world 3.0")
 }

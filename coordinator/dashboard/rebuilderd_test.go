@@ -20,13 +20,16 @@ import (
 	"github.com/reprosign/reprosign/coordinator/dashboard"
 )
 
+// ageFile is the file of which the builds of [archive] differ.
+const ageFile = "age-2.0-1-x86_64.pkg.tar.zst"
+
 // archive is a house with a signed, a differing and an open release.
 func archive(t testing.TB) (h *house, signed, split, open coordinator.NewRelease) {
 	h = newHouse(t)
 	signed = h.signed("1:1.0-1", build(t, "x", "hello_1.0-1_amd64.deb", "hello-doc_1.0-1_all.deb", "hello.tar.gz"), nil)
 	split = h.open("age", "2.0")
 	for i := range rebuilders {
-		h.vote(split.ID, i, build(t, fmt.Sprint(i%2), "age-2.0-1-x86_64.pkg.tar.zst"))
+		h.vote(split.ID, i, build(t, fmt.Sprint(i%2), ageFile))
 	}
 	h.evaluate()
 	open = h.open("world", "3.0")
@@ -72,11 +75,11 @@ func TestPackagesAreListedAsRebuilderdDoes(t *testing.T) {
 		BuiltAt string `json:"built_at"`
 	}
 	must(t, json.Unmarshal([]byte(h.page("/api/v0/pkgs/list")), &ids))
-	if ids[1].Build != ids[2].Build || ids[0].Build == ids[1].Build || len(ids[0].BuiltAt) != len("2006-01-02T15:04:05") {
+	if ids[1].Build == ids[2].Build || ids[0].Build == ids[1].Build || len(ids[0].BuiltAt) != len("2006-01-02T15:04:05") {
 		t.Errorf("builds and their times: %+v", ids)
 	}
 	wantText(t, h.page(fmt.Sprintf("/api/v0/builds/%d/log", ids[1].Build)), "hello 1:1.0-1 for amd64", "Signed:", "rebuilder-1 (operator-1): agrees", signed.ID.String())
-	wantText(t, h.page(fmt.Sprintf("/api/v1/builds/%d/log", ids[0].Build)), "age 2.0 for amd64", "differs", split.ID.String())
+	wantText(t, h.page(fmt.Sprintf("/api/v1/builds/%d/log", h.binary("age").Build)), "age 2.0 for amd64", "differs", split.ID.String())
 	for _, path := range []string{"builds/0/log", "builds/x/log", "builds/1/attestation", "builds/1/diffoscope", "queue/list", "nothing"} {
 		if a := h.get("/api/v0/" + path); a.status != http.StatusNotFound || a.body != "Not found\n" {
 			t.Errorf("%s: status %d, %q", path, a.status, a.body)

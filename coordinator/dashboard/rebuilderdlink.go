@@ -1,6 +1,7 @@
 package dashboard
 
 import (
+	"context"
 	"errors"
 	"net/http"
 
@@ -27,15 +28,10 @@ func (b *Board) linkKeys(r *http.Request) (any, error) {
 }
 
 // attestation answers with the link of a package that is signed and not withdrawn.
-func (b *Board) attestation(r *http.Request) (any, error) {
-	artifacts, err := b.artifactsOfBuild(r)
-	if err != nil {
-		return nil, err
+func (b *Board) attestation(ctx context.Context, p binaryPackage) (file, error) {
+	if p.AttestationLogID == nil {
+		return file{}, errNothing
 	}
-	artifact, err := find(artifacts, r, "artifact")
-	if err != nil || !artifact.HasAttestation {
-		return nil, errNothing
-	}
-	data, err := b.reader.Link(r.Context(), artifact.ID)
+	data, err := b.reader.Link(ctx, p.ID)
 	return file{data: data, contentType: typeJSON, cache: cacheCheck}, err
 }

@@ -27,7 +27,9 @@ const (
 
 func (b *Board) serveRebuilderdV0(mux *http.ServeMux) {
 	b.serve(mux, rebuilderdV0+"pkgs/list", download, b.packageList)
-	b.serve(mux, rebuilderdV0+"builds/{id}/log", download, b.rebuildLog)
+	b.serve(mux, rebuilderdV0+"builds/{id}/log", download, b.fileOf(buildV0, b.rebuildLog))
+	b.serve(mux, rebuilderdV0+"builds/{id}/diffoscope", download, b.fileOf(buildV0, b.diffoscope))
+	b.serve(mux, rebuilderdV0+"builds/{id}/attestation", download, b.fileOf(buildV0, b.attestation))
 	b.serve(mux, rebuilderdV0+"dashboard", asJSON, b.countPackages)
 	b.serve(mux, rebuilderdV0+"workers", asJSON, b.workersV0)
 	b.serve(mux, rebuilderdV0+"public-keys", asJSON, b.linkKeys)
@@ -47,6 +49,12 @@ func (b *Board) serveRebuilderdV0(mux *http.ServeMux) {
 		}
 		b.fail(w, r, errNothing)
 	})
+}
+
+// buildV0 finds the package that a path names. In version 0 a build has one attestation and
+// one output of diffoscope, so each package is a build of its own.
+func buildV0(in *inventory, r *http.Request) (binaryPackage, error) {
+	return find(in.packages, r, "id")
 }
 
 // packageV0 is a binaryPackage in version 0.
@@ -94,7 +102,7 @@ func (in *inventory) list(r *http.Request, wanted url.Values) (file, error) {
 	for _, p := range narrow(in.packages, wanted) {
 		packages = append(packages, packageV0{
 			Name: p.Name, Version: p.Version, Status: p.Status, Distro: p.Distribution, Suite: p.Release, Architecture: p.Architecture,
-			ArtifactURL: p.URL, BuildID: p.BuildID, BuiltAt: p.builtAt,
+			ArtifactURL: p.URL, BuildID: p.ID, BuiltAt: p.builtAt, HasDiffoscope: p.DiffoscopeLogID != nil, HasAttestation: p.AttestationLogID != nil,
 		})
 	}
 	data, err := json.Marshal(packages)

@@ -5,10 +5,12 @@ import (
 	"maps"
 	"net/http"
 	"slices"
+
+	"github.com/reprosign/reprosign/attest"
 )
 
 // binaryPackage is a file that people install. It has an artifact id only if it has an
-// attestation: repro-threshold gives up on a host at the first one that is missing.
+// attestation, or from numberCompared.
 type binaryPackage struct {
 	numbered
 
@@ -28,7 +30,9 @@ type binaryPackage struct {
 	LastSeen         *string `json:"last_seen"`
 	SeenInLastSync   bool    `json:"seen_in_last_sync"`
 
-	builtAt *string
+	builtAt    *string
+	releaseID  attest.Digest
+	comparison int // its number in the release
 }
 
 type sourcePackage struct {
@@ -121,10 +125,11 @@ func (b *Board) serveRebuilderdV1(mux *http.ServeMux) {
 	b.serve(mux, v1+"packages/source/{id}", asJSON, oneOf(known(b, sourcesOf)))
 	b.serve(mux, v1+"builds", asJSON, listOf(known(b, builds)))
 	b.serve(mux, v1+"builds/{id}", asJSON, oneOf(known(b, builds)))
-	b.serve(mux, v1+"builds/{id}/log", download, b.rebuildLog)
+	b.serve(mux, v1+"builds/{id}/log", download, b.fileOf(buildV1, b.rebuildLog))
 	b.serve(mux, v1+"builds/{id}/artifacts", asJSON, b.buildArtifacts)
 	b.serve(mux, v1+"builds/{id}/artifacts/{artifact}", asJSON, b.buildArtifact)
-	b.serve(mux, v1+"builds/{id}/artifacts/{artifact}/attestation", download, b.attestation)
+	b.serve(mux, v1+"builds/{id}/artifacts/{artifact}/attestation", download, b.fileOf(artifactV1, b.attestation))
+	b.serve(mux, v1+"builds/{id}/artifacts/{artifact}/diffoscope", download, b.fileOf(artifactV1, b.diffoscope))
 	b.serve(mux, v1+"queue", asJSON, listOf(b.queue))
 	b.serve(mux, v1+"queue/{id}", asJSON, oneOf(b.queue))
 	b.serve(mux, v1+"workers", asJSON, listOf(b.workers))
@@ -196,6 +201,29 @@ func sourcesOf(in *inventory) []sourcePackage {
 	return sources
 }
 
+// buildV1 finds one of the packages of the build that a path names.
+func buildV1(in *inventory, r *http.Request) (binaryPackage, error) {
+	id, err := numberIn(r, "id")
+	i := slices.IndexFunc(in.packages, func(p binaryPackage) bool { return p.BuildID == id })
+	if err != nil || i < 0 {
+		return binaryPackage{}, errNothing
+	}
+	return in.packages[i], nil
+}
+
+// artifactV1 finds the package that a path names as an artifact of a build.
+func artifactV1(in *inventory, r *http.Request) (binaryPackage, error) {
+	id, err := numberIn(r, "id")
+	if err != nil {
+		return binaryPackage{}, err
+	}
+	p, err := find(in.packages, r, "artifact")
+	if err != nil || p.BuildID != id {
+		return binaryPackage{}, errNothing
+	}
+	return p, nil
+}
+
 func (b *Board) artifactsOfBuild(r *http.Request) ([]rebuildArtifact, error) {
 	id, err := numberIn(r, "id")
 	if err != nil {
@@ -208,7 +236,9 @@ func (b *Board) artifactsOfBuild(r *http.Request) ([]rebuildArtifact, error) {
 	var artifacts []rebuildArtifact
 	for _, p := range in.packages {
 		if p.BuildID == id {
-			artifacts = append(artifacts, rebuildArtifact{numbered: p.numbered, Name: p.Name, HasAttestation: p.ArtifactID != nil, Status: p.Status})
+			artifacts = append(artifacts, rebuildArtifact{
+				numbered: p.numbered, Name: p.Name, HasDiffoscope: p.DiffoscopeLogID != nil, HasAttestation: p.AttestationLogID != nil, Status: p.Status,
+			})
 		}
 	}
 	if artifacts == nil {

@@ -140,7 +140,19 @@ func dropOldest(ctx context.Context, tx pgx.Tx, total int64) error {
 	if err != nil || len(dropped) == 0 {
 		return err
 	}
-	_, err = tx.Exec(ctx, `DELETE FROM build_pieces WHERE file = ANY($1)`, dropped)
+	if _, err := tx.Exec(ctx, `DELETE FROM build_pieces WHERE file = ANY($1)`, dropped); err != nil {
+		return err
+	}
+	return noteComparisons(ctx, tx, dropped...)
+}
+
+// noteComparisons gives the list of packages a new time, as its triggers do, if the text of a
+// comparison is among some files that came or went: the list says which packages have one.
+// It comes last in a transaction, since others wait for the row.
+func noteComparisons(ctx context.Context, tx pgx.Tx, files ...int64) error {
+	_, err := tx.Exec(ctx, `
+		UPDATE package_list SET changed_at = GREATEST(date_trunc('second', clock_timestamp()), changed_at + interval '1 second')
+		 WHERE EXISTS (SELECT FROM build_files WHERE id = ANY($1) AND kind = 'comparison' AND (whole OR dropped))`, files)
 	return err
 }
 
@@ -220,8 +232,10 @@ func completeFile(ctx context.Context, tx pgx.Tx, id int64, f bus.BuildFile) (wr
 		return false, err
 	}
 	if f.Kind == bus.FileComparison {
-		_, err = tx.Exec(ctx, `UPDATE comparisons SET claimable_at = NULL WHERE release = $1 AND text = $2`, f.Release[:], id)
-		return false, err
+		if _, err := tx.Exec(ctx, `UPDATE comparisons SET claimable_at = NULL WHERE release = $1 AND text = $2`, f.Release[:], id); err != nil {
+			return false, err
+		}
+		return false, noteComparisons(ctx, tx, id)
 	}
 	return false, makeClaimable(ctx, tx, f.Release)
 }
@@ -269,7 +283,10 @@ func (w *Writer) FinishComparison(ctx context.Context, rebuilder string, r bus.C
 		_, err = tx.Exec(ctx, `
 			UPDATE comparisons c SET outcome = $3, text = $4, claimable_at = CASE WHEN f.whole THEN NULL ELSE c.claimable_at END
 			  FROM build_files f WHERE c.release = $1 AND c.number = $2 AND f.id = $4`, r.Release[:], r.Number, r.Outcome, text)
-		return err
+		if err != nil {
+			return err
+		}
+		return noteComparisons(ctx, tx, text) // an earlier try may have brought it
 	})
 }
 

@@ -22,14 +22,18 @@ func (r *Reader) PackagesChanged(ctx context.Context) (time.Time, error) {
 func (r *Reader) Rebuilds(ctx context.Context) ([]coordinator.Rebuild, error) {
 	rows, err := r.pool.Query(ctx, `
 		SELECT id, build, release, suite, source, source_version, built_for, kind, package, version, architecture, result, state, opened_at, built_at,
-		       EXISTS (SELECT FROM links l WHERE l.package = rebuilds.id)
-		  FROM rebuilds ORDER BY package COLLATE "C", id`)
+		       EXISTS (SELECT FROM links l WHERE l.package = rebuilds.id), COALESCE(compared.number, 0)
+		  FROM rebuilds
+		  LEFT JOIN (SELECT p.id, min(c.number) AS number
+		               FROM comparisons c JOIN packages p ON p.release = c.release AND p.file = c.name
+		              WHERE c.outcome = 'compared' AND c.size > 0 GROUP BY p.id) compared USING (id)
+		 ORDER BY package COLLATE "C", id`)
 	found, err := collect(rows, err, func(row pgx.CollectableRow) (coordinator.Rebuild, error) {
 		var b coordinator.Rebuild
 		var opened time.Time
 		var built *time.Time
 		err := row.Scan(&b.ID, &b.Build, digest{&b.Release}, &b.Suite, &b.Source, &b.SourceVersion, &b.BuiltFor, &b.Kind, &b.Name, &b.Version,
-			&b.Architecture, &b.Result, &b.State, &opened, &built, &b.HasLink)
+			&b.Architecture, &b.Result, &b.State, &opened, &built, &b.HasLink, &b.Comparison)
 		b.Opened, b.Built = attest.At(opened), atOrZero(built)
 		return b, err
 	})
