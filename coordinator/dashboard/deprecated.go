@@ -38,6 +38,10 @@ func (withoutLists) Listing(context.Context, coordinator.Filter, int) ([]coordin
 	return nil, nil
 }
 
+func (withoutLists) Parts(context.Context, []attest.Digest) (map[attest.Digest]string, error) {
+	return nil, nil //nolint:nilnil // an empty map
+}
+
 func (withoutLists) NewestComplaints(context.Context, int) ([]coordinator.ComplaintView, error) {
 	return nil, nil
 }

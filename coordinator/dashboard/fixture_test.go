@@ -145,7 +145,7 @@ func (h *house) open(source, version string) coordinator.NewRelease {
 
 // claim opens attempt 1 of a request with a claim, unless that is nil. Claims about some
 // files are about published ones.
-func (h *house) claim(source, version string, claim *attest.Claim) coordinator.NewRelease {
+func (h *house) claim(source, version string, claim *attest.Claim, changes ...func(*attest.Request)) coordinator.NewRelease {
 	h.t.Helper()
 	r := attest.Request{
 		Publisher: h.world.Publisher.Name(), Suite: evidencetest.Suite, Source: source, Version: version, Architecture: "amd64",
@@ -153,6 +153,9 @@ func (h *house) claim(source, version string, claim *attest.Claim) coordinator.N
 	}
 	if claim != nil {
 		r.Claim, r.ClaimPublic = claim.Digest(), claim.Files != nil
+	}
+	for _, change := range changes {
+		change(&r)
 	}
 	request, err := r.Seal(h.world.Publisher)
 	must(h.t, err)

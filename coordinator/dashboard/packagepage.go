@@ -24,7 +24,7 @@ type PackagePage struct {
 	Name      string         `json:"name"`
 	Sources   []string       `json:"sources,omitzero"` // of the binary package, if it has another name
 	Binaries  []string       `json:"binaries,omitzero"`
-	Latest    []Latest       `json:"latest"` // of each suite and architecture
+	Latest    []Latest       `json:"latest"` // of each suite, architecture and part
 	Releases  []PackageBuild `json:"releases"`
 	Truncated bool           `json:"truncated,omitzero"` // there are older ones
 	More      bool           `json:"-"`                  // there are more binary packages
@@ -50,6 +50,15 @@ type PackageBuild struct {
 	Architecture string            `json:"architecture"`
 	State        coordinator.State `json:"state"`
 	Opened       attest.Time       `json:"opened"`
+	Part         string            `json:"part,omitzero"` // any or all, if it builds only these packages of a Debian source
+}
+
+// Target names what the release builds for: the architecture, with the part if it has one.
+func (b PackageBuild) Target() string {
+	if b.Part == "" {
+		return b.Architecture
+	}
+	return b.Architecture + " (build " + b.Part + ")"
 }
 
 var errNoPackage = &problem{
@@ -65,8 +74,12 @@ func (b *Board) packagePage(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	parts, err := b.reader.Parts(r.Context(), idsOf(releases))
+	if err != nil {
+		return nil, err
+	}
 	for _, l := range releases {
-		p.Releases = append(p.Releases, PackageBuild{l.Release, l.Suite, l.Source, l.Version, l.Architecture, l.State, l.Opened})
+		p.Releases = append(p.Releases, PackageBuild{l.Release, l.Suite, l.Source, l.Version, l.Architecture, l.State, l.Opened, parts[l.Release]})
 	}
 	filter := coordinator.PackageFilter{Name: p.Name}
 	if len(releases) > 0 {
@@ -82,7 +95,7 @@ func (b *Board) packagePage(r *http.Request) (any, error) {
 			continue
 		}
 		p.Sources = append(p.Sources, f.Source)
-		p.Releases = append(p.Releases, PackageBuild{f.Release, f.Suite, f.Source, f.Version, f.Architecture, f.State, f.Opened})
+		p.Releases = append(p.Releases, PackageBuild{f.Release, f.Suite, f.Source, f.Version, f.Architecture, f.State, f.Opened, ""})
 	}
 	if len(p.Releases) == 0 {
 		return nil, errNoPackage
@@ -100,11 +113,15 @@ func (b *Board) packagePage(r *http.Request) (any, error) {
 	return p, b.latest(r, &p)
 }
 
-// latest says what became of the newest release of each suite and architecture.
+// latest says what became of the newest version in each suite and architecture: of the last
+// release of each of its parts.
 func (b *Board) latest(r *http.Request, p *PackagePage) error {
 	var ids []attest.Digest
 	for _, build := range p.Releases {
-		if !slices.ContainsFunc(p.Latest, func(l Latest) bool { return l.Suite == build.Suite && l.Architecture == build.Architecture }) {
+		replaces := func(l Latest) bool {
+			return l.Suite == build.Suite && l.Architecture == build.Architecture && (l.Version != build.Version || l.Part == build.Part)
+		}
+		if !slices.ContainsFunc(p.Latest, replaces) {
 			p.Latest, ids = append(p.Latest, Latest{PackageBuild: build, By: []string{}}), append(ids, build.Release)
 		}
 	}
@@ -132,17 +149,17 @@ func (b *Board) latest(r *http.Request, p *PackagePage) error {
 	return nil
 }
 
-// Architectures returns the architectures of the releases, sorted.
-func (p PackagePage) Architectures() []string {
+// Targets returns the targets of the releases, sorted.
+func (p PackagePage) Targets() []string {
 	var all []string
 	for _, r := range p.Releases {
-		all = append(all, r.Architecture)
+		all = append(all, r.Target())
 	}
 	slices.Sort(all)
 	return slices.Compact(all)
 }
 
-// PackageRow is a version of a package in a suite, with a release for each architecture.
+// PackageRow is a version of a package in a suite, with a release for each target.
 type PackageRow struct {
 	Version, Suite string
 	Cells          []*PackageBuild // nil where there is none
@@ -151,14 +168,14 @@ type PackageRow struct {
 // Rows returns the versions, newest first. Of several attempts the newest is shown.
 func (p PackagePage) Rows() []PackageRow {
 	var rows []PackageRow
-	architectures := p.Architectures()
+	targets := p.Targets()
 	for i := range p.Releases {
 		r := &p.Releases[i]
 		at := slices.IndexFunc(rows, func(row PackageRow) bool { return row.Version == r.Version && row.Suite == r.Suite })
 		if at < 0 {
-			at, rows = len(rows), append(rows, PackageRow{r.Version, r.Suite, make([]*PackageBuild, len(architectures))})
+			at, rows = len(rows), append(rows, PackageRow{r.Version, r.Suite, make([]*PackageBuild, len(targets))})
 		}
-		if column := slices.Index(architectures, r.Architecture); rows[at].Cells[column] == nil {
+		if column := slices.Index(targets, r.Target()); rows[at].Cells[column] == nil {
 			rows[at].Cells[column] = r
 		}
 	}

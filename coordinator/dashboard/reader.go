@@ -90,6 +90,9 @@ type ListReader interface {
 	OpenReleases(ctx context.Context) ([]coordinator.OpenRelease, error)
 	// Listing lists releases as Releases does, in the few words of the list of all.
 	Listing(ctx context.Context, f coordinator.Filter, limit int) ([]coordinator.Listed, error)
+	// Parts returns "any" or "all" for those of some releases that build only these packages of
+	// a Debian source.
+	Parts(ctx context.Context, releases []attest.Digest) (map[attest.Digest]string, error)
 	// NextDeadlines lists the releases that are open, in the order of their deadlines.
 	NextDeadlines(ctx context.Context, limit int) ([]coordinator.Listed, error)
 	// NewestComplaints returns complaints about any release, newest first.

@@ -74,6 +74,24 @@ func (r *Reader) Listing(ctx context.Context, f coordinator.Filter, limit int) (
 	return r.listed(ctx, fmt.Sprintf("%s%s ORDER BY opened_at DESC, id DESC LIMIT $%d", from, where, len(c.args)), c.args...)
 }
 
+// Parts returns "any" or "all" for those of some releases that build only these packages of a
+// Debian source.
+func (r *Reader) Parts(ctx context.Context, releases []attest.Digest) (map[attest.Digest]string, error) {
+	const doing = "reading which packages releases build"
+	rows, err := r.pool.Query(ctx, `SELECT release, part FROM parts WHERE release = ANY($1)`, column(releases))
+	if err != nil {
+		return nil, wrap(doing, err)
+	}
+	parts := map[attest.Digest]string{}
+	var release attest.Digest
+	var part string
+	_, err = pgx.ForEachRow(rows, []any{digest{&release}, &part}, func() error {
+		parts[release] = part
+		return nil
+	})
+	return parts, wrap(doing, err)
+}
+
 // NextDeadlines lists at most limit releases that are open, in the order of their deadlines.
 func (r *Reader) NextDeadlines(ctx context.Context, limit int) ([]coordinator.Listed, error) {
 	return r.listed(ctx, `listing WHERE state IN ('building', 'held') ORDER BY deadline LIMIT $1`, limit)

@@ -78,9 +78,9 @@ func insertRequest(ctx context.Context, tx pgx.Tx, s coordinator.Submission, enc
 	b := &pgx.Batch{}
 	r := s.Request
 	exec(b, `
-		INSERT INTO requests (digest, envelope, publisher, suite, source, version, architecture, claimed, claim_public)
-		VALUES ($1::bytea, $2, $3, $4, $5, $6, $7, $8, $9)`,
-		s.Digest[:], encoded, r.Publisher, r.Suite, r.Source, r.Version, r.Architecture, !r.Claim.IsZero(), r.ClaimPublic)
+		INSERT INTO requests (digest, envelope, publisher, suite, source, version, architecture, claimed, claim_public, build)
+		VALUES ($1::bytea, $2, $3, $4, $5, $6, $7, $8, $9, $10)`,
+		s.Digest[:], encoded, r.Publisher, r.Suite, r.Source, r.Version, r.Architecture, !r.Claim.IsZero(), r.ClaimPublic, r.Recipe.Parameters["build"])
 	if s.Claim != nil {
 		if err := insertClaim(b, s.Digest, *s.Claim); err != nil {
 			return err
