@@ -29,7 +29,8 @@ var badgeParameters = parameters{
 }
 
 // badge draws what is known of the newest version of a package, for pages elsewhere. If the
-// package is in several suites or architectures, it is about the release that was opened last.
+// package is in several suites or architectures, it is about the release that was opened last,
+// unless the same version differs in another of them.
 func (b *Board) badge(r *http.Request) (any, error) {
 	if r.PathValue("file") != "badge.svg" {
 		return nil, errNoPage
@@ -46,6 +47,11 @@ func (b *Board) badge(r *http.Request) (any, error) {
 	var newest coordinator.PackageView
 	for _, p := range found {
 		if p.Opened >= newest.Opened {
+			newest = p
+		}
+	}
+	for _, p := range found {
+		if p.Version == newest.Version && p.Result == coordinator.ResultDiffers && newest.State != coordinator.Withdrawn {
 			newest = p
 		}
 	}

@@ -94,3 +94,12 @@ func TestBadgesSayWhatIsKnownOfTheNewestVersion(t *testing.T) {
 		t.Errorf("another file: status %d", a.status)
 	}
 }
+
+func TestABadgeDoesNotHideAnArchitectureThatDiffers(t *testing.T) {
+	h := newHouse(t)
+	first := h.open("hello", "1.0")
+	later := h.open("hello-cross", "1.0")
+	h.signedAndConflict(later.ID, first.ID, "hello_1.0_arm64.deb", "hello_1.0_amd64.deb")
+	wantText(t, h.page("/api/v1/packages/hello/badge.svg"), "does not reproduce yet")
+	wantText(t, h.page("/api/v1/packages/hello/badge.svg?architecture=arm64"), "reproducible: signed")
+}
