@@ -31,6 +31,8 @@ type PackageView struct {
 type PackageFilter struct {
 	Suite, Source, File, Name, Version, Architecture string
 	Newest                                           bool // only the newest of each
+	// Reverse lists from the end: of one package, the file that was added last comes first.
+	Reverse bool
 	// After continues a list behind its last package.
 	After PackagePosition
 }

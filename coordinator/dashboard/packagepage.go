@@ -2,6 +2,7 @@ package dashboard
 
 import (
 	"cmp"
+	"context"
 	"net/http"
 	"slices"
 
@@ -81,11 +82,7 @@ func (b *Board) packagePage(r *http.Request) (any, error) {
 	for _, l := range releases {
 		p.Releases = append(p.Releases, PackageBuild{l.Release, l.Suite, l.Source, l.Version, l.Architecture, l.State, l.Opened, parts[l.Release]})
 	}
-	filter := coordinator.PackageFilter{Name: p.Name}
-	if len(releases) > 0 {
-		filter = coordinator.PackageFilter{Source: p.Name, Newest: true}
-	}
-	files, err := b.reader.Packages(r.Context(), filter, packageFiles)
+	files, err := b.filesOf(r.Context(), p.Name, len(releases) > 0)
 	if err != nil {
 		return nil, err
 	}
@@ -107,10 +104,27 @@ func (b *Board) packagePage(r *http.Request) (any, error) {
 	slices.SortStableFunc(p.Releases, func(a, b PackageBuild) int { // an old version may be submitted later
 		return cmp.Or(packaging.CompareVersions(b.Version, a.Version), int(b.Opened-a.Opened))
 	})
+	if err := b.latest(r, &p); err != nil {
+		return nil, err
+	}
 	if len(p.Releases) > packageReleases {
 		p.Releases, p.Truncated = p.Releases[:packageReleases], true
 	}
-	return p, b.latest(r, &p)
+	return p, nil
+}
+
+// filesOf returns the newest files of a source. Of a binary package it returns the files that
+// were added last, and the newest of each suite and architecture, however old they are.
+func (b *Board) filesOf(ctx context.Context, name string, source bool) ([]coordinator.PackageView, error) {
+	if source {
+		return b.reader.Packages(ctx, coordinator.PackageFilter{Source: name, Newest: true}, packageFiles)
+	}
+	last, err := b.reader.Packages(ctx, coordinator.PackageFilter{Name: name, Reverse: true}, packageFiles)
+	if err != nil || len(last) < packageFiles {
+		return last, err
+	}
+	newest, err := b.reader.Packages(ctx, coordinator.PackageFilter{Name: name, Newest: true}, packageFiles)
+	return append(newest, slices.DeleteFunc(last, func(p coordinator.PackageView) bool { return p.Newest })...), err
 }
 
 // latest says what became of the newest version in each suite and architecture: of the last

@@ -44,3 +44,18 @@ func TestASignedPartOfASourceDoesNotHideAConflictOfTheOther(t *testing.T) {
 		t.Errorf("after a version that is built as a whole: %+v", p.Latest)
 	}
 }
+
+func TestThePageOfABinaryPackageWithALongHistoryShowsItsEnd(t *testing.T) {
+	h := newHouse(t)
+	h.signed("0.9", build(t, "x", "libhello_0.9_i386.deb"), nil)
+	h.catalogue()
+	var files []string
+	for i := range 250 {
+		files = append(files, fmt.Sprintf("libhello_1.%d_amd64.deb", 100+i))
+	}
+	h.signed("1.0", build(t, "x", files...), nil)
+	h.catalogue()
+	page := h.page("/packages/libhello")
+	wantText(t, page, ">1.349</a> for amd64", ">0.9</a> for i386", `<th scope="row">1.348</th>`)
+	wantText(t, page, `href="/releases?source=hello"`)
+}

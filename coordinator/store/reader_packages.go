@@ -54,14 +54,18 @@ func (r *Reader) Packages(ctx context.Context, f coordinator.PackageFilter, limi
 	if f.Newest {
 		c.add("newest")
 	}
+	order, behind := "package, id", ">"
+	if f.Reverse {
+		order, behind = "package DESC, id DESC", "<"
+	}
 	if f.After != (coordinator.PackagePosition{}) {
-		c.add("(package, id) > ($%d, $%d)", f.After.Name, f.After.ID)
+		c.add("(package, id) "+behind+" ($%d, $%d)", f.After.Name, f.After.ID)
 	}
 	where := c.where()
 	c.args = append(c.args, limit)
 	rows, err := r.pool.Query(ctx, fmt.Sprintf(`
 		SELECT id, release, suite, source, file, kind, package, version, architecture, result, sha256, opened_at, newest, state
-		  FROM packages%s ORDER BY package, id LIMIT $%d`, where, len(c.args)), c.args...)
+		  FROM packages%s ORDER BY %s LIMIT $%d`, where, order, len(c.args)), c.args...)
 	found, err := collect(rows, err, func(row pgx.CollectableRow) (coordinator.PackageView, error) {
 		var p coordinator.PackageView
 		var opened time.Time
