@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
@@ -143,11 +144,33 @@ func attention(o *overview, now attest.Time) []Notice {
 				r.Deadline.Time().Format("2006-01-02 15:04 UTC"))
 		}
 	}
+	notices = append(notices, dissent(o, now)...)
 	conflicts := 0
 	for _, r := range o.releases {
 		if r.State == coordinator.Conflict && r.Opened.Add(noticesLast) > now && conflicts < mostNotices {
 			conflicts++
 			add("Builds differ", "/releases/"+r.Release.String(), "%s %s (%s) does not reproduce yet.", r.Source, r.Version, r.Architecture)
+		}
+	}
+	return notices
+}
+
+// dissent points to releases that were decided although some rebuilders built other files.
+func dissent(o *overview, now attest.Time) []Notice {
+	var notices []Notice
+	for _, r := range o.releases {
+		if r.State != coordinator.Signed && r.State != coordinator.Logged || r.Opened.Add(noticesLast) <= now {
+			continue
+		}
+		var others []string
+		for _, v := range o.votes[r.Release] {
+			if v.View == policy.ViewDiffers || v.View == policy.ViewEquivocated {
+				others = append(others, v.Rebuilder)
+			}
+		}
+		if len(others) > 0 && len(notices) < mostNotices {
+			text := fmt.Sprintf("%s %s (%s) was agreed on, but %s built other files.", r.Source, r.Version, r.Architecture, strings.Join(others, ", "))
+			notices = append(notices, Notice{"Dissent", text, "/releases/" + r.Release.String()})
 		}
 	}
 	return notices

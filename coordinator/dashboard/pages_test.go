@@ -179,6 +179,16 @@ func TestTheFirstPageShowsWhatNeedsAttention(t *testing.T) {
 	}
 }
 
+func TestDissentOnASignedReleaseNeedsAttention(t *testing.T) {
+	h := newHouse(t)
+	other := build(t, "other", "hello.deb")
+	h.signed("0.9", build(t, "x", "old.deb"), func(id attest.Digest) { h.report(id, 3, attest.BuildFailed) })
+	h.signed("1.0", build(t, "x", "hello.deb"), func(id attest.Digest) { h.vote(id, 3, other) })
+	page := h.page("/")
+	wantText(t, page, "hello 1.0 (amd64) was agreed on, but rebuilder-4 built other files.")
+	refuseText(t, page, "0.9 (amd64) was agreed on")
+}
+
 func TestEntriesOfTheLogSayWhatTheyAreAbout(t *testing.T) {
 	h := newHouse(t)
 	signed := h.signed("1.0", build(t, "content", "hello_1.0_amd64.deb"), nil)
