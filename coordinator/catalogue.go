@@ -47,9 +47,9 @@ type Package struct {
 	SHA256       attest.Digest // of the agreed file, else of the publisher's, else zero
 }
 
-// DifferingFile is a file that somebody built and that is not the agreed one.
+// DifferingFile is a file that somebody built or published, and that is not the agreed one.
 type DifferingFile struct {
-	Set    attest.Digest
+	Set    attest.Digest // zero if it was published and nobody built it
 	Name   string
 	SHA256 attest.Digest
 }
@@ -82,8 +82,8 @@ func (c *Coordinator) catalogue(ctx context.Context) error {
 
 // Describe lists the files of a release: all that were agreed on or, without a decision, all
 // that anybody built or claimed. It also lists the files that are not the agreed ones; without
-// a decision these are all that were built. Of a secret claim it tells only which of the
-// built files differ from it.
+// a decision these are all that were built or published. Of a secret claim it tells only which
+// of the built files differ from it.
 func Describe(d Disclosed) ([]Package, []DifferingFile) {
 	agreed := digestsOf(d.Built[d.Decided])
 	var differing []DifferingFile
@@ -106,6 +106,9 @@ func Describe(d Disclosed) ([]Package, []DifferingFile) {
 	for _, a := range d.Claimed {
 		if !d.Blind {
 			claimed[a.Name] = a.SHA256
+			if !contents[a.Name][a.SHA256] {
+				differing = append(differing, DifferingFile{Name: a.Name, SHA256: a.SHA256})
+			}
 		}
 		if !d.Blind || contents[a.Name] != nil {
 			note(a)

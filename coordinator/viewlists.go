@@ -43,11 +43,11 @@ type PackagePosition struct {
 	ID   int32
 }
 
-// FoundFile is a file that somebody built and that is not the agreed one.
+// FoundFile is a file that somebody built or published, and that is not the agreed one.
 type FoundFile struct {
 	Release attest.Digest
 	Name    string
-	Set     attest.Digest
+	Set     attest.Digest // zero if it was published and nobody built it
 }
 
 // Listed is a release as the list of all has it.

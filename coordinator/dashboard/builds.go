@@ -110,10 +110,12 @@ type AskedFile struct {
 	SHA256 attest.Digest `json:"sha256"`
 	Agreed bool          `json:"agreed"`
 	By     []string      `json:"by,omitzero"` // rebuilders that built it
+	// OnlyPublished says that this is the published file, and that no rebuilder got it.
+	OnlyPublished bool `json:"onlyPublished,omitzero"`
 }
 
 // askedFile reads the file that the URL names, nil if it is not in the release.
-func askedFile(r *http.Request, v *coordinator.View, sets map[attest.Digest]attest.Artifacts) (*AskedFile, error) {
+func (b *Board) askedFile(r *http.Request, v *coordinator.View, sets map[attest.Digest]attest.Artifacts) (*AskedFile, error) {
 	text := r.URL.Query().Get("file")
 	if text == "" || !v.Disclosed {
 		return nil, nil //nolint:nilnil // nobody asked
@@ -139,7 +141,16 @@ func askedFile(r *http.Request, v *coordinator.View, sets map[attest.Digest]atte
 			asked.By = append(asked.By, vote.Rebuilder)
 		}
 	}
-	return asked, nil
+	if asked != nil {
+		return asked, nil
+	}
+	published, err := b.reader.Published(r.Context(), v.Release)
+	for _, a := range published {
+		if a.SHA256 == digest {
+			return &AskedFile{Name: a.Name, SHA256: digest, OnlyPublished: true}, nil
+		}
+	}
+	return nil, err
 }
 
 // Example returns the file that the commands on the page are about: the one with the name of

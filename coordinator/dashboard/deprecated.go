@@ -28,6 +28,10 @@ func (withoutLists) DifferingFile(context.Context, attest.Digest) (coordinator.F
 	return coordinator.FoundFile{}, coordinator.ErrNotFound
 }
 
+func (withoutLists) Published(context.Context, attest.Digest) (attest.Artifacts, error) {
+	return nil, nil
+}
+
 func (withoutLists) Days(context.Context, time.Time) ([]coordinator.DayCount, error) { return nil, nil }
 
 func (withoutLists) VotesOf(context.Context, []attest.Digest) (map[attest.Digest][]coordinator.VoteView, error) {

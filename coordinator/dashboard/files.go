@@ -175,7 +175,7 @@ func foundIn(v *coordinator.View) Found {
 	return Found{Schema: "reprosign.artifact.v1", State: v.State, Release: v.Release, Suite: v.Suite, Source: v.Source, Version: v.Version}
 }
 
-// differing answers for a file that somebody built and that is not the agreed one.
+// differing answers for a file that somebody built or published, and that is not the agreed one.
 func (b *Board) differing(ctx context.Context, sum attest.Digest) (any, error) {
 	at, err := b.reader.DifferingFile(ctx, sum)
 	if err != nil {
@@ -189,17 +189,23 @@ func (b *Board) differing(ctx context.Context, sum attest.Digest) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	for _, a := range sets[at.Set] {
+	files, warning := sets[at.Set], "The rebuilders did not agree on this file. At least one of them built it"
+	switch {
+	case at.Set.IsZero():
+		if files, err = b.reader.Published(ctx, at.Release); err != nil {
+			return nil, err
+		}
+		warning = "No rebuilder got this file. It is the published one"
+	case len(v.Artifacts) > 0:
+		warning = "This is not the file that the rebuilders agreed on. At least one of them built it"
+	}
+	for _, a := range files {
 		if a.SHA256 != sum {
 			continue
 		}
 		out := foundIn(v)
 		out.Artifact = artifactOf(at.Release, coordinator.ArtifactView{Artifact: a})
-		what := fmt.Sprintf("the release of %s %s (%s) in %s", v.Source, v.Version, v.Architecture, v.Suite)
-		out.Warning = "The rebuilders did not agree on this file. At least one of them built it for " + what + "."
-		if len(v.Artifacts) > 0 {
-			out.Warning = "This is not the file that the rebuilders agreed on. At least one of them built it for " + what + "."
-		}
+		out.Warning = fmt.Sprintf("%s for the release of %s %s (%s) in %s.", warning, v.Source, v.Version, v.Architecture, v.Suite)
 		return out, nil
 	}
 	return nil, errNotFound

@@ -66,8 +66,10 @@ type ListReader interface {
 	Packages(ctx context.Context, f coordinator.PackageFilter, limit int) ([]coordinator.PackageView, error)
 	// NamesLike returns names of packages that begin with a text, in any case.
 	NamesLike(ctx context.Context, start string, limit int) ([]string, error)
-	// DifferingFile returns where a file was built that is not the agreed one.
+	// DifferingFile returns where a file was built or published that is not the agreed one.
 	DifferingFile(ctx context.Context, sha256 attest.Digest) (coordinator.FoundFile, error)
+	// Published returns the files that the request of a release claims, if they are public.
+	Published(ctx context.Context, release attest.Digest) (attest.Artifacts, error)
 	// Days counts releases by the day on which they were opened, by suite and by state.
 	Days(ctx context.Context, since time.Time) ([]coordinator.DayCount, error)
 	// VotesOf returns what every invited rebuilder did for each of several releases.

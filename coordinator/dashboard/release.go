@@ -166,7 +166,7 @@ func (b *Board) release(r *http.Request) (any, error) {
 		}
 		showWork(id, out.Votes, work)
 	}
-	if out.Asked, err = askedFile(r, v, sets); err != nil {
+	if out.Asked, err = b.askedFile(r, v, sets); err != nil {
 		return nil, err
 	}
 	if v.LogIndex >= 0 {

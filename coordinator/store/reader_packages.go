@@ -77,14 +77,27 @@ func (r *Reader) Packages(ctx context.Context, f coordinator.PackageFilter, limi
 	return found, wrap("listing packages", err)
 }
 
-// DifferingFile returns where a file was built that is not the agreed one; ErrNotFound if
-// nobody built such a file, or if that may not be told yet.
+// DifferingFile returns where a file was built or published that is not the agreed one;
+// ErrNotFound if there is no such file, or if that may not be told yet.
 func (r *Reader) DifferingFile(ctx context.Context, sha256 attest.Digest) (coordinator.FoundFile, error) {
 	var f coordinator.FoundFile
 	err := r.pool.QueryRow(ctx, `
 		SELECT d.release, d.name, d.set_digest FROM differing_files d JOIN listing l ON l.id = d.release
-		 WHERE d.sha256 = $1 ORDER BY l.opened_at DESC, d.set_digest LIMIT 1`, sha256[:]).Scan(digest{&f.Release}, &f.Name, digest{&f.Set})
+		 WHERE d.sha256 = $1 ORDER BY l.opened_at DESC, d.set_digest DESC LIMIT 1`, sha256[:]).Scan(digest{&f.Release}, &f.Name, digest{&f.Set})
 	return f, wrap("looking for a file that differs", err)
+}
+
+// Published returns the files that the request of a release claims. It returns none under the
+// embargo, if the claim is blind, or if it names no single files.
+func (r *Reader) Published(ctx context.Context, release attest.Digest) (attest.Artifacts, error) {
+	doing := "reading the published files of release " + release.Short()
+	rows, err := r.pool.Query(ctx, `SELECT files FROM published WHERE release = $1`, release[:])
+	lists, err := collect(rows, err, pgx.RowTo[[]byte])
+	if err != nil || len(lists) == 0 {
+		return nil, wrap(doing, err)
+	}
+	files, err := attest.ParseArtifacts(lists[0])
+	return files, wrap(doing, err)
 }
 
 // NamesLike returns names of packages that begin with a text, in any case, at most limit.
