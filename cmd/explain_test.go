@@ -220,3 +220,27 @@ func TestAnAgentRunsDiffoscopeOnWhatRebuildersBuiltDifferently(t *testing.T) {
 		t.Errorf("diffoscope says %q, %v", text, err)
 	}
 }
+
+func TestLogsAreWantedIfRebuildersAgreeButNotWithTheClaim(t *testing.T) {
+	t.Parallel()
+	h := newHouse(t, houseOptions{rebuilders: 3, threshold: 2})
+	release := h.submit(t, h.request(t, "1.0", build(t, "1.0", "claimed", "hello.deb").artifacts))
+	text := []byte("the log")
+	for _, key := range h.Rebuilders[:2] {
+		h.publish(t, key.Name(), h.statement(t, release, key, build(t, "1.0", "rebuilt", "hello.deb"), func(r *attest.Rebuild) { r.Log = attest.SHA256(text) }))
+	}
+	h.awaitState(t, release, coordinator.Conflict)
+	name := h.Rebuilders[0].Name()
+	log := bus.BuildFile{Release: release, Kind: bus.FileLog, Name: name, File: bus.RepositoryFile{SHA256: attest.SHA256(text)}}
+	wantWanted(t, name, h.wanted(t, name, release), log)
+	if err := h.bring(t, name, log, text); err != nil {
+		t.Fatal(err)
+	}
+	status, err := h.publisher.Status(t.Context(), bus.StatusRequest{Release: release, Differences: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if d := status.Differences; d == nil || d.Builds[0].Log == nil || d.NotCompared == "" {
+		t.Errorf("differences: %+v", d)
+	}
+}

@@ -39,6 +39,8 @@ type ComparisonView struct {
 type BuildReader interface {
 	// Sets returns the artifact sets that were built, by set digest.
 	Sets(ctx context.Context, release attest.Digest) (map[attest.Digest]attest.Artifacts, error)
+	// Published returns the files that the request of a release claims, if they are public.
+	Published(ctx context.Context, release attest.Digest) (attest.Artifacts, error)
 	// Builds returns the statements of a release, by rebuilder.
 	Builds(ctx context.Context, release attest.Digest) ([]BuildView, error)
 	// Comparisons returns the comparisons of a release, by number.
@@ -59,22 +61,42 @@ func DifferencesOf(ctx context.Context, r BuildReader, release attest.Digest) (*
 	if err != nil {
 		return nil, err
 	}
+	published, err := r.Published(ctx, release)
+	if err != nil {
+		return nil, err
+	}
 	out := &bus.Differences{Builds: []bus.BuildOf{}, Environment: environmentRows(builds)}
 	for _, b := range builds {
 		out.Builds = append(out.Builds, bus.BuildOf{
 			Rebuilder: b.Rebuilder, Operator: b.Operator, View: string(b.View), Outcome: b.Rebuild.Outcome, Statement: b.Statement, Log: b.Log,
 		})
 	}
-	out.Files, out.Alike = differingFiles(builds, sets)
+	out.Files, out.Alike = differingFiles(builds, sets, published)
 	for i := range out.Files {
 		out.Files[i].Comparisons = comparisonsOf(out.Files[i], comparisons)
+	}
+	// If no file explains why a build differs, it differs from a claim whose files are not shown.
+	if slices.ContainsFunc(out.Files, onlyPublished) || len(out.Files) == 0 && anyDiffers(builds) {
+		out.NotCompared = claimNotCompared
 	}
 	return out, nil
 }
 
-// differingFiles returns the artifacts of which not all builds gave the same version, by
-// name, and the number of the others.
-func differingFiles(builds []BuildView, sets map[attest.Digest]attest.Artifacts) (differing []bus.DifferingFile, alike int) {
+const claimNotCompared = "The builds differ from the publisher's files. There is no comparison, because the coordinators have only the digests of these files. " +
+	"Read the build logs on the dashboard, or ask an operator for the rebuilt file and run diffoscope on both. Agents keep what they built for up to a week."
+
+func anyDiffers(builds []BuildView) bool {
+	return slices.ContainsFunc(builds, func(b BuildView) bool { return b.View == policy.ViewDiffers })
+}
+
+// onlyPublished reports whether a file has a version that no rebuilder got.
+func onlyPublished(f bus.DifferingFile) bool {
+	return slices.ContainsFunc(f.Versions, func(v bus.FileVersion) bool { return len(v.Rebuilders) == 0 })
+}
+
+// differingFiles returns the artifacts of which not all builds gave the same version, or the
+// published one, by name, and the number of the others.
+func differingFiles(builds []BuildView, sets map[attest.Digest]attest.Artifacts, published attest.Artifacts) (differing []bus.DifferingFile, alike int) {
 	differing = []bus.DifferingFile{}
 	agreed := map[attest.Digest]bool{} // files of the agreed set
 	files := map[string]*bus.DifferingFile{}
@@ -86,12 +108,16 @@ func differingFiles(builds []BuildView, sets map[attest.Digest]attest.Artifacts)
 		}
 		built = append(built, b.Rebuilder)
 		for _, a := range set {
-			if files[a.Name] == nil {
-				files[a.Name] = &bus.DifferingFile{Name: a.Name}
-			}
-			addVersion(files[a.Name], a, b.Rebuilder)
+			v := versionOf(files, a)
+			v.Rebuilders = append(v.Rebuilders, b.Rebuilder)
 			agreed[a.SHA256] = agreed[a.SHA256] || b.View == policy.ViewAgrees
 		}
+	}
+	if len(built) == 0 {
+		return differing, 0
+	}
+	for _, a := range published {
+		versionOf(files, a).Published = true
 	}
 	for _, name := range slices.Sorted(maps.Keys(files)) {
 		f := files[name]
@@ -121,13 +147,18 @@ func differingFiles(builds []BuildView, sets map[attest.Digest]attest.Artifacts)
 	return differing, alike
 }
 
-func addVersion(f *bus.DifferingFile, a attest.Artifact, rebuilder string) {
+// versionOf returns the version that an artifact is, and adds it to the files if it is new.
+func versionOf(files map[string]*bus.DifferingFile, a attest.Artifact) *bus.FileVersion {
+	if files[a.Name] == nil {
+		files[a.Name] = &bus.DifferingFile{Name: a.Name}
+	}
+	f := files[a.Name]
 	i := slices.IndexFunc(f.Versions, func(v bus.FileVersion) bool { return v.SHA256 == a.SHA256 })
 	if i < 0 {
 		i = len(f.Versions)
 		f.Versions = append(f.Versions, bus.FileVersion{SHA256: a.SHA256, Size: a.Size})
 	}
-	f.Versions[i].Rebuilders = append(f.Versions[i].Rebuilders, rebuilder)
+	return &f.Versions[i]
 }
 
 // Letter names the i-th version or build: A to Z, then AA, AB and so on.

@@ -41,7 +41,7 @@ func TestFirstVersionOfAFileIsTheAgreedOneOrThatOfMost(t *testing.T) {
 		got, alike := differingFiles([]BuildView{
 			build("alpha", test.alpha, 1), build("beta", policy.ViewDiffers, 2), build("gamma", policy.ViewDiffers, 2), build("delta", policy.ViewDiffers, 3),
 			build("failed", policy.ViewBuildFailed, 0),
-		}, sets)
+		}, sets, nil)
 		want := []bus.DifferingFile{{Name: "a", Versions: test.want, Absent: []string{"delta"}}, extra}
 		if diff := cmp.Diff(want, got); diff != "" || alike != 1 {
 			t.Errorf("%s: %d files are alike, want 1 (-want +got):\n%s", name, alike, diff)

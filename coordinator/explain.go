@@ -143,9 +143,10 @@ func (x *Explanation) list(ctx context.Context, r BuildReader) error {
 	if err != nil {
 		return err
 	}
-	differing, _ := differingFiles(builds, sets)
+	differing, _ := differingFiles(builds, sets, nil) // no rebuilder can bring a file that was only published
+	differ := len(differing) > 0 || anyDiffers(builds)
 	for _, b := range builds {
-		if !b.Rebuild.Log.IsZero() && (len(differing) > 0 || b.Rebuild.Outcome != attest.Built) {
+		if !b.Rebuild.Log.IsZero() && (differ || b.Rebuild.Outcome != attest.Built) {
 			x.Logs = append(x.Logs, WantedFile{x.file(bus.FileLog, b.Rebuilder, bus.RepositoryFile{SHA256: b.Rebuild.Log}), []string{b.Rebuilder}})
 		}
 	}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -99,6 +100,7 @@ func cleanDifferences(d *bus.Differences) *bus.Differences {
 			clean(&texts[i])
 		}
 	}
+	clean(&d.NotCompared)
 	for i := range d.Builds {
 		b := &d.Builds[i]
 		clean(&b.Rebuilder, &b.Operator, &b.View, (*string)(&b.Outcome))
@@ -133,7 +135,11 @@ func (a *app) printDifferences(d *bus.Differences) {
 	for _, f := range d.Files {
 		a.print("  %s differs:", f.Name)
 		for _, v := range f.Versions {
-			a.print("    %s  %s  built by %s", v.Letter, v.SHA256.Short(), strings.Join(v.Rebuilders, ", "))
+			from := "built by " + cmp.Or(strings.Join(v.Rebuilders, ", "), "no rebuilder")
+			if v.Published {
+				from = "published, " + from
+			}
+			a.print("    %s  %s  %s", v.Letter, v.SHA256.Short(), from)
 		}
 		if len(f.Absent) > 0 {
 			a.print("    not in the build of %s", strings.Join(f.Absent, ", "))
@@ -141,6 +147,9 @@ func (a *app) printDifferences(d *bus.Differences) {
 		for _, c := range f.Comparisons {
 			a.printComparison(c)
 		}
+	}
+	if d.NotCompared != "" {
+		a.print("  %s", d.NotCompared)
 	}
 	if len(d.Files) > 0 {
 		for _, r := range d.Environment {

@@ -24,11 +24,13 @@ func differing() *bus.Differences {
 			Versions: []bus.FileVersion{
 				{Letter: "A", SHA256: attest.SHA256([]byte("a")), Size: 1, Rebuilders: []string{"rebuilder-1"}},
 				{Letter: "B", SHA256: attest.SHA256([]byte("b")), Size: 1, Rebuilders: []string{"rebuilder-2"}},
+				{Letter: "C", SHA256: attest.SHA256([]byte("c")), Size: 1, Published: true},
 			},
 			Comparisons: []bus.ComparisonOf{
 				{Number: 1, First: "A", Second: "B", Outcome: bus.Compared, MadeBy: "rebuilder-1", Head: "-noon\n+night\x1b]0;owned\a\u202e\n", URL: "/releases/x/comparisons/1"},
 			},
 		}},
+		NotCompared: "The publisher's files are not compared.\x1b[2J",
 		Environment: []bus.EnvironmentRow{
 			{Name: "kernel", Differs: true, Values: []string{"6.1", "6.12\x1b[2J"}},
 			{Name: "gcc", Values: []string{"12", "12"}},

@@ -62,3 +62,19 @@ func TestClaimedFilesAreSecretIfBlindOrUnderEmbargo(t *testing.T) {
 		}
 	}
 }
+
+func TestThePageSaysWhyAClaimedFileIsNotCompared(t *testing.T) {
+	h := newHouse(t)
+	public, published := h.contradicted("hello", true)
+	blind, secret := h.contradicted("blind", false)
+	h.evaluate()
+	page := h.page("/releases/" + public.String() + "/differences")
+	wantText(t, page, "Version B", "<b>published</b>", published.artifacts[0].SHA256.String(), "have only the digests", "run diffoscope")
+	page = h.page("/releases/" + blind.String() + "/differences")
+	wantText(t, page, "have only the digests", "run diffoscope")
+	refuseText(t, page, secret.artifacts[0].SHA256.String())
+	found, err := h.writer.Unexplained(t.Context(), []attest.Digest{public, blind})
+	if err != nil || len(found) != 2 {
+		t.Errorf("logs are wanted of %d releases, want 2: %v", len(found), err)
+	}
+}

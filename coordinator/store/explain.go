@@ -25,17 +25,18 @@ const (
 )
 
 // Unexplained returns those of some releases for which files are wanted that were not
-// listed yet.
+// listed yet. Builds that are all the same can still differ from the claim.
 func (w *Writer) Unexplained(ctx context.Context, releases []attest.Digest) ([]coordinator.Explanation, error) {
 	rows, err := w.pool.Query(ctx, `
 		SELECT q.release, s.number
 		  FROM (SELECT DISTINCT unnest($1::bytea[])) AS q (release)
 		  JOIN embargoes e ON e.release = q.release AND e.over
+		  JOIN releases r ON r.id = q.release
 		 CROSS JOIN LATERAL (
 		       SELECT count(*) AS number, count(DISTINCT set_digest) AS sets, bool_or(outcome <> 'built') AS failed
 		         FROM statements WHERE release = q.release) s
 		  LEFT JOIN explained_releases x ON x.release = q.release
-		 WHERE (s.sets > 1 OR s.failed) AND s.number > COALESCE(x.statements, 0)`, column(releases))
+		 WHERE (s.sets > 1 OR s.failed OR 'differs' = ANY(r.views)) AND s.number > COALESCE(x.statements, 0)`, column(releases))
 	found, err := collect(rows, err, func(row pgx.CollectableRow) (x coordinator.Explanation, err error) {
 		err = row.Scan(digest{&x.Release}, &x.Statements)
 		return x, err

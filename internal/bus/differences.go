@@ -9,6 +9,9 @@ type Differences struct {
 	// Files are the artifacts that differ; Alike is the number of the others.
 	Files []DifferingFile `json:"files"`
 	Alike int             `json:"alike"`
+	// NotCompared says why the builds are not compared with the publisher's files, from which
+	// they differ, and what to do. It is empty in all other cases.
+	NotCompared string `json:"notCompared,omitzero"`
 	// Environment compares what the signed statements say of the machines. Rows that
 	// differ come first.
 	Environment []EnvironmentRow `json:"environment"`
@@ -31,7 +34,8 @@ type LogOf struct {
 	URL    string        `json:"url,omitzero"` // on the dashboard
 }
 
-// DifferingFile is an artifact of which not all builds gave the same version.
+// DifferingFile is an artifact of which not all builds gave the same version, or the
+// published one.
 type DifferingFile struct {
 	Name     string        `json:"name"`
 	Versions []FileVersion `json:"versions"`
@@ -47,6 +51,7 @@ type FileVersion struct {
 	SHA256     attest.Digest `json:"sha256"`
 	Size       int64         `json:"size"`
 	Rebuilders []string      `json:"rebuilders"`
+	Published  bool          `json:"published,omitzero"` // a public claim names it; perhaps no rebuilder got it
 }
 
 // ComparisonOf is what diffoscope says about two versions of a file. It is help from one
