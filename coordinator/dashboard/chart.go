@@ -18,7 +18,7 @@ const (
 // another.
 type Chart struct {
 	Title   string        `json:"title"`
-	By      string        `json:"-"` // what a column is; a day if it is empty
+	Named   bool          `json:"-"` // the columns are not days; each is drawn as a row, so that its name has room
 	Series  []ChartSeries `json:"series"`
 	Columns []ChartColumn `json:"columns"`
 }
@@ -45,15 +45,24 @@ type Bar struct {
 func (c Chart) Top() int {
 	top := 1
 	for _, column := range c.Columns {
-		top = max(top, column.sum())
+		top = max(top, column.Sum())
 	}
 	return top
+}
+
+// TopLine returns where the largest column ends. Above it is room for small values, which are
+// drawn larger than they are.
+func (c Chart) TopLine() int { return 2 * len(c.Series) }
+
+// Ends returns the labels of the first and the last column of a chart that is not empty.
+func (c Chart) Ends() []string {
+	return []string{c.Columns[0].Label, c.Columns[len(c.Columns)-1].Label}
 }
 
 // Empty reports whether all values are 0.
 func (c Chart) Empty() bool {
 	for _, column := range c.Columns {
-		if column.sum() > 0 {
+		if column.Sum() > 0 {
 			return false
 		}
 	}
@@ -64,14 +73,15 @@ func (c Chart) Empty() bool {
 func (c Chart) Busy() []ChartColumn {
 	var busy []ChartColumn
 	for i := len(c.Columns) - 1; i >= 0; i-- {
-		if c.Columns[i].sum() > 0 {
+		if c.Columns[i].Sum() > 0 {
 			busy = append(busy, c.Columns[i])
 		}
 	}
 	return busy
 }
 
-func (c ChartColumn) sum() int {
+// Sum returns the values of the column together.
+func (c ChartColumn) Sum() int {
 	sum := 0
 	for _, v := range c.Values {
 		sum += v
@@ -90,7 +100,7 @@ func (c Chart) Bars() []Bar {
 			if value <= 0 {
 				continue
 			}
-			height := max(2, value*(chartHeight-2*len(column.Values))/top)
+			height := max(2, value*(chartHeight-c.TopLine())/top)
 			y -= height
 			bars = append(bars, Bar{
 				X: left + 1, Y: y, Width: min(widestBar, max(1, right-left-2)), Height: height, Tone: c.Series[s].Tone,

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -223,4 +224,15 @@ func TestAnInstallationWithoutAPolicySaysSo(t *testing.T) {
 	if a := ask(t, server, http.MethodGet, "/"); a.status != http.StatusOK {
 		t.Errorf("the first page of a new installation: status %d", a.status)
 	}
+}
+
+func TestChartsHaveAScaleAndLabels(t *testing.T) {
+	h := newHouse(t)
+	h.differing("hello")
+	h.differing("world")
+	page := h.page("/suites/stable")
+	if !regexp.MustCompile(`(?s)class="scale"[^>]*>2</p>.*<span>[\d-]{10}</span><span>[\d-]{10}</span>`).MatchString(page) {
+		t.Errorf("no largest value, first and last day in:\n%s", page)
+	}
+	wantText(t, page, `<th scope="row">differs</th><td><svg`)
 }

@@ -34,17 +34,11 @@ type Cause struct {
 
 // CausesChart returns a chart with one bar for each cause.
 func (s Suite) CausesChart() Chart {
-	c := Chart{Title: "Answers by cause", By: "Cause"}
-	for i, cause := range s.Causes {
-		column := ChartColumn{lookOfView(cause.View).Word, make([]int, len(s.Causes))}
-		column.Values[i] = cause.N
-		c.Series, c.Columns = append(c.Series, ChartSeries{column.Label, causeTones[cause.View]}), append(c.Columns, column)
+	c := Chart{Title: "Answers by cause", Named: true, Series: []ChartSeries{{"answers", "near"}}}
+	for _, cause := range s.Causes {
+		c.Columns = append(c.Columns, ChartColumn{lookOfView(cause.View).Word, []int{cause.N}})
 	}
 	return c
-}
-
-var causeTones = map[policy.View]string{
-	policy.ViewDiffers: "notice", policy.ViewBuildFailed: "calm", policy.ViewInfraError: "dim", policy.ViewEquivocated: "near",
 }
 
 var errNoSuite = &problem{http.StatusNotFound, "No such suite", "No policy or release names a suite like this. The first page lists all of them."}

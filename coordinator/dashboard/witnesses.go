@@ -68,7 +68,7 @@ func (b *Board) witnessRecords(ctx context.Context, of policy.Witnesses) ([]Witn
 
 // Delays shows by how much each witness was later than the fastest one.
 func (l Log) Delays() Chart {
-	c := Chart{Title: "Seconds behind the fastest witness", By: "Witness", Series: []ChartSeries{{"seconds", "near"}}}
+	c := Chart{Title: "Seconds behind the fastest witness", Named: true, Series: []ChartSeries{{"seconds", "near"}}}
 	for _, w := range l.Records {
 		c.Columns = append(c.Columns, ChartColumn{w.Name, []int{int(w.Delay)}})
 	}
