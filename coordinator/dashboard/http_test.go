@@ -49,8 +49,8 @@ func TestEveryAnswerIsLockedDown(t *testing.T) {
 func TestUnchangedAnswersAreNotSentAgain(t *testing.T) {
 	h := newHouse(t)
 	n := h.open("hello", "1.0")
-	h.publish()
-	for _, path := range []string{"/", "/releases/" + n.ID.String(), "/api/v1/releases/" + n.ID.String(), "/log", "/checkpoint"} {
+	signed := h.signed("0.9", build(t, "x", "hello.deb"), nil) // the page of an open release counts seconds
+	for _, path := range []string{"/", "/releases/" + signed.ID.String(), "/api/v1/releases/" + n.ID.String(), "/log", "/checkpoint"} {
 		first := h.get(path)
 		tag := first.header.Get("ETag")
 		if again := h.get(path, "If-None-Match", tag); tag == "" || again.status != http.StatusNotModified || again.body != "" {
