@@ -64,7 +64,7 @@ func Judge(version *policy.Version, k Case, at attest.Time) Transition {
 	if t.Due > k.Opening.Deadline {
 		t.Due = t.Due.Add(ReportTime)
 	}
-	if suite, err := version.Suite(k.Request.Suite); err == nil {
+	if suite, err := version.Suite(k.Request.Suite); err == nil && verdict.Views != nil {
 		for _, r := range version.Invited(suite, k.Request.Architecture) {
 			t.Views = append(t.Views, verdict.Views[r.Key.Name()])
 		}

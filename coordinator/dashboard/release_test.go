@@ -236,3 +236,14 @@ func TestWithdrawnReleaseSaysWhy(t *testing.T) {
 	h.withdraw(n)
 	wantText(t, h.page("/releases/"+n.ID.String()), "<b>Withdrawn:</b>", "wrong branch")
 }
+
+// A later version may refuse what an earlier one has opened.
+func TestAReleaseThatItsPolicyDoesNotAdmitEndsAndSaysWhy(t *testing.T) {
+	h := newHouse(t)
+	n := h.claim("hello", "1.0", nil, func(r *attest.Request) { r.Recipe.Backend = "unknown" })
+	h.vote(n.ID, 0, build(t, "content", "hello.deb"))
+	h.evaluate()
+	h.vote(n.ID, 1, build(t, "content", "hello.deb"))
+	h.reword()
+	wantText(t, h.page("/releases/"+n.ID.String()), "policy does not admit this release")
+}
