@@ -34,7 +34,7 @@ func (withoutLists) Published(context.Context, attest.Digest) (attest.Artifacts,
 
 func (withoutLists) Days(context.Context, time.Time) ([]coordinator.DayCount, error) { return nil, nil }
 
-func (withoutLists) VotesOf(context.Context, []attest.Digest) (map[attest.Digest][]coordinator.VoteView, error) {
+func (withoutLists) VotesOf(context.Context, []attest.Digest, ...string) (map[attest.Digest][]coordinator.VoteView, error) {
 	return nil, nil //nolint:nilnil // an empty map
 }
 

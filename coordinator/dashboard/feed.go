@@ -20,7 +20,7 @@ const (
 	// maxEntries bounds a feed.
 	maxEntries = 50
 	// maxAnswers is how many releases are searched for builds that failed or differ.
-	maxAnswers = 1000
+	maxAnswers = 400
 )
 
 var errNoFeed = &problem{http.StatusNotFound, "Not found", "There is no such suite, package or rebuilder, or nothing is known of it yet."}
@@ -135,7 +135,7 @@ func (b *Board) rebuilderFeed(r *http.Request) (any, error) {
 			return nil, errNoFeed
 		}
 	}
-	votes, err := b.reader.VotesOf(r.Context(), idsOf(releases))
+	votes, err := b.reader.VotesOf(r.Context(), idsOf(releases), name)
 	if err != nil {
 		return nil, err
 	}
@@ -143,7 +143,7 @@ func (b *Board) rebuilderFeed(r *http.Request) (any, error) {
 	answers := map[attest.Digest]coordinator.VoteView{}
 	for _, l := range releases { // newest first
 		for _, v := range votes[l.Release] {
-			if v.Rebuilder == name && slices.Contains(told, v.View) && len(answers) < maxEntries {
+			if slices.Contains(told, v.View) && len(answers) < maxEntries {
 				answers[l.Release] = v
 			}
 		}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/coordinator/dashboard"
@@ -55,6 +56,8 @@ func TestListIsNarrowedByItsQuery(t *testing.T) {
 		"": 3, "?source=hello": 2, "?state=signed": 1, "?state=signed&source=world": 0, "?suite=stable": 3, "?suite=none": 0, "?suite=&source=": 3,
 		"?architecture=AMD64&state=Signed&source=+Hello&suite=Stable": 1, "?architecture=arm64": 0, "?version=1.0": 2, "?limit=200": 3,
 		"?rebuilder=" + h.world.Rebuilders[0].Name(): 3, "?rebuilder=nobody": 0,
+		"?architecture=amd64&suite=" + evidencetest.Suite + "&rebuilder=" + h.world.Rebuilders[0].Name(): 3,
+		"?architecture=arm64&rebuilder=" + h.world.Rebuilders[0].Name():                                  0,
 		"?since=2020-01-01": 3, "?since=2999-01-01": 0, "?until=2020-01-01T00:00:00+01:00": 0, "?since=" + today + "&until=" + today: 3,
 	} {
 		l := decode[dashboard.List](h, "/api/v1/releases"+query)

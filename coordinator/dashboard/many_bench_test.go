@@ -79,6 +79,10 @@ func (h *house) fill(n int) {
 		`INSERT INTO listing (id, suite, source, version, architecture, opened_at, deadline, state)
 		 SELECT id, suite, source, version, architecture, opened_at, opened_at + interval '1 day', state FROM of`,
 		`INSERT INTO invitations (rebuilder, opened_at, release) SELECT 'rebuilder-' || i, opened_at, id FROM of CROSS JOIN generate_series(1, 7) AS i`,
+		`INSERT INTO invitations (rebuilder, opened_at, release) SELECT 'arm', opened_at, id FROM of WHERE architecture = 'arm64'`,
+		`INSERT INTO invited_to SELECT DISTINCT rebuilder, suite, architecture FROM invitations JOIN listing ON id = release`,
+		`INSERT INTO release_changes (release, state, at, progress)
+		 SELECT id, state, opened_at, false FROM listing WHERE opened_at > now() - interval '30 days' ORDER BY opened_at`,
 		`INSERT INTO release_counts (suite, day, state, n)
 		 SELECT suite, (opened_at AT TIME ZONE 'UTC')::date, state, count(*) FROM of GROUP BY 1, 2, 3`,
 		`INSERT INTO packages (release, suite, source, file, kind, package, version, architecture, result, sha256, opened_at, newest)

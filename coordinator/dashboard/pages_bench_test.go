@@ -46,8 +46,10 @@ var measuredPages = []string{
 	"/releases?source=NAME",
 	"/releases?version=VERSION",
 	"/releases?rebuilder=REBUILDER&state=conflict",
-	"/releases?rebuilder=REBUILDER&state=held",
-	"/releases?suite=stable&architecture=riscv64",
+	"/releases?rebuilder=REBUILDER&source=NAME",
+	"/releases?rebuilder=REBUILDER&version=VERSION",
+	"/releases?rebuilder=REBUILDER&state=conflict&architecture=arm64", // there is none
+	"/releases?rebuilder=arm&architecture=amd64",                      // nor of these
 	"/releases?until=DAY",
 	"/releases?before=TIME.RELEASE",
 	"/releases/RELEASE",

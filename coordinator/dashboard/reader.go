@@ -72,8 +72,9 @@ type ListReader interface {
 	Published(ctx context.Context, release attest.Digest) (attest.Artifacts, error)
 	// Days counts releases by the day on which they were opened, by suite and by state.
 	Days(ctx context.Context, since time.Time) ([]coordinator.DayCount, error)
-	// VotesOf returns what every invited rebuilder did for each of several releases.
-	VotesOf(ctx context.Context, releases []attest.Digest) (map[attest.Digest][]coordinator.VoteView, error)
+	// VotesOf returns what every invited rebuilder did for each of several releases, or only
+	// those named.
+	VotesOf(ctx context.Context, releases []attest.Digest, only ...string) (map[attest.Digest][]coordinator.VoteView, error)
 	// Statements returns the opening of a release and the signed statements about it.
 	Statements(ctx context.Context, release attest.Digest) (opening *attest.Envelope, statements []*attest.Envelope, err error)
 	// Work returns what the agents of each rebuilder do now.

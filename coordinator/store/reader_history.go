@@ -25,10 +25,15 @@ func (r *Reader) Days(ctx context.Context, since time.Time) ([]coordinator.DayCo
 	return found, wrap("counting releases by day", err)
 }
 
-// VotesOf returns every invited rebuilder's view of several releases.
-func (r *Reader) VotesOf(ctx context.Context, releases []attest.Digest) (map[attest.Digest][]coordinator.VoteView, error) {
+// VotesOf returns the views of several releases: of every invited rebuilder, or only of those named.
+func (r *Reader) VotesOf(ctx context.Context, releases []attest.Digest, only ...string) (map[attest.Digest][]coordinator.VoteView, error) {
+	var c conditions
+	c.add("release = ANY($%d)", column(releases))
+	if len(only) > 0 {
+		c.add("rebuilder = ANY($%d)", only)
+	}
 	rows, err := r.pool.Query(ctx, `
-		SELECT release, rebuilder, operator, class, statement, set_digest, at FROM votes WHERE release = ANY($1) ORDER BY release, rebuilder`, column(releases))
+		SELECT release, rebuilder, operator, class, statement, set_digest, at FROM votes`+c.where()+` ORDER BY release, rebuilder`, c.args...)
 	if err != nil {
 		return nil, wrap("reading votes", err)
 	}

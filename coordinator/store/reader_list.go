@@ -54,6 +54,7 @@ func (r *Reader) Listing(ctx context.Context, f coordinator.Filter, limit int) (
 	}
 	c.equal([2]string{"suite", f.Suite}, [2]string{"source", f.Source}, [2]string{"version", f.Version},
 		[2]string{"architecture", f.Architecture}, [2]string{"state", string(f.State)})
+	narrowed := len(c.args) > 0
 	if !f.Since.IsZero() {
 		c.add("opened_at >= $%d", f.Since.Time())
 	}
@@ -63,16 +64,32 @@ func (r *Reader) Listing(ctx context.Context, f coordinator.Filter, limit int) (
 	if !f.Before.Opened.IsZero() {
 		c.add("(opened_at, id) < ($%d, $%d)", f.Before.Opened.Time(), f.Before.Release[:])
 	}
-	where, from := c.where(), "listing"
+	from := "listing"
 	if f.Rebuilder != "" {
+		c.add("EXISTS (SELECT FROM invited_to t WHERE t.rebuilder = $%d AND $%d IN ('', t.suite) AND $%d IN ('', t.architecture))",
+			f.Rebuilder, f.Suite, f.Architecture)
+		from = invitationsFirst
+		if narrowed {
+			from = listingFirst
+		}
 		c.args = append(c.args, f.Rebuilder)
-		from = fmt.Sprintf(`(
-			SELECT i.release AS id, l.suite, l.source, l.version, l.architecture, l.state, i.opened_at, l.deadline
-			  FROM invitations i JOIN listing l ON l.id = i.release WHERE i.rebuilder = $%d) mine`, len(c.args))
+		from = fmt.Sprintf(from, len(c.args))
 	}
 	c.args = append(c.args, limit)
-	return r.listed(ctx, fmt.Sprintf("%s%s ORDER BY opened_at DESC, id DESC LIMIT $%d", from, where, len(c.args)), c.args...)
+	return r.listed(ctx, fmt.Sprintf("%s%s ORDER BY opened_at DESC, id DESC LIMIT $%d", from, c.where(), len(c.args)), c.args...)
 }
+
+// Two ways to the releases of the rebuilder that a parameter names. Other filters need the indexes
+// of the listing. If the planner may choose, it reads all of a rebuilder's invitations.
+const (
+	invitationsFirst = `(
+		SELECT i.release AS id, l.suite, l.source, l.version, l.architecture, l.state, i.opened_at, l.deadline
+		  FROM invitations i JOIN listing l ON l.id = i.release WHERE i.rebuilder = $%d) mine`
+	listingFirst = `(
+		SELECT l.* FROM listing l
+		 WHERE (SELECT true FROM invitations i WHERE (i.rebuilder, i.opened_at, i.release) = ($%[1]d, l.opened_at, l.id))
+		   AND l.opened_at <= (SELECT max(opened_at) FROM invitations WHERE rebuilder = $%[1]d)) mine`
+)
 
 // Parts returns "any" or "all" for those of some releases that build only these packages of a
 // Debian source.
@@ -98,6 +115,8 @@ func (r *Reader) NextDeadlines(ctx context.Context, limit int) ([]coordinator.Li
 }
 
 func (r *Reader) listed(ctx context.Context, from string, args ...any) ([]coordinator.Listed, error) {
+	// Planned each time: the best index depends on how common the values are.
+	args = append([]any{pgx.QueryExecModeCacheDescribe}, args...)
 	rows, err := r.pool.Query(ctx, `SELECT id, suite, source, version, architecture, state, opened_at, deadline FROM `+from, args...)
 	found, err := collect(rows, err, func(row pgx.CollectableRow) (coordinator.Listed, error) {
 		var l coordinator.Listed
