@@ -55,7 +55,7 @@ func run(ctx context.Context, s *screen, dir string, once bool) error {
 	}
 	self, err := os.Executable()
 	if err != nil {
-		return errors.Join(fmt.Errorf("finding the programs: %w", err), p.remove())
+		return errors.Join(fmt.Errorf("finding the programs: %w", err), p.remove(ctx))
 	}
 	interrupted := ctx
 	ctx, fail := context.WithCancelCause(ctx)
@@ -66,7 +66,7 @@ func run(ctx context.Context, s *screen, dir string, once bool) error {
 	if err == nil && !once {
 		err = d.stayOpen(ctx)
 	}
-	d.close()
+	d.close(ctx)
 	switch cause := context.Cause(ctx); {
 	case interrupted.Err() != nil:
 		if !once && d.summary.complete {
@@ -193,14 +193,14 @@ func (d *demo) dial(ctx context.Context, role bus.Role, name string) (*bus.Conn,
 }
 
 // close ends the processes and takes keys and database away.
-func (d *demo) close() {
+func (d *demo) close(ctx context.Context) {
 	d.screen.live("ending %d processes", len(d.supervisor.running))
 	if d.publisher != nil {
 		d.publisher.Close()
 	}
 	d.supervisor.stopAll()
 	d.screen.still()
-	if err := d.place.remove(); err != nil {
+	if err := d.place.remove(ctx); err != nil {
 		d.screen.notable("demo", "left %s behind: %v", d.place.work, err)
 	}
 }

@@ -1,11 +1,14 @@
 package main
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"os"
 	"path/filepath"
 	"syscall"
+
+	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
 
 // place is where the demo leaves things. Results are for everybody and stay;
@@ -78,7 +81,13 @@ func (p *place) directory(mode os.FileMode, name string) (string, error) {
 }
 
 // remove takes the work directory away, keys and all.
-func (p *place) remove() error { return os.RemoveAll(p.work) }
+func (p *place) remove(ctx context.Context) error {
+	if os.RemoveAll(p.work) == nil {
+		return nil
+	}
+	// The build environments of an ordinary user belong to subordinate user ids.
+	return sandbox.RemoveRoot(context.WithoutCancel(ctx), p.work)
+}
 
 func copyFile(from, to string) error {
 	in, err := os.Open(from)

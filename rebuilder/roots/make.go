@@ -15,6 +15,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/buildenv"
 	"github.com/reprosign/reprosign/internal/durable"
+	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
 
 const (
@@ -62,7 +63,7 @@ func (s *Store) findRoots(ctx context.Context) error {
 		rules, unread := attest.ParseDigest(vouched)
 		switch {
 		case errors.Join(notRoot, err, unread) != nil || !sameBoot:
-			if err := s.cfg.Sandbox.RemoveRoot(ctx, path); err != nil {
+			if err := sandbox.RemoveRoot(ctx, path); err != nil {
 				return err
 			}
 		case e.IsDir():
@@ -95,7 +96,7 @@ func (s *Store) makeRoot(ctx context.Context, list buildenv.List, digest, rules 
 		err = durable.Replace(s.rootDir(digest)+vouchedEnd, []byte(s.boot+rules.String()), 0o644)
 	}
 	if err != nil {
-		return errors.Join(err, s.cfg.Sandbox.RemoveRoot(context.WithoutCancel(ctx), dir))
+		return errors.Join(err, sandbox.RemoveRoot(context.WithoutCancel(ctx), dir))
 	}
 	return nil
 }
@@ -130,7 +131,7 @@ func (s *Store) dropRoots(ctx context.Context) error {
 		}
 		s.mu.Unlock()
 		if err == nil {
-			err = s.cfg.Sandbox.RemoveRoot(ctx, filepath.Join(s.cfg.Dir, rootsDir, newRoot+oldest.String()))
+			err = sandbox.RemoveRoot(ctx, filepath.Join(s.cfg.Dir, rootsDir, newRoot+oldest.String()))
 		}
 		if err != nil {
 			return fmt.Errorf("removing an old build environment: %w", err)

@@ -219,7 +219,7 @@ func TestWhatAPowerFailureCutOffIsNotUsed(t *testing.T) {
 	}
 	mark[0]++ // the id of another boot
 	if err := errors.Join(
-		s.Close(), os.WriteFile(root+".vouched", mark, 0o600), box.RemoveRoot(t.Context(), filepath.Join(root, "usr/tool")),
+		s.Close(), os.WriteFile(root+".vouched", mark, 0o600), sandbox.RemoveRoot(t.Context(), filepath.Join(root, "usr/tool")),
 		os.Truncate(filepath.Join(config.Dir, "packages", a.list.Packages[1].SHA256.String()), 1),
 	); err != nil {
 		t.Fatal(err)

@@ -126,7 +126,7 @@ func (s *Slot) rootArgs(spec Spec) ([]string, error) {
 
 // RemoveRoot removes a directory in which commands with Spec.Install made files. An ordinary user cannot do it otherwise:
 // some of them belong to subordinate uids.
-func (b *Sandbox) RemoveRoot(ctx context.Context, dir string) error {
+func RemoveRoot(ctx context.Context, dir string) error {
 	if os.Geteuid() == 0 {
 		return removeTree(dir)
 	}

@@ -21,7 +21,7 @@ func newRoot(t *testing.T, s *site) string {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
-		if err := s.box.RemoveRoot(context.WithoutCancel(t.Context()), root); err != nil {
+		if err := sandbox.RemoveRoot(context.WithoutCancel(t.Context()), root); err != nil {
 			t.Error(err)
 		}
 	})
