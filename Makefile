@@ -18,7 +18,7 @@ help: ## Show this list
 .PHONY: demo
 demo: build ## Run the whole signing cycle on this machine: make demo ARGS="…"
 	@.ci/setup demo
-	@exec bin/reprosign-demo $(ARGS)
+	@exec bin/reprosign-demo --cache /var/tmp/reprosign-demo-$$UID $(ARGS)
 
 .PHONY: build
 build: ## Build all programs into bin/

@@ -10,8 +10,9 @@ import (
 
 // options are the flags.
 type options struct {
-	once bool
-	dir  string
+	once  bool
+	dir   string
+	cache string
 }
 
 func newCommand() *cobra.Command {
@@ -37,11 +38,12 @@ Keys and database are in a directory below /tmp, which is deleted at the end.`,
 			if err != nil {
 				return err
 			}
-			return run(cmd.Context(), newScreen(os.Stdout), dir, o.once)
+			return run(cmd.Context(), newScreen(os.Stdout), dir, o.cache, o.once)
 		},
 	}
 	cmd.Flags().BoolVar(&o.once, "once", false, "exit when done; status 0 only if everything verified")
 	cmd.Flags().StringVar(&o.dir, "dir", "", "empty or new directory for the results (default: a temporary one)")
+	cmd.Flags().StringVar(&o.cache, "cache", "", "directory in which each agent keeps compiled Go packages for later runs (default: none are kept)")
 	return cmd
 }
 

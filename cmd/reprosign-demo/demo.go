@@ -47,9 +47,9 @@ var errNotVerified = errors.New("not everything verified; see above")
 
 // run is the whole demo. Its results are in dir; it returns when it is done,
 // or if it is to stay open, when ctx ends.
-func run(ctx context.Context, s *screen, dir string, once bool) error {
+func run(ctx context.Context, s *screen, dir, cache string, once bool) error {
 	defer s.still()
-	p, err := makePlace(dir)
+	p, err := makePlace(dir, cache)
 	if err != nil {
 		return err
 	}

@@ -127,7 +127,7 @@ func (d *demo) startRebuilder(ctx context.Context, name string, uid int) error {
 	if err != nil {
 		return err
 	}
-	cache, err := d.place.directory(passableDir, name+"-cache")
+	cache, err := ownDirectory(filepath.Join(d.place.cache, name+"-cache"))
 	if err != nil {
 		return err
 	}

@@ -1,12 +1,16 @@
 package main
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os"
 	"path/filepath"
 	"syscall"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
@@ -16,6 +20,7 @@ import (
 type place struct {
 	results string
 	work    string
+	cache   string // holds a directory of each agent
 }
 
 const (
@@ -43,14 +48,20 @@ const (
 // commonUmask makes modes mean what they say: secrets have modes of their own.
 const commonUmask = 0o022
 
-func makePlace(results string) (*place, error) {
+func makePlace(results, cache string) (*place, error) {
 	syscall.Umask(commonUmask)
+	if cache != "" {
+		var err error
+		if cache, err = ownDirectory(cache); err != nil {
+			return nil, fmt.Errorf("--cache: %w", err)
+		}
+	}
 	// Not $TMPDIR: a database's socket has a path of at most 107 bytes.
 	work, err := os.MkdirTemp("/tmp", "reprosign-demo-")
 	if err != nil {
 		return nil, fmt.Errorf("making a work directory: %w", err)
 	}
-	p := &place{results: results, work: work}
+	p := &place{results: results, work: work, cache: cmp.Or(cache, work)}
 	if err := os.Chmod(work, passableDir); err != nil {
 		return nil, fmt.Errorf("making a work directory: %w", err)
 	}
@@ -60,6 +71,26 @@ func makePlace(results string) (*place, error) {
 		}
 	}
 	return p, nil
+}
+
+// ownDirectory makes a directory if there is none, and returns its absolute path. It may lie
+// below /var/tmp, where another user could have made it first.
+func ownDirectory(dir string) (string, error) {
+	dir, err := filepath.Abs(dir)
+	if err != nil {
+		return "", err
+	}
+	if err := os.MkdirAll(dir, passableDir); err != nil {
+		return "", err
+	}
+	info, err := os.Lstat(dir)
+	if err != nil {
+		return "", err
+	}
+	if stat, ok := info.Sys().(*syscall.Stat_t); !ok || !info.IsDir() || int(stat.Uid) != os.Geteuid() || info.Mode()&commonUmask != 0 {
+		return "", fmt.Errorf("%s is a link, or other users can write to it; name another directory", dir)
+	}
+	return dir, nil
 }
 
 // result returns a path below the results.
@@ -82,7 +113,11 @@ func (p *place) directory(mode os.FileMode, name string) (string, error) {
 
 // remove takes the work directory away, keys and all.
 func (p *place) remove(ctx context.Context) error {
-	if os.RemoveAll(p.work) == nil {
+	var large errgroup.Group
+	for _, name := range rebuilderNames {
+		large.Go(func() error { return os.RemoveAll(p.party(name + "-packages")) })
+	}
+	if errors.Join(large.Wait(), os.RemoveAll(p.work)) == nil {
 		return nil
 	}
 	// The build environments of an ordinary user belong to subordinate user ids.

@@ -90,7 +90,7 @@ func goRebuilds() []*release {
 		}
 	}
 	return []*release{
-		rebuild("v1.15.0", "A released Go program, compiled by four agents with four cold caches. West's agent "+misconfigured+" is\n"+
+		rebuild("v1.15.0", "A released Go program, compiled by four agents with a cache each. West's agent "+misconfigured+" is\n"+
 			"misconfigured: its go command is a wrapper that drops -trimpath. This suite allows one dissent."),
 		rebuild("v1.16.0", "The next version, in the same suite. A file name belongs to the first file that was signed under it,\n"+
 			"so each version and architecture has a name of its own."),

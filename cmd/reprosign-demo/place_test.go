@@ -1,0 +1,22 @@
+package main
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"testing"
+)
+
+func TestACacheThatOthersCouldChangeIsRefused(t *testing.T) {
+	t.Parallel()
+	open, link := t.TempDir(), filepath.Join(t.TempDir(), "link")
+	own, err := ownDirectory(filepath.Join(t.TempDir(), "new"))
+	if err := errors.Join(err, os.Chmod(open, 0o777), os.Symlink(own, link)); err != nil {
+		t.Fatal(err)
+	}
+	for dir, usable := range map[string]bool{own: true, open: false, link: false, link + "/": false} {
+		if _, err := ownDirectory(dir); (err == nil) != usable {
+			t.Errorf("%s: %v", dir, err)
+		}
+	}
+}
