@@ -338,26 +338,29 @@ func (p *PacmanPlan) local(s attest.Source, path string) {
 }
 
 // source adds a source of the PKGBUILD. It is downloaded unless it is in dir, where makepkg
-// leaves it too.
+// leaves it too. Only files in dir go to the coordinators: nobody has signed the .SRCINFO, and its
+// URLs could name the publisher's key, or a server that only the publisher reaches.
 func (a *pacmanArchives) source(ctx context.Context, plan *PacmanPlan, s pacmanSource, dir string) error {
 	found, err := s.check(dir)
 	missing := errors.Is(err, fs.ErrNotExist)
+	downloadable := !s.git && attest.CheckURL(s.url) == nil && !strings.HasPrefix(s.url, "file:")
 	switch {
 	case missing && s.git:
 		repository := strings.TrimSuffix(s.name, gitBundle)
 		return fmt.Errorf("source %s is a git repository, which rebuilders get as a file: git clone --mirror %s %s && git -C %[3]s bundle create %s --all",
 			repository, s.url, filepath.Join(dir, repository), filepath.Join("..", s.name))
-	case missing && s.url != "":
+	case missing && !downloadable:
+		return fmt.Errorf("source %s has no plain https or http URL: put the file into %s", s.name, dir)
+	case missing:
 		var file string
 		if file, err = a.store(ctx, s.url, filepath.Join("sources", plan.Source+"-"+plan.Version), s.name); err == nil {
-			dir = filepath.Dir(file)
-			found, err = s.check(dir)
+			found, err = s.check(filepath.Dir(file))
 		}
 	}
 	if err != nil {
 		return fmt.Errorf("source %s: %w", s.name, err)
 	}
-	if !s.git && attest.CheckURL(s.url) == nil && !strings.HasPrefix(s.url, "file:") {
+	if downloadable {
 		found.URLs = []string{s.url}
 		plan.Recipe.Sources = append(plan.Recipe.Sources, found)
 		return nil

@@ -7,8 +7,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -266,5 +269,25 @@ func TestADirectoryIsPlannedByThePackagesBuiltThere(t *testing.T) {
 	}
 	if !archive.IsPacman(s.dir) || !archive.IsPacman("pkg:alpm/arch/sesame") || archive.IsPacman(t.TempDir()) || archive.IsPacman("hello.dsc") {
 		t.Error("targets are not told apart")
+	}
+}
+
+func TestOnlySourcesThatRebuildersCanDownloadAreDownloaded(t *testing.T) {
+	t.Parallel()
+	s, private := newShop(t), t.TempDir()
+	if err := os.WriteFile(filepath.Join(private, "key"), []byte("secret"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	server := httptest.NewServer(http.FileServer(http.Dir(private)))
+	defer server.Close()
+	for url, refused := range map[string]bool{"file://" + private + "/key": true, server.URL + "/key#part": true, server.URL + "/key": false} {
+		s.srcInfo(t, "source = key::"+url, "sha256sums = SKIP")
+		plan, err := s.Plan(t.Context(), "pkg:alpm/arch/sesame")
+		if (err != nil) != refused {
+			t.Errorf("%s: got %v", url, err)
+		}
+		if slices.ContainsFunc(plan.Files, func(f archive.PacmanFile) bool { return f.Name == "key" }) {
+			t.Errorf("%s would be sent to the coordinators", url)
+		}
 	}
 }
