@@ -213,6 +213,7 @@ func TestMalformedListsAreRefused(t *testing.T) {
 		"index missing":    func(l *buildenv.List) { l.Packages[0].Index = 1 },
 		"no size":          func(l *buildenv.List) { l.Packages[0].Size = 0 },
 		"too much":         func(l *buildenv.List) { l.Packages[0].Size = buildenv.MaxBytes },
+		"huge InRelease":   func(l *buildenv.List) { l.Indexes[0].Release.Size = 1 << 30 },
 		"bad snapshot":     func(l *buildenv.List) { l.Indexes[0].Snapshot = "../2026" },
 		"other format":     func(l *buildenv.List) { l.Format = "rpm" },
 		"signature":        func(l *buildenv.List) { l.Packages[0].Signature = []byte{1} },

@@ -171,6 +171,9 @@ func (x Index) check(format policy.IndexFormat) error {
 			return fmt.Errorf("list: %w", err)
 		}
 	}
+	if x.Release.Size > maxInRelease {
+		return fmt.Errorf("InRelease of %d bytes, at most %d allowed", x.Release.Size, maxInRelease)
+	}
 	return x.Release.check()
 }
 

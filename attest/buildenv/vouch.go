@@ -164,6 +164,9 @@ func (c *closing) Read(p []byte) (int, error) {
 	return n, err
 }
 
+// maxInRelease bounds a Release file with its signatures, in bytes.
+const maxInRelease = 2 * repoindex.MaxRelease
+
 // read reads a small file whole. Its signature is verified, so its digest need not be.
 func read(f File, open func(File) (io.ReadCloser, error)) ([]byte, error) {
 	file, err := open(f)
@@ -171,5 +174,5 @@ func read(f File, open func(File) (io.ReadCloser, error)) ([]byte, error) {
 		return nil, err
 	}
 	defer file.Close()
-	return io.ReadAll(io.LimitReader(file, 2*repoindex.MaxRelease))
+	return io.ReadAll(io.LimitReader(file, maxInRelease))
 }

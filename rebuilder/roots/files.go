@@ -38,6 +38,9 @@ type kept struct {
 
 const partial = ".part-"
 
+// unchecked is the modification time of a file until an archive has vouched for it.
+var unchecked = time.Unix(0, 0)
+
 func openFiles(dir string, limit int64, m *metrics) (*files, error) {
 	f := &files{dir: dir, limit: limit, metrics: m, known: map[attest.Digest]*kept{}, pinned: map[attest.Digest]int{}}
 	if err := os.MkdirAll(dir, 0o755); err != nil {
@@ -53,7 +56,7 @@ func openFiles(dir string, limit int64, m *metrics) (*files, error) {
 			return nil, err
 		}
 		digest, err := attest.ParseDigest(e.Name())
-		if err != nil { // what a crash left
+		if err != nil || info.ModTime().Equal(unchecked) { // what a crash left
 			if err := os.Remove(filepath.Join(dir, e.Name())); err != nil {
 				return nil, err
 			}
@@ -79,19 +82,20 @@ func (f *files) open(want buildenv.File) (*os.File, error) {
 	return os.Open(f.path(want.SHA256))
 }
 
-// pin keeps files until unpin is called, also if they come only later.
-func (f *files) pin(wanted []buildenv.File) (unpin func()) {
+// pin keeps the files of a list until unpin is called, also if they come only later.
+func (f *files) pin(l buildenv.List) (unpin func()) {
+	wanted := filesOf(l)
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	for _, w := range wanted {
-		f.pinned[w.SHA256]++
+	for d := range wanted {
+		f.pinned[d]++
 	}
 	return func() {
 		f.mu.Lock()
 		defer f.mu.Unlock()
-		for _, w := range wanted {
-			if f.pinned[w.SHA256]--; f.pinned[w.SHA256] == 0 {
-				delete(f.pinned, w.SHA256)
+		for d := range wanted {
+			if f.pinned[d]--; f.pinned[d] == 0 {
+				delete(f.pinned, d)
 			}
 		}
 		f.trim()
@@ -118,10 +122,13 @@ func (f *files) store(r io.Reader, want buildenv.File) error {
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	k := cmp.Or(f.known[want.SHA256], &kept{})
+	if err := os.Chtimes(part.Name(), time.Time{}, cmp.Or(k.until, unchecked)); err != nil {
+		return err
+	}
 	if err := os.Rename(part.Name(), f.path(want.SHA256)); err != nil {
 		return err
 	}
-	k := cmp.Or(f.known[want.SHA256], &kept{})
 	f.total += want.Size - k.size // it may replace a damaged file
 	k.size, f.known[want.SHA256] = want.Size, k
 	return nil
@@ -132,38 +139,38 @@ func (f *files) keep(l buildenv.List, longer time.Duration) {
 	until := time.Now().Add(longer)
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	for _, file := range filesOf(l) {
-		if k := f.known[file.SHA256]; k != nil && k.until.Before(until) {
+	for d := range filesOf(l) {
+		if k := f.known[d]; k != nil && k.until.Before(until) {
 			k.until = until
-			_ = os.Chtimes(f.path(file.SHA256), time.Time{}, until) // else it goes earlier after a restart
+			_ = os.Chtimes(f.path(d), time.Time{}, until) // else it goes earlier after a restart
 		}
 	}
 }
 
-// filesOf lists the files of a build environment, its indexes included.
-func filesOf(l buildenv.List) []buildenv.File {
-	var all []buildenv.File
+// filesOf returns the set of a build environment's files, its indexes included.
+func filesOf(l buildenv.List) map[attest.Digest]bool {
+	all := map[attest.Digest]bool{}
 	for _, x := range l.Indexes {
 		if x.Release.Size > 0 {
-			all = append(all, x.Release)
+			all[x.Release.SHA256] = true
 		}
 		for _, list := range x.Lists {
-			all = append(all, list.File)
+			all[list.SHA256] = true
 		}
 	}
 	for _, p := range l.Packages {
-		all = append(all, p.File)
+		all[p.SHA256] = true
 	}
 	return all
 }
 
 // discard removes those of the caller's pinned files that nobody vouched for, and nobody else uses.
-func (f *files) discard(refused []buildenv.File) {
+func (f *files) discard(refused buildenv.List) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	for _, file := range refused {
-		if k := f.known[file.SHA256]; k != nil && k.until.IsZero() && f.pinned[file.SHA256] == 1 {
-			f.remove(file.SHA256)
+	for d := range filesOf(refused) {
+		if k := f.known[d]; k != nil && k.until.IsZero() && f.pinned[d] == 1 {
+			f.remove(d)
 		}
 	}
 }

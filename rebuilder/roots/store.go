@@ -183,7 +183,7 @@ func (s *Store) ensure(ctx context.Context, r *root, list buildenv.List, digest 
 			return err
 		}
 	}
-	defer s.files.pin(filesOf(list))()
+	defer s.files.pin(list)()
 	if !r.ready && list.Format == policy.IndexPacman { // the signatures are over the packages, and many come at a time
 		if err := s.fetch(ctx, list, w.Archives); err != nil {
 			return err
@@ -192,7 +192,7 @@ func (s *Store) ensure(ctx context.Context, r *root, list buildenv.List, digest 
 	if !r.ready || r.vouched != rules {
 		open := func(f buildenv.File) (io.ReadCloser, error) { return s.open(ctx, f, list, w.Archives) }
 		if err := list.Vouch(w.Archives, open); err != nil {
-			s.files.discard(filesOf(list))
+			s.files.discard(list)
 			return err
 		}
 		r.vouched = rules

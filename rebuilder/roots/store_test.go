@@ -2,11 +2,14 @@ package roots_test
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"io"
 	"maps"
+	"net/http"
 	"net/http/httptest"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -197,6 +200,7 @@ func TestPackagesStayAsLongAsTheirSuiteSays(t *testing.T) {
 func TestFilesOfARefusedListAreNotKept(t *testing.T) {
 	a := newArchive(t, nil)
 	a.list.Indexes[0].Release = a.index([]byte("whatever the publisher likes"))
+	a.list.Indexes[0].Lists[0].File = a.list.Indexes[0].Release // naming it twice must not keep it
 	a.encode(t)
 	config := a.config(t, newSandbox(t))
 	if err := refusal(t, a, config); !errors.Is(err, buildenv.ErrUnvouched) {
@@ -204,6 +208,28 @@ func TestFilesOfARefusedListAreNotKept(t *testing.T) {
 	}
 	if left := namesIn(t, config.Dir, "packages"); left != nil {
 		t.Errorf("left behind: %q", left)
+	}
+}
+
+func TestAnUncheckedFileIsNotServedAfterACrash(t *testing.T) {
+	a := newArchive(t, nil)
+	config, crashed := a.config(t, newSandbox(t)), publicDir(t)
+	index, open := a.list.Indexes[0].Release, config.Open
+	config.Open = func(ctx context.Context, f buildenv.File) (io.ReadCloser, error) {
+		if f == index {
+			return open(ctx, f)
+		}
+		// The copy is what a crash in the middle of the check would leave.
+		return nil, errors.Join(io.ErrClosedPipe, exec.CommandContext(ctx, "cp", "-a", config.Dir+"/.", crashed).Run())
+	}
+	if err := refusal(t, a, config); len(namesIn(t, crashed, "packages")) != 1 {
+		t.Fatalf("the index was not downloaded: %v", err)
+	}
+	config.Dir = crashed
+	answer := httptest.NewRecorder()
+	openStore(t, config).ServeHTTP(answer, httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/packages/"+index.SHA256.String(), http.NoBody))
+	if left := namesIn(t, crashed, "packages"); answer.Code != http.StatusNotFound || left != nil {
+		t.Errorf("status %d, left behind: %q", answer.Code, left)
 	}
 }
 
