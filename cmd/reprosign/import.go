@@ -14,7 +14,6 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/packaging"
-	"github.com/reprosign/reprosign/internal/archive"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/program"
 	"github.com/reprosign/reprosign/internal/retry"
@@ -24,6 +23,7 @@ import (
 type importing struct {
 	request  attest.Request
 	archives archiveOptions
+	options  string // DEB_BUILD_OPTIONS
 	state    string
 	first    []string
 	open     int
@@ -73,6 +73,7 @@ remembers what is there, and requests nothing. Run it with a timer, since archiv
 	f.StringArrayVar(&i.first, "first", nil, "sources that are requested before the others, a name or a pattern; may be given several times")
 	f.IntVar(&i.open, "open", i.open, "how many releases may be open at the same time, with those of earlier runs")
 	f.BoolVar(&i.changed, "changed", false, "request only what was published since the last run")
+	f.StringVar(&i.options, "build-options", "", "DEB_BUILD_OPTIONS for Debian's packages; nocheck skips their tests")
 	i.archives.flags(cmd)
 	outputFlag(cmd, &i.output, "text", "json")
 	a.takes(cmd, append(connection, "key", "trust")...)
@@ -99,10 +100,8 @@ func (a *app) importArchives(ctx context.Context, i importing, targets []string)
 	}
 	i.request.Publisher = a.settings.Name
 	fill(&i.request.Architecture, packaging.Architecture(runtime.GOARCH))
-	if i.archives.cache == "" {
-		if i.archives.cache, err = a.cacheDirectory(); err != nil {
-			return err
-		}
+	if i.archives.cache, err = a.cacheDirectory(i.archives); err != nil {
+		return err
 	}
 	if i.state == "" {
 		i.state = filepath.Join(i.archives.cache, "import-"+i.request.Suite)
@@ -114,14 +113,15 @@ func (a *app) importArchives(ctx context.Context, i importing, targets []string)
 	defer conn.Close()
 	shown := a.newProgress(0)
 	defer shown.clear()
-	apt, err := a.openArchives(ctx, conn, i.archives, i.request, shown)
+	archives, err := a.archivesOf(ctx, conn, i.request.Suite)
 	if err != nil {
 		return err
 	}
-	if apt == nil {
-		return fmt.Errorf("suite %s has no package archives in the policy", i.request.Suite)
+	catalogs, err := a.openCatalogs(ctx, archives, i, shown)
+	if err != nil {
+		return err
 	}
-	wanted, err := a.wantedSources(apt, packaging.Architecture(i.request.Architecture), targets)
+	wanted, err := a.wantedSources(catalogs, packaging.Architecture(i.request.Architecture), targets)
 	if err != nil {
 		return err
 	}
@@ -144,7 +144,7 @@ func (a *app) importArchives(ctx context.Context, i importing, targets []string)
 		return nil
 	}
 	slices.SortStableFunc(wanted, func(x, y wantedSource) int { return i.rank(x) - i.rank(y) })
-	r := &importRun{app: a, conn: conn, apt: apt, key: key, importing: i, shown: a.newProgress(len(wanted)), memory: memory}
+	r := &importRun{app: a, conn: conn, key: key, importing: i, shown: a.newProgress(len(wanted)), memory: memory}
 	if r.waiting, err = memory.openReleases(); err != nil {
 		return err
 	}
@@ -167,7 +167,6 @@ type importRun struct {
 	importing
 
 	conn   *bus.Conn
-	apt    *archive.Apt
 	key    attest.SigningKey
 	shown  *progress
 	memory *importMemory
@@ -218,20 +217,16 @@ func (r *importRun) one(ctx context.Context, s wantedSource) error {
 	if r.memory.has(s) { // through another package URL of this run
 		return nil
 	}
-	build := archive.Build{Packages: s.only}
-	if missing := r.memory.missing(s); len(missing) == 1 {
-		build.Packages = missing[0]
-	}
-	plans, err := r.apt.Published(ctx, s.Name, s.Version, build)
-	if err != nil {
+	if err := s.from.request(ctx, r, s); err != nil {
 		return err
 	}
-	releases, err := wantedOf(ctx, r.key, r.apt, r.request, plans)
-	if err != nil {
-		return err
-	}
+	return r.memory.add(s)
+}
+
+// submitAll submits each release as soon as another one may be open.
+func (r *importRun) submitAll(ctx context.Context, releases ...wantedRelease) error {
 	for _, w := range releases {
-		if err := r.room(ctx, s.Name); err != nil {
+		if err := r.room(ctx, w.request.Source); err != nil {
 			return err
 		}
 		sealed, err := w.seal(r.key)
@@ -247,7 +242,7 @@ func (r *importRun) one(ctx context.Context, s wantedSource) error {
 			return err
 		}
 	}
-	return r.memory.add(s)
+	return nil
 }
 
 // room waits until another release may be opened.

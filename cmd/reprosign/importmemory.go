@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -15,8 +16,8 @@ import (
 )
 
 // importMemory is a file with a line for each build that was requested: the source's name, its
-// version with that of a binary-only rebuild, and any or all. A line without the last word, as
-// earlier versions wrote it, stands for both builds.
+// version with that of a binary-only rebuild, and any, all or (for pacman) binary. A line without
+// the last word, as earlier versions wrote it, stands for both builds.
 type importMemory struct {
 	file *os.File
 	seen map[string]bool
@@ -24,6 +25,9 @@ type importMemory struct {
 
 // openMemory opens the file, or makes it. fresh says that it remembers nothing yet.
 func openMemory(path string) (m *importMemory, fresh bool, err error) {
+	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+		return nil, false, err
+	}
 	file, err := durable.OpenAppend(path, 0o600)
 	if errors.Is(err, durable.ErrInUse) {
 		return nil, false, fmt.Errorf("another import uses %s at this moment; it goes on where that one ends", path)
@@ -57,12 +61,12 @@ func (m *importMemory) hasBuild(s wantedSource, b archive.Packages) bool {
 
 // missing returns the builds of a source that are still to be requested.
 func (m *importMemory) missing(s wantedSource) []archive.Packages {
-	return slices.DeleteFunc(s.builds(), func(b archive.Packages) bool { return m.hasBuild(s, b) })
+	return slices.DeleteFunc(s.from.builds(s), func(b archive.Packages) bool { return m.hasBuild(s, b) })
 }
 
 // has reports whether nothing of a source is left to request.
 func (m *importMemory) has(s wantedSource) bool {
-	if len(s.builds()) == 0 { // the archives may have removed it since it was requested
+	if len(s.from.builds(s)) == 0 { // the archives may have removed it since it was requested
 		return m.hasBuild(s, archive.Dependent) || m.hasBuild(s, archive.Independent)
 	}
 	return len(m.missing(s)) == 0

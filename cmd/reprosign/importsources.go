@@ -3,6 +3,7 @@ package main
 import (
 	"bufio"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -14,29 +15,21 @@ import (
 type wantedSource struct {
 	archive.Available
 
+	from catalog
 	only archive.Packages // empty: both builds
 }
 
-// builds returns the wanted builds whose packages are published.
-func (s wantedSource) builds() []archive.Packages {
-	var builds []archive.Packages
-	if s.Dependent && s.only != archive.Independent {
-		builds = append(builds, archive.Dependent)
-	}
-	if s.Independent && s.only != archive.Dependent {
-		builds = append(builds, archive.Independent)
-	}
-	return builds
-}
-
 // wantedSources returns the sources that the arguments mean, in the order of the arguments.
-func (a *app) wantedSources(apt *archive.Apt, architecture string, targets []string) ([]wantedSource, error) {
+func (a *app) wantedSources(catalogs map[string]catalog, architecture string, targets []string) ([]wantedSource, error) {
 	if slices.Equal(targets, []string{"-"}) {
-		return a.sourcesFromInput(apt, architecture)
+		return a.sourcesFromInput(catalogs, architecture)
 	}
 	var available []wantedSource
-	for _, s := range apt.Available() {
-		available = append(available, wantedSource{Available: s})
+	archives := map[string]bool{}
+	for _, kind := range slices.Sorted(maps.Keys(catalogs)) {
+		for _, s := range catalogs[kind].Available() {
+			available, archives[s.Archive] = append(available, wantedSource{Available: s, from: catalogs[kind]}), true
+		}
 	}
 	if len(targets) == 0 {
 		return available, nil
@@ -51,13 +44,13 @@ func (a *app) wantedSources(apt *archive.Apt, architecture string, targets []str
 			}
 		}
 		if len(wanted) == before {
-			return nil, usagef("%s: no source of that archive is there; the suite may build with %s", t, apt)
+			return nil, usagef("%s: no source of that archive is there; these have sources: %s", t, strings.Join(slices.Sorted(maps.Keys(archives)), ", "))
 		}
 	}
 	return wanted, nil
 }
 
-func (a *app) sourcesFromInput(apt *archive.Apt, architecture string) ([]wantedSource, error) {
+func (a *app) sourcesFromInput(catalogs map[string]catalog, architecture string) ([]wantedSource, error) {
 	seen := map[wantedSource]bool{}
 	var wanted []wantedSource
 	lines := bufio.NewScanner(a.stdin)
@@ -67,7 +60,7 @@ func (a *app) sourcesFromInput(apt *archive.Apt, architecture string) ([]wantedS
 		if line == "" {
 			continue
 		}
-		s, err := sourceOfURL(apt, architecture, line)
+		s, err := sourceOfURL(catalogs, architecture, line)
 		if err != nil {
 			return nil, fmt.Errorf("line %d: %w", number, err)
 		}
@@ -82,17 +75,18 @@ func (a *app) sourcesFromInput(apt *archive.Apt, architecture string) ([]wantedS
 }
 
 // sourceOfURL looks for the source that a package URL means. If the archives do not have it,
-// it has no builds, and the attempt to request it says why.
-func sourceOfURL(apt *archive.Apt, architecture, url string) (wantedSource, error) {
+// the attempt to request it says why.
+func sourceOfURL(catalogs map[string]catalog, architecture, url string) (wantedSource, error) {
 	p, err := parsePackageURL(url)
 	if err != nil {
 		return wantedSource{}, err
 	}
-	if p.kind != "deb" {
-		return wantedSource{}, usagef("%s: packages of type %q cannot be imported, only those of type deb", url, p.kind)
+	from, ok := catalogs[p.kind]
+	if !ok {
+		return wantedSource{}, usagef("%s: the suite has no archive with packages of type %q", url, p.kind)
 	}
 	var only archive.Packages
-	switch p.architecture {
+	switch packaging.Architecture(p.architecture) {
 	case "", "source":
 	case packaging.Independent:
 		only = archive.Independent
@@ -101,7 +95,7 @@ func sourceOfURL(apt *archive.Apt, architecture, url string) (wantedSource, erro
 	default:
 		return wantedSource{}, usagef("--arch is %s, but %s names a package for %s", architecture, url, p.architecture)
 	}
-	s, found := apt.Find(p.name, p.version)
+	s, found := from.Find(p.name, p.version)
 	if !found || p.version != "" {
 		// A version is remembered as it was named, to know it again when the archives have removed it.
 		if s.Name != p.name || s.Version != p.version {
@@ -109,5 +103,5 @@ func sourceOfURL(apt *archive.Apt, architecture, url string) (wantedSource, erro
 		}
 		s.Name, s.Version = p.name, p.version
 	}
-	return wantedSource{s, only}, nil
+	return wantedSource{s, from, only}, nil
 }

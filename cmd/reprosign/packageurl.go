@@ -14,6 +14,12 @@ type packageURL struct {
 	architecture  string // that of the package; empty if it is not given
 }
 
+// Types of package URLs.
+const (
+	typeDeb  = "deb"
+	typeALPM = "alpm"
+)
+
 func isPackageURL(s string) bool { return strings.HasPrefix(s, "pkg:") }
 
 func parsePackageURL(s string) (packageURL, error) {

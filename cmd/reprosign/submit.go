@@ -74,6 +74,7 @@ are public already: rebuilders could copy them instead of building, and the evid
 	f.StringVar(&s.recipe, "recipe", "", "file with the recipe, JSON or YAML; - is standard input")
 	s.debian.flags(cmd, "default the directory of the .dsc")
 	s.archives.flags(cmd)
+	cmd.Flags().BoolVar(&s.archives.without, "no-environment", false, "build a .dsc with what the rebuilders have installed")
 	f.StringVar(&s.inputs, "inputs", "", "file that describes the build inputs, for example a .buildinfo")
 	f.StringArrayVar(&s.claim, "claim", nil, "file of your own build; may be given several times")
 	f.StringVar(&s.claimSet, "claim-set", "", "file with the artifact set of your own build, in canonical JSON")

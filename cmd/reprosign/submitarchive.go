@@ -29,13 +29,12 @@ func (o *archiveOptions) flags(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&o.keyring, "archive-keyring", "", "file with the certificates of the package archives (default those that apt uses here)")
 	cmd.Flags().StringVar(&o.cache, "cache", "", "directory for downloaded lists of packages (default reprosign in the user's cache directory)")
 	cmd.Flags().StringVar(&o.packaging, "packaging", "", "for pkg:alpm/…: directory with the package's PKGBUILD, or URL of a .tar.gz with it, in which {base} and {tag} stand for name and version")
-	cmd.Flags().BoolVar(&o.without, "no-environment", false, "build a .dsc with what the rebuilders have installed")
 }
 
 // isPublished tells what the archives are asked about: a package URL, a .buildinfo, or a
 // directory with a PKGBUILD.
 func isPublished(source string) bool {
-	return isPackageURL(source) || archive.IsPacman(source) || strings.EqualFold(filepath.Ext(source), ".buildinfo")
+	return isPackageURL(source) || isForPacman(source) || strings.EqualFold(filepath.Ext(source), ".buildinfo")
 }
 
 // openArchives reads the archives that a suite may build with. It returns nil if there are none.
@@ -44,13 +43,17 @@ func (a *app) openArchives(ctx context.Context, conn *bus.Conn, o archiveOptions
 	if err != nil || archives == nil {
 		return nil, err
 	}
-	if o.cache == "" {
-		if o.cache, err = a.cacheDirectory(); err != nil {
-			return nil, err
-		}
+	return a.openApt(ctx, archives, o, r.Architecture, shown)
+}
+
+// openApt reads those of the archives that are for apt.
+func (a *app) openApt(ctx context.Context, archives []policy.Archive, o archiveOptions, architecture string, shown *progress) (*archive.Apt, error) {
+	cache, err := a.cacheDirectory(o)
+	if err != nil {
+		return nil, err
 	}
 	apt, err := archive.OpenApt(ctx, archive.Config{
-		Archives: archives, Architecture: packaging.Architecture(r.Architecture), Cache: o.cache, Keyring: o.keyring,
+		Archives: archives, Architecture: packaging.Architecture(architecture), Cache: cache, Keyring: o.keyring,
 		Progress: func(url string, done, size int64) {
 			shown.show(fmt.Sprintf("downloading %s: %d of %d MB", path.Base(url), done>>20, size>>20))
 		},
@@ -78,7 +81,10 @@ func (a *app) archivesOf(ctx context.Context, conn *bus.Conn, suite string) ([]p
 	return newest.SuiteArchives(rules), nil
 }
 
-func (a *app) cacheDirectory() (string, error) {
+func (a *app) cacheDirectory(o archiveOptions) (string, error) {
+	if o.cache != "" {
+		return o.cache, nil
+	}
 	base := a.variable("XDG_CACHE_HOME")
 	if home := a.variable("HOME"); base == "" && home != "" {
 		base = filepath.Join(home, ".cache")
@@ -91,7 +97,7 @@ func (a *app) cacheDirectory() (string, error) {
 
 // published finds out how to build a published package again. That can be two releases.
 func (a *app) published(ctx context.Context, conn *bus.Conn, key attest.SigningKey, s submission) ([]wantedRelease, error) {
-	if archive.IsPacman(s.recipe) {
+	if isForPacman(s.recipe) {
 		w, err := a.publishedByPacman(ctx, conn, key, s)
 		return []wantedRelease{w}, err
 	}
@@ -180,7 +186,7 @@ func planOf(ctx context.Context, s *submission) (func(*archive.Apt) ([]archive.P
 	if err != nil {
 		return nil, err
 	}
-	if p.kind != "deb" {
+	if p.kind != typeDeb {
 		return nil, usagef("%s: packages of type %q cannot be built again, only those of type deb and alpm", s.recipe, p.kind)
 	}
 	build := archive.Build{Packages: archive.Packages(s.debian.build), Options: s.debian.options}

@@ -74,11 +74,22 @@ func (s *shop) srcInfo(t *testing.T, lines ...string) {
 	s.write(t, ".SRCINFO", "pkgbase = sesame\n\tpkgver = 2.0\n\tpkgrel = 1\n\tepoch = 1\n\tarch = x86_64\n\t"+strings.Join(lines, "\n\t")+"\n\npkgname = sesame\n")
 }
 
+func (s *shop) plan(t *testing.T, wanted packaging.InstalledPackage) (archive.PacmanPlan, error) {
+	t.Helper()
+	archives, err := s.Open(t.Context())
+	if err != nil {
+		return archive.PacmanPlan{}, err
+	}
+	return archives.Published(t.Context(), wanted)
+}
+
+var sesame = packaging.InstalledPackage{Name: "sesame"}
+
 func TestAPlanHasWhatAPublishedPackageWasBuiltWith(t *testing.T) {
 	t.Parallel()
 	s := newShop(t)
-	for _, target := range []string{"pkg:alpm/arch/sesame", "pkg:alpm/arch/sesame@1%3A2.0-1?arch=x86_64", "pkg:alpm/arch/sesame@1:2.0-1"} {
-		plan, err := s.Plan(t.Context(), target)
+	for _, target := range []packaging.InstalledPackage{sesame, {Name: "sesame", Version: "1:2.0-1", Architecture: "x86_64"}, {Name: "sesame", Version: "1:2.0-1"}} {
+		plan, err := s.plan(t, target)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -210,13 +221,13 @@ func TestAPlanIsRefusedIfItWouldBuildSomethingElse(t *testing.T) {
 	} {
 		s := newShop(t)
 		c.change(t, s)
-		if _, err := s.Plan(t.Context(), "pkg:alpm/arch/sesame"); err == nil || !strings.Contains(err.Error(), c.why) {
+		if _, err := s.plan(t, sesame); err == nil || !strings.Contains(err.Error(), c.why) {
 			t.Errorf("%s: got %v, want …%s…", name, err, c.why)
 		}
 	}
 	s := newShop(t)
-	for _, target := range []string{"pkg:alpm/sesame", "pkg:alpm/arch/", "pkg:alpm/arch/a/b", "pkg:alpm/arch/sesame?os=linux", "pkg:alpm/arch/sesame@%zz", "pkg:alpm/arch/gone"} {
-		if _, err := s.Plan(t.Context(), target); err == nil {
+	for _, target := range []packaging.InstalledPackage{{Version: "1"}, {Name: "./sesame", Version: "1:2.0-1"}, {Name: "gone"}} {
+		if _, err := s.plan(t, target); err == nil {
 			t.Errorf("%s has a plan", target)
 		}
 	}
@@ -242,11 +253,11 @@ func TestThePackagingIsDownloadedByItsTag(t *testing.T) {
 	}
 	s.write(t, "sesame-1-2.0-1.tar.gz", packed.String())
 	s.PKGBUILD, s.Packaging = "", "file://"+s.dir+"/{base}-{tag}.tar.gz"
-	if plan, err := s.Plan(t.Context(), "pkg:alpm/arch/sesame"); err != nil || len(plan.Files) != 4 {
+	if plan, err := s.plan(t, sesame); err != nil || len(plan.Files) != 4 {
 		t.Errorf("got %v, %v", plan.Files, err)
 	}
 	s.Packaging = ""
-	if _, err := s.Plan(t.Context(), "pkg:alpm/arch/sesame"); err == nil || !strings.Contains(err.Error(), "name the directory with its PKGBUILD") {
+	if _, err := s.plan(t, sesame); err == nil || !strings.Contains(err.Error(), "name the directory with its PKGBUILD") {
 		t.Error(err)
 	}
 }
@@ -254,7 +265,11 @@ func TestThePackagingIsDownloadedByItsTag(t *testing.T) {
 func TestADirectoryIsPlannedByThePackagesBuiltThere(t *testing.T) {
 	t.Parallel()
 	s := newShop(t)
-	if _, err := s.Plan(t.Context(), s.dir); err == nil || !strings.Contains(err.Error(), "build it there with makepkg first") {
+	archives, err := s.Open(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := archives.Built(t.Context(), s.dir); err == nil || !strings.Contains(err.Error(), "build it there with makepkg first") {
 		t.Errorf("nothing built: %v", err)
 	}
 	const name = "sesame-1:2.0-1-x86_64.pkg.tar.zst"
@@ -263,11 +278,11 @@ func TestADirectoryIsPlannedByThePackagesBuiltThere(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.write(t, name, string(data))
-	plan, err := s.Plan(t.Context(), s.dir)
+	plan, err := archives.Built(t.Context(), s.dir)
 	if want := fmt.Sprint([]string{filepath.Join(s.dir, name)}); err != nil || fmt.Sprint(plan.Published) != want {
 		t.Errorf("got %v, %v; want %s", plan.Published, err, want)
 	}
-	if !archive.IsPacman(s.dir) || !archive.IsPacman("pkg:alpm/arch/sesame") || archive.IsPacman(t.TempDir()) || archive.IsPacman("hello.dsc") {
+	if !archive.HasPKGBUILD(s.dir) || archive.HasPKGBUILD(t.TempDir()) || archive.HasPKGBUILD("hello.dsc") {
 		t.Error("targets are not told apart")
 	}
 }
@@ -282,7 +297,7 @@ func TestOnlySourcesThatRebuildersCanDownloadAreDownloaded(t *testing.T) {
 	defer server.Close()
 	for url, refused := range map[string]bool{"file://" + private + "/key": true, server.URL + "/key#part": true, server.URL + "/key": false} {
 		s.srcInfo(t, "source = key::"+url, "sha256sums = SKIP")
-		plan, err := s.Plan(t.Context(), "pkg:alpm/arch/sesame")
+		plan, err := s.plan(t, sesame)
 		if (err != nil) != refused {
 			t.Errorf("%s: got %v", url, err)
 		}

@@ -18,7 +18,6 @@ import (
 // pacmanFetcher reads files of archives. What it stores keeps its name for ever, as packages do.
 type pacmanFetcher struct {
 	client *http.Client
-	cache  string // directory
 }
 
 // open opens a URL. The error wraps [fs.ErrNotExist] if there is no such file.
@@ -55,12 +54,12 @@ func (f pacmanFetcher) open(ctx context.Context, from string) (io.ReadCloser, er
 	return nil, fmt.Errorf("%s: %w", from, err)
 }
 
-// store downloads a file into a directory of the cache unless it is there, and returns its path.
+// store downloads a file into a directory unless it is there, and returns its path.
 func (f pacmanFetcher) store(ctx context.Context, from, directory, name string) (string, error) {
 	if err := attest.CheckArtifactName(name); err != nil {
 		return "", err
 	}
-	to := filepath.Join(f.cache, directory, name)
+	to := filepath.Join(directory, name)
 	if _, err := os.Stat(to); err == nil {
 		return to, nil
 	}

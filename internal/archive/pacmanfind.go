@@ -8,6 +8,7 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"runtime"
 	"slices"
 	"strings"
@@ -17,19 +18,10 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/buildenv"
-	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/repoindex"
 )
-
-// pacmanArchives finds packages in the archives of a suite.
-type pacmanArchives struct {
-	pacmanFetcher
-
-	keys   openpgp.Keyring
-	places []pacmanPlace
-}
 
 // pacmanPlace is an archive at one time: now, or as a snapshot.
 type pacmanPlace struct {
@@ -48,7 +40,7 @@ const (
 var pacmanEndings = []string{".pkg.tar.zst", ".pkg.tar.xz", ".pkg.tar.gz"}
 
 // addPlace reads the database of an archive, from the first of the URLs that has one.
-func (a *pacmanArchives) addPlace(ctx context.Context, archive policy.Archive, snapshot string, urls []string) error {
+func (a *PacmanArchives) addPlace(ctx context.Context, archive policy.Archive, snapshot string, urls []string) error {
 	place := pacmanPlace{index: buildenv.Index{Archive: archive.Name, Snapshot: snapshot}, urls: urls, packages: map[string]repoindex.Entry{}}
 	for _, from := range urls {
 		database, err := a.open(ctx, from+"/"+archive.Release+".db")
@@ -72,9 +64,9 @@ func (a *pacmanArchives) addPlace(ctx context.Context, archive policy.Archive, s
 }
 
 // addSnapshots adds the archives as they were at a time.
-func (a *pacmanArchives) addSnapshots(ctx context.Context, archives []policy.Archive, at time.Time) error {
-	for _, archive := range archives {
-		if archive.Snapshots == "" {
+func (a *PacmanArchives) addSnapshots(ctx context.Context, at time.Time) error {
+	for _, archive := range a.config.Archives {
+		if archive.Format != policy.IndexPacman || archive.Snapshots == "" {
 			continue
 		}
 		snapshot := at.UTC().Format(buildenv.SnapshotForm)
@@ -87,7 +79,7 @@ func (a *pacmanArchives) addSnapshots(ctx context.Context, archives []policy.Arc
 
 // find returns a package and its signature. Its Index is the number of the place. A package
 // without architecture may be for any, or for this machine's.
-func (a *pacmanArchives) find(ctx context.Context, wanted packaging.InstalledPackage) (buildenv.Package, error) {
+func (a *PacmanArchives) find(ctx context.Context, wanted packaging.InstalledPackage) (buildenv.Package, error) {
 	if wanted.Architecture == "" {
 		wanted.Architecture = "any"
 		if p, err := a.find(ctx, wanted); !errors.Is(err, errNoPackage) {
@@ -119,7 +111,7 @@ func (a *pacmanArchives) find(ctx context.Context, wanted packaging.InstalledPac
 				}
 				p.Index, p.Path, p.Signature = i, path, signature
 				if err == nil {
-					_, p.File, err = a.download(ctx, p)
+					_, p.File, err = a.download(ctx, p, a.shared())
 				}
 				return p, err
 			}
@@ -142,7 +134,7 @@ func pacmanPaths(p packaging.InstalledPackage) []string {
 	return paths
 }
 
-func (a *pacmanArchives) signature(ctx context.Context, of string) ([]byte, error) {
+func (a *PacmanArchives) signature(ctx context.Context, of string) ([]byte, error) {
 	body, err := a.open(ctx, of+".sig")
 	if err != nil {
 		return nil, err
@@ -155,11 +147,14 @@ func (a *pacmanArchives) signature(ctx context.Context, of string) ([]byte, erro
 	return signature, err
 }
 
-// download returns the local path of a package, after verifying its signature.
-func (a *pacmanArchives) download(ctx context.Context, p buildenv.Package) (string, buildenv.File, error) {
+// shared is the directory for packages that many plans need.
+func (a *PacmanArchives) shared() string { return filepath.Join(a.config.Cache, "packages") }
+
+// download saves a package in a directory and returns its path, after verifying its signature.
+func (a *PacmanArchives) download(ctx context.Context, p buildenv.Package, dir string) (string, buildenv.File, error) {
 	var errs []error
 	for _, from := range a.places[p.Index].urls {
-		file, err := a.store(ctx, from+"/"+p.Path, "packages", p.Path[strings.LastIndexByte(p.Path, '/')+1:])
+		file, err := a.store(ctx, from+"/"+p.Path, dir, p.Path[strings.LastIndexByte(p.Path, '/')+1:])
 		if err != nil {
 			errs = append(errs, err)
 			continue
@@ -174,7 +169,7 @@ func (a *pacmanArchives) download(ctx context.Context, p buildenv.Package) (stri
 	return "", buildenv.File{}, fmt.Errorf("package %s: %w", p, errors.Join(errs...))
 }
 
-func (a *pacmanArchives) verify(file string, signature []byte) (buildenv.File, error) {
+func (a *PacmanArchives) verify(file string, signature []byte) (buildenv.File, error) {
 	f, err := os.Open(file)
 	if err != nil {
 		return buildenv.File{}, err
@@ -195,17 +190,17 @@ func (a *pacmanArchives) verify(file string, signature []byte) (buildenv.File, e
 // Environment finds the packages that were installed at a time. It downloads only those that
 // no database lists any more.
 func (p Pacman) Environment(ctx context.Context, architecture string, installed []packaging.InstalledPackage, at time.Time) (buildenv.List, error) {
-	archives, err := p.open(ctx)
+	archives, err := p.Open(ctx)
 	if err != nil {
 		return buildenv.List{}, err
 	}
-	if err := archives.addSnapshots(ctx, p.Archives, at); err != nil {
+	if err := archives.addSnapshots(ctx, at); err != nil {
 		return buildenv.List{}, err
 	}
 	return archives.environment(ctx, architecture, installed)
 }
 
-func (a *pacmanArchives) environment(ctx context.Context, architecture string, installed []packaging.InstalledPackage) (buildenv.List, error) {
+func (a *PacmanArchives) environment(ctx context.Context, architecture string, installed []packaging.InstalledPackage) (buildenv.List, error) {
 	list := buildenv.List{Architecture: architecture, Format: policy.IndexPacman, Packages: make([]buildenv.Package, len(installed))}
 	group, groupCtx := errgroup.WithContext(ctx)
 	group.SetLimit(pacmanRequests)

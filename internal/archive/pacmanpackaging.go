@@ -27,17 +27,17 @@ const (
 
 // fetchPackaging downloads the PKGBUILD of a package with the files beside it, and returns
 // their directory.
-func (p Pacman) fetchPackaging(ctx context.Context, archives *pacmanArchives, build packaging.BuildInfo) (string, error) {
-	if p.Packaging == "" {
+func (p *pacmanPlanner) fetchPackaging(ctx context.Context, build packaging.BuildInfo) (string, error) {
+	if p.config.Packaging == "" {
 		return "", errors.New("name the directory with its PKGBUILD, or the URL from which PKGBUILDs can be downloaded")
 	}
-	from := strings.NewReplacer("{base}", projectPath(build.Base), "{tag}", versionTag(build.Version)).Replace(p.Packaging)
-	body, err := archives.open(ctx, from)
+	from := strings.NewReplacer("{base}", projectPath(build.Base), "{tag}", versionTag(build.Version)).Replace(p.config.Packaging)
+	body, err := p.open(ctx, from)
 	if err != nil {
 		return "", fmt.Errorf("downloading its PKGBUILD: %w", err)
 	}
 	defer body.Close()
-	dir := filepath.Join(p.Cache, "packaging", build.Base+"-"+build.Version)
+	dir := filepath.Join(p.scratch, "packaging", build.Base+"-"+build.Version)
 	if err := unpackPackaging(body, dir); err != nil {
 		return "", fmt.Errorf("unpacking %s: %w", from, err)
 	}
@@ -104,23 +104,23 @@ var projectRules = []struct {
 	{regexp.MustCompile(`^tree$`), "unix-tree"},
 }
 
-// config adds the makepkg.conf that a package was built with. That of devtools is not in the
+// addConfig adds the makepkg.conf that a package was built with. That of devtools is not in the
 // build environment: devtools is installed outside of it.
-func (p Pacman) config(ctx context.Context, archives *pacmanArchives, plan *PacmanPlan, build packaging.BuildInfo) error {
+func (p *pacmanPlanner) addConfig(ctx context.Context, plan *PacmanPlan, build packaging.BuildInfo) error {
 	var text []byte
 	var err error
 	switch {
-	case p.Config != "":
-		text, err = readSmall(p.Config, maxConfig)
+	case p.config.Config != "":
+		text, err = readSmall(p.config.Config, maxConfig)
 	case build.Tool == "devtools":
-		text, err = archives.devtoolsConfig(ctx, build.ToolVersion, plan.Environment.Architecture)
+		text, err = p.devtoolsConfig(ctx, build.ToolVersion, plan.Environment.Architecture)
 	default:
 		return nil
 	}
 	if err != nil {
 		return err
 	}
-	file := filepath.Join(p.Cache, "configurations", attest.SHA256(text).String())
+	file := filepath.Join(p.scratch, "configurations", attest.SHA256(text).String())
 	if err := writeCached(file, text); err != nil {
 		return err
 	}
@@ -130,7 +130,7 @@ func (p Pacman) config(ctx context.Context, archives *pacmanArchives, plan *Pacm
 
 // devtoolsConfig returns the makepkg.conf for an architecture from the package devtools. The
 // version is that of a .BUILDINFO, such as 1:1.3.2-1-any.
-func (a *pacmanArchives) devtoolsConfig(ctx context.Context, version, architecture string) ([]byte, error) {
+func (a *PacmanArchives) devtoolsConfig(ctx context.Context, version, architecture string) ([]byte, error) {
 	version, ok := strings.CutSuffix(version, "-any")
 	if !ok {
 		return nil, fmt.Errorf("version %q of devtools is no version of a package; name the makepkg.conf that was used", version)
@@ -139,7 +139,7 @@ func (a *pacmanArchives) devtoolsConfig(ctx context.Context, version, architectu
 	if err != nil {
 		return nil, err
 	}
-	file, _, err := a.download(ctx, found)
+	file, _, err := a.download(ctx, found, a.shared())
 	if err != nil {
 		return nil, err
 	}

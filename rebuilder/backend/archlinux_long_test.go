@@ -23,6 +23,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/archive"
 	"github.com/reprosign/reprosign/internal/archive/pacmantest"
@@ -201,7 +202,11 @@ func TestLongAPublishedPackageOfArchLinuxIsRebuiltFromItsBuildInfo(t *testing.T)
 	dir := sesame(t)
 	d.publish(t, root, dir)
 	d.pacman.PKGBUILD = dir
-	plan, err := d.pacman.Plan(t.Context(), "pkg:alpm/arch/sesame-doc")
+	archives, err := d.pacman.Open(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	plan, err := archives.Published(t.Context(), packaging.InstalledPackage{Name: "sesame-doc"})
 	if err != nil {
 		t.Fatal(err)
 	}
