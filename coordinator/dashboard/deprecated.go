@@ -35,7 +35,7 @@ func (withoutLists) Published(context.Context, attest.Digest) (attest.Artifacts,
 func (withoutLists) Days(context.Context, time.Time) ([]coordinator.DayCount, error) { return nil, nil }
 
 func (withoutLists) VotesOf(context.Context, []attest.Digest, ...string) (map[attest.Digest][]coordinator.VoteView, error) {
-	return nil, nil //nolint:nilnil // an empty map
+	return map[attest.Digest][]coordinator.VoteView{}, nil
 }
 
 func (withoutLists) Listing(context.Context, coordinator.Filter, int) ([]coordinator.Listed, error) {
@@ -43,7 +43,7 @@ func (withoutLists) Listing(context.Context, coordinator.Filter, int) ([]coordin
 }
 
 func (withoutLists) Parts(context.Context, []attest.Digest) (map[attest.Digest]string, error) {
-	return nil, nil //nolint:nilnil // an empty map
+	return map[attest.Digest]string{}, nil
 }
 
 func (withoutLists) NewestComplaints(context.Context, int) ([]coordinator.ComplaintView, error) {
@@ -72,7 +72,7 @@ func (withoutLists) ReleasesOf(context.Context, []attest.Digest) ([]*coordinator
 }
 
 func (withoutLists) Work(context.Context) (map[string]coordinator.WorkView, error) {
-	return nil, nil //nolint:nilnil // an empty map
+	return map[string]coordinator.WorkView{}, nil
 }
 
 func (withoutLists) Statements(context.Context, attest.Digest) (*attest.Envelope, []*attest.Envelope, error) {
