@@ -15,6 +15,16 @@ import (
 	"github.com/reprosign/reprosign/internal/config"
 )
 
+// buildCommand compiles reprosign into a directory, and returns its path.
+func buildCommand(t *testing.T, dir string) string {
+	t.Helper()
+	program := filepath.Join(dir, "reprosign")
+	if out, err := exec.CommandContext(t.Context(), "go", "build", "-o", program, "./reprosign").CombinedOutput(); err != nil {
+		t.Fatalf("building reprosign: %v\n%s", err, out)
+	}
+	return program
+}
+
 // retry runs reprosign retry as the publisher, and returns the new release.
 func (h *house) retry(t *testing.T, program string, release attest.Digest) attest.Digest {
 	t.Helper()
@@ -39,10 +49,7 @@ func (h *house) retry(t *testing.T, program string, release attest.Digest) attes
 
 func TestARetriedReleaseIsBuiltAgainAndHeldAgainstTheSameClaim(t *testing.T) {
 	t.Parallel()
-	program := filepath.Join(t.TempDir(), "reprosign")
-	if out, err := exec.CommandContext(t.Context(), "go", "build", "-o", program, "./reprosign").CombinedOutput(); err != nil {
-		t.Fatalf("building reprosign: %v\n%s", err, out)
-	}
+	program := buildCommand(t, t.TempDir())
 	h := newHouse(t, houseOptions{})
 	claimed, other := build(t, "1.0", ""), build(t, "1.0", "another")
 	first := h.submit(t, h.request(t, "1.0", claimed.artifacts))

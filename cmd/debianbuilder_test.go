@@ -102,6 +102,7 @@ func (w *debianBuilder) updates(t *testing.T, size int64) (recent, earlier []sou
 // rebuilt is how a build ended.
 type rebuilt struct {
 	source, packages   string // what was built of it: any or all
+	try                sources.Try
 	differing          []string
 	difference         string // the first one in these files
 	files              int
@@ -156,9 +157,28 @@ func (w *debianBuilder) rebuild(t *testing.T, plans []sources.Plan) []rebuilt {
 	t.Helper()
 	var all []rebuilt
 	for _, p := range plans {
-		all = append(all, w.follow(t, p))
+		all = append(all, w.tryAll(t, p))
 	}
 	return all
+}
+
+// tryAll follows a plan, and further tries until one is equal, as import does. It returns the
+// last result.
+func (w *debianBuilder) tryAll(t *testing.T, p sources.Plan) rebuilt {
+	t.Helper()
+	r := w.follow(t, p)
+	if r.equal() {
+		return r
+	}
+	next, err := w.apt.Next(t.Context(), p.Try)
+	if errors.Is(err, sources.ErrLastTry) {
+		return r
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Logf("%v\ntrying %s", r, next.Try.Way)
+	return w.tryAll(t, *next)
 }
 
 func (w *debianBuilder) follow(t *testing.T, p sources.Plan) rebuilt {
@@ -172,7 +192,7 @@ func (w *debianBuilder) follow(t *testing.T, p sources.Plan) rebuilt {
 	}
 	defer slot.Close()
 	var log bytes.Buffer
-	r := rebuilt{source: p.Source + " " + p.Version, packages: p.Recipe.Parameters["build"], files: len(p.Published)}
+	r := rebuilt{source: p.Source + " " + p.Version, packages: p.Recipe.Parameters["build"], try: p.Try, files: len(p.Published)}
 	began := time.Now()
 	list, err := p.List.Encode()
 	if err != nil {

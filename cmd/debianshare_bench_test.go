@@ -51,6 +51,7 @@ func TestBenchDebianShare(t *testing.T) {
 			} else if len(r.differing) > 0 {
 				outcome, cause = fmt.Sprintf("%d of %d files differ", len(r.differing), r.files), r.difference
 			}
+			outcome = strings.TrimSpace(outcome + " " + string(r.try.Way))
 			same = same && r.equal()
 			fmt.Fprintf(&table, "| %s | %s | %s | %s | %.0f | %.0f | %s |\n",
 				r.source, u.date.Format(time.DateOnly), r.packages, outcome, r.environment.Seconds(), r.build.Seconds(), cause)

@@ -39,9 +39,7 @@ func (a *archive) newWorkshop(t *testing.T) *workshop {
 	w.environ = append(os.Environ(), "LC_ALL=C", "PATH="+w.dir+":"+os.Getenv("PATH"),
 		"REPROSIGN_NAME="+name, "REPROSIGN_NATS_URL="+a.url, "REPROSIGN_NATS_SEED="+a.seeds[bus.Identity{Role: bus.RolePublisher, Name: name}],
 		"REPROSIGN_TRUST="+filepath.Join(w.dir, "trust.json"))
-	if out, err := exec.CommandContext(t.Context(), "go", "build", "-o", filepath.Join(w.dir, "reprosign"), "./reprosign").CombinedOutput(); err != nil {
-		t.Fatalf("building reprosign: %v\n%s", err, out)
-	}
+	buildCommand(t, w.dir)
 	return w
 }
 

@@ -8,7 +8,6 @@ import (
 	"path/filepath"
 	"runtime"
 	"slices"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -16,7 +15,6 @@ import (
 	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/program"
-	"github.com/reprosign/reprosign/internal/retry"
 )
 
 // importing is what the flags of import say.
@@ -43,7 +41,6 @@ type importDocument struct {
 const (
 	schemaImport = "reprosign/import/v1"
 
-	importLook = 5 * time.Second // between two looks at open releases
 	// maxURLLine is the longest package URL that is read from standard input, in bytes.
 	maxURLLine = 4096
 )
@@ -59,7 +56,9 @@ the suite are meant. With - the package URLs are read from standard input, one a
 
 The command remembers in a file what it has requested. If you run it again, it continues where it was, and
 requests what the archives have published since. With --changed it requests only that: the first run then
-remembers what is there, and requests nothing. Run it with a timer, since archives remove old versions.`,
+remembers what is there, and requests nothing. Run it with a timer, since archives remove old versions.
+
+Each run also tries Debian packages in another way whose releases ended in conflict, as submit --wait does.`,
 		Example: `  reprosign import debian-security debian:main --suite stable --first linux --first 'gcc*'
   reprosign import debian debian-security --suite stable --changed
   cut -f1 wanted.txt | reprosign import - --suite stable`,
@@ -73,7 +72,7 @@ remembers what is there, and requests nothing. Run it with a timer, since archiv
 	f.StringArrayVar(&i.first, "first", nil, "sources that are requested before the others, a name or a pattern; may be given several times")
 	f.IntVar(&i.open, "open", i.open, "how many releases may be open at the same time, with those of earlier runs")
 	f.BoolVar(&i.changed, "changed", false, "request only what was published since the last run")
-	f.StringVar(&i.options, "build-options", "", "DEB_BUILD_OPTIONS for Debian's packages; nocheck skips their tests")
+	f.StringVar(&i.options, "build-options", "", "DEB_BUILD_OPTIONS for Debian's packages (default nocheck, and tests only after a conflict)")
 	i.archives.flags(cmd)
 	outputFlag(cmd, &i.output, "text", "json")
 	a.takes(cmd, append(connection, "key", "trust")...)
@@ -145,6 +144,8 @@ func (a *app) importArchives(ctx context.Context, i importing, targets []string)
 	}
 	slices.SortStableFunc(wanted, func(x, y wantedSource) int { return i.rank(x) - i.rank(y) })
 	r := &importRun{app: a, conn: conn, key: key, importing: i, shown: a.newProgress(len(wanted)), memory: memory}
+	debian, _ := catalogs[typeDeb].(aptCatalog)
+	r.tries = tries{a, conn, debian.Apt, key, i.request}
 	if r.waiting, err = memory.openReleases(); err != nil {
 		return err
 	}
@@ -170,14 +171,19 @@ type importRun struct {
 	key    attest.SigningKey
 	shown  *progress
 	memory *importMemory
+	tries  tries
 
-	waiting  []attest.Digest // releases of this run and earlier ones that may still be open
-	releases []attest.Digest // all that were requested
-	failed   int
+	waiting   []openRelease   // releases of this run and earlier ones that may still be open
+	postponed []openRelease   // conflicts whose next try could not be requested
+	releases  []attest.Digest // all that were requested
+	failed    int
 }
 
 func (r *importRun) all(ctx context.Context, wanted []wantedSource) error {
 	defer r.shown.clear()
+	if err := r.look(ctx); err != nil {
+		return err
+	}
 	for _, s := range wanted {
 		err := r.one(ctx, s)
 		if ctx.Err() != nil {
@@ -229,42 +235,14 @@ func (r *importRun) submitAll(ctx context.Context, releases ...wantedRelease) er
 		if err := r.room(ctx, w.request.Source); err != nil {
 			return err
 		}
-		sealed, err := w.seal(r.key)
+		s, err := r.submitOne(ctx, r.conn, r.key, w)
 		if err != nil {
 			return err
 		}
-		reply, err := r.submitWithFiles(ctx, r.conn, bus.SubmitRequest{Request: sealed, Claim: w.claim}, w.files)
-		if err != nil {
-			return err
-		}
-		r.waiting, r.releases = append(r.waiting, reply.Release), append(r.releases, reply.Release)
-		if err := r.memory.setOpenReleases(r.waiting); err != nil {
+		r.waiting, r.releases = append(r.waiting, openRelease{s.reply.Release, s.try}), append(r.releases, s.reply.Release)
+		if err := r.saveOpen(); err != nil {
 			return err
 		}
 	}
-	return nil
-}
-
-// room waits until another release may be opened.
-func (r *importRun) room(ctx context.Context, next string) error {
-	for len(r.waiting) >= r.open {
-		r.shown.show(fmt.Sprintf("%d releases are open; next is %s", len(r.waiting), next))
-		var open []attest.Digest
-		for _, release := range r.waiting {
-			reply, err := r.conn.Status(ctx, bus.StatusRequest{Release: release})
-			if err != nil && bus.KindOf(err) != bus.KindNotFound {
-				return err
-			}
-			if reply.Release != nil && !reply.Release.Final {
-				open = append(open, release)
-			}
-		}
-		if r.waiting = open; len(open) >= r.open {
-			if err := retry.Sleep(ctx, importLook); err != nil {
-				return err
-			}
-		}
-	}
-	r.shown.show(next)
 	return nil
 }

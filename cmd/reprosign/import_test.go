@@ -3,6 +3,7 @@ package main
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -58,6 +59,9 @@ func TestAnArchiveIsRequestedOnceAndThenWhatChanges(t *testing.T) {
 	p.archive.AddSource(t, archivetest.Source{Name: "bar", Version: "2.0-1"})
 	p.archive.Add(t, archivetest.Package{Name: "bar", Version: "2.0-1", Source: "bar", Architecture: "all"})
 	p.archive.Publish(t, time.Now())
+	if err := p.coordinator.set(t, "signed"); err != nil {
+		t.Fatal(err)
+	}
 
 	want := []string{"foo 1.0-1 any", "foo 1.0-1 all", "bar 2.0-1 all"}
 	got, printed := p.imports(t, "", "trixie:main", "--first", "f*", "--open", "1")
@@ -143,10 +147,35 @@ func TestWhatAnEarlierVersionImportedIsNotRequestedAgain(t *testing.T) {
 	t.Parallel()
 	p := newArchiveUser(t)
 	state := filepath.Join(p.dir, "state")
-	if err := os.WriteFile(state, []byte("foo 1.0-1\nlibfoo \n"), 0o600); err != nil {
+	if err := errors.Join(
+		os.WriteFile(state, []byte("foo 1.0-1\nlibfoo \n"), 0o600), os.WriteFile(state+".open", fmt.Appendln(nil, p.coordinator.world.first.ID), 0o600),
+	); err != nil {
 		t.Fatal(err)
 	}
 	if got, printed := p.imports(t, "", "--state", state); got != nil {
+		t.Errorf("requested %q\n%s", got, printed)
+	}
+}
+
+// untilLook returns a context that ends when the coordinator is asked about a release for the nth time.
+func (p *archiveUser) untilLook(t *testing.T, n int) context.Context {
+	t.Helper()
+	ctx, interrupt := context.WithCancel(t.Context())
+	t.Cleanup(interrupt)
+	p.coordinator.mu.Lock()
+	defer p.coordinator.mu.Unlock()
+	p.coordinator.onStatus = func() {
+		if n--; n == 0 {
+			interrupt()
+		}
+	}
+	return ctx
+}
+
+func TestAReleaseThatIsNotShownYetCountsAsOpen(t *testing.T) {
+	t.Parallel()
+	p := newArchiveUser(t)
+	if _, got, printed := p.tryImport(p.untilLook(t, 2), t, "", "--open", "1"); len(got) != 1 {
 		t.Errorf("requested %q\n%s", got, printed)
 	}
 }
@@ -159,11 +188,7 @@ func TestImportWaitsForTheReleasesOfEarlierRuns(t *testing.T) {
 	}
 	p.wantImport(t, "pkg:deb/debian/foo?arch=all", "foo 1.0-1 all")
 
-	ctx, interrupt := context.WithCancel(t.Context())
-	defer interrupt()
-	p.coordinator.mu.Lock()
-	p.coordinator.onStatus = interrupt
-	p.coordinator.mu.Unlock()
+	ctx := p.untilLook(t, 2) // every run begins with one
 	if _, got, printed := p.tryImport(ctx, t, "", "--open", "1"); got != nil || ctx.Err() == nil {
 		t.Fatalf("requested %q without a look at the open release\n%s", got, printed)
 	}

@@ -85,19 +85,41 @@ func (m *importMemory) add(s wantedSource) error {
 	return nil
 }
 
+// openRelease is a release whose end no run has seen.
+type openRelease struct {
+	release attest.Digest
+	try     archive.Try
+}
+
+// tryFormat is how a try follows the release on its line.
+const tryFormat = "%q %q %q %q %q"
+
+func (o openRelease) String() string {
+	t := o.try
+	return fmt.Sprintf("%v "+tryFormat, o.release, t.Name, t.Version, t.Packages, t.Options, t.Way)
+}
+
+func parseOpenRelease(line string) (o openRelease, err error) {
+	release, try, _ := strings.Cut(strings.TrimSpace(line), " ")
+	if o.release, err = attest.ParseDigest(release); err == nil && try != "" { // earlier versions wrote no try
+		t := &o.try
+		_, err = fmt.Sscanf(try, tryFormat, &t.Name, &t.Version, &t.Packages, &t.Options, &t.Way)
+	}
+	return o, err
+}
+
 // openPath names a second file, with a line for each release that may still be open. The lock
 // on the first file guards it too.
 func (m *importMemory) openPath() string { return m.file.Name() + ".open" }
 
-// openReleases returns the releases whose end no run has seen.
-func (m *importMemory) openReleases() ([]attest.Digest, error) {
+func (m *importMemory) openReleases() ([]openRelease, error) {
 	data, err := os.ReadFile(m.openPath())
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return nil, err
 	}
-	var releases []attest.Digest
-	for word := range strings.FieldsSeq(string(data)) {
-		release, err := attest.ParseDigest(word)
+	var releases []openRelease
+	for line := range strings.Lines(string(data)) {
+		release, err := parseOpenRelease(line)
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w; remove the file to count open releases from zero", m.openPath(), err)
 		}
@@ -106,7 +128,7 @@ func (m *importMemory) openReleases() ([]attest.Digest, error) {
 	return releases, nil
 }
 
-func (m *importMemory) setOpenReleases(releases []attest.Digest) error {
+func (m *importMemory) setOpenReleases(releases []openRelease) error {
 	var data []byte
 	for _, release := range releases {
 		data = fmt.Appendln(data, release)

@@ -20,7 +20,7 @@ type debianOptions struct{ base, build, options string }
 func (o *debianOptions) flags(cmd *cobra.Command, otherwise string) {
 	cmd.Flags().StringVar(&o.base, "url-base", "", "URL from which rebuilders download the files of a .dsc: their directory, or one of them ("+otherwise+")")
 	cmd.Flags().StringVar(&o.build, "build", "", "which packages of a .dsc to build: binary (all of them), any or all")
-	cmd.Flags().StringVar(&o.options, "build-options", "", "DEB_BUILD_OPTIONS for a .dsc")
+	cmd.Flags().StringVar(&o.options, "build-options", "", "DEB_BUILD_OPTIONS for Debian's packages")
 	complete(cmd, "build", "binary", "any", "all")
 }
 

@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/archive"
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
@@ -35,7 +36,8 @@ the package. Everything else is taken from the archives that the policy names fo
 packages to install for the build, and the published files, which the rebuilders must get again. Debian's
 builders build packages for all architectures apart, so this can be two releases; ?arch=all or another
 architecture behind the version chooses one. A .buildinfo file does the same with exactly the packages that its
-build has used.
+build has used. Without one, --wait tries other ways after a conflict: without other security updates, and with
+the package's tests.
 
 Name a source package that is not published by its .dsc file. It is built with the newest packages of these
 archives, if there are any. Everything else needs a recipe, in JSON or YAML. If you do not give --source,
@@ -113,9 +115,13 @@ func (a *app) submit(ctx context.Context, s submission) error {
 		return err
 	}
 	defer conn.Close()
+	var apt *archive.Apt
 	switch {
+	case isForPacman(s.recipe):
+		wanted = make([]wantedRelease, 1)
+		wanted[0], err = a.publishedByPacman(ctx, conn, key, s)
 	case isPublished(s.recipe):
-		wanted, err = a.published(ctx, conn, key, s)
+		wanted, apt, err = a.published(ctx, conn, key, &s)
 	case isDSC(s.recipe) && !s.archives.without && a.settings.Trust != "":
 		err = a.addEnvironment(ctx, conn, s, &wanted[0])
 	}
@@ -124,16 +130,7 @@ func (a *app) submit(ctx context.Context, s submission) error {
 	}
 	var all []submitted
 	for _, w := range wanted {
-		one, err := a.submitOne(ctx, conn, key, w)
-		if bus.KindOf(err) == bus.KindInvalid && w.claim != nil && w.claim.Files != nil {
-			// Until all coordinators are upgraded, one of them may only know claims about all files.
-			if w.claim, err = claimOf(key, w.request, *w.claim.Files, false); err == nil {
-				one, err = a.submitOne(ctx, conn, key, w)
-			}
-			if err == nil {
-				a.warn("a coordinator of an earlier version took the claim to be about all files: if the rebuilders get others too, the release ends in conflict")
-			}
-		}
+		one, err := a.submitToAnyVersion(ctx, conn, key, w)
 		if err != nil {
 			return submitFailed(err)
 		}
@@ -142,7 +139,27 @@ func (a *app) submit(ctx context.Context, s submission) error {
 	if isDSC(s.recipe) && s.debian.base == "" && wanted[0].files == nil {
 		a.hint("only rebuilders that can read %s can build it; --url-base names a place for others", filepath.Dir(s.recipe))
 	}
+	if apt != nil && s.afterwards.wait {
+		if err := (tries{a, conn, apt, key, s.request}).exhaust(ctx, &s.afterwards.waiting, all); err != nil {
+			return err
+		}
+	}
 	return a.followAll(ctx, conn, s.afterwards, all)
+}
+
+// submitToAnyVersion submits a request in a form that the coordinator knows.
+func (a *app) submitToAnyVersion(ctx context.Context, conn *bus.Conn, key attest.SigningKey, w wantedRelease) (submitted, error) {
+	one, err := a.submitOne(ctx, conn, key, w)
+	if bus.KindOf(err) == bus.KindInvalid && w.claim != nil && w.claim.Files != nil {
+		// Until all coordinators are upgraded, one of them may only know claims about all files.
+		if w.claim, err = claimOf(key, w.request, *w.claim.Files, false); err == nil {
+			one, err = a.submitOne(ctx, conn, key, w)
+		}
+		if err == nil {
+			a.warn("a coordinator of an earlier version took the claim to be about all files: if the rebuilders get others too, the release ends in conflict")
+		}
+	}
+	return one, err
 }
 
 func (a *app) submitOne(ctx context.Context, conn *bus.Conn, key attest.SigningKey, w wantedRelease) (submitted, error) {
@@ -151,7 +168,7 @@ func (a *app) submitOne(ctx context.Context, conn *bus.Conn, key attest.SigningK
 		return submitted{}, err
 	}
 	reply, err := a.submitWithFiles(ctx, conn, bus.SubmitRequest{Request: sealed, Claim: w.claim}, w.files)
-	return submitted{sealed, reply}, err
+	return submitted{sealed, reply, w.try}, err
 }
 
 // submitFailed adds what a publisher can do.

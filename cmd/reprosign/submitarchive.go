@@ -95,40 +95,37 @@ func (a *app) cacheDirectory(o archiveOptions) (string, error) {
 	return filepath.Join(base, "reprosign"), nil
 }
 
-// published finds out how to build a published package again. That can be two releases.
-func (a *app) published(ctx context.Context, conn *bus.Conn, key attest.SigningKey, s submission) ([]wantedRelease, error) {
-	if isForPacman(s.recipe) {
-		w, err := a.publishedByPacman(ctx, conn, key, s)
-		return []wantedRelease{w}, err
-	}
-	plan, err := planOf(ctx, &s)
+// published finds out how to build a published Debian package again. That can be two releases. It
+// also returns the archives that it has read.
+func (a *app) published(ctx context.Context, conn *bus.Conn, key attest.SigningKey, s *submission) ([]wantedRelease, *archive.Apt, error) {
+	plan, err := planOf(ctx, s)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	shown := a.newProgress(0)
 	defer shown.clear()
 	apt, err := a.openArchives(ctx, conn, s.archives, s.request, shown)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	if apt == nil {
-		return nil, hinted(fmt.Errorf("suite %s has no package archives in the policy, so that nothing is known about %s", s.request.Suite, s.recipe),
+		return nil, nil, hinted(fmt.Errorf("suite %s has no package archives in the policy, so that nothing is known about %s", s.request.Suite, s.recipe),
 			"the admins list archives in the policy; without them, submit a .dsc")
 	}
 	plans, err := plan(apt)
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", s.recipe, err)
+		return nil, nil, fmt.Errorf("%s: %w", s.recipe, err)
 	}
 	all, err := wantedOf(ctx, key, apt, s.request, plans)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	shown.clear()
 	for _, p := range plans {
 		a.hint("%s %s, build %s: installs %s, must give %s", p.Source, p.Version, p.Recipe.Parameters["build"],
 			count(len(p.List.Packages), "package"), count(len(p.Published), "published file"))
 	}
-	return all, nil
+	return all, apt, nil
 }
 
 // wantedOf returns the requests for planned builds, each with a claim on what was published.
@@ -136,7 +133,7 @@ func (a *app) published(ctx context.Context, conn *bus.Conn, key attest.SigningK
 func wantedOf(ctx context.Context, key attest.SigningKey, apt *archive.Apt, like attest.Request, plans []archive.Plan) ([]wantedRelease, error) {
 	var all []wantedRelease
 	for _, p := range plans {
-		w := wantedRelease{request: like, files: sentFiles(p.Files)}
+		w := wantedRelease{request: like, files: sentFiles(p.Files), try: p.Try}
 		w.request.Source, w.request.Version, w.request.Recipe = p.Source, p.Version, p.Recipe
 		if len(p.Published) > 0 {
 			w.request.ClaimPublic = true

@@ -6,6 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/archive"
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
@@ -50,12 +51,17 @@ func (a *app) prepareAfterwards(w *afterwards) error {
 type submitted struct {
 	request *attest.Envelope
 	reply   bus.SubmitReply
+	try     archive.Try // as in wantedRelease
+}
+
+func (s submitted) target() target {
+	return target{given: s.reply.Release.String(), digest: s.reply.Release, request: s.request.Digest()}
 }
 
 // follow waits for the release of a request, or says how it stands: the same
 // request may have been submitted long ago.
 func (a *app) follow(ctx context.Context, conn *bus.Conn, w afterwards, sealed *attest.Envelope, of bus.SubmitReply) error {
-	return a.followAll(ctx, conn, w, []submitted{{sealed, of}})
+	return a.followAll(ctx, conn, w, []submitted{{request: sealed, reply: of}})
 }
 
 // followAll does the same for several releases.
@@ -64,8 +70,10 @@ func (a *app) followAll(ctx context.Context, conn *bus.Conn, w afterwards, all [
 	var failures []error
 	for _, s := range all {
 		if w.wait {
-			a.hint("submitted as release %v; if this is interrupted, continue with reprosign wait", s.reply.Release)
-			targets = append(targets, target{given: s.reply.Release.String(), digest: s.reply.Release, request: s.request.Digest()})
+			if s.try.Name == "" { // else tries.exhaust has named it
+				a.hint("submitted as release %v; if this is interrupted, continue with reprosign wait", s.reply.Release)
+			}
+			targets = append(targets, s.target())
 		} else if err := a.tell(ctx, conn, w.waiting.output, s); err != nil {
 			failures = append(failures, err)
 		}

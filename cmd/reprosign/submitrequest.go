@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/archive"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/config"
 )
@@ -24,7 +25,8 @@ func (a *app) publisherKey() (attest.SigningKey, error) {
 type wantedRelease struct {
 	request attest.Request
 	claim   *attest.Claim
-	files   []sentFile // that agents need and get from no URL
+	files   []sentFile  // that agents need and get from no URL
+	try     archive.Try // zero unless other ways to build may follow
 }
 
 // described returns the release that a recipe or a .dsc describes.

@@ -145,10 +145,7 @@ type follower struct {
 // question that is asked goes on until ctx ends, so that even a time-out of
 // zero gets its answer.
 func (f *follower) follow(ctx, deadline context.Context) waitResult {
-	err := f.find(ctx, deadline)
-	for err == nil && !f.settled() {
-		err = f.await(ctx, deadline)
-	}
+	err := f.settle(ctx, deadline)
 	if err == nil {
 		err = f.judge()
 	}
@@ -163,6 +160,15 @@ func (f *follower) follow(ctx, deadline context.Context) waitResult {
 		r.release = documentOf(f.last)
 	}
 	return r
+}
+
+// settle waits until the target is settled.
+func (f *follower) settle(ctx, deadline context.Context) error {
+	err := f.find(ctx, deadline)
+	for err == nil && !f.settled() {
+		err = f.await(ctx, deadline)
+	}
+	return err
 }
 
 // find asks until the release is known.

@@ -120,7 +120,7 @@ func (a *Apt) readWhole(ctx context.Context, archive policy.Archive) (*index, er
 
 // poolFor returns what a package of an archive is built with: that archive and those that the
 // policy lists as with. Without an archive it is all of them.
-func (a *Apt) poolFor(x *index) (*pool, error) {
+func (a *Apt) poolFor(x *index, withoutUpdates bool) (*pool, error) {
 	indexes := a.current
 	if x != nil {
 		indexes = []*index{x}
@@ -130,6 +130,9 @@ func (a *Apt) poolFor(x *index) (*pool, error) {
 				return nil, fmt.Errorf("packages of %s are built with archive %s, which the suite may not use: the admins must add it to the suite's archives", x, name)
 			}
 			indexes = append(indexes, a.current[at])
+		}
+		if withoutUpdates && len(indexes) > 1 {
+			indexes = indexes[1:]
 		}
 	}
 	var names []string

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"path"
+	"slices"
 	"strings"
 	"time"
 
@@ -26,6 +27,7 @@ type BuildInfo struct {
 	date      time.Time
 	path      string // of the unpacked source; empty if it is not recorded
 	entry     string // what a binary-only rebuild has put before the changelog
+	options   string // of DEB_BUILD_OPTIONS
 	installed []relation
 }
 
@@ -44,6 +46,7 @@ func ReadBuildInfo(data []byte) (*BuildInfo, error) {
 		}
 	}
 	b := &BuildInfo{Version: p.Get("Version"), Architecture: p.Get("Build-Architecture"), path: strings.TrimSuffix(p.Get("Build-Path"), "/")}
+	b.options = recordedOptions(p.Get("Environment"))
 	name, version, versioned := strings.Cut(p.Get("Source"), " (")
 	if b.Source = name; versioned {
 		b.Version = strings.TrimSuffix(version, ")")
@@ -77,6 +80,18 @@ func ReadBuildInfo(data []byte) (*BuildInfo, error) {
 		b.installed = append(b.installed, some[0])
 	}
 	return b, nil
+}
+
+// recordedOptions returns the words of DEB_BUILD_OPTIONS that say what a build left out. Others,
+// such as parallel, describe the machine that built.
+func recordedOptions(environment string) string {
+	for line := range strings.Lines(environment) {
+		if value, ok := strings.CutPrefix(strings.TrimSpace(line), "DEB_BUILD_OPTIONS="); ok {
+			words := strings.Fields(strings.Trim(value, `"`))
+			return strings.Join(slices.DeleteFunc(words, func(w string) bool { return w != "nocheck" && w != "nodoc" && w != "noautodbgsym" }), " ")
+		}
+	}
+	return ""
 }
 
 // builtFor tells by the architectures of the built packages which ones were built.

@@ -3,6 +3,7 @@ package archive
 import (
 	"bytes"
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -47,7 +48,7 @@ func (a *Apt) Environment(dsc []byte, packages Packages) (*Environment, error) {
 	}
 	var from *index
 	if s, err := a.find(says.Name, says.Version); err == nil {
-		files, err := s.files()
+		files, err := a.filesOf(s)
 		if err != nil {
 			return nil, err
 		}
@@ -57,22 +58,24 @@ func (a *Apt) Environment(dsc []byte, packages Packages) (*Environment, error) {
 	}
 	var n needs
 	take(fields, n.fields())
-	return a.environment(from, n, says.Name+" "+says.Version, packages)
+	return a.environment(from, n, says.Name+" "+says.Version, Build{Packages: packages})
 }
 
+var errDependencies = errors.New("its build dependencies cannot be installed")
+
 // environment chooses the packages that a source of an archive is built with.
-func (a *Apt) environment(x *index, n needs, source string, packages Packages) (*Environment, error) {
-	p, err := a.poolFor(x)
+func (a *Apt) environment(x *index, n needs, source string, b Build) (*Environment, error) {
+	p, err := a.poolFor(x, b.Way == WithoutUpdates)
 	if err != nil {
 		return nil, err
 	}
-	wanted, err := n.asPackage(source, packages, a.config.Architecture)
+	wanted, err := n.asPackage(source, b.Packages, a.config.Architecture)
 	if err != nil {
 		return nil, err
 	}
 	chosen, err := p.forSource(wanted)
 	if err != nil {
-		return nil, fmt.Errorf("its build dependencies cannot be installed: %w", err)
+		return nil, fmt.Errorf("%w: %w", errDependencies, err)
 	}
 	return a.environmentOf(chosen)
 }

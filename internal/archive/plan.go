@@ -28,9 +28,15 @@ const (
 // Build says how a source is to be built.
 type Build struct {
 	Packages Packages // empty: as Debian's builders did, which may be two builds
-	// Options are words of DEB_BUILD_OPTIONS. If they are empty, nocheck is used: the tests ran
-	// when the packages were published.
-	Options string
+	Options  string   // words of DEB_BUILD_OPTIONS; empty: Way decides whether the tests run
+	Way      Way
+}
+
+func (b Build) options() string {
+	if b.Options == "" && b.Way != WithTests {
+		return "nocheck"
+	}
+	return b.Options
 }
 
 // Plan is how a published source is built again.
@@ -41,6 +47,7 @@ type Plan struct {
 	Architecture    string // of the machines that build
 	Recipe          attest.Recipe
 	Published       []Published // sorted by name
+	Try             Try         // zero if a .buildinfo says how to build
 }
 
 // Published is a file that was built from a source.
@@ -72,7 +79,9 @@ func (a *Apt) Published(ctx context.Context, name, version string, b Build) ([]P
 		if len(files) == 0 {
 			continue
 		}
-		plan, err := a.plan(ctx, s, files, kind, b.Options)
+		try := Try{b, s.name, cmp.Or(version, s.version)}
+		try.Packages = kind
+		plan, err := a.plan(ctx, s, files, try)
 		if err != nil {
 			return nil, fmt.Errorf("source %s: %w", s, err)
 		}
@@ -84,15 +93,16 @@ func (a *Apt) Published(ctx context.Context, name, version string, b Build) ([]P
 	return plans, nil
 }
 
-func (a *Apt) plan(ctx context.Context, s *source, published []*binary, kind Packages, options string) (*Plan, error) {
-	e, err := a.environment(s.list.index, s.needs, s.String(), kind)
+func (a *Apt) plan(ctx context.Context, s *source, published []*binary, try Try) (*Plan, error) {
+	e, err := a.environment(s.list.index, s.needs, s.String(), try.Build)
 	if err != nil {
 		return nil, err
 	}
-	p, err := a.planIn(e, s, kind, options)
+	p, err := a.planIn(e, s, try.Packages, try.options())
 	if err != nil {
 		return nil, err
 	}
+	p.Try = try
 	for _, b := range published {
 		p.Published = append(p.Published, b.published())
 	}
@@ -108,18 +118,19 @@ func (a *Apt) plan(ctx context.Context, s *source, published []*binary, kind Pac
 
 // planIn makes the plan to build a source in an environment, without published files.
 func (a *Apt) planIn(e *Environment, s *source, kind Packages, options string) (*Plan, error) {
-	files, err := s.files()
+	files, err := a.filesOf(s)
 	if err != nil {
 		return nil, err
 	}
 	files = append(files, e.Source())
 	slices.SortFunc(files, func(a, b attest.Source) int { return strings.Compare(a.Name, b.Name) })
+	parameters := map[string]string{"build": string(kind)}
+	if options != "" {
+		parameters["build_options"] = options
+	}
 	return &Plan{
 		Environment: e, Source: s.name, Version: s.version, Architecture: a.config.Architecture,
-		Recipe: attest.Recipe{
-			Backend: "debian", Sources: files,
-			Parameters: map[string]string{"build": string(kind), "build_options": cmp.Or(options, "nocheck")},
-		},
+		Recipe: attest.Recipe{Backend: "debian", Sources: files, Parameters: parameters},
 	}, nil
 }
 

@@ -104,6 +104,28 @@ func TestThePlanNamesTheSourceOnEveryMirrorAndTheEnvironment(t *testing.T) {
 	}
 }
 
+func TestASourceIsDownloadedFromEveryArchiveThatHasIt(t *testing.T) {
+	t.Parallel()
+	main, security := stocked(t, "trixie"), archivetest.New(t, "trixie-security")
+	security.Policy.With = []string{"trixie"}
+	main.AddSource(t, archivetest.Source{Name: "bar", Version: "1"})
+	var want []string
+	for _, a := range []*archivetest.Archive{security, main} {
+		a.AddSource(t, archivetest.Source{Name: "bar", Version: "2"})
+		a.Add(t, archivetest.Package{Name: "bar", Version: "2"})
+		a.Publish(t, time.Now())
+		want = append(want, a.Policy.URLs[0]+"/pool/main/bar_2.dsc")
+	}
+	main.Keyring = bothKeyrings(t, main, security)
+	plans, err := mustOpen(t, main, security).Published(t.Context(), "bar", "", archive.Build{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if diff := cmp.Diff(want, plans[0].Recipe.Sources[0].URLs); diff != "" {
+		t.Errorf("-want +got:\n%s", diff)
+	}
+}
+
 const rebuilt = `foo (1.0-1+b2) sid; urgency=low, binary-only=yes
 
   * Rebuild for C:\ and others.

@@ -1,6 +1,7 @@
 package archive
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,7 +13,7 @@ import (
 )
 
 // Rebuild plans to repeat a build with the same packages. Those that the archives do not have
-// any more are taken from their snapshots.
+// any more are taken from their snapshots. Options, if any, replace the recorded ones.
 func (a *Apt) Rebuild(ctx context.Context, info *BuildInfo, options string) (*Plan, error) {
 	if info.Architecture != a.config.Architecture {
 		return nil, fmt.Errorf("it was built on %s, not on %s", info.Architecture, a.config.Architecture)
@@ -36,7 +37,7 @@ func (a *Apt) Rebuild(ctx context.Context, info *BuildInfo, options string) (*Pl
 	if err != nil {
 		return nil, err
 	}
-	p, err := a.planIn(e, h.source, info.Packages, options)
+	p, err := a.planIn(e, h.source, info.Packages, cmp.Or(options, info.options))
 	if err != nil {
 		return nil, err
 	}

@@ -38,7 +38,7 @@ Build-Path: %[4]s
 Installed-Build-Depends:
  %[5]s
 Environment:
- DEB_BUILD_OPTIONS="parallel=4"
+ DEB_BUILD_OPTIONS="parallel=4 nocheck"
 `, at.Format(time.RFC1123Z), attest.SHA256(deb), len(deb), path, strings.Join(installed, ",\n "))
 }
 

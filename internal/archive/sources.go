@@ -28,14 +28,24 @@ type source struct {
 // String returns name and version.
 func (s *source) String() string { return s.name + " " + s.version }
 
-// files returns the .dsc and what it lists.
-func (s *source) files() ([]attest.Source, error) {
+// filesOf returns the .dsc of a source and what it lists, with their URLs in every archive that
+// has the same files: a security update moves to the main archive at a point release.
+func (a *Apt) filesOf(s *source) ([]attest.Source, error) {
 	files, err := packaging.ReadChecksums(s.checksums)
 	if err != nil {
 		return nil, fmt.Errorf("source %s: %w", s, err)
 	}
+	copies := []*source{s}
+	for _, other := range a.sources[s.name] {
+		if other != s && other.checksums == s.checksums {
+			copies = append(copies, other)
+		}
+	}
 	for i, f := range files {
-		urls := s.list.index.urls(s.directory + "/" + f.Name)
+		var urls []string
+		for _, c := range copies {
+			urls = append(urls, c.list.index.urls(c.directory+"/"+f.Name)...)
+		}
 		files[i].URLs = urls[:min(len(urls), maxURLs)]
 	}
 	return files, nil
