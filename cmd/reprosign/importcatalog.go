@@ -39,10 +39,14 @@ func (a *app) openCatalogs(ctx context.Context, archives []policy.Archive, i imp
 		}
 		catalogs[typeDeb] = aptCatalog{apt}
 	}
-	if has(policy.IndexPacman) {
-		if !strings.Contains(i.archives.packaging, "{base}") {
-			return nil, usagef("suite %s has archives for pacman: give --packaging URL, with {base} and {tag} for name and version of a PKGBUILD", i.request.Suite)
-		}
+	const remedy = "give --packaging URL, with {base} and {tag} for name and version of a PKGBUILD"
+	switch {
+	case !has(policy.IndexPacman):
+	case i.archives.packaging == "" && has(policy.IndexApt):
+		a.warn("the archives for pacman are left out: %s", remedy)
+	case !strings.Contains(i.archives.packaging, "{base}"):
+		return nil, usagef("suite %s has archives for pacman: %s", i.request.Suite, remedy)
+	default:
 		pacman, err := a.openPacman(ctx, archives, i.archives)
 		if err != nil {
 			return nil, err

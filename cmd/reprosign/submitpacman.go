@@ -77,7 +77,10 @@ func pacmanPlanOf(ctx context.Context, from *archive.PacmanArchives, source stri
 func wantedOfPacman(key attest.SigningKey, like attest.Request, plan archive.PacmanPlan) (w wantedRelease, err error) {
 	w.request = like
 	w.request.Source, w.request.Version, w.request.Recipe = plan.Source, plan.Version, plan.Recipe
-	fill(&w.request.Architecture, packaging.Architecture(plan.Architecture))
+	built := packaging.Architecture(plan.Architecture)
+	if fill(&w.request.Architecture, built); built != packaging.Independent && built != packaging.Architecture(w.request.Architecture) {
+		return w, usagef("%s %s was built on %s, not on %s: give --arch %[3]s", plan.Source, plan.Version, built, w.request.Architecture)
+	}
 	for _, f := range plan.Files {
 		w.files = append(w.files, sentFile{bus.RepositoryFile{SHA256: f.SHA256, Size: f.Size}, f.Path})
 	}

@@ -64,7 +64,7 @@ func (p *pacmanUser) run(t *testing.T, stdin, command string, args ...string) (i
 	t.Helper()
 	var out bytes.Buffer
 	args = append([]string{
-		command, "--suite", evidencetest.Suite, "--archive-keyring", filepath.Join(p.dir, "keyring"), "--cache", filepath.Join(p.dir, "cache"),
+		command, "--arch=amd64", "--suite", evidencetest.Suite, "--archive-keyring", filepath.Join(p.dir, "keyring"), "--cache", filepath.Join(p.dir, "cache"),
 		"--packaging", "file://" + p.dir + "/{base}-{tag}.tar.gz",
 	}, args...)
 	return run(t.Context(), args, strings.NewReader(stdin), &out, &out, p.environ()), out.String()
@@ -90,7 +90,7 @@ func (p *pacmanUser) want(t *testing.T, version, stdin, command string, args ...
 func TestAPublishedPackageOfArchLinuxIsRequestedAsItWasBuilt(t *testing.T) {
 	t.Parallel()
 	p := newPacmanUser(t)
-	p.want(t, "2.0-1", "", "submit", "pkg:alpm/arch/sesame", "--packaging", p.dir)
+	p.want(t, "2.0-1", "", "submit", "pkg:alpm/arch/sesame", "--packaging", p.dir, "--arch=")
 }
 
 func TestAnArchiveForPacmanIsImportedAsFarAsItCanBeBuilt(t *testing.T) {
@@ -125,6 +125,13 @@ func TestPackageURLsOfArchLinuxAreImportedOnce(t *testing.T) {
 func TestImportForPacmanNeedsTheURLOfPKGBUILDs(t *testing.T) {
 	t.Parallel()
 	if status, printed := newPacmanUser(t).run(t, "", "import", "--packaging="); status != exitUsage || !strings.Contains(printed, "give --packaging URL") {
+		t.Errorf("status %d\n%s", status, printed)
+	}
+}
+
+func TestAPackageOfArchLinuxIsNotRequestedForAnotherArchitecture(t *testing.T) {
+	t.Parallel()
+	if status, printed := newPacmanUser(t).run(t, "", "import", "--arch=arm64"); status == exitOK || !strings.Contains(printed, "give --arch amd64") {
 		t.Errorf("status %d\n%s", status, printed)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -47,19 +48,20 @@ func newDownloads(dir string, progress func(string, int64, int64)) (*downloads, 
 	transport := &http.Transport{Proxy: http.ProxyFromEnvironment, DisableCompression: true}
 	transport.RegisterProtocol("file", http.NewFileTransport(http.Dir("/"))) //nolint:gosec // an archive of the policy may be any directory here
 	d := &downloads{dir: dir, client: &http.Client{Transport: transport}, progress: progress}
-	return d, d.forget()
+	return d, forget(dir, 0)
 }
 
-// forget removes files that nobody has used for long.
-func (d *downloads) forget() error {
-	files, err := os.ReadDir(d.dir)
-	if err != nil {
+// forget removes the entries of one type from a directory that have not changed for long. Type 0
+// means plain files.
+func forget(dir string, kind fs.FileMode) error {
+	files, err := os.ReadDir(dir)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("cleaning the cache: %w", err)
 	}
 	for _, f := range files {
 		info, err := f.Info()
-		if err == nil && info.Mode().IsRegular() && time.Since(info.ModTime()) > keepFiles {
-			_ = os.Remove(filepath.Join(d.dir, f.Name())) // another process may be quicker
+		if err == nil && f.Type() == kind && time.Since(info.ModTime()) > keepFiles {
+			_ = os.RemoveAll(filepath.Join(dir, f.Name())) // another process may be quicker
 		}
 	}
 	return nil

@@ -4,11 +4,13 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"io/fs"
 	"maps"
 	"net/http"
 	"slices"
 
 	"github.com/reprosign/reprosign/attest/openpgp"
+	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/repoindex"
 )
@@ -18,7 +20,7 @@ type Pacman struct {
 	Archives []policy.Archive // those of the suite
 	Keyring  []byte           // certificates that the packages are signed with
 	Cache    string           // directory for downloads
-	Client   *http.Client     // nil is one with the defaults of Go
+	Client   *http.Client     // nil is one that gives each file half an hour
 	// PKGBUILD is the directory with the PKGBUILD of a published package. Without it, the
 	// PKGBUILD comes from the URL in Packaging.
 	PKGBUILD string
@@ -42,7 +44,7 @@ type PacmanArchives struct {
 
 // Open reads the databases of the archives.
 func (p Pacman) Open(ctx context.Context) (*PacmanArchives, error) {
-	a := &PacmanArchives{pacmanFetcher: pacmanFetcher{p.Client}, config: p}
+	a := &PacmanArchives{pacmanFetcher: pacmanFetcher{cmp.Or(p.Client, &http.Client{Timeout: fetchTimeout})}, config: p}
 	var keys []string
 	for _, archive := range p.Archives {
 		if archive.Format == policy.IndexPacman {
@@ -64,7 +66,7 @@ func (p Pacman) Open(ctx context.Context) (*PacmanArchives, error) {
 			return nil, err
 		}
 	}
-	return a, nil
+	return a, errors.Join(forget(a.shared(), 0), forget(a.plans(), fs.ModeDir))
 }
 
 // Available returns the PKGBUILDs of which the archives list packages, sorted by name.
@@ -84,29 +86,34 @@ func (a *PacmanArchives) Available() []Available {
 // Find returns name and version of the PKGBUILD that [PacmanArchives.Published] builds, if a
 // database lists its packages.
 func (a *PacmanArchives) Find(name, version string) (Available, bool) {
-	packages := a.listed(name, version)
-	if packages == nil {
-		return Available{}, false
-	}
-	return Available{Name: packages[0].Source, Version: packages[0].Version}, true
-}
-
-// listed returns the packages of the PKGBUILD that has this name, or made a package of this name.
-func (a *PacmanArchives) listed(name, version string) []repoindex.Entry {
+	fits := func(e repoindex.Entry) bool { return version == "" || version == e.Version }
 	for _, place := range a.places {
-		source, version := name, version
-		if e, ok := place.packages[name]; ok && (version == "" || version == e.Version) {
-			source, version = e.Source, e.Version
+		if e, ok := place.packages[name]; ok && fits(e) {
+			return Available{Name: e.Source, Version: e.Version}, true
 		}
-		var all []repoindex.Entry
+		var versions []string // a package that a PKGBUILD no longer makes may still be listed
 		for _, e := range place.packages {
-			if e.Source == source && (version == "" || version == e.Version) {
-				all = append(all, e)
+			if e.Source == name && fits(e) {
+				versions = append(versions, e.Version)
 			}
 		}
-		if all != nil {
-			return all
+		if versions != nil {
+			return Available{Name: name, Version: slices.MaxFunc(versions, packaging.CompareVersions)}, true
 		}
 	}
-	return nil
+	return Available{}, false
+}
+
+// listed returns the packages of that PKGBUILD by their names. They can be in several archives.
+func (a *PacmanArchives) listed(name, version string) map[string]repoindex.Entry {
+	source, found := a.Find(name, version)
+	all := map[string]repoindex.Entry{}
+	for _, place := range a.places {
+		for _, e := range place.packages {
+			if found && e.Source == source.Name && e.Version == source.Version {
+				all[e.Name] = e
+			}
+		}
+	}
+	return all
 }

@@ -306,3 +306,49 @@ func TestOnlySourcesThatRebuildersCanDownloadAreDownloaded(t *testing.T) {
 		}
 	}
 }
+
+func TestAWrongDownloadOfASourceIsNotKept(t *testing.T) {
+	t.Parallel()
+	s := newShop(t)
+	server := httptest.NewServer(http.FileServer(http.Dir(s.dir)))
+	defer server.Close()
+	s.srcInfo(t, "source = code::"+server.URL+"/served", "sha256sums = "+attest.SHA256([]byte("right")).String())
+	for _, text := range []string{"wrong", "right"} {
+		s.write(t, "served", text)
+		if _, err := s.plan(t, sesame); (err == nil) != (text == "right") {
+			t.Errorf("the %s file: %v", text, err)
+		}
+	}
+}
+
+func TestFilesOfAPlanAreRemovedAfterAMonth(t *testing.T) {
+	t.Parallel()
+	s := newShop(t)
+	plan, err := s.plan(t, sesame)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, days := range []int{29, 31} {
+		err := os.Chtimes(plan.Scratch, time.Time{}, time.Now().AddDate(0, 0, -days))
+		if _, unread := s.Open(t.Context()); err != nil || unread != nil {
+			t.Fatal(err, unread)
+		}
+		if _, err := os.Stat(plan.Scratch); (err == nil) != (days < 30) {
+			t.Errorf("after %d days: %v", days, err)
+		}
+	}
+}
+
+func TestAllPackagesOfAPKGBUILDAreClaimedInEveryArchive(t *testing.T) {
+	t.Parallel()
+	s, extra := newShop(t), pacmantest.New(t, t.TempDir())
+	extra.Archive.Name, extra.Base = "extra", "sesame"
+	built := pacmantest.Text(".BUILDINFO", buildInfo("gcc-15.1-1-x86_64", "filesystem-2026-1-any"))
+	extra.List(extra.Pack("sesame-doc", "1:2.0-1", "any", built), extra.Pack("sesame-dropped", "1:1.0-1", "any"))
+	for _, archives := range [][]policy.Archive{{s.Archive, extra.Archive}, {extra.Archive, s.Archive}} {
+		s.Archives = archives
+		if plan, err := s.plan(t, sesame); err != nil || len(plan.Published) != 2 {
+			t.Errorf("%s first: got %q, %v", archives[0].Name, plan.Published, err)
+		}
+	}
+}

@@ -34,11 +34,7 @@ func (f pacmanFetcher) open(ctx context.Context, from string) (io.ReadCloser, er
 		return nil, err
 	}
 	request.Header.Set("Accept-Encoding", "identity") // a packed file must stay as it is
-	client := f.client
-	if client == nil {
-		client = &http.Client{}
-	}
-	response, err := client.Do(request)
+	response, err := f.client.Do(request)
 	if err != nil {
 		return nil, err
 	}

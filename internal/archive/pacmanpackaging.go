@@ -113,7 +113,7 @@ func (p *pacmanPlanner) addConfig(ctx context.Context, plan *PacmanPlan, build p
 	case p.config.Config != "":
 		text, err = readSmall(p.config.Config, maxConfig)
 	case build.Tool == "devtools":
-		text, err = p.devtoolsConfig(ctx, build.ToolVersion, plan.Environment.Architecture)
+		text, err = p.devtoolsConfig(ctx, build.ToolVersion, plan.Architecture)
 	default:
 		return nil
 	}

@@ -81,8 +81,11 @@ type pacmanPlanner struct {
 	scratch string
 }
 
+// plans is the directory that holds each [PacmanPlan.Scratch].
+func (a *PacmanArchives) plans() string { return filepath.Join(a.config.Cache, "plans") }
+
 func (a *PacmanArchives) forSource(name, version string) *pacmanPlanner {
-	p := &pacmanPlanner{*a, filepath.Join(a.config.Cache, "plans", url.PathEscape(name+"@"+version))}
+	p := &pacmanPlanner{*a, filepath.Join(a.plans(), url.PathEscape(name+"@"+version))}
 	p.places = slices.Clone(a.places)
 	return p
 }
@@ -173,10 +176,7 @@ func (p *pacmanPlanner) plan(ctx context.Context, published []string, dir string
 	if err := p.addSnapshots(ctx, build.Date); err != nil {
 		return fail(err)
 	}
-	if plan.Environment, err = p.environment(ctx, architectureOf(build.Installed), build.Installed); err != nil {
-		return fail(err)
-	}
-	plan.Architecture = plan.Environment.Architecture
+	plan.Architecture = architectureOf(build.Installed)
 	if err := p.recipe(ctx, &plan, build, dir); err != nil {
 		return fail(err)
 	}
@@ -216,9 +216,9 @@ func architectureOf(installed []packaging.InstalledPackage) string {
 	return "any"
 }
 
-// recipe writes plan.Recipe and plan.Files.
+// recipe writes plan.Recipe, plan.Environment and plan.Files.
 func (p *pacmanPlanner) recipe(ctx context.Context, plan *PacmanPlan, build packaging.BuildInfo, dir string) error {
-	info, err := readSrcInfo(dir, plan.Environment.Architecture)
+	info, err := readSrcInfo(dir, plan.Architecture)
 	if err != nil {
 		return err
 	}
@@ -248,6 +248,10 @@ func (p *pacmanPlanner) recipe(ctx context.Context, plan *PacmanPlan, build pack
 		}
 	}
 	if err := p.addConfig(ctx, plan, build); err != nil {
+		return err
+	}
+	// Last, since it takes a request for each package.
+	if plan.Environment, err = p.environment(ctx, plan.Architecture, build.Installed); err != nil {
 		return err
 	}
 	list, err := plan.Environment.Encode()
@@ -286,7 +290,9 @@ func (p *pacmanPlanner) source(ctx context.Context, plan *PacmanPlan, s pacmanSo
 	case missing:
 		var file string
 		if file, err = p.store(ctx, s.url, filepath.Join(p.scratch, "sources", plan.Source+"-"+plan.Version), s.name); err == nil {
-			found, err = s.check(filepath.Dir(file))
+			if found, err = s.check(filepath.Dir(file)); err != nil {
+				err = errors.Join(err, os.Remove(file)) // the server may send the right one next time
+			}
 		}
 	}
 	if err != nil {

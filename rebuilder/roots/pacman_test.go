@@ -1,8 +1,10 @@
 package roots_test
 
 import (
+	"errors"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -32,6 +34,16 @@ func TestPacmansPackagesAreInstalledByTheirOwnPacman(t *testing.T) {
 	a := &archive{rules: repository.Archive, data: data}
 	t.Run("unless they are too large", func(t *testing.T) {
 		wantTooLarge(t, refusal(t, a, roots.Config{Dir: publicDir(t), Sandbox: box, RootBytes: 1000}), list.Packages[0].String()+": with it")
+	})
+	t.Run("and none is kept if one is gone", func(t *testing.T) {
+		gone := &archive{rules: a.rules, list: list}
+		gone.list.Packages = slices.Clone(list.Packages)
+		gone.list.Packages[len(list.Packages)-1].Path = "gone"
+		gone.encode(t)
+		config := roots.Config{Dir: publicDir(t), Sandbox: box}
+		if err, left := refusal(t, gone, config), namesIn(t, config.Dir, "packages"); !errors.Is(err, roots.ErrFetch) || left != nil {
+			t.Errorf("got %v, left behind: %q", err, left)
+		}
 	})
 	store := openStore(t, roots.Config{Dir: publicDir(t), Sandbox: box})
 	said := build(t, box, store, a, "cat /etc/installed-by-script; stat -c '%U %a' /usr/bin /usr/bin/bash; pacman -Q")

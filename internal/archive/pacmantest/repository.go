@@ -4,6 +4,7 @@ package pacmantest
 import (
 	"archive/tar"
 	"bytes"
+	"cmp"
 	"crypto/ed25519"
 	"errors"
 	"fmt"
@@ -25,6 +26,7 @@ type Repository struct {
 	Dir     string
 	Archive policy.Archive // as a policy names it
 	Keyring []byte
+	Base    string // name of the PKGBUILD of what is packed next; empty: that of the package
 
 	t    testing.TB
 	key  ed25519.PrivateKey
@@ -69,7 +71,8 @@ func Text(name, content string) File {
 func (r *Repository) Pack(name, version, architecture string, files ...File) string {
 	r.t.Helper()
 	path := filepath.Join(r.Dir, name+"-"+version+"-"+architecture+".pkg.tar.zst")
-	info := fmt.Sprintf("pkgname = %[1]s\npkgbase = %[1]s\npkgver = %[2]s\npkgdesc = %[1]s\nbuilddate = 1700000000\nsize = 1\narch = %[3]s\n", name, version, architecture)
+	info := fmt.Sprintf("pkgname = %[1]s\npkgbase = %[4]s\npkgver = %[2]s\npkgdesc = %[1]s\nbuilddate = 1700000000\nsize = 1\narch = %[3]s\n",
+		name, version, architecture, cmp.Or(r.Base, name))
 	f, err := os.Create(path)
 	r.must(err)
 	z, err := zstd.NewWriter(f, zstd.WithEncoderLevel(zstd.SpeedFastest))
