@@ -41,7 +41,10 @@ func TestLongRecentDebianPackagesAreRebuiltWithTheSameBytes(t *testing.T) {
 				if plans == nil {
 					continue
 				}
-				results := w.rebuild(t, plans)
+				var results []rebuilt
+				for _, p := range plans {
+					results = append(results, w.follow(t, p)) // only the first try: a package's tests can take hours
+				}
 				if !slices.ContainsFunc(results, func(r rebuilt) bool { return !r.equal() }) {
 					equal = plans[len(plans)-1]
 					return

@@ -153,34 +153,6 @@ func (w *debianBuilder) plans(t *testing.T, source sources.Available) []sources.
 	return plans
 }
 
-func (w *debianBuilder) rebuild(t *testing.T, plans []sources.Plan) []rebuilt {
-	t.Helper()
-	var all []rebuilt
-	for _, p := range plans {
-		all = append(all, w.tryAll(t, p))
-	}
-	return all
-}
-
-// tryAll follows a plan, and further tries until one is equal, as import does. It returns the
-// last result.
-func (w *debianBuilder) tryAll(t *testing.T, p sources.Plan) rebuilt {
-	t.Helper()
-	r := w.follow(t, p)
-	if r.equal() {
-		return r
-	}
-	next, err := w.apt.Next(t.Context(), p.Try)
-	if errors.Is(err, sources.ErrLastTry) {
-		return r
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Logf("%v\ntrying %s", r, next.Try.Way)
-	return w.tryAll(t, *next)
-}
-
 func (w *debianBuilder) follow(t *testing.T, p sources.Plan) rebuilt {
 	t.Helper()
 	for _, f := range p.Files {

@@ -4,6 +4,7 @@ package cmd_test
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -43,7 +44,8 @@ func TestBenchDebianShare(t *testing.T) {
 	equal := 0
 	for _, u := range updates {
 		same := true
-		for _, r := range w.rebuild(t, u.plans) {
+		for _, p := range u.plans {
+			r := w.tryAll(t, p)
 			outcome, cause := "equal", ""
 			if r.cause != "" {
 				outcome = "failed"
@@ -63,6 +65,25 @@ func TestBenchDebianShare(t *testing.T) {
 	}
 	t.Logf("%d of %d sources are equal\n| Source | Date | Build | Result | Environment (s) | Build (s) | Cause |\n| --- | --- | --- | --- | --- | --- | --- |\n%s",
 		equal, len(updates), &table)
+}
+
+// tryAll follows a plan, and further tries until one is equal, as import does. It returns the
+// last result.
+func (w *debianBuilder) tryAll(t *testing.T, p sources.Plan) rebuilt {
+	t.Helper()
+	r := w.follow(t, p)
+	if r.equal() {
+		return r
+	}
+	next, err := w.apt.Next(t.Context(), p.Try)
+	if errors.Is(err, sources.ErrLastTry) {
+		return r
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Logf("%v\ntrying %s", r, next.Try.Way)
+	return w.tryAll(t, *next)
 }
 
 // lastUpdates chooses n updates at random: first among those of the last week, then of the week
