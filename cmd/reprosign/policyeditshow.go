@@ -1,6 +1,9 @@
 package main
 
 import (
+	"strings"
+
+	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
@@ -30,7 +33,8 @@ func (a *app) explainChanges(before, after policy.Policy) {
 func whyInsecure(p policy.Policy) string {
 	p.Insecure = false
 	if err := p.Check(); err != nil {
-		return err.Error()
+		// The policy itself is well-formed; only this copy is not.
+		return strings.Replace(strings.TrimPrefix(err.Error(), "policy: "), attest.ErrMalformed.Error()+": ", "", 1)
 	}
 	return "it says so itself, but needs it no more; remove the line insecure"
 }

@@ -53,6 +53,9 @@ func TestNewPolicyWithAllKeysIsValid(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+		if why := whyInsecure(p); insecure && !strings.HasPrefix(why, `suite "testing": minimum isolation`) {
+			t.Errorf("the policy is insecure because of %q, want the isolation", why)
+		}
 		if p.Witnessed() == insecure || p.Witnesses.IsZero() != insecure {
 			t.Errorf("witnesses from the template: %+v", p.Witnesses)
 		}
