@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -68,14 +69,18 @@ func TestAnArchiveThatChangesMeanwhileIsRead(t *testing.T) {
 		a := stocked(t, "trixie")
 		a.ByHash = byHash
 		a.Publish(t, time.Now().Add(-time.Hour))
-		var indexes, lists atomic.Int32
+		// The lists are requested at the same time, and each request must wait for the change.
+		change := sync.OnceFunc(func() {
+			a.Add(t, archivetest.Package{Name: "new", Version: "1"})
+			a.AddSource(t, archivetest.Source{Name: "new", Version: "1"})
+			a.Publish(t, time.Now())
+		})
+		var indexes atomic.Int32
 		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			if strings.HasSuffix(r.URL.Path, "/InRelease") {
 				indexes.Add(1)
-			} else if lists.Add(1) == 1 {
-				a.Add(t, archivetest.Package{Name: "new", Version: "1"})
-				a.AddSource(t, archivetest.Source{Name: "new", Version: "1"})
-				a.Publish(t, time.Now())
+			} else {
+				change()
 			}
 			a.ServeHTTP(w, r)
 		}))
