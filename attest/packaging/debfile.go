@@ -16,17 +16,35 @@ const maxData = 64 << 30
 // errFound ends the reading of an archive.
 var errFound = errors.New("found")
 
+// OpenDeb returns the files of a .deb, and a function that frees the decoder. It is for packages
+// that somebody trusted has signed: only the unpacked size is limited.
+func OpenDeb(r io.ReaderAt, size int64) (*tar.Reader, func(), error) {
+	unpacked, closeUnpacked, err := unpackData(r, size)
+	if err != nil {
+		return nil, nil, err
+	}
+	return tar.NewReader(io.LimitReader(unpacked, maxData)), closeUnpacked, nil
+}
+
+func unpackData(r io.ReaderAt, size int64) (unpacked io.Reader, closeUnpacked func(), err error) {
+	member, name, err := DebData(r, size)
+	if err != nil {
+		return nil, nil, err
+	}
+	unpacked, closeUnpacked, err = decompress(member, strings.TrimPrefix(name, dataName))
+	if err != nil {
+		return nil, nil, fmt.Errorf("%s: %w", name, err)
+	}
+	return unpacked, closeUnpacked, nil
+}
+
 // ReadDebFile returns the content of the first regular file in a .deb that has one of the
 // paths, such as usr/share/doc/hello/copyright. It is nil if there is none. Files of more than
 // limit bytes are an error.
 func ReadDebFile(r io.ReaderAt, size, limit int64, paths ...string) ([]byte, error) {
-	member, name, err := DebData(r, size)
+	unpacked, closeUnpacked, err := unpackData(r, size)
 	if err != nil {
 		return nil, err
-	}
-	unpacked, closeUnpacked, err := decompress(member, strings.TrimPrefix(name, dataName))
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", name, err)
 	}
 	defer closeUnpacked()
 	var content []byte
@@ -43,7 +61,7 @@ func ReadDebFile(r io.ReaderAt, size, limit int64, paths ...string) ([]byte, err
 		return errFound
 	})
 	if err != nil && !errors.Is(err, errFound) {
-		return nil, fmt.Errorf("%s: %w", name, err)
+		return nil, fmt.Errorf("%s: %w", dataName, err)
 	}
 	return content, nil
 }

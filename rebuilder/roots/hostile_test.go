@@ -87,10 +87,14 @@ func TestNoPackageReachesFilesOutsideItsRoot(t *testing.T) {
 			newArchive(t, nil, rawDeb(t, "", link("./out", host), &tar.Header{Name: "./out/new"})), "at package attack 1.0",
 		},
 		"dpkg's directory is a link": {
-			newArchive(t, nil, rawDeb(t, essential, link("./var/lib/dpkg", "../../opt"), &tar.Header{Name: "./opt/file"})), "/var/lib/dpkg is not a plain directory",
+			newArchive(t, nil, rawDeb(t, essential, link("./var/lib/dpkg", "../../opt"), &tar.Header{Name: "./opt/file"})),
+			"package attack 1.0 all: unsafe root directory: /var/lib/dpkg is not",
+		},
+		"link in a package that dpkg unpacks": {
+			newArchive(t, nil, rawDeb(t, "", link("./sys", host))), "package attack 1.0 all: unsafe root directory: /sys is not",
 		},
 		"list of users is a link": {newArchive(t, script("ln -sf "+key+" /etc/passwd")), "/etc/passwd is not a plain file"},
-		"mount point is a link":   {newArchive(t, script("rm -r /var/tmp; ln -s "+host+" /var/tmp")), "/var/tmp is not a plain directory"},
+		"mount point is a link":   {newArchive(t, script("rm -r /var/tmp; ln -s "+host+" /var/tmp")), "/var/tmp is not a plain directory; no package"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if err := refusal(t, test.archive, test.archive.config(t, box)); !errors.Is(err, roots.ErrInstall) || !strings.Contains(err.Error(), test.want) {

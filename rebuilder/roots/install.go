@@ -58,8 +58,8 @@ func (i *installation) install(ctx context.Context) error {
 	if err == nil {
 		err = sandbox.CheckLayout(i.dir)
 	}
-	if errors.Is(err, sandbox.ErrLayout) {
-		return fmt.Errorf("%w: %w; report the package that makes it to the archive", ErrInstall, err)
+	if unsafe, ok := errors.AsType[*sandbox.LayoutError](err); ok {
+		return i.blame(ctx, unsafe)
 	}
 	return err
 }

@@ -1,6 +1,7 @@
 package roots_test
 
 import (
+	"archive/tar"
 	"errors"
 	"net/http"
 	"net/http/httptest"
@@ -9,29 +10,47 @@ import (
 	"testing"
 	"time"
 
+	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/attest/policy"
 	pacman "github.com/reprosign/reprosign/internal/archive"
 	"github.com/reprosign/reprosign/internal/archive/pacmantest"
 	"github.com/reprosign/reprosign/rebuilder/roots"
 )
 
-func TestPacmansPackagesAreInstalledByTheirOwnPacman(t *testing.T) {
-	repository := pacmantest.New(t, t.TempDir())
-	installed := repository.System()
+// servePacman serves a repository, of which the installed packages are wanted.
+func servePacman(t *testing.T, repository *pacmantest.Repository, installed []packaging.InstalledPackage) *archive {
+	t.Helper()
 	server := httptest.NewServer(http.FileServer(http.Dir(repository.Dir)))
-	defer server.Close()
+	t.Cleanup(server.Close)
 	repository.Archive.URLs = []string{server.URL}
 	reader := pacman.Pacman{Archives: []policy.Archive{repository.Archive}, Keyring: repository.Keyring, Cache: t.TempDir()}
 	list, err := reader.Environment(t.Context(), "x86_64", installed, time.Now())
 	if err != nil {
 		t.Fatal(err)
 	}
-	data, err := list.Encode()
-	if err != nil {
-		t.Fatal(err)
+	a := &archive{rules: repository.Archive, list: list}
+	a.encode(t)
+	return a
+}
+
+func TestAPacmanPackageWithAnUnsafeLinkIsNamed(t *testing.T) {
+	repository := pacmantest.New(t, t.TempDir())
+	repository.List(
+		repository.Pack("directory", "1-1", "any", pacmantest.File{Header: tar.Header{Typeflag: tar.TypeDir, Name: "etc/", Mode: 0o755}}),
+		repository.Pack("link", "1-1", "any", pacmantest.File{Header: *link("etc", "/nowhere")}),
+	)
+	a := servePacman(t, repository, []packaging.InstalledPackage{{Name: "directory", Version: "1-1", Architecture: "any"}, {Name: "link", Version: "1-1", Architecture: "any"}})
+	const want = "package link 1-1 any: unsafe root directory: /etc is not"
+	if err := refusal(t, a, a.config(t, newSandbox(t))); !errors.Is(err, roots.ErrInstall) || !strings.Contains(err.Error(), want) {
+		t.Errorf("got %v, want …%s…", err, want)
 	}
-	box := newSandbox(t)
-	a := &archive{rules: repository.Archive, data: data}
+}
+
+func TestPacmansPackagesAreInstalledByTheirOwnPacman(t *testing.T) {
+	repository := pacmantest.New(t, t.TempDir())
+	installed := repository.System()
+	a := servePacman(t, repository, installed)
+	box, list := newSandbox(t), a.list
 	t.Run("unless they are too large", func(t *testing.T) {
 		wantTooLarge(t, refusal(t, a, roots.Config{Dir: publicDir(t), Sandbox: box, RootBytes: 1000}), list.Packages[0].String()+": with it")
 	})

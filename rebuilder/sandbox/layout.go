@@ -14,13 +14,29 @@ import (
 // ErrLayout is wrapped by errors about a root directory in which no command can run safely.
 var ErrLayout = errors.New("unsafe root directory")
 
+// LayoutError names the entry that makes a root directory unsafe. It wraps [ErrLayout].
+type LayoutError struct {
+	Path string      // absolute, as a command in the root directory sees it
+	Type fs.FileMode // of what is there
+
+	want string
+}
+
+// Error implements error.
+func (e *LayoutError) Error() string {
+	return fmt.Sprintf("%v: %s is not a plain %s", ErrLayout, e.Path, e.want)
+}
+
+// Unwrap returns [ErrLayout].
+func (*LayoutError) Unwrap() error { return ErrLayout }
+
 // maxUserFile bounds /etc/passwd and /etc/group of a root directory, in bytes.
 const maxUserFile = 1 << 20
 
 // CheckLayout refuses a root directory that has a link or a special file where the sandbox reads
 // or mounts something, or at one of dirs. The sandbox does both from outside, where a link that a
-// package made would lead to the host's files. What is missing is not refused. No command may
-// change the directory meanwhile.
+// package made would lead to the host's files. What is missing is not refused. A refusal is
+// a [*LayoutError]. No command may change the directory meanwhile.
 func CheckLayout(root string, dirs ...string) error {
 	for _, dir := range slices.Concat(ownDirs, []string{"etc", "var/tmp"}, dirs) {
 		at := "/"
@@ -48,7 +64,7 @@ func checkEntry(root, name, kind string, is func(fs.FileInfo) bool) error {
 	case err != nil:
 		return err
 	case !is(info):
-		return fmt.Errorf("%w: %s is not a plain %s", ErrLayout, name, kind)
+		return &LayoutError{Path: name, Type: info.Mode().Type(), want: kind}
 	}
 	return nil
 }

@@ -1,0 +1,66 @@
+package roots
+
+import (
+	"archive/tar"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"path"
+
+	"github.com/reprosign/reprosign/attest/buildenv"
+	"github.com/reprosign/reprosign/attest/packaging"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/rebuilder/sandbox"
+)
+
+// blame returns an [ErrInstall] that names the package with an unsafe entry. It reads the
+// packages again: the package manager's own lists are in the root directory, where any package
+// can change them.
+func (i *installation) blame(ctx context.Context, unsafe *sandbox.LayoutError) error {
+	for _, p := range i.list.Packages {
+		if ctx.Err() != nil {
+			return context.Cause(ctx)
+		}
+		found, err := i.contains(p, unsafe)
+		if err != nil { // which must not hide the refusal
+			i.store.cfg.Log.WarnContext(ctx, "package not searched for an unsafe entry", slog.String("package", p.String()), slog.Any("error", err))
+		}
+		if found {
+			return fmt.Errorf("%w: package %s: %w; report it to the archive", ErrInstall, p, unsafe)
+		}
+	}
+	return fmt.Errorf("%w: %w; no package lists it, so look for it in their installation scripts, and report it to the archive", ErrInstall, unsafe)
+}
+
+// contains reports whether a package has an entry of this path and type.
+func (i *installation) contains(p buildenv.Package, entry *sandbox.LayoutError) (bool, error) {
+	f, err := i.store.files.open(p.File)
+	if err != nil {
+		return false, err
+	}
+	defer f.Close()
+	var files *tar.Reader
+	var closeFiles func()
+	if i.list.Format == policy.IndexPacman {
+		files, closeFiles, err = packaging.OpenPacman(f)
+	} else {
+		files, closeFiles, err = packaging.OpenDeb(f, p.Size)
+	}
+	if err != nil {
+		return false, err
+	}
+	defer closeFiles()
+	for {
+		h, err := files.Next()
+		switch {
+		case errors.Is(err, io.EOF):
+			return false, nil
+		case err != nil:
+			return false, err
+		case path.Clean("/"+h.Name) == entry.Path && h.FileInfo().Mode().Type() == entry.Type:
+			return true, nil
+		}
+	}
+}
