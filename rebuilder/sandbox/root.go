@@ -86,7 +86,7 @@ func (s *Slot) rootArgs(spec Spec) ([]string, error) {
 	if err != nil {
 		return nil, fmt.Errorf("reading the root directory of a build environment: %w", err)
 	}
-	var args []string
+	var args, scratch []string
 	for _, e := range entries {
 		host, inside := filepath.Join(spec.Root, e.Name()), "/"+e.Name()
 		mounted := func(m Mount) bool { return m.Inside == inside || strings.HasPrefix(m.Inside, inside+"/") }
@@ -94,6 +94,9 @@ func (s *Slot) rootArgs(spec Spec) ([]string, error) {
 		case slices.Contains(ownDirs, e.Name()) || slices.ContainsFunc(spec.Mounts, mounted):
 		case e.IsDir():
 			args = append(args, "--ro-bind", host, inside)
+			if scratch, err = appendScratchDirs(scratch, host, inside); err != nil {
+				return nil, fmt.Errorf("reading the root directory of a build environment: %w", err)
+			}
 		case e.Type()&os.ModeSymlink != 0:
 			target, err := os.Readlink(host)
 			if err != nil {
@@ -101,6 +104,9 @@ func (s *Slot) rootArgs(spec Spec) ([]string, error) {
 			}
 			args = append(args, "--symlink", target, inside)
 		}
+	}
+	for _, dir := range scratch {
+		args = append(args, "--perms", "1777", "--size", strconv.Itoa(scratchBytes), "--tmpfs", dir)
 	}
 	for _, dir := range []string{"/tmp", "/var/tmp"} {
 		args = append(args, "--perms", "1777", "--size", strconv.Itoa(tmpBytes), "--tmpfs", dir)

@@ -32,7 +32,7 @@ func newRoot(t *testing.T, s *site) string {
 		}
 		copyFile(t, from, to)
 	}
-	for _, program := range []string{"sh", "bash", "env", "setpriv", "prlimit", "id", "cat", "ls", "touch", "chown", "stat", "rm"} {
+	for _, program := range []string{"sh", "bash", "env", "setpriv", "prlimit", "id", "cat", "ls", "touch", "chown", "stat", "rm", "mkdir"} {
 		program = "/usr/bin/" + program
 		add(program)
 		libraries, err := exec.CommandContext(t.Context(), "ldd", program).Output()
@@ -117,6 +117,21 @@ func TestABuildSeesItsRootDirectoryAndCannotChangeIt(t *testing.T) {
 		}
 		if _, err := os.Stat(filepath.Join(s.out, "a")); err != nil {
 			t.Errorf("the agent cannot see what the build wrote: %v", err)
+		}
+	})
+}
+
+func TestEachBuildHasItsOwnDirectoriesWhereEverybodyMayWrite(t *testing.T) {
+	atEachLevelWithRoots(t, func(t *testing.T, s *site, root string) {
+		install := s.inRoot(root, `mkdir -m 1733 /var/sessions; mkdir -m 1777 /var/fonts /var/fonts/pk; touch /var/fonts/list
+			mkdir -m 700 /var/private; mkdir -m 777 /var/private/open; mkdir /var/closed`)
+		install.Install, install.Mounts = true, nil
+		build := s.inRoot(root, `ls /var/fonts; for d in sessions fonts/pk private/open closed; do mkdir "/var/$d/new" 2>/dev/null && echo "$d"; done; true`)
+		for _, spec := range []sandbox.Spec{install, build, build} { // mkdir fails if the first build left something
+			s.log.Reset()
+			if result := s.run(t.Context(), spec); !result.OK() || !spec.Install && s.log.String() != "list\npk\nsessions\nfonts/pk\n" {
+				t.Fatalf("ended with %+v\n%s", result, s.log.String())
+			}
 		}
 	})
 }

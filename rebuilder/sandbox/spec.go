@@ -36,7 +36,8 @@ type Spec struct {
 	// Env is added to the fixed environment (see baseEnvironment) and may override it, except for names that begin with LD_.
 	Env map[string]string
 	// Root is a directory with a whole system, made from a build environment. The command then sees that instead of the
-	// host's, read-only, with the users and groups in it. Only levels with namespaces can do this.
+	// host's, read-only, with the users and groups in it. Of empty directories that everybody may write to, it gets
+	// its own. Only levels with namespaces can do this.
 	Root string
 	// Install runs the command as root of Root, which it may change. It gives no access to anything else: neither to the
 	// host nor to a network. It is for installing packages that an archive vouches for.

@@ -1,0 +1,45 @@
+package sandbox
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+)
+
+// Limits on scratch directories, which are in memory. Further ones stay read-only.
+const (
+	maxScratchDirs = 16
+	scratchBytes   = 64 << 20 // of each
+)
+
+// appendScratchDirs appends the empty directories at and below host in which everybody may write,
+// such as that of PHP's sessions. Builds see host at inside.
+//
+// A build owns nothing in its root directory, so these are the places where an overlay would let
+// it make files. Mounting them singly needs no overlayfs, which bubblewrap 0.8 cannot mount and
+// which would expose more of the kernel to a build.
+func appendScratchDirs(dirs []string, host, inside string) ([]string, error) {
+	const othersWrite, othersEnter = 0o002, 0o001
+	info, err := os.Lstat(host)
+	if err != nil || info.Mode()&othersEnter == 0 || len(dirs) == maxScratchDirs {
+		return dirs, err
+	}
+	entries, err := os.ReadDir(host)
+	if err != nil && !errors.Is(err, fs.ErrPermission) { // then a build cannot list it either
+		return nil, err
+	}
+	if len(entries) == 0 && info.Mode()&othersWrite != 0 {
+		return append(dirs, inside), nil
+	}
+	for _, e := range entries {
+		if !e.IsDir() { // nor a link to one, which could lead to the host's files
+			continue
+		}
+		if dirs, err = appendScratchDirs(dirs, filepath.Join(host, e.Name()), path.Join(inside, e.Name())); err != nil {
+			return nil, err
+		}
+	}
+	return dirs, nil
+}
