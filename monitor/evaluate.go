@@ -5,10 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"sync"
 	"sync/atomic"
 	"time"
-
-	"golang.org/x/sync/errgroup"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/openpgp"
@@ -53,34 +52,15 @@ func (w *watch) evaluate(ctx context.Context) error {
 	if w.lost {
 		return nil
 	}
-	now, until := w.time(), w.now().Add(evaluateTime)
-	outcomes := make([]error, len(w.state.Pending))
-	var gone atomic.Bool
-	group, within := errgroup.WithContext(ctx)
-	group.SetLimit(parallel)
-	for i, p := range w.state.Pending {
-		if p.Next > now {
-			continue
-		}
-		group.Go(func() error {
-			if gone.Load() || w.now().After(until) {
-				outcomes[i] = errNotAsked
-				return nil
-			}
-			outcomes[i] = w.auditor.reevaluate(within, p.Release, p.Signed)
-			if errors.Is(outcomes[i], ErrUnreachable) {
-				gone.Store(true)
-			}
-			return within.Err()
-		})
-	}
-	if err := group.Wait(); err != nil {
+	now := w.time()
+	outcomes, err := w.askInOrder(ctx, now)
+	if err != nil {
 		return err
 	}
 	var left, last []pending
 	for i, p := range w.state.Pending {
 		switch {
-		case p.Next > now || errors.Is(outcomes[i], errNotAsked):
+		case errors.Is(outcomes[i], errNotAsked):
 			left = append(left, p)
 		case errors.Is(outcomes[i], ErrUnreachable):
 			w.away(outcomes[i])
@@ -93,7 +73,42 @@ func (w *watch) evaluate(ctx context.Context) error {
 	return w.judge(ctx)
 }
 
-// errNotAsked is the outcome of an evaluation that was left for the next pass.
+// askInOrder evaluates the decisions that are due, several at a time, and returns an outcome
+// for each pending one. Workers take them from one queue and finish what they took. Otherwise
+// later ones that are out of reach could overtake the first in every pass, and hide it.
+func (w *watch) askInOrder(ctx context.Context, now attest.Time) ([]error, error) {
+	until := w.now().Add(evaluateTime)
+	outcomes := make([]error, len(w.state.Pending))
+	due := make(chan int, len(outcomes))
+	for i, p := range w.state.Pending {
+		outcomes[i] = errNotAsked
+		if p.Next <= now {
+			due <- i
+		}
+	}
+	close(due)
+	var gone atomic.Bool
+	var workers sync.WaitGroup
+	for range min(parallel, len(due)) {
+		workers.Go(func() {
+			for ctx.Err() == nil && !gone.Load() && !w.now().After(until) {
+				i, more := <-due
+				if !more {
+					return
+				}
+				p := w.state.Pending[i]
+				outcomes[i] = w.auditor.reevaluate(ctx, p.Release, p.Signed)
+				if errors.Is(outcomes[i], ErrUnreachable) {
+					gone.Store(true)
+				}
+			}
+		})
+	}
+	workers.Wait()
+	return outcomes, ctx.Err()
+}
+
+// errNotAsked is the outcome of an evaluation that was left for a later pass.
 var errNotAsked = errors.New("not asked for")
 
 // judge judges the complaints that are due, as evaluate does decisions, and whatever

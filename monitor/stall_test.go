@@ -1,8 +1,9 @@
 package monitor_test
 
 import (
-	"errors"
+	"context"
 	"net/http"
+	"runtime"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -160,14 +161,18 @@ func (o onPath) RoundTrip(r *http.Request) (*http.Response, error) {
 	return http.DefaultTransport.RoundTrip(r)
 }
 
-// faulty fails to get some files.
-type faulty map[string]bool
+// faulty fails to get some files. It does so at once, so that no other question begins meanwhile.
+type faulty struct {
+	monitor.Source
 
-func (f faulty) RoundTrip(r *http.Request) (*http.Response, error) {
-	if f[strings.TrimPrefix(r.URL.Path, "/")] {
-		return nil, errors.New("connection reset")
+	gone map[string]bool
+}
+
+func (f faulty) Get(ctx context.Context, path string, limit int64) ([]byte, error) {
+	if f.gone[path] {
+		return nil, monitor.ErrUnreachable
 	}
-	return http.DefaultTransport.RoundTrip(r)
+	return f.Source.Get(ctx, path, limit)
 }
 
 // Nor do releases whose evidence is never to be had hide another.
@@ -175,7 +180,7 @@ func TestEvidenceOutOfReachHidesNoOther(t *testing.T) {
 	t.Parallel()
 	l := monitortest.New(t, evidencetest.New(t, evidencetest.Options{Change: patient, Votes: ofTheFirstTwo}))
 	const releases = 20
-	gone := faulty{}
+	gone := map[string]bool{}
 	for attempt := range releases - 1 {
 		gone[monitortest.EvidencePath(l.Decide(t, attempt+1).ID)] = true
 	}
@@ -188,15 +193,31 @@ func TestEvidenceOutOfReachHidesNoOther(t *testing.T) {
 	complaint, receipt := r.Complain(t, key, counted)
 	l.Record(t, attest.RecordComplaint, complaint, receipt, counted)
 	l.Publish(t)
-	s := newScene(t, l, func(c *monitor.Config) {
-		c.Logs[0].Source = monitor.Over(l.Serve(t), gone)
-		monitor.Hasten(c.Logs[0].Source)
-	})
+	s := newScene(t, l, func(c *monitor.Config) { c.Logs[0].Source = faulty{c.Logs[0].Source, gone} })
 	var raised []monitor.Alarm
 	for range releases {
 		raised = append(raised, s.pass(t).Raised...)
 	}
 	if got := kinds(raised); !slices.Equal(got, []monitor.Kind{monitor.Complaint, monitor.LoneDecision}) {
 		t.Errorf("raised %v, want the decision without votes and the complaint about it", raised)
+	}
+}
+
+// Not parallel: with one processor, Go runs the goroutine first that was started last.
+func TestEvidenceOutOfReachHidesNoEarlierDecision(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+	l := monitortest.New(t, evidencetest.New(t, evidencetest.Options{Change: patient}))
+	r := l.Decide(t, 1)
+	bad := *r.UnsignedBundle(t)
+	bad.Votes = bad.Votes[1:]
+	l.Show(t, r, &bad)
+	gone := map[string]bool{}
+	for attempt := range 19 {
+		gone[monitortest.EvidencePath(l.Decide(t, attempt+2).ID)] = true
+	}
+	l.Publish(t)
+	s := newScene(t, l, func(c *monitor.Config) { c.Logs[0].Source = faulty{c.Logs[0].Source, gone} })
+	if raised := s.pass(t).Raised; !slices.Equal(kinds(raised), []monitor.Kind{monitor.LoneDecision}) {
+		t.Errorf("raised %v, want the decision without votes", raised)
 	}
 }
