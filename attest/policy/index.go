@@ -24,11 +24,19 @@ const (
 type Index struct {
 	// Also are other suites whose decisions cover packages too: packages move from
 	// a testing suite to a stable one without a rebuild.
-	Also       []string         `json:"also,omitzero"`
-	Format     IndexFormat      `json:"format"`
-	Name       string           `json:"name"`
-	Publishers []string         `json:"publishers"` // who may request it
-	Rule       attest.IndexRule `json:"rule"`
+	Also []string `json:"also,omitzero"`
+	// Architecture is the only one that the packages of a pacman database may have, besides
+	// any. It tells databases with the same name apart. If it is empty, a database must have
+	// the architecture of the one before it.
+	Architecture string      `json:"architecture,omitzero"`
+	Format       IndexFormat `json:"format"`
+	Name         string      `json:"name"`
+	// PublishedAs is the name that clients know: the Codename or Suite of a Release file, or
+	// the name of a pacman database. If it is empty, a Release file must have the name of the
+	// one before it, and a database has the name of the index.
+	PublishedAs string           `json:"publishedAs,omitzero"`
+	Publishers  []string         `json:"publishers"` // who may request it
+	Rule        attest.IndexRule `json:"rule"`
 	// Unchecked are patterns ([path.Match]) of files in the Release that need not be
 	// there: nobody reads what clients find in them.
 	Unchecked []string `json:"unchecked,omitzero"`
@@ -44,6 +52,13 @@ const MaxIndexes = 32
 func (p *Policy) usesIndexes() bool {
 	return slices.ContainsFunc(p.Suites, func(s Suite) bool {
 		return s.Indexes != nil || slices.ContainsFunc(s.Certificates, func(c Certificate) bool { return c.Use == UseIndex || c.Index != "" || c.Shared })
+	})
+}
+
+// tiesIndexes reports whether the policy says which file one of its indexes is.
+func (p *Policy) tiesIndexes() bool {
+	return slices.ContainsFunc(p.Suites, func(s Suite) bool {
+		return slices.ContainsFunc(s.Indexes, func(x Index) bool { return x.PublishedAs != "" || x.Architecture != "" })
 	})
 }
 
@@ -120,6 +135,25 @@ func (p Policy) checkIndex(s *Suite, x *Index) error {
 	}
 	if most := Seconds(MaxValidity / time.Second); x.Validity < 0 || x.Validity > most {
 		return malformed("validity %v, 1s to %v allowed", x.Validity, most)
+	}
+	return x.checkTie()
+}
+
+// checkTie checks the members that say which file the index is.
+func (x *Index) checkTie() error {
+	if x.PublishedAs != "" {
+		if err := checkWord(x.PublishedAs); err != nil {
+			return fmt.Errorf("published_as: %w", err)
+		}
+	}
+	if x.Architecture == "" {
+		return nil
+	}
+	if x.Format != IndexPacman {
+		return malformed("only an index for pacman has an architecture")
+	}
+	if err := checkWord(x.Architecture); err != nil {
+		return fmt.Errorf("architecture: %w", err)
 	}
 	return nil
 }

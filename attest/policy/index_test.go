@@ -26,6 +26,8 @@ func TestInvalidIndexesAreRefused(t *testing.T) {
 		"a pattern that is none":       {func(s *policy.Suite) { s.Indexes[0].Unchecked = []string{"[a"} }, "not a pattern"},
 		"pacman with a validity":       {func(s *policy.Suite) { s.Indexes[1].Validity = 60 }, "only an index for apt"},
 		"a validity of years":          {func(s *policy.Suite) { s.Indexes[0].Validity = 1 << 30 }, "validity"},
+		"apt with an architecture":     {func(s *policy.Suite) { s.Indexes[0].Architecture = "amd64" }, "only an index for pacman"},
+		"a published name with blank":  {func(s *policy.Suite) { s.Indexes[0].PublishedAs = "old stable" }, "published_as"},
 		"no certificate":               {func(s *policy.Suite) { s.Certificates = s.Certificates[:2] }, `index "core" is signed by 0 certificates`},
 		"two certificates":             {func(s *policy.Suite) { s.Certificates[2].Index = "main" }, "certificates, must be one"},
 		"a certificate without index":  {func(s *policy.Suite) { s.Certificates[2].Index = "" }, "not one of the suite"},
