@@ -31,6 +31,14 @@ type Entry struct {
 	// HasSignature says that the entry contains a signature of the package. pacman then checks
 	// this signature, and not SHA256.
 	HasSignature bool
+	// HasFileList says that the entry of a pacman database has a list of the package's files,
+	// as in NAME.files.
+	HasFileList bool
+	// Irregular is empty, or says why no decision can cover this entry: its name has capitals,
+	// for example, or its file name has an escape such as %3a. The other fields are then filled
+	// as the client reads them. They may hold any text, so do not use them as a path or as an
+	// argument of a program.
+	Irregular string
 }
 
 // attribute is a field of an index that identifies a package.

@@ -97,21 +97,6 @@ func parseRelease(text []byte) (*Release, error) {
 	return r, err
 }
 
-// parseTime reads the times of Release files. All spellings of the zone mean
-// the same; apt accepts no other zone.
-func parseTime(text string) (time.Time, error) {
-	const layout = "Mon, 02 Jan 2006 15:04:05"
-	for _, zone := range []string{" UTC", " GMT", " +0000"} {
-		if bare, found := strings.CutSuffix(text, zone); found {
-			t, err := time.Parse(layout, bare)
-			if err == nil && t.Format(layout) == bare {
-				return t, nil
-			}
-		}
-	}
-	return time.Time{}, fmt.Errorf("%q is not a time like %q", clip([]byte(text)), layout+" UTC")
-}
-
 // filesOf reads the sections of digests. apt puts them together: it knows a file
 // that any section names, with the size that the first one gives. So SHA256
 // names them all, and the others say nothing else.
