@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// CompareVersions orders versions of Debian packages, as dpkg --compare-versions does. Those
-// of other packages nearly always have the same order.
+// CompareVersions orders versions of Debian packages, as dpkg --compare-versions does. For
+// pacman use [ComparePacmanVersions].
 func CompareVersions(a, b string) int {
 	epochA, upstreamA, revisionA := SplitVersion(a)
 	epochB, upstreamB, revisionB := SplitVersion(b)
@@ -32,12 +32,17 @@ func compareParts(a, b string) int {
 		textB, b = cutAt(b, isDigit)
 		numberA, a = cutAt(a, isNoDigit)
 		numberB, b = cutAt(b, isNoDigit)
-		numberA, numberB = strings.TrimLeft(numberA, "0"), strings.TrimLeft(numberB, "0")
-		if c := cmp.Or(compareText(textA, textB), cmp.Compare(len(numberA), len(numberB)), cmp.Compare(numberA, numberB)); c != 0 {
+		if c := cmp.Or(compareText(textA, textB), compareNumbers(numberA, numberB)); c != 0 {
 			return c
 		}
 	}
 	return 0
+}
+
+// compareNumbers compares decimal numbers of any length.
+func compareNumbers(a, b string) int {
+	a, b = strings.TrimLeft(a, "0"), strings.TrimLeft(b, "0")
+	return cmp.Or(cmp.Compare(len(a), len(b)), cmp.Compare(a, b))
 }
 
 func isDigit(r rune) bool   { return r >= '0' && r <= '9' }

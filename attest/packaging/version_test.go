@@ -2,8 +2,11 @@ package packaging
 
 import (
 	"errors"
+	"math/rand/v2"
 	"os/exec"
 	"slices"
+	"strconv"
+	"strings"
 	"testing"
 )
 
@@ -24,6 +27,33 @@ func TestVersionsAreOrderedAsDpkgDoes(t *testing.T) {
 			t.Errorf("%s is not %s %s for dpkg", a, want, b)
 		} else if err != nil {
 			t.Fatalf("dpkg is missing: %v", err)
+		}
+	}
+}
+
+func TestPacmanVersionsAreOrderedAsVercmpDoes(t *testing.T) {
+	t.Parallel()
+	pairs := [][2]string{{"1.0rc1-1", "1.0-1"}, {"1.10-1", "1.9-1"}, {"1:1.0-1", "2.0-1"}, {"1.0", "1.0-2"}, {"1.0~1-1", "1.0-1"}, {"1.0-", "1.0-1"}}
+	random := rand.New(rand.NewPCG(1, 0))
+	parts := []string{"0", "1", "9", "10", "a", "rc", "B", ".", ".", "_", "+", "~", "-", ":"}
+	some := func() string {
+		var s strings.Builder
+		for range random.IntN(4) {
+			s.WriteString(parts[random.IntN(len(parts))])
+		}
+		return s.String()
+	}
+	for range 400 {
+		common := "1" + some()
+		pairs = append(pairs, [2]string{common + some(), common + some()})
+	}
+	for _, p := range pairs {
+		out, err := exec.CommandContext(t.Context(), "vercmp", p[0], p[1]).Output()
+		if err != nil {
+			t.Fatalf("vercmp of package pacman-package-manager: %v", err)
+		}
+		if got, want := strconv.Itoa(ComparePacmanVersions(p[0], p[1])), strings.TrimSpace(string(out)); got != want {
+			t.Errorf("%s against %s: got %s, want %s", p[0], p[1], got, want)
 		}
 	}
 }

@@ -1,0 +1,75 @@
+package packaging
+
+import (
+	"cmp"
+	"strings"
+)
+
+// ComparePacmanVersions orders versions of pacman packages, as vercmp does. It differs from
+// [CompareVersions]: 1.0rc1 is lower than 1.0, and a tilde is an ordinary separator. A version
+// without a release is equal to every release of it.
+func ComparePacmanVersions(a, b string) int {
+	epochA, versionA, releaseA := splitPacmanVersion(a)
+	epochB, versionB, releaseB := splitPacmanVersion(b)
+	c := cmp.Or(compareNumbers(epochA, epochB), compareSegments(versionA, versionB))
+	if c != 0 || releaseA == "" || releaseB == "" {
+		return c
+	}
+	return compareSegments(releaseA[1:], releaseB[1:])
+}
+
+// splitPacmanVersion returns the parts of [epoch:]version[-release]. The release begins with
+// its hyphen, because an empty one is not a missing one.
+func splitPacmanVersion(v string) (epoch, version, release string) {
+	if digits, rest := cutAt(v, isNoDigit); strings.HasPrefix(rest, ":") {
+		epoch, v = digits, rest[1:]
+	}
+	if at := strings.LastIndexByte(v, '-'); at >= 0 {
+		return epoch, v[:at], v[at:]
+	}
+	return epoch, v, ""
+}
+
+// compareSegments compares runs of digits and runs of letters. Of the separators between them
+// only the length counts.
+func compareSegments(a, b string) int {
+	for a != "" && b != "" {
+		var beforeA, beforeB string
+		beforeA, a = cutAt(a, isAlphanumeric)
+		beforeB, b = cutAt(b, isAlphanumeric)
+		if a == "" || b == "" {
+			break
+		}
+		ends, compare := isNoLetter, strings.Compare
+		if isDigit(rune(a[0])) {
+			ends, compare = isNoDigit, compareNumbers
+		}
+		// A number is higher than letters.
+		if c := cmp.Or(cmp.Compare(len(beforeA), len(beforeB)), cmp.Compare(rank(a), rank(b))); c != 0 {
+			return c
+		}
+		var segmentA, segmentB string
+		segmentA, a = cutAt(a, ends)
+		segmentB, b = cutAt(b, ends)
+		if c := compare(segmentA, segmentB); c != 0 {
+			return c
+		}
+	}
+	return cmp.Compare(rank(a), rank(b))
+}
+
+// rank orders what is left of two versions by how it begins: letters (1.0rc1), nothing (1.0),
+// anything else (1.0.1).
+func rank(rest string) int {
+	switch {
+	case rest == "":
+		return 0
+	case isNoLetter(rune(rest[0])):
+		return 1
+	default:
+		return -1
+	}
+}
+
+func isNoLetter(r rune) bool     { return (r < 'a' || r > 'z') && (r < 'A' || r > 'Z') }
+func isAlphanumeric(r rune) bool { return isDigit(r) || !isNoLetter(r) }
