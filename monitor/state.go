@@ -41,9 +41,9 @@ const (
 
 // stateSchema names the form of the state file and of the facts. It changes with
 // what facts hold or with what entries mean; after one of [earlierSchemas] the log is read anew.
-const stateSchema = "reprosign/monitor-state/v4"
+const stateSchema = "reprosign/monitor-state/v5"
 
-var earlierSchemas = []string{"reprosign/monitor-state/v1", "reprosign/monitor-state/v2", "reprosign/monitor-state/v3"}
+var earlierSchemas = []string{"reprosign/monitor-state/v1", "reprosign/monitor-state/v2", "reprosign/monitor-state/v3", "reprosign/monitor-state/v4"}
 
 // state is what a monitor remembers of a log beside the meaning of its entries.
 // Writing it is what makes a pass happen.

@@ -63,6 +63,7 @@ type OpeningFact struct {
 	Publisher string        `json:"publisher"`
 	Suite     string        `json:"suite"`
 	Source    string        `json:"source"`
+	Version   string        `json:"version,omitzero"` // of the source; absent in facts that older programs stored
 }
 
 // DecisionFact is a decision.

@@ -20,6 +20,7 @@ type index struct {
 	files    []attest.Digest // SHA-256 of what was decided, release after release
 	byID     map[attest.Digest]uint32
 	names    map[nameKey]owner
+	packages map[attest.Key]uint32 // the word for the version of each decided package file
 	// first is the release of the first decision about some bytes, more are those
 	// of the decisions that follow it.
 	first map[bytesKey]uint32
@@ -45,7 +46,7 @@ type entryRelease struct {
 	at                       attest.Time
 	version                  uint32
 	publisher, suite, source uint32
-	ground                   uint32
+	sourceVersion, ground    uint32
 	files                    uint32 // place of the first one in index.files
 	attempt                  int32
 	artifacts                uint16 // decided
@@ -70,7 +71,7 @@ type owner struct {
 
 func newIndex() index {
 	return index{
-		wordOf: map[string]uint32{}, byID: map[attest.Digest]uint32{}, names: map[nameKey]owner{},
+		wordOf: map[string]uint32{}, byID: map[attest.Digest]uint32{}, names: map[nameKey]owner{}, packages: map[attest.Key]uint32{},
 		first: map[bytesKey]uint32{}, more: map[bytesKey][]uint32{}, signatures: map[signedKey]int64{},
 		withdrawals: map[attest.Digest][]withdrawal{}, reopened: map[attest.Digest]int{}, equivocators: map[attest.Digest][]string{}, complainants: map[attest.Digest][]string{}, refused: map[attest.Digest]string{},
 		indexes: map[indexName]*history{}, listed: map[attest.Digest]*indexed{}, exempt: map[attest.Digest]attest.Time{},
@@ -183,7 +184,7 @@ func (x *index) opened(chain *policy.Chain, at int64, fact *Fact) error {
 	x.byID[fact.Statement] = uint32(len(x.releases))
 	x.releases = append(x.releases, entryRelease{
 		id: fact.Statement, request: o.Request, opened: at, decided: -1, version: uint32(v),
-		publisher: x.word(o.Publisher), suite: x.word(o.Suite), source: x.word(o.Source), attempt: int32(o.Attempt),
+		publisher: x.word(o.Publisher), suite: x.word(o.Suite), source: x.word(o.Source), sourceVersion: x.word(o.Version), attempt: int32(o.Attempt),
 	})
 	return nil
 }
@@ -235,6 +236,7 @@ func (x *index) decided(at int64, fact *Fact) error {
 		if o, taken := x.names[keyOfName(suite, a.Name)]; !taken || !x.counts(&x.releases[o.release]) {
 			x.names[keyOfName(suite, a.Name)] = owner{uint32(len(x.files) - 1), r.source, i}
 		}
+		x.decidedPackage(r, a)
 		key := keyOfBytes(a.SHA512)
 		if _, before := x.first[key]; before {
 			x.more[key] = append(x.more[key], i)

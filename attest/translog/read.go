@@ -152,7 +152,7 @@ func (r *reader) opening() error {
 	}
 	r.fact.Opening = &OpeningFact{
 		Request: o.Request, Policy: o.Policy, Attempt: o.Attempt,
-		Publisher: request.Publisher, Suite: request.Suite, Source: request.Source,
+		Publisher: request.Publisher, Suite: request.Suite, Source: request.Source, Version: request.Version,
 	}
 	return nil
 }

@@ -1,7 +1,6 @@
 package translog
 
 import (
-	"maps"
 	"slices"
 
 	"github.com/reprosign/reprosign/attest"
@@ -15,15 +14,10 @@ type indexName struct{ suite, index string }
 type indexed struct {
 	at       int64 // entry in the log
 	decision attest.IndexDecision
+	history  *history
+	number   int // among the decisions about its index, from 1
 	signed   bool
-}
-
-// history is what became of an index so far.
-type history struct {
-	newest    attest.Digest // statement of the newest decision
-	removed   map[attest.Removed]struct{}
-	barred    map[attest.Key]struct{}
-	decisions int
+	repeats  bool
 }
 
 // IndexState is a decision about a repository index.
@@ -32,6 +26,9 @@ type IndexState struct {
 	Statement attest.Digest
 	Decision  attest.IndexDecision
 	Signed    bool // whether the log has signatures on it
+	// Repeats says that the index lists the same files as the one before it, as pacman's
+	// database with file lists does.
+	Repeats bool
 }
 
 // Newest returns the newest decision about an index of a suite, or false if there is none.
@@ -50,100 +47,7 @@ func (f *Follower) IndexDecision(statement attest.Digest) (s IndexState, ok bool
 	if !known {
 		return s, false
 	}
-	return IndexState{d.at, statement, d.decision, d.signed}, true
-}
-
-// SignedIndex reports whether exactly this file was signed before for an index of a suite,
-// after another decision than but.
-func (f *Follower) SignedIndex(suite, index string, file attest.IndexFile, but attest.Digest) bool {
-	for statement, d := range f.index.listed {
-		if d.signed && statement != but && d.decision.Suite == suite && d.decision.Index == index && d.decision.File == file {
-			return true
-		}
-	}
-	return false
-}
-
-// Left returns the files that an index listed at some time and no longer lists: removed may
-// return, barred may not, because another version of the package was listed later. See
-// [attest.IndexDecision]. The caller may change the maps.
-func (f *Follower) Left(suite, index string) (removed map[attest.Removed]struct{}, barred map[attest.Key]struct{}) {
-	h := f.index.indexes[indexName{suite, index}]
-	if h == nil {
-		return nil, nil
-	}
-	return maps.Clone(h.removed), maps.Clone(h.barred)
-}
-
-// DecidedFile returns the SHA-256 that the log has decided for a file name in a suite, or
-// false if there is no decision. Decisions that the witnesses saw too late do not count.
-func (f *Follower) DecidedFile(suite, name string) (sha256 attest.Digest, ok bool) {
-	x := &f.index
-	o, known := x.names[keyOfName(suite, name)]
-	if !known || !x.counts(&x.releases[o.release]) {
-		return sha256, false
-	}
-	return x.files[o.file], true
-}
-
-// DecidedWith reports whether the decision behind [Follower.DecidedFile] contains a file with
-// this SHA-512.
-func (f *Follower) DecidedWith(suite, name string, sha512 attest.Digest512) bool {
-	o, known := f.index.names[keyOfName(suite, name)]
-	return known && slices.Contains(f.index.deciding(sha512), o.release)
-}
-
-// Exempt reports whether a file, given by its SHA-256, is exempted at this time from the rules
-// of repository indexes. ended reports whether it was exempted before, but no longer is.
-func (f *Follower) Exempt(sha256 attest.Digest, at attest.Time) (exempt, ended bool) {
-	until, known := f.index.exempt[sha256]
-	return at < until, known && at >= until
-}
-
-// WithdrawnFiles returns the files, by their SHA-256, that no index may list if this publisher
-// requests it. These are withdrawn files as in [Follower.Covered]. Files that other
-// publishers withdrew are included too, because an index also lists packages of others. The
-// exception are files that also belong to a release that is not withdrawn.
-func (f *Follower) WithdrawnFiles(publisher string) map[attest.Digest]Withdrawal {
-	x := &f.index
-	if len(x.withdrawals) == 0 {
-		return nil
-	}
-	files, others := map[attest.Digest]Withdrawal{}, map[attest.Digest]Withdrawal{}
-	for i := range x.releases {
-		r := &x.releases[i]
-		for _, w := range x.withdrawals[r.request] {
-			into := files
-			if !w.covers(publisher) {
-				into = others
-			}
-			if w.covers(w.By) {
-				for _, file := range x.decidedIn(r) {
-					into[file] = w.Withdrawal
-				}
-			}
-		}
-	}
-	if len(others) > 0 {
-		for i := range x.releases {
-			r := &x.releases[i]
-			if !slices.ContainsFunc(x.withdrawals[r.request], func(w withdrawal) bool { return w.covers(w.By) }) {
-				for _, file := range x.decidedIn(r) {
-					delete(others, file)
-				}
-			}
-		}
-	}
-	maps.Copy(others, files)
-	return others
-}
-
-// decidedIn returns the files that were decided in a release.
-func (x *index) decidedIn(r *entryRelease) []attest.Digest {
-	if r.decided < 0 {
-		return nil
-	}
-	return x.files[r.files:][:r.artifacts]
+	return IndexState{d.at, statement, d.decision, d.signed, d.repeats}, true
 }
 
 // indexDecision reads a decision about a repository index. Of two that follow on
@@ -230,22 +134,17 @@ func (x *index) decidedIndex(at int64, fact *Fact) error {
 	name := indexName{d.Suite, d.Index}
 	h := x.indexes[name]
 	if h == nil {
-		h = &history{removed: map[attest.Removed]struct{}{}, barred: map[attest.Key]struct{}{}}
+		h = newHistory()
 		x.indexes[name] = h
 	}
 	if d.Previous != h.newest {
 		return errFact
 	}
-	for _, r := range d.Removed {
-		h.removed[r] = struct{}{}
-	}
-	for _, file := range d.Barred {
-		h.barred[file] = struct{}{}
-	}
-	maps.DeleteFunc(h.removed, func(r attest.Removed, _ struct{}) bool { _, barred := h.barred[r.File]; return barred })
-	h.newest, h.decisions = fact.Statement, h.decisions+1
+	before := x.listed[d.Previous]
+	repeats := before != nil && len(d.Removed)+len(d.Barred) == 0 && d.Counts.Packages == before.decision.Counts.Packages
+	h.add(fact.Statement, d.Removed, d.Barred)
 	d.Removed, d.Barred = nil, nil // they are in the history
-	x.listed[fact.Statement] = &indexed{at: at, decision: d}
+	x.listed[fact.Statement] = &indexed{at: at, decision: d, history: h, number: h.decisions, repeats: repeats}
 	return nil
 }
 
@@ -259,6 +158,7 @@ func (x *index) signedIndex(fact *Fact) error {
 		return errFact
 	}
 	d.signed = true
+	d.history.signed[d.decision.File] = append(d.history.signed[d.decision.File], s.Decision)
 	return nil
 }
 

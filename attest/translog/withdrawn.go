@@ -1,6 +1,7 @@
 package translog
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/reprosign/reprosign/attest"
@@ -105,4 +106,57 @@ func (x *index) lift(statements []attest.Digest) error {
 		w.lifted = true
 	}
 	return nil
+}
+
+// Exempt reports whether a file, given by its SHA-256, is exempted at this time from the rules
+// of repository indexes. ended reports whether it was exempted before, but no longer is.
+func (f *Follower) Exempt(sha256 attest.Digest, at attest.Time) (exempt, ended bool) {
+	until, known := f.index.exempt[sha256]
+	return at < until, known && at >= until
+}
+
+// WithdrawnFiles returns the files, by their SHA-256, that no index may list if this publisher
+// requests it. These are withdrawn files as in [Follower.Covered]. Files that other
+// publishers withdrew are included too, because an index also lists packages of others. The
+// exception are files that also belong to a release that is not withdrawn.
+func (f *Follower) WithdrawnFiles(publisher string) map[attest.Digest]Withdrawal {
+	x := &f.index
+	if len(x.withdrawals) == 0 {
+		return nil
+	}
+	files, others := map[attest.Digest]Withdrawal{}, map[attest.Digest]Withdrawal{}
+	for i := range x.releases {
+		r := &x.releases[i]
+		for _, w := range x.withdrawals[r.request] {
+			into := files
+			if !w.covers(publisher) {
+				into = others
+			}
+			if w.covers(w.By) {
+				for _, file := range x.decidedIn(r) {
+					into[file] = w.Withdrawal
+				}
+			}
+		}
+	}
+	if len(others) > 0 {
+		for i := range x.releases {
+			r := &x.releases[i]
+			if !slices.ContainsFunc(x.withdrawals[r.request], func(w withdrawal) bool { return w.covers(w.By) }) {
+				for _, file := range x.decidedIn(r) {
+					delete(others, file)
+				}
+			}
+		}
+	}
+	maps.Copy(others, files)
+	return others
+}
+
+// decidedIn returns the files that were decided in a release.
+func (x *index) decidedIn(r *entryRelease) []attest.Digest {
+	if r.decided < 0 {
+		return nil
+	}
+	return x.files[r.files:][:r.artifacts]
 }

@@ -1,0 +1,60 @@
+package translog
+
+import (
+	"slices"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/packaging"
+)
+
+// DecidedFile returns the SHA-256 that the log has decided for a file name in a suite, or
+// false if there is no decision. Decisions that the witnesses saw too late do not count.
+func (f *Follower) DecidedFile(suite, name string) (sha256 attest.Digest, ok bool) {
+	x := &f.index
+	o, known := x.names[keyOfName(suite, name)]
+	if !known || !x.counts(&x.releases[o.release]) {
+		return sha256, false
+	}
+	return x.files[o.file], true
+}
+
+// DecidedWith reports whether the decision behind [Follower.DecidedFile] contains a file with
+// this SHA-512.
+func (f *Follower) DecidedWith(suite, name string, sha512 attest.Digest512) bool {
+	o, known := f.index.names[keyOfName(suite, name)]
+	return known && slices.Contains(f.index.deciding(sha512), o.release)
+}
+
+// DecidedSource returns name and version of the source in the request behind
+// [Follower.DecidedFile]. Both are empty if there is no decision.
+func (f *Follower) DecidedSource(suite, name string) (source, version string) {
+	x := &f.index
+	o, known := x.names[keyOfName(suite, name)]
+	if !known {
+		return "", ""
+	}
+	return x.words[o.source], x.words[x.releases[o.release].sourceVersion]
+}
+
+// DecidedVersion returns the version of a decided package for apt or pacman, or "" if no
+// decision has such a file. It is the version in the file's name. The name of a Debian package
+// has no epoch, so it gets that of its release.
+func (f *Follower) DecidedVersion(file attest.Key) string {
+	word, known := f.index.packages[file]
+	if !known {
+		return ""
+	}
+	return f.index.words[word]
+}
+
+// decidedPackage notes the version of an artifact, if it is a package that an index can list.
+func (x *index) decidedPackage(r *entryRelease, a NamedBytes) {
+	name, ok := packaging.ParseFileName(a.Name)
+	if _, known := x.packages[attest.KeyOf(a.SHA256)]; known || !ok || name.Kind != packaging.Deb && name.Kind != packaging.Pacman {
+		return
+	}
+	if epoch, _, _ := packaging.SplitVersion(x.words[r.sourceVersion]); epoch != "" && name.Kind == packaging.Deb {
+		name.Version = epoch + ":" + name.Version
+	}
+	x.packages[attest.KeyOf(a.SHA256)] = x.word(name.Version)
+}

@@ -1,0 +1,97 @@
+package translog
+
+import (
+	"slices"
+
+	"github.com/reprosign/reprosign/attest"
+)
+
+// history is what became of an index so far. Decisions are known by their numbers, so that it
+// can be asked about any earlier moment. Neither a new decision nor a question costs more when
+// the history is longer.
+type history struct {
+	newest    attest.Digest // statement of the newest decision
+	decisions int
+	removed   map[attest.Key][]removal             // by package
+	barred    map[attest.Key][]int                 // by file, the decisions that barred it
+	signed    map[attest.IndexFile][]attest.Digest // the decisions that were signed
+}
+
+// removal is a file that a decision lists as removed.
+type removal struct {
+	file     attest.Key
+	decision int
+}
+
+func newHistory() *history {
+	return &history{removed: map[attest.Key][]removal{}, barred: map[attest.Key][]int{}, signed: map[attest.IndexFile][]attest.Digest{}}
+}
+
+func (h *history) add(statement attest.Digest, removed []attest.Removed, barred []attest.Key) {
+	h.newest = statement
+	h.decisions++
+	for _, r := range removed {
+		h.removed[r.Package] = append(h.removed[r.Package], removal{r.File, h.decisions})
+	}
+	for _, file := range barred {
+		h.barred[file] = append(h.barred[file], h.decisions)
+	}
+}
+
+// barredIn reports whether a decision from first to last barred a file.
+func (h *history) barredIn(file attest.Key, first, last int) bool {
+	return slices.ContainsFunc(h.barred[file], func(n int) bool { return first <= n && n <= last })
+}
+
+func (h *history) removedAfter(decision int, pkg attest.Key) (files []attest.Key) {
+	for _, r := range h.removed[pkg] {
+		if r.decision <= decision && !h.barredIn(r.file, r.decision, decision) {
+			files = append(files, r.file)
+		}
+	}
+	return files
+}
+
+// Removed returns the files of a package that had left an index after a decision about it,
+// without another version in their place. They may return, and some may be back. See
+// [attest.IndexDecision].
+func (f *Follower) Removed(decision attest.Digest, pkg attest.Key) []attest.Key {
+	d := f.index.listed[decision]
+	if d == nil {
+		return nil
+	}
+	return d.history.removedAfter(d.number, pkg)
+}
+
+// Barred reports whether a decision about an index, or one before it, says that another version
+// replaced a file.
+func (f *Follower) Barred(decision attest.Digest, file attest.Key) bool {
+	d := f.index.listed[decision]
+	return d != nil && d.history.barredIn(file, 1, d.number)
+}
+
+// Left returns all that [Follower.Removed] and [Follower.Barred] say after the newest decision
+// about an index. The caller may change the maps.
+func (f *Follower) Left(suite, index string) (removed map[attest.Removed]struct{}, barred map[attest.Key]struct{}) {
+	h := f.index.indexes[indexName{suite, index}]
+	if h == nil {
+		return nil, nil
+	}
+	removed, barred = map[attest.Removed]struct{}{}, map[attest.Key]struct{}{}
+	for pkg := range h.removed {
+		for _, file := range h.removedAfter(h.decisions, pkg) {
+			removed[attest.Removed{Package: pkg, File: file}] = struct{}{}
+		}
+	}
+	for file := range h.barred {
+		barred[file] = struct{}{}
+	}
+	return removed, barred
+}
+
+// SignedIndex reports whether exactly this file was signed before for an index of a suite,
+// after another decision than but.
+func (f *Follower) SignedIndex(suite, index string, file attest.IndexFile, but attest.Digest) bool {
+	h := f.index.indexes[indexName{suite, index}]
+	return h != nil && slices.ContainsFunc(h.signed[file], func(d attest.Digest) bool { return d != but })
+}
