@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/translog"
 	"github.com/reprosign/reprosign/coordinator"
@@ -18,7 +19,7 @@ func (h *house) later(t *testing.T) *attest.Envelope {
 	t.Helper()
 	p := h.Policy
 	p.Serial, p.Previous = p.Serial+1, h.Envelope.Digest()
-	return h.SealLater(t, p, 3)
+	return h.SealLater(t, p, evidencetest.LaterFormat())
 }
 
 // storeLater stores and logs a policy as a coordinator does that can read it.
@@ -58,7 +59,7 @@ func TestACoordinatorEndsWhenALaterOneStoresAPolicyThatItCannotRead(t *testing.T
 	ended := make(chan error, 1)
 	go func() { ended <- c.Run(t.Context()) }()
 	h.storeLater(t, h.later(t))
-	const next = "install a reprosign that reads policy format 3"
+	next := evidencetest.LaterAdvice()
 	if err := <-ended; !errors.Is(err, policy.ErrUnreadable) || !strings.Contains(err.Error(), next) {
 		t.Errorf("while it ran: %v", err)
 	}

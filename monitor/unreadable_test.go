@@ -14,7 +14,7 @@ import (
 	"github.com/reprosign/reprosign/monitor/monitortest"
 )
 
-const install = "policy 2 is of format 3, this program reads formats up to 2; install a reprosign that reads policy format 3"
+var install = evidencetest.LaterAdvice()
 
 // nextPolicy returns the policy that follows a log's, to be changed and signed.
 func nextPolicy(l *monitortest.Log) policy.Policy {
@@ -27,13 +27,13 @@ func TestAPolicyThatCannotBeReadIsAnAlarmThatStands(t *testing.T) {
 	t.Parallel()
 	for name, publish := range map[string]func(*monitortest.Log){
 		"under the log's key": func(l *monitortest.Log) {
-			l.Record(t, attest.RecordPolicy, l.SealLater(t, nextPolicy(l), 3))
+			l.Record(t, attest.RecordPolicy, l.SealLater(t, nextPolicy(l), evidencetest.LaterFormat()))
 		},
 		"with a key that it brings": func(l *monitortest.Log) {
 			key := evidencetest.Ed25519Key(t, "next log key", evidencetest.Origin)
 			p := nextPolicy(l)
 			p.Log.Key = key.VerifierKey
-			l.Record(t, attest.RecordPolicy, l.SealLater(t, p, 3))
+			l.Record(t, attest.RecordPolicy, l.SealLater(t, p, evidencetest.LaterFormat()))
 			l.World.Log.Key = key
 		},
 	} {
@@ -59,7 +59,7 @@ func TestAnOlderPolicyThatCannotBeReadIsAnAlarmThatStands(t *testing.T) {
 	t.Parallel()
 	l := monitortest.New(t, evidencetest.New(t, evidencetest.Options{}))
 	first := nextPolicy(l)
-	later := l.SealLater(t, first, 3)
+	later := l.SealLater(t, first, evidencetest.LaterFormat())
 	first.Serial, first.Previous = 3, later.Digest()
 	l.Record(t, attest.RecordPolicy, later)
 	l.Use(t, l.Seal(t, first))

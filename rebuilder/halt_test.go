@@ -20,7 +20,7 @@ func (h *house) later(t *testing.T) *attest.Envelope {
 	t.Helper()
 	next := h.Policy
 	next.Serial, next.Previous = next.Serial+1, h.Version.Digest
-	return h.SealLater(t, next, 3)
+	return h.SealLater(t, next, evidencetest.LaterFormat())
 }
 
 func (h *house) serve(policies ...*attest.Envelope) {
@@ -32,7 +32,7 @@ func (h *house) serve(policies ...*attest.Envelope) {
 // wantHalted checks what an operator sees of an agent that has halted.
 func (p *party) wantHalted(t *testing.T) {
 	t.Helper()
-	const next = "policy 2 is of format 3, this program reads formats up to 2; install a reprosign that reads policy format 3"
+	next := evidencetest.LaterAdvice()
 	if err := p.agent.Ready(t.Context()); !errors.Is(err, policy.ErrUnreadable) || !strings.Contains(err.Error(), next) {
 		t.Errorf("readiness: %v", err)
 	}

@@ -403,7 +403,7 @@ func TestIndependentVerifierRunsAsACommand(t *testing.T) {
 		return path
 	}
 	trust := write("trust.json", append(encodeTrust(t, evidence.Trust{Policy: r.World.Envelope}), '\n'))
-	laterPolicy, err := r.World.SealLater(t, r.World.Policy, 3).Encode()
+	laterPolicy, err := r.World.SealLater(t, r.World.Policy, evidencetest.LaterFormat()).Encode()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -423,7 +423,7 @@ func TestIndependentVerifierRunsAsACommand(t *testing.T) {
 		{[]string{"--trust", trust, bundle, bundle}, 1, "not verified: bundle.json is none of the artifacts"},
 		{[]string{"--trust", trust, bundle, bundle, "--name", r.Artifacts[0].Name}, 1, "has other bytes than were decided"},
 		{[]string{"--trust", bundle, trust}, 1, "not verified: "},
-		{[]string{"--trust", later, bundle}, 1, "a reprosign that reads policy format 3, CHANGELOG.md says which"},
+		{[]string{"--trust", later, bundle}, 1, fmt.Sprintf("a reprosign that reads policy format %d, CHANGELOG.md says which", evidencetest.LaterFormat())},
 		{[]string{bundle}, 2, "usage: "},
 		{[]string{"--trust", filepath.Join(dir, "absent"), bundle}, 2, "error: "},
 	} {

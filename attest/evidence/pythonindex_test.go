@@ -25,7 +25,10 @@ func everyIndexMember(format policy.IndexFormat) evidencetest.Options {
 		s.Indexes[0].Also = []string{"testing"}
 		if format == policy.IndexApt {
 			s.Indexes[0].Unchecked, s.Indexes[0].Validity = []string{`*/[^a-z\]]-?\*/Packages`}, 8*86400
+		} else {
+			s.Indexes[0].Architecture = "x86_64"
 		}
+		s.Indexes[0].PublishedAs = "trixie"
 		s.Certificates[1].Shared = true
 		other := s.Indexes[0]
 		other.Name, other.Rule = "updates", attest.IndexAll
@@ -114,6 +117,7 @@ func TestIndependentReaderAgreesOnEveryChangedValueOfAnIndex(t *testing.T) {
 		read func(data []byte) error
 	}{
 		{"policy", x.World.Envelope.Payload, func(data []byte) error { _, err := policy.Parse(data); return err }},
+		{"policy", evidencetest.New(t, everyIndexMember(policy.IndexPacman)).Envelope.Payload, func(data []byte) error { _, err := policy.Parse(data); return err }},
 		{"index request", x.SealedRequest.Payload, func(data []byte) error { _, err := attest.ParseIndexRequest(data); return err }},
 		{"index decision", x.SealedDecision.Payload, func(data []byte) error { _, err := attest.ParseIndexDecision(data); return err }},
 	} {

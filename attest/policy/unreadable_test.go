@@ -2,6 +2,7 @@ package policy_test
 
 import (
 	"errors"
+	"fmt"
 	"strings"
 	"testing"
 
@@ -54,7 +55,7 @@ func TestAPolicyThatCannotBeReadCountsIfTheNewestAdminsSignedIt(t *testing.T) {
 	}{
 		"of a later format": {
 			newer(t, three, 7, "bob", "cem"),
-			unread("policy 3 is of format 7, this program reads formats up to 2; install a reprosign that reads policy format 7, CHANGELOG.md says which"),
+			unread(fmt.Sprintf("policy 3 is of format 7, this program reads formats up to %d; install a reprosign that reads policy format 7, CHANGELOG.md says which", policy.KnownFormat())),
 		},
 		"with an unknown member":        {newer(t, three, 1, "bob", "cem"), unread(`policy 3 names no later format than 1, which this program reads, and yet this program does not know its member "/later"; install`)},
 		"with an unknown word":          {signPayload(t, invalid, "bob", "cem"), unread("observe")},

@@ -16,7 +16,7 @@ func TestAFollowerDoesNotPassAPolicyThatItCannotRead(t *testing.T) {
 		o := w.Open(t, evidencetest.Suite, "hello", 1)
 		key := evidencetest.P256Key(t, coordinator, coordinator)
 		p := next(w, w.Envelope, func(p *policy.Policy) { p.Coordinators[0].Key = key.VerifierKey })
-		w.Log.Record(t, attest.RecordPolicy, key, w.SealLater(t, p, 3))
+		w.Log.Record(t, attest.RecordPolicy, key, w.SealLater(t, p, evidencetest.LaterFormat()))
 		w.Withdraw(t, o.ID)
 		f := newFollower(t, w.Envelope)
 		for range 2 {
@@ -30,7 +30,7 @@ func TestAFollowerDoesNotPassAPolicyThatItCannotRead(t *testing.T) {
 func TestNobodyHaltsAFollowerWithAPolicyOfTheirOwn(t *testing.T) {
 	t.Parallel()
 	w := evidencetest.New(t, evidencetest.Options{})
-	one := w.SealLater(t, next(w, w.Envelope, nil), 3)
+	one := w.SealLater(t, next(w, w.Envelope, nil), evidencetest.LaterFormat())
 	one.Signatures = one.Signatures[:1]
 	garbage, err := attest.Seal(attest.PolicyType, []byte("garbage"), w.Admins[0])
 	if err != nil {
@@ -40,7 +40,7 @@ func TestNobodyHaltsAFollowerWithAPolicyOfTheirOwn(t *testing.T) {
 		t.Fatal(err)
 	}
 	second := w.Seal(t, next(w, w.Envelope, nil))
-	for _, e := range []*attest.Envelope{one, garbage, second, w.SealLater(t, w.Policy, 3)} {
+	for _, e := range []*attest.Envelope{one, garbage, second, w.SealLater(t, w.Policy, evidencetest.LaterFormat())} {
 		w.Log.Record(t, attest.RecordPolicy, w.Coordinator, e)
 	}
 	f, facts := follow(t, w)

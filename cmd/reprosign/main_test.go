@@ -201,11 +201,11 @@ func (w *world) write(t testing.TB, dir string) {
 	putEnvelope("newer-trust.json", w.Seal(t, next))
 	// What only a later program reads, and what somebody made up.
 	later := *bundle
-	later.Policies = []*attest.Envelope{w.Envelope, w.SealLater(t, next, 3)}
+	later.Policies = []*attest.Envelope{w.Envelope, w.SealLater(t, next, evidencetest.LaterFormat())}
 	putEnvelope("later-policy.json", later.Policies[1])
 	data, err = later.Encode()
 	put("later.evidence.json", data, err)
-	invented := w.SealLater(t, next, 3)
+	invented := w.SealLater(t, next, evidencetest.LaterFormat())
 	invented.Signatures = invented.Signatures[:1]
 	later.Policies = []*attest.Envelope{w.Envelope, invented}
 	data, err = later.Encode()

@@ -4,6 +4,8 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+
+	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 )
 
 func TestAPolicyThatTheDashboardCannotReadTakesOnlyItsOwnPagesAway(t *testing.T) {
@@ -12,7 +14,7 @@ func TestAPolicyThatTheDashboardCannotReadTakesOnlyItsOwnPagesAway(t *testing.T)
 	before := h.open("hello", "1.0")
 	next := h.world.Policy
 	next.Serial, next.Previous = 2, h.world.Version.Digest
-	later := h.world.SealLater(t, next, 3)
+	later := h.world.SealLater(t, next, evidencetest.LaterFormat())
 	must(t, h.writer.AddPolicy(t.Context(), 2, later.Digest(), later, h.record(later)))
 	h.world.Version.Digest, h.world.Version.Serial = later.Digest(), 2
 	after := h.open("hello", "2.0")
@@ -26,7 +28,7 @@ func TestAPolicyThatTheDashboardCannotReadTakesOnlyItsOwnPagesAway(t *testing.T)
 			t.Errorf("%s: status %d, %s", path, a.status, a.body)
 		}
 	}
-	if said := h.logged.String(); !strings.Contains(said, "level=ERROR") || !strings.Contains(said, "install a reprosign that reads policy format 3") {
+	if said := h.logged.String(); !strings.Contains(said, "level=ERROR") || !strings.Contains(said, evidencetest.LaterAdvice()) {
 		t.Errorf("the log does not say what to install: %s", said)
 	}
 }

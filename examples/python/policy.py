@@ -15,7 +15,7 @@ GRACE = 600  # seconds
 # Patterns of files: * and ?, sets such as [a-z] and [^a-z], and a backslash before a character that stands for itself.
 PATTERN = r"([^\\\[]|\\.|\[(\^|(?!\^))(([^\\\]-]|\\.)(-([^\\\]-]|\\.))?)+\])*"
 PATH = r"(?=.{1,128}$)[0-9A-Za-z][!-.0-\[\]-~]*(/[0-9A-Za-z][!-.0-\[\]-~]*)*"
-FORMAT = 2  # the latest that is read here
+FORMAT = 3  # the latest that is read here
 
 
 class Policy:
@@ -76,12 +76,18 @@ class Policy:
             self.suite(s, fingerprints)
         for s in self.suites.values():
             need({x for i in s.get("indexes", []) for x in i.get("also", [])} <= set(self.suites) - {s["name"]}, "index: also an unknown suite")
-        later = any({"archives", "indexes", "keepPackages"} & set(s) for s in self.suites.values()) or "archives" in v or self.witnesses and any(w.kind == COSIGNATURE_MLDSA44 for w in self.witnesses.keys)
-        need(v.get("format", 1) == (2 if later or self.slsa_properties or "linkKey" in v else 1), "policy: format")
+        need(v.get("format", 1) == self.lowest_format(v), "policy: format")
         for p in self.publishers.values():
             number(p["quota"], "quota", 1, 1_000_000)
             need(set(words(p["suites"], "suites", name)) <= set(self.suites), "publisher: unknown suite")
             words(p["sources"], "sources", lambda s, _: string(s, r"(?=[!-~]{1,128}$)[^*]*\*?", "source pattern"))
+
+    def lowest_format(self, v: Object) -> int:
+        suites = self.suites.values()
+        if any({"architecture", "publishedAs"} & set(x) for s in suites for x in s.get("indexes", [])):
+            return 3
+        later = any({"archives", "indexes", "keepPackages"} & set(s) for s in suites) or self.witnesses and any(w.kind == COSIGNATURE_MLDSA44 for w in self.witnesses.keys)
+        return 2 if later or self.slsa_properties or "archives" in v or "linkKey" in v else 1
 
     def once(self, role: str, who: str, raw: bytes) -> None:
         need(raw not in self.keys, f"policy: {who} has a key that occurs twice")
@@ -143,7 +149,7 @@ class Policy:
         self.suites[s["name"]] = s
 
     def index(self, x: JSON) -> str:
-        shape(x, "index", ["format", "name", "publishers", "rule"], ["also", "unchecked", "validity"])
+        shape(x, "index", ["format", "name", "publishers", "rule"], ["also", "architecture", "publishedAs", "unchecked", "validity"])
         need(x["format"] in ("apt", "pacman") and x["rule"] in RULES, "index: format or rule")
         need(set(words(x["publishers"], "index: publishers", name)) <= set(self.publishers), "index: unknown publisher")
         if "also" in x:
@@ -152,6 +158,9 @@ class Policy:
             words(x["unchecked"], "index: unchecked", lambda s, what: string(text(s, what), PATTERN, what))
         number(x.get("validity", 1), "index: validity", 1, 366 * 86400)
         need(x["format"] == "apt" or not {"unchecked", "validity"} & set(x), "index: only one for apt has this")
+        need(x["format"] == "pacman" or "architecture" not in x, "index: only one for pacman has an architecture")
+        for member in {"architecture", "publishedAs"} & set(x):
+            text(x[member], "index: " + member)
         return name(x["name"], "index")
 
     def find(self, parties: dict[str, Object], who: str, what: str) -> Key:

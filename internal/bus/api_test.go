@@ -191,7 +191,7 @@ func TestPoliciesAreAskedForUntilAllAreThere(t *testing.T) {
 		if serial%2 == 0 {
 			all = append(all, w.Seal(t, p))
 		} else { // at the end of an answer of two
-			all = append(all, w.SealLater(t, p, 3))
+			all = append(all, w.SealLater(t, p, evidencetest.LaterFormat()))
 		}
 	}
 	for name, test := range map[string]struct {

@@ -241,7 +241,7 @@ func TestAPolicyThatCannotBeReadHaltsTheSigner(t *testing.T) {
 	before, entries := w.Log.Checkpoint(t), slices.Clone(w.Log.Entries)
 	next := w.Policy
 	next.Serial, next.Previous, next.Issued = 2, w.Version.Digest, next.Issued+1
-	w.Log.Record(t, attest.RecordPolicy, w.Coordinator, w.SealLater(t, next, 3))
+	w.Log.Record(t, attest.RecordPolicy, w.Coordinator, w.SealLater(t, next, evidencetest.LaterFormat()))
 	w.Open(t, evidencetest.Suite, "more", 1)
 	s.publish(t, w.Log)
 	dir := t.TempDir()
@@ -254,7 +254,7 @@ func TestAPolicyThatCannotBeReadHaltsTheSigner(t *testing.T) {
 	// Whoever keeps the policy back does not bring the one before into force again.
 	s.show(before, entries)
 	for range 2 {
-		if _, err := size(t, l); !errors.Is(err, policy.ErrUnreadable) || !strings.Contains(err.Error(), "install a reprosign that reads policy format 3") {
+		if _, err := size(t, l); !errors.Is(err, policy.ErrUnreadable) || !strings.Contains(err.Error(), evidencetest.LaterAdvice()) {
 			t.Errorf("kept back: %v", err)
 		}
 		l.Close()
@@ -309,7 +309,7 @@ func TestAPolicyThatCannotBeReadHaltsTheSignerAlsoIfItBringsALogKey(t *testing.T
 	next.Serial, next.Previous, next.Issued = 2, w.Version.Digest, next.Issued+1
 	key := evidencetest.Ed25519Key(t, "next log key", evidencetest.Origin)
 	next.Log.Key = key.VerifierKey
-	later := w.SealLater(t, next, 3)
+	later := w.SealLater(t, next, evidencetest.LaterFormat())
 	w.Log.Record(t, attest.RecordPolicy, w.Coordinator, later)
 	before := s.note
 	w.Log.Key = key
@@ -329,7 +329,7 @@ func TestAHaltIsAnErrorInTheSignersLog(t *testing.T) {
 	w, s := story(t)
 	next := w.Policy
 	next.Serial, next.Previous = 2, w.Version.Digest
-	w.Log.Record(t, attest.RecordPolicy, w.Coordinator, w.SealLater(t, next, 3))
+	w.Log.Record(t, attest.RecordPolicy, w.Coordinator, w.SealLater(t, next, evidencetest.LaterFormat()))
 	s.publish(t, w.Log)
 	chain, err := policy.Pin(w.Envelope)
 	if err != nil {
@@ -343,7 +343,7 @@ func TestAHaltIsAnErrorInTheSignersLog(t *testing.T) {
 	ctx, stop := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
 	go func() { ended <- l.Run(ctx) }()
-	if line, err := bufio.NewReader(said).ReadString('\n'); err != nil || !strings.Contains(line, "halted") || !strings.Contains(line, "install a reprosign that reads policy format 3") {
+	if line, err := bufio.NewReader(said).ReadString('\n'); err != nil || !strings.Contains(line, "halted") || !strings.Contains(line, evidencetest.LaterAdvice()) {
 		t.Errorf("%s, %v", line, err)
 	}
 	stop()

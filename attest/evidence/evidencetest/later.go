@@ -1,6 +1,7 @@
 package evidencetest
 
 import (
+	"fmt"
 	"testing"
 
 	"github.com/go-json-experiment/json"
@@ -44,4 +45,12 @@ func (w *World) SealLater(tb testing.TB, p policy.Policy, format uint64) *attest
 		}
 	}
 	return e
+}
+
+// LaterFormat returns the first format that this program cannot read.
+func LaterFormat() uint64 { return policy.KnownFormat() + 1 }
+
+// LaterAdvice returns what a program says about policy 2 if it has the [LaterFormat].
+func LaterAdvice() string {
+	return fmt.Sprintf("policy 2 is of format %d, this program reads formats up to %d; install a reprosign that reads policy format %[1]d", LaterFormat(), policy.KnownFormat())
 }
