@@ -64,24 +64,28 @@ type suiteDocument struct {
 }
 
 type indexDocument struct {
-	Name       string           `json:"name"`
-	Format     IndexFormat      `json:"format"`
-	Rule       attest.IndexRule `json:"rule"`
-	Publishers []string         `json:"publishers"`
-	Also       []string         `json:"also,omitzero"`
-	Validity   duration         `json:"validity,omitzero"`
-	Unchecked  []string         `json:"unchecked,omitzero"`
+	Name         string           `json:"name"`
+	Format       IndexFormat      `json:"format"`
+	PublishedAs  string           `json:"published_as,omitzero"`
+	Architecture string           `json:"architecture,omitzero"`
+	Rule         attest.IndexRule `json:"rule"`
+	Publishers   []string         `json:"publishers"`
+	Also         []string         `json:"also,omitzero"`
+	Validity     duration         `json:"validity,omitzero"`
+	Unchecked    []string         `json:"unchecked,omitzero"`
 }
 
 func (d indexDocument) index() Index {
 	return Index{
-		Also: d.Also, Format: d.Format, Name: d.Name, Publishers: d.Publishers, Rule: d.Rule, Unchecked: d.Unchecked, Validity: Seconds(d.Validity),
+		Also: d.Also, Architecture: d.Architecture, Format: d.Format, Name: d.Name, PublishedAs: d.PublishedAs,
+		Publishers: d.Publishers, Rule: d.Rule, Unchecked: d.Unchecked, Validity: Seconds(d.Validity),
 	}
 }
 
 func documentOf(x Index) indexDocument {
 	return indexDocument{
-		Name: x.Name, Format: x.Format, Rule: x.Rule, Publishers: x.Publishers, Also: x.Also, Validity: duration(x.Validity), Unchecked: x.Unchecked,
+		Name: x.Name, Format: x.Format, PublishedAs: x.PublishedAs, Architecture: x.Architecture,
+		Rule: x.Rule, Publishers: x.Publishers, Also: x.Also, Validity: duration(x.Validity), Unchecked: x.Unchecked,
 	}
 }
 
@@ -137,7 +141,7 @@ func ParseYAML(data []byte) (Policy, error) {
 		return Policy{}, fmt.Errorf("reading policy: %w", err)
 	}
 	var d document
-	if err := json.Unmarshal(value, &d, json.RejectUnknownMembers(true)); err != nil {
+	if err := json.Unmarshal(value, &d, json.RejectUnknownMembers(true), typedTimes); err != nil {
 		return Policy{}, fmt.Errorf("reading policy: %w", lines.explain(err))
 	}
 	p := Policy{

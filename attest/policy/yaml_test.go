@@ -169,9 +169,12 @@ func TestYAMLIsReadStrictly(t *testing.T) {
 		"fraction of a second": {"settle: 1h30m", "settle: 1.5s", "whole seconds"},
 		"settle missing":       {"  settle: 1h30m\n", "", "settle is missing"},
 		"no checkpoint age":    {"retries: 2", "retries: 2\n  max_checkpoint_age: 0s", "leave it out for 1h"},
-		"time without zone":    {`"2023-11-14T22:13:20Z"`, "2023-11-14T22:13:20", "2006-01-02T15:04:05Z"},
-		"time with a fraction": {`"2023-11-14T22:13:20Z"`, "2023-11-14T22:13:20.0Z", "2006-01-02T15:04:05Z"},
-		"a date alone":         {`"2023-11-14T22:13:20Z"`, "2023-11-14", "2006-01-02T15:04:05Z"},
+		"a day first":          {`"2023-11-14T22:13:20Z"`, "01/02/2024", `line 3, column 9: issued: time "01/02/2024" is not written like`},
+		"a zone's name":        {`"2023-11-14T22:13:20Z"`, "2023-11-14 22:13:20 IST", "is not written like"},
+		"a number for a time":  {`"2023-11-14T22:13:20Z"`, "1700000000", "is not written like"},
+		"a list for a time":    {`"2023-11-14T22:13:20Z"`, "[2023-11-14]", "is not written like"},
+		"no such day":          {`"2023-11-14T22:13:20Z"`, "2023-11-31", "does not exist"},
+		"before 1970":          {`"2023-11-14T22:13:20Z"`, "1970-01-01T00:00:00+01:00", "outside the years"},
 		"mistyped key":         {"key: alpha+", "key: alpha+0", "key id"},
 		"what Check refuses":   {"threshold: 2", "threshold: 1", "at least 2 needed"},
 		"a long line":          {"serial: 2", "serial: 2 # " + strings.Repeat("x", 5000), "a line of YAML"},
@@ -212,6 +215,30 @@ func TestYAMLIsWhatAdminsType(t *testing.T) {
 		}
 		if diff := cmp.Diff(string(must(p.Encode())), string(must(got.Encode()))); diff != "" {
 			t.Errorf("policy (-want +got):\n%s", diff)
+		}
+	}
+}
+
+func TestTimesAreTypedInManyWaysAndSignedInOne(t *testing.T) {
+	t.Parallel()
+	good := string(must(golden().YAML()))
+	for want, forms := range map[string][]string{
+		"2023-11-14T22:13:20Z": {
+			"2023-11-14T22:13:20+00:00", "2023-11-14T22:13:20-00:00", "2023-11-15T00:13:20+02:00", "2023-11-14T17:13:20-0500", "2023-11-15T03:43:20+05:30",
+			"2023-11-14 23:13:20+01", "2023-11-14 23:13:20 +01:00", "2023-11-14 22:13:20", "2023-11-14T22:13:20", "2023-11-14t22:13:20z",
+			"2023-11-14 22:13:20 UTC", "2023-11-14 22:13:20 +0000 UTC", "2023-11-14T22:13:20.999Z", "2023-11-14T22:13:20,5+00:00",
+		},
+		"2023-12-01T09:05:00Z": {"2023-12-01 09:05", "2023-12-1 9:05", "2023-12-01T09:05Z", "2023-12-01 10:05 +01:00"},
+		"2023-12-01T00:00:00Z": {"2023-12-01"},
+	} {
+		signed := must(must(policy.ParseYAML([]byte(strings.ReplaceAll(good, "2023-11-14T22:13:20Z", want)))).Encode())
+		for _, form := range forms {
+			for _, typed := range []string{form, `"` + form + `"`, "'" + form + "'"} {
+				p, err := policy.ParseYAML([]byte(strings.ReplaceAll(good, `"2023-11-14T22:13:20Z"`, typed)))
+				if err != nil || string(must(p.Encode())) != string(signed) || p.Issued.String() != want {
+					t.Errorf("%s is read as %v, %v; want %s", typed, p.Issued, err, want)
+				}
+			}
 		}
 	}
 }

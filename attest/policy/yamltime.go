@@ -1,0 +1,45 @@
+package policy
+
+import (
+	"cmp"
+	"regexp"
+	"strings"
+	"time"
+
+	"github.com/go-json-experiment/json"
+	"github.com/go-json-experiment/json/jsontext"
+
+	"github.com/reprosign/reprosign/attest"
+)
+
+// typedTimes makes every time of a document one that [parseTypedTime] reads.
+var typedTimes = json.WithUnmarshalers(json.UnmarshalFromFunc(func(d *jsontext.Decoder, t *attest.Time) error {
+	token, err := d.ReadToken()
+	if err != nil {
+		return err
+	}
+	*t, err = parseTypedTime(token.String())
+	return err
+}))
+
+// typedTime has the groups date, hours and minutes, seconds, and offset. The only names of
+// zones are those of UTC: others, such as IST, stand for several offsets.
+var typedTime = regexp.MustCompile(`(?i)^(\d{4}-\d\d?-\d\d?)` +
+	`(?:(?:T|\s+)(\d\d?:\d\d)(?:(:\d\d)(?:[.,]\d+)?)?\s*(?:Z|UTC|GMT|([+-]\d\d(?::?\d\d)?)(?: UTC)?)?)?$`)
+
+// parseTypedTime reads a time as people type it. As in YAML, a time without an offset is in UTC,
+// and a date alone is the beginning of its day. A fraction of a second is dropped.
+func parseTypedTime(text string) (attest.Time, error) {
+	if m := typedTime.FindStringSubmatch(strings.TrimSpace(text)); m != nil {
+		offset := (strings.ReplaceAll(cmp.Or(m[4], "+00"), ":", "") + "00")[:len("+0000")]
+		t, err := time.Parse("2006-1-2 15:04:05 -0700", m[1]+" "+cmp.Or(m[2], "00:00")+cmp.Or(m[3], ":00")+" "+offset)
+		if err != nil {
+			return 0, malformed("time %q does not exist", clip(text))
+		}
+		if t.Unix() < 0 || t.UTC().Year() > 9999 {
+			return 0, malformed("time %q is outside the years 1970 to 9999", clip(text))
+		}
+		return attest.At(t), nil
+	}
+	return 0, malformed("time %q is not written like 2027-01-31, 2027-01-31T12:00:00Z or 2027-01-31 14:00 +02:00", clip(text))
+}
