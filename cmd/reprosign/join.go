@@ -12,6 +12,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/joining"
 	"github.com/reprosign/reprosign/internal/process"
 	"github.com/reprosign/reprosign/internal/setup"
 )
@@ -124,11 +125,11 @@ func (a *app) makeGuest(ctx context.Context, guest setup.Guest, plan setup.Plan)
 
 // explainGuest says what the operator has to do next.
 func (a *app) explainGuest(g setup.Guest, trusted *policy.Version) error {
-	data, err := readFile(g.RequestFile(), setup.MaxRequest)
+	data, err := readFile(g.RequestFile(), joining.MaxRequest)
 	if err != nil {
 		return err
 	}
-	request, err := setup.ParseRequest(data)
+	request, err := joining.ParseRequest(data)
 	if err != nil {
 		return fmt.Errorf("%s: %w", g.RequestFile(), err)
 	}

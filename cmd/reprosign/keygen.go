@@ -9,6 +9,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/config"
+	"github.com/reprosign/reprosign/internal/joining"
 )
 
 // keyAlgorithms are the kinds of keys by role: opening and statement keys are
@@ -57,6 +58,9 @@ contain the name, so give the same --role and --name as when the key was made.`,
 			a.print("%s", public)
 			if out != "" {
 				a.hint("%s holds the private key; the line on standard output is for the policy", out)
+			}
+			if role != "" {
+				a.hint("the key's checksum is %s; admins see it when they sign a policy that adds the key", joining.KeyChecksum(public))
 			}
 			return nil
 		}),

@@ -17,7 +17,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/config"
-	"github.com/reprosign/reprosign/internal/setup"
+	"github.com/reprosign/reprosign/internal/joining"
 )
 
 // The scripts run the command as a process of its own: this binary under
@@ -189,7 +189,7 @@ func (w *world) write(t testing.TB, dir string) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		r := setup.Request{Architectures: []string{"amd64"}, Key: evidencetest.Ed25519Key(t, word, "gamma").VerifierKey, NATS: nats, Operator: "gamma"}
+		r := joining.Request{Architectures: []string{"amd64"}, Key: evidencetest.Ed25519Key(t, word, "gamma").VerifierKey, NATS: nats, Operator: "gamma"}
 		data, err := r.Encode()
 		put(name, data, err)
 	}

@@ -7,7 +7,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/internal/setup"
+	"github.com/reprosign/reprosign/internal/joining"
 )
 
 // policyChanges are the changes that flags can make.
@@ -16,7 +16,7 @@ type policyChanges struct {
 	removeRebuilders, removeAdmins []string
 	threshold                      int
 
-	add, replace []setup.Request // what is in the files
+	add, replace []joining.Request // what is in the files
 }
 
 func (c policyChanges) none() bool {
@@ -102,14 +102,14 @@ func tighten(p *policy.Policy) {
 func (a *app) readRequests(c *policyChanges) error {
 	for _, group := range []struct {
 		files []string
-		into  *[]setup.Request
+		into  *[]joining.Request
 	}{{c.addFiles, &c.add}, {c.replaceFiles, &c.replace}} {
 		for _, file := range group.files {
-			data, err := readFile(file, setup.MaxRequest)
+			data, err := readFile(file, joining.MaxRequest)
 			if err != nil {
 				return err
 			}
-			r, err := setup.ParseRequest(data)
+			r, err := joining.ParseRequest(data)
 			if err != nil {
 				return fmt.Errorf("%s: %w", file, err)
 			}

@@ -6,11 +6,11 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/internal/setup"
+	"github.com/reprosign/reprosign/internal/joining"
 )
 
 // addRebuilder adds the rebuilder of a request to all suites, and its operator to the admins if the request says so.
-func addRebuilder(p *policy.Policy, r setup.Request) error {
+func addRebuilder(p *policy.Policy, r joining.Request) error {
 	name := r.Key.Name()
 	if rebuilderIndex(p, name) >= 0 {
 		return hinted(usagef("the policy has a rebuilder %s already", name), "to give it new keys, use --replace-key; another operator needs another name")
@@ -28,7 +28,7 @@ func addRebuilder(p *policy.Policy, r setup.Request) error {
 }
 
 // replaceKey gives a rebuilder the keys of a request. Its votes under the old key do not count any more.
-func replaceKey(p *policy.Policy, r setup.Request) error {
+func replaceKey(p *policy.Policy, r joining.Request) error {
 	i := rebuilderIndex(p, r.Key.Name())
 	if i < 0 {
 		return hinted(usagef("the policy has no rebuilder %s; it has %s", r.Key.Name(), strings.Join(rebuilderNames(p), ", ")), "to add it, use --add")

@@ -1,4 +1,6 @@
-package setup
+// Package joining has what a new party sends to the admins, and the checksums with which
+// two people make sure that a key was not changed on its way.
+package joining
 
 import (
 	"bytes"
@@ -53,11 +55,18 @@ func (r Request) Checksum() (string, error) {
 	if err != nil {
 		return "", err
 	}
+	return checksum(data), nil
+}
+
+// KeyChecksum is like [Request.Checksum], for one public key as it stands in a policy.
+func KeyChecksum(key string) string { return checksum([]byte(key)) }
+
+func checksum(data []byte) string {
 	const groups, digits = 5, 4
 	text := attest.SHA256(data).String()
 	var parts []string
 	for i := range groups {
 		parts = append(parts, text[i*digits:(i+1)*digits])
 	}
-	return strings.Join(parts, " "), nil
+	return strings.Join(parts, " ")
 }

@@ -7,6 +7,7 @@ import (
 	"strconv"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/joining"
 )
 
 // Guest is an installation with one rebuilder, which joins the installation of others.
@@ -70,7 +71,7 @@ func (g Guest) Plan() Plan {
 
 func (g Guest) request(context.Context) ([]byte, error) {
 	keys := publicHalves{place: g.Place}
-	r := Request{
+	r := joining.Request{
 		Architectures: []string{g.Architecture}, Key: keys.key(rebuilderName, "attestation.pem", g.Name), NATS: keys.seed(rebuilderName), Operator: g.Name,
 	}
 	if g.Admin {

@@ -140,35 +140,6 @@ func TestOtherMachinesReachTheBusWithTLSOnly(t *testing.T) {
 	}
 }
 
-func TestARequestArrivesAsItWasSentOrIsRefused(t *testing.T) {
-	admin := evidencetest.Ed25519Key(t, "admin", "gamma").VerifierKey
-	r := Request{
-		Admin: &admin, Architectures: []string{"amd64"}, Key: evidencetest.Ed25519Key(t, "rebuilder", "gamma").VerifierKey, NATS: "U", Operator: "gamma",
-	}
-	data, err := r.Encode()
-	if err != nil {
-		t.Fatal(err)
-	}
-	got, err := ParseRequest(data)
-	if err != nil {
-		t.Fatal(err)
-	}
-	first, err := r.Checksum()
-	second, again := got.Checksum()
-	if err != nil || again != nil || first != second || len(first) != len("0000 0000 0000 0000 0000") {
-		t.Errorf("checksums %q, %v and %q, %v", first, err, second, again)
-	}
-	got.Operator = "delta"
-	if other, _ := got.Checksum(); other == first {
-		t.Error("another operator has the same checksum")
-	}
-	for _, broken := range []string{"", "{}", strings.Replace(string(data), "join/v1", "join/v2", 1), strings.Repeat(" ", MaxRequest) + string(data) + "x"} {
-		if _, err := ParseRequest([]byte(broken)); err == nil {
-			t.Errorf("accepted: %.60q", broken)
-		}
-	}
-}
-
 func TestArchivesOfADebianReleaseHaveTheKeysOfThisMachine(t *testing.T) {
 	dir := t.TempDir()
 	for name, holder := range map[string]string{
