@@ -9,6 +9,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/translog"
+	"github.com/reprosign/reprosign/internal/policydiff"
 )
 
 // exemptionNotice is how long before its end an exemption is an alarm.
@@ -30,6 +31,9 @@ func looser(before []*policy.Version, next *policy.Policy) (ways []string) {
 			if c.Use == policy.UseIndex && moved(before, s.Name, c) {
 				ways = append(ways, fmt.Sprintf("index %s of suite %s gets certificate %s, which clients trust for something else", c.Index, s.Name, c.Fingerprint))
 			}
+			if c.Use == policy.UseArtifacts && c.Shared && signsIndex(next, c.Fingerprint) && moved(before, s.Name, c) {
+				ways = append(ways, fmt.Sprintf("the files of suite %s get certificate %s, which clients trust for an index", s.Name, c.Fingerprint))
+			}
 		}
 		for j := range s.Indexes {
 			for _, old := range slices.Backward(before) {
@@ -38,8 +42,8 @@ func looser(before []*policy.Version, next *policy.Policy) (ways []string) {
 					continue
 				}
 				if x, err := suite.Index(s.Indexes[j].Name); err == nil {
-					for _, way := range looserIndex(suite, s, x, &s.Indexes[j]) {
-						ways = append(ways, fmt.Sprintf("index %s of suite %s %s", x.Name, s.Name, way))
+					for _, way := range looserIndex(suite, s, *x, s.Indexes[j]) {
+						ways = append(ways, fmt.Sprintf("index %s of suite %s: %s", x.Name, s.Name, way))
 					}
 					break
 				}
@@ -49,7 +53,14 @@ func looser(before []*policy.Version, next *policy.Policy) (ways []string) {
 	return ways
 }
 
-// moved reports whether the last policy that named a certificate did not name it for this index.
+// signsIndex reports whether a certificate signs any index of a policy.
+func signsIndex(p *policy.Policy, fingerprint string) bool {
+	return slices.ContainsFunc(p.Suites, func(s policy.Suite) bool {
+		return slices.ContainsFunc(s.Certificates, func(c policy.Certificate) bool { return c.Use == policy.UseIndex && c.Fingerprint == fingerprint })
+	})
+}
+
+// moved reports whether the last policy that named a certificate did not name it for this use.
 // Clients see no difference, but the rule and the history of the other index no longer apply.
 func moved(before []*policy.Version, suite string, c policy.Certificate) bool {
 	for _, old := range slices.Backward(before) {
@@ -72,25 +83,20 @@ func moved(before []*policy.Version, suite string, c policy.Certificate) bool {
 	return false
 }
 
-func looserIndex(suite, nextSuite *policy.Suite, x, next *policy.Index) (ways []string) {
-	if rules := attest.IndexRules(); slices.Index(rules, next.Rule) < slices.Index(rules, x.Rule) {
-		ways = append(ways, fmt.Sprintf("has rule %s instead of %s", next.Rule, x.Rule))
+// looserIndex says in which ways an index may be signed that it could not be before.
+func looserIndex(suite, nextSuite *policy.Suite, x, next policy.Index) (ways []string) {
+	// Who may ask has no part in what may be signed.
+	x.Publishers, next.Publishers = nil, nil
+	for _, c := range policydiff.CompareIndex(x, next) {
+		if c.Loosens {
+			ways = append(ways, c.Text)
+		}
 	}
 	// Each index of a valid policy has its certificate.
 	was, _ := suite.IndexCertificate(x.Name)
 	if is, _ := nextSuite.IndexCertificate(x.Name); is.Shared && !was.Shared {
-		ways = append(ways, "is signed with a certificate that signs others too")
+		ways = append(ways, "its certificate becomes shared")
 	}
-	for what, lists := range map[string][2][]string{"may miss": {x.Unchecked, next.Unchecked}, "counts decisions of": {x.Also, next.Also}} {
-		more := slices.DeleteFunc(slices.Clone(lists[1]), func(s string) bool { return slices.Contains(lists[0], s) })
-		if len(more) > 0 {
-			ways = append(ways, what+" "+strings.Join(more, ", ")+" too")
-		}
-	}
-	if x.Validity > 0 && (next.Validity == 0 || next.Validity > x.Validity) {
-		ways = append(ways, fmt.Sprintf("may be valid for longer than %v", x.Validity))
-	}
-	slices.Sort(ways)
 	return ways
 }
 

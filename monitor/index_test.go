@@ -51,8 +51,8 @@ func TestAPolicyThatPermitsMoreForAnIndexIsAnAlarm(t *testing.T) {
 	put(func(s *policy.Suite) {
 		s.Indexes[0].Rule, s.Indexes[0].Unchecked, s.Certificates[1].Shared = attest.IndexReport, []string{"*/binary-armel/*"}, true
 	})
-	s.wants(t, "policy 3 permits more: index main of suite stable has rule report instead of all; "+
-		"index main of suite stable is signed with a certificate that signs others too; index main of suite stable may miss */binary-armel/* too",
+	s.wants(t, "policy 3 permits more: index main of suite stable: rule changes from all to report; "+
+		"index main of suite stable: unchecked changes from none to */binary-armel/*; index main of suite stable: its certificate becomes shared",
 		monitor.LooserIndex, monitor.NewPolicy)
 	put(func(s *policy.Suite) { s.Indexes[0].Rule, s.Indexes[0].Validity = attest.IndexAll, 3600 })
 	s.wants(t, "policy 4", monitor.NewPolicy)
@@ -63,7 +63,7 @@ func TestAPolicyThatPermitsMoreForAnIndexIsAnAlarm(t *testing.T) {
 		s.Indexes = []policy.Index{{Format: policy.IndexApt, Name: evidencetest.IndexName, Publishers: []string{"publisher"}, Rule: attest.IndexAll}}
 		s.Certificates = append(s.Certificates, policy.Certificate{Fingerprint: evidencetest.Certify(t, evidencetest.IndexName).Fingerprint(), Index: evidencetest.IndexName, Use: policy.UseIndex})
 	})
-	s.wants(t, "index main of suite stable may be valid for longer than 1h", monitor.LooserIndex, monitor.NewPolicy)
+	s.wants(t, "index main of suite stable: validity changes from 1h to none", monitor.LooserIndex, monitor.NewPolicy)
 	put(func(s *policy.Suite) { s.Indexes[0].Name, s.Certificates[1].Index = "renamed", "renamed" })
 	s.wants(t, "index renamed of suite stable gets certificate", monitor.LooserIndex, monitor.NewPolicy)
 	s.quiet(t)

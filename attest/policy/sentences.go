@@ -45,11 +45,47 @@ func (p *Policy) Sentences() []string {
 		if s.Archives != nil {
 			say("  Build environments are made from the archives %s.", strings.Join(s.Archives, ", "))
 		}
+		for j := range s.Indexes {
+			say("  %s", s.Indexes[j].sentence())
+		}
 		for _, c := range s.Certificates {
-			say("  Its %s are signed with OpenPGP key %s.", c.Use, c.Fingerprint)
+			say("  %s", c.sentence())
 		}
 	}
 	return all
+}
+
+func (x *Index) sentence() string {
+	needs := map[attest.IndexRule]string{attest.IndexReport: "no package", attest.IndexNew: "each new package", attest.IndexAll: "each package"}
+	text := fmt.Sprintf("Index %s for %s has rule %s: %s needs a decision. It is requested by %s.",
+		x.Name, x.Format, x.Rule, needs[x.Rule], strings.Join(x.Publishers, ", "))
+	if x.PublishedAs != "" {
+		text += fmt.Sprintf(" Clients know it as %s.", x.PublishedAs)
+	}
+	if x.Architecture != "" {
+		text += fmt.Sprintf(" Its architecture is %s.", x.Architecture)
+	}
+	if x.Also != nil {
+		text += fmt.Sprintf(" Decisions of %s count too.", strings.Join(x.Also, ", "))
+	}
+	if x.Validity != 0 {
+		text += fmt.Sprintf(" It is valid for at most %v.", x.Validity)
+	}
+	if x.Unchecked != nil {
+		text += fmt.Sprintf(" These files may stay unchecked: %s.", strings.Join(x.Unchecked, ", "))
+	}
+	return text
+}
+
+func (c Certificate) sentence() string {
+	what := "Its artifacts are"
+	if c.Use == UseIndex {
+		what = "Index " + c.Index + " is"
+	}
+	if c.Shared {
+		return fmt.Sprintf("%s signed with OpenPGP key %s. The key is shared: clients cannot tell its uses apart.", what, c.Fingerprint)
+	}
+	return fmt.Sprintf("%s signed with OpenPGP key %s.", what, c.Fingerprint)
 }
 
 // witnesses says who must have cosigned the log.
@@ -58,31 +94,6 @@ func (p *Policy) witnesses() string {
 		return ", without witnesses"
 	}
 	return fmt.Sprintf(" by %s, cosigned by %d of %s: %s", p.Log.Operator, p.Witnesses.Quorum, number(len(p.Witnesses.Keys), "witness", "witnesses"), strings.Join(p.Witnesses.Names(), ", "))
-}
-
-// Changes says in sentences how a policy differs from the one before it: which rules are
-// gone, which are new, and whose keys were replaced.
-func (p *Policy) Changes(before *Policy) (gone, added, keys []string) {
-	old, now := before.Sentences(), p.Sentences()
-	for _, s := range old {
-		if !slices.Contains(now, s) {
-			gone = append(gone, strings.TrimSpace(s))
-		}
-	}
-	for _, s := range now {
-		if !slices.Contains(old, s) {
-			added = append(added, strings.TrimSpace(s))
-		}
-	}
-	// The sentences name parties, not their keys.
-	former := before.namedKeys()
-	for _, k := range p.namedKeys() {
-		i := slices.IndexFunc(former, func(o namedKey) bool { return o.who == k.who })
-		if i >= 0 && former[i].key != k.key {
-			keys = append(keys, k.who)
-		}
-	}
-	return gone, added, keys
 }
 
 // Operators returns how many operators have rebuilders in a suite, whatever the architecture.
@@ -94,35 +105,6 @@ func (p *Policy) Operators(s *Suite) int {
 		}
 	}
 	return len(operators)
-}
-
-// namedKey is a key, or a key for the bus, and whose it is.
-type namedKey struct{ who, key string }
-
-func (p *Policy) namedKeys() []namedKey {
-	list := []namedKey{{"log " + p.Log.Origin, p.Log.Key.String()}}
-	add := func(role string, key attest.VerifierKey, nats string) {
-		list = append(list, namedKey{role + " " + key.Name(), key.String()}, namedKey{role + " " + key.Name() + ", for the bus", nats})
-	}
-	for _, k := range p.Admins.Keys {
-		add("admin", k, "")
-	}
-	for _, w := range p.Witnesses.Keys {
-		add("witness", w.Key, "")
-	}
-	for _, c := range p.Coordinators {
-		add("coordinator", c.Key, c.NATS)
-	}
-	for _, s := range p.Signers {
-		add("signer", s.Key, s.NATS)
-	}
-	for i := range p.Publishers {
-		add("publisher", p.Publishers[i].Key, p.Publishers[i].NATS)
-	}
-	for i := range p.Rebuilders {
-		add("rebuilder", p.Rebuilders[i].Key, p.Rebuilders[i].NATS)
-	}
-	return list
 }
 
 // Names returns the witnesses with their operators.

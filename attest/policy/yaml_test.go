@@ -14,6 +14,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
@@ -351,5 +352,15 @@ func TestDurationsMayHaveDaysAndWeeks(t *testing.T) {
 		if got, err := policy.ParseDuration(text); err == nil {
 			t.Errorf("%q is read as %v", text, got)
 		}
+	}
+}
+
+// What YAML leaves out, policy edit would drop from the next policy.
+func TestYAMLKeepsWhichFileAnIndexIs(t *testing.T) {
+	t.Parallel()
+	p := evidencetest.New(t, evidencetest.Options{Index: policy.IndexPacman}).Policy
+	p.Suites[0].Indexes[0].PublishedAs, p.Suites[0].Indexes[0].Architecture = "core", "x86_64"
+	if got, err := policy.ParseYAML(must(p.YAML())); err != nil || string(must(got.Encode())) != string(must(p.Encode())) {
+		t.Errorf("read as %+v, %v", got.Suites, err)
 	}
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/policydiff"
 )
 
 // renewal is how long before a policy ends its admins should be reminded.
@@ -23,6 +24,8 @@ func (a *app) policyCheckCommand() *cobra.Command {
 		Short: "Check a policy and explain what it means",
 		Long: `Check a policy, in YAML or signed, and explain in sentences what it means. For a signed policy, the command also
 verifies the signatures of the policy's own admins, and with --previous those of the admins before.
+
+With --previous the command also shows every member that changes. Changes that permit more come first, marked LOOSER.
 
 A policy in YAML is refused if it has an architecture, a back-end or a kind of artifact that nothing can match. Settings
 that are valid but unwise are shown as warnings. They do not change the exit status.`,
@@ -43,14 +46,23 @@ that are valid but unwise are shown as warnings. They do not change the exit sta
 				a.warn("%v", errors.Join(useless...))
 			}
 			warnings := unwise(p.Policy, attest.At(time.Now()))
+			before, err := readPrevious(p.Policy, previous)
 			if output == "json" {
-				return a.printCheck(p, warnings, previous)
+				return a.printCheck(p, before, warnings, err)
 			}
-			a.explain(p.Policy)
+			if err != nil {
+				return err
+			}
+			explainPolicy(a.stdout, p.Policy)
+			if before != nil {
+				a.explainChanges(a.stdout, before.Policy, p.Policy)
+			} else {
+				a.hintPrevious(p.Policy)
+			}
 			for _, w := range warnings {
 				a.warn("%s", w)
 			}
-			return a.checkSignatures(p, previous)
+			return a.checkSignatures(p, before)
 		}),
 	}
 	cmd.Flags().StringVar(&previous, "previous", "", "the signed policy before this one")
@@ -61,28 +73,32 @@ that are valid but unwise are shown as warnings. They do not change the exit sta
 // policyCheckDocument says what a policy lacks, for programs. What it means is in the policy
 // itself: reprosign policy show -o json.
 type policyCheckDocument struct {
-	Schema   string        `json:"schema"`
-	Serial   uint64        `json:"serial"`
-	Digest   attest.Digest `json:"digest,omitzero"` // of a signed policy
-	Format   uint64        `json:"format"`
-	Issued   attest.Time   `json:"issued"`
-	Expires  attest.Time   `json:"expires"`
-	Signed   []string      `json:"signed"`  // admins that have signed
-	Missing  int           `json:"missing"` // signatures of its own admins
-	Warnings []string      `json:"warnings"`
-	Error    string        `json:"error,omitzero"`
+	Schema   string              `json:"schema"`
+	Serial   uint64              `json:"serial"`
+	Digest   attest.Digest       `json:"digest,omitzero"` // of a signed policy
+	Format   uint64              `json:"format"`
+	Issued   attest.Time         `json:"issued"`
+	Expires  attest.Time         `json:"expires"`
+	Signed   []string            `json:"signed"`  // admins that have signed
+	Missing  int                 `json:"missing"` // signatures of its own admins
+	Warnings []string            `json:"warnings"`
+	Changes  []policydiff.Change `json:"changes,omitzero"` // with --previous
+	Error    string              `json:"error,omitzero"`
 }
 
-func (a *app) printCheck(p draft, warnings []string, previous string) error {
+// printCheck prints the result for programs; err is why the policy before could not be used.
+func (a *app) printCheck(p draft, before *draft, warnings []string, err error) error {
 	m := missingOf(p.Admins, p.envelope)
 	doc := policyCheckDocument{
 		Schema: "reprosign/policy-check/v1", Serial: p.Serial, Format: p.Format(), Issued: p.Issued, Expires: p.Expires,
 		Signed: append([]string{}, m.signed...), Missing: m.count, Warnings: append([]string{}, warnings...),
 	}
-	var err error
+	if before != nil {
+		doc.Changes = policydiff.Compare(&before.Policy, &p.Policy)
+	}
 	if p.envelope != nil {
 		doc.Digest = p.envelope.Digest()
-		_, err = followed(p, previous)
+		err = errors.Join(err, followed(p, before))
 	}
 	if err != nil {
 		doc.Error = plain(err.Error())
@@ -91,50 +107,33 @@ func (a *app) printCheck(p draft, warnings []string, previous string) error {
 }
 
 // followed verifies the signatures under a policy, and those of the admins before it if the
-// policy before is named. It returns the serial of that one.
-func followed(p draft, previous string) (before uint64, err error) {
-	if _, err := policy.Pin(p.envelope); err != nil || previous == "" {
-		return 0, err
+// policy before is known.
+func followed(p draft, before *draft) error {
+	if _, err := policy.Pin(p.envelope); err != nil || before == nil {
+		return err
 	}
-	old, err := readPolicy(previous)
+	chain, err := policy.Pin(before.envelope)
 	if err != nil {
-		return 0, err
+		return fmt.Errorf("--previous: %w", err)
 	}
-	if err := follows(p.Policy, old); err != nil {
-		return 0, err
-	}
-	chain, err := policy.Pin(old.envelope)
-	if err != nil {
-		return 0, fmt.Errorf("%s: %w", previous, err)
-	}
-	return old.Serial, chain.Add(p.envelope)
+	return chain.Add(p.envelope)
 }
 
-func (a *app) checkSignatures(p draft, previous string) error {
+func (a *app) checkSignatures(p draft, before *draft) error {
 	if p.envelope == nil {
-		if previous != "" {
-			return usagef("--previous is for signed policies; %d is not signed yet", p.Serial)
-		}
 		a.hint("the policy is not signed; use reprosign policy sign")
 		return nil
 	}
 	m := missingOf(p.Admins, p.envelope)
 	a.print("Signed by %s.", list(m.signed, "none of its admins"))
-	before, err := followed(p, previous)
+	err := followed(p, before)
 	if err != nil && m.count > 0 {
 		return hinted(err, "%d more of: %s", m.count, strings.Join(m.idle, ", "))
 	}
-	if err == nil && previous != "" {
-		a.print("Follows policy %d, whose admins have signed it too.", before)
+	if err == nil && before != nil {
+		a.print("Follows policy %d, whose admins have signed it too.", before.Serial)
 	}
 	return err
-}
-
-// explain prints a policy in sentences.
-func (a *app) explain(p policy.Policy) {
-	for _, sentence := range p.Sentences() {
-		a.print("%s", sentence)
-	}
 }
 
 // unwise lists what is valid but may surprise.

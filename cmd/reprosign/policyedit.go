@@ -33,9 +33,9 @@ func (a *app) policyEditCommand() *cobra.Command {
 		Long: `Make the next policy from the one in force, which comes from the coordinator or from --policy. Flags change it.
 Without such flags, $EDITOR opens it. Serial, dates and the digest of the policy before are filled in.
 
-The command says what changes, signs with the keys of --key, and writes the result to a file. When enough admins have
-signed, it submits the policy. Otherwise it says whose signatures are missing. Send them the file: with FILE the command
-shows what changes, adds a signature, and continues.
+The command shows every member that changes. Changes that permit more come first, marked LOOSER. Then it signs with the
+keys of --key, and writes the result to a file. When enough admins have signed, it submits the policy. Otherwise it says
+whose signatures are missing. Send them the file: with FILE the command shows what changes, adds a signature, and continues.
 
 When operators come or go, more than half of them must agree from then on. A policy stays marked as insecure only as long
 as its rules need it.`,
@@ -152,7 +152,7 @@ func (a *app) policyInForce(ctx context.Context, file string) (*policy.Version, 
 
 // signAndSubmit shows what changes, adds the admins' signatures, and submits the policy when there are enough.
 func (a *app) signAndSubmit(ctx context.Context, e policyEdit, current *policy.Version, next draft) (*editDocument, error) {
-	a.explainChanges(current.Policy, next.Policy)
+	a.explainChanges(a.stdout, current.Policy, next.Policy)
 	if len(e.keys) == 0 && next.envelope == nil {
 		text, err := next.YAML()
 		if err != nil {

@@ -1,31 +1,40 @@
 package main
 
 import (
+	"fmt"
+	"io"
 	"strings"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/policydiff"
 )
 
-// explainChanges says in sentences how a policy differs from the one before.
-func (a *app) explainChanges(before, after policy.Policy) {
-	gone, added, keys := after.Changes(&before)
-	a.print("Policy %d changes this:", after.Serial)
-	for _, s := range gone {
-		a.print("  no longer: %s", s)
-	}
-	for _, s := range added {
-		a.print("  new: %s", s)
-	}
-	for _, who := range keys {
-		a.print("  new key: %s", who)
+// explainChanges shows every member in which a policy differs from the one before.
+func (a *app) explainChanges(w io.Writer, before, after policy.Policy) {
+	changes := policydiff.Compare(&before, &after)
+	fmt.Fprintf(w, "Policy %d changes this from policy %d:\n", after.Serial, before.Serial)
+	for _, c := range changes {
+		mark := ""
+		if c.Loosens {
+			mark = a.paint(w, "LOOSER") + " "
+		}
+		fmt.Fprintf(w, "  %s%s\n", mark, plain(c.Text))
+		for _, detail := range c.Details {
+			fmt.Fprintf(w, "      %s\n", plain(detail))
+		}
 	}
 	if before.Insecure && after.Insecure {
 		a.warn("the policy stays insecure: %s", whyInsecure(after))
-	} else if before.Insecure {
-		a.print("  new: The policy is not insecure any more.")
 	} else if after.Insecure {
 		a.warn("the policy becomes insecure: everything that it leads to will say so")
+	}
+}
+
+// explainPolicy shows a policy in sentences.
+func explainPolicy(w io.Writer, p policy.Policy) {
+	for _, sentence := range p.Sentences() {
+		fmt.Fprintln(w, plain(sentence))
 	}
 }
 

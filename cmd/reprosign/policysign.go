@@ -24,7 +24,8 @@ func (a *app) policySignCommand() *cobra.Command {
 one more signature for each key. The command prints how many signatures are still missing.
 
 A policy needs signatures from enough of its own admins, and from enough admins of the policy before it. Name
-that policy with --previous.`,
+that policy with --previous. The command then shows every member that changes, on standard error. Without --previous it
+explains the whole policy there.`,
 		Example: `  reprosign policy sign policy.yaml --key alice.pem --out policy.json
   reprosign policy sign policy.json --key bob.pem --previous policy-1.json --out policy-2.json`,
 		Args: cobra.ExactArgs(1),
@@ -37,15 +38,17 @@ that policy with --previous.`,
 				return hinted(errors.Join(useless...), "reprosign policy check %s explains the policy", args[0])
 			}
 			admins := []policy.Admins{p.Admins}
-			if previous != "" {
-				before, err := readPolicy(previous)
-				if err != nil {
-					return err
-				}
-				if err := follows(p.Policy, before); err != nil {
-					return err
-				}
+			before, err := readPrevious(p.Policy, previous)
+			if err != nil {
+				return err
+			}
+			// Standard output may be the signed policy.
+			if before != nil {
+				a.explainChanges(a.stderr, before.Policy, p.Policy)
 				admins = append(admins, before.Admins)
+			} else {
+				explainPolicy(a.stderr, p.Policy)
+				a.hintPrevious(p.Policy)
 			}
 			for _, file := range keys {
 				if err := a.sign(&p, file, admins); err != nil {
@@ -69,6 +72,28 @@ that policy with --previous.`,
 	cmd.Flags().BoolVar(&force, "force", false, "replace the file if it exists")
 	program.Require(cmd, "key")
 	return cmd
+}
+
+// readPrevious reads the policy that p follows. It returns nil if no file is named.
+func readPrevious(p policy.Policy, file string) (*draft, error) {
+	if file == "" {
+		return nil, nil
+	}
+	before, err := readPolicy(file)
+	if err != nil {
+		return nil, err
+	}
+	if err := follows(p, before); err != nil {
+		return nil, err
+	}
+	return &before, nil
+}
+
+// hintPrevious tells an admin who sees no changes how to see them.
+func (a *app) hintPrevious(p policy.Policy) {
+	if p.Serial > 1 {
+		a.hint("to see what policy %d changes, name the policy before it with --previous", p.Serial)
+	}
 }
 
 // follows reports why p cannot come after the policy before.

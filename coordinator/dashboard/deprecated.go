@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator"
 )
 
@@ -94,3 +95,8 @@ func (withoutLists) OpenReleases(context.Context) ([]coordinator.OpenRelease, er
 }
 
 func (withoutLists) Link(context.Context, int32) ([]byte, error) { return nil, coordinator.ErrNotFound }
+
+// changedSentences fills the members of [PolicyPage] that came before Changes.
+func changedSentences(before, after *policy.Policy) (gone, added, keys []string) {
+	return after.Changes(before)
+}

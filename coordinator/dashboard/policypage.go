@@ -6,6 +6,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/policydiff"
 )
 
 // PolicyPage holds the contents of the page about a policy.
@@ -18,7 +19,9 @@ type PolicyPage struct {
 	Expires   attest.Time   `json:"expires"`
 	Insecure  bool          `json:"insecure"`
 	Sentences []string      `json:"sentences"`
-	// What differs from the policy before, if that is stored.
+	// Changes are all members that differ from the policy before, if that is stored.
+	Changes []policydiff.Change `json:"changes,omitzero"`
+	// Gone, Added and Keys name only some of the changes. They stay for programs that read them.
 	Gone  []string `json:"gone,omitzero"`
 	Added []string `json:"added,omitzero"`
 	Keys  []string `json:"keys,omitzero"` // whose keys were replaced
@@ -54,7 +57,8 @@ func (b *Board) policy(r *http.Request) (any, error) {
 	page.Serial, page.Issued, page.Expires, page.Insecure = found.Serial, found.Issued, found.Expires, found.Insecure
 	page.Sentences = found.Sentences()
 	if before != nil {
-		page.Gone, page.Added, page.Keys = found.Changes(before)
+		page.Changes = policydiff.Compare(before, found)
+		page.Gone, page.Added, page.Keys = changedSentences(before, found)
 	}
 	return page, nil
 }

@@ -1,0 +1,194 @@
+// Package policydiff says how two policies differ, for the admins who sign the later one.
+//
+// The members of a policy are found by reflection, so none can be left out. A change counts
+// as loosening unless a rule in this package says that it is not.
+package policydiff
+
+import (
+	"fmt"
+	"reflect"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
+)
+
+// Change is one difference between two policies.
+type Change struct {
+	// Loosens says that the later policy permits something, or trusts somebody, that the
+	// earlier one did not.
+	Loosens bool `json:"loosens"`
+	// Text names the member as in YAML, such as "suite stable, index main: rule changes from all to report".
+	Text string `json:"text"`
+	// Details are the members of something new, and checksums to compare with a key's holder.
+	Details []string `json:"details,omitzero"`
+}
+
+// Compare returns every difference between two policies, the loosening ones first.
+func Compare(before, after *policy.Policy) []Change {
+	c := comparison{before: before, after: after}
+	c.members("", reflect.ValueOf(*before), reflect.ValueOf(*after))
+	if was, is := before.Format(), after.Format(); was != is {
+		c.changes = append(c.changes, Change{Text: fmt.Sprintf("format changes from %d to %d, which all programs must support", was, is)})
+	}
+	return c.sorted()
+}
+
+// CompareIndex is [Compare] for the rules of one index.
+func CompareIndex(before, after policy.Index) []Change {
+	var c comparison
+	c.members("", reflect.ValueOf(before), reflect.ValueOf(after))
+	return c.sorted()
+}
+
+type comparison struct {
+	before, after *policy.Policy
+	changes       []Change
+}
+
+func (c *comparison) sorted() []Change {
+	var looser, others []Change
+	for _, change := range c.changes {
+		if change.Loosens {
+			looser = append(looser, change)
+		} else {
+			others = append(others, change)
+		}
+	}
+	return append(looser, others...)
+}
+
+// add notes one change of the thing at a place, such as "suite stable".
+func (c *comparison) add(place string, e edit, text string, details ...string) {
+	c.changes = append(c.changes, Change{Loosens: e.loosens(), Text: within(place, ": ", text), Details: details})
+}
+
+// members compares two structs.
+func (c *comparison) members(place string, before, after reflect.Value) {
+	for m := range membersOf(before.Type()) {
+		e := edit{member: m, before: m.of(before), after: m.of(after), earlier: c.before}
+		switch {
+		case isGroup(m.Type):
+			c.members(within(place, ", ", m.name()), e.before, e.after)
+		case m.Type.Kind() == reflect.Slice:
+			c.list(place, e)
+		case text(e.before) != text(e.after):
+			c.add(place, e, e.fromTo(), c.request(after, m)...)
+		}
+	}
+}
+
+// list compares two lists. Items with the same name are the same item.
+func (c *comparison) list(place string, e edit) {
+	before, after := names(e.before), names(e.after)
+	gained, lost := without(after, before), without(before, after)
+	if e.member.hasItems() {
+		c.items(place, e, before, after)
+	} else {
+		c.words(place, e, gained, lost)
+	}
+	if !slices.Equal(without(before, lost), without(after, gained)) {
+		c.add(place, e.as(reordered), fmt.Sprintf("%s now has the order %s", e.member.name(), strings.Join(after, ", ")))
+	}
+}
+
+// words notes what a list of plain values gains and loses.
+func (c *comparison) words(place string, e edit, gained, lost []string) {
+	for _, step := range []struct {
+		kind  kind
+		verb  string
+		words []string
+	}{{added, "gains", gained}, {removed, "loses", lost}} {
+		switch {
+		case len(step.words) == 0:
+		case e.before.Len() == 0 || e.after.Len() == 0: // without a list a default applies
+			c.add(place, e.as(step.kind), e.fromTo())
+		default:
+			c.add(place, e.as(step.kind), e.member.name()+" "+step.verb+" "+strings.Join(step.words, ", "))
+		}
+	}
+}
+
+// items compares lists of things that have a name, such as suites or admins' keys.
+func (c *comparison) items(place string, e edit, before, after []string) {
+	for i, name := range after {
+		label, is := e.member.item()+" "+name, e.after.Index(i)
+		j := slices.Index(before, name)
+		switch {
+		case j < 0:
+			c.add(place, e.as(added), label+" is new", append(describe(is), c.joins(is)...)...)
+		case isGroup(is.Type()):
+			c.members(within(place, ", ", label), e.before.Index(j), is)
+		case text(e.before.Index(j)) != text(is):
+			c.add(place, e, fmt.Sprintf("%s changes from %s to %s", label, text(e.before.Index(j)), text(is)))
+		}
+	}
+	for _, name := range without(before, after) {
+		c.add(place, e.as(removed), e.member.item()+" "+name+" is removed")
+	}
+}
+
+// describe lists the members of something new that have a value.
+func describe(v reflect.Value) (lines []string) {
+	if !isGroup(v.Type()) {
+		return []string{text(v)}
+	}
+	for m := range membersOf(v.Type()) {
+		value := m.of(v)
+		switch {
+		case m.omitted(value):
+		case m.hasItems():
+			for i, name := range names(value) {
+				lines = append(lines, m.item()+" "+name+": "+strings.Join(describe(value.Index(i)), "; "))
+			}
+		case isGroup(m.Type):
+			lines = append(lines, m.name()+": "+strings.Join(describe(value), "; "))
+		default:
+			lines = append(lines, m.name()+": "+text(value))
+		}
+	}
+	return lines
+}
+
+// names returns what identifies each item of a list. No two are the same.
+func names(list reflect.Value) []string {
+	all, seen := make([]string, list.Len()), map[string]int{}
+	for i := range all {
+		name := nameOf(list.Index(i), i)
+		if seen[name]++; seen[name] > 1 {
+			name = fmt.Sprintf("%s (%d)", name, seen[name])
+		}
+		all[i] = name
+	}
+	return all
+}
+
+func nameOf(item reflect.Value, at int) string {
+	switch v := item.Interface().(type) {
+	case attest.VerifierKey:
+		return v.Name()
+	case policy.Certificate:
+		return strings.TrimSpace(fmt.Sprintf("%s for %s %s", v.Fingerprint, v.Use, v.Index))
+	}
+	if !isGroup(item.Type()) {
+		return text(item)
+	}
+	for _, member := range []string{"Name", "Key"} {
+		if v := item.FieldByName(member); v.IsValid() {
+			return nameOf(v, at)
+		}
+	}
+	return fmt.Sprint(at + 1)
+}
+
+func without(list, others []string) []string {
+	return slices.DeleteFunc(slices.Clone(list), func(s string) bool { return slices.Contains(others, s) })
+}
+
+func within(place, separator, text string) string {
+	if place == "" {
+		return text
+	}
+	return place + separator + text
+}

@@ -1,0 +1,89 @@
+package policydiff
+
+import (
+	"fmt"
+	"reflect"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
+)
+
+// kind is what happens to a member.
+type kind int
+
+const (
+	replaced  kind = iota // the member, or an item of its list, gets another value
+	added                 // its list gains items
+	removed               // its list loses items
+	reordered             // the items that stay in its list change places
+)
+
+// edit is one change of one member.
+type edit struct {
+	member        member
+	kind          kind
+	before, after reflect.Value // the member's values; for a list, the whole list
+	earlier       *policy.Policy
+}
+
+func (e edit) as(k kind) edit {
+	e.kind = k
+	return e
+}
+
+func (e edit) fromTo() string {
+	return fmt.Sprintf("%s changes from %s to %s", e.member.name(), e.member.show(e.before), e.member.show(e.after))
+}
+
+// loosens reports whether the edit permits more than before. What is not named here does:
+// every new key, every other operator or origin, and every member of a later format.
+func (e edit) loosens() bool {
+	switch e.member.id {
+	case "Policy.Serial", "Policy.Previous", "Policy.Issued", "Policy.Expires", // they change with every policy
+		"Policy.SLSAProperties", "Suite.KeepPackages":
+		return false
+	case "Admins.Threshold", "Witnesses.Quorum", "Suite.Threshold", "Suite.Settle", "Rebuilder.ValidFrom":
+		return e.after.Int() < e.before.Int()
+	case "Publisher.Quota", "Suite.Deadline", "Suite.MaxDissent", "Suite.Retries":
+		return e.after.Int() > e.before.Int()
+	case "Rebuilder.ValidUntil": // a key that was to last as long as the policy is renewed with it
+		return e.after.Int() > e.before.Int() && attest.Time(e.before.Int()) < e.earlier.Expires
+	case "Suite.MaxCheckpointAge":
+		before, after := policy.Suite{MaxCheckpointAge: policy.Seconds(e.before.Int())}, policy.Suite{MaxCheckpointAge: policy.Seconds(e.after.Int())}
+		return after.CheckpointAge() > before.CheckpointAge()
+	case "Index.Validity": // without it an index need not end at all
+		return !e.before.IsZero() && (e.after.IsZero() || e.after.Int() > e.before.Int())
+	case "Suite.MinIsolation":
+		return !attest.Isolation(e.after.String()).AtLeast(attest.Isolation(e.before.String()))
+	case "Index.Rule":
+		rules := attest.IndexRules()
+		return slices.Index(rules, attest.IndexRule(e.after.String())) < slices.Index(rules, attest.IndexRule(e.before.String()))
+	case "Policy.Insecure", "Policy.LinkKey", "Certificate.Shared", "Archive.Snapshots":
+		return !e.after.IsZero()
+	case "Log.Operator", "Index.PublishedAs", "Index.Architecture":
+		return !e.before.IsZero()
+	case "Policy.Archives", "Policy.Coordinators", "Policy.Publishers", "Policy.Rebuilders", "Policy.Signers", "Policy.Suites",
+		"Admins.Keys", "Publisher.Suites", "Rebuilder.Architectures",
+		"Archive.Components", "Archive.Keys", "Archive.URLs", "Archive.With",
+		"Suite.Archives", "Suite.Backends", "Suite.Certificates", "Suite.Indexes", "Suite.Kinds", "Suite.Rebuilders",
+		"Index.Also", "Index.Publishers", "Index.Unchecked":
+		return e.kind == added || e.kind == replaced
+	case "Witnesses.Keys": // the first witnesses are a new condition, later ones a new way to meet it
+		return e.kind == added && e.before.Len() > 0
+	case "Suite.Recipes": // without a list all are allowed
+		return e.kind == added && e.before.Len() > 0 || e.after.Len() == 0
+	case "Publisher.Sources":
+		return e.kind == added && slices.ContainsFunc(names(e.after), func(s string) bool { return !covered(s, names(e.before)) })
+	}
+	return true
+}
+
+// covered reports whether patterns of source names admit all that another pattern admits.
+func covered(pattern string, by []string) bool {
+	return slices.ContainsFunc(by, func(old string) bool {
+		prefix, open := strings.CutSuffix(old, "*")
+		return old == pattern || open && strings.HasPrefix(pattern, prefix)
+	})
+}
