@@ -75,7 +75,9 @@ linters:
             - github.com/reprosign/reprosign/attest
             - github.com/go-json-experiment/json
             - github.com/goccy/go-yaml
+            - github.com/anchore/go-lzo
             - github.com/klauspost/compress
+            - github.com/pierrec/lz4
             - github.com/ulikunitz/xz # in two packages: rule xz
             - golang.org/x/mod
             - github.com/ProtonMail/go-crypto # in attest/openpgp alone: rule openpgp

@@ -14,11 +14,14 @@
 //
 // # What is refused
 //
-// Programs read unusual indexes in different ways. If a field is given twice, for example,
-// apt takes the last one and other programs the first one. An attacker could then show the
-// signer one package and a client another one. So everything that is known to be read in
-// more than one way is an error. docs/spec/repository-index.md lists these cases.
+// If apt or pacman reads an index without a warning and it has one meaning, this package reads
+// it too. An entry that no decision can cover is returned with [Entry.Irregular] set.
 //
-// Package deb822 is not used here because it is less strict: it accepts blanks at the ends
-// of lines, line ends of Windows, and signatures around the text.
+// Programs read some indexes in different ways. If a field is given twice, for example, apt
+// takes the last one and other programs the first one. An attacker could then show the signer
+// one package and a client another one. Such an index is an error, which names the line.
+// docs/spec/repository-index.md lists these cases and the limits.
+//
+// Package deb822 is not used here because it reads as dpkg does, not as apt does: for it a line
+// of blanks ends a paragraph, and a signature may be around the text.
 package repoindex

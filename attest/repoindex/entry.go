@@ -1,6 +1,7 @@
 package repoindex
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 
@@ -41,57 +42,38 @@ type Entry struct {
 	Irregular string
 }
 
-// attribute is a field of an index that identifies a package.
-type attribute struct {
-	name string
-	set  func(*Entry, []byte) error // from a value of one line
-}
+// Limits of the text in an entry, in bytes.
+const (
+	maxWord = 512  // name, version, architecture, source and its version
+	maxPath = 4096 // PATH_MAX
+)
 
-func (e *Entry) setArchitecture(text []byte) (err error) {
-	e.Architecture, err = architecture.word(text)
-	return err
-}
-
-func (e *Entry) setFile(text []byte) (err error) {
-	e.File, err = path(text)
-	return err
-}
-
-func (e *Entry) setSize(text []byte) (err error) {
-	e.Size, err = number(text)
-	return err
-}
-
-func (e *Entry) setSHA256(text []byte) error { return e.SHA256.UnmarshalText(text) }
-
-func (e *Entry) setSHA512(text []byte) error { return e.SHA512.UnmarshalText(text) }
-
-// complete refuses an entry that lacks something, and fills in what an absent
-// source means.
-func (e *Entry) complete() error {
-	if e.Name == "" || e.Version == "" || e.Architecture == "" || e.File == "" || e.Size == 0 || e.SHA256.IsZero() {
-		return errors.New("name, version, architecture, file name, size or SHA256 is missing or zero")
+// irregular notes the first reason why no decision can cover the entry.
+func (e *Entry) irregular(what string, reason error) {
+	if reason != nil && e.Irregular == "" {
+		e.Irregular = what + " " + reason.Error()
 	}
-	if e.Source == "" {
-		e.Source = e.Name
-	}
-	if e.SourceVersion == "" {
-		e.SourceVersion = e.Version
-	}
-	return nil
 }
 
-// filesSeen remembers which digest each file of a repository has. A name is kept
-// as half of its own digest: half a million files are nothing unusual, and two
-// names that meet would only have an index refused.
-type filesSeen map[[16]byte]attest.Digest
-
-func (s filesSeen) check(e Entry) error {
-	name := attest.SHA256([]byte(e.File))
-	key := [16]byte(name[:16])
-	if earlier, known := s[key]; known && earlier != e.SHA256 {
-		return malformed("file %s is listed with two different SHA256 values", e.File)
+// setSize reads the size. Clients install the file with the digest even if they know no size.
+func (e *Entry) setSize(text []byte) {
+	var err error
+	if e.Size, err = number(text); err == nil && e.Size == 0 {
+		err = errors.New("is missing or zero")
 	}
-	s[key] = e.SHA256
+	e.irregular("size", err)
+}
+
+// setSHA256 reads the digest. Without it nobody can tell whether the file is withdrawn.
+func (e *Entry) setSHA256(text []byte) error {
+	if e.SHA256.UnmarshalText(text) != nil {
+		if e.SHA256.UnmarshalText(bytes.ToLower(text)) != nil {
+			e.SHA256 = attest.Digest{}
+		}
+		e.irregular("SHA256", errors.New("has capitals, so it matches no file for clients"))
+	}
+	if e.SHA256.IsZero() {
+		return fmt.Errorf("package %q has no SHA256 of 64 hexadecimal digits, so withdrawals cannot be checked", clip(e.Name))
+	}
 	return nil
 }

@@ -4,7 +4,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
+
+	"github.com/reprosign/reprosign/attest/repoindex/internal/decompress"
 )
 
 // Limits of package lists, in bytes after decompression.
@@ -23,41 +26,52 @@ var ErrMissing = errors.New("no such file in the repository")
 // Clients may read any of them.
 type List struct {
 	File
-	Packed []File // with the endings .gz, .zst, .bz2 and .xz, in this order
+	Packed []File // in the order of [Endings]
 }
 
-// listsOf finds the lists of packages. Whatever is named like a form of one
-// must be one: apt reads lz4 and lzma too.
-func listsOf(files []File) ([]List, error) {
-	named := make(map[string]File)
-	var plain []File
-	packed := 0
+// listOf returns the name of the list of which a file is a form, or "" if it is none. No client
+// reads a file with another ending, such as Packages.old.
+func listOf(file string) string {
+	base := file[strings.LastIndexByte(file, '/')+1:]
+	ending, named := strings.CutPrefix(base, "Packages")
+	if !named || ending != "" && !slices.Contains(decompress.Endings[:], ending) {
+		return ""
+	}
+	return strings.TrimSuffix(file, ending)
+}
+
+// listsOf finds the lists of packages among the files, which are on the given lines.
+func listsOf(files []File, lines []int) ([]List, error) {
+	named := make(map[string]File, len(files))
 	for _, f := range files {
-		base := f.Name[strings.LastIndexByte(f.Name, '/')+1:]
-		if base == "Packages" {
-			plain = append(plain, f)
-		} else if strings.HasPrefix(base, "Packages.") {
-			named[f.Name] = f
-			packed++
-		}
+		named[f.Name] = f
 	}
 	var lists []List
 	var total int64
-	for _, f := range plain {
-		if total += f.Size; f.Size > MaxList || total > MaxLists {
-			return nil, fmt.Errorf("list %s: more than %d bytes, or %d in all lists", f.Name, MaxList, MaxLists)
+	for i, f := range files {
+		name := listOf(f.Name)
+		if name == "" {
+			continue
+		}
+		if _, found := named[name]; !found {
+			return nil, fmt.Errorf("line %d: %s is named without the uncompressed list, so apt would not read it", lines[i], f.Name)
+		}
+		if f.Size > MaxList {
+			return nil, fmt.Errorf("line %d: list %s has more than %d bytes", lines[i], f.Name, MaxList)
+		}
+		if f.Name != name {
+			continue
+		}
+		if total += f.Size; total > MaxLists {
+			return nil, fmt.Errorf("line %d: more than %d bytes in all lists", lines[i], int64(MaxLists))
 		}
 		l := List{File: f}
-		for _, ending := range endings {
-			if p, found := named[f.Name+ending]; found {
+		for _, ending := range decompress.Endings {
+			if p, found := named[name+ending]; found {
 				l.Packed = append(l.Packed, p)
-				packed--
 			}
 		}
 		lists = append(lists, l)
-	}
-	if packed > 0 {
-		return nil, errors.New("a compressed list is given without the uncompressed one, or compressed by an unknown method")
 	}
 	return lists, nil
 }
@@ -74,9 +88,9 @@ func listsOf(files []File) ([]List, error) {
 // mayMiss reports whether another file, given by its name, may be missing too. Clients might
 // then read a list that nobody has checked. A nil mayMiss allows none.
 func (r *Release) Read(open func(File) (io.ReadCloser, error), mayMiss func(name string) bool, each func(Entry) error) error {
-	seen := make(filesSeen)
+	var seen tally
 	take := func(e Entry) error {
-		if err := seen.check(e); err != nil {
+		if err := seen.add(e); err != nil {
 			return err
 		}
 		return each(e)
@@ -122,7 +136,7 @@ func ReadList(f File, r io.Reader, each func(Entry) error) error {
 		return err
 	}
 	defer plain.Close()
-	if err := readPackages(f.Name, io.LimitReader(plain, MaxList), each); err != nil {
+	if err := readPackages(f.Name, plain, each); err != nil {
 		return fmt.Errorf("list %s: %w", f.Name, err)
 	}
 	if _, err := io.Copy(io.Discard, source); err != nil {
@@ -166,11 +180,10 @@ func (l List) readForm(form File, file io.ReadCloser, consume func(io.Reader) er
 	if form.Name == l.Name {
 		return consume(source)
 	}
-	plain, err := unpack(strings.TrimPrefix(form.Name, l.Name), source)
+	plain, err := decompress.ByEnding(strings.TrimPrefix(form.Name, l.Name), source)
 	if err != nil {
 		return fmt.Errorf("unpacking %s: %w", form.Name, err)
 	}
-	defer plain.Close()
 	if err := consume(newCheckedReader(plain, l.File)); err != nil {
 		return fmt.Errorf("unpacking %s: %w", form.Name, err)
 	}

@@ -1,92 +1,125 @@
 package repoindex
 
 import (
-	"bufio"
 	"bytes"
 	"errors"
 	"fmt"
 	"io"
+	"path"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest"
 )
-
-// debianAttributes are the fields of a Packages file that identify a package.
-// apt finds them in any case, other clients only as they are spelled here.
-var debianAttributes = [...]attribute{
-	{"Package", func(e *Entry, text []byte) (err error) {
-		e.Name, err = debianName.word(text)
-		return err
-	}},
-	{"Version", func(e *Entry, text []byte) (err error) {
-		e.Version, err = debianVersion.word(text)
-		return err
-	}},
-	{"Architecture", (*Entry).setArchitecture},
-	{"Source", (*Entry).setSource},
-	{"Filename", func(e *Entry, text []byte) error {
-		// Repositories without directories write ./name.
-		return e.setFile(bytes.TrimPrefix(text, []byte("./")))
-	}},
-	{"Size", (*Entry).setSize},
-	{"SHA256", (*Entry).setSHA256},
-	{"SHA512", (*Entry).setSHA512},
-}
-
-// setSource reads "name" or "name (version)".
-func (e *Entry) setSource(text []byte) (err error) {
-	name, version, versioned := bytes.Cut(text, []byte(" ("))
-	if e.Source, err = debianName.word(name); err != nil || !versioned {
-		return err
-	}
-	version, closed := bytes.CutSuffix(version, []byte(")"))
-	if !closed {
-		return fmt.Errorf("%q is not name (version)", clip(text))
-	}
-	e.SourceVersion, err = debianVersion.word(version)
-	return err
-}
 
 // readPackages streams the entries of a Packages file.
 func readPackages(list string, r io.Reader, each func(Entry) error) error {
-	paragraphs := bufio.NewScanner(r)
-	paragraphs.Buffer(make([]byte, 64<<10), maxParagraph)
-	paragraphs.Split(nextParagraph)
-	fields := make([]field, 0, 64)
-	var entry Entry
-	for number := 1; paragraphs.Scan(); number++ {
-		var err error
-		if fields, err = fieldsOf(paragraphs.Bytes(), fields); err != nil {
-			return malformed("entry %d: %w", number, err)
+	return ReadParagraphs(r, func(p *Paragraph) error {
+		e, err := p.Entry()
+		if err != nil {
+			return err
 		}
-		entry = Entry{List: list}
-		if err := entry.read(fields); err != nil {
-			return malformed("entry %d (%s): %w", number, entry.Name, err)
+		e.List = list
+		if err := each(e); err != nil {
+			return fmt.Errorf("line %d, package %q: %w", p.fields[0].line, clip(e.Name), err)
 		}
-		if err := each(entry); err != nil {
-			return fmt.Errorf("entry %d (%s): %w", number, entry.Name, err)
-		}
-	}
-	if err := paragraphs.Err(); errors.Is(err, bufio.ErrTooLong) {
-		return malformed("entry of more than %d bytes", maxParagraph)
-	} else if err != nil {
-		return err
-	}
-	return nil
+		return nil
+	})
 }
 
-// read takes what identifies a package from the fields of a paragraph.
-func (e *Entry) read(fields []field) error {
-	for _, f := range fields {
-		for _, a := range debianAttributes {
-			if len(a.name) != len(f.name) || !bytes.EqualFold(f.name, []byte(a.name)) {
-				continue
-			}
-			text, err := f.text(a.name)
-			if err == nil {
-				err = a.set(e, text)
-			}
-			if err != nil {
-				return fmt.Errorf("field %s: %w", f.name, err)
-			}
+// Entry returns the package that a paragraph of a Packages file describes, without the name
+// of the list. Errors wrap [ErrMalformed] and name a line.
+func (p *Paragraph) Entry() (Entry, error) {
+	var name, version, architecture, source, file, size, sha256, sha512 []byte
+	for _, f := range p.fields {
+		var to *[]byte
+		limit := maxWord
+		switch f.name {
+		case "package":
+			to = &name
+		case "version":
+			to = &version
+		case "architecture":
+			to = &architecture
+		case "source":
+			to = &source
+		case "filename":
+			to, limit = &file, maxPath
+		case "size":
+			to = &size
+		case "sha256":
+			to = &sha256
+		case "sha512":
+			to = &sha512
+		default:
+			continue
+		}
+		var err error
+		if *to, err = p.oneLine(f, limit); err != nil {
+			return Entry{}, malformed("%w", err)
 		}
 	}
-	return e.complete()
+	if len(name) == 0 {
+		return Entry{}, malformed("line %d: paragraph has no field Package", p.fields[0].line)
+	}
+	// Repositories without directories write ./name.
+	e := Entry{Name: string(name), Version: string(version), Architecture: string(architecture), File: string(bytes.TrimPrefix(file, []byte("./")))}
+	e.checkDebian()
+	e.setSource(source)
+	e.setSize(size)
+	if len(sha512) > 0 && e.SHA512.UnmarshalText(sha512) != nil {
+		e.SHA512 = attest.Digest512{}
+		e.irregular("SHA512", errors.New("is not 128 hexadecimal digits in lower case"))
+	}
+	if err := e.setSHA256(sha256); err != nil {
+		return Entry{}, malformed("line %d: %w", p.fields[0].line, err)
+	}
+	return e, nil
+}
+
+// checkDebian notes what is irregular, and changes it to what apt makes of it.
+func (e *Entry) checkDebian() {
+	e.irregular("name", debianName.check(e.Name))
+	e.irregular("version", debianVersion.check(e.Version))
+	e.irregular("architecture", architecture.check(e.Architecture))
+	e.irregular("file name", checkPath(e.File))
+	if e.Irregular != "" && !strings.Contains(e.Name, "/") {
+		e.Name = string(toLower([]byte(e.Name)))
+	}
+	if e.Architecture == "" {
+		e.Architecture = "none"
+	}
+}
+
+// setSource reads "name" or "name (version)". What it does not say is as for the package.
+func (e *Entry) setSource(text []byte) {
+	e.Source, e.SourceVersion = e.Name, e.Version
+	if len(text) == 0 {
+		return
+	}
+	name, rest, versioned := strings.Cut(string(text), " ")
+	e.Source = name
+	e.irregular("source", debianName.check(name))
+	if !versioned {
+		return
+	}
+	version, opened := strings.CutPrefix(strings.TrimLeft(rest, " \t"), "(")
+	version, closed := strings.CutSuffix(version, ")")
+	if !opened || !closed {
+		e.irregular("source", fmt.Errorf("%q is not name (version)", clip(text)))
+		return
+	}
+	e.SourceVersion = version
+	e.irregular("version of the source", debianVersion.check(version))
+}
+
+// IrregularSource is for a paragraph of a Sources file what [Entry.Irregular] is for a package.
+// It looks at name, version and directory.
+func (p *Paragraph) IrregularSource() string {
+	var e Entry
+	e.irregular("name", debianName.check(p.Get("Package")))
+	e.irregular("version", debianVersion.check(p.Get("Version")))
+	if directory := path.Clean(p.Get("Directory")); directory != "." {
+		e.irregular("directory", checkPath(directory))
+	}
+	return e.Irregular
 }

@@ -1,71 +1,202 @@
 package repoindex
 
 import (
+	"bufio"
 	"bytes"
 	"errors"
 	"fmt"
+	"io"
+	"strings"
 )
 
-// maxParagraph bounds a paragraph in bytes. apt gives up between one and two
-// MiB; Debian's longest has 76 KB.
-const maxParagraph = 1 << 20
+// Limits of a paragraph.
+const (
+	// maxParagraph is in bytes, with the empty lines before it. apt gives up between one and
+	// two MiB; Debian's longest has 76 KB.
+	maxParagraph = 1 << 20
+	maxFields    = 1024
+	maxFieldName = 256 // bytes
+)
 
-// field is one field of a control paragraph. A value begins behind the colon
-// and includes continuation lines, with their line feeds and blanks.
-type field struct{ name, value []byte }
-
-// nextParagraph is a [bufio.SplitFunc]. Paragraphs end in one empty line, the
-// last one also with the file.
-func nextParagraph(data []byte, atEOF bool) (advance int, paragraph []byte, err error) {
-	if end := bytes.Index(data, []byte("\n\n")); end >= 0 {
-		return end + 2, data[:end+1], nil
-	}
-	if atEOF && len(data) > 0 {
-		return len(data), data, nil
-	}
-	return 0, nil, nil
+// Paragraph is one entry of a list of packages or sources, as apt reads it.
+type Paragraph struct {
+	text   []byte // the lines of the fields, joined by line feeds
+	fields []field
 }
 
-// fieldsOf returns the fields of a paragraph in their order, in the memory of
-// fields. It refuses what readers are known to take apart in different ways:
+// field is a field of a paragraph.
+type field struct {
+	name       string // in lower case
+	line       int    // number of its first line in the file
+	begin, end int    // of its value in the text, from the colon on
+}
+
+// Get returns the value of a field without blanks at its ends, or "" if there is no such
+// field. Upper and lower case of the name do not matter.
+func (p *Paragraph) Get(name string) string {
+	f, _ := p.find(name)
+	return string(bytes.TrimFunc(p.text[f.begin:f.end], isBlank))
+}
+
+func (p *Paragraph) find(name string) (field, bool) {
+	for _, f := range p.fields {
+		if len(f.name) == len(name) && (f.name == name || strings.EqualFold(f.name, name)) {
+			return f, true
+		}
+	}
+	return field{}, false
+}
+
+// oneLine returns the value of a field that must have at most one line and limit bytes.
+func (p *Paragraph) oneLine(f field, limit int) ([]byte, error) {
+	value := p.text[f.begin:f.end]
+	if bytes.IndexByte(value, '\n') >= 0 {
+		return nil, fmt.Errorf("line %d: field %s continues on the next line", f.line, f.name)
+	}
+	if value = bytes.TrimFunc(value, isBlank); len(value) > limit {
+		return nil, fmt.Errorf("line %d: field %s has more than %d bytes", f.line, f.name, limit)
+	}
+	return value, nil
+}
+
+// ReadParagraphs calls each for every paragraph of an uncompressed list of packages or
+// sources, and stops at the first error. A paragraph is valid only during the call. Errors
+// about the list wrap [ErrMalformed] and name a line.
+func ReadParagraphs(list io.Reader, each func(*Paragraph) error) error {
+	s := newScanner(list, maxParagraph)
+	for {
+		p, err := s.next()
+		if p == nil {
+			return err
+		}
+		if err := each(p); err != nil {
+			return err
+		}
+	}
+}
+
+// scanner reads paragraphs. It refuses what readers are known to take apart in different ways:
 //
-//   - a field given twice: apt takes the last one, others the first; names
-//     differ in more than case, because some readers ignore it;
-//   - a line without a colon, which apt joins with the next line;
-//   - a line of blanks only: the end of the paragraph, or not;
-//   - comments, carriage returns and NUL.
-func fieldsOf(paragraph []byte, fields []field) ([]field, error) {
-	fields = fields[:0]
-	if bytes.IndexByte(paragraph, '\r') >= 0 || bytes.IndexByte(paragraph, 0) >= 0 {
-		return nil, errors.New("carriage return or NUL")
+//   - a field given twice, in any case: apt takes the last one, others the first;
+//   - a comment or another line without a colon, which apt joins with the next line;
+//   - a line of blanks between fields: the end of the paragraph, or not;
+//   - NUL, and a carriage return within a line.
+type scanner struct {
+	r     *bufio.Reader
+	limit int // bytes of a paragraph
+
+	line        int // number of the last one read
+	size, total int // bytes read of this paragraph, and of the file
+	paragraph   Paragraph
+	names       map[string]*fieldName // by their spelling in lower case
+}
+
+// fieldName tells in constant time whether a paragraph has a field already.
+type fieldName struct {
+	name string
+	line int // where it was last seen
+}
+
+func newScanner(r io.Reader, limit int) *scanner {
+	return &scanner{r: bufio.NewReaderSize(r, 64<<10), limit: limit, names: make(map[string]*fieldName)}
+}
+
+func (s *scanner) malformed(line int, format string, args ...any) error {
+	return malformed("line %d: %w", line, fmt.Errorf(format, args...))
+}
+
+// next returns the next paragraph, or nil after the last one.
+func (s *scanner) next() (*Paragraph, error) {
+	p := &s.paragraph
+	p.text, p.fields, s.size = p.text[:0], p.fields[:0], 0
+	if len(s.names) > maxFields {
+		clear(s.names)
 	}
-	for start := 0; start < len(paragraph); {
-		length := bytes.IndexByte(paragraph[start:], '\n')
-		if length < 0 {
-			return nil, errors.New("last line without line feed")
+	blank := 0 // the first line of blanks since the last field
+	for {
+		begin := len(p.text)
+		line, err := s.read()
+		if err != nil && err != io.EOF { //nolint:errorlint // a wrapped one would be a failure
+			return nil, err
 		}
-		line := paragraph[start : start+length]
-		start += length + 1
-		if length > 0 && (line[0] == ' ' || line[0] == '\t') {
-			if len(fields) == 0 || len(bytes.TrimSpace(line)) == 0 {
-				return nil, errors.New("line of blanks, or a continued line without a field before it")
+		switch {
+		case len(line) == 0 && len(p.fields) > 0:
+			return p, nil
+		case len(line) == 0 && blank > 0:
+			return nil, s.malformed(blank, "paragraph without fields, which apt refuses")
+		case err != nil:
+			return nil, nil
+		case len(line) == 0 && s.line > 1:
+		case len(line) == 0 || isBlank(rune(line[0])) && len(bytes.TrimLeftFunc(line, isBlank)) == 0:
+			// For apt, even an empty line begins a paragraph if it is the first of the file.
+			if p.text = p.text[:begin]; blank == 0 {
+				blank = s.line
 			}
-			last := &fields[len(fields)-1]
-			last.value = last.value[:len(last.value)+1+length]
-			continue
-		}
-		name, value, found := bytes.Cut(line, []byte(":"))
-		if !found || !isFieldName(name) {
-			return nil, fmt.Errorf("line %q is not a field", clip(line))
-		}
-		for _, earlier := range fields {
-			if len(earlier.name) == len(name) && bytes.EqualFold(earlier.name, name) {
-				return nil, fmt.Errorf("field %s given twice", name)
+		case blank > 0 && len(p.fields) > 0:
+			return nil, s.malformed(blank, "line of blanks between fields")
+		default:
+			if err := s.add(line, begin); err != nil {
+				return nil, s.malformed(s.line, "%w", err)
 			}
+			blank = 0
 		}
-		fields = append(fields, field{name, value})
 	}
-	return fields, nil
+}
+
+// read appends the next line to the text of the paragraph, and returns it without its end.
+func (s *scanner) read() ([]byte, error) {
+	p, begin := &s.paragraph, len(s.paragraph.text)
+	s.line++
+	for {
+		piece, err := s.r.ReadSlice('\n')
+		if s.size += len(piece); s.size > s.limit {
+			return nil, s.malformed(s.line, "paragraph has more than %d bytes, with the empty lines before it", s.limit)
+		}
+		if s.total += len(piece); s.total > MaxList {
+			return nil, s.malformed(s.line, "list has more than %d bytes", MaxList)
+		}
+		p.text = append(p.text, piece...)
+		if err == nil || err == io.EOF && len(p.text) > begin { //nolint:errorlint // readers return it as it is
+			break
+		}
+		if !errors.Is(err, bufio.ErrBufferFull) {
+			return nil, err
+		}
+	}
+	line := bytes.TrimSuffix(bytes.TrimSuffix(p.text[begin:], []byte("\n")), []byte("\r"))
+	if bytes.IndexByte(line, '\r') >= 0 || bytes.IndexByte(line, 0) >= 0 {
+		return nil, s.malformed(s.line, "NUL or carriage return within the line")
+	}
+	p.text = p.text[:begin+len(line)]
+	return line, nil
+}
+
+// add takes in a line that is not blank. It is the end of the text, from begin on.
+func (s *scanner) add(line []byte, begin int) error {
+	p := &s.paragraph
+	if len(p.fields) == 0 || line[0] != ' ' && line[0] != '\t' {
+		colon := bytes.IndexByte(line, ':')
+		name := bytes.TrimRight(line[:max(colon, 0)], " \t")
+		if !isFieldName(name) {
+			return fmt.Errorf("%q is not a field", clip(line))
+		}
+		if len(p.fields) == maxFields {
+			return fmt.Errorf("paragraph has more than %d fields", maxFields)
+		}
+		known := s.names[string(toLower(name))]
+		if known == nil {
+			known = &fieldName{name: string(name)}
+			s.names[known.name] = known
+		}
+		if len(p.fields) > 0 && known.line >= p.fields[0].line {
+			return fmt.Errorf("field %s is given twice, first on line %d", name, known.line)
+		}
+		known.line = s.line
+		p.fields = append(p.fields, field{name: known.name, line: s.line, begin: begin + colon + 1})
+	}
+	p.fields[len(p.fields)-1].end = len(p.text)
+	p.text = append(p.text, '\n')
+	return nil
 }
 
 // isFieldName reports whether a name is printable ASCII without blanks that
@@ -76,28 +207,5 @@ func isFieldName(name []byte) bool {
 			return false
 		}
 	}
-	return len(name) > 0 && name[0] != '#' && name[0] != '-'
-}
-
-// text returns the value if the field is written "name: value" on one line, in
-// just this spelling.
-func (f field) text(name string) ([]byte, error) {
-	if string(f.name) != name {
-		return nil, fmt.Errorf("it is written %s, which only some clients read as %s", f.name, name)
-	}
-	text, found := bytes.CutPrefix(f.value, []byte(" "))
-	if !found || len(text) == 0 || len(bytes.TrimSpace(text)) != len(text) || bytes.IndexByte(text, '\n') >= 0 {
-		return nil, fmt.Errorf("%q must be one blank and one line of text", clip(f.value))
-	}
-	return text, nil
-}
-
-// find returns the field that clients take for the named one.
-func find(fields []field, name string) (field, bool) {
-	for _, f := range fields {
-		if bytes.EqualFold(f.name, []byte(name)) {
-			return f, true
-		}
-	}
-	return field{}, false
+	return len(name) > 0 && len(name) <= maxFieldName && name[0] != '#' && name[0] != '-'
 }

@@ -2,8 +2,8 @@ package repoindex
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -23,7 +23,13 @@ type Release struct {
 
 	Architectures, Components []string
 
-	Files []File // all files that it names
+	// ByHash says that lists can also be fetched by their digests (Acquire-By-Hash).
+	ByHash bool
+	// AllInEveryList says that the list of each architecture also has the packages for all
+	// architectures (No-Support-for-Architecture-all).
+	AllInEveryList bool
+
+	Files []File // the files that it names with a SHA-256 and a plain path
 	Lists []List // the package lists among them
 }
 
@@ -36,120 +42,81 @@ type File struct {
 }
 
 // ParseRelease reads a Release file. For an InRelease file, pass the text inside. Errors wrap
-// [ErrMalformed].
+// [ErrMalformed] and name a line.
 func ParseRelease(text []byte) (*Release, error) {
-	r, err := parseRelease(text)
+	p, err := onlyParagraph(text)
 	if err != nil {
-		return nil, malformed("Release: %w", err)
+		return nil, fmt.Errorf("Release: %w", err)
+	}
+	r, err := releaseOf(p)
+	if err != nil {
+		return nil, fmt.Errorf("Release: %w", malformed("%w", err))
 	}
 	return r, nil
 }
 
-func parseRelease(text []byte) (*Release, error) {
+// onlyParagraph returns the fields of a Release file. They are the same with and without
+// blanks at the ends of lines, which apt removes from InRelease and not from Release.
+func onlyParagraph(text []byte) (*Paragraph, error) {
 	if len(text) > MaxRelease {
-		return nil, fmt.Errorf("%d bytes, at most %d allowed", len(text), MaxRelease)
+		return nil, malformed("file has more than %d bytes", MaxRelease)
 	}
-	// The signature in InRelease does not cover them.
-	if bytes.Contains(text, []byte(" \n")) || bytes.Contains(text, []byte("\t\n")) {
-		return nil, errors.New("a line ends in a blank")
+	odd := func(r rune) bool { return isControl(r) && r != '\t' && r != '\n' && r != '\r' }
+	if at := bytes.IndexFunc(text, odd); at >= 0 {
+		return nil, malformed("line %d: control character %q", 1+bytes.Count(text[:at], []byte("\n")), text[at])
 	}
-	// A second paragraph would begin with an empty line, which is no field.
-	fields, err := fieldsOf(text, nil)
+	text = bytes.TrimRightFunc(text, isBlank)
+	s := newScanner(bytes.NewReader(text), MaxRelease)
+	p, err := s.next()
+	switch {
+	case err != nil:
+		return nil, err
+	case p == nil || p.fields[0].line > 2:
+		return nil, s.malformed(1, "paragraph without fields, which apt refuses")
+	case s.total < len(text):
+		return nil, s.malformed(s.line, "text after an empty line, which apt ignores")
+	}
+	return p, nil
+}
+
+// maxReleaseValue bounds the fields of one line, in bytes. gpg verifies no longer line.
+const maxReleaseValue = 16 << 10
+
+func releaseOf(p *Paragraph) (*Release, error) {
+	r := &Release{
+		ByHash:         slices.Contains([]string{"yes", "true", "with", "on", "enable", "1"}, strings.ToLower(p.Get("Acquire-By-Hash"))),
+		AllInEveryList: slices.Contains(strings.Fields(p.Get("No-Support-for-Architecture-all")), "Packages"),
+	}
+	var architectures, components, date, until string
+	values := map[string]*string{
+		"origin": &r.Origin, "label": &r.Label, "suite": &r.Suite, "codename": &r.Codename,
+		"architectures": &architectures, "components": &components, "date": &date, "valid-until": &until,
+	}
+	times := map[string]*time.Time{"date": &r.Date, "valid-until": &r.ValidUntil}
+	for _, f := range p.fields {
+		to := values[f.name]
+		if to == nil {
+			continue
+		}
+		value, err := p.oneLine(f, maxReleaseValue)
+		if err != nil {
+			return nil, err
+		}
+		if *to = string(value); *to != "" && times[f.name] != nil {
+			if *times[f.name], err = parseTime(*to); err != nil {
+				return nil, fmt.Errorf("line %d: %w", f.line, err)
+			}
+		}
+	}
+	if date == "" {
+		return nil, fmt.Errorf("line %d: paragraph has no field Date", p.fields[0].line)
+	}
+	r.Architectures, r.Components = strings.Fields(architectures), strings.Fields(components)
+	files, lines, err := filesOf(p)
 	if err != nil {
 		return nil, err
 	}
-	r := new(Release)
-	var date, until, architectures, components string
-	for _, line := range []struct {
-		name string
-		to   *string
-	}{
-		{"Origin", &r.Origin},
-		{"Label", &r.Label},
-		{"Suite", &r.Suite},
-		{"Codename", &r.Codename},
-		{"Date", &date},
-		{"Valid-Until", &until},
-		{"Architectures", &architectures},
-		{"Components", &components},
-	} {
-		if f, found := find(fields, line.name); found {
-			value, err := f.text(line.name)
-			if err != nil {
-				return nil, fmt.Errorf("field %s: %w", line.name, err)
-			}
-			*line.to = string(value)
-		}
-	}
-	if r.Date, err = parseTime(date); err != nil {
-		return nil, fmt.Errorf("field Date: %w", err)
-	}
-	if until != "" {
-		if r.ValidUntil, err = parseTime(until); err != nil {
-			return nil, fmt.Errorf("field Valid-Until: %w", err)
-		}
-	}
-	r.Architectures, r.Components = strings.Fields(architectures), strings.Fields(components)
-	if r.Files, err = filesOf(fields); err != nil {
-		return nil, err
-	}
-	r.Lists, err = listsOf(r.Files)
+	r.Files = files
+	r.Lists, err = listsOf(files, lines)
 	return r, err
-}
-
-// filesOf reads the sections of digests. apt puts them together: it knows a file
-// that any section names, with the size that the first one gives. So SHA256
-// names them all, and the others say nothing else.
-func filesOf(fields []field) ([]File, error) {
-	var files []File
-	places := make(map[string]int) // in files
-	for _, section := range []string{"SHA256", "SHA512", "SHA1", "MD5Sum"} {
-		f, found := find(fields, section)
-		if !found {
-			continue
-		}
-		lines, isSection := bytes.CutPrefix(f.value, []byte("\n"))
-		if string(f.name) != section || !isSection && len(f.value) > 0 {
-			return nil, fmt.Errorf("field %s: it must be named %s and list digests", f.name, section)
-		}
-		seen := make(map[string]bool)
-		for line := range bytes.Lines(lines) {
-			file, digest, err := parseFile(bytes.TrimSuffix(line, []byte("\n")))
-			if err != nil {
-				return nil, fmt.Errorf("field %s: %w", section, err)
-			}
-			place, known := places[file.Name]
-			switch {
-			case seen[file.Name]:
-				return nil, fmt.Errorf("field %s: file %s is listed twice", section, file.Name)
-			case section == "SHA256":
-				err = file.SHA256.UnmarshalText(digest)
-				places[file.Name] = len(files)
-				files = append(files, file)
-			case !known || files[place].Size != file.Size:
-				return nil, fmt.Errorf("field %s: file %s with this size is not in SHA256", section, file.Name)
-			case section == "SHA512":
-				err = files[place].SHA512.UnmarshalText(digest)
-			}
-			if err != nil {
-				return nil, fmt.Errorf("field %s: file %s: %w", section, file.Name, err)
-			}
-			seen[file.Name] = true
-		}
-	}
-	return files, nil
-}
-
-// parseFile reads " digest size name". Only spaces part them: apt reads over the
-// end of a line where one is missing.
-func parseFile(line []byte) (file File, digest []byte, err error) {
-	words := bytes.FieldsFunc(line, func(r rune) bool { return r == ' ' })
-	if len(words) != 3 {
-		return File{}, nil, fmt.Errorf("line %q is not digest, size and name", clip(line))
-	}
-	if file.Size, err = number(words[1]); err != nil {
-		return File{}, nil, err
-	}
-	file.Name, err = path(words[2])
-	return file, words[0], err
 }

@@ -17,55 +17,77 @@ func alphabetOf(characters string) *alphabet {
 	return &a
 }
 
-const alphanumeric = "0123456789abcdefghijklmnopqrstuvwxyz"
-
-var (
-	first          = alphabetOf(alphanumeric + "ABCDEFGHIJKLMNOPQRSTUVWXYZ")
-	debianName     = alphabetOf(alphanumeric + "+-.") // dpkg takes Foo for foo
-	debianVersion  = alphabetOf(alphanumeric + "ABCDEFGHIJKLMNOPQRSTUVWXYZ+-.:~")
-	architecture   = alphabetOf(alphanumeric + "-_") // pacman has x86_64
-	pathCharacters = alphabetOf(alphanumeric + "ABCDEFGHIJKLMNOPQRSTUVWXYZ+-.:~_@^=,/")
+const (
+	lowerCase    = "0123456789abcdefghijklmnopqrstuvwxyz"
+	alphanumeric = lowerCase + "ABCDEFGHIJKLMNOPQRSTUVWXYZ"
 )
 
-// word returns text if it begins with a letter or digit and holds nothing but
-// the characters of a.
-func (a *alphabet) word(text []byte) (string, error) {
-	if len(text) == 0 {
-		return "", errors.New("empty")
+var (
+	first          = alphabetOf(alphanumeric)
+	debianName     = alphabetOf(lowerCase + "+-.") // dpkg takes Foo for foo
+	debianVersion  = alphabetOf(alphanumeric + "+-.:~")
+	pacmanName     = alphabetOf(alphanumeric + "+-._@")
+	pacmanVersion  = alphabetOf(alphanumeric + "+-._:~")
+	architecture   = alphabetOf(lowerCase + "-_") // pacman has x86_64
+	pathCharacters = alphabetOf(alphanumeric + "+-.:~_@^=,/")
+)
+
+// check reports why text is not a word of the alphabet that begins with a letter or digit.
+// The error continues a sentence such as "the name …".
+func (a *alphabet) check(text string) error {
+	if text == "" {
+		return errors.New("is missing")
 	}
 	for i, c := range text {
-		if c >= 128 || !a[c] || i == 0 && !first[c] {
-			return "", fmt.Errorf("%q has a character that is not allowed there", clip(text))
+		if c >= 128 || !a[c] {
+			return fmt.Errorf("%q has the character %q", clip(text), c)
+		}
+		if i == 0 && !first[c] {
+			return fmt.Errorf("%q begins with %q", clip(text), c)
 		}
 	}
-	return string(text), nil
+	return nil
 }
 
-// path returns the name of a file below a directory. No client finds another
-// place in it: there is no parent directory, no escape and no scheme.
-func path(text []byte) (string, error) {
-	name, err := pathCharacters.word(text)
-	if err != nil {
-		return "", err
+// checkPath reports why name is not that of a file below a directory. No client finds another
+// place in such a name: there is no parent directory, no escape and no scheme.
+func checkPath(name string) error {
+	if err := pathCharacters.check(name); err != nil {
+		return err
 	}
 	if strings.Contains(name, "//") || strings.Contains(name, "/.") || strings.HasSuffix(name, "/") {
-		return "", fmt.Errorf("%q is not the plain path of a file", clip(text))
+		return fmt.Errorf("%q has a part that is empty or begins with a dot", clip(name))
 	}
-	return name, nil
+	return nil
 }
 
-// number reads a count of bytes: decimal digits without zeros before them.
+// number reads a count of bytes in decimal digits.
 func number(text []byte) (int64, error) {
-	const most = 15 // digits; no file is larger
+	const most = 1e15 // no file is larger
 	var n int64
 	for _, c := range text {
-		if c < '0' || c > '9' || len(text) > most || text[0] == '0' && len(text) > 1 {
-			return 0, fmt.Errorf("%q is not a size", clip(text))
+		if n = 10*n + int64(c-'0'); c < '0' || c > '9' || n >= most {
+			return 0, fmt.Errorf("%q is not a number of bytes", clip(text))
 		}
-		n = 10*n + int64(c-'0')
 	}
 	return n, nil
 }
 
+// isBlank reports whether apt skips r as white space.
+func isBlank(r rune) bool { return r == ' ' || r >= '\t' && r <= '\r' }
+
+// isControl reports whether r is a control character of ASCII.
+func isControl(r rune) bool { return r < ' ' || r == 0x7f }
+
+// toLower changes capitals of ASCII in place. Clients leave other letters as they are.
+func toLower(text []byte) []byte {
+	for i, c := range text {
+		if c >= 'A' && c <= 'Z' {
+			text[i] += 'a' - 'A'
+		}
+	}
+	return text
+}
+
 // clip shortens what an error quotes.
-func clip(text []byte) []byte { return text[:min(len(text), 80)] }
+func clip[T string | []byte](text T) T { return text[:min(len(text), 80)] }

@@ -1,0 +1,122 @@
+// Package decompress reads the compressed files that apt and pacman read, with bounded memory.
+// apt knows the method from the end of a file's name, see [ByEnding]. pacman leaves it to
+// libarchive, which looks at the first bytes, see [ByContent].
+//
+// No decoder holds anything but memory, so none needs to be closed.
+package decompress
+
+import (
+	"bufio"
+	"bytes"
+	"compress/bzip2"
+	"errors"
+	"fmt"
+	"io"
+	"regexp"
+
+	"github.com/klauspost/compress/zstd"
+	"github.com/pierrec/lz4/v4"
+	"github.com/ulikunitz/xz"
+	"github.com/ulikunitz/xz/lzma"
+)
+
+// Limits of how much of its output a decoder keeps, in bytes.
+const (
+	maxDictionary = 64 << 20  // xz -9
+	maxWindow     = 128 << 20 // zstd --ultra -22
+)
+
+// Endings are those of the lists that apt reads, the quickest to decompress first.
+var Endings = [...]string{".gz", ".zst", ".lz4", ".bz2", ".xz", ".lzma"}
+
+type decoder func(*bufio.Reader) (io.Reader, error)
+
+var byEnding = map[string]decoder{".gz": newGzip, ".zst": newZstd, ".lz4": newLZ4, ".bz2": newBzip2, ".xz": newXZ, ".lzma": newLZMA}
+
+// ByEnding returns the content of a file whose name has one of the [Endings].
+func ByEnding(ending string, r io.Reader) (io.Reader, error) {
+	decode, known := byEnding[ending]
+	if !known {
+		return nil, fmt.Errorf("no decoder for %q", ending)
+	}
+	packed := bufio.NewReader(r)
+	if _, err := packed.Peek(1); errors.Is(err, io.EOF) {
+		return bytes.NewReader(nil), nil // scripts make an empty list with touch
+	} else if err != nil {
+		return nil, err
+	}
+	return decode(packed)
+}
+
+// byContent has the first bytes of each method, in hexadecimal. A pattern must not match
+// anything that libarchive does not take for this method: libarchive would then look for an
+// archive in the compressed bytes, and could find another one.
+var byContent = [...]struct {
+	begin  *regexp.Regexp
+	decode decoder
+}{
+	{regexp.MustCompile(`^1f8b08[01]`), newGzip},
+	{regexp.MustCompile(`^(502a4d1804000000.{8})?28b52ffd`), newZstd}, // pzstd writes a size first
+	{regexp.MustCompile(`^fd377a585a00`), newXZ},
+	{regexp.MustCompile(`^425a683[1-9](314159265359|177245385090)`), newBzip2},
+	{regexp.MustCompile(`^04224d18`), newIndependentLZ4},
+	{regexp.MustCompile(`^4c5a495001`), newLzip},
+	{regexp.MustCompile(`^5d00([1248]00000|00([1248]0|0[1248])00|00000[1248])`), newLZMA},
+	{regexp.MustCompile(`^894c5a4f000d0a1a0a`), newLzop},
+	{regexp.MustCompile(`^1f9d`), newLZW},
+	{regexp.MustCompile(`^4c525a4900`), func(*bufio.Reader) (io.Reader, error) {
+		return nil, errors.New("compressed with lrzip, which only the program lrzip reads; use another ending, such as .db.tar.gz")
+	}},
+}
+
+// ByContent returns the content of a file that may be compressed.
+func ByContent(r io.Reader) (io.Reader, error) {
+	packed := bufio.NewReader(r)
+	decode, err := decoderOf(packed)
+	if decode == nil {
+		return packed, err
+	}
+	content, err := decode(packed)
+	if err != nil {
+		return nil, err
+	}
+	plain := bufio.NewReaderSize(content, 64<<10)
+	if decode, err = decoderOf(plain); decode != nil {
+		return nil, errors.New("compressed twice")
+	}
+	return plain, err
+}
+
+// decoderOf returns nil if r is not compressed.
+func decoderOf(r *bufio.Reader) (decoder, error) {
+	const longest = 16
+	head, err := r.Peek(longest)
+	if err != nil && !errors.Is(err, io.EOF) {
+		return nil, err
+	}
+	begin := fmt.Sprintf("%x", head)
+	for _, method := range byContent {
+		if method.begin.MatchString(begin) {
+			return method.decode, nil
+		}
+	}
+	return nil, nil
+}
+
+func newZstd(r *bufio.Reader) (io.Reader, error) {
+	// With one decoder it starts no goroutine. With little memory it would move the whole
+	// window for every MiB of output.
+	return zstd.NewReader(r, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(maxWindow), zstd.WithDecoderLowmem(false))
+}
+
+func newLZ4(r *bufio.Reader) (io.Reader, error) { return lz4.NewReader(r), nil }
+
+func newBzip2(r *bufio.Reader) (io.Reader, error) { return bzip2.NewReader(r), nil }
+
+func newXZ(r *bufio.Reader) (io.Reader, error) {
+	return xz.ReaderConfig{DictCap: maxDictionary}.NewReader(r)
+}
+
+func newLZMA(r *bufio.Reader) (io.Reader, error) {
+	return lzma.ReaderConfig{DictCap: maxDictionary}.NewReader(r)
+}

@@ -1,0 +1,25 @@
+package decompress
+
+import (
+	"bufio"
+	"io"
+
+	"github.com/klauspost/compress/gzip"
+)
+
+// newGzip reads one or more members, which zeros may follow.
+func newGzip(r *bufio.Reader) (io.Reader, error) {
+	member, err := gzip.NewReader(r)
+	if err != nil {
+		return nil, err
+	}
+	member.Multistream(false)
+	return &parts{current: member, next: func() (io.Reader, error) {
+		if err := atEnd(r); err != nil {
+			return nil, err
+		}
+		err := member.Reset(r)
+		member.Multistream(false)
+		return member, err
+	}}, nil
+}

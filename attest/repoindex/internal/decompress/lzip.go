@@ -1,0 +1,52 @@
+package decompress
+
+import (
+	"bufio"
+	"bytes"
+	"encoding/binary"
+	"hash/crc32"
+	"io"
+
+	"github.com/ulikunitz/xz/lzma"
+)
+
+// newLzip reads members of lzip's format: a header, an LZMA stream with an end marker, and a
+// trailer with the checksum.
+func newLzip(r *bufio.Reader) (io.Reader, error) {
+	sum, begun := crc32.NewIEEE(), false
+	return &parts{next: func() (io.Reader, error) {
+		if begun {
+			trailer, err := take(r, 20)
+			if err != nil {
+				return nil, err
+			}
+			if binary.LittleEndian.Uint32(trailer) != sum.Sum32() {
+				return nil, damaged("lzip", "wrong checksum")
+			}
+			if err := atEnd(r); err != nil {
+				return nil, err
+			}
+		}
+		begun = true
+		sum.Reset()
+		member, err := lzipMember(r)
+		return io.TeeReader(member, sum), err
+	}}, nil
+}
+
+func lzipMember(r *bufio.Reader) (io.Reader, error) {
+	head, err := take(r, 6)
+	if err != nil {
+		return nil, err
+	}
+	const least, most = 12, 29
+	exponent, sixteenths := head[5]&0x1f, uint32(head[5]>>5)
+	if string(head[:5]) != "LZIP\x01" || exponent < least || exponent > most {
+		return nil, damaged("lzip", "no header")
+	}
+	// The same as the header of a .lzma file: usual properties, dictionary, unknown size.
+	dictionary := uint32(1) << exponent
+	header := binary.LittleEndian.AppendUint32([]byte{0x5d}, dictionary-dictionary/16*sixteenths)
+	header = append(header, bytes.Repeat([]byte{0xff}, 8)...)
+	return lzma.ReaderConfig{DictCap: maxDictionary}.NewReader(io.MultiReader(bytes.NewReader(header), r))
+}

@@ -1,0 +1,100 @@
+package decompress
+
+import (
+	"bufio"
+	"bytes"
+	"errors"
+	"io"
+	"slices"
+)
+
+// Codes of the program compress. Those below lzwClear stand for a byte.
+const (
+	lzwClear    = 256
+	lzwMinWidth = 9 // bits
+	lzwMaxWidth = 16
+)
+
+// lzw reads files that end in .Z. Package compress/lzw cannot: its codes have at most 12 bits.
+type lzw struct {
+	r               *bufio.Reader
+	width, maxWidth int
+	// table has the strings by their codes: each is an earlier one and one more byte.
+	table    []lzwString
+	previous int // code; -1 at the start
+	out      []byte
+}
+
+type lzwString struct {
+	prefix      uint16
+	first, last byte
+}
+
+func newLZW(r *bufio.Reader) (io.Reader, error) {
+	head, err := take(r, 3)
+	if err != nil {
+		return nil, err
+	}
+	const clearable = 0x80 // every version since 1985 sets it
+	z := &lzw{r: r, maxWidth: int(head[2]) - clearable, table: make([]lzwString, lzwClear+1)}
+	if z.maxWidth <= lzwMinWidth || z.maxWidth > lzwMaxWidth {
+		return nil, damaged("compress", "written with unusual options")
+	}
+	for c := range lzwClear {
+		z.table[c] = lzwString{first: byte(c), last: byte(c)}
+	}
+	z.clear()
+	return &parts{next: z.group}, nil
+}
+
+func (z *lzw) clear() { z.width, z.table, z.previous = lzwMinWidth, z.table[:lzwClear+1], -1 }
+
+// group decodes the next eight codes, or the last ones. They have the same width.
+func (z *lzw) group() (io.Reader, error) {
+	var group [lzwMaxWidth + 2]byte
+	n, err := io.ReadFull(z.r, group[:z.width])
+	if err != nil && !errors.Is(err, io.ErrUnexpectedEOF) {
+		return nil, err
+	}
+	z.out = z.out[:0]
+	for bit := 0; bit+z.width <= 8*n; bit += z.width {
+		at := group[bit/8:]
+		code := (int(at[0]) | int(at[1])<<8 | int(at[2])<<16) >> (bit % 8) & (1<<z.width - 1)
+		// compress clears only a full table. After an early code of this kind, libarchive
+		// goes on at another place than other readers.
+		if code == lzwClear && z.width == z.maxWidth {
+			z.clear()
+			break // the rest of the group is padding
+		}
+		if err := z.decode(code); err != nil {
+			return nil, err
+		}
+	}
+	if len(z.table) == 1<<z.width && z.width < z.maxWidth {
+		z.width++
+	}
+	return bytes.NewReader(z.out), nil
+}
+
+func (z *lzw) decode(code int) error {
+	if z.previous >= 0 && len(z.table) < 1<<z.maxWidth {
+		// The new string ends with the first byte of this one, which may be the new one itself.
+		first := z.table[z.previous].first
+		added := lzwString{prefix: uint16(z.previous), first: first, last: first}
+		if code < len(z.table) {
+			added.last = z.table[code].first
+		}
+		z.table = append(z.table, added)
+	}
+	if code >= len(z.table) || code == lzwClear {
+		return damaged("compress", "unknown code")
+	}
+	z.previous = code
+	begin := len(z.out)
+	for ; code > lzwClear; code = int(z.table[code].prefix) {
+		z.out = append(z.out, z.table[code].last)
+	}
+	z.out = append(z.out, byte(code))
+	slices.Reverse(z.out[begin:])
+	return nil
+}

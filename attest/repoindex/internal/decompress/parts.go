@@ -1,0 +1,68 @@
+package decompress
+
+import (
+	"bufio"
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+)
+
+// parts reads one part after the other, until next returns an error.
+type parts struct {
+	next func() (io.Reader, error)
+
+	current io.Reader
+	err     error
+}
+
+func (p *parts) Read(buffer []byte) (int, error) {
+	for p.err == nil && len(buffer) > 0 {
+		if p.current == nil {
+			p.current, p.err = p.next()
+			continue
+		}
+		n, err := p.current.Read(buffer)
+		if err == io.EOF { //nolint:errorlint // readers return it as it is
+			p.current = nil
+		} else {
+			p.err = err
+		}
+		if n > 0 {
+			return n, nil
+		}
+	}
+	return 0, p.err
+}
+
+// maxPadding bounds the zeros after a compressed file, in bytes. bsdtar fills up a record of
+// 10 KiB when it writes to a pipe.
+const maxPadding = 1 << 20
+
+// atEnd returns [io.EOF] if nothing but zeros is left, and nil if another stream may follow.
+func atEnd(r *bufio.Reader) error {
+	if next, err := r.Peek(1); err != nil || next[0] != 0 {
+		return err
+	}
+	rest, err := io.ReadAll(io.LimitReader(r, maxPadding+1))
+	if err != nil {
+		return err
+	}
+	if len(rest) > maxPadding || len(bytes.Trim(rest, "\x00")) > 0 {
+		return errors.New("data after the compressed stream")
+	}
+	return io.EOF
+}
+
+// take reads n bytes that must be there.
+func take(r io.Reader, n int) ([]byte, error) {
+	data := make([]byte, n)
+	if _, err := io.ReadFull(r, data); errors.Is(err, io.EOF) {
+		return nil, io.ErrUnexpectedEOF
+	} else if err != nil {
+		return nil, err
+	}
+	return data, nil
+}
+
+func damaged(method, what string) error { return fmt.Errorf("%s: %s", method, what) }

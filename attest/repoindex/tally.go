@@ -1,0 +1,45 @@
+package repoindex
+
+import "github.com/reprosign/reprosign/attest"
+
+// Limits of a whole index. They bound the memory of callers that keep its entries. All
+// architectures of Debian 12 together have 600,000 entries with 60 MB of such text.
+const (
+	maxEntries = 2 << 20
+	maxFiles   = 1 << 20   // different file names
+	maxText    = 128 << 20 // bytes in names, versions, architectures and file names
+)
+
+// tally checks what concerns all entries of an index together.
+type tally struct {
+	entries, text int
+	// digests are by file name. A name is kept as half of its own digest: two names that
+	// collide would only have an index refused.
+	digests map[[16]byte]attest.Digest
+}
+
+func (t *tally) add(e Entry) error {
+	t.entries++
+	t.text += len(e.Name) + len(e.Version) + len(e.Architecture) + len(e.File)
+	if e.Source != e.Name || e.SourceVersion != e.Version {
+		t.text += len(e.Source) + len(e.SourceVersion)
+	}
+	if t.entries > maxEntries || t.text > maxText {
+		return malformed("index has more than %d entries, or more than %d bytes of names and versions", maxEntries, maxText)
+	}
+	if t.digests == nil {
+		t.digests = make(map[[16]byte]attest.Digest)
+	}
+	name := e.SHA256 // an entry without a file name counts as a file of its own
+	if e.File != "" {
+		name = attest.SHA256([]byte(e.File))
+	}
+	key := [16]byte(name[:16])
+	if earlier, known := t.digests[key]; known && earlier != e.SHA256 {
+		return malformed("file %q is listed with two different SHA256 values", clip(e.File))
+	}
+	if t.digests[key] = e.SHA256; len(t.digests) > maxFiles {
+		return malformed("index has more than %d files", maxFiles)
+	}
+	return nil
+}
