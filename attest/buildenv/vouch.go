@@ -94,7 +94,7 @@ func (x Index) vouch(archive policy.Archive, keys openpgp.Keyring, wanted map[st
 		found := map[string]bool{}
 		err = repoindex.ReadList(release.Files[named], file, func(e repoindex.Entry) error {
 			p, ok := wanted[e.Name+" "+e.Architecture]
-			if ok && p.Version == e.Version && p.SHA256 == e.SHA256 && p.Size == e.Size && p.Path == e.File {
+			if ok && e.Irregular == "" && p.Version == e.Version && p.SHA256 == e.SHA256 && p.Size == e.Size && p.Path == e.File {
 				found[p.order()] = true
 			}
 			return nil

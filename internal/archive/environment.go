@@ -56,9 +56,7 @@ func (a *Apt) Environment(dsc []byte, packages Packages) (*Environment, error) {
 			from = s.list.index
 		}
 	}
-	var n needs
-	take(fields, n.fields())
-	return a.environment(from, n, says.Name+" "+says.Version, Build{Packages: packages})
+	return a.environment(from, needsOf(fields.Get), says.Name+" "+says.Version, Build{Packages: packages})
 }
 
 var errDependencies = errors.New("its build dependencies cannot be installed")

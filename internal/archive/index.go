@@ -14,7 +14,6 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/buildenv"
-	"github.com/reprosign/reprosign/attest/deb822"
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/attest/policy"
@@ -100,7 +99,7 @@ func (a *Apt) accept(x *index, message, text []byte) error {
 	if x.release.Path, err = a.downloads.keep(message); err != nil {
 		return err
 	}
-	x.lists, err = listsOf(x, release, text, a.config.Architecture)
+	x.lists, err = listsOf(x, release, a.config.Architecture)
 	return err
 }
 
@@ -150,18 +149,13 @@ const (
 
 // endings are the forms of a list, the quickest to read first. The unpacked one is named by
 // most indexes, but is on few mirrors.
-var endings = []string{".gz", ".zst", ".xz", ".bz2", ""}
+var endings = append(repoindex.Endings(), "")
 
 // listsOf finds the lists that matter for an architecture.
-func listsOf(x *index, release *repoindex.Release, text []byte, architecture string) ([]*list, error) {
-	fields, err := deb822.Only(bytes.NewReader(text))
-	if err != nil {
-		return nil, err
-	}
-	byHash := fields.Get("Acquire-By-Hash") == "yes"
+func listsOf(x *index, release *repoindex.Release, architecture string) ([]*list, error) {
 	architectures := []string{architecture}
 	// Some archives list packages for all architectures apart.
-	if slices.Contains(release.Architectures, packaging.Independent) && !strings.Contains(fields.Get("No-Support-for-Architecture-all"), "Packages") {
+	if slices.Contains(release.Architectures, packaging.Independent) && !release.AllInEveryList {
 		architectures = append(architectures, packaging.Independent)
 	}
 	var lists []*list
@@ -169,7 +163,7 @@ func listsOf(x *index, release *repoindex.Release, text []byte, architecture str
 		for _, ending := range endings {
 			if at := slices.IndexFunc(release.Files, func(f repoindex.File) bool { return f.Name == name+ending }); at >= 0 {
 				f := release.Files[at]
-				lists = append(lists, &list{index: x, contents: what, byHash: byHash, PackageList: buildenv.PackageList{Name: f.Name, File: buildenv.File{SHA256: f.SHA256, Size: f.Size}}})
+				lists = append(lists, &list{index: x, contents: what, byHash: release.ByHash, PackageList: buildenv.PackageList{Name: f.Name, File: buildenv.File{SHA256: f.SHA256, Size: f.Size}}})
 				return
 			}
 		}

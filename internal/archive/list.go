@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"path"
 
@@ -61,11 +60,10 @@ func (l *list) parse(file string) error {
 		return err
 	}
 	defer plain.Close()
-	text := io.LimitReader(plain, repoindex.MaxList)
 	if l.contents == ofSources {
-		l.sources, err = readSources(text, l)
+		l.sources, err = readSources(plain, l)
 	} else {
-		l.binaries, err = readBinaries(text, l)
+		l.binaries, err = readBinaries(plain, l)
 	}
 	return err
 }

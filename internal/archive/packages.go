@@ -1,14 +1,11 @@
 package archive
 
 import (
-	"errors"
-	"fmt"
 	"io"
-	"strconv"
 	"strings"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/attest/deb822"
+	"github.com/reprosign/reprosign/attest/repoindex"
 )
 
 // binary is a package in a list of an archive.
@@ -49,62 +46,23 @@ func (b *binary) rebuild() string {
 	return b.version[at:]
 }
 
-// readBinaries reads a list of packages.
+// readBinaries reads a list of packages. It leaves out irregular ones, whose names must not
+// become paths or arguments, and for which no agent would vouch.
 func readBinaries(r io.Reader, of *list) ([]*binary, error) {
 	var all []*binary
-	err := eachParagraph(r, func(p deb822.Paragraph) error {
-		b := &binary{list: of, place: len(all)}
-		var size, digest, source, essential, protected string
-		take(p, map[string]*string{
-			"Package": &b.name, "Version": &b.version, "Architecture": &b.architecture, "Source": &source,
-			"Filename": &b.path, "Size": &size, "SHA256": &digest,
-			"Essential": &essential, "Protected": &protected, "Multi-Arch": &b.multiArch, "Priority": &b.priority,
-			"Pre-Depends": &b.preDepends, "Depends": &b.depends, "Conflicts": &b.conflicts, "Breaks": &b.breaks, "Provides": &b.provides,
+	err := repoindex.ReadParagraphs(r, func(p *repoindex.Paragraph) error {
+		e, err := p.Entry()
+		if err != nil || e.Irregular != "" {
+			return err
+		}
+		all = append(all, &binary{
+			list: of, place: len(all),
+			name: e.Name, version: e.Version, architecture: e.Architecture, source: e.Source, sourceVersion: e.SourceVersion,
+			path: e.File, size: e.Size, sha256: e.SHA256,
+			essential: p.Get("Essential") == "yes", protected: p.Get("Protected") == "yes", multiArch: p.Get("Multi-Arch"), priority: p.Get("Priority"),
+			preDepends: p.Get("Pre-Depends"), depends: p.Get("Depends"), conflicts: p.Get("Conflicts"), breaks: p.Get("Breaks"), provides: p.Get("Provides"),
 		})
-		b.essential, b.protected = essential == "yes", protected == "yes"
-		b.path = strings.TrimPrefix(b.path, "./")
-		b.source, b.sourceVersion = b.name, b.version
-		if source != "" {
-			name, version, versioned := strings.Cut(source, " (")
-			b.source = name
-			if versioned {
-				b.sourceVersion = strings.TrimSuffix(version, ")")
-			}
-		}
-		var err error
-		if b.size, err = strconv.ParseInt(size, 10, 64); err == nil {
-			b.sha256, err = attest.ParseDigest(digest)
-		}
-		if err != nil {
-			return fmt.Errorf("package %s: %w", b, err)
-		}
-		all = append(all, b)
 		return nil
 	})
 	return all, err
-}
-
-// take copies fields out of a paragraph, which is then free.
-func take(p deb822.Paragraph, fields map[string]*string) {
-	for _, f := range p {
-		if to := fields[f.Name]; to != nil {
-			*to = strings.Clone(f.Value)
-		}
-	}
-}
-
-func eachParagraph(r io.Reader, each func(deb822.Paragraph) error) error {
-	paragraphs := deb822.NewReader(r)
-	for {
-		p, err := paragraphs.Next()
-		if errors.Is(err, io.EOF) {
-			return nil
-		}
-		if err == nil {
-			err = each(p)
-		}
-		if err != nil {
-			return err
-		}
-	}
 }

@@ -51,7 +51,9 @@ func (a *PacmanArchives) addPlace(ctx context.Context, archive policy.Archive, s
 			return fmt.Errorf("archive %s: %w", archive.Name, err)
 		}
 		err = repoindex.ReadPacman(database, func(e repoindex.Entry) error {
-			place.packages[e.Name] = e
+			if e.Irregular == "" { // else its names must not become paths or arguments
+				place.packages[e.Name] = e
+			}
 			return nil
 		})
 		if err := errors.Join(err, database.Close()); err != nil {

@@ -3,12 +3,12 @@ package archive
 import (
 	"fmt"
 	"io"
-	"maps"
+	"path"
 	"strings"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/attest/deb822"
 	"github.com/reprosign/reprosign/attest/packaging"
+	"github.com/reprosign/reprosign/attest/repoindex"
 )
 
 // source is a source package in a list of an archive.
@@ -54,19 +54,18 @@ func (a *Apt) filesOf(s *source) ([]attest.Source, error) {
 // maxURLs is how many a recipe may give for one source file.
 const maxURLs = 8
 
-// readSources reads a list of sources.
+// readSources reads a list of sources. It leaves out irregular ones, as [readBinaries] does.
 func readSources(r io.Reader, of *list) ([]*source, error) {
 	var all []*source
-	err := eachParagraph(r, func(p deb822.Paragraph) error {
-		s := &source{list: of}
-		var kept, packages string
-		fields := s.needs.fields()
-		maps.Copy(fields, map[string]*string{
-			"Package": &s.name, "Version": &s.version, "Directory": &s.directory, "Checksums-Sha256": &s.checksums, "Extra-Source-Only": &kept, "Package-List": &packages,
+	err := repoindex.ReadParagraphs(r, func(p *repoindex.Paragraph) error {
+		if p.IrregularSource() != "" {
+			return nil
+		}
+		all = append(all, &source{
+			list: of, name: p.Get("Package"), version: p.Get("Version"), directory: path.Clean(p.Get("Directory")), checksums: p.Get("Checksums-Sha256"),
+			kept: p.Get("Extra-Source-Only") == "yes", installer: strings.Contains(p.Get("Package-List"), " udeb "),
+			needs: needsOf(p.Get),
 		})
-		take(p, fields)
-		s.kept, s.installer = kept == "yes", strings.Contains(packages, " udeb ")
-		all = append(all, s)
 		return nil
 	})
 	return all, err
@@ -78,10 +77,11 @@ type needs struct {
 	conflicts, conflictsArch, conflictsIndep string
 }
 
-func (n *needs) fields() map[string]*string {
-	return map[string]*string{
-		"Build-Depends": &n.depends, "Build-Depends-Arch": &n.dependsArch, "Build-Depends-Indep": &n.dependsIndep,
-		"Build-Conflicts": &n.conflicts, "Build-Conflicts-Arch": &n.conflictsArch, "Build-Conflicts-Indep": &n.conflictsIndep,
+// needsOf takes them from a paragraph.
+func needsOf(get func(field string) string) needs {
+	return needs{
+		depends: get("Build-Depends"), dependsArch: get("Build-Depends-Arch"), dependsIndep: get("Build-Depends-Indep"),
+		conflicts: get("Build-Conflicts"), conflictsArch: get("Build-Conflicts-Arch"), conflictsIndep: get("Build-Conflicts-Indep"),
 	}
 }
 
