@@ -30,9 +30,9 @@ var (
 // SignText returns the binary signature of kind [Cleartext] over a text. Arguments and
 // errors are those of [SignBytes]. [EncodeCleartext] puts text and signature into one file.
 //
-// Each line of the text must end in a line feed. Control characters other than tabs are
-// errors. So are blanks at the end of a line, because an OpenPGP signature does not cover
-// them.
+// Each line of the text must end in a line feed, with or without a carriage return before it.
+// Other control characters than tabs are errors. An OpenPGP signature covers neither the kind of
+// line ends nor blanks before them, so sign only texts whose meaning does not depend on them.
 func SignText(cert *Certificate, key crypto.Signer, text []byte, o Options) ([]byte, error) {
 	canonical, err := canonicalText(text)
 	if err != nil {
@@ -77,8 +77,8 @@ func EncodeCleartext(text, signature []byte) ([]byte, error) {
 }
 
 // DecodeCleartext returns the text and the binary signature in a cleartext signed message.
-// It accepts exactly what [EncodeCleartext] writes. It does not verify the signature;
-// [VerifyText] does.
+// It accepts exactly what [EncodeCleartext] writes, and keeps the ends of lines as they are. It
+// does not verify the signature; [VerifyText] does.
 func DecodeCleartext(message []byte) (text, signature []byte, err error) {
 	text, signature, err = decodeCleartext(message)
 	if err != nil {
@@ -114,13 +114,23 @@ func decodeCleartext(message []byte) (text, signature []byte, err error) {
 	return text, signature, nil
 }
 
-// canonicalText returns what a signature over a text covers: lines joined by
+// canonicalText returns what a signature over a text covers: trimmed lines joined by
 // CR LF. The end of the last line belongs to the frame (RFC 9580 §7.1).
 func canonicalText(text []byte) ([]byte, error) {
 	if err := checkText(text); err != nil {
 		return nil, err
 	}
+	text = trimLines(text)
 	return bytes.ReplaceAll(text[:len(text)-1], []byte("\n"), []byte("\r\n")), nil
+}
+
+// trimLines removes from the ends of lines what no signature covers.
+func trimLines(text []byte) []byte {
+	trimmed := make([]byte, 0, len(text))
+	for line := range bytes.Lines(text) {
+		trimmed = append(append(trimmed, bytes.TrimRight(line, " \t\r\n")...), '\n')
+	}
+	return trimmed
 }
 
 // CheckText reports why [SignText] would not sign a text.
@@ -138,7 +148,7 @@ func checkText(text []byte) error {
 		return malformed("text of %d bytes, at most %d allowed", len(text), MaxText)
 	}
 	if !bytes.HasSuffix(text, []byte("\n")) {
-		return malformed("text does not end in a line feed")
+		return malformed("line %d of the text does not end in a line feed; add one", 1+bytes.Count(text, []byte("\n")))
 	}
 	number := 0
 	for line := range bytes.Lines(text) {
@@ -147,10 +157,7 @@ func checkText(text []byte) error {
 		if len(line) > MaxTextLine {
 			return malformed("line %d of the text has %d bytes, at most %d allowed", number, len(line), MaxTextLine)
 		}
-		if n := len(line); n > 0 && (line[n-1] == ' ' || line[n-1] == '\t') {
-			return malformed("line %d of the text ends in a blank, which no signature covers", number)
-		}
-		if bytes.ContainsFunc(line, func(r rune) bool { return r < ' ' && r != '\t' || r == 0x7F }) {
+		if bytes.ContainsFunc(bytes.TrimSuffix(line, []byte("\r")), func(r rune) bool { return r < ' ' && r != '\t' || r == 0x7F }) {
 			return malformed("line %d of the text holds a control character", number)
 		}
 	}

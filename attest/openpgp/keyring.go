@@ -109,7 +109,7 @@ func (k Keyring) Write(w io.Writer) error {
 
 // VerifyMessage verifies a cleartext signed message, such as apt's InRelease, and returns
 // its text. One of its signatures must be by a key of the keyring that was valid when it
-// signed.
+// signed. Blanks at the ends of lines are removed, since anybody could have added them.
 func (k Keyring) VerifyMessage(message []byte) (text []byte, err error) {
 	if limit := 3*MaxText + MaxKeyring; len(message) > limit {
 		return nil, fmt.Errorf("verifying cleartext signed message: %w", malformed("%d bytes, at most %d allowed", len(message), limit))
@@ -125,7 +125,7 @@ func (k Keyring) VerifyMessage(message []byte) (text []byte, err error) {
 	if err := k.verify(signatures, pgp.SigTypeText, func() (io.Reader, error) { return bytes.NewReader(canonical), nil }); err != nil {
 		return nil, fmt.Errorf("verifying cleartext signed message: %w", err)
 	}
-	return text, nil
+	return trimLines(text), nil
 }
 
 // splitMessage reads a cleartext signed message of any program. Nothing may stand before or

@@ -112,9 +112,9 @@ def signed_text(text: bytes) -> bytes:
     """Returns the bytes that an OpenPGP signature of type 0x01 over a text covers. Texts that
     programs could read in different ways are refused."""
     need(text.endswith(b"\n") and len(text) <= 4 << 20, "text: too long, or without a line end")
-    need(not re.search(rb"[\0-\x08\x0b-\x1f\x7f]|[ \t]\n", text), "text: a control character, or a blank at the end of a line")
+    need(not re.search(rb"[\0-\x08\x0b\x0c\x0e-\x1f\x7f]|\r(?!\n)", text), "text: a control character")
     need(max(map(len, text.split(b"\n"))) <= 16 << 10, "text: a line is too long")
-    return text[:-1].replace(b"\n", b"\r\n")
+    return b"\r\n".join(line.rstrip(b" \t\r") for line in text[:-1].split(b"\n"))
 
 
 HEAD, ARMOR, END = b"-----BEGIN PGP SIGNED MESSAGE-----\nHash: SHA512\n\n", b"-----BEGIN PGP SIGNATURE-----\n", b"-----END PGP SIGNATURE-----\n"
