@@ -42,7 +42,7 @@ func TestMemoryThatWasChangedIsRefused(t *testing.T) {
 			return []byte(strings.Replace(string(state), `"entries":5`, `"entries":4`, 1)), facts
 		},
 		"a schema": func(state, facts []byte) ([]byte, []byte) {
-			return []byte(strings.Replace(string(state), `state/v5`, `state/v5`, 1)), facts
+			return []byte(strings.Replace(string(state), `state/v5`, `state/v6`, 1)), facts
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -101,7 +101,7 @@ func TestOlderPoliciesAreRememberedForDaysWithoutTheLog(t *testing.T) {
 }
 
 func FuzzMonitorStateReadsBackOrIsRefused(f *testing.F) {
-	f.Add([]byte(`{"alarms":[],"device":{},"entries":0,"facts":0,"older":[],"pending":[],"schema":"reprosign/monitor-state/v4","trust":"00"}`))
+	f.Add([]byte(`{"alarms":[],"device":{},"entries":0,"facts":0,"older":[],"pending":[],"schema":"reprosign/monitor-state/v5","trust":"00"}`))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		if s, err := monitor.ParseState(data); err == nil && s == nil {
 			t.Error("neither state nor error")

@@ -14,7 +14,7 @@ func Differ(a, b *Follower) string {
 	if d := cmp.Diff(a.chain.To(a.chain.Newest().Digest), b.chain.To(b.chain.Newest().Digest)); d != "" {
 		return d
 	}
-	return cmp.Diff(a.index, b.index, cmp.AllowUnexported(index{}, entryRelease{}, owner{}, withdrawal{}, history{}, indexed{}),
+	return cmp.Diff(a.index, b.index, cmp.AllowUnexported(index{}, entryRelease{}, owner{}, withdrawal{}, history{}, removal{}, indexed{}),
 		cmp.Comparer(func(v, w *policy.Version) bool { return v.Digest == w.Digest }))
 }
 
