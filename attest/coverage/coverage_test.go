@@ -1,10 +1,12 @@
 package coverage_test
 
 import (
+	"context"
 	"crypto/sha512"
+	"errors"
 	"fmt"
 	"io"
-	"math/rand/v2"
+	"reflect"
 	"strings"
 	"testing"
 
@@ -60,6 +62,37 @@ func (r *repository) follow(t *testing.T) {
 	}
 }
 
+// decide logs a decision about each package, as built from a source with its name and version.
+func (r *repository) decide(t *testing.T, packages ...evidencetest.Package) (last *evidencetest.Other) {
+	t.Helper()
+	for _, p := range packages {
+		last = r.OpenVersion(t, evidencetest.Suite, p.Name, p.Version, 1)
+		last.Decide(t, r.World, evidencetest.File(t, p.FileName(), p.Content))
+	}
+	r.follow(t)
+	return last
+}
+
+// wantSigned publishes an index that must be accepted.
+func (r *repository) wantSigned(t *testing.T, packages ...evidencetest.Package) {
+	t.Helper()
+	if got := r.publish(t, packages...); got.Refused > 0 {
+		t.Fatalf("%v is refused: %v", packages, got.Problems)
+	}
+}
+
+// wantRefused publishes an index of which one package must be refused.
+func (r *repository) wantRefused(t *testing.T, why string, packages ...evidencetest.Package) {
+	t.Helper()
+	if got := r.publish(t, packages...); got.Refused != 1 || !strings.Contains(got.Problems[0].Why, why) {
+		t.Fatalf("%v: got %v, want %q", packages, got.Problems, why)
+	}
+}
+
+func hello(version string) evidencetest.Package {
+	return evidencetest.Package{Name: "hello", Version: version, Content: "hello " + version}
+}
+
 func listing(t *testing.T, packages ...evidencetest.Package) (release string, l *coverage.Listing) {
 	t.Helper()
 	text, list := evidencetest.Repository(evidencetest.Opened, packages...)
@@ -79,11 +112,12 @@ func (r *repository) publish(t *testing.T, packages ...evidencetest.Package) cov
 	t.Helper()
 	text, now := listing(t, packages...)
 	r.now++
-	result := coverage.Evaluate(r.follower, coverage.Question{Suite: evidencetest.Suite, Index: r.rules, Publisher: "publisher", At: r.now}, now, r.before)
+	newest, _ := r.follower.Newest(evidencetest.Suite, "main")
+	q := coverage.Question{Suite: evidencetest.Suite, Index: r.rules, Publisher: "publisher", At: r.now, Previous: newest.Statement}
+	result := coverage.Judge(r.follower, q, now, r.before)
 	if result.Refused > 0 {
 		return result
 	}
-	newest, _ := r.follower.Newest(evidencetest.Suite, "main")
 	e, err := attest.IndexDecision{
 		Signer: r.Signer.Name(), Request: attest.Digest{1}, Policy: r.Version.Digest, PolicySerial: r.Version.Serial,
 		Suite: evidencetest.Suite, Index: "main", Rule: r.rules.Rule, Decided: r.now, Date: r.now, Previous: newest.Statement,
@@ -95,66 +129,18 @@ func (r *repository) publish(t *testing.T, packages ...evidencetest.Package) cov
 	}
 	r.Log.Append(t, e, r.Signer.VerifierKey)
 	r.follow(t)
+	// The signer judges again when the decision is in the log.
+	if again := coverage.Judge(r.follower, q, now, r.before); !reflect.DeepEqual(again, result) || result.Omitted(r.follower, e.Digest()) {
+		t.Errorf("before its decision: %+v, after it: %+v", result, again)
+	}
 	r.before = now
 	return result
-}
-
-// A model that remembers every index says what the log must say too, though the log
-// has only a few bytes of each package that left.
-func TestAFileReturnsOnlyIfNoOtherVersionWasListedSinceItLeft(t *testing.T) {
-	t.Parallel()
-	for seed := range uint64(20) {
-		random := rand.New(rand.NewPCG(seed, 0))
-		r := newRepository(t, attest.IndexReport)
-		gone := map[string]bool{} // files that may not return
-		listedNow := map[string]string{}
-		left := map[string]string{} // files that left, and their packages
-		for step := range 40 {
-			next := map[string]string{}
-			var packages []evidencetest.Package
-			for _, name := range []string{"a", "b", "c"} {
-				for version := range 3 {
-					if random.IntN(3) == 0 {
-						p := evidencetest.Package{Name: name, Version: fmt.Sprint(version), Content: fmt.Sprint(name, version)}
-						packages, next[p.Content] = append(packages, p), name
-					}
-				}
-			}
-			want := 0
-			for file := range next {
-				if _, kept := listedNow[file]; gone[file] && !kept {
-					want++
-				}
-			}
-			if got := r.publish(t, packages...); got.Refused != want {
-				t.Fatalf("seed %d, step %d: %d files refused, want %d: %v", seed, step, got.Refused, want, got.Problems)
-			}
-			if want > 0 {
-				continue
-			}
-			for file, name := range listedNow {
-				if _, kept := next[file]; !kept {
-					left[file] = name
-				}
-			}
-			for file, name := range left {
-				if _, back := next[file]; back {
-					delete(left, file)
-					continue
-				}
-				for _, other := range next {
-					gone[file] = gone[file] || other == name
-				}
-			}
-			listedNow = next
-		}
-	}
 }
 
 func TestTwoEntriesThatCallOneFileByDifferentNamesCoverNothing(t *testing.T) {
 	t.Parallel()
 	r := newRepository(t, attest.IndexAll)
-	o := r.Open(t, evidencetest.Suite, "hello", 1)
+	o := r.OpenVersion(t, evidencetest.Suite, "hello", "1", 1)
 	o.Decide(t, r.World, evidencetest.File(t, "hello_1_amd64.deb", "hello"))
 	r.follow(t)
 	hello := evidencetest.Package{Name: "hello", Version: "1", Content: "hello"}
@@ -172,13 +158,13 @@ func TestTwoEntriesThatCallOneFileByDifferentNamesCoverNothing(t *testing.T) {
 func TestOtherSuitesCoverOnlyIfThePolicyNamesThem(t *testing.T) {
 	t.Parallel()
 	r := newRepository(t, attest.IndexAll)
-	r.Open(t, evidencetest.Suite, "hello", 1).Decide(t, r.World, evidencetest.File(t, "hello_1_amd64.deb", "hello"))
+	r.OpenVersion(t, evidencetest.Suite, "hello", "1", 1).Decide(t, r.World, evidencetest.File(t, "hello_1_amd64.deb", "hello"))
 	r.follow(t)
 	_, now := listing(t, evidencetest.Package{Name: "hello", Version: "1", Content: "hello"})
 	for _, also := range [][]string{nil, {evidencetest.Suite}} {
 		rules := *r.rules
 		rules.Also = also
-		got := coverage.Evaluate(r.follower, coverage.Question{Suite: "other", Index: &rules, Publisher: "publisher", At: r.now}, now, nil)
+		got := coverage.Judge(r.follower, coverage.Question{Suite: "other", Index: &rules, Publisher: "publisher", At: r.now}, now, nil)
 		if covered := got.Refused == 0; covered != (also != nil) {
 			t.Errorf("decisions of %v count: %+v", also, got)
 		}
@@ -206,22 +192,22 @@ func TestAnExemptionEnds(t *testing.T) {
 func TestWhatItsPublisherWithdrewIsInNobodysIndex(t *testing.T) {
 	t.Parallel()
 	r := newRepository(t, attest.IndexAll)
-	o := r.Open(t, evidencetest.Suite, "hello", 1)
+	o := r.OpenVersion(t, evidencetest.Suite, "hello", "1", 1)
 	o.Decide(t, r.World, evidencetest.File(t, "hello_1_amd64.deb", "hello"))
 	r.LogWithdrawal(t, r.Publisher, attest.Withdrawal{Role: attest.RolePublisher, Release: o.ID})
 	r.follow(t)
 	_, now := listing(t, evidencetest.Package{Name: "hello", Version: "1", Content: "hello"})
 	for _, publisher := range []string{r.Publisher.Name(), "archive"} {
 		q := coverage.Question{Suite: evidencetest.Suite, Index: r.rules, Publisher: publisher, At: r.now}
-		if got := coverage.Evaluate(r.follower, q, now, nil); got.Refused != 1 || !strings.Contains(got.Problems[0].Why, "withdrawn") {
+		if got := coverage.Judge(r.follower, q, now, nil); got.Refused != 1 || !strings.Contains(got.Problems[0].Why, "withdrawn") {
 			t.Errorf("requested by %s: %+v", publisher, got)
 		}
 	}
 	// Nobody can withdraw what others have had built too.
-	r.Open(t, evidencetest.Suite, "copy", 1).Decide(t, r.World, evidencetest.File(t, "copy_1_amd64.deb", "hello"))
+	r.OpenVersion(t, evidencetest.Suite, "copy", "1", 1).Decide(t, r.World, evidencetest.File(t, "copy_1_amd64.deb", "hello"))
 	r.follow(t)
 	q := coverage.Question{Suite: evidencetest.Suite, Index: r.rules, Publisher: "archive", At: r.now}
-	if got := coverage.Evaluate(r.follower, q, now, nil); got.Refused != 0 {
+	if got := coverage.Judge(r.follower, q, now, nil); got.Refused != 0 {
 		t.Errorf("decided in another release too: %+v", got)
 	}
 }
@@ -304,7 +290,7 @@ func TestBothDigestsOfAPackageAreCompared(t *testing.T) {
 	t.Parallel()
 	for _, rule := range attest.IndexRules() {
 		r := newRepository(t, rule)
-		r.Open(t, evidencetest.Suite, "hello", 1).Decide(t, r.World, evidencetest.File(t, "hello_1_amd64.deb", "hello"))
+		r.OpenVersion(t, evidencetest.Suite, "hello", "1", 1).Decide(t, r.World, evidencetest.File(t, "hello_1_amd64.deb", "hello"))
 		r.follow(t)
 		hello := evidencetest.Package{Name: "hello", Version: "1", Content: "hello", SHA512: fmt.Sprintf("%x", sha512.Sum512([]byte("hello")))}
 		if got := r.publish(t, hello); got.Refused != 0 {
@@ -314,5 +300,90 @@ func TestBothDigestsOfAPackageAreCompared(t *testing.T) {
 		if got := r.publish(t, hello); got.Refused != 1 || !strings.Contains(got.Problems[0].Why, "SHA512") {
 			t.Errorf("%s, another file's: %+v", rule, got)
 		}
+	}
+}
+
+func TestAnExemptionDoesNotOverrideAWithdrawal(t *testing.T) {
+	t.Parallel()
+	r := newRepository(t, attest.IndexReport)
+	r.Withdraw(t, r.decide(t, hello("1")).ID)
+	r.exempt(t, hello("1"))
+	r.wantRefused(t, "withdrawn", hello("1"))
+}
+
+func TestAnEntryMustSayWhatTheLogSaysOfItsFile(t *testing.T) {
+	t.Parallel()
+	r := newRepository(t, attest.IndexAll)
+	r.decide(t, hello("1"))
+	for why, change := range map[string]func(*evidencetest.Package){
+		"architecture than in its file name": func(p *evidencetest.Package) { p.Architecture = "arm64" },
+		"source bash 1, but":                 func(p *evidencetest.Package) { p.Source = "bash" },
+		"source hello 2, but":                func(p *evidencetest.Package) { p.Source = "hello (2)" },
+	} {
+		p := hello("1")
+		p.File = p.FileName()
+		change(&p)
+		r.wantRefused(t, why, p)
+	}
+	withEpoch := hello("1")
+	withEpoch.Version, withEpoch.Source = "1:1", "hello (1)"
+	r.wantRefused(t, "another entry", hello("1"), withEpoch)
+	r.wantSigned(t, hello("1"))
+}
+
+func TestTheSHA512OfAnotherDecidedFileDoesNotPass(t *testing.T) {
+	t.Parallel()
+	r := newRepository(t, attest.IndexAll)
+	r.decide(t, hello("1"), hello("2"))
+	p := hello("2")
+	p.SHA512 = fmt.Sprintf("%x", sha512.Sum512([]byte(hello("1").Content)))
+	r.wantRefused(t, "SHA512", p)
+}
+
+// A release whose decision the witnesses saw too late is opened again.
+func TestADecisionThatWasSeenTooLateCoversNothing(t *testing.T) {
+	t.Parallel()
+	r := newRepository(t, attest.IndexAll)
+	r.decide(t, hello("1"))
+	next := r.OpenVersion(t, evidencetest.Suite, "hello", "1", 2)
+	r.follow(t)
+	r.wantRefused(t, "no decision", hello("1"))
+	next.Decide(t, r.World, evidencetest.File(t, hello("1").FileName(), hello("1").Content))
+	r.follow(t)
+	r.wantSigned(t, hello("1"))
+}
+
+func TestAnEntryThatCanNeverBeCoveredIsUncovered(t *testing.T) {
+	t.Parallel()
+	for _, p := range []evidencetest.Package{
+		{Name: "Hello", Version: "1", Content: "capital"},
+		{Name: "hello_world", Version: "1", Content: "underscore"},
+		{Name: "hello", Version: "1:1", Content: "escape", File: "hello_1%3a1_amd64.deb"},
+	} {
+		if got := newRepository(t, attest.IndexReport).publish(t, p); got.Refused != 0 || len(got.Uncovered) != 1 {
+			t.Errorf("%s under rule report: %+v", p.Content, got)
+		}
+		r := newRepository(t, attest.IndexAll)
+		r.wantRefused(t, "exempt", p)
+		r.exempt(t, p)
+		r.wantSigned(t, p)
+	}
+}
+
+func TestReadingStopsAtTheNextEntryWhenItsTimeIsOver(t *testing.T) {
+	t.Parallel()
+	text, list := evidencetest.Repository(evidencetest.Opened, hello("1"))
+	release, err := repoindex.ParseRelease([]byte(text))
+	if err != nil {
+		t.Fatal(err)
+	}
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	l, err := coverage.ReadAptContext(ctx, release, func(repoindex.File) (io.ReadCloser, error) {
+		cancel()
+		return io.NopCloser(strings.NewReader(list)), nil
+	}, nil)
+	if !errors.Is(err, context.Canceled) || l.Len() != 0 {
+		t.Errorf("%d packages were read: %v", l.Len(), err)
 	}
 }

@@ -1,8 +1,8 @@
 // Package coverage decides whether a repository index may be signed. Two things are
 // checked: that the log has decisions about the packages, as the rule of the suite
-// requires, and that no package returns in an older version.
+// requires, and that no package goes back to a lower version.
 //
-// Read the index with [ReadApt] or [ReadPacman], then call [Evaluate].
+// Read the index with [ReadApt] or [ReadPacman], then call [Judge].
 //
 // The signer does this before it signs, a publisher to see what is missing, and a monitor
 // to check the signer. The result depends only on the index, the previous index and the

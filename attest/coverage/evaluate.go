@@ -3,22 +3,23 @@ package coverage
 import (
 	"cmp"
 	"fmt"
-	"slices"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/translog"
 )
 
-// Log answers questions about files from the log. [translog.Follower] implements it and
+// History answers questions about files from the log. [translog.Follower] implements it and
 // documents the methods.
-type Log interface {
+type History interface {
 	DecidedFile(suite, name string) (sha256 attest.Digest, ok bool)
-	// DecidedWith reports whether the decision about a name has a file with this SHA-512.
 	DecidedWith(suite, name string, sha512 attest.Digest512) bool
+	DecidedSource(suite, name string) (source, version string)
+	DecidedVersion(file attest.Key) string
 	Exempt(sha256 attest.Digest, at attest.Time) (exempt, ended bool)
 	WithdrawnFiles(publisher string) map[attest.Digest]translog.Withdrawal
-	Left(suite, index string) (removed map[attest.Removed]struct{}, barred map[attest.Key]struct{})
+	Removed(decision attest.Digest, pkg attest.Key) []attest.Key
+	Barred(decision attest.Digest, file attest.Key) bool
 }
 
 // Question says which index is evaluated, and when.
@@ -27,8 +28,9 @@ type Question struct {
 	Index     *policy.Index // its rules, from the policy
 	Publisher string        // who requested the signature
 	At        attest.Time   // time of the decision
-	// MayStay lists the packages that need no decision under the rule new: those of the last
-	// signed index. Nil means those of the previous index.
+	Previous  attest.Digest // the decision about the previous index, zero if there is none
+	// MayStay lists the packages of the last signed index. Versions are compared with them, and
+	// they need no decision under the rule new. Nil means those of the previous index.
 	MayStay *Listing
 }
 
@@ -41,7 +43,7 @@ type Problem struct {
 // String returns the file's path and the reason.
 func (p Problem) String() string { return p.File + ": " + p.Why }
 
-// Result is what [Evaluate] finds. The index may be signed if Refused is 0. Counts, Removed
+// Result is what [Judge] finds. The index may be signed if Refused is 0. Counts, Removed
 // and Barred belong into the [attest.IndexDecision].
 type Result struct {
 	Counts   attest.Counts
@@ -57,71 +59,89 @@ type Result struct {
 // MaxProblems is how many packages Problems and Uncovered list.
 const MaxProblems = 100
 
-// Evaluate checks the packages of an index against the log and against the previous index.
+// Judge checks the packages of an index against the log and against the previous index.
 // before is nil if there is no previous index.
-func Evaluate(log Log, q Question, now, before *Listing) Result {
+func Judge(log History, q Question, now, before *Listing) Result {
 	if before == nil {
 		before = &Listing{}
 	}
 	q.MayStay = cmp.Or(q.MayStay, before)
-	e := evaluation{log: log, q: q, before: before, withdrawn: log.WithdrawnFiles(q.Publisher)}
-	removed, barred := log.Left(q.Suite, q.Index.Name)
-	e.barred = barred
+	e := &evaluation{log: log, q: q, before: before, withdrawn: log.WithdrawnFiles(q.Publisher)}
+	e.versions = newVersions(e, now)
+	downgrades := e.versions.downgrades()
 	for i := range now.packages {
-		e.judge(&now.packages[i])
+		p := &now.packages[i]
+		e.judge(p, downgrades[p])
 	}
-	e.leave(now, removed)
+	e.leave(now)
 	return e.result
 }
 
 type evaluation struct {
-	log       Log
+	log       History
 	q         Question
 	before    *Listing
 	withdrawn map[attest.Digest]translog.Withdrawal
-	barred    map[attest.Key]struct{}
+	versions  *versions
 	result    Result
 }
 
-func (e *evaluation) judge(p *listed) {
+const orExempt = ", or ask the admins to exempt it"
+
+// judge counts or refuses a package. downgrade says why its version may not be listed, "" if
+// it may.
+func (e *evaluation) judge(p *listed, downgrade string) {
 	r := &e.result
 	r.Counts.Packages++
 	if w, withdrawn := e.withdrawn[p.sha256]; withdrawn {
-		e.refuse(p, "it was withdrawn by %s (log entry %d); take it out of the repository", w.By, w.Index)
+		e.refuse(p, fmt.Sprintf("it was withdrawn by %s (log entry %d); take it out of the repository", w.By, w.Index))
 		return
 	}
 	exempt, ended := e.log.Exempt(p.sha256, e.q.At)
 	kept := e.q.MayStay.has(p) && !ended // it is there for a while only, by the admins' word
-	if _, old := e.barred[attest.KeyOf(p.sha256)]; old && !exempt {
-		e.refuse(p, "it was listed before and another version replaced it, so it cannot return; publish the old content as a new version, or ask the admins to exempt it")
-		return
-	}
 	why := e.uncovered(p)
 	switch {
+	case !exempt && e.returns(p, kept, ended):
+		e.refuse(p, "it was listed before and another version replaced it, so it cannot return; publish the old content as a new version"+orExempt)
+	case !exempt && downgrade != "":
+		e.refuse(p, downgrade+orExempt)
+	case why == otherSHA512:
+		e.refuse(p, why)
 	case why == "":
 		r.Counts.Covered++
-		return
-	case why == otherSHA512:
-		e.refuse(p, "%s", why)
-		return
 	case exempt:
 		r.Counts.Exempt++
-		return
-	case kept:
+	default:
+		e.applyRule(p, why, kept)
+	}
+}
+
+// applyRule counts or refuses a package that is neither covered nor exempt.
+func (e *evaluation) applyRule(p *listed, why string, kept bool) {
+	r := &e.result
+	if kept {
 		r.Counts.Kept++
 	}
 	if rule := e.q.Index.Rule; rule == attest.IndexAll || rule == attest.IndexNew && !kept {
-		e.refuse(p, "%s; have its release signed first, or ask the admins to exempt it", why)
-		return
-	}
-	if len(r.Uncovered) < MaxProblems {
+		e.refuse(p, why+"; have its release signed first"+orExempt)
+	} else if len(r.Uncovered) < MaxProblems {
 		r.Uncovered = append(r.Uncovered, Problem{p.path, why})
 	}
 }
 
-func (e *evaluation) refuse(p *listed, why string, args ...any) {
+// returns reports whether a file that another version replaced is back without a good reason.
+// It has one if clients still get it, if it was the last version that they got, or if it is
+// higher than that. A file that needed an exemption needs another one.
+func (e *evaluation) returns(p *listed, kept, exemptionEnded bool) bool {
+	if kept || !e.log.Barred(e.q.Previous, attest.KeyOf(p.sha256)) {
+		return false
+	}
+	return exemptionEnded || !e.wasRemoved(p) && !e.versions.isUpgrade(p)
+}
+
+func (e *evaluation) refuse(p *listed, why string) {
 	if e.result.Refused++; len(e.result.Problems) < MaxProblems {
-		e.result.Problems = append(e.result.Problems, Problem{p.path, fmt.Sprintf(why, args...)})
+		e.result.Problems = append(e.result.Problems, Problem{p.path, why})
 	}
 }
 
@@ -129,63 +149,29 @@ const otherSHA512 = "its SHA512 in the index differs from the one in the decisio
 
 // uncovered returns why no decision covers a package, "" if one does.
 func (e *evaluation) uncovered(p *listed) string {
-	if p.file == "" {
-		return "in the index it has another name, version or architecture than in its file name"
+	if p.irregular != "" {
+		return p.irregular
 	}
-	why := "no decision in the log names it"
+	why, file := "no decision in the log names it", p.file()
 	for i := -1; i < len(e.q.Index.Also); i++ {
 		suite := e.q.Suite
 		if i >= 0 {
 			suite = e.q.Index.Also[i]
 		}
-		switch sha256, decided := e.log.DecidedFile(suite, p.file); {
-		case decided && sha256 == p.sha256 && !p.sha512.IsZero() && !e.log.DecidedWith(suite, p.file, p.sha512):
+		sha256, decided := e.log.DecidedFile(suite, file)
+		if !decided {
+			continue
+		}
+		switch source, version := e.log.DecidedSource(suite, file); {
+		case sha256 != p.sha256:
+			why = "it has other content than was decided in suite " + suite
+		case p.sha512 != nil && !e.log.DecidedWith(suite, file, *p.sha512):
 			return otherSHA512
-		case decided && sha256 == p.sha256:
+		case version != "" && (source != p.called.source() || version != p.called.sourceVersion()):
+			why = fmt.Sprintf("the index gives it the source %s %s, but it was built from %s %s", p.called.source(), p.called.sourceVersion(), source, version)
+		default:
 			return ""
-		case decided:
-			why = fmt.Sprintf("it has other content than was decided in suite %s", suite)
 		}
 	}
 	return why
-}
-
-// leave notes what is listed no more: files of which another version is listed can
-// never return, the others may. It uses up what was removed before.
-func (e *evaluation) leave(now *Listing, removed map[attest.Removed]struct{}) {
-	packages := make(map[attest.Key]struct{}, 2*len(now.packages))
-	for i := range now.packages {
-		p := &now.packages[i]
-		packages[p.id], packages[p.beside] = struct{}{}, struct{}{}
-		for _, r := range p.removed() {
-			delete(removed, r) // it is back
-		}
-	}
-	replaced := func(r attest.Removed) bool {
-		_, other := packages[r.Package]
-		if _, barred := e.barred[r.File]; other && !barred {
-			e.result.Barred = append(e.result.Barred, r.File)
-		}
-		return other
-	}
-	for i := range e.before.packages {
-		p := &e.before.packages[i]
-		_, listed := now.files[p.sha256]
-		_, barred := e.barred[attest.KeyOf(p.sha256)]
-		left := p.removed()
-		if listed || barred || slices.ContainsFunc(left[:], replaced) {
-			continue
-		}
-		for _, r := range left {
-			if _, known := removed[r]; !known {
-				e.result.Removed = append(e.result.Removed, r)
-			}
-		}
-	}
-	for r := range removed {
-		replaced(r)
-	}
-	attest.SortRemoved(e.result.Removed)
-	attest.SortKeys(e.result.Barred)
-	e.result.Removed, e.result.Barred = slices.Compact(e.result.Removed), slices.Compact(e.result.Barred)
 }

@@ -28,7 +28,7 @@ func Example() {
 	}
 	log := translog.NewFollower(&policy.Chain{}) // empty; a real one has a pinned policy and has read the log
 	question := coverage.Question{Suite: "stable", Index: &policy.Index{Name: "main", Rule: attest.IndexAll}, Publisher: "ci"}
-	for _, problem := range coverage.Evaluate(log, question, listing, nil).Problems {
+	for _, problem := range coverage.Judge(log, question, listing, nil).Problems {
 		fmt.Println("refused:", problem.File)
 	}
 	// Output: refused: pool/hello_1.0_amd64.deb

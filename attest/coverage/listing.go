@@ -1,53 +1,88 @@
 package coverage
 
 import (
-	"errors"
 	"fmt"
-	"io"
+	"maps"
 	"path"
 	"slices"
 	"strings"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/attest/repoindex"
 )
 
 // MaxPackages is the largest number of packages in an index. Debian has half a million in
 // all architectures together.
 const MaxPackages = 2 << 20
 
+// MaxListing is the largest size of a [Listing] in memory, in bytes. A package counts 160 bytes
+// and the length of its path, names and versions. All of Debian takes about 150 MiB.
+const MaxListing = 256 << 20
+
+const sizeOfListed = 160
+
 // Listing is the list of packages of a repository index. It has each file once.
 type Listing struct {
-	packages []listed
-	files    map[attest.Digest]uint32 // place in packages, by the files' SHA-256
+	packages      []listed
+	files         map[attest.Digest]uint32 // place in packages, by the files' SHA-256
+	size          int                      // see [MaxListing]
+	architectures map[string]struct{}      // only for pacman
+	fileLists     bool
 }
 
 // listed is one package file of an index.
 type listed struct {
-	// file is the file's name without its path, "" if an entry gives the package
-	// another name, version or architecture than the file's name says.
-	file   string
 	path   string
-	sha256 attest.Digest
-	sha512 attest.Digest512 // zero if the index names none
-	called attest.Digest    // of the names, versions and architectures that its entries give it
-	id     attest.Key       // of the package in its architecture, whatever its version
+	called called // by its first entry
+	// irregular says why no decision can cover the file as it is listed, "" if one can.
+	irregular string
+	aliases   *attest.Digest // of what other entries call it; nil if they agree with the first
+	sha256    attest.Digest
+	sha512    *attest.Digest512 // nil if the index names none
+	id        attest.Key        // of the package in its architecture, whatever its version
 	// A package for all architectures takes the place of one for a single architecture,
 	// and the other way round: what is listed under beside replaces what left under instead.
 	beside, instead attest.Key
 }
 
-// identify sets the keys by which versions of the same package find each other.
-func (p *listed) identify(name, architecture string) {
-	const every, single = "all", "*"
-	if architecture == every || architecture == "any" { // pacman's word
-		p.id, p.instead = attest.KeyOfPackage(name, every), attest.KeyOfPackage(name, single)
-		p.beside = p.id
-		return
-	}
-	p.id = attest.KeyOfPackage(name, architecture)
-	p.beside, p.instead = attest.KeyOfPackage(name, single), attest.KeyOfPackage(name, every)
+// called is what an entry says of a package: name, architecture, version, source and its
+// version. One string takes much less memory than five. No entry has a NUL.
+type called string
+
+func callAs(name, architecture, version, source, sourceVersion string) called {
+	return called(strings.Join([]string{name, architecture, version, source, sourceVersion}, "\x00"))
 }
+
+func (c called) part(n int) string {
+	part, rest := "", string(c)
+	for range n + 1 {
+		part, rest, _ = strings.Cut(rest, "\x00")
+	}
+	return part
+}
+
+func (c called) name() string          { return c.part(0) }
+func (c called) architecture() string  { return c.part(1) }
+func (c called) version() string       { return c.part(2) }
+func (c called) source() string        { return c.part(3) }
+func (c called) sourceVersion() string { return c.part(4) }
+
+// Architectures in keys of packages.
+const (
+	every  = "all" // the package is for all architectures
+	single = "*"   // it is for one, whichever that is
+)
+
+// keysOf returns the keys by which versions of the same package find each other.
+func keysOf(name, architecture string) (id, beside, instead attest.Key) {
+	id = attest.KeyOfPackage(name, architecture)
+	if architecture == every {
+		return id, id, attest.KeyOfPackage(name, single)
+	}
+	return id, attest.KeyOfPackage(name, single), attest.KeyOfPackage(name, every)
+}
+
+// file returns the file's name without its path.
+func (p *listed) file() string { return path.Base(p.path) }
 
 // removed returns what the log remembers of the file when it leaves the index.
 func (p *listed) removed() [2]attest.Removed {
@@ -55,39 +90,44 @@ func (p *listed) removed() [2]attest.Removed {
 	return [2]attest.Removed{{Package: p.id, File: file}, {Package: p.instead, File: file}}
 }
 
-// add takes in an entry, whose file's name must begin with what the entry says of the
-// package. Several lists may name one file, such as one for all architectures; a
-// client believes each of them.
-func (l *Listing) add(e repoindex.Entry, named string) error {
-	p := listed{path: e.File, sha256: e.SHA256, sha512: e.SHA512}
-	p.called = attest.SHA256([]byte(e.Name + " " + e.Version + " " + e.Architecture))
-	p.identify(e.Name, e.Architecture)
-	if base := path.Base(e.File); strings.HasPrefix(base, named) {
-		p.file = base
+const otherName = "in the index it has another name, version or architecture than in its file name"
+
+// add takes in a package. Several lists may name one file, such as one for all architectures;
+// a client believes each of them.
+func (l *Listing) add(p listed) error {
+	if i, known := l.files[p.sha256]; known {
+		return l.packages[i].merge(&p)
 	}
-	if i, known := l.files[e.SHA256]; known {
-		other := &l.packages[i]
-		if other.file != p.file || other.id != p.id {
-			other.file = ""
-		}
-		if other.called != p.called {
-			other.called = attest.SHA256(slices.Concat(other.called[:], p.called[:]))
-		}
-		if other.sha512.IsZero() {
-			other.sha512 = p.sha512
-		} else if !p.sha512.IsZero() && other.sha512 != p.sha512 {
-			return fmt.Errorf("file %s is listed with two different SHA512 values", e.File)
-		}
-		return nil
-	}
-	if len(l.packages) == MaxPackages {
-		return fmt.Errorf("index lists more than %d packages", MaxPackages)
+	l.size += sizeOfListed + len(p.path) + len(p.called) + len(p.irregular)
+	if len(l.packages) == MaxPackages || l.size > MaxListing {
+		return fmt.Errorf("the index lists too many packages: the first %d take %d MiB, which is the limit; split it into several indexes", len(l.packages), l.size>>20)
 	}
 	if l.files == nil {
 		l.files = map[attest.Digest]uint32{}
 	}
-	l.files[e.SHA256] = uint32(len(l.packages))
+	p.id, p.beside, p.instead = keysOf(p.called.name(), p.called.architecture())
+	l.files[p.sha256] = uint32(len(l.packages))
 	l.packages = append(l.packages, p)
+	return nil
+}
+
+// merge takes in another entry for the same file.
+func (p *listed) merge(other *listed) error {
+	if other.called != p.called {
+		var earlier attest.Digest
+		if p.aliases != nil {
+			earlier = *p.aliases
+		}
+		p.aliases = new(attest.SHA256(append(earlier[:], other.called...)))
+	}
+	if p.irregular == "" && (other.called != p.called || other.file() != p.file() || other.irregular != "") {
+		p.irregular = "another entry gives the same file another name, version or architecture"
+	}
+	if p.sha512 == nil {
+		p.sha512 = other.sha512
+	} else if other.sha512 != nil && *other.sha512 != *p.sha512 {
+		return fmt.Errorf("file %s is listed with two different SHA512 values", other.path)
+	}
 	return nil
 }
 
@@ -95,36 +135,29 @@ func (l *Listing) add(e repoindex.Entry, named string) error {
 // higher version, clients would install it in place of something else.
 func (l *Listing) has(p *listed) bool {
 	i, known := l.files[p.sha256]
-	return known && l.packages[i].called == p.called && (p.sha512.IsZero() || l.packages[i].sha512 == p.sha512)
+	if !known {
+		return false
+	}
+	q := &l.packages[i]
+	return q.called == p.called && same(q.aliases, p.aliases) && (p.sha512 == nil || same(q.sha512, p.sha512))
 }
+
+func same[T comparable](a, b *T) bool { return a == b || a != nil && b != nil && *a == *b }
 
 // Len returns the number of package files.
 func (l *Listing) Len() int { return len(l.packages) }
 
-// ReadApt reads the package lists of an apt repository. The arguments are those of
-// [repoindex.Release.Read].
-func ReadApt(release *repoindex.Release, open func(repoindex.File) (io.ReadCloser, error), mayMiss func(name string) bool) (*Listing, error) {
-	l := &Listing{}
-	return l, release.Read(open, mayMiss, func(e repoindex.Entry) error {
-		_, version, epoch := strings.Cut(e.Version, ":")
-		if !epoch {
-			version = e.Version
-		}
-		return l.add(e, e.Name+"_"+version+"_"+e.Architecture+".")
+// SamePackages reports whether two indexes list the same files, under the same paths, names
+// and versions. The order does not matter.
+func (l *Listing) SamePackages(other *Listing) bool {
+	return l.Len() == other.Len() && !slices.ContainsFunc(l.packages, func(p listed) bool {
+		return !other.has(&p) || other.packages[other.files[p.sha256]].path != p.path
 	})
 }
 
-var errHasSignature = errors.New("the entry has a field PGPSIG, so pacman would not check its SHA256SUM; " +
-	"write the database with repo-sign, which removes these fields, and serve the .sig files beside the packages")
+// HasFileLists reports whether the index is a pacman database with lists of files, as
+// NAME.files is.
+func (l *Listing) HasFileLists() bool { return l.fileLists }
 
-// ReadPacman reads the packages in a pacman database. It refuses entries that contain a
-// signature, because their digest does not decide what pacman installs.
-func ReadPacman(database io.Reader) (*Listing, error) {
-	l := &Listing{}
-	return l, repoindex.ReadPacman(database, func(e repoindex.Entry) error {
-		if e.HasSignature {
-			return errHasSignature
-		}
-		return l.add(e, e.Name+"-"+e.Version+"-"+e.Architecture+".pkg.")
-	})
-}
+// Architectures returns those of the packages in a pacman database, sorted and without any.
+func (l *Listing) Architectures() []string { return slices.Sorted(maps.Keys(l.architectures)) }

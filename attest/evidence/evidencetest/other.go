@@ -22,8 +22,14 @@ type Other struct {
 // Open opens an attempt at releasing a source in a suite.
 func (w *World) Open(tb testing.TB, suite, source string, attempt int) *Other {
 	tb.Helper()
+	return w.OpenVersion(tb, suite, source, Version, attempt)
+}
+
+// OpenVersion is [World.Open] for another version of the source than [Version].
+func (w *World) OpenVersion(tb testing.TB, suite, source, version string, attempt int) *Other {
+	tb.Helper()
 	o := &Other{Request: seal(tb, w.Publisher, attest.Request{
-		Publisher: w.Publisher.Name(), Suite: suite, Source: source, Version: Version, Architecture: Architecture,
+		Publisher: w.Publisher.Name(), Suite: suite, Source: source, Version: version, Architecture: Architecture,
 		Recipe: attest.Recipe{
 			Backend:    "command",
 			Parameters: map[string]string{"sha256": attest.SHA256([]byte("build")).String()},

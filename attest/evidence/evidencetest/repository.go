@@ -15,6 +15,13 @@ type Package struct {
 	File                   string // below pool/; by default as Debian names it
 	Architecture           string // by default amd64
 	SHA512                 string // in hexadecimal digits; by default the index names none
+	Source                 string // the field of that name; by default there is none
+}
+
+// FileName returns the name of the package's file.
+func (p Package) FileName() string {
+	version := p.Version[strings.IndexByte(p.Version, ':')+1:]
+	return cmp.Or(p.File, p.Name+"_"+version+"_"+cmp.Or(p.Architecture, "amd64")+".deb")
 }
 
 // Repository returns the Release file of a small repository for apt, and the list of
@@ -23,14 +30,14 @@ func Repository(date attest.Time, packages ...Package) (release, list string) {
 	var b strings.Builder
 	for _, p := range packages {
 		p.Architecture = cmp.Or(p.Architecture, "amd64")
-		if p.File == "" {
-			p.File = p.Name + "_" + p.Version + "_" + p.Architecture + ".deb"
+		if p.Source != "" {
+			fmt.Fprintf(&b, "Source: %s\n", p.Source)
 		}
 		if p.SHA512 != "" {
 			fmt.Fprintf(&b, "SHA512: %s\n", p.SHA512)
 		}
 		fmt.Fprintf(&b, "Package: %s\nVersion: %s\nArchitecture: %s\nFilename: pool/%s\nSize: %d\nSHA256: %s\n\n",
-			p.Name, p.Version, p.Architecture, p.File, len(p.Content), attest.SHA256([]byte(p.Content)))
+			p.Name, p.Version, p.Architecture, p.FileName(), len(p.Content), attest.SHA256([]byte(p.Content)))
 	}
 	list = b.String()
 	return fmt.Sprintf("Suite: stable\nDate: %s\nArchitectures: amd64\nComponents: main\nSHA256:\n %s %d main/binary-amd64/Packages\n",

@@ -1,0 +1,53 @@
+package coverage
+
+import (
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/translog"
+)
+
+// Log answers questions about files from the log.
+//
+// Deprecated: use [History].
+type Log interface {
+	DecidedFile(suite, name string) (sha256 attest.Digest, ok bool)
+	DecidedWith(suite, name string, sha512 attest.Digest512) bool
+	Exempt(sha256 attest.Digest, at attest.Time) (exempt, ended bool)
+	WithdrawnFiles(publisher string) map[attest.Digest]translog.Withdrawal
+	Left(suite, index string) (removed map[attest.Removed]struct{}, barred map[attest.Key]struct{})
+}
+
+// Evaluate is [Judge] for the index that follows the newest decision in the log. Sources, epochs
+// and the versions of removed packages are compared only if log is a [translog.Follower].
+//
+// Deprecated: use [Judge].
+func Evaluate(log Log, q Question, now, before *Listing) Result {
+	if f, ok := log.(*translog.Follower); ok {
+		newest, _ := f.Newest(q.Suite, q.Index.Name)
+		q.Previous = newest.Statement
+		return Judge(f, q, now, before)
+	}
+	removed, barred := log.Left(q.Suite, q.Index.Name)
+	h := newestOnly{log, map[attest.Key][]attest.Key{}, barred}
+	for r := range removed {
+		h.removed[r.Package] = append(h.removed[r.Package], r.File)
+	}
+	return Judge(h, q, now, before)
+}
+
+// newestOnly is the [History] that a [Log] can give.
+type newestOnly struct {
+	Log
+
+	removed map[attest.Key][]attest.Key
+	barred  map[attest.Key]struct{}
+}
+
+func (newestOnly) DecidedSource(_, _ string) (source, version string) { return "", "" }
+func (newestOnly) DecidedVersion(attest.Key) string                   { return "" }
+
+func (h newestOnly) Removed(_ attest.Digest, pkg attest.Key) []attest.Key { return h.removed[pkg] }
+
+func (h newestOnly) Barred(_ attest.Digest, file attest.Key) bool {
+	_, barred := h.barred[file]
+	return barred
+}

@@ -1,0 +1,72 @@
+package coverage
+
+import (
+	"slices"
+
+	"github.com/reprosign/reprosign/attest"
+)
+
+// leave notes what is listed no more: a file is barred if another version is listed, and else
+// removed.
+func (e *evaluation) leave(now *Listing) {
+	r := &e.result
+	packages := make(map[attest.Key]struct{}, 2*len(now.packages))
+	for i := range now.packages {
+		p := &now.packages[i]
+		packages[p.id], packages[p.beside] = struct{}{}, struct{}{}
+	}
+	replaced := func(r attest.Removed) bool { _, other := packages[r.Package]; return other }
+	for i := range e.before.packages {
+		p := &e.before.packages[i]
+		if _, listed := now.files[p.sha256]; listed {
+			continue
+		}
+		file, left := attest.KeyOf(p.sha256), p.removed()
+		switch {
+		case slices.ContainsFunc(left[:], replaced):
+			if !e.log.Barred(e.q.Previous, file) {
+				r.Barred = append(r.Barred, file)
+			}
+		case !e.wasRemoved(p):
+			r.Removed = append(r.Removed, left[:]...)
+		}
+	}
+	r.Barred = append(r.Barred, e.replacedLater(now, packages)...)
+	attest.SortRemoved(r.Removed)
+	attest.SortKeys(r.Barred)
+	r.Removed, r.Barred = slices.Compact(r.Removed), slices.Compact(r.Barred)
+}
+
+// replacedLater returns the files that were removed earlier and are not back, although their
+// package is among those that are listed now.
+func (e *evaluation) replacedLater(now *Listing, packages map[attest.Key]struct{}) (files []attest.Key) {
+	removed := map[attest.Removed]struct{}{}
+	for pkg := range packages {
+		for _, file := range e.log.Removed(e.q.Previous, pkg) {
+			removed[attest.Removed{Package: pkg, File: file}] = struct{}{}
+		}
+	}
+	for i := range now.packages {
+		for _, r := range now.packages[i].removed() {
+			delete(removed, r)
+		}
+	}
+	for r := range removed {
+		files = append(files, r.File)
+	}
+	return files
+}
+
+// wasRemoved reports whether the log has a file as one that left without a successor.
+func (e *evaluation) wasRemoved(p *listed) bool {
+	return slices.Contains(e.log.Removed(e.q.Previous, p.id), attest.KeyOf(p.sha256))
+}
+
+// Omitted reports whether a logged decision fails to list a file that left its index. r is the
+// result for that index.
+func (r Result) Omitted(log History, decision attest.Digest) bool {
+	return slices.ContainsFunc(r.Barred, func(file attest.Key) bool { return !log.Barred(decision, file) }) ||
+		slices.ContainsFunc(r.Removed, func(left attest.Removed) bool {
+			return !log.Barred(decision, left.File) && !slices.Contains(log.Removed(decision, left.Package), left.File)
+		})
+}
