@@ -4,11 +4,11 @@ import (
 	"cmp"
 	"context"
 	"log/slog"
+	"sync"
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/coverage"
-	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/translog"
 	"github.com/reprosign/reprosign/internal/bus"
@@ -18,9 +18,6 @@ import (
 // indexTime bounds the work on one request about an index. Coordinators wait a little
 // longer.
 const indexTime = 50 * time.Second
-
-// maxAhead is how far the date of an index may lie in the signer's future.
-const maxAhead = 5 * time.Minute
 
 // answerIndex judges a repository index, decides about it, or has the device sign it.
 func (s *Signer) answerIndex(ctx context.Context, task bus.IndexTask) bus.SignReply {
@@ -49,7 +46,7 @@ func (s *Signer) answerIndex(ctx context.Context, task bus.IndexTask) bus.SignRe
 }
 
 // errSignedBefore: one file has one signature, and that names the decision before.
-var errSignedBefore = refusal(bus.KindDenied, "an index with exactly these bytes was signed before, and others followed it; write it again, so that something in it differs")
+var errSignedBefore = refusal(bus.KindDenied, "an index with exactly these bytes was signed before, and others followed it; write it again so that it differs, as the hook repo-sign does")
 
 // indexCase is a request for an index with what the newest policy says about it.
 type indexCase struct {
@@ -60,9 +57,12 @@ type indexCase struct {
 	rules   *policy.Index
 	newest  translog.IndexState // the decision before, if there is one
 	decided bool
-	before  *decidedIndex // that the packages are compared with; nil if there is none
-	signed  *decidedIndex // the last signed one; the same pointer as before, if that was signed
-	at      attest.Time
+	// previous is the decision that the index follows on, zero for the first one.
+	previous attest.Digest
+	made     *sync.Map     // see [Signer].signedIndexes
+	before   *decidedIndex // that the packages are compared with; nil if there is none
+	signed   *decidedIndex // the last signed one; the same pointer as before, if that was signed
+	at       attest.Time
 }
 
 // indexCase binds a request to what the log says. The same look at the log may judge
@@ -71,7 +71,7 @@ func (s *Signer) indexCase(ctx context.Context, sealed *attest.Envelope, ready f
 	if sealed == nil {
 		return nil, refusal(bus.KindInvalid, "request missing")
 	}
-	c := &indexCase{digest: sealed.Digest(), at: attest.At(s.now())}
+	c := &indexCase{digest: sealed.Digest(), at: attest.At(s.now()), made: &s.signedIndexes}
 	var refused error
 	err := s.recall(ctx, ready, func(v ledger.View) {
 		if refused = c.bind(sealed, v); refused == nil && use != nil {
@@ -104,19 +104,23 @@ func (c *indexCase) bind(sealed *attest.Envelope, v ledger.View) error {
 // follow finds the indexes to compare with: that of the previous decision, which is zero for
 // the first index, and the last signed one.
 func (c *indexCase) follow(v ledger.View, previous attest.Digest) error {
-	c.before, c.signed = nil, nil
+	c.previous, c.before, c.signed = previous, nil, nil
+	made, _ := c.made.Load(c.name())
 	for d, there := v.IndexDecision(previous); there && c.signed == nil; d, there = v.IndexDecision(d.Decision.Previous) {
 		index, err := decidedUnder(v, d.Decision)
 		if err != nil {
 			return err
 		}
 		c.before = cmp.Or(c.before, index)
-		if d.Signed {
+		if d.Signed || made == d.Statement {
 			c.signed = index
 		}
 	}
 	return nil
 }
+
+// name is the key of the index among those of all suites.
+func (c *indexCase) name() [2]string { return [2]string{c.suite.Name, c.rules.Name} }
 
 // decidedIndex is an index file, and the rules by which it was read for its decision:
 // what they let it miss may be gone, whatever the newest policy says.
@@ -140,8 +144,8 @@ func decidedUnder(v ledger.View, d attest.IndexDecision) (*decidedIndex, error) 
 
 // evaluate judges the packages of an index by what the log says now.
 func (c *indexCase) evaluate(v ledger.View, now *repository, e earlier) coverage.Result {
-	q := coverage.Question{Suite: c.suite.Name, Index: c.rules, Publisher: c.request.Publisher, At: c.at, MayStay: e.signed}
-	return coverage.Evaluate(v, q, now.listing, e.decided)
+	q := coverage.Question{Suite: c.suite.Name, Index: c.rules, Publisher: c.request.Publisher, At: c.at, Previous: c.previous, MayStay: e.signed.listing}
+	return coverage.Judge(v, q, now.listing, e.decided.listing)
 }
 
 func verdictOf(rule attest.IndexRule, r coverage.Result) bus.IndexVerdict {
@@ -164,7 +168,7 @@ func (s *Signer) decideIndex(ctx context.Context, task bus.IndexTask) (*bus.Inde
 	if err != nil {
 		return nil, err
 	}
-	if c.decided && c.newest.Decision.File == c.request.File && !task.Check {
+	if c.isNewest() && !task.Check {
 		return nil, refusal(bus.KindConflict, "index %s of %s is decided already, at log entry %d, at the request of another publisher or time",
 			c.rules.Name, c.suite.Name, c.newest.Index)
 	}
@@ -172,7 +176,7 @@ func (s *Signer) decideIndex(ctx context.Context, task bus.IndexTask) (*bus.Inde
 	if err != nil {
 		return nil, err
 	}
-	if err := c.dated(now); err != nil {
+	if err := c.fits(now, before); err != nil {
 		return nil, err
 	}
 	var result coverage.Result
@@ -181,8 +185,8 @@ func (s *Signer) decideIndex(ctx context.Context, task bus.IndexTask) (*bus.Inde
 		if c.newest.Statement != previous {
 			return refusal(bus.KindNotReady, "index %s of %s was decided about meanwhile; ask again", c.rules.Name, c.suite.Name)
 		}
-		if !task.Check && v.SignedIndex(c.suite.Name, c.rules.Name, c.request.File, attest.Digest{}) {
-			return errSignedBefore
+		if err := c.unsigned(v, before, task.Check); err != nil {
+			return err
 		}
 		result = c.evaluate(v, now, before)
 		return nil
@@ -191,11 +195,14 @@ func (s *Signer) decideIndex(ctx context.Context, task bus.IndexTask) (*bus.Inde
 		return nil, err
 	}
 	out := &bus.IndexAnswer{Verdict: verdictOf(c.rules.Rule, result)}
-	if task.Check || result.Refused > 0 {
+	if result.Refused > 0 {
 		return out, nil
 	}
-	if key, err := c.version.SignerKey(s.key.Name()); err != nil || key.Fingerprint() != s.key.Fingerprint() {
-		return nil, refusal(bus.KindUnavailable, "statement key %q of this signer is not in policy %d", s.key.Name(), c.version.Serial)
+	if err := s.canSign(c); err != nil {
+		return nil, err
+	}
+	if task.Check {
+		return out, nil
 	}
 	decision := attest.IndexDecision{
 		Signer: s.key.Name(), Request: c.digest, Policy: c.version.Digest, PolicySerial: c.version.Serial,
@@ -214,67 +221,47 @@ func (s *Signer) decideIndex(ctx context.Context, task bus.IndexTask) (*bus.Inde
 	return out, nil
 }
 
-// earlier holds the packages of the indexes that a new one is compared with.
-type earlier struct {
-	decided *coverage.Listing
-	signed  *coverage.Listing // nil if it is the decided one, or if the rule does not need it
-}
+// isNewest reports whether the newest decision is about the requested file.
+func (c *indexCase) isNewest() bool { return c.decided && c.newest.Decision.File == c.request.File }
 
-// readIndexes reads the requested index, and those that it is compared with.
-func (s *Signer) readIndexes(ctx context.Context, c *indexCase) (now *repository, e earlier, err error) {
-	if s.files == nil {
-		return nil, e, refusal(bus.KindUnavailable, "this signer reads no repositories")
+// unsigned refuses a file that cannot get a signature any more. A check may be about what is
+// published: the newest index, or the database that the newest one repeats with file lists.
+func (c *indexCase) unsigned(v ledger.View, e earlier, check bool) error {
+	var published attest.Digest
+	switch {
+	case !check:
+	case c.isNewest() && !c.newest.Signed:
+		_, err := c.stillValid(v, c.newest.Decision) // its request would be signed on this decision
+		return err
+	case c.isNewest():
+		published = c.newest.Statement
+	case e.decided.listing.HasFileLists():
+		published = c.newest.Decision.Previous
 	}
-	if c.rules.Rule == attest.IndexNew && c.signed != c.before {
-		if e.signed, err = s.readEarlier(ctx, c.signed); err != nil {
-			return nil, e, err
-		}
-	}
-	if e.decided, err = s.readEarlier(ctx, c.before); err != nil {
-		return nil, e, err
-	}
-	now, err = s.read(ctx, c.rules, c.request.File)
-	return now, e, err
-}
-
-// readEarlier returns the packages of a decided index; none if it is nil.
-func (s *Signer) readEarlier(ctx context.Context, index *decidedIndex) (*coverage.Listing, error) {
-	if index == nil {
-		return &coverage.Listing{}, nil
-	}
-	r, err := s.read(ctx, index.rules, index.file)
-	if err != nil {
-		return nil, refusal(bus.KindUnavailable, "the index before this one must be read again, to see what left it; "+
-			"run reprosign index check on a copy of it, which brings its files back: %w", err)
-	}
-	return r.listing, nil
-}
-
-// dated checks what the index says about its own time. A pacman database says nothing.
-func (c *indexCase) dated(r *repository) error {
-	if r.release == nil {
-		return nil
-	}
-	if err := openpgp.CheckText(r.content); err != nil {
-		return refusal(bus.KindDenied, "index %s of %s: %w", c.rules.Name, c.suite.Name, err)
-	}
-	date, until := r.release.Date, r.release.ValidUntil
-	refuse := func(format string, args ...any) error {
-		return refusal(bus.KindDenied, "index "+c.rules.Name+" of "+c.suite.Name+": "+format, args...)
-	}
-	switch longest := c.rules.LongestValidity(); {
-	case date.IsZero():
-		return refuse("its Release file has no Date")
-	case date.After(c.at.Time().Add(maxAhead)):
-		return refuse("its Date is %v, more than %v after the signer's clock (%v); set the repository's clock right", attest.At(date), maxAhead, c.at)
-	case c.decided && c.newest.Decision.File != c.request.File && attest.At(date) <= c.newest.Decision.Date:
-		return refuse("its Date is %v, the one before it has %v; write the index again, with a later Date", attest.At(date), c.newest.Decision.Date)
-	case until.IsZero() && c.rules.Validity > 0:
-		return refuse("it has no Valid-Until; the policy wants one, at most %v after its Date", c.rules.Validity)
-	case !until.IsZero() && until.After(date.Add(longest.Duration())):
-		return refuse("it is valid until %v, dated %v; at most %v are allowed", attest.At(until), attest.At(date), longest)
-	case !until.IsZero() && !until.After(c.at.Time()):
-		return refuse("it was valid until %v only; write the index again", attest.At(until))
+	if v.SignedIndex(c.suite.Name, c.rules.Name, c.request.File, published) {
+		return errSignedBefore
 	}
 	return nil
+}
+
+// canSign reports why this signer cannot sign the index. A decision would be of no use then.
+func (s *Signer) canSign(c *indexCase) error {
+	if key, err := c.version.SignerKey(s.key.Name()); err != nil || key.Fingerprint() != s.key.Fingerprint() {
+		return refusal(bus.KindUnavailable, "statement key %q of this signer is not in policy %d", s.key.Name(), c.version.Serial)
+	}
+	_, err := s.indexCertificate(c)
+	return err
+}
+
+// indexCertificate returns the certificate that the newest policy names for the index.
+func (s *Signer) indexCertificate(c *indexCase) (Certificate, error) {
+	named, err := c.suite.IndexCertificate(c.rules.Name)
+	if err != nil {
+		return Certificate{}, refusal(bus.KindDenied, "%w", err)
+	}
+	certificate, held := s.certificates[named.Fingerprint]
+	if !held {
+		return certificate, refusal(bus.KindUnavailable, "certificate %s is not held by this signer; add it to the signer's settings, and restart the signer", named.Fingerprint)
+	}
+	return certificate, nil
 }

@@ -3,6 +3,7 @@ package signer_test
 import (
 	"archive/tar"
 	"bytes"
+	stdcmp "cmp"
 	"context"
 	"crypto/sha512"
 	"fmt"
@@ -53,6 +54,11 @@ type indexBench struct {
 	archive archive
 }
 
+func certificateOf(t testing.TB, holder string) signer.Certificate {
+	t.Helper()
+	return signer.Certificate{Certificate: evidencetest.Certify(t, holder), Key: &device{private: evidencetest.Ed25519("openpgp " + holder)}}
+}
+
 func newIndexBench(t *testing.T, rule attest.IndexRule, change ...func(*policy.Policy)) *indexBench {
 	t.Helper()
 	certificate := evidencetest.Certify(t, indexHolder)
@@ -64,7 +70,7 @@ func newIndexBench(t *testing.T, rule attest.IndexRule, change ...func(*policy.P
 			c(p)
 		}
 	}})}
-	b.certificates = []signer.Certificate{{Certificate: certificate, Key: &device{private: evidencetest.Ed25519("openpgp " + indexHolder)}}}
+	b.certificates = []signer.Certificate{certificateOf(t, indexHolder)}
 	b.files = b.archive
 	b.restart(t)
 	b.publish(t)
@@ -76,8 +82,8 @@ func (b *indexBench) decided(t *testing.T, packages ...evidencetest.Package) []*
 	t.Helper()
 	var releases []*evidencetest.Other
 	for _, p := range packages {
-		o := b.Open(t, evidencetest.Suite, p.Name, 1)
-		o.Decide(t, b.World, evidencetest.File(t, p.Name+"_"+p.Version+"_amd64.deb", p.Content))
+		o := b.OpenVersion(t, evidencetest.Suite, p.Name, p.Version, 1)
+		o.Decide(t, b.World, evidencetest.File(t, p.FileName(), p.Content))
 		releases = append(releases, o)
 	}
 	b.publish(t)
@@ -302,11 +308,17 @@ func (b *indexBench) under(t *testing.T, rule attest.IndexRule) {
 // change has the admins sign the next policy, with something else about the index.
 func (b *indexBench) change(t *testing.T, change func(*policy.Index)) {
 	t.Helper()
+	b.changePolicy(t, func(p *policy.Policy) { change(&p.Suites[0].Indexes[0]) })
+}
+
+// changePolicy has the admins sign the next policy.
+func (b *indexBench) changePolicy(t *testing.T, change func(*policy.Policy)) {
+	t.Helper()
 	next := b.Policy
 	next.Serial, next.Previous = next.Serial+1, b.Version.Digest
-	next.Suites = slices.Clone(next.Suites)
-	next.Suites[0].Indexes = slices.Clone(next.Suites[0].Indexes)
-	change(&next.Suites[0].Indexes[0])
+	next.Suites, next.Signers = slices.Clone(next.Suites), slices.Clone(next.Signers)
+	next.Suites[0].Indexes, next.Suites[0].Certificates = slices.Clone(next.Suites[0].Indexes), slices.Clone(next.Suites[0].Certificates)
+	change(&next)
 	e := b.Seal(t, next)
 	b.Log.Record(t, attest.RecordPolicy, b.Coordinator, e)
 	b.publish(t)
@@ -323,6 +335,8 @@ func TestWhatMayStayUncheckedInOneIndexIsReadInAnother(t *testing.T) {
 		p.Suites[0].Certificates = append(p.Suites[0].Certificates,
 			policy.Certificate{Fingerprint: evidencetest.Certify(t, "loose").Fingerprint(), Use: policy.UseIndex, Index: "loose"})
 	})
+	b.certificates = append(b.certificates, certificateOf(t, "loose"))
+	b.restart(t)
 	text, list := evidencetest.Repository(b.clock, world1)
 	b.archive.put(text)
 	e, err := attest.IndexRequest{Publisher: b.Publisher.Name(), Suite: evidencetest.Suite, Index: "loose", File: fileOf(text)}.Seal(b.Publisher)
@@ -390,16 +404,28 @@ func TestAnIndexThatTakesTooLongIsGivenUp(t *testing.T) {
 // database stores a database of pacman, with more fields in each entry, and returns it.
 func (a archive) database(t *testing.T, more string, packages ...evidencetest.Package) string {
 	t.Helper()
+	return a.databaseWith(t, more, "", packages...)
+}
+
+// databaseWith stores a database whose entries have a list of files, unless that is empty.
+func (a archive) databaseWith(t *testing.T, more, files string, packages ...evidencetest.Package) string {
+	t.Helper()
 	var out bytes.Buffer
 	w := tar.NewWriter(&out)
-	for _, p := range packages {
-		desc := fmt.Sprintf("%%FILENAME%%\n%[1]s-%[2]s-any.pkg.tar.zst\n\n%%NAME%%\n%[1]s\n\n%%VERSION%%\n%[2]s\n\n%%CSIZE%%\n%[3]d\n\n%%SHA256SUM%%\n%[4]s\n\n%%ARCH%%\nany\n\n",
-			p.Name, p.Version, len(p.Content), attest.SHA256([]byte(p.Content))) + more
-		if err := w.WriteHeader(&tar.Header{Name: p.Name + "-" + p.Version + "/desc", Size: int64(len(desc)), Mode: 0o644, Format: tar.FormatUSTAR}); err != nil {
+	write := func(name, content string) {
+		if err := w.WriteHeader(&tar.Header{Name: name, Size: int64(len(content)), Mode: 0o644, Format: tar.FormatUSTAR}); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := w.Write([]byte(desc)); err != nil {
+		if _, err := w.Write([]byte(content)); err != nil {
 			t.Fatal(err)
+		}
+	}
+	for _, p := range packages {
+		desc := fmt.Sprintf("%%FILENAME%%\n%[1]s-%[2]s-%[5]s.pkg.tar.zst\n\n%%NAME%%\n%[1]s\n\n%%VERSION%%\n%[2]s\n\n%%CSIZE%%\n%[3]d\n\n%%SHA256SUM%%\n%[4]s\n\n%%ARCH%%\n%[5]s\n\n",
+			p.Name, p.Version, len(p.Content), attest.SHA256([]byte(p.Content)), stdcmp.Or(p.Architecture, "any")) + more
+		write(p.Name+"-"+p.Version+"/desc", desc)
+		if files != "" {
+			write(p.Name+"-"+p.Version+"/files", files)
 		}
 	}
 	if err := w.Close(); err != nil {

@@ -111,9 +111,9 @@ func (s *Signer) read(ctx context.Context, rules *policy.Index, file attest.Inde
 	}
 	r := &repository{content: content}
 	if rules.Format == policy.IndexPacman {
-		r.listing, err = coverage.ReadPacman(bytes.NewReader(content))
+		r.listing, err = coverage.ReadPacmanContext(ctx, bytes.NewReader(content))
 	} else if r.release, err = repoindex.ParseRelease(content); err == nil {
-		r.listing, err = coverage.ReadApt(r.release, func(f repoindex.File) (io.ReadCloser, error) {
+		r.listing, err = coverage.ReadAptContext(ctx, r.release, func(f repoindex.File) (io.ReadCloser, error) {
 			if f.Size == 0 {
 				return io.NopCloser(bytes.NewReader(nil)), nil
 			}
@@ -179,4 +179,37 @@ func (p *pieces) next() error {
 	p.left = data
 	p.at.Number++
 	return nil
+}
+
+// earlier holds the indexes that a new one is compared with. They list nothing if there is none.
+type earlier struct {
+	decided *repository // of the previous decision
+	signed  *repository // the last signed one
+}
+
+// readIndexes reads the requested index, and those that it is compared with.
+func (s *Signer) readIndexes(ctx context.Context, c *indexCase) (now *repository, e earlier, err error) {
+	if s.files == nil {
+		return nil, e, refusal(bus.KindUnavailable, "this signer reads no repositories")
+	}
+	if e.signed, err = s.readEarlier(ctx, c.signed); err != nil {
+		return nil, e, err
+	}
+	if e.decided, err = s.readEarlier(ctx, c.before); err != nil {
+		return nil, e, err
+	}
+	now, err = s.read(ctx, c.rules, c.request.File)
+	return now, e, err
+}
+
+func (s *Signer) readEarlier(ctx context.Context, index *decidedIndex) (*repository, error) {
+	if index == nil {
+		return &repository{listing: &coverage.Listing{}}, nil
+	}
+	r, err := s.read(ctx, index.rules, index.file)
+	if err != nil {
+		return nil, refusal(bus.KindUnavailable, "the index before this one must be read again, to see what left it; "+
+			"run reprosign index check on a copy of it, which brings its files back: %w", err)
+	}
+	return r, nil
 }

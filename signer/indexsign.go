@@ -6,7 +6,6 @@ import (
 	"log/slog"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/attest/coverage"
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/policy"
@@ -66,6 +65,7 @@ func (s *Signer) signIndex(ctx context.Context, task bus.IndexTask) (bus.SignRep
 		return bus.SignReply{}, err
 	}
 	s.ledger.Own(translog.OwnLeaf(reply.Made, s.key.VerifierKey))
+	s.signedIndexes.Store([2]string{d.Suite, d.Index}, w.decision.Statement)
 	s.log.InfoContext(ctx, "index signed", slog.String("suite", d.Suite), slog.String("index", d.Index), slog.Any("decision", w.decision.Statement))
 	return reply, nil
 }
@@ -110,7 +110,11 @@ func (s *Signer) indexWarrant(ctx context.Context, task bus.IndexTask) (*indexWa
 		if err := c.follow(v, w.decision.Decision.Previous); err != nil {
 			return err
 		}
-		return w.allowed(c, v)
+		under, err := c.stillValid(v, w.decision.Decision)
+		if err == nil {
+			w.origin = under.Log.Origin
+		}
+		return err
 	}
 	c, err := s.indexCase(ctx, task.Request, logged, look)
 	if err != nil {
@@ -121,30 +125,26 @@ func (s *Signer) indexWarrant(ctx context.Context, task bus.IndexTask) (*indexWa
 		return nil, err
 	}
 	w.content, w.format = now.content, c.rules.Format
-	certificate, err := c.suite.IndexCertificate(c.rules.Name)
-	if err != nil {
-		return nil, refusal(bus.KindDenied, "%w", err)
-	}
-	var held bool
-	if w.certificate, held = s.certificates[certificate.Fingerprint]; !held {
-		return nil, refusal(bus.KindUnavailable, "certificate %s is not held by this signer", certificate.Fingerprint)
+	if w.certificate, err = s.indexCertificate(c); err != nil {
+		return nil, err
 	}
 	_, err = s.indexCase(ctx, task.Request, logged, func(c *indexCase, v ledger.View) error {
 		if err := look(c, v); err != nil {
 			return err
 		}
-		return c.confirm(w.decision.Decision, now, c.evaluate(v, now, before))
+		return c.confirm(v, now, before)
 	})
 	return w, err
 }
 
-// confirm compares a logged decision with the index itself, and with a new evaluation of it.
-func (c *indexCase) confirm(d attest.IndexDecision, index *repository, result coverage.Result) error {
+// confirm compares the newest decision with the index itself, and with a new evaluation of it.
+func (c *indexCase) confirm(v ledger.View, index *repository, e earlier) error {
+	d, result := c.newest.Decision, c.evaluate(v, index, e)
 	if result.Refused > 0 {
 		return refusal(bus.KindDenied, "since index %s of %s was decided, %d packages may not be listed any more, the first is %s",
 			c.rules.Name, c.suite.Name, result.Refused, result.Problems[0])
 	}
-	if err := c.dated(index); err != nil {
+	if err := c.fits(index, e); err != nil {
 		return err
 	}
 	var wrong string
@@ -155,7 +155,7 @@ func (c *indexCase) confirm(d attest.IndexDecision, index *repository, result co
 		wrong = "has other dates than the index"
 	case d.Counts.Packages != result.Counts.Packages || d.Counts.Covered > result.Counts.Covered:
 		wrong = "counts other packages than the index has"
-	case len(result.Removed)+len(result.Barred) > 0: // those that the decision names are in the log by now
+	case result.Omitted(v, c.newest.Statement):
 		wrong = "omits packages that left the index"
 	default:
 		return nil
@@ -164,33 +164,31 @@ func (c *indexCase) confirm(d attest.IndexDecision, index *repository, result co
 		"treat statement key %q as stolen", c.rules.Name, c.suite.Name, wrong, d.Signer)
 }
 
-// allowed refuses a decision that the newest policy no longer bears: its statement key,
-// its log or its rule are others now.
-func (w *indexWarrant) allowed(c *indexCase, v ledger.View) error {
-	d := w.decision.Decision
+// stillValid refuses a decision whose policy has ended, or whose statement key or certificate the
+// newest policy has replaced. It returns the decision's policy.
+func (c *indexCase) stillValid(v ledger.View, d attest.IndexDecision) (*policy.Version, error) {
 	under, known := v.Chain().ByDigest(d.Policy)
 	if !known {
-		return refusal(bus.KindDenied, "policy %d of the decision is not known", d.PolicySerial)
+		return nil, refusal(bus.KindDenied, "policy %d of the decision is not known", d.PolicySerial)
 	}
 	if err := stillTrusted(d.Signer, under, c.version); err != nil {
-		return err
+		return nil, err
 	}
 	// Evidence is judged by the decision's own policy.
 	again := "write index " + c.rules.Name + " of " + c.suite.Name + " again, with a later Date"
 	if err := under.InForce(c.at); err != nil {
-		return refusal(bus.KindDenied, "%w; %s", err, again)
+		return nil, refusal(bus.KindDenied, "%w; %s", err, again)
 	}
 	suite, err := under.Suite(d.Suite)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	before, err := suite.IndexCertificate(d.Index)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if after, err := c.suite.IndexCertificate(d.Index); err != nil || after.Fingerprint != before.Fingerprint {
-		return refusal(bus.KindDenied, "policy %d names another certificate for it than policy %d, under which it was decided; %s", c.version.Serial, under.Serial, again)
+		return nil, refusal(bus.KindDenied, "policy %d names another certificate for it than policy %d, under which it was decided; %s", c.version.Serial, under.Serial, again)
 	}
-	w.origin = under.Log.Origin
-	return nil
+	return under, nil
 }

@@ -103,3 +103,78 @@ func TestAnIndexIsSignedOnlyWithinItsValidity(t *testing.T) {
 	wantDenied(t, b.ask(t, bus.IndexTask{Request: request, Decision: decision.Digest()}), "was valid until")
 	b.publishIndex(t, valid(b.clock, b.clock+hour))
 }
+
+func TestWhatChangesAfterTheDecisionCanStopTheSignature(t *testing.T) {
+	for name, tt := range map[string]struct {
+		change func(t *testing.T, b *indexBench)
+		want   string
+	}{
+		"another certificate": {func(t *testing.T, b *indexBench) {
+			t.Helper()
+			next := certificateOf(t, "next")
+			b.certificates = append(b.certificates, next)
+			b.restart(t)
+			b.changePolicy(t, func(p *policy.Policy) {
+				certificates := p.Suites[0].Certificates
+				certificates[len(certificates)-1].Fingerprint = next.Certificate.Fingerprint()
+			})
+		}, "names another certificate"},
+		"another statement key": {func(t *testing.T, b *indexBench) {
+			t.Helper()
+			b.changePolicy(t, func(p *policy.Policy) {
+				p.Signers[0].Key = evidencetest.P256Key(t, b.Signer.Name(), "next").VerifierKey
+			})
+		}, "statement key"},
+		"its policy expired": {func(t *testing.T, b *indexBench) {
+			t.Helper()
+			b.clock = b.Policy.Expires
+			b.changePolicy(t, func(p *policy.Policy) { p.Issued, p.Expires = p.Expires-10, p.Expires+1000 })
+		}, "expired"},
+		"the newest policy expired": {func(t *testing.T, b *indexBench) {
+			t.Helper()
+			b.changePolicy(t, func(p *policy.Policy) { p.Expires = b.clock + 1 })
+			b.clock++
+		}, "expired"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			b := newIndexBench(t, attest.IndexReport)
+			request, decision := b.decideIndex(t, b.archive.release(b.clock, hello1))
+			tt.change(t, b)
+			wantDenied(t, b.ask(t, bus.IndexTask{Request: request, Decision: decision.Digest()}), tt.want)
+			wantDenied(t, b.ask(t, bus.IndexTask{Request: request, Check: true}), tt.want)
+		})
+	}
+}
+
+func TestADecisionThatWasNeverSignedBarsNothing(t *testing.T) {
+	b := newIndexBench(t, attest.IndexReport)
+	b.publishIndex(t, b.archive.release(b.clock, hello1))
+	b.decideIndex(t, b.archive.release(b.clock, hello2))
+	b.publishIndex(t, b.archive.release(b.clock, hello1, world1))
+	b.publishIndex(t, b.archive.release(b.clock, world1))
+	b.publishIndex(t, b.archive.release(b.clock, hello1, world1))
+	b.publishIndex(t, b.archive.release(b.clock, hello2))
+	b.wantRefused(t, b.archive.release(b.clock, hello1), "hello_1.0-1", "cannot return")
+}
+
+func TestAnIndexCountsAsSignedBeforeTheLogSaysSo(t *testing.T) {
+	b := newIndexBench(t, attest.IndexReport)
+	b.publishIndex(t, b.archive.release(b.clock, hello1))
+	request, decision := b.decideIndex(t, b.archive.release(b.clock, hello2))
+	if reply := b.ask(t, bus.IndexTask{Request: request, Decision: decision.Digest()}); reply.Error != nil {
+		t.Fatal(reply.Error)
+	}
+	b.wantRefused(t, b.archive.release(b.clock, hello1), "hello_1.0-1", "cannot return")
+}
+
+func TestNothingIsDecidedForACertificateThatTheSignerDoesNotHold(t *testing.T) {
+	b := newIndexBench(t, attest.IndexReport)
+	b.certificates = nil
+	b.restart(t)
+	for _, check := range []bool{false, true} {
+		reply := b.ask(t, bus.IndexTask{Request: b.request(t, b.archive.release(b.clock, hello1)), Check: check})
+		if reply.Error == nil || reply.Error.Kind != bus.KindUnavailable || !strings.Contains(reply.Error.Message, "not held by this signer") {
+			t.Errorf("check %t: %v", check, reply.Error)
+		}
+	}
+}

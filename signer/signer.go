@@ -18,6 +18,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"sync"
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
@@ -64,18 +65,21 @@ type Config struct {
 
 // Signer decides and signs. It is safe for concurrent use.
 type Signer struct {
-	ledger       Ledger
-	promises     *promise.Book
-	pending      pending
-	made         *made
-	files        Files
-	listings     listings
-	key          attest.SigningKey
-	linkKey      attest.SigningKey
-	certificates map[string]Certificate
-	now          func() time.Time
-	log          *slog.Logger
-	metrics      *metrics
+	ledger   Ledger
+	promises *promise.Book
+	pending  pending
+	made     *made
+	files    Files
+	listings listings
+	// signedIndexes has the decision that was signed last, by suite and index. The next index
+	// can be requested before the published log says so.
+	signedIndexes sync.Map
+	key           attest.SigningKey
+	linkKey       attest.SigningKey
+	certificates  map[string]Certificate
+	now           func() time.Time
+	log           *slog.Logger
+	metrics       *metrics
 }
 
 // New returns a signer. It returns an error if the device's key is not the one in its

@@ -64,6 +64,9 @@ type bench struct {
 	certificates []signer.Certificate
 	files        signer.Files
 	linkKey      attest.SigningKey
+	// copied is the directory of the signer's copy of the log; empty means a new one at each start.
+	copied string
+	memory *ledger.Ledger
 }
 
 // watched is a ledger that says when it was looked at.
@@ -142,10 +145,15 @@ func (b *bench) startSigner(t testing.TB, pinned *attest.Envelope) *signer.Signe
 	if err != nil {
 		t.Fatal(err)
 	}
-	memory, err := ledger.Open(ledger.Config{Directory: t.TempDir(), Trust: trust, Reader: b.shelf})
+	dir := b.copied
+	if dir == "" {
+		dir = t.TempDir()
+	}
+	memory, err := ledger.Open(ledger.Config{Directory: dir, Trust: trust, Reader: b.shelf})
 	if err != nil {
 		t.Fatal(err)
 	}
+	b.memory = memory
 	t.Cleanup(func() { _ = memory.Close() })
 	if b.book, err = promise.Open(promise.Config{Directory: b.state}); err != nil {
 		t.Fatal(err)
