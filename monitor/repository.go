@@ -120,35 +120,49 @@ func (w *watch) count(ctx context.Context, r Repository, newest translog.IndexSt
 			return err
 		}
 	}
-	published, decided := attest.SHA256(content), newest
+	published, decided, current := attest.SHA256(content), newest, true
 	for there = true; there && decided.Decision.File.SHA256 != published; {
+		current = current && decided.Repeats // pacman's file lists are decided after their database
 		decided, there = w.auditor.follower.IndexDecision(decided.Decision.Previous)
 	}
 	switch {
 	case !there:
 		return fmt.Errorf("the log has no decision about the index that is published, SHA-256 %v", published)
-	case decided.Statement != newest.Statement || decided.Statement == known.counted:
+	case !current || decided.Statement == known.counted:
 		return nil
 	}
 	listing, err := r.read(ctx, rules, content)
 	if err != nil {
 		return err
 	}
-	before, isBefore := known.listing, known.counted == newest.Decision.Previous // nothing is before the first one
-	known.counted, known.listing = newest.Statement, listing
-	return w.recount(newest.Index, rules, listing, before, isBefore)
+	before, isBefore := known.listing, w.listsAs(decided.Decision.Previous, known.counted)
+	known.counted, known.listing = decided.Statement, listing
+	return w.recount(decided.Index, rules, listing, before, isBefore)
+}
+
+// listsAs reports whether a decision is an earlier one, or only repeats its packages. Both are
+// zero for what comes before the first index.
+func (w *watch) listsAs(decision, earlier attest.Digest) bool {
+	for decision != earlier {
+		d, _ := w.auditor.follower.IndexDecision(decision)
+		if !d.Repeats {
+			return false
+		}
+		decision = d.Decision.Previous
+	}
+	return true
 }
 
 // read reads all packages that an index lists.
 func (r Repository) read(ctx context.Context, rules *policy.Index, content []byte) (*coverage.Listing, error) {
 	if rules.Format == policy.IndexPacman {
-		return coverage.ReadPacman(bytes.NewReader(content))
+		return coverage.ReadPacmanContext(ctx, bytes.NewReader(content))
 	}
 	release, err := repoindex.ParseRelease(content)
 	if err != nil {
 		return nil, err
 	}
-	return coverage.ReadApt(release, func(f repoindex.File) (io.ReadCloser, error) {
+	return coverage.ReadAptContext(ctx, release, func(f repoindex.File) (io.ReadCloser, error) {
 		data, err := r.Source.Get(ctx, f.Name, f.Size)
 		if errors.Is(err, ErrMissing) {
 			return nil, fmt.Errorf("%w: %w", repoindex.ErrMissing, err)
@@ -170,14 +184,14 @@ func (w *watch) recount(entry int64, rules *policy.Index, now, before *coverage.
 	if err != nil {
 		return err
 	}
-	q := coverage.Question{Suite: d.Suite, Index: rules, At: d.Decided}
+	q := coverage.Question{Suite: d.Suite, Index: rules, At: d.Decided, Previous: d.Previous}
 	if len(rules.Publishers) == 1 { // the log does not say whose request it was
 		q.Publisher = rules.Publishers[0]
 	}
 	if !isBefore {
 		q.MayStay = now
 	}
-	result := coverage.Evaluate(then, q, now, before)
+	result := coverage.Judge(then, q, now, before)
 	switch {
 	case result.Counts.Packages != d.Counts.Packages:
 		return fmt.Errorf("%w: it lists %d packages, the decision at log entry %d says %d", errDiffers, result.Counts.Packages, entry, d.Counts.Packages)

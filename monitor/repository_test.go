@@ -51,7 +51,7 @@ func (p *published) put(t *testing.T, before *evidencetest.Index, others string,
 	t.Helper()
 	var list strings.Builder
 	for i, a := range p.release.Artifacts {
-		fmt.Fprintf(&list, "Package: hello-%04d\nVersion: %s\nArchitecture: amd64\nFilename: pool/%s\nSize: %d\nSHA256: %v\n\n", i, evidencetest.Version, a.Name, a.Size, a.SHA256)
+		fmt.Fprintf(&list, "Package: hello-%04d\nSource: hello\nVersion: %s\nArchitecture: amd64\nFilename: pool/%s\nSize: %d\nSHA256: %v\n\n", i, evidencetest.Version, a.Name, a.Size, a.SHA256)
 	}
 	list.WriteString(others)
 	x := p.NewIndex()
@@ -162,4 +162,23 @@ func TestAnIndexThatIsInNoDecisionIsAnAlarmAfterATime(t *testing.T) {
 	p.quiet(t)
 	p.now += 3600
 	p.quiet(t)
+}
+
+// pacman's file lists are decided after the database that is published, with the same packages.
+func TestAnIndexThatALaterDecisionRepeatsIsCounted(t *testing.T) {
+	t.Parallel()
+	p := publish(t, attest.IndexReport)
+	first, _ := other("1")
+	second, _ := other("2")
+	repeat := func(x *evidencetest.Index) *evidencetest.Index {
+		again := follow(x)
+		again.Decision.Counts, again.Decision.Removed, again.Decision.Barred = x.Decision.Counts, nil, nil
+		again.Sign(t).Made(t)
+		p.Publish(t)
+		return again
+	}
+	x := repeat(p.put(t, nil, first, nil))
+	p.quiet(t)
+	repeat(p.put(t, x, second, nil)) // and does not say that the first one left
+	p.wants(t, "so that an old version could return", monitor.IndexDiffers)
 }
