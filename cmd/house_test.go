@@ -83,6 +83,7 @@ type house struct {
 	tap             *tap // of the coordinator that was started last
 	stopCoordinator func()
 	stopSigner      func()
+	signerAhead     atomic.Int64 // nanoseconds by which the signer's clock is wrong
 }
 
 // tap is a coordinator's bus into which a test may put votes that no
@@ -373,7 +374,8 @@ func (h *house) startSigner(t *testing.T) {
 		t.Fatal(err)
 	}
 	s, err := signer.New(signer.Config{
-		Trust: trust, Ledger: memory, Promises: book, Files: conn, Key: h.Signer, LinkKey: linkKey(t), Now: time.Now, Log: logger(t),
+		Trust: trust, Ledger: memory, Promises: book, Files: conn, Key: h.Signer, LinkKey: linkKey(t), Log: logger(t),
+		Now:          func() time.Time { return time.Now().Add(time.Duration(h.signerAhead.Load())) },
 		Certificates: append([]signer.Certificate{{Certificate: h.Certificate, Key: h.device}}, h.also...),
 	})
 	if err != nil {

@@ -372,3 +372,28 @@ func TestThePageOfRepositoriesSaysWhatIsReproduced(t *testing.T) {
 		t.Errorf("programs get %s", said)
 	}
 }
+
+// awaitReason waits until an index waits for a reason.
+func (a *archive) awaitReason(t *testing.T, request attest.Digest, reason string) {
+	t.Helper()
+	a.eventually(t, "an index that waits with "+reason, func() bool {
+		r, err := a.publisher.Status(t.Context(), bus.StatusRequest{Index: request, WaitSeconds: 1})
+		if err != nil || r.Index.State != bus.IndexWaiting {
+			t.Fatalf("%+v, %v", r.Index, err)
+		}
+		return strings.Contains(r.Index.Reason, reason)
+	})
+}
+
+func TestADecisionFromTheFutureIsNotLoggedAndBlocksNothing(t *testing.T) {
+	t.Parallel()
+	a := newArchive(t, attest.IndexReport, houseOptions{})
+	a.signerAhead.Store(int64(time.Hour))
+	x, next := written(0, packageNamed("hello")), written(1, packageNamed("hello"))
+	request, behind := a.requestIndex(t, x), a.requestIndex(t, next)
+	a.awaitReason(t, request, "the signer's clock is more than 5m0s ahead")
+	a.awaitReason(t, behind, "an earlier request for this index, which is not signed yet: the signer's clock")
+	a.signerAhead.Store(0)
+	a.wantSigned(t, x, a.awaitIndex(t, request, bus.IndexSigned))
+	a.wantSigned(t, next, a.awaitIndex(t, behind, bus.IndexSigned))
+}

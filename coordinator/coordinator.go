@@ -108,7 +108,7 @@ func New(c Config) (*Coordinator, error) {
 		unsignedAfter: cmp.Or(c.UnsignedAfter, UnsignedAfter),
 		retryAfter:    cmp.Or(c.RetryAfter, RetryAfter),
 		jobs:          jobs{room: semaphore.NewWeighted(signAtOnce)},
-		indexes:       indexes{jobs{room: semaphore.NewWeighted(indexesAtOnce)}, newBroadcast()},
+		indexes:       indexes{jobs: jobs{room: semaphore.NewWeighted(indexesAtOnce)}, changed: newBroadcast(), silent: map[attest.Digest]int{}},
 		checks:        semaphore.NewWeighted(checksWaiting),
 		checking:      semaphore.NewWeighted(1),
 		reading:       semaphore.NewWeighted(readsAtOnce),

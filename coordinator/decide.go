@@ -141,9 +141,16 @@ func (c *Coordinator) askDecisions(ctx context.Context, cases []Undecided) ([]bu
 
 // conclude stores the decisions among the answers and puts the other cases back.
 func (c *Coordinator) conclude(ctx context.Context, cases []Undecided, results []bus.DecideResult) error {
+	now, err := c.store.Now(ctx)
+	if err != nil {
+		return err
+	}
 	decided := make([]Decision, 0, len(cases))
 	for i, u := range cases {
 		d, err := c.accept(u, results[i])
+		if err == nil {
+			err = fromTheFuture(d.Decision.Decided, now)
+		}
 		if err != nil {
 			if err := c.undecideAll(ctx, cases[i:i+1], err); err != nil {
 				return err
@@ -162,6 +169,18 @@ func (c *Coordinator) conclude(ctx context.Context, cases []Undecided, results [
 	c.metrics.decided.Add(float64(len(decided) - len(left)))
 	for _, release := range left {
 		c.log.WarnContext(ctx, "decision not stored: lease lost, or withdrawn meanwhile", slog.Any("release", release))
+	}
+	return nil
+}
+
+// maxAhead is how far the time of a decision may lie ahead of the database's clock.
+const maxAhead = 5 * time.Minute
+
+// fromTheFuture refuses a decision that must not be logged because of its time. Clients would
+// refuse its signatures until then, and no earlier decision could follow one about an index.
+func fromTheFuture(decided attest.Time, now time.Time) error {
+	if decided > attest.At(now).Add(maxAhead) {
+		return bus.Errorf(bus.KindNotReady, "the signer's clock is more than %v ahead of the database's; set the wrong one right", maxAhead)
 	}
 	return nil
 }

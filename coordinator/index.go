@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -101,7 +102,7 @@ type IndexStore interface {
 	// FinishIndex stores the signatures, with the log entry of the statement about them.
 	FinishIndex(ctx context.Context, j IndexJob, s SignedIndex) error
 	// RetryIndex has the signer asked again at a time; with anew for another decision,
-	// since a later one about the index is in the log.
+	// since a later one about the index is in the log. An empty reason keeps the last one.
 	RetryIndex(ctx context.Context, j IndexJob, reason string, again time.Time, anew bool) error
 	// RefuseIndex ends a request that will not be signed.
 	RefuseIndex(ctx context.Context, j IndexJob, reason string, verdict *bus.IndexVerdict) error
@@ -245,10 +246,11 @@ func (c *Coordinator) piece(ctx context.Context, p bus.PieceOf) bus.LogReply {
 }
 
 // indexStatus answers what is known of a requested index and, if asked to, waits
-// until it is signed or refused.
+// until it is signed or refused, or waits for another reason.
 func (c *Coordinator) indexStatus(ctx context.Context, q bus.StatusRequest) bus.StatusReply {
 	timer := time.NewTimer(time.Duration(q.WaitSeconds) * time.Second)
 	defer timer.Stop()
+	reason := ""
 	for over := q.WaitSeconds == 0; ; {
 		changed := c.indexes.changed.wait() // before reading, so that no change falls between
 		status, err := c.store.Index(ctx, q.Index)
@@ -258,7 +260,11 @@ func (c *Coordinator) indexStatus(ctx context.Context, q bus.StatusRequest) bus.
 		if err != nil {
 			return bus.StatusReply{Error: answer(err)}
 		}
-		if over || status.State != bus.IndexWaiting {
+		if delay := c.prover.Delay(); delay != "" && status.State == bus.IndexWaiting {
+			status.Reason += "; the log is " + delay
+		}
+		reason = cmp.Or(reason, status.Reason)
+		if over || status.State != bus.IndexWaiting || status.Reason != reason {
 			return c.withIndexEvidence(ctx, bus.StatusReply{Index: status}, q.Evidence)
 		}
 		select {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"sync"
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
@@ -26,6 +27,9 @@ const (
 	indexPatience = time.Minute
 	// indexAttempts bounds the attempts at a step that fails for no reason that time mends.
 	indexAttempts = 5
+	// silentAttempts bounds how often the signer may take a request and not answer. The
+	// request may be what crashes it, and others wait behind it.
+	silentAttempts = 3
 	// overtakenOften is when others came before the decision about an index so often
 	// that somebody must look why.
 	overtakenOften = 3
@@ -38,6 +42,26 @@ type indexes struct {
 	jobs
 
 	changed *broadcast
+
+	mu     sync.Mutex
+	silent map[attest.Digest]int // by request, see [silentAttempts]
+}
+
+// givesUp counts the end of an attempt, and reports whether it was the last one that the signer
+// may leave unanswered. A signer that is not running takes no request, and does not count.
+func (x *indexes) givesUp(request attest.Digest, err error) bool {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	_, silent := errors.AsType[bus.Unanswered](err)
+	switch {
+	case silent && x.silent[request]+1 < silentAttempts:
+		x.silent[request]++
+		return false
+	case !silent && bus.KindOf(err) == bus.KindUnavailable: // such as while it starts again
+		return false
+	}
+	delete(x.silent, request)
+	return silent
 }
 
 // signIndexes has the signer decide about requested indexes and, when the log shows
@@ -77,7 +101,7 @@ func (c *Coordinator) indexJob(ctx context.Context, j IndexJob) error {
 	}
 	log := c.log.With(slog.Any("suite", request.Suite), slog.Any("index", request.Index), slog.Any("request", j.Request))
 	held, release := c.holdLease(ctx, func(ctx context.Context, until time.Time) error {
-		return c.store.RetryIndex(ctx, j, "the signer has it in hand", until, false)
+		return c.store.RetryIndex(ctx, j, "", until, false)
 	})
 	if j.Decision == nil {
 		err = c.decideIndex(held, j, request)
@@ -86,6 +110,9 @@ func (c *Coordinator) indexJob(ctx context.Context, j IndexJob) error {
 	}
 	lost := errors.Is(context.Cause(held), ErrFenced)
 	release()
+	if c.indexes.givesUp(j.Request, err) {
+		err = bus.Errorf(bus.KindDenied, "the signer did not answer about this index %d times; look in its log whether it crashed, then request the index again", silentAttempts)
+	}
 	var refused *refusedIndex
 	switch {
 	case err == nil:
@@ -162,6 +189,13 @@ func (c *Coordinator) decideIndex(ctx context.Context, j IndexJob, request attes
 	}
 	if d.Request != j.Request || d.Suite != request.Suite || d.Index != request.Index || d.File != request.File {
 		return fmt.Errorf("signer decided about index %s of %s by request %s, was asked about another", d.Index, d.Suite, d.Request.Short())
+	}
+	now, err := c.store.Now(ctx)
+	if err != nil {
+		return err
+	}
+	if err := fromTheFuture(d.Decided, now); err != nil {
+		return err
 	}
 	key, err := version.SignerKey(d.Signer)
 	if err != nil {

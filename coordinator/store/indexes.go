@@ -162,7 +162,7 @@ func (w *Writer) DecideIndex(ctx context.Context, j coordinator.IndexJob, d coor
 		if err := send(ctx, tx, b); err != nil {
 			return err
 		}
-		return notify(ctx, tx, coordinator.TopicOutbox)
+		return notify(ctx, tx, coordinator.TopicOutbox, coordinator.TopicIndex)
 	})
 }
 
@@ -204,15 +204,20 @@ func (w *Writer) FinishIndex(ctx context.Context, j coordinator.IndexJob, s coor
 }
 
 // RetryIndex has the signer asked again at a time; with anew for another decision.
+// An empty reason keeps the last one.
 func (w *Writer) RetryIndex(ctx context.Context, j coordinator.IndexJob, reason string, again time.Time, anew bool) error {
 	return w.mark(ctx, "ending the lease of the index of request "+j.Request.Short(), func(tx pgx.Tx) error {
 		if err := lockIndex(ctx, tx, j); err != nil {
 			return err
 		}
 		_, err := tx.Exec(ctx, `
-			UPDATE index_progress SET reason = $2, claimable_at = $3, decision = CASE WHEN NOT $4 THEN decision END, overtaken = overtaken + $4::integer
-			 WHERE request = $1`, j.Request[:], attest.CleanReason(reason), again, anew)
-		return err
+			UPDATE index_progress SET reason = CASE WHEN $5 THEN reason ELSE $2 END, claimable_at = $3,
+			       decision = CASE WHEN NOT $4 THEN decision END, overtaken = overtaken + $4::integer
+			 WHERE request = $1`, j.Request[:], attest.CleanReason(reason), again, anew, reason == "")
+		if err != nil {
+			return err
+		}
+		return notify(ctx, tx, coordinator.TopicIndex) // who waits is told the reason
 	})
 }
 
@@ -243,7 +248,12 @@ func (w *Writer) Index(ctx context.Context, request attest.Digest) (*bus.IndexSt
 	var kinds []string
 	var signatures [][]byte
 	err := w.pool.QueryRow(ctx, `
-		SELECT q.publisher, q.suite, q.index, q.sha256, p.state, p.reason, p.verdict, q.stored_at, i.index, s.certificate, s.kinds, s.signatures
+		SELECT q.publisher, q.suite, q.index, q.sha256, p.state,
+		       COALESCE((SELECT 'waiting for an earlier request for this index, which is ' || first.reason FROM index_progress first
+		                  WHERE p.state = 'waiting' AND first.state = 'waiting' AND first.suite = p.suite AND first.index = p.index
+		                    AND (first.waits_since, first.request) < (p.waits_since, p.request)
+		                  ORDER BY first.waits_since, first.request LIMIT 1), p.reason),
+		       p.verdict, q.stored_at, i.index, s.certificate, s.kinds, s.signatures
 		  FROM index_requests q
 		  JOIN index_progress p ON p.request = q.digest
 		  LEFT JOIN index_decisions d ON d.digest = p.decision

@@ -109,11 +109,20 @@ func (c *Conn) explain(ctx context.Context, err error, format string, args ...an
 	case errors.Is(err, context.Canceled) && ctx.Err() != nil:
 		return failed(err, KindUnavailable, "%s", what)
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, nats.ErrTimeout), errors.Is(err, jetstream.ErrAsyncPublishTimeout):
-		state := "connected"
 		if !c.nc.IsConnected() {
-			state = "not connected"
+			return failed(err, KindUnavailable, "%s: no answer in time (not connected)", what)
 		}
-		return failed(err, KindUnavailable, "%s: no answer in time (%s)", what, state)
+		return Unanswered{failed(err, KindUnavailable, "%s: no answer in time (connected)", what)}
 	}
 	return failed(err, KindUnavailable, "%s", what)
 }
+
+// Unanswered is the error of a request that somebody took and did not answer in time, while the
+// bus itself was available.
+type Unanswered struct{ Err error }
+
+// Error implements error.
+func (u Unanswered) Error() string { return u.Err.Error() }
+
+// Unwrap returns the error with the kind.
+func (u Unanswered) Unwrap() error { return u.Err }
