@@ -10,6 +10,8 @@ TOOL     := $(GO) tool -modfile=go.tool.mod
 FUZZTIME ?= 5000x
 ARGS     ?=
 RACE     ?=
+# This test waits for ten minutes, so the fuzzing runs beside it.
+OUTAGE   := TestLongSigningGoesOnAfterANeighbourWasAwayForTenMinutes
 
 .PHONY: help
 help: ## Show this list
@@ -53,8 +55,9 @@ test: ## Run the tests, in random order; RACE=1 adds the race detector
 .PHONY: test-long
 test-long: ## Run the long tests (build tag long), then every fuzz target for FUZZTIME
 	@.ci/setup long
-	$(GO) test -tags long -shuffle=on -timeout 75m -run '^TestLong' ./...
-	GO="$(GO)" .ci/fuzz $(FUZZTIME)
+	$(GO) test -tags long -shuffle=on -timeout 75m -run '^TestLong' -skip $(OUTAGE) ./...
+	GO="$(GO)" nice .ci/fuzz $(FUZZTIME) & \
+		status=0; $(GO) test -tags long -timeout 30m -run $(OUTAGE) ./cmd || status=$$?; wait $$! && exit $$status
 
 .PHONY: bench
 bench: ## Measure: benchmarks, then the load tests (build tag bench)

@@ -13,7 +13,7 @@ import (
 )
 
 // Whoever requests indexes says how long they are.
-func TestLongListingsAreNotAllRemembered(t *testing.T) {
+func TestLargeListingsAreNotAllRemembered(t *testing.T) {
 	t.Parallel()
 	packages := make([]evidencetest.Package, mostPackages/3+1)
 	for i := range packages {
