@@ -10,5 +10,10 @@ func TestPrintedJSONHasTheMembersOfAReleasedVersion(t *testing.T) {
 	t.Parallel()
 	wiretest.WantAnswers(t, "../testdata/released/*/printed.txt",
 		wiretest.Full[releaseDocument](), wiretest.Full[submitDocument](), wiretest.Full[waitDocument](), wiretest.Full[verifyDocument](),
-		wiretest.Full[logVerifyDocument](), wiretest.Full[monitorDocument](), wiretest.Full[versionDocument]())
+		wiretest.Full[logVerifyDocument](), wiretest.Full[monitorDocument](), wiretest.Full[versionDocument](), wiretest.Full[approvalDocument](),
+		wiretest.Full[evidenceDocument](), wiretest.Full[anchorDocument](), wiretest.Full[complaintDocument](), wiretest.Full[votesDocument](),
+		wiretest.Full[explanation](), wiretest.Full[filesDocument](), wiretest.Full[importDocument](), wiretest.Full[indexResult](),
+		wiretest.Full[planDocument](), wiretest.Full[installedDocument](), wiretest.Full[keyDocument](), wiretest.Full[listDocument](),
+		wiretest.Full[switchDocument](), wiretest.Full[policyCheckDocument](), wiretest.Full[editDocument](), wiretest.Full[verifiedFiles](),
+		wiretest.Full[withdrawDocument]())
 }

@@ -12,7 +12,7 @@ import (
 )
 
 // Full returns a value whose exported fields are all set, at any depth. Lists
-// have one item.
+// and maps have one item.
 func Full[T any]() T {
 	var value T
 	fill(reflect.ValueOf(&value).Elem())
@@ -33,6 +33,14 @@ func fill(v reflect.Value) {
 		v.SetInt(1)
 	case reflect.Uint64, reflect.Uint8:
 		v.SetUint(1)
+	case reflect.Float64:
+		v.SetFloat(1)
+	case reflect.Map:
+		key, item := reflect.New(v.Type().Key()).Elem(), reflect.New(v.Type().Elem()).Elem()
+		fill(key)
+		fill(item)
+		v.Set(reflect.MakeMap(v.Type()))
+		v.SetMapIndex(key, item)
 	case reflect.Pointer:
 		v.Set(reflect.New(v.Type().Elem()))
 		fill(v.Elem())
