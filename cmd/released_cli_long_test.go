@@ -10,6 +10,7 @@ import (
 )
 
 func TestLongEveryCommandAndFlagOfAReleasedVersionIsAccepted(t *testing.T) {
+	t.Parallel()
 	bin := t.TempDir()
 	buildPrograms(t, bin)
 	eachReleased(t, func(t *testing.T, then released) {

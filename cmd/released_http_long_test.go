@@ -19,6 +19,7 @@ import (
 )
 
 func TestLongTheDashboardAnswersAsThatOfAReleasedVersion(t *testing.T) {
+	t.Parallel()
 	eachReleased(t, func(t *testing.T, then released) {
 		dsn := then.restore(t, boxtest.Postgres(t))
 		if err := migrate(dsn); err != nil {

@@ -17,11 +17,18 @@ import (
 )
 
 func TestLongAnInstallationOfAReleasedVersionGoesOn(t *testing.T) {
+	t.Parallel()
+	today := t.TempDir()
+	buildPrograms(t, today)
 	eachReleased(t, func(t *testing.T, then released) {
-		u := upgrade(t, then)
+		u := upgrade(t, then, today)
 		u.renew(t)
 		n := u.submitNext(t, 1)
 		u.wantSigned(t, n)
+		if !then.first() {
+			u.wantRepositoriesContinued(t)
+			u.wantImportContinued(t)
+		}
 		u.wantFound(t, then, n)
 	})
 }
@@ -104,7 +111,14 @@ func (u *upgraded) renew(t *testing.T) {
 		"[[certificate]]\nfile = %q\nkey = \"next\"\n", u.path("signer/next.asc")))
 	u.signer.kill(t) // it starts again with them
 
-	previous, err := attest.ParseEnvelope(bytes.TrimSpace(u.read(t, "policy-2.json")))
+	u.submitPolicy(t, "policy-2.json", fingerprint, "--key", "ada/admin.pem", "--key", "grace/admin.pem")
+}
+
+// submitPolicy submits the policy that follows the one in a file. It is in force from
+// now on, with the first suite alone, whose files another certificate signs.
+func (u *upgraded) submitPolicy(t *testing.T, file, fingerprint string, keys ...string) {
+	t.Helper()
+	previous, err := attest.ParseEnvelope(bytes.TrimSpace(u.read(t, file)))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -117,17 +131,23 @@ func (u *upgraded) renew(t *testing.T) {
 	for i := range p.Rebuilders {
 		p.Rebuilders[i].ValidFrom, p.Rebuilders[i].ValidUntil = p.Issued, p.Expires
 	}
+	for i := range p.Archives {
+		p.Archives[i].URLs = []string{"http://" + u.now(thenArchive)}
+	}
 	p.Suites, p.Publishers[0].Suites = p.Suites[:1], []string{p.Suites[0].Name}
-	p.Suites[0].Certificates[0].Fingerprint = fingerprint
-	p.Suites[0].Deadline = 120 // seconds: the sources of one release are gone, and nobody shall wait long for them
+	suite := &p.Suites[0]
+	suite.Certificates[0].Fingerprint = fingerprint
+	suite.Deadline = 120 // seconds: the sources of one release are gone, and nobody shall wait long for them
+	for i := range suite.Indexes {
+		suite.Indexes[i].Rule = attest.IndexNew // only this rule tells an exemption that has ended from none
+	}
 	text, err := p.YAML()
 	if err != nil {
 		t.Fatal(err)
 	}
-	u.write(t, "policy-3.yaml", text)
-	u.reprosign(t, "policy", "sign", "policy-3.yaml", "--previous", "policy-2.json",
-		"--key", "ada/admin.pem", "--key", "grace/admin.pem", "--out", "policy-3.json")
-	u.reprosign(t, "submit", "--policy", "policy-3.json")
+	u.write(t, "next-policy.yaml", text)
+	u.reprosign(t, append([]string{"policy", "sign", "next-policy.yaml", "--previous", file, "--out", "next-policy.json"}, keys...)...)
+	u.reprosign(t, "submit", "--policy", "next-policy.json")
 }
 
 // next is one more release, of one file.

@@ -13,6 +13,7 @@ import (
 )
 
 func TestLongSettingsOfAReleasedVersionMeanWhatTheyDid(t *testing.T) {
+	t.Parallel()
 	bin := t.TempDir()
 	buildPrograms(t, bin)
 	eachReleased(t, func(t *testing.T, then released) {

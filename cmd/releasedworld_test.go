@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -31,12 +32,40 @@ type storedRelease struct {
 	votes                  []string // as they are shown, by the rebuilder's name
 }
 
-// eachReleased runs a test on what each released version stored.
+// eachReleased runs a test on what each released version stored, in parallel.
 func eachReleased(t *testing.T, test func(t *testing.T, then released)) {
 	t.Helper()
+	runOn(t, allReleased(t), test)
+}
+
+// eachLaterReleased is [eachReleased] without the first version.
+func eachLaterReleased(t *testing.T, test func(t *testing.T, then released)) {
+	t.Helper()
+	runOn(t, slices.DeleteFunc(allReleased(t), released.first), test)
+}
+
+// first reports whether this is the first version, which had no init, no
+// repository indexes and no import.
+func (r released) first() bool { return filepath.Base(r.dir) == "39ce7ac" }
+
+func runOn(t *testing.T, versions []released, test func(t *testing.T, then released)) {
+	t.Helper()
+	if len(versions) == 0 {
+		t.Fatal("no released version")
+	}
+	for _, then := range versions {
+		t.Run(filepath.Base(then.dir), func(t *testing.T) {
+			t.Parallel()
+			test(t, then)
+		})
+	}
+}
+
+func allReleased(t *testing.T) (all []released) {
+	t.Helper()
 	lists, err := filepath.Glob("testdata/released/*/releases.txt")
-	if err != nil || len(lists) == 0 {
-		t.Fatalf("no released version: %v", err)
+	if err != nil {
+		t.Fatal(err)
 	}
 	for _, list := range lists {
 		then := released{dir: filepath.Dir(list)}
@@ -48,13 +77,19 @@ func eachReleased(t *testing.T, test func(t *testing.T, then released)) {
 			}
 			then.releases = append(then.releases, storedRelease{id, words[1], words[2], words[3], words[4:]})
 		}
-		t.Run(filepath.Base(then.dir), func(t *testing.T) { test(t, then) })
+		all = append(all, then)
 	}
+	return all
 }
 
 func (r released) read(t *testing.T, name string) []byte {
 	t.Helper()
-	data, err := os.ReadFile(filepath.Join(r.dir, name))
+	return contentOf(t, r.dir, name)
+}
+
+func contentOf(t *testing.T, dir, name string) []byte {
+	t.Helper()
+	data, err := os.ReadFile(filepath.Join(dir, name))
 	if err != nil {
 		t.Fatal(err)
 	}

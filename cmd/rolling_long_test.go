@@ -31,12 +31,14 @@ var rollingOrders = map[string][]string{
 }
 
 func TestLongAnInstallationIsUpgradedOneProcessAfterTheOther(t *testing.T) {
+	t.Parallel()
 	today := t.TempDir()
 	buildPrograms(t, today)
 	eachReleased(t, func(t *testing.T, then released) {
 		before := then.build(t)
 		for name, order := range rollingOrders {
 			t.Run(name, func(t *testing.T) {
+				t.Parallel()
 				r := startReleased(t, then, before, today)
 				r.renew(t)
 				r.upgrade(t, then, order)
@@ -142,7 +144,7 @@ func (r *rolling) install(t *testing.T, program, name string) {
 }
 
 // upgrade replaces one program after the other. Before each a release is
-// submitted, and signed afterwards.
+// submitted, and signed afterwards. Then the repositories get their next indexes.
 func (r *rolling) upgrade(t *testing.T, then released, order []string) {
 	t.Helper()
 	stored := rows(t, r.postgres, signedTables)
@@ -151,11 +153,17 @@ func (r *rolling) upgrade(t *testing.T, then released, order []string) {
 		r.awaitReady(t, name)
 		starts[name] = u.started()
 	}
+	if !then.first() {
+		r.publish(t, "--remove", "driver 1.0-1") // its exemption has ended
+	}
 	var all []next
 	for _, name := range order {
 		n := r.submitNext(t, len(all)+1)
 		r.replace(t, name)
 		r.wantSigned(t, n)
+		if !then.first() {
+			r.publish(t, [][]string{{"spare 1.0-1"}, {"--remove", "spare 1.0-1"}}[len(all)%2]...)
+		}
 		r.wantNoAlarm(t)
 		all = append(all, n)
 	}
@@ -180,14 +188,7 @@ func (r *rolling) replace(t *testing.T, name string) {
 	if u == nil {
 		return // it does not run all the time
 	}
-	before := u.started()
-	u.terminate(t)
-	again(t, func() error {
-		if u.started() == before {
-			return fmt.Errorf("%s has not ended", name)
-		}
-		return nil
-	})
+	u.restart(t)
 	r.awaitReady(t, name)
 }
 
@@ -209,6 +210,19 @@ func (u *unit) started() int {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	return u.starts
+}
+
+// restart ends the process and waits until the next one is started.
+func (u *unit) restart(t *testing.T) {
+	t.Helper()
+	before := u.started()
+	u.terminate(t)
+	again(t, func() error {
+		if u.started() == before {
+			return fmt.Errorf("%s has not ended", u.name)
+		}
+		return nil
+	})
 }
 
 // terminate asks the process to end.

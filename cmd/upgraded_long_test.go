@@ -5,8 +5,10 @@ package cmd_test
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"net/http"
 	"os"
 	"os/exec"
@@ -28,6 +30,7 @@ import (
 // running on it.
 type upgraded struct {
 	dir      string
+	settings string // of the publisher
 	url      string // of the dashboard
 	signer   *unit
 	now      func(then string) string // the address that a process has for the one it had
@@ -36,19 +39,12 @@ type upgraded struct {
 
 const promisesFile = "state/signer/promises.jsonl"
 
-// upgrade lays out what a released version stored and starts today's programs on it.
-func upgrade(t *testing.T, then released) *upgraded {
+// upgrade lays out what a released version stored and starts the programs in
+// the directory today on it.
+func upgrade(t *testing.T, then released, today string) *upgraded {
 	t.Helper()
 	u := lay(t, then)
-	buildPrograms(t, u.path("bin"))
-	postgres, err := box.StartPostgres(t.Context(), box.PostgresOptions{Dir: u.path("state/coordinator/postgresql")})
-	if err != nil {
-		t.Fatal(err)
-	}
-	then.restore(t, postgres)
-	if err := postgres.Stop(); err != nil {
-		t.Fatal(err)
-	}
+	u.prepare(t, then, today)
 
 	start := func(name, program string) *unit {
 		return startUnit(t, u.dir, name, program, "--config", u.path(name+"/config.toml"))
@@ -65,14 +61,42 @@ func upgrade(t *testing.T, then released) *upgraded {
 	return u
 }
 
+// prepare installs today's programs, and puts the database where a coordinator keeps its own.
+func (u *upgraded) prepare(t *testing.T, then released, today string) {
+	t.Helper()
+	if err := os.Symlink(today, u.path("bin")); err != nil {
+		t.Fatal(err)
+	}
+	postgres, err := box.StartPostgres(t.Context(), box.PostgresOptions{Dir: u.path("state/coordinator/postgresql")})
+	if err != nil {
+		t.Fatal(err)
+	}
+	then.restore(t, postgres)
+	if err := postgres.Stop(); err != nil {
+		t.Fatal(err)
+	}
+}
+
 // Addresses in the settings of then.
 const (
-	thenHSM = "127.0.0.1:28443"
-	thenBus = "127.0.0.1:28422"
+	thenHSM     = "127.0.0.1:28443"
+	thenBus     = "127.0.0.1:28422"
+	thenArchive = "127.0.0.1:28481"
 )
 
-// lay lays out the files that a released version stored.
+// lay lays out the installation with three rebuilders.
 func lay(t *testing.T, then released) *upgraded {
+	t.Helper()
+	u := layState(t, then, "publisher/config.toml")
+	// What was built then is published long since; the agents clear their spools.
+	if err := os.CopyFS(u.path("published"), os.DirFS(u.path("alpha/spool"))); err != nil {
+		t.Fatal(err)
+	}
+	return u
+}
+
+// layState lays out the files that a released version stored.
+func layState(t *testing.T, then released, settings string) *upgraded {
 	t.Helper()
 	// Not t.TempDir: builds and PostgreSQL run as other users and must pass
 	// through, which the archive's own mode of the directory lets them.
@@ -82,11 +106,7 @@ func lay(t *testing.T, then released) *upgraded {
 	}
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
 	then.unpack(t, "state.tar.gz", dir)
-	u := &upgraded{dir: dir}
-	// What was built then is published long since; the agents clear their spools.
-	if err := os.CopyFS(u.path("published"), os.DirFS(u.path("alpha/spool"))); err != nil {
-		t.Fatal(err)
-	}
+	u := &upgraded{dir: dir, settings: settings}
 	u.now, u.promised = u.place(t), u.read(t, promisesFile)
 	return u
 }
@@ -106,12 +126,7 @@ func (u *upgraded) place(t *testing.T) (now func(then string) string) {
 		}
 		return addresses[then]
 	}
-	files, err := filepath.Glob(u.path("*/*.toml"))
-	if err != nil || len(files) == 0 {
-		t.Fatalf("no settings: %v", err)
-	}
-	for _, file := range files {
-		name := strings.TrimPrefix(file, u.dir+"/")
+	for _, name := range u.find(t, "*.toml", "*/*.toml") {
 		text := strings.NewReplacer("@DIR@", u.dir, "@GO@", goCommand).Replace(string(u.read(t, name)))
 		u.write(t, name, []byte(regexp.MustCompile(`127\.0\.0\.1:\d+`).ReplaceAllStringFunc(text, now)))
 	}
@@ -120,13 +135,25 @@ func (u *upgraded) place(t *testing.T) (now func(then string) string) {
 
 func (u *upgraded) path(name string) string { return filepath.Join(u.dir, name) }
 
+// find returns the names of the files that match the patterns. There must be one.
+func (u *upgraded) find(t *testing.T, patterns ...string) (names []string) {
+	t.Helper()
+	for _, pattern := range patterns {
+		found, err := fs.Glob(os.DirFS(u.dir), pattern)
+		if err != nil {
+			t.Fatal(err)
+		}
+		names = append(names, found...)
+	}
+	if len(names) == 0 {
+		t.Fatalf("no file matches %q", patterns)
+	}
+	return names
+}
+
 func (u *upgraded) read(t *testing.T, name string) []byte {
 	t.Helper()
-	data, err := os.ReadFile(u.path(name))
-	if err != nil {
-		t.Fatal(err)
-	}
-	return data
+	return contentOf(t, u.dir, name)
 }
 
 func (u *upgraded) write(t *testing.T, name string, data []byte) {
@@ -151,11 +178,22 @@ func again(t *testing.T, step func() error) {
 	}
 }
 
-// types runs a program in the installation's directory and returns what it
-// printed. Nobody there to answer is no failure: processes are on their way up.
+// From reprosign help exit-codes.
+const (
+	statusRefused     = 3
+	statusUnreachable = 5
+)
+
+// types runs a program in the installation's directory and returns what it printed.
 func (u *upgraded) types(t *testing.T, program string, args ...string) string {
 	t.Helper()
-	const unreachable = 5 // reprosign help exit-codes
+	return u.typesFor(t, 0, program, args...)
+}
+
+// typesFor is [upgraded.types] for a program that must end with this status. Nobody
+// there to answer is no failure: processes are on their way up.
+func (u *upgraded) typesFor(t *testing.T, status int, program string, args ...string) string {
+	t.Helper()
 	var out, told bytes.Buffer
 	again(t, func() error {
 		out.Reset()
@@ -163,10 +201,11 @@ func (u *upgraded) types(t *testing.T, program string, args ...string) string {
 		cmd := exec.CommandContext(t.Context(), u.path("bin/"+program), args...)
 		cmd.Dir, cmd.Env, cmd.Stdout, cmd.Stderr = u.dir, []string{"HOME=" + u.dir}, &out, &told
 		err := cmd.Run()
-		if err != nil {
-			err = fmt.Errorf("%s %s: %w\n%s%s", program, strings.Join(args, " "), err, &out, &told)
+		if cmd.ProcessState.ExitCode() == status {
+			return nil
 		}
-		if err != nil && cmd.ProcessState.ExitCode() != unreachable {
+		err = errors.Join(fmt.Errorf("%s %s, want status %d:\n%s%s", program, strings.Join(args, " "), status, &out, &told), err)
+		if cmd.ProcessState.ExitCode() != statusUnreachable {
 			t.Fatal(err)
 		}
 		return err
@@ -177,7 +216,7 @@ func (u *upgraded) types(t *testing.T, program string, args ...string) string {
 // reprosign runs the publisher's command with the settings that he had.
 func (u *upgraded) reprosign(t *testing.T, args ...string) string {
 	t.Helper()
-	return u.types(t, "reprosign", append(args, "--config", "publisher/config.toml")...)
+	return u.types(t, "reprosign", append(args, "--config", u.settings)...)
 }
 
 // get gets something from the dashboard.
