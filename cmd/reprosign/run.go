@@ -56,8 +56,8 @@ func (a *app) root() (*cobra.Command, error) {
 		Long: `Submit, follow and verify releases that are signed by quorum.
 
 Settings are read from a file, then from REPROSIGN_ variables, then from flags; the last one counts. The file is
---config, or $XDG_CONFIG_HOME/reprosign/config.toml, or /etc/reprosign/config.toml. The setting url in the table
-[nats], for example, is the variable REPROSIGN_NATS_URL and the flag --nats-url.`,
+--config, or $REPROSIGN_CONFIG, or $XDG_CONFIG_HOME/reprosign/config.toml, or /etc/reprosign/config.toml. The
+setting url in the table [nats], for example, is the variable REPROSIGN_NATS_URL and the flag --nats-url.`,
 		SilenceErrors: true,
 		SilenceUsage:  true,
 		Args:          program.NoArguments,

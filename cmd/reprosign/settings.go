@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -79,8 +80,8 @@ func (a *app) loadSettings() error {
 // configFile returns the file that was named, or the first of the usual ones
 // that is there.
 func (a *app) configFile() (string, error) {
-	if a.config != "" {
-		return a.config, nil
+	if named := cmp.Or(a.config, a.variable(config.FileVariable)); named != "" {
+		return named, nil
 	}
 	var places []string
 	if dir := a.variable("XDG_CONFIG_HOME"); filepath.IsAbs(dir) {

@@ -13,6 +13,10 @@ import (
 	"github.com/spf13/pflag"
 )
 
+// FileVariable names the configuration file of the command reprosign. It is no setting, and
+// programs with settings of their own ignore it.
+const FileVariable = prefix + "CONFIG"
+
 const (
 	// prefix of the environment variables that are settings.
 	prefix = "REPROSIGN_"
@@ -116,7 +120,7 @@ func loadFile(path string, into any) error {
 func loadEnvironment(environ []string, settings []setting) error {
 	for _, variable := range environ {
 		name, value, _ := strings.Cut(variable, "=")
-		if !strings.HasPrefix(name, prefix) {
+		if !strings.HasPrefix(name, prefix) || name == FileVariable {
 			continue
 		}
 		i := slices.IndexFunc(settings, func(s setting) bool { return s.variable() == name })
