@@ -4,16 +4,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"time"
 
 	"github.com/go-json-experiment/json"
-	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/micro"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/internal/retry"
 )
 
 const (
@@ -101,20 +100,15 @@ func (c *Conn) Status(ctx context.Context, q StatusRequest) (StatusReply, error)
 	if q.WaitFor == "" {
 		return c.statusOnce(ctx, q)
 	}
-	var over <-chan time.Time
-	end := time.Time{}
+	var end time.Time
 	if q.WaitSeconds > 0 {
-		d := time.Duration(q.WaitSeconds) * time.Second
-		end = time.Now().Add(d)
-		timer := time.NewTimer(d)
-		defer timer.Stop()
-		over = timer.C
+		end = time.Now().Add(time.Duration(q.WaitSeconds) * time.Second)
 	}
 	pauses := newPauses()
 	for {
 		q.WaitSeconds = questionWait
 		if !end.IsZero() {
-			q.WaitSeconds = min(questionWait, max(0, int(time.Until(end)/time.Second)))
+			q.WaitSeconds = min(questionWait, max(0, int(math.Ceil(time.Until(end).Seconds()))))
 		}
 		r, err := c.statusOnce(ctx, q)
 		switch {
@@ -124,10 +118,8 @@ func (c *Conn) Status(ctx context.Context, q StatusRequest) (StatusReply, error)
 		case q.WaitSeconds == questionWait:
 			pauses.Reset() // the coordinator did the waiting
 		}
-		select {
-		case <-over:
+		if !end.IsZero() && !time.Now().Before(end) {
 			return r, err
-		default:
 		}
 		if pauses.Wait(ctx) != nil {
 			return r, c.explain(ctx, ctx.Err(), "waiting for a release to be %s", q.WaitFor)
@@ -184,8 +176,8 @@ func orProblem(err error, problem *Error) error {
 	return err
 }
 
-// ask sends a request and reads the answer.
-func ask[R, Q any](ctx context.Context, c *Conn, subject string, patience time.Duration, q Q) (R, error) {
+// askOnce sends a request and reads the answer.
+func askOnce[R, Q any](ctx context.Context, c *Conn, subject string, patience time.Duration, q Q) (R, error) {
 	var reply R
 	question, err := encode(q, MaxMessage)
 	if err != nil {
@@ -212,15 +204,4 @@ func ask[R, Q any](ctx context.Context, c *Conn, subject string, patience time.D
 		return reply, c.explain(ctx, err, "reading the answer of %s", subject)
 	}
 	return reply, nil
-}
-
-// request sends a question, and again while nobody was there to receive it and the
-// caller's patience lasts.
-func (c *Conn) request(ctx context.Context, subject string, question []byte) (*nats.Msg, error) {
-	for begun := time.Now(); ; {
-		m, err := c.nc.RequestWithContext(ctx, subject, question)
-		if !errors.Is(err, nats.ErrNoResponders) || time.Since(begun) >= c.patient || retry.Sleep(ctx, reconnectWait) != nil {
-			return m, err
-		}
-	}
 }

@@ -41,9 +41,12 @@ type Config struct {
 	Logger   *slog.Logger // nil discards
 	Once     bool         // a server that is away is an error at once
 
-	// Patience is how long a question is repeated while nobody is there to answer it, as
-	// happens for a moment after the server was restarted. With 0 it is an error at once.
+	// Patience is how long a question is repeated while it cannot be answered, as happens for a
+	// moment after the server was restarted. With 0 that is an error at once; see also [Conn.RepeatUntil].
 	Patience time.Duration
+	// Waiting, if not nil, is told why a question is repeated, or an index is not signed yet. It
+	// may be called concurrently, and again with the same reason.
+	Waiting func(reason string)
 }
 
 // Conn is a party's connection. It reconnects for ever; calls made meanwhile
@@ -52,7 +55,7 @@ type Config struct {
 type Conn struct {
 	id      Identity
 	log     *slog.Logger
-	patient time.Duration // see Config.Patience
+	repeats repeats
 	nc      *nats.Conn
 	js      jetstream.JetStream
 	denials denials
@@ -78,7 +81,7 @@ func Connect(ctx context.Context, cfg Config) (*Conn, error) {
 	c := &Conn{
 		id:      cfg.Identity,
 		log:     cfg.Logger,
-		patient: cfg.Patience,
+		repeats: repeats{patience: cfg.Patience, waiting: cfg.Waiting, lost: make(chan struct{})},
 		metrics: newMetrics(),
 		closed:  make(chan struct{}),
 	}
@@ -131,6 +134,7 @@ func (c *Conn) options() []nats.Option {
 		nats.ErrorHandler(c.asyncError),
 		nats.DisconnectErrHandler(func(_ *nats.Conn, err error) {
 			c.metrics.connected.Set(0)
+			c.repeats.disconnected()
 			if err != nil {
 				c.log.Warn("nats connection lost", slog.Any("error", err))
 			}
@@ -162,12 +166,13 @@ func (c *Conn) dial(ctx context.Context, cfg Config, public string, options []na
 		if cfg.Once || !away(err) {
 			return failed(err, KindUnavailable, "connecting to NATS at %s", addresses)
 		}
+		c.repeats.tell(fmt.Sprintf("connecting to NATS at %s: %v", addresses, err))
 		if !waiting {
 			c.log.WarnContext(ctx, "nats is away, waiting for it", slog.String("url", addresses), slog.Any("error", err))
 			waiting = true
 		}
 		if retry.Sleep(ctx, reconnectWait) != nil {
-			return failed(context.Cause(ctx), KindUnavailable, "connecting to NATS at %s", addresses)
+			return failed(context.Cause(ctx), KindUnavailable, "connecting to NATS at %s: %v", addresses, err)
 		}
 	}
 }

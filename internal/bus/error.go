@@ -46,6 +46,14 @@ func KindOf(err error) Kind {
 	return KindInternal
 }
 
+// Answered reports whether an error is the answer of the other side. If not, it arose here or
+// in the NATS server, and says nothing about the question.
+func Answered(err error) bool {
+	var answer *Error
+	var own *failure
+	return errors.As(err, &answer) && !errors.As(err, &own)
+}
+
 // failure is an Error that arose on this side, with its cause.
 type failure struct {
 	as    *Error

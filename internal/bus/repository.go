@@ -150,12 +150,14 @@ func (c *Conn) CheckIndex(ctx context.Context, publisher string, q IndexSubmissi
 	return *r.Index, nil
 }
 
-// AwaitIndex asks for a requested index until it is signed or refused, or ctx ends.
-// A coordinator that is away for a while does not end the waiting.
+// AwaitIndex asks for a requested index until it is signed or refused, or ctx ends. It tells
+// [Config.Waiting] what the index waits for. A coordinator that is away for a while does not
+// end the waiting.
 func (c *Conn) AwaitIndex(ctx context.Context, request attest.Digest) (IndexStatus, error) {
 	pauses := newPauses()
-	for {
-		r, err := c.statusOnce(ctx, StatusRequest{Index: request, WaitSeconds: questionWait})
+	// The reason may change between two questions, so the first one after a change is short.
+	for wait, reason := 1, ""; ; {
+		r, err := c.statusOnce(ctx, StatusRequest{Index: request, WaitSeconds: wait})
 		switch {
 		case KindOf(err) == KindUnavailable && ctx.Err() == nil:
 			if pauses.Wait(ctx) != nil {
@@ -166,10 +168,13 @@ func (c *Conn) AwaitIndex(ctx context.Context, request attest.Digest) (IndexStat
 			return IndexStatus{}, err
 		case r.Index == nil:
 			return IndexStatus{}, Errorf(KindInternal, "coordinator answered without the index's status")
-		}
-		pauses.Reset()
-		if r.Index.State != IndexWaiting {
+		case r.Index.State != IndexWaiting:
 			return *r.Index, nil
 		}
+		pauses.Reset()
+		if wait = min(2*wait, questionWait); r.Index.Reason != reason {
+			wait, reason = 1, r.Index.Reason
+		}
+		c.repeats.tell(reason)
 	}
 }

@@ -1,0 +1,110 @@
+package bus
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/nats-io/nats.go"
+
+	"github.com/reprosign/reprosign/internal/retry"
+)
+
+// errLost says that a question or its answer was lost with the connection.
+var errLost = errors.New("the connection to NATS was lost")
+
+// repeats says for how long questions are repeated. Every question of the API may be asked twice.
+type repeats struct {
+	patience time.Duration       // see Config.Patience
+	waiting  func(reason string) // see Config.Waiting
+
+	mu    sync.Mutex
+	until time.Time     // see Conn.RepeatUntil
+	lost  chan struct{} // closed when the connection is lost the next time
+}
+
+// RepeatUntil has questions repeated up to a time while they cannot be answered: the
+// connection is lost, nobody answers, or the answer is to ask again later.
+func (c *Conn) RepeatUntil(deadline time.Time) {
+	c.repeats.mu.Lock()
+	defer c.repeats.mu.Unlock()
+	c.repeats.until = deadline
+}
+
+// left returns how much longer a question is repeated that was first asked at begun.
+func (r *repeats) left(begun time.Time) time.Duration {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return max(r.patience-time.Since(begun), time.Until(r.until))
+}
+
+// wanted reports whether the caller has set a time for which questions are repeated.
+func (r *repeats) wanted() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.patience > 0 || !r.until.IsZero()
+}
+
+func (r *repeats) tell(reason string) {
+	if r.waiting != nil {
+		r.waiting(reason)
+	}
+}
+
+// disconnected ends the questions that are under way.
+func (r *repeats) disconnected() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	close(r.lost)
+	r.lost = make(chan struct{})
+}
+
+func (r *repeats) nextLoss() <-chan struct{} {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.lost
+}
+
+// ask sends a request and reads the answer, and again while there may be one later. timeout
+// bounds one attempt.
+func ask[R, Q any](ctx context.Context, c *Conn, subject string, timeout time.Duration, q Q) (R, error) {
+	pauses := newPauses()
+	for begun := time.Now(); ; {
+		reply, err := askOnce[R](ctx, c, subject, timeout, q)
+		kind, left := KindOf(err), c.repeats.left(begun)
+		if kind != KindUnavailable && kind != KindNotReady || left <= 0 || ctx.Err() != nil || c.nc.IsClosed() {
+			return reply, err
+		}
+		c.repeats.tell(err.Error())
+		if retry.Sleep(ctx, min(pauses.Next(), left)) != nil {
+			return reply, err
+		}
+	}
+}
+
+// request sends a question and waits for the answer. NATS keeps a question until it is connected
+// again, but loses one that is under way, and would let the caller wait for its whole time-out.
+func (c *Conn) request(ctx context.Context, subject string, question []byte) (*nats.Msg, error) {
+	lost := c.repeats.nextLoss()
+	if !c.nc.IsConnected() {
+		if c.repeats.wanted() { // the caller tells the reason, and keeps to its time
+			return nil, errLost
+		}
+		return c.nc.RequestWithContext(ctx, subject, question)
+	}
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	go func() {
+		select {
+		case <-lost:
+			cancel(errLost)
+		case <-ctx.Done():
+		}
+	}()
+	m, err := c.nc.RequestWithContext(ctx, subject, question)
+	if err != nil && errors.Is(context.Cause(ctx), errLost) {
+		return nil, errLost
+	}
+	return m, err
+}
