@@ -11,6 +11,7 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/logkey"
 	"github.com/reprosign/reprosign/internal/program"
+	"github.com/reprosign/reprosign/internal/publisher"
 	"github.com/reprosign/reprosign/monitor"
 )
 
@@ -76,11 +77,17 @@ func exitCode(err error) int {
 		return f.code
 	case errors.As(err, &wrong):
 		return exitUsage
+	case errors.Is(err, publisher.ErrPending):
+		return exitTimeout
+	case errors.Is(err, publisher.ErrRefused):
+		return exitRefused
+	case errors.Is(err, publisher.ErrNoIndex):
+		return exitDenied
 	case errors.Is(err, evidence.ErrNotVerified), errors.Is(err, monitor.ErrNotVerified):
 		return exitUnverified
 	case errors.Is(err, monitor.ErrUnreachable):
 		return exitUnreachable
-	case errors.Is(err, logkey.ErrInput), errors.Is(err, logkey.ErrSameKey):
+	case errors.Is(err, logkey.ErrInput), errors.Is(err, logkey.ErrSameKey), errors.Is(err, publisher.ErrInput):
 		return exitUsage
 	case errors.Is(err, logkey.ErrTimeout):
 		return exitTimeout
@@ -126,7 +133,7 @@ func exitCodesTopic() *cobra.Command {
   2    wrong usage or configuration
   3    the release will not be signed: it is in conflict, was withdrawn, or expired and has no attempt left.
        The same command again does not help: fix what the reason names, then use reprosign retry.
-       For index and publish: the index does not meet its suite's rule
+       For index and publish: the index is refused, for example because it does not meet its suite's rule
   4    denied: your keys, the policy or a quota do not permit it
   5    coordinator or log unreachable
   6    evidence or log does not verify

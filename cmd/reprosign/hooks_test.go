@@ -12,10 +12,11 @@ import (
 
 	"github.com/reprosign/reprosign/attest/coverage"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/publisher"
 )
 
 // tool runs a program with the publisher's settings; hooks find reprosign in the PATH.
-func (p *publisher) tool(t *testing.T, name string, args ...string) (string, error) {
+func (p *press) tool(t *testing.T, name string, args ...string) (string, error) {
 	t.Helper()
 	cmd := exec.CommandContext(t.Context(), name, args...)
 	cmd.Dir, cmd.Env = p.dir, append(append(os.Environ(), "LC_ALL=C", "HOME="+p.dir), p.environ...)
@@ -26,7 +27,7 @@ func (p *publisher) tool(t *testing.T, name string, args ...string) (string, err
 	return string(out), err
 }
 
-func (p *publisher) mustTool(t *testing.T, name string, args ...string) {
+func (p *press) mustTool(t *testing.T, name string, args ...string) {
 	t.Helper()
 	if out, err := p.tool(t, name, args...); err != nil {
 		t.Fatalf("%s %s: %v:\n%s", filepath.Base(name), strings.Join(args, " "), err, out)
@@ -43,7 +44,7 @@ func hook(t *testing.T, name string) string {
 }
 
 // deb builds a package in the publisher's directory.
-func (p *publisher) deb(t *testing.T, name string) string {
+func (p *press) deb(t *testing.T, name string) string {
 	t.Helper()
 	write(t, filepath.Join(p.dir, name, "DEBIAN/control"), fmt.Appendf(nil,
 		"Package: %s\nVersion: 1\nArchitecture: amd64\nSection: misc\nPriority: optional\nMaintainer: A Person <person@example.org>\nDescription: %[1]s\n", name), nil)
@@ -52,13 +53,12 @@ func (p *publisher) deb(t *testing.T, name string) string {
 }
 
 // signedSuite checks an apt suite with its evidence, and what it lists.
-func (p *publisher) signedSuite(t *testing.T, suite string, names ...string) {
+func (p *press) signedSuite(t *testing.T, suite string, names ...string) {
 	t.Helper()
 	in := func(name string) string { return filepath.Join(suite, name) }
 	p.run(t, exitOK, "verify", in("InRelease"), in("InRelease.evidence.json"), "--signature", in("Release.gpg"))
 	p.run(t, exitOK, "verify", in("Release"), in("InRelease.evidence.json"))
-	x, err := readIndex(in("Release"))
-	if err != nil {
+	if _, err := publisher.ReadIndex(in("Release")); err != nil {
 		t.Fatal(err)
 	}
 	list := string(read(t, in("main/binary-amd64/Packages")))
@@ -67,8 +67,8 @@ func (p *publisher) signedSuite(t *testing.T, suite string, names ...string) {
 			t.Errorf("%s is not listed:\n%s", name, list)
 		}
 	}
-	if n := strings.Count(list, "Package: "); n != len(names) || len(x.files) < 2 {
-		t.Errorf("%d packages listed, want %q, in %d files", n, names, len(x.files)-1)
+	if n := strings.Count(list, "Package: "); n != len(names) {
+		t.Errorf("%d packages listed, want %q", n, names)
 	}
 }
 
@@ -140,20 +140,20 @@ func pacmanPackage(t *testing.T, dir, source, name string) string {
 func TestPacmanHooks(t *testing.T) {
 	t.Parallel()
 	p := newPublisher(t, policy.IndexPacman)
-	dir := filepath.Join(p.dir, "core/os/x86_64")
+	dir := filepath.Join(p.dir, "main/os/x86_64")
 	one, other := pacmanPackage(t, dir, "plain", "sesame-1:2.3-1-x86_64"), pacmanPackage(t, dir, "other-name", "sesame-doc-1:2.3-1-any")
-	database := filepath.Join(dir, "core.db.tar.gz")
+	database := filepath.Join(dir, "main.db.tar.gz")
 	for _, file := range []string{one, other} {
 		write(t, file+".sig", []byte("a signature, which repo-add copies into the database"), nil)
 	}
 	p.mustTool(t, "repo-add", database, one) // as it was before there was a quorum
 	lists := func(want string) {
 		t.Helper()
-		p.run(t, exitOK, "verify", filepath.Join(dir, "core.db"), database+".evidence.json", "--signature", filepath.Join(dir, "core.db.sig"))
+		p.run(t, exitOK, "verify", filepath.Join(dir, "main.db"), database+".evidence.json", "--signature", filepath.Join(dir, "main.db.sig"))
 		if _, err := coverage.ReadPacman(bytes.NewReader(read(t, database))); err != nil {
 			t.Errorf("a signer refuses the database: %v", err)
 		}
-		out, err := p.tool(t, "tar", "-tf", filepath.Join(dir, "core.db"), "--wildcards", "*/desc")
+		out, err := p.tool(t, "tar", "-tf", filepath.Join(dir, "main.db"), "--wildcards", "*/desc")
 		if err != nil || strings.Join(strings.Fields(out), " ") != want {
 			t.Errorf("%v, the database lists %s, want %s", err, out, want)
 		}
@@ -165,7 +165,7 @@ func TestPacmanHooks(t *testing.T) {
 
 	// As db-update calls them.
 	functions := fmt.Sprintf("FTP_BASE=%s DBEXT=.db.tar.gz; . %s; ", p.dir, hook(t, "db-functions"))
-	p.mustTool(t, "bash", "-ec", functions+`arch_repo_add core x86_64 "$@"`, "db-update", other)
+	p.mustTool(t, "bash", "-ec", functions+`arch_repo_add main x86_64 "$@"`, "db-update", other)
 	lists("sesame-1:2.3-1/desc sesame-doc-1:2.3-1/desc")
 	built := filepath.Join(p.dir, p.world.first.Artifacts[0].Name)
 	write(t, built, p.world.first.Files[0], nil)

@@ -22,6 +22,7 @@ func (r *importRun) room(ctx context.Context, next string) error {
 			return err
 		}
 		if len(r.waiting) >= r.open {
+			r.waitingFor(fmt.Sprintf("%s open, as many as --open allows", count(r.open, "release")))
 			if err := retry.Sleep(ctx, importLook); err != nil {
 				return err
 			}

@@ -161,18 +161,18 @@ func (s *indexSigner) status(q bus.StatusRequest) bus.StatusReply {
 	return reply
 }
 
-// publisher runs the command as the publisher of a repository, whose files are in dir.
-type publisher struct {
+// press runs the command as the publisher of a repository, whose files are in dir.
+type press struct {
 	*coordinator
 
 	dir     string
 	environ []string
 }
 
-func newPublisher(t *testing.T, format policy.IndexFormat) *publisher {
+func newPublisher(t *testing.T, format policy.IndexFormat) *press {
 	t.Helper()
 	w := newWorldWith(t, evidencetest.Options{Index: format})
-	p := &publisher{coordinator: startCoordinator(t, w), dir: t.TempDir()}
+	p := &press{coordinator: startCoordinator(t, w), dir: t.TempDir()}
 	p.signing.t = t
 	home := t.TempDir()
 	if err := config.WriteSecretFile(filepath.Join(home, "seed"), w.seeds["publisher"]); err != nil {
@@ -213,7 +213,7 @@ func read(t testing.TB, path string) []byte {
 }
 
 // run runs the command and returns what it prints.
-func (p *publisher) run(t *testing.T, status int, args ...string) string {
+func (p *press) run(t *testing.T, status int, args ...string) string {
 	t.Helper()
 	var out bytes.Buffer
 	if got := run(t.Context(), args, nil, &out, &out, p.environ); got != status {
@@ -224,7 +224,7 @@ func (p *publisher) run(t *testing.T, status int, args ...string) string {
 
 // release writes a small repository, whose lists end so, and returns the path of its
 // Release file. One list is longer than a piece.
-func (p *publisher) release(t *testing.T, ending string) string {
+func (p *press) release(t *testing.T, ending string) string {
 	t.Helper()
 	var packages bytes.Buffer
 	for i := range 4000 {
@@ -310,7 +310,7 @@ func TestIndexSignWritesBesideARelease(t *testing.T) {
 func TestIndexSignWritesBesideADatabase(t *testing.T) {
 	t.Parallel()
 	p := newPublisher(t, policy.IndexPacman)
-	database := filepath.Join(p.dir, "core.db.tar")
+	database := filepath.Join(p.dir, "main.db.tar")
 	write(t, database, make([]byte, 1024), nil)
 	p.run(t, exitOK, "index", "sign", database)
 	p.run(t, exitOK, "verify", database, database+".evidence.json", "--signature", database+".sig")
@@ -356,34 +356,6 @@ func TestIndexSignWaitsForPackages(t *testing.T) {
 	}
 	p.signing.refuse(2, "new.deb: not decided") // the next answer refuses, the one after it does not
 	p.run(t, exitOK, "index", "sign", release, "--wait")
-}
-
-func TestIndexNameComesFromThePolicyOrFlags(t *testing.T) {
-	t.Parallel()
-	index := func(name string, publishers ...string) policy.Index {
-		return policy.Index{Name: name, Format: policy.IndexApt, Publishers: publishers}
-	}
-	p := &policy.Version{Policy: policy.Policy{Suites: []policy.Suite{
-		{Name: "stable", Indexes: []policy.Index{index("main", "press"), index("extra", "other")}},
-		{Name: "testing", Indexes: []policy.Index{index("main", "press", "other")}},
-	}}}
-	file := &repositoryIndex{path: "core.db.tar.gz", format: policy.IndexApt}
-	for _, c := range []struct{ publisher, suite, index, want string }{
-		{"press", "", "", "any of 2 indexes"},
-		{"press", "testing", "", "testing main"},
-		{"press", "testing", "extra", "not in the policy"},
-		{"other", "", "extra", "stable extra"},
-		{"nobody", "", "", "nobody may request"},
-	} {
-		s, x, err := indexName{c.suite, c.index}.find(p, c.publisher, file)
-		got := fmt.Sprint(err)
-		if err == nil {
-			got = s.Name + " " + x.Name
-		}
-		if !strings.Contains(got, c.want) {
-			t.Errorf("%+v: %s", c, got)
-		}
-	}
 }
 
 func TestWaitTakesTheListedPackagesOfAnIndex(t *testing.T) {

@@ -2,13 +2,13 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/publisher"
 )
 
 // indexResult is the verdict on an index, for programs.
@@ -30,7 +30,7 @@ type indexResult struct {
 }
 
 func (a *app) indexCheckCommand() *cobra.Command {
-	var name indexName
+	var s indexSigning
 	var output string
 	cmd := &cobra.Command{
 		Use:   "check FILE",
@@ -39,62 +39,27 @@ func (a *app) indexCheckCommand() *cobra.Command {
 not, and why. FILE is a Release file or a pacman database. The lists that a Release file names must be there too.
 Nothing is decided or signed.
 
-The exit status is 0 if the index meets its suite's rule, and 3 if it does not.`,
+The exit status is that of reprosign index sign: 0 if the index would be signed, and 3 if it would be refused.`,
 		Example: `  reprosign index check dists/bookworm/Release
   reprosign index check core.db.tar.gz --suite core --index core -o json`,
 		Args: cobra.ExactArgs(1),
 		RunE: a.do(func(ctx context.Context, args []string) error {
-			if err := oneOf("output", output, "text", "json"); err != nil {
-				return err
-			}
-			conn, err := a.connect(ctx)
-			if err != nil {
-				return err
-			}
-			defer conn.Close()
-			x, err := a.askAbout(ctx, conn, args[0], name)
-			if err != nil {
-				return err
-			}
-			verdict, err := x.check(ctx)
-			if err != nil {
-				return err
-			}
-			if err := a.printIndex(x.document(verdict), output); err != nil {
-				return err
-			}
-			return x.refused(verdict)
+			return a.withIndex(ctx, args[0], s, output, (*publisher.Client).Check)
 		}),
 	}
-	name.flags(cmd)
+	s.nameFlags(cmd)
+	durationFlag(cmd, &s.timeout, "timeout", time.Minute, "how long to try again while a server cannot answer")
 	outputFlag(cmd, &output, "text", "json")
 	a.takes(cmd, append(connection, "key", "trust")...)
 	return cmd
 }
 
-// check returns what the signer makes of the index.
-func (x *askedIndex) check(ctx context.Context) (*bus.IndexVerdict, error) {
-	reply, err := x.submit(ctx, func(q bus.IndexSubmission) (bus.IndexSubmitted, error) { return x.conn.CheckIndex(ctx, x.publisher, q) })
-	if err == nil && reply.Verdict == nil {
-		err = errors.New("the coordinator answered without a verdict")
-	}
-	return reply.Verdict, err
-}
-
-// refused returns the error that a verdict means, if it is one.
-func (x *askedIndex) refused(v *bus.IndexVerdict) error {
-	if v.Refused == 0 {
-		return nil
-	}
-	return hinted(&failure{code: exitRefused, cause: fmt.Errorf("%s does not meet rule %s: %s must not be listed", x.title(), v.Rule, count(v.Refused, "package"))},
-		"remove them, wait until they are decided, or have the admins exempt them: reprosign index exempt")
-}
-
-func (x *askedIndex) document(v *bus.IndexVerdict) indexResult {
+func indexResultOf(r *publisher.Result) indexResult {
 	d := indexResult{
-		Schema: "reprosign/index/v1", Suite: x.suite.Name, Index: x.rules.Name,
-		SHA256: x.files[0].SHA256, Request: x.submission.Request.Digest(), Problems: []string{}, Uncovered: []string{},
+		Schema: "reprosign/index/v1", Suite: r.Suite, Index: r.Index, SHA256: r.SHA256, Request: r.Request,
+		Problems: []string{}, Uncovered: []string{}, Written: r.Written,
 	}
+	v := r.Verdict
 	if v == nil {
 		return d
 	}
@@ -109,10 +74,17 @@ func (x *askedIndex) document(v *bus.IndexVerdict) indexResult {
 }
 
 // printIndex prints the verdict: the counts, then a line for each package that nothing
-// covers, those that must not be listed first.
-func (a *app) printIndex(d indexResult, output string) error {
+// covers, those that must not be listed first. Without a result it prints nothing.
+func (a *app) printIndex(r *publisher.Result, output string) error {
+	if r == nil {
+		return nil
+	}
+	d := indexResultOf(r)
 	if output == "json" {
 		return a.printJSON(d)
+	}
+	if r.Verdict == nil {
+		return nil
 	}
 	a.print("%s of suite %s: %d of %s covered, %d exempt, %d listed before; rule: %s",
 		d.Index, d.Suite, d.Covered, count(d.Packages, "package"), d.Exempt, d.Kept, d.Rule)

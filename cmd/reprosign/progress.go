@@ -27,6 +27,9 @@ func (a *app) newProgress(all int) *progress {
 			p.width = width
 		}
 	}
+	a.reasons.mu.Lock()
+	defer a.reasons.mu.Unlock()
+	a.reasons.line = p
 	return p
 }
 

@@ -40,23 +40,3 @@ func TestPublishSwapsInWhatWasSigned(t *testing.T) {
 		t.Errorf("after the change it lists\n%s", got)
 	}
 }
-
-func TestPublishTellsFormatsApart(t *testing.T) {
-	t.Parallel()
-	for _, c := range []struct {
-		files []string
-		want  policy.IndexFormat
-		err   string
-	}{
-		{[]string{"a.deb"}, policy.IndexApt, ""},
-		{[]string{"a.pkg.tar.zst"}, policy.IndexPacman, ""},
-		{nil, policy.IndexPacman, ""},
-		{[]string{"a.deb", "b.pkg.tar.zst"}, "", "in two repositories"},
-		{[]string{"a.rpm"}, "", "a.rpm is no package that can be published"},
-	} {
-		got, err := (&publication{dir: t.TempDir(), files: c.files}).format()
-		if got != c.want || (err != nil) != (c.err != "") || err != nil && !strings.Contains(err.Error(), c.err) {
-			t.Errorf("%q: %q, %v", c.files, got, err)
-		}
-	}
-}

@@ -9,6 +9,7 @@ import (
 	"github.com/go-json-experiment/json"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/publisher"
 	"github.com/reprosign/reprosign/rebuilder/backend"
 )
 
@@ -78,9 +79,9 @@ func sortSources(s []attest.Source) {
 // checkRecipe finds out here what every rebuilder would refuse. Back-ends that
 // this version does not know are for the rebuilders to judge. Sources without URL
 // must be among the files that are sent with the request.
-func checkRecipe(r attest.Request, sent ...sentFile) error {
+func checkRecipe(r attest.Request, sent ...publisher.File) error {
 	for _, s := range r.Recipe.Sources {
-		isSent := slices.ContainsFunc(sent, func(f sentFile) bool { return f.SHA256 == s.SHA256 })
+		isSent := slices.ContainsFunc(sent, func(f publisher.File) bool { return f.SHA256 == s.SHA256 })
 		if r.Recipe.Backend == "debian" && len(s.URLs) == 0 && !isSent {
 			return fmt.Errorf("recipe: source %q has no URL for rebuilders to get it from", s.Name)
 		}

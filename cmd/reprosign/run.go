@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -21,6 +22,9 @@ type app struct {
 	settings     settings
 	settingFlags *pflag.FlagSet
 	begun        bool // the arguments were understood
+
+	deadline time.Time // of --timeout; zero if the command does not wait
+	reasons  reasons
 }
 
 // run runs the command with what a process would be given, and returns its

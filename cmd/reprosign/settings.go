@@ -112,7 +112,8 @@ func (a *app) variable(name string) string {
 	return value
 }
 
-// connect connects to the bus as the party that the settings name.
+// connect connects to the bus as the party that the settings name. A server that is away is
+// tried again until the command's deadline, or for the patience in the settings.
 func (a *app) connect(ctx context.Context) (*bus.Conn, error) {
 	s := a.settings
 	var missing []error
@@ -129,11 +130,13 @@ func (a *app) connect(ctx context.Context) (*bus.Conn, error) {
 	}
 	c := bus.Config{
 		URL: s.NATS.URL, CAFile: s.NATS.CA, SeedFile: s.NATS.Seed, Once: true, Patience: time.Duration(s.NATS.Patience),
-		Identity: bus.Identity{Role: bus.Role(s.Role), Name: s.Name},
+		Identity: bus.Identity{Role: bus.Role(s.Role), Name: s.Name}, Waiting: a.waitingFor,
 	}
 	conn, err := bus.Connect(ctx, c)
-	if patience := time.Duration(s.NATS.Patience); bus.KindOf(err) == bus.KindUnavailable && patience > 0 {
-		a.warn("%v; trying again for %v", err, patience)
+	if patience := max(c.Patience, time.Until(a.deadline)); bus.KindOf(err) == bus.KindUnavailable && patience > 0 {
+		if a.deadline.IsZero() {
+			a.warn("%v; trying again for %v", err, patience)
+		}
 		within, cancel := context.WithTimeout(ctx, patience)
 		defer cancel()
 		c.Once = false
@@ -142,5 +145,9 @@ func (a *app) connect(ctx context.Context) (*bus.Conn, error) {
 	if bus.KindOf(err) == bus.KindUnavailable {
 		return nil, hinted(err, "nothing was changed; is %s the bus, and is it running", s.NATS.URL)
 	}
-	return conn, err
+	if err != nil {
+		return nil, err
+	}
+	conn.RepeatUntil(a.deadline)
+	return conn, nil
 }

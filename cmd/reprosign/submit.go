@@ -167,7 +167,7 @@ func (a *app) submitOne(ctx context.Context, conn *bus.Conn, key attest.SigningK
 	if err != nil {
 		return submitted{}, err
 	}
-	reply, err := a.submitWithFiles(ctx, conn, bus.SubmitRequest{Request: sealed, Claim: w.claim}, w.files)
+	reply, err := a.sender(conn).Submit(ctx, bus.SubmitRequest{Request: sealed, Claim: w.claim}, w.files)
 	return submitted{sealed, reply, w.try}, err
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/archive"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/publisher"
 )
 
 // archiveOptions say how the archives are read that the suite may build with.
@@ -246,10 +247,10 @@ func (a *app) addEnvironment(ctx context.Context, conn *bus.Conn, s submission, 
 }
 
 // sentFiles are files of a build environment as the coordinators get them.
-func sentFiles(files []archive.File) []sentFile {
-	out := make([]sentFile, len(files))
+func sentFiles(files []archive.File) []publisher.File {
+	out := make([]publisher.File, len(files))
 	for i, f := range files {
-		out[i] = sentFile{bus.RepositoryFile{SHA256: f.SHA256, Size: f.Size}, f.Path}
+		out[i] = publisher.File{RepositoryFile: bus.RepositoryFile{SHA256: f.SHA256, Size: f.Size}, Path: f.Path}
 	}
 	return out
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/archive"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/publisher"
 )
 
 // pacmanKeyring is where Arch Linux and others install the keys of their packagers.
@@ -82,7 +83,7 @@ func wantedOfPacman(key attest.SigningKey, like attest.Request, plan archive.Pac
 		return w, usagef("%s %s was built on %s, not on %s: give --arch %[3]s", plan.Source, plan.Version, built, w.request.Architecture)
 	}
 	for _, f := range plan.Files {
-		w.files = append(w.files, sentFile{bus.RepositoryFile{SHA256: f.SHA256, Size: f.Size}, f.Path})
+		w.files = append(w.files, publisher.File{RepositoryFile: bus.RepositoryFile{SHA256: f.SHA256, Size: f.Size}, Path: f.Path})
 	}
 	s := submission{claim: plan.Published}
 	if w.claim, err = s.makeClaim(key, w.request); err != nil {

@@ -8,6 +8,7 @@ import (
 	"github.com/reprosign/reprosign/internal/archive"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/config"
+	"github.com/reprosign/reprosign/internal/publisher"
 )
 
 // publisherKey returns the key that requests are signed with.
@@ -25,8 +26,8 @@ func (a *app) publisherKey() (attest.SigningKey, error) {
 type wantedRelease struct {
 	request attest.Request
 	claim   *attest.Claim
-	files   []sentFile  // that agents need and get from no URL
-	try     archive.Try // zero unless other ways to build may follow
+	files   []publisher.File // that agents need and get from no URL
+	try     archive.Try      // zero unless other ways to build may follow
 }
 
 // described returns the release that a recipe or a .dsc describes.

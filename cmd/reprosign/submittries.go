@@ -71,11 +71,12 @@ func (t tries) exhaust(ctx context.Context, w *waiting, all []submitted) error {
 	end := time.Now().Add(w.timeout)
 	deadline, cancel := context.WithDeadline(ctx, end)
 	defer cancel()
+	t.conn.RepeatUntil(end)
 	shown := t.newProgress(0)
 	for i := range all {
 		for all[i].try.Name != "" {
 			t.hint("waiting for the builds of release %v; if this is interrupted, run the command again", all[i].reply.Release)
-			f := follower{conn: t.conn, waiting: *w, target: all[i].target(), shown: shown}
+			f := follower{app: t.app, conn: t.conn, waiting: *w, target: all[i].target(), shown: shown}
 			err := f.settle(ctx, deadline)
 			shown.clear()
 			if err != nil {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -20,6 +21,9 @@ const (
 	// askAgain is the least pause before asking again for what is not known yet; up
 	// to as much again is added, so that many that wait do not ask at once.
 	askAgain = 2 * time.Second
+	// longestQuestion bounds how late a changed reason is shown, in seconds: a coordinator
+	// answers early only when the release has reached the state.
+	longestQuestion = 3
 	// followedAtOnce bounds the releases that are followed at one time; a coordinator
 	// lets some 2,000 questions wait, everybody's together.
 	followedAtOnce = 128
@@ -69,6 +73,7 @@ $GITHUB_STEP_SUMMARY. For the exit status see reprosign help exit-codes.`,
 				return err
 			}
 			defer conn.Close()
+			w.timeout = time.Until(a.deadline)
 			return a.wait(ctx, conn, w, targets)
 		}),
 	}
@@ -96,9 +101,7 @@ func (a *app) prepareWait(w *waiting) error {
 	if w.output == "github" && a.variable("GITHUB_OUTPUT") == "" {
 		return usagef("-o github needs the variable GITHUB_OUTPUT, which the runner sets")
 	}
-	if w.timeout < 0 {
-		w.timeout = longWait
-	}
+	a.waitAtMost(&w.timeout)
 	if w.until != "signed" && a.settings.Trust == "" {
 		return nil
 	}
@@ -107,17 +110,26 @@ func (a *app) prepareWait(w *waiting) error {
 	return err
 }
 
+// waitAtMost sets the deadline of the command. It replaces a negative time-out by what that means.
+func (a *app) waitAtMost(timeout *time.Duration) {
+	if *timeout < 0 {
+		*timeout = longWait
+	}
+	a.deadline = time.Now().Add(*timeout)
+}
+
 // wait waits for all targets and prints the results.
 func (a *app) wait(ctx context.Context, conn *bus.Conn, w waiting, targets []target) error {
 	deadline, cancel := context.WithTimeoutCause(ctx, w.timeout, errTimeout)
 	defer cancel()
+	conn.RepeatUntil(time.Now().Add(w.timeout))
 	shown := a.newProgress(len(targets))
 	results := make([]waitResult, len(targets))
 	var all errgroup.Group
 	all.SetLimit(followedAtOnce)
 	for i, t := range targets {
 		all.Go(func() error {
-			f := follower{conn: conn, waiting: w, target: t, shown: shown}
+			f := follower{app: a, conn: conn, waiting: w, target: t, shown: shown}
 			results[i] = f.follow(ctx, deadline)
 			shown.done()
 			return nil
@@ -135,6 +147,7 @@ var errTimeout = errors.New("still pending")
 type follower struct {
 	waiting
 
+	app    *app
 	conn   *bus.Conn
 	target target
 	shown  *progress
@@ -175,23 +188,21 @@ func (f *follower) settle(ctx, deadline context.Context) error {
 func (f *follower) find(ctx, deadline context.Context) error {
 	for {
 		r, err := f.target.lookUp(ctx, f.conn)
-		if err == nil && r.Newest != r.Release {
-			f.see(r)
-			return f.ask(ctx, bus.StatusRequest{Request: r.Request})
-		}
 		if err == nil {
-			f.see(r)
+			f.last = r
+			if r.Newest != r.Release {
+				return f.ask(ctx, bus.StatusRequest{Request: r.Request})
+			}
 			return nil
 		}
-		if !errors.Is(err, errUnknown) && bus.KindOf(err) != bus.KindUnavailable {
+		if !errors.Is(err, errUnknown) {
 			return err
 		}
-		f.shown.show(f.target.given + ": not known yet, or not decided")
+		if deadline.Err() == nil {
+			f.tell("not known yet, or not decided")
+		}
 		if pause(deadline) != nil {
-			if errors.Is(err, errUnknown) {
-				return timedOut("%w", err)
-			}
-			return err
+			return timedOut("%w", err)
 		}
 	}
 }
@@ -204,16 +215,10 @@ func (f *follower) await(ctx, deadline context.Context) error {
 	if left <= 0 || deadline.Err() != nil {
 		return timedOut("%s is %s: %s", documentOf(f.last).title(), f.last.State, f.last.Reason)
 	}
-	err := f.ask(ctx, bus.StatusRequest{
-		Request: f.last.Request, WaitFor: f.until, WaitSeconds: min(bus.MaxWait, max(1, int(left/time.Second))),
+	f.tell(strings.TrimSuffix(fmt.Sprintf("%s, attempt %d: %s", f.last.State, f.last.Attempt, f.last.Reason), ": "))
+	return f.ask(ctx, bus.StatusRequest{
+		Request: f.last.Request, WaitFor: f.until, WaitSeconds: min(longestQuestion, max(1, int(left/time.Second))),
 	})
-	if bus.KindOf(err) == bus.KindUnavailable && ctx.Err() == nil {
-		f.shown.show(f.target.given + ": coordinator away")
-		if pause(deadline) == nil {
-			return nil
-		}
-	}
-	return err
 }
 
 // ask asks for the newest attempt at the same request.
@@ -225,13 +230,14 @@ func (f *follower) ask(ctx context.Context, q bus.StatusRequest) error {
 	if reply.Release == nil || reply.Release.Request != f.last.Request {
 		return errors.New("the coordinator answered about another request")
 	}
-	f.see(reply.Release)
+	f.last = reply.Release
 	return nil
 }
 
-func (f *follower) see(r *bus.ReleaseStatus) {
-	f.last = r
-	f.shown.show(fmt.Sprintf("%s: %s, attempt %d: %s", f.target.given, r.State, r.Attempt, r.Reason))
+// tell says why the target is waited for.
+func (f *follower) tell(reason string) {
+	f.app.waitingOn(f.target.given, reason)
+	f.shown.show("waiting for " + f.target.given)
 }
 
 // settled reports whether the newest attempt reached the state, or never will.

@@ -1,15 +1,14 @@
 package main
 
 import (
-	"bytes"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
 
 	"github.com/reprosign/reprosign/attest/repoindex"
+	"github.com/reprosign/reprosign/internal/publisher"
 	"github.com/reprosign/reprosign/rebuilder/backend"
 )
 
@@ -74,7 +73,7 @@ func isIndexName(name string) bool { return name == "Release" || strings.Contain
 
 // listedIn returns the packages of a repository index, by their digests.
 func listedIn(path string) ([]target, error) {
-	x, err := readIndex(path)
+	x, err := publisher.ReadIndex(path)
 	if err != nil {
 		return nil, err
 	}
@@ -87,28 +86,8 @@ func listedIn(path string) ([]target, error) {
 		}
 		return nil
 	}
-	if x.release == nil {
-		err = repoindex.ReadPacman(bytes.NewReader(x.data), take)
-	} else {
-		err = x.release.Read(x.open, func(string) bool { return true }, take)
-	}
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", path, err)
-	}
-	return targets, nil
-}
-
-// open opens a list that the Release file names.
-func (x *repositoryIndex) open(f repoindex.File) (io.ReadCloser, error) {
-	if f.Size == 0 {
-		return io.NopCloser(strings.NewReader("")), nil
-	}
-	path, err := x.find(f)
-	if err != nil {
+	if err := x.Packages(take); err != nil {
 		return nil, err
 	}
-	if path == "" {
-		return nil, repoindex.ErrMissing
-	}
-	return openRegular(path)
+	return targets, nil
 }

@@ -37,16 +37,36 @@ type apt struct {
 func (a apt) pool() string { return "pool/" + a.suite }
 func (a apt) kind() string { return packaging.Deb }
 
+func (a apt) index() string { return "Release" }
+
+func (a apt) compare(x, y string) int { return packaging.CompareVersions(x, y) }
+
+func (a apt) fileName(d packaging.Description) (stem, ending string) {
+	_, version, epoch := strings.Cut(d.Version, ":")
+	if !epoch {
+		version = d.Version
+	}
+	return d.Name + "_" + version + "_" + d.Architecture, ".deb"
+}
+
 func (a apt) links() map[string]string { return map[string]string{"dists/" + a.suite: ""} }
 
 // ownFields are what the index says of a file, and the package cannot.
 var ownFields = []string{"filename", "size", "md5sum", "sha1", "sha256", "sha512"}
 
+// namingFields identify a package. dpkg reads their names in any case, but not every client does.
+var namingFields = []string{"Package", "Version", "Architecture", "Source"}
+
 func (a apt) list(file string, size int64, sha256 attest.Digest, d packaging.Description, fields deb822.Paragraph) listed {
 	entry := slices.DeleteFunc(slices.Clone(fields), func(f deb822.Field) bool { return slices.Contains(ownFields, strings.ToLower(f.Name)) })
+	for i, f := range entry {
+		if j := slices.IndexFunc(namingFields, func(name string) bool { return strings.EqualFold(name, f.Name) }); j >= 0 {
+			entry[i].Name = namingFields[j]
+		}
+	}
 	entry = append(entry, deb822.Field{Name: "Filename", Value: file},
 		deb822.Field{Name: "Size", Value: strconv.FormatInt(size, 10)}, deb822.Field{Name: "SHA256", Value: sha256.String()})
-	return listed{d.Name, d.Architecture, file, paragraph(entry)}
+	return listed{name: d.Name, architecture: d.Architecture, version: d.Version, file: file, text: paragraph(entry)}
 }
 
 // paragraph writes fields as control files have them, and an empty line.
@@ -80,7 +100,9 @@ func (a apt) read(dir string) (packages []listed, date, until time.Time, err err
 			if err != nil {
 				return nil, date, until, fmt.Errorf("%s: %w", l.Name, err)
 			}
-			packages = append(packages, listed{p.Get("Package"), p.Get("Architecture"), p.Get("Filename"), paragraph(p)})
+			packages = append(packages, listed{
+				name: p.Get("Package"), architecture: p.Get("Architecture"), version: p.Get("Version"), file: p.Get("Filename"), text: paragraph(p),
+			})
 		}
 	}
 	slices.SortFunc(packages, compareListed)
@@ -95,7 +117,7 @@ func readRelease(dir string) (*repoindex.Release, error) {
 	return repoindex.ParseRelease(text)
 }
 
-func (a apt) write(dir string, packages []listed, date, until time.Time) (string, error) {
+func (a apt) write(dir string, packages []listed, date, until time.Time, _ func(string) string) error {
 	lists := map[string][]byte{packaging.Independent: nil} // by architecture
 	for _, p := range packages {
 		lists[p.architecture] = append(lists[p.architecture], p.text...)
@@ -107,32 +129,47 @@ func (a apt) write(dir string, packages []listed, date, until time.Time) (string
 		fmt.Fprintf(&release, "Valid-Until: %s\n", until.UTC().Format(releaseTime))
 	}
 	fmt.Fprintf(&release, "Acquire-By-Hash: yes\nArchitectures: %s\nComponents: main\nSHA256:\n", strings.Join(architectures, " "))
-	if err := a.forget(dir); err != nil {
-		return "", err
-	}
 	var files []durable.File
 	for _, architecture := range architectures {
 		place := "main/binary-" + architecture + "/"
 		byHash := filepath.Join(dir, place, "by-hash")
 		if err := os.MkdirAll(byHash, directoryMode); err != nil {
-			return "", err
+			return err
 		}
 		if err := os.Symlink("../../../../lists", filepath.Join(byHash, "SHA256")); err != nil {
-			return "", err
+			return err
 		}
 		packed, err := gzipped(lists[architecture])
 		if err != nil {
-			return "", err
+			return err
 		}
 		for _, f := range []durable.File{{Path: "Packages", Data: lists[architecture]}, {Path: "Packages.gz", Data: packed}} {
-			digest := fmt.Sprintf("%x", sha256.Sum256(f.Data))
-			fmt.Fprintf(&release, " %s %d %s\n", digest, len(f.Data), place+f.Path)
-			files = append(files, durable.File{Path: filepath.Join(dir, place, f.Path), Data: f.Data, Mode: fileMode},
-				durable.File{Path: filepath.Join(a.lists, digest), Data: f.Data, Mode: fileMode})
+			fmt.Fprintf(&release, " %x %d %s\n", sha256.Sum256(f.Data), len(f.Data), place+f.Path)
+			files = append(files, durable.File{Path: filepath.Join(dir, place, f.Path), Data: f.Data, Mode: fileMode})
 		}
 	}
-	index := filepath.Join(dir, "Release")
-	return index, durable.ReplaceAll(append(files, durable.File{Path: index, Data: release.Bytes(), Mode: fileMode})...)
+	return durable.ReplaceAll(append(files, durable.File{Path: filepath.Join(dir, a.index()), Data: release.Bytes(), Mode: fileMode})...)
+}
+
+// prepare stores the lists by their digests.
+func (a apt) prepare(dir string) error {
+	if err := a.forget(dir); err != nil {
+		return err
+	}
+	release, err := readRelease(dir)
+	if err != nil {
+		return err
+	}
+	for _, f := range release.Files {
+		data, err := os.ReadFile(filepath.Join(dir, filepath.FromSlash(f.Name)))
+		if err == nil {
+			err = durable.Replace(filepath.Join(a.lists, f.SHA256.String()), data, fileMode)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 const releaseTime = "Mon, 02 Jan 2006 15:04:05 UTC"
@@ -152,7 +189,7 @@ func (a apt) forget(next string) error {
 		return err
 	}
 	for _, f := range release.Files {
-		if err := os.Chtimes(filepath.Join(a.lists, f.SHA256.String()), now, now); err != nil {
+		if err := os.Chtimes(filepath.Join(a.lists, f.SHA256.String()), now, now); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
 	}

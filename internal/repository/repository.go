@@ -4,21 +4,22 @@
 // Publish replaces the old index, together with its signatures, by a single rename. Clients
 // therefore never see an index with the signature of another one.
 //
+// An index that is given to the signer counts even if this process ends. So [Repository.Keep]
+// stores it with its packages, and whoever opens the repository next publishes or discards it.
+//
 // The same packages and the same date give the same index. It lists one version of each
 // package, the one that was added last.
 package repository
 
 import (
 	"cmp"
-	"crypto/sha256"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
 	"strconv"
+	"strings"
 	"syscall"
 	"time"
 
@@ -35,7 +36,13 @@ var ErrInUse = errors.New("the repository is being written by another process")
 const (
 	directoryMode = 0o755
 	fileMode      = 0o644
-	current       = "current" // link to the newest index, in the directory of indexes
+)
+
+// Names in the directory of indexes, besides their numbers.
+const (
+	current = "current" // link to the newest index
+	draft   = "draft"   // changes that nobody else knows of
+	pending = "pending" // the draft, once its index may be with the signer
 )
 
 // Repository is one index of a repository with its packages.
@@ -45,23 +52,25 @@ type Repository struct {
 	format  format
 	lock    *os.File
 
-	packages []listed
-	date     time.Time // of the current index; zero if there is none
-	until    time.Time // end of its validity, zero if it has none
-	written  int       // number of the index that was written and is not published
-	changed  bool
-	given    []string // files that were to be added
-	added    []string // those that were not in the repository before
-	replaced []string // files that added ones took the place of
-	removed  []string // files to remove
+	packages   []listed
+	date       time.Time // of the current index; zero if there is none
+	until      time.Time // end of its validity, zero if it has none
+	changed    bool
+	given      []string // files that were to be added
+	replaced   []string // files that are not listed any more, and may still be removed
+	downgrades []Downgrade
+	change     change
+	kept       bool // the change is pending
 }
 
 // listed is a package as the index lists it.
 type listed struct {
 	name, architecture string // pacman lists one package of a name, whatever its architecture
+	version            string
 
-	file string // its path in the repository
-	text string // the entry in the index
+	file     string // its path in the repository
+	text     string // the entry in the index
+	contents string // the entry in pacman's files database; empty if it is not known yet
 }
 
 func compareListed(a, b listed) int {
@@ -73,12 +82,22 @@ type format interface {
 	// pool is the directory of the packages, and kind what they are.
 	pool() string
 	kind() string
+	// fileName returns the only name under which a decision can cover a package, without
+	// the ending, which begins with a dot.
+	fileName(d packaging.Description) (stem, ending string)
+	// compare orders versions as the clients do.
+	compare(a, b string) int
 	// list returns the entry for a file of the repository.
 	list(file string, size int64, sha256 attest.Digest, d packaging.Description, fields deb822.Paragraph) listed
+	// index is the name of the file that is signed.
+	index() string
 	// read returns what the index in a directory lists, and its times.
 	read(dir string) (packages []listed, date, until time.Time, err error)
-	// write writes the index with packages, which are sorted, into a directory.
-	write(dir string, packages []listed, date, until time.Time) (index string, err error)
+	// write writes the index with packages, which are sorted, into a directory. find returns
+	// where the file of a package is now.
+	write(dir string, packages []listed, date, until time.Time, find func(file string) string) error
+	// prepare stores what clients need outside the directory, before its index is published.
+	prepare(dir string) error
 	// links are what clients ask for, each with the file in the directory of the index.
 	links() map[string]string
 }
@@ -87,11 +106,10 @@ type format interface {
 // the name of the database for pacman. Only one process at a time can open a repository; for
 // others the error wraps [ErrInUse]. Call [Repository.Close] at the end.
 func Open(dir string, kind policy.IndexFormat, name string) (*Repository, error) {
-	r := &Repository{dir: dir, indexes: filepath.Join(dir, "."+name), format: pacman{name}}
-	if kind == policy.IndexApt {
-		r.indexes = filepath.Join(dir, "dists", "."+name)
-		r.format = apt{name, filepath.Join(r.indexes, "lists")}
+	if name != filepath.Base(name) || strings.HasPrefix(name, ".") {
+		return nil, fmt.Errorf("opening repository %s: %q cannot be the name of a file; the admins can give the index another published_as", dir, name)
 	}
+	r := locate(dir, kind, name)
 	if err := os.MkdirAll(r.indexes, directoryMode); err != nil {
 		return nil, fmt.Errorf("opening a repository: %w", err)
 	}
@@ -103,16 +121,34 @@ func Open(dir string, kind policy.IndexFormat, name string) (*Repository, error)
 	if err != nil {
 		return nil, fmt.Errorf("opening repository %s: %w", dir, err)
 	}
-	if err := r.read(); err != nil {
+	if err = r.read(); err == nil {
+		err = r.readPending()
+	}
+	if err != nil {
 		return nil, errors.Join(fmt.Errorf("opening repository %s: %w", dir, err), r.lock.Close())
 	}
 	return r, nil
 }
 
+func locate(dir string, kind policy.IndexFormat, name string) *Repository {
+	if kind == policy.IndexApt {
+		indexes := filepath.Join(dir, "dists", "."+name)
+		return &Repository{dir: dir, indexes: indexes, format: apt{name, filepath.Join(indexes, "lists")}}
+	}
+	return &Repository{dir: dir, indexes: filepath.Join(dir, "."+name), format: pacman{name}}
+}
+
+// in returns a path in the directory of indexes.
+func (r *Repository) in(names ...string) string {
+	return filepath.Join(r.indexes, filepath.Join(names...))
+}
+
+// read reads the published index, and forgets all changes.
 func (r *Repository) read() error {
+	*r = Repository{dir: r.dir, indexes: r.indexes, format: r.format, lock: r.lock}
 	for link := range r.format.links() {
 		if info, err := os.Lstat(filepath.Join(r.dir, link)); err == nil && info.Mode()&fs.ModeSymlink == 0 {
-			return fmt.Errorf("%s was not made by this program; choose another directory for the repository", link)
+			return fmt.Errorf("%s was not made by this program; move it away, or choose another directory for the repository", link)
 		}
 	}
 	dir := filepath.Join(r.indexes, current)
@@ -125,107 +161,18 @@ func (r *Repository) read() error {
 	return err
 }
 
-// Add copies a package into the repository, with its signature if there is one next to it,
-// and lists it in the index instead of other versions of the package.
-func (r *Repository) Add(path string) error {
-	if err := r.add(path); err != nil {
-		return fmt.Errorf("adding %s: %w", path, err)
-	}
-	return nil
-}
+// Current returns the path of the published index, which may not exist.
+func (r *Repository) Current() string { return r.in(current, r.format.index()) }
 
-func (r *Repository) add(path string) error {
-	f, err := os.Open(path)
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	h := sha256.New()
-	size, err := io.Copy(h, f)
-	if err != nil {
-		return err
-	}
-	d, fields, err := packaging.ReadFields(f, size, r.format.kind())
-	if err != nil {
-		return err
-	}
-	file := r.pooled(path)
-	p := r.format.list(file, size, attest.Digest(h.Sum(nil)), d, fields)
-	i, known := slices.BinarySearchFunc(r.packages, p, compareListed)
-	if known && r.packages[i].file != file && slices.Contains(r.given, r.packages[i].file) {
-		return fmt.Errorf("%s is added too, and only one version of %s can be listed", r.packages[i].file, p.name)
-	}
-	r.given = append(r.given, file)
-	if err := r.take(path, file); err != nil {
-		return err
-	}
-	if err := r.take(path+".sig", file+".sig"); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	switch {
-	case !known:
-		r.packages = slices.Insert(r.packages, i, p)
-	case r.packages[i] == p:
-		return nil
-	default:
-		r.replaced = append(r.replaced, r.packages[i].file)
-		r.packages[i] = p
-	}
-	r.changed = true
-	return nil
-}
+// Renew has [Repository.Write] write an index even if it lists the same packages.
+func (r *Repository) Renew() { r.changed = true }
 
-// pooled returns the path that a package file has in the repository.
-func (r *Repository) pooled(path string) string {
-	return filepath.ToSlash(filepath.Join(r.format.pool(), filepath.Base(path)))
-}
-
-// take copies a file into the repository. A name there stands for the same bytes for ever.
-func (r *Repository) take(from, name string) error {
-	data, err := os.Open(from)
-	if err != nil {
-		return err
+// Continue takes over the packages of the same index under another name, if that was published
+// later than this one.
+func (r *Repository) Continue(other *Repository) {
+	if other.date.After(r.date) {
+		r.packages, r.date, r.changed = other.packages, other.date, true
 	}
-	defer data.Close()
-	to := filepath.Join(r.dir, filepath.FromSlash(name))
-	old, err := os.Open(to)
-	if err == nil {
-		defer old.Close()
-		if !equal(data, old) {
-			return fmt.Errorf("%s is in the repository with other content; build the new content with a new version", name)
-		}
-		return nil
-	}
-	if !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	if err := os.MkdirAll(filepath.Dir(to), directoryMode); err != nil {
-		return err
-	}
-	r.added = append(r.added, name)
-	return durable.Copy(to, data, fileMode)
-}
-
-// equal reports whether two files have the same content.
-func equal(a, b io.Reader) bool {
-	ha, hb := sha256.New(), sha256.New()
-	_, err := io.Copy(ha, a)
-	_, other := io.Copy(hb, b)
-	return err == nil && other == nil && [32]byte(ha.Sum(nil)) == [32]byte(hb.Sum(nil))
-}
-
-// Remove removes a package from the index. [Repository.Publish] then deletes its file. Only
-// the file's name counts, not its directory.
-func (r *Repository) Remove(file string) error {
-	file = r.pooled(file)
-	if i := slices.IndexFunc(r.packages, func(p listed) bool { return p.file == file }); i >= 0 {
-		r.packages = slices.Delete(r.packages, i, i+1)
-	} else if !slices.Contains(r.replaced, file) {
-		return fmt.Errorf("removing %s: the repository does not list it", filepath.Base(file))
-	}
-	r.removed = append(r.removed, file, file+".sig")
-	r.changed = true
-	return nil
 }
 
 // NextDate returns the date for the next index: now, or one second after that of the last
@@ -240,120 +187,74 @@ func (r *Repository) NextDate(now time.Time) time.Time {
 
 // Write writes the new index and returns its path. Store the signatures in the same
 // directory. The path is empty if no new index is needed: the published one lists the same
-// packages, and at least half of its validity is left.
+// packages, has this validity, and at least half of it is left.
 //
 // validity is for apt only. Zero means that the index never expires.
 func (r *Repository) Write(date time.Time, validity time.Duration) (string, error) {
-	old := !r.until.IsZero() && date.After(r.date.Add(r.until.Sub(r.date)/2))
-	if !r.changed && !old {
-		return "", nil
-	}
-	last, _ := os.Readlink(filepath.Join(r.indexes, current)) // none is 0
-	number, _ := strconv.Atoi(last)
-	r.written = number + 1
 	var until time.Time
+	stale := !r.until.IsZero()
 	if validity > 0 {
 		until = date.Add(validity)
+		stale = !r.until.Equal(r.date.Add(validity)) || date.After(r.date.Add(validity/2))
 	}
-	dir := r.number(r.written)
+	if !r.changed && !stale {
+		return "", nil
+	}
+	r.change.Number = r.published() + 1
+	dir := r.number(r.change.Number)
 	err := os.RemoveAll(dir) // what a crash left
 	if err == nil {
 		err = os.MkdirAll(dir, directoryMode)
 	}
-	var index string
 	if err == nil {
-		index, err = r.format.write(dir, r.packages, date, until)
+		err = r.format.write(dir, r.packages, date, until, r.find)
 	}
 	if err != nil {
 		return "", fmt.Errorf("writing the index of %s: %w", r.dir, err)
 	}
-	return index, nil
+	r.change.Date = date
+	return filepath.Join(dir, r.format.index()), nil
 }
 
-func (r *Repository) number(n int) string { return filepath.Join(r.indexes, strconv.Itoa(n)) }
+func (r *Repository) number(n int) string { return r.in(strconv.Itoa(n)) }
 
-// Publish replaces the published index by the one that [Repository.Write] wrote, together
-// with all files in its directory. If Write returned no path, Publish keeps the index and
-// stores only added files, such as signatures.
-func (r *Repository) Publish() error {
-	if err := r.publish(); err != nil {
-		return fmt.Errorf("publishing the index of %s: %w", r.dir, err)
-	}
-	return nil
+// published returns the number of the published index, 0 if there is none.
+func (r *Repository) published() int {
+	target, _ := os.Readlink(r.in(current))
+	number, _ := strconv.Atoi(target)
+	return number
 }
 
-func (r *Repository) publish() error {
-	if r.written == 0 {
-		r.added = nil
-		return nil
-	}
-	if err := r.touch(); err != nil {
-		return err
-	}
-	if err := durable.ReplaceLink(filepath.Join(r.indexes, current), strconv.Itoa(r.written)); err != nil {
-		return err
-	}
-	published := r.written
-	r.written, r.added = 0, nil
-	home := filepath.Base(r.indexes)
-	for link, file := range r.format.links() {
-		path := filepath.Join(r.dir, link)
-		if _, err := os.Lstat(path); errors.Is(err, fs.ErrNotExist) {
-			if err := durable.ReplaceLink(path, filepath.Join(home, current, file)); err != nil {
-				return err
-			}
-		}
-	}
-	// Readers may still be in the index before this one, in none before that.
-	entries, err := os.ReadDir(r.indexes)
-	if err != nil {
-		return err
-	}
-	for _, e := range entries {
-		if n, err := strconv.Atoi(e.Name()); err == nil && n < published-1 {
-			if err := os.RemoveAll(r.number(n)); err != nil {
-				return err
-			}
-		}
-	}
-	for _, file := range r.removed {
-		if err := os.Remove(filepath.Join(r.dir, filepath.FromSlash(file))); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return err
-		}
-	}
-	return nil
-}
-
-// touch gives all that was written a time at least a second after that of the current
-// index. HTTP compares times in whole seconds: a client that has the current index
-// would be told that nothing has changed.
-func (r *Repository) touch() error {
-	at := time.Now()
-	if last, err := os.Stat(filepath.Join(r.indexes, current)); err == nil && at.Before(last.ModTime().Add(time.Second)) {
-		at = last.ModTime().Add(time.Second)
-	}
-	dir, err := os.OpenRoot(r.number(r.written))
-	if err != nil {
-		return err
-	}
-	defer dir.Close()
-	return fs.WalkDir(dir.FS(), ".", func(path string, e fs.DirEntry, err error) error {
-		if err != nil || e.Type()&fs.ModeSymlink != 0 { // lists are found by their digests, and never change
-			return err
-		}
-		return dir.Chtimes(path, at, at)
-	})
-}
-
-// Close closes the repository, and discards all changes that were not published.
+// Close closes the repository, and discards all changes that were neither published nor kept.
 func (r *Repository) Close() error {
 	var err error
-	if r.written > 0 {
-		err = os.RemoveAll(r.number(r.written))
-	}
-	for _, file := range r.added {
-		err = errors.Join(err, os.Remove(filepath.Join(r.dir, filepath.FromSlash(file))))
+	if !r.kept {
+		err = r.removeDraft()
 	}
 	// A program that is being started at this moment still has the file, and with it the lock.
 	return errors.Join(err, syscall.Flock(int(r.lock.Fd()), syscall.LOCK_UN), r.lock.Close())
+}
+
+// Found is an index that this package has written.
+type Found struct {
+	Name    string // for [Open]
+	Current string // as from [Repository.Current]
+	Note    []byte // of its pending index; nil if there is none
+}
+
+// Find returns the indexes of a format in a directory. It takes no lock.
+func Find(dir string, kind policy.IndexFormat) []Found {
+	var all []Found
+	entries, _ := os.ReadDir(filepath.Dir(locate(dir, kind, "any").indexes)) // a new repository has none
+	for _, e := range entries {
+		name, hidden := strings.CutPrefix(e.Name(), ".")
+		if !hidden || !e.IsDir() {
+			continue
+		}
+		r := locate(dir, kind, name)
+		if c, err := r.readChange(); err == nil || r.published() > 0 {
+			all = append(all, Found{name, r.Current(), c.Note})
+		}
+	}
+	return all
 }

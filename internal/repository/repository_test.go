@@ -550,9 +550,7 @@ func TestWhatIsNotPublishedLeavesNoTrace(t *testing.T) {
 	change(t, dir, policy.IndexApt, s, []string{deb(t, "hello", "1", "all")})
 	list := func() (all []string) {
 		err := filepath.WalkDir(dir, func(path string, _ os.DirEntry, err error) error {
-			if !strings.Contains(path, "/lists/") { // those of the refused index go a day later
-				all = append(all, path)
-			}
+			all = append(all, path)
 			return err
 		})
 		if err != nil {
@@ -593,7 +591,7 @@ func TestWhatIsRefusedIsNamed(t *testing.T) {
 		t.Fatal(err)
 	}
 	changed := filepath.Join(t.TempDir(), filepath.Base(one))
-	data, err := os.ReadFile(other)
+	data, err := os.ReadFile(deb(t, "hello", "1:1", "all"))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,12 +1,13 @@
-package main
+package publisher
 
 import (
 	"context"
 	"errors"
 	"fmt"
 	"io"
-	"path/filepath"
+	"os"
 	"slices"
+	"sync/atomic"
 
 	"golang.org/x/sync/errgroup"
 
@@ -18,57 +19,57 @@ import (
 // some 2 MB of memory here and as much at the coordinator.
 const piecesAtOnce = 4
 
-// sentFile is a file for the coordinators, and where it lies here.
-type sentFile struct {
+// File is a file for the coordinators, and where it lies here.
+type File struct {
 	bus.RepositoryFile
 
 	Path string
 }
 
-// submitWithFiles submits a release request together with the files that agents need and
-// get from no URL. Only files that the coordinators do not have are sent.
-func (a *app) submitWithFiles(ctx context.Context, conn *bus.Conn, q bus.SubmitRequest, files []sentFile) (bus.SubmitReply, error) {
+// Submit submits a release request together with the files that agents need and
+// get from no URL. Only files that the coordinators do not have are sent. Of the client it
+// needs only Conn and Name.
+func (c *Client) Submit(ctx context.Context, q bus.SubmitRequest, files []File) (bus.SubmitReply, error) {
 	q.Files = filesOf(files)
 	var reply bus.SubmitReply
-	err := a.askWithFiles(ctx, conn, files, func() (missing []attest.Digest, err error) {
-		reply, err = conn.Submit(ctx, a.settings.Name, q)
+	err := c.withFiles(ctx, files, func() (missing []attest.Digest, err error) {
+		reply, err = c.Conn.Submit(ctx, c.Name, q)
 		return reply.Missing, err
 	})
 	return reply, err
 }
 
-func filesOf(files []sentFile) (named []bus.RepositoryFile) {
+func filesOf(files []File) (named []bus.RepositoryFile) {
 	for _, f := range files {
 		named = append(named, f.RepositoryFile)
 	}
 	return named
 }
 
-// askWithFiles asks the coordinators. If they answer that files are missing, it sends
+// withFiles asks the coordinators. If they answer that files are missing, it sends
 // these and asks again.
-func (a *app) askWithFiles(ctx context.Context, conn *bus.Conn, files []sentFile, ask func() (missing []attest.Digest, err error)) error {
+func (c *Client) withFiles(ctx context.Context, files []File, ask func() (missing []attest.Digest, err error)) error {
 	missing, err := ask()
 	if err != nil || len(missing) == 0 {
 		return err
 	}
-	wanted := slices.DeleteFunc(slices.Clone(files), func(f sentFile) bool { return !slices.Contains(missing, f.SHA256) })
-	if err := a.sendFiles(ctx, conn, wanted); err != nil {
+	wanted := slices.DeleteFunc(slices.Clone(files), func(f File) bool { return !slices.Contains(missing, f.SHA256) })
+	if err := c.send(ctx, wanted); err != nil {
 		return err
 	}
 	if missing, err = ask(); err != nil || len(missing) == 0 {
 		return err
 	}
-	return hinted(fmt.Errorf("the coordinators still miss %s, of %s that were sent", count(len(missing), "file"), count(len(wanted), "file")), "run the command again")
+	return problemf(nil, "the coordinators still miss %d of the %d files that were sent", len(missing), len(wanted)).advise("run the command again")
 }
 
-// sendFiles sends files to the coordinators in pieces, several at a time.
-func (a *app) sendFiles(ctx context.Context, conn *bus.Conn, files []sentFile) error {
+// send sends files to the coordinators in pieces, several at a time.
+func (c *Client) send(ctx context.Context, files []File) error {
 	pieces := 0
 	for _, f := range files {
 		pieces += f.Pieces()
 	}
-	shown := a.newProgress(pieces)
-	defer shown.clear()
+	var done atomic.Int64
 	uploads, ctx := errgroup.WithContext(ctx)
 	uploads.SetLimit(piecesAtOnce)
 	for _, f := range files {
@@ -81,11 +82,12 @@ func (a *app) sendFiles(ctx context.Context, conn *bus.Conn, files []sentFile) e
 				if err != nil {
 					return err
 				}
-				shown.show("sending " + filepath.Base(f.Path))
-				if _, err := conn.Submit(ctx, a.settings.Name, bus.SubmitRequest{Piece: piece}); err != nil {
+				if _, err := c.Conn.Submit(ctx, c.Name, bus.SubmitRequest{Piece: piece}); err != nil {
 					return fmt.Errorf("sending %s: %w", f.Path, err)
 				}
-				shown.done()
+				if c.Sending != nil {
+					c.Sending(f.Path, int(done.Add(1)), pieces)
+				}
 				return nil
 			})
 		}
@@ -94,8 +96,8 @@ func (a *app) sendFiles(ctx context.Context, conn *bus.Conn, files []sentFile) e
 }
 
 // piece reads a piece of the file.
-func (f sentFile) piece(number int) (*bus.Piece, error) {
-	file, err := openRegular(f.Path)
+func (f File) piece(number int) (*bus.Piece, error) {
+	file, err := os.Open(f.Path)
 	if err != nil {
 		return nil, err
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/config"
+	"github.com/reprosign/reprosign/internal/publisher"
 )
 
 // localSource writes a file and returns the source that it is on this machine.
@@ -40,7 +41,7 @@ func TestLocalSourcesAreSentWithTheRequest(t *testing.T) {
 	recipe := attest.Recipe{Sources: []attest.Source{localSource(t, dir, "hello.dsc", []byte("description")), localSource(t, dir, "hello.tar", content)}}
 	files := localSources(&recipe)
 	for range 2 { // the second time the coordinator has them
-		reply, err := a.submitWithFiles(t.Context(), conn, bus.SubmitRequest{Request: w.first.Request}, files)
+		reply, err := a.sender(conn).Submit(t.Context(), bus.SubmitRequest{Request: w.first.Request}, files)
 		if err != nil || reply.Release != w.first.ID {
 			t.Fatalf("submitted with files: %+v, %v", reply, err)
 		}
@@ -63,7 +64,7 @@ func TestOnlySmallLocalSourcesAreSent(t *testing.T) {
 	large.Name, large.Size = "d", maxLocalSources
 
 	recipe := attest.Recipe{Sources: []attest.Source{local, empty, remote}}
-	want := []sentFile{{bus.RepositoryFile{SHA256: local.SHA256, Size: 1}, filepath.Join(dir, "a")}}
+	want := []publisher.File{{RepositoryFile: bus.RepositoryFile{SHA256: local.SHA256, Size: 1}, Path: filepath.Join(dir, "a")}}
 	if diff := cmp.Diff(want, localSources(&recipe)); diff != "" {
 		t.Errorf("sent (-want +got):\n%s", diff)
 	}

@@ -1,0 +1,199 @@
+package publisher
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/config"
+)
+
+// Name names an index of the policy. When an index is chosen, either part may be empty.
+type Name struct{ Suite, Index string }
+
+// String names the index for people.
+func (n Name) String() string { return fmt.Sprintf("index %s of suite %s", n.Index, n.Suite) }
+
+func nameOf(r attest.IndexRequest) Name { return Name{r.Suite, r.Index} }
+
+// Target is an index of the policy.
+type Target struct {
+	Suite *policy.Suite
+	Index *policy.Index
+}
+
+// Name returns the complete name of the index.
+func (t Target) Name() Name { return Name{t.Suite.Name, t.Index.Name} }
+
+// targets are the indexes that a file may be.
+type targets []Target
+
+// only returns those that fit.
+func (ts targets) only(fits func(Target) bool) targets {
+	return slices.DeleteFunc(slices.Clone(ts), func(t Target) bool { return !fits(t) })
+}
+
+// prefer returns those that fit, or all if none does.
+func (ts targets) prefer(fits func(Target) bool) targets {
+	if some := ts.only(fits); len(some) > 0 {
+		return some
+	}
+	return ts
+}
+
+// flags says how a person names one of them.
+func (ts targets) flags() string {
+	var all []string
+	for _, t := range ts {
+		all = append(all, "--suite "+t.Suite.Name+" --index "+t.Index.Name)
+	}
+	return strings.Join(all, ", or ")
+}
+
+// one returns the only index, of at least one, that a file or directory may be.
+func (ts targets) one(path string) (Target, error) {
+	if len(ts) > 1 {
+		return Target{}, problemf(ErrInput, "%s could be any of %d indexes", path, len(ts)).advise("say which: %s", ts.flags())
+	}
+	return ts[0], nil
+}
+
+// allowed returns the indexes that the publisher may request and that a name allows: at least
+// one. An empty format allows both.
+func (c *Client) allowed(format policy.IndexFormat, n Name) (targets, error) {
+	const advice = "the admins name indexes and their publishers in the policy; reprosign policy check shows them"
+	if key, err := c.Policy.PublisherKey(c.Name); err != nil || key.Fingerprint() != c.Key.Fingerprint() {
+		return nil, problemf(ErrNoIndex, "policy %d has no publisher %s with this key", c.Policy.Serial, c.Name).advise("check the settings name and key")
+	}
+	if n.Suite != "" && n.Index != "" {
+		s, x, err := c.Policy.AdmitIndex(c.Name, n.Suite, n.Index)
+		if err != nil {
+			return nil, problemf(ErrNoIndex, "%w", err).advise(advice)
+		}
+		if format != "" && x.Format != format {
+			return nil, problemf(ErrInput, "%v is one for %s, not for %s", n, x.Format, format)
+		}
+		return targets{{s, x}}, nil
+	}
+	var all targets
+	for i := range c.Policy.Suites {
+		s := &c.Policy.Suites[i]
+		for j := range s.Indexes {
+			all = append(all, Target{s, &s.Indexes[j]})
+		}
+	}
+	all = all.only(func(t Target) bool {
+		return cmp.Or(format, t.Index.Format) == t.Index.Format && slices.Contains(t.Index.Publishers, c.Name) &&
+			Name{cmp.Or(n.Suite, t.Suite.Name), cmp.Or(n.Index, t.Index.Name)} == t.Name()
+	})
+	if len(all) == 0 {
+		return nil, problemf(ErrNoIndex, "policy %d has no such index for %s that %s may request", c.Policy.Serial, cmp.Or(format, "apt or pacman"), c.Name).advise(advice)
+	}
+	return all, nil
+}
+
+// Choose returns the index of the policy that a file is. Of those that the name allows, it is
+// the one that the file itself names, or else the one that the evidence beside it is about.
+func (c *Client) Choose(x *Index, n Name) (Target, error) {
+	all, err := c.allowed(x.format(), n)
+	if err != nil {
+		return Target{}, err
+	}
+	if x.release != nil {
+		return chooseForRelease(x, all)
+	}
+	return chooseForDatabase(x, all, n.Index != "")
+}
+
+func chooseForRelease(x *Index, all targets) (Target, error) {
+	codename, suite := x.release.Codename, x.release.Suite
+	calls := func(name string) bool { return name != "" && (name == codename || name == suite) }
+	found := all.only(func(t Target) bool { return calls(t.Index.PublishedAs) }).
+		prefer(func(t Target) bool { return t.Index.PublishedAs == codename })
+	if len(found) == 0 {
+		// One whose names do not fit may be tried: the signer refuses a Release file that has
+		// another name than the one before it.
+		found = all.only(func(t Target) bool { return t.Index.PublishedAs == "" }).
+			prefer(func(t Target) bool { return calls(t.Suite.Name) }).
+			prefer(func(t Target) bool { return calls(t.Index.Name) }).
+			prefer(func(t Target) bool { return t.Suite.Name == codename || t.Index.Name == codename })
+	}
+	if len(found) == 0 {
+		return Target{}, problemf(ErrNoIndex, "%s is that of %q; %v is published as %q", x.path, cmp.Or(codename, suite), all[0].Name(), all[0].Index.PublishedAs).
+			advise("each distribution needs an index of its own, which the admins add to the policy: reprosign index add")
+	}
+	return found.prefer(x.wasSignedAs()).one(x.path)
+}
+
+// chooseForDatabase does not guess, because the signer cannot see the name of a database. named
+// says that a person gave the name of the index.
+func chooseForDatabase(x *Index, all targets, named bool) (Target, error) {
+	const another = "each database needs an index of its own, which the admins add to the policy: reprosign index add"
+	listing, err := x.database()
+	if err != nil {
+		return Target{}, err
+	}
+	_, name, _ := splitName(x.path, packagesKind)
+	architectures := listing.Architectures()
+	possible := all.only(func(t Target) bool {
+		want := t.Index.Architecture
+		return cmp.Or(t.Index.PublishedAs, name) == name && !slices.ContainsFunc(architectures, func(a string) bool { return a != cmp.Or(want, a) })
+	})
+	what := strings.Join(append([]string{"database " + name}, architectures...), " for ")
+	if len(possible) == 0 {
+		return Target{}, problemf(ErrNoIndex, "%s is %s; the policy names another database or architecture for %v", x.path, what, all[0].Name()).advise(another)
+	}
+	before := x.wasSignedAs()
+	found := possible.only(func(t Target) bool { return named || cmp.Or(t.Index.PublishedAs, t.Index.Name) == name })
+	if len(found) == 0 {
+		found = possible.only(before)
+	}
+	if len(found) == 0 {
+		return Target{}, problemf(ErrInput, "%s is %s, and no index of the policy has this name", x.path, what).
+			advise("if it is one of them, say which: %s; otherwise %s", possible.flags(), another)
+	}
+	return found.prefer(func(t Target) bool { return slices.Contains(architectures, t.Index.Architecture) }).
+		prefer(before).prefer(func(t Target) bool { return t.Index.PublishedAs != "" }).one(x.path)
+}
+
+// wasSignedAs returns a test for the index that the evidence beside the file is about.
+func (x *Index) wasSignedAs() func(Target) bool {
+	dir, name, ending := splitName(x.path, packagesKind)
+	places := []string{evidencePath(x.path, x.format())}
+	if x.release == nil {
+		places = append(places, dir+name+packagesKind+evidenceEnding)
+	}
+	if inCopyOfOldHook(x.path) {
+		places = append(places, filepath.Join(dir, "..", "current", name+packagesKind+ending+evidenceEnding))
+	}
+	if target, err := os.Readlink(x.path); err == nil {
+		places = append(places, filepath.Join(dir, target)+evidenceEnding)
+	}
+	var names []Name
+	for _, place := range places {
+		if _, request, err := readEvidence(place); err == nil {
+			names = append(names, nameOf(request))
+		}
+	}
+	return func(t Target) bool { return slices.Contains(names, t.Name()) }
+}
+
+// readEvidence reads evidence that was verified when it was written.
+func readEvidence(path string) (*evidence.IndexBundle, attest.IndexRequest, error) {
+	data, err := config.ReadFile(path, evidence.MaxBundle)
+	if err != nil {
+		return nil, attest.IndexRequest{}, err
+	}
+	bundle, err := evidence.ParseIndex(data)
+	if err != nil {
+		return nil, attest.IndexRequest{}, err
+	}
+	request, err := attest.ParseIndexRequest(bundle.Request.Payload)
+	return bundle, request, err
+}

@@ -1,0 +1,110 @@
+package publisher
+
+import (
+	"bytes"
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest/coverage"
+)
+
+// The kinds of pacman databases, as their file names have them.
+const (
+	packagesKind = ".db"
+	filesKind    = ".files"
+)
+
+// splitName splits the path of a database, such as dir/core.db.tar.gz, around its kind. If the
+// path does not have the kind, all of the file's name is the name.
+func splitName(path, kind string) (dir, name, ending string) {
+	dir, base := filepath.Split(path)
+	if i := strings.LastIndex(base, kind); i >= 0 {
+		return dir, base[:i], base[i+len(kind):]
+	}
+	return dir, base, ""
+}
+
+// database reads a pacman database as the signer does.
+func (x *Index) database() (*coverage.Listing, error) {
+	if x.listing == nil {
+		listing, err := coverage.ReadPacman(bytes.NewReader(x.data))
+		if err != nil {
+			return nil, problemf(ErrRefused, "%s cannot be signed: %w", x.path, err)
+		}
+		x.listing = listing
+	}
+	return x.listing, nil
+}
+
+// filesDatabase is NAME.files beside NAME.db.
+type filesDatabase struct {
+	path       string
+	index      *Index // nil if it cannot be read
+	unreadable error
+}
+
+// filesBeside returns the files database that belongs to a database, nil if there is none.
+func (x *Index) filesBeside() (*filesDatabase, error) {
+	if x.release != nil {
+		return nil, nil
+	}
+	listing, err := x.database()
+	if err != nil {
+		return nil, err
+	}
+	if listing.HasFileLists() {
+		return nil, problemf(ErrInput, "%s has lists of files", x.path).advise("name the database NAME.db; NAME.files beside it is signed with it")
+	}
+	dir, name, ending := splitName(x.path, packagesKind)
+	f := &filesDatabase{path: dir + name + filesKind + ending}
+	if _, err := os.Stat(f.path); errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	index, err := ReadIndex(f.path)
+	if err == nil {
+		_, err = index.database()
+	}
+	if f.unreadable = err; err != nil {
+		return f, nil //nolint:nilerr // the signer could not read it either, which must not hold back the database
+	}
+	if !listing.SamePackages(index.listing) {
+		return nil, problemf(ErrRefused, "%s lists other packages than %s; nothing is signed", f.path, x.path).
+			advise("write both again with repo-add, or delete %s", f.path)
+	}
+	f.index = index
+	return f, nil
+}
+
+// paths returns all paths under which a database lies in its directory. pacman asks for
+// NAME.db.sig, and repo-add writes NAME.db.tar.gz, with NAME.db as a link to it or a copy.
+func (x *Index) paths(kind string) []string {
+	dir, name, _ := splitName(x.path, kind)
+	var others []string
+	if kind != packagesKind || !inCopyOfOldHook(x.path) {
+		others = append(others, dir+name+kind)
+	}
+	if target, err := os.Readlink(x.path); err == nil && target == filepath.Base(target) {
+		others = append(others, dir+target)
+	}
+	paths := []string{x.path}
+	for _, other := range others {
+		if same, err := holds(other, x.files[0].RepositoryFile); err == nil && same && !slices.Contains(paths, other) {
+			paths = append(paths, other)
+		}
+	}
+	return paths
+}
+
+// inCopyOfOldHook reports whether a database lies in the directory that the script repo-sign of
+// earlier versions makes with mktemp. Installed copies of the script must keep working: they
+// make the link NAME.db.sig themselves, and fail if it is there.
+func inCopyOfOldHook(path string) bool {
+	dir, name, _ := splitName(path, packagesKind)
+	dir = filepath.Clean(dir)
+	info, err := os.Stat(dir)
+	return err == nil && info.Mode().Perm() == 0o700 && len(filepath.Base(dir)) == len("XXXXXXXX") && filepath.Base(filepath.Dir(dir)) == "."+name
+}

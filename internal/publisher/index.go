@@ -1,0 +1,161 @@
+package publisher
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"crypto/sha512"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"unicode"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/coverage"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/attest/repoindex"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/config"
+)
+
+// Index is a Release file or a pacman database, with the files that its signer reads.
+type Index struct {
+	path    string
+	data    []byte
+	release *repoindex.Release // nil for pacman
+	files   []File             // the index first
+	listing *coverage.Listing  // of a database, once it was read
+}
+
+// ReadIndex reads a Release file and finds the lists that it names, or reads a pacman database.
+func ReadIndex(path string) (*Index, error) {
+	data, err := config.ReadFile(path, attest.MaxIndex)
+	if err != nil {
+		return nil, err
+	}
+	x := &Index{path: path, data: data}
+	x.files = []File{{bus.RepositoryFile{SHA256: attest.SHA256(data), Size: int64(len(data))}, path}}
+	if !isText(data) {
+		return x, nil
+	}
+	if x.release, err = repoindex.ParseRelease(data); err != nil {
+		return nil, problemf(ErrInput, "%s: %w", path, err).advise("name the Release file that is to be signed, or a pacman database")
+	}
+	return x, x.findLists()
+}
+
+// isText tells a Release file from a database. That is an archive: it has a NUL in its first
+// block or, packed, bytes that are no text.
+func isText(data []byte) bool {
+	head := data[:min(len(data), 512)]
+	return len(head) > 0 && head[0] <= unicode.MaxASCII && !bytes.ContainsFunc(head, func(r rune) bool { return r < ' ' && !unicode.IsSpace(r) })
+}
+
+func (x *Index) format() policy.IndexFormat {
+	if x.release != nil {
+		return policy.IndexApt
+	}
+	return policy.IndexPacman
+}
+
+// findLists finds every form of every list of packages that is there.
+func (x *Index) findLists() error {
+	known := map[attest.Digest]bool{}
+	for _, l := range x.release.Lists {
+		for _, f := range append([]repoindex.File{l.File}, l.Packed...) {
+			path, err := x.find(f)
+			if err != nil {
+				return err
+			}
+			if path == "" || known[f.SHA256] { // lists of several architectures are often equal
+				continue
+			}
+			known[f.SHA256] = true
+			x.files = append(x.files, File{bus.RepositoryFile{SHA256: f.SHA256, Size: f.Size}, path})
+		}
+	}
+	if n := len(x.files); n > bus.MaxRepositoryFiles {
+		return fmt.Errorf("%s names %d lists of packages, at most %d allowed", x.path, n, bus.MaxRepositoryFiles)
+	}
+	return nil
+}
+
+// find returns where a file lies that the Release file names, "" if it is not there
+// or holds nothing. While reprepro has an index signed, its new lists end in .new.
+func (x *Index) find(f repoindex.File) (string, error) {
+	if f.Size == 0 {
+		return "", nil
+	}
+	other := ""
+	for _, ending := range []string{".new", ""} {
+		path := filepath.Join(filepath.Dir(x.path), filepath.FromSlash(f.Name)) + ending
+		same, err := holds(path, bus.RepositoryFile{SHA256: f.SHA256, Size: f.Size})
+		switch {
+		case errors.Is(err, fs.ErrNotExist):
+		case err != nil:
+			return "", fmt.Errorf("looking for a list of packages: %w", err)
+		case same:
+			return path, nil
+		default:
+			other = path
+		}
+	}
+	if other != "" {
+		return "", problemf(nil, "%s has other content than %s says", other, x.path).advise("write the Release file again, after the lists")
+	}
+	return "", nil
+}
+
+// holds reports whether the file at a path has this size and digest.
+func holds(path string, want bus.RepositoryFile) (bool, error) {
+	info, err := os.Stat(path)
+	if err != nil || !info.Mode().IsRegular() || info.Size() != want.Size {
+		return false, err
+	}
+	f, err := os.Open(path)
+	if err != nil {
+		return false, err
+	}
+	defer f.Close()
+	h := sha256.New()
+	_, err = io.Copy(h, f)
+	return attest.Digest(h.Sum(nil)) == want.SHA256, err
+}
+
+// Packages calls each for the entries of the index. Lists that are not there are left out.
+func (x *Index) Packages(each func(repoindex.Entry) error) (err error) {
+	if x.release == nil {
+		err = repoindex.ReadPacman(bytes.NewReader(x.data), each)
+	} else {
+		err = x.release.Read(x.open, func(string) bool { return true }, each)
+	}
+	if err != nil {
+		return fmt.Errorf("%s: %w", x.path, err)
+	}
+	return nil
+}
+
+// open opens a list that the Release file names.
+func (x *Index) open(f repoindex.File) (io.ReadCloser, error) {
+	if f.Size == 0 {
+		return io.NopCloser(strings.NewReader("")), nil
+	}
+	path, err := x.find(f)
+	if err != nil {
+		return nil, err
+	}
+	if path == "" {
+		return nil, repoindex.ErrMissing
+	}
+	return os.Open(path)
+}
+
+// request returns what a publisher asks to have the file signed as an index.
+func (x *Index) request(publisher string, as Name) attest.IndexRequest {
+	return attest.IndexRequest{Publisher: publisher, Suite: as.Suite, Index: as.Index, File: attest.IndexFile{
+		SHA256: x.files[0].SHA256, SHA512: sha512.Sum512(x.data), Size: x.files[0].Size,
+	}}
+}

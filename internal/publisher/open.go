@@ -1,0 +1,125 @@
+package publisher
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/repository"
+)
+
+// publishedAs returns the name that clients know: the suite for apt, the database for pacman.
+func (t Target) publishedAs() string {
+	if t.Index.Format == policy.IndexApt {
+		return cmp.Or(t.Index.PublishedAs, t.Suite.Name)
+	}
+	return cmp.Or(t.Index.PublishedAs, t.Index.Name)
+}
+
+// open opens an index of the repository in dir, with nothing pending. If the policy has given the
+// index another name, it keeps its packages. The result is that of an interrupted call, if any.
+func (c *Client) open(ctx context.Context, dir string, t Target) (*repository.Repository, *Result, error) {
+	format, name := t.Index.Format, t.publishedAs()
+	var earlier []string
+	for _, found := range repository.Find(dir, format) {
+		switch owner := ownerOf(found, format); {
+		case found.Name != name && owner == t.Name():
+			earlier = append(earlier, found.Name)
+		case found.Name == name && owner != t.Name() && c.isPublishedAs(owner, name):
+			return nil, nil, problemf(ErrInput, "%s in %s is %v, not %v", name, dir, owner, t.Name()).
+				advise("publish each of them in a directory of its own, or have the admins give one another published_as")
+		}
+	}
+	r, result, err := c.openNamed(ctx, dir, format, name)
+	if err != nil {
+		return nil, nil, err
+	}
+	for _, name := range earlier {
+		other, _, err := c.openNamed(ctx, dir, format, name)
+		if err == nil {
+			r.Continue(other)
+			err = other.Close()
+		}
+		if err != nil {
+			return nil, nil, errors.Join(err, r.Close())
+		}
+	}
+	return r, result, nil
+}
+
+// ownerOf returns the index of the policy as which a repository was signed; zero if unknown.
+func ownerOf(found repository.Found, format policy.IndexFormat) Name {
+	request, err := attest.ParseIndexRequest(found.Note)
+	if err != nil {
+		_, request, _ = readEvidence(evidencePath(found.Current, format))
+	}
+	return nameOf(request)
+}
+
+// isPublishedAs reports whether the policy still has an index, and under this name.
+func (c *Client) isPublishedAs(n Name, name string) bool {
+	suite, err := c.Policy.Suite(n.Suite)
+	if err != nil {
+		return false
+	}
+	index, err := suite.Index(n.Index)
+	return err == nil && Target{suite, index}.publishedAs() == name
+}
+
+// openNamed waits until no other process has the repository, and finishes what is pending.
+func (c *Client) openNamed(ctx context.Context, dir string, format policy.IndexFormat, name string) (r *repository.Repository, result *Result, err error) {
+	err = c.Until(ctx, func() (reason string, err error) {
+		if r, err = repository.Open(dir, format, name); errors.Is(err, repository.ErrInUse) {
+			return fmt.Sprintf("another process is publishing %s in %s", name, dir), nil
+		}
+		return "", err
+	})
+	if err != nil {
+		return nil, nil, err
+	}
+	if result, err = c.finishEarlier(ctx, r, dir); err != nil {
+		return nil, nil, errors.Join(err, r.Close())
+	}
+	return r, result, nil
+}
+
+// finishEarlier publishes or discards the index that an interrupted call has left. There is a
+// result if it is published.
+func (c *Client) finishEarlier(ctx context.Context, r *repository.Repository, dir string) (*Result, error) {
+	kept, there := r.Pending()
+	if !there {
+		return nil, nil
+	}
+	x, err := ReadIndex(kept.Path)
+	if errors.Is(err, fs.ErrNotExist) {
+		c.notice("the index of an interrupted run was deleted from %s, and is not published", dir)
+		return nil, r.Discard()
+	}
+	if err != nil {
+		return nil, err
+	}
+	asked, err := attest.ParseIndexRequest(kept.Note)
+	if err != nil {
+		return nil, fmt.Errorf("reading the request for %s: %w", kept.Path, err)
+	}
+	q, err := c.newRequest(x, nameOf(asked))
+	if err != nil {
+		return nil, err
+	}
+	q.digest = attest.SHA256(kept.Note) // another publisher may have made it
+	result, err := q.finish(ctx, r, dir, func(*filesDatabase) (*bus.IndexStatus, error) { return q.resume(ctx) })
+	switch {
+	case errors.Is(err, ErrRefused):
+		c.notice("the index of an interrupted run is not published: %v", err)
+		return nil, nil
+	case err != nil:
+		return nil, fmt.Errorf("finishing an interrupted run, before anything else is changed: %w", err)
+	}
+	c.notice("the index of an interrupted run is published now")
+	return result, nil
+}

@@ -1,0 +1,207 @@
+package publisher
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/coverage"
+	"github.com/reprosign/reprosign/attest/openpgp"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/repository"
+	"github.com/reprosign/reprosign/internal/retry"
+)
+
+// maxAhead is how far the date of an index may lie in the future: apt takes one of up to
+// ten seconds for right.
+const maxAhead = 5 * time.Second
+
+// Publication is a change to a repository that [repository] manages.
+type Publication struct {
+	Dir         string
+	Add, Remove []string // package files
+	Name        Name
+}
+
+// Publish changes a repository, has its index signed, and shows it to clients. Before that it
+// publishes or discards the index of an earlier call that was interrupted. If no index had to be
+// signed, result and error are nil. After [ErrRefused] the repository is as it was.
+func (c *Client) Publish(ctx context.Context, p Publication) (result *Result, err error) {
+	format, err := p.format()
+	if err != nil {
+		return nil, err
+	}
+	all, err := c.allowed(format, p.Name)
+	if err != nil {
+		return nil, err
+	}
+	t, err := all.one(p.Dir)
+	if err != nil {
+		return nil, err
+	}
+	r, result, err := c.open(ctx, p.Dir, t)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { err = errors.Join(err, r.Close()) }()
+	path, err := c.change(ctx, r, p, t)
+	if err != nil {
+		return nil, err
+	}
+	if path == "" {
+		return result, r.Publish()
+	}
+	q, err := c.keep(r, path, t)
+	if err != nil {
+		return nil, err
+	}
+	return q.finish(ctx, r, p.Dir, func(*filesDatabase) (*bus.IndexStatus, error) { return q.decide(ctx, c.AwaitPackages) })
+}
+
+// format tells by the packages for whom the repository is, or by what is there. It is empty if
+// there is nothing yet.
+func (p Publication) format() (policy.IndexFormat, error) {
+	var format policy.IndexFormat
+	for _, file := range slices.Concat(p.Add, p.Remove) {
+		own := policy.IndexApt
+		if strings.HasSuffix(file, ".pkg.tar.zst") {
+			own = policy.IndexPacman
+		} else if !strings.HasSuffix(file, ".deb") {
+			return "", problemf(ErrInput, "%s is no package that can be published: its name must end in .deb or .pkg.tar.zst", file)
+		}
+		if format = cmp.Or(format, own); format != own {
+			return "", problemf(ErrInput, "packages for apt and for pacman are given; publish them in two repositories")
+		}
+	}
+	for _, there := range []policy.IndexFormat{policy.IndexApt, policy.IndexPacman} {
+		if format == "" && repository.Find(p.Dir, there) != nil {
+			format = there
+		}
+	}
+	return format, nil
+}
+
+// change adds and removes packages, and returns the path of the new index; "" if none is needed.
+func (c *Client) change(ctx context.Context, r *repository.Repository, p Publication, t Target) (string, error) {
+	for _, file := range p.Add {
+		if err := r.Add(file); err != nil {
+			return "", err
+		}
+	}
+	for _, d := range r.Downgrades() {
+		c.notice("%s has a lower version than %s, which it replaces; the signer refuses that, unless the admins exempt it or the higher one is withdrawn", d.Lower, d.Higher)
+	}
+	for _, file := range p.Remove {
+		if err := r.Remove(file); err != nil {
+			return "", err
+		}
+	}
+	if !signedAsNamed(r.Current(), t) {
+		r.Renew()
+	}
+	date, err := c.nextDate(ctx, r, t.Index.Format)
+	if err != nil {
+		return "", err
+	}
+	return r.Write(date, t.Index.Validity.Duration())
+}
+
+// signedAsNamed reports whether a published index, and for pacman its files database, is signed
+// with the certificate that the policy names now.
+func signedAsNamed(path string, t Target) bool {
+	if t.Index.Format == policy.IndexPacman {
+		dir, name, _ := splitName(path, packagesKind)
+		if _, err := os.Stat(dir + name + filesKind + ".sig"); err != nil {
+			return false
+		}
+	}
+	bundle, request, err := readEvidence(evidencePath(path, t.Index.Format))
+	if err != nil || nameOf(request) != t.Name() {
+		return false
+	}
+	used, err := openpgp.ParseCertificate(bundle.Certificate)
+	if err != nil {
+		return false
+	}
+	named, err := t.Suite.IndexCertificate(t.Index.Name)
+	return err == nil && named.Fingerprint == used.Fingerprint()
+}
+
+// nextDate returns a date after that of the published index, as soon as clients accept it.
+func (c *Client) nextDate(ctx context.Context, r *repository.Repository, format policy.IndexFormat) (time.Time, error) {
+	date := r.NextDate(time.Now())
+	switch early := time.Until(date) - maxAhead; {
+	case early <= time.Second: // indexes follow each other faster than their dates can
+		return date, retry.Sleep(ctx, early)
+	case format == policy.IndexPacman: // a clock was wrong, and pacman does not compare dates
+		return time.Now().Truncate(time.Second), nil
+	}
+	return date, c.Until(ctx, func() (string, error) {
+		if time.Until(date) <= maxAhead {
+			return "", nil
+		}
+		return fmt.Sprintf("the next index must have the Date %v or later, which is in the future; is this machine's clock right", attest.At(date)), nil
+	})
+}
+
+// keep makes the request for a written index, unless the signer could not read it, and stores
+// both in the repository.
+func (c *Client) keep(r *repository.Repository, path string, t Target) (*request, error) {
+	x, err := ReadIndex(path)
+	if err != nil {
+		return nil, err
+	}
+	if x.release != nil {
+		_, err = coverage.ReadApt(x.release, x.open, nil)
+	} else {
+		x.listing, err = coverage.ReadPacman(bytes.NewReader(x.data))
+	}
+	if err != nil {
+		return nil, problemf(ErrRefused, "a package cannot be listed; nothing is changed: %w", err).advise("correct what the package says of itself, and build it again")
+	}
+	q, err := c.newRequest(x, t.Name())
+	if err != nil {
+		return nil, err
+	}
+	return q, r.Keep(q.submission.Request.Payload)
+}
+
+// finish has the pending index signed and publishes it, or discards it if it is refused. After
+// any other error it stays pending.
+func (q *request) finish(ctx context.Context, r *repository.Repository, dir string, decide func(*filesDatabase) (*bus.IndexStatus, error)) (*Result, error) {
+	decided := false
+	result, err := q.sign(ctx, func(files *filesDatabase) (*bus.IndexStatus, error) {
+		status, err := decide(files)
+		decided = status != nil && (status.LogIndex != nil || !refusesPackages(status))
+		return status, err
+	})
+	if err == nil {
+		result.Written = []string{dir}
+		return result, r.Publish()
+	}
+	if result != nil {
+		result.Written = nil // clients do not see them
+	}
+	if !errors.Is(err, ErrRefused) {
+		return result, err
+	}
+	// A decision keeps its date even if it is never signed. Once the clock has passed it, the
+	// next index has a later one, and nothing needs to be remembered.
+	if kept, _ := r.Pending(); decided {
+		if err := retry.Sleep(ctx, min(time.Until(kept.Date), maxAhead)+time.Second); err != nil {
+			return result, err
+		}
+	}
+	if failed := r.Discard(); failed != nil {
+		return result, failed
+	}
+	return result, err
+}

@@ -1,0 +1,153 @@
+package publisher
+
+import (
+	"context"
+	"errors"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/bus"
+)
+
+// Result is what the signer made of an index.
+type Result struct {
+	Name
+
+	SHA256  attest.Digest // of the index file
+	Request attest.Digest
+	Verdict *bus.IndexVerdict // nil if the signer refused the index before it judged the packages
+	Written []string          // files, the one that clients read first at the beginning
+}
+
+func (q *request) result(v *bus.IndexVerdict) *Result {
+	return &Result{Name: q.as, SHA256: q.index.files[0].SHA256, Request: q.digest, Verdict: v}
+}
+
+// Check returns what [Client.Sign] would make of an index, and changes nothing. There is a result
+// whenever a server has accepted or refused the index, also with an error.
+func (c *Client) Check(ctx context.Context, x *Index, t Target) (*Result, error) {
+	files, err := x.filesBeside()
+	if err != nil {
+		return nil, err
+	}
+	q, err := c.newRequest(x, t.Name())
+	if err != nil {
+		return nil, err
+	}
+	verdict, err := q.check(ctx)
+	if verdict == nil && !errors.Is(err, ErrRefused) {
+		return nil, err
+	}
+	if files != nil && files.index == nil {
+		c.notice("%s would not be signed, so pacman -Fy would fail: %v", files.path, files.unreadable)
+	}
+	return q.result(verdict), err
+}
+
+// Sign has an index signed, verifies the evidence, and writes signatures and evidence beside the
+// index. After a pacman database it does the same for the files database beside it; a refusal of
+// that one is only a notice. There is a result whenever a server has signed or refused the
+// index, also with an error.
+//
+// Sign can be called again for the same files, wherever it was interrupted.
+func (c *Client) Sign(ctx context.Context, x *Index, t Target) (*Result, error) {
+	q, err := c.newRequest(x, t.Name())
+	if err != nil {
+		return nil, err
+	}
+	return q.sign(ctx, func(files *filesDatabase) (*bus.IndexStatus, error) {
+		status, err := q.decide(ctx, c.AwaitPackages)
+		if status == nil && errors.Is(err, ErrRefused) && files != nil && files.index != nil {
+			return q.beforeItsFiles(ctx, files.index, err)
+		}
+		return status, err
+	})
+}
+
+// SignChecked is [Client.Sign] with the verdict of [Client.Check]: it refuses an index that was
+// signed before and would not be signed today, for example because a package was withdrawn.
+func (c *Client) SignChecked(ctx context.Context, x *Index, t Target) (*Result, error) {
+	q, err := c.newRequest(x, t.Name())
+	if err != nil {
+		return nil, err
+	}
+	status, err := q.status(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if status != nil && status.State == bus.IndexSigned {
+		if verdict, err := q.check(ctx); err != nil {
+			return q.result(verdict), err
+		}
+	}
+	return c.Sign(ctx, x, t)
+}
+
+// sign does all that comes before and after the decision about the index itself.
+func (q *request) sign(ctx context.Context, decide func(*filesDatabase) (*bus.IndexStatus, error)) (*Result, error) {
+	if err := q.index.checkName(); err != nil {
+		return nil, err
+	}
+	files, err := q.index.filesBeside()
+	if err != nil {
+		return nil, err
+	}
+	status, err := decide(files)
+	switch {
+	case status == nil && errors.Is(err, ErrRefused):
+		return q.result(nil), err
+	case status == nil:
+		return nil, err
+	}
+	result := q.result(status.Verdict)
+	if err != nil {
+		return result, err
+	}
+	if result.Written, err = q.write(ctx, packagesKind); err != nil || files == nil {
+		return result, err
+	}
+	written, err := q.signFiles(ctx, files)
+	result.Written = append(result.Written, written...)
+	return result, err
+}
+
+// beforeItsFiles returns the status of a database that the coordinators refuse as old, if only
+// its own files database was signed after it. Otherwise it returns the refusal.
+func (q *request) beforeItsFiles(ctx context.Context, files *Index, refusal error) (*bus.IndexStatus, error) {
+	next, err := q.newRequest(files, q.as)
+	if err != nil {
+		return nil, err
+	}
+	var status *bus.IndexStatus
+	for _, r := range []*request{next, q} {
+		if status, err = r.status(ctx); err != nil {
+			return nil, err
+		}
+		if status == nil || status.State != bus.IndexSigned {
+			return nil, refusal
+		}
+	}
+	if _, err := next.decide(ctx, false); err != nil { // refused unless it is the newest
+		return nil, err
+	}
+	return status, nil
+}
+
+// signFiles has the files database signed after the database of the request.
+func (q *request) signFiles(ctx context.Context, files *filesDatabase) ([]string, error) {
+	refusal := files.unreadable
+	if files.index != nil {
+		next, err := q.newRequest(files.index, q.as)
+		if err != nil {
+			return nil, err
+		}
+		// A signature from an earlier time is as good: the packages are the same.
+		if _, refusal = next.resume(ctx); refusal == nil {
+			return next.write(ctx, filesKind)
+		}
+		if !errors.Is(refusal, ErrRefused) {
+			return nil, refusal
+		}
+	}
+	q.notice("the database is signed, but %s is not, so pacman -Fy will fail: %v", files.path, refusal)
+	return nil, files.removeSignatures()
+}
