@@ -19,7 +19,8 @@ const (
 	ApprovalLift ApprovalKind = "lift-withdrawal"
 	// ApprovalListing exempts files from the rules of repository indexes until a given
 	// time: an index may list them although no decision covers them, or although a newer
-	// version was listed before. Withdrawn files stay refused.
+	// version was listed before. Withdrawn files stay refused. Of several approvals about
+	// one file the newest counts, see [Period.Supersedes].
 	ApprovalListing ApprovalKind = "index-exemption"
 )
 
@@ -120,4 +121,17 @@ func OpenApproval(e *Envelope, admins []VerifierKey, threshold int) (Approval, e
 		return Approval{}, fmt.Errorf("opening approval: %w: %d admins signed it, %d must", ErrTooFewSigned, n, threshold)
 	}
 	return a, nil
+}
+
+// Period holds the times of an [ApprovalListing].
+type Period struct {
+	At    Time `json:"at"`
+	Until Time `json:"until"`
+}
+
+// Supersedes reports whether p sets the end of a file's exemption instead of other: it was
+// signed later, or in the same second and is shorter. The order in the log does not matter,
+// so nobody can prolong an exemption by delivering an older approval.
+func (p Period) Supersedes(other Period) bool {
+	return p.At > other.At || p.At == other.At && p.Until < other.Until
 }

@@ -1,6 +1,7 @@
 package attest
 
 import (
+	"cmp"
 	"fmt"
 
 	"github.com/reprosign/reprosign/attest/canonical"
@@ -21,14 +22,18 @@ const (
 // It also covers the files of the release: no other release that contains one of them is
 // signed. If a publisher signed it, that applies only to requests of the same publisher,
 // so that no publisher can block the files of another one.
+//
+// An admin can name a File instead of a Release. No release that contains this file is
+// signed then, and no repository index that lists it.
 type Withdrawal struct {
 	Role    Role
 	By      string // name of the admin or publisher
-	Release Digest
+	Release Digest // zero if File is set
 	Reason  string // for people, public
 	At      Time   // by its author's clock
 	// OnlyRelease says that the withdrawal does not cover the files.
 	OnlyRelease bool
+	File        Digest // SHA-256; zero if Release is set
 }
 
 // Check returns nil if the withdrawal is well-formed, else an error that wraps [ErrMalformed].
@@ -39,8 +44,11 @@ func (w Withdrawal) Check() error {
 	if w.Role != RoleAdmin && w.Role != RolePublisher {
 		return fmt.Errorf("withdrawal: %w", malformed("role %q", clip(string(w.Role))))
 	}
-	if w.Release.IsZero() || w.At.IsZero() || w.Reason == "" {
+	if w.Release.IsZero() && w.File.IsZero() || w.At.IsZero() || w.Reason == "" {
 		return fmt.Errorf("withdrawal: %w", malformed("release, time or reason missing"))
+	}
+	if !w.File.IsZero() && (w.Role != RoleAdmin || !w.Release.IsZero() || w.OnlyRelease) {
+		return fmt.Errorf("withdrawal: %w", malformed("only an admin can withdraw a file, and says nothing about a release then"))
 	}
 	if err := checkReason(w.Reason); err != nil {
 		return fmt.Errorf("withdrawal: %w", err)
@@ -62,7 +70,14 @@ func (w *Withdrawal) walk(k *canonical.Walk) {
 	k.Mark(`,"onlyRelease":true`, &w.OnlyRelease)
 	canonical.Word(k, `,"reason":`, &w.Reason)
 	canonical.Word(k, `,"role":`, &w.Role)
-	k.Hex(`},"predicateType":"`+WithdrawalType+oneSubject, w.Release[:])
+	subject, isFile := cmp.Or(w.File, w.Release), !w.File.IsZero()
+	k.Hex(`},"predicateType":"`+WithdrawalType+oneSubject, subject[:])
+	k.Mark(`},"name":"file"}]}`, &isFile)
+	if isFile {
+		w.File = subject
+		return
+	}
+	w.Release = subject
 	k.Text(`},"name":"release"}]}`)
 }
 

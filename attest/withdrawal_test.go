@@ -34,3 +34,26 @@ func TestOnlyTheWithdrawalOfTheReleaseAloneSaysSo(t *testing.T) {
 		t.Errorf("said to be false: %v", err)
 	}
 }
+
+func TestOnlyAnAdminsWithdrawalNamesAFile(t *testing.T) {
+	w := attest.Withdrawal{Role: attest.RoleAdmin, By: "admin", File: attest.Digest{6}, Reason: "malware", At: opened}
+	payload, err := w.Encode()
+	if err != nil || !bytes.HasSuffix(payload, []byte(`"name":"file"}]}`)) {
+		t.Fatalf("%s, %v", payload, err)
+	}
+	if got, err := attest.ParseWithdrawal(payload); err != nil || got != w {
+		t.Errorf("it reads back as %+v, %v", got, err)
+	}
+	wrong := misspellings(t, payload)
+	wrong["by a publisher"] = bytes.Replace(payload, []byte(`"role":"admin"`), []byte(`"role":"publisher"`), 1)
+	wrong["of the release alone"] = bytes.Replace(payload, []byte(`,"reason"`), []byte(`,"onlyRelease":true,"reason"`), 1)
+	for what, payload := range wrong {
+		if _, err := attest.ParseWithdrawal(payload); !errors.Is(err, attest.ErrMalformed) {
+			t.Errorf("%s: %v", what, err)
+		}
+	}
+	w.Release = attest.Digest{7}
+	if _, err := w.Encode(); !errors.Is(err, attest.ErrMalformed) {
+		t.Errorf("with a release too: %v", err)
+	}
+}

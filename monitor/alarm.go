@@ -67,7 +67,7 @@ const (
 	// LooserIndex: a policy permits more for a repository index than the one before.
 	LooserIndex Kind = "looser-index"
 	// ExemptionEnds: the admins' approval to list files in indexes ends soon. The alarm
-	// ends with the approval, or when a later approval is in the log.
+	// ends with the approval, or when each of its files has a newer one or is withdrawn.
 	ExemptionEnds Kind = "exemption-ends"
 	// IndexDiffers: the packages of a published index differ from its decision, or may
 	// not be listed.

@@ -55,6 +55,7 @@ func (a *auditor) learn(fact translog.Fact) error {
 		a.signed[s.Certificate] += int64(s.Count)
 	}
 	a.learnIndex(&fact)
+	a.learnExemption(&fact)
 	return nil
 }
 

@@ -3,24 +3,11 @@ package monitor
 import (
 	"fmt"
 	"slices"
-	"strings"
-	"time"
 
-	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/translog"
 	"github.com/reprosign/reprosign/internal/policydiff"
 )
-
-// exemptionNotice is how long before its end an exemption is an alarm.
-const exemptionNotice = 14 * 24 * time.Hour
-
-// exemption is an approval that exempts files from the rules of repository indexes.
-type exemption struct {
-	approval attest.Digest
-	files    []attest.Digest
-	until    attest.Time
-}
 
 // looser says in which ways a policy permits more for a suite's indexes than the
 // policies before it did: each index is compared with what was said of it last.
@@ -115,9 +102,6 @@ func (a *auditor) overtaken(fact *translog.Fact) bool {
 
 // learnIndex takes what a fact says of repository indexes.
 func (a *auditor) learnIndex(fact *translog.Fact) {
-	if r := fact.Record; r != nil && fact.Problem == "" && len(r.Exempts) > 0 {
-		a.exemptions = append(a.exemptions, exemption{r.Bodies[0], r.Exempts, r.Until})
-	}
 	if certificate, made := indexSignatures(fact); made > 0 {
 		a.signed[certificate] += made
 	}
@@ -133,28 +117,4 @@ func indexSignatures(fact *translog.Fact) (certificate string, made int64) {
 		return "", 0
 	}
 	return s.Certificate, int64(len(s.Signatures))
-}
-
-// exemptions looks for files that are exempt from the rules of indexes, and soon are
-// no more.
-func (w *watch) exemptions() {
-	now, ending := w.time(), []string(nil)
-	for _, x := range w.auditor.exemptions {
-		if x.until <= now || x.until > now.Add(exemptionNotice) {
-			continue
-		}
-		var files []string
-		for _, file := range x.files {
-			if exempt, _ := w.auditor.follower.Exempt(file, x.until); !exempt { // by a later approval
-				files = append(files, file.Short())
-			}
-		}
-		if len(files) > 0 {
-			cause := x.approval.String()
-			ending = append(ending, cause)
-			w.stands(alarm(ExemptionEnds, cause, "the admins' approval %s, by which indexes may list %s, ends at %v",
-				x.approval.Short(), strings.Join(files, ", "), x.until))
-		}
-	}
-	w.over(ExemptionEnds, ending...)
 }

@@ -131,6 +131,16 @@ func (w *watch) stands(a Alarm) {
 	}
 }
 
+// standsAs is stands for an alarm whose words can change while it stands. It is told once.
+func (w *watch) standsAs(a Alarm) {
+	w.stands(a)
+	for i := range w.state.Alarms {
+		if old := &w.state.Alarms[i]; old.Stands && old.Kind == a.Kind && old.Cause == a.Cause {
+			old.What = a.What
+		}
+	}
+}
+
 func (w *watch) note(a Alarm, stands bool) {
 	a.Log, a.At = w.Source.String(), w.time()
 	w.state.Alarms = append(w.state.Alarms, raised{Alarm: a, Stands: stands})

@@ -70,6 +70,11 @@ func recollect(v ledger.View, opening *attest.Envelope, artifacts attest.Artifac
 		}
 	}
 	for _, a := range artifacts {
+		if w, withdrawn := v.WithdrawnFile(a.SHA256); withdrawn {
+			m.files = fmt.Errorf("the file %s was withdrawn by %s %s, log entry %d says; "+
+				"build other files, or have the admins lift the withdrawal", a.Name, w.Role, w.By, w.Index)
+			break
+		}
 		if w, covered := v.Covered(a.SHA512, m.Publisher); covered {
 			m.files = fmt.Errorf("the file %s was withdrawn by %s %s with release %s, log entry %d says; "+
 				"build other files, or have the admins lift the withdrawal", a.Name, w.Role, w.By, w.Release.Short(), w.Index)

@@ -73,3 +73,24 @@ func TestWithdrawnFilesAreNeitherDecidedNorSignedInAnotherRelease(t *testing.T) 
 		})
 	}
 }
+
+func TestAReleaseWithAFileThatAnAdminWithdrewIsNeitherDecidedNorSigned(t *testing.T) {
+	b := newBench(t, evidencetest.Options{})
+	undecided := b.caseOf(t, b.Open(t, evidencetest.Suite, evidencetest.Source, 1), b.release.Artifacts...)
+	file := b.release.Artifacts[len(b.release.Artifacts)-1]
+	withdrawal := b.LogWithdrawal(t, b.Admins[0], attest.Withdrawal{Role: attest.RoleAdmin, File: file.SHA256})
+	b.publish(t)
+	for _, e := range []*bus.Error{b.decide(t, undecided).Error, b.signer.Sign(t.Context(), b.signRequest(t)).Error} {
+		wantRefusal(t, e, bus.KindDenied, "the file "+file.Name+" was withdrawn by admin admin-1, log entry")
+	}
+	if n := b.device.asked.Load(); n != 0 {
+		t.Errorf("the device was asked %d times", n)
+	}
+	b.Log.Record(t, attest.RecordApproval, b.Coordinator, evidencetest.Lift(t, b.Admins, withdrawal))
+	b.publish(t)
+	for _, e := range []*bus.Error{b.decide(t, undecided).Error, b.signer.Sign(t.Context(), b.signRequest(t)).Error} {
+		if e != nil {
+			t.Errorf("after the withdrawal was lifted: %v", e)
+		}
+	}
+}

@@ -98,14 +98,16 @@ type RecordFact struct {
 	// By is the author of a withdrawal or a complaint. For an equivocation it is a rebuilder
 	// of the operator that voted twice.
 	By string `json:"by,omitzero"`
-	// Role and OnlyRelease are fields of a withdrawal, see [attest.Withdrawal].
-	Role        attest.Role `json:"role,omitzero"`
-	OnlyRelease bool        `json:"onlyRelease,omitzero"`
+	// Role, OnlyRelease and File are fields of a withdrawal, see [attest.Withdrawal].
+	Role        attest.Role   `json:"role,omitzero"`
+	OnlyRelease bool          `json:"onlyRelease,omitzero"`
+	File        attest.Digest `json:"file,omitzero"`
 	// Lifts are the withdrawals that an approval lifts.
 	Lifts []attest.Digest `json:"lifts,omitzero"`
 	// Exempts are the SHA-256 of files that an approval exempts from the rules of repository
-	// indexes. The exemption ends at Until.
+	// indexes. The exemption was signed at At and ends at Until.
 	Exempts []attest.Digest  `json:"exempts,omitzero"`
+	At      attest.Time      `json:"at,omitzero"`
 	Until   attest.Time      `json:"until,omitzero"`
 	Policy  *attest.Envelope `json:"policy,omitzero"`
 	// Contradicts says that the admins signed two different policies with this serial number.

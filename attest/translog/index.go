@@ -25,18 +25,23 @@ type index struct {
 	// of the decisions that follow it.
 	first map[bytesKey]uint32
 	more  map[bytesKey][]uint32
+	// shared has the SHA-512 of the files that are in more, by their SHA-256.
+	shared map[attest.Digest]attest.Digest512
+	// attempts is the release that was opened last for each request.
+	attempts map[attest.Digest]uint32
 
-	signatures   map[signedKey]int64            // the entry that says which were made
-	withdrawals  map[attest.Digest][]withdrawal // by request
-	reopened     map[attest.Digest]int          // by request: the last attempt, if not the first
-	equivocators map[attest.Digest][]string
-	complainants map[attest.Digest][]string
-	refused      map[attest.Digest]string
-	contradicted string // why nobody knows which policy is in force
+	signatures      map[signedKey]int64            // the entry that says which were made
+	withdrawals     map[attest.Digest][]withdrawal // by request
+	fileWithdrawals map[attest.Digest][]withdrawal // by the SHA-256 that they name
+	reopened        map[attest.Digest]int          // by request: the last attempt, if not the first
+	equivocators    map[attest.Digest][]string
+	complainants    map[attest.Digest][]string
+	refused         map[attest.Digest]string
+	contradicted    string // why nobody knows which policy is in force
 
-	indexes map[indexName]*history        // repository indexes
-	listed  map[attest.Digest]*indexed    // their decisions, by statement
-	exempt  map[attest.Digest]attest.Time // files, by SHA-256, and until when
+	indexes map[indexName]*history      // repository indexes
+	listed  map[attest.Digest]*indexed  // their decisions, by statement
+	exempt  map[attest.Digest]Exemption // by SHA-256
 }
 
 // entryRelease is a release as the index holds it.
@@ -48,6 +53,7 @@ type entryRelease struct {
 	publisher, suite, source uint32
 	sourceVersion, ground    uint32
 	files                    uint32 // place of the first one in index.files
+	before                   uint32 // the release that was opened before for the same request; itself if there is none
 	attempt                  int32
 	artifacts                uint16 // decided
 	signed                   bool
@@ -74,7 +80,8 @@ func newIndex() index {
 		wordOf: map[string]uint32{}, byID: map[attest.Digest]uint32{}, names: map[nameKey]owner{}, packages: map[attest.Key]uint32{},
 		first: map[bytesKey]uint32{}, more: map[bytesKey][]uint32{}, signatures: map[signedKey]int64{},
 		withdrawals: map[attest.Digest][]withdrawal{}, reopened: map[attest.Digest]int{}, equivocators: map[attest.Digest][]string{}, complainants: map[attest.Digest][]string{}, refused: map[attest.Digest]string{},
-		indexes: map[indexName]*history{}, listed: map[attest.Digest]*indexed{}, exempt: map[attest.Digest]attest.Time{},
+		indexes: map[indexName]*history{}, listed: map[attest.Digest]*indexed{}, exempt: map[attest.Digest]Exemption{},
+		shared: map[attest.Digest]attest.Digest512{}, attempts: map[attest.Digest]uint32{}, fileWithdrawals: map[attest.Digest][]withdrawal{},
 	}
 }
 
@@ -130,10 +137,12 @@ func (x *index) signed(at int64, s *SignaturesFact) error {
 
 func (x *index) recorded(chain *policy.Chain, at int64, kind Kind, record *RecordFact) error {
 	if kind == KindApproval {
-		for _, file := range record.Exempts {
-			x.exempt[file] = max(x.exempt[file], record.Until)
-		}
+		x.exempted(record)
 		return x.lift(record.Lifts)
+	}
+	if kind == KindWithdrawal && !record.File.IsZero() {
+		x.withdrawFile(at, record)
+		return nil
 	}
 	if kind == KindPolicy {
 		if record.Policy == nil {
@@ -181,9 +190,14 @@ func (x *index) opened(chain *policy.Chain, at int64, fact *Fact) error {
 	if o.Attempt > 1 {
 		x.reopened[o.Request] = max(o.Attempt, x.reopened[o.Request])
 	}
-	x.byID[fact.Statement] = uint32(len(x.releases))
+	i := uint32(len(x.releases))
+	before, again := x.attempts[o.Request]
+	if !again {
+		before = i
+	}
+	x.byID[fact.Statement], x.attempts[o.Request] = i, i
 	x.releases = append(x.releases, entryRelease{
-		id: fact.Statement, request: o.Request, opened: at, decided: -1, version: uint32(v),
+		id: fact.Statement, request: o.Request, opened: at, decided: -1, version: uint32(v), before: before,
 		publisher: x.word(o.Publisher), suite: x.word(o.Suite), source: x.word(o.Source), sourceVersion: x.word(o.Version), attempt: int32(o.Attempt),
 	})
 	return nil
@@ -239,7 +253,7 @@ func (x *index) decided(at int64, fact *Fact) error {
 		x.decidedPackage(r, a)
 		key := keyOfBytes(a.SHA512)
 		if _, before := x.first[key]; before {
-			x.more[key] = append(x.more[key], i)
+			x.more[key], x.shared[a.SHA256] = append(x.more[key], i), a.SHA512
 		} else {
 			x.first[key] = i
 		}

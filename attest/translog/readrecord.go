@@ -1,6 +1,7 @@
 package translog
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -85,6 +86,9 @@ func (r *reader) withdrawal(bodies []*attest.Envelope) error {
 	if err != nil {
 		return problemf("%w", err)
 	}
+	if !w.File.IsZero() {
+		return r.fileWithdrawal(bodies[0])
+	}
 	release, known := r.f.Release(w.Release)
 	if !known {
 		return problemf("withdrawal of release %s, whose opening is not in the log before it", w.Release.Short())
@@ -104,6 +108,21 @@ func (r *reader) withdrawal(bodies []*attest.Envelope) error {
 	return nil
 }
 
+// fileWithdrawal reads the withdrawal of a file. Its author must be an admin in any policy
+// so far: it must still count for a reader who pinned a policy from after the author left.
+func (r *reader) fileWithdrawal(body *attest.Envelope) error {
+	var first error
+	for _, p := range r.anyPolicy() {
+		w, err := attest.OpenWithdrawal(body, p.AuthorKey)
+		if err == nil {
+			r.fact.Record.File, r.fact.Record.Role, r.fact.Record.By = w.File, w.Role, w.By
+			return nil
+		}
+		first = cmp.Or(first, err)
+	}
+	return problemf("%w", first)
+}
+
 // approval reads what the admins approve. Only those of the newest policy can: one
 // that a policy overtook on its way into the log is signed again.
 func (r *reader) approval(body *attest.Envelope) error {
@@ -113,7 +132,7 @@ func (r *reader) approval(body *attest.Envelope) error {
 		return problemf("%w", err)
 	}
 	if a.Kind == attest.ApprovalListing {
-		r.fact.Record.Exempts, r.fact.Record.Until = a.Digests, a.Until
+		r.fact.Record.Exempts, r.fact.Record.At, r.fact.Record.Until = a.Digests, a.At, a.Until
 		return nil
 	}
 	for _, d := range a.Digests {

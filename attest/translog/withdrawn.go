@@ -1,7 +1,6 @@
 package translog
 
 import (
-	"maps"
 	"slices"
 
 	"github.com/reprosign/reprosign/attest"
@@ -19,8 +18,8 @@ type withdrawal struct {
 
 // Withdrawal is a withdrawal in the log.
 type Withdrawal struct {
-	Index   int64 // number of its log entry, from 0
-	Release attest.Digest
+	Index   int64         // number of its log entry, from 0
+	Release attest.Digest // zero if the withdrawal names a file
 	Role    attest.Role
 	By      string
 }
@@ -50,9 +49,12 @@ func (f *Follower) Covered(sha512 attest.Digest512, publisher string) (Withdrawa
 
 // covers reports whether the withdrawal forbids files at a publisher's request. Facts
 // of older programs name no role. They are taken for an admin's.
-func (w *withdrawal) covers(publisher string) bool {
-	return !w.onlyRelease && !w.lifted && (w.Role != attest.RolePublisher || w.By == publisher)
+func (w withdrawal) covers(publisher string) bool {
+	return w.stands() && (w.Role != attest.RolePublisher || w.By == publisher)
 }
+
+// stands reports whether the withdrawal forbids files at anybody's request.
+func (w withdrawal) stands() bool { return !w.onlyRelease && !w.lifted }
 
 // deciding returns the releases in which some bytes were decided, in the log's order.
 func (x *index) deciding(sha512 attest.Digest512) []uint32 {
@@ -64,18 +66,21 @@ func (x *index) deciding(sha512 attest.Digest512) []uint32 {
 	return append([]uint32{first}, x.more[key]...)
 }
 
-// withdraw learns of a withdrawal. One that is logged again changes nothing: it may
-// have been lifted, and anybody can deliver it.
+// withdraw learns of the withdrawal of a release.
 func (x *index) withdraw(at int64, r *entryRelease, record *RecordFact) {
-	known := x.withdrawals[r.request]
-	statement := record.Bodies[0]
-	if slices.ContainsFunc(known, func(w withdrawal) bool { return w.statement == statement }) {
-		return
-	}
-	x.withdrawals[r.request] = append(known, withdrawal{
+	x.withdrawals[r.request] = withOnce(x.withdrawals[r.request], withdrawal{
 		Withdrawal: Withdrawal{Index: at, Release: r.id, Role: record.Role, By: record.By},
-		statement:  statement, attempt: r.attempt, onlyRelease: record.OnlyRelease,
+		statement:  record.Bodies[0], attempt: r.attempt, onlyRelease: record.OnlyRelease,
 	})
+}
+
+// withOnce adds a withdrawal to those that are known. One that is logged again changes
+// nothing: it may have been lifted, and anybody can deliver it.
+func withOnce(known []withdrawal, w withdrawal) []withdrawal {
+	if slices.ContainsFunc(known, func(k withdrawal) bool { return k.statement == w.statement }) {
+		return known
+	}
+	return append(known, w)
 }
 
 // isWithdrawn reports whether a release was withdrawn, or an earlier attempt at its request.
@@ -86,10 +91,12 @@ func (x *index) isWithdrawn(r *entryRelease) bool {
 // find returns a withdrawal by its statement, nil if the log has none. There are
 // few, and only who lifts one asks.
 func (x *index) find(statement attest.Digest) *withdrawal {
-	for _, of := range x.withdrawals {
-		for i := range of {
-			if of[i].statement == statement {
-				return &of[i]
+	for _, all := range []map[attest.Digest][]withdrawal{x.withdrawals, x.fileWithdrawals} {
+		for _, of := range all {
+			for i := range of {
+				if of[i].statement == statement {
+					return &of[i]
+				}
 			}
 		}
 	}
@@ -106,57 +113,4 @@ func (x *index) lift(statements []attest.Digest) error {
 		w.lifted = true
 	}
 	return nil
-}
-
-// Exempt reports whether a file, given by its SHA-256, is exempted at this time from the rules
-// of repository indexes. ended reports whether it was exempted before, but no longer is.
-func (f *Follower) Exempt(sha256 attest.Digest, at attest.Time) (exempt, ended bool) {
-	until, known := f.index.exempt[sha256]
-	return at < until, known && at >= until
-}
-
-// WithdrawnFiles returns the files, by their SHA-256, that no index may list if this publisher
-// requests it. These are withdrawn files as in [Follower.Covered]. Files that other
-// publishers withdrew are included too, because an index also lists packages of others. The
-// exception are files that also belong to a release that is not withdrawn.
-func (f *Follower) WithdrawnFiles(publisher string) map[attest.Digest]Withdrawal {
-	x := &f.index
-	if len(x.withdrawals) == 0 {
-		return nil
-	}
-	files, others := map[attest.Digest]Withdrawal{}, map[attest.Digest]Withdrawal{}
-	for i := range x.releases {
-		r := &x.releases[i]
-		for _, w := range x.withdrawals[r.request] {
-			into := files
-			if !w.covers(publisher) {
-				into = others
-			}
-			if w.covers(w.By) {
-				for _, file := range x.decidedIn(r) {
-					into[file] = w.Withdrawal
-				}
-			}
-		}
-	}
-	if len(others) > 0 {
-		for i := range x.releases {
-			r := &x.releases[i]
-			if !slices.ContainsFunc(x.withdrawals[r.request], func(w withdrawal) bool { return w.covers(w.By) }) {
-				for _, file := range x.decidedIn(r) {
-					delete(others, file)
-				}
-			}
-		}
-	}
-	maps.Copy(others, files)
-	return others
-}
-
-// decidedIn returns the files that were decided in a release.
-func (x *index) decidedIn(r *entryRelease) []attest.Digest {
-	if r.decided < 0 {
-		return nil
-	}
-	return x.files[r.files:][:r.artifacts]
 }

@@ -23,6 +23,10 @@ func wantCovered(t *testing.T, w *evidencetest.World, file attest.Artifact, own,
 		if by, covered := f.Covered(file.SHA512, publisher); covered != want {
 			t.Errorf("covered for %s: %t (%+v), want %t", publisher, covered, by, want)
 		}
+		// No other release holds the file, so that no index may list it, whoever requests it.
+		if by, barred := f.WithdrawnFiles(publisher)[file.SHA256]; barred != own {
+			t.Errorf("barred from the indexes of %s: %t (%+v), want %t", publisher, barred, by, own)
+		}
 	}
 }
 

@@ -25,6 +25,17 @@ func Lift(tb testing.TB, admins []attest.SigningKey, withdrawals ...*attest.Enve
 	for _, e := range withdrawals {
 		a.Digests = append(a.Digests, e.Digest())
 	}
+	return approve(tb, admins, a)
+}
+
+// Exempt returns an approval that exempts files, signed by some admins.
+func Exempt(tb testing.TB, admins []attest.SigningKey, at, until attest.Time, files ...attest.Digest) *attest.Envelope {
+	tb.Helper()
+	return approve(tb, admins, attest.Approval{Kind: attest.ApprovalListing, Digests: files, Reason: "cannot be built again", At: at, Until: until})
+}
+
+func approve(tb testing.TB, admins []attest.SigningKey, a attest.Approval) *attest.Envelope {
+	tb.Helper()
 	attest.SortDigests(a.Digests)
 	e := seal(tb, admins[0], a)
 	for _, admin := range admins[1:] {

@@ -1,0 +1,85 @@
+package translog
+
+import (
+	"slices"
+
+	"github.com/reprosign/reprosign/attest"
+)
+
+// WithdrawnFile returns the withdrawal that names a file, given by its SHA-256. It returns
+// false if there is none, or if all are lifted. For the files of withdrawn releases see
+// [Follower.Covered]; ask both before signing.
+func (f *Follower) WithdrawnFile(sha256 attest.Digest) (Withdrawal, bool) {
+	for _, w := range f.index.fileWithdrawals[sha256] {
+		if !w.lifted {
+			return w.Withdrawal, true
+		}
+	}
+	return Withdrawal{}, false
+}
+
+// WithdrawnFiles returns the files, by their SHA-256, that no index may list if this publisher
+// requests it: those of [Follower.WithdrawnFile] and of [Follower.Covered]. Files that other
+// publishers withdrew are included too, because an index also lists packages of others. The
+// exception are files that also belong to a release that is not withdrawn.
+//
+// Its cost depends on what was withdrawn, not on the length of the log.
+func (f *Follower) WithdrawnFiles(publisher string) map[attest.Digest]Withdrawal {
+	x := &f.index
+	files := map[attest.Digest]Withdrawal{}
+	note := func(file attest.Digest, w Withdrawal) {
+		if w.Index >= files[file].Index { // the last one, whatever the order of the maps
+			files[file] = w
+		}
+	}
+	for request, withdrawals := range x.withdrawals {
+		for _, file := range x.decidedAt(request) {
+			for _, w := range withdrawals {
+				if w.covers(publisher) || w.stands() && !x.heldElsewhere(file) {
+					note(file, w.Withdrawal)
+				}
+			}
+		}
+	}
+	for file := range x.fileWithdrawals {
+		if w, stands := f.WithdrawnFile(file); stands {
+			note(file, w)
+		}
+	}
+	return files
+}
+
+// decidedAt returns the files that were decided in all attempts at a request that is in the log.
+func (x *index) decidedAt(request attest.Digest) (files []attest.Digest) {
+	for i := x.attempts[request]; ; i = x.releases[i].before {
+		files = append(files, x.decidedIn(&x.releases[i])...)
+		if x.releases[i].before == i {
+			return files
+		}
+	}
+}
+
+// decidedIn returns the files that were decided in a release.
+func (x *index) decidedIn(r *entryRelease) []attest.Digest {
+	if r.decided < 0 {
+		return nil
+	}
+	return x.files[r.files:][:r.artifacts]
+}
+
+// heldElsewhere reports whether a withdrawn file was also decided in a release whose files no
+// withdrawal covers.
+func (x *index) heldElsewhere(file attest.Digest) bool {
+	sha512, shared := x.shared[file]
+	return shared && slices.ContainsFunc(x.deciding(sha512), func(i uint32) bool {
+		r := &x.releases[i]
+		return slices.Contains(x.decidedIn(r), file) && !slices.ContainsFunc(x.withdrawals[r.request], withdrawal.stands)
+	})
+}
+
+// withdrawFile learns of a withdrawal that names a file.
+func (x *index) withdrawFile(at int64, record *RecordFact) {
+	x.fileWithdrawals[record.File] = withOnce(x.fileWithdrawals[record.File], withdrawal{
+		Withdrawal: Withdrawal{Index: at, Role: record.Role, By: record.By}, statement: record.Bodies[0],
+	})
+}

@@ -1,0 +1,51 @@
+package monitor_test
+
+import (
+	"testing"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
+	"github.com/reprosign/reprosign/monitor"
+)
+
+func (s *scene) exempt(t *testing.T, at, until attest.Time, files ...attest.Digest) {
+	t.Helper()
+	s.Record(t, attest.RecordApproval, evidencetest.Exempt(t, s.Admins, at, until, files...))
+	s.Publish(t)
+}
+
+func TestTheAlarmNamesTheEndThatCountsAndNoWithdrawnFile(t *testing.T) {
+	t.Parallel()
+	l, _ := indexed(t)
+	s := newScene(t, l, nil)
+	const day = 86400
+	file := attest.Digest{1}
+	s.exempt(t, s.now-2, s.now+60*day, file)
+	s.quiet(t)
+	s.exempt(t, s.now, s.now+day, file)
+	s.wants(t, "ends at "+(s.now+day).String(), monitor.ExemptionEnds)
+	s.exempt(t, s.now-1, s.now+2*day, file) // older, and kept back
+	s.quiet(t, monitor.ExemptionEnds)
+	e, err := attest.Withdrawal{Role: attest.RoleAdmin, By: "admin-1", File: file, Reason: "malware", At: s.now}.Seal(s.Admins[0])
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.Record(t, attest.RecordWithdrawal, e)
+	s.Publish(t)
+	s.quiet(t)
+	s.restart(t)
+	s.quiet(t)
+}
+
+func TestAnIndexOfASignerThatIgnoresWithdrawnFilesIsAnAlarm(t *testing.T) {
+	t.Parallel()
+	p := publish(t, attest.IndexReport)
+	entry, file := other("1")
+	e, err := attest.Withdrawal{Role: attest.RoleAdmin, By: "admin-1", File: file, Reason: "malware", At: p.now}.Seal(p.Admins[0])
+	if err != nil {
+		t.Fatal(err)
+	}
+	p.Record(t, attest.RecordWithdrawal, e)
+	p.put(t, nil, entry, nil)
+	p.wants(t, "withdrawn by admin-1", monitor.IndexDiffers)
+}
