@@ -91,13 +91,17 @@ type house struct {
 type tap struct {
 	*bus.Conn
 
-	handle chan func(context.Context, []bus.Message) error
-	signs  atomic.Pointer[bus.SignRequest] // the last one
-	omits  atomic.Pointer[attest.Digest]   // a statement that the signer leaves out
+	handle    chan func(context.Context, []bus.Message) error
+	signs     atomic.Pointer[bus.SignRequest] // the last one
+	omits     atomic.Pointer[attest.Digest]   // a statement that the signer leaves out
+	oldSigner atomic.Bool                     // it refuses questions that came later
 }
 
 // Decide answers as a signer that leaves out a statement would.
 func (b *tap) Decide(ctx context.Context, q bus.DecideRequest) (bus.DecideReply, error) {
+	if q.FileWithdrawals && b.oldSigner.Load() {
+		return bus.DecideReply{}, bus.Errorf(bus.KindInvalid, "unknown member")
+	}
 	for i := range q.Cases {
 		q.Cases[i].Votes = without(q.Cases[i].Votes, b.omits.Load())
 	}

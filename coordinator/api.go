@@ -76,7 +76,9 @@ func (c *Coordinator) find(ctx context.Context, r bus.StatusRequest) (*View, err
 	case !r.Request.IsZero():
 		id, err = c.reader.NewestOf(ctx, r.Request)
 	case !r.Artifact.IsZero():
-		id, err = c.reader.ByArtifact(ctx, r.Artifact)
+		if id, err = c.reader.ByArtifact(ctx, r.Artifact); errors.Is(err, ErrNotFound) {
+			err = c.undecided(ctx, r.Artifact)
+		}
 	case r.Source != "":
 		id, err = c.reader.NewestOfSource(ctx, r.Source)
 	default:
@@ -187,8 +189,8 @@ func (c *Coordinator) Receipts(ctx context.Context, rebuilder string, r bus.Rece
 	return reply
 }
 
-// Withdraw stops a release on the word of one admin or of its own publisher, or
-// lifts withdrawals on that of the admins. It also tells what there is to stop or lift.
+// Withdraw stops a release or a file on the word of one admin, or a release on that of its
+// own publisher. It takes the approvals of the admins, and tells what there is to stop or lift.
 func (c *Coordinator) Withdraw(ctx context.Context, r bus.WithdrawRequest) bus.WithdrawReply {
 	if r.Approval != nil {
 		if err := c.lift(ctx, r.Approval); err != nil {
@@ -199,45 +201,55 @@ func (c *Coordinator) Withdraw(ctx context.Context, r bus.WithdrawRequest) bus.W
 	}
 	if !r.About.IsZero() {
 		about, err := c.store.Withdrawable(ctx, r.About)
+		if err == nil && r.Exemption {
+			about.Exemption, err = c.store.Exemption(ctx, r.About)
+		}
 		return bus.WithdrawReply{About: about, Error: answer(err)}
 	}
-	release, err := c.withdraw(ctx, r.Withdrawal)
+	reply, err := c.withdraw(ctx, r.Withdrawal)
 	if err != nil {
 		c.log.WarnContext(ctx, "withdrawal refused", slog.Any("reason", err))
 		return bus.WithdrawReply{Error: answer(err)}
 	}
-	return bus.WithdrawReply{Release: release}
+	return reply
 }
 
-func (c *Coordinator) withdraw(ctx context.Context, e *attest.Envelope) (attest.Digest, error) {
+func (c *Coordinator) withdraw(ctx context.Context, e *attest.Envelope) (bus.WithdrawReply, error) {
 	w, err := attest.OpenWithdrawal(e, c.trust.Newest().AuthorKey)
 	if err != nil {
-		return attest.Digest{}, err
+		return bus.WithdrawReply{}, err
 	}
+	if !w.File.IsZero() {
+		return c.withdrawFile(ctx, w, e)
+	}
+	return bus.WithdrawReply{Release: w.Release}, c.withdrawRelease(ctx, w, e)
+}
+
+func (c *Coordinator) withdrawRelease(ctx context.Context, w attest.Withdrawal, e *attest.Envelope) error {
 	release, err := c.store.Release(ctx, w.Release)
 	if err != nil {
-		return attest.Digest{}, err
+		return err
 	}
 	if w.Role == attest.RolePublisher {
 		request, err := attest.ParseRequest(release.Body.Payload)
 		if err != nil {
-			return attest.Digest{}, err
+			return err
 		}
 		if request.Publisher != w.By {
-			return attest.Digest{}, bus.Errorf(bus.KindDenied, "release was requested by another publisher than %q", w.By)
+			return bus.Errorf(bus.KindDenied, "release was requested by another publisher than %q", w.By)
 		}
 	}
 	logged, err := c.record(attest.RecordWithdrawal, e)
 	if err != nil {
-		return attest.Digest{}, err
+		return err
 	}
 	switch err := c.store.Withdraw(ctx, e.Digest(), w, e, logged); {
 	case errors.Is(err, ErrExists):
-		return w.Release, nil // it cannot be stopped more
+		return nil // it cannot be stopped more
 	case err != nil:
-		return attest.Digest{}, err
+		return err
 	}
 	c.metrics.withdrawn.Inc()
 	c.log.WarnContext(ctx, "release withdrawn", slog.Any("release", w.Release), slog.Any("role", w.Role), slog.Any("by", w.By), slog.Any("reason", w.Reason))
-	return w.Release, nil
+	return nil
 }

@@ -32,3 +32,11 @@ type Exemption struct {
 	Until    attest.Time   `json:"until"`
 	LogIndex int64         `json:"logIndex"`
 }
+
+// FileWithdrawal is an admin's withdrawal that names a file, not a release.
+type FileWithdrawal struct {
+	SHA256   attest.Digest `json:"sha256"`
+	By       string        `json:"by"`
+	Reason   string        `json:"reason"`
+	LogIndex int64         `json:"logIndex"`
+}

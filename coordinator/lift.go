@@ -4,19 +4,29 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"time"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
+// maxApprovalAhead is how far the time in an exemption may lie in the future. No other
+// approval could shorten it before that time.
+const maxApprovalAhead = 5 * time.Minute
+
 // WithdrawalStore is what a store knows of withdrawals that cover files.
 type WithdrawalStore interface {
+	// WithdrawFile stores an admin's withdrawal of a file with its log entry. ErrExists
+	// if an admin's withdrawal covers the file already; else ErrTooLate if this one was lifted.
+	WithdrawFile(ctx context.Context, w attest.Withdrawal, e *attest.Envelope, entry Entry) error
 	// Lift stores that an approval lifts withdrawals, with its log entry. policy is
 	// the serial of the policy whose admins signed it: ErrTooLate if there is a newer
 	// one by now. ErrNotFound if a withdrawal is unknown, ErrExists if all are lifted.
 	Lift(ctx context.Context, digest attest.Digest, a attest.Approval, policy uint64, entry Entry) error
 	// Withdrawable returns what there is to withdraw or to lift about a digest.
 	Withdrawable(ctx context.Context, about attest.Digest) (*bus.Withdrawable, error)
+	// Exemption returns the times of the approval that counts for a file, nil if there is none.
+	Exemption(ctx context.Context, file attest.Digest) (*attest.Period, error)
 }
 
 // lift takes an approval of the admins: to lift withdrawals, so that the files may be
@@ -39,11 +49,13 @@ func (c *Coordinator) lift(ctx context.Context, e *attest.Envelope) error {
 	}
 	store := c.store.Lift
 	if a.Kind == attest.ApprovalListing {
-		store = c.store.Exempt
+		store = c.exempt
 	}
 	switch err := store(ctx, e.Digest(), a, newest.Serial, logged); {
 	case errors.Is(err, ErrExists):
 		return nil // approved already
+	case errors.Is(err, ErrNewerApproval):
+		return bus.Errorf(bus.KindConflict, "%v; to change that, sign a new approval", err)
 	case errors.Is(err, ErrTooLate):
 		return bus.Errorf(bus.KindConflict, "a policy after policy %d came into force meanwhile; have its admins sign the approval", newest.Serial)
 	case errors.Is(err, ErrNotFound):
@@ -53,4 +65,16 @@ func (c *Coordinator) lift(ctx context.Context, e *attest.Envelope) error {
 	}
 	c.log.WarnContext(ctx, "approval of the admins logged", slog.Any("kind", a.Kind), slog.Any("digests", a.Digests), slog.Any("approval", e.Digest()), slog.Any("reason", a.Reason))
 	return nil
+}
+
+// exempt stores an exemption, unless it is from the future.
+func (c *Coordinator) exempt(ctx context.Context, digest attest.Digest, a attest.Approval, policy uint64, entry Entry) error {
+	now, err := c.store.Now(ctx)
+	if err != nil {
+		return err
+	}
+	if a.At > attest.At(now).Add(maxApprovalAhead) {
+		return bus.Errorf(bus.KindDenied, "the approval is from %v, and now it is %v; set the clock of the first admin right, and sign a new one", a.At, attest.At(now))
+	}
+	return c.store.Exempt(ctx, digest, a, policy, entry)
 }

@@ -21,6 +21,8 @@ var (
 	ErrQuota = errors.New("quota of open releases used up")
 	// ErrFenced: the lease was lost to another worker; the result is not stored.
 	ErrFenced = errors.New("lease lost to another worker")
+	// ErrNewerApproval: another approval sets the end of a file's exemption.
+	ErrNewerApproval = errors.New("a newer approval counts")
 	// ErrTooLate: the release is past the state in which this could be done.
 	ErrTooLate = errors.New("release is past that state")
 	// ErrSuperseded: another replica stored a newer policy than the one this was made under.

@@ -28,9 +28,10 @@ type coordinator struct {
 	waits   chan struct{} // one for each question that waits
 	said    map[string]attest.Digest
 
-	requests  []bus.SubmitRequest // that were accepted
-	withdrawn []*attest.Envelope  // withdrawals that stand
-	policies  []*attest.Envelope  // that were submitted
+	requests  []bus.SubmitRequest              // that were accepted
+	withdrawn []*attest.Envelope               // withdrawals that stand
+	exempt    map[attest.Digest]*attest.Period // the file that was exempted last
+	policies  []*attest.Envelope               // that were submitted
 	onPolicy  func(*attest.Envelope)
 	onStatus  func()
 
@@ -173,7 +174,11 @@ func (c *coordinator) Status(ctx context.Context, q bus.StatusRequest) bus.Statu
 	if c.onStatus != nil {
 		c.onStatus()
 	}
+	withdrawn := !q.Artifact.IsZero() && slices.ContainsFunc(c.withdrawn, namesFile(q.Artifact))
 	c.mu.Unlock()
+	if withdrawn {
+		return bus.StatusReply{Error: bus.Errorf(bus.KindConflict, "the file was withdrawn by admin admin-1: malware")}
+	}
 	if !q.Index.IsZero() {
 		return c.signing.status(q)
 	}
@@ -336,13 +341,17 @@ func (c *coordinator) Withdraw(_ context.Context, q bus.WithdrawRequest) bus.Wit
 		return c.lift(q.Approval)
 	}
 	if !q.About.IsZero() {
-		return c.withdrawable(q.About)
+		reply := c.withdrawable(q.About)
+		if q.Exemption {
+			reply.About.Exemption = c.exempt[q.About]
+		}
+		return reply
 	}
 	w, err := attest.OpenWithdrawal(q.Withdrawal, c.world.Version.AuthorKey)
 	if err != nil {
 		return bus.WithdrawReply{Error: bus.Errorf(bus.KindDenied, "%v", err)}
 	}
-	if w.Release != c.world.first.ID {
+	if w.File.IsZero() && w.Release != c.world.first.ID {
 		return bus.WithdrawReply{Error: errNotFound}
 	}
 	c.withdrawn = append(c.withdrawn, q.Withdrawal)
@@ -354,6 +363,13 @@ func (c *coordinator) lift(e *attest.Envelope) bus.WithdrawReply {
 	approval, err := attest.OpenApproval(e, admins.Keys, admins.Threshold)
 	if err != nil {
 		return bus.WithdrawReply{Error: bus.Errorf(bus.KindDenied, "%v", err)}
+	}
+	if approval.Kind == attest.ApprovalListing {
+		period := attest.Period{At: approval.At, Until: approval.Until}
+		if before := c.exempt[approval.Digests[0]]; before != nil && before.Supersedes(period) {
+			return bus.WithdrawReply{Error: bus.Errorf(bus.KindConflict, "a newer approval counts")}
+		}
+		c.exempt = map[attest.Digest]*attest.Period{approval.Digests[0]: &period}
 	}
 	c.withdrawn = slices.DeleteFunc(c.withdrawn, func(w *attest.Envelope) bool { return slices.Contains(approval.Digests, w.Digest()) })
 	return bus.WithdrawReply{}
@@ -373,7 +389,7 @@ func (c *coordinator) withdrawable(about attest.Digest) bus.WithdrawReply {
 		out.Holders = append(out.Holders, holder, other)
 	}
 	for _, e := range c.withdrawn {
-		if about == first.ID || about == first.Artifacts[0].SHA256 || about == e.Digest() {
+		if about == first.ID || about == first.Artifacts[0].SHA256 || about == e.Digest() || namesFile(about)(e) {
 			out.Withdrawals = append(out.Withdrawals, e)
 		}
 	}

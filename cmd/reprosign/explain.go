@@ -117,13 +117,19 @@ func (x *explanation) find(ctx context.Context, conn *bus.Conn, t target) error 
 		}
 		r, err = t.lookUp(ctx, conn)
 	}
-	if errors.Is(err, errUnknown) {
+	switch {
+	case errors.Is(err, errWithdrawn):
+		x.note("%s: these bytes are withdrawn, so no index may list them and no release with them is signed", t.given)
+		err = nil
+	case errors.Is(err, errUnknown):
 		r, err = x.undecided(ctx, conn, t)
 	}
-	if r == nil || err != nil {
-		return err // without an error, nobody requested it
+	if err != nil {
+		return err
 	}
-	x.Release = documentOf(r)
+	if r != nil { // else nobody requested it
+		x.Release = documentOf(r)
+	}
 	if found == nil {
 		return nil
 	}
@@ -142,6 +148,11 @@ func (a *app) printExplanation(x *explanation) {
 	d := x.Release
 	if d == nil && x.Differences != nil { // from a dashboard
 		a.printDifferences(x.Differences)
+		return
+	}
+	if d == nil && len(x.Withdrawals) > 0 {
+		a.printWithdrawals(x.Withdrawals)
+		a.hint("take it out of the repository; the admins together can allow it again: reprosign withdraw lift")
 		return
 	}
 	if d == nil {
@@ -175,14 +186,18 @@ func (a *app) printExplanation(x *explanation) {
 	if !d.Final && d.State == "building" {
 		a.print("  until %v; then the release expires", d.Deadline)
 	}
-	for _, w := range x.Withdrawals {
-		a.print("  withdrawn by %s %s at %v: %s", w.Role, w.By, w.At, w.Reason)
-	}
+	a.printWithdrawals(x.Withdrawals)
 	if d.State == "signed" {
 		a.hint("an index may list it; to add it, use reprosign publish or the repository's own tool")
 		return
 	}
 	a.hint("%s", next(d))
+}
+
+func (a *app) printWithdrawals(withdrawals []withdrawalDocument) {
+	for _, w := range withdrawals {
+		a.print("  withdrawn by %s %s at %v: %s", w.Role, w.By, w.At, w.Reason)
+	}
 }
 
 // undecided returns the newest release of the source that a package comes from, or of

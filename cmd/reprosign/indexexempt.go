@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/bus"
 )
 
 func (a *app) indexExemptCommand() *cobra.Command {
@@ -17,7 +18,8 @@ func (a *app) indexExemptCommand() *cobra.Command {
 		Short: "Allow packages without a decision in indexes for some time; takes several admins",
 		Long: `Allow repository indexes to list package files that do not meet their rule, until a date at most 90 days away.
 The exemption is for exactly these bytes, for example of a package that cannot be reproduced, or that is older
-than one that was listed before. Withdrawn files stay refused.
+than one that was listed before. Withdrawn files stay refused. The newest approval about a file sets the end,
+also if it is shorter than the one before.
 
 This takes as many admins as a new policy. The first admin names the files and gives the reason, which is
 public. The result is a file, the approval, with one signature for each key. The next admin signs that file. With
@@ -38,22 +40,52 @@ the last signature that is needed, the command sends it to the coordinator, and 
 				return err
 			}
 			defer conn.Close()
-			newest, err := a.newestPolicy(ctx, conn)
-			if err != nil {
-				return err
-			}
-			signed, err = a.approve(ctx, conn, newest, approval, signed, w, "exempt")
-			if signed == nil || err != nil {
-				return err
-			}
-			a.hint("exempt until %v: indexes may list %s", approval.Until, count(len(approval.Digests), "file"))
-			return a.printApproved(w, signed, approval)
+			return a.exempt(ctx, conn, approval, signed, w)
 		}),
 	}
 	w.flags(cmd)
 	cmd.Flags().StringVar(&until, "until", "", "first day without the exemption, such as 2027-03-01, or a time in RFC 3339 (UTC)")
 	a.takes(cmd, append(connection, "trust")...)
 	return cmd
+}
+
+// exempt signs an exemption, and says what it changes. signed is nil for the first admin.
+func (a *app) exempt(ctx context.Context, conn *bus.Conn, approval attest.Approval, signed *attest.Envelope, w approving) error {
+	newest, err := a.newestPolicy(ctx, conn)
+	if err != nil {
+		return err
+	}
+	done, listable := "exempt", 0
+	for _, file := range approval.Digests {
+		found, err := withdrawableOrExempt(ctx, conn, file)
+		if err != nil {
+			return err
+		}
+		if len(found.Withdrawals) == 0 {
+			listable++
+		} else {
+			a.warn("the file with SHA-256 %v is withdrawn, which no exemption overrides; see reprosign withdraw lift", file)
+		}
+		if before := found.Exemption; before != nil {
+			done = "changed"
+			a.hint("so far the file with SHA-256 %v has an exemption until %v", file, before.Until)
+			if signed == nil { // it must be the newer one, also in the same second or by a slower clock
+				approval.At = max(approval.At, before.At.Add(time.Second))
+			}
+		}
+	}
+	if signed, err = a.approve(ctx, conn, newest, approval, signed, w, done); signed == nil || err != nil {
+		return err
+	}
+	switch {
+	case approval.Until <= attest.At(time.Now()):
+		a.warn("the approval is accepted, but it ended at %v: none of its files is exempt", approval.Until)
+	case listable == 0:
+		a.hint("the approval is accepted; it has an effect if the withdrawals are lifted before %v", approval.Until)
+	default:
+		a.hint("exempt until %v: indexes may list %s", approval.Until, count(listable, "file"))
+	}
+	return a.printApproved(w, signed, approval)
 }
 
 // exemptionOf reads an exemption that others have signed, or writes one for files.

@@ -86,6 +86,8 @@ func (w *world) write(t testing.TB, dir string) {
 		put(name, append(data, '\n'), err)
 	}
 	putEnvelope("trust.json", w.Envelope)
+	longAgo := attest.At(time.Date(2020, 1, 1, 0, 0, 0, 0, time.UTC))
+	putEnvelope("ended.json", evidencetest.Exempt(t, w.Admins[:1], longAgo, longAgo.Add(time.Hour), attest.Digest{1}))
 	putEnvelope("stranger.json", newWorldOf(t, "stranger").Envelope)
 	for i, a := range w.first.Artifacts {
 		put(a.Name, w.first.Files[i], nil)
@@ -284,6 +286,7 @@ func TestOnline(t *testing.T) {
 				env.Setenv("DASHBOARD", startDashboard(t, w.first.ID))
 				env.Setenv("FIRST", w.first.ID.String())
 				env.Setenv("SOON", time.Now().AddDate(0, 0, 30).UTC().Format(time.DateOnly))
+				env.Setenv("SOONER", time.Now().AddDate(0, 0, 10).UTC().Format(time.DateOnly))
 				env.Setenv("SECOND", w.second.ID.String())
 				env.Setenv("SHA256", w.first.Artifacts[0].SHA256.String())
 				env.Setenv("UPPER", strings.ToUpper(w.first.Artifacts[0].SHA256.String()))

@@ -39,6 +39,12 @@ func parseTarget(s string) (target, error) {
 	return target{given: s, file: s, digest: digest}, nil
 }
 
+// mayBeRelease reports whether the digest was typed, and not computed from a file.
+func (t target) mayBeRelease() bool {
+	_, err := parsePasted(t.given)
+	return err == nil
+}
+
 // parseTargets reads all files before anything is asked.
 func parseTargets(args []string) ([]target, error) {
 	targets := make([]target, len(args))
@@ -55,6 +61,9 @@ func parseTargets(args []string) ([]target, error) {
 // is not decided yet and one that never will be look the same.
 var errUnknown = errors.New("no such release, or no decided one with this artifact")
 
+// errWithdrawn says that an admin withdrew a file that is in no decision.
+var errWithdrawn = errors.New("will not be signed")
+
 // lookUp finds the release once, as it is now.
 func (t target) lookUp(ctx context.Context, conn *bus.Conn) (*bus.ReleaseStatus, error) {
 	questions := []bus.StatusRequest{{Release: t.digest}, {Artifact: t.digest}}
@@ -65,6 +74,11 @@ func (t target) lookUp(ctx context.Context, conn *bus.Conn) (*bus.ReleaseStatus,
 		reply, err := conn.Status(ctx, q)
 		switch {
 		case bus.KindOf(err) == bus.KindNotFound:
+		case bus.KindOf(err) == bus.KindConflict:
+			return nil, &failure{
+				code: exitRefused, cause: fmt.Errorf("%s %w: %w", t.given, errWithdrawn, err),
+				hint: "build another file, or have the admins lift the withdrawal",
+			}
 		case err != nil:
 			return nil, err
 		case reply.Release == nil:

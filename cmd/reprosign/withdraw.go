@@ -15,15 +15,19 @@ import (
 
 func (a *app) withdrawCommand() *cobra.Command {
 	var reason, role, by, output string
-	var onlyRelease bool
+	var onlyRelease, onlyFile bool
 	cmd := &cobra.Command{
 		Use:   "withdraw RELEASE|SHA256|FILE --reason TEXT --as admin|publisher --key FILE",
-		Short: "Stop a release, so that it and its files are never signed",
+		Short: "Stop a release or a file, so that it is never signed",
 		Long: `Stop a release and all further attempts at its request. One admin can do this alone, and so can the publisher
 who requested the release. The reason is public. You can also name a file of a decided release, or its digest.
 
 Other releases with the same files are not signed either: no release at all if an admin withdraws, and no
 release of the same publisher if the publisher does. With --only-release the files can be signed in other releases.
+
+An admin can also withdraw a file that no release decided, such as an exempt one. No index may list it then,
+whatever its rule, and no release with it is signed. An unknown digest may be a mistyped release id, so it needs
+--only-file. For a decided file, this flag leaves the other files of its release alone.
 
 A withdrawn release is never signed. Signatures that were made before stay valid for everybody who has a copy.
 The admins together can allow the files again: reprosign withdraw lift.
@@ -32,6 +36,7 @@ The admins together can allow the files again: reprosign withdraw lift.
 Without --by, the name is found by the key, in the policy of --trust and those after it.`,
 		Example: `  reprosign withdraw "$RELEASE" --reason "tampered source" --as admin --key alice.pem
   reprosign withdraw hello_1.7_amd64.deb --reason "malware" --as admin --key alice.pem
+  reprosign withdraw "$SHA256" --only-file --reason "malware" --as admin --key alice.pem
   reprosign withdraw "$RELEASE" --reason "wrong suite" --only-release --as publisher --by press --key press.pem`,
 		Args: cobra.ExactArgs(1),
 		RunE: a.do(func(ctx context.Context, args []string) error {
@@ -41,16 +46,19 @@ Without --by, the name is found by the key, in the policy of --trust and those a
 			if err := oneOf("as", role, string(attest.RoleAdmin), string(attest.RolePublisher)); err != nil {
 				return err
 			}
+			if onlyFile && (onlyRelease || role != string(attest.RoleAdmin)) {
+				return usagef("--only-file needs --as admin, and excludes --only-release")
+			}
 			t, err := parseTarget(args[0])
 			if err != nil {
 				return err
 			}
 			w := attest.Withdrawal{Role: attest.Role(role), By: by, Reason: reason, At: attest.At(time.Now()), OnlyRelease: onlyRelease}
-			if err := a.withdraw(ctx, t, &w); err != nil {
+			if err := a.withdraw(ctx, t, &w, onlyFile); err != nil {
 				return err
 			}
 			if output == "json" {
-				return a.printJSON(withdrawDocument{"reprosign/withdraw/v1", w.Release, string(w.Role), w.By, plain(w.Reason), w.OnlyRelease})
+				return a.printJSON(withdrawDocument{"reprosign/withdraw/v1", w.Release, w.File, string(w.Role), w.By, plain(w.Reason), w.OnlyRelease})
 			}
 			a.tellWithdrawn(w)
 			return nil
@@ -60,6 +68,7 @@ Without --by, the name is found by the key, in the policy of --trust and those a
 	cmd.Flags().StringVar(&role, "as", "", "role of the author: admin or publisher")
 	cmd.Flags().StringVar(&by, "by", "", "name of the author in the policy")
 	cmd.Flags().BoolVar(&onlyRelease, "only-release", false, "allow the files in other releases")
+	cmd.Flags().BoolVar(&onlyFile, "only-file", false, "withdraw exactly this file, and no release")
 	outputFlag(cmd, &output, "text", "json")
 	a.takes(cmd, append(connection, "key", "trust")...)
 	program.Require(cmd, "reason", "as")
@@ -71,15 +80,16 @@ Without --by, the name is found by the key, in the policy of --trust and those a
 // withdrawDocument is a withdrawal that was accepted, for programs.
 type withdrawDocument struct {
 	Schema      string        `json:"schema"`
-	Release     attest.Digest `json:"release"`
+	Release     attest.Digest `json:"release,omitzero"`
+	File        attest.Digest `json:"file,omitzero"` // SHA-256, instead of a release
 	Role        string        `json:"role"`
 	By          string        `json:"by"`
 	Reason      string        `json:"reason"`
 	OnlyRelease bool          `json:"only_release"`
 }
 
-// withdraw has a coordinator take a withdrawal, and completes it with release and author.
-func (a *app) withdraw(ctx context.Context, t target, w *attest.Withdrawal) error {
+// withdraw has a coordinator take a withdrawal, and completes it with release or file, and author.
+func (a *app) withdraw(ctx context.Context, t target, w *attest.Withdrawal, onlyFile bool) error {
 	if a.settings.Key == "" {
 		return usagef("no key; give the author's with --key FILE")
 	}
@@ -109,22 +119,61 @@ func (a *app) withdraw(ctx context.Context, t target, w *attest.Withdrawal) erro
 	if key, err = attest.NewSigningKey(w.By, private); err != nil {
 		return err
 	}
-	if w.Release = t.digest; t.file == "" {
-		err = deliver(ctx, conn, *w, key)
+	if onlyFile {
+		return a.withdrawFile(ctx, conn, t, w, key)
 	}
-	if t.file != "" || bus.KindOf(err) == bus.KindNotFound {
-		var holder bus.Holder
-		if holder, err = holderOf(ctx, conn, t, *w); err != nil {
+	return a.withdrawTarget(ctx, conn, t, w, key)
+}
+
+// withdrawTarget withdraws the release that a target names, or else the file.
+func (a *app) withdrawTarget(ctx context.Context, conn *bus.Conn, t target, w *attest.Withdrawal, key attest.SigningKey) error {
+	const unchanged = "the release was not changed"
+	if t.mayBeRelease() {
+		w.Release = t.digest
+		if _, err := deliver(ctx, conn, *w, key); bus.KindOf(err) != bus.KindNotFound {
+			return hinted(err, unchanged)
+		}
+	}
+	found, err := withdrawableOrExempt(ctx, conn, t.digest)
+	if err != nil {
+		return err
+	}
+	if len(found.Holders) == 0 {
+		if err := mayWithdrawFile(t, *w, found); err != nil {
 			return err
 		}
-		a.hint("%s is in release %v: %s %s %s (%s)", t.given, holder.Release, holder.Source, holder.Version, holder.Architecture, holder.Suite)
-		w.Release = holder.Release
-		err = deliver(ctx, conn, *w, key)
+		return a.withdrawFile(ctx, conn, t, w, key)
 	}
-	return hinted(err, "the release was not changed")
+	holder, err := holderOf(found.Holders, t, *w)
+	if err != nil {
+		return err
+	}
+	a.hint("%s is in release %v: %s %s %s (%s)", t.given, holder.Release, holder.Source, holder.Version, holder.Architecture, holder.Suite)
+	w.Release = holder.Release
+	_, err = deliver(ctx, conn, *w, key)
+	return hinted(err, unchanged)
+}
+
+// withdrawFile withdraws the bytes of a target, and no release.
+func (a *app) withdrawFile(ctx context.Context, conn *bus.Conn, t target, w *attest.Withdrawal, key attest.SigningKey) error {
+	w.Release, w.File = attest.Digest{}, t.digest
+	reply, err := deliver(ctx, conn, *w, key)
+	if bus.KindOf(err) == bus.KindInvalid {
+		return hinted(err, "nothing was withdrawn: a coordinator that is older than this program withdraws only releases; upgrade the signer, then the coordinator")
+	}
+	if reply.Warning != "" {
+		a.warn("%s", reply.Warning)
+	}
+	return hinted(err, "nothing was withdrawn")
 }
 
 func (a *app) tellWithdrawn(w attest.Withdrawal) {
+	if !w.File.IsZero() {
+		a.print("%v", w.File)
+		a.hint("the file with this SHA-256 is withdrawn by %s %s; no index may list it, and no release with it is signed", w.Role, w.By)
+		a.hint("indexes that were signed before stay valid: take the file out of every repository")
+		return
+	}
 	a.print("%v", w.Release)
 	a.hint("withdrawn by %s %s; it will not be signed, and there is no further attempt", w.Role, w.By)
 	switch {
@@ -138,14 +187,13 @@ func (a *app) tellWithdrawn(w attest.Withdrawal) {
 }
 
 // deliver signs a withdrawal and hands it to a coordinator.
-func deliver(ctx context.Context, conn *bus.Conn, w attest.Withdrawal, key attest.SigningKey) error {
+func deliver(ctx context.Context, conn *bus.Conn, w attest.Withdrawal, key attest.SigningKey) (bus.WithdrawReply, error) {
 	if err := w.Check(); err != nil {
-		return usage(err)
+		return bus.WithdrawReply{}, usage(err)
 	}
 	sealed, err := w.Seal(key)
 	if err != nil {
-		return err
+		return bus.WithdrawReply{}, err
 	}
-	_, err = conn.Withdraw(ctx, bus.WithdrawRequest{Withdrawal: sealed})
-	return err
+	return conn.Withdraw(ctx, bus.WithdrawRequest{Withdrawal: sealed})
 }

@@ -17,7 +17,7 @@ func (a *app) liftCommand() *cobra.Command {
 		Use:   "lift (RELEASE|SHA256|FILE --reason TEXT | APPROVAL) --key KEY…",
 		Short: "Allow withdrawn files to be signed again; takes several admins",
 		Long: `Lift the withdrawals of a file, or of the files of a release. The files may then be signed again, in new
-releases. The withdrawn release itself stays withdrawn.
+releases, and indexes may list them as their rules allow. The withdrawn release itself stays withdrawn.
 
 This takes as many admins as a new policy. The first admin names what is to be lifted and gives the reason,
 which is public. The result is a file, the approval, with one signature for each key. The next admin signs that
@@ -57,7 +57,7 @@ func (a *app) lift(ctx context.Context, conn *bus.Conn, what string, l approving
 	if signed == nil || err != nil {
 		return err
 	}
-	a.hint("lifted; the files may be signed again in new releases, and what was withdrawn stays withdrawn")
+	a.hint("lifted; the files may be signed again in new releases and listed in indexes, and withdrawn releases stay withdrawn")
 	return a.printApproved(l, signed, approval)
 }
 
@@ -118,6 +118,10 @@ func (a *app) tellLifted(e *attest.Envelope) error {
 	w, err := attest.ParseWithdrawal(e.Payload)
 	if err != nil {
 		return err
+	}
+	if !w.File.IsZero() {
+		a.hint("this lifts the withdrawal of the file with SHA-256 %v by %s %s at %v: %s", w.File, w.Role, w.By, w.At, w.Reason)
+		return nil
 	}
 	a.hint("this lifts what %s %s withdrew at %v with release %v: %s", w.Role, w.By, w.At, w.Release, w.Reason)
 	return nil

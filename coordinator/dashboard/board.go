@@ -36,6 +36,7 @@ type Config struct {
 // Board serves the pages, the JSON and the log over HTTP. It is safe for concurrent use.
 type Board struct {
 	reader      ListReader
+	withdrawals WithdrawalReader
 	waiting     *waiting
 	updates     *stream
 	kept        kept
@@ -65,12 +66,16 @@ func New(c Config) (*Board, error) {
 	if !ok {
 		reader = withoutLists{indexes}
 	}
+	withdrawals, ok := c.Reader.(WithdrawalReader)
+	if !ok {
+		withdrawals = withoutWithdrawals{c.Reader}
+	}
 	looks, err := loadLooks()
 	if err != nil {
 		return nil, fmt.Errorf("loading the dashboard's pages: %w", err)
 	}
 	return &Board{
-		reader: reader, waiting: newWaiting(c.Changes), updates: newStream(reader), inventories: newInventories(reader), log: c.Logger, looks: looks,
+		reader: reader, withdrawals: withdrawals, waiting: newWaiting(c.Changes), updates: newStream(reader), inventories: newInventories(reader), log: c.Logger, looks: looks,
 		policies: policies{read: c.Reader.Policies}, recent: remembered[overview]{fresh: overviewFresh, usable: overviewUsable},
 		queued: remembered[[]queuedJob]{fresh: queueFresh, usable: 2 * queueFresh}, sending: semaphore.NewWeighted(maxSending),
 		seconds: prometheus.NewHistogramVec(prometheus.HistogramOpts{

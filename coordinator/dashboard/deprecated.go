@@ -100,3 +100,11 @@ func (withoutLists) Link(context.Context, int32) ([]byte, error) { return nil, c
 func changedSentences(before, after *policy.Policy) (gone, added, keys []string) {
 	return after.Changes(before)
 }
+
+// withoutWithdrawals makes a [WithdrawalReader] of a Reader that was written before a
+// withdrawal could name a file.
+type withoutWithdrawals struct{ Reader }
+
+func (withoutWithdrawals) FileWithdrawals(context.Context, attest.Digest, int) ([]coordinator.FileWithdrawal, error) {
+	return nil, nil
+}

@@ -149,7 +149,7 @@ func (b *Board) artifact(r *http.Request) (any, error) {
 	}
 	id, err := b.reader.ByArtifact(r.Context(), sum)
 	if errors.Is(err, coordinator.ErrNotFound) {
-		return b.differing(r.Context(), sum)
+		return b.undecided(r.Context(), sum)
 	}
 	if err != nil {
 		return nil, err
@@ -239,6 +239,9 @@ func (b *Board) artifactPage(r *http.Request) (any, error) {
 	}
 	if !errors.Is(err, coordinator.ErrNotFound) {
 		return nil, err
+	}
+	if w, err := b.withdrawalOf(r.Context(), sum); w != nil || err != nil {
+		return link("/search?q=" + sum.String()), err
 	}
 	at, err := b.reader.DifferingFile(r.Context(), sum)
 	return link(fmt.Sprintf("/releases/%v?file=%v", at.Release, sum)), err

@@ -127,7 +127,12 @@ func (h *house) entry(e *attest.Envelope, key attest.SigningKey) coordinator.Ent
 
 func (h *house) record(e *attest.Envelope) coordinator.Entry {
 	h.t.Helper()
-	r, err := attest.NewRecord(h.world.Coordinator.Name(), attest.RecordPolicy, e)
+	return h.recordAs(attest.RecordPolicy, e)
+}
+
+func (h *house) recordAs(kind attest.RecordKind, e *attest.Envelope) coordinator.Entry {
+	h.t.Helper()
+	r, err := attest.NewRecord(h.world.Coordinator.Name(), kind, e)
 	must(h.t, err)
 	sealed, err := r.Seal(h.world.Coordinator)
 	must(h.t, err)

@@ -17,9 +17,10 @@ const (
 
 // Indexes holds the contents of the page about repository indexes.
 type Indexes struct {
-	Schema     string                  `json:"schema"`
-	Indexes    []coordinator.IndexView `json:"indexes"` // the newest ones, newest first
-	Exemptions []coordinator.Exemption `json:"exemptions"`
+	Schema     string                       `json:"schema"`
+	Indexes    []coordinator.IndexView      `json:"indexes"` // the newest ones, newest first
+	Exemptions []coordinator.Exemption      `json:"exemptions"`
+	Withdrawn  []coordinator.FileWithdrawal `json:"withdrawn,omitempty"` // the newest ones, newest first
 }
 
 // Soon reports whether an exemption ends within two weeks.
@@ -31,6 +32,9 @@ func (b *Board) indexes(r *http.Request) (any, error) {
 	page := Indexes{Schema: "reprosign.indexes.v1"}
 	var err error
 	if page.Indexes, err = b.reader.Indexes(r.Context(), mostIndexes); err != nil {
+		return nil, err
+	}
+	if page.Withdrawn, err = b.withdrawals.FileWithdrawals(r.Context(), attest.Digest{}, mostWithdrawn); err != nil {
 		return nil, err
 	}
 	page.Exemptions, err = b.reader.Exemptions(r.Context())

@@ -24,7 +24,8 @@ type LogLine struct {
 	What  string `json:"what"`
 	Link  string `json:"link"` // URL of what it is about
 
-	release attest.Digest // that it is about, zero if it is about something else
+	release    attest.Digest // that it is about, zero if it is about something else
+	withdrawal attest.Digest // that it brings into the log, or zero
 }
 
 // newestEntries lists the entries before an index, newest first.
@@ -113,6 +114,9 @@ func (b *Board) readEntry(ctx context.Context, leaf []byte) (LogLine, error) {
 		}
 		line = LogLine{What: fmt.Sprintf("Policy %d", p.Serial), Link: fmt.Sprintf("/policies/%d", p.Serial)}
 	}
+	if !line.withdrawal.IsZero() {
+		line.What, err = b.describeWithdrawal(ctx, line.withdrawal)
+	}
 	if line.Link == "" {
 		line.Link = link
 	}
@@ -144,7 +148,11 @@ func describeStatement(e *attest.Envelope) (line LogLine, about attest.Digest, e
 		if r.Kind == attest.RecordPolicy {
 			return line, r.Bodies[0], nil
 		}
-		return LogLine{What: wordsOfRecord[r.Kind], Link: "/body/" + r.Bodies[0].String()}, about, nil
+		line = LogLine{What: wordsOfRecord[r.Kind], Link: "/body/" + r.Bodies[0].String()}
+		if r.Kind == attest.RecordWithdrawal {
+			line.withdrawal = r.Bodies[0]
+		}
+		return line, about, nil
 	case attest.IndexDecisionType:
 		return LogLine{What: "The signer decided about a repository index", Link: "/indexes"}, about, nil
 	case attest.IndexSignedType:

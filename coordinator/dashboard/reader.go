@@ -111,3 +111,13 @@ type ListReader interface {
 	// artifacts.
 	ReleasesOf(ctx context.Context, ids []attest.Digest) ([]*coordinator.View, error)
 }
+
+// WithdrawalReader is a [Reader] that also reads the withdrawals that name a file. If the
+// Reader of a board does not implement it, the board shows them only in the log.
+type WithdrawalReader interface {
+	Reader
+
+	// FileWithdrawals lists at most limit of those that are not lifted, newest first. Unless
+	// only is zero, it lists those of this file.
+	FileWithdrawals(ctx context.Context, only attest.Digest, limit int) ([]coordinator.FileWithdrawal, error)
+}

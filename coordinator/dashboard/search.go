@@ -22,6 +22,8 @@ type Search struct {
 	Query   string   `json:"query"`
 	Digest  bool     `json:"digest"`           // the query is a digest that nothing here has
 	Similar []string `json:"similar,omitzero"` // names that begin with the query
+	// Withdrawn is the withdrawal of the file with this digest, which is in no decision.
+	Withdrawn *coordinator.FileWithdrawal `json:"withdrawn,omitzero"`
 }
 
 // queryKind is what a search is for.
@@ -131,6 +133,10 @@ func (b *Board) findDigest(r *http.Request, page Search, digest attest.Digest) (
 	}
 	if release, err := b.reader.ByArtifact(r.Context(), digest); !errors.Is(err, coordinator.ErrNotFound) {
 		return link("/releases/" + release.String() + "?file=" + digest.String()), err
+	}
+	var err error
+	if page.Withdrawn, err = b.withdrawalOf(r.Context(), digest); page.Withdrawn != nil || err != nil {
+		return page, err
 	}
 	if f, err := b.reader.DifferingFile(r.Context(), digest); !errors.Is(err, coordinator.ErrNotFound) {
 		return link("/releases/" + f.Release.String() + "?file=" + digest.String()), err

@@ -76,7 +76,7 @@ func (w *Writer) Lift(ctx context.Context, d attest.Digest, a attest.Approval, p
 // of the transaction: in the log, what its admins signed must stand before a policy
 // with other admins (see AddPolicy). ErrTooLate if there is a newer one.
 func underNewest(ctx context.Context, tx pgx.Tx, policy uint64) error {
-	if _, err := tx.Exec(ctx, `SELECT pg_advisory_xact_lock(hashtextextended('policies', 0))`); err != nil {
+	if err := lockPolicies(ctx, tx); err != nil {
 		return err
 	}
 	newest, err := newestPolicy(ctx, tx)
@@ -86,31 +86,10 @@ func underNewest(ctx context.Context, tx pgx.Tx, policy uint64) error {
 	return err
 }
 
-// Exempt stores that the admins exempted files from the rules of indexes, with the log
-// entry of their approval.
-func (w *Writer) Exempt(ctx context.Context, d attest.Digest, a attest.Approval, policy uint64, entry coordinator.Entry) error {
-	return w.tx(ctx, "exempting files by approval "+d.Short(), func(tx pgx.Tx) error {
-		if err := underNewest(ctx, tx, policy); err != nil {
-			return err
-		}
-		var known bool
-		if err := tx.QueryRow(ctx, `SELECT EXISTS (SELECT FROM index_exemptions WHERE approval = $1)`, d[:]).Scan(&known); err != nil {
-			return err
-		}
-		if known {
-			return coordinator.ErrExists
-		}
-		leaf, err := appendEntry(ctx, tx, entry, attest.Digest{})
-		if err != nil {
-			return err
-		}
-		if _, err := tx.Exec(ctx, `
-			INSERT INTO index_exemptions (approval, sha256, reason, ends_at, leaf)
-			SELECT $1::bytea, u.sha256, $3, $4, $5 FROM unnest($2::bytea[]) AS u (sha256)`, d[:], column(a.Digests), a.Reason, a.Until.Time(), leaf); err != nil {
-			return err
-		}
-		return notify(ctx, tx, coordinator.TopicOutbox)
-	})
+// lockPolicies puts the transaction in one order with all others that store what admins signed.
+func lockPolicies(ctx context.Context, tx pgx.Tx) error {
+	_, err := tx.Exec(ctx, `SELECT pg_advisory_xact_lock(hashtextextended('policies', 0))`)
+	return err
 }
 
 // Withdrawable returns what there is to withdraw or to lift about a file, a release

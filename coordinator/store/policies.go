@@ -19,7 +19,7 @@ func (w *Writer) AddPolicy(ctx context.Context, serial uint64, digest attest.Dig
 	}
 	return w.tx(ctx, fmt.Sprintf("storing policy %d", serial), func(tx pgx.Tx) error {
 		// Two policies must not both find themselves the newest.
-		if _, err := tx.Exec(ctx, `SELECT pg_advisory_xact_lock(hashtextextended('policies', 0))`); err != nil {
+		if err := lockPolicies(ctx, tx); err != nil {
 			return err
 		}
 		var known bool

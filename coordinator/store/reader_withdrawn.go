@@ -62,3 +62,16 @@ func showWithdrawn(ctx context.Context, q querier, views ...*coordinator.View) e
 	}
 	return nil
 }
+
+// FileWithdrawals lists at most limit withdrawals that name a file and are not lifted, newest
+// first. Unless only is zero, it lists those of this file.
+func (r *Reader) FileWithdrawals(ctx context.Context, only attest.Digest, limit int) ([]coordinator.FileWithdrawal, error) {
+	rows, err := r.pool.Query(ctx, `
+		SELECT sha256, author, reason, log_index FROM file_withdrawals WHERE $1 OR sha256 = $2 ORDER BY log_index DESC LIMIT $3`, only.IsZero(), only[:], limit)
+	found, err := collect(rows, err, func(row pgx.CollectableRow) (coordinator.FileWithdrawal, error) {
+		var w coordinator.FileWithdrawal
+		err := row.Scan(digest{&w.SHA256}, &w.By, &w.Reason, &w.LogIndex)
+		return w, err
+	})
+	return found, wrap("listing withdrawn files", err)
+}

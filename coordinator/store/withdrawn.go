@@ -14,11 +14,14 @@ import (
 type covered struct {
 	release              attest.Digest // that holds the file
 	name, role, author   string
-	source, version, why string // the withdrawn release, and why it was withdrawn
+	source, version, why string // the withdrawn release, empty if there is none, and why it was withdrawn
 }
 
 // String says what was withdrawn, by whom and why, the longest last: reasons are cut.
 func (c covered) String() string {
+	if c.source == "" {
+		return fmt.Sprintf("the file %s was withdrawn by %s %s: %s", c.name, c.role, c.author, c.why)
+	}
 	return fmt.Sprintf("the file %s was withdrawn by %s %s with %s %s: %s", c.name, c.role, c.author, c.source, c.version, c.why)
 }
 

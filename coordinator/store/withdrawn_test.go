@@ -306,3 +306,38 @@ func TestWithdrawalsOfTheSchemaBeforeCoverTheirFiles(t *testing.T) {
 		t.Errorf("another publisher's is %s", got)
 	}
 }
+
+func (w *world) withdrawFile(file attest.Digest, at attest.Time) (attest.Digest, error) {
+	w.t.Helper()
+	x := attest.Withdrawal{Role: attest.RoleAdmin, By: "alice", File: file, Reason: "malware", At: at}
+	e, err := x.Seal(ed(w.t, x.By))
+	must(w.t, err)
+	return e.Digest(), w.writer.WithdrawFile(w.t.Context(), x, e, w.record(attest.RecordWithdrawal, e))
+}
+
+func TestAFileThatWasWithdrawnWithoutAReleaseEndsReleasesUntilItIsLifted(t *testing.T) {
+	w := newWorld(t)
+	b := build(t, "content", "hello.deb")
+	file, now := b.artifacts[0].SHA256, attest.At(w.now())
+	withdrawal, err := w.withdrawFile(file, now)
+	must(t, err)
+	if _, err := w.withdrawFile(file, now+1); !errors.Is(err, coordinator.ErrExists) {
+		t.Errorf("withdrawn twice: %v", err)
+	}
+	const why = "the file hello.deb was withdrawn by admin alice: malware"
+	if v := w.view(w.closed("publisher-1", "1.7", b)); v.State != coordinator.Conflict || !v.Final || v.Reason != "agreed, but "+why {
+		t.Errorf("a release with the file is %s, final %t: %s", v.State, v.Final, v.Reason)
+	}
+	must(t, w.lift(1, withdrawal))
+	if _, err := w.withdrawFile(file, now); !errors.Is(err, coordinator.ErrTooLate) {
+		t.Errorf("the lifted withdrawal again: %v", err)
+	}
+	decided := w.closed("publisher-1", "1.8", b)
+	w.decide(decided, fingerprint)
+	w.publish()
+	_, err = w.withdrawFile(file, now+2)
+	must(t, err)
+	if v := w.view(decided); v.State != coordinator.Withdrawn || v.Reason != why {
+		t.Errorf("a release that was decided before is shown as %s: %s", v.State, v.Reason)
+	}
+}

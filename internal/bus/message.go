@@ -38,6 +38,9 @@ type Event struct {
 // signer has them from the log.
 type DecideRequest struct {
 	Cases []DecideCase `json:"cases"`
+	// FileWithdrawals, without cases, asks whether the signer knows withdrawals of files.
+	// One that does not refuses the member.
+	FileWithdrawals bool `json:"fileWithdrawals,omitzero"`
 }
 
 // DecideCase is one release as the coordinator closed it.
@@ -262,13 +265,16 @@ type WithdrawRequest struct {
 	Withdrawal *attest.Envelope `json:"withdrawal"`
 	Approval   *attest.Envelope `json:"approval,omitzero"`
 	About      attest.Digest    `json:"about,omitzero"`
+	Exemption  bool             `json:"exemption,omitzero"` // with About: asks for [Withdrawable].Exemption too
 }
 
 // WithdrawReply says whether the withdrawal stands, or is lifted.
 type WithdrawReply struct {
 	Release attest.Digest `json:"release,omitzero"`
 	About   *Withdrawable `json:"about,omitzero"` // only if it was asked for
-	Error   *Error        `json:"error,omitzero"`
+	// Warning says that the signer may ignore the withdrawal of a file, which is stored.
+	Warning string `json:"warning,omitzero"`
+	Error   *Error `json:"error,omitzero"`
 }
 
 // ComplainRequest delivers a sealed complaint with its proof: the receipt that

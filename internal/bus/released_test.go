@@ -40,7 +40,7 @@ var kinds = []kind{
 	kindOf[bus.Task](),
 	kindOf[bus.Vote](),
 	kindOf[bus.Event](),
-	kindOf[bus.DecideRequest]("cases[].claim.files"),
+	kindOf[bus.DecideRequest]("cases[].claim.files", "fileWithdrawals"),
 	kindLike(bus.DecideReply{Results: []bus.DecideResult{ // each is a decision or an error
 		{Decision: wiretest.Full[*attest.Envelope]()}, {Error: wiretest.Full[*bus.Error]()},
 	}}),
@@ -54,8 +54,8 @@ var kinds = []kind{
 	kindOf[bus.PolicyReply](),
 	kindOf[bus.ReceiptsRequest](),
 	kindOf[bus.ReceiptsReply](),
-	kindOf[bus.WithdrawRequest]("approval", "about"),
-	kindOf[bus.WithdrawReply]("about"),
+	kindOf[bus.WithdrawRequest]("approval", "about", "exemption"),
+	kindOf[bus.WithdrawReply]("about", "about.exemption", "warning"), // a warning only for the withdrawal of a file
 	kindOf[bus.ComplainRequest](),
 	kindOf[bus.ComplainReply](),
 	kindOf[bus.ExplainRequest](),

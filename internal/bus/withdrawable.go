@@ -13,6 +13,8 @@ type Withdrawable struct {
 	// Withdrawals are the signed withdrawals that cover the file, the release's
 	// files or, if it is one, the withdrawal itself. Lifted ones are left out.
 	Withdrawals []*attest.Envelope `json:"withdrawals"`
+	// Exemption is the file's newest one, also if it has ended; only if it was asked for.
+	Exemption *attest.Period `json:"exemption,omitzero"`
 }
 
 // Holder is a decided release that holds a file.

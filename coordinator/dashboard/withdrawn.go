@@ -1,0 +1,53 @@
+package dashboard
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/coordinator"
+)
+
+// mostWithdrawn bounds the withdrawn files on the page about indexes.
+const mostWithdrawn = 200
+
+// withdrawalOf returns the withdrawal that names a file, nil if none stands.
+func (b *Board) withdrawalOf(ctx context.Context, sum attest.Digest) (*coordinator.FileWithdrawal, error) {
+	if sum.IsZero() {
+		return nil, nil
+	}
+	found, err := b.withdrawals.FileWithdrawals(ctx, sum, 1)
+	if err != nil || len(found) == 0 {
+		return nil, err
+	}
+	return &found[0], nil
+}
+
+// undecided answers for a file that is in no decision.
+func (b *Board) undecided(ctx context.Context, sum attest.Digest) (any, error) {
+	w, err := b.withdrawalOf(ctx, sum)
+	if err != nil {
+		return nil, err
+	}
+	if w == nil {
+		return b.differing(ctx, sum)
+	}
+	return nil, &problem{http.StatusNotFound, "Withdrawn", fmt.Sprintf("This file was withdrawn by admin %s (log entry %d): %s", w.By, w.LogIndex, w.Reason)}
+}
+
+// describeWithdrawal says what the withdrawal with this digest is about.
+func (b *Board) describeWithdrawal(ctx context.Context, statement attest.Digest) (string, error) {
+	body, err := b.reader.Body(ctx, statement)
+	if err != nil {
+		return "", err
+	}
+	e, err := attest.ParseEnvelope(body)
+	if err != nil {
+		return "", err
+	}
+	if w, err := attest.ParseWithdrawal(e.Payload); err == nil && !w.File.IsZero() {
+		return "A file was withdrawn: " + w.File.Short(), nil
+	}
+	return wordsOfRecord[attest.RecordWithdrawal], nil
+}

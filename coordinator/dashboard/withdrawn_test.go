@@ -1,0 +1,33 @@
+package dashboard_test
+
+import (
+	"net/http"
+	"testing"
+	"time"
+
+	"github.com/reprosign/reprosign/attest"
+)
+
+func TestAWithdrawnFileIsShownAsSuchAndNotAsExempt(t *testing.T) {
+	h := newHouse(t)
+	h.exempt("firmware", time.Hour)
+	file := attest.SHA256([]byte("firmware"))
+	w := attest.Withdrawal{Role: attest.RoleAdmin, By: "admin-1", File: file, Reason: "a <b>backdoor</b>", At: attest.At(time.Now())}
+	e, err := w.Seal(h.world.Admins[0])
+	must(t, err)
+	must(t, h.writer.WithdrawFile(t.Context(), w, e, h.recordAs(attest.RecordWithdrawal, e)))
+	h.publish()
+
+	wantText(t, h.page("/log"), "A file was withdrawn: "+file.Short())
+	wantText(t, h.page("/indexes"), "Withdrawn files", file.String(), w.Reason)
+	refuseText(t, h.page("/indexes"), "Exempt by the admins")
+	page := h.get("/artifacts/" + file.String()).header.Get("Location")
+	wantText(t, h.page(page), "This file was withdrawn", "Admin admin-1 gave this reason: "+w.Reason)
+	a := h.get("/api/v1/artifacts/" + file.String())
+	if wantText(t, a.body, "This file was withdrawn by admin admin-1"); a.status != http.StatusNotFound {
+		t.Errorf("status %d", a.status)
+	}
+	for _, other := range []attest.Digest{{}, {1}} {
+		wantText(t, h.page("/search?q="+other.String()), "No file, release or statement here has this digest.")
+	}
+}

@@ -1,0 +1,70 @@
+package store
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/coordinator"
+)
+
+// Exempt stores that the admins exempted files from the rules of indexes, with the log
+// entry of their approval. ErrNewerApproval if it would not set the end for each of its files.
+func (w *Writer) Exempt(ctx context.Context, d attest.Digest, a attest.Approval, policy uint64, entry coordinator.Entry) error {
+	return w.tx(ctx, "exempting files by approval "+d.Short(), func(tx pgx.Tx) error {
+		if err := underNewest(ctx, tx, policy); err != nil {
+			return err
+		}
+		for _, file := range a.Digests {
+			newest, err := exemptionOf(ctx, tx, file)
+			if err != nil {
+				return err
+			}
+			if newest != nil && newest.Supersedes(attest.Period{At: a.At, Until: a.Until}) {
+				return fmt.Errorf("%w: that of %v exempts the file %v until %v", coordinator.ErrNewerApproval, newest.At, file, newest.Until)
+			}
+		}
+		var known bool
+		if err := tx.QueryRow(ctx, `SELECT EXISTS (SELECT FROM index_exemptions WHERE approval = $1)`, d[:]).Scan(&known); err != nil {
+			return err
+		}
+		if known {
+			return coordinator.ErrExists
+		}
+		leaf, err := appendEntry(ctx, tx, entry, attest.Digest{})
+		if err != nil {
+			return err
+		}
+		if _, err := tx.Exec(ctx, `
+			INSERT INTO index_exemptions (approval, sha256, reason, ends_at, leaf)
+			SELECT $1::bytea, u.sha256, $3, $4, $5 FROM unnest($2::bytea[]) AS u (sha256)`, d[:], column(a.Digests), a.Reason, a.Until.Time(), leaf); err != nil {
+			return err
+		}
+		return notify(ctx, tx, coordinator.TopicOutbox)
+	})
+}
+
+// Exemption returns the times of the approval that counts for a file, also if it has
+// ended. It is nil if there is none.
+func (w *Writer) Exemption(ctx context.Context, file attest.Digest) (*attest.Period, error) {
+	found, err := exemptionOf(ctx, w.pool, file)
+	return found, wrap("looking for an exemption", err)
+}
+
+func exemptionOf(ctx context.Context, q querier, file attest.Digest) (*attest.Period, error) {
+	rows, err := q.Query(ctx, `
+		SELECT t.signed_at, e.ends_at FROM index_exemptions e JOIN exemption_times t ON t.approval = e.approval
+		 WHERE e.sha256 = $1 ORDER BY t.signed_at DESC, e.ends_at LIMIT 1`, file[:])
+	found, err := collect(rows, err, func(row pgx.CollectableRow) (attest.Period, error) {
+		var at, until time.Time
+		err := row.Scan(&at, &until)
+		return attest.Period{At: attest.At(at), Until: attest.At(until)}, err
+	})
+	if err != nil || len(found) == 0 {
+		return nil, err
+	}
+	return &found[0], nil
+}
