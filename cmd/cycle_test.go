@@ -2,6 +2,7 @@ package cmd_test
 
 import (
 	"bytes"
+	"strings"
 	"testing"
 	"time"
 
@@ -103,4 +104,17 @@ func TestInfraErrorsOpenTheNextAttempt(t *testing.T) {
 	if s := h.awaitState(t, s.Newest, coordinator.Signed); s.Attempt != 2 {
 		t.Errorf("attempt %d was signed, want 2", s.Attempt)
 	}
+}
+
+// Its signatures would have a time at which clients do not accept them yet.
+func TestAReleaseIsNotDecidedInTheFuture(t *testing.T) {
+	t.Parallel()
+	h := newHouse(t, houseOptions{})
+	h.signerAhead.Store(int64(8 * time.Minute))
+	b := build(t, "1.0", "")
+	release := h.submit(t, h.request(t, "1.0", nil))
+	h.voteAll(t, release, b)
+	h.await(t, release, "a word about the clock", func(s *bus.ReleaseStatus) bool { return strings.Contains(s.Reason, "the signer's clock") })
+	h.signerAhead.Store(0)
+	h.awaitState(t, release, coordinator.Signed)
 }
