@@ -31,6 +31,7 @@ type Files interface {
 const (
 	mostListings = 6
 	mostPackages = 192 << 10 // in all of them; 60,000 take some 20 MiB
+	mostContent  = 64 << 20  // bytes of all index files; pacman's file lists are large
 )
 
 // repository is an index with all packages that it lists.
@@ -86,10 +87,10 @@ func (l *listings) put(of reading, r *repository) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.known = append(l.known, knownListing{of, r})
-	packages := 0
+	packages, content := 0, 0
 	for i, k := range slices.Backward(l.known) {
-		packages += k.repository.listing.Len()
-		if n := len(l.known) - i; n > mostListings || n > 2 && packages > mostPackages {
+		packages, content = packages+k.repository.listing.Len(), content+len(k.repository.content)
+		if n := len(l.known) - i; n > mostListings || n > 2 && (packages > mostPackages || content > mostContent) {
 			l.known = slices.Delete(l.known, 0, i+1)
 			return
 		}

@@ -30,11 +30,12 @@ func TestLargeListingsAreNotAllRemembered(t *testing.T) {
 	}
 	for _, tt := range []struct {
 		listing *coverage.Listing
+		content []byte
 		kept    int
-	}{{&coverage.Listing{}, mostListings}, {long, 2}} {
+	}{{&coverage.Listing{}, nil, mostListings}, {long, nil, 2}, {&coverage.Listing{}, make([]byte, mostContent/3+1), 2}} {
 		var l listings
 		for i := range byte(10) {
-			l.put(reading{file: attest.IndexFile{Size: int64(i)}}, &repository{listing: tt.listing})
+			l.put(reading{file: attest.IndexFile{Size: int64(i)}}, &repository{listing: tt.listing, content: tt.content})
 		}
 		if len(l.known) != tt.kept || l.get(reading{file: attest.IndexFile{Size: 9}}) == nil || l.get(reading{file: attest.IndexFile{Size: 8}}) == nil {
 			t.Errorf("%d listings of %d packages are remembered, want the newest %d", len(l.known), tt.listing.Len(), tt.kept)
