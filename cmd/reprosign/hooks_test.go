@@ -75,18 +75,27 @@ func (p *press) signedSuite(t *testing.T, suite string, names ...string) {
 func TestRepreproHook(t *testing.T) {
 	t.Parallel()
 	p := newPublisher(t, policy.IndexApt)
-	write(t, filepath.Join(p.dir, "conf/distributions"), []byte("Codename: stable\nArchitectures: amd64 arm64\nComponents: main\nSignWith: ! "+hook(t, "reprepro-sign")+"\n"), nil)
-	suite := filepath.Join(p.dir, "dists/stable")
-	p.mustTool(t, "reprepro", "includedeb", "stable", p.deb(t, "hello"))
+	write(t, filepath.Join(p.dir, "our base/conf/distributions"), []byte("Codename: stable\nArchitectures: amd64 arm64\nComponents: main\nSignWith: ! "+hook(t, "reprepro-sign")+"\n"), nil)
+	suite := filepath.Join(p.dir, "www/dists/stable")
+	include := func(name string) (string, error) {
+		return p.tool(t, "reprepro", "-b", "./our base", "--outdir", "./www", "includedeb", "stable", p.deb(t, name))
+	}
+	if out, err := include("hello"); err != nil {
+		t.Fatalf("%v:\n%s", err, out)
+	}
 	p.signedSuite(t, suite, "hello")
-	p.mustTool(t, "reprepro", "includedeb", "stable", p.deb(t, "world"))
-	p.signedSuite(t, suite, "hello", "world")
 
-	p.signing.refuse(-1, "pool/main/e/evil/evil_1_amd64.deb: not decided")
-	out, err := p.tool(t, "reprepro", "includedeb", "stable", p.deb(t, "evil"))
-	if err == nil || !strings.Contains(out, "refused: pool/main/e/evil/evil_1_amd64.deb: not decided") {
+	p.signing.refuse(-1, "pool/main/w/world/world_1_amd64.deb: not decided")
+	out, err := include("world")
+	if err == nil || !strings.Contains(out, "refused: pool/main/w/world/world_1_amd64.deb: not decided") {
 		t.Errorf("a refused index: %v\n%s", err, out)
 	}
+	p.signedSuite(t, suite, "hello")
+
+	p.signing.refuse(0)
+	_, advice, _ := strings.Cut(out, "published it with: ")
+	advice, _, _ = strings.Cut(advice, "\n")
+	p.mustTool(t, "sh", "-c", "cd / && "+advice)
 	p.signedSuite(t, suite, "hello", "world")
 }
 
@@ -182,4 +191,52 @@ func TestPacmanHooks(t *testing.T) {
 		t.Errorf("a refused database: %v\n%s", err, out)
 	}
 	lists("sesame-1:2.3-1/desc sesame-doc-1:2.3-1/desc")
+}
+
+// dbscripts calls its hook like this: it reads the settings, defines its own function, and
+// ignores the status of that function and of the tool.
+const dbUpdate = `FTP_BASE=$PWD DBEXT=.db.tar.gz
+%s
+arch_repo_modify() {
+	pushd "$FTP_BASE/$2/os/$3" >/dev/null
+	%s -q "$FTP_BASE/$2/os/$3/$2$DBEXT" "${@:4}" || echo failed
+	popd >/dev/null
+	REPO_MODIFIED=1
+}
+%s
+arch_repo_modify add core x86_64 "$@"
+echo "went on, modified: $REPO_MODIFIED"`
+
+func TestDbscriptsSignsOrStops(t *testing.T) {
+	t.Parallel()
+	p := newPublisher(t, policy.IndexPacman)
+	dir := filepath.Join(p.dir, "core/os/x86_64")
+	file := filepath.Base(pacmanPackage(t, dir, "plain", "sesame-1:2.3-1-x86_64"))
+	source := ". " + hook(t, "db-functions") + "; REPO_SIGN_OPTIONS=(--index main)"
+	update := func(before, tool, after string, goesOn bool, want string) {
+		t.Helper()
+		out, err := p.tool(t, "bash", "-c", fmt.Sprintf(dbUpdate, before, tool, after), "db-update", file)
+		if (err == nil) != goesOn || strings.Contains(out, "went on, modified: 1") != goesOn || !strings.Contains(out, want) {
+			t.Errorf("%v, want %q in:\n%s", err, want, out)
+		}
+	}
+	const tool = `/usr/bin/"repo-$1"`
+	update(source, "command "+tool, "", false, "hook is not in effect")
+	update("PATH=/none; "+source, tool, "", false, "the databases cannot be signed")
+	update(source+"; REPO_SIGN_OPTIONS=(--suite '{repo}' --index '{arch}')", tool, "", false, `suite "core"`)
+	p.signing.refuse(-1, "sesame: not decided")
+	update(source, tool, "", false, "db-repo-add core x86_64")
+	update("", tool, source, false, "db-repo-add core x86_64")
+	if left, err := os.ReadDir(dir); err != nil || len(left) != 1 {
+		t.Errorf("%v is there, want only the package: %v", left, err)
+	}
+	p.signing.refuse(0)
+	update(source, tool, "", true, "main of suite stable")
+	update("", tool, source, true, "main of suite stable")
+	database := filepath.Join(dir, "core.db.tar.gz")
+	p.mustTool(t, hook(t, "repo-sign"), "repo-add", "--verify", database)
+	write(t, database, make([]byte, 1024), nil)
+	if out, err := p.tool(t, hook(t, "repo-sign"), "repo-add", "--verify", database); err == nil || !strings.Contains(out, "not verified") {
+		t.Errorf("--verify of a database that was changed: %v\n%s", err, out)
+	}
 }

@@ -1,0 +1,85 @@
+package main
+
+import (
+	"context"
+	"errors"
+
+	"github.com/spf13/cobra"
+
+	"github.com/reprosign/reprosign/internal/repohook"
+)
+
+func (a *app) hookCommand() *cobra.Command {
+	return group("hook", "Have the index signed that reprepro, aptly or repo-add writes", a.hookRepreproCommand(), a.hookAptlyCommand(), a.hookPacmanCommand())
+}
+
+func (a *app) hookRepreproCommand() *cobra.Command {
+	return a.runsHook(&cobra.Command{
+		Use:   "reprepro RELEASE [INRELEASE [RELEASE.GPG]]",
+		Short: "Sign for reprepro; the script reprepro-sign runs this",
+		Long: `Have the Release file signed that reprepro is about to publish. It gets a new Date first. reprepro runs this
+command if conf/distributions says:
+
+  SignWith: ! /usr/lib/reprosign/reprepro-sign
+
+If the index is not signed, reprepro keeps the old one. Run reprepro export to publish the change later.`,
+		Example: "  reprosign hook reprepro dists/stable/Release.new dists/stable/InRelease.new dists/stable/Release.gpg.new",
+		Args:    cobra.RangeArgs(1, 3),
+	}, func(ctx context.Context, h *repohook.Hook, args []string) error {
+		return h.Reprepro(ctx, args[0], args[1:], a.variable)
+	})
+}
+
+func (a *app) hookAptlyCommand() *cobra.Command {
+	return a.runsHook(&cobra.Command{
+		Use:   "aptly STAGING PUBLISHED DISTRIBUTION",
+		Short: "Sign and publish what aptly wrote; the script aptly-sign runs this",
+		Long: `Have a distribution signed that aptly published in STAGING, a directory that clients do not read. Then copy
+its packages to PUBLISHED, and replace the index there in one step. Both directories contain dists and pool.
+
+If the index is refused, PUBLISHED stays as it is. If the command is interrupted, the next one finishes it.`,
+		Example: `  aptly publish update -skip-signing stable filesystem:staging:
+  reprosign hook aptly /srv/apt-staging /srv/apt stable`,
+		Args: cobra.ExactArgs(3),
+	}, func(ctx context.Context, h *repohook.Hook, args []string) error {
+		return h.Aptly(ctx, args[0], args[1], args[2])
+	})
+}
+
+func (a *app) hookPacmanCommand() *cobra.Command {
+	cmd := a.runsHook(&cobra.Command{
+		Use:   "pacman repo-add|repo-remove [OPTION…] DATABASE [PACKAGE…]",
+		Short: "Run repo-add or repo-remove, sign and publish; the script repo-sign runs this",
+		Long: `Run repo-add or repo-remove on a copy of the database, have the result signed, and replace databases and
+signatures in one step. Without packages, have the database signed as it is. The flags of this command come
+before the name of the tool, and the tool's options after it.
+
+If the database is refused, every file stays as it is. If the command is interrupted, the next one finishes it.`,
+		Example: `  reprosign hook pacman repo-add -R /srv/pacman/core.db.tar.gz /srv/pacman/hello-1-1-any.pkg.tar.zst
+  reprosign hook pacman --index core repo-remove /srv/pacman/core.db.tar.gz hello`,
+		Args: cobra.MinimumNArgs(2),
+	}, func(ctx context.Context, h *repohook.Hook, args []string) error {
+		return h.Pacman(ctx, args)
+	})
+	cmd.Flags().SetInterspersed(false)
+	return cmd
+}
+
+// runsHook gives a command the flags of index sign, and lets it call a hook.
+func (a *app) runsHook(cmd *cobra.Command, call func(context.Context, *repohook.Hook, []string) error) *cobra.Command {
+	s := &hookSigner{app: a}
+	cmd.RunE = a.do(func(ctx context.Context, args []string) error {
+		defer s.close()
+		err := call(ctx, &repohook.Hook{Signer: s, Timeout: s.signing.timeout, Stdout: a.stdout, Stderr: a.stderr, Warn: a.warn}, args)
+		switch {
+		case errors.Is(err, repohook.ErrUsage):
+			return usage(err)
+		case errors.Is(err, repohook.ErrBusy):
+			return timedOut("%w", err)
+		}
+		return err
+	})
+	s.signing.flags(cmd)
+	a.takes(cmd, append(connection, "key", "trust")...)
+	return cmd
+}

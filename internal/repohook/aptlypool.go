@@ -1,0 +1,101 @@
+package repohook
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest/deb822"
+)
+
+// newPackages is the directory in a version that holds its new packages until it is published.
+// aptly may delete them from its own pool before an interrupted call is finished.
+const newPackages = ".packages"
+
+// keepPackages links the files that the version in dir lists, and that are not published yet,
+// into that version. Other files in aptly's pool may belong to an index that was refused.
+func (a *aptly) keepPackages(dir string) error {
+	listed, err := listedFiles(dir)
+	if err != nil {
+		return err
+	}
+	served, _ := listedFiles(a.served) // it only saves comparing files
+	for name, checksum := range listed {
+		if !filepath.IsLocal(name) {
+			return fmt.Errorf("the file %q lies outside the repository", name)
+		}
+		from, to := filepath.Join(a.staging, name), filepath.Join(a.published, name)
+		if exists(to) && (checksum != "" && served[name] == checksum || sameContent(to, from)) {
+			continue
+		}
+		if err := linkFile(from, filepath.Join(dir, newPackages, name)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// publishPackages moves the new packages of the version in dir into the published pool.
+func (a *aptly) publishPackages(dir string) error {
+	kept := filepath.Join(dir, newPackages)
+	err := walk(kept, func(name string, e fs.DirEntry) error {
+		if e.IsDir() {
+			return nil
+		}
+		return linkFile(filepath.Join(kept, name), filepath.Join(a.published, name))
+	})
+	if err != nil {
+		return err
+	}
+	return os.RemoveAll(kept)
+}
+
+// listedFiles returns the files of the binary and source packages in a distribution, each with
+// a checksum. aptly always writes the plain form of a list.
+func listedFiles(dir string) (map[string]string, error) {
+	release, err := readRelease(filepath.Join(dir, "Release"))
+	if err != nil {
+		return nil, err
+	}
+	files := map[string]string{}
+	for _, list := range release.Files {
+		if name := path.Base(list.Name); name != "Packages" && name != "Sources" {
+			continue
+		}
+		if err := readList(filepath.Join(dir, list.Name), files); err != nil {
+			return nil, fmt.Errorf("%s: %w", list.Name, err)
+		}
+	}
+	return files, nil
+}
+
+func readList(list string, files map[string]string) error {
+	f, err := os.Open(list)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	for entries := deb822.NewReader(f); ; {
+		entry, err := entries.Next()
+		if errors.Is(err, io.EOF) {
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+		if name := entry.Get("Filename"); name != "" {
+			files[name] = entry.Get("SHA256")
+			continue
+		}
+		for line := range strings.Lines(entry.Get("Files")) {
+			if words := strings.Fields(line); len(words) == 3 { // checksum, size, name
+				files[path.Join(entry.Get("Directory"), words[2])] = words[0]
+			}
+		}
+	}
+}

@@ -1,0 +1,60 @@
+package repohook
+
+import (
+	"fmt"
+	"path/filepath"
+	"regexp"
+	"strings"
+)
+
+// pacmanCall is a call of repo-add or repo-remove.
+type pacmanCall struct {
+	tool     string
+	options  []string // those that the tool gets
+	packages []string
+	remove   bool // delete the files of packages that leave the database
+	verify   bool // check the signature of the old database
+
+	dir, name, ending string // of the database: /srv/pacman, core and .tar.gz
+}
+
+// databaseName splits a name as repo-add does, at the last ".db".
+var databaseName = regexp.MustCompile(`^(.+)\.db(\.tar(?:\.(?:gz|bz2|xz|zst|lrz|lzo|Z|lz4|lz))?)$`)
+
+// parsePacmanCall reads a command line as repo-add does: options may stand anywhere, and are
+// never joined.
+func parsePacmanCall(command []string) (*pacmanCall, error) {
+	c := &pacmanCall{tool: command[0]}
+	var words []string
+	for i := 1; i < len(command); i++ {
+		switch word := command[i]; word {
+		case "-s", "--sign", "--include-sigs": // the signer signs, and refuses signatures in entries
+		case "-k", "--key":
+			i++
+		case "-R", "--remove": // the tool would delete them before the database is signed
+			c.remove = true
+		case "-v", "--verify":
+			c.verify = true
+		default:
+			if strings.HasPrefix(word, "-") {
+				c.options = append(c.options, word)
+			} else {
+				words = append(words, word)
+			}
+		}
+	}
+	if len(words) == 0 {
+		return nil, fmt.Errorf("%w: %s needs a database, such as core.db.tar.gz", ErrUsage, c.tool)
+	}
+	parts := databaseName.FindStringSubmatch(filepath.Base(words[0]))
+	if parts == nil {
+		return nil, fmt.Errorf("%w: %s is not the name of a database, such as core.db.tar.gz", ErrUsage, words[0])
+	}
+	c.name, c.ending, c.packages = parts[1], parts[2], words[1:]
+	var err error
+	c.dir, err = filepath.Abs(filepath.Dir(words[0]))
+	return c, err
+}
+
+// removes reports whether the tool is repo-remove.
+func (c *pacmanCall) removes() bool { return filepath.Base(c.tool) == "repo-remove" }
