@@ -23,6 +23,14 @@ type workshop struct {
 
 func (a *archive) newWorkshop(t *testing.T) *workshop {
 	t.Helper()
+	w := a.prepareWorkshop(t)
+	buildCommand(t, w.dir)
+	return w
+}
+
+// prepareWorkshop returns a workshop that lacks only the command.
+func (a *archive) prepareWorkshop(t *testing.T) *workshop {
+	t.Helper()
 	w := &workshop{dir: t.TempDir()}
 	trust, err := a.pinned.Encode()
 	if err != nil {
@@ -39,7 +47,6 @@ func (a *archive) newWorkshop(t *testing.T) *workshop {
 	w.environ = append(os.Environ(), "LC_ALL=C", "PATH="+w.dir+":"+os.Getenv("PATH"),
 		"REPROSIGN_NAME="+name, "REPROSIGN_NATS_URL="+a.url, "REPROSIGN_NATS_SEED="+a.seeds[bus.Identity{Role: bus.RolePublisher, Name: name}],
 		"REPROSIGN_TRUST="+filepath.Join(w.dir, "trust.json"))
-	buildCommand(t, w.dir)
 	return w
 }
 
