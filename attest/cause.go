@@ -23,11 +23,12 @@ const (
 // Cause is why a build gave no artifacts, for programs.
 type Cause string
 
-// The causes. The first two are faults of the source or the request, and so occur on
+// The causes. The first three are faults of the source or the request, and so occur on
 // every machine. The others are faults of one machine.
 const (
 	CauseSource        Cause = "source"        // the source does not build
 	CauseContradiction Cause = "contradiction" // name, version or architecture differ from the request
+	CauseLookalike     Cause = "lookalike"     // a client would take a built file for an index or a Git object
 
 	CauseDependencies  Cause = "missing-dependencies" // something to build with is not installed
 	CauseConfiguration Cause = "configuration"        // the agent is not set up for this recipe

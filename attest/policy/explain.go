@@ -204,6 +204,7 @@ func (t *tally) failures(all bool) []string {
 // causes say what was missing, for people.
 var causes = map[attest.Cause]string{
 	attest.CauseContradiction: "source or files are not what the request says",
+	attest.CauseLookalike:     "a client would take a built file for an index or a Git object",
 	attest.CauseDependencies:  "something to build with is not installed",
 	attest.CauseConfiguration: "the agent is not set up for it",
 	attest.CauseDisk:          "the disk is full",

@@ -59,7 +59,7 @@ contain the name, so give the same --role and --name as when the key was made.`,
 			if out != "" {
 				a.hint("%s holds the private key; the line on standard output is for the policy", out)
 			}
-			if role != "" {
+			if role != "" && (out != "" || a.interactive()) {
 				a.hint("the key's checksum is %s; admins see it when they sign a policy that adds the key", joining.KeyChecksum(public))
 			}
 			return nil

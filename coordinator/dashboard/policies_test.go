@@ -16,14 +16,15 @@ func TestThePageOfAPolicyShowsWhatLoosensFirst(t *testing.T) {
 	next := h.world.Policy
 	next.Serial, next.Previous, next.Suites = 2, h.world.Version.Digest, slices.Clone(next.Suites)
 	next.Suites[0].Retries++
-	next.Suites[0].Kinds = append([]string{"<b>"}, next.Suites[0].Kinds...)
+	next.Suites[0].Kinds = append([]string{"<i>"}, next.Suites[0].Kinds...)
 	next.Signers = slices.Clone(next.Signers)
 	next.Signers[0].Key = evidencetest.P256Key(t, "another signer", next.Signers[0].Key.Name()).VerifierKey
 	sealed := h.world.Seal(t, next)
 	must(t, h.writer.AddPolicy(t.Context(), 2, sealed.Digest(), sealed, h.record(sealed)))
 
 	page := h.page("/policies/2")
-	wantText(t, page, "<b>Looser:</b> suite stable: kinds gains &lt;b&gt;", joining.KeyChecksum(next.Signers[0].Key.String()))
+	wantText(t, page, "<b>Looser:</b> suite stable: kinds gains <i>", joining.KeyChecksum(next.Signers[0].Key.String()))
+	refuseText(t, page, "<i>")
 	if looser, other := strings.Index(page, "<b>Looser:</b> suite stable: retries"), strings.Index(page, "<li>serial changes from 1 to 2"); looser < 0 || other < looser {
 		t.Errorf("the loosening change is at %d, another one at %d", looser, other)
 	}

@@ -29,10 +29,15 @@ func Collect(dir, keep string) (attest.Artifacts, []attest.State, error) {
 	return collectArtifacts(dir, keep, nil)
 }
 
-// collectRequested is Collect for a job: a package that says of itself that it is not what the job asks for is refused.
+// collectRequested is Collect for a job: a package that says of itself that it is not what the job asks for is refused, and so
+// is a file whose signature would serve another purpose.
 func collectRequested(ctx context.Context, job Job, dir, keep string) (attest.Artifacts, []attest.State, error) {
 	return collectArtifacts(dir, keep, func(f *os.File, size int64, name, kind string) error {
-		return job.checkOutput(whileLasts(ctx, f), size, name, kind)
+		file := whileLasts(ctx, f)
+		if err := job.checkOutput(file, size, name, kind); err != nil {
+			return err
+		}
+		return checkPurpose(ctx, file, size, name)
 	})
 }
 

@@ -164,6 +164,16 @@ func TestEveryEndOfABuildHasItsOutcome(t *testing.T) {
 	}
 }
 
+func TestAFileThatAClientTakesForAnIndexGetsNoVote(t *testing.T) {
+	s := newShell(t, `mkdir a-1-1; printf '%%FILENAME%%\na.pkg.tar.zst\n' >a-1-1/desc; tar czf "$REPROSIGN_OUT/thing.tar.gz" a-1-1`)
+	report := s.run(s.backend, s.job)
+	wantOutcome(t, report, attest.BuildFailed, `output "thing.tar.gz": pacman would read it as a database`)
+	wantCause(t, report, attest.CauseLookalike, "ask the publisher to rename that member")
+	if found := report.Environment[attest.EnvironmentFound]; !strings.HasPrefix(found, "thing.tar.gz: ") || !strings.Contains(found, "a-1-1/desc") {
+		t.Errorf("the statement would say %q", found)
+	}
+}
+
 func TestACommandCannotPassAPackageOffAsAnother(t *testing.T) {
 	const own = "openssh-server_9.2p1-2_amd64.deb"
 	for _, c := range []struct{ source, architecture, file, requested string }{

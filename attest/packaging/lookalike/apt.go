@@ -1,0 +1,118 @@
+package lookalike
+
+import (
+	"bufio"
+	"bytes"
+	"errors"
+	"strings"
+)
+
+const blanks = " \t\v\f\r"
+
+// checkApt refuses a file whose first paragraph, as apt reads it, lists files with their SHA256
+// or SHA512. Without such a list apt gets no package from a Release file.
+//
+// The signature of a file can also be moved into an InRelease file. apt then verifies and
+// parses the same bytes as here.
+func checkApt(r *bufio.Reader) error {
+	// apt unwraps a Release file that is itself a signed message, and does not verify that
+	// signature. Its first paragraph then comes after the armor, so all lines count.
+	wrapped := begins(r, "-----BEGIN PGP SIGNED MESSAGE-----")
+	f := field{inName: true} // empty lines at the beginning end nothing
+	for {
+		if wrapped && begins(r, "- ") {
+			_, _ = r.Discard(len("- ")) // they were seen
+		}
+		skipAll(r, "\r")
+		if begins(r, "\n") && !f.inName && !wrapped {
+			return nil
+		}
+		if !nextIsOneOf(r, blanks+"\n") && !(f.inName && begins(r, ":")) {
+			f = beginField(r)
+		}
+		more := f.readLine(r)
+		if f.words >= wordsOfEntry {
+			return &Error{
+				"apt would read it as a Release file: it has a field " + f.hash + " that lists files",
+				"rename the field, or compress the file",
+			}
+		}
+		if !more {
+			return nil
+		}
+	}
+}
+
+const wordsOfEntry = 3 // hash, size and name
+
+// field is the field that is being read.
+type field struct {
+	hash string // its name, if that is one of a strong hash
+	// inName says that its colon is still to come. apt looks for it even after empty lines, so
+	// binary data before the fields is just another field.
+	inName bool
+	digits int // of the current word; -1 if it is not hexadecimal
+	words  int // since the first hash in its value, with that hash
+	inWord bool
+}
+
+// beginField reads the name of a field, if it is that of a strong hash.
+func beginField(r *bufio.Reader) field {
+	next, _ := r.Peek(len("SHA256"))
+	for _, hash := range []string{"SHA256", "SHA512"} {
+		if bytes.EqualFold(next, []byte(hash)) {
+			_, _ = r.Discard(len(hash)) // they were seen
+			return field{hash: hash, inName: true}
+		}
+	}
+	return field{inName: true}
+}
+
+// readLine reads the rest of a line of the field, and reports whether another line follows.
+func (f *field) readLine(r *bufio.Reader) bool {
+	for {
+		part, err := r.ReadSlice('\n')
+		if f.inName {
+			name, value, found := bytes.Cut(part, []byte(":"))
+			if len(bytes.TrimLeft(name, blanks+"\n")) > 0 {
+				f.hash = ""
+			}
+			f.inName, part = !found, value
+		}
+		for i := 0; f.hash != "" && i < len(part); i++ {
+			f.take(part[i])
+		}
+		if !errors.Is(err, bufio.ErrBufferFull) {
+			return err == nil
+		}
+	}
+}
+
+// take reads a byte of the value. Within an entry, a line feed separates no words for apt.
+func (f *field) take(c byte) {
+	const shortestHash = 64
+	blank := c == ' ' || c == '\t'
+	if f.words == 0 && blank && f.digits >= shortestHash || f.words > 0 && !blank && !f.inWord {
+		f.words++
+	}
+	f.inWord = !blank
+	switch {
+	case strings.IndexByte(blanks+"\n", c) >= 0:
+		f.digits = 0
+	case f.digits >= 0 && strings.IndexByte("0123456789abcdefABCDEF", c) >= 0:
+		f.digits++
+	default:
+		f.digits = -1
+	}
+}
+
+func nextIsOneOf(r *bufio.Reader, set string) bool {
+	next, err := r.Peek(1)
+	return err == nil && strings.IndexByte(set, next[0]) >= 0
+}
+
+func skipAll(r *bufio.Reader, set string) {
+	for nextIsOneOf(r, set) {
+		_, _ = r.Discard(1) // it was seen
+	}
+}

@@ -1,0 +1,175 @@
+package lookalike
+
+import (
+	"bufio"
+	"bytes"
+	"cmp"
+	"compress/bzip2"
+	"compress/gzip"
+	"encoding/binary"
+	"errors"
+	"io"
+	"math/bits"
+
+	"github.com/klauspost/compress/zstd"
+	"github.com/ulikunitz/xz"
+	"github.com/ulikunitz/xz/lzma"
+)
+
+// unpacker returns what a stream unpacks to.
+type unpacker func(*bufio.Reader) (io.ReadCloser, error)
+
+const (
+	gzipMagic = "\x1f\x8b\x08"
+	lzipMagic = "LZIP"
+
+	unknownSize = 1<<64 - 1 // in a header of LZMA
+)
+
+// compressions returns an unpacker for each of libarchive's filters that accepts the beginning of a file.
+func compressions(head []byte) (all []unpacker) {
+	for _, c := range []struct {
+		fits   bool
+		unpack unpacker
+	}{
+		{at(head, 0, gzipMagic), unpackGzip},
+		{at(head, 0, "BZh") && (at(head, 4, "1AY&SY") || at(head, 4, "\x17rE8P\x90")), unpackBzip2},
+		{at(head, 0, "\xfd7zXZ\x00"), unpackXz},
+		{at(head, 0, "\x28\xb5\x2f\xfd") || at(head, 1, "\x2a\x4d\x18") && head[0]&0xf0 == 0x50, unpackZstd},
+		{at(head, 0, lzipMagic+"\x00") || at(head, 0, lzipMagic+"\x01"), unpackLzip},
+		{isLzma(head), unpackLzma},
+		{at(head, 0, "\xed\xab\xee\xdb"), unpackRPM},
+	} {
+		if c.fits {
+			all = append(all, c.unpack)
+		}
+	}
+	return all
+}
+
+// at reports whether data has the text at an offset.
+func at(data []byte, offset int, text string) bool {
+	return offset <= len(data) && bytes.HasPrefix(data[offset:], []byte(text))
+}
+
+// members joins the compressed streams that follow each other. Other data after them is
+// ignored, as libarchive does.
+func members(r *bufio.Reader, magic string, next func() (io.Reader, error)) io.ReadCloser {
+	var member io.Reader
+	return io.NopCloser(readFunc(func(p []byte) (int, error) {
+		for {
+			if member == nil {
+				if head, err := r.Peek(len(magic)); string(head) != magic {
+					return 0, cmp.Or(err, io.EOF)
+				}
+				opened, err := next()
+				if err != nil {
+					return 0, err
+				}
+				member = opened
+			}
+			n, err := member.Read(p)
+			if errors.Is(err, io.EOF) {
+				member, err = nil, nil
+			}
+			if n > 0 || err != nil {
+				return n, err
+			}
+		}
+	}))
+}
+
+func unpackGzip(r *bufio.Reader) (io.ReadCloser, error) {
+	var z gzip.Reader
+	return members(r, gzipMagic, func() (io.Reader, error) {
+		err := z.Reset(r)
+		z.Multistream(false)
+		return &z, err
+	}), nil
+}
+
+func unpackBzip2(r *bufio.Reader) (io.ReadCloser, error) {
+	return io.NopCloser(bzip2.NewReader(r)), nil
+}
+
+func unpackXz(r *bufio.Reader) (io.ReadCloser, error) {
+	z, err := xz.ReaderConfig{DictCap: maxWindow}.NewReader(r)
+	return io.NopCloser(z), err
+}
+
+func unpackZstd(r *bufio.Reader) (io.ReadCloser, error) {
+	z, err := zstd.NewReader(r, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(maxWindow), zstd.WithDecoderLowmem(true))
+	if err != nil {
+		return nil, err
+	}
+	return z.IOReadCloser(), nil
+}
+
+// isLzma reports whether data begins with a header that libarchive takes for LZMA. The format has
+// no magic number.
+func isLzma(head []byte) bool {
+	const header, mostProperties = 13, 224
+	if len(head) <= header || head[0] > mostProperties || head[header] != 0 {
+		return false
+	}
+	window, size := binary.LittleEndian.Uint32(head[1:]), binary.LittleEndian.Uint64(head[5:])
+	usual := (head[0] == 0x5d || head[0] == 0x5e) && size == unknownSize
+	if window < lzma.MinDictCap || window > maxWindow || bits.OnesCount32(window) != 1 && !usual || size < uint64(len(fileNameField)) {
+		return false
+	}
+	if size <= maxUnpacked || size == unknownSize {
+		return true
+	}
+	// Other files have such a header by chance. Their first bytes cannot be decoded.
+	z, err := unpackLzma(bufio.NewReader(withLzmaHeader(head[0], lzma.MinDictCap, bytes.NewReader(head[header:]))))
+	if err == nil {
+		_, err = z.Read(make([]byte, 1))
+	}
+	return err == nil
+}
+
+// withLzmaHeader returns a stream of LZMA whose size is not known.
+func withLzmaHeader(properties byte, window uint32, data io.Reader) io.Reader {
+	header := binary.LittleEndian.AppendUint64(binary.LittleEndian.AppendUint32([]byte{properties}, window), unknownSize)
+	return io.MultiReader(bytes.NewReader(header), data)
+}
+
+func unpackLzma(r *bufio.Reader) (io.ReadCloser, error) {
+	z, err := lzma.ReaderConfig{DictCap: maxWindow}.NewReader(r)
+	return io.NopCloser(z), err
+}
+
+// unpackLzip reads members that each are LZMA with a header and a trailer of their own.
+func unpackLzip(r *bufio.Reader) (io.ReadCloser, error) {
+	trailer := 0
+	return members(r, "", func() (io.Reader, error) {
+		var h [6]byte
+		if _, err := r.Discard(trailer); err != nil {
+			return nil, err
+		}
+		if _, err := io.ReadFull(r, h[:]); err != nil || !at(h[:], 0, lzipMagic) {
+			return nil, cmp.Or(err, io.EOF)
+		}
+		trailer = 12 + 8*int(h[4]&1)
+		// The library reads a byte at a time, so it leaves the trailer in r.
+		return lzma.ReaderConfig{DictCap: maxWindow}.NewReader(withLzmaHeader(0x5d, 1<<(h[5]&0x1f), r))
+	}), nil
+}
+
+// unpackRPM returns the payload of an rpm package.
+func unpackRPM(r *bufio.Reader) (io.ReadCloser, error) {
+	const lead, mostEntries, mostData = 96, 1 << 16, 256 << 20
+	_, err := r.Discard(lead)
+	for err == nil && begins(r, "\x8e\xad\xe8\x01") {
+		var h struct{ Magic, Reserved, Entries, Data uint32 }
+		if err := binary.Read(r, binary.BigEndian, &h); err != nil {
+			return nil, err
+		}
+		if h.Entries > mostEntries || h.Data > mostData {
+			return nil, errors.New("an rpm header is too large")
+		}
+		_, err = r.Discard(int(16*h.Entries + h.Data))
+		skipAll(r, "\x00")
+	}
+	return io.NopCloser(r), err
+}

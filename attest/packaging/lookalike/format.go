@@ -1,0 +1,153 @@
+package lookalike
+
+import (
+	"bufio"
+	"bytes"
+	"encoding/binary"
+	"hash/crc32"
+	"regexp"
+	"strconv"
+)
+
+// zisofsMagic begins a file in an ISO image that libarchive unpacks.
+const zisofsMagic = "\x37\xe4\x53\x96\xc9\xdb\xd6\x07"
+
+// formats returns a check for each of libarchive's formats that the beginning of a file fits.
+// mtree is missing, because its members have no content.
+func (s *search) formats(head []byte) (all []func(layer) error) {
+	once := func(check func(*bufio.Reader) error) func(layer) error {
+		return func(l layer) error { return l(check) }
+	}
+	plain := func(what string, signs ...string) func(layer) error {
+		return once(func(r *bufio.Reader) error { return checkRest(r, what, signs...) })
+	}
+	for _, f := range []struct {
+		fits  bool
+		check func(layer) error
+	}{
+		{len(head) >= tarBlock && isTarHeader(head[:tarBlock]), once(checkTar)},
+		{at(head, 0, "PK"), s.zip},
+		{at(head, 0, "0707") || at(head, 0, "\x71\xc7") || at(head, 0, "\xc7\x71"), once(checkCpio)},
+		// The first member of a Debian package names no package for pacman.
+		{at(head, 0, "!<arch>\n") && !at(head, 8, "debian-binary   ") && !at(head, 8, "debian-binary/  "), plain("an ar archive")},
+		{at(head, 0, "WARC/"), plain("a WARC archive")},
+		{at(head, 32<<10+1, "CD001"), plain("an ISO image", zisofsMagic)},
+	} {
+		if f.fits {
+			all = append(all, f.check)
+		}
+	}
+	return all
+}
+
+// checkCpio passes over the directories at the beginning of an archive as rpm writes it.
+func checkCpio(r *bufio.Reader) error {
+	const header, kindBits, directory = 110, 0o170000, 0o040000
+	for begins(r, "070701") {
+		h, _ := r.Peek(r.Size())
+		if len(h) < header {
+			break
+		}
+		mode, err1 := strconv.ParseUint(string(h[14:22]), 16, 32)
+		length, err2 := strconv.ParseUint(string(h[94:102]), 16, 12)
+		if err1 != nil || err2 != nil || len(h) < header+int(length) {
+			break
+		}
+		if mode&kindBits != directory && !namesPackage(cString(h[header:header+length])) {
+			return nil
+		}
+		if mode&kindBits != directory || !at(h, 54, "00000000") {
+			break
+		}
+		if _, err := r.Discard((header + int(length) + 3) &^ 3); err != nil {
+			return unlessEOF(err)
+		}
+	}
+	return checkRest(r, "a cpio archive")
+}
+
+// cString returns the text before the first zero byte.
+func cString(b []byte) string {
+	text, _, _ := bytes.Cut(b, []byte{0})
+	return string(text)
+}
+
+// unreadFormat returns the name of a format that libarchive would find in the beginning of a
+// file, and that this package cannot read.
+func unreadFormat(head []byte) string {
+	for _, f := range []struct{ name, magic string }{
+		{"compress (.Z)", "\x1f\x9d"},
+		{"lz4", "\x04\x22\x4d\x18"},
+		{"lz4", "\x02\x21\x4c\x18"},
+		{"lzop", "\x89LZO\x00\r\n\x1a\n"},
+		{"lrzip", "LRZI\x00"},
+		{"grzip", "GRZipII\x00"},
+		{"xar", "xar!\x00\x1c"},
+	} {
+		if at(head, 0, f.magic) {
+			return f.name
+		}
+	}
+	// These are also found behind the code of a program that unpacks itself. Other programs have
+	// the magic numbers as constants, so more of the header must fit.
+	windows, program := at(head, 0, "MZ"), at(head, 0, "MZ") || at(head, 0, "\x7fELF")
+	for _, f := range []struct {
+		name, magic string
+		offset      int // of the magic in the header
+		inside      bool
+		fits        func(h []byte) bool
+	}{
+		{"7z", "7z\xbc\xaf\x27\x1c", 0, program, func(h []byte) bool { return crc32.ChecksumIEEE(h[12:32]) == binary.LittleEndian.Uint32(h[8:]) }},
+		{"rar", "Rar!\x1a\x07\x00", 0, program, isRarBlock},
+		{"rar", "Rar!\x1a\x07\x01\x00", 0, program, isRar5Block},
+		{"cab", "MSCF\x00\x00\x00\x00", 0, windows, func(h []byte) bool { return at(h, 12, "\x00\x00\x00\x00") && at(h, 24, "\x03\x01") }},
+		{"lha", "-l", 2, windows, isLhaHeader},
+	} {
+		for i := 0; i+longestHeader <= len(head); i++ {
+			next := bytes.Index(head[i+f.offset:], []byte(f.magic))
+			if i += next; next < 0 || i > 0 && !f.inside || i+longestHeader > len(head) {
+				break
+			}
+			if i == 0 && f.offset == 0 || f.fits(head[i:]) {
+				return f.name
+			}
+		}
+	}
+	if isUuencoded(head) {
+		return "uuencode"
+	}
+	return ""
+}
+
+// longestHeader is how many bytes a function that judges a header may rely on.
+const longestHeader = 32
+
+// isRarBlock reports whether the type of a block follows the magic number of RAR 4.
+func isRarBlock(h []byte) bool {
+	const first, last = 0x72, 0x7b
+	return first <= h[9] && h[9] <= last && h[13] < ' ' // programs have text there
+}
+
+// isRar5Block reports whether a block with the right checksum follows the magic number of RAR 5.
+func isRar5Block(h []byte) bool {
+	size, n := binary.Uvarint(h[12:])
+	if n <= 0 || size > uint64(len(h)-12-n) {
+		return false
+	}
+	return crc32.ChecksumIEEE(h[12:12+n+int(size)]) == binary.LittleEndian.Uint32(h[8:])
+}
+
+func isLhaHeader(h []byte) bool {
+	const level = 20
+	return (h[4] == 'h' || h[4] == 'z') && h[6] == '-' && (h[level] == 0 || h[level] <= 3 && h[level-1] == ' ')
+}
+
+var uuBegin = regexp.MustCompile(`(?:^|[\r\n])begin(?:-base64)? [0-7]{3} `)
+
+// isUuencoded reports whether encoded data begins within ASCII text.
+func isUuencoded(head []byte) bool {
+	if end := bytes.IndexFunc(head, func(r rune) bool { return r > '~' || r < ' ' && r != '\r' && r != '\n' }); end >= 0 {
+		head = head[:end]
+	}
+	return bytes.Contains(head, []byte("begin")) && uuBegin.Match(head)
+}

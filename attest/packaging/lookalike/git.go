@@ -1,0 +1,35 @@
+package lookalike
+
+import (
+	"bufio"
+	"bytes"
+	"errors"
+	"regexp"
+)
+
+// gitObject matches the first line of a tag, a commit or the certificate of a signed push.
+var gitObject = regexp.MustCompile(`^(?:(?:object|tree) (?:[0-9a-fA-F]{40}|[0-9a-fA-F]{64})|certificate version 0\.1)\n`)
+
+// checkGit refuses what Git signs. git verify-tag does not parse a tag that it is given by its
+// hash. It only looks for the line "tagger", before the first empty line and the first zero byte.
+func checkGit(r *bufio.Reader) error {
+	refuse := func(why string) error {
+		return &Error{"Git would read it as a signed object: " + why, "begin the file with an empty line, or compress it"}
+	}
+	if head, _ := r.Peek(len("object \n") + 64); gitObject.Match(head) {
+		return refuse("its first line is that of a tag, a commit or a push")
+	}
+	for !begins(r, "\n") {
+		tagger := begins(r, "tagger ")
+		for long := true; long; {
+			part, err := r.ReadSlice('\n')
+			if tagger && bytes.IndexByte(part, '<') >= 0 {
+				return refuse(`a line of its first paragraph is like "tagger NAME <ADDRESS>"`)
+			}
+			if long = errors.Is(err, bufio.ErrBufferFull); bytes.IndexByte(part, 0) >= 0 || !long && !bytes.HasSuffix(part, []byte("\n")) {
+				return nil
+			}
+		}
+	}
+	return nil
+}

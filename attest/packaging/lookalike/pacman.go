@@ -1,0 +1,178 @@
+package lookalike
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"path"
+	"strings"
+)
+
+// Limits of the search for a pacman database.
+const (
+	maxLayers   = 3        // compressions within each other; an rpm package has two
+	maxUnpacked = 64 << 30 // bytes, of all layers and attempts together
+	maxWindow   = 128 << 20
+	// headSize is how many bytes tell the format. libarchive looks for an archive in the first
+	// 512 KiB of a program.
+	headSize = 1 << 20
+)
+
+// fileNameField is the field without which pacman cannot fetch a package of a database.
+const fileNameField = "%FILENAME%"
+
+// checkPacman refuses a file from which pacman would install a package. pacman opens a database
+// with libarchive, in any format and any number of compressions. A file can have several formats
+// at once, and libarchive chooses one of them. Here all of them are tried.
+func checkPacman(ctx context.Context, r io.ReaderAt, size int64) error {
+	s := &search{ctx: ctx, left: maxUnpacked}
+	file := func(use func(*bufio.Reader) error) error {
+		return use(s.buffer(io.NewSectionReader(r, 0, size)))
+	}
+	err := s.layer(file, 0)
+	if err == nil && endsLikeZip(r, size) {
+		err = s.zip(file)
+	}
+	if _, refused := errors.AsType[*Error](err); err == nil || refused {
+		return err
+	}
+	return &Error{
+		"pacman might read it as a database, and it cannot be checked: " + err.Error(),
+		"publish it as tar or zip, compressed with gzip, bzip2, xz or zstd, or put it into such an archive",
+	}
+}
+
+// layer is a file, or what a compression in it unpacks to. Each call reads it from its beginning.
+type layer func(use func(*bufio.Reader) error) error
+
+// search is the work on one file.
+type search struct {
+	ctx  context.Context
+	left int64 // bytes that may still be read
+}
+
+// layer looks for a database in a layer, and in those within it.
+func (s *search) layer(l layer, depth int) error {
+	var head []byte
+	if err := l(func(r *bufio.Reader) error {
+		var err error
+		head, err = io.ReadAll(io.LimitReader(r, headSize))
+		return err
+	}); err != nil {
+		return err
+	}
+	if name := unreadFormat(head); name != "" {
+		return fmt.Errorf("it is in the format %s", name)
+	}
+	for _, read := range s.formats(head) {
+		if err := read(l); err != nil {
+			return err
+		}
+	}
+	for _, unpack := range compressions(head) {
+		if depth == maxLayers {
+			return fmt.Errorf("it is compressed more than %d times", maxLayers)
+		}
+		inner := func(use func(*bufio.Reader) error) error {
+			return l(func(packed *bufio.Reader) error {
+				r, err := unpack(packed)
+				if err != nil {
+					return err
+				}
+				defer r.Close()
+				return use(s.buffer(r))
+			})
+		}
+		if err := s.layer(inner, depth+1); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// buffer returns a reader whose bytes count against the limit.
+func (s *search) buffer(r io.Reader) *bufio.Reader {
+	return bufio.NewReaderSize(readFunc(func(p []byte) (int, error) {
+		n, err := r.Read(p)
+		if spent := s.spend(n); spent != nil {
+			return 0, spent
+		}
+		return n, err
+	}), 64<<10)
+}
+
+func (s *search) spend(n int) error {
+	if s.left -= int64(n); s.left < 0 {
+		return fmt.Errorf("it unpacks to more than %d GiB", maxUnpacked>>30)
+	}
+	return s.ctx.Err()
+}
+
+type readFunc func([]byte) (int, error)
+
+// Read implements io.Reader.
+func (f readFunc) Read(p []byte) (int, error) { return f(p) }
+
+// namesPackage reports whether a member's path begins with NAME-VERSION-RELEASE. pacman rejects
+// the whole database if one member that is no directory has another path.
+func namesPackage(member string) bool {
+	top, _, _ := strings.Cut(member, "/")
+	return top == "" || strings.Count(top, "-") >= 2 // with an empty name pacman reads outside it
+}
+
+// isEntry reports whether pacman reads the fields of a package from a member.
+func isEntry(member string) bool {
+	dir, base := path.Split(member)
+	return namesPackage(member) && dir != "" && (base == "desc" || base == "depends" || base == "files")
+}
+
+// checkEntry refuses a member of which [isEntry] is true, if it has the field.
+func checkEntry(member string, content io.Reader) error {
+	found, err := contains(content, fileNameField)
+	if found {
+		return &Error{
+			fmt.Sprintf("pacman would read it as a database: its member %.80q has the field %s", member, fileNameField),
+			"rename that member, or give the top directory a name with at most one hyphen",
+		}
+	}
+	return err
+}
+
+// checkRest refuses an archive whose members cannot be told apart here, if the field is anywhere in
+// it. Signs are texts which show that libarchive could put the field together from other bytes.
+func checkRest(r io.Reader, what string, signs ...string) error {
+	found, err := contains(r, append(signs, fileNameField)...)
+	if found {
+		return fmt.Errorf("it is %s that may have the field %s", what, fileNameField)
+	}
+	return err
+}
+
+// contains reads r until it finds one of the texts, which are short.
+func contains(r io.Reader, texts ...string) (bool, error) {
+	const overlap = 16
+	buffer := make([]byte, 0, 32<<10)
+	for {
+		n, err := r.Read(buffer[len(buffer):cap(buffer)])
+		buffer = buffer[:len(buffer)+n]
+		for _, text := range texts {
+			if bytes.Contains(buffer, []byte(text)) {
+				return true, nil
+			}
+		}
+		if err != nil {
+			return false, unlessEOF(err)
+		}
+		buffer = append(buffer[:0], buffer[max(0, len(buffer)-overlap):]...)
+	}
+}
+
+func unlessEOF(err error) error {
+	if errors.Is(err, io.EOF) {
+		return nil
+	}
+	return err
+}

@@ -1,0 +1,157 @@
+package lookalike
+
+import (
+	"bufio"
+	"bytes"
+	"errors"
+	"io"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+const (
+	tarBlock = 512
+	// maxExtension bounds the extended headers of one member, in bytes.
+	maxExtension = 1 << 20
+	// solarisHoles is the record of pax that makes libarchive leave out parts of a member.
+	solarisHoles = "SUN.holesdata"
+)
+
+// errUnusual says that programs could disagree about the members of an archive from here on.
+var errUnusual = errors.New("unusual header")
+
+// checkTar refuses a tar archive with an entry of a database. It does not use archive/tar, which
+// chooses among several names and sizes of a member in another way than libarchive.
+func checkTar(r *bufio.Reader) error {
+	for {
+		m, err := nextTarMember(r)
+		if errors.Is(err, errUnusual) {
+			return checkRest(r, "a tar archive with unusual headers", solarisHoles)
+		}
+		if err != nil {
+			return unlessEOF(err)
+		}
+		if m.file && !slices.ContainsFunc(m.names, namesPackage) {
+			return nil
+		}
+		content := &io.LimitedReader{R: r, N: padded(m.size)}
+		if i := slices.IndexFunc(m.names, isEntry); i >= 0 {
+			if err := checkEntry(m.names[i], content); err != nil {
+				return err
+			}
+		}
+		if _, err := io.Copy(io.Discard, content); err != nil {
+			return err
+		}
+	}
+}
+
+type tarMember struct {
+	names []string // all that a program could take for its name
+	size  int64
+	file  bool // no program takes it for a directory
+}
+
+// nextTarMember reads the headers of a member. At the end of the archive the error is io.EOF.
+func nextTarMember(r *bufio.Reader) (m tarMember, err error) {
+	for left := int64(maxExtension); ; {
+		h, err := r.Peek(tarBlock)
+		if err != nil {
+			return m, err
+		}
+		if len(bytes.Trim(h, "\x00")) == 0 && len(m.names) == 0 {
+			return m, io.EOF
+		}
+		size, ok := octal(h[124:136])
+		if !ok || !isTarHeader(h) {
+			return m, errUnusual
+		}
+		kind := h[156]
+		if strings.IndexByte("xgLK", kind) < 0 {
+			if err := m.header(h, size); err != nil {
+				return m, err
+			}
+			_, err := r.Discard(tarBlock)
+			return m, err
+		}
+		if left -= tarBlock + size; left < 0 {
+			return m, errUnusual
+		}
+		extension := make([]byte, tarBlock+padded(size))
+		if _, err := io.ReadFull(r, extension); err != nil {
+			return m, err
+		}
+		if err := m.extend(kind, extension[tarBlock:tarBlock+size]); err != nil {
+			return m, err
+		}
+	}
+}
+
+// header takes the last header of a member.
+func (m *tarMember) header(h []byte, size int64) error {
+	name, kind := cString(h[:100]), h[156]
+	m.names, m.size = append(m.names, name), size
+	if prefix := cString(h[345:500]); prefix != "" {
+		m.names = append(m.names, strings.TrimSuffix(prefix, "/")+"/"+name)
+	}
+	regular := kind == 0 || kind == '0' || kind == '7'
+	slash := slices.ContainsFunc(m.names, func(s string) bool { return strings.HasSuffix(s, "/") })
+	m.file = regular && !slash // a slash at the end makes a directory
+	// Programs disagree on whether a member that is no file has content.
+	if !regular && (kind < '1' || kind > '6') || !m.file && size != 0 {
+		return errUnusual
+	}
+	return nil
+}
+
+// extend takes an extended header: a long name or link of GNU tar, or records of pax.
+func (m *tarMember) extend(kind byte, data []byte) error {
+	if kind == 'L' {
+		m.names = append(m.names, cString(data))
+	}
+	for rest := string(data); (kind == 'x' || kind == 'g') && rest != ""; {
+		digits, _, _ := strings.Cut(rest, " ")
+		length, err := strconv.ParseUint(digits, 10, 31)
+		if err != nil || int(length) < len(digits)+2 || int(length) > len(rest) {
+			return errUnusual
+		}
+		key, value, _ := strings.Cut(rest[len(digits)+1:length-1], "=")
+		rest = rest[length:]
+		switch {
+		case key == "path" && kind == 'x':
+			m.names = append(m.names, cString([]byte(value)))
+		case key == solarisHoles:
+			return errors.New("it is a tar archive with a sparse file of Solaris")
+		case key == "path", key == "size", key == "SCHILY.realsize",
+			strings.HasPrefix(key, "GNU.sparse"), strings.Contains(key, "\x00"):
+			return errUnusual
+		}
+	}
+	return nil
+}
+
+// isTarHeader reports whether a block has the checksum of a header, over signed or unsigned bytes.
+func isTarHeader(h []byte) bool {
+	const from, to = 148, 156
+	var signed, unsigned int64
+	for i, c := range h {
+		if from <= i && i < to {
+			c = ' '
+		}
+		signed, unsigned = signed+int64(int8(c)), unsigned+int64(c)
+	}
+	sum, _ := octal(h[from:to])
+	return sum == signed || sum == unsigned
+}
+
+// octal returns the number at the beginning of a field, and whether only padding is around it.
+func octal(field []byte) (n int64, clean bool) {
+	field = bytes.TrimLeft(field, " ")
+	for len(field) > 0 && '0' <= field[0] && field[0] <= '7' {
+		n, field = n*8+int64(field[0]-'0'), field[1:]
+	}
+	return n, len(bytes.Trim(field, " \x00")) == 0
+}
+
+func padded(size int64) int64 { return (size + tarBlock - 1) / tarBlock * tarBlock }

@@ -1,0 +1,114 @@
+package lookalike
+
+import (
+	"bufio"
+	"bytes"
+	"compress/flate"
+	"encoding/binary"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+)
+
+const (
+	zipMagic  = "PK\x03\x04"
+	zipHeader = 30
+	// maxZipEntry bounds a member that could be an entry of a database, with its header and packed.
+	maxZipEntry = 1 << 20
+)
+
+// endsLikeZip reports whether the end of a zip archive is where libarchive looks for it. Anything
+// may come before the archive, such as a program.
+func endsLikeZip(r io.ReaderAt, size int64) bool {
+	const tail = 1<<16 + 22 // with the longest comment
+	found, _ := contains(io.NewSectionReader(r, max(0, size-tail), tail), "PK\x05\x06")
+	return found
+}
+
+// zip refuses a zip archive with an entry of a database. libarchive takes names from the header
+// before each member, not from the directory at the end. So every such header counts, wherever it is.
+func (s *search) zip(l layer) error {
+	stored := ""
+	err := l(func(small *bufio.Reader) error {
+		r := bufio.NewReaderSize(small, maxZipEntry)
+		for {
+			h, err := nextZipHeader(r)
+			if err != nil {
+				return unlessEOF(err)
+			}
+			if err := s.spend(len(h)); err != nil {
+				return err
+			}
+			names, method, length := zipNames(h), binary.LittleEndian.Uint16(h[8:]), len(h)
+			if i := slices.IndexFunc(names, isEntry); i >= 0 && method == 0 {
+				stored = names[i]
+			} else if i >= 0 {
+				if err := s.zipEntry(r, names[i], method, length); err != nil {
+					return err
+				}
+			}
+			_, _ = r.Discard(len(zipMagic)) // they were seen
+		}
+	})
+	if err != nil || stored == "" {
+		return err
+	}
+	// Only the directory says where a stored member ends.
+	return l(func(r *bufio.Reader) error { return checkEntry(stored, r) })
+}
+
+// nextZipHeader goes to the next header of a member, and returns it without reading it.
+func nextZipHeader(r *bufio.Reader) ([]byte, error) {
+	for {
+		if _, err := r.Peek(zipHeader); err != nil {
+			return nil, err
+		}
+		window, _ := r.Peek(r.Buffered())
+		if i := bytes.Index(window, []byte(zipMagic)); i < 0 {
+			_, _ = r.Discard(len(window) - len(zipMagic)) // they were seen
+			continue
+		} else if i > 0 {
+			_, _ = r.Discard(i)
+			continue
+		}
+		h, err := r.Peek(zipHeader + int(binary.LittleEndian.Uint16(window[26:])) + int(binary.LittleEndian.Uint16(window[28:])))
+		if err == nil || unlessEOF(err) != nil {
+			return h, err
+		}
+		_, _ = r.Discard(len(zipMagic)) // no header, but a shorter one may follow
+	}
+}
+
+// zipNames returns the name in a header, and those that its extra fields put in its place.
+func zipNames(h []byte) []string {
+	const unicodePath, beforeName = 0x7075, 5
+	end := zipHeader + int(binary.LittleEndian.Uint16(h[26:]))
+	names := []string{cString(h[zipHeader:end])}
+	for extra := h[end:]; len(extra) >= 4; {
+		data := extra[4:min(len(extra), 4+int(binary.LittleEndian.Uint16(extra[2:])))]
+		if binary.LittleEndian.Uint16(extra) == unicodePath && len(data) > beforeName {
+			names = append(names, cString(data[beforeName:]))
+		}
+		extra = extra[4+len(data):]
+	}
+	for _, name := range names {
+		if strings.Contains(name, `\`) {
+			names = append(names, strings.ReplaceAll(name, `\`, "/"))
+		}
+	}
+	return names
+}
+
+// zipEntry checks the packed member whose header comes next, without reading past it.
+func (s *search) zipEntry(r *bufio.Reader, name string, method uint16, headerLength int) error {
+	const deflate = 8
+	if method != deflate {
+		return fmt.Errorf("its member %.80q is compressed with method %d of zip", name, method)
+	}
+	packed, _ := r.Peek(maxZipEntry)
+	if err := s.spend(len(packed)); err != nil {
+		return err
+	}
+	return checkEntry(name, s.buffer(flate.NewReader(bytes.NewReader(packed[headerLength:]))))
+}

@@ -1,0 +1,27 @@
+package backend
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/packaging/lookalike"
+)
+
+// checkPurpose refuses an output whose signature a client would accept for an index or a Git
+// object. The signer sees only digests, so the agents must do this.
+func checkPurpose(ctx context.Context, f io.ReaderAt, size int64, name string) error {
+	err := lookalike.Check(ctx, f, size)
+	refusal, refused := errors.AsType[*lookalike.Error](err)
+	if !refused {
+		return err
+	}
+	return &Failure{Outcome: attest.BuildFailed, Err: &explained{fmt.Errorf("output %q: %w", name, err), map[string]string{
+		attest.EnvironmentCause:     string(attest.CauseLookalike),
+		attest.EnvironmentRequested: "files whose signatures serve no other purpose",
+		attest.EnvironmentFound:     name + ": " + refusal.Reason,
+		attest.EnvironmentRemedy:    "ask the publisher to " + refusal.Remedy,
+	}}}
+}
