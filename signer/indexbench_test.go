@@ -4,6 +4,7 @@ package signer_test
 
 import (
 	"encoding/binary"
+	"runtime"
 	"slices"
 	"testing"
 	"time"
@@ -73,6 +74,9 @@ func TestBenchALongHistoryOfIndexes(t *testing.T) {
 			}
 			start = time.Since(began)
 		}
+		runtime.GC() // of the start
+		// Copying the whole log for each entry would keep the collector running beside the signer.
+		publish := func() { b.shelf.note, b.shelf.entries = b.Log.Checkpoint(t), b.Log.Entries }
 		var all []time.Duration
 		for range runs {
 			b.clock++
@@ -89,10 +93,10 @@ func TestBenchALongHistoryOfIndexes(t *testing.T) {
 			}
 			decision := ask().Index.Decision
 			b.Log.Append(t, decision, b.Signer.VerifierKey)
-			b.publish(t)
+			publish()
 			task.Decision = decision.Digest()
 			b.Log.Append(t, ask().Made, b.Signer.VerifierKey)
-			b.publish(t)
+			publish()
 			all = append(all, took)
 		}
 		slices.Sort(all)

@@ -8,7 +8,6 @@ type Exemption struct {
 	attest.Period
 
 	Approval attest.Digest // of its statement
-	Longest  attest.Time   // the latest end in any approval about the file
 }
 
 // Exemption returns the exemption of a file, given by its SHA-256, also if it has ended. It
@@ -36,9 +35,7 @@ func (x *index) exempted(record *RecordFact) {
 			counts = period.Until > e.Until
 		}
 		if counts {
-			e.Period, e.Approval = period, record.Bodies[0]
+			x.exempt[file] = Exemption{period, record.Bodies[0]}
 		}
-		e.Longest = max(e.Longest, period.Until)
-		x.exempt[file] = e
 	}
 }
