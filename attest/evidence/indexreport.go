@@ -31,9 +31,11 @@ type IndexReport struct {
 
 	Unwitnessed bool // as in [Report]
 	Insecure    bool // as in [Report]
-	// Shared says that the certificate signs other indexes too: clients take any of
-	// them for any other.
+	// Shared says that the certificate signs other indexes too, or files: clients cannot
+	// tell by the key which of them a signature is for.
 	Shared bool
+
+	otherIndexes, files bool // what a shared certificate signs too
 
 	format      policy.IndexFormat
 	unchecked   []string
@@ -68,8 +70,11 @@ func grouped(n int) string {
 // the report. They are to be shown wherever the verdict is.
 func (r *IndexReport) Caveats() []string {
 	c := standing(r.Unwitnessed, r.Witnesses, r.Insecure)
-	if r.Shared {
+	if r.otherIndexes {
 		c = append(c, "shared certificate: it signs other indexes too, and clients cannot tell these indexes apart")
+	}
+	if r.files {
+		c = append(c, filesAndIndexes)
 	}
 	n := r.Decision.Counts
 	for _, packages := range []struct {

@@ -188,6 +188,9 @@ func (v *indexVerifier) certificate() (string, error) {
 		return "", fmt.Errorf("index %s of suite %s is signed by certificate %s, not by %s", v.rules.Name, v.suite.Name, named.Fingerprint, c.Fingerprint())
 	}
 	v.report.certificate, v.report.Shared = c, named.Shared
+	// Without another use in the policy, it is shared with indexes that are signed elsewhere.
+	suites, indexes := v.report.Policy.Uses(named.Fingerprint)
+	v.report.files, v.report.otherIndexes = suites > 0, named.Shared && (indexes > 1 || suites == 0)
 	return fmt.Sprintf("%s, which the policy names for this index", c.Fingerprint()), nil
 }
 

@@ -88,11 +88,32 @@ func (r *Report) Caveats() []string {
 		c = append(c, "unsigned: nothing in this evidence is signed, and it vouches for no file; the release may be withdrawn, may have come too late, or may be signed later")
 	}
 	c = append(c, standing(r.Unwitnessed, r.Witnesses, r.Insecure)...)
+	c = append(c, r.shared()...)
 	if !r.Decision.Blind {
 		c = append(c, "not blind: the artifacts were public before the votes, which could have been copied")
 	}
 	if named := NamedByPublisher(r.Request.Recipe.Backend, r.set); named != "" {
 		c = append(c, named)
+	}
+	return c
+}
+
+// filesAndIndexes is the caveat about a certificate that signs both.
+const filesAndIndexes = "one key for files and indexes: clients cannot tell by the key what a signature is for, " +
+	"and would accept a signed file as an index if the rebuilders voted for one that reads as such"
+
+// shared returns the caveats about certificates that have other uses too.
+func (r *Report) shared() (c []string) {
+	var otherSuites, indexes bool
+	for _, s := range r.signatures {
+		n, m := r.Policy.Uses(s.Certificate)
+		otherSuites, indexes = otherSuites || n > 1, indexes || m > 0
+	}
+	if otherSuites {
+		c = append(c, "shared certificate: it signs the files of other suites too, and clients cannot tell by the key whose rules a file has met")
+	}
+	if indexes {
+		c = append(c, filesAndIndexes)
 	}
 	return c
 }

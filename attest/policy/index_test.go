@@ -33,7 +33,12 @@ func TestInvalidIndexesAreRefused(t *testing.T) {
 		"a certificate without index":  {func(s *policy.Suite) { s.Certificates[2].Index = "" }, "not one of the suite"},
 		"one certificate for both":     {func(s *policy.Suite) { s.Certificates[2].Shared = false }, "serves another suite or use already"},
 		"artifacts' certificate too":   {func(s *policy.Suite) { s.Certificates[1].Fingerprint = s.Certificates[0].Fingerprint }, "serves another suite or use already"},
-		"a shared one for artifacts":   {func(s *policy.Suite) { s.Certificates[0].Shared = true }, "names no index and is not shared"},
+		"artifacts with an index":   {func(s *policy.Suite) { s.Certificates[0].Index = "main" }, "names no index"},
+		"shared in one entry only": {func(s *policy.Suite) { s.Certificates[0].Fingerprint = s.Certificates[1].Fingerprint }, "set shared: true wherever"},
+		"shared artifacts twice": {func(s *policy.Suite) {
+			s.Certificates[0].Shared = true
+			s.Certificates = append(s.Certificates, s.Certificates[0])
+		}, "listed twice"},
 		"no certificate for artifacts": {func(s *policy.Suite) { s.Certificates = s.Certificates[1:] }, "artifact certificates: 0 entries"},
 	} {
 		p := goldenIndexes()
@@ -41,6 +46,27 @@ func TestInvalidIndexesAreRefused(t *testing.T) {
 		if err := p.Check(); !errors.Is(err, attest.ErrMalformed) || !strings.Contains(err.Error(), test.want) {
 			t.Errorf("%s: got %v, want %q", name, err, test.want)
 		}
+	}
+}
+
+func TestACertificateSignsFilesAndIndexesIfEveryEntryIsShared(t *testing.T) {
+	t.Parallel()
+	p := goldenIndexes()
+	s := &p.Suites[0]
+	key := s.Certificates[1].Fingerprint
+	if err := s.MaySign(key); err == nil {
+		t.Error("a certificate that only indexes share may sign files")
+	}
+	// After the entries of the indexes, so that the first match is not the answer.
+	s.Certificates = append(s.Certificates[1:], policy.Certificate{Fingerprint: key, Use: policy.UseArtifacts, Shared: true})
+	if err := errors.Join(p.Check(), s.MaySign(key)); err != nil || p.Format() != 3 {
+		t.Errorf("format %d, %v", p.Format(), err)
+	}
+	if err := p.Suites[1].MaySign(key); err == nil {
+		t.Error("it may sign files of a suite that does not list it")
+	}
+	if suites, indexes := p.Uses(key); suites != 1 || indexes != 2 {
+		t.Errorf("it signs %d suites and %d indexes", suites, indexes)
 	}
 }
 

@@ -125,8 +125,9 @@ type Suite struct {
 type Certificate struct {
 	Fingerprint string `json:"fingerprint"`
 	Index       string `json:"index,omitzero"` // name of the index that it signs, for [UseIndex]
-	// Shared says that the certificate signs other indexes too, because users trust
-	// it for them already. Clients then take any of these indexes for any other.
+	// Shared says that the certificate has other uses too, because users trust it for
+	// them already. Every entry with the fingerprint must say so. Clients then take any
+	// of its indexes for any other, and cannot tell by the key a file from an index.
 	Shared bool `json:"shared,omitzero"`
 	Use    Use  `json:"use"`
 }

@@ -27,7 +27,7 @@ func (p Policy) checkSuites() error {
 		}
 		for _, c := range s.Certificates {
 			if other, taken := fingerprints[c.Fingerprint]; taken && !(other.Shared && c.Shared) {
-				return malformed("suite %q: certificate %s serves another suite or use already", s.Name, c.Fingerprint)
+				return malformed("suite %q: certificate %s serves another suite or use already; to permit this, set shared: true wherever it is listed", s.Name, c.Fingerprint)
 			}
 			fingerprints[c.Fingerprint] = c
 		}
@@ -57,13 +57,17 @@ func (s *Suite) checkRules() error {
 		}
 	}
 	artifacts := 0
-	for _, c := range s.Certificates {
+	for i, c := range s.Certificates {
 		if err := c.check(); err != nil {
 			return err
 		}
-		if c.Use == UseArtifacts {
-			artifacts++
+		if c.Use != UseArtifacts {
+			continue
 		}
+		if c.Shared && slices.Contains(s.Certificates[:i], c) { // checkSuites finds the others
+			return malformed("certificate %s is listed twice for artifacts", c.Fingerprint)
+		}
+		artifacts++
 	}
 	return checkCount("artifact certificates", artifacts, 1, MaxCertificates)
 }
@@ -75,8 +79,8 @@ func (c Certificate) check() error {
 	if c.Use != UseArtifacts && c.Use != UseIndex {
 		return malformed("certificate %s: use %q, want %q or %q", c.Fingerprint, clip(string(c.Use)), UseArtifacts, UseIndex)
 	}
-	if c.Use == UseArtifacts && (c.Index != "" || c.Shared) {
-		return malformed("certificate %s signs artifacts, so it names no index and is not shared", c.Fingerprint)
+	if c.Use == UseArtifacts && c.Index != "" {
+		return malformed("certificate %s signs artifacts, so it names no index", c.Fingerprint)
 	}
 	return nil
 }

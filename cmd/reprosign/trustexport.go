@@ -7,7 +7,6 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
-	"slices"
 	"text/template"
 
 	"github.com/spf13/cobra"
@@ -46,12 +45,13 @@ func (a *app) trustExportCommand() *cobra.Command {
   trusted_root.json      the log's key, for cosign
   statement-SIGNER.pub   a signer's key, for cosign
   tlog-policy            the log and its witnesses (C2SP tlog-policy), for tools that check tlog-proofs
-  SUITE.pgp              the OpenPGP certificates of a suite, for gpg, sqv and pacman
+  SUITE.pgp              the OpenPGP certificates that sign the files of a suite, for gpg, sqv and pacman
+  SUITE.INDEX.pgp        the OpenPGP certificate that signs an index, for apt and pacman
   README                 what a check with each tool proves, and what it does not
 
 All of this comes from the trust file, except for the OpenPGP certificates: a policy contains only their
-fingerprints. Give them as files (--certificate), or as evidence that contains them (--bundle). The evidence is
-verified first, and the keys are then those of the newest policy in it.
+fingerprints. Give them as files (--certificate), or as evidence of a release or an index (--bundle). The
+evidence is verified first, and the keys are then those of the newest policy in it.
 
 Distribute these files in a way that people trust already, and never together with the evidence.`,
 		Example: `  reprosign trust export --trust policy.json --certificate stable.pgp --dir trust
@@ -108,16 +108,19 @@ func (x *export) fromBundle() error {
 	if x.bundle == "" {
 		return nil
 	}
-	b, err := readBundle(x.bundle)
+	data, err := readEvidence(x.bundle)
 	if err != nil {
 		return err
 	}
-	report, err := evidence.Verify(b, x.trust)
-	if err != nil {
+	verify := x.verifyRelease
+	if evidence.IsIndex(data) {
+		verify = x.verifyIndex
+	}
+	var certificates [][]byte
+	if x.policy, certificates, err = verify(data); err != nil {
 		return err
 	}
-	x.policy = report.Policy
-	for _, raw := range b.Certificates {
+	for _, raw := range certificates {
 		c, err := openpgp.ParseCertificate(raw)
 		if err != nil {
 			return unreadable(err)
@@ -125,6 +128,30 @@ func (x *export) fromBundle() error {
 		x.found[c.Fingerprint()] = c
 	}
 	return nil
+}
+
+func (x *export) verifyRelease(data []byte) (*policy.Version, [][]byte, error) {
+	b, err := parseBundle(x.bundle, data)
+	if err != nil {
+		return nil, nil, err
+	}
+	report, err := evidence.Verify(b, x.trust)
+	if err != nil {
+		return nil, nil, err
+	}
+	return report.Policy, b.Certificates, nil
+}
+
+func (x *export) verifyIndex(data []byte) (*policy.Version, [][]byte, error) {
+	b, err := evidence.ParseIndex(data)
+	if err != nil {
+		return nil, nil, unverified("%s: %w", x.bundle, err)
+	}
+	report, err := evidence.VerifyIndex(b, x.trust)
+	if err != nil {
+		return nil, nil, err
+	}
+	return report.Policy, [][]byte{b.Certificate}, nil
 }
 
 // fromFiles takes certificates that the policy names.
@@ -158,7 +185,7 @@ func (x *export) take(raw []byte) error {
 	if err != nil {
 		return err
 	}
-	if !slices.ContainsFunc(x.policy.Suites, func(s policy.Suite) bool { return s.MaySign(c.Fingerprint()) == nil }) {
+	if suites, indexes := x.policy.Uses(c.Fingerprint()); suites+indexes == 0 {
 		return fmt.Errorf("signing key %s is of no suite of policy %d", c.Fingerprint(), x.policy.Serial)
 	}
 	x.found[c.Fingerprint()] = c
@@ -181,7 +208,11 @@ func (x *export) files() ([]part, error) {
 	for i := range x.policy.Suites {
 		var keyring []byte
 		for _, c := range x.policy.Suites[i].Certificates {
-			if found := x.found[c.Fingerprint]; found != nil {
+			switch found := x.found[c.Fingerprint]; {
+			case found == nil:
+			case c.Use == policy.UseIndex: // apart, so that apt does not trust the key of the files
+				p.raw(x.policy.Suites[i].Name+"."+c.Index+".pgp", found.Binary())
+			default:
 				keyring = append(keyring, found.Binary()...)
 			}
 		}
@@ -224,14 +255,28 @@ func (x *export) readme(signers, suites []string) ([]byte, error) {
 		Witnesses       []string
 		Quorum          int
 		Independent     bool
+		OneKey bool
 		Signer, Keyring string
 	}{
 		Origin: x.policy.Log.Origin, Serial: x.policy.Serial, Digest: x.policy.Digest, Expires: x.policy.Expires,
 		Witnesses: x.witnesses.Names(), Quorum: x.witnesses.Quorum,
 		Independent: x.witnesses.Independent(x.policy.Log.Operator),
+		OneKey: x.oneKey(),
 		Signer:      first(signers, "statement-SIGNER.pub"), Keyring: first(suites, "SUITE.pgp"),
 	})
 	return out.Bytes(), err
+}
+
+// oneKey reports whether a certificate signs both files and an index.
+func (x *export) oneKey() bool {
+	for i := range x.policy.Suites {
+		for _, c := range x.policy.Suites[i].Certificates {
+			if suites, indexes := x.policy.Uses(c.Fingerprint); suites > 0 && indexes > 0 {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // first returns the first of some names, or a word in their place.

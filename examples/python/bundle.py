@@ -29,6 +29,10 @@ def read_trust(data: bytes) -> Trust:
     return pinned, own or pinned.witnesses
 
 
+FILES_AND_INDEXES = ("one key for files and indexes: clients cannot tell by the key what a signature is for, "
+                     "and would accept a signed file as an index if the rebuilders voted for one that reads as such")
+
+
 class Bundle:
     """An evidence bundle. self.steps lists what was verified, one text for each step."""
 

@@ -3,7 +3,7 @@
 import hashlib
 import re
 
-from bundle import Bundle, Trust
+from bundle import FILES_AND_INDEXES, Bundle, Trust
 from forms import b64, items, need, sha256, shape, stamp, string, unbase64
 from keys import Envelope
 from log import Decision
@@ -96,8 +96,11 @@ class IndexEvidence(Bundle):
 
     def caveats(self) -> list[str]:
         c, found = self.decision.value["counts"], self.standing()
-        if "shared" in self.certificate:
+        suites, indexes = (self.policy.uses(self.certificate["fingerprint"], use) for use in ("artifacts", "index"))
+        if "shared" in self.certificate and (indexes > 1 or not suites):
             found.append("shared certificate: it signs other indexes too, and clients cannot tell these indexes apart")
+        if suites:
+            found.append(FILES_AND_INDEXES)
         for what, n in (("exempted by the admins, not reproduced", c["exempt"]), ("kept from the index before, not reproduced", c["kept"]),
                         ("new and not reproduced, as the rule permits", c["packages"] - c["covered"] - c["exempt"] - c["kept"])):
             if n:

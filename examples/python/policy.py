@@ -86,6 +86,8 @@ class Policy:
         suites = self.suites.values()
         if any({"architecture", "publishedAs"} & set(x) for s in suites for x in s.get("indexes", [])):
             return 3
+        if any(c["use"] == "artifacts" and "shared" in c for s in suites for c in s["certificates"]):
+            return 3
         later = any({"archives", "indexes", "keepPackages"} & set(s) for s in suites) or self.witnesses and any(w.kind == COSIGNATURE_MLDSA44 for w in self.witnesses.keys)
         return 2 if later or self.slsa_properties or "archives" in v or "linkKey" in v else 1
 
@@ -129,7 +131,7 @@ class Policy:
             if c["use"] == "index":
                 signed.append(c.get("index"))
             else:
-                need("index" not in c and not shared, "certificate: it signs artifacts")
+                need("index" not in c and s["certificates"].count(c) == 1, "certificate: it signs artifacts")
         need(1 <= len(s["certificates"]) - len(signed) <= 8, "suite: certificates")
         indexes = [self.index(x) for x in items(s.get("indexes", []), "indexes", 0, 32)]
         need(len(set(indexes)) == len(indexes) and sorted(indexes) == sorted(map(str, signed)), "suite: indexes and their certificates")
@@ -181,6 +183,10 @@ class Policy:
         need(found, f"index {request['index']} of suite {request['suite']} is not in the policy")
         need(request["publisher"] in found[0]["publishers"], f"publisher {request['publisher']} may not request the index")
         return found[0], next(c for c in s["certificates"] if c.get("index") == request["index"])
+
+    def uses(self, fingerprint: str, use: str) -> int:
+        """Returns how many entries give a certificate this use."""
+        return sum(c["fingerprint"] == fingerprint and c["use"] == use for s in self.suites.values() for c in s["certificates"])
 
     def invited(self, suite: Object, architecture: str) -> list[Object]:
         return [r for who, r in self.rebuilders.items() if who in suite["rebuilders"] and architecture in r["architectures"]]

@@ -24,7 +24,7 @@ import os
 import sys
 
 from agreement import claimed_sets, evaluate
-from bundle import Bundle, Trust, read_trust
+from bundle import FILES_AND_INDEXES, Bundle, Trust, read_trust
 from forms import Object, Refused, items, need, sha256, shape, stamp, string, unbase64
 from index import MEDIA_TYPE, IndexEvidence
 from keys import Envelope
@@ -139,7 +139,7 @@ class Evidence(Bundle):
 
     def certificates(self) -> None:
         b = self.b
-        allowed = [c["fingerprint"] for c in self.suite["certificates"]]
+        allowed = [c["fingerprint"] for c in self.suite["certificates"] if c["use"] == "artifacts"]
         keys, order = {}, []
         for value in b["certificates"]:
             found = signing_keys(unbase64(value, "OpenPGP certificate", 1, 32 << 10))
@@ -179,6 +179,11 @@ class Evidence(Bundle):
         if not self.signatures:
             found.append("unsigned: nothing in this evidence is signed, and it vouches for no file")
         found += self.standing()
+        signing = {s["certificate"] for s in self.b["signatures"]}
+        if any(self.policy.uses(f, "artifacts") > 1 for f in signing):
+            found.append("shared certificate: it signs the files of other suites too, and clients cannot tell by the key whose rules a file has met")
+        if any(self.policy.uses(f, "index") for f in signing):
+            found.append(FILES_AND_INDEXES)
         if not self.decision.value["blind"]:
             found.append("not blind: the artifacts were public before the votes")
         silent = [a["name"] for a in self.b["artifacts"] if a["kind"] not in ("deb", "pkg.tar.zst", "rpm", "srpm", "wheel", "sdist")]

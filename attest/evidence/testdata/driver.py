@@ -26,6 +26,7 @@ def evidence(data, question):
         found.check_file(question["name"], base64.b64decode(question["file"]))
     if isinstance(found, verify.IndexEvidence):
         return {"Summary": found.summary(), "Caveats": found.caveats()}
+    return {"Caveats": found.caveats()}
 
 
 def evaluate(data, question):
