@@ -259,7 +259,7 @@ func (s *Signer) indexCertificate(c *indexCase) (Certificate, error) {
 	if err != nil {
 		return Certificate{}, refusal(bus.KindDenied, "%w", err)
 	}
-	certificate, held := s.certificates[named.Fingerprint]
+	certificate, held := s.certificate(named.Fingerprint)
 	if !held {
 		return certificate, refusal(bus.KindUnavailable, "certificate %s is not held by this signer; add it to the signer's settings, and restart the signer", named.Fingerprint)
 	}

@@ -120,7 +120,7 @@ func (s *Signer) warrant(ctx context.Context, req bus.SignRequest) (*warrant, er
 		w.linkKey = log.Policy.LinkKey
 	}
 	var ok bool
-	if w.certificate, ok = s.certificates[req.Certificate]; !ok {
+	if w.certificate, ok = s.certificate(req.Certificate); !ok {
 		return nil, refusal(bus.KindUnavailable, "certificate %s is not held by this signer", req.Certificate)
 	}
 	return w, w.choose(req, named)

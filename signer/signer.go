@@ -14,7 +14,6 @@
 package signer
 
 import (
-	"crypto"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -76,7 +75,7 @@ type Signer struct {
 	signedIndexes sync.Map
 	key           attest.SigningKey
 	linkKey       attest.SigningKey
-	certificates  map[string]Certificate
+	certificates  sync.Map // Certificate by fingerprint
 	now           func() time.Time
 	log           *slog.Logger
 	metrics       *metrics
@@ -97,19 +96,13 @@ func New(c Config) (*Signer, error) {
 			slog.String("signer", c.Key.Name()), slog.Uint64("policy", newest.Serial))
 	}
 	s := &Signer{
-		ledger: c.Ledger, promises: c.Promises, pending: pending{names: map[suiteName]claimed{}}, made: newMade(), files: c.Files, key: c.Key, certificates: map[string]Certificate{},
+		ledger: c.Ledger, promises: c.Promises, pending: pending{names: map[suiteName]claimed{}}, made: newMade(), files: c.Files, key: c.Key,
 		linkKey: c.LinkKey, now: c.Now, log: c.Log, metrics: newMetrics(),
 	}
 	for _, cert := range c.Certificates {
-		fingerprint := cert.Certificate.Fingerprint()
-		held, ok := cert.Key.Public().(interface{ Equal(x crypto.PublicKey) bool })
-		if !ok || !held.Equal(cert.Certificate.SigningKey()) {
-			return nil, fmt.Errorf("certificate %s: the device holds another key than the certificate names", fingerprint)
+		if err := s.Hold(cert); err != nil {
+			return nil, err
 		}
-		if _, twice := s.certificates[fingerprint]; twice {
-			return nil, fmt.Errorf("certificate %s: named twice", fingerprint)
-		}
-		s.certificates[fingerprint] = cert
 	}
 	return s, nil
 }

@@ -25,8 +25,8 @@ func TestBothVerifiersSayWhatASharedCertificateWeakens(t *testing.T) {
 		change func(*policy.Policy)
 		want   []string
 	}{
-		"a file with its own key":       {false, func(*policy.Policy) {}, nil},
-		"a file with the index's key":   {false, func(p *policy.Policy) { oneFor(p, 0) }, []string{oneKey}},
+		"a file with its own key":        {false, func(*policy.Policy) {}, nil},
+		"a file with the index's key":    {false, func(p *policy.Policy) { oneFor(p, 0) }, []string{oneKey}},
 		"an index with the key of files": {true, func(p *policy.Policy) { oneFor(p, 1) }, []string{oneKey}},
 		"a file with the key of two suites": {false, func(p *policy.Policy) {
 			p.Suites[0].Certificates[0].Shared = true

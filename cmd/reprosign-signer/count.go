@@ -3,6 +3,8 @@ package main
 import (
 	"context"
 	"log/slog"
+	"maps"
+	"sync"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -21,13 +23,15 @@ const countTime = 5 * time.Second
 type deviceCounts struct {
 	ctx    context.Context // ends with the program; collecting has none of its own
 	device key.Device
-	ids    map[string]string // of keys in the device, by certificate
 	log    *slog.Logger
 	desc   *prometheus.Desc
+
+	mu  sync.Mutex
+	ids map[string]string // of keys in the device, by certificate
 }
 
-func newDeviceCounts(ctx context.Context, device key.Device, opened []signer.Certificate, configured []certificate, log *slog.Logger) deviceCounts {
-	d := deviceCounts{ctx: ctx, device: device, ids: map[string]string{}, log: log, desc: prometheus.NewDesc("reprosign_hsm_signatures",
+func newDeviceCounts(ctx context.Context, device key.Device, opened []signer.Certificate, configured []certificate, log *slog.Logger) *deviceCounts {
+	d := &deviceCounts{ctx: ctx, device: device, ids: map[string]string{}, log: log, desc: prometheus.NewDesc("reprosign_hsm_signatures",
 		"Signatures by the device's own count, by certificate. The log and recorded attempts explain all of them.", []string{"certificate", "key"}, nil)}
 	for i, c := range opened {
 		d.ids[c.Certificate.Fingerprint()] = configured[i].Key
@@ -35,17 +39,27 @@ func newDeviceCounts(ctx context.Context, device key.Device, opened []signer.Cer
 	return d
 }
 
+// add counts the signatures of one more certificate.
+func (d *deviceCounts) add(fingerprint, id string) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.ids[fingerprint] = id
+}
+
 // Collectors returns the counts.
-func (d deviceCounts) Collectors() []prometheus.Collector { return []prometheus.Collector{d} }
+func (d *deviceCounts) Collectors() []prometheus.Collector { return []prometheus.Collector{d} }
 
 // Describe implements prometheus.Collector.
-func (d deviceCounts) Describe(descs chan<- *prometheus.Desc) { descs <- d.desc }
+func (d *deviceCounts) Describe(descs chan<- *prometheus.Desc) { descs <- d.desc }
 
 // Collect implements prometheus.Collector.
-func (d deviceCounts) Collect(metrics chan<- prometheus.Metric) {
+func (d *deviceCounts) Collect(metrics chan<- prometheus.Metric) {
 	ctx, cancel := context.WithTimeout(d.ctx, countTime)
 	defer cancel()
-	for certificate, id := range d.ids {
+	d.mu.Lock()
+	ids := maps.Clone(d.ids)
+	d.mu.Unlock()
+	for certificate, id := range ids {
 		n, err := d.device.Signatures(ctx, id)
 		if err != nil {
 			d.log.WarnContext(ctx, "device not asked for its count", slog.String("certificate", certificate), slog.Any("reason", err))

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"log/slog"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -56,12 +57,16 @@ func defaults() settings {
 }
 
 func newCommand(environ []string) *cobra.Command {
-	cmd := program.Command(environ, "reprosign-signer", "Decide which releases may be signed, and have the HSM sign them", defaults(), serve)
+	var cmd *cobra.Command
+	run := func(ctx context.Context, s settings) error {
+		return serve(ctx, s, config.Source{File: cmd.Flag("config").Value.String()})
+	}
+	cmd = program.Command(environ, "reprosign-signer", "Decide which releases may be signed, and have the HSM sign them", defaults(), run)
 	cmd.AddCommand(checkCommand(environ), certifyCommand(environ), importCommand(environ))
 	return cmd
 }
 
-func serve(ctx context.Context, s settings) error {
+func serve(ctx context.Context, s settings, from config.Source) error {
 	if err := s.check(); err != nil {
 		return err
 	}
@@ -124,13 +129,16 @@ func serve(ctx context.Context, s settings) error {
 		if err != nil {
 			return err
 		}
-		p.Measure(service, memory, book, newDeviceCounts(ctx, device, certificates, s.Certificates, p.Log))
+		counts := newDeviceCounts(ctx, device, certificates, s.Certificates, p.Log)
+		p.Measure(service, memory, book, counts)
+		added := additions{from: from, known: slices.Clone(s.Certificates), device: device, hold: service.Hold, counts: counts, log: p.Log}
 		p.Log.InfoContext(ctx, "signer ready", slog.Uint64("policy", trust.Newest().Serial), slog.Int("certificates", len(certificates)))
 		ready()
 		group, ctx := errgroup.WithContext(ctx)
 		group.Go(func() error { return memory.Run(ctx) })
 		group.Go(func() error { return book.Watch(ctx) })
 		group.Go(func() error { return conn.ServeSigner(ctx, service) })
+		group.Go(func() error { return added.watch(ctx) })
 		return group.Wait()
 	})
 }

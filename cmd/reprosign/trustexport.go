@@ -255,13 +255,13 @@ func (x *export) readme(signers, suites []string) ([]byte, error) {
 		Witnesses       []string
 		Quorum          int
 		Independent     bool
-		OneKey bool
+		OneKey          bool
 		Signer, Keyring string
 	}{
 		Origin: x.policy.Log.Origin, Serial: x.policy.Serial, Digest: x.policy.Digest, Expires: x.policy.Expires,
 		Witnesses: x.witnesses.Names(), Quorum: x.witnesses.Quorum,
 		Independent: x.witnesses.Independent(x.policy.Log.Operator),
-		OneKey: x.oneKey(),
+		OneKey:      x.oneKey(),
 		Signer:      first(signers, "statement-SIGNER.pub"), Keyring: first(suites, "SUITE.pgp"),
 	})
 	return out.Bytes(), err
