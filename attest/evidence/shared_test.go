@@ -78,11 +78,13 @@ func TestBothVerifiersSayWhatASharedCertificateWeakens(t *testing.T) {
 
 func TestBothVerifiersRefuseAFileThatTheKeyOfAnIndexSigned(t *testing.T) {
 	t.Parallel()
-	w := evidencetest.New(t, evidencetest.Options{Index: policy.IndexApt, Change: func(p *policy.Policy) {
-		c := p.Suites[0].Certificates
-		c[0].Fingerprint, c[1].Fingerprint = c[1].Fingerprint, c[0].Fingerprint
-	}})
-	b, trust := w.Release(t, 1).Bundle(t), evidence.Trust{Policy: w.Envelope}
+	w := evidencetest.New(t, evidencetest.Options{Index: policy.IndexApt})
+	r, ofIndex := w.Release(t, 1), evidencetest.Certify(t, evidencetest.IndexName)
+	b, trust := r.Bundle(t), evidence.Trust{Policy: w.Envelope}
+	b.Certificates = [][]byte{ofIndex.Binary()}
+	for i, s := range r.Sign(t, evidencetest.IndexName, ofIndex) {
+		b.Signatures[i].Certificate, b.Signatures[i].Signature = ofIndex.Fingerprint(), s
+	}
 	if _, err := evidence.Verify(b, trust); err == nil || !strings.Contains(err.Error(), "is for index") {
 		t.Errorf("got %v", err)
 	}
