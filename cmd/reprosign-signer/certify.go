@@ -26,15 +26,15 @@ const (
 	maxLifetime = 50 * year
 )
 
-// ceremony is what the operator decides about a certificate.
-type ceremony struct {
+// certification is what the operator decides about a certificate.
+type certification struct {
 	file          string // of the signer's settings
 	key, userID   string
 	lifetime, out string
 }
 
 func certifyCommand(environ []string) *cobra.Command {
-	var c ceremony
+	var c certification
 	cmd := &cobra.Command{
 		Use:   "certify --config FILE --key ID --user-id TEXT --out FILE",
 		Short: "Make the OpenPGP certificate of a key in the HSM",
@@ -62,7 +62,7 @@ policy. Time and user id cannot be changed later. Keep the file, and give it to 
 
 // hold has the device certify its key. The file is made before the device is
 // asked: a certificate that could not be written would be a signature for nothing.
-func (c ceremony) hold(ctx context.Context, environ []string, stdout, stderr io.Writer) (err error) {
+func (c certification) hold(ctx context.Context, environ []string, stdout, stderr io.Writer) (err error) {
 	lifetime, err := parseLifetime(c.lifetime)
 	if err != nil {
 		return &program.UsageError{Err: err}

@@ -3,29 +3,23 @@ package main
 import (
 	"bytes"
 	"context"
-	"crypto"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
 	"log/slog"
 	"os"
-	"slices"
-	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/internal/config"
 	"github.com/reprosign/reprosign/internal/durable"
+	"github.com/reprosign/reprosign/internal/oldkey"
 	"github.com/reprosign/reprosign/internal/program"
-	"github.com/reprosign/reprosign/signer/key"
-	"github.com/reprosign/reprosign/signer/nethsm"
+	"github.com/reprosign/reprosign/internal/prompt"
+	"github.com/reprosign/reprosign/signer/nethsm/ceremony"
 )
-
-// testText is what an imported key signs first. It says what it is, because the
-// signature is one that users' tools accept.
-const testText = "This is a test signature by a key that was imported into a hardware security module. It stands for nothing.\n"
 
 // move is what the operator says about a key that moves into the device.
 type move struct {
@@ -82,45 +76,40 @@ func (m move) run(ctx context.Context, environ []string, stdout, stderr io.Write
 	if err != nil {
 		return err
 	}
-	keys, err := readSecretKeys(m.secretKey)
+	old, err := oldkey.Read(oldkey.Source{File: m.secretKey, Fingerprint: m.fingerprint, Passphrase: func(ctx context.Context, question string) ([]byte, error) {
+		return readPassphrase(ctx, m.passphrase, question)
+	}})
 	if err != nil {
 		return err
 	}
-	defer forget(keys)
-	chosen, err := choose(keys, m.fingerprint)
-	if err != nil {
-		return fmt.Errorf("%s: %w", m.secretKey, err)
-	}
-	written, err := m.isWritten(chosen.Certificate)
+	defer old.Forget()
+	written, err := m.isWritten(old.Certificate())
 	if err != nil {
 		return err
 	}
-	describe(stderr, keys, chosen)
-	imported, err := m.bring(ctx, c, chosen)
+	old.Describe(stderr)
+	held, err := ceremony.Enter(ceremony.Users{Operator: c, Admin: m.admin, AdminPassphrase: func() (string, error) {
+		text, err := readPassphrase(ctx, m.adminPassphrase, "Passphrase of "+m.admin+" on the device")
+		return string(text), err
+	}})
 	if err != nil {
 		return err
 	}
-	forget(keys)
-	device, err := nethsm.Open(c)
-	if err != nil {
+	defer held.Close()
+	if err := held.Import(ctx, m.key, old, written); err != nil {
 		return err
 	}
-	defer device.Close()
-	if err := m.compare(ctx, device, chosen.Certificate, imported); err != nil {
-		return err
-	}
-	if imported || !written {
-		// The file comes last: where it is, the device has been seen to sign.
-		if err := m.try(ctx, device, chosen.Certificate); err != nil {
-			return err
-		}
+	if !written { // the file comes last: where it is, the device has been seen to sign
 		const mode = 0o644
-		if err := durable.Replace(m.out, chosen.Certificate.Armor(), mode); err != nil {
+		if err := durable.Replace(m.out, old.Certificate().Armor(), mode); err != nil {
 			return fmt.Errorf("writing the certificate, after which the import is complete; run the command again: %w", err)
 		}
 	}
-	m.explainRest(stderr, chosen.Certificate)
-	_, err = fmt.Fprintln(stdout, chosen.Certificate.Fingerprint())
+	fmt.Fprintf(stderr, `The device signs with this key, and %s contains its certificate. What you have to do now:
+- Add a table [[certificate]] with this file and key = %q to the signer's settings, and the fingerprint on standard output to the policy.
+`, m.out, m.key)
+	old.Advise(stderr)
+	_, err = fmt.Fprintln(stdout, old.Certificate().Fingerprint())
 	return err
 }
 
@@ -138,71 +127,15 @@ func (m move) isWritten(c *openpgp.Certificate) (bool, error) {
 	return true, nil
 }
 
-// bring imports the key unless the device has one of that id, and reports whether it did.
-func (m move) bring(ctx context.Context, c nethsm.Config, k openpgp.SecretKey) (bool, error) {
-	operator, err := nethsm.OpenAdmin(c)
-	if err != nil {
-		return false, err
+// readPassphrase reads a passphrase from a file, or asks for it on the terminal,
+// which need not be standard input: the key may come from there.
+func readPassphrase(ctx context.Context, file, question string) ([]byte, error) {
+	if file != "" {
+		return config.ReadSecretFile(file)
 	}
-	defer operator.Close()
-	ids, err := operator.ListKeys(ctx)
-	if err != nil || slices.Contains(ids, m.key) {
-		return false, err
+	text, err := prompt.Secret(ctx, question)
+	if errors.Is(err, prompt.ErrNoTerminal) {
+		return nil, fmt.Errorf("no terminal to ask for a passphrase, and no file named with --passphrase or --admin-passphrase: %w", err)
 	}
-	if namespace(m.admin) != namespace(c.User) {
-		return false, fmt.Errorf("administrator %q would import the key where the signer's operator %q does not see it: name one of the same namespace", m.admin, c.User)
-	}
-	passphrase, err := readPassphrase(ctx, m.adminPassphrase, "Passphrase of "+m.admin+" on the device")
-	if err != nil {
-		return false, err
-	}
-	defer clear(passphrase)
-	signer := c.User
-	c.User, c.Passphrase = m.admin, func() (string, error) { return string(passphrase), nil }
-	admin, err := nethsm.OpenAdmin(c)
-	if err != nil {
-		return false, err
-	}
-	defer admin.Close()
-	tags, err := admin.UserTags(ctx, signer)
-	if err != nil {
-		return false, err
-	}
-	if len(tags) == 0 {
-		return false, fmt.Errorf("operator %q has no tag, so every operator could use the key: give it one first (PUT /api/v1/users/%s/tags/TAG)", signer, signer)
-	}
-	return true, m.unlock(ctx, k, func(private crypto.Signer) error {
-		return admin.ImportKey(ctx, nethsm.KeyImport{ID: m.key, Private: private, Tags: tags})
-	})
-}
-
-// compare holds what the device shows against the certificate: a device may keep
-// another key than it was given.
-func (m move) compare(ctx context.Context, device key.Device, c *openpgp.Certificate, imported bool) error {
-	k, err := device.Open(ctx, m.key)
-	if err != nil {
-		return err
-	}
-	held, ok := k.Public().(interface{ Equal(crypto.PublicKey) bool })
-	switch {
-	case ok && held.Equal(c.SigningKey()):
-		return nil
-	case imported:
-		return fmt.Errorf("key %q: the device keeps another key than it was given: delete it there, and do not use the device until this is understood", m.key)
-	default:
-		return fmt.Errorf("key %q in the device is another one than %s: choose another id", m.key, c.Fingerprint())
-	}
-}
-
-// try has the device sign. No signature leaves package openpgp that the certificate does not verify.
-func (m move) try(ctx context.Context, device key.Device, c *openpgp.Certificate) error {
-	k, err := device.Open(ctx, m.key)
-	if err != nil {
-		return err
-	}
-	_, err = openpgp.SignBytes(c, key.Signer(ctx, k), []byte(testText), openpgp.Options{Created: time.Now().Truncate(time.Second)})
-	if err != nil {
-		return fmt.Errorf("trying the imported key, which stays in the device; run the command again when this is mended: %w", err)
-	}
-	return nil
+	return text, err
 }

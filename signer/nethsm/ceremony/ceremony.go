@@ -4,7 +4,8 @@
 // Every step first looks at the device. So a ceremony that was interrupted can be held again,
 // with the same passphrases.
 //
-// Call [Hold] first, then [Held.Certify] for each key.
+// Call [Hold] first, or [Enter] if the device is prepared. Then call [Held.Certify] or
+// [Held.Import] for each key.
 package ceremony
 
 import (
@@ -14,7 +15,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/signer/key"
 	"github.com/reprosign/reprosign/signer/nethsm"
 )
@@ -48,16 +48,6 @@ func (d Device) OperatorName() string { return d.Namespace + "~signer" }
 
 func (d Device) namespaceAdmin() string { return d.Namespace + "~admin" }
 
-// Held is a device that is ready. Close it after use.
-type Held struct {
-	device   Device
-	inside   *nethsm.Admin
-	operator *nethsm.Device
-}
-
-// Close gives up connections.
-func (h *Held) Close() { _ = errors.Join(h.inside.Close(), h.operator.Close()) }
-
 // Hold makes the device operational if it is new, and adds the namespace and its two users.
 func Hold(ctx context.Context, d Device) (*Held, error) {
 	if d.Step == nil {
@@ -77,18 +67,15 @@ func Hold(ctx context.Context, d Device) (*Held, error) {
 	if err := d.addNamespace(ctx, outside); err != nil {
 		return nil, fmt.Errorf("adding namespace %s to the HSM: %w", d.Namespace, err)
 	}
-	inside, err := nethsm.OpenAdmin(config(d.namespaceAdmin(), d.NamespaceAdmin))
+	held, err := Enter(Users{Operator: config(d.OperatorName(), d.Operator), AdminPassphrase: d.NamespaceAdmin, Step: d.Step})
 	if err != nil {
 		return nil, err
 	}
-	if err := d.addOperator(ctx, inside); err != nil {
-		return nil, errors.Join(fmt.Errorf("adding the signer's user to the HSM: %w", err), inside.Close())
+	if err := d.addOperator(ctx, held.inside); err != nil {
+		held.Close()
+		return nil, fmt.Errorf("adding the signer's user to the HSM: %w", err)
 	}
-	operator, err := nethsm.Open(config(d.OperatorName(), d.Operator))
-	if err != nil {
-		return nil, errors.Join(err, inside.Close())
-	}
-	return &Held{d, inside, operator}, nil
+	return held, nil
 }
 
 // provision makes a new device operational.
@@ -172,37 +159,4 @@ func (d Device) addOperator(ctx context.Context, inside *nethsm.Admin) error {
 	}
 	d.Step("the signer logs in as " + d.OperatorName() + ", who can use keys with the tag " + tag + " and no others")
 	return nil
-}
-
-// Certify has the device make a key and certify it, and returns the certificate. The device
-// keeps a copy of it: a key that has a certificate already keeps it.
-func (h *Held) Certify(ctx context.Context, id, userID string, lifetime time.Duration) (*openpgp.Certificate, error) {
-	keys, err := h.inside.ListKeys(ctx)
-	if err != nil {
-		return nil, err
-	}
-	if !slices.Contains(keys, id) {
-		if err := h.inside.GenerateKey(ctx, nethsm.KeySpec{ID: id, Type: nethsm.Curve25519, Tags: []string{tag}}); err != nil {
-			return nil, err
-		}
-		h.device.Step("the HSM made key " + id + ", which never leaves it")
-	} else if data, err := h.inside.GetCertificate(ctx, id); err == nil {
-		h.device.Step("the HSM has key " + id + " and its certificate")
-		return openpgp.ParseCertificate(data)
-	} else if !errors.Is(err, key.ErrMisconfigured) { // which says that there is none
-		return nil, err
-	}
-	k, err := h.operator.Open(ctx, id)
-	if err != nil {
-		return nil, err
-	}
-	certificate, err := openpgp.Certify(openpgp.NewCertificate{UserID: userID, Created: time.Now().Truncate(time.Second), Lifetime: lifetime}, key.Signer(ctx, k))
-	if err != nil {
-		return nil, fmt.Errorf("certifying key %s: %w", id, err)
-	}
-	if err := h.inside.PutCertificate(ctx, id, certificate.Binary()); err != nil {
-		return nil, err
-	}
-	h.device.Step("key " + id + " signed its certificate, which the HSM counts as a signature")
-	return certificate, nil
 }

@@ -1,4 +1,7 @@
-package main
+// Package oldkey reads an OpenPGP key that users trust already, so that it can move into an HSM.
+//
+// Call [Read] with what gpg --export-secret-keys wrote, and [Key.Forget] when the key has moved.
+package oldkey
 
 import (
 	"context"
@@ -11,9 +14,59 @@ import (
 	"time"
 
 	"github.com/reprosign/reprosign/attest/openpgp"
-	"github.com/reprosign/reprosign/internal/config"
-	"github.com/reprosign/reprosign/internal/prompt"
 )
+
+// Source says where a key is.
+type Source struct {
+	File        string // a pipe, or a file that only its owner can read
+	Fingerprint string // of the key in it; needed if several can sign
+	// Passphrase returns the one of a locked key. It gets the question for a person.
+	Passphrase func(ctx context.Context, question string) ([]byte, error)
+}
+
+// Key is one secret key that can sign.
+type Key struct {
+	source Source
+	chosen openpgp.SecretKey
+	all    []openpgp.SecretKey // in the file
+}
+
+// Read reads a key. If none or several can sign, the error says what to do.
+func Read(from Source) (*Key, error) {
+	all, err := readSecretKeys(from.File)
+	if err != nil {
+		return nil, err
+	}
+	k := &Key{source: from, all: all}
+	if k.chosen, err = choose(all, from.Fingerprint); err != nil {
+		k.Forget()
+		return nil, fmt.Errorf("%s: %w", from.File, err)
+	}
+	return k, nil
+}
+
+// Certificate returns the certificate in which the key signs.
+func (k *Key) Certificate() *openpgp.Certificate { return k.chosen.Certificate }
+
+// Use hands the private key to use, after asking for its passphrase if it has one.
+func (k *Key) Use(ctx context.Context, use func(crypto.Signer) error) error {
+	var passphrase []byte
+	if k.chosen.Locked {
+		var err error
+		if passphrase, err = k.source.Passphrase(ctx, "Passphrase of the secret key "+k.chosen.Fingerprint); err != nil {
+			return err
+		}
+		defer clear(passphrase)
+	}
+	return k.chosen.Use(passphrase, use)
+}
+
+// Forget overwrites all secret keys of the file in memory.
+func (k *Key) Forget() {
+	for _, secret := range k.all {
+		secret.Forget()
+	}
+}
 
 // readSecretKeys reads the file of an exported key. A pipe will do. Unlike other
 // secrets it may be binary, and then its last byte counts even if it is a line break.
@@ -44,12 +97,6 @@ func readSecretKeys(path string) ([]openpgp.SecretKey, error) {
 	return keys, nil
 }
 
-func forget(keys []openpgp.SecretKey) {
-	for _, k := range keys {
-		k.Forget()
-	}
-}
-
 // choose returns the one key that can sign, or the one that is named.
 func choose(keys []openpgp.SecretKey, fingerprint string) (openpgp.SecretKey, error) {
 	wanted := strings.ToUpper(strings.ReplaceAll(fingerprint, " ", ""))
@@ -74,30 +121,4 @@ func choose(keys []openpgp.SecretKey, fingerprint string) (openpgp.SecretKey, er
 	default:
 		return openpgp.SecretKey{}, fmt.Errorf("no key that can sign; docs/operations.md says what to do about each reason:%s", strings.Join(reasons, ""))
 	}
-}
-
-// unlock hands the private key to use, after asking for its passphrase if it has one.
-func (m move) unlock(ctx context.Context, k openpgp.SecretKey, use func(crypto.Signer) error) error {
-	var passphrase []byte
-	if k.Locked {
-		var err error
-		if passphrase, err = readPassphrase(ctx, m.passphrase, "Passphrase of the secret key "+k.Fingerprint); err != nil {
-			return err
-		}
-		defer clear(passphrase)
-	}
-	return k.Use(passphrase, use)
-}
-
-// readPassphrase reads a passphrase from a file, or asks for it on the terminal,
-// which need not be standard input: the key may come from there.
-func readPassphrase(ctx context.Context, file, question string) ([]byte, error) {
-	if file != "" {
-		return config.ReadSecretFile(file)
-	}
-	text, err := prompt.Secret(ctx, question)
-	if errors.Is(err, prompt.ErrNoTerminal) {
-		return nil, fmt.Errorf("no terminal to ask for a passphrase, and no file named with --passphrase or --admin-passphrase: %w", err)
-	}
-	return text, err
 }

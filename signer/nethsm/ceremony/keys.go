@@ -1,0 +1,187 @@
+package ceremony
+
+import (
+	"context"
+	"crypto"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/reprosign/reprosign/attest/openpgp"
+	"github.com/reprosign/reprosign/signer/key"
+	"github.com/reprosign/reprosign/signer/nethsm"
+)
+
+// testText is what an imported key signs first. It says what it is, because the
+// signature is one that users' tools accept.
+const testText = "This is a test signature by a key that was imported into a hardware security module. It stands for nothing.\n"
+
+// Users are the two users of a namespace that is prepared.
+type Users struct {
+	Operator        nethsm.Config // the signer's
+	Admin           string        // who may add keys; empty means the one that [Hold] adds
+	AdminPassphrase Passphrase
+
+	// Step is told what was done, and what was there already. It may be nil.
+	Step func(what string)
+}
+
+// Held is a device that is ready. Close it after use.
+type Held struct {
+	users    Users
+	inside   *nethsm.Admin  // as the administrator
+	reading  *nethsm.Admin  // as the operator
+	operator *nethsm.Device // which signs
+}
+
+// Enter opens a namespace that is prepared, to add keys. Nothing is sent yet.
+func Enter(u Users) (*Held, error) {
+	if u.Step == nil {
+		u.Step = func(string) {}
+	}
+	if u.Admin == "" {
+		u.Admin = strings.TrimPrefix(Namespace(u.Operator.User)+"~"+administrator, "~")
+	}
+	u.AdminPassphrase = sync.OnceValues(u.AdminPassphrase)
+	admin := u.Operator
+	admin.User, admin.Passphrase = u.Admin, u.AdminPassphrase
+	h := &Held{users: u}
+	var err error
+	if h.inside, err = nethsm.OpenAdmin(admin); err != nil {
+		return nil, err
+	}
+	if h.reading, err = nethsm.OpenAdmin(u.Operator); err != nil {
+		return nil, errors.Join(err, h.inside.Close())
+	}
+	if h.operator, err = nethsm.Open(u.Operator); err != nil {
+		return nil, errors.Join(err, h.inside.Close(), h.reading.Close())
+	}
+	return h, nil
+}
+
+// Close gives up connections.
+func (h *Held) Close() { _ = errors.Join(h.inside.Close(), h.reading.Close(), h.operator.Close()) }
+
+// Namespace returns the namespace of a user on the device, "" for none.
+func Namespace(user string) string {
+	space, _, found := strings.Cut(user, "~")
+	if !found {
+		return ""
+	}
+	return space
+}
+
+func (h *Held) has(ctx context.Context, id string) (bool, error) {
+	ids, err := h.reading.ListKeys(ctx)
+	return slices.Contains(ids, id), err
+}
+
+// tags returns those of the operator, which restrict a new key to it.
+func (h *Held) tags(ctx context.Context) ([]string, error) {
+	admin, operator := h.users.Admin, h.users.Operator.User
+	if Namespace(admin) != Namespace(operator) {
+		return nil, fmt.Errorf("administrator %q would add the key where the signer's operator %q does not see it: name one of the same namespace", admin, operator)
+	}
+	// Before the request, whose time would pass while a person types.
+	if _, err := h.users.AdminPassphrase(); err != nil {
+		return nil, err
+	}
+	tags, err := h.inside.UserTags(ctx, operator)
+	if err == nil && len(tags) == 0 {
+		err = fmt.Errorf("operator %q has no tag, so every operator could use the key: give it one first (PUT /api/v1/users/%[1]s/tags/TAG)", operator)
+	}
+	return tags, err
+}
+
+// Certify has the device make a key and certify it, and returns the certificate. The device
+// keeps a copy of it: a key that has a certificate already keeps it.
+func (h *Held) Certify(ctx context.Context, id, userID string, lifetime time.Duration) (*openpgp.Certificate, error) {
+	has, err := h.has(ctx, id)
+	if err != nil {
+		return nil, err
+	}
+	if !has {
+		tags, err := h.tags(ctx)
+		if err != nil {
+			return nil, err
+		}
+		if err := h.inside.GenerateKey(ctx, nethsm.KeySpec{ID: id, Type: nethsm.Curve25519, Tags: tags}); err != nil {
+			return nil, err
+		}
+		h.users.Step("the HSM made key " + id + ", which never leaves it")
+	} else if data, err := h.reading.GetCertificate(ctx, id); err == nil {
+		h.users.Step("the HSM has key " + id + " and its certificate")
+		return openpgp.ParseCertificate(data)
+	} else if !errors.Is(err, key.ErrMisconfigured) { // which says that there is none
+		return nil, err
+	}
+	k, err := h.operator.Open(ctx, id)
+	if err != nil {
+		return nil, err
+	}
+	certificate, err := openpgp.Certify(openpgp.NewCertificate{UserID: userID, Created: time.Now().Truncate(time.Second), Lifetime: lifetime}, key.Signer(ctx, k))
+	if err != nil {
+		return nil, fmt.Errorf("certifying key %s: %w", id, err)
+	}
+	if err := h.inside.PutCertificate(ctx, id, certificate.Binary()); err != nil {
+		return nil, err
+	}
+	h.users.Step("key " + id + " signed its certificate, which the HSM counts as a signature")
+	return certificate, nil
+}
+
+// OldKey is a key that was made elsewhere.
+type OldKey interface {
+	// Certificate returns the one that users have.
+	Certificate() *openpgp.Certificate
+	// Use hands the private key to a function. It may ask for a passphrase.
+	Use(ctx context.Context, use func(crypto.Signer) error) error
+}
+
+// Import moves a key into the device, unless it is there already, and has the device sign a
+// test text with it. Set tried if an earlier call succeeded: the device counts each signature.
+func (h *Held) Import(ctx context.Context, id string, old OldKey, tried bool) error {
+	had, err := h.has(ctx, id)
+	if err != nil {
+		return err
+	}
+	if !had {
+		tags, err := h.tags(ctx)
+		if err != nil {
+			return err
+		}
+		err = old.Use(ctx, func(private crypto.Signer) error {
+			return h.inside.ImportKey(ctx, nethsm.KeyImport{ID: id, Private: private, Tags: tags})
+		})
+		if err != nil {
+			return err
+		}
+	}
+	k, err := h.operator.Open(ctx, id)
+	if err != nil {
+		return err
+	}
+	c := old.Certificate()
+	held, ok := k.Public().(interface{ Equal(crypto.PublicKey) bool })
+	switch same := ok && held.Equal(c.SigningKey()); {
+	case !same && had:
+		return fmt.Errorf("key %q in the device is another one than %s: choose another id", id, c.Fingerprint())
+	case !same:
+		return fmt.Errorf("key %q: the device keeps another key than it was given: delete it there, and do not use the device until this is understood", id)
+	case had && tried:
+		return nil
+	case !had: // so that Certify never gives the key a second certificate
+		if err := h.inside.PutCertificate(ctx, id, c.Binary()); err != nil {
+			return err
+		}
+	}
+	// No signature leaves package openpgp that the certificate does not verify.
+	if _, err := openpgp.SignBytes(c, key.Signer(ctx, k), []byte(testText), openpgp.Options{Created: time.Now().Truncate(time.Second)}); err != nil {
+		return fmt.Errorf("trying the imported key, which stays in the device; run the command again when this is mended: %w", err)
+	}
+	h.users.Step("the HSM has imported key " + id + " and signed a test text, which it counts as a signature")
+	return nil
+}
