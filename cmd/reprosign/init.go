@@ -14,6 +14,7 @@ import (
 	"github.com/reprosign/reprosign/internal/box"
 	"github.com/reprosign/reprosign/internal/process"
 	"github.com/reprosign/reprosign/internal/setup"
+	"github.com/reprosign/reprosign/signer/nethsm/ceremony"
 )
 
 // initFlags are the flags of init as they were typed.
@@ -22,6 +23,7 @@ type initFlags struct {
 	dir     string
 	dryRun  bool
 	hsm     hsmPassphrases
+	old     keyImport
 }
 
 func (a *app) initCommand() *cobra.Command {
@@ -36,12 +38,17 @@ keys, settings, database, message bus and a first policy. What no flag says is a
 As root on a machine with systemd, the processes become services, with their settings in /etc/reprosign. Otherwise,
 or with --dir, everything is in one directory, and reprosign run starts the processes.
 
+With --repository the installation also signs the index of an apt or pacman repository, for reprosign publish or the hooks
+of your repository's tool. The first rule is report, which accepts a repository as it is. --import-key uses the key that
+your users trust already: for apt it signs the index, for pacman index and packages, and without a repository the files.
+
 With one operator there is no quorum, so the policy is marked as insecure. The command says what else is weak, and how
 other operators join.
 
 Run it again after an interruption: it continues. If nothing is missing, it changes nothing.`,
 		Example: `  reprosign init
   reprosign init --name log.example.org --user-id 'Example <packages@example.org>' --hsm https://192.168.1.1
+  gpg --export-secret-keys FINGERPRINT | reprosign init --name log.example.org --user-id Example --hsm software --repository apt --import-key /dev/stdin
   reprosign init --name test --user-id Test --hsm software --dir ./reprosign --dry-run`,
 		Args: cobra.NoArgs,
 		RunE: a.do(func(ctx context.Context, _ []string) error {
@@ -55,8 +62,12 @@ Run it again after an interruption: it continues. If nothing is missing, it chan
 	flags.StringVar(&f.answers.Suite, "suite", "", "name of the first suite (default stable)")
 	flags.StringVar(&f.answers.HSMTrust, "hsm-trust", "", "how to recognize the NetHSM: sha256: and the digest of its TLS certificate")
 	flags.StringVar(&f.answers.Address, "address", "", "IP address of this machine for bus and dashboard (default 127.0.0.1, which others cannot reach)")
-	flags.StringVar(&f.hsm.admin, "hsm-admin-passphrase", "", "file with the passphrase of the NetHSM's user admin")
-	flags.StringVar(&f.hsm.unlock, "hsm-unlock-passphrase", "", "file with the unlock passphrase for a new NetHSM")
+	f.hsm.flags(cmd)
+	flags.StringVar(&f.answers.Repository, "repository", "", "sign the index of a repository too: apt, pacman or none (default none)")
+	flags.StringVar(&f.answers.Rule, "rule", "", ruleHelp)
+	flags.StringVar(&f.answers.PublishedAs, "published-as", "", publishedAsHelp+" (default for pacman the suite's name)")
+	flags.BoolVar(&f.answers.Shared, "shared", false, "let one key sign both files and index; for pacman, --import-key includes this")
+	f.old.flags(cmd)
 	flags.StringVar(&f.dir, "dir", "", "directory for everything (default /etc/reprosign and services of systemd for root, otherwise ./reprosign)")
 	flags.BoolVar(&f.dryRun, "dry-run", false, "show what would be made, and make nothing")
 	outputFlag(cmd, &output, "text", "json")
@@ -69,13 +80,12 @@ func (a *app) init(ctx context.Context, f initFlags) (*planDocument, error) {
 		return nil, err
 	}
 	house := setup.House{Place: place}
-	if house.Answers, err = a.answers(ctx, place, f.answers); err != nil {
+	if house.Answers, err = a.answers(ctx, place, &f); err != nil {
 		return nil, err
 	}
 	if house.Tools, err = setup.FindTools(); err != nil {
 		return nil, err
 	}
-	house.Certify = func(ctx context.Context) ([]byte, error) { return a.certify(ctx, house, f.hsm) }
 	plan := house.Plan()
 	missing, err := plan.Missing()
 	if err != nil {
@@ -89,12 +99,8 @@ func (a *app) init(ctx context.Context, f initFlags) (*planDocument, error) {
 		if err := checkMachine(ctx, house, plan); err != nil {
 			return nil, err
 		}
-		// Modes mean what they say: everybody may read a policy, whatever the umask.
-		defer syscall.Umask(syscall.Umask(commonUmask))
-		made, err := plan.Make(ctx)
-		a.printMade(made)
-		if err != nil {
-			return nil, hinted(err, "nothing is lost: run reprosign init again, and it continues")
+		if err := a.makeHouse(ctx, house, f); err != nil {
+			return nil, err
 		}
 	}
 	if place.System() {
@@ -105,8 +111,40 @@ func (a *app) init(ctx context.Context, f initFlags) (*planDocument, error) {
 	if len(missing) == 0 {
 		a.print("Nothing to do: everything is installed in %s.", house.Public(""))
 	}
-	a.explainHouse(house)
-	return planDocumentOf(plan, missing), nil
+	return planDocumentOf(plan, missing), a.explainHouse(house)
+}
+
+// makeHouse makes the files that are missing.
+func (a *app) makeHouse(ctx context.Context, house setup.House, f initFlags) error {
+	old, forget, err := a.readOldKey(f.old)
+	defer forget()
+	if err != nil {
+		return err
+	}
+	var held *ceremony.Held
+	done := func() {}
+	defer func() { done() }()
+	house.Certify = func(ctx context.Context, k setup.SigningKey) ([]byte, error) {
+		if k.Imported && old == nil {
+			return nil, usagef("this installation was begun with --import-key; give the flag again")
+		}
+		if held == nil {
+			prepared, end, err := a.prepareHSM(ctx, house, f.hsm)
+			if err != nil {
+				return nil, err
+			}
+			held, done = prepared, end
+		}
+		return a.provide(ctx, held, k, old)
+	}
+	// Modes mean what they say: everybody may read a policy, whatever the umask.
+	defer syscall.Umask(syscall.Umask(commonUmask))
+	made, err := house.Plan().Make(ctx)
+	a.printMade(made)
+	if err != nil {
+		return hinted(err, "nothing is lost: run reprosign init again, and it continues")
+	}
+	return nil
 }
 
 const commonUmask = 0o022

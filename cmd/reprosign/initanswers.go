@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,13 +12,16 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/prompt"
 	"github.com/reprosign/reprosign/internal/setup"
 	"github.com/reprosign/reprosign/signer/nethsm"
 )
 
 // answers returns what was decided about an installation: earlier, by flags, or now at the terminal.
-func (a *app) answers(ctx context.Context, place setup.Place, given setup.Answers) (setup.Answers, error) {
+func (a *app) answers(ctx context.Context, place setup.Place, f *initFlags) (setup.Answers, error) {
+	given := f.answers
+	given.Imported = f.old.file != ""
 	file := place.Public(setup.AnswersFile)
 	data, err := os.ReadFile(file)
 	if err == nil {
@@ -27,6 +31,9 @@ func (a *app) answers(ctx context.Context, place setup.Place, given setup.Answer
 		return given, fmt.Errorf("reading what was decided: %w", err)
 	}
 	if err := a.ask(ctx, &given); err != nil {
+		return given, err
+	}
+	if err := a.askRepository(ctx, &given, &f.old.file); err != nil {
 		return given, err
 	}
 	if given.Address == "" {
@@ -59,6 +66,21 @@ func earlierAnswers(file string, data []byte, given setup.Answers) (setup.Answer
 		if f.given != "" && f.given != f.old {
 			return old, hinted(usagef("--%s is %q, but this installation was made with %q", f.flag, f.given, f.old),
 				"leave the flag out; to make another installation, name another --dir")
+		}
+	}
+	for _, f := range []struct {
+		flag    string
+		differs bool
+	}{
+		{"repository", given.Repository != "" && given.Repository != cmp.Or(old.Repository, answerNone)},
+		{"rule", given.Rule != "" && given.Rule != string(old.Index().Rule)},
+		{"published-as", given.PublishedAs != "" && given.PublishedAs != old.Index().PublishedAs},
+		{"import-key", given.Imported && !old.Imported},
+		{"shared", given.Shared && !old.OneKey()},
+	} {
+		if f.differs {
+			return old, hinted(usagef("--%s says something else than what this installation was made with", f.flag),
+				"leave the flag out; reprosign index add and reprosign index rule change an installation that runs")
 		}
 	}
 	return old, nil
@@ -111,6 +133,43 @@ func (a *app) ask(ctx context.Context, given *setup.Answers) error {
 		}
 	}
 	return nil
+}
+
+// answerNone is the answer of a person who has no repository, or no key.
+const answerNone = "none"
+
+// askRepository asks about the repository, unless a flag names its format. With that flag the
+// others have their defaults, so that nobody is asked who has said all that is needed.
+func (a *app) askRepository(ctx context.Context, given *setup.Answers, keyFile *string) error {
+	ask := func(value *string, text, usual string) (err error) {
+		if *value == "" {
+			*value, err = prompt.Line(ctx, fmt.Sprintf("%s [%s]", text, usual))
+		}
+		if *value == answerNone {
+			*value = ""
+		}
+		return err
+	}
+	if given.Repository == answerNone {
+		given.Repository = ""
+		return nil
+	}
+	if given.Repository != "" || !a.interactive() {
+		return nil
+	}
+	if err := ask(&given.Repository, "Repository whose index is signed: apt, pacman or none", answerNone); err != nil || given.Repository == "" {
+		return err
+	}
+	text, usual := "Codename of the repository", "that of the first Release file"
+	if given.Index().Format == policy.IndexPacman {
+		text, usual = "Name of the database, as in pacman.conf", given.Suite
+	}
+	if err := ask(&given.PublishedAs, text, usual); err != nil {
+		return err
+	}
+	err := ask(keyFile, "File with the secret key that your users trust already, from gpg --export-secret-keys", answerNone)
+	given.Imported = *keyFile != ""
+	return err
 }
 
 // interactive reports whether a person types the input.

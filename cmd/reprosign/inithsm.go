@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/spf13/cobra"
+
 	"github.com/reprosign/reprosign/internal/config"
 	"github.com/reprosign/reprosign/internal/process"
 	"github.com/reprosign/reprosign/internal/prompt"
@@ -15,44 +17,40 @@ import (
 	"github.com/reprosign/reprosign/signer/nethsm/ceremony"
 )
 
-// certificateLife is that of reprosign-signer certify.
-const certificateLife = 2 * 365 * 24 * time.Hour
-
 // hsmPassphrases are files with the passphrases of a NetHSM's own administrator. They are only read.
 type hsmPassphrases struct{ admin, unlock string }
 
-// certify prepares the HSM and has it make the signing key.
-func (a *app) certify(ctx context.Context, house setup.House, files hsmPassphrases) (armored []byte, err error) {
+func (f *hsmPassphrases) flags(cmd *cobra.Command) {
+	cmd.Flags().StringVar(&f.admin, "hsm-admin-passphrase", "", "file with the passphrase of the NetHSM's user admin")
+	cmd.Flags().StringVar(&f.unlock, "hsm-unlock-passphrase", "", "file with the unlock passphrase for a new NetHSM")
+}
+
+// prepareHSM prepares the HSM of a new installation. Call done when it has all keys.
+func (a *app) prepareHSM(ctx context.Context, house setup.House, files hsmPassphrases) (held *ceremony.Held, done func(), err error) {
 	device := ceremony.Device{
 		URL: house.HSMURL(), Namespace: house.HSMNamespace(),
 		NamespaceAdmin: nethsm.PassphraseFile(house.HSMNamespaceAdmin()), Operator: nethsm.PassphraseFile(house.HSMOperator()),
 		Step: func(what string) { a.say("HSM", what) },
 	}
 	if device.Trust, err = nethsm.ParseTrust(house.HSMTrust); err != nil {
-		return nil, err
+		return nil, nil, err
 	}
+	stop := func() {}
 	if house.HSM == setup.SoftwareHSM {
-		stop, err := startSoftHSM(ctx, house)
-		if err != nil {
-			return nil, err
+		if stop, err = startSoftHSM(ctx, house); err != nil {
+			return nil, nil, err
 		}
-		defer stop()
 		// Nobody unlocks it, so one passphrase is enough.
 		device.Administrator = nethsm.PassphraseFile(house.HSMAdmin())
 		device.Unlock = device.Administrator
 	} else {
 		device.Unlock, device.Administrator = files.ask(ctx)
 	}
-	held, err := ceremony.Hold(ctx, device)
-	if err != nil {
-		return nil, err
+	if held, err = ceremony.Hold(ctx, device); err != nil {
+		stop()
+		return nil, nil, err
 	}
-	defer held.Close()
-	certificate, err := held.Certify(ctx, house.Suite, house.UserID, certificateLife)
-	if err != nil {
-		return nil, err
-	}
-	return certificate.Armor(), nil
+	return held, func() { held.Close(); stop() }, nil
 }
 
 // ask returns functions that read the files, or ask at the terminal, once each. A new device

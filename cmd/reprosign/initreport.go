@@ -1,10 +1,12 @@
 package main
 
 import (
+	"cmp"
 	"os"
 	"slices"
 	"strings"
 
+	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/setup"
 )
 
@@ -75,7 +77,7 @@ func (a *app) printFiles(files []setup.File) {
 }
 
 // explainHouse says what is weak, and what to type next.
-func (a *app) explainHouse(h setup.House) {
+func (a *app) explainHouse(h setup.House) error {
 	if h.HSM == setup.SoftwareHSM {
 		a.warn("the signing key is in a file, %s: whoever reads it can sign anything. For real packages use a NetHSM", h.HSMState())
 	}
@@ -96,6 +98,12 @@ func (a *app) explainHouse(h setup.House) {
 	a.print("Sign your first package, here the sample:")
 	a.print("  %s submit %s --suite %s --wait", command, shellWord(h.SampleFile()), h.Suite)
 	a.print("")
+	if h.Repository != "" {
+		if err := a.explainRepository(h, command); err != nil {
+			return err
+		}
+		a.print("")
+	}
 	a.print("See releases and their evidence at %s.", h.PagesURL())
 	a.print("")
 	a.print("A quorum needs more operators. Give each of them %s, and have them run:", h.InvitationFile())
@@ -105,6 +113,34 @@ func (a *app) explainHouse(h setup.House) {
 	if h.Local() {
 		a.hint("others cannot reach this installation at %s; docs/three-machines.md says how to open it", h.Address)
 	}
+	return nil
+}
+
+// explainRepository says how the index is signed, and what its clients need.
+func (a *app) explainRepository(h setup.House, command string) error {
+	c, err := setup.ReadCertificate(h.CertificateOf(h.IndexKey().ID))
+	if err != nil {
+		return err
+	}
+	x := h.Index()
+	a.print("Publish packages in a new repository:")
+	a.print("  %s publish DIRECTORY PACKAGE…", command)
+	a.print("Or have the index of an existing one signed (docs/move-your-repository.md):")
+	if !h.System() {
+		a.print("  export REPROSIGN_CONFIG=%s", shellQuoted(h.PublisherSettings()))
+	}
+	if x.Format == policy.IndexApt {
+		a.print("  reprepro, in conf/distributions: SignWith: ! /usr/lib/reprosign/reprepro-sign")
+		a.print("  aptly: /usr/lib/reprosign/aptly-sign STAGING PUBLISHED %s", cmp.Or(x.PublishedAs, "DISTRIBUTION"))
+	} else {
+		a.print("  /usr/lib/reprosign/repo-sign repo-add DIRECTORY/%s.db.tar.gz", x.PublishedAs)
+	}
+	a.print("")
+	a.explainIndex(h.Suite, x, c)
+	if h.OneKey() {
+		a.warn("one key signs both packages and index, so clients cannot tell by the key what a signature is for; every verdict says so")
+	}
+	return nil
 }
 
 // shellWord quotes a path for a shell where that is needed. A path below the working directory is shortened.
@@ -114,6 +150,11 @@ func shellWord(path string) string {
 			path = rest
 		}
 	}
+	return shellQuoted(path)
+}
+
+// shellQuoted quotes a word for a shell where that is needed.
+func shellQuoted(path string) string {
 	if strings.ContainsAny(path, " \t\n'\"\\$`*?[]{}()<>|&;!~#") {
 		return "'" + strings.ReplaceAll(path, "'", `'\''`) + "'"
 	}

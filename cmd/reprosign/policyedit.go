@@ -59,11 +59,7 @@ as its rules need it.`,
 	f.StringArrayVar(&e.changes.removeRebuilders, "remove-rebuilder", nil, "name of a rebuilder that leaves; may be given several times")
 	f.StringArrayVar(&e.changes.removeAdmins, "remove-admin", nil, "name of an admin who leaves; may be given several times")
 	f.IntVar(&e.changes.threshold, "threshold", 0, "operators that must agree, in every suite (default more than half, when operators change)")
-	f.StringVar(&e.previous, "policy", "", "file with the signed policy in force (default: ask the coordinator)")
-	f.StringArrayVar(&e.keys, "key", nil, "file with an admin's key; may be given several times")
-	f.StringVar(&e.out, "out", "", "file for the result (default policy-SERIAL.json)")
-	f.BoolVar(&e.yes, "yes", false, "sign without asking")
-	a.takes(cmd, append(connection, "trust")...)
+	a.signingFlags(cmd, &e)
 	outputFlag(cmd, &output, "text", "json")
 	return cmd
 }
@@ -102,9 +98,12 @@ func (a *app) editPolicy(ctx context.Context, e policyEdit) (*editDocument, erro
 	if err := next.Check(); err != nil {
 		return nil, hinted(fmt.Errorf("the changed policy is not valid: %w", err), "nothing was written; change something else too, or use $EDITOR by giving no flags")
 	}
-	if e.out == "" {
-		e.out = fmt.Sprintf("policy-%d.json", next.Serial)
-	}
+	return a.proposePolicy(ctx, e, current, next)
+}
+
+// proposePolicy goes on with a new policy that is valid. It replaces no file.
+func (a *app) proposePolicy(ctx context.Context, e policyEdit, current *policy.Version, next policy.Policy) (*editDocument, error) {
+	e.out = e.file(next.Serial)
 	if _, err := os.Lstat(e.out); err == nil {
 		return nil, hinted(fmt.Errorf("%s exists already and is not replaced", e.out), "to sign it, use reprosign policy edit %s; for another one, give --out", e.out)
 	}

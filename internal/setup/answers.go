@@ -25,7 +25,14 @@ type Answers struct {
 	HSM      string `toml:"hsm"`       // URL of a NetHSM, or SoftwareHSM
 	HSMTrust string `toml:"hsm_trust"` // how to recognize it
 	Address  string `toml:"address"`   // IP address for the bus and the pages
-	Ports    Ports  `toml:"ports"`
+
+	Repository  string `toml:"repository,omitempty"`   // format of the suite's index; empty if it has none
+	Rule        string `toml:"rule,omitempty"`         // of the index; empty means [FirstRule]
+	PublishedAs string `toml:"published_as,omitempty"` // name of the index that clients know
+	Imported    bool   `toml:"imported,omitempty"`     // a key that users trust already is used
+	Shared      bool   `toml:"shared,omitempty"`       // one key signs files and index
+
+	Ports Ports `toml:"ports"`
 }
 
 // Ports are where the processes listen.
@@ -72,7 +79,7 @@ func (a Answers) Check() error {
 	if a.HSM != SoftwareHSM && !strings.HasPrefix(a.HSM, "https://") {
 		return fmt.Errorf("HSM %q is neither the https URL of a NetHSM nor the word %s", a.HSM, SoftwareHSM)
 	}
-	return nil
+	return a.checkRepository()
 }
 
 // Operator returns the name of the organisation in the policy: example for log.example.org.

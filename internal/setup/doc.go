@@ -6,4 +6,7 @@
 // interrupted at any time and called again, and a second call does nothing.
 //
 // Call [House.Plan] or [Guest.Plan] first, then [Plan.Make].
+//
+// An installation grows in the same steps: [Signer.AddKey] gives the signer a key, then [AddSuite]
+// or [AddIndex] names its certificate in the next policy.
 package setup

@@ -4,7 +4,6 @@ import (
 	"context"
 	"io/fs"
 	"os"
-	"path/filepath"
 
 	"github.com/reprosign/reprosign/attest"
 )
@@ -27,8 +26,8 @@ type House struct {
 	Answers
 	Tools
 
-	// Certify has the HSM make the signing key, and returns its OpenPGP certificate.
-	Certify func(ctx context.Context) ([]byte, error)
+	// Certify has the HSM make or import a signing key, and returns its OpenPGP certificate.
+	Certify func(ctx context.Context, k SigningKey) ([]byte, error)
 }
 
 // AdminKey returns the file with the key that signs policies.
@@ -36,11 +35,6 @@ func (h House) AdminKey() string { return h.Private("admin", h.Operator()+".pem"
 
 // PolicyFile returns the file with the signed policy.
 func (h House) PolicyFile() string { return h.Public("policy.json") }
-
-// CertificateFile returns the file with the OpenPGP certificate that users verify with.
-func (h House) CertificateFile() string {
-	return h.Public(filepath.Join("certificates", h.Suite+".asc"))
-}
 
 // PublisherSettings returns the settings of the command reprosign.
 func (h House) PublisherSettings() string { return h.Public("config.toml") }
@@ -107,7 +101,13 @@ func (h House) Plan() Plan {
 	}
 	add(h.HSMNamespaceAdmin(), "passphrase of the one who manages the signing keys in the HSM", private, newPassphrase)
 	add(h.HSMOperator(), "passphrase of the signer in the HSM", private, newPassphrase)
-	add(h.CertificateFile(), "OpenPGP certificate, for everybody who verifies packages", public, h.Certify)
+	for _, k := range h.Keys() {
+		what := "OpenPGP certificate, for everybody who verifies packages"
+		if k != h.FilesKey() {
+			what = "OpenPGP certificate, for the clients of the repository"
+		}
+		add(h.CertificateOf(k.ID), what, public, func(ctx context.Context) ([]byte, error) { return h.Certify(ctx, k) })
+	}
 
 	add(h.PolicyFile(), "policy, signed by you: who may do what", public, h.policy)
 	add(h.InvitationFile(), "invitation for other operators", public, h.invitation)

@@ -3,11 +3,9 @@ package setup
 import (
 	"context"
 	"fmt"
-	"os"
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/config"
 )
@@ -44,11 +42,7 @@ func (h House) policy(context.Context) ([]byte, error) {
 
 // rules is the policy of an installation with one operator. It cannot be but insecure.
 func (h House) rules(now attest.Time) (policy.Policy, error) {
-	data, err := os.ReadFile(h.CertificateFile())
-	if err != nil {
-		return policy.Policy{}, err
-	}
-	certificate, err := openpgp.ParseCertificate(data)
+	files, err := ReadCertificate(h.CertificateOf(h.FilesKey().ID))
 	if err != nil {
 		return policy.Policy{}, err
 	}
@@ -62,7 +56,7 @@ func (h House) rules(now attest.Time) (policy.Policy, error) {
 		Signers:      []policy.Party{{Key: parties.key(signerName, "statement.pem", signerName), NATS: parties.seed(signerName)}},
 		Publishers: []policy.Publisher{{
 			Key: parties.key(publisherName, "publisher.pem", publisherName), NATS: parties.seed(publisherName),
-			Quota: quota, Sources: []string{"*"}, Suites: []string{h.Suite},
+			Quota: quota, Sources: []string{"*"},
 		}},
 		Rebuilders: []policy.Rebuilder{{
 			Key: parties.key(rebuilderName, "attestation.pem", h.Operator()), NATS: parties.seed(rebuilderName),
@@ -71,16 +65,24 @@ func (h House) rules(now attest.Time) (policy.Policy, error) {
 		Archives: h.Archives,
 	}
 	suite := policy.Suite{
-		Name: h.Suite, Mode: policy.ModeEnforce, Threshold: 1, Rebuilders: []string{h.Operator()},
+		Mode: policy.ModeEnforce, Threshold: 1, Rebuilders: []string{h.Operator()},
 		Settle: settle, Deadline: deadline, Retries: retries, MinIsolation: attest.IsolationUID,
 		Backends: h.backends(), Kinds: h.kinds(),
-		Certificates: []policy.Certificate{{Fingerprint: certificate.Fingerprint(), Use: policy.UseArtifacts}},
 	}
 	for _, a := range h.Archives {
 		suite.Archives = append(suite.Archives, a.Name)
 	}
-	p.Suites = []policy.Suite{suite}
-	return p, parties.err
+	if parties.err != nil {
+		return p, parties.err
+	}
+	if err := AddSuite(&p, h.Suite, suite, []string{publisherName}, Signing{Fingerprint: files.Fingerprint()}); err != nil || h.Repository == "" {
+		return p, err
+	}
+	index, err := ReadCertificate(h.CertificateOf(h.IndexKey().ID))
+	if err == nil {
+		err = AddIndex(&p, h.Suite, h.Index(), Signing{Fingerprint: index.Fingerprint(), Shared: h.OneKey()})
+	}
+	return p, err
 }
 
 // publicHalves reads the public halves of private keys and keeps the first error.

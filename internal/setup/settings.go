@@ -55,8 +55,12 @@ func (h House) coordinator() part {
 
 func (h House) signer() part {
 	health := h.own(h.Ports.Signer)
+	var certificates []heldCertificate
+	for _, k := range h.Keys() {
+		certificates = append(certificates, heldCertificate{File: h.CertificateOf(k.ID), Key: k.ID})
+	}
 	return part{
-		name: signerName, program: "reprosign-signer", file: h.Public("signer.toml"), example: "signer.toml", health: health,
+		name: signerName, program: "reprosign-signer", file: h.Public(SignerFile), example: "signer.toml", health: health,
 		settings: table{
 			"name": signerName, "policy": h.PolicyFile(), "state": h.state(signerName), "listen": health,
 			"key":  h.secret(signerName, "statement.pem", "statement"),
@@ -64,7 +68,7 @@ func (h House) signer() part {
 			"nethsm": table{
 				"url": h.HSMURL(), "trust": h.HSMTrust, "user": h.HSMUser(), "passphrase": h.secret(signerName, "passphrase", "passphrase"),
 			},
-			"certificate": []table{{"file": h.CertificateFile(), "key": h.Suite}},
+			"certificate": certificates,
 		},
 	}
 }

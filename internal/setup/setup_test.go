@@ -23,7 +23,9 @@ func newHouse(t *testing.T) House {
 		Place:   Place{Dir: filepath.Join(t.TempDir(), "house")},
 		Answers: Answers{Name: "log.example.org", UserID: "Example", Suite: "stable", HSM: SoftwareHSM, HSMTrust: "insecure-plain-http", Address: "127.0.0.1", Ports: DefaultPorts},
 		Tools:   Tools{Architecture: "amd64"},
-		Certify: func(context.Context) ([]byte, error) { return evidencetest.Certify(t, "stable").Armor(), nil },
+		Certify: func(_ context.Context, k SigningKey) ([]byte, error) {
+			return evidencetest.Certify(t, k.ID).Armor(), nil
+		},
 	}
 }
 

@@ -1,0 +1,196 @@
+package setup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+
+	"github.com/pelletier/go-toml/v2"
+
+	"github.com/reprosign/reprosign/attest/openpgp"
+	"github.com/reprosign/reprosign/internal/config"
+	"github.com/reprosign/reprosign/internal/durable"
+)
+
+// SignerFile is the name of the file with the signer's settings.
+const SignerFile = "signer.toml"
+
+// Signer is the part of a signer's settings that new keys need.
+type Signer struct {
+	Listen string `toml:"listen"`
+	NetHSM struct {
+		URL        string `toml:"url"`
+		Trust      string `toml:"trust"`
+		User       string `toml:"user"`
+		Passphrase string `toml:"passphrase"`
+	} `toml:"nethsm"`
+	Certificates []heldCertificate `toml:"certificate"`
+
+	file string
+	text []byte
+}
+
+// heldCertificate is a table [[certificate]] of the signer's settings.
+type heldCertificate struct {
+	File string `toml:"file"`
+	Key  string `toml:"key"`
+}
+
+// ReadSigner reads the settings of a signer that has a NetHSM.
+func ReadSigner(file string) (*Signer, error) {
+	file, err := filepath.Abs(file)
+	if err != nil {
+		return nil, err
+	}
+	s := &Signer{file: file}
+	if s.text, err = os.ReadFile(file); err != nil {
+		return nil, fmt.Errorf("reading the signer's settings: %w", err)
+	}
+	if err := toml.Unmarshal(s.text, s); err != nil {
+		return nil, fmt.Errorf("reading the signer's settings %s: %w", file, err)
+	}
+	if s.NetHSM.URL == "" {
+		return nil, fmt.Errorf("%s names no HSM: set nethsm.url, or name the settings of the signer", file)
+	}
+	return s, nil
+}
+
+// File returns the absolute path of the settings.
+func (s *Signer) File() string { return s.file }
+
+func (s *Signer) place() Place { return Place{Dir: filepath.Dir(s.file)} }
+
+// OperatorPassphrase returns the file with the signer's passphrase in the HSM. For a credential,
+// which only the unit gets, this is the file that the unit loads it from.
+func (s *Signer) OperatorPassphrase() string {
+	if strings.HasPrefix(s.NetHSM.Passphrase, "credential:") {
+		return House{Place: s.place()}.HSMOperator()
+	}
+	return s.NetHSM.Passphrase
+}
+
+// AdminPassphrase returns the file in which init stored the passphrase of the one who manages
+// the signing keys, or "" if there is none.
+func (s *Signer) AdminPassphrase() string {
+	file := House{Place: s.place()}.HSMNamespaceAdmin()
+	if _, err := os.Stat(file); err != nil {
+		return ""
+	}
+	return file
+}
+
+// Here reports whether the signer is on this machine. When it moves, its settings may stay
+// behind, but its secrets do not.
+func (s *Signer) Here() (bool, error) {
+	_, err := os.Stat(s.OperatorPassphrase())
+	if errors.Is(err, fs.ErrNotExist) {
+		return false, nil
+	}
+	if err != nil {
+		return false, fmt.Errorf("looking for the signer's passphrase: %w; run this as the user who installed the signer", err)
+	}
+	return true, nil
+}
+
+// Certificate is a certificate and its file.
+type Certificate struct {
+	*openpgp.Certificate
+
+	File string
+}
+
+// ReadCertificate reads the file of a certificate, armored or binary.
+func ReadCertificate(file string) (Certificate, error) {
+	data, err := config.ReadFile(file, 2*openpgp.MaxCertificate) // it may be armored
+	if err != nil {
+		return Certificate{}, fmt.Errorf("reading a certificate: %w", err)
+	}
+	c, err := openpgp.ParseCertificate(data)
+	if err != nil {
+		return Certificate{}, fmt.Errorf("certificate %s: %w", file, err)
+	}
+	return Certificate{c, file}, nil
+}
+
+// Find returns the certificate with this fingerprint if the settings name it.
+func (s *Signer) Find(fingerprint string) (Certificate, bool) {
+	for _, held := range s.Certificates {
+		// The settings may name files that are still to be made.
+		if c, err := ReadCertificate(held.File); err == nil && c.Fingerprint() == fingerprint {
+			return c, true
+		}
+	}
+	return Certificate{}, false
+}
+
+// AddKey gives the signer the key with this id: certify has the HSM make or import it, then the
+// certificate is written, then the settings name it. Steps that are done already are left out.
+//
+// Imported is the fingerprint of the key that certify would import, or empty. If the signer has
+// this key under another id, that one is used: the HSM's count is right only for one copy.
+func (s *Signer) AddKey(ctx context.Context, id, imported string, certify func(context.Context) ([]byte, error)) (Certificate, error) {
+	if c, ok := s.Find(imported); ok {
+		return c, nil
+	}
+	entry := heldCertificate{File: s.place().CertificateOf(id), Key: id}
+	for _, held := range s.Certificates {
+		if held.Key == id {
+			entry = held
+		}
+	}
+	plan := Plan{
+		Directories: []Directory{{filepath.Dir(entry.File), publicDir}},
+		Files:       []File{{entry.File, "OpenPGP certificate", public, certify}},
+	}
+	if _, err := plan.Make(ctx); err != nil {
+		return Certificate{}, err
+	}
+	c, err := ReadCertificate(entry.File)
+	if err != nil {
+		return c, err
+	}
+	if imported != "" && c.Fingerprint() != imported {
+		return c, fmt.Errorf("%s is the certificate of key %s, not of %s; choose another name", entry.File, c.Fingerprint(), imported)
+	}
+	if slices.Contains(s.Certificates, entry) {
+		return c, nil
+	}
+	if err := s.list(entry); err != nil {
+		return c, fmt.Errorf("adding a table [[certificate]] with file = %q and key = %q to %s: %w", entry.File, id, s.file, err)
+	}
+	return c, nil
+}
+
+// list appends a table to the settings. Comments, mode and owner of the file stay.
+func (s *Signer) list(entry heldCertificate) error {
+	added, err := toml.Marshal(table{"certificate": []heldCertificate{entry}})
+	if err != nil {
+		return err
+	}
+	text := slices.Concat(s.text, []byte("\n"), added)
+	if err := toml.Unmarshal(text, &Signer{}); err != nil {
+		return err
+	}
+	file, err := filepath.EvalSymlinks(s.file)
+	if err != nil {
+		return err
+	}
+	info, err := os.Stat(file)
+	if err != nil {
+		return err
+	}
+	if err := durable.Replace(file, text, info.Mode().Perm()); err != nil {
+		return err
+	}
+	s.text, s.Certificates = text, append(s.Certificates, entry)
+	if owner, ok := info.Sys().(*syscall.Stat_t); ok {
+		return os.Chown(file, int(owner.Uid), int(owner.Gid))
+	}
+	return nil
+}

@@ -1,0 +1,32 @@
+package setup
+
+import (
+	"fmt"
+	"strings"
+)
+
+// SigningKey is an OpenPGP key in the HSM.
+type SigningKey struct {
+	ID       string // in the device; also the name of its certificate's file
+	UserID   string // of a new certificate
+	Imported bool   // it is a key that users trust already, with its certificate
+}
+
+// SuiteKey returns the key that signs the files of a suite.
+func SuiteKey(suite, owner string) SigningKey { return SigningKey{ID: suite, UserID: owner} }
+
+// IndexKey returns the key that signs an index. Names have no dots, so no other key has its id.
+// Its user id has a comment, by which users can tell it from the key of the files.
+func IndexKey(suite, index, owner string) SigningKey {
+	k := SigningKey{ID: suite + "." + index}
+	if owner != "" {
+		name, address, found := strings.Cut(owner, " <")
+		if k.UserID = fmt.Sprintf("%s (index %s of %s)", name, index, suite); found {
+			k.UserID += " <" + address
+		}
+	}
+	return k
+}
+
+// CertificateOf returns the file with the certificate of a key in the HSM.
+func (p Place) CertificateOf(id string) string { return p.Public("certificates/" + id + ".asc") }
