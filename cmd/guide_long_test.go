@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -19,6 +20,7 @@ import (
 type guide struct {
 	dir      string // bin, and what the machines have
 	machines map[string]*machine
+	others   []string // names of blocks that are for other readers
 }
 
 // machine is a network namespace with a /srv of its own. All machines share /home, which stands for
@@ -30,6 +32,7 @@ type machine struct {
 	running   []*exec.Cmd // in the foreground of a terminal: reprosign run, nats-server
 	logs      []string
 	env       []string
+	mounts    string // commands that end in &&
 }
 
 // newGuide makes the machines; each has the address 192.0.2.N.
@@ -81,7 +84,8 @@ func newGuide(t *testing.T, names ...string) *guide {
 // command prepares a script for a shell on the machine.
 func (m *machine) command(script string) *exec.Cmd {
 	// Without the keys of Debian's archives, which nobody here could reach, builds use what is installed.
-	mounts := fmt.Sprintf("mount --make-rprivate / && mount --bind %[1]s/%[2]s /srv && mount --bind %[1]s/home /home && mount -t tmpfs none /usr/share/keyrings && cd && ", m.guide.dir, m.name)
+	mounts := fmt.Sprintf("mount --make-rprivate / && mount --bind %[1]s/%[2]s /srv && mount --bind %[1]s/home /home && %[3]s mount -t tmpfs none /usr/share/keyrings && cd && ",
+		m.guide.dir, m.name, m.mounts)
 	c := exec.Command("ip", "netns", "exec", m.namespace, "unshare", "-m", "sh", "-ec", mounts+script)
 	c.Env = append([]string{"PATH=" + m.guide.dir + "/bin:/usr/sbin:/usr/bin:/sbin:/bin", "HOME=/home", "LC_ALL=C.UTF-8"}, m.env...)
 	c.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
@@ -178,6 +182,9 @@ func (g *guide) follow(t *testing.T, page string, before func(m *machine, text s
 	}
 	for _, b := range block.FindAllStringSubmatch(string(data), -1) {
 		m, text := g.machines[b[1]], b[2]
+		if m == nil && slices.Contains(g.others, b[1]) {
+			continue
+		}
 		commands += strings.Count(text, "\n")
 		stays := foreground.FindString(text)
 		if rest, ok := strings.CutPrefix(text, ctrlC); ok {
