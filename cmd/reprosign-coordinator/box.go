@@ -28,6 +28,7 @@ type single struct {
 	nats     *box.NATS
 	options  bus.ServerOptions // of nats
 	log      *slog.Logger      // of nats
+	admitted policy.Policy     // whose parties nats knows
 }
 
 // openDatabase returns where the database is, and starts a private one if the
@@ -129,13 +130,13 @@ func (b *single) openBus(ctx context.Context, s settings, p *policy.Version, log
 	if err != nil {
 		return err
 	}
-	b.natsURL = b.nats.ClientURL()
+	b.natsURL, b.admitted = b.nats.ClientURL(), p.Policy
 	return writeSetting(s.State, "nats.url", b.natsURL)
 }
 
 // admit lets the parties of a newer policy onto the bus that was started here,
-// and nobody else. The server is started anew, which its clients bear well: a
-// reload compares accounts while their clients change them (nats-server 2.15.2).
+// and nobody else. If they have changed, the server is started anew: a reload
+// compares accounts while their clients change them (nats-server 2.15.2).
 // streams then makes those again that were only in its memory.
 func (b *single) admit(ctx context.Context, p *policy.Version, streams func(context.Context) error) error {
 	if b.nats == nil {
@@ -145,17 +146,26 @@ func (b *single) admit(ctx context.Context, p *policy.Version, streams func(cont
 	if err != nil {
 		return err
 	}
+	b.admitted.Serial = p.Serial // it is only in a comment
+	if running, err := bus.ServerConfig(&b.admitted, b.options); err == nil && running == text {
+		return nil // a restart would interrupt every client
+	}
 	address, err := url.Parse(b.natsURL) // the port may have been chosen at the first start
 	if err != nil {
 		return fmt.Errorf("address of the bus: %w", err)
 	}
 	b.nats.Shutdown()
+	b.admitted = policy.Policy{} // until all steps have succeeded
 	nats, err := box.StartNATS(ctx, text, box.NATSOptions{Dir: b.options.StoreDir, Listen: address.Host, Logger: b.log})
 	if err != nil {
 		return err
 	}
 	b.nats = nats
-	return streams(ctx)
+	if err := streams(ctx); err != nil {
+		return err
+	}
+	b.admitted = p.Policy
+	return nil
 }
 
 // writeSetting writes a connection setting for the other processes of the box,

@@ -1,0 +1,46 @@
+package main
+
+import (
+	"context"
+	"log/slog"
+	"slices"
+	"testing"
+
+	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/bus"
+)
+
+func TestTheBusIsRestartedOnlyForOtherParties(t *testing.T) {
+	t.Parallel()
+	nkey := func() string {
+		_, public, err := bus.GenerateNKey()
+		if err != nil {
+			t.Fatal(err)
+		}
+		return public
+	}
+	first := evidencetest.New(t, evidencetest.Options{}).Policy
+	first.Coordinators[0].NATS, first.Signers[0].NATS, first.Publishers[0].NATS, first.Rebuilders = nkey(), nkey(), nkey(), nil
+	s := settings{State: t.TempDir()}
+	s.NATS.Listen = "127.0.0.1:0"
+	b, log := &single{}, slog.New(slog.DiscardHandler)
+	if err := b.openBus(t.Context(), s, &policy.Version{Policy: first}, log); err != nil {
+		t.Fatal(err)
+	}
+	defer b.close(log)
+	same, other := first, first
+	same.Serial, other.Serial = 2, 3
+	other.Publishers = slices.Clone(first.Publishers)
+	other.Publishers[0].NATS = nkey()
+	for _, c := range []struct {
+		next      policy.Policy
+		restarted bool
+	}{{same, false}, {other, true}, {other, false}} {
+		before := b.nats
+		err := b.admit(t.Context(), &policy.Version{Policy: c.next}, func(context.Context) error { return nil })
+		if err != nil || (b.nats != before) != c.restarted {
+			t.Errorf("policy %d: %v, restarted: %v", c.next.Serial, err, b.nats != before)
+		}
+	}
+}
