@@ -5,6 +5,7 @@ import (
 	"compress/gzip"
 	"crypto/sha256"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -27,13 +28,15 @@ import (
 // indexSigner takes the files of indexes as coordinators do, and signs each index that
 // no problem is set for.
 type indexSigner struct {
-	mu       sync.Mutex
-	pieces   map[attest.Digest][][]byte
-	problems []string // packages that must not be listed
-	away     int      // how many more answers refuse with these problems; negative: all
-	signed   map[attest.Digest]*evidencetest.Index
-	swap     bool // gives the evidence of another index
-	t        testing.TB
+	mu        sync.Mutex
+	pieces    map[attest.Digest][][]byte
+	problems  []string // packages that must not be listed
+	away      int      // how many more answers refuse with these problems; negative: all
+	signed    map[attest.Digest]*evidencetest.Index
+	swap      bool // gives the evidence of another index
+	withdrawn bool // a package, since the index was signed: only a check finds it
+	older     bool // refuses files databases
+	t         testing.TB
 }
 
 func (s *indexSigner) submit(w *world, q bus.SubmitRequest) bus.SubmitReply {
@@ -67,7 +70,9 @@ func (s *indexSigner) submit(w *world, q bus.SubmitRequest) bus.SubmitReply {
 		s.away--
 	}
 	if q.Index.Check {
-		out.Verdict = s.verdict()
+		if out.Verdict = s.verdict(); s.withdrawn {
+			out.Verdict.Refused, out.Verdict.Problems = 1, []string{"a.deb: it was withdrawn"}
+		}
 		return bus.SubmitReply{Index: out}
 	}
 	x := w.NewIndex()
@@ -113,7 +118,10 @@ func (s *indexSigner) made() (n int) {
 func (s *indexSigner) read(w *world, r attest.IndexRequest) error {
 	index := bytes.Join(s.pieces[r.File.SHA256], nil)
 	if w.Options.Index == policy.IndexPacman {
-		_, err := coverage.ReadPacman(bytes.NewReader(index))
+		l, err := coverage.ReadPacman(bytes.NewReader(index))
+		if err == nil && s.older && l.HasFileLists() {
+			err = errors.New("give NAME.db, not NAME.files")
+		}
 		return err
 	}
 	release, err := repoindex.ParseRelease(index)
@@ -364,5 +372,18 @@ func TestWaitTakesTheListedPackagesOfAnIndex(t *testing.T) {
 	targets, err := expandTargets([]string{p.release(t, "")})
 	if err != nil || len(targets) != 4000 || targets[7].given != "pool/p7_1_amd64.deb" || targets[7].digest != sha256.Sum256([]byte{7, 0}) {
 		t.Errorf("%d targets, %v", len(targets), err)
+	}
+}
+
+func TestIndexSignRefusesASignedIndexThatCheckRefusesNow(t *testing.T) {
+	t.Parallel()
+	p := newPublisher(t, policy.IndexApt)
+	release := p.release(t, "")
+	p.run(t, exitOK, "index", "sign", release)
+	p.signing.with(func(s *indexSigner) { s.withdrawn = true })
+	for _, command := range []string{"check", "sign"} {
+		if out := p.run(t, exitRefused, "index", command, release); !strings.Contains(out, "refused: a.deb: it was withdrawn") {
+			t.Errorf("index %s:\n%s", command, out)
+		}
 	}
 }

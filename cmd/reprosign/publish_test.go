@@ -40,3 +40,33 @@ func TestPublishSwapsInWhatWasSigned(t *testing.T) {
 		t.Errorf("after the change it lists\n%s", got)
 	}
 }
+
+func TestAFilesDatabaseThatIsRefusedDoesNotHoldBackTheDatabase(t *testing.T) {
+	t.Parallel()
+	p := newPublisher(t, policy.IndexPacman)
+	p.signing.with(func(s *indexSigner) { s.older = true })
+	out := p.run(t, exitOK, "publish", p.dir, "../../attest/packaging/testdata/plain.pkg.tar.zst")
+	if !strings.Contains(out, "warning: the database is signed, but ") || !strings.Contains(out, "give NAME.db") {
+		t.Errorf("it does not say why pacman -Fy fails:\n%s", out)
+	}
+	database := filepath.Join(p.dir, "main.db")
+	p.run(t, exitOK, "verify", database, database+".evidence.json", "--signature", database+".sig")
+
+	p.signing.with(func(s *indexSigner) { s.older = false })
+	p.run(t, exitOK, "publish", p.dir)
+	files := filepath.Join(p.dir, "main.files")
+	p.run(t, exitOK, "verify", files, files+".evidence.json", "--signature", files+".sig")
+}
+
+func TestPublishSendsNoIndexThatTheSignerCannotRead(t *testing.T) {
+	t.Parallel()
+	p := newPublisher(t, policy.IndexApt)
+	spelled, odd := filepath.Join(t.TempDir(), "a_1_all.deb"), filepath.Join(t.TempDir(), "b_1_all.deb")
+	write(t, spelled, debOf(t, "package: a\nVERSION: 1 \narchitecture: all\nsha256: 00\nFilename: /etc/passwd\nEmpty:\n"), nil)
+	write(t, odd, debOf(t, "Package: b\nVersion: 1\nArchitecture: all\nDescription: a\x00b\n"), nil)
+	p.run(t, exitOK, "publish", p.dir, spelled)
+	if out := p.run(t, exitFailed, "publish", p.dir, odd); !strings.Contains(out, "b_1_all.deb: no index can list it") {
+		t.Errorf("a NUL in a field:\n%s", out)
+	}
+	p.run(t, exitOK, "publish", p.dir)
+}

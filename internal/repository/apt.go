@@ -69,6 +69,11 @@ func (a apt) list(file string, size int64, sha256 attest.Digest, d packaging.Des
 	return listed{name: d.Name, architecture: d.Architecture, version: d.Version, file: file, text: paragraph(entry)}
 }
 
+func (a apt) check(p listed) error {
+	entry := repoindex.File{Name: "Packages", Size: int64(len(p.text)), SHA256: attest.SHA256([]byte(p.text))}
+	return repoindex.ReadList(entry, strings.NewReader(p.text), func(repoindex.Entry) error { return nil })
+}
+
 // paragraph writes fields as control files have them, and an empty line.
 func paragraph(fields deb822.Paragraph) string {
 	var b strings.Builder

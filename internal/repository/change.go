@@ -148,10 +148,15 @@ func (r *Repository) Publish() error {
 	return nil
 }
 
-// publish does the pending change. Each step can be repeated.
+// steps are those of publishing. Each can be repeated.
+func (r *Repository) steps() []func() error {
+	return []func() error{r.moveAdded, r.replaceIndex, r.link, r.removeOld}
+}
+
+// publish does the pending change.
 func (r *Repository) publish() error {
 	before := r.packages
-	for _, step := range []func() error{r.moveAdded, r.replaceIndex, r.link, r.removeOld} {
+	for _, step := range r.steps() {
 		if err := step(); err != nil {
 			return err
 		}

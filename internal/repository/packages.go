@@ -76,6 +76,9 @@ func (p listed) replaces(other listed) bool {
 }
 
 func (r *Repository) add(from string, p listed) error {
+	if err := r.format.check(p); err != nil {
+		return fmt.Errorf("no index can list it; correct what it says of itself, and build it again: %w", err)
+	}
 	old := slices.DeleteFunc(slices.Clone(r.packages), func(l listed) bool { return !p.replaces(l) })
 	for _, l := range old {
 		if l.file != p.file && slices.Contains(r.given, l.file) {

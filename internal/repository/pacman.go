@@ -16,6 +16,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/deb822"
 	"github.com/reprosign/reprosign/attest/packaging"
+	"github.com/reprosign/reprosign/attest/repoindex"
 	"github.com/reprosign/reprosign/internal/durable"
 )
 
@@ -98,6 +99,14 @@ func (p pacman) list(file string, size int64, sha256 attest.Digest, d packaging.
 		}
 	}
 	return listed{name: d.Name, version: d.Version, file: file, text: text.String()}
+}
+
+func (p pacman) check(l listed) error {
+	database, err := archive([]listed{l}, time.Time{}, false)
+	if err != nil {
+		return err
+	}
+	return repoindex.ReadPacman(bytes.NewReader(database), func(repoindex.Entry) error { return nil })
 }
 
 // field returns the first line of a field in an entry.

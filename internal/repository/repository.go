@@ -89,6 +89,8 @@ type format interface {
 	compare(a, b string) int
 	// list returns the entry for a file of the repository.
 	list(file string, size int64, sha256 attest.Digest, d packaging.Description, fields deb822.Paragraph) listed
+	// check reads an entry as the signer does.
+	check(p listed) error
 	// index is the name of the file that is signed.
 	index() string
 	// read returns what the index in a directory lists, and its times.
