@@ -165,7 +165,7 @@ func (c *Client) keep(r *repository.Repository, path string, t Target) (*request
 		x.listing, err = coverage.ReadPacman(bytes.NewReader(x.data))
 	}
 	if err != nil {
-		return nil, problemf(ErrRefused, "a package cannot be listed; nothing is changed: %w", err).advise("correct what the package says of itself, and build it again")
+		return nil, problemf(ErrRefused, "the signer could not read the new index, so nothing is changed: %w", err).advise("leave out the package, or split the repository if it is too large")
 	}
 	q, err := c.newRequest(x, t.Name())
 	if err != nil {

@@ -1,0 +1,176 @@
+package publisher
+
+import (
+	"archive/tar"
+	"bytes"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
+	"github.com/reprosign/reprosign/attest/policy"
+)
+
+func write(t *testing.T, path string, data []byte) {
+	t.Helper()
+	if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, data, 0o644)); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// databaseFor returns a database with one package.
+func databaseFor(t *testing.T, architecture string) []byte {
+	t.Helper()
+	desc := fmt.Sprintf("%%FILENAME%%\na-1-1-%s.pkg.tar.zst\n\n%%NAME%%\na\n\n%%VERSION%%\n1-1\n\n%%CSIZE%%\n1\n\n%%SHA256SUM%%\n%064d\n\n%%ARCH%%\n%[1]s\n\n", architecture, 1)
+	var b bytes.Buffer
+	w := tar.NewWriter(&b)
+	err := w.WriteHeader(&tar.Header{Name: "a-1-1/desc", Size: int64(len(desc))})
+	_, written := w.Write([]byte(desc))
+	if err := errors.Join(err, written, w.Close()); err != nil {
+		t.Fatal(err)
+	}
+	return b.Bytes()
+}
+
+// clientWith returns a client whose policy has indexes, each as suite/name/published as/architecture.
+func clientWith(w *evidencetest.World, format policy.IndexFormat, indexes string) *Client {
+	p := &policy.Version{Policy: policy.Policy{Publishers: w.Policy.Publishers}}
+	for index := range strings.FieldsSeq(indexes) {
+		part := strings.Split(index+"//", "/")
+		if n := len(p.Suites); n == 0 || p.Suites[n-1].Name != part[0] {
+			p.Suites = append(p.Suites, policy.Suite{Name: part[0]})
+		}
+		s := &p.Suites[len(p.Suites)-1]
+		s.Indexes = append(s.Indexes, policy.Index{Name: part[1], PublishedAs: part[2], Architecture: part[3], Format: format, Publishers: []string{w.Publisher.Name()}})
+	}
+	return &Client{Name: w.Publisher.Name(), Key: w.Publisher, Policy: p}
+}
+
+// chosen returns the index of a file as suite/name, or the error with its advice.
+func chosen(t *testing.T, c *Client, path string, n Name) string {
+	t.Helper()
+	x, err := ReadIndex(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	target, err := c.Choose(x, n)
+	if p := new(problem); errors.As(err, &p) {
+		return fmt.Sprintf("%v: %v; %s", p.kind, p, p.advice)
+	}
+	return "is " + target.Suite.Name + "/" + target.Index.Name
+}
+
+func TestAReleaseFileIsTiedToItsIndexByItsNames(t *testing.T) {
+	t.Parallel()
+	w := evidencetest.New(t, evidencetest.Options{})
+	path := filepath.Join(t.TempDir(), "Release")
+	write(t, path, []byte("Suite: stable\nCodename: trixie\nDate: Fri, 02 Jan 2026 03:04:05 UTC\n"))
+	for _, c := range []struct {
+		indexes string
+		name    Name
+		want    string
+	}{
+		{"a/main", Name{}, "is a/main"},
+		{"a/main/bookworm", Name{}, "no such index"},
+		{"a/main/bookworm", Name{"a", "main"}, "no such index"},
+		{"a/main/bookworm b/main", Name{}, "is b/main"},
+		{"a/main/trixie trixie/main", Name{}, "is a/main"},
+		{"a/main/stable b/main/trixie", Name{}, "is b/main"},
+		{"a/main/stable b/main", Name{}, "is a/main"},
+		{"a/main stable/main", Name{}, "is stable/main"},
+		{"stable/main trixie/main", Name{}, "is trixie/main"},
+		{"a/bookworm a/trixie", Name{}, "is a/trixie"},
+		{"a/main b/main", Name{}, "say which: --suite a --index main, or --suite b --index main"},
+		{"a/main b/main", Name{Suite: "b"}, "is b/main"},
+		{"a/main", Name{"a", "other"}, "not in the policy"},
+	} {
+		if got := chosen(t, clientWith(w, policy.IndexApt, c.indexes), path, c.name); !strings.Contains(got, c.want) {
+			t.Errorf("%s with %+v: %s, want %s", c.indexes, c.name, got, c.want)
+		}
+	}
+	stranger := clientWith(w, policy.IndexApt, "a/main")
+	stranger.Key = evidencetest.Ed25519Key(t, "stranger", stranger.Name)
+	if got := chosen(t, stranger, path, Name{}); !strings.Contains(got, "with this key") {
+		t.Errorf("with another key: %s", got)
+	}
+}
+
+func TestADatabaseIsTiedToItsIndexByNameAndArchitecture(t *testing.T) {
+	t.Parallel()
+	w := evidencetest.New(t, evidencetest.Options{Index: policy.IndexPacman})
+	signedAsMain, err := w.NewIndex().Sign(t).Bundle(t).Encode()
+	if err != nil {
+		t.Fatal(err)
+	}
+	const both = "stable/arm/core/aarch64 stable/main/core/x86_64"
+	for _, c := range []struct {
+		indexes, file, architecture, evidence string
+		name                                  Name
+		want                                  string
+	}{
+		{"a/core", "core.db.tar.gz", "x86_64", "", Name{}, "is a/core"},
+		{"a/core", "extra.db.tar.gz", "x86_64", "", Name{}, "say which: --suite a --index core"},
+		{"a/core", "extra.db.tar.gz", "x86_64", "", Name{Suite: "a"}, "say which"},
+		{"a/core", "core.dbg.db.tar.gz", "x86_64", "", Name{}, "say which"},
+		{"a/core", "extra.db", "x86_64", "", Name{Index: "core"}, "is a/core"},
+		{"a/main/core", "extra.db", "x86_64", "", Name{"a", "main"}, "no such index"},
+		{"a/core//x86_64", "core.db", "aarch64", "", Name{}, "is database core for aarch64"},
+		{"a/core b/core//x86_64", "core.db", "x86_64", "", Name{}, "is b/core"},
+		{both, "core.db", "aarch64", "", Name{}, "is stable/arm"},
+		{both, "core.db", "any", "", Name{}, "any of 2 indexes"},
+		{both, "core.db", "any", "core.db.evidence.json", Name{}, "is stable/main"},
+		{"stable/main", "ours.db.tar.gz", "x86_64", "ours.db.tar.gz.evidence.json", Name{}, "is stable/main"},
+		{"stable/main", "extra.db.tar.gz", "x86_64", "ours.db.tar.gz.evidence.json", Name{}, "say which"},
+		{"stable/main", ".ours/AbCd1234/ours.db.tar.gz", "x86_64", ".ours/current/ours.db.tar.gz.evidence.json", Name{}, "is stable/main"},
+	} {
+		dir := t.TempDir()
+		write(t, filepath.Join(dir, c.file), databaseFor(t, c.architecture))
+		if c.evidence != "" {
+			write(t, filepath.Join(dir, c.evidence), signedAsMain)
+		}
+		if got := chosen(t, clientWith(w, policy.IndexPacman, c.indexes), filepath.Join(dir, c.file), c.name); !strings.Contains(got, c.want) {
+			t.Errorf("%+v: %s", c, got)
+		}
+	}
+}
+
+func TestTheScriptOfEarlierVersionsCanMakeItsOwnLink(t *testing.T) {
+	t.Parallel()
+	for dir, want := range map[string]int{"repository": 2, ".core/AbCd1234": 1} {
+		path := filepath.Join(t.TempDir(), dir, "core.db.tar")
+		write(t, path, databaseFor(t, "any"))
+		if err := os.Symlink("core.db.tar", strings.TrimSuffix(path, ".tar")); err != nil {
+			t.Fatal(err)
+		}
+		x, err := ReadIndex(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := x.paths(packagesKind); len(got) != want {
+			t.Errorf("in %s, signatures are written for %q", dir, got)
+		}
+	}
+}
+
+func TestPublishTellsFormatsApart(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		files []string
+		want  policy.IndexFormat
+		err   string
+	}{
+		{[]string{"a.deb"}, policy.IndexApt, ""},
+		{[]string{"a.pkg.tar.zst"}, policy.IndexPacman, ""},
+		{nil, "", ""},
+		{[]string{"a.deb", "b.pkg.tar.zst"}, "", "in two repositories"},
+		{[]string{"a.rpm"}, "", "a.rpm is no package that can be published"},
+	} {
+		got, err := Publication{Dir: t.TempDir(), Add: c.files}.format()
+		if got != c.want || (err != nil) != (c.err != "") || err != nil && !strings.Contains(err.Error(), c.err) {
+			t.Errorf("%q: %q, %v", c.files, got, err)
+		}
+	}
+}
