@@ -315,10 +315,11 @@ func TestLongPagesAreReadableInABrowser(t *testing.T) {
 	h.sign()
 	h.publish()
 	h.catalogue()
+	h.loosen()
 	w, rules := startBrowser(t), axe(t)
 	for name, path := range map[string]string{
 		"home": "/", "list": "/releases", "none": "/releases?state=held", "search": "/search?q=hell", "package": "/packages/hello", "source": "/packages/a-source-with-quite-a-long-name-to-break-lines",
-		"rebuilders": "/rebuilders", "rebuilder": "/rebuilders/rebuilder-4", "suite": "/suites/stable", "policy": "/policies/1", "asked": "/releases/" + signed.ID.String() + "?file=" + b.artifacts[0].SHA256.String(),
+		"rebuilders": "/rebuilders", "rebuilder": "/rebuilders/rebuilder-4", "suite": "/suites/stable", "policy": "/policies/2", "asked": "/releases/" + signed.ID.String() + "?file=" + b.artifacts[0].SHA256.String(),
 		"indexes": "/indexes", "signed": "/releases/" + signed.ID.String(), "waiting": "/releases/" + waiting.ID.String(),
 		"crowd": "/releases/" + crowd.ID.String(), "differences": "/releases/" + split.ID.String() + "/differences",
 		"conflict": "/releases/" + split.ID.String(), "log": "/log", "entry": "/log/1",

@@ -7,21 +7,32 @@ import (
 	"testing"
 
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
+	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/joining"
 )
 
-func TestThePageOfAPolicyShowsWhatLoosensFirst(t *testing.T) {
-	t.Parallel()
-	h := newHouse(t)
+// loosen stores a second policy that permits more than the first.
+func (h *house) loosen() policy.Policy {
+	t := h.t
+	t.Helper()
 	next := h.world.Policy
 	next.Serial, next.Previous, next.Suites = 2, h.world.Version.Digest, slices.Clone(next.Suites)
 	next.Suites[0].Retries++
 	next.Suites[0].Kinds = append([]string{"<i>"}, next.Suites[0].Kinds...)
 	next.Signers = slices.Clone(next.Signers)
 	next.Signers[0].Key = evidencetest.P256Key(t, "another signer", next.Signers[0].Key.Name()).VerifierKey
+	joins := next.Rebuilders[0]
+	joins.Key, joins.NATS = evidencetest.Ed25519Key(t, "rebuilder", "gamma").VerifierKey, evidencetest.NATSUser("gamma")
+	next.Rebuilders = append(slices.Clone(next.Rebuilders), joins)
 	sealed := h.world.Seal(t, next)
 	must(t, h.writer.AddPolicy(t.Context(), 2, sealed.Digest(), sealed, h.record(sealed)))
+	return next
+}
 
+func TestThePageOfAPolicyShowsWhatLoosensFirst(t *testing.T) {
+	t.Parallel()
+	h := newHouse(t)
+	next := h.loosen()
 	page := h.page("/policies/2")
 	wantText(t, page, "<b>Looser:</b> suite stable: kinds gains <i>", joining.KeyChecksum(next.Signers[0].Key.String()))
 	refuseText(t, page, "<i>")
