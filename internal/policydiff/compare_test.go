@@ -284,3 +284,18 @@ func TestEveryAdminSeesTheChecksumThatJoinPrinted(t *testing.T) {
 		}
 	}
 }
+
+// policy edit goes through YAML. A member that YAML lacks would be dropped from the next policy.
+func TestEveryMemberIsInYAML(t *testing.T) {
+	t.Parallel()
+	before, err := filled(t).YAML()
+	if err != nil {
+		t.Fatal(err)
+	}
+	eachMember(reflect.ValueOf(filled(t)).Elem(), "", func(path string, _ reflect.Value) {
+		p, _ := changed(t, path)
+		if after, err := p.YAML(); err != nil || slices.Equal(before, after) {
+			t.Errorf("%s does not change the YAML: %v", path, err)
+		}
+	})
+}
