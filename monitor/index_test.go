@@ -66,6 +66,14 @@ func TestAPolicyThatPermitsMoreForAnIndexIsAnAlarm(t *testing.T) {
 	s.wants(t, "index main of suite stable: validity changes from 1h to none", monitor.LooserIndex, monitor.NewPolicy)
 	put(func(s *policy.Suite) { s.Indexes[0].Name, s.Certificates[1].Index = "renamed", "renamed" })
 	s.wants(t, "index renamed of suite stable gets certificate", monitor.LooserIndex, monitor.NewPolicy)
+	put(func(s *policy.Suite) {
+		s.Certificates[0].Fingerprint, s.Certificates[0].Shared, s.Certificates[1].Shared = s.Certificates[1].Fingerprint, true, true
+	})
+	s.wants(t, "the files of suite stable get certificate", monitor.LooserIndex, monitor.NewPolicy)
+	put(func(s *policy.Suite) { s.Indexes[0].PublishedAs = "trixie" })
+	s.wants(t, "policy 9", monitor.NewPolicy)
+	put(func(s *policy.Suite) { s.Indexes[0].PublishedAs = "sid" })
+	s.wants(t, "published_as changes from trixie to sid", monitor.LooserIndex, monitor.NewPolicy)
 	s.quiet(t)
 }
 

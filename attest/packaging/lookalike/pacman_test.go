@@ -3,6 +3,7 @@ package lookalike_test
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -27,8 +28,8 @@ func pacmanFetches(t *testing.T, file string) error {
 func pack(t *testing.T, options string, members ...string) string {
 	t.Helper()
 	files, command := map[string]string{}, append([]string{"bsdtar", "-cf", "archive", "-C", "in"}, strings.Fields(options)...)
-	for i := 0; i < len(members); i += 2 {
-		files["in/"+members[i]], command = members[i+1], append(command, members[i])
+	for pair := range slices.Chunk(members, 2) {
+		files["in/"+pair[0]], command = pair[1], append(command, pair[0])
 	}
 	dir := tree(t, files)
 	must(t, dir, "", command...)
