@@ -42,7 +42,7 @@ func TestLongWhatInitOfAReleasedVersionInstalledGoesOn(t *testing.T) {
 		u.write(t, "signer.toml", fmt.Appendf(u.read(t, "signer.toml"),
 			"[[certificate]]\nfile = %q\nkey = \"stable\"\n", u.path("certificates/next.asc")))
 		run.restart(t)
-		u.submitPolicy(t, "policy.json", fingerprint, "--key", "private/admin/example.pem")
+		u.submitPolicy(t, u.nextPolicy(t, "policy.json", fingerprint), "--previous", "policy.json", "--key", "private/admin/example.pem")
 		processes, err := setup.ReadProcesses(u.dir)
 		if err != nil {
 			t.Fatal(err)

@@ -22,7 +22,7 @@ func TestLongAnInstallationOfAReleasedVersionGoesOn(t *testing.T) {
 	buildPrograms(t, today)
 	eachReleased(t, func(t *testing.T, then released) {
 		u := upgrade(t, then, today)
-		u.renew(t)
+		u.renew(t, attest.IndexNew) // only this rule tells an exemption that has ended from none
 		n := u.submitNext(t, 1)
 		u.wantSigned(t, n)
 		if !then.first() {
@@ -74,13 +74,12 @@ func (u *upgraded) wantFound(t *testing.T, then released, later ...next) {
 // the next attempt need not be signed.
 func (u *upgraded) wantBegunAgain(t *testing.T, release attest.Digest) {
 	t.Helper()
-	first := u.await(t, release, "over", func(s shownRelease) bool { return s.Final })
-	if first.State != string(coordinator.Expired) || first.Newest == release {
-		t.Errorf("the release that was being built was not tried again: %+v", first)
-	}
-	if last := u.status(t, first.Newest); last.State != string(coordinator.Signed) && last.Reason == "" {
-		t.Errorf("the release that was being built ended without a reason: %+v", last)
-	}
+	first := u.await(t, release, "expired and tried again", func(s shownRelease) bool {
+		return s.State == string(coordinator.Expired) && s.Newest != release
+	})
+	u.await(t, first.Newest, "answered by all rebuilders, with a reason", func(s shownRelease) bool {
+		return len(s.Votes) == 3 && !slices.Contains(s.votes(), "pending") && s.Reason != ""
+	})
 }
 
 // wantVerified checks a signed release as those do who kept its files and its
@@ -101,8 +100,8 @@ func (u *upgraded) wantVerified(t *testing.T, release attest.Digest, kept []byte
 }
 
 // renew has the admins sign the next policy, with a new key and its certificate:
-// one day those of then will have expired.
-func (u *upgraded) renew(t *testing.T) {
+// one day those of then will have expired. Its indexes have this rule.
+func (u *upgraded) renew(t *testing.T, rule attest.IndexRule) {
 	t.Helper()
 	u.makeKey(t, "next")
 	fingerprint := u.types(t, "reprosign-signer", "certify", "--config", "signer/certify.toml",
@@ -111,12 +110,16 @@ func (u *upgraded) renew(t *testing.T) {
 		"[[certificate]]\nfile = %q\nkey = \"next\"\n", u.path("signer/next.asc")))
 	u.signer.kill(t) // it starts again with them
 
-	u.submitPolicy(t, "policy-2.json", fingerprint, "--key", "ada/admin.pem", "--key", "grace/admin.pem")
+	p := u.nextPolicy(t, "policy-2.json", fingerprint)
+	for i := range p.Suites[0].Indexes {
+		p.Suites[0].Indexes[i].Rule = rule
+	}
+	u.submitPolicy(t, p, "--previous", "policy-2.json", "--key", "ada/admin.pem", "--key", "grace/admin.pem")
 }
 
-// submitPolicy submits the policy that follows the one in a file. It is in force from
+// nextPolicy returns the policy that follows the one in a file. It is in force from
 // now on, with the first suite alone, whose files another certificate signs.
-func (u *upgraded) submitPolicy(t *testing.T, file, fingerprint string, keys ...string) {
+func (u *upgraded) nextPolicy(t *testing.T, file, fingerprint string) policy.Policy {
 	t.Helper()
 	previous, err := attest.ParseEnvelope(bytes.TrimSpace(u.read(t, file)))
 	if err != nil {
@@ -135,18 +138,19 @@ func (u *upgraded) submitPolicy(t *testing.T, file, fingerprint string, keys ...
 		p.Archives[i].URLs = []string{"http://" + u.now(thenArchive)}
 	}
 	p.Suites, p.Publishers[0].Suites = p.Suites[:1], []string{p.Suites[0].Name}
-	suite := &p.Suites[0]
-	suite.Certificates[0].Fingerprint = fingerprint
-	suite.Deadline = 120 // seconds: the sources of one release are gone, and nobody shall wait long for them
-	for i := range suite.Indexes {
-		suite.Indexes[i].Rule = attest.IndexNew // only this rule tells an exemption that has ended from none
-	}
+	p.Suites[0].Certificates[0].Fingerprint = fingerprint
+	return p
+}
+
+// submitPolicy signs a policy with these flags of policy sign, and submits it.
+func (u *upgraded) submitPolicy(t *testing.T, p policy.Policy, flags ...string) {
+	t.Helper()
 	text, err := p.YAML()
 	if err != nil {
 		t.Fatal(err)
 	}
 	u.write(t, "next-policy.yaml", text)
-	u.reprosign(t, append([]string{"policy", "sign", "next-policy.yaml", "--previous", file, "--out", "next-policy.json"}, keys...)...)
+	u.reprosign(t, append([]string{"policy", "sign", "next-policy.yaml", "--out", "next-policy.json"}, flags...)...)
 	u.reprosign(t, "submit", "--policy", "next-policy.json")
 }
 

@@ -110,8 +110,10 @@ func (u *upgraded) wantRepositoriesContinued(t *testing.T) {
 	u.wantListed(t, "order 1.9-1", "tool 1.1-1")
 
 	u.wantRefused(t, "tool 1.0-1", "tool 1.0-1") // 1.1 replaced it
-	u.publish(t, "tool 1.2-1", "spare 1.0-1")
-	u.wantListed(t, "order 1.9-1", "spare 1.0-1", "tool 1.2-1")
+	u.wantRefused(t, "tool 0.9-1", "tool 0.9-1") // it was never listed, and is lower than 1.1
+	// The downgrade to 1.9 pushed 1.10 out.
+	u.publish(t, "order 1.10-1", "spare 1.0-1", "tool 1.2-1")
+	u.wantListed(t, "order 1.10-1", "spare 1.0-1", "tool 1.2-1")
 }
 
 // wantImportContinued checks that import requests only the source that it did not

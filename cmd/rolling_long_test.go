@@ -13,6 +13,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/box"
 	"github.com/reprosign/reprosign/internal/box/boxtest"
 )
@@ -40,7 +41,7 @@ func TestLongAnInstallationIsUpgradedOneProcessAfterTheOther(t *testing.T) {
 			t.Run(name, func(t *testing.T) {
 				t.Parallel()
 				r := startReleased(t, then, before, today)
-				r.renew(t)
+				r.renew(t, attest.IndexAll)
 				r.upgrade(t, then, order)
 			})
 		}

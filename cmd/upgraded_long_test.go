@@ -296,7 +296,6 @@ func (u *upgraded) wantSignatures(t *testing.T, id string, want uint64) {
 type shownRelease struct {
 	Newest attest.Digest
 	State  string
-	Final  bool
 	Reason string
 	Votes  []struct{ Rebuilder, View string }
 }
