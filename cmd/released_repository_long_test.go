@@ -128,6 +128,10 @@ func (u *upgraded) wantImportContinued(t *testing.T) {
 	archive.Start()
 	t.Cleanup(archive.Close)
 
+	// Files in the cache are removed 30 days after their last change.
+	for _, name := range u.find(t, "publisher/cache/import-*") {
+		u.write(t, name, u.read(t, name))
+	}
 	var done struct {
 		Requested, Failed int
 		Releases          []string
