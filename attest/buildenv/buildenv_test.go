@@ -65,10 +65,16 @@ func newArchive(t *testing.T) *archive {
 // newApt returns an archive for apt with two packages.
 func newApt(t *testing.T) *archive {
 	t.Helper()
+	return newAptOf(t, "gcc", "make")
+}
+
+// newAptOf returns an archive for apt with the named packages.
+func newAptOf(t *testing.T, names ...string) *archive {
+	t.Helper()
 	a := newArchive(t)
 	a.rules = policy.Archive{Name: "trixie", Format: policy.IndexApt, Release: "trixie", Components: []string{"main"}, Keys: []string{a.cert.PrimaryFingerprint()}}
 	var packages strings.Builder
-	for _, name := range []string{"gcc", "make"} {
+	for _, name := range names {
 		p := buildenv.Package{Name: name, Version: "1:2.0-1", Architecture: "amd64", Path: "pool/main/" + name + "_2.0-1_amd64.deb", File: fileOf([]byte(name))}
 		fmt.Fprintf(&packages, "Package: %s\nVersion: %s\nArchitecture: %s\nFilename: %s\nSize: %d\nSHA256: %v\n\n", p.Name, p.Version, p.Architecture, p.Path, p.Size, p.SHA256)
 		a.list.Packages = append(a.list.Packages, p)
@@ -189,6 +195,18 @@ func TestNobodyVouchesForAnythingElse(t *testing.T) {
 		if err := a.vouch(); !errors.Is(err, buildenv.ErrUnvouched) || !strings.Contains(err.Error(), test.want) {
 			t.Errorf("%s: got %v, want …%s…", name, err, test.want)
 		}
+	}
+}
+
+func TestAnIrregularEntryVouchesForNothingAndStopsNothing(t *testing.T) {
+	t.Parallel()
+	a := newAptOf(t, "g_cc", "make")
+	if err := a.vouch(); !errors.Is(err, buildenv.ErrUnvouched) || !strings.Contains(err.Error(), "no list names package g_cc") {
+		t.Errorf("got %v", err)
+	}
+	a.list.Packages = a.list.Packages[1:]
+	if err := a.vouch(); err != nil {
+		t.Error(err)
 	}
 }
 

@@ -3,6 +3,7 @@ package openpgp_test
 import (
 	"bytes"
 	"crypto/sha256"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -74,6 +75,32 @@ func TestToolsAcceptCleartext(t *testing.T) {
 				t.Errorf("sqv accepts a changed byte:\n%s", out)
 			}
 		})
+	}
+}
+
+func TestGPGAgreesOnBlanksAtTheEndsOfLines(t *testing.T) {
+	t.Parallel()
+	key := ed25519Key(t)
+	c := certify(t, key)
+	home, dir := gpgHome(t), t.TempDir()
+	keyring := write(t, filepath.Join(dir, "cert.gpg"), c.Binary())
+	if out, err := tool(t, "gpgv", home, "gpgv", "--keyring", keyring, write(t, filepath.Join(dir, "ours"), inRelease(t, c, key, looseText))); err != nil {
+		t.Errorf("gpgv: %v\n%s", err, out)
+	}
+
+	theirs, exported := filepath.Join(dir, "theirs"), filepath.Join(dir, "archive.gpg")
+	created := mustGPG(t, home, "--passphrase", "", "--quick-generate-key", "Archive", "ed25519", "sign", "never")
+	_, fingerprint, _ := strings.Cut(created, "KEY_CREATED P ")
+	mustGPG(t, home, "--output", exported, "--export")
+	mustGPG(t, home, "--output", theirs, "--clearsign", write(t, filepath.Join(dir, "text"), []byte(looseText+"X: y\n")))
+	certificate, errCertificate := os.ReadFile(exported)
+	message, errMessage := os.ReadFile(theirs)
+	keys, err := openpgp.ReadKeyring(certificate, strings.Fields(fingerprint)[:1])
+	if err := errors.Join(errCertificate, errMessage, err); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := keys.VerifyMessage(message); err != nil {
+		t.Errorf("%v in\n%q", err, message)
 	}
 }
 

@@ -14,6 +14,9 @@ import (
 // releaseText looks like a Release file, with lines that framing must escape.
 const releaseText = "Origin: Test\nSuite: stable\n\n- dash\n-----BEGIN PGP SIGNATURE-----\nSHA256:\n 00 1 main/binary-amd64/Packages\n"
 
+// looseText has ends of lines that no signature covers.
+const looseText = "Origin: Test \nDescription: \t\r\n \n- \nSuite: stable \r\n"
+
 func inRelease(tb testing.TB, c *openpgp.Certificate, key crypto.Signer, text string) []byte {
 	tb.Helper()
 	signature, err := openpgp.SignText(c, key, []byte(text), fixedOptions)
@@ -31,7 +34,7 @@ func TestCleartextGivesBackTextAndSignature(t *testing.T) {
 	for _, kind := range keyKinds {
 		key := kind.key(t)
 		c := certify(t, key)
-		for _, want := range []string{"\n", "\n\n", "a\n", "-\n", "- \u2014\n", releaseText} {
+		for _, want := range []string{"\n", "\n\n", "a\n", "-\n", "- \u2014\n", releaseText, looseText} {
 			message := inRelease(t, c, key, want)
 			text, signature, err := openpgp.DecodeCleartext(message)
 			if err != nil || string(text) != want {
@@ -74,22 +77,33 @@ func TestTextsThatReadersTrimOrCutDifferentlyAreNotSigned(t *testing.T) {
 	key := ed25519Key(t)
 	c := certify(t, key)
 	for name, text := range map[string]string{
-		"empty":             "",
-		"no final newline":  "Origin: Test",
-		"space at the end":  "Origin: Test \n",
-		"tab at the end":    "Origin: Test\t\n",
-		"only a blank":      "Origin: Test\n \n",
-		"CRLF":              "Origin: Test\r\n",
-		"carriage return":   "Origin: Test\rSuite: x\n",
-		"NUL":               "Origin: Test\x00\n",
-		"form feed":         "Origin: Test\n\fSuite: x\n",
-		"line cut by gpg":   strings.Repeat("a", openpgp.MaxTextLine+1) + "\n",
-		"more than a limit": strings.Repeat("a\n", openpgp.MaxText/2+1),
+		"empty":              "",
+		"no final newline":   "Origin: Test",
+		"two returns":        "Origin: Test\r\r\n",
+		"blank after return": "Origin: Test\r \n",
+		"carriage return":    "Origin: Test\rSuite: x\n",
+		"NUL":                "Origin: Test\x00\n",
+		"form feed":          "Origin: Test\n\fSuite: x\n",
+		"line cut by gpg":    strings.Repeat("a", openpgp.MaxTextLine+1) + "\n",
+		"more than a limit":  strings.Repeat("a\n", openpgp.MaxText/2+1),
 	} {
 		watched, asked := watch(key)
 		if _, err := openpgp.SignText(c, watched, []byte(text), fixedOptions); !errors.Is(err, openpgp.ErrMalformed) || *asked {
 			t.Errorf("%s: got %v, key asked: %t, want ErrMalformed", name, err, *asked)
 		}
+	}
+}
+
+func TestAKeyringReturnsOnlyWhatTheSignatureCovers(t *testing.T) {
+	key := ed25519Key(t)
+	c := certify(t, key)
+	keys, err := openpgp.ReadKeyring(c.Binary(), []string{c.PrimaryFingerprint()})
+	if err != nil {
+		t.Fatal(err)
+	}
+	message := bytes.Replace(inRelease(t, c, key, looseText), []byte("\n \n"), []byte("\n\t\t\n"), 1)
+	if text, err := keys.VerifyMessage(message); err != nil || string(text) != "Origin: Test\nDescription:\n\n-\nSuite: stable\n" {
+		t.Errorf("got %q, %v", text, err)
 	}
 }
 
@@ -116,7 +130,6 @@ func TestCleartextHasOneSpelling(t *testing.T) {
 		"second header":        replaced("Hash: SHA512\n", "Hash: SHA512\nComment: x\n"),
 		"field as header":      replaced("SHA512\n\nOrigin", "SHA512\nOrigin"),
 		"blank in header":      replaced("SHA512\n\n", "SHA512\n \n"),
-		"blank at a line end":  replaced("Suite: stable", "Suite: stable "),
 		"escape not needed":    replaced("Suite", "- Suite"),
 		"escape missing":       replaced("- - dash", "- dash"),
 		"frame not escaped":    replaced("- -----BEGIN PGP SIGNATURE", "-----BEGIN PGP SIGNATURE"),

@@ -1,148 +1,183 @@
 package repoindex_test
 
 import (
-	"bytes"
-	"errors"
+	"crypto/ed25519"
 	"fmt"
-	"math/rand/v2"
+	"net/url"
 	"os"
-	"os/exec"
+	"path"
 	"path/filepath"
-	"slices"
+	"regexp"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/repoindex"
 )
 
-// aptEntries is how apt itself understands a Packages file: for every package
-// that it knows, the line that it would download.
-func aptEntries(t *testing.T, dir string, packages []byte) ([]string, bool) {
-	t.Helper()
-	if err := os.WriteFile(filepath.Join(dir, "Packages"), packages, 0o644); err != nil {
-		t.Fatal(err)
-	}
-	names, err := aptRun(t, dir, "apt-cache", "pkgnames")
-	if err != nil {
-		return nil, false
-	}
-	var lines []string
-	for name := range strings.FieldsSeq(names) {
-		line, err := aptRun(t, dir, "apt-get", "--print-uris", "download", name)
-		if err != nil {
-			return nil, false
-		}
-		lines = append(lines, strings.Replace(strings.TrimSpace(line), "/./", "/", 1))
-	}
-	slices.Sort(lines)
-	return lines, true
-}
-
-// mutate returns a list with one to three changes of the kind that readers of
-// control files disagree about.
-func mutate(random *rand.Rand, list string) []byte {
-	pieces := []string{"\n", " ", "\t", "\r", "\v", "\f", "\x00", ":", "#", "-", "\n\n", " \n", "\n ", "\n\t", "x", "\u00a0", "\n \n", "\n#x\n", "\nPackage: evil", "\npackage: evil", "\nVersion: 9", "\nSHA256: " + strings.Repeat("e", 64), "\nsize: 9"}
-	data := []byte(list)
-	for range 1 + random.IntN(2) {
-		at := random.IntN(len(data))
-		if random.IntN(2) == 0 { // next to what separates
-			for at < len(data)-1 && data[at] != '\n' && data[at] != ':' {
-				at++
-			}
-			at += random.IntN(2)
-		}
-		cut := min(random.IntN(3), len(data)-at)
-		data = slices.Concat(data[:at], []byte(pieces[random.IntN(len(pieces))]), data[at+cut:])
-	}
-	return data
-}
-
-const threePackages = `Package: foo
-Version: 1.0-1
-Architecture: amd64
-Source: bar (2)
-Depends: libc6,
- libx
-Filename: pool/foo.deb
-Size: 17
-SHA256: 1111111111111111111111111111111111111111111111111111111111111111
-Description: a
- text
- .
- more
-
-Package: bar
-Version: 2:1
-Architecture: all
-Filename: ./bar.deb
-Size: 18
-SHA256: 2222222222222222222222222222222222222222222222222222222222222222
-
-Filename: pool/baz.deb
-SHA256: 3333333333333333333333333333333333333333333333333333333333333333
-Size: 19
-Architecture: all
-Version: 3
-Package: baz
-`
-
-// Whatever change this package lets pass, apt understands the same.
-func TestAptUnderstandsWhatIsAccepted(t *testing.T) {
-	t.Parallel()
-	dir := aptRoot(t)
-	random := rand.New(rand.NewPCG(1, 2))
-	accepted := 0
-	for range mutations {
-		packages := mutate(random, threePackages)
-		var want []string
-		err := repoindex.ReadPackages("", bytes.NewReader(packages), func(e repoindex.Entry) error {
-			want = append(want, fmt.Sprintf("'file:%s/%s' %s_%s_%s.deb %d SHA256:%s", dir, e.File, e.Name, strings.ReplaceAll(e.Version, ":", "%3a"), e.Architecture, e.Size, e.SHA256))
-			if e.Architecture != "all" && e.Architecture != "amd64" || !strings.HasSuffix(e.File, ".deb") {
-				return errors.New("apt would not offer it, or show it in another way")
-			}
-			return nil
-		})
-		if err != nil {
-			continue
-		}
-		slices.Sort(want)
-		got, ok := aptEntries(t, dir, packages)
-		if !ok {
-			continue // apt refuses the whole list
-		}
-		accepted++
-		if !slices.Equal(got, want) {
-			t.Errorf("apt reads\n%s\nand this package\n%s\nin\n%q", strings.Join(got, "\n"), strings.Join(want, "\n"), packages)
-		}
-	}
-	if accepted == 0 {
-		t.Error("nothing was accepted")
-	}
-	t.Log(accepted)
-}
-
-const mutations = 500
-
-func aptRoot(t *testing.T) string {
+// aptRoot returns a directory with settings that use nothing of this machine. Its one source
+// is the directory repo, with the given options.
+func aptRoot(t *testing.T, options string) string {
 	t.Helper()
 	dir := t.TempDir()
-	for _, sub := range []string{"lists/partial", "archives/partial"} {
-		if err := os.MkdirAll(filepath.Join(dir, sub), 0o755); err != nil {
-			t.Fatal(err)
-		}
-	}
-	conf := fmt.Sprintf("Dir::State::lists \"%[1]s/lists\";\nDir::State::status \"/dev/null\";\nDir::Cache \"%[1]s\";\nDir::Etc::sourcelist \"/dev/null\";\nDir::Etc::sourceparts \"/dev/null\";\nDir::Etc::preferences \"/dev/null\";\nDir::Etc::preferencesparts \"/dev/null\";\nAPT::Architecture \"amd64\";\nAPT::Architectures { \"amd64\"; };\n", dir)
-	if err := os.WriteFile(filepath.Join(dir, "apt.conf"), []byte(conf), 0o644); err != nil {
+	if err := os.MkdirAll(filepath.Join(dir, "var/lib/apt/lists/partial"), 0o755); err != nil {
 		t.Fatal(err)
 	}
+	write(t, filepath.Join(dir, "apt.conf"), fmt.Appendf(nil, `Dir %q;
+Dir::State::status "/dev/null";
+Dir::Cache::pkgcache "";
+Dir::Cache::srcpkgcache "";
+APT::Architecture "amd64";
+APT::Architectures { "amd64"; };
+APT::Sandbox::User "root";
+Acquire::Languages "none";
+`, dir))
+	for _, file := range []string{"etc/apt/apt.conf.d/empty", "etc/apt/preferences.d/empty", "etc/apt/sources.list.d/empty.list"} {
+		write(t, filepath.Join(dir, file), nil)
+	}
+	write(t, filepath.Join(dir, "etc/apt/sources.list"), fmt.Appendf(nil, "deb [%s] copy:%s/repo stable main\n", strings.ReplaceAll(options, "DIR", dir), dir))
 	return dir
 }
 
-func aptRun(t *testing.T, dir, name string, args ...string) (string, error) {
+var aptVersion = regexp.MustCompile(`(?m)^Package: (.*)\n Version: (.*)$`)
+
+func compareList(t *testing.T, r random) (theirs string, ours error) {
 	t.Helper()
-	cmd := exec.CommandContext(t.Context(), name, append([]string{"--config-file", "apt.conf", "--with-source", "./Packages"}, args...)...)
-	cmd.Dir = dir
-	cmd.Env = append(os.Environ(), "LC_ALL=C")
-	out, err := cmd.Output()
-	return string(out), err
+	list, dir := generateList(r), aptRoot(t, "")
+	write(t, filepath.Join(dir, "Packages"), []byte(list))
+	entries, ours := readList(list)
+	dump, theirs := client(t, dir, "apt-cache", "--with-source", "./Packages", "dump")
+	if ours != nil || theirs != "" {
+		return theirs, ours
+	}
+	var got, want, patterns, downloads []string
+	for _, m := range aptVersion.FindAllStringSubmatch(dump, -1) {
+		got = append(got, m[1]+" "+m[2])
+	}
+	for _, e := range entries {
+		native := e.Architecture == "amd64" || e.Architecture == "all"
+		if name := e.Name; e.Version != "" {
+			if !native {
+				name += ":" + e.Architecture
+			}
+			want = append(want, name+" "+e.Version)
+		}
+		if e.Irregular == "" && native {
+			source := regexp.QuoteMeta(e.Source)
+			if e.Source == e.Name {
+				source += "|" // apt keeps an empty value, and uses the package's name where it needs one
+			}
+			patterns = append(patterns, fmt.Sprintf(`?narrow(?exact-name("%s"),?source-package("^(%s)$"),?source-version("^%s$"))`,
+				e.Name, source, regexp.QuoteMeta(e.SourceVersion)))
+			downloads = append(downloads, fmt.Sprintf("%s/%s %s_%s_%s %d SHA256:%s", dir, e.File, e.Name, e.Version, e.Architecture, e.Size, e.SHA256))
+		}
+	}
+	same(t, list, got, want)
+	if len(patterns) == 0 {
+		return "", nil
+	}
+	uris, theirs := client(t, dir, "apt-get", append([]string{"--with-source", "./Packages", "--print-uris", "download"}, patterns...)...)
+	if theirs != "" { // apt fails at some lengths of a last paragraph that no empty line follows
+		return theirs, nil
+	}
+	got = nil
+	for _, line := range lines(uris) {
+		line, _ = url.PathUnescape(line)
+		if w := strings.Fields(line); len(w) == 4 { // 'file:PATH' NAME_VERSION_ARCHITECTURE.deb SIZE DIGEST
+			line = fmt.Sprintf("%s %s %s %s", path.Clean(strings.TrimPrefix(strings.Trim(w[0], "'"), "file:")), strings.TrimSuffix(w[1], path.Ext(w[1])), w[2], w[3])
+		}
+		got = append(got, line)
+	}
+	same(t, list, got, downloads)
+	return "", nil
+}
+
+// signed returns the InRelease of a text, and the certificate for it.
+func signed(t *testing.T, text string) (message, certificate []byte) {
+	t.Helper()
+	key, created := ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize)), time.Unix(1_600_000_000, 0)
+	c, err := openpgp.Certify(openpgp.NewCertificate{UserID: "Test", Created: created}, key)
+	if err != nil {
+		t.Fatal(err)
+	}
+	signature, err := openpgp.SignText(c, key, []byte(text), openpgp.Options{Created: created})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if message, err = openpgp.EncodeCleartext([]byte(text), signature); err != nil {
+		t.Fatal(err)
+	}
+	return message, c.Binary()
+}
+
+// aptUpdate has apt fetch a repository, with InRelease or with an unsigned Release.
+func aptUpdate(t *testing.T, text string, files repository, sign bool) (dir, complaints string) {
+	t.Helper()
+	if sign {
+		dir = aptRoot(t, "signed-by=DIR/key.gpg")
+		message, certificate := signed(t, text)
+		write(t, filepath.Join(dir, "key.gpg"), certificate)
+		write(t, filepath.Join(dir, "repo/dists/stable/InRelease"), message)
+	} else {
+		dir = aptRoot(t, "trusted=yes")
+		write(t, filepath.Join(dir, "repo/dists/stable/Release"), []byte(text))
+	}
+	for name, data := range files {
+		write(t, filepath.Join(dir, "repo/dists/stable", name), data)
+	}
+	_, complaints = client(t, dir, "apt-get", "-qq", "update")
+	return dir, complaints
+}
+
+func compareRelease(t *testing.T, r random) (theirs string, ours error) {
+	t.Helper()
+	text, files := generateRepository(t, r)
+	entries, ours := files.read(text, nil)
+	dir, theirs := aptUpdate(t, text, files, r.IntN(2) == 0 && openpgp.CheckText([]byte(text)) == nil)
+	if strings.Contains(theirs, "GPG error") || strings.Contains(theirs, "not signed") {
+		t.Errorf("apt refuses the signature over %q: %s", text, theirs)
+	}
+	if ours != nil || theirs != "" {
+		return theirs, ours
+	}
+	release, err := repoindex.ParseRelease([]byte(text))
+	if err != nil {
+		t.Fatal(err)
+	}
+	var got, want []string
+	if names, _ := client(t, dir, "apt-cache", "pkgnames"); names != "" {
+		about, _ := client(t, dir, "apt-get", "indextargets", "--format", "$(ORIGIN)|$(LABEL)|$(SUITE)|$(CODENAME)|$(METAKEY)")
+		got = []string{strings.TrimSpace(regexp.MustCompile(`\$\([A-Z]+\)`).ReplaceAllString(about, "")) + "|" + strings.TrimSpace(names)}
+	}
+	for _, e := range entries {
+		if e.List == main {
+			want = append(want, strings.Join([]string{release.Origin, release.Label, release.Suite, release.Codename, e.List, e.Name}, "|"))
+		}
+	}
+	if len(got) > 0 { // else apt has skipped a list that is not for it
+		same(t, text, got, want)
+	}
+	return "", nil
+}
+
+var aptExpired = regexp.MustCompile(`is expired \(invalid since (\d+)d (\d+)h (\d+)min (\d+)s\)`)
+
+// apt shows a time only by saying how long ago a Release file expired.
+func TestAptReadsTheSameTimes(t *testing.T) {
+	t.Parallel()
+	files := repository{main: []byte(entry("foo", 1))}
+	for text, spelled := range timesThatAptReads {
+		before := time.Now().Unix()
+		_, complaints := aptUpdate(t, "Valid-Until: "+text+"\n"+files.release(), files, false)
+		after := time.Now().Unix()
+		want, err := time.Parse(time.RFC3339, spelled)
+		var days, hours, minutes, seconds int64
+		if m := aptExpired.FindStringSubmatch(complaints); err == nil && m != nil {
+			_, err = fmt.Sscan(strings.Join(m[1:], " "), &days, &hours, &minutes, &seconds)
+		}
+		if now := want.Unix() + ((days*24+hours)*60+minutes)*60 + seconds; err != nil || now < before-1 || now > after {
+			t.Errorf("%q is not %s for apt: %v %s", text, spelled, err, complaints)
+		}
+	}
 }

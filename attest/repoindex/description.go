@@ -65,7 +65,7 @@ func (d *description) read(member string, content *bufio.Reader) (lines int, err
 	state := memberState{description: d, member: member}
 	for lines = 1; ; lines++ {
 		line, err := content.ReadSlice('\n')
-		last := err == io.EOF //nolint:errorlint // readers return it as it is
+		last := err == io.EOF
 		switch {
 		case err != nil && !last && !errors.Is(err, bufio.ErrBufferFull):
 			return lines, err

@@ -3,11 +3,15 @@ package repoindex_test
 import (
 	"archive/tar"
 	"bytes"
+	"errors"
 	"fmt"
+	"io"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
 
 	"github.com/reprosign/reprosign/attest/repoindex"
 )
@@ -21,11 +25,18 @@ func FuzzReleaseSaysTheSameWhenWrittenAgain(f *testing.F) {
 		if err != nil {
 			return
 		}
+		if max(got.Date.Year(), got.ValidUntil.Year()) > 9999 {
+			return // only RFC 850 can say that
+		}
 		var again strings.Builder
 		line := func(name, value string) {
 			if value != "" {
 				fmt.Fprintf(&again, "%s: %s\n", name, value)
 			}
+		}
+		line("Acquire-By-Hash", fmt.Sprint(got.ByHash))
+		if got.AllInEveryList {
+			line("No-Support-for-Architecture-all", "Packages")
 		}
 		line("Origin", got.Origin)
 		line("Label", got.Label)
@@ -56,7 +67,7 @@ func FuzzReleaseSaysTheSameWhenWrittenAgain(f *testing.F) {
 }
 
 func FuzzPackagesSayTheSameWhenWrittenAgain(f *testing.F) {
-	f.Add([]byte(threePackages))
+	f.Add([]byte(generateList(newRandom(1))))
 	f.Add([]byte(entry("foo", 1)))
 	read := func(text []byte) (entries []repoindex.Entry, err error) {
 		err = repoindex.ReadPackages("", bytes.NewReader(text), func(e repoindex.Entry) error {
@@ -70,6 +81,7 @@ func FuzzPackagesSayTheSameWhenWrittenAgain(f *testing.F) {
 		if err != nil {
 			return
 		}
+		got = slices.DeleteFunc(got, func(e repoindex.Entry) bool { return e.Irregular != "" })
 		var again bytes.Buffer
 		for _, e := range got {
 			fmt.Fprintf(&again, "Package: %s\nVersion: %s\nArchitecture: %s\nSource: %s (%s)\nFilename: %s\nSize: %d\nSHA256: %s\n",
@@ -80,7 +92,7 @@ func FuzzPackagesSayTheSameWhenWrittenAgain(f *testing.F) {
 			again.WriteByte('\n')
 		}
 		want, err := read(again.Bytes())
-		if diff := cmp.Diff(got, want); err != nil || diff != "" {
+		if diff := cmp.Diff(got, want, cmpopts.EquateEmpty()); err != nil || diff != "" {
 			t.Errorf("%v, first - again +:\n%s", err, diff)
 		}
 	})
@@ -95,9 +107,10 @@ func FuzzDatabaseSaysTheSameWhenWrittenAgain(f *testing.F) {
 			return // not a file of an archive without extensions
 		}
 		got, err := readPacman(archive(t, tar.FormatUSTAR, member{name, content}))
-		if err != nil {
+		if err != nil || len(got) == 0 || got[0].Irregular != "" {
 			return
 		}
+		got[0].HasSignature, got[0].HasFileList = false, false
 		e := got[0]
 		again := fmt.Sprintf("%%NAME%%\n%s\n\n%%BASE%%\n%s\n\n%%VERSION%%\n%s\n\n%%ARCH%%\n%s\n\n%%FILENAME%%\n%s\n\n%%CSIZE%%\n%d\n\n%%SHA256SUM%%\n%s\n\n",
 			e.Name, e.Source, e.Version, e.Architecture, e.File, e.Size, e.SHA256)
@@ -108,13 +121,34 @@ func FuzzDatabaseSaysTheSameWhenWrittenAgain(f *testing.F) {
 	})
 }
 
-// No archive makes the reader panic, or go on behind what it does not know.
-func FuzzArchivesNeverPanic(f *testing.F) {
-	f.Add(archive(f, tar.FormatUSTAR, desc("foo"), desc("bar")))
+// Whatever archive is accepted, another reader finds the same packages in it.
+func FuzzArchivesHaveTheMembersThatGoFinds(f *testing.F) {
+	for _, format := range []tar.Format{tar.FormatPAX, tar.FormatGNU} {
+		f.Add(archive(f, format, desc("foo"), desc(longName), member{longName + "-1.0-1/files", "%FILES%\nusr/\n"}))
+	}
 	f.Fuzz(func(t *testing.T, data []byte) {
 		entries, err := readPacman(data)
-		if err == nil && len(entries) > 0 && !bytes.Contains(data, []byte("ustar\x0000")) && data[0] >= '0' && data[0] <= 'z' {
-			t.Errorf("entries from something else than an archive: %v", entries)
+		if err != nil || len(entries) == 0 {
+			return
+		}
+		var got, want []string
+		for _, e := range entries {
+			got = append(got, e.Name+"-"+e.Version+"/desc")
+		}
+		for r := tar.NewReader(bytes.NewReader(data)); ; {
+			h, err := r.Next()
+			if errors.Is(err, io.EOF) {
+				break
+			}
+			if err != nil {
+				return // it is stricter about times and owners
+			}
+			if h.Typeflag == tar.TypeReg && strings.HasSuffix(h.Name, "/desc") {
+				want = append(want, h.Name)
+			}
+		}
+		if !slices.Equal(got, want) {
+			t.Errorf("got %q, want %q", got, want)
 		}
 	})
 }

@@ -4,16 +4,18 @@ import (
 	"bytes"
 	"crypto/sha256"
 	"crypto/sha512"
+	"errors"
 	"fmt"
 	"io"
 	"maps"
+	"os"
 	"os/exec"
+	"path/filepath"
 	"slices"
 	"strings"
+	"testing"
 
 	"github.com/klauspost/compress/gzip"
-	"github.com/klauspost/compress/zstd"
-	"github.com/ulikunitz/xz"
 
 	"github.com/reprosign/reprosign/attest/repoindex"
 )
@@ -80,37 +82,54 @@ type failer interface {
 	Fatalf(format string, args ...any)
 }
 
+// packers are the programs that compress, by the ending of the file, after their Debian package.
+var packers = map[string][]string{
+	".bz2": {"bzip2", "bzip2"}, ".lz4": {"lz4", "lz4", "-q"}, ".lzma": {"xz-utils", "xz", "--format=lzma", "-0"}, ".xz": {"xz-utils", "xz", "-0"},
+	".zst": {"zstd", "zstd", "-q"}, ".lz": {"lzip", "lzip", "-0"}, ".lzo": {"lzop", "lzop", "-q"}, ".Z": {"ncompress", "compress", "-f"},
+}
+
 // pack returns data in the form with the ending.
-func pack(tb failer, ending string, data []byte) []byte {
+func pack(tb failer, ending string, data []byte, options ...string) []byte {
 	tb.Helper()
 	var out bytes.Buffer
-	var w io.WriteCloser
-	var err error
 	switch ending {
 	case "":
 		return data
 	case ".gz":
-		w = gzip.NewWriter(&out)
-	case ".zst":
-		w, err = zstd.NewWriter(&out)
-	case ".xz":
-		w, err = xz.NewWriter(&out)
-	case ".bz2": // Go has no writer; dpkg-dev needs the program
-		cmd := exec.Command("bzip2", "-c")
+		w := gzip.NewWriter(&out)
+		_, err := w.Write(data)
+		if err := errors.Join(err, w.Close()); err != nil {
+			tb.Fatal(err)
+		}
+	default:
+		packer := packers[ending]
+		cmd := exec.Command(packer[1], slices.Concat(packer[2:], options, []string{"-c"})...)
 		cmd.Stdin, cmd.Stdout = bytes.NewReader(data), &out
 		if err := cmd.Run(); err != nil {
-			tb.Fatalf("bzip2: %v; install the Debian package bzip2", err)
+			tb.Fatalf("%s: %v; it is in the Debian package %s", packer[1], err, packer[0])
 		}
-		return out.Bytes()
-	}
-	if err == nil {
-		_, err = w.Write(data)
-	}
-	if err == nil {
-		err = w.Close()
-	}
-	if err != nil {
-		tb.Fatal(err)
 	}
 	return out.Bytes()
+}
+
+// edited returns text with its first old replaced.
+func edited(tb failer, text, old, by string) string {
+	tb.Helper()
+	if !strings.Contains(text, old) {
+		tb.Fatalf("no %q to change", old)
+	}
+	return strings.Replace(text, old, by, 1)
+}
+
+// readList returns the entries of an uncompressed list.
+func readList(text string) ([]repoindex.Entry, error) {
+	files := repository{main: []byte(text)}
+	return files.read(files.release(), nil)
+}
+
+func write(tb testing.TB, file string, data []byte) {
+	tb.Helper()
+	if err := errors.Join(os.MkdirAll(filepath.Dir(file), 0o755), os.WriteFile(file, data, 0o644)); err != nil {
+		tb.Fatal(err)
+	}
 }

@@ -57,7 +57,7 @@ func listsOf(files []File, lines []int) ([]List, error) {
 			return nil, fmt.Errorf("line %d: %s is named without the uncompressed list, so apt would not read it", lines[i], f.Name)
 		}
 		if f.Size > MaxList {
-			return nil, fmt.Errorf("line %d: list %s has more than %d bytes", lines[i], f.Name, MaxList)
+			return nil, fmt.Errorf("line %d: list has more than %d bytes", lines[i], MaxList)
 		}
 		if f.Name != name {
 			continue

@@ -16,7 +16,7 @@ import (
 	"github.com/reprosign/reprosign/attest/repoindex"
 )
 
-var endings = []string{"", ".gz", ".zst", ".bz2", ".xz"}
+var endings = []string{"", ".gz", ".zst", ".bz2", ".xz", ".lz4", ".lzma"}
 
 func TestEveryFormGivesTheList(t *testing.T) {
 	plain := []byte(entry("foo", 1) + entry("bar", 2))
@@ -34,6 +34,16 @@ func TestEveryFormGivesTheList(t *testing.T) {
 	}
 	if entries, err := all.read(all.release(), nil); err != nil || len(entries) != 2 {
 		t.Errorf("all forms: got %v, %v", entries, err)
+	}
+}
+
+func TestAnEmptyListMayHaveEmptyFilesAsItsForms(t *testing.T) {
+	files := repository{main: nil}
+	for _, ending := range endings[1:] {
+		files[main+ending] = nil
+	}
+	if entries, err := files.read(files.release(), nil); err != nil || len(entries) > 0 {
+		t.Errorf("got %v, %v", entries, err)
 	}
 }
 
@@ -151,10 +161,12 @@ func TestFormsThatNeedTooMuchMemoryAreRefused(t *testing.T) {
 	binary.LittleEndian.PutUint32(xz[block+length:], crc32.ChecksumIEEE(xz[block:block+length]))
 
 	// Magic, a descriptor without size of the content, then the size of the window.
-	zst := []byte{0x28, 0xb5, 0x2f, 0xfd, 0, 17 << 3}
+	zst := []byte{0x28, 0xb5, 0x2f, 0xfd, 0, 18 << 3}
 	zst = append(zst, byte(len(plain)<<3|1), byte(len(plain)>>5), 0) // one last block, as it is
 	zst = append(zst, plain...)
-	for ending, form := range map[string][]byte{".xz": xz, ".zst": zst} {
+	lzma := pack(t, ".lzma", plain)
+	binary.LittleEndian.PutUint32(lzma[1:], 128<<20)
+	for ending, form := range map[string][]byte{".xz": xz, ".zst": zst, ".lzma": lzma} {
 		files := repository{main: plain, main + ending: form}
 		if _, err := files.read(files.release(), nil); err == nil || !strings.Contains(err.Error(), main+ending) {
 			t.Errorf("%s: got %v, want an error", ending, err)

@@ -1,7 +1,6 @@
 package repoindex_test
 
 import (
-	"errors"
 	"strings"
 	"testing"
 
@@ -36,64 +35,77 @@ func TestEntriesSayWhatIdentifiesAPackage(t *testing.T) {
 	}
 }
 
-func TestEntriesThatClientsReadDifferentlyAreRefused(t *testing.T) {
-	good := entry("foo", 1)
-	edit := func(old, by string) string {
-		if !strings.Contains(good, old) {
-			t.Fatalf("no %q to change", old)
-		}
-		return strings.Replace(good, old, by, 1)
+func TestHarmlessSpellingsOfAListSayTheSame(t *testing.T) {
+	good := entry("foo", 1) + entry("bar", 2)
+	want, err := readList(good)
+	if err != nil {
+		t.Fatal(err)
 	}
-	for name, test := range map[string]struct{ text, want string }{
-		"name twice":              {edit("Version", "Package: evil\nVersion"), "Package given twice"},
-		"name in two cases":       {edit("Version", "PACKAGE: evil\nVersion"), "PACKAGE given twice"},
-		"dependencies twice":      {edit("Version", "Depends: a\nDepends: b\nVersion"), "Depends given twice"},
-		"source in other case":    {edit("Version", "source: evil\nVersion"), "written source, which only some clients read as Source"},
-		"SHA512 in other case":    {edit("Version", "sha512: 00\nVersion"), "written sha512, which only some clients read as SHA512"},
-		"upper-case name":         {edit("foo", "Foo"), "not allowed there"},
-		"name with architecture":  {edit("foo", "foo:i386"), "not allowed there"},
-		"two names":               {edit("foo", "foo evil"), "not allowed there"},
-		"name continued":          {edit("foo", "foo\n evil"), "one line of text"},
-		"name on the next line":   {edit(" foo", "\n foo"), "one line of text"},
-		"two blanks":              {edit(" foo", "  foo"), "one line of text"},
-		"no blank":                {edit(" foo", "foo"), "one line of text"},
-		"blank behind":            {edit("foo", "foo "), "one line of text"},
-		"line of blanks":          {edit("Version", "X: 1\n \nVersion"), "line of blanks"},
-		"comment":                 {edit("Version", "#x\nVersion"), "not a field"},
-		"line without colon":      {edit("Version", "Junk\nVersion"), "not a field"},
-		"carriage return":         {edit("Version", "X: 1\r\nVersion"), "carriage return"},
-		"two empty lines":         {good + "\n" + good, "not a field"},
-		"cut in a line":           {strings.TrimSuffix(good, "\n\n"), "without line feed"},
-		"no name":                 {edit("Package", "X"), "missing or zero"},
-		"no version":              {edit("Version", "X"), "missing or zero"},
-		"no architecture":         {edit("Architecture", "X"), "missing or zero"},
-		"no file name":            {edit("Filename", "X"), "missing or zero"},
-		"no size":                 {edit("Size", "X"), "missing or zero"},
-		"no SHA256":               {edit("SHA256", "SHA1"), "missing or zero"},
-		"size of zero":            {edit("Size: 5", "Size: 0"), "missing or zero"},
-		"size with a zero before": {edit("Size: 5", "Size: 05"), "not a size"},
-		"upper-case digest":       {edit("SHA256: 0", "SHA256: A"), "hexadecimal"},
-		"short SHA512":            {edit("Version", "SHA512: 00\nVersion"), "hexadecimal"},
-		"source not closed":       {edit("Version", "Source: a (1\nVersion"), "name (version)"},
-		"source without version":  {edit("Version", "Source: a ()\nVersion"), "empty"},
-		"other place":             {edit("pool/", "../pool/"), "not allowed there"},
-		"other place below":       {edit("pool/", "pool/../../"), "plain path"},
-		"other place behind dot":  {edit("pool/", "./../"), "not allowed there"},
-		"scheme":                  {edit("pool/", "http://pool/"), "plain path"},
-		"query":                   {edit(".deb", ".deb?x"), "not allowed there"},
-		"same file, other digest": {good + strings.Replace(entry("foo", 2), "Version: 1", "Version: 2", 1), "two different SHA256 values"},
-		"15 MB in one field":      {edit("Version", "X: "+strings.Repeat("x", 15<<20)+"\nVersion"), "more than"},
+	for name, text := range map[string]string{
+		"blanks around values":     strings.NewReplacer(": ", " \t:\t ", "1\n", "1 \t\n").Replace(good),
+		"no blanks":                strings.ReplaceAll(good, ": ", ":"),
+		"line ends of Windows":     strings.ReplaceAll(good, "\n", "\r\n"),
+		"empty values":             edited(t, good, "Size", "Source: \nSHA512:\nDescription: \nSize"),
+		"other case":               strings.NewReplacer("Package", "package", "SHA256", "Sha256").Replace(good),
+		"empty lines":              "\n" + strings.ReplaceAll(good, "\n\n", "\n\n\n\n"),
+		"blanks beside empty ones": edited(t, good, "\n\n", "\n \n\n\t\n"),
+		"no last line feed":        strings.TrimSuffix(good, "\n\n"),
+		"zero before the size":     edited(t, good, "Size: 5", "Size: 05"),
+		"blanks in the source":     edited(t, good, "Size", "Source: foo  (1)\nSize"),
 	} {
-		t.Run(name, func(t *testing.T) {
-			files := repository{main: []byte(test.text)}
-			_, err := files.read(files.release(), nil)
-			if !errors.Is(err, repoindex.ErrMalformed) || !strings.Contains(err.Error(), test.want) || !strings.Contains(err.Error(), main) {
-				t.Errorf("got %v, want ErrMalformed with the list and %q", err, test.want)
-			}
-		})
+		got, err := readList(text)
+		if diff := cmp.Diff(got, want); err != nil || diff != "" {
+			t.Errorf("%s: %v, got - want +:\n%s", name, err, diff)
+		}
 	}
-	files := repository{main: []byte(good)}
-	if _, err := files.read(files.release(), nil); err != nil {
-		t.Errorf("unchanged: %v", err)
+}
+
+func TestEntriesThatNoDecisionCanCoverAreIrregular(t *testing.T) {
+	for _, test := range []struct{ old, by, why string }{
+		{"foo", "Foo", `name "Foo" has the character 'F'`},
+		{"foo", "foo_bar", `name "foo_bar" has the character '_'`},
+		{"foo", "-foo", `name "-foo" begins with '-'`},
+		{"foo", "foo evil", "name"},
+		{"foo", "föö", "name"},
+		{"Version: 1", "Version: 1_2", "version"},
+		{"Version: 1", "Version:", "version is missing"},
+		{"amd64", "AMD64", "architecture"},
+		{"Architecture", "X", "architecture is missing"},
+		{"_1.deb", "_1%3a1.deb", `file name "pool/foo_1%3a1.deb" has the character '%'`},
+		{"pool/", "../", "file name"},
+		{"pool/", "pool/../../", "file name"},
+		{"pool/", "./../", "file name"},
+		{"pool/", "http://pool/", "file name"},
+		{"Filename", "X", "file name is missing"},
+		{"Size", "X", "size is missing"},
+		{"Size: 5", "Size: 5k", "size"},
+		{"Size", "Source: A\nSize", "source"},
+		{"Size", "Source: a (1\nSize", "source"},
+		{"Size", "Source: a ()\nSize", "version of the source"},
+		{"Size", "SHA512: 00\nSize", "SHA512"},
+		{"0ab", "0AB", "SHA256"},
+	} {
+		got, err := readList(edited(t, entry("foo", 0xab), test.old, test.by) + entry("bar", 2))
+		// Withdrawals are found by the digest, and the other entries are not affected.
+		if err != nil || len(got) != 2 || !strings.HasPrefix(got[0].Irregular, test.why) || got[0].SHA256 != [32]byte{31: 0xab} || got[1].Irregular != "" {
+			t.Errorf("%q: got %+v, %v, want a first entry whose %s", test.by, got, err, test.why)
+		}
+	}
+}
+
+func TestSourcesWithOddNamesAreIrregular(t *testing.T) {
+	const good = "Package: foo\nVersion: 1\nDirectory: pool/foo\n"
+	for text, want := range map[string]string{
+		good: "", edited(t, good, "pool/foo", "."): "", edited(t, good, "pool/foo", "./pool/"): "",
+		edited(t, good, "foo", "-foo"): "name", edited(t, good, "1", "1\n 2"): "version", edited(t, good, "pool", "a/../.."): "directory",
+	} {
+		got := "unread"
+		err := repoindex.ReadParagraphs(strings.NewReader(text), func(p *repoindex.Paragraph) error {
+			got, _, _ = strings.Cut(p.IrregularSource(), " ")
+			return nil
+		})
+		if err != nil || got != want {
+			t.Errorf("%q: got %q, %v, want %q", text, got, err, want)
+		}
 	}
 }

@@ -3,10 +3,10 @@ package repoindex_test
 import (
 	"archive/tar"
 	"bytes"
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -56,175 +56,144 @@ func readPacman(database []byte) ([]repoindex.Entry, error) {
 	return entries, err
 }
 
-// buildDatabase has repo-add make a database of two packages.
-func buildDatabase(t *testing.T, dir, ending string) []byte {
-	t.Helper()
-	add := []string{"core.db.tar" + ending}
-	for name, info := range map[string]string{
-		"hello":  "pkgname = hello\npkgbase = hello\npkgver = 1.0-1\npkgdesc = 100%\nsize = 1\narch = any\n",
-		"libfoo": "pkgname = libfoo\npkgbase = foo\npkgver = 2:3.r4-5\npkgdesc = %x\nsize = 1\narch = x86_64\ndepend = a\ndepend = b>1\n",
-	} {
-		data := pack(t, ".zst", archive(t, tar.FormatUSTAR, member{".PKGINFO", info}))
-		if err := os.WriteFile(filepath.Join(dir, name+".pkg.tar.zst"), data, 0o644); err != nil {
-			t.Fatal(err)
-		}
-		add = append(add, name+".pkg.tar.zst")
-	}
-	run(t, "makepkg", dir, "repo-add", add...)
-	data, err := os.ReadFile(filepath.Join(dir, add[0]))
-	if err != nil {
-		t.Fatal(err)
-	}
-	return data
-}
+// databaseEndings are those that repo-add offers, without .lrz.
+var databaseEndings = []string{"", ".gz", ".bz2", ".xz", ".zst", ".lz4", ".lz", ".lzo", ".Z"}
+
+// longName does not fit into a ustar header.
+var longName = "lib" + strings.Repeat("x", 160)
 
 func TestDatabasesOfRepoAddAreRead(t *testing.T) {
 	t.Parallel()
-	for _, ending := range []string{"", ".gz", ".xz", ".zst"} {
-		dir := t.TempDir()
-		got, err := readPacman(buildDatabase(t, dir, ending))
+	dir := t.TempDir()
+	want := []repoindex.Entry{
+		{Name: "hello", Version: "1.0-1", Architecture: "any", Source: "hello", SourceVersion: "1.0-1", File: "hello.pkg.tar.gz"},
+		{Name: longName, Version: "2:3.r4-5", Architecture: "x86_64", Source: "foo", SourceVersion: "2:3.r4-5", File: "libfoo.pkg.tar.gz"},
+	}
+	for i, e := range want {
+		info := fmt.Sprintf("pkgname = %s\npkgbase = %s\npkgver = %s\npkgdesc = %%100%%\nsize = 1\narch = %s\ndepend = a\ndepend = b>1\n", e.Name, e.Source, e.Version, e.Architecture)
+		data := pack(t, ".gz", archive(t, tar.FormatPAX, member{".PKGINFO", info}, member{"%x%", ""}, member{"usr/", ""}, member{"usr/ä\n\nb", ""}))
+		write(t, filepath.Join(dir, e.File), data)
+		want[i].Size, want[i].SHA256 = int64(len(data)), attest.SHA256(data)
+	}
+	run(t, "makepkg", dir, "repo-add", "core.db.tar", want[0].File, want[1].File)
+	for _, kind := range []string{"db", "files"} {
+		plain, err := os.ReadFile(filepath.Join(dir, "core."+kind+".tar"))
 		if err != nil {
-			t.Errorf("%q: %v", ending, err)
-			continue
-		}
-		want := []repoindex.Entry{
-			{Name: "hello", Version: "1.0-1", Architecture: "any", Source: "hello", SourceVersion: "1.0-1", File: "hello.pkg.tar.zst"},
-			{Name: "libfoo", Version: "2:3.r4-5", Architecture: "x86_64", Source: "foo", SourceVersion: "2:3.r4-5", File: "libfoo.pkg.tar.zst"},
+			t.Fatal(err)
 		}
 		for i := range want {
-			data, err := os.ReadFile(filepath.Join(dir, want[i].File))
-			if err != nil {
-				t.Fatal(err)
-			}
-			want[i].Size, want[i].SHA256 = int64(len(data)), attest.SHA256(data)
+			want[i].HasFileList = kind == "files"
 		}
-		if diff := cmp.Diff(got, want); diff != "" {
-			t.Errorf("%q: got - want +:\n%s", ending, diff)
+		for _, ending := range databaseEndings { // repo-add pipes the archive through the same programs
+			got, err := readPacman(pack(t, ending, plain))
+			if diff := cmp.Diff(got, want); err != nil || diff != "" {
+				t.Errorf("%s%s: %v, got - want +:\n%s", kind, ending, err, diff)
+			}
 		}
 	}
 }
 
-func TestDescriptionsThatPacmanReadsDifferentlyAreRefused(t *testing.T) {
+// tar fills up records of 20 blocks, so that 2 to 21 blocks of zeros end an archive.
+func TestDatabasesOfEveryLengthAreRead(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	tails := make(map[int]bool)
+	for blocks := range 20 {
+		m := desc("foo")
+		write(t, filepath.Join(dir, m.name), []byte(m.content+strings.Repeat("\n", 512*blocks)))
+		database := []byte(run(t, "libarchive-tools", dir, "bsdtar", "-cf", "-", "foo-1.0-1"))
+		tails[(len(database)-len(bytes.TrimRight(database, "\x00")))/512] = true
+		if entries, err := readPacman(database); err != nil || len(entries) != 1 {
+			t.Errorf("%d blocks more: got %v, %v", blocks, entries, err)
+		}
+	}
+	if len(tails) != 20 || !tails[21] {
+		t.Errorf("archives ended in %v blocks, want 2 to 21", tails)
+	}
+}
+
+func TestArchivesOfOtherProgramsAreRead(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	names := []string{"föö", longName[:100], longName}
+	var directories []string
+	for _, name := range names {
+		m := desc(name)
+		write(t, filepath.Join(dir, m.name), []byte(m.content))
+		directories = append(directories, filepath.Dir(m.name))
+	}
+	// repod uses Python's tarfile.
+	const python = "import sys, tarfile\nwith tarfile.open(fileobj=sys.stdout.buffer, mode='w|gz') as t:\n for d in sys.argv[1:]: t.add(d)"
+	for _, command := range [][]string{
+		{"tar", "tar", "--format=gnu", "--owner=:3000000", "-cf", "-"},
+		{"tar", "tar", "--format=oldgnu", "-b", "1", "-cf", "-"},
+		{"tar", "tar", "--format=pax", "--pax-option=comment=global", "-b", "2048", "-cf", "-"},
+		{"libarchive-tools", "bsdtar", "--uid", "3000000", "-czf", "-"}, // with zeros after the gzip stream
+		{"libarchive-tools", "bsdtar", "--format=pax", "-cf", "-"},
+		{"libarchive-tools", "bsdtar", "--format=gnutar", "-cf", "-"},
+		{"python3", "python3", "-c", python},
+	} {
+		entries, err := readPacman([]byte(run(t, command[0], dir, command[1], slices.Concat(command[2:], directories)...)))
+		var got []string
+		for _, e := range entries {
+			got = append(got, e.Name)
+		}
+		if err != nil || !slices.Equal(got, names) {
+			t.Errorf("%q: got %q, %v", command, got, err)
+		}
+	}
+}
+
+func TestHarmlessSpellingsOfADatabaseSayTheSame(t *testing.T) {
 	good := desc("foo")
-	edit := func(old, by string) []member {
-		if !strings.Contains(good.content, old) {
-			t.Fatalf("no %q to change", old)
-		}
-		return []member{{good.name, strings.Replace(good.content, old, by, 1)}}
+	plain := archive(t, tar.FormatUSTAR, good)
+	want, err := readPacman(plain)
+	if err != nil || len(want) != 1 {
+		t.Fatal(want, err)
 	}
-	in := func(name string) []member { return []member{{name, good.content}} }
-	for name, test := range map[string]struct {
-		members []member
-		want    string
-	}{
-		"directory of another package": {in("evil-1.0-1/desc"), "does not match package"},
-		"directory of another version": {in("foo-1.0-2/desc"), "does not match package"},
-		"version that is in the name":  {edit("%VERSION%\n1.0-1", "%VERSION%\na-1.0-1"), "not allowed there"},
-		"same name twice":              {[]member{good, {"foo-2.0-1/desc", strings.ReplaceAll(good.content, "1.0-1", "2.0-1")}}, "two entries"},
-		"same directory twice":         {[]member{good, good}, "two entries"},
-		"same file, other digest":      {[]member{good, {"bar-1.0-1/desc", strings.NewReplacer("%NAME%\nfoo", "%NAME%\nbar", "01\n", "02\n").Replace(good.content)}}, "two different SHA256 values"},
-		"second file":                  {[]member{good, {"foo-1.0-1/depends", good.content}}, "no other"},
-		"file lists":                   {[]member{{"foo-1.0-1/files", "%FILES%\nusr/\n"}}, "no other"},
-		"file in a deeper directory":   {in("foo-1.0-1/x/desc"), "no other"},
-		"file without directory":       {in("foo-1.0-1"), "no other"},
-		"parent directory":             {in("foo-1.0-1/../desc"), "plain path"},
-		"field twice":                  {edit("%DESC%\na\n", "%NAME%\nfoo\n"), "NAME given twice"},
-		"field in a value":             {edit("b\nc\n", "b\n%SHA256SUM%\n"), "looks like another field"},
-		"field in a value of one line": {edit("%DESC%\na\n", "%DESC%\n%NAME%\n"), "looks like another field"},
-		"two names":                    {edit("%NAME%\nfoo\n", "%NAME%\nfoo\nbar\n"), "not allowed there"},
-		"two empty lines":              {edit("%DESC%", "\n%DESC%"), "not a field"},
-		"no empty line at the end":     {edit("c\n\n", "c\n"), "not a field"},
-		"text before the first field":  {edit("%FILENAME%", "x\n%FILENAME%"), "not a field"},
-		"field without value":          {edit("%DESC%\na\n", "%DESC%\n"), "not a field"},
-		"NUL":                          {edit("%DESC%\na", "%DESC%\na\x00"), "not a field"},
-		"file in another directory":    {edit("%FILENAME%\n", "%FILENAME%\nx/"), "another directory"},
-		"hidden file":                  {edit("%FILENAME%\n", "%FILENAME%\n."), "not allowed there"},
-		"no digest":                    {edit("%SHA256SUM%", "%MD5SUM%"), "missing or zero"},
-		"no size":                      {edit("%CSIZE%", "%ISIZE%"), "missing or zero"},
-		"name with a blank":            {edit("%NAME%\nfoo", "%NAME%\nfoo "), "not allowed there"},
-		"large":                        {edit("%DESC%\na", "%DESC%\n"+strings.Repeat("a", 1<<20)), "more than"},
+	edit := func(old, by string) []byte {
+		return archive(t, tar.FormatUSTAR, member{good.name, edited(t, good.content, old, by)})
+	}
+	for name, database := range map[string][]byte{
+		"empty value":             edit("%DESC%\na\n", "%DESC%\n\n"),
+		"empty list":              edit("b\nc\n", ""),
+		"empty source":            edit("%DESC%", "%BASE%\n\n%DESC%"),
+		"more empty lines":        edit("%DESC%", "\n\n%DESC%"),
+		"no empty line":           edit("a\n\n", "a\n"),
+		"no empty line at last":   edit("c\n\n", "c\n"),
+		"unknown field":           edit("%DESC%", "%NEW%\n%x%\ny\n\n%DESC%"),
+		"name from the directory": edit("%NAME%\nfoo\n\n%VERSION%\n1.0-1\n\n", ""),
+		"further members":         archive(t, tar.FormatUSTAR, member{"./", ""}, member{"foo-1.0-1/depends", "%PROVIDES%\nx\n"}, good, member{"foo-1.0-1/changelog", "%NAME%\nx"}),
+		"no zero block":           plain[:len(plain)-1024],
+		"one zero block":          plain[:len(plain)-512],
+		"two gzip members":        slices.Concat(pack(t, ".gz", plain[:600]), pack(t, ".gz", plain[600:])),
 	} {
-		t.Run(name, func(t *testing.T) {
-			if _, err := readPacman(archive(t, tar.FormatUSTAR, test.members...)); !errors.Is(err, repoindex.ErrMalformed) || !strings.Contains(err.Error(), test.want) {
-				t.Errorf("got %v, want ErrMalformed with %q", err, test.want)
-			}
-		})
+		got, err := readPacman(database)
+		if diff := cmp.Diff(got, want); err != nil || diff != "" {
+			t.Errorf("%s: %v, got - want +:\n%s", name, err, diff)
+		}
 	}
-	if entries, err := readPacman(archive(t, tar.FormatUSTAR, member{"foo-1.0-1/", ""}, good, desc("bar"))); err != nil || len(entries) != 2 {
-		t.Errorf("unchanged: %v, %v", entries, err)
+	for _, empty := range [][]byte{nil, archive(t, tar.FormatUSTAR), pack(t, ".gz", nil)} {
+		if entries, err := readPacman(empty); err != nil || len(entries) > 0 {
+			t.Errorf("%q: got %v, %v", empty, entries, err)
+		}
 	}
 }
 
-func TestArchivesThatReadersUnpackDifferentlyAreRefused(t *testing.T) {
-	good := archive(t, tar.FormatUSTAR, desc("foo"))
-	change := func(at int, to string) []byte {
-		data := bytes.Clone(good)
-		copy(data[at:], to)
-		sum := 8 * int(' ')
-		for i, c := range data[:512] {
-			if i < 148 || i >= 156 {
-				sum += int(c)
-			}
-		}
-		copy(data[148:], fmt.Sprintf("%06o\x00 ", sum))
-		return data
-	}
-	if _, err := readPacman(change(0, "foo")); err != nil {
-		t.Fatalf("unchanged: %v", err)
-	}
-	wrongSum := bytes.Clone(good)
-	wrongSum[150] ^= 1
-	for name, data := range map[string][]byte{
-		"empty":                 nil,
-		"GNU":                   archive(t, tar.FormatGNU, desc("foo")),
-		"PAX":                   archive(t, tar.FormatPAX, desc("foo")),
-		"long name":             archive(t, tar.FormatUSTAR, desc(strings.Repeat("a", 60)+"/"+strings.Repeat("b", 60))),
-		"before POSIX":          change(257, "\x00\x00\x00\x00\x00\x00\x00\x00"),
-		"wrong checksum":        wrongSum,
-		"symbolic link":         change(156, "2"),
-		"directory with data":   change(156, "5"),
-		"link target":           change(157, "x"),
-		"binary size":           change(124, "\x80"),
-		"size with a sign":      change(124, "-"),
-		"prefix":                change(345, "x"),
-		"name with a line feed": change(1, "\n"),
-		"NUL in the name":       change(1, "\x00"),
-		"no end":                good[:len(good)-1024],
-		"half an end":           good[:len(good)-512],
-		"archive behind it":     append(bytes.Clone(good), good...),
-		"cut in the content":    good[:700],
-		"cut in a header":       good[:300],
+func TestPacmanEntriesThatNoDecisionCanCoverAreIrregular(t *testing.T) {
+	good := desc("foo")
+	edit := func(old, by string) member { return member{good.name, edited(t, good.content, old, by)} }
+	for why, m := range map[string]member{
+		"name":         desc("_foo"),
+		"version":      {"foo-1%0-1/desc", edited(t, good.content, "\n1.0-1", "\n1%0-1")},
+		"architecture": edit("\nany", "\nany "),
+		"file name":    edit("foo-1.0", "foo-1%3a1.0"),
+		"source":       edit("%DESC%", "%BASE%\n../x\n\n%DESC%"),
+		"size":         edit("%CSIZE%", "%ISIZE%"),
 	} {
-		if entries, err := readPacman(data); !errors.Is(err, repoindex.ErrMalformed) {
-			t.Errorf("%s: got %v, %v, want ErrMalformed", name, entries, err)
+		got, err := readPacman(archive(t, tar.FormatUSTAR, m))
+		if err != nil || len(got) != 1 || !strings.HasPrefix(got[0].Irregular, why) || got[0].SHA256 != [32]byte{31: 1} {
+			t.Errorf("%s: got %+v, %v", why, got, err)
 		}
-	}
-	for _, ending := range []string{".gz", ".xz", ".zst"} {
-		packed := pack(t, ending, good)
-		for name, data := range map[string][]byte{
-			"cut short": packed[:len(packed)-1], "text behind it": append(bytes.Clone(packed), "text"...),
-			"packed twice": pack(t, ending, packed), "two archives": append(bytes.Clone(packed), packed...),
-		} {
-			if entries, err := readPacman(data); err == nil {
-				t.Errorf("%s: %s was accepted: %v", ending, name, entries)
-			}
-		}
-	}
-}
-
-// endless gives the same bytes again and again.
-type endless []byte
-
-func (e endless) Read(p []byte) (int, error) { return copy(p, e), nil }
-
-func TestArchivesWhoseEndGoesOnAreRefused(t *testing.T) {
-	neverEnds(t, make(endless, 512), "after its end")
-}
-
-func neverEnds(t *testing.T, database endless, want string) {
-	t.Helper()
-	err := repoindex.ReadPacman(database, nil)
-	if !errors.Is(err, repoindex.ErrMalformed) || !strings.Contains(err.Error(), want) {
-		t.Errorf("got %v, want ErrMalformed with %q", err, want)
 	}
 }

@@ -1,86 +1,58 @@
 package repoindex_test
 
 import (
-	"archive/tar"
 	"fmt"
-	"math/rand/v2"
-	"os"
-	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
-
-	"github.com/reprosign/reprosign/attest/repoindex"
 )
 
-// Whatever change of a database this package lets pass, pacman understands the
-// same.
-func TestPacmanUnderstandsWhatIsAccepted(t *testing.T) {
-	t.Parallel()
-	dir := t.TempDir()
-	for _, sub := range []string{"root", "db/sync", "cache", "gpg", "hooks"} {
-		if err := os.MkdirAll(filepath.Join(dir, sub), 0o755); err != nil {
-			t.Fatal(err)
-		}
-	}
-	conf := fmt.Sprintf("[options]\nRootDir = %[1]s/root\nDBPath = %[1]s/db\nCacheDir = %[1]s/cache\nGPGDir = %[1]s/gpg\nHookDir = %[1]s/hooks\nLogFile = %[1]s/log\nArchitecture = x86_64\nSigLevel = Never\n[core]\nServer = file://%[1]s\n", dir)
-	if err := os.WriteFile(filepath.Join(dir, "pacman.conf"), []byte(conf), 0o644); err != nil {
-		t.Fatal(err)
-	}
-	pacman := func(args ...string) string {
-		cmd := exec.CommandContext(t.Context(), "pacman", append([]string{"--config", filepath.Join(dir, "pacman.conf")}, args...)...)
-		out, _ := cmd.Output() // what it refuses, it does not list
-		return string(out)
-	}
-	pieces := []string{"\n", " ", "\t", "\r", "\x00", "%", "x", "\n\n", "-", "/", "%NAME%\nevil\n\n", "%FILENAME%\nevil\n\n", "%CSIZE%\n9\n\n", "%X%\n"}
-	random := rand.New(rand.NewPCG(3, 4))
-	accepted := 0
-	for range pacmanMutations {
-		members := []member{desc("foo"), desc("bar-x")}
-		m := &members[random.IntN(2)]
-		for range 1 + random.IntN(2) {
-			text := &m.content
-			if random.IntN(8) == 0 {
-				text = &m.name
-			}
-			at := random.IntN(len(*text))
-			if random.IntN(2) == 0 {
-				at = strings.LastIndexByte((*text)[:at], '\n') + 1
-			}
-			*text = (*text)[:at] + pieces[random.IntN(len(pieces))] + (*text)[min(at+random.IntN(3), len(*text)):]
-		}
-		if strings.Contains(m.name, "\x00") || strings.HasSuffix(m.name, "/") {
-			continue // such a file cannot be written
-		}
-		database := archive(t, tar.FormatUSTAR, members...)
-		entries, err := readPacman(database)
-		foreign := func(e repoindex.Entry) bool { return e.Architecture != "any" }
-		if err != nil || slices.ContainsFunc(entries, foreign) { // pacman installs no foreign ones
-			continue
-		}
-		var want, names []string
-		for _, e := range entries {
-			names = append(names, e.Name)
-			want = append(want, fmt.Sprintf("%s %s %d file://%s/%s", e.Name, e.Version, e.Size, dir, e.File))
-		}
-		if err := os.WriteFile(filepath.Join(dir, "db/sync/core.db"), database, 0o644); err != nil {
-			t.Fatal(err)
-		}
-		got := strings.Split(strings.TrimSpace(pacman(append([]string{"-Sddp", "--print-format", "%n %v %s %l"}, names...)...)), "\n")
-		listed := strings.Fields(pacman("-Slq"))
-		slices.Sort(got)
-		slices.Sort(want)
-		slices.Sort(names)
-		if !slices.Equal(got, want) || !slices.Equal(listed, names) {
-			t.Errorf("pacman lists %q and reads\n%q\nand this package\n%q\nin\n%q", listed, got, want, members)
-		}
-		accepted++
-	}
-	if accepted == 0 {
-		t.Error("nothing was accepted")
-	}
-	t.Log(accepted)
-}
+var pacmanInfo = regexp.MustCompile(`(?ms)^Name +: ([^\n]*)\nVersion +: ([^\n]*)\n.*?^Architecture +: ([^\n]*)\n.*?^SHA-256 Sum +: ([^\n]*)$`)
 
-const pacmanMutations = 500
+func compareDatabase(t *testing.T, r random) (theirs string, ours error) {
+	t.Helper()
+	database, dir := generateDatabase(t, r), t.TempDir()
+	write(t, filepath.Join(dir, "sync/core.db"), database)
+	write(t, filepath.Join(dir, "sync/core.files"), database)
+	write(t, filepath.Join(dir, "pacman.conf"), fmt.Appendf(nil,
+		"[options]\nRootDir = %[1]s\nDBPath = %[1]s\nCacheDir = %[1]s\nGPGDir = %[1]s\nLogFile = %[1]s/log\nSigLevel = Never\n[core]\nServer = file:///repo\n", dir))
+	pacman := func(args ...string) (string, string) {
+		return client(t, dir, "pacman", append([]string{"--config", "pacman.conf"}, args...)...)
+	}
+	entries, ours := readPacman(database)
+	info, theirs := pacman("-Sii")
+	if ours != nil || theirs != "" {
+		return theirs, ours
+	}
+	var got, want, names, downloads, listed []string
+	for _, m := range pacmanInfo.FindAllStringSubmatch(info, -1) {
+		got = append(got, strings.Join(m[1:], " "))
+	}
+	for _, e := range entries {
+		architecture := e.Architecture
+		if architecture == "" {
+			architecture = "None"
+		}
+		want = append(want, fmt.Sprintf("%s %s %s %s", e.Name, e.Version, architecture, e.SHA256))
+		if e.Irregular == "" {
+			names, downloads = append(names, e.Name), append(downloads, fmt.Sprintf("%s %d file:///repo/%s", e.Name, e.Size, e.File))
+		}
+		if e.HasFileList {
+			listed = append(listed, e.Name)
+		}
+	}
+	same(t, database, got, want)
+	if len(names) > 0 {
+		out, _ := pacman(append([]string{"-Sddp", "--print-format", "%n %s %l"}, names...)...)
+		same(t, database, lines(out), downloads)
+	}
+	files, _ := pacman("-Fl")
+	for _, line := range lines(files) {
+		if name, _, _ := strings.Cut(line, " "); !slices.Contains(listed, name) {
+			t.Errorf("pacman has the file %q, and this package no list for it in %q", line, database)
+		}
+	}
+	return "", nil
+}

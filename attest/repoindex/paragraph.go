@@ -116,7 +116,8 @@ func (s *scanner) next() (*Paragraph, error) {
 	for {
 		begin := len(p.text)
 		line, err := s.read()
-		if err != nil && err != io.EOF { //nolint:errorlint // a wrapped one would be a failure
+		ended := err == io.EOF //nolint:errorlint // a wrapped one would be a failure
+		if err != nil && !ended {
 			return nil, err
 		}
 		switch {
@@ -124,7 +125,7 @@ func (s *scanner) next() (*Paragraph, error) {
 			return p, nil
 		case len(line) == 0 && blank > 0:
 			return nil, s.malformed(blank, "paragraph without fields, which apt refuses")
-		case err != nil:
+		case ended:
 			return nil, nil
 		case len(line) == 0 && s.line > 1:
 		case len(line) == 0 || isBlank(rune(line[0])) && len(bytes.TrimLeftFunc(line, isBlank)) == 0:
@@ -156,14 +157,19 @@ func (s *scanner) read() ([]byte, error) {
 			return nil, s.malformed(s.line, "list has more than %d bytes", MaxList)
 		}
 		p.text = append(p.text, piece...)
-		if err == nil || err == io.EOF && len(p.text) > begin { //nolint:errorlint // readers return it as it is
+		if err == nil || err == io.EOF && len(p.text) > begin {
 			break
 		}
 		if !errors.Is(err, bufio.ErrBufferFull) {
 			return nil, err
 		}
 	}
-	line := bytes.TrimSuffix(bytes.TrimSuffix(p.text[begin:], []byte("\n")), []byte("\r"))
+	line := p.text[begin:]
+	for _, end := range [...]byte{'\n', '\r'} {
+		if n := len(line) - 1; n >= 0 && line[n] == end {
+			line = line[:n]
+		}
+	}
 	if bytes.IndexByte(line, '\r') >= 0 || bytes.IndexByte(line, 0) >= 0 {
 		return nil, s.malformed(s.line, "NUL or carriage return within the line")
 	}
@@ -176,7 +182,10 @@ func (s *scanner) add(line []byte, begin int) error {
 	p := &s.paragraph
 	if len(p.fields) == 0 || line[0] != ' ' && line[0] != '\t' {
 		colon := bytes.IndexByte(line, ':')
-		name := bytes.TrimRight(line[:max(colon, 0)], " \t")
+		name := line[:max(colon, 0)]
+		for len(name) > 0 && isBlank(rune(name[len(name)-1])) {
+			name = name[:len(name)-1]
+		}
 		if !isFieldName(name) {
 			return fmt.Errorf("%q is not a field", clip(line))
 		}

@@ -95,7 +95,7 @@ func (t *tarReader) end() error {
 		if bytes.Count(buffer[:n], []byte{0}) < n {
 			return malformed("archive at byte %d: data after its end", t.offset)
 		}
-		if tail += n; err == io.EOF { //nolint:errorlint // readers return it as it is
+		if tail += n; err == io.EOF {
 			return nil
 		} else if err != nil {
 			return t.incomplete(err)

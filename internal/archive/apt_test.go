@@ -2,6 +2,7 @@ package archive_test
 
 import (
 	"bytes"
+	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -13,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/archive"
 	"github.com/reprosign/reprosign/internal/archive/archivetest"
 )
@@ -103,23 +105,55 @@ func TestAnotherMirrorIsUsedIfOneFails(t *testing.T) {
 	mustOpen(t, a)
 }
 
-// Debian's security archive has no other form.
-func TestListsMayBePackedWithXZ(t *testing.T) {
+// Debian's security archive has no other form than xz.
+func TestListsMayBePackedInEveryWayThatAptReads(t *testing.T) {
+	t.Parallel()
+	for ending, program := range map[string]string{".xz": "xz", ".lzma": "lzma", ".lz4": "lz4", ".bz2": "bzip2", ".zst": "zstd"} {
+		a := stocked(t, "trixie")
+		a.AddSource(t, archivetest.Source{Name: "make", Version: "4.4-1"})
+		a.Ending, a.Pack = ending, func(tb testing.TB, list []byte) []byte {
+			tb.Helper()
+			cmd := exec.CommandContext(t.Context(), program, "-1", "-c")
+			cmd.Stdin = bytes.NewReader(list)
+			packed, err := cmd.Output()
+			if err != nil {
+				tb.Fatalf("packing with %s: %v; run make setup", program, err)
+			}
+			return packed
+		}
+		a.ByHash = false
+		a.Publish(t, time.Now())
+		if err := os.Remove(filepath.Join(a.Dir, "dists/trixie/main/source/Sources")); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := mustOpen(t, a).Published(t.Context(), "make", "", archive.Build{}); err != nil {
+			t.Errorf("%s: %v", ending, err)
+		}
+	}
+}
+
+func TestIrregularEntriesAreLeftOut(t *testing.T) {
 	t.Parallel()
 	a := stocked(t, "trixie")
-	a.AddSource(t, archivetest.Source{Name: "make", Version: "4.4-1"})
-	a.Ending, a.Pack = ".xz", func(tb testing.TB, list []byte) []byte {
-		tb.Helper()
-		cmd := exec.CommandContext(t.Context(), "xz", "--stdout")
-		cmd.Stdin = bytes.NewReader(list)
-		packed, err := cmd.Output()
-		if err != nil {
-			tb.Fatalf("packing with xz (Debian package xz-utils): %v", err)
-		}
-		return packed
-	}
+	a.AddSource(t, archivetest.Source{Name: "make", Version: "4.4-1", Fields: "build-depends : helper \n"})
+	a.Add(t, archivetest.Package{Name: "helper", Version: "1", Fields: "Homepage: \r\n"})
+	a.Add(t, archivetest.Package{Name: "Helper", Version: "2"})
+	a.Add(t, archivetest.Package{Name: "--root=x", Version: "1", Fields: "Essential: yes\n"})
+	a.AddSource(t, archivetest.Source{Name: "-rf", Version: "1"})
 	a.Publish(t, time.Now())
-	if _, err := mustOpen(t, a).Published(t.Context(), "make", "", archive.Build{}); err != nil {
+	apt := mustOpen(t, a)
+	if source, found := apt.Find("-rf", ""); found {
+		t.Errorf("found %v", source)
+	}
+	plans, err := apt.Published(t.Context(), "make", "", archive.Build{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	environment := plans[0].Environment
+	if got := fmt.Sprint(environment.List.Packages); !strings.Contains(got, "helper 1 amd64") || strings.Contains(got, "--root") {
+		t.Errorf("installed are %s", got)
+	}
+	if err := environment.List.Vouch([]policy.Archive{a.Policy}, openFrom(environment.Files)); err != nil {
 		t.Error(err)
 	}
 }

@@ -133,6 +133,32 @@ func TestAPlanHasWhatAPublishedPackageWasBuiltWith(t *testing.T) {
 	}
 }
 
+func TestIrregularEntriesOfADatabaseAreLeftOut(t *testing.T) {
+	t.Parallel()
+	s := newShop(t)
+	var database bytes.Buffer
+	w := tar.NewWriter(&database)
+	for name, base := range map[string]string{"good": "good", "odd": "../../x"} {
+		desc := fmt.Sprintf("%%FILENAME%%\n%s.pkg.tar.zst\n\n%%BASE%%\n%s\n\n%%ARCH%%\nany\n\n%%CSIZE%%\n1\n\n%%SHA256SUM%%\n%064d\n\n", name, base, 1)
+		errHeader := w.WriteHeader(&tar.Header{Name: name + "-1-1/desc", Size: int64(len(desc))})
+		if _, err := io.WriteString(w, desc); errors.Join(errHeader, err, w.Flush()) != nil {
+			t.Fatal(errHeader, err)
+		}
+	}
+	if err := os.WriteFile(filepath.Join(s.Dir, s.Archive.Release+".db"), database.Bytes(), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	archives, err := s.Open(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	for name, want := range map[string]bool{"good": true, "odd": false} {
+		if source, found := archives.Find(name, ""); found != want {
+			t.Errorf("%s: got %v, %t", name, source, found)
+		}
+	}
+}
+
 func TestOldPackagesAreFoundByTheirNames(t *testing.T) {
 	t.Parallel()
 	s := newShop(t)

@@ -23,7 +23,7 @@ func (p *parts) Read(buffer []byte) (int, error) {
 			continue
 		}
 		n, err := p.current.Read(buffer)
-		if err == io.EOF { //nolint:errorlint // readers return it as it is
+		if err == io.EOF {
 			p.current = nil
 		} else {
 			p.err = err
