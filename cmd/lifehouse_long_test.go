@@ -131,11 +131,15 @@ func (l *life) exemptFor(f *packageFile, d time.Duration) time.Time {
 	return now.Add(d).Time()
 }
 
+// withdrawFile withdraws the release of a file, or the file itself.
 func (l *life) withdrawFile(f *packageFile) {
-	if f.release.IsZero() {
-		l.rebuild(f)
+	w := attest.Withdrawal{Role: attest.RoleAdmin, By: l.Admins[0].Name(), Reason: "malware", At: attest.At(time.Now())}
+	if w.Release = pick(l, f.release, attest.Digest{}); w.Release.IsZero() {
+		w.File = attest.SHA256(l.read(f.path))
 	}
-	l.tell(withdrawal(l.t, f.release, attest.RoleAdmin, l.Admins[0]))
+	sealed, err := w.Seal(l.Admins[0])
+	l.must(err)
+	l.tell(bus.WithdrawRequest{Withdrawal: sealed})
 }
 
 func (l *life) tell(q bus.WithdrawRequest) {
