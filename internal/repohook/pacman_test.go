@@ -60,6 +60,7 @@ func (o *operator) serves(name string, entries ...string) {
 
 func TestADatabaseReturnsToEarlierStatesWithNewBytesAndALaterTime(t *testing.T) {
 	operate(t, func(o *operator) {
+		const core = "core.db.tar" // gzip would add a time of its own
 		var last time.Time
 		for range 2 {
 			o.want(o.repo("repo-add", o.path(core), o.pkg("a", "1")), nil)
