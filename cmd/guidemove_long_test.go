@@ -191,7 +191,7 @@ func TestLongARepositoryMovesToTheRuleAllAsThePageSays(t *testing.T) {
 	}
 }
 
-// A second repository, with keys that the running signer did not have at its start.
+// addedLater makes a second repository, with keys that the running signer did not have at its start.
 const addedLater = `key=reprosign/private/admin/example.pem
 reprosign suite add testing --key $key
 reprosign index add extra --suite testing --repository apt --rule all --key $key
@@ -210,13 +210,29 @@ APT_CONFIG=apt.conf apt-get update --error-on=any
 APT_CONFIG=apt.conf apt-get download reprosign-sample/testing
 `
 
-func TestLongASuiteAndItsIndexAreAddedWhileTheSignerRuns(t *testing.T) {
+// pacmanAsPrinted adds an index for pacman, and has a client do what the command prints.
+const pacmanAsPrinted = `reprosign index add core --suite stable --repository pacman --key reprosign/private/admin/example.pem >/srv/said
+mkdir -p /srv/package/usr/share /srv/arch/var/lib/pacman && cd /srv/package && touch usr/share/hello
+printf 'pkgname = hello\npkgbase = hello\npkgver = 1-1\npkgdesc = greets\nbuilddate = 1\nsize = 1\narch = any\n' >.PKGINFO
+bsdtar --zstd -cf ../hello-1-1-any.pkg.tar.zst .PKGINFO usr
+reprosign publish /srv/core ../hello-1-1-any.pkg.tar.zst
+cd /srv/arch && cp ~/reprosign/certificates/stable.core.asc .
+mkdir -m 700 gnupg && echo disable-dirmngr >gnupg/gpg.conf
+trap 'gpgconf --homedir gnupg --kill all' EXIT
+(printf '[options]\nGPGDir = /srv/arch/gnupg\n'; sed -n '/^  \[core\]/,$s/^  //p' /srv/said | sed 's|https://repo.example.org/|file:///srv/core|') >pacman.conf
+pacman-key --config pacman.conf --init
+sed -n 's/^  # as root, once: //p' /srv/said | sed 's/pacman-key/& --config pacman.conf/g' | sh -e
+pacman --config pacman.conf --root . --cachedir "$PWD" --logfile log --noconfirm -Sy hello
+test -f usr/share/hello
+`
+
+func TestLongSuitesAndIndexesAreAddedWhileTheSignerRuns(t *testing.T) {
 	m := newGuide(t, "one").machines["one"]
 	printed := m.run(t, "reprosign init --name log.example.org --user-id 'Example <packages@example.org>' --hsm software --dir reprosign --repository apt")
 	m.start(t, "reprosign run reprosign")
 	m.ready(t)
 	m.env = append(m.env, "REPROSIGN_CONFIG=/home/reprosign/config.toml")
-	printed += m.run(t, addedLater)
+	printed += m.run(t, addedLater) + m.run(t, pacmanAsPrinted)
 	for _, want := range []string{
 		"Clients need the certificate reprosign/certificates/stable.apt.asc, ",
 		"  deb [signed-by=/etc/apt/keyrings/testing.extra.asc] https://repo.example.org/ testing main\n",
