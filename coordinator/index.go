@@ -93,6 +93,10 @@ type IndexStore interface {
 	// IndexEvidence returns the evidence bundle of a signed index.
 	IndexEvidence(ctx context.Context, request attest.Digest) ([]byte, error)
 
+	// UnpublishedPolicy returns the serial of the newest policy if no published checkpoint
+	// covers it yet, else 0.
+	UnpublishedPolicy(ctx context.Context) (uint64, error)
+
 	// ClaimIndexes leases requests for the signer: of each index the one that has
 	// waited longest. The methods below end a lease; ErrFenced if it was lost before.
 	ClaimIndexes(ctx context.Context, limit int, lease time.Duration) ([]IndexJob, error)
@@ -146,6 +150,9 @@ func bringsFiles(version *policy.Version, publisher string) bool {
 
 // submitIndex takes a request to sign a repository index, or has it only checked.
 func (c *Coordinator) submitIndex(ctx context.Context, publisher string, q *bus.IndexSubmission) (*bus.IndexSubmitted, error) {
+	if err := c.refresh(ctx); err != nil { // the publisher may have the newest policy from another replica
+		return nil, err
+	}
 	version := c.trust.Newest()
 	request, err := attest.OpenIndexRequest(q.Request, version.PublisherKey)
 	if err != nil {

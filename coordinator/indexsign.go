@@ -159,6 +159,13 @@ func (r *refusedIndex) Error() string {
 }
 
 func (c *Coordinator) askIndex(ctx context.Context, task bus.IndexTask) (bus.SignReply, error) {
+	// The signer learns policies from the published log, and would judge by the one before.
+	switch serial, err := c.store.UnpublishedPolicy(ctx); {
+	case err != nil:
+		return bus.SignReply{}, err
+	case serial > 0:
+		return bus.SignReply{}, bus.Errorf(bus.KindNotReady, "policy %d is not in the published log yet", serial)
+	}
 	ctx, cancel := context.WithTimeout(ctx, indexPatience)
 	defer cancel()
 	reply, err := c.bus.Sign(ctx, bus.SignRequest{Index: &task})

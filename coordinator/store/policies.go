@@ -72,3 +72,11 @@ func scanEnvelope(row pgx.CollectableRow) (*attest.Envelope, error) {
 	}
 	return attest.ParseEnvelope(encoded)
 }
+
+// UnpublishedPolicy returns the serial of the newest policy if no published checkpoint covers it yet, else 0.
+func (w *Writer) UnpublishedPolicy(ctx context.Context) (serial uint64, err error) {
+	err = w.pool.QueryRow(ctx, `
+		SELECT COALESCE(max(p.serial), 0) FROM (SELECT serial, leaf FROM policies ORDER BY serial DESC LIMIT 1) p
+		 WHERE NOT EXISTS (SELECT FROM log_entries i WHERE i.leaf = p.leaf AND i.index < (SELECT max(size) FROM log_checkpoints))`).Scan(&serial)
+	return serial, wrap("asking whether the newest policy is published", err)
+}
