@@ -103,9 +103,9 @@ linters:
             - {pkg: github.com/ProtonMail/go-crypto, desc: "only attest/openpgp parses OpenPGP"}
 
         xz:
-          files: ["$all", "!${config-path}/attest/packaging/**", "!${config-path}/attest/repoindex/**"]
+          files: ["$all", "!${config-path}/attest/packaging/**", "!${config-path}/attest/repoindex/**", "!${config-path}/internal/lookalike/**"]
           deny:
-            - {pkg: github.com/ulikunitz/xz, desc: "attest/packaging and attest/repoindex bound the memory that it takes"}
+            - {pkg: github.com/ulikunitz/xz, desc: "attest/packaging, attest/repoindex and internal/lookalike bound the memory that it takes"}
 
         bus:
           files: ["$all", "!${config-path}/internal/bus/**"]

@@ -30,7 +30,7 @@ var owners = map[string][]string{
 	"github.com/nats-io/nats.go":             {"internal/bus"},
 	"github.com/pressly/goose/v3":            {"coordinator/store", "migrations"},
 	"github.com/spf13/cobra":                 {"cmd", "internal/program"},
-	"github.com/ulikunitz/xz":                {"attest/packaging", "attest/repoindex"},
+	"github.com/ulikunitz/xz":                {"attest/packaging", "attest/repoindex", "internal/lookalike"},
 	"os/exec":                                {"cmd/reprosign-demo", "internal/box", "internal/process", "rebuilder/backend", "rebuilder/sandbox"},
 	module + "/internal/box/boxtest":         {}, // tests alone
 	module + "/monitor/monitortest":          {},

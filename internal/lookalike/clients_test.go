@@ -12,7 +12,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/openpgp"
-	"github.com/reprosign/reprosign/attest/packaging/lookalike"
+	"github.com/reprosign/reprosign/internal/lookalike"
 )
 
 // run starts a program in dir, and returns its standard output.

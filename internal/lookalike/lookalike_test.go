@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/reprosign/reprosign/attest/packaging/lookalike"
+	"github.com/reprosign/reprosign/internal/lookalike"
 )
 
 // This program has every text and magic number that the checks look for.
