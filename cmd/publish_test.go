@@ -209,6 +209,25 @@ func TestARefusedPublishChangesNothingAndBlocksNothing(t *testing.T) {
 	}
 }
 
+func TestADecisionThatIsNeverSignedDoesNotTakeTheNextDate(t *testing.T) {
+	t.Parallel()
+	p := newPublishing(t, newArchive(t, attest.IndexReport, houseOptions{}))
+	hello, world := builtDeb(t, "hello", "1"), builtDeb(t, "world", "1")
+	r, err := repository.Open(p.dir, policy.IndexApt, "stable")
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, err = r.Write(time.Now().Add(2*time.Second), 0) // as after a fast loop
+	if err := errors.Join(err, r.Publish(), r.Close()); err != nil {
+		t.Fatal(err)
+	}
+	p.device.fail(bus.Errorf(bus.KindDenied, "not this one"))
+	p.publish(t, publisher.ErrRefused, hello)
+	p.device.recover()
+	p.publish(t, nil, world)
+	wantListed(t, filepath.Join(p.dir, "dists/stable/Release"), "world 1")
+}
+
 func TestPublishWaitsForAnotherOne(t *testing.T) {
 	t.Parallel()
 	p := newPublishing(t, newArchive(t, attest.IndexReport, houseOptions{}))
@@ -244,7 +263,7 @@ func TestPublishFollowsThePolicy(t *testing.T) {
 		t.Errorf("with a validity: %v\n%s", err, text)
 	}
 
-	// This decision is never signed, and has taken a date that is ahead of the clock.
+	// This decision is never signed, because the next policy names another certificate.
 	a.device.fail(key.ErrUnavailable)
 	if _, err := p.client.Publish(p.interruptAt(t, key.ErrUnavailable.Error()), publisher.Publication{Dir: p.dir, Add: []string{builtDeb(t, "hello", "2")}}); err == nil {
 		t.Fatal("signed without the device")
@@ -262,4 +281,19 @@ func TestPublishFollowsThePolicy(t *testing.T) {
 	p.changePolicy(t, func(s *policy.Suite) { s.Indexes[0].PublishedAs = "trixie" })
 	p.publish(t, nil)
 	wantListed(t, filepath.Join(p.dir, "dists/trixie/Release"), "hello 1")
+}
+
+func TestPublishKeepsTwoIndexesWithOneNameApart(t *testing.T) {
+	t.Parallel()
+	p := newPublishing(t, newArchive(t, attest.IndexReport, houseOptions{}))
+	p.publish(t, nil)
+	two := *p.Version
+	two.Suites = slices.Clone(two.Suites)
+	second := two.Suites[0].Indexes[0]
+	second.Name = "second"
+	two.Suites[0].Indexes = []policy.Index{two.Suites[0].Indexes[0], second}
+	p.client.Policy = &two
+	if _, err := p.client.Publish(t.Context(), publisher.Publication{Dir: p.dir, Name: publisher.Name{Index: "second"}}); !errors.Is(err, publisher.ErrInput) {
+		t.Errorf("another index in the same place: %v", err)
+	}
 }

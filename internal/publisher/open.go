@@ -8,6 +8,7 @@ import (
 	"io/fs"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/repository"
@@ -117,6 +118,8 @@ func (c *Client) finishEarlier(ctx context.Context, r *repository.Repository, di
 	case errors.Is(err, ErrRefused):
 		c.notice("the index of an interrupted run is not published: %v", err)
 		return nil, nil
+	case errors.Is(err, evidence.ErrNotVerified):
+		return nil, problemf(nil, "finishing an interrupted run: %w", err).advise("check the setting trust; to give that run up, delete %s", kept.Path)
 	case err != nil:
 		return nil, fmt.Errorf("finishing an interrupted run, before anything else is changed: %w", err)
 	}

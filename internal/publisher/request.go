@@ -140,7 +140,7 @@ func (q *request) await(ctx context.Context) (*bus.IndexStatus, error) {
 	case status.State == bus.IndexSigned:
 		return status, nil
 	case status.State == bus.IndexWaiting:
-		return nil, pending("%v is not signed yet: %s", q.as, status.Reason)
+		return nil, pending("%v: %s", q.as, status.Reason)
 	case refusesPackages(status):
 		return status, q.breaksRule(status.Verdict)
 	}
