@@ -118,10 +118,10 @@ func builtDeb(t *testing.T, name, version string) string {
 func filesBelow(t *testing.T, dir string) map[string]string {
 	t.Helper()
 	files := map[string]string{}
-	err := filepath.WalkDir(dir, func(path string, e fs.DirEntry, err error) error {
+	err := fs.WalkDir(os.DirFS(dir), ".", func(path string, e fs.DirEntry, err error) error {
 		if files[path] = ""; err == nil && e.Type().IsRegular() {
 			var data []byte
-			data, err = os.ReadFile(path)
+			data, err = fs.ReadFile(os.DirFS(dir), path)
 			files[path] = fmt.Sprintf("%x", sha256.Sum256(data))
 		}
 		return err

@@ -34,7 +34,7 @@ type settings struct {
 		URL      string          `toml:"url" help:"address of the bus"`
 		Seed     string          `toml:"seed" help:"file with the nkey seed"`
 		CA       string          `toml:"ca" help:"file with the certificate authority of the bus"`
-		Patience config.Duration `toml:"patience" help:"how long to wait for a bus that is away, or where nobody answers yet; 0s reports it at once"`
+		Patience config.Duration `toml:"patience" help:"how long to wait for a bus that is away, or where nobody answers yet; 0s reports it at once, unless the command waits for its --timeout"`
 	} `toml:"nats"`
 }
 

@@ -117,7 +117,7 @@ func field(text, name string) string {
 }
 
 // directory returns the name of a package's directory in a database.
-func (l listed) directory() string { return l.name + "-" + l.version + "/" }
+func (p listed) directory() string { return p.name + "-" + p.version + "/" }
 
 func (p pacman) read(dir string) (packages []listed, date, until time.Time, err error) {
 	contents, err := readContents(filepath.Join(dir, p.name+".files"))
