@@ -89,7 +89,7 @@ var packers = map[string][]string{
 }
 
 // pack returns data in the form with the ending.
-func pack(tb failer, ending string, data []byte, options ...string) []byte {
+func pack(tb failer, ending string, data []byte) []byte {
 	tb.Helper()
 	var out bytes.Buffer
 	switch ending {
@@ -103,7 +103,7 @@ func pack(tb failer, ending string, data []byte, options ...string) []byte {
 		}
 	default:
 		packer := packers[ending]
-		cmd := exec.Command(packer[1], slices.Concat(packer[2:], options, []string{"-c"})...)
+		cmd := exec.Command(packer[1], slices.Concat(packer[2:], []string{"-c"})...)
 		cmd.Stdin, cmd.Stdout = bytes.NewReader(data), &out
 		if err := cmd.Run(); err != nil {
 			tb.Fatalf("%s: %v; it is in the Debian package %s", packer[1], err, packer[0])

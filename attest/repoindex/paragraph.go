@@ -34,17 +34,18 @@ type field struct {
 // Get returns the value of a field without blanks at its ends, or "" if there is no such
 // field. Upper and lower case of the name do not matter.
 func (p *Paragraph) Get(name string) string {
-	f, _ := p.find(name)
+	f := p.find(name)
 	return string(bytes.TrimFunc(p.text[f.begin:f.end], isBlank))
 }
 
-func (p *Paragraph) find(name string) (field, bool) {
+// find returns a field, or one without a value if there is none of this name.
+func (p *Paragraph) find(name string) field {
 	for _, f := range p.fields {
 		if len(f.name) == len(name) && (f.name == name || strings.EqualFold(f.name, name)) {
-			return f, true
+			return f
 		}
 	}
-	return field{}, false
+	return field{}
 }
 
 // oneLine returns the value of a field that must have at most one line and limit bytes.

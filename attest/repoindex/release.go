@@ -109,7 +109,7 @@ func releaseOf(p *Paragraph) (*Release, error) {
 		}
 	}
 	if until != "" && r.ValidUntil.Unix() <= 0 {
-		f, _ := p.find("Valid-Until")
+		f := p.find("Valid-Until")
 		return nil, fmt.Errorf("line %d: %q is not a time after 1970 for apt, which ignores it", f.line, clip(until))
 	}
 	if date == "" {

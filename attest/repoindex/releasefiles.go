@@ -19,7 +19,7 @@ type releaseFiles struct {
 func filesOf(p *Paragraph) (files []File, lines []int, err error) {
 	all := releaseFiles{places: make(map[string]int)}
 	for _, section := range []string{"SHA256", "SHA512", "SHA1", "MD5Sum"} {
-		f, _ := p.find(section)
+		f := p.find(section)
 		digests := make(map[string]string) // by name
 		number := f.line
 		for line := range bytes.Lines(p.text[f.begin:f.end]) {
