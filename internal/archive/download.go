@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"regexp"
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
@@ -48,19 +49,22 @@ func newDownloads(dir string, progress func(string, int64, int64)) (*downloads, 
 	transport := &http.Transport{Proxy: http.ProxyFromEnvironment, DisableCompression: true}
 	transport.RegisterProtocol("file", http.NewFileTransport(http.Dir("/"))) //nolint:gosec // an archive of the policy may be any directory here
 	d := &downloads{dir: dir, client: &http.Client{Transport: transport}, progress: progress}
-	return d, forget(dir, 0)
+	return d, forget(dir, func(f fs.DirEntry) bool { return f.Type().IsRegular() && downloaded.MatchString(f.Name()) })
 }
 
-// forget removes the entries of one type from a directory that have not changed for long. Type 0
-// means plain files.
-func forget(dir string, kind fs.FileMode) error {
+// downloaded matches the names of downloads, complete or not. Others keep files in the same
+// directory, as reprosign import does its state.
+var downloaded = regexp.MustCompile(`^([0-9a-f]{64}$|\.new-)`)
+
+// forget removes those of the cache's own entries from a directory that have not changed for long.
+func forget(dir string, own func(fs.DirEntry) bool) error {
 	files, err := os.ReadDir(dir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("cleaning the cache: %w", err)
 	}
 	for _, f := range files {
 		info, err := f.Info()
-		if err == nil && f.Type() == kind && time.Since(info.ModTime()) > keepFiles {
+		if err == nil && own(f) && time.Since(info.ModTime()) > keepFiles {
 			_ = os.RemoveAll(filepath.Join(dir, f.Name())) // another process may be quicker
 		}
 	}

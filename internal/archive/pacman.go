@@ -66,7 +66,7 @@ func (p Pacman) Open(ctx context.Context) (*PacmanArchives, error) {
 			return nil, err
 		}
 	}
-	return a, errors.Join(forget(a.shared(), 0), forget(a.plans(), fs.ModeDir))
+	return a, errors.Join(forget(a.shared(), func(f fs.DirEntry) bool { return f.Type().IsRegular() }), forget(a.plans(), fs.DirEntry.IsDir))
 }
 
 // Available returns the PKGBUILDs of which the archives list packages, sorted by name.
