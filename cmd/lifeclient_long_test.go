@@ -47,7 +47,7 @@ DPkg::Options { "--root=%[1]s/root"; "--log=%[1]s/dpkg.log"; "--force-not-root,a
 	}
 	l.write(l.t, "client/gpg/gpg.conf", "disable-dirmngr\ntrusted-key "+l.certificate.Fingerprint()+"\n")
 	l.write(l.t, "client/pacman.conf", fmt.Sprintf("[options]\nRootDir = %[1]s/root\nDBPath = %[1]s/db\nCacheDir = %[1]s/root/cache\nGPGDir = %[1]s/gpg\nHookDir = %[1]s/none\n"+
-		"LogFile = %[1]s/log\nArchitecture = x86_64\n[main]\nSigLevel = PackageOptional DatabaseRequired\nServer = %s\n", l.in("client"), l.server))
+		"LogFile = %[1]s/log\nArchitecture = x86_64\n[main]\nSigLevel = PackageNever DatabaseRequired\nServer = %s\n", l.in("client"), l.server))
 	l.write(l.t, "client/gpg/pubring.gpg", "") // pacman looks for this file
 	l.run(l.t, 0, "gpg", "--homedir", "client/gpg", "--batch", "--no-autostart", "--import", "certificate.asc")
 	l.run(l.t, 0, "gpg", "--homedir", "client/gpg", "--batch", "--no-autostart", "--check-trustdb")

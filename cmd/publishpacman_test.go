@@ -46,7 +46,7 @@ func (p *publishing) wantFilesForPacman(t *testing.T, name string) {
 	w.write(t, "owners", p.certificate.Fingerprint()+":6:\n")
 	w.write(t, "db/sync/none", "")
 	w.write(t, "pacman.conf", fmt.Sprintf("[options]\nDBPath = %[1]s/db\nGPGDir = %[1]s/gpg\nLogFile = %[1]s/log\nArchitecture = x86_64\n"+
-		"[core]\nSigLevel = PackageOptional DatabaseRequired\nServer = file://%s\n", w.dir, p.dir))
+		"[core]\nSigLevel = PackageNever DatabaseRequired\nServer = file://%s\n", w.dir, p.dir))
 	w.write(t, "gpg/pubring.gpg", "")
 	w.run(t, 0, "gpg", "--homedir", "gpg", "--import", "key.asc")
 	w.run(t, 0, "gpg", "--homedir", "gpg", "--import-ownertrust", "owners")
