@@ -8,10 +8,12 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"os"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/reprosign/reprosign/attest"
 )
@@ -130,7 +132,9 @@ func (u *upgraded) wantImportContinued(t *testing.T) {
 
 	// Files in the cache are removed 30 days after their last change.
 	for _, name := range u.find(t, "publisher/cache/import-*") {
-		u.write(t, name, u.read(t, name))
+		if err := os.Chtimes(u.path(name), time.Time{}, time.Now()); err != nil {
+			t.Fatal(err)
+		}
 	}
 	var done struct {
 		Requested, Failed int
