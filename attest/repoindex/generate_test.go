@@ -56,9 +56,10 @@ func (r random) paragraph(fields ...[2]string) string {
 }
 
 func generateList(r random) string {
-	text := r.rarely(8, "", "\n", " \n", "\r\n", "\n\n")
+	var text strings.Builder
+	text.WriteString(r.rarely(8, "", "\n", " \n", "\r\n", "\n\n"))
 	for i, name := range []string{"foo", "lib+x", "b.a-z"} {
-		text += r.paragraph(
+		text.WriteString(r.paragraph(
 			[2]string{"Package", name + r.rarely(8, "", "X", "_y")},
 			[2]string{"Version", r.rarely(3, "1.0-1", "2:1", "1~rc1+b1", "1_2", "v1")},
 			[2]string{"Architecture", r.of("amd64", "all")},
@@ -68,10 +69,10 @@ func generateList(r random) string {
 			[2]string{"SHA256", fmt.Sprintf("%064x", 0xa0+i)},
 			[2]string{"Depends", r.of("", "libc6", "libc6,\n libx", "\n\tlibx")},
 			[2]string{"Description", r.of("", "a\n text \n .\n Package: evil")},
-		)
-		text += r.rarely(5, "\n", "\n\n\n", "\r\n", " \n\n", "\n \n")
+		))
+		text.WriteString(r.rarely(5, "\n", "\n\n\n", "\r\n", " \n\n", "\n \n"))
 	}
-	return r.damage(2, r.rarely(4, text, strings.TrimRight(text, "\n")), controlPieces...)
+	return r.damage(2, r.rarely(4, text.String(), strings.TrimRight(text.String(), "\n")), controlPieces...)
 }
 
 // generateRepository returns a Release file and its lists.
