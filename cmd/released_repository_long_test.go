@@ -8,12 +8,10 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
-	"os"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/reprosign/reprosign/attest"
 )
@@ -130,12 +128,6 @@ func (u *upgraded) wantImportContinued(t *testing.T) {
 	archive.Start()
 	t.Cleanup(archive.Close)
 
-	// Files in the cache are removed 30 days after their last change.
-	for _, name := range u.find(t, "publisher/cache/import-*") {
-		if err := os.Chtimes(u.path(name), time.Time{}, time.Now()); err != nil {
-			t.Fatal(err)
-		}
-	}
 	var done struct {
 		Requested, Failed int
 		Releases          []string
