@@ -22,8 +22,13 @@ const versionTable = "schema_version"
 // that is up to date is not changed.
 func Migrate(ctx context.Context, dsn string) error {
 	return withMigrations(ctx, dsn, ownerPatience, func(p *goose.Provider) error {
-		_, err := p.Up(ctx)
-		return err
+		// A step can deadlock with a running coordinator, and PostgreSQL then cancels one of them.
+		const attempts = 5
+		for n := 1; ; n++ {
+			if _, err := p.Up(ctx); !again(err) || n == attempts {
+				return err
+			}
+		}
 	})
 }
 

@@ -355,6 +355,23 @@ func TestMigrationsGoUpDownAndUpAgain(t *testing.T) {
 	worldOn(t, dsn).open("hello", "1.0", rules{invited: operators("alpha", "beta"), threshold: 2})
 }
 
+func TestAMigrationThatLosesADeadlockIsRepeated(t *testing.T) {
+	w := newWorld(t)
+	must(t, store.Unmigrate(t.Context(), w.dsn, 60))
+	_, err := w.connect("").Exec(t.Context(), `
+		CREATE SEQUENCE public.commands; -- it counts also what is rolled back
+		CREATE FUNCTION public.lose() RETURNS event_trigger LANGUAGE plpgsql AS $$
+		BEGIN IF nextval('public.commands') = 1 THEN RAISE deadlock_detected; END IF; END $$;
+		CREATE EVENT TRIGGER loses ON ddl_command_start WHEN TAG IN ('CREATE TABLE') EXECUTE FUNCTION public.lose()`)
+	must(t, err)
+	must(t, store.Migrate(t.Context(), w.dsn))
+	var commands int
+	must(t, w.connect("").QueryRow(t.Context(), `SELECT last_value FROM public.commands`).Scan(&commands))
+	if commands < 2 {
+		t.Error("the migration met no deadlock")
+	}
+}
+
 // Whichever of two tables a transaction takes first, in this order or the other.
 func TestMigrationOfReferencesWaitsForARunningCoordinatorWithoutDeadlock(t *testing.T) {
 	const references = 45
