@@ -21,6 +21,10 @@ func (fullStore) MissingFiles(context.Context, []bus.RepositoryFile) ([]attest.D
 	return nil, nil
 }
 
+func (fullStore) Policies(context.Context, uint64) ([]*attest.Envelope, error) { return nil, nil }
+
+func (fullStore) UnpublishedPolicy(context.Context) (uint64, error) { return 0, nil }
+
 // slowSigner answers when it is told to.
 type slowSigner struct {
 	Bus
@@ -93,6 +97,8 @@ type leasingStore struct {
 }
 
 func (leasingStore) Now(context.Context) (time.Time, error) { return evidencetest.Opened.Time(), nil }
+
+func (leasingStore) UnpublishedPolicy(context.Context) (uint64, error) { return 0, nil }
 
 func (leasingStore) RetryIndex(context.Context, IndexJob, string, time.Time, bool) error { return nil }
 

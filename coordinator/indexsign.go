@@ -169,6 +169,9 @@ func (c *Coordinator) askIndex(ctx context.Context, task bus.IndexTask) (bus.Sig
 	ctx, cancel := context.WithTimeout(ctx, indexPatience)
 	defer cancel()
 	reply, err := c.bus.Sign(ctx, bus.SignRequest{Index: &task})
+	if refusal, ok := errors.AsType[*bus.Error](err); ok && bus.Answered(err) {
+		return reply, refusal // the publisher reads it, and needs no subject of the bus
+	}
 	if err != nil {
 		return reply, fmt.Errorf("asking the signer about the index: %w", err)
 	}

@@ -51,7 +51,7 @@ func KindOf(err error) Kind {
 func Answered(err error) bool {
 	var answer *Error
 	var own *failure
-	return errors.As(err, &answer) && !errors.As(err, &own)
+	return errors.As(err, &answer) && !errors.As(err, &own) && !errors.As(err, &Unanswered{})
 }
 
 // failure is an Error that arose on this side, with its cause.
