@@ -183,9 +183,7 @@ func TestAnExemptionEnds(t *testing.T) {
 		t.Errorf("while it lasts: %+v", got)
 	}
 	r.now += 10
-	if got := r.publish(t, file); got.Refused != 1 {
-		t.Errorf("after its end: %+v", got)
-	}
+	r.wantRefused(t, "its exemption has ended", file)
 }
 
 // Whoever requests an index seldom requested the packages in it.
@@ -301,6 +299,15 @@ func TestBothDigestsOfAPackageAreCompared(t *testing.T) {
 			t.Errorf("%s, another file's: %+v", rule, got)
 		}
 	}
+}
+
+func TestAKeptFileThatLeftCountsAsNew(t *testing.T) {
+	t.Parallel()
+	r := newRepository(t, attest.IndexNew)
+	_, r.before = listing(t, hello("1"))
+	r.wantSigned(t, hello("1"))
+	r.wantSigned(t)
+	r.wantRefused(t, "because it left the index", hello("1"))
 }
 
 func TestAnExemptionDoesNotOverrideAWithdrawal(t *testing.T) {

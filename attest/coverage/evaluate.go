@@ -111,6 +111,8 @@ func (e *evaluation) judge(p *listed, downgrade string) {
 		r.Counts.Covered++
 	case exempt:
 		r.Counts.Exempt++
+	case ended:
+		e.applyRule(p, why+", and its exemption has ended", false)
 	default:
 		e.applyRule(p, why, kept)
 	}
@@ -123,6 +125,9 @@ func (e *evaluation) applyRule(p *listed, why string, kept bool) {
 		r.Counts.Kept++
 	}
 	if rule := e.q.Index.Rule; rule == attest.IndexAll || rule == attest.IndexNew && !kept {
+		if rule == attest.IndexNew && e.wasRemoved(p) {
+			why += ", and it counts as new because it left the index"
+		}
 		e.refuse(p, why+"; have its release signed first"+orExempt)
 	} else if len(r.Uncovered) < MaxProblems {
 		r.Uncovered = append(r.Uncovered, Problem{p.path, why})
