@@ -50,7 +50,7 @@ func TestEveryTestNamedForAnInvariantExists(t *testing.T) {
 			}
 		}
 	}
-	if lines != 13 {
-		t.Errorf("%d invariants are listed, the design has 13", lines)
+	if lines != 16 {
+		t.Errorf("%d invariants are listed, the design has 16", lines)
 	}
 }
