@@ -15,16 +15,6 @@ import (
 	"github.com/reprosign/reprosign/internal/config"
 )
 
-// buildCommand compiles reprosign into a directory, and returns its path.
-func buildCommand(t *testing.T, dir string) string {
-	t.Helper()
-	program := filepath.Join(dir, "reprosign")
-	if out, err := exec.CommandContext(t.Context(), "go", "build", "-o", program, "./reprosign").CombinedOutput(); err != nil {
-		t.Fatalf("building reprosign: %v\n%s", err, out)
-	}
-	return program
-}
-
 // retry runs reprosign retry as the publisher, and returns the new release.
 func (h *house) retry(t *testing.T, program string, release attest.Digest) attest.Digest {
 	t.Helper()

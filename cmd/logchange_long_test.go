@@ -36,10 +36,7 @@ type terminal struct {
 func (h *house) newTerminal(t *testing.T) *terminal {
 	t.Helper()
 	dir := t.TempDir()
-	o := &terminal{program: filepath.Join(dir, "reprosign"), dir: dir}
-	if out, err := exec.CommandContext(t.Context(), "go", "build", "-o", o.program, "./reprosign").CombinedOutput(); err != nil {
-		t.Fatalf("building the command: %v\n%s", err, out)
-	}
+	o := &terminal{program: buildCommand(t, dir), dir: dir}
 	board, err := dashboard.New(dashboard.Config{Reader: h.reader})
 	if err != nil {
 		t.Fatal(err)

@@ -19,11 +19,7 @@ import (
 // buildPrograms builds the processes into a directory.
 func buildPrograms(t *testing.T, dir string) {
 	t.Helper()
-	build := exec.CommandContext(t.Context(), "go", "build", "-o", dir+"/",
-		"./...")
-	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("building the programs: %v\n%s", err, out)
-	}
+	buildInto(t, dir, "./...", ".")
 }
 
 // unit is a process that is started again whenever it ends, as systemd does it.
