@@ -236,6 +236,7 @@ func TestLongSuitesAndIndexesAreAddedWhileTheSignerRuns(t *testing.T) {
 	for _, want := range []string{
 		"Clients need the certificate reprosign/certificates/stable.apt.asc, ",
 		"  deb [signed-by=/etc/apt/keyrings/testing.extra.asc] https://repo.example.org/ testing main\n",
+		"policy 2 is in /home/policy-2.json; keep it",
 		"Nothing to do: policy 3 has index extra of suite testing.",
 	} {
 		if !strings.Contains(printed, want) {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -71,6 +72,7 @@ func (a *app) addIndex(ctx context.Context, f additionFlags, suite string, x pol
 	}
 	add := addition{
 		what:  fmt.Sprintf("index %s of suite %s", x.Name, s.Name),
+		suite: s.Name,
 		key:   func(owner string) setup.SigningKey { return setup.IndexKey(s.Name, x.Name, owner) },
 		apply: func(p *policy.Policy, key setup.Signing) error { return setup.AddIndex(p, s.Name, x, key) },
 	}
@@ -86,10 +88,17 @@ func (a *app) addIndex(ctx context.Context, f additionFlags, suite string, x pol
 	}
 	x.Rule = cmp.Or(x.Rule, setup.FirstRule)
 	doc, c, err := a.add(ctx, f, current, add)
-	if err == nil && c.File != "" {
-		a.explainIndex(s.Name, x, c)
+	if err != nil || c.File == "" {
+		return doc, err
 	}
-	return doc, err
+	if f.shared && inUse(current, c) {
+		a.print("Index %s shares its key. The certificate's file is named after the key's first use, and is right for this index too.", x.Name)
+	}
+	a.explainIndex(s.Name, x, indexKey{
+		Certificate: c, given: f.givesKey(),
+		signsPackages: slices.Contains(fileKeys(s), c.Fingerprint()),
+	})
+	return doc, nil
 }
 
 // fits reports whether an index has all that the flags say.
@@ -98,10 +107,23 @@ func fits(x, flags policy.Index) bool {
 		x.PublishedAs == cmp.Or(flags.PublishedAs, x.PublishedAs) && x.Architecture == cmp.Or(flags.Architecture, x.Architecture)
 }
 
+// indexKey is the key that signs an index.
+type indexKey struct {
+	setup.Certificate
+
+	given         bool // it is not new, so clients may trust it already
+	signsPackages bool
+}
+
 // explainIndex prints the entry for clients, and says what the rule does not protect.
-func (a *app) explainIndex(suite string, x policy.Index, c setup.Certificate) {
-	a.print("Clients need the certificate %s, and this entry with your URL:", shellWord(c.File))
-	for _, line := range setup.ClientEntry(suite, x, c.File, c.PrimaryFingerprint()) {
+func (a *app) explainIndex(suite string, x policy.Index, k indexKey) {
+	who := "Clients"
+	if k.given && (x.Format == policy.IndexApt || k.signsPackages) { // pacman may check the packages too
+		a.print("Existing clients that trust this key change nothing.")
+		who = "New clients"
+	}
+	a.print("%s need the certificate %s, and this entry with your URL:", who, shellWord(k.File))
+	for _, line := range setup.ClientEntry(suite, x, k.File, k.PrimaryFingerprint(), k.signsPackages) {
 		a.print("  %s", line)
 	}
 	if x.Rule == attest.IndexReport {
@@ -143,19 +165,27 @@ func (a *app) setRule(ctx context.Context, e policyEdit, name publisher.Name, ru
 	if err != nil {
 		return nil, err
 	}
-	var found []string
+	var all, found []string
 	var suite string
 	var index policy.Index
 	for _, s := range current.Suites {
 		for _, x := range s.Indexes {
+			flags := "--suite " + s.Name + " --index " + x.Name
+			all = append(all, flags)
 			if cmp.Or(name.Suite, s.Name) == s.Name && cmp.Or(name.Index, x.Name) == x.Name {
-				suite, index, found = s.Name, x, append(found, "--suite "+s.Name+" --index "+x.Name)
+				suite, index, found = s.Name, x, append(found, flags)
 			}
 		}
 	}
 	switch {
+	case len(all) == 0:
+		return nil, hinted(usagef("policy %d has no index", current.Serial), "reprosign index add adds one")
 	case len(found) == 0:
-		return nil, hinted(usagef("policy %d has no such index", current.Serial), "reprosign index add adds one")
+		missing := strings.TrimSpace("index " + name.Index)
+		if name.Suite != "" {
+			missing += " in suite " + name.Suite
+		}
+		return nil, hinted(usagef("policy %d has no %s", current.Serial, missing), "name one that it has: %s", strings.Join(all, ", or "))
 	case len(found) > 1:
 		return nil, hinted(usagef("policy %d has %d such indexes", current.Serial, len(found)), "say which: %s", strings.Join(found, ", or "))
 	case index.Rule == rule:

@@ -136,7 +136,7 @@ func (a *app) explainRepository(h setup.House, command string) error {
 		a.print("  /usr/lib/reprosign/repo-sign repo-add DIRECTORY/%s.db.tar.gz", x.PublishedAs)
 	}
 	a.print("")
-	a.explainIndex(h.Suite, x, c)
+	a.explainIndex(h.Suite, x, indexKey{Certificate: c, given: h.Imported, signsPackages: h.OneKey()})
 	if h.OneKey() {
 		a.warn("one key signs both packages and index, so clients cannot tell by the key what a signature is for; every verdict says so")
 	}

@@ -132,6 +132,11 @@ func (a *app) checkSignatures(p draft, before *draft) error {
 	}
 	if err == nil && before != nil {
 		a.print("Follows policy %d, whose admins have signed it too.", before.Serial)
+		if first, last := before.Serial+1, p.Serial-1; first == last {
+			a.print("Policy %d lies between them and is not shown.", first)
+		} else if first < last {
+			a.print("Policies %d to %d lie between them and are not shown.", first, last)
+		}
 	}
 	return err
 }

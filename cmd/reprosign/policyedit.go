@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"strings"
 	"time"
 
@@ -105,7 +106,8 @@ func (a *app) editPolicy(ctx context.Context, e policyEdit) (*editDocument, erro
 func (a *app) proposePolicy(ctx context.Context, e policyEdit, current *policy.Version, next policy.Policy) (*editDocument, error) {
 	e.out = e.file(next.Serial)
 	if _, err := os.Lstat(e.out); err == nil {
-		return nil, hinted(fmt.Errorf("%s exists already and is not replaced", e.out), "to sign it, use reprosign policy edit %s; for another one, give --out", e.out)
+		return nil, hinted(fmt.Errorf("%s exists already and is not replaced", e.out),
+			"if it is of another change or installation, name a new file with --out FILE; to sign it, use reprosign policy edit %s", e.out)
 	}
 	return a.signAndSubmit(ctx, e, current, draft{Policy: next})
 }
@@ -196,6 +198,11 @@ func (a *app) signAndSubmit(ctx context.Context, e policyEdit, current *policy.V
 	if err := a.submitPolicy(ctx, e.out, "text"); err != nil {
 		return nil, err
 	}
+	where := e.out
+	if absolute, err := filepath.Abs(where); err == nil {
+		where = absolute
+	}
+	a.hint("policy %d is in %s; keep it: it is the newest trust file, for example for reprosign trust export --trust", next.Serial, shellQuoted(where))
 	if current.Insecure && !next.Insecure {
 		a.hint("results stay marked as insecure for those who trust an earlier policy; hand out %s, and put it in the place of your own trust file", e.out)
 	}

@@ -143,8 +143,11 @@ func ownerOf(key attest.VerifierKey, admins []policy.Admins) (attest.VerifierKey
 			}
 		}
 	}
-	return attest.VerifierKey{}, hinted(fmt.Errorf("the key is no admin's of this policy"),
-		"an admin of the policy before signs with --previous")
+	err := errors.New("the key is no admin's of this policy")
+	if len(admins) == 1 { // only policy sign can lack the policy before
+		return attest.VerifierKey{}, hinted(err, "an admin of the policy before signs with --previous")
+	}
+	return attest.VerifierKey{}, hinted(err, "give --key the key of an admin: %s", keyNames(admins[0].Keys))
 }
 
 // tellMissing says how far the policy is from being valid.

@@ -51,21 +51,28 @@ func (a *app) addSuite(ctx context.Context, f additionFlags, name, like string) 
 		return nil, err
 	}
 	add := addition{
-		what: "suite " + name, key: func(owner string) setup.SigningKey { return setup.SuiteKey(name, owner) },
+		what: "suite " + name, suite: name, key: func(owner string) setup.SigningKey { return setup.SuiteKey(name, owner) },
 		apply: func(p *policy.Policy, key setup.Signing) error {
 			return setup.AddSuite(p, name, *rules, publishers, key)
 		},
 	}
 	if s, err := current.Suite(name); err == nil {
-		for _, c := range s.Certificates {
-			if c.Use == policy.UseArtifacts {
-				add.present = append(add.present, c.Fingerprint)
-			}
-		}
+		add.present = fileKeys(s)
 	}
 	doc, c, err := a.add(ctx, f, current, add)
 	if err == nil && c.File != "" {
 		a.print("Users verify the files of suite %s with %s.", name, shellWord(c.File))
 	}
 	return doc, err
+}
+
+// fileKeys returns the fingerprints of the keys that sign the files of a suite.
+func fileKeys(s *policy.Suite) []string {
+	var all []string
+	for _, c := range s.Certificates {
+		if c.Use == policy.UseArtifacts {
+			all = append(all, c.Fingerprint)
+		}
+	}
+	return all
 }

@@ -43,6 +43,9 @@ func (a *app) additionFlags(cmd *cobra.Command, f *additionFlags) {
 	outputFlag(cmd, &f.output, "text", "json")
 }
 
+// givesKey reports whether the flags name a key that exists. Otherwise the HSM makes one.
+func (f additionFlags) givesKey() bool { return f.certificate != "" || f.key.old.file != "" }
+
 // publishersOf returns who may request the new suite or index.
 func (a *app) publishersOf(f additionFlags) ([]string, error) {
 	if f.publishers != nil {
@@ -56,7 +59,8 @@ func (a *app) publishersOf(f additionFlags) ([]string, error) {
 
 // addition is a suite or an index that comes into the policy, with one key.
 type addition struct {
-	what    string   // for people
+	what    string // for people
+	suite   string
 	present []string // fingerprints of its certificates, if the policy in force has it
 	key     func(owner string) setup.SigningKey
 	apply   func(*policy.Policy, setup.Signing) error
@@ -91,6 +95,10 @@ func (a *app) add(ctx context.Context, f additionFlags, current *policy.Version,
 	if err := tryChange(current, change(trial)); err != nil {
 		return nil, c, err
 	}
+	if !f.givesKey() {
+		a.warn("%s gets a new key, which the clients of an existing repository do not trust; "+
+			"to keep their key, give --import-key FILE, and --shared if the policy has that key already", add.what)
+	}
 	if f.certificate == "" {
 		if c, err = a.keyOfAddition(ctx, f.key, add, old); err != nil {
 			return nil, c, err
@@ -120,13 +128,23 @@ func (a *app) givenKey(f additionFlags, c *setup.Certificate) (old *oldkey.Key, 
 func (a *app) addedBefore(f additionFlags, current *policy.Version, add addition, c setup.Certificate) (*editDocument, setup.Certificate, error) {
 	if c.Certificate != nil && !slices.Contains(add.present, c.Fingerprint()) {
 		err := usagef("policy %d has %s already, with another key than %s", current.Serial, add.what, c.Fingerprint())
-		return nil, c, hinted(err, "reprosign policy edit changes it")
+		edit := fmt.Sprintf("run reprosign policy edit, and in the certificates of suite %s replace %s by %s", add.suite, add.present[0], c.Fingerprint())
+		if inUse(current, c) {
+			return nil, c, hinted(err, "to change the key, %s; give every entry with that fingerprint the line shared: true", edit)
+		}
+		return nil, c, hinted(err, "to change the key, give it to the signer with reprosign signer add-key; then %s", edit)
 	}
 	if s, err := setup.ReadSigner(a.signerFile(f.key.signer)); err == nil && c.File == "" {
 		c, _ = s.Find(add.present[0])
 	}
 	a.print("Nothing to do: policy %d has %s.", current.Serial, add.what)
 	return edited(draft{Policy: current.Policy}, "", "submitted"), c, nil
+}
+
+// inUse reports whether a policy has a use for the key of a certificate.
+func inUse(p *policy.Version, c setup.Certificate) bool {
+	suites, indexes := p.Uses(c.Fingerprint())
+	return suites+indexes > 0
 }
 
 // keyOfAddition gives the signer the key, or says what to run on its machine.

@@ -173,7 +173,8 @@ func (x *export) fromFiles() error {
 			}
 		}
 		if len(others) == len(keyring) {
-			return hinted(errors.Join(others...), "what a policy does not name is not to be trusted; if the certificate is newer than the policy, give the newer policy")
+			return hinted(errors.Join(others...), "what a policy does not name is not to be trusted; if the certificate is newer than the policy, "+
+				"give the newer policy with --trust: the admin's command wrote it to policy-SERIAL.json in the directory where it ran")
 		}
 	}
 	return nil

@@ -81,17 +81,23 @@ func (a Answers) Keys() []SigningKey {
 }
 
 // ClientEntry returns the lines that users of an index need, who have a copy of the file with its
-// certificate. Fingerprint is that of the certificate's primary key.
-func ClientEntry(suite string, x policy.Index, file, fingerprint string) []string {
+// certificate. Fingerprint is that of the certificate's primary key. SignsPackages says that
+// the same key signs the files of the suite.
+func ClientEntry(suite string, x policy.Index, file, fingerprint string, signsPackages bool) []string {
 	file = filepath.Base(file)
 	if x.Format == policy.IndexApt {
 		return []string{fmt.Sprintf("deb [signed-by=/etc/apt/keyrings/%s] https://repo.example.org/ %s main", file, cmp.Or(x.PublishedAs, suite))}
 	}
-	// The signed database has the digest of each package, so clients need no other certificate.
+	// Unless it is told never to look, pacman refuses a package that an unknown key has signed.
+	packages, why := "PackageNever", "pacman needs no other signature"
+	if signsPackages {
+		packages, why = "PackageOptional", "a package's own signature is checked if it has one"
+	}
 	return []string{
 		fmt.Sprintf("# as root, once: pacman-key --add %s && pacman-key --lsign-key %s", file, fingerprint),
 		"[" + cmp.Or(x.PublishedAs, x.Name) + "]",
-		"SigLevel = PackageNever DatabaseRequired",
+		"# The signed database has the digest of each package; " + why + ".",
+		"SigLevel = " + packages + " DatabaseRequired",
 		"Server = https://repo.example.org/",
 	}
 }
