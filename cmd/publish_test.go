@@ -228,6 +228,32 @@ func TestADecisionThatIsNeverSignedDoesNotTakeTheNextDate(t *testing.T) {
 	wantListed(t, filepath.Join(p.dir, "dists/stable/Release"), "world 1")
 }
 
+func TestPublishKnowsTheSignersRefusalOfADate(t *testing.T) {
+	t.Parallel()
+	p := newPublishing(t, newArchive(t, attest.IndexReport, houseOptions{}))
+	other, err := repository.Open(t.TempDir(), policy.IndexApt, "stable")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer other.Close()
+	ahead, err := other.Write(time.Now().Add(4*time.Minute), 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	x, err := publisher.ReadIndex(ahead)
+	if err != nil {
+		t.Fatal(err)
+	}
+	suite := &p.Version.Suites[0]
+	if _, err := p.client.Sign(t.Context(), x, publisher.Target{Suite: suite, Index: &suite.Indexes[0]}); err != nil {
+		t.Fatal(err)
+	}
+	_, err = p.client.Publish(t.Context(), publisher.Publication{Dir: p.dir})
+	if !errors.Is(err, publisher.ErrRefused) || strings.Contains(err.Error(), "asking") || strings.Count(fmt.Sprint(p.notices), "trying again") != 1 {
+		t.Errorf("%v, after the notices %q", err, p.notices)
+	}
+}
+
 func TestPublishWaitsForAnotherOne(t *testing.T) {
 	t.Parallel()
 	p := newPublishing(t, newArchive(t, attest.IndexReport, houseOptions{}))

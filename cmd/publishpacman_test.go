@@ -78,7 +78,7 @@ func TestPacmanFindsTheFilesOfPublishedPackages(t *testing.T) {
 		}
 	}
 	p.publish(t, nil)
-	if p.wantFilesForPacman(t, "sesame"); p.notices != nil {
+	if p.wantFilesForPacman(t, "sesame"); len(p.notices) != 1 || !strings.Contains(p.notices[0], "starting a new repository") {
 		t.Errorf("notices: %q", p.notices)
 	}
 }

@@ -211,12 +211,15 @@ func (x *explanation) undecided(ctx context.Context, conn *bus.Conn, t target) (
 			return nil, err
 		}
 		if source = says.Source; source != "" {
-			x.note("It says itself that it is %s %s, of source %s %s. The newest release of that source:", says.Name, says.Version, source, says.SourceVersion)
+			x.note("It says itself that it is %s %s, of source %s %s.", says.Name, says.Version, source, says.SourceVersion)
 		}
 	}
 	if source != "" {
 		reply, err := conn.Status(ctx, bus.StatusRequest{Source: source})
 		if err == nil && reply.Release != nil {
+			if t.file != "" {
+				x.Notes[len(x.Notes)-1] += " The newest release of that source:"
+			}
 			return reply.Release, nil
 		}
 		if err != nil && bus.KindOf(err) != bus.KindNotFound {

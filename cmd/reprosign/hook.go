@@ -3,6 +3,8 @@ package main
 import (
 	"context"
 	"errors"
+	"path/filepath"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -42,12 +44,16 @@ If the index is refused, PUBLISHED stays as it is. If the command is interrupted
   reprosign hook aptly /srv/apt-staging /srv/apt stable`,
 		Args: cobra.ExactArgs(3),
 	}, func(ctx context.Context, h *repohook.Hook, args []string) error {
-		return h.Aptly(ctx, args[0], args[1], args[2])
+		if err := h.Aptly(ctx, args[0], args[1], args[2]); err != nil {
+			return err
+		}
+		a.printStep("ok", filepath.Join(args[1], "dists", args[2]))
+		return nil
 	})
 }
 
 func (a *app) hookPacmanCommand() *cobra.Command {
-	cmd := a.runsHook(&cobra.Command{
+	cmd := &cobra.Command{
 		Use:   "pacman repo-add|repo-remove [OPTION…] DATABASE [PACKAGE…]",
 		Short: "Run repo-add or repo-remove, sign and publish; the script repo-sign runs this",
 		Long: `Run repo-add or repo-remove on a copy of the database, have the result signed, and replace databases and
@@ -58,11 +64,18 @@ If the database is refused, every file stays as it is. If the command is interru
 		Example: `  reprosign hook pacman repo-add -R /srv/pacman/core.db.tar.gz /srv/pacman/hello-1-1-any.pkg.tar.zst
   reprosign hook pacman --index core repo-remove /srv/pacman/core.db.tar.gz hello`,
 		Args: cobra.MinimumNArgs(2),
-	}, func(ctx context.Context, h *repohook.Hook, args []string) error {
+	}
+	cmd.Flags().SetInterspersed(false)
+	return a.runsHook(cmd, func(ctx context.Context, h *repohook.Hook, args []string) error {
+		for _, word := range args[1:] {
+			flag, _, _ := strings.Cut(word, "=")
+			// The tools have an option --key of their own.
+			if name, long := strings.CutPrefix(flag, "--"); long && word != "--key" && cmd.Flags().Lookup(name) != nil {
+				return usagef("%s is a flag of the hook; put it before %s", flag, args[0])
+			}
+		}
 		return h.Pacman(ctx, args)
 	})
-	cmd.Flags().SetInterspersed(false)
-	return cmd
 }
 
 // runsHook gives a command the flags of index sign, and lets it call a hook.

@@ -110,7 +110,7 @@ func TestAptlyHook(t *testing.T) {
 	suite := filepath.Join(published, "dists/stable")
 	p.mustTool(t, "aptly", "repo", "add", "ours", p.deb(t, "hello"))
 	p.mustTool(t, "aptly", "publish", "repo", "-skip-signing", "-acquire-by-hash", "ours", "filesystem:staging:")
-	if out, err := sign(); err != nil {
+	if out, err := sign(); err != nil || !strings.Contains(out, "ok: "+suite+"\n") {
 		t.Fatalf("%v:\n%s", err, out)
 	}
 	p.signedSuite(t, suite, "hello")
@@ -191,6 +191,22 @@ func TestPacmanHooks(t *testing.T) {
 		t.Errorf("a refused database: %v\n%s", err, out)
 	}
 	lists("sesame-1:2.3-1/desc sesame-doc-1:2.3-1/desc")
+}
+
+func TestAHookSaysWhereFlagsAndSettingsBelong(t *testing.T) {
+	t.Parallel()
+	p := newPublisher(t, policy.IndexPacman)
+	database := filepath.Join(p.dir, "main.db.tar.gz")
+	for _, flag := range []string{"--wait", "--index=main", "--config"} {
+		if out := p.run(t, exitUsage, "hook", "pacman", "repo-add", flag, database); !strings.Contains(out, "put it before repo-add") {
+			t.Errorf("%s after the tool:\n%s", flag, out)
+		}
+	}
+	p.run(t, exitOK, "hook", "pacman", "--wait", "repo-add", "--key", "ABCD", "--quiet", database)
+	p.environ = nil
+	if out := p.run(t, exitUsage, "hook", "reprepro", p.release(t, ".new")); !strings.Contains(out, "hint: set REPROSIGN_CONFIG") {
+		t.Errorf("without settings:\n%s", out)
+	}
 }
 
 // dbscripts calls its hook like this: it reads the settings, defines its own function, and

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/internal/config"
 	"github.com/reprosign/reprosign/internal/publisher"
 )
 
@@ -26,6 +27,10 @@ func (s *hookSigner) close() {
 // choose reads an index and finds it in the policy.
 func (s *hookSigner) choose(ctx context.Context, index string) (x *publisher.Index, t publisher.Target, err error) {
 	if s.client == nil {
+		if file, err := s.app.configFile(); err == nil && file == "" && s.app.settings.Key == "" {
+			return nil, t, hinted(usagef("no settings file was found, so there is no publisher key"),
+				"set %s to the publisher's file, or put it at ~/.config/reprosign/config.toml or %s", config.FileVariable, systemConfig)
+		}
 		if s.client, err = s.app.newPublisher(ctx, s.signing); err != nil {
 			return nil, t, err
 		}

@@ -36,6 +36,7 @@ type indexSigner struct {
 	swap      bool // gives the evidence of another index
 	withdrawn bool // a package, since the index was signed: only a check finds it
 	older     bool // refuses files databases
+	late      int  // how many more indexes it refuses for their Date
 	t         testing.TB
 }
 
@@ -154,6 +155,11 @@ func (s *indexSigner) status(q bus.StatusRequest) bus.StatusReply {
 	status := &bus.IndexStatus{Request: q.Index, Suite: x.Request.Suite, Index: x.Request.Index, SHA256: x.Request.File.SHA256, State: bus.IndexSigned, Verdict: s.verdict()}
 	if status.Verdict.Refused > 0 {
 		status.State, status.Reason = bus.IndexRefused, "packages are not covered"
+	}
+	if s.late > 0 {
+		s.late--
+		status.State, status.Verdict = bus.IndexRefused, nil
+		status.Reason = "asking the signer about the index: asking signer.v1.sign: its Date is taken; write the index again, with a later Date"
 	}
 	reply := bus.StatusReply{Index: status}
 	if q.Evidence {

@@ -1,7 +1,10 @@
 package main
 
 import (
+	"cmp"
 	"context"
+	"errors"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -31,7 +34,8 @@ the last signature that is needed, the command sends it to the coordinator, and 
 			if err := oneOf("output", w.output, "text", "json"); err != nil {
 				return err
 			}
-			approval, signed, err := a.exemptionOf(args, until, w.reason)
+			files := map[attest.Digest]string{}
+			approval, signed, err := a.exemptionOf(args, until, w.reason, files)
 			if err != nil {
 				return err
 			}
@@ -40,7 +44,7 @@ the last signature that is needed, the command sends it to the coordinator, and 
 				return err
 			}
 			defer conn.Close()
-			return a.exempt(ctx, conn, approval, signed, w)
+			return a.exempt(ctx, conn, approval, signed, files, w)
 		}),
 	}
 	w.flags(cmd)
@@ -50,25 +54,31 @@ the last signature that is needed, the command sends it to the coordinator, and 
 }
 
 // exempt signs an exemption, and says what it changes. signed is nil for the first admin.
-func (a *app) exempt(ctx context.Context, conn *bus.Conn, approval attest.Approval, signed *attest.Envelope, w approving) error {
+func (a *app) exempt(ctx context.Context, conn *bus.Conn, approval attest.Approval, signed *attest.Envelope, files map[attest.Digest]string, w approving) error {
 	newest, err := a.newestPolicy(ctx, conn)
 	if err != nil {
 		return err
 	}
-	done, listable := "exempt", 0
+	done := "exempt"
+	var listable []string
 	for _, file := range approval.Digests {
 		found, err := withdrawableOrExempt(ctx, conn, file)
 		if err != nil {
 			return err
 		}
+		name := cmp.Or(files[file], "the file with SHA-256 "+file.String())
 		if len(found.Withdrawals) == 0 {
-			listable++
+			listable = append(listable, name)
 		} else {
-			a.warn("the file with SHA-256 %v is withdrawn, which no exemption overrides; see reprosign withdraw lift", file)
+			a.warn("%s is withdrawn, which no exemption overrides; see reprosign withdraw lift", name)
 		}
 		if before := found.Exemption; before != nil {
-			done = "changed"
-			a.hint("so far the file with SHA-256 %v has an exemption until %v", file, before.Until)
+			if before.Until <= attest.At(time.Now()) {
+				a.hint("%s had an exemption, which ended at %v", name, before.Until)
+			} else {
+				done = "changed"
+				a.hint("so far %s has an exemption until %v", name, before.Until)
+			}
 			if signed == nil { // it must be the newer one, also in the same second or by a slower clock
 				approval.At = max(approval.At, before.At.Add(time.Second))
 			}
@@ -80,16 +90,17 @@ func (a *app) exempt(ctx context.Context, conn *bus.Conn, approval attest.Approv
 	switch {
 	case approval.Until <= attest.At(time.Now()):
 		a.warn("the approval is accepted, but it ended at %v: none of its files is exempt", approval.Until)
-	case listable == 0:
+	case len(listable) == 0:
 		a.hint("the approval is accepted; it has an effect if the withdrawals are lifted before %v", approval.Until)
 	default:
-		a.hint("exempt until %v: indexes may list %s", approval.Until, count(listable, "file"))
+		a.hint("exempt until %v: indexes may list %s", approval.Until, strings.Join(listable, ", "))
 	}
 	return a.printApproved(w, signed, approval)
 }
 
-// exemptionOf reads an exemption that others have signed, or writes one for files.
-func (a *app) exemptionOf(what []string, until, reason string) (attest.Approval, *attest.Envelope, error) {
+// exemptionOf reads an exemption that others have signed, or writes one for files. It adds the
+// paths of those files to files.
+func (a *app) exemptionOf(what []string, until, reason string, files map[attest.Digest]string) (attest.Approval, *attest.Envelope, error) {
 	none := attest.Approval{}
 	if len(what) == 1 {
 		if signed, approval, is := readApproval(what[0]); is {
@@ -106,6 +117,10 @@ func (a *app) exemptionOf(what []string, until, reason string) (attest.Approval,
 			return approval, signed, nil
 		}
 	}
+	targets, err := parseTargets(what)
+	if err != nil { // its own hint is about releases
+		return none, nil, hinted(errors.Unwrap(err), "name package files or their SHA-256, or the approval that another admin has signed")
+	}
 	end, err := time.Parse(time.DateOnly, until)
 	if err != nil {
 		end, err = time.Parse(time.RFC3339, until)
@@ -113,13 +128,13 @@ func (a *app) exemptionOf(what []string, until, reason string) (attest.Approval,
 	if err != nil {
 		return none, nil, usagef("--until is %q, must be a day such as 2027-03-01, or a time in RFC 3339", until)
 	}
-	targets, err := parseTargets(what)
-	if err != nil {
-		return none, nil, err
-	}
 	approval := attest.Approval{Kind: attest.ApprovalListing, Reason: reason, At: attest.At(time.Now()), Until: attest.At(end)}
+	if latest := approval.At.Add(attest.MaxExemption); approval.Until <= approval.At || approval.Until > latest {
+		return none, nil, usagef("--until is %s; an exemption must end in the future and within 90 days, so by %v", until, latest)
+	}
 	for _, t := range targets {
 		approval.Digests = append(approval.Digests, t.digest)
+		files[t.digest] = t.file
 	}
 	attest.SortDigests(approval.Digests)
 	if err := approval.Check(); err != nil {

@@ -70,3 +70,51 @@ func TestPublishSendsNoIndexThatTheSignerCannotRead(t *testing.T) {
 	}
 	p.run(t, exitOK, "publish", p.dir)
 }
+
+func TestPublishStartsNoRepositoryUnnoticed(t *testing.T) {
+	t.Parallel()
+	p := newPublisher(t, policy.IndexApt)
+	dir, hello := filepath.Join(p.dir, "apt"), p.deb(t, "hello")
+	p.run(t, exitUsage, "publish", dir)
+	p.run(t, exitUsage, "publish", dir, "--remove", hello)
+	if _, err := os.Stat(dir); err == nil {
+		t.Error("the directory was created")
+	}
+	for _, isNew := range []bool{true, false} {
+		if out := p.run(t, exitOK, "publish", dir, hello); strings.Contains(out, "warning: starting a new repository in "+dir) != isNew {
+			t.Errorf("new: %v, but it says:\n%s", isNew, out)
+		}
+	}
+}
+
+func TestPublishTriesOnceMoreIfItsDateIsTaken(t *testing.T) {
+	t.Parallel()
+	for late, status := range map[int]int{1: exitOK, 2: exitRefused} {
+		p := newPublisher(t, policy.IndexApt)
+		p.signing.with(func(s *indexSigner) { s.late = late })
+		out := p.run(t, status, "publish", p.dir, p.deb(t, "hello"))
+		if p.signing.made() != 2 || strings.Contains(out, "asking") {
+			t.Errorf("%d different indexes were requested, want 2:\n%s", p.signing.made(), out)
+		}
+		if status == exitOK {
+			p.signedSuite(t, filepath.Join(p.dir, "dists/stable"), "hello")
+		}
+	}
+}
+
+func TestExplainAnnouncesNoReleaseIfThereIsNone(t *testing.T) {
+	t.Parallel()
+	p := newPublisher(t, policy.IndexApt)
+	if out := p.run(t, exitOK, "explain", p.deb(t, "unknown")); !strings.Contains(out, "of source unknown 1.\nhint: no release") {
+		t.Errorf("it says:\n%s", out)
+	}
+}
+
+func TestTheWordWaitingIsSaidOnce(t *testing.T) {
+	t.Parallel()
+	var said strings.Builder
+	(&app{stderr: &said}).waitingFor("waiting for the signer's decision")
+	if got := said.String(); got != "waiting: for the signer's decision\n" {
+		t.Errorf("it says %q", got)
+	}
+}

@@ -1,6 +1,9 @@
 package main
 
-import "sync"
+import (
+	"strings"
+	"sync"
+)
 
 // reasons remembers what a person was last told about each thing that the command waits for.
 type reasons struct {
@@ -9,8 +12,8 @@ type reasons struct {
 	line *progress         // on the terminal, if there is one
 }
 
-// waitingFor tells why the command as a whole waits.
-func (a *app) waitingFor(reason string) { a.waitingOn("", reason) }
+// waitingFor tells why the command as a whole waits. The line begins with "waiting" already.
+func (a *app) waitingFor(reason string) { a.waitingOn("", strings.TrimPrefix(reason, "waiting ")) }
 
 // waitingOn tells why the command waits for one thing, unless it has just said so.
 func (a *app) waitingOn(what, reason string) {

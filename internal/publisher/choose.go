@@ -14,6 +14,10 @@ import (
 	"github.com/reprosign/reprosign/internal/config"
 )
 
+// ownIndex is the advice for a distribution or a database that the policy does not have.
+const ownIndex = "each %s needs an index of its own, which the admins add with reprosign index add; " +
+	"that makes a new key, unless --import-key FILE --shared names the one that users trust"
+
 // Name names an index of the policy. When an index is chosen, either part may be empty.
 type Name struct{ Suite, Index string }
 
@@ -56,10 +60,26 @@ func (ts targets) flags() string {
 	return strings.Join(all, ", or ")
 }
 
+// expected says which file the policy expects for each of them.
+func (ts targets) expected() string {
+	var all []string
+	for _, t := range ts {
+		text := t.Name().String() + " is"
+		if t.Index.PublishedAs != "" {
+			text += fmt.Sprintf(" published as %q", t.Index.PublishedAs)
+		}
+		if t.Index.Architecture != "" {
+			text += " for " + t.Index.Architecture
+		}
+		all = append(all, text)
+	}
+	return strings.Join(all, ", ")
+}
+
 // one returns the only index, of at least one, that a file or directory may be.
-func (ts targets) one(path string) (Target, error) {
+func (ts targets) one(what string) (Target, error) {
 	if len(ts) > 1 {
-		return Target{}, problemf(ErrInput, "%s could be any of %d indexes", path, len(ts)).advise("say which: %s", ts.flags())
+		return Target{}, problemf(ErrInput, "%s could be any of %d indexes", what, len(ts)).advise("say which: %s", ts.flags())
 	}
 	return ts[0], nil
 }
@@ -67,19 +87,8 @@ func (ts targets) one(path string) (Target, error) {
 // allowed returns the indexes that the publisher may request and that a name allows: at least
 // one. An empty format allows both.
 func (c *Client) allowed(format policy.IndexFormat, n Name) (targets, error) {
-	const advice = "the admins name indexes and their publishers in the policy; reprosign policy check shows them"
 	if key, err := c.Policy.PublisherKey(c.Name); err != nil || key.Fingerprint() != c.Key.Fingerprint() {
 		return nil, problemf(ErrNoIndex, "policy %d has no publisher %s with this key", c.Policy.Serial, c.Name).advise("check the settings name and key")
-	}
-	if n.Suite != "" && n.Index != "" {
-		s, x, err := c.Policy.AdmitIndex(c.Name, n.Suite, n.Index)
-		if err != nil {
-			return nil, problemf(ErrNoIndex, "%w", err).advise(advice)
-		}
-		if format != "" && x.Format != format {
-			return nil, problemf(ErrInput, "%v is one for %s, not for %s", n, x.Format, format)
-		}
-		return targets{{s, x}}, nil
 	}
 	var all targets
 	for i := range c.Policy.Suites {
@@ -89,17 +98,40 @@ func (c *Client) allowed(format policy.IndexFormat, n Name) (targets, error) {
 		}
 	}
 	all = all.only(func(t Target) bool {
-		return cmp.Or(format, t.Index.Format) == t.Index.Format && slices.Contains(t.Index.Publishers, c.Name) &&
-			Name{cmp.Or(n.Suite, t.Suite.Name), cmp.Or(n.Index, t.Index.Name)} == t.Name()
+		return cmp.Or(format, t.Index.Format) == t.Index.Format && slices.Contains(t.Index.Publishers, c.Name)
 	})
-	if len(all) == 0 {
-		return nil, problemf(ErrNoIndex, "policy %d has no such index for %s that %s may request", c.Policy.Serial, cmp.Or(format, "apt or pacman"), c.Name).advise(advice)
+	advice := "the admins name indexes and their publishers in the policy; reprosign policy check shows them"
+	if len(all) > 0 {
+		advice = c.Name + " may request " + all.flags()
 	}
-	return all, nil
+	if n.Suite != "" && n.Index != "" {
+		s, x, err := c.Policy.AdmitIndex(c.Name, n.Suite, n.Index)
+		if err != nil {
+			return nil, problemf(ErrNoIndex, "%w", err).advise("%s", advice)
+		}
+		if format != "" && x.Format != format {
+			return nil, problemf(ErrInput, "%v is one for %s, not for %s", n, x.Format, format)
+		}
+		return targets{{s, x}}, nil
+	}
+	all = all.only(func(t Target) bool {
+		return Name{cmp.Or(n.Suite, t.Suite.Name), cmp.Or(n.Index, t.Index.Name)} == t.Name()
+	})
+	if len(all) > 0 {
+		return all, nil
+	}
+	wanted := "index"
+	if n.Index != "" {
+		wanted = fmt.Sprintf("index %q", n.Index)
+	} else if n.Suite != "" {
+		wanted = fmt.Sprintf("index of suite %q", n.Suite)
+	}
+	return nil, problemf(ErrNoIndex, "policy %d has no %s for %s that %s may request", c.Policy.Serial, wanted, cmp.Or(format, "apt or pacman"), c.Name).advise("%s", advice)
 }
 
 // Choose returns the index of the policy that a file is. Of those that the name allows, it is
 // the one that the file itself names, or else the one that the evidence beside it is about.
+// Errors do not name the path, because hooks give that of a temporary copy.
 func (c *Client) Choose(x *Index, n Name) (Target, error) {
 	all, err := c.allowed(x.format(), n)
 	if err != nil {
@@ -125,16 +157,15 @@ func chooseForRelease(x *Index, all targets) (Target, error) {
 			prefer(func(t Target) bool { return t.Suite.Name == codename || t.Index.Name == codename })
 	}
 	if len(found) == 0 {
-		return Target{}, problemf(ErrNoIndex, "%s is that of %q; %v is published as %q", x.path, cmp.Or(codename, suite), all[0].Name(), all[0].Index.PublishedAs).
-			advise("each distribution needs an index of its own, which the admins add to the policy: reprosign index add")
+		return Target{}, problemf(ErrNoIndex, "the Release file is that of %q, but %s", cmp.Or(codename, suite), all.expected()).
+			advise(ownIndex, "distribution")
 	}
-	return found.prefer(x.wasSignedAs()).one(x.path)
+	return found.prefer(x.wasSignedAs()).one(fmt.Sprintf("the Release file of %q", cmp.Or(codename, suite)))
 }
 
 // chooseForDatabase does not guess, because the signer cannot see the name of a database. named
 // says that a person gave the name of the index.
 func chooseForDatabase(x *Index, all targets, named bool) (Target, error) {
-	const another = "each database needs an index of its own, which the admins add to the policy: reprosign index add"
 	listing, err := x.database()
 	if err != nil {
 		return Target{}, err
@@ -147,7 +178,7 @@ func chooseForDatabase(x *Index, all targets, named bool) (Target, error) {
 	})
 	what := strings.Join(append([]string{"database " + name}, architectures...), " for ")
 	if len(possible) == 0 {
-		return Target{}, problemf(ErrNoIndex, "%s is %s; the policy names another database or architecture for %v", x.path, what, all[0].Name()).advise(another)
+		return Target{}, problemf(ErrNoIndex, "this is %s, but %s", what, all.expected()).advise(ownIndex, "database")
 	}
 	before := x.wasSignedAs()
 	found := possible.only(func(t Target) bool { return named || cmp.Or(t.Index.PublishedAs, t.Index.Name) == name })
@@ -155,11 +186,11 @@ func chooseForDatabase(x *Index, all targets, named bool) (Target, error) {
 		found = possible.only(before)
 	}
 	if len(found) == 0 {
-		return Target{}, problemf(ErrInput, "%s is %s, and no index of the policy has this name", x.path, what).
-			advise("if it is one of them, say which: %s; otherwise %s", possible.flags(), another)
+		return Target{}, problemf(ErrInput, "this is %s, and no index of the policy has this name", what).
+			advise("if it is one of them, say which: %s; otherwise "+ownIndex, possible.flags(), "database")
 	}
 	return found.prefer(func(t Target) bool { return slices.Contains(architectures, t.Index.Architecture) }).
-		prefer(before).prefer(func(t Target) bool { return t.Index.PublishedAs != "" }).one(x.path)
+		prefer(before).prefer(func(t Target) bool { return t.Index.PublishedAs != "" }).one(what)
 }
 
 // wasSignedAs returns a test for the index that the evidence beside the file is about.

@@ -85,7 +85,11 @@ func TestAReleaseFileIsTiedToItsIndexByItsNames(t *testing.T) {
 		{"a/bookworm a/trixie", Name{}, "is a/trixie"},
 		{"a/main b/main", Name{}, "say which: --suite a --index main, or --suite b --index main"},
 		{"a/main b/main", Name{Suite: "b"}, "is b/main"},
-		{"a/main", Name{"a", "other"}, "not in the policy"},
+		{"a/main", Name{"a", "other"}, "not in the policy; publisher may request --suite a --index main"},
+		{"a/main", Name{Index: "mian"}, `no index "mian" for apt that publisher may request; publisher may request --suite a --index main`},
+		{"a/main", Name{Suite: "b"}, `no index of suite "b"`},
+		{"a/main/sid", Name{}, `: the Release file is that of "trixie", but index main of suite a is published as "sid"; each distribution`},
+		{"a/main/sid", Name{}, "a new key, unless --import-key FILE --shared"},
 	} {
 		if got := chosen(t, clientWith(w, policy.IndexApt, c.indexes), path, c.name); !strings.Contains(got, c.want) {
 			t.Errorf("%s with %+v: %s, want %s", c.indexes, c.name, got, c.want)
@@ -118,6 +122,7 @@ func TestADatabaseIsTiedToItsIndexByNameAndArchitecture(t *testing.T) {
 		{"a/core", "extra.db", "x86_64", "", Name{Index: "core"}, "is a/core"},
 		{"a/main/core", "extra.db", "x86_64", "", Name{"a", "main"}, "no such index"},
 		{"a/core//x86_64", "core.db", "aarch64", "", Name{}, "is database core for aarch64"},
+		{"a/main/core/x86_64", "extra.db", "x86_64", "", Name{}, `: this is database extra for x86_64, but index main of suite a is published as "core" for x86_64; each database`},
 		{"a/core b/core//x86_64", "core.db", "x86_64", "", Name{}, "is b/core"},
 		{both, "core.db", "aarch64", "", Name{}, "is stable/arm"},
 		{both, "core.db", "any", "", Name{}, "any of 2 indexes"},

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"os"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence"
@@ -39,6 +40,9 @@ func (c *Client) open(ctx context.Context, dir string, t Target) (*repository.Re
 	r, result, err := c.openNamed(ctx, dir, format, name)
 	if err != nil {
 		return nil, nil, err
+	}
+	if _, err := os.Stat(r.Current()); errors.Is(err, fs.ErrNotExist) && len(earlier) == 0 {
+		c.notice("starting a new repository in %s; for the signer it replaces any other one of %v", dir, t.Name())
 	}
 	for _, name := range earlier {
 		other, _, err := c.openNamed(ctx, dir, format, name)

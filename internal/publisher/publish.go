@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"slices"
 	"strings"
@@ -24,6 +25,10 @@ import (
 // ten seconds for right.
 const maxAhead = 5 * time.Second
 
+// dateTaken ends the signer's refusal of a Date that is not later than the one before it. The
+// status of a request has nothing but its text to tell this refusal from others.
+const dateTaken = "write the index again, with a later Date"
+
 // Publication is a change to a repository that [repository] manages.
 type Publication struct {
 	Dir         string
@@ -35,6 +40,10 @@ type Publication struct {
 // publishes or discards the index of an earlier call that was interrupted. If no index had to be
 // signed, result and error are nil. After [ErrRefused] the repository is as it was.
 func (c *Client) Publish(ctx context.Context, p Publication) (result *Result, err error) {
+	if _, err := os.Stat(p.Dir); errors.Is(err, fs.ErrNotExist) && len(p.Add) == 0 {
+		return nil, problemf(ErrInput, "there is no directory %s, and no package to add", p.Dir).
+			advise("check its name; to publish an empty repository, make the directory first")
+	}
 	format, err := p.format()
 	if err != nil {
 		return nil, err
@@ -52,18 +61,25 @@ func (c *Client) Publish(ctx context.Context, p Publication) (result *Result, er
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, r.Close()) }()
-	path, err := c.change(ctx, r, p, t)
-	if err != nil {
-		return nil, err
+	for again := false; ; again = true {
+		path, err := c.change(ctx, r, p, t)
+		if err != nil {
+			return nil, err
+		}
+		if path == "" {
+			return result, r.Publish()
+		}
+		q, err := c.keep(r, path, t)
+		if err != nil {
+			return nil, err
+		}
+		signed, err := q.finish(ctx, r, p.Dir, func(*filesDatabase) (*bus.IndexStatus, error) { return q.decide(ctx, c.AwaitPackages) })
+		if again || !errors.Is(err, ErrRefused) || !strings.HasSuffix(err.Error(), dateTaken) {
+			return signed, err
+		}
+		// finish has waited for the next second.
+		c.notice("another run or directory has published %v with this Date or a later one; trying again", t.Name())
 	}
-	if path == "" {
-		return result, r.Publish()
-	}
-	q, err := c.keep(r, path, t)
-	if err != nil {
-		return nil, err
-	}
-	return q.finish(ctx, r, p.Dir, func(*filesDatabase) (*bus.IndexStatus, error) { return q.decide(ctx, c.AwaitPackages) })
 }
 
 // format tells by the packages for whom the repository is, or by what is there. It is empty if

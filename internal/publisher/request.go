@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"regexp"
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
@@ -13,6 +14,9 @@ import (
 
 // askAgain bounds the pause before an index is requested again whose packages are not decided.
 const askAgain = 4 * time.Second
+
+// whoAsked begins a refusal that a coordinator passes on from the signer.
+var whoAsked = regexp.MustCompile(`^(asking [^:]+: )+`)
 
 // request is a file that is to be signed as an index.
 type request struct {
@@ -69,18 +73,18 @@ func (q *request) check(ctx context.Context) (*bus.IndexVerdict, error) {
 	case reply.Verdict == nil:
 		return nil, errors.New("the coordinator answered without a verdict")
 	case reply.Verdict.Refused > 0:
-		return reply.Verdict, q.breaksRule(reply.Verdict)
+		return reply.Verdict, q.listsRefused(reply.Verdict)
 	}
 	return reply.Verdict, nil
 }
 
-func (q *request) breaksRule(v *bus.IndexVerdict) error {
+func (q *request) listsRefused(v *bus.IndexVerdict) error {
 	packages := "1 package"
 	if v.Refused != 1 {
 		packages = fmt.Sprintf("%d packages", v.Refused)
 	}
-	return problemf(ErrRefused, "%v does not meet rule %s: %s must not be listed", q.as, v.Rule, packages).
-		advise("remove them, wait until they are decided, or have the admins exempt them: reprosign index exempt")
+	return problemf(ErrRefused, "%v is refused: %s must not be listed", q.as, packages).
+		advise("the line of each refused package says why, and what to do")
 }
 
 // status returns what is known of the request now; nil if it was never made.
@@ -142,9 +146,9 @@ func (q *request) await(ctx context.Context) (*bus.IndexStatus, error) {
 	case status.State == bus.IndexWaiting:
 		return nil, pending("%v: %s", q.as, status.Reason)
 	case refusesPackages(status):
-		return status, q.breaksRule(status.Verdict)
+		return status, q.listsRefused(status.Verdict)
 	}
-	return status, problemf(ErrRefused, "%v is refused: %s", q.as, status.Reason)
+	return status, problemf(ErrRefused, "%v is refused: %s", q.as, whoAsked.ReplaceAllString(status.Reason, ""))
 }
 
 // resume is decide for a request that may have been made before. It takes a signature that is

@@ -32,6 +32,12 @@ func (h *Hook) Aptly(ctx context.Context, staging, published, distribution strin
 	if err != nil {
 		return err
 	}
+	if !exists(a.published) {
+		h.Warn("%s does not exist; creating it", a.published)
+		if err := os.MkdirAll(a.published, directoryMode); err != nil {
+			return err
+		}
+	}
 	// Distributions share the pool, and one may lie inside another.
 	unlock, err := h.lock(ctx, filepath.Join(a.published, ".aptly-sign.lock"))
 	if err != nil {
@@ -75,7 +81,7 @@ func openAptly(staging, published, distribution string) (*aptly, error) {
 	a := &aptly{
 		staging: staging, published: published,
 		staged: filepath.Join(staging, "dists", distribution), served: filepath.Join(published, "dists", distribution),
-		versions: versions(filepath.Join(published, "dists", "."+url.PathEscape(distribution))),
+		versions: versionsBelow(published, distribution),
 	}
 	from, err := os.Stat(filepath.Join(a.staged, "Release"))
 	if err != nil {
@@ -87,7 +93,17 @@ func openAptly(staging, published, distribution string) (*aptly, error) {
 			"aptly changes the index before it is signed, so let it publish into a directory that clients do not read",
 		}
 	}
-	return a, os.MkdirAll(published, directoryMode)
+	if versionsBelow(staging, distribution).has(a.staged) {
+		return nil, adviceError{
+			fmt.Errorf("%w: this hook has published %s, so it is not what aptly wrote", ErrUsage, a.staged),
+			"name the staging directory first, then the one that clients read",
+		}
+	}
+	return a, nil
+}
+
+func versionsBelow(published, distribution string) versions {
+	return versions(filepath.Join(published, "dists", "."+url.PathEscape(distribution)))
 }
 
 // isDistribution tells a distribution inside another one, such as stable/updates, from a

@@ -92,6 +92,9 @@ func TestWhatAptlyWroteIsPublishedOnlyWhenItIsSigned(t *testing.T) {
 		o.want(o.aptlySign("testing"), repohook.ErrUsage)
 		o.want(o.aptlySign("../dists/stable"), repohook.ErrUsage)
 		o.want(o.Aptly(o.t.Context(), o.path("staging/debian"), o.path("staging/debian"), "stable"), repohook.ErrUsage)
+		o.unchanged(o.path("staging"), func() error {
+			return o.Aptly(o.t.Context(), o.path("www/debian"), o.path("staging/debian"), "stable")
+		}, repohook.ErrUsage)
 	})
 }
 
@@ -100,6 +103,9 @@ func TestAnInterruptedAptlySignIsFinishedWithFilesThatAptlyHasDeleted(t *testing
 		o.startAptly("hardlink")
 		o.signer.faults = []error{errTimeout, nil, errRefused}
 		o.want(o.aptlySign("stable"), errTimeout)
+		if !strings.Contains(o.said.String(), "www/debian does not exist; creating it") {
+			o.t.Errorf("a directory is created without a word:\n%s", &o.said)
+		}
 		if exists(o.path("www/debian/pool")) || exists(o.path("www/debian/dists/stable")) {
 			o.t.Error("something was published without a signature")
 		}

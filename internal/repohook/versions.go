@@ -29,6 +29,13 @@ func (v versions) path(names ...string) string {
 	return filepath.Join(string(v), filepath.Join(names...))
 }
 
+// has reports whether a path leads to one of the versions.
+func (v versions) has(path string) bool {
+	own, missing := os.Stat(string(v))
+	parent, err := os.Stat(path + "/..") // filepath.Join would not follow the link
+	return missing == nil && err == nil && os.SameFile(own, parent)
+}
+
 // create makes the directory of a new version. Whoever may write the repository's directory may
 // write it too: several users can share a repository.
 func (v versions) create() (string, error) {
