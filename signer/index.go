@@ -261,7 +261,7 @@ func (s *Signer) indexCertificate(c *indexCase) (Certificate, error) {
 	}
 	certificate, held := s.certificate(named.Fingerprint)
 	if !held {
-		return certificate, refusal(bus.KindUnavailable, "certificate %s is not held by this signer; add it to the signer's settings, and restart the signer", named.Fingerprint)
+		return certificate, refusal(bus.KindUnavailable, "certificate %s is not held by this signer; its operator must add it to the signer's settings", named.Fingerprint)
 	}
 	return certificate, nil
 }
