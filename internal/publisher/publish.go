@@ -40,10 +40,6 @@ type Publication struct {
 // publishes or discards the index of an earlier call that was interrupted. If no index had to be
 // signed, result and error are nil. After [ErrRefused] the repository is as it was.
 func (c *Client) Publish(ctx context.Context, p Publication) (result *Result, err error) {
-	if _, err := os.Stat(p.Dir); errors.Is(err, fs.ErrNotExist) && len(p.Add) == 0 {
-		return nil, problemf(ErrInput, "there is no directory %s, and no package to add", p.Dir).
-			advise("check its name; to publish an empty repository, make the directory first")
-	}
 	format, err := p.format()
 	if err != nil {
 		return nil, err
@@ -55,6 +51,11 @@ func (c *Client) Publish(ctx context.Context, p Publication) (result *Result, er
 	t, err := all.one(p.Dir)
 	if err != nil {
 		return nil, err
+	}
+	// For pacman, scripts begin an empty repository in this way.
+	if _, err := os.Stat(p.Dir); errors.Is(err, fs.ErrNotExist) && len(p.Add) == 0 && t.Index.Format == policy.IndexApt {
+		return nil, problemf(ErrInput, "there is no directory %s, and no package to add", p.Dir).
+			advise("check its name; to publish an empty repository, make the directory first")
 	}
 	r, result, err := c.open(ctx, p.Dir, t)
 	if err != nil {
