@@ -14,11 +14,12 @@ import (
 // all architectures together.
 const MaxPackages = 2 << 20
 
-// MaxListing is the largest size of a [Listing] in memory, in bytes. A package counts 160 bytes
-// and the length of its path, names and versions. All of Debian takes about 150 MiB.
+// MaxListing is the largest size of a [Listing] in memory, in bytes. A package counts 384 bytes
+// and the length of its path, names and versions. So there is room for about 500,000 files.
 const MaxListing = 256 << 20
 
-const sizeOfListed = 160
+// sizeOfListed includes the maps that find a package, here and in the reader.
+const sizeOfListed = 384
 
 // Listing is the list of packages of a repository index. It has each file once.
 type Listing struct {
