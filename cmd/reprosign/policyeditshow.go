@@ -24,9 +24,12 @@ func (a *app) explainChanges(w io.Writer, before, after policy.Policy) {
 			fmt.Fprintf(w, "      %s\n", plain(detail))
 		}
 	}
-	if before.Insecure && after.Insecure {
+	switch {
+	case before.Insecure && after.Insecure:
 		a.warn("the policy stays insecure: %s", whyInsecure(after))
-	} else if after.Insecure {
+	case before.Insecure:
+		fmt.Fprintln(w, "The policy is not insecure any more.")
+	case after.Insecure:
 		a.warn("the policy becomes insecure: everything that it leads to will say so")
 	}
 }
