@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -77,9 +78,22 @@ func (u *upgraded) wantBegunAgain(t *testing.T, release attest.Digest) {
 	first := u.await(t, release, "expired and tried again", func(s shownRelease) bool {
 		return s.State == string(coordinator.Expired) && s.Newest != release
 	})
-	u.await(t, first.Newest, "answered by all rebuilders, with a reason", func(s shownRelease) bool {
+	answered := func(s shownRelease) bool {
 		return len(s.Votes) == 3 && !slices.Contains(s.votes(), "pending") && s.Reason != ""
+	}
+	second := u.await(t, first.Newest, "answered by all rebuilders, or superseded", func(s shownRelease) bool {
+		return answered(s) || strings.Contains(s.Reason, "was superseded by policy")
 	})
+	if answered(second) {
+		return
+	}
+	// The attempt was opened under the old policy, and the next policy came before the
+	// answers. If it was the last attempt, only the publisher can go on.
+	third, err := attest.ParseDigest(u.reprosign(t, "retry", first.Newest.String()))
+	if err != nil {
+		t.Fatal(err)
+	}
+	u.await(t, third, "answered by all rebuilders, with a reason", answered)
 }
 
 // wantVerified checks a signed release as those do who kept its files and its
