@@ -150,6 +150,8 @@ func TestAnIndexIsSignedWhenAllItsFilesAreThere(t *testing.T) {
 		t.Fatalf("%v is missing, want the list of packages", r.Missing)
 	}
 	a.bring(t, x.list)
+	// As the commands do: there is no verdict before the first checkpoint has the policy.
+	a.publisher.RepeatUntil(time.Now().Add(patience))
 	checked, err := a.publisher.CheckIndex(t.Context(), a.Publisher.Name(), q)
 	if err != nil || checked.Verdict == nil || checked.Verdict.Packages != 1 || len(checked.Verdict.Uncovered) != 1 {
 		t.Fatalf("verdict %+v, %v", checked.Verdict, err)
