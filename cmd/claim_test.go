@@ -86,9 +86,14 @@ func TestAnotherClaimedFileIsAConflictThatNamesIt(t *testing.T) {
 	}
 	h.voteAll(t, second, mixed)
 	h.awaitState(t, second, coordinator.Signed)
-	for _, v := range h.shown(t, second).Votes {
-		if v.View != policy.ViewAgrees {
-			t.Errorf("%s %s", v.Rebuilder, v.View)
+	// A vote that came after the quorum may be evaluated after the signature.
+	h.eventually(t, "all votes agree on the page", func() bool {
+		agreeing := 0
+		for _, v := range h.shown(t, second).Votes {
+			if v.View == policy.ViewAgrees {
+				agreeing++
+			}
 		}
-	}
+		return agreeing == len(h.Rebuilders)
+	})
 }
