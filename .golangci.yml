@@ -35,7 +35,7 @@ linters:
     - usetesting
 
   settings:
-    # The import rules of docs/development.md. depguard sees direct imports;
+    # The import rules of docs/develop/layout.md. depguard sees direct imports;
     # attest/purity_test.go and cmd/imports_test.go see the rest.
     depguard:
       rules:

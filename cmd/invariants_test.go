@@ -9,9 +9,9 @@ import (
 	"testing"
 )
 
-// TestEveryTestNamedForAnInvariantExists keeps docs/invariants.md true.
+// TestEveryTestNamedForAnInvariantExists keeps docs/design/invariants.md true.
 func TestEveryTestNamedForAnInvariantExists(t *testing.T) {
-	page, err := os.ReadFile(filepath.Join("..", "docs", "invariants.md"))
+	page, err := os.ReadFile(filepath.Join("..", "docs", "design", "invariants.md"))
 	if err != nil {
 		t.Fatal(err)
 	}

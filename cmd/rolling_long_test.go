@@ -19,7 +19,7 @@ import (
 )
 
 // rollingOrders are orders in which an installation is upgraded, by the names of
-// its units: that of docs/operations.md, and that of who begins with the coordinators.
+// its units: that of docs/operate/upgrade.md, and that of who begins with the coordinators.
 var rollingOrders = map[string][]string{
 	"signer first": {
 		"reprosign-signer", "reprosign-rebuilder@alpha", "reprosign-rebuilder@beta", "reprosign-rebuilder@gamma",

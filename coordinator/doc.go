@@ -1,5 +1,5 @@
 // Package coordinator opens releases, counts votes, closes vote sets, and asks the
-// signer for decisions and signatures (docs/signing-cycle.md).
+// signer for decisions and signatures (docs/design/release.md).
 //
 // All state is in the store, so that any number of replicas can run over one
 // database. Each kind of work has a loop. A notification of the store wakes it; it

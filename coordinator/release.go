@@ -11,7 +11,7 @@ import (
 // State is a release's place in the signing cycle.
 type State string
 
-// The states of a release (docs/state-machine.md).
+// The states of a release (docs/design/states.md).
 const (
 	Building  State = "building"
 	Agreed    State = "agreed" // decided by the signer, not yet under a checkpoint

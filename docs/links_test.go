@@ -103,11 +103,12 @@ func TestMetricsInTheManualExist(t *testing.T) {
 			code.Write(data)
 		}
 	}
-	data, err := fs.ReadFile(tree, "docs/operations.md")
-	if err != nil {
-		t.Fatal(err)
+	var found [][]string
+	for name, text := range pages(t) {
+		if strings.HasPrefix(name, "docs/operate/") {
+			found = append(found, metric.FindAllStringSubmatch(text, -1)...)
+		}
 	}
-	found := metric.FindAllStringSubmatch(string(data), -1)
 	if len(found) < 10 {
 		t.Fatalf("the manual names %d metrics only", len(found))
 	}

@@ -117,7 +117,7 @@ func whole(m *dto.Metric) (int64, error) {
 const unwritten = 2 * time.Hour
 
 // deviceRecord balances the signatures that a device counts for one certificate
-// against those that the log explains (docs/invariants.md, 11).
+// against those that the log explains (docs/design/invariants.md, 11).
 //
 // The device may be ahead of the log by what is explained for good, and for a while
 // by signatures that are on their way into the log. What is more than that was made

@@ -144,7 +144,7 @@ func (a *Agent) complain(ctx context.Context) error {
 	for {
 		if err := a.deliver(ctx); err != nil && ctx.Err() == nil {
 			a.metrics.failures.WithLabelValues("complaint").Inc()
-			a.Log.WarnContext(ctx, "complaints not delivered, repeating; if this lasts, publish the files yourself (docs/operations.md)", slog.Any("reason", err))
+			a.Log.WarnContext(ctx, "complaints not delivered, repeating; if this lasts, publish the files yourself (docs/operate/troubleshooting.md)", slog.Any("reason", err))
 		}
 		a.metrics.unheard.Set(float64(len(a.Spool.Unheard())))
 		timer := time.NewTimer(a.Patience)

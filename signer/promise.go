@@ -32,7 +32,7 @@ func (s *Signer) named(v ledger.View, certificate string, sha512 attest.Digest51
 	r, opened := v.Release(promised.Release)
 	if !opened || r.Decision == nil || r.Decision.Statement != promised.Statement {
 		return naming{problem: refusal(bus.KindDenied, "its one signature by certificate %s names decision %s about release %s, which is not in this log, "+
-			"and another signature over the same bytes is never made; docs/operations.md, \"The signer keeps another promise\", says what to do",
+			"and another signature over the same bytes is never made; docs/operate/troubleshooting.md, \"The signer keeps another promise\", says what to do",
 			certificate, promised.Statement, promised.Release)}
 	}
 	return naming{decision: *r.Decision}

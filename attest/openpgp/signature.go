@@ -8,7 +8,7 @@ import (
 )
 
 // Kind is the kind of a signature. For each artifact, certificate and kind, reprosign makes
-// at most one signature (docs/invariants.md, number 3).
+// at most one signature (docs/design/invariants.md, number 3).
 type Kind string
 
 // DetachedBinary is a signature over the bytes of a file (type 0x00), stored in a file of

@@ -18,7 +18,7 @@ const countTime = 5 * time.Second
 
 // deviceCounts is a metric: how often each certificate's key was used, by the
 // device's own count. `reprosign log monitor` compares it with the log
-// (docs/invariants.md, 11). The device is asked each time the metrics are read. If
+// (docs/design/invariants.md, 11). The device is asked each time the metrics are read. If
 // it does not answer, the count is left out.
 type deviceCounts struct {
 	ctx    context.Context // ends with the program; collecting has none of its own

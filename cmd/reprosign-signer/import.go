@@ -43,7 +43,7 @@ file, armored. The fingerprint of its signing key is printed on standard output;
 is interrupted, run it again: it continues where it stopped.
 
 The command asks for passphrases on the terminal, unless you name files with mode 0600. The key is protected only when all
-other copies of it are destroyed; docs/operations.md lists where they can be.`,
+other copies of it are destroyed; docs/operate/hsm.md lists where they can be.`,
 		Example:       `  gpg --export-secret-keys FINGERPRINT | reprosign-signer import /dev/stdin --config signer.toml --key stable --admin releases~admin --out stable.asc`,
 		Args:          cobra.ExactArgs(1),
 		SilenceUsage:  true,

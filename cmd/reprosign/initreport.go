@@ -111,7 +111,7 @@ func (a *app) explainHouse(h setup.House) error {
 	a.print("Then add what they send you:")
 	a.print("  %s policy edit --add request.txt --key %s", command, shellWord(h.AdminKey()))
 	if h.Local() {
-		a.hint("others cannot reach this installation at %s; docs/three-machines.md says how to open it", h.Address)
+		a.hint("others cannot reach this installation at %s; docs/start/add-operators.md says how to open it", h.Address)
 	}
 	return nil
 }
@@ -125,7 +125,7 @@ func (a *app) explainRepository(h setup.House, command string) error {
 	x := h.Index()
 	a.print("Publish packages in a new repository:")
 	a.print("  %s publish DIRECTORY PACKAGE…", command)
-	a.print("Or have the index of an existing one signed (docs/move-your-repository.md):")
+	a.print("Or have the index of an existing one signed (docs/guides/move-a-repository.md):")
 	if !h.System() {
 		a.print("  export REPROSIGN_CONFIG=%s", shellQuoted(h.PublisherSettings()))
 	}

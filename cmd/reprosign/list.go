@@ -18,7 +18,7 @@ import (
 // maxListAnswer bounds one answer of a dashboard, in bytes; 50 releases have some 50 KB.
 const maxListAnswer = 4 << 20
 
-// releaseStates are the states that docs/state-machine.md describes.
+// releaseStates are the states that docs/design/states.md describes.
 var releaseStates = []string{"building", "held", "agreed", "logged", "signed", "conflict", "expired", "withdrawn"}
 
 // listing is what the flags of list say.

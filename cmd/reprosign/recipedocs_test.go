@@ -10,7 +10,7 @@ import (
 
 func TestRecipesInTheDocumentationAreComplete(t *testing.T) {
 	t.Parallel()
-	page, err := os.ReadFile("../../docs/recipes.md")
+	page, err := os.ReadFile("../../docs/guides/recipes.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -14,7 +14,7 @@
 // crash between commit and publication another replica signs the same tree, with the
 // same bytes. A tree is signed only with a proof that it extends the last signed
 // one. Without that proof the sequencer stops with [coordinator.ErrForked], and an
-// operator has to look (docs/invariants.md, 9).
+// operator has to look (docs/design/invariants.md, 9).
 //
 // # Witnesses
 //

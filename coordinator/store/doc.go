@@ -16,7 +16,7 @@
 // A transaction that changes a release locks the release's row first. The locking
 // query may return that row and columns that never change, and nothing else: a
 // count in it, or before it, would miss votes that commit meanwhile, and a quorum
-// would never be recorded (docs/invariants.md, 6). Rows are locked in the order of
+// would never be recorded (docs/design/invariants.md, 6). Rows are locked in the order of
 // their ids. Work is leased with a number, the fence, that has to come back with every
 // result. Notifications (LISTEN/NOTIFY) only let work start sooner; what is due is
 // read from the rows.

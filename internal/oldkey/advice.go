@@ -40,6 +40,6 @@ func (k *Key) Advise(w io.Writer) {
 - Make a backup of the device, and test that it can be restored. Without a backup, the key is lost when the device breaks.
 - When the signer makes all signatures with this key, destroy every other copy of it. Until then, anybody who has a copy can sign anything, and neither the log nor the device shows it.
   Copies can be in the file that was imported, the server's GNUPGHOME, backups and snapshots, CI secrets, and on the machines of other admins.
-For details see docs/operations.md, "A key that users trust already".
+For details see docs/operate/hsm.md, "A key that users trust already".
 `, c.PrimaryFingerprint(), end)
 }

@@ -119,6 +119,6 @@ func choose(keys []openpgp.SecretKey, fingerprint string) (openpgp.SecretKey, er
 	case len(reasons) == 0:
 		return openpgp.SecretKey{}, fmt.Errorf("no key has the fingerprint %s", wanted)
 	default:
-		return openpgp.SecretKey{}, fmt.Errorf("no key that can sign; docs/operations.md says what to do about each reason:%s", strings.Join(reasons, ""))
+		return openpgp.SecretKey{}, fmt.Errorf("no key that can sign; docs/operate/hsm.md says what to do about each reason:%s", strings.Join(reasons, ""))
 	}
 }

@@ -2,7 +2,7 @@
 //
 // A build executes code that strangers wrote. The agent that starts it holds an attestation key, a spool of signed
 // statements and other builds' outputs, and what the build prints and writes is later hashed and signed. So the sandbox
-// ensures (docs/invariants.md, 10):
+// ensures (docs/design/invariants.md, 10):
 //
 //   - a build cannot read or trace its agent: not the key files, the spool, the environment, the memory, the processes;
 //   - a build cannot read or change another build, nor anything else of the host;

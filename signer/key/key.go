@@ -5,7 +5,7 @@
 //
 // Get a [Device] from package nethsm or softkey first. Then call its Open, and Sign of the [Key].
 //
-// Only Ed25519 and RSA keys exist here, and RSA signs with PKCS#1 v1.5 (docs/invariants.md, 3): both are deterministic, so
+// Only Ed25519 and RSA keys exist here, and RSA signs with PKCS#1 v1.5 (docs/design/invariants.md, 3): both are deterministic, so
 // asking twice for the same digest gives the same bytes and a request may be repeated after a crash. ECDSA and PSS
 // would give other bytes each time, so this package does not offer them.
 //
@@ -58,7 +58,7 @@ type Device interface {
 	Open(ctx context.Context, id string) (Key, error)
 
 	// Signatures returns how often the device itself says the key was used: a number the signer does not keep and can
-	// hold against the log (docs/invariants.md, 11). It counts attempts whose answer was lost as well. It never falls
+	// hold against the log (docs/design/invariants.md, 11). It counts attempts whose answer was lost as well. It never falls
 	// while the device keeps its state.
 	Signatures(ctx context.Context, id string) (count uint64, err error)
 

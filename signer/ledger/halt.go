@@ -49,7 +49,7 @@ func (l *Ledger) forked(cause error, note []byte) error {
 	text := fmt.Sprintf(`This signer has stopped: %v.
 
 It decides and signs nothing until a person has found out why and removed this
-file; docs/operations.md, "The signer has halted", says how. Keep a copy: the two
+file; docs/operate/troubleshooting.md, "The signer has halted", says how. Keep a copy: the two
 checkpoints below prove to anybody what the log's key signed.
 
 Verified before:

@@ -55,7 +55,7 @@ type Config struct {
 	RequestTimeout time.Duration
 
 	// Attempt, if not nil, is called before each time the device is asked to sign with the key, repetitions included;
-	// an error of it ends the call. Whoever compares the device's count of signatures with the log (docs/invariants.md,
+	// an error of it ends the call. Whoever compares the device's count of signatures with the log (docs/design/invariants.md,
 	// 11) records it there: an attempt without an answer may have been counted.
 	Attempt func(id string) error
 

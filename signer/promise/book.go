@@ -20,7 +20,7 @@ const directoryMode = 0o700
 
 // whatToDo ends every message about promises that are lost.
 const whatToDo = "what was promised there is not known, and nothing is signed; " +
-	"docs/operations.md, \"The signer's promises are damaged\", says what to do"
+	"docs/operate/troubleshooting.md, \"The signer's promises are damaged\", says what to do"
 
 var (
 	// ErrOther says that another decision was promised for some bytes.

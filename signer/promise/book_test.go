@@ -191,7 +191,7 @@ func TestAnyOtherDamageIsRefused(t *testing.T) {
 		t.Helper()
 		dir := holding(t, data)
 		_, err := open(t, dir)
-		if err == nil || !strings.Contains(err.Error(), fileOf(dir)) || !strings.Contains(err.Error(), "docs/operations.md") {
+		if err == nil || !strings.Contains(err.Error(), fileOf(dir)) || !strings.Contains(err.Error(), "docs/operate/troubleshooting.md") {
 			t.Errorf("%s: %v", what, err)
 		}
 		if !bytes.Equal(read(t, dir), data) {

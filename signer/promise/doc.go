@@ -1,6 +1,6 @@
 // Package promise stores which decision each signature names, before the signature is
 // made. It ensures that a certificate makes at most one signature over the same bytes
-// (docs/invariants.md, 3).
+// (docs/design/invariants.md, 3).
 //
 // A signature's time and notations follow from the decision that it names. The log shows
 // that decision, but a coordinator writes the log: it could hide that a signature was made,

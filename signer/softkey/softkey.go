@@ -29,7 +29,7 @@ type Config struct {
 }
 
 // Device is a directory of keys. Its count of signatures begins at zero with the process, so it cannot show what
-// another process signed: docs/invariants.md, 11, does not hold with software keys.
+// another process signed: docs/design/invariants.md, 11, does not hold with software keys.
 type Device struct {
 	root *os.Root
 

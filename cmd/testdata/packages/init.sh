@@ -1,5 +1,5 @@
 #!/bin/sh
-# Installs everything on this machine and signs a first package, as docs/one-machine.md describes it
+# Installs everything on this machine and signs a first package, as docs/start/one-machine.md describes it
 # for root. It runs after debian.sh.
 set -eux
 export DEBIAN_FRONTEND=noninteractive PATH=/usr/sbin:/usr/bin:/sbin:/bin HOME=/root
