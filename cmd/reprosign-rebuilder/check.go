@@ -39,7 +39,7 @@ func check(ctx context.Context, c *program.Checkup, s settings) {
 	if trust != nil {
 		party(c, s, trust.Newest())
 	}
-	_, err := backends(s, nil)
+	_, err := s.enabledBackends(nil)
 	c.Report("back-ends", "configured", err)
 	box, err := openSandbox(ctx, s, slog.New(slog.DiscardHandler))
 	if c.Report("isolation", levelOf(box), err) {

@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/cmd/internal/backends"
 	"github.com/reprosign/reprosign/internal/config"
 	"github.com/reprosign/reprosign/internal/program"
 	"github.com/reprosign/reprosign/rebuilder"
@@ -92,37 +93,8 @@ func (s settings) secrets() ([]string, error) {
 	return secrets, nil
 }
 
-// backends returns what the agent builds with. open opens sources that the coordinators keep.
-func backends(s settings, open func(context.Context, attest.Source) (io.ReadCloser, error)) ([]backend.Backend, error) {
+// enabledBackends returns what the agent builds with. open opens sources that the coordinators store.
+func (s settings) enabledBackends(open func(context.Context, attest.Source) (io.ReadCloser, error)) ([]backend.Backend, error) {
 	fetcher := backend.Fetcher{FileRoots: s.Sources.FileRoots, Open: open}
-	var all []backend.Backend
-	if s.Debian.Enabled {
-		all = append(all, backend.Debian(fetcher))
-	}
-	if s.Packages.Dir != "" { // it needs nothing else of this machine
-		all = append(all, backend.Archlinux(fetcher))
-	}
-	if s.Golang.Go != "" {
-		all = append(all, backend.Golang(backend.GolangConfig{
-			Go: s.Golang.Go, Proxy: s.Golang.Proxy, SumDB: s.Golang.SumDB, Cache: s.Golang.Cache,
-		}))
-	}
-	if len(s.Commands) > 0 {
-		executables := map[string]backend.Executable{}
-		for _, c := range s.Commands {
-			if _, twice := executables[c.Name]; twice || c.Name == "" {
-				return nil, fmt.Errorf("command %q: each needs a name of its own", c.Name)
-			}
-			exe := backend.Executable{Path: c.Path, SHA256: c.SHA256, Network: c.Network}
-			if err := exe.Check(); err != nil {
-				return nil, fmt.Errorf("command %q: %w", c.Name, err)
-			}
-			executables[c.Name] = exe
-		}
-		all = append(all, backend.Command(fetcher, executables))
-	}
-	if len(all) == 0 {
-		return nil, errors.New("no back-end is configured, the agent could build nothing: enable debian, name a go command, or install a command")
-	}
-	return all, nil
+	return backends.Agent{Settings: s.Settings, Fetcher: fetcher, Environments: s.Packages.Dir != ""}.Enabled()
 }

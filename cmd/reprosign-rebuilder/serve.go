@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/cmd/internal/backends"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/config"
 	"github.com/reprosign/reprosign/internal/observe"
@@ -59,34 +60,15 @@ type settings struct {
 		Timeout config.Duration `toml:"timeout" help:"longest time of one comparison"`
 		Memory  int             `toml:"memory" help:"memory limit of each process of a comparison in GB"`
 	} `toml:"diffoscope"`
-	Debian struct {
-		Enabled bool `toml:"enabled" help:"build Debian source packages"`
-	} `toml:"debian"`
-	Golang struct {
-		Go    string `toml:"go" help:"the go command; empty disables the back-end"`
-		Proxy string `toml:"proxy" help:"GOPROXY for fetching modules"`
-		SumDB string `toml:"sumdb" help:"GOSUMDB for fetching modules"`
-		Cache string `toml:"cache" help:"directory for compiled packages; empty means no cache"`
-	} `toml:"golang"`
-	// Commands are in the file alone: a list of tables has no flag.
-	Commands []command `toml:"command"`
-}
-
-// command is an executable of the command back-end, pinned by digest.
-type command struct {
-	Name    string        `toml:"name"`
-	Path    string        `toml:"path"`
-	SHA256  attest.Digest `toml:"sha256"`
-	Network bool          `toml:"network"`
+	backends.Settings
 }
 
 func defaults() settings {
 	s := settings{Slots: 1, Drain: config.Duration(time.Minute), Keep: rebuilder.DefaultKeep >> 30, Explain: true}
-	s.Log = program.DefaultLog
+	s.Log, s.Settings = program.DefaultLog, backends.Defaults()
 	s.Sandbox.Level = "auto"
 	s.Packages.Limit, s.Packages.Environments = roots.DefaultLimit>>30, roots.DefaultRoots
 	s.Diffoscope.Timeout, s.Diffoscope.Memory = config.Duration(compare.DefaultTimeout), compare.DefaultMemory>>30
-	s.Golang.Proxy, s.Golang.SumDB = "https://proxy.golang.org", "sum.golang.org"
 	return s
 }
 
@@ -113,7 +95,7 @@ func serve(ctx context.Context, s settings) error {
 		return err
 	}
 	var conn *bus.Conn // there before anything is built
-	all, err := backends(s, func(ctx context.Context, f attest.Source) (io.ReadCloser, error) {
+	all, err := s.enabledBackends(func(ctx context.Context, f attest.Source) (io.ReadCloser, error) {
 		return conn.OpenFile(ctx, bus.RepositoryFile{SHA256: f.SHA256, Size: f.Size})
 	})
 	if err != nil {

@@ -1,0 +1,83 @@
+// Package backends holds the one list of build back-ends. The agent makes its back-ends from
+// it, and reprosign checks policies and recipes against it.
+//
+// It is below cmd because only programs may connect the rebuilder with other parts.
+package backends
+
+import (
+	"errors"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/rebuilder/backend"
+)
+
+// entry describes one back-end.
+type entry struct {
+	// build returns the back-end and whether the agent has it. It returns one for the zero
+	// Agent too: a back-end's name and its check of recipes do not depend on settings.
+	build func(Agent) (b backend.Backend, enabled bool)
+	// uncheckedByPublisher is set if only agents check its recipes.
+	uncheckedByPublisher bool
+}
+
+// all lists every back-end, sorted by name.
+var all = []entry{
+	{build: func(a Agent) (backend.Backend, bool) { return backend.Archlinux(a.Fetcher), a.Environments }},
+	{build: func(a Agent) (backend.Backend, bool) {
+		return backend.Command(a.Fetcher, a.executables()), len(a.Commands) > 0
+	}, uncheckedByPublisher: true},
+	{build: func(a Agent) (backend.Backend, bool) { return backend.Debian(a.Fetcher), a.Debian.Enabled }},
+	{build: func(a Agent) (backend.Backend, bool) {
+		g := a.Golang
+		return backend.Golang(backend.GolangConfig{Go: g.Go, Proxy: g.Proxy, SumDB: g.SumDB, Cache: g.Cache}), g.Go != ""
+	}},
+}
+
+// Names returns what recipes and policies call the back-ends, sorted.
+func Names() []string {
+	var names []string
+	for _, e := range all {
+		b, _ := e.build(Agent{})
+		names = append(names, b.Name())
+	}
+	return names
+}
+
+// Check reports what every rebuilder would refuse in a request's recipe. It accepts a back-end
+// that this version does not know, since the rebuilders may be newer.
+func Check(r attest.Request) error {
+	for _, e := range all {
+		if b, _ := e.build(Agent{}); b.Name() == r.Recipe.Backend && !e.uncheckedByPublisher {
+			return b.Check(backend.JobOf(r))
+		}
+	}
+	return nil
+}
+
+// Agent is what an agent gives its back-ends.
+type Agent struct {
+	Settings
+
+	// Fetcher downloads sources.
+	Fetcher backend.Fetcher
+	// Environments says that the agent installs build environments.
+	Environments bool
+}
+
+// Enabled returns the back-ends that the agent builds with. It fails if there is none, or if
+// a setting is invalid.
+func (a Agent) Enabled() ([]backend.Backend, error) {
+	if err := a.check(); err != nil {
+		return nil, err
+	}
+	var backends []backend.Backend
+	for _, e := range all {
+		if b, enabled := e.build(a); enabled {
+			backends = append(backends, b)
+		}
+	}
+	if backends == nil {
+		return nil, errors.New("no back-end is configured: set debian.enabled, golang.go or packages.dir, or add a [[command]]")
+	}
+	return backends, nil
+}

@@ -1,0 +1,77 @@
+package backends_test
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/cmd/internal/backends"
+)
+
+func TestNamesAreSortedAndUnique(t *testing.T) {
+	names := backends.Names()
+	if !slices.IsSorted(names) || len(slices.Compact(slices.Clone(names))) != len(names) || !slices.Contains(names, "debian") {
+		t.Errorf("names: %q", names)
+	}
+}
+
+func TestAPublisherLearnsWhatEveryRebuilderWouldRefuse(t *testing.T) {
+	for _, name := range append(backends.Names(), "of-a-later-version") {
+		err := backends.Check(attest.Request{Recipe: attest.Recipe{Backend: name, Parameters: map[string]string{"misspelt": "x"}}})
+		refused := err != nil && strings.Contains(err.Error(), `unknown parameter "misspelt"`)
+		if want := name != "command" && name != "of-a-later-version"; refused != want {
+			t.Errorf("%s: got %v, want refused: %v", name, err, want)
+		}
+	}
+}
+
+func TestEachBackendIsEnabledByItsOwnSetting(t *testing.T) {
+	enable := map[string]func(*backends.Agent){
+		"archlinux": func(a *backends.Agent) { a.Environments = true },
+		"command":   func(a *backends.Agent) { a.Commands = []backends.Command{pinned(t, "build")} },
+		"debian":    func(a *backends.Agent) { a.Debian.Enabled = true },
+		"golang":    func(a *backends.Agent) { a.Golang.Go = "/usr/bin/go" },
+	}
+	for _, name := range backends.Names() {
+		agent := backends.Agent{Settings: backends.Defaults()}
+		if enable[name] == nil {
+			t.Fatalf("this test does not know the setting that enables %s", name)
+		}
+		enable[name](&agent)
+		if got, err := agent.Enabled(); err != nil || len(got) != 1 || got[0].Name() != name {
+			t.Errorf("%s: got %v, %v", name, got, err)
+		}
+	}
+}
+
+func TestSettingsThatCouldNotWorkAreRefused(t *testing.T) {
+	changed := pinned(t, "build")
+	changed.SHA256[0] ^= 1
+	for _, c := range []struct {
+		commands []backends.Command
+		want     string
+	}{
+		{nil, "no back-end is configured"},
+		{[]backends.Command{pinned(t, "")}, "unique name"},
+		{[]backends.Command{pinned(t, "build"), pinned(t, "build")}, "unique name"},
+		{[]backends.Command{changed}, "not the pinned"},
+	} {
+		_, err := backends.Agent{Settings: backends.Settings{Commands: c.commands}}.Enabled()
+		if err == nil || !strings.Contains(err.Error(), c.want) {
+			t.Errorf("got %v, want …%s…", err, c.want)
+		}
+	}
+}
+
+// pinned installs an executable.
+func pinned(t *testing.T, name string) backends.Command {
+	t.Helper()
+	path, content := filepath.Join(t.TempDir(), "executable"), []byte("#!/bin/sh\n")
+	if err := os.WriteFile(path, content, 0o755); err != nil {
+		t.Fatal(err)
+	}
+	return backends.Command{Name: name, Path: path, SHA256: attest.SHA256(content)}
+}
