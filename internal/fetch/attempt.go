@@ -1,0 +1,176 @@
+package fetch
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"net/http"
+	"net/url"
+	"strconv"
+	"strings"
+	"time"
+)
+
+var (
+	// errTimeout is not temporary, or a slow mirror could hold a download three times as long.
+	errTimeout  = fmt.Errorf("timeout: the download took more than %v", Timeout)
+	errStalled  = &temporary{error: fmt.Errorf("timeout: no data for %v", stallTimeout)}
+	errRedirect = errors.New("redirect refused")
+)
+
+// attempt downloads one URL once.
+func (c Client) attempt(ctx context.Context, from string, limit int64, use func(string, io.Reader) error) error {
+	ctx, stop := context.WithTimeoutCause(ctx, Timeout, errTimeout)
+	defer stop()
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	stall := time.AfterFunc(stallTimeout, func() { cancel(errStalled) })
+	stream, err := c.open(ctx, from)
+	stall.Stop()
+	if err != nil {
+		return cmp.Or(context.Cause(ctx), err)
+	}
+	defer stream.Close()
+	b := &body{stream: stream, limit: limit, stall: stall}
+	if err := use(from, b); err != nil {
+		// A parser may report a broken connection as a malformed file.
+		return cmp.Or(context.Cause(ctx), b.err, err)
+	}
+	return nil
+}
+
+// body is a download in progress.
+type body struct {
+	stream      io.Reader
+	done, limit int64
+	stall       *time.Timer // runs only during a Read, so that a slow reader is no stall
+	err         error       // that ended the download early
+}
+
+// Read implements [io.Reader].
+func (b *body) Read(p []byte) (int, error) {
+	if b.err != nil {
+		return 0, b.err
+	}
+	b.stall.Reset(stallTimeout)
+	n, err := b.stream.Read(p)
+	b.stall.Stop()
+	switch b.done += int64(n); {
+	case b.done > b.limit:
+		n, b.err = n-int(b.done-b.limit), fmt.Errorf("%w: more than %d bytes", ErrMismatch, b.limit)
+	case err != nil && !errors.Is(err, io.EOF):
+		b.err = &temporary{error: err}
+	}
+	return n, cmp.Or(b.err, err)
+}
+
+func (c Client) open(ctx context.Context, from string) (io.ReadCloser, error) {
+	u, err := url.Parse(from)
+	switch {
+	case err != nil:
+		return nil, errors.New("invalid URL") // err would show its credentials
+	case isWeb(u):
+		return c.openWeb(ctx, u)
+	case u.Scheme != "file" || c.OpenFile == nil:
+		return nil, fmt.Errorf("URLs with the scheme %q are not allowed here", u.Scheme)
+	}
+	file, err := c.OpenFile(u.Path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, ErrNotFound
+	}
+	if err != nil {
+		return nil, err
+	}
+	return file, nil
+}
+
+func isWeb(u *url.URL) bool { return u.Scheme == "https" || u.Scheme == "http" }
+
+// openWeb sends a plus in the path as %2B, as apt does: Amazon S3 and others take it for a
+// space. To a few servers only the plus itself is part of a route, so they are asked again.
+func (c Client) openWeb(ctx context.Context, u *url.URL) (io.ReadCloser, error) {
+	escaped := *u
+	escaped.RawPath = strings.ReplaceAll(u.EscapedPath(), "+", "%2B")
+	stream, err := c.request(ctx, &escaped)
+	if errors.Is(err, ErrNotFound) && escaped.RawPath != u.EscapedPath() {
+		if stream, again := c.request(ctx, u); again == nil {
+			return stream, nil
+		}
+	}
+	return stream, err
+}
+
+func (c Client) request(ctx context.Context, u *url.URL) (io.ReadCloser, error) {
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, u.String(), http.NoBody)
+	if err != nil {
+		return nil, withoutURL(err)
+	}
+	// Transparent decompression would give other bytes than the mirror stores.
+	request.Header.Set("Accept-Encoding", "identity")
+	response, err := c.http().Do(request)
+	if errors.Is(err, errRedirect) {
+		return nil, withoutURL(err)
+	}
+	if err != nil {
+		return nil, &temporary{error: withoutURL(err)}
+	}
+	if response.StatusCode == http.StatusOK {
+		return response.Body, nil
+	}
+	_ = response.Body.Close()
+	return nil, statusError(response)
+}
+
+// http returns the configured client, with this package's rules for redirects before its own.
+func (c Client) http() *http.Client {
+	client := *cmp.Or(c.HTTP, http.DefaultClient)
+	own := client.CheckRedirect
+	client.CheckRedirect = func(next *http.Request, via []*http.Request) error {
+		next.Header.Del("Referer") // it would show the query to another host
+		switch {
+		case !isWeb(next.URL):
+			return fmt.Errorf("%w: it leads to a URL with the scheme %q", errRedirect, next.URL.Scheme)
+		case len(via) > maxRedirects:
+			return fmt.Errorf("%w: more than %d redirects", errRedirect, maxRedirects)
+		case own != nil:
+			return own(next, via)
+		}
+		return nil
+	}
+	return &client
+}
+
+// withoutURL removes the URL that package http adds to errors, with its query.
+func withoutURL(err error) error {
+	if e, ok := errors.AsType[*url.Error](err); ok {
+		return e.Err
+	}
+	return err
+}
+
+// statusError describes a response that is not the file. It quotes no text of the server.
+func statusError(response *http.Response) error {
+	code := response.StatusCode
+	if code == http.StatusNotFound || code == http.StatusGone {
+		return fmt.Errorf("%w (HTTP status %d)", ErrNotFound, code)
+	}
+	err := fmt.Errorf("HTTP status %d %s", code, http.StatusText(code))
+	if code == http.StatusRequestTimeout || code == http.StatusTooManyRequests || code >= http.StatusInternalServerError {
+		return &temporary{err, retryAfter(response.Header.Get("Retry-After"))}
+	}
+	return err
+}
+
+// retryAfter returns the pause that a Retry-After header asks for, in seconds or as a date.
+func retryAfter(header string) time.Duration {
+	if seconds, err := strconv.ParseUint(header, 10, 32); err == nil {
+		return min(time.Duration(seconds)*time.Second, maxRetryAfter)
+	}
+	if date, err := http.ParseTime(header); err == nil {
+		return min(time.Until(date), maxRetryAfter)
+	}
+	return 0
+}

@@ -1,0 +1,129 @@
+package fetchtest
+
+import (
+	"context"
+	"io/fs"
+	"net"
+	"net/http"
+	"net/url"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+)
+
+const (
+	faultyHost  = "faulty.test"
+	healthyHost = "healthy.test"
+)
+
+// mirrors is one server for both hosts.
+type mirrors struct {
+	files   fs.FS
+	name    string // of the file under test
+	content []byte
+	local   string
+	faulty  func(request)
+
+	mu       sync.Mutex
+	requests int // to the faulty host for the file under test
+	first    time.Time
+}
+
+// start returns a client that reaches only the mirrors. It could also read the local copy, so
+// that following a redirect there would succeed.
+func (m *mirrors) start(t *testing.T) *http.Client {
+	t.Helper()
+	client := Serve(t, m)
+	if transport, ok := client.Transport.(*http.Transport); ok {
+		transport.RegisterProtocol("file", http.NewFileTransport(onlyFile(m.local)))
+	}
+	return client
+}
+
+// onlyFile is a file system in which every name is that of one file.
+type onlyFile string
+
+// Open implements [http.FileSystem].
+func (f onlyFile) Open(string) (http.File, error) {
+	return http.Dir(filepath.Dir(string(f))).Open(filepath.Base(string(f)))
+}
+
+// ServeHTTP implements [http.Handler].
+func (m *mirrors) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	name, err := url.QueryUnescape(strings.TrimPrefix(r.RequestURI, "/")) // a plus is a space
+	if err == nil && r.Host == faultyHost && name == m.name {
+		m.faulty(m.count(request{Request: r, ResponseWriter: w, content: m.content, local: m.local}))
+		return
+	}
+	data, err := fs.ReadFile(m.files, name)
+	if err != nil {
+		http.NotFound(w, r)
+		return
+	}
+	_, _ = w.Write(data)
+}
+
+func (m *mirrors) count(r request) request {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.requests++; m.requests == 1 {
+		m.first = time.Now()
+	}
+	r.number, r.since = m.requests, time.Since(m.first)
+	return r
+}
+
+func (m *mirrors) requested() int {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.requests
+}
+
+// Serve returns a client whose requests to any host go to handler, over connections in memory.
+// It works inside [testing/synctest.Test], and ends with the test.
+func Serve(t *testing.T, handler http.Handler) *http.Client {
+	t.Helper()
+	l := &listener{conns: make(chan net.Conn), closed: make(chan struct{})}
+	server := &http.Server{Handler: handler, ReadHeaderTimeout: time.Minute}
+	go func() { _ = server.Serve(l) }()
+	t.Cleanup(func() { _ = server.Close() })
+	// Package http itself retries a request that fails on a reused connection.
+	return &http.Client{Transport: &http.Transport{DialContext: l.dial, DisableKeepAlives: true}}
+}
+
+// listener is a [net.Listener] for pipes.
+type listener struct {
+	conns  chan net.Conn
+	closed chan struct{}
+}
+
+func (l *listener) dial(context.Context, string, string) (net.Conn, error) {
+	client, server := net.Pipe()
+	select {
+	case l.conns <- server:
+		return client, nil
+	case <-l.closed:
+		return nil, net.ErrClosed
+	}
+}
+
+// Accept implements [net.Listener].
+func (l *listener) Accept() (net.Conn, error) {
+	select {
+	case conn := <-l.conns:
+		return conn, nil
+	case <-l.closed:
+		return nil, net.ErrClosed
+	}
+}
+
+// Close implements [net.Listener]. Package http calls it once.
+func (l *listener) Close() error {
+	close(l.closed)
+	return nil
+}
+
+// Addr implements [net.Listener].
+func (l *listener) Addr() net.Addr { return &net.UnixAddr{Net: "pipe"} }
