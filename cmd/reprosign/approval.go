@@ -11,7 +11,10 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/config"
+	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/internal/program"
+	"github.com/reprosign/reprosign/internal/userfile"
+	"github.com/reprosign/reprosign/internal/words"
 )
 
 // approving is what the flags say of an approval, which several admins sign.
@@ -69,11 +72,11 @@ func (a *app) approve(ctx context.Context, conn *bus.Conn, newest *policy.Versio
 		if err := a.writeOut(w.out, append(data, '\n'), w.force); err != nil {
 			return nil, err
 		}
-		a.hint("nothing is %s yet: it needs %s from %s", done, count(m.count, "more signature"), strings.Join(m.idle, ", "))
+		a.hint("nothing is %s yet: it needs %s from %s", done, words.Count(m.count, "more signature"), strings.Join(m.idle, ", "))
 		return nil, nil // not handed in yet
 	}
 	if _, err := conn.Withdraw(ctx, bus.WithdrawRequest{Approval: signed}); err != nil {
-		return nil, hinted(err, "nothing is %s", done)
+		return nil, failure.Advise(err, "nothing is %s", done)
 	}
 	return signed, nil
 }
@@ -81,7 +84,7 @@ func (a *app) approve(ctx context.Context, conn *bus.Conn, newest *policy.Versio
 // readApproval reads a file if it is a signed approval. All else is a file that may
 // have been withdrawn.
 func readApproval(path string) (*attest.Envelope, attest.Approval, bool) {
-	if isPiped(path) { // it can be read only once
+	if userfile.IsPiped(path) { // it can be read only once
 		return nil, attest.Approval{}, false
 	}
 	data, err := config.ReadJSON(path, attest.MaxEnvelope)

@@ -3,12 +3,12 @@ package main
 import (
 	"context"
 	"errors"
-	"fmt"
 
 	"github.com/spf13/cobra"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/internal/failure"
 )
 
 func (a *app) evidenceCommand() *cobra.Command {
@@ -181,5 +181,5 @@ func (a *app) printBundle(d *evidenceDocument, report *evidence.Report) {
 
 // unreadable marks evidence that is well-formed as a bundle and holds nonsense.
 func unreadable(err error) error {
-	return &failure{code: exitUnverified, cause: fmt.Errorf("evidence bundle: %w", err)}
+	return failure.Newf(failure.Unverified, "evidence bundle: %w", err)
 }

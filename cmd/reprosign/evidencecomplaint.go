@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"fmt"
 
 	"github.com/spf13/cobra"
 
@@ -11,6 +10,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/config"
+	"github.com/reprosign/reprosign/internal/failure"
 )
 
 func (a *app) evidenceComplaintCommand() *cobra.Command {
@@ -52,7 +52,7 @@ fault that was, or that the decision would have been different.`,
 				Complaint: q.Complaint, Receipt: q.Receipt, Statement: q.Statement, Listed: b.Votes,
 			}.Judge()
 			if err != nil {
-				return &failure{code: exitUnverified, cause: fmt.Errorf("%s: %w", args[0], err)}
+				return failure.Newf(failure.Unverified, "%s: %w", args[0], err)
 			}
 			return a.printComplaint(c, q.Statement, report, output)
 		}),
@@ -109,7 +109,7 @@ func readComplaint(path string) (bus.ComplainRequest, error) {
 	}
 	q, err := bus.DecodeComplaint(data)
 	if err != nil {
-		return q, &failure{code: exitUnverified, cause: fmt.Errorf("%s: %w", path, err)}
+		return q, failure.Newf(failure.Unverified, "%s: %w", path, err)
 	}
 	return q, nil
 }

@@ -3,13 +3,14 @@ package main
 import (
 	"bytes"
 	"context"
-	"fmt"
 
 	"github.com/spf13/cobra"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/internal/config"
+	"github.com/reprosign/reprosign/internal/failure"
+	"github.com/reprosign/reprosign/internal/words"
 )
 
 // votesDocument is what verified votes say, for programs.
@@ -57,7 +58,7 @@ It is not proved that all statements are in the file. Evidence bundles prove mor
 			}
 			votes, err := v.Verify(trust)
 			if err != nil {
-				return &failure{code: exitUnverified, cause: fmt.Errorf("votes not verified: %w", err)}
+				return failure.Newf(failure.Unverified, "votes not verified: %w", err)
 			}
 			doc := votesDocument{Schema: "reprosign/votes/v1", Release: v.Opening.Digest(), Votes: []signedVote{}}
 			for _, vote := range votes {
@@ -66,7 +67,7 @@ It is not proved that all statements are in the file. Evidence bundles prove mor
 			if output == "json" {
 				return a.printJSON(doc)
 			}
-			a.print("Verified: %s about release %v.", count(len(votes), "statement"), doc.Release)
+			a.print("Verified: %s about release %v.", words.Count(len(votes), "statement"), doc.Release)
 			for _, vote := range doc.Votes {
 				a.print("  %s of %s: %s", vote.Rebuilder, vote.Operator, vote.Outcome)
 				for _, f := range vote.Artifacts {

@@ -7,99 +7,38 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/reprosign/reprosign/attest/evidence"
-	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/internal/logkey"
 	"github.com/reprosign/reprosign/internal/program"
 	"github.com/reprosign/reprosign/internal/publisher"
 	"github.com/reprosign/reprosign/monitor"
 )
 
-// The exit statuses. Scripts rely on them; none ever changes its meaning.
-const (
-	exitOK          = 0
-	exitFailed      = 1
-	exitUsage       = 2
-	exitRefused     = 3
-	exitDenied      = 4
-	exitUnreachable = 5
-	exitUnverified  = 6
-	exitAlarm       = 7
-	exitTimeout     = 124 // as timeout(1)
-	exitInterrupted = program.ExitInterrupted
-)
-
-// failure is an error with an exit status of its own and advice for a person.
-type failure struct {
-	code  int
-	cause error
-	hint  string
-}
-
-// Error implements error.
-func (f *failure) Error() string { return f.cause.Error() }
-
-// Unwrap implements errors.Unwrap.
-func (f *failure) Unwrap() error { return f.cause }
-
-// Advice says what to do next. It may be empty.
-func (f *failure) Advice() string { return f.hint }
-
-// advised is an error with advice for a person: a [failure], or one of a package
-// that knows what to do.
-type advised interface {
-	error
-	Advice() string
-	Unwrap() error
-}
-
-// usage marks an error as one in what the person typed or configured.
-func usage(err error) error { return &failure{code: exitUsage, cause: err} }
-
-func usagef(format string, args ...any) error { return usage(fmt.Errorf(format, args...)) }
-
-// hinted adds advice on what to do next.
-func hinted(err error, format string, args ...any) error {
-	if err == nil {
-		return nil
-	}
-	return &failure{code: exitCode(err), cause: err, hint: fmt.Sprintf(format, args...)}
-}
-
 // exitCode returns the exit status for an error.
 func exitCode(err error) int {
-	var f *failure
+	if status := failure.StatusOf(err); status != failure.Failed {
+		return status
+	}
 	var wrong *program.UsageError
 	switch {
-	case err == nil:
-		return exitOK
-	case errors.As(err, &f):
-		return f.code
 	case errors.As(err, &wrong):
-		return exitUsage
+		return failure.Usage
 	case errors.Is(err, publisher.ErrPending):
-		return exitTimeout
+		return failure.Timeout
 	case errors.Is(err, publisher.ErrRefused):
-		return exitRefused
+		return failure.Refused
 	case errors.Is(err, publisher.ErrNoIndex):
-		return exitDenied
-	case errors.Is(err, evidence.ErrNotVerified), errors.Is(err, monitor.ErrNotVerified):
-		return exitUnverified
+		return failure.Denied
+	case errors.Is(err, monitor.ErrNotVerified):
+		return failure.Unverified
 	case errors.Is(err, monitor.ErrUnreachable):
-		return exitUnreachable
+		return failure.Unavailable
 	case errors.Is(err, logkey.ErrInput), errors.Is(err, logkey.ErrSameKey), errors.Is(err, publisher.ErrInput):
-		return exitUsage
+		return failure.Usage
 	case errors.Is(err, logkey.ErrTimeout):
-		return exitTimeout
+		return failure.Timeout
 	}
-	switch bus.KindOf(err) {
-	case bus.KindDenied:
-		return exitDenied
-	case bus.KindUnavailable:
-		return exitUnreachable
-	default:
-		return exitFailed
-	}
+	return failure.Failed
 }
 
 // report tells a person what went wrong and what to do.
@@ -107,12 +46,8 @@ func (a *app) report(err error) {
 	for line := range strings.Lines(err.Error()) {
 		a.say("error", strings.TrimRight(line, "\n"))
 	}
-	var f advised
-	for errors.As(err, &f) {
-		if advice := f.Advice(); advice != "" {
-			a.say("hint", advice)
-		}
-		err = f.Unwrap()
+	for _, advice := range failure.Advice(err) {
+		a.say("hint", advice)
 	}
 }
 

@@ -14,6 +14,8 @@ import (
 	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/config"
+	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/rebuilder/backend"
 )
 
@@ -71,7 +73,7 @@ For all packages of an index, use reprosign index check.`,
 			x := &explanation{Schema: "reprosign/explain/v1", Target: plain(t.given), Notes: []string{}, Withdrawals: []withdrawalDocument{}}
 			if flag := a.settingFlags.Lookup("dashboard"); flag.Changed || a.settings.Dashboard != "" && a.settings.NATS.URL == "" {
 				if t.digest.IsZero() || t.file != "" {
-					return usagef("a dashboard explains a release that is named by its id")
+					return failure.Usagef("a dashboard explains a release that is named by its id")
 				}
 				err = a.explainOverHTTP(ctx, x, t.digest)
 			} else {
@@ -247,7 +249,7 @@ func describe(file string) (packaging.Description, error) {
 	if file == "" {
 		return packaging.Description{}, nil
 	}
-	f, err := openRegular(file)
+	f, err := config.Open(file)
 	if err != nil {
 		return packaging.Description{}, err
 	}

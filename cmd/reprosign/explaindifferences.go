@@ -12,6 +12,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/monitor"
 )
 
@@ -48,11 +49,11 @@ type shownDifferences struct {
 func (a *app) explainOverHTTP(ctx context.Context, x *explanation, release attest.Digest) error {
 	source, err := monitor.Open(a.settings.Dashboard)
 	if err != nil {
-		return usage(fmt.Errorf("setting dashboard: %w", err))
+		return failure.New(failure.Usage, fmt.Errorf("setting dashboard: %w", err))
 	}
 	data, err := source.Get(ctx, "api/v1/releases/"+release.String()+"/differences", maxDifferences)
 	if errors.Is(err, monitor.ErrMissing) {
-		return hinted(fmt.Errorf("%s shows no builds of this release", source),
+		return failure.Advise(fmt.Errorf("%s shows no builds of this release", source),
 			"builds are shown only when the release is decided, or has ended for good; until then, ask over the message bus")
 	}
 	if err != nil {

@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/failure"
 )
 
 // complete offers the words of a flag to the shell.
@@ -28,7 +29,7 @@ func oneOf(flag, value string, allowed ...string) error {
 	if slices.Contains(allowed, value) {
 		return nil
 	}
-	return usagef("--%s is %q, must be %s", flag, value, strings.Join(allowed, " or "))
+	return failure.Usagef("--%s is %q, must be %s", flag, value, strings.Join(allowed, " or "))
 }
 
 // durationFlag defines a flag for a duration, which may be in days.

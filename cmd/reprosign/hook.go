@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/internal/repohook"
 )
 
@@ -71,7 +72,7 @@ If the database is refused, every file stays as it is. If the command is interru
 			flag, _, _ := strings.Cut(word, "=")
 			// The tools have an option --key of their own.
 			if name, long := strings.CutPrefix(flag, "--"); long && word != "--key" && cmd.Flags().Lookup(name) != nil {
-				return usagef("%s is a flag of the hook; put it before %s", flag, args[0])
+				return failure.Usagef("%s is a flag of the hook; put it before %s", flag, args[0])
 			}
 		}
 		return h.Pacman(ctx, args)
@@ -86,7 +87,7 @@ func (a *app) runsHook(cmd *cobra.Command, call func(context.Context, *repohook.
 		err := call(ctx, &repohook.Hook{Signer: s, Timeout: s.signing.timeout, Stdout: a.stdout, Stderr: a.stderr, Warn: a.warn}, args)
 		switch {
 		case errors.Is(err, repohook.ErrUsage):
-			return usage(err)
+			return failure.New(failure.Usage, err)
 		case errors.Is(err, repohook.ErrBusy):
 			return timedOut("%w", err)
 		}

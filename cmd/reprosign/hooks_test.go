@@ -12,6 +12,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest/coverage"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/internal/publisher"
 )
 
@@ -56,8 +57,8 @@ func (p *press) deb(t *testing.T, name string) string {
 func (p *press) signedSuite(t *testing.T, suite string, names ...string) {
 	t.Helper()
 	in := func(name string) string { return filepath.Join(suite, name) }
-	p.run(t, exitOK, "verify", in("InRelease"), in("InRelease.evidence.json"), "--signature", in("Release.gpg"))
-	p.run(t, exitOK, "verify", in("Release"), in("InRelease.evidence.json"))
+	p.run(t, failure.OK, "verify", in("InRelease"), in("InRelease.evidence.json"), "--signature", in("Release.gpg"))
+	p.run(t, failure.OK, "verify", in("Release"), in("InRelease.evidence.json"))
 	if _, err := publisher.ReadIndex(in("Release")); err != nil {
 		t.Fatal(err)
 	}
@@ -158,7 +159,7 @@ func TestPacmanHooks(t *testing.T) {
 	p.mustTool(t, "repo-add", database, one) // as it was before there was a quorum
 	lists := func(want string) {
 		t.Helper()
-		p.run(t, exitOK, "verify", filepath.Join(dir, "main.db"), database+".evidence.json", "--signature", filepath.Join(dir, "main.db.sig"))
+		p.run(t, failure.OK, "verify", filepath.Join(dir, "main.db"), database+".evidence.json", "--signature", filepath.Join(dir, "main.db.sig"))
 		if _, err := coverage.ReadPacman(bytes.NewReader(read(t, database))); err != nil {
 			t.Errorf("a signer refuses the database: %v", err)
 		}
@@ -198,13 +199,13 @@ func TestAHookSaysWhereFlagsAndSettingsBelong(t *testing.T) {
 	p := newPublisher(t, policy.IndexPacman)
 	database := filepath.Join(p.dir, "main.db.tar.gz")
 	for _, flag := range []string{"--wait", "--index=main", "--config"} {
-		if out := p.run(t, exitUsage, "hook", "pacman", "repo-add", flag, database); !strings.Contains(out, "put it before repo-add") {
+		if out := p.run(t, failure.Usage, "hook", "pacman", "repo-add", flag, database); !strings.Contains(out, "put it before repo-add") {
 			t.Errorf("%s after the tool:\n%s", flag, out)
 		}
 	}
-	p.run(t, exitOK, "hook", "pacman", "--wait", "repo-add", "--key", "ABCD", "--quiet", database)
+	p.run(t, failure.OK, "hook", "pacman", "--wait", "repo-add", "--key", "ABCD", "--quiet", database)
 	p.environ = nil
-	if out := p.run(t, exitUsage, "hook", "reprepro", p.release(t, ".new")); !strings.Contains(out, "hint: set REPROSIGN_CONFIG") {
+	if out := p.run(t, failure.Usage, "hook", "reprepro", p.release(t, ".new")); !strings.Contains(out, "hint: set REPROSIGN_CONFIG") {
 		t.Errorf("without settings:\n%s", out)
 	}
 }

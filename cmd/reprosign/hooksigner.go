@@ -8,6 +8,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/internal/config"
+	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/internal/publisher"
 )
 
@@ -28,7 +29,7 @@ func (s *hookSigner) close() {
 func (s *hookSigner) choose(ctx context.Context, index string) (x *publisher.Index, t publisher.Target, err error) {
 	if s.client == nil {
 		if file, err := s.app.configFile(); err == nil && file == "" && s.app.settings.Key == "" {
-			return nil, t, hinted(usagef("no settings file was found, so there is no publisher key"),
+			return nil, t, failure.Advise(failure.Usagef("no settings file was found, so there is no publisher key"),
 				"set %s to the publisher's file, or put it at ~/.config/reprosign/config.toml or %s", config.FileVariable, systemConfig)
 		}
 		if s.client, err = s.app.newPublisher(ctx, s.signing); err != nil {
@@ -80,13 +81,13 @@ func (s *hookSigner) Verify(database string) error {
 	if err != nil {
 		return err
 	}
-	data, err := readFile(database+".evidence.json", evidence.MaxBundle)
+	data, err := config.ReadFile(database+".evidence.json", evidence.MaxBundle)
 	if err != nil {
 		return err
 	}
 	bundle, err := evidence.ParseIndex(data)
 	if err != nil {
-		return &failure{code: exitUnverified, cause: err}
+		return failure.New(failure.Unverified, err)
 	}
 	report, err := evidence.VerifyIndex(bundle, trust)
 	if err != nil {

@@ -14,7 +14,9 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/internal/program"
+	"github.com/reprosign/reprosign/internal/words"
 )
 
 // importing is what the flags of import say.
@@ -90,11 +92,11 @@ func (a *app) importArchives(ctx context.Context, i importing, targets []string)
 		return err
 	}
 	if i.open < 1 {
-		return usagef("--open is %d, want at least 1", i.open)
+		return failure.Usagef("--open is %d, want at least 1", i.open)
 	}
 	for _, pattern := range i.first {
 		if _, err := path.Match(pattern, ""); err != nil {
-			return usagef("--first %s is no pattern", pattern)
+			return failure.Usagef("--first %s is no pattern", pattern)
 		}
 	}
 	i.request.Publisher = a.settings.Name
@@ -139,7 +141,7 @@ func (a *app) importArchives(ctx context.Context, i importing, targets []string)
 		if i.output == "json" {
 			return a.printJSON(importDocument{Schema: schemaImport, Remembered: len(wanted), Releases: []attest.Digest{}})
 		}
-		a.print("Remembered %s in %s. The next run requests what is published after this one.", count(len(wanted), "source"), i.state)
+		a.print("Remembered %s in %s. The next run requests what is published after this one.", words.Count(len(wanted), "source"), i.state)
 		return nil
 	}
 	slices.SortStableFunc(wanted, func(x, y wantedSource) int { return i.rank(x) - i.rank(y) })
@@ -214,7 +216,7 @@ func (r *importRun) told(requested int) error {
 	if r.output == "json" {
 		return r.printJSON(importDocument{Schema: schemaImport, Requested: requested, Failed: r.failed, Releases: append([]attest.Digest{}, r.releases...)})
 	}
-	r.print("Requested %s, %d could not be requested.", count(requested, "source"), r.failed)
+	r.print("Requested %s, %d could not be requested.", words.Count(requested, "source"), r.failed)
 	return nil
 }
 

@@ -15,13 +15,14 @@ import (
 
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/internal/archive/archivetest"
+	"github.com/reprosign/reprosign/internal/failure"
 )
 
 // imports runs the command, and returns what was requested and what it printed.
 func (p *archiveUser) imports(t *testing.T, stdin string, args ...string) (requested []string, printed string) {
 	t.Helper()
 	status, requested, printed := p.tryImport(t.Context(), t, stdin, args...)
-	if status != exitOK {
+	if status != failure.OK {
 		t.Fatalf("status %d\n%s", status, printed)
 	}
 	return requested, printed
@@ -121,7 +122,7 @@ func TestTypeAndArchitectureOfAnImportedURLCount(t *testing.T) {
 	t.Parallel()
 	p := newArchiveUser(t)
 	for url, why := range map[string]string{"pkg:alpm/arch/foo": `type "alpm"`, "pkg:deb/debian/foo?arch=s390x": "a package for s390x"} {
-		if status, got, printed := p.tryImport(t.Context(), t, url, "-"); status != exitUsage || got != nil || !strings.Contains(printed, why) {
+		if status, got, printed := p.tryImport(t.Context(), t, url, "-"); status != failure.Usage || got != nil || !strings.Contains(printed, why) {
 			t.Errorf("%s: status %d, requested %q\n%s", url, status, got, printed)
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/archive"
+	"github.com/reprosign/reprosign/internal/failure"
 )
 
 // catalog is the archives of a suite that have one format.
@@ -45,7 +46,7 @@ func (a *app) openCatalogs(ctx context.Context, archives []policy.Archive, i imp
 	case i.archives.packaging == "" && has(policy.IndexApt):
 		a.warn("the archives for pacman are left out: %s", remedy)
 	case !strings.Contains(i.archives.packaging, "{base}"):
-		return nil, usagef("suite %s has archives for pacman: %s", i.request.Suite, remedy)
+		return nil, failure.Usagef("suite %s has archives for pacman: %s", i.request.Suite, remedy)
 	default:
 		pacman, err := a.openPacman(ctx, archives, i.archives)
 		if err != nil {

@@ -10,6 +10,7 @@ import (
 	"github.com/reprosign/reprosign/internal/archive"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/retry"
+	"github.com/reprosign/reprosign/internal/words"
 )
 
 const importLook = 5 * time.Second // between two looks at open releases
@@ -22,7 +23,7 @@ func (r *importRun) room(ctx context.Context, next string) error {
 			return err
 		}
 		if len(r.waiting) >= r.open {
-			r.waitingFor(fmt.Sprintf("%s open, as many as --open allows", count(r.open, "release")))
+			r.waitingFor(fmt.Sprintf("%s open, as many as --open allows", words.Count(r.open, "release")))
 			if err := retry.Sleep(ctx, importLook); err != nil {
 				return err
 			}

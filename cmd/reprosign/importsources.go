@@ -9,6 +9,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/internal/archive"
+	"github.com/reprosign/reprosign/internal/failure"
 )
 
 // wantedSource is a source that is to be imported.
@@ -44,7 +45,7 @@ func (a *app) wantedSources(catalogs map[string]catalog, architecture string, ta
 			}
 		}
 		if len(wanted) == before {
-			return nil, usagef("%s: no source of that archive is there; these have sources: %s", t, strings.Join(slices.Sorted(maps.Keys(archives)), ", "))
+			return nil, failure.Usagef("%s: no source of that archive is there; these have sources: %s", t, strings.Join(slices.Sorted(maps.Keys(archives)), ", "))
 		}
 	}
 	return wanted, nil
@@ -83,7 +84,7 @@ func sourceOfURL(catalogs map[string]catalog, architecture, url string) (wantedS
 	}
 	from, ok := catalogs[p.kind]
 	if !ok {
-		return wantedSource{}, usagef("%s: the suite has no archive with packages of type %q", url, p.kind)
+		return wantedSource{}, failure.Usagef("%s: the suite has no archive with packages of type %q", url, p.kind)
 	}
 	var only archive.Packages
 	switch packaging.Architecture(p.architecture) {
@@ -93,7 +94,7 @@ func sourceOfURL(catalogs map[string]catalog, architecture, url string) (wantedS
 	case architecture:
 		only = archive.Dependent
 	default:
-		return wantedSource{}, usagef("--arch is %s, but %s names a package for %s", architecture, url, p.architecture)
+		return wantedSource{}, failure.Usagef("--arch is %s, but %s names a package for %s", architecture, url, p.architecture)
 	}
 	s, found := from.Find(p.name, p.version)
 	if !found || p.version != "" {

@@ -23,6 +23,7 @@ import (
 	"github.com/reprosign/reprosign/attest/repoindex"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/config"
+	"github.com/reprosign/reprosign/internal/failure"
 )
 
 // indexSigner takes the files of indexes as coordinators do, and signs each index that
@@ -267,7 +268,7 @@ func TestIndexCheckBringsWhatIsMissingAndSignsNothing(t *testing.T) {
 	p := newPublisher(t, policy.IndexApt)
 	const evil = "pool/e/evil_1_all.deb: no decision in the log names it"
 	release := p.release(t, "")
-	out := p.run(t, exitOK, "index", "check", release)
+	out := p.run(t, failure.OK, "index", "check", release)
 	for _, want := range []string{"main of suite stable: 2 of 3 packages covered, 0 exempt, 1 listed before; rule: new\n", "uncovered: pool/o/old.deb: no decision"} {
 		if !strings.Contains(out, want) {
 			t.Errorf("no %q in:\n%s", want, out)
@@ -277,7 +278,7 @@ func TestIndexCheckBringsWhatIsMissingAndSignsNothing(t *testing.T) {
 		t.Errorf("a package moves the cursor: %q", out)
 	}
 	p.signing.refuse(-1, evil)
-	out = p.run(t, exitRefused, "index", "check", release, "-o", "json")
+	out = p.run(t, failure.Refused, "index", "check", release, "-o", "json")
 	var result indexResult
 	if err := json.Unmarshal([]byte(out[:strings.Index(out, "\n}")+2]), &result); err != nil || result.Refused != 1 || !slices.Equal(result.Problems, []string{evil}) {
 		t.Errorf("%v: %+v", err, result)
@@ -300,7 +301,7 @@ func TestIndexSignWritesBesideARelease(t *testing.T) {
 			if ending != "" { // the lists before, in their places
 				write(t, filepath.Join(p.dir, "main/binary-amd64/Packages"), []byte("old"), nil)
 			}
-			p.run(t, exitOK, "index", "sign", release)
+			p.run(t, failure.OK, "index", "sign", release)
 			text, signature, err := openpgp.DecodeCleartext(read(t, filepath.Join(p.dir, "InRelease"+ending)))
 			if err != nil || !bytes.Equal(text, read(t, release)) {
 				t.Fatalf("InRelease: %v", err)
@@ -316,7 +317,7 @@ func TestIndexSignWritesBesideARelease(t *testing.T) {
 			if err != nil {
 				t.Errorf("Release.gpg: %v", err)
 			}
-			p.run(t, exitOK, "verify", filepath.Join(p.dir, "InRelease"+ending), filepath.Join(p.dir, "InRelease.evidence.json"))
+			p.run(t, failure.OK, "verify", filepath.Join(p.dir, "InRelease"+ending), filepath.Join(p.dir, "InRelease.evidence.json"))
 		})
 	}
 }
@@ -326,8 +327,8 @@ func TestIndexSignWritesBesideADatabase(t *testing.T) {
 	p := newPublisher(t, policy.IndexPacman)
 	database := filepath.Join(p.dir, "main.db.tar")
 	write(t, database, make([]byte, 1024), nil)
-	p.run(t, exitOK, "index", "sign", database)
-	p.run(t, exitOK, "verify", database, database+".evidence.json", "--signature", database+".sig")
+	p.run(t, failure.OK, "index", "sign", database)
+	p.run(t, failure.OK, "verify", database, database+".evidence.json", "--signature", database+".sig")
 }
 
 func TestIndexSignKeepsTheOldSignaturesIfThereAreNoNewOnes(t *testing.T) {
@@ -342,13 +343,13 @@ func TestIndexSignKeepsTheOldSignaturesIfThereAreNoNewOnes(t *testing.T) {
 		spoil  func()
 		want   string
 	}{
-		{"refused", exitRefused, func() { p.signing.refuse(-1, "evil.deb: not decided") }, "refused: evil.deb: not decided\n"},
-		{"other evidence", exitUnverified, func() { p.signing.with(func(s *indexSigner) { s.away, s.swap = 0, true }) }, "evidence not verified: file: "},
-		{"no room", exitFailed, func() {
+		{"refused", failure.Refused, func() { p.signing.refuse(-1, "evil.deb: not decided") }, "refused: evil.deb: not decided\n"},
+		{"other evidence", failure.Unverified, func() { p.signing.with(func(s *indexSigner) { s.away, s.swap = 0, true }) }, "evidence not verified: file: "},
+		{"no room", failure.Failed, func() {
 			p.signing.with(func(s *indexSigner) { s.swap = false })
 			write(t, filepath.Join(p.dir, "Release.gpg.new", "full"), nil, nil)
 		}, "writing the signatures"},
-		{"a list that is another", exitFailed, func() { write(t, filepath.Join(p.dir, "main/binary-amd64/Packages"), []byte("newer"), nil) }, "has other content than"},
+		{"a list that is another", failure.Failed, func() { write(t, filepath.Join(p.dir, "main/binary-amd64/Packages"), []byte("newer"), nil) }, "has other content than"},
 	} {
 		c.spoil()
 		if out := p.run(t, c.status, "index", "sign", release); !strings.Contains(out, c.want) {
@@ -365,11 +366,11 @@ func TestIndexSignWaitsForPackages(t *testing.T) {
 	p := newPublisher(t, policy.IndexApt)
 	release := p.release(t, "")
 	p.signing.refuse(-1, "new.deb: not decided")
-	if out := p.run(t, exitTimeout, "index", "sign", release, "--wait", "--timeout=1ms"); !strings.Contains(out, "error: still pending: ") {
+	if out := p.run(t, failure.Timeout, "index", "sign", release, "--wait", "--timeout=1ms"); !strings.Contains(out, "error: still pending: ") {
 		t.Errorf("after a time-out:\n%s", out)
 	}
 	p.signing.refuse(2, "new.deb: not decided") // the next answer refuses, the one after it does not
-	p.run(t, exitOK, "index", "sign", release, "--wait")
+	p.run(t, failure.OK, "index", "sign", release, "--wait")
 }
 
 func TestWaitTakesTheListedPackagesOfAnIndex(t *testing.T) {
@@ -385,10 +386,10 @@ func TestIndexSignRefusesASignedIndexThatCheckRefusesNow(t *testing.T) {
 	t.Parallel()
 	p := newPublisher(t, policy.IndexApt)
 	release := p.release(t, "")
-	p.run(t, exitOK, "index", "sign", release)
+	p.run(t, failure.OK, "index", "sign", release)
 	p.signing.with(func(s *indexSigner) { s.withdrawn = true })
 	for _, command := range []string{"check", "sign"} {
-		if out := p.run(t, exitRefused, "index", command, release); !strings.Contains(out, "refused: a.deb: it was withdrawn") {
+		if out := p.run(t, failure.Refused, "index", command, release); !strings.Contains(out, "refused: a.deb: it was withdrawn") {
 			t.Errorf("index %s:\n%s", command, out)
 		}
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/internal/publisher"
 	"github.com/reprosign/reprosign/internal/setup"
 )
@@ -64,11 +65,11 @@ func (a *app) addIndex(ctx context.Context, f additionFlags, suite string, x pol
 		return nil, err
 	}
 	if suite == "" && len(current.Suites) > 1 {
-		return nil, usagef("policy %d has %d suites; name one with --suite", current.Serial, len(current.Suites))
+		return nil, failure.Usagef("policy %d has %d suites; name one with --suite", current.Serial, len(current.Suites))
 	}
 	s, err := current.Suite(cmp.Or(suite, current.Suites[0].Name))
 	if err != nil {
-		return nil, usagef("--suite: %w", err)
+		return nil, failure.Usagef("--suite: %w", err)
 	}
 	add := addition{
 		what:  fmt.Sprintf("index %s of suite %s", x.Name, s.Name),
@@ -78,7 +79,7 @@ func (a *app) addIndex(ctx context.Context, f additionFlags, suite string, x pol
 	}
 	if there, err := s.Index(x.Name); err == nil {
 		if !fits(*there, x) {
-			return nil, hinted(usagef("policy %d has %s already, and the flags say something else", current.Serial, add.what),
+			return nil, failure.Advise(failure.Usagef("policy %d has %s already, and the flags say something else", current.Serial, add.what),
 				"reprosign index rule changes its rule, reprosign policy edit all the rest")
 		}
 		c, _ := s.IndexCertificate(x.Name) // each index of a valid policy has one
@@ -179,15 +180,15 @@ func (a *app) setRule(ctx context.Context, e policyEdit, name publisher.Name, ru
 	}
 	switch {
 	case len(all) == 0:
-		return nil, hinted(usagef("policy %d has no index", current.Serial), "reprosign index add adds one")
+		return nil, failure.Advise(failure.Usagef("policy %d has no index", current.Serial), "reprosign index add adds one")
 	case len(found) == 0:
 		missing := strings.TrimSpace("index " + name.Index)
 		if name.Suite != "" {
 			missing += " in suite " + name.Suite
 		}
-		return nil, hinted(usagef("policy %d has no %s", current.Serial, missing), "name one that it has: %s", strings.Join(all, ", or "))
+		return nil, failure.Advise(failure.Usagef("policy %d has no %s", current.Serial, missing), "name one that it has: %s", strings.Join(all, ", or "))
 	case len(found) > 1:
-		return nil, hinted(usagef("policy %d has %d such indexes", current.Serial, len(found)), "say which: %s", strings.Join(found, ", or "))
+		return nil, failure.Advise(failure.Usagef("policy %d has %d such indexes", current.Serial, len(found)), "say which: %s", strings.Join(found, ", or "))
 	case index.Rule == rule:
 		a.print("Nothing to do: index %s of suite %s has rule %s in policy %d.", index.Name, suite, rule, current.Serial)
 		return edited(draft{Policy: current.Policy}, "", "submitted"), nil

@@ -9,6 +9,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/publisher"
+	"github.com/reprosign/reprosign/internal/words"
 )
 
 // indexResult is the verdict on an index, for programs.
@@ -87,7 +88,7 @@ func (a *app) printIndex(r *publisher.Result, output string) error {
 		return nil
 	}
 	a.print("%s of suite %s: %d of %s covered, %d exempt, %d listed before; rule: %s",
-		d.Index, d.Suite, d.Covered, count(d.Packages, "package"), d.Exempt, d.Kept, d.Rule)
+		d.Index, d.Suite, d.Covered, words.Count(d.Packages, "package"), d.Exempt, d.Kept, d.Rule)
 	a.printPackages("refused", d.Problems, d.Refused)
 	a.printPackages("uncovered", d.Uncovered, d.Packages-d.Covered-d.Exempt-d.Refused)
 	for _, file := range d.Written {

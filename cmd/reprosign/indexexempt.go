@@ -11,6 +11,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/failure"
 )
 
 func (a *app) indexExemptCommand() *cobra.Command {
@@ -105,10 +106,10 @@ func (a *app) exemptionOf(what []string, until, reason string, files map[attest.
 	if len(what) == 1 {
 		if signed, approval, is := readApproval(what[0]); is {
 			if approval.Kind != attest.ApprovalListing {
-				return none, nil, usagef("%s approves something else: %s", what[0], approval.Kind)
+				return none, nil, failure.Usagef("%s approves something else: %s", what[0], approval.Kind)
 			}
 			if until+reason != "" {
-				return none, nil, usagef("%s already has an end and a reason, which others signed: %v, %s", what[0], approval.Until, approval.Reason)
+				return none, nil, failure.Usagef("%s already has an end and a reason, which others signed: %v, %s", what[0], approval.Until, approval.Reason)
 			}
 			for _, d := range approval.Digests {
 				a.hint("this exempts the file with SHA-256 %v", d)
@@ -119,18 +120,18 @@ func (a *app) exemptionOf(what []string, until, reason string, files map[attest.
 	}
 	targets, err := parseTargets(what)
 	if err != nil { // its own hint is about releases
-		return none, nil, hinted(errors.Unwrap(err), "name package files or their SHA-256, or the approval that another admin has signed")
+		return none, nil, failure.Advise(errors.Unwrap(err), "name package files or their SHA-256, or the approval that another admin has signed")
 	}
 	end, err := time.Parse(time.DateOnly, until)
 	if err != nil {
 		end, err = time.Parse(time.RFC3339, until)
 	}
 	if err != nil {
-		return none, nil, usagef("--until is %q, must be a day such as 2027-03-01, or a time in RFC 3339", until)
+		return none, nil, failure.Usagef("--until is %q, must be a day such as 2027-03-01, or a time in RFC 3339", until)
 	}
 	approval := attest.Approval{Kind: attest.ApprovalListing, Reason: reason, At: attest.At(time.Now()), Until: attest.At(end)}
 	if latest := approval.At.Add(attest.MaxExemption); approval.Until <= approval.At || approval.Until > latest {
-		return none, nil, usagef("--until is %s; an exemption must end in the future and within 90 days, so by %v", until, latest)
+		return none, nil, failure.Usagef("--until is %s; an exemption must end in the future and within 90 days, so by %v", until, latest)
 	}
 	for _, t := range targets {
 		approval.Digests = append(approval.Digests, t.digest)
@@ -138,7 +139,7 @@ func (a *app) exemptionOf(what []string, until, reason string, files map[attest.
 	}
 	attest.SortDigests(approval.Digests)
 	if err := approval.Check(); err != nil {
-		return none, nil, usage(err)
+		return none, nil, failure.New(failure.Usage, err)
 	}
 	return approval, nil, nil
 }

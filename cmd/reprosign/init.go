@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/reprosign/reprosign/internal/box"
+	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/internal/process"
 	"github.com/reprosign/reprosign/internal/setup"
 	"github.com/reprosign/reprosign/signer/nethsm/ceremony"
@@ -126,7 +127,7 @@ func (a *app) makeHouse(ctx context.Context, house setup.House, f initFlags) err
 	defer func() { done() }()
 	house.Certify = func(ctx context.Context, k setup.SigningKey) ([]byte, error) {
 		if k.Imported && old == nil {
-			return nil, usagef("this installation was begun with --import-key; give the flag again")
+			return nil, failure.Usagef("this installation was begun with --import-key; give the flag again")
 		}
 		if held == nil {
 			prepared, end, err := a.prepareHSM(ctx, house, f.hsm)
@@ -142,7 +143,7 @@ func (a *app) makeHouse(ctx context.Context, house setup.House, f initFlags) err
 	made, err := house.Plan().Make(ctx)
 	a.printMade(made)
 	if err != nil {
-		return hinted(err, "nothing is lost: run reprosign init again, and it continues")
+		return failure.Advise(err, "nothing is lost: run reprosign init again, and it continues")
 	}
 	return nil
 }
@@ -174,7 +175,7 @@ func placeOf(dir string) (setup.Place, error) {
 		}
 	}
 	if len(entries) > 0 {
-		return setup.Place{}, hinted(usagef("directory %s holds other files", dir), "choose a new one with --dir")
+		return setup.Place{}, failure.Advise(failure.Usagef("directory %s holds other files", dir), "choose a new one with --dir")
 	}
 	return setup.Place{Dir: dir}, nil
 }

@@ -13,6 +13,7 @@ import (
 	"syscall"
 
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/internal/prompt"
 	"github.com/reprosign/reprosign/internal/setup"
 	"github.com/reprosign/reprosign/signer/nethsm"
@@ -40,7 +41,7 @@ func (a *app) answers(ctx context.Context, place setup.Place, f *initFlags) (set
 		given.Address = "127.0.0.1"
 	}
 	if err := given.Check(); err != nil {
-		return given, usage(err)
+		return given, failure.New(failure.Usage, err)
 	}
 	if err := a.recognize(ctx, &given); err != nil {
 		return given, err
@@ -64,7 +65,7 @@ func earlierAnswers(file string, data []byte, given setup.Answers) (setup.Answer
 		{"address", old.Address, given.Address},
 	} {
 		if f.given != "" && f.given != f.old {
-			return old, hinted(usagef("--%s is %q, but this installation was made with %q", f.flag, f.given, f.old),
+			return old, failure.Advise(failure.Usagef("--%s is %q, but this installation was made with %q", f.flag, f.given, f.old),
 				"leave the flag out; to make another installation, name another --dir")
 		}
 	}
@@ -79,7 +80,7 @@ func earlierAnswers(file string, data []byte, given setup.Answers) (setup.Answer
 		{"shared", given.Shared && !old.OneKey()},
 	} {
 		if f.differs {
-			return old, hinted(usagef("--%s says something else than what this installation was made with", f.flag),
+			return old, failure.Advise(failure.Usagef("--%s says something else than what this installation was made with", f.flag),
 				"leave the flag out; reprosign index add and reprosign index rule change an installation that runs")
 		}
 	}
@@ -112,7 +113,7 @@ func (a *app) ask(ctx context.Context, given *setup.Answers) error {
 			}
 		}
 		if missing != nil {
-			return hinted(usagef("there is no terminal to ask at, and these flags are missing: %s", strings.Join(missing, ", ")),
+			return failure.Advise(failure.Usagef("there is no terminal to ask at, and these flags are missing: %s", strings.Join(missing, ", ")),
 				"for a trial: reprosign init --name test --user-id Test --hsm software")
 		}
 		return nil
@@ -195,12 +196,12 @@ func (a *app) recognize(ctx context.Context, given *setup.Answers) error {
 	}
 	if given.HSMTrust != "" {
 		if _, err := nethsm.ParseTrust(given.HSMTrust); err != nil {
-			return usage(fmt.Errorf("--hsm-trust: %w", err))
+			return failure.New(failure.Usage, fmt.Errorf("--hsm-trust: %w", err))
 		}
 		return nil
 	}
 	if !a.interactive() {
-		return usagef("no --hsm-trust says how to recognize the NetHSM at %s: sha256: and the digest of its TLS certificate", given.HSM)
+		return failure.Usagef("no --hsm-trust says how to recognize the NetHSM at %s: sha256: and the digest of its TLS certificate", given.HSM)
 	}
 	trust, err := nethsm.Identify(ctx, given.HSM)
 	if err != nil {

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/reprosign/reprosign/internal/config"
+	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/internal/process"
 	"github.com/reprosign/reprosign/internal/prompt"
 	"github.com/reprosign/reprosign/internal/setup"
@@ -80,7 +81,7 @@ func readPassphrase(ctx context.Context, file, flag, what string, twice bool) ([
 	}
 	text, err := prompt.Secret(ctx, what)
 	if errors.Is(err, prompt.ErrNoTerminal) {
-		return nil, usagef("%s is needed, and there is no terminal to ask at; name a file of mode 0600 with %s", what, flag)
+		return nil, failure.Usagef("%s is needed, and there is no terminal to ask at; name a file of mode 0600 with %s", what, flag)
 	}
 	if err != nil || !twice {
 		return text, err

@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/internal/oldkey"
 	"github.com/reprosign/reprosign/internal/setup"
 	"github.com/reprosign/reprosign/signer/nethsm/ceremony"
@@ -29,7 +30,7 @@ func (k *keyImport) flags(cmd *cobra.Command) {
 func (a *app) readOldKey(k keyImport) (old *oldkey.Key, forget func(), err error) {
 	if k.file == "" {
 		if k.fingerprint+k.passphrase != "" {
-			err = usagef("--fingerprint and --import-passphrase are for the key of --import-key, which is missing")
+			err = failure.Usagef("--fingerprint and --import-passphrase are for the key of --import-key, which is missing")
 		}
 		return nil, func() {}, err
 	}

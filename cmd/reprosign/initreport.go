@@ -8,6 +8,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/setup"
+	"github.com/reprosign/reprosign/internal/words"
 )
 
 // planDocument is an installation for programs.
@@ -39,7 +40,7 @@ func planDocumentOf(plan setup.Plan, missing []setup.File) *planDocument {
 // printPlan says what init would do.
 func (a *app) printPlan(place setup.Place, plan setup.Plan, missing []setup.File) {
 	if len(missing) == 0 {
-		a.print("Nothing to do: all %s are there.", count(len(plan.Files), "file"))
+		a.print("Nothing to do: all %s are there.", words.Count(len(plan.Files), "file"))
 		return
 	}
 	a.print("These files would be made:")
@@ -61,7 +62,7 @@ func (a *app) printPlan(place setup.Place, plan setup.Plan, missing []setup.File
 
 func (a *app) printMade(files []setup.File) {
 	if len(files) > 0 {
-		a.print("Made %s:", count(len(files), "file"))
+		a.print("Made %s:", words.Count(len(files), "file"))
 		a.printFiles(files)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/internal/process"
 	"github.com/reprosign/reprosign/internal/setup"
 )
@@ -31,7 +32,7 @@ func checkUnits(plan setup.Plan) error {
 			found = found || err == nil
 		}
 		if !found {
-			return hinted(fmt.Errorf("systemd has no %s", unit),
+			return failure.Advise(fmt.Errorf("systemd has no %s", unit),
 				"install the package of reprosign, or the files in deploy/systemd; or give --dir for an installation without services")
 		}
 	}
@@ -59,7 +60,7 @@ func (a *app) startServices(ctx context.Context, plan setup.Plan) error {
 		err = systemctl(ctx, append([]string{"start", "--no-block"}, units...)...)
 	}
 	if err != nil {
-		return hinted(err, "everything is installed; start the services by hand, or run reprosign init again")
+		return failure.Advise(err, "everything is installed; start the services by hand, or run reprosign init again")
 	}
 	a.hint("waiting until the services are ready")
 	waiting, stop := context.WithTimeout(ctx, servicesPatience)

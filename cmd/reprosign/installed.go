@@ -11,6 +11,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/packaging"
+	"github.com/reprosign/reprosign/internal/words"
 )
 
 // The words for what is known of an installed package, those that need attention first.
@@ -172,7 +173,7 @@ func (a *app) printInstalled(installed []installedPackage, f installedFlags) err
 			sums = append(sums, fmt.Sprintf("%d %s", n, word))
 		}
 	}
-	a.print("%s installed: %s", count(doc.Installed, "package"), strings.Join(sums, ", "))
+	a.print("%s installed: %s", words.Count(doc.Installed, "package"), strings.Join(sums, ", "))
 	for _, p := range doc.Packages {
 		also := ""
 		if p.Other != "" {

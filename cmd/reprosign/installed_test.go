@@ -18,6 +18,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	domain "github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/coordinator/dashboard"
+	"github.com/reprosign/reprosign/internal/failure"
 )
 
 // exportOf writes packages as the dashboard does. Each is "kind name version architecture
@@ -90,7 +91,7 @@ func TestInstalledReadsWhatDpkgAndPacmanInstalled(t *testing.T) {
 differs      libsesame5 5:0.7-1+b1 amd64
 not rebuilt  sesame 1:2.3-1 x86_64  (version 2.3-1: signed)
 `
-	if diff := cmp.Diff(want, out); diff != "" || status != exitOK {
+	if diff := cmp.Diff(want, out); diff != "" || status != failure.OK {
 		t.Errorf("exit status %d, %s (-want +got):\n%s", status, errs, diff)
 	}
 	if want := "/api/v1/export?suite=stable"; len(*asked) != 1 || (*asked)[0] != want {
@@ -154,7 +155,7 @@ signed       bash 5.2-1 amd64
 			}
 		}
 		status, out, errs := runInstalled(t, "--all", "--dpkg-status", filepath.Join(dir, "status"), "--export", filepath.Join(dir, "export"))
-		if diff := cmp.Diff(want, out); diff != "" || status != exitOK || errs != "" {
+		if diff := cmp.Diff(want, out); diff != "" || status != failure.OK || errs != "" {
 			t.Errorf("%s: exit status %d, %s (-want +got):\n%s", name, status, errs, diff)
 		}
 	}
@@ -180,15 +181,15 @@ func TestInstalledSaysWhatIsWrong(t *testing.T) {
 		code int
 		want string
 	}{
-		"no dashboard":        {[]string{"--dpkg-status", status}, exitUsage, "give --dashboard URL, or --export FILE"},
-		"nothing installed":   {[]string{"--root", dir, "--export", export}, exitUsage, "no installed packages in " + dir},
-		"no status file":      {[]string{"--dpkg-status", export, "--export", export}, exitUsage, "is it the status file of dpkg?"},
-		"another file":        {[]string{"--dpkg-status", status, "--export", status}, exitFailed, "package 1 is not one of a dashboard's export"},
-		"other JSON":          {[]string{"--dpkg-status", status, "--export", file("json", `{"releases":[]}`)}, exitFailed, "it has no name or no result"},
-		"cut off":             {[]string{"--dpkg-status", status, "--export", file("cut", exportOf(t, "deb other 1 amd64 equal signed")[:99])}, exitFailed, "package 1 is not one"},
-		"other distribution":  {[]string{"--dpkg-status", status, "--export", export}, exitOK, "is this the dashboard of your distribution?"},
-		"older dashboard":     {[]string{"--dpkg-status", status, "--dashboard", old.URL}, exitFailed, "Those of earlier versions export no packages"},
-		"dashboard with rest": {[]string{"--dpkg-status", status, "--dashboard", busy.URL}, exitUnreachable, "give the file with --export"},
+		"no dashboard":        {[]string{"--dpkg-status", status}, failure.Usage, "give --dashboard URL, or --export FILE"},
+		"nothing installed":   {[]string{"--root", dir, "--export", export}, failure.Usage, "no installed packages in " + dir},
+		"no status file":      {[]string{"--dpkg-status", export, "--export", export}, failure.Usage, "is it the status file of dpkg?"},
+		"another file":        {[]string{"--dpkg-status", status, "--export", status}, failure.Failed, "package 1 is not one of a dashboard's export"},
+		"other JSON":          {[]string{"--dpkg-status", status, "--export", file("json", `{"releases":[]}`)}, failure.Failed, "it has no name or no result"},
+		"cut off":             {[]string{"--dpkg-status", status, "--export", file("cut", exportOf(t, "deb other 1 amd64 equal signed")[:99])}, failure.Failed, "package 1 is not one"},
+		"other distribution":  {[]string{"--dpkg-status", status, "--export", export}, failure.OK, "is this the dashboard of your distribution?"},
+		"older dashboard":     {[]string{"--dpkg-status", status, "--dashboard", old.URL}, failure.Failed, "Those of earlier versions export no packages"},
+		"dashboard with rest": {[]string{"--dpkg-status", status, "--dashboard", busy.URL}, failure.Unavailable, "give the file with --export"},
 	} {
 		if code, _, errs := runInstalled(t, c.args...); code != c.code || !strings.Contains(errs, c.want) {
 			t.Errorf("%s: exit status %d, want %d, with %q:\n%s", name, code, c.code, c.want, errs)

@@ -15,6 +15,8 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/config"
+	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/monitor"
 )
 
@@ -59,25 +61,25 @@ type exportReader struct {
 // openExport opens the file that was named, or asks the dashboard.
 func (a *app) openExport(ctx context.Context, f installedFlags) (*exportReader, error) {
 	if f.export != "" {
-		data, err := readFile(f.export, maxExport)
+		data, err := config.ReadFile(f.export, maxExport)
 		if err != nil {
 			return nil, err
 		}
 		return newExportReader(f.export, data)
 	}
 	if a.settings.Dashboard == "" {
-		return nil, usagef("no setting dashboard; give --dashboard URL, or --export FILE with the answer of /api/v1/export")
+		return nil, failure.Usagef("no setting dashboard; give --dashboard URL, or --export FILE with the answer of /api/v1/export")
 	}
 	source, err := monitor.Open(a.settings.Dashboard)
 	if err != nil {
-		return nil, usage(fmt.Errorf("setting dashboard: %w", err))
+		return nil, failure.New(failure.Usage, fmt.Errorf("setting dashboard: %w", err))
 	}
 	data, err := source.Get(ctx, "api/v1/export?"+url.Values{"suite": {f.suite}}.Encode(), maxExport)
 	switch {
 	case errors.Is(err, monitor.ErrMissing):
-		return nil, hinted(err, "is %s the URL of a dashboard? Those of earlier versions export no packages", source)
+		return nil, failure.Advise(err, "is %s the URL of a dashboard? Those of earlier versions export no packages", source)
 	case errors.Is(err, monitor.ErrUnreachable):
-		return nil, hinted(err, "if your connection is slow, download /api/v1/export with another program, and give the file with --export")
+		return nil, failure.Advise(err, "if your connection is slow, download /api/v1/export with another program, and give the file with --export")
 	case err != nil:
 		return nil, err
 	}

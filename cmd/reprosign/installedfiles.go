@@ -12,6 +12,8 @@ import (
 
 	"github.com/reprosign/reprosign/attest/deb822"
 	"github.com/reprosign/reprosign/attest/packaging"
+	"github.com/reprosign/reprosign/internal/config"
+	"github.com/reprosign/reprosign/internal/failure"
 )
 
 // Where package managers keep what is installed, below the root of a system.
@@ -25,7 +27,7 @@ func readInstalled(root, status string) ([]installedPackage, error) {
 	if status != "" {
 		found, err := readDpkg(status)
 		if err == nil && len(found) == 0 {
-			err = usagef("%s has no installed package; is it the status file of dpkg?", status)
+			err = failure.Usagef("%s has no installed package; is it the status file of dpkg?", status)
 		}
 		return found, err
 	}
@@ -39,14 +41,14 @@ func readInstalled(root, status string) ([]installedPackage, error) {
 		return nil, err
 	}
 	if found = append(found, more...); len(found) == 0 {
-		return nil, usagef("no installed packages in %s: neither %s nor %s has any; --root names another system", root, dpkgStatus, pacmanLocal)
+		return nil, failure.Usagef("no installed packages in %s: neither %s nor %s has any; --root names another system", root, dpkgStatus, pacmanLocal)
 	}
 	return found, nil
 }
 
 // readDpkg reads the status file of dpkg, which also has packages that were removed.
 func readDpkg(file string) ([]installedPackage, error) {
-	f, err := openRegular(file)
+	f, err := config.Open(file)
 	if err != nil {
 		return nil, err
 	}

@@ -12,6 +12,8 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/config"
+	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/internal/joining"
 	"github.com/reprosign/reprosign/internal/process"
 	"github.com/reprosign/reprosign/internal/setup"
@@ -54,12 +56,12 @@ Run it again to see the request again.`,
 
 func (a *app) join(ctx context.Context, f joinFlags, file string) (*planDocument, error) {
 	if f.name == "" {
-		return nil, usagef("no --name says what you are called in the policy")
+		return nil, failure.Usagef("no --name says what you are called in the policy")
 	}
 	if err := attest.CheckName(f.name); err != nil {
-		return nil, usage(fmt.Errorf("--name: %w", err))
+		return nil, failure.New(failure.Usage, fmt.Errorf("--name: %w", err))
 	}
-	data, err := readFile(file, setup.MaxInvitation)
+	data, err := config.ReadFile(file, setup.MaxInvitation)
 	if err != nil {
 		return nil, err
 	}
@@ -72,7 +74,7 @@ func (a *app) join(ctx context.Context, f joinFlags, file string) (*planDocument
 		return nil, err
 	}
 	if _, err := os.Lstat(guest.Public(setup.AnswersFile)); err == nil {
-		return nil, hinted(usagef("%s holds an installation of its own, with a rebuilder", guest.Public("")), "choose another directory with --dir")
+		return nil, failure.Advise(failure.Usagef("%s holds an installation of its own, with a rebuilder", guest.Public("")), "choose another directory with --dir")
 	}
 	if guest.Tools, err = setup.FindTools(); err != nil {
 		return nil, err
@@ -93,7 +95,7 @@ func (a *app) join(ctx context.Context, f joinFlags, file string) (*planDocument
 	}
 	if len(missing) == len(plan.Files) {
 		if _, err := trusted.Rebuilder(f.name); err == nil {
-			return nil, hinted(usagef("the policy has a rebuilder %s already", f.name), "choose another name; if you lost its keys, ask an admin for --replace-key")
+			return nil, failure.Advise(failure.Usagef("the policy has a rebuilder %s already", f.name), "choose another name; if you lost its keys, ask an admin for --replace-key")
 		}
 	}
 	if err := a.makeGuest(ctx, guest, plan); err != nil {
@@ -115,7 +117,7 @@ func (a *app) makeGuest(ctx context.Context, guest setup.Guest, plan setup.Plan)
 	made, err := plan.Make(ctx)
 	a.printMade(made)
 	if err != nil {
-		return hinted(err, "nothing is lost: run reprosign join again, and it continues")
+		return failure.Advise(err, "nothing is lost: run reprosign join again, and it continues")
 	}
 	if guest.System() {
 		return a.startServices(ctx, plan)
@@ -125,7 +127,7 @@ func (a *app) makeGuest(ctx context.Context, guest setup.Guest, plan setup.Plan)
 
 // explainGuest says what the operator has to do next.
 func (a *app) explainGuest(g setup.Guest, trusted *policy.Version) error {
-	data, err := readFile(g.RequestFile(), joining.MaxRequest)
+	data, err := config.ReadFile(g.RequestFile(), joining.MaxRequest)
 	if err != nil {
 		return err
 	}
@@ -134,7 +136,7 @@ func (a *app) explainGuest(g setup.Guest, trusted *policy.Version) error {
 		return fmt.Errorf("%s: %w", g.RequestFile(), err)
 	}
 	if request.Key.Name() != g.Name {
-		return hinted(errors.New("this rebuilder is called "+request.Key.Name()+", not "+g.Name), "use the same --name, or another --dir")
+		return failure.Advise(errors.New("this rebuilder is called "+request.Key.Name()+", not "+g.Name), "use the same --name, or another --dir")
 	}
 	checksum, err := request.Checksum()
 	if err != nil {

@@ -9,6 +9,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/config"
+	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/internal/joining"
 )
 
@@ -111,11 +112,11 @@ func keyOf(role, name, private, out string) (string, error) {
 func signingKeyOf(role, name, private, out string) (string, error) {
 	alg, known := keyAlgorithms[role]
 	if !known {
-		return "", usagef("--role is %q, must be admin, coordinator, link, log, publisher, rebuilder, signer or witness", role)
+		return "", failure.Usagef("--role is %q, must be admin, coordinator, link, log, publisher, rebuilder, signer or witness", role)
 	}
 	if role != "log" && role != "witness" { // the policy checks the form of these names
 		if err := attest.CheckName(name); err != nil {
-			return "", usage(fmt.Errorf("--name: %w", err))
+			return "", failure.New(failure.Usage, fmt.Errorf("--name: %w", err))
 		}
 	}
 	key, err := config.GenerateKey(alg)
@@ -127,10 +128,10 @@ func signingKeyOf(role, name, private, out string) (string, error) {
 	}
 	public, err := config.PublicKey(alg, name, key)
 	if err != nil {
-		return "", usage(fmt.Errorf("--name: %w", err))
+		return "", failure.New(failure.Usage, fmt.Errorf("--name: %w", err))
 	}
 	if public.Algorithm() != alg {
-		return "", usagef("%s holds a key of type %v, but keys of role %s are %v", private, public.Algorithm(), role, alg)
+		return "", failure.Usagef("%s holds a key of type %v, but keys of role %s are %v", private, public.Algorithm(), role, alg)
 	}
 	if out != "" {
 		err = config.WriteKey(out, key)

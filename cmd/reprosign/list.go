@@ -12,6 +12,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/monitor"
 )
 
@@ -110,7 +111,7 @@ func parseSince(text string, now time.Time) (attest.Time, error) {
 	}
 	ago, err := policy.ParseDuration(text)
 	if err != nil || ago < 0 {
-		return 0, usagef("--since is %q, must be a day such as 2027-03-01, a time in RFC 3339, or a duration such as 7d", text)
+		return 0, failure.Usagef("--since is %q, must be a day such as 2027-03-01, a time in RFC 3339, or a duration such as 7d", text)
 	}
 	return attest.At(now.Add(-ago)), nil
 }
@@ -159,7 +160,7 @@ func (d listedDocument) plain() listedDocument {
 func listOverBus(ctx context.Context, conn *bus.Conn, q *bus.ListRequest) ([]listedDocument, string, error) {
 	reply, err := conn.Status(ctx, bus.StatusRequest{List: q})
 	if bus.KindOf(err) == bus.KindInvalid {
-		return nil, "", hinted(err, "a coordinator that is older than this program cannot list releases; set dashboard to the URL of the dashboard")
+		return nil, "", failure.Advise(err, "a coordinator that is older than this program cannot list releases; set dashboard to the URL of the dashboard")
 	}
 	if err != nil {
 		return nil, "", err
@@ -183,7 +184,7 @@ func listOverBus(ctx context.Context, conn *bus.Conn, q *bus.ListRequest) ([]lis
 func (a *app) listOverHTTP(ctx context.Context, q bus.ListRequest, next string) ([]listedDocument, string, error) {
 	source, err := monitor.Open(a.settings.Dashboard)
 	if err != nil {
-		return nil, "", usage(fmt.Errorf("setting dashboard: %w", err))
+		return nil, "", failure.New(failure.Usage, fmt.Errorf("setting dashboard: %w", err))
 	}
 	if next == "" {
 		next = "?" + url.Values{"suite": {q.Suite}, "source": {q.Source}, "state": {q.State}}.Encode()

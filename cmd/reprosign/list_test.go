@@ -14,6 +14,7 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/coordinator/dashboard"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/internal/wiretest"
 )
 
@@ -49,7 +50,7 @@ func TestListUnderstandsTheDashboard(t *testing.T) {
 	}))
 	defer server.Close()
 	var out bytes.Buffer
-	if status := run(t.Context(), []string{"list", "--dashboard", server.URL, "--source", "hello", "--state", "signed"}, nil, &out, &out, nil); status != exitOK {
+	if status := run(t.Context(), []string{"list", "--dashboard", server.URL, "--source", "hello", "--state", "signed"}, nil, &out, &out, nil); status != failure.OK {
 		t.Fatalf("exit status %d:\n%s", status, &out)
 	}
 	if want := strings.Repeat("1970-01-01T00:00:01Z  text       text text text (text)  "+strings.Repeat("01", 32)+"\n", 2); out.String() != want {

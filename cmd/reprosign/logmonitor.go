@@ -12,6 +12,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/config"
+	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/internal/program"
 	"github.com/reprosign/reprosign/monitor"
 )
@@ -125,13 +126,13 @@ func (s monitorSettings) config() (monitor.Config, error) {
 		},
 	}
 	if s.State == "" {
-		return c, usagef("no setting state; give --state DIR, a directory for the state of the monitor")
+		return c, failure.Usagef("no setting state; give --state DIR, a directory for the state of the monitor")
 	}
 	if len(s.Logs) == 0 {
-		return c, usagef("no log; name one, or put [[logs]] into the configuration file")
+		return c, failure.Usagef("no log; name one, or put [[logs]] into the configuration file")
 	}
 	if s.Every <= 0 {
-		return c, usagef("setting every is %v, must be more than 0", time.Duration(s.Every))
+		return c, failure.Usagef("setting every is %v, must be more than 0", time.Duration(s.Every))
 	}
 	if s.Webhook != "" {
 		url, err := config.ReadSecretFile(s.Webhook)
@@ -157,7 +158,7 @@ func (s monitorSettings) watched(l watchedLog) (monitor.Watched, error) {
 		serial = s.MaxSerial
 	}
 	if serial < 0 {
-		return w, usagef("setting max_serial is %d, must be 0 or a serial", serial)
+		return w, failure.Usagef("setting max_serial is %d, must be 0 or a serial", serial)
 	}
 	w.MaxSerial = uint64(serial)
 	if trust == "" {
@@ -167,18 +168,18 @@ func (s monitorSettings) watched(l watchedLog) (monitor.Watched, error) {
 		count = s.HSMCount
 	}
 	if trust == "" {
-		return w, hinted(usagef("no trust file for %s", l.URL), "give --trust FILE: the signed policy that you were handed by the admins")
+		return w, failure.Advise(failure.Usagef("no trust file for %s", l.URL), "give --trust FILE: the signed policy that you were handed by the admins")
 	}
 	var err error
 	if w.Trust, err = readTrust(trust); err != nil {
 		return w, err
 	}
 	if w.Source, err = monitor.Open(l.URL); err != nil {
-		return w, usage(err)
+		return w, failure.New(failure.Usage, err)
 	}
 	if count != "" {
 		if w.Device, err = monitor.Open(strings.TrimSuffix(count, "/metrics")); err != nil {
-			return w, usagef("setting hsm_count: %w", err)
+			return w, failure.Usagef("setting hsm_count: %w", err)
 		}
 	}
 	for _, x := range l.Indexes {
@@ -188,7 +189,7 @@ func (s monitorSettings) watched(l watchedLog) (monitor.Watched, error) {
 			err = errors.New("suite, name and the URL of the index file are needed")
 		}
 		if err != nil {
-			return w, usagef("setting indexes, of log %s: %w", l.URL, err)
+			return w, failure.Usagef("setting indexes, of log %s: %w", l.URL, err)
 		}
 		w.Repositories = append(w.Repositories, monitor.Repository{Suite: x.Suite, Index: x.Name, Source: source, File: file})
 	}
@@ -255,9 +256,10 @@ func (a *app) monitorOnce(ctx context.Context, c monitor.Config, s monitorSettin
 	missed := errors.Join(pass.Missed...)
 	switch {
 	case pass.Alarming():
-		return &failure{code: exitAlarm, cause: errors.Join(errAlarm, missed)}
+		return failure.New(failure.Alarm, errors.Join(errAlarm, missed))
 	case missed != nil:
-		return &failure{code: exitUnreachable, cause: missed, hint: "what could not be reached was not checked; check address and network, and run the command again"}
+		return failure.Advise(failure.New(failure.Unavailable, missed),
+			"what could not be reached was not checked; check address and network, and run the command again")
 	}
 	return nil
 }

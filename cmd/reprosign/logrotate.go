@@ -10,6 +10,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/internal/logkey"
 	"github.com/reprosign/reprosign/internal/program"
 	"github.com/reprosign/reprosign/monitor"
@@ -57,7 +58,7 @@ func (a *app) nextLogPolicyCommand(change nextLogPolicy, cmd cobra.Command) *cob
 		}
 		key, err := attest.ParseVerifierKey(verifierKey)
 		if err != nil {
-			return usage(fmt.Errorf("--key: %w", err))
+			return failure.New(failure.Usage, fmt.Errorf("--key: %w", err))
 		}
 		newest, err := readSigned(file, "--policy")
 		if err != nil {
@@ -65,7 +66,7 @@ func (a *app) nextLogPolicyCommand(change nextLogPolicy, cmd cobra.Command) *cob
 		}
 		log, err := monitor.Open(args[0])
 		if err != nil {
-			return usage(err)
+			return failure.New(failure.Usage, err)
 		}
 		next, err := change(ctx, log, newest, key)
 		if err != nil {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/internal/logkey"
 	"github.com/reprosign/reprosign/internal/program"
 	"github.com/reprosign/reprosign/monitor"
@@ -48,14 +49,14 @@ to name several.`,
 			}
 			log, err := monitor.Open(args[0])
 			if err != nil {
-				return usage(err)
+				return failure.New(failure.Usage, err)
 			}
 			line := a.newProgress(1)
 			defer line.clear()
 			c.Connect, c.Tell = a.connect, func(kind logkey.Kind, what string) { a.tellSwitch(line, kind, what, output) }
 			err = logkey.Switch(ctx, log, c)
 			if errors.Is(err, logkey.ErrSameKey) {
-				return hinted(err, "use reprosign submit --policy %s", next)
+				return failure.Advise(err, "use reprosign submit --policy %s", next)
 			}
 			if err == nil {
 				a.tellSwitched(c, next)
@@ -102,7 +103,7 @@ func readFollowing(before, next string) (*policy.Chain, error) {
 	if err == nil {
 		err = chain.Add(second.Envelope)
 	}
-	return chain, hinted(err, "reprosign policy check %s --previous %s shows why", next, before)
+	return chain, failure.Advise(err, "reprosign policy check %s --previous %s shows why", next, before)
 }
 
 // tellSwitch prints what happens while the key changes.

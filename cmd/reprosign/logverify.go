@@ -7,6 +7,7 @@ import (
 	"golang.org/x/mod/sumdb/tlog"
 
 	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/monitor"
 )
 
@@ -58,7 +59,7 @@ each statement. To watch a large log, use reprosign log monitor, which reads onl
 			}
 			source, err := monitor.Open(args[0])
 			if err != nil {
-				return usage(err)
+				return failure.New(failure.Usage, err)
 			}
 			if output == "text" {
 				options.Step = func(s evidence.Step) { a.printStep("ok", s.What+": "+s.Detail) }
@@ -90,8 +91,8 @@ func (a *app) printLogVerified(log, output string, r *monitor.Report, err error)
 			a.print("%s: %s, %d entries, %d decisions, %d signatures", verdict(r.Unwitnessed), r.Checkpoint.Origin, r.Checkpoint.Size, r.Decisions, r.Signatures)
 		}
 	}
-	if exitCode(err) == exitUnverified {
-		return hinted(err, "read the log from its operator or another mirror; if it does not verify there either, do not trust it")
+	if exitCode(err) == failure.Unverified {
+		return failure.Advise(err, "read the log from its operator or another mirror; if it does not verify there either, do not trust it")
 	}
 	return err
 }

@@ -13,14 +13,16 @@ import (
 	"os"
 	"os/signal"
 	"syscall"
+
+	"github.com/reprosign/reprosign/internal/failure"
 )
 
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	context.AfterFunc(ctx, stop) // a second signal ends the program at once
 	code := run(ctx, os.Args[1:], os.Stdin, os.Stdout, os.Stderr, os.Environ())
-	if code != exitOK && ctx.Err() != nil {
-		code = exitInterrupted
+	if code != failure.OK && ctx.Err() != nil {
+		code = failure.Interrupted
 	}
 	stop()
 	os.Exit(code)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/failure"
 )
 
 func (a *app) natsConfigCommand() *cobra.Command {
@@ -31,7 +32,7 @@ must set max_payload to at least 4 MiB + 4 KiB and must have a jetstream block.`
 			if p.envelope == nil {
 				a.warn("the policy is not signed; the coordinator will not know these parties")
 			} else if _, err := policy.Pin(p.envelope); err != nil {
-				return hinted(err, "reprosign policy check %s shows whose signatures are missing", args[0])
+				return failure.Advise(err, "reprosign policy check %s shows whose signatures are missing", args[0])
 			}
 			text, err := bus.ServerConfig(&p.Policy, o)
 			if err != nil {

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"net/url"
 	"strings"
+
+	"github.com/reprosign/reprosign/internal/failure"
 )
 
 // packageURL names a package of a distribution, as in pkg:deb/debian/hello@2.10-5?arch=amd64
@@ -24,7 +26,7 @@ func isPackageURL(s string) bool { return strings.HasPrefix(s, "pkg:") }
 
 func parsePackageURL(s string) (packageURL, error) {
 	fail := func(format string, args ...any) (packageURL, error) {
-		return packageURL{}, usagef("%s: %s; a package is named as in pkg:deb/debian/hello@2.10-5", s, fmt.Sprintf(format, args...))
+		return packageURL{}, failure.Usagef("%s: %s; a package is named as in pkg:deb/debian/hello@2.10-5", s, fmt.Sprintf(format, args...))
 	}
 	path, query, _ := strings.Cut(strings.TrimPrefix(s, "pkg:"), "?")
 	path, version, _ := strings.Cut(strings.TrimLeft(path, "/"), "@")

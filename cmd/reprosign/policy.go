@@ -12,6 +12,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/config"
+	"github.com/reprosign/reprosign/internal/failure"
 )
 
 func (a *app) policyCommand() *cobra.Command {
@@ -65,11 +66,11 @@ func readSigned(path, flag string) (*policy.Version, error) {
 		return nil, err
 	}
 	if p.envelope == nil {
-		return nil, hinted(usagef("%s: %s is not signed", flag, path), "use reprosign policy sign")
+		return nil, failure.Advise(failure.Usagef("%s: %s is not signed", flag, path), "use reprosign policy sign")
 	}
 	chain, err := policy.Pin(p.envelope)
 	if err != nil {
-		return nil, hinted(fmt.Errorf("%s: %w", path, err), "reprosign policy check %s shows whose signatures are missing", path)
+		return nil, failure.Advise(fmt.Errorf("%s: %w", path, err), "reprosign policy check %s shows whose signatures are missing", path)
 	}
 	return chain.Newest(), nil
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/failure"
 )
 
 // signingFlags gives a command the flags with which the next policy is signed and submitted.
@@ -38,7 +39,7 @@ func changed(current *policy.Version, at attest.Time, change func(*policy.Policy
 		return next, err
 	}
 	if err := next.Check(); err != nil {
-		return next, usagef("the changed policy is not valid: %w", err)
+		return next, failure.Usagef("the changed policy is not valid: %w", err)
 	}
 	return next, nil
 }

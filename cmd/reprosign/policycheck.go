@@ -11,6 +11,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/internal/policydiff"
 )
 
@@ -41,7 +42,7 @@ that are valid but unwise are shown as warnings. They do not change the exit sta
 				return err
 			}
 			if useless := unusable(p.Policy); useless != nil && p.envelope == nil {
-				return hinted(fmt.Errorf("%s: %w", args[0], errors.Join(useless...)), "as it stands, no release could ever match; signed policies are not refused for this, so correct it before the admins sign")
+				return failure.Advise(fmt.Errorf("%s: %w", args[0], errors.Join(useless...)), "as it stands, no release could ever match; signed policies are not refused for this, so correct it before the admins sign")
 			} else if useless != nil {
 				a.warn("%v", errors.Join(useless...))
 			}
@@ -128,7 +129,7 @@ func (a *app) checkSignatures(p draft, before *draft) error {
 	a.print("Signed by %s.", list(m.signed, "none of its admins"))
 	err := followed(p, before)
 	if err != nil && m.count > 0 {
-		return hinted(err, "%d more of: %s", m.count, strings.Join(m.idle, ", "))
+		return failure.Advise(err, "%d more of: %s", m.count, strings.Join(m.idle, ", "))
 	}
 	if err == nil && before != nil {
 		a.print("Follows policy %d, whose admins have signed it too.", before.Serial)

@@ -13,7 +13,9 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/internal/prompt"
+	"github.com/reprosign/reprosign/internal/words"
 )
 
 // policyEdit is what the flags of policy edit say.
@@ -97,7 +99,7 @@ func (a *app) editPolicy(ctx context.Context, e policyEdit) (*editDocument, erro
 		}
 	}
 	if err := next.Check(); err != nil {
-		return nil, hinted(fmt.Errorf("the changed policy is not valid: %w", err), "nothing was written; change something else too, or use $EDITOR by giving no flags")
+		return nil, failure.Advise(fmt.Errorf("the changed policy is not valid: %w", err), "nothing was written; change something else too, or use $EDITOR by giving no flags")
 	}
 	return a.proposePolicy(ctx, e, current, next)
 }
@@ -106,7 +108,7 @@ func (a *app) editPolicy(ctx context.Context, e policyEdit) (*editDocument, erro
 func (a *app) proposePolicy(ctx context.Context, e policyEdit, current *policy.Version, next policy.Policy) (*editDocument, error) {
 	e.out = e.file(next.Serial)
 	if _, err := os.Lstat(e.out); err == nil {
-		return nil, hinted(fmt.Errorf("%s exists already and is not replaced", e.out),
+		return nil, failure.Advise(fmt.Errorf("%s exists already and is not replaced", e.out),
 			"if it is of another change or installation, name a new file with --out FILE; to sign it, use reprosign policy edit %s", e.out)
 	}
 	return a.signAndSubmit(ctx, e, current, draft{Policy: next})
@@ -115,7 +117,7 @@ func (a *app) proposePolicy(ctx context.Context, e policyEdit, current *policy.V
 // continuePolicy goes on with a policy that other admins have signed.
 func (a *app) continuePolicy(ctx context.Context, e policyEdit, file string) (*editDocument, error) {
 	if !e.changes.none() {
-		return nil, usagef("%s is signed, so it cannot be changed; leave the file out to make another policy", file)
+		return nil, failure.Usagef("%s is signed, so it cannot be changed; leave the file out to make another policy", file)
 	}
 	next, err := readPolicy(file)
 	if err != nil {
@@ -145,7 +147,7 @@ func (a *app) policyInForce(ctx context.Context, file string) (*policy.Version, 
 	}
 	conn, err := a.connect(ctx)
 	if err != nil {
-		return nil, hinted(err, "without a coordinator, name the policy in force with --policy")
+		return nil, failure.Advise(err, "without a coordinator, name the policy in force with --policy")
 	}
 	defer conn.Close()
 	return a.newestPolicy(ctx, conn)
@@ -216,7 +218,7 @@ func (a *app) lacksSignatures(next draft, admins []policy.Admins, file string) b
 		m := missingOf(admins[i], next.envelope)
 		if m.count > 0 {
 			lacks = true
-			a.print("Policy %d needs %s of %s: %s.", next.Serial, count(m.count, "more signature"), whose, strings.Join(m.idle, ", "))
+			a.print("Policy %d needs %s of %s: %s.", next.Serial, words.Count(m.count, "more signature"), whose, strings.Join(m.idle, ", "))
 		}
 	}
 	if lacks {

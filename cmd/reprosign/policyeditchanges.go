@@ -7,6 +7,8 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/config"
+	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/internal/joining"
 )
 
@@ -55,7 +57,7 @@ func (c policyChanges) apply(p *policy.Policy) error {
 	for _, name := range c.removeAdmins {
 		i := slices.IndexFunc(p.Admins.Keys, func(k attest.VerifierKey) bool { return k.Name() == name })
 		if i < 0 {
-			return usagef("--remove-admin: the policy has no admin %q; it has %s", name, keyNames(p.Admins.Keys))
+			return failure.Usagef("--remove-admin: the policy has no admin %q; it has %s", name, keyNames(p.Admins.Keys))
 		}
 		p.Admins.Keys = slices.Delete(p.Admins.Keys, i, i+1)
 	}
@@ -105,7 +107,7 @@ func (a *app) readRequests(c *policyChanges) error {
 		into  *[]joining.Request
 	}{{c.addFiles, &c.add}, {c.replaceFiles, &c.replace}} {
 		for _, file := range group.files {
-			data, err := readFile(file, joining.MaxRequest)
+			data, err := config.ReadFile(file, joining.MaxRequest)
 			if err != nil {
 				return err
 			}

@@ -6,6 +6,7 @@ import (
 	"os"
 
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/internal/process"
 	"github.com/reprosign/reprosign/internal/prompt"
 )
@@ -21,7 +22,7 @@ func (a *app) openEditor(ctx context.Context, p policy.Policy) (policy.Policy, e
 		editor = a.variable("EDITOR")
 	}
 	if editor == "" {
-		return p, hinted(usagef("nothing to change: no flag says what, and there is no $EDITOR"), "set EDITOR, or see reprosign policy edit --help")
+		return p, failure.Advise(failure.Usagef("nothing to change: no flag says what, and there is no $EDITOR"), "set EDITOR, or see reprosign policy edit --help")
 	}
 	text, err := p.YAML()
 	if err != nil {
@@ -42,7 +43,7 @@ func (a *app) openEditor(ctx context.Context, p policy.Policy) (policy.Policy, e
 		// A shell, because the variable may hold options too.
 		streams := process.Streams{Stdin: a.stdin, Stdout: a.stderr, Stderr: a.stderr}
 		if err := process.Run(ctx, streams, "sh", "-c", editor+` "$1"`, "editor", name); err != nil {
-			return p, hinted(err, "what you typed is in %s", name)
+			return p, failure.Advise(err, "what you typed is in %s", name)
 		}
 		changed, err := readPolicy(name)
 		if err == nil {
@@ -52,12 +53,12 @@ func (a *app) openEditor(ctx context.Context, p policy.Policy) (policy.Policy, e
 			return changed.Policy, os.Remove(name)
 		}
 		if !a.interactive() {
-			return p, hinted(err, "what you typed is in %s", name)
+			return p, failure.Advise(err, "what you typed is in %s", name)
 		}
 		a.report(err)
 		answer, err := prompt.Line(ctx, "Edit it again? [yes]")
 		if err != nil || answer != "" && answer != "y" && answer != "yes" {
-			return p, hinted(fmt.Errorf("the policy is not valid"), "what you typed is in %s", name)
+			return p, failure.Advise(fmt.Errorf("the policy is not valid"), "what you typed is in %s", name)
 		}
 	}
 }

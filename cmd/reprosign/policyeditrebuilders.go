@@ -6,6 +6,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/internal/joining"
 )
 
@@ -13,7 +14,7 @@ import (
 func addRebuilder(p *policy.Policy, r joining.Request) error {
 	name := r.Key.Name()
 	if rebuilderIndex(p, name) >= 0 {
-		return hinted(usagef("the policy has a rebuilder %s already", name), "to give it new keys, use --replace-key; another operator needs another name")
+		return failure.Advise(failure.Usagef("the policy has a rebuilder %s already", name), "to give it new keys, use --replace-key; another operator needs another name")
 	}
 	p.Rebuilders = append(p.Rebuilders, policy.Rebuilder{
 		Architectures: r.Architectures, Key: r.Key, NATS: r.NATS, Operator: r.Operator, ValidFrom: p.Issued, ValidUntil: p.Expires,
@@ -31,7 +32,7 @@ func addRebuilder(p *policy.Policy, r joining.Request) error {
 func replaceKey(p *policy.Policy, r joining.Request) error {
 	i := rebuilderIndex(p, r.Key.Name())
 	if i < 0 {
-		return hinted(usagef("the policy has no rebuilder %s; it has %s", r.Key.Name(), strings.Join(rebuilderNames(p), ", ")), "to add it, use --add")
+		return failure.Advise(failure.Usagef("the policy has no rebuilder %s; it has %s", r.Key.Name(), strings.Join(rebuilderNames(p), ", ")), "to add it, use --add")
 	}
 	old := &p.Rebuilders[i]
 	old.Key, old.NATS, old.ValidFrom, old.ValidUntil = r.Key, r.NATS, p.Issued, p.Expires
@@ -46,7 +47,7 @@ func replaceKey(p *policy.Policy, r joining.Request) error {
 func removeRebuilder(p *policy.Policy, name string) error {
 	i := rebuilderIndex(p, name)
 	if i < 0 {
-		return usagef("--remove-rebuilder: the policy has no rebuilder %q; it has %s", name, strings.Join(rebuilderNames(p), ", "))
+		return failure.Usagef("--remove-rebuilder: the policy has no rebuilder %q; it has %s", name, strings.Join(rebuilderNames(p), ", "))
 	}
 	p.Rebuilders = slices.Delete(p.Rebuilders, i, i+1)
 	for i := range p.Suites {

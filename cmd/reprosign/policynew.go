@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/failure"
 )
 
 //go:embed policy.yaml.tmpl
@@ -115,7 +116,7 @@ func (f *newFlags) fill(now attest.Time) (newPolicy, error) {
 	if f.log != "" {
 		key, err := attest.ParseVerifierKey(f.log)
 		if err != nil {
-			return p, usage(fmt.Errorf("--log: %w", err))
+			return p, failure.New(failure.Usage, fmt.Errorf("--log: %w", err))
 		}
 		p.Log, p.Origin = key.String(), key.Name()
 	}
@@ -165,7 +166,7 @@ func (f *newFlags) fillWitnesses(p *newPolicy) error {
 		p.Witnesses = append(p.Witnesses, newWitness{w.Key.String(), w.Operator})
 	}
 	if len(p.Witnesses) > 0 && f.logOperator == "" {
-		return usagef("--witness needs --log-operator: it says which witnesses are not the log's own")
+		return failure.Usagef("--witness needs --log-operator: it says which witnesses are not the log's own")
 	}
 	if p.LogOperator, p.WitnessQuorum = f.logOperator, f.quorum; f.quorum == 0 {
 		p.WitnessQuorum = len(p.Witnesses)/2 + 1
@@ -191,11 +192,11 @@ func parseParty(role, s string) (newParty, error) {
 	if strings.Contains(key, "+") {
 		k, err := attest.ParseVerifierKey(key)
 		if err != nil {
-			return party, usage(fmt.Errorf("--%s: %w", role, err))
+			return party, failure.New(failure.Usage, fmt.Errorf("--%s: %w", role, err))
 		}
 		party.Name = k.Name()
 	} else if !strings.HasSuffix(key, "-KEY") {
-		return party, usagef("--%s: %q is not a verifier key, as reprosign keygen prints it", role, key)
+		return party, failure.Usagef("--%s: %q is not a verifier key, as reprosign keygen prints it", role, key)
 	}
 	if party.NATS == "" {
 		party.NATS = strings.ToUpper(party.Name) + "-NKEY"

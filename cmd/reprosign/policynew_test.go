@@ -10,13 +10,14 @@ import (
 
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/failure"
 )
 
 // reprosign runs the command in this process and returns what it printed.
 func reprosign(t *testing.T, args ...string) string {
 	t.Helper()
 	var stdout, stderr bytes.Buffer
-	if code := run(context.Background(), args, strings.NewReader(""), &stdout, &stderr, nil); code != exitOK {
+	if code := run(context.Background(), args, strings.NewReader(""), &stdout, &stderr, nil); code != failure.OK {
 		t.Fatalf("reprosign %s: exit status %d\n%s", strings.Join(args, " "), code, stderr.String())
 	}
 	return strings.TrimSpace(stdout.String())

@@ -10,7 +10,9 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/internal/program"
+	"github.com/reprosign/reprosign/internal/words"
 )
 
 func (a *app) policySignCommand() *cobra.Command {
@@ -35,7 +37,7 @@ explains the whole policy there.`,
 				return err
 			}
 			if useless := unusable(p.Policy); useless != nil && p.envelope == nil {
-				return hinted(errors.Join(useless...), "reprosign policy check %s explains the policy", args[0])
+				return failure.Advise(errors.Join(useless...), "reprosign policy check %s explains the policy", args[0])
 			}
 			admins := []policy.Admins{p.Admins}
 			before, err := readPrevious(p.Policy, previous)
@@ -99,13 +101,13 @@ func (a *app) hintPrevious(p policy.Policy) {
 // follows reports why p cannot come after the policy before.
 func follows(p policy.Policy, before draft) error {
 	if before.envelope == nil {
-		return usagef("--previous must be a signed policy, not YAML")
+		return failure.Usagef("--previous must be a signed policy, not YAML")
 	}
 	if p.Serial <= before.Serial {
 		return fmt.Errorf("policy %d cannot follow policy %d: serials grow", p.Serial, before.Serial)
 	}
 	if digest := before.envelope.Digest(); p.Serial == before.Serial+1 && p.Previous != digest {
-		return hinted(fmt.Errorf("policy %d does not name policy %d as the one before", p.Serial, before.Serial),
+		return failure.Advise(fmt.Errorf("policy %d does not name policy %d as the one before", p.Serial, before.Serial),
 			"set previous to %v", digest)
 	}
 	return nil
@@ -145,9 +147,9 @@ func ownerOf(key attest.VerifierKey, admins []policy.Admins) (attest.VerifierKey
 	}
 	err := errors.New("the key is no admin's of this policy")
 	if len(admins) == 1 { // only policy sign can lack the policy before
-		return attest.VerifierKey{}, hinted(err, "an admin of the policy before signs with --previous")
+		return attest.VerifierKey{}, failure.Advise(err, "an admin of the policy before signs with --previous")
 	}
-	return attest.VerifierKey{}, hinted(err, "give --key the key of an admin: %s", keyNames(admins[0].Keys))
+	return attest.VerifierKey{}, failure.Advise(err, "give --key the key of an admin: %s", keyNames(admins[0].Keys))
 }
 
 // tellMissing says how far the policy is from being valid.
@@ -158,7 +160,7 @@ func (a *app) tellMissing(p draft, admins []policy.Admins) {
 		m := missingOf(group, p.envelope)
 		if m.count > 0 {
 			complete = false
-			a.hint("policy %d needs %s from %s: %s", p.Serial, count(m.count, "more signature"), whose[i], strings.Join(m.idle, ", "))
+			a.hint("policy %d needs %s from %s: %s", p.Serial, words.Count(m.count, "more signature"), whose[i], strings.Join(m.idle, ", "))
 		}
 	}
 	if !complete {

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/failure"
 )
 
 func TestPublishSwapsInWhatWasSigned(t *testing.T) {
@@ -17,25 +18,25 @@ func TestPublishSwapsInWhatWasSigned(t *testing.T) {
 	write(t, world, debOf(t, "Package: world\nVersion: 1\nArchitecture: all\n"), nil)
 	listed := func() string { return string(read(t, filepath.Join(p.dir, "dists/stable/main/binary-all/Packages"))) }
 
-	if out := p.run(t, exitOK, "publish", p.dir, hello); !strings.Contains(out, "ok: "+p.dir+"\n") {
+	if out := p.run(t, failure.OK, "publish", p.dir, hello); !strings.Contains(out, "ok: "+p.dir+"\n") {
 		t.Errorf("it does not say where:\n%s", out)
 	}
 	suite := filepath.Join(p.dir, "dists/stable")
-	p.run(t, exitOK, "verify", filepath.Join(suite, "InRelease"), filepath.Join(suite, "InRelease.evidence.json"), "--signature", filepath.Join(suite, "Release.gpg"))
-	if out := p.run(t, exitOK, "publish", p.dir, hello); !strings.Contains(out, "lists these packages already") || p.signing.made() != 1 {
+	p.run(t, failure.OK, "verify", filepath.Join(suite, "InRelease"), filepath.Join(suite, "InRelease.evidence.json"), "--signature", filepath.Join(suite, "Release.gpg"))
+	if out := p.run(t, failure.OK, "publish", p.dir, hello); !strings.Contains(out, "lists these packages already") || p.signing.made() != 1 {
 		t.Errorf("again, with nothing new, %d indexes signed:\n%s", p.signing.made(), out)
 	}
 
 	before := listed()
 	p.signing.refuse(-1, "pool/stable/world_1_all.deb: not decided")
-	if out := p.run(t, exitRefused, "publish", p.dir, world); !strings.Contains(out, "refused: pool/stable/world_1_all.deb: not decided\n") {
+	if out := p.run(t, failure.Refused, "publish", p.dir, world); !strings.Contains(out, "refused: pool/stable/world_1_all.deb: not decided\n") {
 		t.Errorf("refused:\n%s", out)
 	}
 	if _, err := os.Stat(filepath.Join(p.dir, "pool/stable/world_1_all.deb")); err == nil || listed() != before {
 		t.Errorf("a refused package is in the repository: %v\n%s", err, listed())
 	}
 	p.signing.refuse(0)
-	p.run(t, exitOK, "publish", p.dir, world, "--remove", hello)
+	p.run(t, failure.OK, "publish", p.dir, world, "--remove", hello)
 	if got := listed(); strings.Contains(got, "hello") || !strings.Contains(got, "Package: world\n") {
 		t.Errorf("after the change it lists\n%s", got)
 	}
@@ -45,17 +46,17 @@ func TestAFilesDatabaseThatIsRefusedDoesNotHoldBackTheDatabase(t *testing.T) {
 	t.Parallel()
 	p := newPublisher(t, policy.IndexPacman)
 	p.signing.with(func(s *indexSigner) { s.older = true })
-	out := p.run(t, exitOK, "publish", p.dir, "../../attest/packaging/testdata/plain.pkg.tar.zst")
+	out := p.run(t, failure.OK, "publish", p.dir, "../../attest/packaging/testdata/plain.pkg.tar.zst")
 	if !strings.Contains(out, "warning: the database is signed, but ") || !strings.Contains(out, "give NAME.db") {
 		t.Errorf("it does not say why pacman -Fy fails:\n%s", out)
 	}
 	database := filepath.Join(p.dir, "main.db")
-	p.run(t, exitOK, "verify", database, database+".evidence.json", "--signature", database+".sig")
+	p.run(t, failure.OK, "verify", database, database+".evidence.json", "--signature", database+".sig")
 
 	p.signing.with(func(s *indexSigner) { s.older = false })
-	p.run(t, exitOK, "publish", p.dir)
+	p.run(t, failure.OK, "publish", p.dir)
 	files := filepath.Join(p.dir, "main.files")
-	p.run(t, exitOK, "verify", files, files+".evidence.json", "--signature", files+".sig")
+	p.run(t, failure.OK, "verify", files, files+".evidence.json", "--signature", files+".sig")
 }
 
 func TestPublishSendsNoIndexThatTheSignerCannotRead(t *testing.T) {
@@ -64,24 +65,24 @@ func TestPublishSendsNoIndexThatTheSignerCannotRead(t *testing.T) {
 	spelled, odd := filepath.Join(t.TempDir(), "a_1_all.deb"), filepath.Join(t.TempDir(), "b_1_all.deb")
 	write(t, spelled, debOf(t, "package: a\nVERSION: 1 \narchitecture: all\nsha256: 00\nFilename: /etc/passwd\nEmpty:\n"), nil)
 	write(t, odd, debOf(t, "Package: b\nVersion: 1\nArchitecture: all\nDescription: a\x00b\n"), nil)
-	p.run(t, exitOK, "publish", p.dir, spelled)
-	if out := p.run(t, exitFailed, "publish", p.dir, odd); !strings.Contains(out, "b_1_all.deb: no index can list it") {
+	p.run(t, failure.OK, "publish", p.dir, spelled)
+	if out := p.run(t, failure.Failed, "publish", p.dir, odd); !strings.Contains(out, "b_1_all.deb: no index can list it") {
 		t.Errorf("a NUL in a field:\n%s", out)
 	}
-	p.run(t, exitOK, "publish", p.dir)
+	p.run(t, failure.OK, "publish", p.dir)
 }
 
 func TestPublishStartsNoRepositoryUnnoticed(t *testing.T) {
 	t.Parallel()
 	p := newPublisher(t, policy.IndexApt)
 	dir, hello := filepath.Join(p.dir, "apt"), p.deb(t, "hello")
-	p.run(t, exitUsage, "publish", dir)
-	p.run(t, exitUsage, "publish", dir, "--remove", hello)
+	p.run(t, failure.Usage, "publish", dir)
+	p.run(t, failure.Usage, "publish", dir, "--remove", hello)
 	if _, err := os.Stat(dir); err == nil {
 		t.Error("the directory was created")
 	}
 	for _, isNew := range []bool{true, false} {
-		if out := p.run(t, exitOK, "publish", dir, hello); strings.Contains(out, "warning: starting a new repository in "+dir) != isNew {
+		if out := p.run(t, failure.OK, "publish", dir, hello); strings.Contains(out, "warning: starting a new repository in "+dir) != isNew {
 			t.Errorf("new: %v, but it says:\n%s", isNew, out)
 		}
 	}
@@ -89,14 +90,14 @@ func TestPublishStartsNoRepositoryUnnoticed(t *testing.T) {
 
 func TestPublishTriesOnceMoreIfItsDateIsTaken(t *testing.T) {
 	t.Parallel()
-	for late, status := range map[int]int{1: exitOK, 2: exitRefused} {
+	for late, status := range map[int]int{1: failure.OK, 2: failure.Refused} {
 		p := newPublisher(t, policy.IndexApt)
 		p.signing.with(func(s *indexSigner) { s.late = late })
 		out := p.run(t, status, "publish", p.dir, p.deb(t, "hello"))
 		if p.signing.made() != 2 || strings.Contains(out, "asking") {
 			t.Errorf("%d different indexes were requested, want 2:\n%s", p.signing.made(), out)
 		}
-		if status == exitOK {
+		if status == failure.OK {
 			p.signedSuite(t, filepath.Join(p.dir, "dists/stable"), "hello")
 		}
 	}
@@ -105,7 +106,7 @@ func TestPublishTriesOnceMoreIfItsDateIsTaken(t *testing.T) {
 func TestExplainAnnouncesNoReleaseIfThereIsNone(t *testing.T) {
 	t.Parallel()
 	p := newPublisher(t, policy.IndexApt)
-	if out := p.run(t, exitOK, "explain", p.deb(t, "unknown")); !strings.Contains(out, "of source unknown 1.\nhint: no release") {
+	if out := p.run(t, failure.OK, "explain", p.deb(t, "unknown")); !strings.Contains(out, "of source unknown 1.\nhint: no release") {
 		t.Errorf("it says:\n%s", out)
 	}
 }

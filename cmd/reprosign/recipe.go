@@ -11,7 +11,10 @@ import (
 	"golang.org/x/mod/module"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/config"
+	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/internal/program"
+	"github.com/reprosign/reprosign/internal/userfile"
 )
 
 func (a *app) recipeCommand() *cobra.Command {
@@ -54,7 +57,7 @@ proxies serve it. Name that file with --zip, or name a file with the output of g
 		RunE: a.do(func(_ context.Context, args []string) error {
 			mod, version, _ := strings.Cut(args[0], "@")
 			if err := module.Check(mod, version); err != nil {
-				return usage(err)
+				return failure.New(failure.Usage, err)
 			}
 			if download != "" {
 				var err error
@@ -76,7 +79,7 @@ proxies serve it. Name that file with --zip, or name a file with the output of g
 			request := attest.Request{Recipe: r}
 			fillFromModule(&request)
 			if err := checkRecipe(request); err != nil {
-				return usage(err)
+				return failure.New(failure.Usage, err)
 			}
 			return a.printRecipe(r)
 		}),
@@ -99,7 +102,7 @@ proxies serve it. Name that file with --zip, or name a file with the output of g
 // download -json, which must be about this module.
 func downloadedZip(path, mod, version string) (string, error) {
 	const most = 1 << 20
-	data, err := readFile(path, most)
+	data, err := config.ReadFile(path, most)
 	if err != nil {
 		return "", err
 	}
@@ -119,7 +122,7 @@ func downloadedZip(path, mod, version string) (string, error) {
 }
 
 func zipSource(path, version string, urls []string) (attest.Source, error) {
-	f, err := openRegular(path)
+	f, err := config.Open(path)
 	if err != nil {
 		return attest.Source{}, err
 	}
@@ -128,7 +131,7 @@ func zipSource(path, version string, urls []string) (attest.Source, error) {
 	if err != nil {
 		return attest.Source{}, fmt.Errorf("reading %s: %w", path, err)
 	}
-	digest, err := digestOf(path)
+	digest, err := userfile.Digest(path)
 	if err != nil {
 		return attest.Source{}, err
 	}

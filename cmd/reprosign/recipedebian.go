@@ -12,6 +12,8 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/packaging"
+	"github.com/reprosign/reprosign/internal/config"
+	"github.com/reprosign/reprosign/internal/userfile"
 )
 
 // debianOptions are what a .dsc does not say of its recipe.
@@ -40,7 +42,7 @@ func debianRecipe(path string, o debianOptions) (attest.Recipe, packaging.Source
 	fail := func(err error) (attest.Recipe, packaging.SourcePackage, error) {
 		return attest.Recipe{}, packaging.SourcePackage{}, fmt.Errorf("%s: %w", path, err)
 	}
-	data, err := readFile(path, packaging.MaxDSC)
+	data, err := config.ReadFile(path, packaging.MaxDSC)
 	if err != nil {
 		return attest.Recipe{}, packaging.SourcePackage{}, err
 	}
@@ -74,7 +76,7 @@ func debianRecipe(path string, o debianOptions) (attest.Recipe, packaging.Source
 // files of a source package.
 func directoryURL(dir string, files []attest.Source) (string, error) {
 	for _, f := range files {
-		digest, err := digestOf(filepath.Join(dir, f.Name))
+		digest, err := userfile.Digest(filepath.Join(dir, f.Name))
 		if errors.Is(err, fs.ErrNotExist) {
 			return "", fmt.Errorf("%s is not in the same directory; put it there, or say with --url-base where rebuilders get the files", f.Name)
 		}

@@ -9,6 +9,7 @@ import (
 	"github.com/go-json-experiment/json"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/config"
 	"github.com/reprosign/reprosign/internal/publisher"
 	"github.com/reprosign/reprosign/rebuilder/backend"
 )
@@ -19,7 +20,7 @@ const maxRecipeFile = 4 * attest.MaxRecipe
 // readRecipe reads a recipe in JSON or YAML; "-" is standard input. Sources
 // may stand in any order.
 func (a *app) readRecipe(path string) (attest.Recipe, error) {
-	data, err := readFile(path, maxRecipeFile)
+	data, err := config.ReadFile(path, maxRecipeFile)
 	if err != nil {
 		return attest.Recipe{}, err
 	}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/failure"
 )
 
 // schemaRelease names the form of releaseDocument.
@@ -122,7 +123,6 @@ func (d *releaseDocument) endedUnsigned() bool { return d.Final && d.State != "s
 
 // notSigned is the error about a release that ended unsigned.
 func (d *releaseDocument) notSigned() error {
-	return &failure{
-		code: exitRefused, cause: fmt.Errorf("%s will not be signed: %s: %s", d.title(), d.State, d.Reason), hint: next(d),
-	}
+	return failure.Advise(failure.Newf(failure.Refused, "%s will not be signed: %s: %s", d.title(), d.State, d.Reason),
+		"%s", next(d))
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/failure"
 )
 
 func (a *app) retryCommand() *cobra.Command {
@@ -26,7 +27,7 @@ Only the publisher who made the old request can do this, with the same key. A wi
 		RunE: a.do(func(ctx context.Context, args []string) error {
 			release, err := parsePasted(args[0])
 			if err != nil {
-				return usage(fmt.Errorf("release id: %w", err))
+				return failure.New(failure.Usage, fmt.Errorf("release id: %w", err))
 			}
 			if err := a.prepareAfterwards(&w); err != nil {
 				return err
@@ -86,7 +87,7 @@ type opened struct {
 func askOpened(ctx context.Context, conn *bus.Conn, release attest.Digest) (opened, error) {
 	reply, err := conn.Status(ctx, bus.StatusRequest{Release: release, Task: true})
 	if bus.KindOf(err) == bus.KindInvalid {
-		return opened{}, hinted(err, "the coordinator is older than this command and does not return requests; until it is updated, submit the source again with another --inputs file, which makes a new request")
+		return opened{}, failure.Advise(err, "the coordinator is older than this command and does not return requests; until it is updated, submit the source again with another --inputs file, which makes a new request")
 	}
 	if err != nil {
 		return opened{}, err
@@ -114,10 +115,8 @@ func (o opened) again(key attest.SigningKey) (*attest.Envelope, error) {
 		return key.VerifierKey, nil
 	})
 	if err != nil {
-		return nil, &failure{
-			code: exitDenied, cause: fmt.Errorf("release %v: %w", o.status.Release, err),
-			hint: "only the publisher who requested it can retry it, with the same key; with another key, submit its source again",
-		}
+		return nil, failure.Advise(failure.Newf(failure.Denied, "release %v: %w", o.status.Release, err),
+			"only the publisher who requested it can retry it, with the same key; with another key, submit its source again")
 	}
 	description, err := attest.MarshalCanonical(struct {
 		Inputs  attest.Digest `json:"inputs,omitzero"`

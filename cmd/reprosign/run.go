@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/internal/program"
 )
 
@@ -41,10 +42,10 @@ func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.
 		err = root.ExecuteContext(ctx)
 	}
 	if err == nil {
-		return exitOK
+		return failure.OK
 	}
 	if !a.begun {
-		err = usage(err)
+		err = failure.New(failure.Usage, err)
 	}
 	a.report(err)
 	return exitCode(err)
@@ -65,7 +66,7 @@ setting url in the table [nats], for example, is the variable REPROSIGN_NATS_URL
 		SilenceErrors: true,
 		SilenceUsage:  true,
 		Args:          program.NoArguments,
-		RunE:          func(*cobra.Command, []string) error { return usagef("no command; reprosign --help lists them") },
+		RunE:          func(*cobra.Command, []string) error { return failure.Usagef("no command; reprosign --help lists them") },
 	}
 	root.PersistentFlags().StringVar(&a.config, "config", "", "configuration file (TOML)")
 	root.PersistentFlags().AddFlag(a.settingFlags.Lookup("color"))
@@ -98,7 +99,7 @@ func group(use, short string, commands ...*cobra.Command) *cobra.Command {
 	g := &cobra.Command{
 		Use: use, Short: short, Args: program.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return usagef("no command; %s --help lists them", cmd.CommandPath())
+			return failure.Usagef("no command; %s --help lists them", cmd.CommandPath())
 		},
 	}
 	g.AddCommand(commands...)

@@ -8,8 +8,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/internal/process"
 	"github.com/reprosign/reprosign/internal/setup"
+	"github.com/reprosign/reprosign/internal/words"
 )
 
 func (a *app) runCommand() *cobra.Command {
@@ -43,7 +45,7 @@ The file processes.toml in the directory lists the processes. Name some of them 
 				}
 				programs = append(programs, process.Kept{Name: p.Name, Program: path, Args: p.Args, Health: p.Health})
 			}
-			a.hint("starting %s; Ctrl-C ends all of them", count(len(programs), "process"))
+			a.hint("starting %s; Ctrl-C ends all of them", words.Count(len(programs), "process"))
 			return process.Keep(ctx, a.stdout, programs, func() { a.printStep("ok", "all processes are ready") })
 		}),
 	}
@@ -60,7 +62,7 @@ func choose(list []setup.Process, names []string) ([]setup.Process, error) {
 	}
 	for _, name := range names {
 		if !slices.Contains(known, name) {
-			return nil, usagef("no process is called %s; there are %s", name, strings.Join(known, ", "))
+			return nil, failure.Usagef("no process is called %s; there are %s", name, strings.Join(known, ", "))
 		}
 	}
 	return slices.DeleteFunc(list, func(p setup.Process) bool { return !slices.Contains(names, p.Name) }), nil

@@ -13,6 +13,8 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 	"golang.org/x/sys/unix"
+
+	"github.com/reprosign/reprosign/internal/failure"
 )
 
 // wantStatus is the script command "status N ARGS…": it runs reprosign and
@@ -90,8 +92,8 @@ func (c *coordinator) interrupted(ts *testscript.TestScript, _ bool, args []stri
 	ts.Check(cmd.Start())
 	c.asked(ts, false, nil)
 	ts.Check(cmd.Process.Signal(os.Interrupt))
-	if err := cmd.Wait(); cmd.ProcessState.ExitCode() != exitInterrupted || strings.Count(told.String(), "error: interrupted\n") != 1 {
-		ts.Fatalf("%v, want exit status %d:\n%s", err, exitInterrupted, &told)
+	if err := cmd.Wait(); cmd.ProcessState.ExitCode() != failure.Interrupted || strings.Count(told.String(), "error: interrupted\n") != 1 {
+		ts.Fatalf("%v, want exit status %d:\n%s", err, failure.Interrupted, &told)
 	}
 }
 

@@ -16,6 +16,7 @@ import (
 
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/config"
+	"github.com/reprosign/reprosign/internal/failure"
 )
 
 // systemConfig is read when the person has no configuration file.
@@ -123,7 +124,7 @@ func (a *app) connect(ctx context.Context) (*bus.Conn, error) {
 		}
 	}
 	if missing != nil {
-		return nil, usage(errors.Join(missing...))
+		return nil, failure.New(failure.Usage, errors.Join(missing...))
 	}
 	if err := oneOf("role", s.Role, string(bus.RolePublisher), string(bus.RoleRebuilder)); err != nil {
 		return nil, err
@@ -143,7 +144,7 @@ func (a *app) connect(ctx context.Context) (*bus.Conn, error) {
 		conn, err = bus.Connect(within, c)
 	}
 	if bus.KindOf(err) == bus.KindUnavailable {
-		return nil, hinted(err, "nothing was changed; is %s the bus, and is it running", s.NATS.URL)
+		return nil, failure.Advise(err, "nothing was changed; is %s the bus, and is it running", s.NATS.URL)
 	}
 	if err != nil {
 		return nil, err

@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/reprosign/reprosign/internal/config"
+	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/internal/oldkey"
 	"github.com/reprosign/reprosign/internal/setup"
 	"github.com/reprosign/reprosign/signer/key"
@@ -56,7 +57,7 @@ func (a *app) signerFile(f signerFlags) string {
 func (a *app) namespaceUsers(ctx context.Context, s *setup.Signer, f signerFlags, isNew bool) (ceremony.Users, error) {
 	trust, err := nethsm.ParseTrust(s.NetHSM.Trust)
 	if err != nil {
-		return ceremony.Users{}, hinted(err, "this is nethsm.trust in the signer's settings")
+		return ceremony.Users{}, failure.Advise(err, "this is nethsm.trust in the signer's settings")
 	}
 	operator := s.OperatorPassphrase()
 	if _, err := os.Stat(operator); errors.Is(err, fs.ErrNotExist) { // it may be an encrypted credential
@@ -108,7 +109,7 @@ func (a *app) prepareSigner(ctx context.Context, f signerFlags, files hsmPassphr
 	}
 	device := ceremony.Device{URL: s.NetHSM.URL, Namespace: ceremony.Namespace(s.NetHSM.User)}
 	if device.Namespace == "" || device.OperatorName() != s.NetHSM.User {
-		return usagef("nethsm.user is %q in the signer's settings; set it to NAMESPACE~signer, such as releases~signer", s.NetHSM.User)
+		return failure.Usagef("nethsm.user is %q in the signer's settings; set it to NAMESPACE~signer, such as releases~signer", s.NetHSM.User)
 	}
 	users, err := a.namespaceUsers(ctx, s, f, true)
 	if err != nil {
@@ -184,13 +185,13 @@ after an interruption: it continues.`,
 // addKey gives the signer of this machine a key: the old one, or a new one if that is nil.
 func (a *app) addKey(ctx context.Context, s *setup.Signer, f signerFlags, k setup.SigningKey, old *oldkey.Key) (setup.Certificate, error) {
 	if err := key.CheckID(k.ID); err != nil {
-		return setup.Certificate{}, usage(err)
+		return setup.Certificate{}, failure.New(failure.Usage, err)
 	}
 	imported := ""
 	if k.Imported = old != nil; k.Imported {
 		imported = old.Certificate().Fingerprint()
 	} else if strings.TrimSpace(k.UserID) == "" {
-		return setup.Certificate{}, usagef("a new key needs --user-id, such as 'Example <packages@example.org>'")
+		return setup.Certificate{}, failure.Usagef("a new key needs --user-id, such as 'Example <packages@example.org>'")
 	}
 	defer syscall.Umask(syscall.Umask(commonUmask)) // the signer runs as another user
 	c, err := s.AddKey(ctx, k.ID, imported, func(ctx context.Context) ([]byte, error) {
@@ -206,7 +207,7 @@ func (a *app) addKey(ctx context.Context, s *setup.Signer, f signerFlags, k setu
 		return a.provide(ctx, held, k, old)
 	})
 	if err != nil {
-		return c, hinted(err, "nothing is lost: run the command again, and it continues")
+		return c, failure.Advise(err, "nothing is lost: run the command again, and it continues")
 	}
 	within, cancel := context.WithTimeout(ctx, signerPatience)
 	defer cancel()

@@ -5,6 +5,9 @@ import (
 	"errors"
 
 	"github.com/spf13/cobra"
+
+	"github.com/reprosign/reprosign/internal/failure"
+	"github.com/reprosign/reprosign/internal/words"
 )
 
 func (a *app) statusCommand() *cobra.Command {
@@ -34,7 +37,7 @@ This command prints what the coordinator answers. To verify the evidence, use re
 			defer conn.Close()
 			r, err := t.lookUp(ctx, conn)
 			if errors.Is(err, errUnknown) {
-				return hinted(err, "a release is found by its files only after it is decided; until then, use the id that submit printed")
+				return failure.Advise(err, "a release is found by its files only after it is decided; until then, use the id that submit printed")
 			}
 			if err != nil {
 				return err
@@ -65,7 +68,7 @@ func (a *app) printRelease(d *releaseDocument) {
 		a.print("  %-12s %s (%s)", v.View, v.Rebuilder, v.Operator)
 	}
 	for _, f := range d.Artifacts {
-		a.print("  %v  %s, %s", f.SHA256, f.Name, count(len(f.Signatures), "signature"))
+		a.print("  %v  %s, %s", f.SHA256, f.Name, words.Count(len(f.Signatures), "signature"))
 	}
 	if d.Log != nil {
 		a.print("  log       entry %d in a tree of %d", d.Log.Index, d.Log.Size)

@@ -9,6 +9,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/archive"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/failure"
 )
 
 // submission is what the flags of submit say.
@@ -57,13 +58,13 @@ are public already: rebuilders could copy them instead of building, and the evid
 		RunE: a.do(func(ctx context.Context, args []string) error {
 			switch {
 			case len(args) == 1 && s.recipe+s.policy != "":
-				return usagef("%s and %s are both given; submit one", args[0], s.recipe+s.policy)
+				return failure.Usagef("%s and %s are both given; submit one", args[0], s.recipe+s.policy)
 			case len(args) == 1:
 				s.recipe = args[0]
 			case s.policy != "":
 				return a.submitPolicy(ctx, s.policy, s.afterwards.waiting.output)
 			case s.recipe == "":
-				return usagef("nothing to submit: name a package URL, a .dsc, a .buildinfo or a recipe, or give --policy")
+				return failure.Usagef("nothing to submit: name a package URL, a .dsc, a .buildinfo or a recipe, or give --policy")
 			}
 			return a.submit(ctx, s)
 		}),
@@ -99,7 +100,7 @@ func (a *app) submit(ctx context.Context, s submission) error {
 		return err
 	}
 	if s.request.Suite == "" {
-		return usagef("no --suite is given; the policy lists the suites")
+		return failure.Usagef("no --suite is given; the policy lists the suites")
 	}
 	s.request.Publisher = a.settings.Name
 	var wanted []wantedRelease
@@ -175,9 +176,9 @@ func (a *app) submitOne(ctx context.Context, conn *bus.Conn, key attest.SigningK
 func submitFailed(err error) error {
 	switch bus.KindOf(err) {
 	case bus.KindDenied:
-		return hinted(err, "nothing was opened; the policy says what this publisher may request: reprosign policy check")
+		return failure.Advise(err, "nothing was opened; the policy says what this publisher may request: reprosign policy check")
 	case bus.KindUnavailable:
-		return hinted(err, "it is safe to submit the same request again: it is the same release")
+		return failure.Advise(err, "it is safe to submit the same request again: it is the same release")
 	default:
 		return err
 	}

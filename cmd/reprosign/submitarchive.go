@@ -16,7 +16,10 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/archive"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/config"
+	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/internal/publisher"
+	"github.com/reprosign/reprosign/internal/words"
 )
 
 // archiveOptions say how the archives are read that the suite may build with.
@@ -91,7 +94,7 @@ func (a *app) cacheDirectory(o archiveOptions) (string, error) {
 		base = filepath.Join(home, ".cache")
 	}
 	if !filepath.IsAbs(base) {
-		return "", usagef("no home directory to keep lists of packages in; give --cache DIRECTORY")
+		return "", failure.Usagef("no home directory to keep lists of packages in; give --cache DIRECTORY")
 	}
 	return filepath.Join(base, "reprosign"), nil
 }
@@ -110,7 +113,7 @@ func (a *app) published(ctx context.Context, conn *bus.Conn, key attest.SigningK
 		return nil, nil, err
 	}
 	if apt == nil {
-		return nil, nil, hinted(fmt.Errorf("suite %s has no package archives in the policy, so that nothing is known about %s", s.request.Suite, s.recipe),
+		return nil, nil, failure.Advise(fmt.Errorf("suite %s has no package archives in the policy, so that nothing is known about %s", s.request.Suite, s.recipe),
 			"the admins list archives in the policy; without them, submit a .dsc")
 	}
 	plans, err := plan(apt)
@@ -124,7 +127,7 @@ func (a *app) published(ctx context.Context, conn *bus.Conn, key attest.SigningK
 	shown.clear()
 	for _, p := range plans {
 		a.hint("%s %s, build %s: installs %s, must give %s", p.Source, p.Version, p.Recipe.Parameters["build"],
-			count(len(p.List.Packages), "package"), count(len(p.Published), "published file"))
+			words.Count(len(p.List.Packages), "package"), words.Count(len(p.Published), "published file"))
 	}
 	return all, apt, nil
 }
@@ -153,23 +156,23 @@ func planOf(ctx context.Context, s *submission) (func(*archive.Apt) ([]archive.P
 	r := &s.request
 	switch {
 	case r.Source+r.Version != "":
-		return nil, usagef("--source and --version are for recipes; %s says it itself", s.recipe)
+		return nil, failure.Usagef("--source and --version are for recipes; %s says it itself", s.recipe)
 	case len(s.claim) > 0 || s.claimSet != "":
-		return nil, usagef("--claim is for files of your own build; for %s the published files are claimed", s.recipe)
+		return nil, failure.Usagef("--claim is for files of your own build; for %s the published files are claimed", s.recipe)
 	case s.debian.base != "" || s.archives.without:
-		return nil, usagef("--url-base and --no-environment are for a .dsc; %s is looked for in the archives", s.recipe)
+		return nil, failure.Usagef("--url-base and --no-environment are for a .dsc; %s is looked for in the archives", s.recipe)
 	}
 	if !isPackageURL(s.recipe) {
-		data, err := readFile(s.recipe, archive.MaxBuildInfo)
+		data, err := config.ReadFile(s.recipe, archive.MaxBuildInfo)
 		if err != nil {
 			return nil, err
 		}
 		info, err := archive.ReadBuildInfo(data)
 		if err != nil {
-			return nil, usage(fmt.Errorf("%s: %w", s.recipe, err))
+			return nil, failure.New(failure.Usage, fmt.Errorf("%s: %w", s.recipe, err))
 		}
 		if s.debian.build != "" {
-			return nil, usagef("--build is for a .dsc or a package URL; %s says it itself", s.recipe)
+			return nil, failure.Usagef("--build is for a .dsc or a package URL; %s says it itself", s.recipe)
 		}
 		fill(&r.Architecture, info.Architecture)
 		return func(apt *archive.Apt) ([]archive.Plan, error) {
@@ -185,7 +188,7 @@ func planOf(ctx context.Context, s *submission) (func(*archive.Apt) ([]archive.P
 		return nil, err
 	}
 	if p.kind != typeDeb {
-		return nil, usagef("%s: packages of type %q cannot be built again, only those of type deb and alpm", s.recipe, p.kind)
+		return nil, failure.Usagef("%s: packages of type %q cannot be built again, only those of type deb and alpm", s.recipe, p.kind)
 	}
 	build := archive.Build{Packages: archive.Packages(s.debian.build), Options: s.debian.options}
 	switch p.architecture {
@@ -194,7 +197,7 @@ func planOf(ctx context.Context, s *submission) (func(*archive.Apt) ([]archive.P
 		build.Packages = archive.Independent
 	default:
 		if fill(&r.Architecture, p.architecture); packaging.Architecture(r.Architecture) != p.architecture {
-			return nil, usagef("--arch is %s, but %s names a package for %s", r.Architecture, s.recipe, p.architecture)
+			return nil, failure.Usagef("--arch is %s, but %s names a package for %s", r.Architecture, s.recipe, p.architecture)
 		}
 		build.Packages = archive.Dependent
 	}
@@ -231,13 +234,13 @@ func (a *app) addEnvironment(ctx context.Context, conn *bus.Conn, s submission, 
 	if err != nil || apt == nil {
 		return err
 	}
-	dsc, err := readFile(s.recipe, packaging.MaxDSC)
+	dsc, err := config.ReadFile(s.recipe, packaging.MaxDSC)
 	if err != nil {
 		return err
 	}
 	e, err := apt.Environment(dsc, archive.Packages(s.debian.build))
 	if err != nil {
-		return hinted(fmt.Errorf("%s: %w", s.recipe, err), "--no-environment builds with what the rebuilders have installed")
+		return failure.Advise(fmt.Errorf("%s: %w", s.recipe, err), "--no-environment builds with what the rebuilders have installed")
 	}
 	r := &w.request.Recipe
 	w.files = append(localSources(r), sentFiles(e.Files)...)

@@ -16,6 +16,7 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/archive/archivetest"
+	"github.com/reprosign/reprosign/internal/failure"
 )
 
 // archiveUser submits to a coordinator whose suite may build with an archive.
@@ -81,7 +82,7 @@ func TestAPublishedPackageIsRequestedAsItWasBuilt(t *testing.T) {
 	t.Parallel()
 	p := newArchiveUser(t)
 	status, stdout, stderr := p.submit(t, "pkg:deb/debian/libfoo@1.0-1")
-	if status != exitOK || strings.Count(stdout, "\n") != 2 {
+	if status != failure.OK || strings.Count(stdout, "\n") != 2 {
 		t.Fatalf("status %d\n%s%s", status, stdout, stderr)
 	}
 	requests := p.requested(t)
@@ -102,7 +103,7 @@ func TestAPublishedPackageIsRequestedAsItWasBuilt(t *testing.T) {
 
 	for url, build := range map[string]string{"pkg:deb/debian/foo?arch=all": "all", "pkg:deb/debian/foo?arch=amd64": "any"} {
 		status, _, stderr := p.submit(t, url)
-		if requests := p.requested(t); status != exitOK || len(requests) != 1 || requests[0].Recipe.Parameters["build"] != build {
+		if requests := p.requested(t); status != failure.OK || len(requests) != 1 || requests[0].Recipe.Parameters["build"] != build {
 			t.Errorf("%s: status %d, requests %v\n%s", url, status, requests, stderr)
 		}
 	}
@@ -114,7 +115,7 @@ func TestALocalSourceIsBuiltWithTheArchivesOfItsSuite(t *testing.T) {
 	dsc := filepath.Join(p.archive.Dir, "pool/main/foo_1.0-1.dsc")
 	status, _, stderr := p.submit(t, dsc)
 	requests := p.requested(t)
-	if status != exitOK || len(requests) != 1 {
+	if status != failure.OK || len(requests) != 1 {
 		t.Fatalf("status %d, requests %v\n%s", status, requests, stderr)
 	}
 	for _, s := range requests[0].Recipe.Sources { // all travel with the request
@@ -123,7 +124,7 @@ func TestALocalSourceIsBuiltWithTheArchivesOfItsSuite(t *testing.T) {
 		}
 	}
 	status, _, stderr = p.submit(t, dsc, "--no-environment")
-	if requests = p.requested(t); status != exitOK || len(requests[0].Recipe.Sources) != 2 || !strings.Contains(stderr, "only rebuilders that can read") {
+	if requests = p.requested(t); status != failure.OK || len(requests[0].Recipe.Sources) != 2 || !strings.Contains(stderr, "only rebuilders that can read") {
 		t.Errorf("status %d, requests %v\n%s", status, requests, stderr)
 	}
 }
@@ -140,14 +141,14 @@ func TestWhatTheArchivesCannotAnswerIsExplained(t *testing.T) {
 		status int
 		why    string
 	}{
-		{[]string{"pkg:deb/debian/foo@2"}, exitFailed, "foo 2 is not in archive trixie, the newest version is 1.0-1"},
-		{[]string{"pkg:deb/debian/foo", "--source", "bar"}, exitUsage, "--source and --version are for recipes"},
-		{[]string{"pkg:deb/debian/foo", "--claim", "x.deb"}, exitUsage, "the published files are claimed"},
-		{[]string{"pkg:deb/debian/foo", "--no-environment"}, exitUsage, "are for a .dsc"},
-		{[]string{"pkg:deb/debian/foo?arch=arm64", "--arch", "amd64"}, exitUsage, "--arch is amd64, but"},
-		{[]string{"pkg:npm/x/foo"}, exitUsage, `packages of type "npm"`},
-		{[]string{info}, exitUsage, "it has no field Version"},
-		{[]string{info, "--build", "all"}, exitUsage, "it has no field Version"},
+		{[]string{"pkg:deb/debian/foo@2"}, failure.Failed, "foo 2 is not in archive trixie, the newest version is 1.0-1"},
+		{[]string{"pkg:deb/debian/foo", "--source", "bar"}, failure.Usage, "--source and --version are for recipes"},
+		{[]string{"pkg:deb/debian/foo", "--claim", "x.deb"}, failure.Usage, "the published files are claimed"},
+		{[]string{"pkg:deb/debian/foo", "--no-environment"}, failure.Usage, "are for a .dsc"},
+		{[]string{"pkg:deb/debian/foo?arch=arm64", "--arch", "amd64"}, failure.Usage, "--arch is amd64, but"},
+		{[]string{"pkg:npm/x/foo"}, failure.Usage, `packages of type "npm"`},
+		{[]string{info}, failure.Usage, "it has no field Version"},
+		{[]string{info, "--build", "all"}, failure.Usage, "it has no field Version"},
 	} {
 		if status, stdout, stderr := p.submit(t, c.args...); status != c.status || !strings.Contains(stderr, c.why) || stdout != "" {
 			t.Errorf("%q: status %d\n%s%s", c.args, status, stdout, stderr)

@@ -10,6 +10,8 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/config"
+	"github.com/reprosign/reprosign/internal/failure"
+	"github.com/reprosign/reprosign/internal/userfile"
 	"github.com/reprosign/reprosign/rebuilder/backend"
 )
 
@@ -58,7 +60,7 @@ func saltOf(key attest.SigningKey, r attest.Request, set attest.Digest) (attest.
 // claimedSet hashes the candidate's files, as rebuilders hash what they built.
 // Packages must say of themselves that they are what is requested.
 func claimedSet(files []string, r attest.Request) (attest.Artifacts, error) {
-	files, err := expandFiles(files)
+	files, err := userfile.Expand(files)
 	if err != nil {
 		return nil, err
 	}
@@ -75,7 +77,7 @@ func claimedSet(files []string, r attest.Request) (attest.Artifacts, error) {
 }
 
 func hashFile(path string, r attest.Request) (attest.Artifact, error) {
-	f, err := openRegular(path)
+	f, err := config.Open(path)
 	if err != nil {
 		return attest.Artifact{}, err
 	}
@@ -89,7 +91,7 @@ func hashFile(path string, r attest.Request) (attest.Artifact, error) {
 		name = archiveName(name)
 	}
 	if _, err := ownWords(f, info.Size(), name, r); err != nil {
-		return attest.Artifact{}, usage(fmt.Errorf("%s: %w", path, err))
+		return attest.Artifact{}, failure.New(failure.Usage, fmt.Errorf("%s: %w", path, err))
 	}
 	if _, err := f.Seek(0, io.SeekStart); err != nil {
 		return attest.Artifact{}, fmt.Errorf("reading %s: %w", path, err)

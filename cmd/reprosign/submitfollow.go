@@ -8,6 +8,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/archive"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/failure"
 )
 
 // afterwards is what a command does once its request is submitted: it waits for
@@ -42,7 +43,7 @@ func (a *app) prepareAfterwards(w *afterwards) error {
 		return a.prepareWait(&w.waiting)
 	}
 	if w.waiting.evidence != "" {
-		return usagef("--evidence is for a release that is signed; add --wait")
+		return failure.Usagef("--evidence is for a release that is signed; add --wait")
 	}
 	return oneOf("output", w.waiting.output, "text", "json")
 }

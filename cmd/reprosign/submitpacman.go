@@ -12,7 +12,10 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/archive"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/config"
+	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/internal/publisher"
+	"github.com/reprosign/reprosign/internal/words"
 )
 
 // pacmanKeyring is where Arch Linux and others install the keys of their packagers.
@@ -29,9 +32,9 @@ func (a *app) openPacman(ctx context.Context, archives []policy.Archive, o archi
 	if err != nil {
 		return nil, err
 	}
-	keyring, err := readFile(cmp.Or(o.keyring, pacmanKeyring), openpgp.MaxKeyring)
+	keyring, err := config.ReadFile(cmp.Or(o.keyring, pacmanKeyring), openpgp.MaxKeyring)
 	if err != nil {
-		return nil, hinted(err, "--archive-keyring names the file with the certificates of the packagers")
+		return nil, failure.Advise(err, "--archive-keyring names the file with the certificates of the packagers")
 	}
 	from := archive.Pacman{Archives: archives, Keyring: keyring, Cache: cache, Packaging: o.packaging}
 	if info, err := os.Stat(o.packaging); err == nil && info.IsDir() {
@@ -43,7 +46,7 @@ func (a *app) openPacman(ctx context.Context, archives []policy.Archive, o archi
 // publishedByPacman finds out how to build what a PKGBUILD has made again.
 func (a *app) publishedByPacman(ctx context.Context, conn *bus.Conn, key attest.SigningKey, s submission) (wantedRelease, error) {
 	if s.request.Source+s.request.Version != "" || len(s.claim) > 0 || s.claimSet != "" || s.debian != (debianOptions{}) {
-		return wantedRelease{}, usagef("only --suite, --arch and the flags of archives are for %s; its packages say the rest", s.recipe)
+		return wantedRelease{}, failure.Usagef("only --suite, --arch and the flags of archives are for %s; its packages say the rest", s.recipe)
 	}
 	archives, err := a.archivesOf(ctx, conn, s.request.Suite)
 	if err != nil {
@@ -57,7 +60,7 @@ func (a *app) publishedByPacman(ctx context.Context, conn *bus.Conn, key attest.
 	if err != nil {
 		return wantedRelease{}, err
 	}
-	a.hint("%s %s: installs %s, must give %s", plan.Source, plan.Version, count(len(plan.Environment.Packages), "package"), count(len(plan.Published), "published file"))
+	a.hint("%s %s: installs %s, must give %s", plan.Source, plan.Version, words.Count(len(plan.Environment.Packages), "package"), words.Count(len(plan.Published), "published file"))
 	s.request.ClaimPublic = isPackageURL(s.recipe)
 	return wantedOfPacman(key, s.request, plan)
 }
@@ -80,7 +83,7 @@ func wantedOfPacman(key attest.SigningKey, like attest.Request, plan archive.Pac
 	w.request.Source, w.request.Version, w.request.Recipe = plan.Source, plan.Version, plan.Recipe
 	built := packaging.Architecture(plan.Architecture)
 	if fill(&w.request.Architecture, built); built != packaging.Independent && built != packaging.Architecture(w.request.Architecture) {
-		return w, usagef("%s %s was built on %s, not on %s: give --arch %[3]s", plan.Source, plan.Version, built, w.request.Architecture)
+		return w, failure.Usagef("%s %s was built on %s, not on %s: give --arch %[3]s", plan.Source, plan.Version, built, w.request.Architecture)
 	}
 	for _, f := range plan.Files {
 		w.files = append(w.files, publisher.File{RepositoryFile: bus.RepositoryFile{SHA256: f.SHA256, Size: f.Size}, Path: f.Path})

@@ -12,6 +12,7 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/archive/pacmantest"
+	"github.com/reprosign/reprosign/internal/failure"
 )
 
 // pacmanUser is a publisher whose suite has an archive for pacman.
@@ -81,7 +82,7 @@ func (p *pacmanUser) want(t *testing.T, version, stdin, command string, args ...
 			t.Errorf("requested %+v", q)
 		}
 	}
-	if status != exitOK || strings.Join(versions, " ") != version {
+	if status != failure.OK || strings.Join(versions, " ") != version {
 		t.Fatalf("status %d, requested %q, want %q\n%s", status, versions, version, printed)
 	}
 	return printed
@@ -124,14 +125,14 @@ func TestPackageURLsOfArchLinuxAreImportedOnce(t *testing.T) {
 
 func TestImportForPacmanNeedsTheURLOfPKGBUILDs(t *testing.T) {
 	t.Parallel()
-	if status, printed := newPacmanUser(t).run(t, "", "import", "--packaging="); status != exitUsage || !strings.Contains(printed, "give --packaging URL") {
+	if status, printed := newPacmanUser(t).run(t, "", "import", "--packaging="); status != failure.Usage || !strings.Contains(printed, "give --packaging URL") {
 		t.Errorf("status %d\n%s", status, printed)
 	}
 }
 
 func TestAPackageOfArchLinuxIsNotRequestedForAnotherArchitecture(t *testing.T) {
 	t.Parallel()
-	if status, printed := newPacmanUser(t).run(t, "", "import", "--arch=arm64"); status == exitOK || !strings.Contains(printed, "give --arch amd64") {
+	if status, printed := newPacmanUser(t).run(t, "", "import", "--arch=arm64"); status == failure.OK || !strings.Contains(printed, "give --arch amd64") {
 		t.Errorf("status %d\n%s", status, printed)
 	}
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/internal/logkey"
 )
 
@@ -18,10 +19,10 @@ func (a *app) submitPolicy(ctx context.Context, file, output string) error {
 		return err
 	}
 	if p.envelope == nil {
-		return usagef("%s is not signed; use reprosign policy sign", file)
+		return failure.Usagef("%s is not signed; use reprosign policy sign", file)
 	}
 	if _, err := policy.Pin(p.envelope); err != nil {
-		return hinted(err, "reprosign policy check %s shows whose signatures are missing", file)
+		return failure.Advise(err, "reprosign policy check %s shows whose signatures are missing", file)
 	}
 	conn, err := a.connect(ctx)
 	if err != nil {
@@ -31,7 +32,7 @@ func (a *app) submitPolicy(ctx context.Context, file, output string) error {
 	if changes, err := logkey.ChangedBy(ctx, conn, p.Policy); err != nil {
 		return err
 	} else if changes {
-		return hinted(usagef("policy %d changes the log's key: what is decided and not signed would be lost", p.Serial),
+		return failure.Advise(failure.Usagef("policy %d changes the log's key: what is decided and not signed would be lost", p.Serial),
 			"use reprosign log switch --next %s", file)
 	}
 	reply, err := conn.Submit(ctx, a.settings.Name, bus.SubmitRequest{Policy: p.envelope})

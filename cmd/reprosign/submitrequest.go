@@ -8,16 +8,18 @@ import (
 	"github.com/reprosign/reprosign/internal/archive"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/config"
+	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/internal/publisher"
+	"github.com/reprosign/reprosign/internal/userfile"
 )
 
 // publisherKey returns the key that requests are signed with.
 func (a *app) publisherKey() (attest.SigningKey, error) {
 	if a.settings.Role != string(bus.RolePublisher) {
-		return attest.SigningKey{}, usagef("role is %q; only publishers submit", a.settings.Role)
+		return attest.SigningKey{}, failure.Usagef("role is %q; only publishers submit", a.settings.Role)
 	}
 	if a.settings.Key == "" {
-		return attest.SigningKey{}, usagef("no publisher key; give --key FILE or put it into the configuration file")
+		return attest.SigningKey{}, failure.Usagef("no publisher key; give --key FILE or put it into the configuration file")
 	}
 	return config.LoadKey(a.settings.Key, a.settings.Name)
 }
@@ -35,10 +37,10 @@ func (a *app) described(s submission, key attest.SigningKey) (wantedRelease, err
 	w := wantedRelease{request: s.request}
 	err := a.readSource(&w.request, s)
 	if err != nil {
-		return w, usage(err)
+		return w, failure.New(failure.Usage, err)
 	}
 	if s.inputs != "" {
-		if w.request.Inputs, err = digestOf(s.inputs); err != nil {
+		if w.request.Inputs, err = userfile.Digest(s.inputs); err != nil {
 			return w, err
 		}
 	}
@@ -53,7 +55,7 @@ func (w *wantedRelease) check() error {
 		w.request.Claim = w.claim.Digest()
 	}
 	if err := errors.Join(w.request.Check(), checkRecipe(w.request, w.files...)); err != nil {
-		return usage(err)
+		return failure.New(failure.Usage, err)
 	}
 	return nil
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/packaging"
+	"github.com/reprosign/reprosign/internal/config"
 )
 
 // readSource reads the .dsc or the recipe of a submission into the request, and
@@ -114,7 +115,7 @@ func dscAtHand(recipe string, r attest.Recipe) (string, packaging.SourcePackage,
 			}
 		}
 		for _, place := range places {
-			data, err := readFile(place, packaging.MaxDSC)
+			data, err := config.ReadFile(place, packaging.MaxDSC)
 			if err != nil || attest.SHA256(data) != s.SHA256 {
 				continue
 			}

@@ -6,6 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/internal/setup"
 )
 
@@ -43,7 +44,7 @@ func (a *app) addSuite(ctx context.Context, f additionFlags, name, like string) 
 	rules := &current.Suites[0]
 	if like != "" {
 		if rules, err = current.Suite(like); err != nil {
-			return nil, usagef("--like: %w", err)
+			return nil, failure.Usagef("--like: %w", err)
 		}
 	}
 	publishers, err := a.publishersOf(f)

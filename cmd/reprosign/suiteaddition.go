@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/internal/oldkey"
 	"github.com/reprosign/reprosign/internal/setup"
 )
@@ -52,7 +53,7 @@ func (a *app) publishersOf(f additionFlags) ([]string, error) {
 		return f.publishers, nil
 	}
 	if a.settings.Name == "" {
-		return nil, usagef("nobody could request it; give --publisher")
+		return nil, failure.Usagef("nobody could request it; give --publisher")
 	}
 	return []string{a.settings.Name}, nil
 }
@@ -82,7 +83,7 @@ func (a *app) add(ctx context.Context, f additionFlags, current *policy.Version,
 		return func(p *policy.Policy) error {
 			err := add.apply(p, setup.Signing{Fingerprint: fingerprint, Shared: f.shared})
 			if errors.Is(err, setup.ErrNotShared) {
-				return hinted(usage(err), "give --shared to permit this; clients then cannot tell by the key what a signature is for")
+				return failure.Advise(failure.New(failure.Usage, err), "give --shared to permit this; clients then cannot tell by the key what a signature is for")
 			}
 			return err
 		}
@@ -127,12 +128,12 @@ func (a *app) givenKey(f additionFlags, c *setup.Certificate) (old *oldkey.Key, 
 // addedBefore ends a command whose result is in force already.
 func (a *app) addedBefore(f additionFlags, current *policy.Version, add addition, c setup.Certificate) (*editDocument, setup.Certificate, error) {
 	if c.Certificate != nil && !slices.Contains(add.present, c.Fingerprint()) {
-		err := usagef("policy %d has %s already, with another key than %s", current.Serial, add.what, c.Fingerprint())
+		err := failure.Usagef("policy %d has %s already, with another key than %s", current.Serial, add.what, c.Fingerprint())
 		edit := fmt.Sprintf("run reprosign policy edit, and in the certificates of suite %s replace %s by %s", add.suite, add.present[0], c.Fingerprint())
 		if inUse(current, c) {
-			return nil, c, hinted(err, "to change the key, %s; give every entry with that fingerprint the line shared: true", edit)
+			return nil, c, failure.Advise(err, "to change the key, %s; give every entry with that fingerprint the line shared: true", edit)
 		}
-		return nil, c, hinted(err, "to change the key, give it to the signer with reprosign signer add-key; then %s", edit)
+		return nil, c, failure.Advise(err, "to change the key, give it to the signer with reprosign signer add-key; then %s", edit)
 	}
 	if s, err := setup.ReadSigner(a.signerFile(f.key.signer)); err == nil && c.File == "" {
 		c, _ = s.Find(add.present[0])
@@ -179,7 +180,7 @@ func (a *app) keyOfAddition(ctx context.Context, f newKeyFlags, add addition, ol
 	}
 	a.print("Run this on the signer's machine:")
 	a.print("  %s", command)
-	return setup.Certificate{}, hinted(fmt.Errorf("the signer is not on this machine, so %s has no key yet", add.what),
+	return setup.Certificate{}, failure.Advise(fmt.Errorf("the signer is not on this machine, so %s has no key yet", add.what),
 		"bring %s.asc from there, and repeat this command with --certificate %[1]s.asc", k.ID)
 }
 

@@ -8,6 +8,8 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/failure"
+	"github.com/reprosign/reprosign/internal/userfile"
 )
 
 // target is what a person names a release by: its id, an artifact's digest, or
@@ -29,11 +31,11 @@ func parseTarget(s string) (target, error) {
 	if digest, err := parsePasted(s); err == nil {
 		return target{given: s, digest: digest}, nil
 	}
-	digest, err := digestOf(s)
+	digest, err := userfile.Digest(s)
 	if err != nil {
-		return target{}, hinted(usage(err), "name a release id, an artifact's SHA-256 or a file")
+		return target{}, failure.Advise(failure.New(failure.Usage, err), "name a release id, an artifact's SHA-256 or a file")
 	}
-	if isPiped(s) {
+	if userfile.IsPiped(s) {
 		return target{given: s, digest: digest}, nil
 	}
 	return target{given: s, file: s, digest: digest}, nil
@@ -75,10 +77,8 @@ func (t target) lookUp(ctx context.Context, conn *bus.Conn) (*bus.ReleaseStatus,
 		switch {
 		case bus.KindOf(err) == bus.KindNotFound:
 		case bus.KindOf(err) == bus.KindConflict:
-			return nil, &failure{
-				code: exitRefused, cause: fmt.Errorf("%s %w: %w", t.given, errWithdrawn, err),
-				hint: "build another file, or have the admins lift the withdrawal",
-			}
+			return nil, failure.Advise(failure.Newf(failure.Refused, "%s %w: %w", t.given, errWithdrawn, err),
+				"build another file, or have the admins lift the withdrawal")
 		case err != nil:
 			return nil, err
 		case reply.Release == nil:

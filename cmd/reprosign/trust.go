@@ -12,6 +12,7 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/config"
+	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/internal/program"
 )
 
@@ -42,7 +43,7 @@ If you trust the witnesses in the policy, you do not need this: the signed polic
 				return err
 			}
 			if p.envelope == nil {
-				return usagef("%s: the policy is not signed", args[0])
+				return failure.Usagef("%s: the policy is not signed", args[0])
 			}
 			data, err := t.Encode()
 			if err != nil {
@@ -70,11 +71,11 @@ func parseWitnesses(list []string, quorum int) (policy.Witnesses, error) {
 		key, err := attest.ParseVerifierKey(text)
 		switch {
 		case err != nil:
-			return w, usage(fmt.Errorf("--witness: %w", err))
+			return w, failure.New(failure.Usage, fmt.Errorf("--witness: %w", err))
 		case !key.Algorithm().Cosigns():
-			return w, usagef("--witness: %s is %v, not a witness's key", key.Name(), key.Algorithm())
+			return w, failure.Usagef("--witness: %s is %v, not a witness's key", key.Name(), key.Algorithm())
 		case !ok:
-			return w, usagef("--witness: %s: name its operator behind a comma", key.Name())
+			return w, failure.Usagef("--witness: %s: name its operator behind a comma", key.Name())
 		}
 		w.Keys = append(w.Keys, policy.Witness{Key: key, Operator: operator})
 	}
@@ -84,7 +85,7 @@ func parseWitnesses(list []string, quorum int) (policy.Witnesses, error) {
 // trust reads the trust file that the settings name.
 func (a *app) trust() (evidence.Trust, error) {
 	if a.settings.Trust == "" {
-		return evidence.Trust{}, hinted(usagef("no trust file"),
+		return evidence.Trust{}, failure.Advise(failure.Usagef("no trust file"),
 			"give --trust FILE: the signed policy that you were handed by the admins, not one that came with the evidence")
 	}
 	return readTrust(a.settings.Trust)
@@ -93,7 +94,7 @@ func (a *app) trust() (evidence.Trust, error) {
 func readTrust(path string) (evidence.Trust, error) {
 	data, err := config.ReadJSON(path, evidence.MaxTrust)
 	if errors.Is(err, attest.ErrMalformed) {
-		return evidence.Trust{}, hinted(fmt.Errorf("parsing trust file: %w", err), "a trust file is the signed policy, as reprosign policy sign writes it, or the output of trust new")
+		return evidence.Trust{}, failure.Advise(fmt.Errorf("parsing trust file: %w", err), "a trust file is the signed policy, as reprosign policy sign writes it, or the output of trust new")
 	}
 	if err != nil {
 		return evidence.Trust{}, err

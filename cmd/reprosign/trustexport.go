@@ -16,6 +16,8 @@ import (
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/translog"
+	"github.com/reprosign/reprosign/internal/config"
+	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/internal/program"
 )
 
@@ -157,7 +159,7 @@ func (x *export) verifyIndex(data []byte) (*policy.Version, [][]byte, error) {
 // fromFiles takes certificates that the policy names.
 func (x *export) fromFiles() error {
 	for _, file := range x.certificates {
-		data, err := readFile(file, openpgp.MaxKeyring)
+		data, err := config.ReadFile(file, openpgp.MaxKeyring)
 		if err != nil {
 			return err
 		}
@@ -173,7 +175,7 @@ func (x *export) fromFiles() error {
 			}
 		}
 		if len(others) == len(keyring) {
-			return hinted(errors.Join(others...), "what a policy does not name is not to be trusted; if the certificate is newer than the policy, "+
+			return failure.Advise(errors.Join(others...), "what a policy does not name is not to be trusted; if the certificate is newer than the policy, "+
 				"give the newer policy with --trust: the admin's command wrote it to policy-SERIAL.json in the directory where it ran")
 		}
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/failure"
 )
 
 func TestTheCertificateOfAnIndexIsExportedApartFromThoseOfFiles(t *testing.T) {
@@ -33,7 +34,7 @@ func TestTheCertificateOfAnIndexIsExportedApartFromThoseOfFiles(t *testing.T) {
 		var said strings.Builder
 		out := filepath.Join(dir, flag)
 		args := []string{"trust", "export", "--trust", trust, "--dir", out, "--" + flag, file, "--certificate", write("files.asc", w.Certificate.Armor(), nil)}
-		if status := run(t.Context(), args, nil, &said, &said, nil); status != exitOK || strings.Contains(said.String(), "warning") {
+		if status := run(t.Context(), args, nil, &said, &said, nil); status != failure.OK || strings.Contains(said.String(), "warning") {
 			t.Fatalf("--%s: exit status %d: %s", flag, status, &said)
 		}
 		for name, want := range map[string][]byte{"stable.pgp": w.Certificate.Binary(), "stable.main.pgp": ofIndex.Binary()} {

@@ -20,6 +20,9 @@ import (
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/translog"
+	"github.com/reprosign/reprosign/internal/config"
+	"github.com/reprosign/reprosign/internal/failure"
+	"github.com/reprosign/reprosign/internal/userfile"
 )
 
 // verification is what the flags of verify say.
@@ -117,11 +120,11 @@ If the trust file names witnesses of the log, enough of them must have cosigned 
 				return err
 			}
 			last := len(args) - 1
-			if v.files, err = expandFiles(args[:last]); err != nil {
+			if v.files, err = userfile.Expand(args[:last]); err != nil {
 				return err
 			}
 			if v.bundle = args[last]; len(v.files) > 1 && v.name+v.signature != "" {
-				return usagef("--name and --signature are for one file; %d are given", len(v.files))
+				return failure.Usagef("--name and --signature are for one file; %d are given", len(v.files))
 			}
 			return a.verify(v, trust)
 		}),
@@ -216,27 +219,26 @@ func (v verification) run(trust evidence.Trust) []verifyDocument {
 func unchecked(err error) error {
 	switch {
 	case errors.Is(err, translog.ErrNotWitnessed):
-		return hinted(err, "the file itself was not checked; if the log's witnesses were replaced since you got your trust file, ask the admins for the new one")
+		return failure.Advise(err, "the file itself was not checked; if the log's witnesses were replaced since you got your trust file, ask the admins for the new one")
 	case errors.Is(err, policy.ErrUnreadable):
-		return hinted(err, "the file itself was not checked; a reprosign that reads this policy can do it, and the evidence may be in order")
+		return failure.Advise(err, "the file itself was not checked; a reprosign that reads this policy can do it, and the evidence may be in order")
 	case errors.Is(err, policy.ErrStale):
-		return hinted(err, "the file itself was not checked; if you accept the keys of that older policy, including those that were replaced since, verify with the trust file of that time")
-	case exitCode(err) == exitUnverified:
-		return hinted(err, "the file itself was not checked, and nothing vouches for it yet; fetch its evidence again")
+		return failure.Advise(err, "the file itself was not checked; if you accept the keys of that older policy, including those that were replaced since, verify with the trust file of that time")
+	case exitCode(err) == failure.Unverified:
+		return failure.Advise(err, "the file itself was not checked, and nothing vouches for it yet; fetch its evidence again")
 	}
 	return err
 }
 
 // judged adds what to do when a file does not fit evidence that verified.
 func judged(err error) error {
-	var f *failure
 	switch {
-	case errors.As(err, &f):
+	case failure.Advice(err) != nil:
 		return err // it says itself what to do
 	case errors.Is(err, evidence.ErrUnsigned):
-		return hinted(err, "do not use the file; if its release is signed by now, fetch the evidence again")
-	case exitCode(err) == exitUnverified:
-		return hinted(err, "do not use the file; if it came from a mirror, fetch file and evidence again")
+		return failure.Advise(err, "do not use the file; if its release is signed by now, fetch the evidence again")
+	case exitCode(err) == failure.Unverified:
+		return failure.Advise(err, "do not use the file; if it came from a mirror, fetch file and evidence again")
 	}
 	return err
 }
@@ -267,7 +269,7 @@ func (v verification) checkFile(doc *verifyDocument, path string, bundle *eviden
 	if name == "" {
 		name = decidedName(report, path)
 	}
-	f, err := openRegular(path)
+	f, err := config.Open(path)
 	if err != nil {
 		return err
 	}
@@ -308,14 +310,14 @@ func renamed(err error, report *evidence.Report, name string, f io.ReadSeeker) e
 	if other != nil {
 		return err
 	}
-	return hinted(err, "the bytes are right, the name is not; if you have renamed the file, give --name %s", file.Artifact.Name)
+	return failure.Advise(err, "the bytes are right, the name is not; if you have renamed the file, give --name %s", file.Artifact.Name)
 }
 
 // decidedName returns the name under which a file was decided, if it has one of those that
 // tools give it: apt escapes some characters, and puts the epoch of the version into the
 // name, as in hello_1%3a2.10-3_amd64.deb. The name of a pipe says nothing.
 func decidedName(report *evidence.Report, path string) string {
-	if isPiped(path) {
+	if userfile.IsPiped(path) {
 		return ""
 	}
 	base := filepath.Base(path)
@@ -383,7 +385,7 @@ const maxSignatureFile = 1 << 20
 // sameSignature reports why a detached signature is not the evidence's own:
 // over one artifact by one certificate there is one signature, ever.
 func sameSignature(path string, b *evidence.Bundle, artifact string) error {
-	data, err := readFile(path, maxSignatureFile)
+	data, err := config.ReadFile(path, maxSignatureFile)
 	if err != nil {
 		return err
 	}

@@ -7,6 +7,8 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/attest/openpgp"
+	"github.com/reprosign/reprosign/internal/config"
+	"github.com/reprosign/reprosign/internal/failure"
 )
 
 // indexDocument is what was decided about a repository index.
@@ -29,7 +31,7 @@ type indexDocument struct {
 func (v verification) runIndex(doc *verifyDocument, data []byte, trust evidence.Trust) (fileCheck, error) {
 	bundle, err := evidence.ParseIndex(data)
 	if err != nil {
-		return nil, &failure{code: exitUnverified, cause: fmt.Errorf("%s: %w", v.bundle, err)}
+		return nil, failure.Newf(failure.Unverified, "%s: %w", v.bundle, err)
 	}
 	report, err := evidence.VerifyIndex(bundle, trust)
 	if err != nil {
@@ -40,7 +42,7 @@ func (v verification) runIndex(doc *verifyDocument, data []byte, trust evidence.
 }
 
 func (v verification) checkIndex(doc *verifyDocument, file string, report *evidence.IndexReport) error {
-	f, err := openRegular(file)
+	f, err := config.Open(file)
 	if err != nil {
 		return err
 	}
@@ -57,7 +59,7 @@ func (v verification) checkIndex(doc *verifyDocument, file string, report *evide
 	if v.signature == "" {
 		return nil
 	}
-	detached, err := readFile(v.signature, maxSignatureFile)
+	detached, err := config.ReadFile(v.signature, maxSignatureFile)
 	if err != nil {
 		return err
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/failure"
 )
 
 func TestVerifyTellsHowMuchOfAnIndexWasReproduced(t *testing.T) {
@@ -50,15 +51,15 @@ func TestVerifyTellsHowMuchOfAnIndexWasReproduced(t *testing.T) {
 		status int
 		want   []string
 	}{
-		{"InRelease apt.json --trust apt-trust.json", exitOK, []string{apt, "note: shared certificate: ", "ok: file: InRelease holds the index", "not reproduced, as the rule permits: 1,481"}},
-		{"Release apt.json --trust apt-trust.json --signature Release.gpg", exitOK, []string{apt, "ok: detached signature: Release.gpg"}},
-		{"core.db pacman.json --trust pacman-trust.json --signature core.db.sig", exitOK, []string{
+		{"InRelease apt.json --trust apt-trust.json", failure.OK, []string{apt, "note: shared certificate: ", "ok: file: InRelease holds the index", "not reproduced, as the rule permits: 1,481"}},
+		{"Release apt.json --trust apt-trust.json --signature Release.gpg", failure.OK, []string{apt, "ok: detached signature: Release.gpg"}},
+		{"core.db pacman.json --trust pacman-trust.json --signature core.db.sig", failure.OK, []string{
 			"verified: index main of suite stable, decided 2027-01-16T08:03:20Z; 412 of 1,893 packages reproduced; rule: report\n", "cosigned by witness-1",
 		}},
-		{"core.db apt.json --trust apt-trust.json", exitUnverified, []string{"error: evidence not verified: file: ", "hint: do not use the file"}},
-		{"Release apt.json --trust apt-trust.json --signature core.db.sig", exitUnverified, []string{"error: evidence not verified: detached signature: "}},
-		{"Release apt.json --trust pacman-trust.json", exitUnverified, []string{"error: evidence not verified: policy chain: "}},
-		{"absent apt.json --trust apt-trust.json", exitFailed, []string{"open "}},
+		{"core.db apt.json --trust apt-trust.json", failure.Unverified, []string{"error: evidence not verified: file: ", "hint: do not use the file"}},
+		{"Release apt.json --trust apt-trust.json --signature core.db.sig", failure.Unverified, []string{"error: evidence not verified: detached signature: "}},
+		{"Release apt.json --trust pacman-trust.json", failure.Unverified, []string{"error: evidence not verified: policy chain: "}},
+		{"absent apt.json --trust apt-trust.json", failure.Failed, []string{"open "}},
 	} {
 		args := []string{"verify"}
 		for arg := range strings.FieldsSeq(c.args) {
@@ -77,7 +78,7 @@ func TestVerifyTellsHowMuchOfAnIndexWasReproduced(t *testing.T) {
 				t.Errorf("%s: no %q in:\n%s", c.args, want, &out)
 			}
 		}
-		if status != exitOK && strings.Contains(out.String(), "\nverified") {
+		if status != failure.OK && strings.Contains(out.String(), "\nverified") {
 			t.Errorf("%s: called verified:\n%s", c.args, &out)
 		}
 	}
@@ -92,7 +93,7 @@ func TestVerifyTellsHowMuchOfAnIndexWasReproduced(t *testing.T) {
 			Shared               bool `json:"shared_certificate"`
 		}
 	}
-	if err := json.Unmarshal(out.Bytes(), &doc); err != nil || status != exitOK || !doc.Verified || doc.Index.Packages != 1893 || doc.Index.Reproduced != 412 || !doc.Index.Shared {
+	if err := json.Unmarshal(out.Bytes(), &doc); err != nil || status != failure.OK || !doc.Verified || doc.Index.Packages != 1893 || doc.Index.Reproduced != 412 || !doc.Index.Shared {
 		t.Errorf("exit status %d, %v:\n%s", status, err, &out)
 	}
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/internal/retry"
 )
 
@@ -99,7 +100,7 @@ func (a *app) prepareWait(w *waiting) error {
 		return err
 	}
 	if w.output == "github" && a.variable("GITHUB_OUTPUT") == "" {
-		return usagef("-o github needs the variable GITHUB_OUTPUT, which the runner sets")
+		return failure.Usagef("-o github needs the variable GITHUB_OUTPUT, which the runner sets")
 	}
 	a.waitAtMost(&w.timeout)
 	if w.until != "signed" && a.settings.Trust == "" {
@@ -167,7 +168,8 @@ func (f *follower) follow(ctx, deadline context.Context) waitResult {
 		r.report, r.bundle, r.err = f.verify(ctx)
 	}
 	if r.err != nil && ctx.Err() != nil {
-		r.err = &failure{code: exitInterrupted, cause: errors.New("interrupted"), hint: "run the command again to continue"}
+		r.err = failure.Advise(failure.New(failure.Interrupted, errors.New("interrupted")),
+			"run the command again to continue")
 	}
 	if f.last != nil {
 		r.release = documentOf(f.last)
@@ -255,10 +257,8 @@ func (f *follower) judge() error {
 }
 
 func timedOut(format string, args ...any) error {
-	return &failure{
-		code: exitTimeout, cause: fmt.Errorf("%w: %w", errTimeout, fmt.Errorf(format, args...)),
-		hint: "run the command again to continue; --timeout sets how long it waits",
-	}
+	return failure.Advise(failure.Newf(failure.Timeout, "%w: %w", errTimeout, fmt.Errorf(format, args...)),
+		"run the command again to continue; --timeout sets how long it waits")
 }
 
 // pause waits a little before the next question.

@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/internal/failure"
+	"github.com/reprosign/reprosign/internal/userfile"
 )
 
 // waitResult is what became of one target.
@@ -20,7 +22,7 @@ type waitResult struct {
 }
 
 // severity orders exit statuses: of several results the worst counts.
-var severity = []int{exitUnverified, exitRefused, exitDenied, exitFailed, exitUnreachable, exitInterrupted, exitTimeout, exitOK}
+var severity = []int{failure.Unverified, failure.Refused, failure.Denied, failure.Failed, failure.Unavailable, failure.Interrupted, failure.Timeout, failure.OK}
 
 // retryAfter is what a pipeline is told after a time-out, in seconds.
 const retryAfter = 60
@@ -66,7 +68,7 @@ func (r waitResult) document() waitResultDocument {
 	if r.err != nil {
 		d.Error = plain(r.err.Error())
 	}
-	if d.Exit == exitTimeout {
+	if d.Exit == failure.Timeout {
 		d.RetryAfter = retryAfter
 	}
 	return d
@@ -157,7 +159,7 @@ func saveEvidence(dir string, r waitResult) error {
 	if old, err := root.ReadFile(name); err == nil && string(old) == string(r.bundle) {
 		return nil
 	}
-	return writeFile(root, name, r.bundle, false)
+	return userfile.WriteIn(root, name, r.bundle, false)
 }
 
 // tellGitHub writes the outputs of a workflow step and its summary. Nothing
@@ -193,7 +195,7 @@ func cell(s string) string {
 }
 
 func appendTo(path, text string) error {
-	f, err := os.OpenFile(path, os.O_WRONLY|os.O_APPEND|os.O_CREATE, fileMode)
+	f, err := os.OpenFile(path, os.O_WRONLY|os.O_APPEND|os.O_CREATE, userfile.Mode)
 	if err != nil {
 		return fmt.Errorf("writing for the workflow: %w", err)
 	}

@@ -8,14 +8,17 @@ import (
 	"strings"
 
 	"github.com/reprosign/reprosign/attest/repoindex"
+	"github.com/reprosign/reprosign/internal/config"
+	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/internal/publisher"
+	"github.com/reprosign/reprosign/internal/userfile"
 	"github.com/reprosign/reprosign/rebuilder/backend"
 )
 
 // expandTargets reads what wait is given. A directory stands for the packages and
 // programs below it, a repository index for the packages that it lists.
 func expandTargets(args []string) ([]target, error) {
-	args, err := expandFiles(args)
+	args, err := userfile.Expand(args)
 	if err != nil {
 		return nil, err
 	}
@@ -35,7 +38,7 @@ func expandTargets(args []string) ([]target, error) {
 			return nil, err
 		}
 		if len(more) == 0 {
-			return nil, usagef("%s holds no package and no program", arg)
+			return nil, failure.Usagef("%s holds no package and no program", arg)
 		}
 		targets = append(targets, more...)
 	}
@@ -50,7 +53,7 @@ func targetsBelow(dir string) ([]target, error) {
 		if err != nil || !entry.Type().IsRegular() {
 			return err
 		}
-		f, err := openRegular(path)
+		f, err := config.Open(path)
 		if err != nil {
 			return err
 		}

@@ -8,6 +8,8 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/config"
+	"github.com/reprosign/reprosign/internal/failure"
 )
 
 // verify gets the evidence and verifies it. Before a release is signed there is none.
@@ -24,7 +26,7 @@ func (f *follower) verify(ctx context.Context) (*evidence.Report, []byte, error)
 	}
 	bundle, err := evidence.Parse(reply.Evidence)
 	if err != nil {
-		return nil, nil, &failure{code: exitUnverified, cause: err}
+		return nil, nil, failure.New(failure.Unverified, err)
 	}
 	report, err := evidence.Verify(bundle, f.trust)
 	if err != nil {
@@ -76,7 +78,7 @@ func describes(r *evidence.Report, s *bus.ReleaseStatus) error {
 func (t target) covered(r *evidence.Report, s *bus.ReleaseStatus) error {
 	switch {
 	case t.file != "":
-		f, err := openRegular(t.file)
+		f, err := config.Open(t.file)
 		if err != nil {
 			return err
 		}

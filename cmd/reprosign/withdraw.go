@@ -10,6 +10,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/config"
+	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/internal/program"
 )
 
@@ -47,7 +48,7 @@ Without --by, the name is found by the key, in the policy of --trust and those a
 				return err
 			}
 			if onlyFile && (onlyRelease || role != string(attest.RoleAdmin)) {
-				return usagef("--only-file needs --as admin, and excludes --only-release")
+				return failure.Usagef("--only-file needs --as admin, and excludes --only-release")
 			}
 			t, err := parseTarget(args[0])
 			if err != nil {
@@ -91,7 +92,7 @@ type withdrawDocument struct {
 // withdraw has a coordinator take a withdrawal, and completes it with release or file, and author.
 func (a *app) withdraw(ctx context.Context, t target, w *attest.Withdrawal, onlyFile bool) error {
 	if a.settings.Key == "" {
-		return usagef("no key; give the author's with --key FILE")
+		return failure.Usagef("no key; give the author's with --key FILE")
 	}
 	// The key is named when it is known whose it is.
 	private, err := config.LoadPrivateKey(a.settings.Key)
@@ -131,7 +132,7 @@ func (a *app) withdrawTarget(ctx context.Context, conn *bus.Conn, t target, w *a
 	if t.mayBeRelease() {
 		w.Release = t.digest
 		if _, err := deliver(ctx, conn, *w, key); bus.KindOf(err) != bus.KindNotFound {
-			return hinted(err, unchanged)
+			return failure.Advise(err, unchanged)
 		}
 	}
 	found, err := withdrawableOrExempt(ctx, conn, t.digest)
@@ -151,7 +152,7 @@ func (a *app) withdrawTarget(ctx context.Context, conn *bus.Conn, t target, w *a
 	a.hint("%s is in release %v: %s %s %s (%s)", t.given, holder.Release, holder.Source, holder.Version, holder.Architecture, holder.Suite)
 	w.Release = holder.Release
 	_, err = deliver(ctx, conn, *w, key)
-	return hinted(err, unchanged)
+	return failure.Advise(err, unchanged)
 }
 
 // withdrawFile withdraws the bytes of a target, and no release.
@@ -159,12 +160,12 @@ func (a *app) withdrawFile(ctx context.Context, conn *bus.Conn, t target, w *att
 	w.Release, w.File = attest.Digest{}, t.digest
 	reply, err := deliver(ctx, conn, *w, key)
 	if bus.KindOf(err) == bus.KindInvalid {
-		return hinted(err, "nothing was withdrawn: a coordinator that is older than this program withdraws only releases; upgrade the signer, then the coordinator")
+		return failure.Advise(err, "nothing was withdrawn: a coordinator that is older than this program withdraws only releases; upgrade the signer, then the coordinator")
 	}
 	if reply.Warning != "" {
 		a.warn("%s", reply.Warning)
 	}
-	return hinted(err, "nothing was withdrawn")
+	return failure.Advise(err, "nothing was withdrawn")
 }
 
 func (a *app) tellWithdrawn(w attest.Withdrawal) {
@@ -189,7 +190,7 @@ func (a *app) tellWithdrawn(w attest.Withdrawal) {
 // deliver signs a withdrawal and hands it to a coordinator.
 func deliver(ctx context.Context, conn *bus.Conn, w attest.Withdrawal, key attest.SigningKey) (bus.WithdrawReply, error) {
 	if err := w.Check(); err != nil {
-		return bus.WithdrawReply{}, usage(err)
+		return bus.WithdrawReply{}, failure.New(failure.Usage, err)
 	}
 	sealed, err := w.Seal(key)
 	if err != nil {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/failure"
 )
 
 // withdrawableOrExempt is [withdrawable] with the file's exemption, unless the coordinator is
@@ -25,7 +26,7 @@ func withdrawableOrExempt(ctx context.Context, conn *bus.Conn, about attest.Dige
 func withdrawable(ctx context.Context, conn *bus.Conn, about attest.Digest) (*bus.Withdrawable, error) {
 	reply, err := conn.Withdraw(ctx, bus.WithdrawRequest{About: about})
 	if bus.KindOf(err) == bus.KindInvalid {
-		return nil, hinted(err, "a coordinator that is older than this program does not know the question; withdraw by the release id")
+		return nil, failure.Advise(err, "a coordinator that is older than this program does not know the question; withdraw by the release id")
 	}
 	if err == nil && reply.About == nil {
 		err = errors.New("the coordinator did not answer what was asked")
@@ -39,11 +40,11 @@ func mayWithdrawFile(t target, w attest.Withdrawal, found *bus.Withdrawable) err
 	unknown := fmt.Errorf("%s: %w", t.given, errUnknown)
 	switch {
 	case w.OnlyRelease:
-		return hinted(unknown, byID)
+		return failure.Advise(unknown, byID)
 	case w.Role != attest.RoleAdmin:
-		return hinted(unknown, byID+"; an admin can withdraw any file")
+		return failure.Advise(unknown, byID+"; an admin can withdraw any file")
 	case t.mayBeRelease() && found.Exemption == nil && !slices.ContainsFunc(found.Withdrawals, namesFile(t.digest)):
-		return hinted(unknown, "nothing was withdrawn; check the release id, or add --only-file if this is the SHA-256 of a file")
+		return failure.Advise(unknown, "nothing was withdrawn; check the release id, or add --only-file if this is the SHA-256 of a file")
 	}
 	return nil
 }
@@ -62,13 +63,13 @@ func holderOf(holders []bus.Holder, t target, w attest.Withdrawal) (bus.Holder, 
 	mine := slices.DeleteFunc(holders, func(h bus.Holder) bool { return w.Role == attest.RolePublisher && h.Publisher != w.By })
 	switch {
 	case len(mine) == 0:
-		return bus.Holder{}, hinted(fmt.Errorf("%s: no release that %s requested holds it", t.given, w.By), "an admin can withdraw it everywhere")
+		return bus.Holder{}, failure.Advise(fmt.Errorf("%s: no release that %s requested holds it", t.given, w.By), "an admin can withdraw it everywhere")
 	case len(mine) > 1 && w.OnlyRelease:
 		ids := make([]string, len(mine))
 		for i, h := range mine {
 			ids[i] = h.Release.String()
 		}
-		return bus.Holder{}, hinted(usagef("%s is in %d releases, and --only-release withdraws one", t.given, len(mine)),
+		return bus.Holder{}, failure.Advise(failure.Usagef("%s is in %d releases, and --only-release withdraws one", t.given, len(mine)),
 			"name one of them: %s", strings.Join(ids, ", "))
 	}
 	return mine[0], nil

@@ -9,6 +9,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/failure"
 )
 
 func (a *app) liftCommand() *cobra.Command {
@@ -67,10 +68,10 @@ func (a *app) approvalOf(ctx context.Context, conn *bus.Conn, what, reason strin
 	none := attest.Approval{}
 	if signed, approval, is := readApproval(what); is {
 		if approval.Kind != attest.ApprovalLift {
-			return none, nil, usagef("%s approves something else: %s", what, approval.Kind)
+			return none, nil, failure.Usagef("%s approves something else: %s", what, approval.Kind)
 		}
 		if reason != "" {
-			return none, nil, usagef("%s already has a reason, which others signed: %s", what, approval.Reason)
+			return none, nil, failure.Usagef("%s already has a reason, which others signed: %s", what, approval.Reason)
 		}
 		for _, d := range approval.Digests {
 			found, err := withdrawable(ctx, conn, d)
@@ -96,7 +97,7 @@ func (a *app) approvalOf(ctx context.Context, conn *bus.Conn, what, reason strin
 		return none, nil, err
 	}
 	if len(found.Withdrawals) == 0 {
-		return none, nil, hinted(fmt.Errorf("%s: no withdrawal covers it", t.given), "there is nothing to lift: it may be signed in a new release")
+		return none, nil, failure.Advise(fmt.Errorf("%s: no withdrawal covers it", t.given), "there is nothing to lift: it may be signed in a new release")
 	}
 	approval := attest.Approval{Kind: attest.ApprovalLift, Reason: reason, At: attest.At(time.Now())}
 	for _, e := range found.Withdrawals {
@@ -107,7 +108,7 @@ func (a *app) approvalOf(ctx context.Context, conn *bus.Conn, what, reason strin
 	}
 	attest.SortDigests(approval.Digests)
 	if err := approval.Check(); err != nil {
-		return none, nil, usage(err)
+		return none, nil, failure.New(failure.Usage, err)
 	}
 	return approval, nil, nil
 }

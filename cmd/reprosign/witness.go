@@ -14,6 +14,7 @@ import (
 	"github.com/reprosign/reprosign/internal/durable"
 	"github.com/reprosign/reprosign/internal/observe"
 	"github.com/reprosign/reprosign/internal/program"
+	"github.com/reprosign/reprosign/internal/words"
 	"github.com/reprosign/reprosign/witness"
 )
 
@@ -94,7 +95,7 @@ func checkWitness(_ context.Context, c *program.Checkup, s witnessSettings) {
 		return
 	}
 	logs, err := parseLogs(s.Logs)
-	if !c.Report("logs", count(len(logs), "key"), err) {
+	if !c.Report("logs", words.Count(len(logs), "key"), err) {
 		return
 	}
 	found := s.State

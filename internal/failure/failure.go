@@ -1,0 +1,115 @@
+// Package failure gives an error the two things that a command needs to report it: an exit
+// status, and advice on what to do next.
+package failure
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/internal/bus"
+)
+
+// The exit statuses of reprosign. Scripts rely on them; none ever changes its meaning.
+// `reprosign help exit-codes` describes them for users.
+const (
+	OK          = 0
+	Failed      = 1   // anything not listed below
+	Usage       = 2   // wrong arguments, settings or input files
+	Refused     = 3   // the release or index will not be signed
+	Denied      = 4   // keys, policy or a quota do not permit it
+	Unavailable = 5   // a server cannot be reached
+	Unverified  = 6   // evidence or a log does not verify
+	Alarm       = 7   // a monitor has an alarm
+	Timeout     = 124 // still pending; as timeout(1)
+	Interrupted = 130 // as a shell reports SIGINT
+)
+
+type marked struct {
+	error
+	status int
+}
+
+// Unwrap implements errors.Unwrap.
+func (m *marked) Unwrap() error { return m.error }
+
+// New gives an error a status. It returns nil for nil.
+func New(status int, err error) error {
+	if err == nil {
+		return nil
+	}
+	return &marked{err, status}
+}
+
+// Newf is [New] for an error made with [fmt.Errorf].
+func Newf(status int, format string, args ...any) error {
+	return New(status, fmt.Errorf(format, args...))
+}
+
+// Usagef returns an error in what a person typed or configured.
+func Usagef(format string, args ...any) error { return Newf(Usage, format, args...) }
+
+// StatusOf returns the outermost status that [New] gave an error. Without one, it derives the
+// status from errors of the bus and of evidence. Any other error is [Failed], and nil is [OK].
+func StatusOf(err error) int {
+	if err == nil {
+		return OK
+	}
+	if m, ok := errors.AsType[*marked](err); ok {
+		return m.status
+	}
+	if errors.Is(err, evidence.ErrNotVerified) {
+		return Unverified
+	}
+	switch bus.KindOf(err) {
+	case bus.KindDenied:
+		return Denied
+	case bus.KindUnavailable:
+		return Unavailable
+	default:
+		return Failed
+	}
+}
+
+// advisor is an error with advice, which may be empty. Packages that cannot import this one
+// implement it themselves.
+type advisor interface {
+	error
+	Advice() string
+	Unwrap() error
+}
+
+type advised struct {
+	error
+	advice string
+}
+
+// Unwrap implements errors.Unwrap.
+func (a *advised) Unwrap() error { return a.error }
+
+// Advice implements advisor.
+func (a *advised) Advice() string { return a.advice }
+
+// Advise adds advice on what to do next. The error keeps its text and its status. It returns nil
+// for nil.
+func Advise(err error, format string, args ...any) error {
+	if err == nil {
+		return nil
+	}
+	return &advised{err, fmt.Sprintf(format, args...)}
+}
+
+// Advice returns all advice that an error holds, the outermost first.
+func Advice(err error) []string {
+	var all []string
+	for {
+		a, ok := errors.AsType[advisor](err)
+		if !ok {
+			return all
+		}
+		if advice := a.Advice(); advice != "" {
+			all = append(all, advice)
+		}
+		err = a.Unwrap()
+	}
+}

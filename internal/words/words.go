@@ -1,0 +1,19 @@
+// Package words builds the parts of English messages that depend on a number.
+package words
+
+import (
+	"fmt"
+	"strings"
+)
+
+// Count returns a number with its noun in the singular or plural: "1 file", "2 witnesses". The
+// noun must have a regular plural.
+func Count(n int, noun string) string {
+	switch {
+	case n == 1:
+		return "1 " + noun
+	case strings.HasSuffix(noun, "ss"):
+		return fmt.Sprintf("%d %ses", n, noun)
+	}
+	return fmt.Sprintf("%d %ss", n, noun)
+}
