@@ -11,15 +11,15 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// Status answers what may be known of a release or a repository index, waiting for a
-// state if asked to.
-func (c *Coordinator) Status(ctx context.Context, r bus.StatusRequest) bus.StatusReply {
-	if !r.Index.IsZero() {
-		return c.indexStatus(ctx, r)
-	}
-	if r.List != nil {
-		return c.list(ctx, *r.List)
-	}
+// API returns what the coordinator answers on the bus.
+func (c *Coordinator) API() bus.Coordinator { return api{c} }
+
+// api has the methods that other parties call. What they return travels, so each passes its
+// error through [answer].
+type api struct{ *Coordinator }
+
+// Status answers what may be known of a release, waiting for a state if asked to.
+func (c api) Status(ctx context.Context, r bus.StatusRequest) bus.StatusReply {
 	if r.WaitFor != "" && !slices.Contains([]State{Agreed, Logged, Signed}, State(r.WaitFor)) {
 		return bus.StatusReply{Error: bus.Errorf(bus.KindInvalid, "one can wait for agreed, logged or signed")}
 	}
@@ -44,19 +44,19 @@ func (c *Coordinator) Status(ctx context.Context, r bus.StatusRequest) bus.Statu
 	}
 }
 
-// list answers with releases, newest first.
-func (c *Coordinator) list(ctx context.Context, r bus.ListRequest) bus.StatusReply {
+// ListReleases answers with releases, newest first.
+func (c api) ListReleases(ctx context.Context, r bus.ListRequest) ([]*bus.ReleaseStatus, *bus.Error) {
 	found, err := c.reader.Releases(ctx, Filter{
 		Suite: r.Suite, Source: r.Source, State: State(r.State), Before: Position{Opened: r.Opened, Release: r.Release},
 	}, bus.MaxList)
 	if err != nil {
-		return bus.StatusReply{Error: answer(err)}
+		return nil, answer(err)
 	}
-	reply := bus.StatusReply{List: make([]*bus.ReleaseStatus, len(found))}
+	list := make([]*bus.ReleaseStatus, len(found))
 	for i, v := range found {
-		reply.List[i] = status(v)
+		list[i] = status(v)
 	}
-	return reply
+	return list, nil
 }
 
 // reached reports whether a release in state is at least at want on the way
@@ -135,7 +135,7 @@ func status(v *View) *bus.ReleaseStatus {
 const policyBytes = bus.MaxMessage / 2
 
 // Policies answers with the signed policies after a serial, as many as fit.
-func (c *Coordinator) Policies(ctx context.Context, r bus.PolicyRequest) bus.PolicyReply {
+func (c api) Policies(ctx context.Context, r bus.PolicyRequest) bus.PolicyReply {
 	policies, err := c.store.Policies(ctx, r.After)
 	fit := fittingPolicies(policies)
 	return bus.PolicyReply{Policies: policies[:fit], More: fit < len(policies), Error: answer(err)}
@@ -156,7 +156,7 @@ func fittingPolicies(policies []*attest.Envelope) int {
 
 // Receipts tells a rebuilder what became of its statements, in fresh receipts
 // and the rejections that were sealed then.
-func (c *Coordinator) Receipts(ctx context.Context, rebuilder string, r bus.ReceiptsRequest) bus.ReceiptsReply {
+func (c api) Receipts(ctx context.Context, rebuilder string, r bus.ReceiptsRequest) bus.ReceiptsReply {
 	if len(r.Statements) == 0 || len(r.Statements) > attest.MaxReceipt {
 		return bus.ReceiptsReply{Error: bus.Errorf(bus.KindInvalid, "%d statements, 1 to %d allowed", len(r.Statements), attest.MaxReceipt)}
 	}
@@ -190,22 +190,8 @@ func (c *Coordinator) Receipts(ctx context.Context, rebuilder string, r bus.Rece
 }
 
 // Withdraw stops a release or a file on the word of one admin, or a release on that of its
-// own publisher. It takes the approvals of the admins, and tells what there is to stop or lift.
-func (c *Coordinator) Withdraw(ctx context.Context, r bus.WithdrawRequest) bus.WithdrawReply {
-	if r.Approval != nil {
-		if err := c.lift(ctx, r.Approval); err != nil {
-			c.log.WarnContext(ctx, "approval refused", slog.Any("reason", err))
-			return bus.WithdrawReply{Error: answer(err)}
-		}
-		return bus.WithdrawReply{}
-	}
-	if !r.About.IsZero() {
-		about, err := c.store.Withdrawable(ctx, r.About)
-		if err == nil && r.Exemption {
-			about.Exemption, err = c.store.Exemption(ctx, r.About)
-		}
-		return bus.WithdrawReply{About: about, Error: answer(err)}
-	}
+// own publisher.
+func (c api) Withdraw(ctx context.Context, r bus.WithdrawRequest) bus.WithdrawReply {
 	reply, err := c.withdraw(ctx, r.Withdrawal)
 	if err != nil {
 		c.log.WarnContext(ctx, "withdrawal refused", slog.Any("reason", err))

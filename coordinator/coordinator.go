@@ -69,6 +69,7 @@ type Coordinator struct {
 	store   Store
 	reader  StatusReader
 	bus     Bus
+	signer  bus.SignerClient // over bus
 	prover  Prover
 	trust   *policy.Chain
 	key     attest.SigningKey
@@ -91,7 +92,7 @@ type Coordinator struct {
 }
 
 // New returns a coordinator. [Coordinator.Prepare] comes next, then
-// [Coordinator.Run] and, beside it, the request API.
+// [Coordinator.Run] and, beside it, serving [Coordinator.API].
 func New(c Config) (*Coordinator, error) {
 	if c.Log == nil {
 		c.Log = slog.New(slog.DiscardHandler)
@@ -103,7 +104,7 @@ func New(c Config) (*Coordinator, error) {
 		return nil, fmt.Errorf("opening key in the pinned policy: %w", err)
 	}
 	return &Coordinator{
-		store: c.Store, reader: c.Reader, bus: c.Bus, prover: c.Prover, trust: c.Trust, key: c.Key, log: c.Log,
+		store: c.Store, reader: c.Reader, bus: c.Bus, signer: bus.SignerClient{Conn: c.Bus}, prover: c.Prover, trust: c.Trust, key: c.Key, log: c.Log,
 		metrics: newMetrics(), events: newBroadcast(), grown: newBroadcast(), batch: cmp.Or(c.Batch, ingestBatch),
 		unsignedAfter: cmp.Or(c.UnsignedAfter, UnsignedAfter),
 		retryAfter:    cmp.Or(c.RetryAfter, RetryAfter),

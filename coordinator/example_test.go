@@ -39,6 +39,6 @@ func Example() {
 	if err := c.Prepare(ctx); err != nil {
 		panic(err)
 	}
-	go func() { fmt.Println(conn.ServeAPI(ctx, c)) }()
+	go func() { fmt.Println(conn.ServeAPI(ctx, c.API())) }()
 	fmt.Println(c.Run(ctx))
 }

@@ -75,34 +75,47 @@ type ExplainStore interface {
 
 var errNotWanted = bus.Errorf(bus.KindDenied, "this file is not wanted from this rebuilder, or not any more; ask which files are")
 
-// Explain takes from rebuilders what explains why builds differ, and tells them what is
-// still wanted. None of it has a part in any decision.
-func (c *Coordinator) Explain(ctx context.Context, rebuilder string, q bus.ExplainRequest) bus.ExplainReply {
-	var reply bus.ExplainReply
-	var err error
-	switch {
-	case q.Piece != nil:
-		err = c.takeBuildPiece(ctx, rebuilder, *q.Piece)
-	case q.Result != nil:
-		err = c.store.FinishComparison(ctx, rebuilder, *q.Result)
-		if errors.Is(err, ErrFenced) {
-			err = bus.Errorf(bus.KindConflict, "another rebuilder was asked for this comparison since")
-		}
-	case q.Working != nil:
-		err = c.store.NoteWork(ctx, rebuilder, *q.Working)
-	case q.Compare:
-		reply.Comparison, err = c.store.ClaimComparison(ctx, rebuilder, comparisonLease)
-		if errors.Is(err, ErrNotFound) {
-			return bus.ExplainReply{}
-		}
-	default:
-		reply.Wanted, err = c.wantedFrom(ctx, rebuilder, q.Releases)
+// WantedFiles tells a rebuilder which files would explain why its builds differ. None of them
+// has a part in any decision.
+func (c api) WantedFiles(ctx context.Context, rebuilder string, releases []attest.Digest) ([]bus.BuildFile, *bus.Error) {
+	wanted, err := c.wantedFrom(ctx, rebuilder, releases)
+	return wanted, c.answerRebuilder(ctx, rebuilder, "listing files to upload", err)
+}
+
+// UploadBuildPiece takes a piece of a file that this rebuilder was asked for.
+func (c api) UploadBuildPiece(ctx context.Context, rebuilder string, p bus.BuildPiece) *bus.Error {
+	return c.answerRebuilder(ctx, rebuilder, "upload", c.takeBuildPiece(ctx, rebuilder, p))
+}
+
+// ClaimComparison hands out a comparison, if there is one to make.
+func (c api) ClaimComparison(ctx context.Context, rebuilder string) (*bus.Comparison, *bus.Error) {
+	comparison, err := c.store.ClaimComparison(ctx, rebuilder, comparisonLease)
+	if errors.Is(err, ErrNotFound) {
+		return nil, nil
 	}
+	return comparison, c.answerRebuilder(ctx, rebuilder, "claiming a comparison", err)
+}
+
+// FinishComparison notes how a comparison ended.
+func (c api) FinishComparison(ctx context.Context, rebuilder string, r bus.ComparisonResult) *bus.Error {
+	err := c.store.FinishComparison(ctx, rebuilder, r)
+	if errors.Is(err, ErrFenced) {
+		err = bus.Errorf(bus.KindConflict, "another rebuilder was asked for this comparison since")
+	}
+	return c.answerRebuilder(ctx, rebuilder, "finishing a comparison", err)
+}
+
+// Heartbeat notes what an agent builds now.
+func (c api) Heartbeat(ctx context.Context, rebuilder string, w bus.Working) *bus.Error {
+	return c.answerRebuilder(ctx, rebuilder, "heartbeat", c.store.NoteWork(ctx, rebuilder, w))
+}
+
+// answerRebuilder is [answer] for a rebuilder's request, whose refusal is logged.
+func (c api) answerRebuilder(ctx context.Context, rebuilder, request string, err error) *bus.Error {
 	if err != nil {
-		c.log.WarnContext(ctx, "question or file about differing builds refused", slog.String("rebuilder", rebuilder), slog.Any("reason", err))
-		return bus.ExplainReply{Error: answer(err)}
+		c.log.WarnContext(ctx, "request of a rebuilder refused", slog.String("rebuilder", rebuilder), slog.String("request", request), slog.Any("reason", err))
 	}
-	return reply
+	return answer(err)
 }
 
 func (c *Coordinator) takeBuildPiece(ctx context.Context, rebuilder string, p bus.BuildPiece) error {

@@ -119,16 +119,17 @@ type IndexStore interface {
 	Exempt(ctx context.Context, digest attest.Digest, a attest.Approval, policy uint64, entry Entry) error
 }
 
-// submitPiece takes a piece of a file from a publisher who may request some index, or
+// UploadPiece takes a piece of a file from a publisher who may request some index, or
 // releases that are built with the packages of archives.
-func (c *Coordinator) submitPiece(ctx context.Context, publisher string, p *bus.Piece) error {
-	if problem := p.Check(); problem != nil {
-		return problem
-	}
-	if !bringsFiles(c.trust.Newest(), publisher) {
+func (c api) UploadPiece(ctx context.Context, publisher string, p bus.Piece) *bus.Error {
+	return c.answerPublisher(ctx, publisher, c.storePiece(ctx, publisher, p))
+}
+
+func (c *Coordinator) storePiece(ctx context.Context, publisher string, p bus.Piece) error {
+	if !mayUpload(c.trust.Newest(), publisher) {
 		return bus.Errorf(bus.KindDenied, "publisher %q may bring no files: the policy lists it neither for a repository index nor for a suite with archives", publisher)
 	}
-	wrong, err := c.store.StorePiece(ctx, publisher, *p)
+	wrong, err := c.store.StorePiece(ctx, publisher, p)
 	if errors.Is(err, ErrQuota) {
 		return bus.Errorf(bus.KindDenied, "files of %d GiB that no request names lie here, or %d GiB in all; request what they are for, or wait: "+
 			"those without request go after a day, those of an index when the signer has answered, those of a release when its suite's keep_packages is over",
@@ -140,7 +141,7 @@ func (c *Coordinator) submitPiece(ctx context.Context, publisher string, p *bus.
 	return err
 }
 
-func bringsFiles(version *policy.Version, publisher string) bool {
+func mayUpload(version *policy.Version, publisher string) bool {
 	p, err := version.Publisher(publisher)
 	return err == nil && slices.ContainsFunc(version.Suites, func(s policy.Suite) bool {
 		return s.Archives != nil && slices.Contains(p.Suites, s.Name) ||
@@ -148,55 +149,65 @@ func bringsFiles(version *policy.Version, publisher string) bool {
 	})
 }
 
-// submitIndex takes a request to sign a repository index, or has it only checked.
-func (c *Coordinator) submitIndex(ctx context.Context, publisher string, q *bus.IndexSubmission) (*bus.IndexSubmitted, error) {
+// SubmitIndex takes a request to sign a repository index.
+func (c api) SubmitIndex(ctx context.Context, publisher string, q bus.IndexSubmission) (*bus.IndexSubmitted, *bus.Error) {
+	out, err := c.submitIndex(ctx, publisher, q)
+	return out, c.answerPublisher(ctx, publisher, err)
+}
+
+// CheckIndex answers with the signer's verdict on a repository index, and stores nothing.
+func (c api) CheckIndex(ctx context.Context, publisher string, q bus.IndexSubmission) (*bus.IndexSubmitted, *bus.Error) {
+	out, err := c.checkIndex(ctx, publisher, q)
+	return out, c.answerPublisher(ctx, publisher, err)
+}
+
+// admitIndex verifies that a publisher may submit an index, and that the list of files has it.
+func (c *Coordinator) admitIndex(ctx context.Context, publisher string, q bus.IndexSubmission) (attest.IndexRequest, *policy.Index, error) {
+	none := attest.IndexRequest{}
 	if err := c.refresh(ctx); err != nil { // the publisher may have the newest policy from another replica
-		return nil, err
+		return none, nil, err
 	}
 	version := c.trust.Newest()
 	request, err := attest.OpenIndexRequest(q.Request, version.PublisherKey)
 	if err != nil {
-		return nil, err
+		return none, nil, err
 	}
 	if request.Publisher != publisher {
-		return nil, bus.Errorf(bus.KindDenied, "request of publisher %q came on the connection of %q", request.Publisher, publisher)
+		return none, nil, bus.Errorf(bus.KindDenied, "request of publisher %q came on the connection of %q", request.Publisher, publisher)
 	}
 	_, rules, err := version.AdmitIndex(publisher, request.Suite, request.Index)
 	if err != nil {
-		return nil, bus.Errorf(bus.KindDenied, "%v", err)
+		return none, nil, bus.Errorf(bus.KindDenied, "%v", err)
 	}
 	if n := len(q.Files); n > bus.MaxRepositoryFiles {
-		return nil, bus.Errorf(bus.KindInvalid, "%d files belong to index %s of %s, at most %d allowed", n, request.Index, request.Suite, bus.MaxRepositoryFiles)
+		return none, nil, bus.Errorf(bus.KindInvalid, "%d files belong to index %s of %s, at most %d allowed", n, request.Index, request.Suite, bus.MaxRepositoryFiles)
 	}
 	if !slices.Contains(q.Files, bus.RepositoryFile{SHA256: request.File.SHA256, Size: request.File.Size}) {
-		return nil, bus.Errorf(bus.KindInvalid, "the files of index %s of %s lack the index itself", request.Index, request.Suite)
+		return none, nil, bus.Errorf(bus.KindInvalid, "the files of index %s of %s lack the index itself", request.Index, request.Suite)
+	}
+	return request, rules, nil
+}
+
+func (c *Coordinator) submitIndex(ctx context.Context, publisher string, q bus.IndexSubmission) (*bus.IndexSubmitted, error) {
+	request, rules, err := c.admitIndex(ctx, publisher, q)
+	if err != nil {
+		return nil, err
 	}
 	out := &bus.IndexSubmitted{Request: q.Request.Digest()}
 	if out.Missing, err = c.store.MissingFiles(ctx, q.Files); err != nil || len(out.Missing) > 0 {
 		return out, err
 	}
-	if !q.Check {
-		if err := c.namesAll(ctx, rules, request.File, q.Files); err != nil {
-			return nil, err
-		}
-		out.Missing, err = c.store.RequestIndex(ctx, NewIndex{out.Request, q.Request, request, q.Files})
-		if errors.Is(err, ErrTooLate) {
-			err = bus.Errorf(bus.KindDenied, "this is an old version of index %s of %s, and a later one is signed; write the index again", request.Index, request.Suite)
-		}
-		if errors.Is(err, ErrQuota) {
-			err = bus.Errorf(bus.KindDenied, "%d requests wait for index %s of %s already; wait until the signer has answered some", MaxWaitingIndexes, request.Index, request.Suite)
-		}
-		return out, err
-	}
-	answered, err := c.checkIndex(ctx, q.Request)
-	if err != nil {
+	if err := c.namesAll(ctx, rules, request.File, q.Files); err != nil {
 		return nil, err
 	}
-	if answered.Index == nil {
-		return nil, errNoVerdict
+	out.Missing, err = c.store.RequestIndex(ctx, NewIndex{out.Request, q.Request, request, q.Files})
+	if errors.Is(err, ErrTooLate) {
+		err = bus.Errorf(bus.KindDenied, "this is an old version of index %s of %s, and a later one is signed; write the index again", request.Index, request.Suite)
 	}
-	out.Verdict = &answered.Index.Verdict
-	return out, nil
+	if errors.Is(err, ErrQuota) {
+		err = bus.Errorf(bus.KindDenied, "%d requests wait for index %s of %s already; wait until the signer has answered some", MaxWaitingIndexes, request.Index, request.Suite)
+	}
+	return out, err
 }
 
 // namesAll refuses a request that does not name all lists of its index. They would go
@@ -227,71 +238,79 @@ func (c *Coordinator) namesAll(ctx context.Context, rules *policy.Index, index a
 }
 
 // checkIndex asks the signer for a verdict, and leaves it time for signatures.
-func (c *Coordinator) checkIndex(ctx context.Context, request *attest.Envelope) (bus.SignReply, error) {
+func (c *Coordinator) checkIndex(ctx context.Context, publisher string, q bus.IndexSubmission) (*bus.IndexSubmitted, error) {
+	if _, _, err := c.admitIndex(ctx, publisher, q); err != nil {
+		return nil, err
+	}
+	missing, err := c.store.MissingFiles(ctx, q.Files)
+	if err != nil || len(missing) > 0 {
+		return &bus.IndexSubmitted{Request: q.Request.Digest(), Missing: missing}, err
+	}
 	if !c.checks.TryAcquire(1) {
-		return bus.SignReply{}, bus.Errorf(bus.KindUnavailable, "%d indexes are being checked at this moment; ask again", checksWaiting)
+		return nil, bus.Errorf(bus.KindUnavailable, "%d indexes are being checked at this moment; ask again", checksWaiting)
 	}
 	defer c.checks.Release(1)
 	if err := c.checking.Acquire(ctx, 1); err != nil {
-		return bus.SignReply{}, bus.Errorf(bus.KindUnavailable, "the signer is checking other indexes; ask again")
+		return nil, bus.Errorf(bus.KindUnavailable, "the signer is checking other indexes; ask again")
 	}
 	defer c.checking.Release(1)
-	return c.askIndex(ctx, bus.IndexTask{Request: request, Check: true})
+	reply, err := c.askIndex(ctx, q.Request, c.signer.CheckIndex)
+	if err != nil {
+		return nil, err
+	}
+	if reply.Index == nil {
+		return nil, errNoVerdict
+	}
+	return &bus.IndexSubmitted{Request: q.Request.Digest(), Verdict: &reply.Index.Verdict}, nil
 }
 
-// piece answers whoever reads a file: the signer those of an index, agents those of a release.
-func (c *Coordinator) piece(ctx context.Context, p bus.PieceOf) bus.LogReply {
+// DownloadPiece answers whoever reads a file: the signer those of an index, agents those of a release.
+func (c api) DownloadPiece(ctx context.Context, p bus.PieceOf) ([]byte, *bus.Error) {
 	if err := c.reading.Acquire(ctx, 1); err != nil {
-		return bus.LogReply{Error: answer(err)}
+		return nil, answer(err)
 	}
 	defer c.reading.Release(1)
 	data, err := c.store.Piece(ctx, p)
 	if errors.Is(err, ErrNotFound) {
 		err = bus.Errorf(bus.KindNotFound, "file %s is not here, or not any more; submit the release or the index that names it again", p.File.SHA256)
 	}
-	return bus.LogReply{Piece: data, Error: answer(err)}
+	return data, answer(err)
 }
 
-// indexStatus answers what is known of a requested index and, if asked to, waits
+// IndexStatus answers what is known of a requested index and, if asked to, waits
 // until it is signed or refused, or waits for another reason.
-func (c *Coordinator) indexStatus(ctx context.Context, q bus.StatusRequest) bus.StatusReply {
-	timer := time.NewTimer(time.Duration(q.WaitSeconds) * time.Second)
+func (c api) IndexStatus(ctx context.Context, request attest.Digest, waitSeconds int) (*bus.IndexStatus, *bus.Error) {
+	timer := time.NewTimer(time.Duration(waitSeconds) * time.Second)
 	defer timer.Stop()
 	reason := ""
-	for over := q.WaitSeconds == 0; ; {
+	for over := waitSeconds == 0; ; {
 		changed := c.indexes.changed.wait() // before reading, so that no change falls between
-		status, err := c.store.Index(ctx, q.Index)
+		status, err := c.store.Index(ctx, request)
 		if errors.Is(err, ErrNotFound) {
-			err = bus.Errorf(bus.KindNotFound, "no repository index was requested by request %s", q.Index.Short())
+			err = bus.Errorf(bus.KindNotFound, "no repository index was requested by request %s", request.Short())
 		}
 		if err != nil {
-			return bus.StatusReply{Error: answer(err)}
+			return nil, answer(err)
 		}
 		if delay := c.prover.Delay(); delay != "" && status.State == bus.IndexWaiting {
 			status.Reason += "; the log is " + delay
 		}
 		reason = cmp.Or(reason, status.Reason)
 		if over || status.State != bus.IndexWaiting || status.Reason != reason {
-			return c.withIndexEvidence(ctx, bus.StatusReply{Index: status}, q.Evidence)
+			return status, nil
 		}
 		select {
 		case <-changed:
 		case <-timer.C:
 			over = true
 		case <-ctx.Done():
-			return bus.StatusReply{Error: bus.Errorf(bus.KindUnavailable, "coordinator is stopping; ask again")}
+			return nil, bus.Errorf(bus.KindUnavailable, "coordinator is stopping; ask again")
 		}
 	}
 }
 
-func (c *Coordinator) withIndexEvidence(ctx context.Context, reply bus.StatusReply, wanted bool) bus.StatusReply {
-	if !wanted || reply.Index.State != bus.IndexSigned {
-		return reply
-	}
-	bundle, err := c.store.IndexEvidence(ctx, reply.Index.Request)
-	if err != nil {
-		return bus.StatusReply{Error: answer(err)}
-	}
-	reply.Evidence = bundle
-	return reply
+// IndexEvidence answers with the evidence bundle of a signed index.
+func (c api) IndexEvidence(ctx context.Context, request attest.Digest) ([]byte, *bus.Error) {
+	bundle, err := c.store.IndexEvidence(ctx, request)
+	return bundle, answer(err)
 }

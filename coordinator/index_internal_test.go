@@ -64,11 +64,11 @@ func TestChecksOfIndexesLeaveRoomAtTheSigner(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	q := &bus.IndexSubmission{Request: request, Files: []bus.RepositoryFile{{SHA256: file.SHA256, Size: file.Size}}, Check: true}
+	q := bus.IndexSubmission{Request: request, Files: []bus.RepositoryFile{{SHA256: file.SHA256, Size: file.Size}}, Check: true}
 	results := make(chan error, all)
 	for range all {
 		go func() {
-			_, err := c.submitIndex(t.Context(), "publisher", q)
+			_, err := c.checkIndex(t.Context(), "publisher", q)
 			results <- err
 		}()
 	}

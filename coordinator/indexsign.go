@@ -158,7 +158,8 @@ func (r *refusedIndex) Error() string {
 	return fmt.Sprintf("%d of %d packages may not be listed: %s", r.verdict.Refused, r.verdict.Packages, first)
 }
 
-func (c *Coordinator) askIndex(ctx context.Context, task bus.IndexTask) (bus.SignReply, error) {
+// askIndex makes one of the signer's calls about a requested index.
+func (c *Coordinator) askIndex(ctx context.Context, request *attest.Envelope, call func(context.Context, *attest.Envelope) (bus.SignReply, error)) (bus.SignReply, error) {
 	// The signer learns policies from the published log, and would judge by the one before.
 	switch serial, err := c.store.UnpublishedPolicy(ctx); {
 	case err != nil:
@@ -168,7 +169,7 @@ func (c *Coordinator) askIndex(ctx context.Context, task bus.IndexTask) (bus.Sig
 	}
 	ctx, cancel := context.WithTimeout(ctx, indexPatience)
 	defer cancel()
-	reply, err := c.bus.Sign(ctx, bus.SignRequest{Index: &task})
+	reply, err := call(ctx, request)
 	if refusal, ok := errors.AsType[*bus.Error](err); ok && bus.Answered(err) {
 		return reply, refusal // the publisher reads it, and needs no subject of the bus
 	}
@@ -181,7 +182,7 @@ func (c *Coordinator) askIndex(ctx context.Context, task bus.IndexTask) (bus.Sig
 // decideIndex gets a decision from the signer, and stores it if it is about what
 // was asked.
 func (c *Coordinator) decideIndex(ctx context.Context, j IndexJob, request attest.IndexRequest) error {
-	reply, err := c.askIndex(ctx, bus.IndexTask{Request: j.Envelope})
+	reply, err := c.askIndex(ctx, j.Envelope, c.signer.DecideIndex)
 	switch {
 	case err != nil:
 		return err
@@ -254,7 +255,9 @@ func (c *Coordinator) finishIndex(ctx context.Context, j IndexJob, request attes
 	if err != nil {
 		return err
 	}
-	reply, err := c.askIndex(ctx, bus.IndexTask{Request: j.Envelope, Decision: j.Decision.Digest()})
+	reply, err := c.askIndex(ctx, j.Envelope, func(ctx context.Context, request *attest.Envelope) (bus.SignReply, error) {
+		return c.signer.SignIndex(ctx, request, j.Decision.Digest())
+	})
 	if err != nil {
 		return err
 	}

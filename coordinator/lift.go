@@ -29,6 +29,27 @@ type WithdrawalStore interface {
 	Exemption(ctx context.Context, file attest.Digest) (*attest.Period, error)
 }
 
+// Withdrawable tells what there is to withdraw or to lift about a digest.
+func (c api) Withdrawable(ctx context.Context, about attest.Digest) (*bus.Withdrawable, *bus.Error) {
+	found, err := c.store.Withdrawable(ctx, about)
+	return found, answer(err)
+}
+
+// Exemption tells the times of the approval that counts for a file.
+func (c api) Exemption(ctx context.Context, file attest.Digest) (*attest.Period, *bus.Error) {
+	period, err := c.store.Exemption(ctx, file)
+	return period, answer(err)
+}
+
+// SubmitApproval logs an approval of the admins.
+func (c api) SubmitApproval(ctx context.Context, approval *attest.Envelope) *bus.Error {
+	err := c.lift(ctx, approval)
+	if err != nil {
+		c.log.WarnContext(ctx, "approval refused", slog.Any("reason", err))
+	}
+	return answer(err)
+}
+
 // lift takes an approval of the admins: to lift withdrawals, so that the files may be
 // signed again in new releases, or to exempt files from the rules of indexes.
 func (c *Coordinator) lift(ctx context.Context, e *attest.Envelope) error {

@@ -13,12 +13,8 @@ import (
 
 // ReadLog gives entries of the evidence log to whoever follows it, and waits
 // for the log to grow if asked to. Entries and their envelopes are public from
-// the moment a checkpoint covers them. Who checks decisions about repository indexes
-// reads their files here, too.
-func (c *Coordinator) ReadLog(ctx context.Context, q bus.LogRequest) bus.LogReply {
-	if q.Piece != nil {
-		return c.piece(ctx, *q.Piece)
-	}
+// the moment a checkpoint covers them.
+func (c api) ReadLog(ctx context.Context, q bus.LogRequest) bus.LogReply {
 	if q.Newest {
 		reply, err := c.newestEntry(ctx)
 		reply.Error = answer(err)

@@ -21,38 +21,28 @@ const (
 	freshRequest = 5 * time.Second
 )
 
-// Submit takes a release request, a signed policy, a repository index or a piece of
-// its files from the publisher whose connection it came on. The same request again
-// answers with its newest release.
-func (c *Coordinator) Submit(ctx context.Context, publisher string, r bus.SubmitRequest) bus.SubmitReply {
-	var reply bus.SubmitReply
-	var err error
-	given := 0
-	for _, there := range []bool{r.Request != nil, r.Policy != nil, r.Index != nil, r.Piece != nil} {
-		if there {
-			given++
-		}
+// Submit takes a release request from the publisher whose connection it came on. The same
+// request again answers with its newest release.
+func (c api) Submit(ctx context.Context, publisher string, r bus.SubmitRequest) bus.SubmitReply {
+	release, attempt, err := c.submitRequest(ctx, publisher, r)
+	if missing, ok := errors.AsType[MissingFiles](err); ok {
+		return bus.SubmitReply{Missing: missing}
 	}
-	switch {
-	case given != 1 || (r.Claim != nil || r.Files != nil) && r.Request == nil:
-		err = bus.Errorf(bus.KindInvalid, "one thing is wanted: a release request, a policy, a repository index or a piece of a file")
-	case r.Policy != nil:
-		reply.Policy, err = c.submitPolicy(ctx, r.Policy)
-	case r.Index != nil:
-		reply.Index, err = c.submitIndex(ctx, publisher, r.Index)
-	case r.Piece != nil:
-		err = c.submitPiece(ctx, publisher, r.Piece)
-	default:
-		reply.Release, reply.Attempt, err = c.submitRequest(ctx, publisher, r)
-		if missing, ok := errors.AsType[MissingFiles](err); ok {
-			reply.Missing, err = missing, nil
-		}
-	}
+	return bus.SubmitReply{Release: release, Attempt: attempt, Error: c.answerPublisher(ctx, publisher, err)}
+}
+
+// SubmitPolicy takes the next policy, whichever publisher delivers it.
+func (c api) SubmitPolicy(ctx context.Context, publisher string, e *attest.Envelope) (attest.Digest, *bus.Error) {
+	digest, err := c.submitPolicy(ctx, e)
+	return digest, c.answerPublisher(ctx, publisher, err)
+}
+
+// answerPublisher is [answer] for a submission, whose refusal is logged.
+func (c api) answerPublisher(ctx context.Context, publisher string, err error) *bus.Error {
 	if err != nil {
 		c.log.InfoContext(ctx, "submission refused", slog.Any("publisher", publisher), slog.Any("reason", err))
 	}
-	reply.Error = answer(err)
-	return reply
+	return answer(err)
 }
 
 func (c *Coordinator) submitRequest(ctx context.Context, publisher string, r bus.SubmitRequest) (attest.Digest, int, error) {

@@ -44,7 +44,7 @@ func (c *Coordinator) withdrawFile(ctx context.Context, w attest.Withdrawal, e *
 func (c *Coordinator) signerIgnores(ctx context.Context) string {
 	within, cancel := context.WithTimeout(ctx, signerPatience)
 	defer cancel()
-	_, err := c.bus.Decide(within, bus.DecideRequest{FileWithdrawals: true})
+	err := c.signer.ProbeFileWithdrawals(within)
 	switch {
 	case err == nil:
 		return ""

@@ -19,6 +19,8 @@ import (
 
 // fakeAPI is a coordinator that knows one release.
 type fakeAPI struct {
+	bus.API // what these tests do not call
+
 	submit   func(publisher string) bus.SubmitReply
 	status   func(ctx context.Context, q bus.StatusRequest) bus.StatusReply
 	policies func(after uint64) bus.PolicyReply
@@ -75,7 +77,7 @@ func TestRequestsReachTheAPIWithTheirSender(t *testing.T) {
 		return bus.SubmitReply{Release: digestOf(publisher), Attempt: 1}
 	}})
 	for _, id := range []bus.Identity{press, other} {
-		r, err := h.connect(t, id).Submit(within(t), id.Name, bus.SubmitRequest{})
+		r, err := h.connect(t, id).Submit(within(t), id.Name, bus.SubmitRequest{Request: envelope(t, "request")})
 		if err != nil || r.Release != digestOf(id.Name) {
 			t.Errorf("submit of %v: got %v, %v", id, r, err)
 		}
@@ -131,7 +133,7 @@ func TestPanicInAHandlerIsAnInternalErrorAndNoCrash(t *testing.T) {
 	serveAPI(t, h, one, &fakeAPI{submit: func(string) bus.SubmitReply { panic("secret detail") }})
 	p := h.connect(t, press)
 	for range 2 * 16 { // more than may run at one time: slots are given back
-		_, err := p.Submit(within(t), "press", bus.SubmitRequest{})
+		_, err := p.Submit(within(t), "press", bus.SubmitRequest{Request: envelope(t, "request")})
 		wantKind(t, err, bus.KindInternal)
 		if strings.Contains(err.Error(), "secret detail") {
 			t.Fatalf("the panic reached the other side: %v", err)
@@ -287,7 +289,7 @@ func TestReachedFollowsTheWayOfASignedRelease(t *testing.T) {
 }
 
 // device is a signer whose answers name the question.
-type device struct{}
+type device struct{ bus.Signer }
 
 func (device) Decide(_ context.Context, q bus.DecideRequest) bus.DecideReply {
 	var r bus.DecideReply

@@ -21,7 +21,8 @@
 //
 // # Use
 //
-// Call [Connect] first. The methods of [Conn] send and receive the messages.
+// Call [Connect] first. The methods of [Conn] send and receive the messages. Each
+// function has a method of its own, also where several share a subject: see [API].
 //
 // # Errors
 //

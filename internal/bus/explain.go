@@ -130,12 +130,7 @@ const (
 )
 
 func (q ExplainRequest) check() *Error {
-	members := 0
-	for _, given := range []bool{len(q.Releases) > 0, q.Piece != nil, q.Compare, q.Result != nil, q.Working != nil} {
-		if given {
-			members++
-		}
-	}
+	members := countTrue(len(q.Releases) > 0, q.Piece != nil, q.Compare, q.Result != nil, q.Working != nil)
 	switch {
 	case members != 1:
 		return Errorf(KindInvalid, "request has %d of releases, piece, compare, result and working, must have one", members)
@@ -170,38 +165,85 @@ type ExplainReply struct {
 	Error      *Error      `json:"error,omitzero"`
 }
 
-// ExplainAPI is an [API] that also takes what explains why builds differ.
+// ExplainAPI is what a coordinator answers on api.v1.explain.<rebuilder>. The methods of [Conn]
+// with the same names call it. Arguments are within the limits of this package.
+//
+// Coordinators that do not know this subject yet look like none: calls fail with
+// [KindUnavailable] or [KindDenied].
 type ExplainAPI interface {
-	API
-
-	Explain(ctx context.Context, rebuilder string, q ExplainRequest) ExplainReply
+	WantedFiles(ctx context.Context, rebuilder string, releases []attest.Digest) ([]BuildFile, *Error)
+	// UploadBuildPiece is called for each piece of [Conn.UploadBuildFile].
+	UploadBuildPiece(ctx context.Context, rebuilder string, p BuildPiece) *Error
+	ClaimComparison(ctx context.Context, rebuilder string) (*Comparison, *Error)
+	FinishComparison(ctx context.Context, rebuilder string, r ComparisonResult) *Error
+	Heartbeat(ctx context.Context, rebuilder string, w Working) *Error
 }
 
-// Explain asks or brings, as a rebuilder, what explains why builds differ. Coordinators
-// that do not know this subject yet look like none: [KindUnavailable] or [KindDenied].
-func (c *Conn) Explain(ctx context.Context, rebuilder string, q ExplainRequest) (ExplainReply, error) {
-	r, err := ask[ExplainReply](ctx, c, explainSubject(rebuilder), requestTimeout, q)
-	return r, orProblem(err, r.Error)
+func explainHandler(api ExplainAPI) handler {
+	return respond(MaxRequest, func(ctx context.Context, rebuilder string, q ExplainRequest) (r ExplainReply) {
+		switch r.Error = q.check(); {
+		case r.Error != nil:
+		case q.Piece != nil:
+			r.Error = api.UploadBuildPiece(ctx, rebuilder, *q.Piece)
+		case q.Compare:
+			r.Comparison, r.Error = api.ClaimComparison(ctx, rebuilder)
+		case q.Result != nil:
+			r.Error = api.FinishComparison(ctx, rebuilder, *q.Result)
+		case q.Working != nil:
+			r.Error = api.Heartbeat(ctx, rebuilder, *q.Working)
+		default:
+			r.Wanted, r.Error = api.WantedFiles(ctx, rebuilder, q.Releases)
+		}
+		return r
+	}, func(r ExplainReply) *Error { return r.Error })
 }
 
-// Explainer is the part of a [Conn] that [BringFile] needs.
-type Explainer interface {
-	Explain(ctx context.Context, rebuilder string, q ExplainRequest) (ExplainReply, error)
+// WantedFiles asks which files of its builds a rebuilder is to upload, for 1 to
+// [MaxReleasesAsked] releases.
+func (c *Conn) WantedFiles(ctx context.Context, rebuilder string, releases []attest.Digest) ([]BuildFile, error) {
+	r, err := c.askExplain(ctx, rebuilder, ExplainRequest{Releases: releases})
+	return r.Wanted, err
 }
 
-// BringFile sends a file that the coordinators want, piece by piece.
-func BringFile(ctx context.Context, to Explainer, rebuilder string, f BuildFile, from io.Reader) error {
+// UploadBuildFile sends a file that the coordinators asked this rebuilder for, piece by piece.
+// They refuse any other with [KindDenied].
+func (c *Conn) UploadBuildFile(ctx context.Context, rebuilder string, f BuildFile, from io.Reader) error {
 	for number := range f.File.Pieces() {
 		data := make([]byte, PieceOf{File: f.File, Number: number}.length())
 		if _, err := io.ReadFull(from, data); err != nil {
 			if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-				err = errors.New("it became shorter meanwhile")
+				err = errors.New("the file became shorter during the upload")
 			}
 			return err
 		}
-		if _, err := to.Explain(ctx, rebuilder, ExplainRequest{Piece: &BuildPiece{File: f, Number: number, Data: data}}); err != nil {
+		if _, err := c.askExplain(ctx, rebuilder, ExplainRequest{Piece: &BuildPiece{File: f, Number: number, Data: data}}); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// ClaimComparison asks for a comparison that this rebuilder is to make; nil if there is none.
+func (c *Conn) ClaimComparison(ctx context.Context, rebuilder string) (*Comparison, error) {
+	r, err := c.askExplain(ctx, rebuilder, ExplainRequest{Compare: true})
+	return r.Comparison, err
+}
+
+// FinishComparison reports how a comparison ended. Upload [ComparisonResult.TextFile] next. The
+// error is of [KindConflict] if the comparison was handed to another rebuilder since.
+func (c *Conn) FinishComparison(ctx context.Context, rebuilder string, r ComparisonResult) error {
+	_, err := c.askExplain(ctx, rebuilder, ExplainRequest{Result: &r})
+	return err
+}
+
+// Heartbeat reports that an agent is running, and what it builds. Send one at least every
+// [WorkingPause].
+func (c *Conn) Heartbeat(ctx context.Context, rebuilder string, w Working) error {
+	_, err := c.askExplain(ctx, rebuilder, ExplainRequest{Working: &w})
+	return err
+}
+
+func (c *Conn) askExplain(ctx context.Context, rebuilder string, q ExplainRequest) (ExplainReply, error) {
+	r, err := ask[ExplainReply](ctx, c, explainSubject(rebuilder), requestTimeout, q)
+	return r, orProblem(err, r.Error)
 }

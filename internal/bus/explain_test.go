@@ -12,15 +12,14 @@ import (
 // explainingAPI is a coordinator that takes what explains builds.
 type explainingAPI struct {
 	fakeAPI
+	bus.ExplainAPI
 
 	pieces []bus.BuildPiece
 }
 
-func (e *explainingAPI) Explain(_ context.Context, _ string, q bus.ExplainRequest) bus.ExplainReply {
-	if q.Piece != nil {
-		e.pieces = append(e.pieces, *q.Piece)
-	}
-	return bus.ExplainReply{}
+func (e *explainingAPI) UploadBuildPiece(_ context.Context, _ string, p bus.BuildPiece) *bus.Error {
+	e.pieces = append(e.pieces, p)
+	return nil
 }
 
 func TestFilesOfBuildsArriveInPiecesWithinTheirLimits(t *testing.T) {
@@ -31,7 +30,7 @@ func TestFilesOfBuildsArriveInPiecesWithinTheirLimits(t *testing.T) {
 	a := h.connect(t, alpha)
 	text := strings.Repeat("a line of a log\n", bus.MaxPiece/10)
 	file := bus.BuildFile{Release: digestOf("release"), Kind: bus.FileLog, Name: "alpha", File: bus.RepositoryFile{SHA256: digestOf(text), Size: int64(len(text))}}
-	if err := bus.BringFile(within(t), a, "alpha", file, strings.NewReader(text)); err != nil {
+	if err := a.UploadBuildFile(within(t), "alpha", file, strings.NewReader(text)); err != nil {
 		t.Fatal(err)
 	}
 	var got strings.Builder
@@ -44,7 +43,7 @@ func TestFilesOfBuildsArriveInPiecesWithinTheirLimits(t *testing.T) {
 	if got.String() != text {
 		t.Errorf("got %d bytes, want %d", got.Len(), len(text))
 	}
-	wantErr := bus.BringFile(within(t), a, "alpha", file, strings.NewReader("short"))
+	wantErr := a.UploadBuildFile(within(t), "alpha", file, strings.NewReader("short"))
 	if wantErr == nil || !strings.Contains(wantErr.Error(), "shorter") {
 		t.Errorf("a file that became shorter: %v", wantErr)
 	}
@@ -64,7 +63,7 @@ func TestFilesOfBuildsArriveInPiecesWithinTheirLimits(t *testing.T) {
 		"a text that is larger": {Result: &bus.ComparisonResult{Outcome: bus.Compared, Text: bus.RepositoryFile{Size: bus.MaxComparison + 1}}},
 		"no text":               {Result: &bus.ComparisonResult{Outcome: bus.Compared}},
 	} {
-		if _, err := a.Explain(within(t), "alpha", q); bus.KindOf(err) != bus.KindInvalid {
+		if _, err := bus.AskExplain(a, within(t), "alpha", q); bus.KindOf(err) != bus.KindInvalid {
 			t.Errorf("%s: got %v, want it invalid", name, err)
 		}
 	}
@@ -75,7 +74,7 @@ func TestACoordinatorOfAnEarlierVersionTakesNoFilesAndAnswersTheRest(t *testing.
 	h := startHouse(t)
 	serveAPI(t, h, one, &fakeAPI{})
 	a := h.connect(t, alpha)
-	_, err := a.Explain(within(t), "alpha", bus.ExplainRequest{Compare: true})
+	_, err := a.ClaimComparison(within(t), "alpha")
 	wantKind(t, err, bus.KindUnavailable)
 	if _, err := a.Policies(within(t), bus.PolicyRequest{}); err != nil {
 		t.Errorf("a question after it: %v", err)

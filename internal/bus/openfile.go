@@ -103,7 +103,7 @@ func (r *fileReader) Close() error {
 func (c *Conn) awaitPiece(ctx context.Context, p PieceOf) ([]byte, error) {
 	pauses := newPauses()
 	for {
-		data, err := c.Piece(ctx, p)
+		data, err := c.DownloadPiece(ctx, p)
 		// During an upgrade a coordinator may answer that does not know this question yet.
 		kind := KindOf(err)
 		if kind != KindUnavailable && kind != KindInvalid || pauses.Wait(ctx) != nil {

@@ -15,6 +15,8 @@ import (
 
 // keeper is a coordinator that has one file.
 type keeper struct {
+	bus.LogAPI
+
 	file    []byte
 	forged  int // number of a piece with a wrong byte
 	mu      sync.Mutex
@@ -25,23 +27,23 @@ func (k *keeper) named() bus.RepositoryFile {
 	return bus.RepositoryFile{SHA256: attest.SHA256(k.file), Size: int64(len(k.file))}
 }
 
-func (k *keeper) ReadLog(_ context.Context, q bus.LogRequest) bus.LogReply {
+func (k *keeper) DownloadPiece(_ context.Context, p bus.PieceOf) ([]byte, *bus.Error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if len(k.refuses) > 0 {
 		kind := k.refuses[0]
 		k.refuses = k.refuses[1:]
-		return bus.LogReply{Error: bus.Errorf(kind, "not now")}
+		return nil, bus.Errorf(kind, "not now")
 	}
-	if q.Piece.File != k.named() {
-		return bus.LogReply{Error: bus.Errorf(bus.KindNotFound, "submit it again")}
+	if p.File != k.named() {
+		return nil, bus.Errorf(bus.KindNotFound, "submit it again")
 	}
-	from := q.Piece.Number * bus.MaxPiece
+	from := p.Number * bus.MaxPiece
 	piece := slices.Clone(k.file[from:min(from+bus.MaxPiece, len(k.file))])
-	if q.Piece.Number == k.forged {
+	if p.Number == k.forged {
 		piece[0]++
 	}
-	return bus.LogReply{Piece: piece}
+	return piece, nil
 }
 
 func TestAgentsReadWholeFilesOfTheCoordinators(t *testing.T) {

@@ -53,24 +53,31 @@ type LogReply struct {
 	Piece []byte          `json:"piece,omitempty"` // if it was asked for
 }
 
-// LogReader is what a coordinator answers. Its method is called concurrently
-// and must end with its context.
-type LogReader interface {
+// LogAPI is what a coordinator answers on log.v1.read. The methods of [Conn] with the same names
+// call it. They are called concurrently and must end with their context.
+type LogAPI interface {
+	// ReadLog gets a request without Piece.
 	ReadLog(ctx context.Context, q LogRequest) LogReply
+	DownloadPiece(ctx context.Context, p PieceOf) ([]byte, *Error)
 }
 
 // ServeLog answers those who follow the log until ctx ends; coordinators share
 // the questions. What they answer is no secret: entries and their envelopes are
 // public, and whoever asks verifies them.
-func (c *Conn) ServeLog(ctx context.Context, reader LogReader) error {
+func (c *Conn) ServeLog(ctx context.Context, given any) error {
+	api := adaptLog(given)
 	return c.serveQueue(ctx, logQueue, []endpoint{{
 		name: "log", subject: subjectLog, limit: maxLogRequest, atOnce: maxLogReads, guests: maxLogGuests, time: MaxAPITime - 10*time.Second,
 		asker: RoleSigner,
-		handle: respond(maxLogRequest, func(ctx context.Context, _ string, q LogRequest) LogReply {
-			if problem := q.check(); problem != nil {
-				return LogReply{Error: problem}
+		handle: respond(maxLogRequest, func(ctx context.Context, _ string, q LogRequest) (r LogReply) {
+			switch r.Error = q.check(); {
+			case r.Error != nil:
+			case q.Piece != nil:
+				r.Piece, r.Error = api.DownloadPiece(ctx, *q.Piece)
+			default:
+				r = api.ReadLog(ctx, q)
 			}
-			return reader.ReadLog(ctx, q)
+			return r
 		}, func(r LogReply) *Error { return r.Error }),
 	}})
 }
@@ -96,4 +103,17 @@ func (q LogRequest) check() *Error {
 func (c *Conn) ReadLog(ctx context.Context, q LogRequest) (LogReply, error) {
 	r, err := ask[LogReply](ctx, c, subjectLog, requestTimeout+time.Duration(q.WaitSeconds)*time.Second, q)
 	return r, orProblem(err, r.Error)
+}
+
+// DownloadPiece returns a piece of a file that the coordinators store; [KindNotFound] if they do
+// not. Only its length is checked: [Conn.OpenFile] compares the whole file with its digest.
+func (c *Conn) DownloadPiece(ctx context.Context, p PieceOf) ([]byte, error) {
+	r, err := c.ReadLog(ctx, LogRequest{Piece: &p})
+	if err != nil {
+		return nil, err
+	}
+	if problem := (&Piece{PieceOf: p, Data: r.Piece}).Check(); problem != nil {
+		return nil, problem
+	}
+	return r.Piece, nil
 }

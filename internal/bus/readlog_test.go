@@ -13,7 +13,11 @@ import (
 )
 
 // fakeLog is a coordinator whose log holds so many entries.
-type fakeLog struct{ entries []translog.Entry }
+type fakeLog struct {
+	bus.LogAPI
+
+	entries []translog.Entry
+}
 
 func logOf(t *testing.T, n int64) fakeLog {
 	t.Helper()
@@ -83,6 +87,8 @@ func TestQuestionsForTheLogAreBounded(t *testing.T) {
 
 // waitingLog answers at once or not before released.
 type waitingLog struct {
+	bus.LogAPI
+
 	waiting  chan struct{} // a question waits
 	released chan struct{}
 }
@@ -104,7 +110,7 @@ func TestQuestionsOfOneRebuilderThatWaitKeepNoSignerWaiting(t *testing.T) {
 	t.Parallel()
 	h := startHouse(t)
 	c, s, a := h.connect(t, one), h.connect(t, hsm), h.connect(t, alpha)
-	log := waitingLog{make(chan struct{}), make(chan struct{})}
+	log := waitingLog{waiting: make(chan struct{}), released: make(chan struct{})}
 	run(t, func(ctx context.Context) error { return c.ServeLog(ctx, log) })
 	if _, err := available(t, func() (bus.LogReply, error) { return s.ReadLog(within(t), bus.LogRequest{}) }); err != nil {
 		t.Fatal(err)

@@ -1,20 +1,12 @@
 package bus
 
-import (
-	"context"
-	"time"
-
-	"github.com/reprosign/reprosign/attest"
-)
+import "github.com/reprosign/reprosign/attest"
 
 // MaxPiece is the size of a file's pieces in bytes; the last one may be smaller.
 const MaxPiece = 640 << 10
 
 // MaxRepositoryFiles bounds the files that a submission names.
 const MaxRepositoryFiles = 4096
-
-// checkTime bounds the wait for a verdict on an index that nobody signs.
-const checkTime = MaxAPITime - 5*time.Second
 
 // RepositoryFile is a file that belongs to a repository index, or to a release request.
 type RepositoryFile struct {
@@ -122,59 +114,4 @@ type IndexStatus struct {
 	Requested  attest.Time       `json:"requested"`
 	LogIndex   *int64            `json:"logIndex,omitzero"` // of the decision
 	Signatures []SignatureStatus `json:"signatures,omitzero"`
-}
-
-// Piece asks the coordinators for a piece of a repository's file.
-func (c *Conn) Piece(ctx context.Context, p PieceOf) ([]byte, error) {
-	r, err := ask[LogReply](ctx, c, subjectLog, requestTimeout, LogRequest{Piece: &p})
-	if err := orProblem(err, r.Error); err != nil {
-		return nil, err
-	}
-	if problem := (&Piece{PieceOf: p, Data: r.Piece}).Check(); problem != nil {
-		return nil, problem
-	}
-	return r.Piece, nil
-}
-
-// CheckIndex asks, as a publisher, what the signer makes of an index. It waits longer
-// than [Conn.Submit]: the signer reads all of it.
-func (c *Conn) CheckIndex(ctx context.Context, publisher string, q IndexSubmission) (IndexSubmitted, error) {
-	q.Check = true
-	r, err := ask[SubmitReply](ctx, c, submitSubject(publisher), checkTime, SubmitRequest{Index: &q})
-	if err := orProblem(err, r.Error); err != nil {
-		return IndexSubmitted{}, err
-	}
-	if r.Index == nil {
-		return IndexSubmitted{}, Errorf(KindInternal, "coordinator answered without a verdict")
-	}
-	return *r.Index, nil
-}
-
-// AwaitIndex asks for a requested index until it is signed or refused, or ctx ends. It tells
-// [Config.Waiting] what the index waits for. A coordinator that is away for a while does not
-// end the waiting.
-func (c *Conn) AwaitIndex(ctx context.Context, request attest.Digest) (IndexStatus, error) {
-	pauses := newPauses()
-	// The reason may change between two questions, so the first one after a change is short.
-	for wait, reason := 1, ""; ; {
-		r, err := c.statusOnce(ctx, StatusRequest{Index: request, WaitSeconds: wait})
-		switch {
-		case KindOf(err) == KindUnavailable && ctx.Err() == nil:
-			if pauses.Wait(ctx) != nil {
-				return IndexStatus{}, c.explain(ctx, ctx.Err(), "waiting for an index to be signed")
-			}
-			continue
-		case err != nil:
-			return IndexStatus{}, err
-		case r.Index == nil:
-			return IndexStatus{}, Errorf(KindInternal, "coordinator answered without the index's status")
-		case r.Index.State != IndexWaiting:
-			return *r.Index, nil
-		}
-		pauses.Reset()
-		if wait = min(2*wait, questionWait); r.Index.Reason != reason {
-			wait, reason = 1, r.Index.Reason
-		}
-		c.repeats.tell(reason)
-	}
 }

@@ -1,0 +1,104 @@
+package bus
+
+import (
+	"context"
+	"time"
+
+	"github.com/reprosign/reprosign/attest"
+)
+
+// Signer is what a signer answers on signer.v1.decide and, from Sign on, on signer.v1.sign. The
+// methods of [Conn] and [SignerClient] with the same names call it. They are called concurrently.
+// Nothing in a request is verified here, and any envelope may be nil.
+type Signer interface {
+	Decide(ctx context.Context, q DecideRequest) DecideReply
+	// Sign gets a request without Index.
+	Sign(ctx context.Context, q SignRequest) SignReply
+	CheckIndex(ctx context.Context, request *attest.Envelope) SignReply
+	DecideIndex(ctx context.Context, request *attest.Envelope) SignReply
+	SignIndex(ctx context.Context, request *attest.Envelope, decision attest.Digest) SignReply
+}
+
+// maxSignerRequests bounds the requests that a signer handles at one time.
+const maxSignerRequests = 4
+
+// ServeSigner answers coordinators until ctx ends; signers share the requests.
+func (c *Conn) ServeSigner(ctx context.Context, given any) error {
+	signer := adaptSigner(given)
+	const patience = MaxSignerTime - 10*time.Second
+	serve := func(name, subject string, handle handler) endpoint {
+		return endpoint{
+			name: name, subject: subject, handle: handle, limit: MaxMessage, atOnce: maxSignerRequests, time: patience, asker: RoleCoordinator,
+		}
+	}
+	return c.serveQueue(ctx, signerQueue, []endpoint{
+		serve("decide", subjectDecide, respond(MaxMessage,
+			func(ctx context.Context, _ string, q DecideRequest) DecideReply { return decide(ctx, signer, q) },
+			func(DecideReply) *Error { return nil })),
+		serve("sign", subjectSign, respond(MaxMessage,
+			func(ctx context.Context, _ string, q SignRequest) SignReply { return sign(ctx, signer, q) },
+			func(r SignReply) *Error { return r.Error })),
+	})
+}
+
+func decide(ctx context.Context, signer Signer, q DecideRequest) DecideReply {
+	if q.FileWithdrawals && len(q.Cases) == 0 {
+		return DecideReply{} // see ProbeFileWithdrawals: that the request was read is the answer
+	}
+	return signer.Decide(ctx, q)
+}
+
+func sign(ctx context.Context, signer Signer, q SignRequest) SignReply {
+	switch task := q.Index; {
+	case task == nil:
+		return signer.Sign(ctx, q)
+	case !task.Decision.IsZero():
+		return signer.SignIndex(ctx, task.Request, task.Decision)
+	case task.Check:
+		return signer.CheckIndex(ctx, task.Request)
+	default:
+		return signer.DecideIndex(ctx, task.Request)
+	}
+}
+
+// Decide asks a signer for verdicts. The whole request has to fit MaxMessage.
+func (c *Conn) Decide(ctx context.Context, q DecideRequest) (DecideReply, error) {
+	return ask[DecideReply](ctx, c, subjectDecide, MaxSignerTime, q)
+}
+
+// Sign asks a signer for signatures.
+func (c *Conn) Sign(ctx context.Context, q SignRequest) (SignReply, error) {
+	r, err := ask[SignReply](ctx, c, subjectSign, MaxSignerTime, q)
+	return r, orProblem(err, r.Error)
+}
+
+// SignerConn carries the messages of the signer's two subjects. [Conn] is one.
+type SignerConn interface {
+	Decide(ctx context.Context, q DecideRequest) (DecideReply, error)
+	Sign(ctx context.Context, q SignRequest) (SignReply, error)
+}
+
+// SignerClient calls the functions that share these subjects with Decide and Sign.
+type SignerClient struct{ Conn SignerConn }
+
+// ProbeFileWithdrawals returns nil if the signer knows withdrawals of files, and an error of
+// [KindInvalid] if it is too old. Of several signers, one is asked.
+func (c SignerClient) ProbeFileWithdrawals(ctx context.Context) error {
+	_, err := c.Conn.Decide(ctx, DecideRequest{FileWithdrawals: true})
+	return err
+}
+
+// CheckIndex asks for the verdict on a requested index. Nothing is decided or signed.
+func (c SignerClient) CheckIndex(ctx context.Context, request *attest.Envelope) (SignReply, error) {
+	return c.Conn.Sign(ctx, SignRequest{Index: &IndexTask{Request: request, Check: true}})
+}
+
+// DecideIndex asks for the verdict on a requested index and, if it may be signed, the decision.
+func (c SignerClient) DecideIndex(ctx context.Context, request *attest.Envelope) (SignReply, error) {
+	return c.Conn.Sign(ctx, SignRequest{Index: &IndexTask{Request: request}})
+}
+
+// SignIndex asks for the signatures on an index whose decision is in the log.
+func (c SignerClient) SignIndex(ctx context.Context, request *attest.Envelope, decision attest.Digest) (SignReply, error) {
+	return c.Conn.Sign(ctx, SignRequest{Index: &IndexTask{Request: request, Decision: decision}})
+}

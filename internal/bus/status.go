@@ -1,0 +1,178 @@
+package bus
+
+import (
+	"context"
+	"math"
+	"time"
+
+	"github.com/reprosign/reprosign/attest"
+)
+
+const (
+	// questionWait is how long, in seconds, one question waits at the coordinator
+	// when a client waits for longer, and questionSlack bounds the way of the answer.
+	// A coordinator that is killed takes the question with it, and nobody says so:
+	// another one is asked when this time is over.
+	questionWait  = 10
+	questionSlack = 5 * time.Second
+)
+
+// StatusAPI is what a coordinator answers on api.v1.status. The methods of [Conn] with the same
+// names call it.
+type StatusAPI interface {
+	// Status gets a request about one release. It answers at once, or waits as the request
+	// asks, at most [MaxWait] seconds.
+	Status(ctx context.Context, q StatusRequest) StatusReply
+	ListReleases(ctx context.Context, q ListRequest) ([]*ReleaseStatus, *Error)
+	IndexStatus(ctx context.Context, request attest.Digest, waitSeconds int) (*IndexStatus, *Error)
+	// IndexEvidence is called only for an index that IndexStatus has reported as signed.
+	IndexEvidence(ctx context.Context, request attest.Digest) ([]byte, *Error)
+}
+
+func statusHandler(api StatusAPI) handler {
+	return respond(MaxRequest, func(ctx context.Context, _ string, q StatusRequest) (r StatusReply) {
+		switch r.Error = q.check(); {
+		case r.Error != nil:
+		case q.List != nil:
+			r.List, r.Error = api.ListReleases(ctx, *q.List)
+		case !q.Index.IsZero():
+			r.Index, r.Error = api.IndexStatus(ctx, q.Index, q.WaitSeconds)
+			if r.Error == nil && q.Evidence && r.Index.State == IndexSigned {
+				r.Evidence, r.Error = api.IndexEvidence(ctx, q.Index)
+			}
+		default:
+			r = api.Status(ctx, q)
+		}
+		return r
+	}, func(r StatusReply) *Error { return r.Error })
+}
+
+// check reports why the request asks for nothing or for too much.
+func (q StatusRequest) check() *Error {
+	keys := countTrue(!q.Release.IsZero(), !q.Request.IsZero(), !q.Artifact.IsZero(), q.Source != "", !q.Index.IsZero(), q.List != nil)
+	if keys != 1 {
+		return Errorf(KindInvalid, "status request names %d of release, request, artifact, source, index and list, must name one", keys)
+	}
+	if q.WaitSeconds < 0 || q.WaitSeconds > MaxWait {
+		return Errorf(KindInvalid, "status request waits %d seconds, at most %d allowed", q.WaitSeconds, MaxWait)
+	}
+	return nil
+}
+
+// Status asks for a release. With WaitFor it asks again and again until the
+// release has reached that state or can reach it no more, WaitSeconds have
+// passed (more than MaxWait is allowed here; zero means without end), or ctx
+// ends. A coordinator that is away for a while does not end the waiting. When
+// the time is over it returns the status as it is.
+func (c *Conn) Status(ctx context.Context, q StatusRequest) (StatusReply, error) {
+	if q.WaitFor == "" {
+		return c.statusOnce(ctx, q)
+	}
+	var end time.Time
+	if q.WaitSeconds > 0 {
+		end = time.Now().Add(time.Duration(q.WaitSeconds) * time.Second)
+	}
+	pauses := newPauses()
+	for {
+		q.WaitSeconds = questionWait
+		if !end.IsZero() {
+			q.WaitSeconds = min(questionWait, max(0, int(math.Ceil(time.Until(end).Seconds()))))
+		}
+		r, err := c.statusOnce(ctx, q)
+		switch {
+		case KindOf(err) == KindUnavailable && ctx.Err() == nil:
+		case err != nil, r.Release == nil, r.Release.Final, Reached(r.Release.State, q.WaitFor):
+			return r, err
+		case q.WaitSeconds == questionWait:
+			pauses.Reset() // the coordinator did the waiting
+		}
+		if !end.IsZero() && !time.Now().Before(end) {
+			return r, err
+		}
+		if pauses.Wait(ctx) != nil {
+			return r, c.explain(ctx, ctx.Err(), "waiting for a release to be %s", q.WaitFor)
+		}
+	}
+}
+
+// ListReleases returns at most [MaxList] releases, newest first, without votes and artifacts.
+func (c *Conn) ListReleases(ctx context.Context, q ListRequest) ([]*ReleaseStatus, error) {
+	r, err := c.statusOnce(ctx, StatusRequest{List: &q})
+	return r.List, err
+}
+
+// IndexStatus returns what is known of an index, by the digest of its request; [KindNotFound] if
+// it was never requested. The coordinator waits up to waitSeconds, at most [MaxWait], for its
+// state or the reason to change.
+func (c *Conn) IndexStatus(ctx context.Context, request attest.Digest, waitSeconds int) (IndexStatus, error) {
+	r, err := c.statusOnce(ctx, StatusRequest{Index: request, WaitSeconds: waitSeconds})
+	if err != nil {
+		return IndexStatus{}, err
+	}
+	if r.Index == nil {
+		return IndexStatus{}, Errorf(KindInternal, "the coordinator's answer has no status of the index")
+	}
+	return *r.Index, nil
+}
+
+// IndexEvidence returns the evidence bundle of an index, unverified; nil unless it is signed.
+func (c *Conn) IndexEvidence(ctx context.Context, request attest.Digest) ([]byte, error) {
+	r, err := c.statusOnce(ctx, StatusRequest{Index: request, Evidence: true})
+	return r.Evidence, err
+}
+
+// AwaitIndex asks for a requested index until it is signed or refused, or ctx ends. It tells
+// [Config.Waiting] what the index waits for. A coordinator that is away for a while does not
+// end the waiting.
+func (c *Conn) AwaitIndex(ctx context.Context, request attest.Digest) (IndexStatus, error) {
+	pauses := newPauses()
+	// The reason may change between two questions, so the first one after a change is short.
+	for wait, reason := 1, ""; ; {
+		status, err := c.IndexStatus(ctx, request, wait)
+		switch {
+		case KindOf(err) == KindUnavailable && ctx.Err() == nil:
+			if pauses.Wait(ctx) != nil {
+				return IndexStatus{}, c.explain(ctx, ctx.Err(), "waiting for an index to be signed")
+			}
+			continue
+		case err != nil:
+			return IndexStatus{}, err
+		case status.State != IndexWaiting:
+			return status, nil
+		}
+		pauses.Reset()
+		if wait = min(2*wait, questionWait); status.Reason != reason {
+			wait, reason = 1, status.Reason
+		}
+		c.repeats.tell(reason)
+	}
+}
+
+func (c *Conn) statusOnce(ctx context.Context, q StatusRequest) (StatusReply, error) {
+	patience := requestTimeout
+	if q.WaitSeconds > 0 {
+		patience = time.Duration(q.WaitSeconds)*time.Second + questionSlack
+	}
+	r, err := ask[StatusReply](ctx, c, subjectStatus, patience, q)
+	return r, orProblem(err, r.Error)
+}
+
+// way is the order of the states that every signed release passes.
+var way = [...]string{"building", "agreed", "logged", "signed"}
+
+// Reached reports whether a release in state has reached, or passed, wanted.
+func Reached(state, wanted string) bool {
+	if state == wanted {
+		return true
+	}
+	passed := false
+	for _, s := range way {
+		if s == wanted {
+			passed = true
+		}
+		if s == state {
+			return passed
+		}
+	}
+	return false
+}

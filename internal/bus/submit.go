@@ -1,0 +1,100 @@
+package bus
+
+import (
+	"context"
+	"time"
+
+	"github.com/reprosign/reprosign/attest"
+)
+
+// checkTime bounds the wait for a verdict on an index that nobody signs.
+const checkTime = MaxAPITime - 5*time.Second
+
+// SubmitAPI is what a coordinator answers on api.v1.submit.<publisher>. The methods of [Conn]
+// with the same names call it.
+type SubmitAPI interface {
+	// Submit gets a request that has Request, and perhaps Claim and Files.
+	Submit(ctx context.Context, publisher string, q SubmitRequest) SubmitReply
+	SubmitPolicy(ctx context.Context, publisher string, policy *attest.Envelope) (attest.Digest, *Error)
+	SubmitIndex(ctx context.Context, publisher string, q IndexSubmission) (*IndexSubmitted, *Error)
+	CheckIndex(ctx context.Context, publisher string, q IndexSubmission) (*IndexSubmitted, *Error)
+	// UploadPiece gets a piece that has passed [Piece.Check].
+	UploadPiece(ctx context.Context, publisher string, p Piece) *Error
+}
+
+func submitHandler(api SubmitAPI) handler {
+	return respond(MaxRequest, func(ctx context.Context, publisher string, q SubmitRequest) (r SubmitReply) {
+		switch r.Error = q.check(); {
+		case r.Error != nil:
+		case q.Policy != nil:
+			r.Policy, r.Error = api.SubmitPolicy(ctx, publisher, q.Policy)
+		case q.Index != nil && q.Index.Check:
+			r.Index, r.Error = api.CheckIndex(ctx, publisher, *q.Index)
+		case q.Index != nil:
+			r.Index, r.Error = api.SubmitIndex(ctx, publisher, *q.Index)
+		case q.Piece != nil:
+			r.Error = api.UploadPiece(ctx, publisher, *q.Piece)
+		default:
+			r = api.Submit(ctx, publisher, q)
+		}
+		return r
+	}, func(r SubmitReply) *Error { return r.Error })
+}
+
+func (q SubmitRequest) check() *Error {
+	if countTrue(q.Request != nil, q.Policy != nil, q.Index != nil, q.Piece != nil) != 1 || (q.Claim != nil || q.Files != nil) && q.Request == nil {
+		return Errorf(KindInvalid, "expected exactly one of: a release request, a policy, a repository index, a piece of a file")
+	}
+	if q.Piece != nil {
+		return q.Piece.Check()
+	}
+	return nil
+}
+
+// Submit sends a release request as a publisher. The same request again answers with its
+// newest release.
+func (c *Conn) Submit(ctx context.Context, publisher string, q SubmitRequest) (SubmitReply, error) {
+	return c.submit(ctx, publisher, requestTimeout, q)
+}
+
+// SubmitPolicy sends a signed policy as a publisher, and returns its digest once it is accepted.
+func (c *Conn) SubmitPolicy(ctx context.Context, publisher string, policy *attest.Envelope) (attest.Digest, error) {
+	r, err := c.submit(ctx, publisher, requestTimeout, SubmitRequest{Policy: policy})
+	return r.Policy, err
+}
+
+// SubmitIndex asks, as a publisher, to have a repository index signed. [Conn.AwaitIndex] tells
+// what becomes of it.
+func (c *Conn) SubmitIndex(ctx context.Context, publisher string, q IndexSubmission) (IndexSubmitted, error) {
+	q.Check = false
+	return c.submitIndex(ctx, publisher, requestTimeout, q)
+}
+
+// CheckIndex asks, as a publisher, what the signer makes of an index. It waits longer
+// than [Conn.SubmitIndex]: the signer reads all of it.
+func (c *Conn) CheckIndex(ctx context.Context, publisher string, q IndexSubmission) (IndexSubmitted, error) {
+	q.Check = true
+	return c.submitIndex(ctx, publisher, checkTime, q)
+}
+
+// UploadPiece sends, as a publisher, a piece of a file that a release request or an index names.
+func (c *Conn) UploadPiece(ctx context.Context, publisher string, p Piece) error {
+	_, err := c.submit(ctx, publisher, requestTimeout, SubmitRequest{Piece: &p})
+	return err
+}
+
+func (c *Conn) submitIndex(ctx context.Context, publisher string, timeout time.Duration, q IndexSubmission) (IndexSubmitted, error) {
+	r, err := c.submit(ctx, publisher, timeout, SubmitRequest{Index: &q})
+	if err != nil {
+		return IndexSubmitted{}, err
+	}
+	if r.Index == nil {
+		return IndexSubmitted{}, Errorf(KindInternal, "the coordinator's answer does not mention the index")
+	}
+	return *r.Index, nil
+}
+
+func (c *Conn) submit(ctx context.Context, publisher string, timeout time.Duration, q SubmitRequest) (SubmitReply, error) {
+	r, err := ask[SubmitReply](ctx, c, submitSubject(publisher), timeout, q)
+	return r, orProblem(err, r.Error)
+}

@@ -1,0 +1,97 @@
+package bus
+
+import (
+	"context"
+
+	"github.com/reprosign/reprosign/attest"
+)
+
+// MaxHolders bounds the releases in a [Withdrawable].
+const MaxHolders = 100
+
+// Withdrawable is what whoever withdraws or lifts has to know about a digest: of a
+// file, a release or a withdrawal.
+type Withdrawable struct {
+	// Holders are the decided releases that hold the file, in the log's order.
+	Holders []Holder `json:"holders"`
+	// Withdrawals are the signed withdrawals that cover the file, the release's
+	// files or, if it is one, the withdrawal itself. Lifted ones are left out.
+	Withdrawals []*attest.Envelope `json:"withdrawals"`
+	// Exemption is the file's newest one, also if it has ended; only if it was asked for.
+	Exemption *attest.Period `json:"exemption,omitzero"`
+}
+
+// Holder is a decided release that holds a file.
+type Holder struct {
+	Release      attest.Digest `json:"release"`
+	Publisher    string        `json:"publisher"`
+	Suite        string        `json:"suite"`
+	Source       string        `json:"source"`
+	Version      string        `json:"version"`
+	Architecture string        `json:"architecture"`
+}
+
+// WithdrawAPI is what a coordinator answers on api.v1.withdraw. The methods of [Conn] with the
+// same names call it.
+type WithdrawAPI interface {
+	// Withdraw gets a request that has neither Approval nor About. Withdrawal may be nil.
+	Withdraw(ctx context.Context, q WithdrawRequest) WithdrawReply
+	SubmitApproval(ctx context.Context, approval *attest.Envelope) *Error
+	// Withdrawable leaves the member Exemption empty.
+	Withdrawable(ctx context.Context, about attest.Digest) (*Withdrawable, *Error)
+	Exemption(ctx context.Context, file attest.Digest) (*attest.Period, *Error)
+}
+
+func withdrawHandler(api WithdrawAPI) handler {
+	return respond(MaxRequest, func(ctx context.Context, _ string, q WithdrawRequest) (r WithdrawReply) {
+		switch {
+		case q.Approval != nil:
+			r.Error = api.SubmitApproval(ctx, q.Approval)
+		case !q.About.IsZero():
+			r.About, r.Error = api.Withdrawable(ctx, q.About)
+			if r.Error == nil && q.Exemption {
+				r.About.Exemption, r.Error = api.Exemption(ctx, q.About)
+			}
+		default:
+			r = api.Withdraw(ctx, q)
+		}
+		return r
+	}, func(r WithdrawReply) *Error { return r.Error })
+}
+
+// Withdraw delivers a withdrawal, whoever signed it.
+func (c *Conn) Withdraw(ctx context.Context, q WithdrawRequest) (WithdrawReply, error) {
+	r, err := ask[WithdrawReply](ctx, c, subjectWithdraw, requestTimeout, q)
+	return r, orProblem(err, r.Error)
+}
+
+// SubmitApproval delivers an approval that enough admins have signed: one that lifts
+// withdrawals, or one that exempts files from the rules of indexes.
+func (c *Conn) SubmitApproval(ctx context.Context, approval *attest.Envelope) error {
+	_, err := c.Withdraw(ctx, WithdrawRequest{Approval: approval})
+	return err
+}
+
+// Withdrawable asks what there is to withdraw or to lift about the digest of a file, a release
+// or a withdrawal. A coordinator that is too old for the question answers [KindInvalid].
+func (c *Conn) Withdrawable(ctx context.Context, about attest.Digest) (*Withdrawable, error) {
+	return c.about(ctx, WithdrawRequest{About: about})
+}
+
+// Exemption returns the times of a file's newest exemption, also if it has ended; nil if there
+// is none. A coordinator that is too old for the question answers [KindInvalid].
+func (c *Conn) Exemption(ctx context.Context, file attest.Digest) (*attest.Period, error) {
+	about, err := c.about(ctx, WithdrawRequest{About: file, Exemption: true})
+	if err != nil {
+		return nil, err
+	}
+	return about.Exemption, nil
+}
+
+func (c *Conn) about(ctx context.Context, q WithdrawRequest) (*Withdrawable, error) {
+	r, err := c.Withdraw(ctx, q)
+	if err == nil && r.About == nil {
+		err = Errorf(KindInternal, "the coordinator's answer does not mention %s", q.About)
+	}
+	return r.About, err
+}
