@@ -1,0 +1,114 @@
+// Package lookup finds a release by what a person names, and describes it for output.
+//
+// Everything here is what a coordinator answers. Nothing is verified.
+package lookup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/failure"
+	"github.com/reprosign/reprosign/internal/userfile"
+)
+
+var (
+	// ErrUnknown says that the coordinator shows no such release. An artifact that is not decided
+	// yet and one that never will be look the same.
+	ErrUnknown = errors.New("no such release, or no decided one with this artifact")
+	// ErrWithdrawn says that an admin withdrew a file that is in no decision.
+	ErrWithdrawn = errors.New("will not be signed")
+)
+
+// Target names a release: by its id, by an artifact's digest, or by an artifact.
+type Target struct {
+	Given string // as it was typed
+	File  string // the path, if it is a file that can be read again
+	// Digest is the SHA-256 of the file. Without a file it is a release id or an artifact's
+	// SHA-256, which look alike.
+	Digest attest.Digest
+	// Request is the digest of the release's request, if the caller has submitted it.
+	Request attest.Digest
+
+	isRelease bool // Digest is known to be a release id
+}
+
+// Submitted returns the target for a release that the caller has requested. request may be zero.
+func Submitted(release, request attest.Digest) Target {
+	return Target{Given: release.String(), Digest: release, Request: request, isRelease: true}
+}
+
+// ParseTarget takes 64 hexadecimal digits for a digest, and anything else for a file, which it
+// hashes. A file with such a name can be given as ./NAME.
+func ParseTarget(s string) (Target, error) {
+	if digest, err := ParseDigest(s); err == nil {
+		return Target{Given: s, Digest: digest}, nil
+	}
+	digest, err := userfile.Digest(s)
+	if err != nil {
+		return Target{}, failure.Advise(failure.New(failure.Usage, err), "name a release id, an artifact's SHA-256 or a file")
+	}
+	if userfile.IsPiped(s) {
+		return Target{Given: s, Digest: digest}, nil
+	}
+	return Target{Given: s, File: s, Digest: digest}, nil
+}
+
+// ParseTargets is [ParseTarget] for several arguments. It stops at the first error.
+func ParseTargets(args []string) ([]Target, error) {
+	targets := make([]Target, len(args))
+	for i, s := range args {
+		var err error
+		if targets[i], err = ParseTarget(s); err != nil {
+			return nil, err
+		}
+	}
+	return targets, nil
+}
+
+// ParseDigest reads a digest as people paste it: also in upper case, or after "sha256:".
+func ParseDigest(s string) (attest.Digest, error) {
+	return attest.ParseDigest(strings.TrimPrefix(strings.ToLower(strings.TrimSpace(s)), "sha256:"))
+}
+
+// MayBeRelease reports whether the digest was typed, and not computed from a file.
+func (t Target) MayBeRelease() bool {
+	_, err := ParseDigest(t.Given)
+	return err == nil
+}
+
+// Coordinator answers requests for the status of a release. [bus.Conn] implements it.
+type Coordinator interface {
+	Status(context.Context, bus.StatusRequest) (bus.StatusReply, error)
+}
+
+// Find returns the current status of the release. It does not wait. If there is no release, the
+// error wraps [ErrUnknown] or [ErrWithdrawn].
+func (t Target) Find(ctx context.Context, c Coordinator) (*bus.ReleaseStatus, error) {
+	var queries []bus.StatusRequest
+	if t.File == "" {
+		queries = append(queries, bus.StatusRequest{Release: t.Digest})
+	}
+	if !t.isRelease {
+		queries = append(queries, bus.StatusRequest{Artifact: t.Digest})
+	}
+	for _, q := range queries {
+		reply, err := c.Status(ctx, q)
+		switch {
+		case bus.KindOf(err) == bus.KindNotFound:
+		case bus.KindOf(err) == bus.KindConflict:
+			return nil, failure.Advise(failure.Newf(failure.Refused, "%s %w: %w", t.Given, ErrWithdrawn, err),
+				"build another file, or have the admins lift the withdrawal")
+		case err != nil:
+			return nil, err
+		case reply.Release == nil:
+			return nil, errors.New("the coordinator answered without a release")
+		default:
+			return reply.Release, nil
+		}
+	}
+	return nil, fmt.Errorf("%s: %w", t.Given, ErrUnknown)
+}
