@@ -1,11 +1,11 @@
-# What to do with this tree. Each target first sees to it that the machine has
-# what the target needs (.ci/setup); as root on Debian or Ubuntu it installs it.
+# What to do with this tree. Each target first checks that the machine has
+# what the target requires (.ci/setup); as root on Debian or Ubuntu it installs it.
 
 SHELL       := /bin/bash
 .SHELLFLAGS := -euo pipefail -c
 
 GO       ?= go
-TOOL     := $(GO) tool -modfile=go.tool.mod
+TOOL     := $(GO) tool -modfile=tools/check.mod
 # A count, not a time: go test may take the end of a time for a failure.
 FUZZTIME ?= 5000x
 ARGS     ?=
@@ -34,7 +34,7 @@ dist: ## Build packages, a tarball and a container image into dist/, for amd64 a
 	@GO="$(GO)" .ci/dist dist
 
 .PHONY: check
-check: ## Look for everything that reads wrong, without running it
+check: ## Check formatting, lint, and look for dead code and changed exported names
 	@.ci/setup check
 	@out=$$($(TOOL) gofumpt -l .); test -z "$$out" || { echo "gofumpt would change:"; echo "$$out"; exit 1; }
 	$(GO) vet ./...

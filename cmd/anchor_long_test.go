@@ -95,7 +95,7 @@ func TestLongAnAnchoredDecisionIsInARealRekorAndItsOutagesOnlyDelay(t *testing.T
 }
 
 func TestLongStockCosignAcceptsAnAnchorByTheOtherLogsKey(t *testing.T) {
-	program, err := exec.CommandContext(t.Context(), "go", "tool", "-modfile=../go.cosign.mod", "-n", "cosign").Output()
+	program, err := exec.CommandContext(t.Context(), "go", "tool", "-modfile=../tools/cosign.mod", "-n", "cosign").Output()
 	if err != nil {
 		t.Fatalf("building cosign: %v; .ci/setup long fetches what it needs", err)
 	}

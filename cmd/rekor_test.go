@@ -38,10 +38,10 @@ type rekor struct {
 // rekorOptions are the flags that make the server fast or faithful.
 type rekorOptions []string
 
-// newRekor starts the server that go.peers.mod pins.
+// newRekor starts the server that tools/peers.mod pins.
 func newRekor(t *testing.T, o rekorOptions) *rekor {
 	t.Helper()
-	path, err := exec.CommandContext(t.Context(), "go", "tool", "-modfile=../go.peers.mod", "-n", "posix").Output()
+	path, err := exec.CommandContext(t.Context(), "go", "tool", "-modfile=../tools/peers.mod", "-n", "posix").Output()
 	if err != nil {
 		t.Fatalf("building the Rekor server: %v; .ci/setup bench fetches what it needs", err)
 	}
