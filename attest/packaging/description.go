@@ -17,6 +17,12 @@ const (
 	Sdist     = "sdist"
 )
 
+// Kinds of files that are not packages.
+const (
+	Executable = "executable" // an ELF, PE or Mach-O program
+	File       = "file"       // anything else
+)
+
 // Description holds the fields of a package that identify it, as they are in the file. The
 // zero value stands for a file that is no package, such as a program.
 type Description struct {
@@ -33,8 +39,8 @@ type Description struct {
 // maxDescription bounds the file within a package that describes it, in bytes.
 const maxDescription = 8 << 20
 
-// Read reads the description of a package file. size is in bytes, kind is one of the
-// constants of this package. For any other kind it returns the zero value and no error.
+// Read reads the description of a package file. size is in bytes, kind is from [KindOf].
+// For a kind that is not a package it returns the zero value and no error.
 func Read(r io.ReaderAt, size int64, kind string) (Description, error) {
 	d, _, err := ReadFields(r, size, kind)
 	return d, err

@@ -2,9 +2,9 @@
 // compares them with a request. It knows .deb, pacman and rpm packages, wheels and source
 // distributions of Python, and Debian's .dsc files.
 //
-// Call [Read] and then [Description.Check]:
+// Call [KindOf], [Read] and then [Description.Check]:
 //
-//	found, err := packaging.Read(file, size, packaging.Deb)
+//	found, err := packaging.Read(file, size, packaging.KindOf(file, size))
 //	…
 //	err = found.Check("hello_2.10-3_amd64.deb", request) // a *Contradiction if they differ
 //
