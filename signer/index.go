@@ -210,7 +210,7 @@ func (s *Signer) decideIndex(ctx context.Context, task bus.IndexTask) (*bus.Inde
 		Decided: max(c.at, c.newest.Decision.Decided), Previous: previous,
 		Counts: result.Counts, Removed: result.Removed, Barred: result.Barred,
 	}
-	decision.Date, decision.ValidUntil = now.dates()
+	decision.Date, decision.ValidUntil = now.index.Dates.Recorded()
 	if out.Decision, err = decision.Seal(s.key); err != nil {
 		return nil, err
 	}

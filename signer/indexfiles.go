@@ -1,7 +1,6 @@
 package signer
 
 import (
-	"bytes"
 	"context"
 	"crypto/sha512"
 	"errors"
@@ -16,6 +15,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/repoindex"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/indexformat"
 )
 
 // Files are the files of repositories, which the coordinators keep. They are not
@@ -36,20 +36,8 @@ const (
 
 // repository is an index with all packages that it lists.
 type repository struct {
-	content []byte             // of the index file
-	release *repoindex.Release // nil for pacman
+	index   *indexformat.Index // nil if there is no such index
 	listing *coverage.Listing
-}
-
-// dates returns the fields Date and Valid-Until, each zero if the index does not have it.
-func (r *repository) dates() (date, validUntil attest.Time) {
-	if r.release == nil {
-		return 0, 0
-	}
-	if !r.release.ValidUntil.IsZero() {
-		validUntil = attest.At(r.release.ValidUntil)
-	}
-	return attest.At(r.release.Date), validUntil
 }
 
 // listings remembers the newest repositories that were read, by their index file:
@@ -89,7 +77,7 @@ func (l *listings) put(of reading, r *repository) {
 	l.known = append(l.known, knownListing{of, r})
 	packages, content := 0, 0
 	for i, k := range slices.Backward(l.known) {
-		packages, content = packages+k.repository.listing.Len(), content+len(k.repository.content)
+		packages, content = packages+k.repository.listing.Len(), content+len(k.repository.index.Content)
 		if n := len(l.known) - i; n > mostListings || n > 2 && (packages > mostPackages || content > mostContent) {
 			l.known = slices.Delete(l.known, 0, i+1)
 			return
@@ -99,6 +87,10 @@ func (l *listings) put(of reading, r *repository) {
 
 // read returns a repository by its index file, as the rules have it read.
 func (s *Signer) read(ctx context.Context, rules *policy.Index, file attest.IndexFile) (*repository, error) {
+	format, err := indexformat.Lookup(rules.Format)
+	if err != nil {
+		return nil, refusal(bus.KindDenied, "%w", err)
+	}
 	of := reading{file, rules.Format, strings.Join(rules.Unchecked, " ")} // no pattern has a blank
 	if known := s.listings.get(of); known != nil {
 		return known, nil
@@ -110,32 +102,33 @@ func (s *Signer) read(ctx context.Context, rules *policy.Index, file attest.Inde
 	if attest.SHA256(content) != file.SHA256 || sha512.Sum512(content) != file.SHA512 {
 		return nil, refusal(bus.KindInvalid, "index file %s has other content than its digests say", file.SHA256.Short())
 	}
-	r := &repository{content: content}
-	if rules.Format == policy.IndexPacman {
-		r.listing, err = coverage.ReadPacmanContext(ctx, bytes.NewReader(content))
-	} else if r.release, err = repoindex.ParseRelease(content); err == nil {
-		r.listing, err = coverage.ReadAptContext(ctx, r.release, func(f repoindex.File) (io.ReadCloser, error) {
-			if f.Size == 0 {
-				return io.NopCloser(bytes.NewReader(nil)), nil
-			}
-			// Whether it is there shows with the first piece.
-			pieces := s.fetch(ctx, bus.RepositoryFile{SHA256: f.SHA256, Size: f.Size})
-			if err := pieces.next(); err != nil {
-				return nil, err
-			}
-			return io.NopCloser(pieces), nil
-		}, rules.MayMiss)
+	r := &repository{}
+	if r.index, err = format.Parse(content); err == nil {
+		r.listing, err = coverage.ReadIndex(ctx, rules, content, func(f repoindex.File) (io.ReadCloser, error) { return s.openList(ctx, f) })
 	}
 	if err != nil {
-		return nil, unlessAway(err)
+		return nil, unlessUnavailable(err)
 	}
 	s.listings.put(of, r)
 	return r, nil
 }
 
-// unlessAway makes an error a word about the index itself, unless it is one about
-// files that could not be fetched just now.
-func unlessAway(err error) error {
+// openList opens a list of packages.
+func (s *Signer) openList(ctx context.Context, f repoindex.File) (io.ReadCloser, error) {
+	if f.Size == 0 {
+		return io.NopCloser(strings.NewReader("")), nil
+	}
+	pieces := s.fetch(ctx, bus.RepositoryFile{SHA256: f.SHA256, Size: f.Size})
+	// The first piece shows whether it is there.
+	if err := pieces.next(); err != nil {
+		return nil, err
+	}
+	return io.NopCloser(pieces), nil
+}
+
+// unlessUnavailable turns an error into a refusal of the index, unless it is about files
+// that could not be downloaded just now.
+func unlessUnavailable(err error) error {
 	if kind := bus.KindOf(err); kind == bus.KindUnavailable || errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) {
 		return refusal(bus.KindUnavailable, "%w", err)
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/translog"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/indexformat"
 	"github.com/reprosign/reprosign/signer/key"
 	"github.com/reprosign/reprosign/signer/ledger"
 	"github.com/reprosign/reprosign/signer/promise"
@@ -22,8 +23,7 @@ type indexWarrant struct {
 	decision    translog.IndexState
 	origin      string // of the log
 	certificate Certificate
-	content     []byte
-	format      policy.IndexFormat
+	index       *indexformat.Index
 }
 
 // signIndex has the device sign an index whose decision is in the log. All that is
@@ -47,13 +47,10 @@ func (s *Signer) signIndex(ctx context.Context, task bus.IndexTask) (bus.SignRep
 	made := attest.IndexSigned{
 		Signer: s.key.Name(), Decision: w.decision.Statement, LogIndex: w.decision.Index, Certificate: certificate.Fingerprint(),
 	}
-	kinds := []attest.SignatureKind{attest.Cleartext, attest.DetachedBinary}
-	if w.format == policy.IndexPacman {
-		kinds = kinds[1:]
-	}
-	for _, kind := range kinds {
+	for _, wanted := range w.index.Format.Signatures {
+		kind := wanted.Kind()
 		subject := subjectOf(certificate.Fingerprint(), d.File.SHA512, w.decision.Statement) + string(kind)
-		signature, err := s.made.signature(ctx, subject, func() ([]byte, error) { return s.askIndex(ctx, w, kind) })
+		signature, err := s.made.signature(ctx, subject, func() ([]byte, error) { return s.askIndex(ctx, w, wanted) })
 		if err != nil {
 			s.metrics.failed.Inc()
 			return bus.SignReply{}, err
@@ -71,14 +68,10 @@ func (s *Signer) signIndex(ctx context.Context, task bus.IndexTask) (bus.SignRep
 }
 
 // askIndex has the device make one signature over an index.
-func (s *Signer) askIndex(ctx context.Context, w *indexWarrant, kind attest.SignatureKind) ([]byte, error) {
+func (s *Signer) askIndex(ctx context.Context, w *indexWarrant, wanted indexformat.Signature) ([]byte, error) {
 	d := w.decision.Decision
-	sign := openpgp.SignBytes
-	if kind == attest.Cleartext {
-		sign = openpgp.SignText
-	}
 	s.metrics.asked.Inc()
-	signature, err := sign(w.certificate.Certificate, key.Signer(ctx, w.certificate.Key), w.content, openpgp.Options{
+	signature, err := wanted.Sign(w.certificate.Certificate, key.Signer(ctx, w.certificate.Key), w.index.Content, openpgp.Options{
 		Created: d.Decided.Time(), Notations: evidence.Notations(w.origin, w.decision.Statement, attest.GroundCoverage, d.File.SHA512),
 	})
 	if err == nil {
@@ -124,7 +117,7 @@ func (s *Signer) indexWarrant(ctx context.Context, task bus.IndexTask) (*indexWa
 	if err != nil {
 		return nil, err
 	}
-	w.content, w.format = now.content, c.rules.Format
+	w.index = now.index
 	if w.certificate, err = s.indexCertificate(c); err != nil {
 		return nil, err
 	}
@@ -138,17 +131,17 @@ func (s *Signer) indexWarrant(ctx context.Context, task bus.IndexTask) (*indexWa
 }
 
 // confirm compares the newest decision with the index itself, and with a new evaluation of it.
-func (c *indexCase) confirm(v ledger.View, index *repository, e earlier) error {
-	d, result := c.newest.Decision, c.evaluate(v, index, e)
+func (c *indexCase) confirm(v ledger.View, now *repository, e earlier) error {
+	d, result := c.newest.Decision, c.evaluate(v, now, e)
 	if result.Refused > 0 {
 		return refusal(bus.KindDenied, "since index %s of %s was decided, %d packages may not be listed any more, the first is %s",
 			c.rules.Name, c.suite.Name, result.Refused, result.Problems[0])
 	}
-	if err := c.fits(index, e); err != nil {
+	if err := c.fits(now, e); err != nil {
 		return err
 	}
 	var wrong string
-	switch date, until := index.dates(); {
+	switch date, until := now.index.Dates.Recorded(); {
 	case d.Decided > c.at.Add(MaxClockSkew):
 		return refusal(bus.KindNotReady, "decision is from %v, which is in the future of the signer's clock (%v)", d.Decided, c.at)
 	case d.Date != date || d.ValidUntil != until:

@@ -113,8 +113,9 @@ func (l List) Encode() ([]byte, error) {
 
 // Check returns nil if the list is well-formed, else an error that wraps [attest.ErrMalformed].
 func (l List) Check() error {
-	if l.Format != policy.IndexApt && l.Format != policy.IndexPacman {
-		return malformed("format %q, want %s or %s", l.Format, policy.IndexApt, policy.IndexPacman)
+	f, err := l.format()
+	if err != nil {
+		return err
 	}
 	if err := checkWord(l.Architecture); err != nil {
 		return malformed("architecture: %w", err)
@@ -126,7 +127,7 @@ func (l List) Check() error {
 		return malformed("%d indexes, 1 to %d allowed", n, maxIndexes)
 	}
 	for i, x := range l.Indexes {
-		if err := x.check(l.Format); err != nil {
+		if err := x.check(f); err != nil {
 			return malformed("index %d: %w", i, err)
 		}
 	}
@@ -135,7 +136,7 @@ func (l List) Check() error {
 	}
 	left := int64(MaxBytes)
 	for i, p := range l.Packages {
-		if err := p.check(l); err != nil {
+		if err := p.check(l, f); err != nil {
 			return malformed("package %d: %w", i, err)
 		}
 		if left -= p.Size; left < 0 {
@@ -148,7 +149,7 @@ func (l List) Check() error {
 	return nil
 }
 
-func (x Index) check(format policy.IndexFormat) error {
+func (x Index) check(f format) error {
 	if err := attest.CheckName(x.Archive); err != nil {
 		return fmt.Errorf("archive: %w", err)
 	}
@@ -157,24 +158,7 @@ func (x Index) check(format policy.IndexFormat) error {
 			return fmt.Errorf("snapshot %q is not a time such as %s", clip(x.Snapshot), SnapshotForm)
 		}
 	}
-	if format == policy.IndexPacman {
-		if x.Release != (File{}) || x.Lists != nil {
-			return errors.New("pacman has no Release file and no lists")
-		}
-		return nil
-	}
-	if n := len(x.Lists); n < 1 || n > maxLists {
-		return fmt.Errorf("%d lists, 1 to %d allowed", n, maxLists)
-	}
-	for _, l := range x.Lists {
-		if err := errors.Join(checkPath(l.Name), l.check()); err != nil {
-			return fmt.Errorf("list: %w", err)
-		}
-	}
-	if x.Release.Size > maxInRelease {
-		return fmt.Errorf("InRelease of %d bytes, at most %d allowed", x.Release.Size, maxInRelease)
-	}
-	return x.Release.check()
+	return f.check(x)
 }
 
 // SnapshotForm is how the directories of snapshots are named, as a layout of package time.
@@ -187,14 +171,14 @@ func (f File) check() error {
 	return nil
 }
 
-func (p Package) check(l List) error {
+func (p Package) check(l List, f format) error {
 	if err := errors.Join(checkWord(p.Name), checkWord(p.Version), checkWord(p.Architecture), checkPath(p.Path), p.File.check()); err != nil {
 		return err
 	}
 	if p.Index < 0 || p.Index >= len(l.Indexes) {
 		return fmt.Errorf("index %d, there are %d", p.Index, len(l.Indexes))
 	}
-	if (l.Format == policy.IndexPacman) != (len(p.Signature) > 0) || len(p.Signature) > openpgp.MaxKeyring {
+	if f.signedPackages != (len(p.Signature) > 0) || len(p.Signature) > openpgp.MaxKeyring {
 		return errors.New("a pacman package has a signature, a Debian package none")
 	}
 	return nil

@@ -47,20 +47,15 @@ func (l List) Vouch(archives []policy.Archive, open func(File) (io.ReadCloser, e
 		if err != nil {
 			return unvouched("archive %s: %w", x.Archive, err)
 		}
-		if l.Format == policy.IndexPacman {
-			err = vouchSingly(keys, wanted, open)
-		} else {
-			err = x.vouch(archives[at], keys, wanted, open)
-		}
-		if err != nil {
+		if err := formats[l.Format].vouch(x, archives[at], keys, wanted, open); err != nil {
 			return fmt.Errorf("archive %s: %w", x.Archive, err)
 		}
 	}
 	return nil
 }
 
-// vouch looks for the wanted packages in a signed index.
-func (x Index) vouch(archive policy.Archive, keys openpgp.Keyring, wanted map[string]Package, open func(File) (io.ReadCloser, error)) error {
+// vouchApt looks for the wanted packages in a signed index.
+func (x Index) vouchApt(archive policy.Archive, keys openpgp.Keyring, wanted map[string]Package, open func(File) (io.ReadCloser, error)) error {
 	message, err := read(x.Release, open)
 	if err != nil {
 		return fmt.Errorf("InRelease: %w", err)
@@ -112,8 +107,8 @@ func (x Index) vouch(archive policy.Archive, keys openpgp.Keyring, wanted map[st
 	return nil
 }
 
-// vouchSingly verifies the signature of each package, and that it is the package listed.
-func vouchSingly(keys openpgp.Keyring, packages map[string]Package, open func(File) (io.ReadCloser, error)) error {
+// vouchPacman verifies the signature of each package, and that it is the package listed.
+func (Index) vouchPacman(_ policy.Archive, keys openpgp.Keyring, packages map[string]Package, open func(File) (io.ReadCloser, error)) error {
 	for _, p := range packages {
 		err := keys.VerifyFile(p.Signature, func() (io.Reader, error) {
 			file, err := open(p.File)

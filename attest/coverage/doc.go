@@ -2,7 +2,7 @@
 // checked: that the log has decisions about the packages, as the rule of the suite
 // requires, and that no package goes back to a lower version.
 //
-// Read the index with [ReadApt] or [ReadPacman], then call [Judge].
+// Read the index with [ReadIndex], then call [Judge].
 //
 // The signer does this before it signs, a publisher to see what is missing, and a monitor
 // to check the signer. The result depends only on the index, the previous index and the

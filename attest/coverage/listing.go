@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/indexformat"
 )
 
 // MaxPackages is the largest number of packages in an index. Debian has half a million in
@@ -23,10 +24,11 @@ const sizeOfListed = 384
 
 // Listing is the list of packages of a repository index. It has each file once.
 type Listing struct {
+	format        *indexformat.Format // nil in the zero value, which lists nothing
 	packages      []listed
 	files         map[attest.Digest]uint32 // place in packages, by the files' SHA-256
 	size          int                      // see [MaxListing]
-	architectures map[string]struct{}      // only for pacman
+	architectures map[string]struct{}      // see [Listing.Architectures]
 	fileLists     bool
 }
 
@@ -160,5 +162,6 @@ func (l *Listing) SamePackages(other *Listing) bool {
 // NAME.files is.
 func (l *Listing) HasFileLists() bool { return l.fileLists }
 
-// Architectures returns those of the packages in a pacman database, sorted and without any.
+// Architectures returns those of the packages, sorted and without the one for all machines. It
+// returns none for a format such as apt, where one index has many architectures.
 func (l *Listing) Architectures() []string { return slices.Sorted(maps.Keys(l.architectures)) }

@@ -7,20 +7,22 @@ import (
 	"io"
 	"strings"
 
+	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/repoindex"
+	"github.com/reprosign/reprosign/internal/indexformat"
 )
 
-// listedAs returns an entry as a listing holds it. name and architecture are those by which the
-// client knows the package, and the name of its file must begin with prefix.
-func listedAs(e repoindex.Entry, name, architecture, prefix string) listed {
-	p := listed{path: e.File, sha256: e.SHA256, irregular: e.Irregular, called: callAs(name, architecture, e.Version, e.Source, e.SourceVersion)}
-	if !e.SHA512.IsZero() {
-		p.sha512 = new(e.SHA512)
-	}
-	if !strings.HasPrefix(p.file(), prefix) {
-		p.irregular = cmp.Or(p.irregular, otherName)
-	}
-	return p
+// ReadIndex reads the packages of an index file in the format that its rules name, and refuses an
+// unknown format. It stops at the next entry when ctx ends. open opens the lists that the index
+// names, as for [repoindex.Release.Read].
+func ReadIndex(ctx context.Context, rules *policy.Index, content []byte, open func(repoindex.File) (io.ReadCloser, error)) (*Listing, error) {
+	return read(ctx, rules.Format, func(f *indexformat.Format, each func(repoindex.Entry) error) error {
+		index, err := f.Parse(content)
+		if err != nil {
+			return err
+		}
+		return index.Read(open, rules.MayMiss, each)
+	})
 }
 
 // ReadApt is [ReadAptContext] without a deadline.
@@ -31,22 +33,10 @@ func ReadApt(release *repoindex.Release, open func(repoindex.File) (io.ReadClose
 // ReadAptContext reads the package lists of an apt repository. It stops at the next entry when
 // ctx ends. The other arguments are those of [repoindex.Release.Read].
 func ReadAptContext(ctx context.Context, release *repoindex.Release, open func(repoindex.File) (io.ReadCloser, error), mayMiss func(name string) bool) (*Listing, error) {
-	l := &Listing{}
-	return l, release.Read(open, mayMiss, func(e repoindex.Entry) error {
-		if err := ctx.Err(); err != nil {
-			return err
-		}
-		_, version, epoch := strings.Cut(e.Version, ":")
-		if !epoch {
-			version = e.Version
-		}
-		// dpkg reads Foo as foo.
-		return l.add(listedAs(e, strings.ToLower(e.Name), e.Architecture, e.Name+"_"+version+"_"+e.Architecture+"."))
+	return read(ctx, policy.IndexApt, func(_ *indexformat.Format, each func(repoindex.Entry) error) error {
+		return release.Read(open, mayMiss, each)
 	})
 }
-
-var errHasSignature = errors.New("the entry has a field PGPSIG, so pacman would not check its SHA256SUM; " +
-	"write the database with repo-sign, which removes these fields, and serve the .sig files beside the packages")
 
 // ReadPacman is [ReadPacmanContext] without a deadline.
 func ReadPacman(database io.Reader) (*Listing, error) {
@@ -57,20 +47,47 @@ func ReadPacman(database io.Reader) (*Listing, error) {
 // ends. It refuses entries that contain a signature, because their digest does not decide what
 // pacman installs.
 func ReadPacmanContext(ctx context.Context, database io.Reader) (*Listing, error) {
-	l := &Listing{architectures: map[string]struct{}{}}
-	return l, repoindex.ReadPacman(database, func(e repoindex.Entry) error {
+	return read(ctx, policy.IndexPacman, func(_ *indexformat.Format, each func(repoindex.Entry) error) error {
+		return repoindex.ReadPacman(database, each)
+	})
+}
+
+// read returns a listing of the entries that a parser passes to each.
+func read(ctx context.Context, format policy.IndexFormat, parse func(f *indexformat.Format, each func(repoindex.Entry) error) error) (*Listing, error) {
+	f, err := indexformat.Lookup(format)
+	if err != nil {
+		return nil, err
+	}
+	l := &Listing{format: f, architectures: map[string]struct{}{}}
+	return l, parse(f, func(e repoindex.Entry) error {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		if e.HasSignature {
-			return errHasSignature
-		}
-		l.fileLists = l.fileLists || e.HasFileList
-		architecture := every
-		if e.Architecture != "any" {
-			architecture = e.Architecture
-			l.architectures[architecture] = struct{}{}
-		}
-		return l.add(listedAs(e, e.Name, architecture, e.Name+"-"+e.Version+"-"+e.Architecture+".pkg."))
+		return l.addEntry(e)
 	})
+}
+
+var errHasSignature = errors.New("the entry has a field PGPSIG, so pacman would not check its SHA256SUM; " +
+	"write the database with repo-sign, which removes these fields, and serve the .sig files beside the packages")
+
+func (l *Listing) addEntry(e repoindex.Entry) error {
+	if e.HasSignature {
+		return errHasSignature
+	}
+	l.fileLists = l.fileLists || e.HasFileList
+	architecture := e.Architecture
+	if architecture == l.format.AnyArchitecture {
+		architecture = every
+	} else if !l.format.ManyArchitectures {
+		l.architectures[architecture] = struct{}{}
+	}
+	name, filePrefix := l.format.Identify(e)
+	p := listed{path: e.File, sha256: e.SHA256, irregular: e.Irregular, called: callAs(name, architecture, e.Version, e.Source, e.SourceVersion)}
+	if !e.SHA512.IsZero() {
+		p.sha512 = new(e.SHA512)
+	}
+	if !strings.HasPrefix(p.file(), filePrefix) {
+		p.irregular = cmp.Or(p.irregular, otherName)
+	}
+	return l.add(p)
 }

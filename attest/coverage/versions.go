@@ -8,7 +8,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/packaging"
-	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/indexformat"
 )
 
 // slot is a package in one architecture, or for all of them.
@@ -32,7 +32,7 @@ type offers map[slot]*offer
 type versions struct {
 	log       History
 	previous  attest.Digest
-	compare   func(a, b string) int
+	format    *indexformat.Format // nil only if there are no packages to compare
 	withdrawn map[attest.Key]struct{}
 
 	now, signed, decided offers
@@ -41,10 +41,8 @@ type versions struct {
 
 func newVersions(e *evaluation, now *Listing) *versions {
 	v := &versions{
-		log: e.log, previous: e.q.Previous, compare: packaging.CompareVersions, withdrawn: map[attest.Key]struct{}{}, floors: offers{},
-	}
-	if e.q.Index.Format == policy.IndexPacman {
-		v.compare = packaging.ComparePacmanVersions
+		log: e.log, previous: e.q.Previous, withdrawn: map[attest.Key]struct{}{}, floors: offers{},
+		format: cmp.Or(now.format, e.q.MayStay.format, e.before.format),
 	}
 	for file := range e.withdrawn {
 		v.withdrawn[attest.KeyOf(file)] = struct{}{}
@@ -89,7 +87,7 @@ func (v *versions) better(a, b *offer) *offer {
 	switch {
 	case a == nil || b == nil:
 		return cmp.Or(a, b)
-	case a.withdrawn && !b.withdrawn, a.withdrawn == b.withdrawn && v.compare(b.version, a.version) > 0:
+	case a.withdrawn && !b.withdrawn, a.withdrawn == b.withdrawn && v.format.CompareVersions(b.version, a.version) > 0:
 		return b
 	default:
 		return a
@@ -127,7 +125,7 @@ func (v *versions) lastRemoved(s slot) (newest *offer) {
 // isUpgrade reports whether a package has a higher version than clients got last.
 func (v *versions) isUpgrade(p *listed) bool {
 	floor := v.floor(p.slot())
-	return floor != nil && v.compare(p.called.version(), floor.version) > 0
+	return floor != nil && v.format.CompareVersions(p.called.version(), floor.version) > 0
 }
 
 // downgrades returns the packages that some clients would get as the newest version although
@@ -153,7 +151,7 @@ func (v *versions) downgrade(newest, floor *offer) string {
 	switch {
 	case floor == nil, floor.listed == nil && floor.file == newest.file: // it is new, or it is back
 		return ""
-	case v.compare(newest.version, floor.version) < 0:
+	case v.format.CompareVersions(newest.version, floor.version) < 0:
 		return fmt.Sprintf("its version %s is lower than %s, which was listed before; publish it with a higher version", newest.version, floor.version)
 	}
 	// An epoch that only the index gives can make any old file the newest one. Some packages do

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -14,6 +15,7 @@ import (
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/translog"
+	"github.com/reprosign/reprosign/internal/indexformat"
 )
 
 // IndexReport is what a verified index bundle says. Only [VerifyIndex] makes one.
@@ -37,10 +39,10 @@ type IndexReport struct {
 
 	otherIndexes, files bool // what a shared certificate signs too
 
-	format      policy.IndexFormat
+	format      *indexformat.Format
 	unchecked   []string
 	certificate *openpgp.Certificate
-	signatures  []IndexSignature
+	signatures  []IndexSignature // of the format's kinds, in its order
 }
 
 // IndexSummary returns what was decided about an index, as the end of a sentence.
@@ -100,19 +102,19 @@ func (r *IndexReport) Caveats() []string {
 // the one in the evidence. The name is for messages only. If the file is not the
 // decided one, the error wraps [ErrNotVerified].
 func (r *IndexReport) CheckFile(name string, file io.Reader) ([]FileSignature, error) {
+	if r.format == nil {
+		return nil, notVerified("file", errors.New("the report is not from VerifyIndex"))
+	}
 	content, err := io.ReadAll(io.LimitReader(file, attest.MaxIndex+1))
 	if err != nil {
 		return nil, fmt.Errorf("reading %q: %w", name, err)
 	}
-	if r.format == policy.IndexApt && bytes.HasPrefix(content, []byte("-----BEGIN PGP SIGNED MESSAGE-----")) {
-		text, signature, err := openpgp.DecodeCleartext(content)
-		if err != nil {
-			return nil, notVerified("file", err)
-		}
-		if !bytes.Equal(signature, r.signatures[0].Signature) { // the first is of kind Cleartext
-			return nil, notVerified("file", fmt.Errorf("the signature in %q is not the one in the evidence", name))
-		}
-		content = text
+	content, inside, err := r.format.Unwrap(content)
+	if err != nil {
+		return nil, notVerified("file", err)
+	}
+	if inside != nil && !r.has(attest.Cleartext, inside) {
+		return nil, notVerified("file", fmt.Errorf("the signature in %q is not the one in the evidence", name))
 	}
 	decided := r.Decision.File
 	found := attest.IndexFile{SHA256: sha256.Sum256(content), SHA512: sha512.Sum512(content), Size: int64(len(content))}
@@ -121,8 +123,8 @@ func (r *IndexReport) CheckFile(name string, file io.Reader) ([]FileSignature, e
 			name, found.Size, found.SHA256, decided.Size, decided.SHA256))
 	}
 	var valid []FileSignature
-	for _, s := range r.signatures {
-		signature, err := s.verify(r.certificate, content)
+	for i, s := range r.signatures {
+		signature, err := r.format.Signatures[i].Verify(r.certificate, s.Signature, content)
 		if err != nil {
 			return nil, notVerified("signature", err)
 		}
@@ -131,12 +133,9 @@ func (r *IndexReport) CheckFile(name string, file io.Reader) ([]FileSignature, e
 	return valid, nil
 }
 
-// verify checks a signature over an index.
-func (s IndexSignature) verify(c *openpgp.Certificate, content []byte) (*openpgp.Signature, error) {
-	if s.Kind == attest.Cleartext {
-		return openpgp.VerifyText(c, s.Signature, content)
-	}
-	return openpgp.Verify(c, s.Signature, bytes.NewReader(content))
+// has reports whether the evidence has this signature.
+func (r *IndexReport) has(kind attest.SignatureKind, signature []byte) bool {
+	return slices.ContainsFunc(r.signatures, func(s IndexSignature) bool { return s.Kind == kind && bytes.Equal(s.Signature, signature) })
 }
 
 // CheckDetached reports why a detached signature, binary or armored, is not the
@@ -148,7 +147,7 @@ func (r *IndexReport) CheckDetached(signature []byte) error {
 			return notVerified("detached signature", err)
 		}
 	}
-	if !bytes.Equal(signature, r.signatures[len(r.signatures)-1].Signature) { // the last is detached
+	if !r.has(attest.DetachedBinary, signature) {
 		return notVerified("detached signature", errors.New("it is not the one in the evidence, by "+r.certificate.Fingerprint()))
 	}
 	return nil

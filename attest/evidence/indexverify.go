@@ -5,15 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/indexformat"
 )
-
-// maxAhead is how far the date of an index may lie behind its decision.
-const maxAhead = 5 * time.Minute
 
 // VerifyIndex is [Verify] for a repository index. Call [IndexReport.CheckFile] next.
 // Errors wrap [ErrNotVerified].
@@ -78,7 +75,10 @@ func (v *indexVerifier) request() (string, error) {
 	if v.suite, v.rules, err = p.AdmitIndex(r.Publisher, r.Suite, r.Index); err != nil {
 		return "", err
 	}
-	v.report.Request, v.report.format, v.report.unchecked = r, v.rules.Format, v.rules.Unchecked
+	if v.report.format, err = indexformat.Lookup(v.rules.Format); err != nil {
+		return "", err
+	}
+	v.report.Request, v.report.unchecked = r, v.rules.Unchecked
 	return fmt.Sprintf("publisher %s asked for index %s of suite %s, as the policy allows", r.Publisher, r.Index, r.Suite), nil
 }
 
@@ -151,21 +151,11 @@ func (v *indexVerifier) rule() (string, error) {
 // dates holds what the index says of its own time against the decision and the policy.
 func (v *indexVerifier) dates() (string, error) {
 	d := v.report.Decision
-	if v.rules.Format != policy.IndexApt {
-		if !d.Date.IsZero() || !d.ValidUntil.IsZero() {
-			return "", fmt.Errorf("an index for %s has no dates", v.rules.Format)
-		}
-		return "none: clients cannot tell how old the index is", nil
-	}
-	switch longest := v.rules.LongestValidity(); {
+	switch err := v.report.format.CheckDates(indexformat.DatesOf(d), v.rules, d.Decided); {
+	case err != nil:
+		return "", err
 	case d.Date.IsZero():
-		return "", errors.New("the index has no date")
-	case d.Date > d.Decided.Add(maxAhead):
-		return "", fmt.Errorf("the index is dated %v, and was decided at %v", d.Date, d.Decided)
-	case d.ValidUntil.IsZero() && v.rules.Validity > 0:
-		return "", fmt.Errorf("the index is valid for ever, the policy allows %v", v.rules.Validity)
-	case d.ValidUntil > d.Date.Add(longest.Duration()):
-		return "", fmt.Errorf("the index is dated %v and valid until %v, the policy allows %v", d.Date, d.ValidUntil, longest)
+		return "none: clients cannot tell how old the index is", nil
 	case d.ValidUntil.IsZero():
 		return fmt.Sprintf("dated %v, without an end", d.Date), nil
 	}
@@ -197,21 +187,14 @@ func (v *indexVerifier) certificate() (string, error) {
 // signatures checks what the signatures say. Whether they are over the file is for
 // [IndexReport.CheckFile], which has the file.
 func (v *indexVerifier) signatures() (string, error) {
-	kinds := []attest.SignatureKind{attest.Cleartext, attest.DetachedBinary}
-	if v.rules.Format == policy.IndexPacman {
-		kinds = kinds[1:]
-	}
+	r := v.report
+	kinds := r.format.Kinds()
 	if !slices.EqualFunc(v.bundle.Signatures, kinds, func(s IndexSignature, kind attest.SignatureKind) bool { return s.Kind == kind }) {
 		return "", malformed("an index for %s has signatures of kind %v, no others", v.rules.Format, kinds)
 	}
-	r := v.report
 	said := Notations(r.Origin, v.bundle.Decision.Envelope.Digest(), attest.GroundCoverage, r.Decision.File.SHA512)
-	for _, s := range v.bundle.Signatures {
-		parse := openpgp.ParseSignature
-		if s.Kind == attest.Cleartext {
-			parse = openpgp.ParseTextSignature
-		}
-		parsed, err := parse(s.Signature)
+	for i, s := range v.bundle.Signatures {
+		parsed, err := r.format.Signatures[i].Parse(s.Signature)
 		if err != nil {
 			return "", err
 		}

@@ -73,17 +73,16 @@ func (p Policy) checkArchives() error {
 }
 
 func (a Archive) check() error {
-	switch a.Format {
-	case IndexApt:
+	switch may := indexFormats[a.Format]; {
+	case !may.archive:
+		formats := slices.DeleteFunc(IndexFormats(), func(f IndexFormat) bool { return !indexFormats[f].archive })
+		return malformed("format %q, expected one of %v", clip(string(a.Format)), formats)
+	case may.components:
 		if err := checkList("component", a.Components, checkPath); err != nil {
 			return err
 		}
-	case IndexPacman:
-		if a.Components != nil {
-			return malformed("only an archive for apt has components")
-		}
-	default:
-		return malformed("format %q, want %s or %s", clip(string(a.Format)), IndexApt, IndexPacman)
+	case a.Components != nil:
+		return malformed("an archive for %s has no components", a.Format)
 	}
 	if err := checkPath(a.Release); err != nil {
 		return fmt.Errorf("release: %w", err)

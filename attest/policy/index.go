@@ -3,6 +3,7 @@ package policy
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"path"
 	"slices"
 	"time"
@@ -18,6 +19,22 @@ const (
 	IndexApt    IndexFormat = "apt"    // a Release file with its lists of packages
 	IndexPacman IndexFormat = "pacman" // a database
 )
+
+// formatMembers says which optional members of the policy a format may have.
+type formatMembers struct {
+	validity, unchecked, architecture bool // of an [Index]
+	// archive says that an [Archive] may have the format. With components it must name some.
+	archive, components bool
+}
+
+// indexFormats are the formats that a policy may name. Package internal/indexformat describes them.
+var indexFormats = map[IndexFormat]formatMembers{
+	IndexApt:    {validity: true, unchecked: true, archive: true, components: true},
+	IndexPacman: {architecture: true, archive: true},
+}
+
+// IndexFormats returns all formats that an [Index] may have, sorted.
+func IndexFormats() []IndexFormat { return slices.Sorted(maps.Keys(indexFormats)) }
 
 // Index is a repository index that the suite's signers sign, and what it must
 // fulfil. It is signed with the certificates whose use is [UseIndex] and that name it.
@@ -101,8 +118,9 @@ func (p Policy) checkIndexes(s *Suite) error {
 }
 
 func (p Policy) checkIndex(s *Suite, x *Index) error {
-	if x.Format != IndexApt && x.Format != IndexPacman {
-		return malformed("format %q, want %s or %s", clip(string(x.Format)), IndexApt, IndexPacman)
+	may, known := indexFormats[x.Format]
+	if !known {
+		return malformed("format %q, expected one of %v", clip(string(x.Format)), IndexFormats())
 	}
 	if !slices.Contains(attest.IndexRules(), x.Rule) {
 		return malformed("rule %q, want one of %v", clip(string(x.Rule)), attest.IndexRules())
@@ -130,8 +148,13 @@ func (p Policy) checkIndex(s *Suite, x *Index) error {
 			return err
 		}
 	}
-	if x.Format != IndexApt && (x.Validity != 0 || x.Unchecked != nil) {
-		return malformed("only an index for apt has a validity, or files that may stay unchecked")
+	switch {
+	case x.Validity != 0 && !may.validity:
+		return malformed("an index for %s has no validity", x.Format)
+	case x.Unchecked != nil && !may.unchecked:
+		return malformed("an index for %s has no unchecked files", x.Format)
+	case x.Architecture != "" && !may.architecture:
+		return malformed("an index for %s has no architecture", x.Format)
 	}
 	if most := Seconds(MaxValidity / time.Second); x.Validity < 0 || x.Validity > most {
 		return malformed("validity %v, 1s to %v allowed", x.Validity, most)
@@ -148,9 +171,6 @@ func (x *Index) checkTie() error {
 	}
 	if x.Architecture == "" {
 		return nil
-	}
-	if x.Format != IndexPacman {
-		return malformed("only an index for pacman has an architecture")
 	}
 	if err := checkWord(x.Architecture); err != nil {
 		return fmt.Errorf("architecture: %w", err)

@@ -35,11 +35,8 @@ type apt struct {
 }
 
 func (a apt) pool() string { return "pool/" + a.suite }
-func (a apt) kind() string { return packaging.Deb }
 
 func (a apt) index() string { return "Release" }
-
-func (a apt) compare(x, y string) int { return packaging.CompareVersions(x, y) }
 
 func (a apt) fileName(d packaging.Description) (stem, ending string) {
 	_, version, epoch := strings.Cut(d.Version, ":")

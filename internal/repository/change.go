@@ -70,7 +70,7 @@ type Pending struct {
 // Pending returns the index that was kept, or false if there is none. Publish or discard it
 // before you change anything.
 func (r *Repository) Pending() (Pending, bool) {
-	return Pending{filepath.Join(r.number(r.change.Number), r.format.index()), r.change.Date, r.change.Note}, r.kept
+	return Pending{filepath.Join(r.number(r.change.Number), r.writer.index()), r.change.Date, r.change.Note}, r.kept
 }
 
 func (r *Repository) readChange() (c change, err error) {
@@ -210,7 +210,7 @@ func (r *Repository) replaceIndex() error {
 	if next <= r.published() {
 		return nil
 	}
-	if err := r.format.prepare(r.number(next)); err != nil {
+	if err := r.writer.prepare(r.number(next)); err != nil {
 		return err
 	}
 	if err := r.touch(r.number(next)); err != nil {
@@ -242,7 +242,7 @@ func (r *Repository) touch(next string) error {
 
 // link makes the links that clients follow, if they are not there.
 func (r *Repository) link() error {
-	for link, file := range r.format.links() {
+	for link, file := range r.writer.links() {
 		path := filepath.Join(r.dir, link)
 		if _, err := os.Lstat(path); errors.Is(err, fs.ErrNotExist) {
 			if err := durable.ReplaceLink(path, filepath.Join(filepath.Base(r.indexes), current, file)); err != nil {

@@ -54,19 +54,19 @@ func (r *Repository) describe(from string) (listed, error) {
 	if err != nil {
 		return listed{}, err
 	}
-	d, fields, err := packaging.ReadFields(f, size, r.format.kind())
+	d, fields, err := packaging.ReadFields(f, size, r.format.PackageKind)
 	if err != nil {
 		return listed{}, err
 	}
 	name := filepath.Base(from)
-	stem, ending := r.format.fileName(d)
+	stem, ending := r.writer.fileName(d)
 	if !strings.HasPrefix(name, stem+".") || !plainName.MatchString(name) {
 		name = stem + ending
 	}
 	if !plainName.MatchString(name) {
 		return listed{}, fmt.Errorf("%.300q cannot be the name of a file in a repository; build the package with a shorter name and version, of ASCII letters, digits and +-.~", name)
 	}
-	return r.format.list(path.Join(r.format.pool(), name), size, attest.Digest(h.Sum(nil)), d, fields), nil
+	return r.writer.list(path.Join(r.writer.pool(), name), size, attest.Digest(h.Sum(nil)), d, fields), nil
 }
 
 // replaces reports whether clients would take two packages for versions of the same one.
@@ -76,7 +76,7 @@ func (p listed) replaces(other listed) bool {
 }
 
 func (r *Repository) add(from string, p listed) error {
-	if err := r.format.check(p); err != nil {
+	if err := r.writer.check(p); err != nil {
 		return fmt.Errorf("no index can list it; correct what it says of itself, and build it again: %w", err)
 	}
 	old := slices.DeleteFunc(slices.Clone(r.packages), func(l listed) bool { return !p.replaces(l) })
@@ -99,7 +99,7 @@ func (r *Repository) add(from string, p listed) error {
 		if l.file != p.file {
 			r.replaced = append(r.replaced, l.file)
 		}
-		if r.format.compare(l.version, p.version) > 0 {
+		if r.format.CompareVersions(l.version, p.version) > 0 {
 			r.downgrades = append(r.downgrades, Downgrade{path.Base(p.file), path.Base(l.file)})
 		}
 	}

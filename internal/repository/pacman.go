@@ -24,11 +24,8 @@ import (
 type pacman struct{ name string }
 
 func (p pacman) pool() string { return "." }
-func (p pacman) kind() string { return packaging.Pacman }
 
 func (p pacman) index() string { return p.name + ".db" }
-
-func (p pacman) compare(a, b string) int { return packaging.ComparePacmanVersions(a, b) }
 
 func (p pacman) fileName(d packaging.Description) (stem, ending string) {
 	return d.Name + "-" + d.Version + "-" + d.Architecture, ".pkg.tar.zst"

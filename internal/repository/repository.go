@@ -28,6 +28,7 @@ import (
 	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/durable"
+	"github.com/reprosign/reprosign/internal/indexformat"
 )
 
 // ErrInUse says that another process has opened the repository.
@@ -49,7 +50,8 @@ const (
 type Repository struct {
 	dir     string // root of the repository, to which the files in the index refer
 	indexes string // directory of the written indexes, each in one with a number for a name
-	format  format
+	format  *indexformat.Format
+	writer  writer
 	lock    *os.File
 
 	packages   []listed
@@ -77,16 +79,13 @@ func compareListed(a, b listed) int {
 	return cmp.Or(cmp.Compare(a.name, b.name), cmp.Compare(a.architecture, b.architecture))
 }
 
-// format is what apt and pacman want differently.
-type format interface {
-	// pool is the directory of the packages, and kind what they are.
+// writer writes and reads the indexes of one format.
+type writer interface {
+	// pool is the directory of the packages.
 	pool() string
-	kind() string
 	// fileName returns the only name under which a decision can cover a package, without
 	// the ending, which begins with a dot.
 	fileName(d packaging.Description) (stem, ending string)
-	// compare orders versions as the clients do.
-	compare(a, b string) int
 	// list returns the entry for a file of the repository.
 	list(file string, size int64, sha256 attest.Digest, d packaging.Description, fields deb822.Paragraph) listed
 	// check reads an entry as the signer does.
@@ -111,11 +110,13 @@ func Open(dir string, kind policy.IndexFormat, name string) (*Repository, error)
 	if name != filepath.Base(name) || strings.HasPrefix(name, ".") {
 		return nil, fmt.Errorf("opening repository %s: %q cannot be the name of a file; the admins can give the index another published_as", dir, name)
 	}
-	r := locate(dir, kind, name)
+	r, err := locate(dir, kind, name)
+	if err != nil {
+		return nil, fmt.Errorf("opening repository %s: %w", dir, err)
+	}
 	if err := os.MkdirAll(r.indexes, directoryMode); err != nil {
 		return nil, fmt.Errorf("opening a repository: %w", err)
 	}
-	var err error
 	r.lock, err = durable.OpenAppend(filepath.Join(r.indexes, "lock"), fileMode)
 	if errors.Is(err, durable.ErrInUse) {
 		err = ErrInUse
@@ -132,12 +133,26 @@ func Open(dir string, kind policy.IndexFormat, name string) (*Repository, error)
 	return r, nil
 }
 
-func locate(dir string, kind policy.IndexFormat, name string) *Repository {
-	if kind == policy.IndexApt {
+// layouts return the directory of indexes and the writer, for each format that can be published.
+var layouts = map[policy.IndexFormat]func(dir, name string) (indexes string, w writer){
+	policy.IndexApt: func(dir, name string) (string, writer) {
 		indexes := filepath.Join(dir, "dists", "."+name)
-		return &Repository{dir: dir, indexes: indexes, format: apt{name, filepath.Join(indexes, "lists")}}
+		return indexes, apt{name, filepath.Join(indexes, "lists")}
+	},
+	policy.IndexPacman: func(dir, name string) (string, writer) { return filepath.Join(dir, "."+name), pacman{name} },
+}
+
+func locate(dir string, kind policy.IndexFormat, name string) (*Repository, error) {
+	format, err := indexformat.Lookup(kind)
+	if err != nil {
+		return nil, err
 	}
-	return &Repository{dir: dir, indexes: filepath.Join(dir, "."+name), format: pacman{name}}
+	layout, known := layouts[kind]
+	if !known {
+		return nil, fmt.Errorf("this program cannot write an index for %s", kind)
+	}
+	indexes, w := layout(dir, name)
+	return &Repository{dir: dir, indexes: indexes, format: format, writer: w}, nil
 }
 
 // in returns a path in the directory of indexes.
@@ -147,8 +162,8 @@ func (r *Repository) in(names ...string) string {
 
 // read reads the published index, and forgets all changes.
 func (r *Repository) read() error {
-	*r = Repository{dir: r.dir, indexes: r.indexes, format: r.format, lock: r.lock}
-	for link := range r.format.links() {
+	*r = Repository{dir: r.dir, indexes: r.indexes, format: r.format, writer: r.writer, lock: r.lock}
+	for link := range r.writer.links() {
 		if info, err := os.Lstat(filepath.Join(r.dir, link)); err == nil && info.Mode()&fs.ModeSymlink == 0 {
 			return fmt.Errorf("%s was not made by this program; move it away, or choose another directory for the repository", link)
 		}
@@ -159,12 +174,12 @@ func (r *Repository) read() error {
 		return nil
 	}
 	var err error
-	r.packages, r.date, r.until, err = r.format.read(dir)
+	r.packages, r.date, r.until, err = r.writer.read(dir)
 	return err
 }
 
 // Current returns the path of the published index, which may not exist.
-func (r *Repository) Current() string { return r.in(current, r.format.index()) }
+func (r *Repository) Current() string { return r.in(current, r.writer.index()) }
 
 // Renew has [Repository.Write] write an index even if it lists the same packages.
 func (r *Repository) Renew() { r.changed = true }
@@ -209,13 +224,13 @@ func (r *Repository) Write(date time.Time, validity time.Duration) (string, erro
 		err = os.MkdirAll(dir, directoryMode)
 	}
 	if err == nil {
-		err = r.format.write(dir, r.packages, date, until, r.find)
+		err = r.writer.write(dir, r.packages, date, until, r.find)
 	}
 	if err != nil {
 		return "", fmt.Errorf("writing the index of %s: %w", r.dir, err)
 	}
 	r.change.Date = date
-	return filepath.Join(dir, r.format.index()), nil
+	return filepath.Join(dir, r.writer.index()), nil
 }
 
 func (r *Repository) number(n int) string { return r.in(strconv.Itoa(n)) }
@@ -246,14 +261,18 @@ type Found struct {
 
 // Find returns the indexes of a format in a directory. It takes no lock.
 func Find(dir string, kind policy.IndexFormat) []Found {
+	example, err := locate(dir, kind, "any")
+	if err != nil {
+		return nil // none can have been written
+	}
 	var all []Found
-	entries, _ := os.ReadDir(filepath.Dir(locate(dir, kind, "any").indexes)) // a new repository has none
+	entries, _ := os.ReadDir(filepath.Dir(example.indexes)) // a new repository has none
 	for _, e := range entries {
 		name, hidden := strings.CutPrefix(e.Name(), ".")
 		if !hidden || !e.IsDir() {
 			continue
 		}
-		r := locate(dir, kind, name)
+		r, _ := locate(dir, kind, name) // the format is known
 		if c, err := r.readChange(); err == nil || r.published() > 0 {
 			all = append(all, Found{name, r.Current(), c.Note})
 		}

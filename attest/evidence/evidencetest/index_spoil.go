@@ -111,9 +111,9 @@ func IndexSpoils() []IndexSpoil {
 			d.Previous, d.Counts.Exempt, d.Counts.Kept = attest.Digest{1}, 1480, 1
 		})},
 		{Name: "kept packages in the first index", Step: "rule", Why: "first one", Before: decided(func(d *attest.IndexDecision) { d.Counts.Kept = 1 })},
-		{Name: "no date", Step: "dates", Why: "no date", Before: decided(func(d *attest.IndexDecision) { d.Date, d.ValidUntil = 0, 0 })},
-		{Name: "date in the future", Step: "dates", Why: "is dated", Before: decided(func(d *attest.IndexDecision) { d.Date = d.Decided + 301 })},
-		{Name: "no end", World: week, Step: "dates", Why: "for ever", Before: decided(func(d *attest.IndexDecision) { d.ValidUntil = 0 })},
+		{Name: "no date", Step: "dates", Why: "no Date", Before: decided(func(d *attest.IndexDecision) { d.Date, d.ValidUntil = 0, 0 })},
+		{Name: "date in the future", Step: "dates", Why: "after the signer's clock", Before: decided(func(d *attest.IndexDecision) { d.Date = d.Decided + 301 })},
+		{Name: "no end", World: week, Step: "dates", Why: "no Valid-Until", Before: decided(func(d *attest.IndexDecision) { d.ValidUntil = 0 })},
 		{Name: "late end", World: week, Step: "dates", Why: "the policy allows", Before: decided(func(d *attest.IndexDecision) { d.ValidUntil = d.Date + 7*day + 1 })},
 		{Name: "end after more than a year", Step: "dates", Why: "the policy allows", Before: decided(func(d *attest.IndexDecision) { d.ValidUntil = d.Date + 366*day + 1 })},
 		{Name: "database with a date", World: Options{Index: policy.IndexPacman}, Step: "dates", Why: "has no dates", Before: decided(func(d *attest.IndexDecision) {

@@ -1,0 +1,80 @@
+package indexformat
+
+import (
+	"bytes"
+	"path"
+	"strings"
+	"unicode"
+
+	"github.com/reprosign/reprosign/attest/openpgp"
+	"github.com/reprosign/reprosign/attest/packaging"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/attest/repoindex"
+)
+
+// apt is a Release file with the lists of packages that it names.
+var apt = Format{
+	Name:              policy.IndexApt,
+	MaxSize:           repoindex.MaxRelease,
+	ManyArchitectures: true,
+
+	Signatures: []Signature{
+		{cleartext, besideRelease("InRelease"), openpgp.EncodeCleartext},
+		{detached, besideRelease("Release.gpg"), func(_, packet []byte) ([]byte, error) { return openpgp.Armor(packet), nil }},
+	},
+	FilePrefix: releaseFile,
+	ClientPath: func(name string) string { return "dists/" + name + "/InRelease" },
+
+	PackageKind:     packaging.Deb,
+	PackageEnding:   ".deb",
+	Backend:         "debian",
+	AnyArchitecture: "all",
+	CompareVersions: packaging.CompareVersions,
+	Identify:        identifyDeb,
+
+	recognizes: isText,
+	parse:      parseRelease,
+	evidenceOf: func(index string) string {
+		dir, _ := path.Split(index)
+		return dir + "InRelease"
+	},
+}
+
+const releaseFile = "Release"
+
+// besideRelease returns the path of a signature beside a Release file. It keeps the ending:
+// while reprepro has an index signed, all names end in .new.
+func besideRelease(name string) func(index string) string {
+	return func(index string) string {
+		dir, base := path.Split(index)
+		return dir + name + strings.TrimPrefix(base, releaseFile)
+	}
+}
+
+func identifyDeb(e repoindex.Entry) (name, filePrefix string) {
+	_, version, epoch := strings.Cut(e.Version, ":")
+	if !epoch {
+		version = e.Version
+	}
+	// dpkg reads Foo as foo.
+	return strings.ToLower(e.Name), e.Name + "_" + version + "_" + e.Architecture + "."
+}
+
+// isText tells a text from an archive. That has a NUL in its first block or, if it is
+// compressed, other bytes that are not text.
+func isText(content []byte) bool {
+	head := content[:min(len(content), 512)]
+	return len(head) > 0 && head[0] <= unicode.MaxASCII && !bytes.ContainsFunc(head, func(r rune) bool { return r < ' ' && !unicode.IsSpace(r) })
+}
+
+func parseRelease(content []byte) (*Index, error) {
+	r, err := repoindex.ParseRelease(content)
+	if err != nil {
+		return nil, err
+	}
+	x := &Index{Codename: r.Codename, Suite: r.Suite, Dates: Dates{r.Date, r.ValidUntil}, needed: r.Needed, read: r.Read}
+	for _, l := range r.Lists {
+		x.Lists = append(append(x.Lists, l.File), l.Packed...)
+	}
+	return x, nil
+}

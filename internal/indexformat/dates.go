@@ -1,0 +1,81 @@
+package indexformat
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
+)
+
+// maxAhead is how much later than its decision an index may be dated.
+const maxAhead = 5 * time.Minute
+
+// LaterDate ends the refusal of a Date that is not later than that of the previous index.
+// Publishers of all versions recognise the refusal by this text, so it must not change.
+const LaterDate = "write the index again, with a later Date"
+
+// Dates are the fields Date and Valid-Until of an index. Each is zero if it is missing.
+type Dates struct{ Date, ValidUntil time.Time }
+
+// DatesOf returns the dates that a decision records.
+func DatesOf(d attest.IndexDecision) Dates {
+	var dates Dates
+	if !d.Date.IsZero() {
+		dates.Date = d.Date.Time()
+	}
+	if !d.ValidUntil.IsZero() {
+		dates.ValidUntil = d.ValidUntil.Time()
+	}
+	return dates
+}
+
+// Recorded returns the dates as a decision records them.
+func (d Dates) Recorded() (date, validUntil attest.Time) {
+	if !d.Date.IsZero() {
+		date = attest.At(d.Date)
+	}
+	if !d.ValidUntil.IsZero() {
+		validUntil = attest.At(d.ValidUntil)
+	}
+	return date, validUntil
+}
+
+// CheckDates returns an error if the policy does not allow these dates for an index that is
+// decided at a time. These are the rules that a verifier can check from the evidence.
+func (f *Format) CheckDates(d Dates, rules *policy.Index, decided attest.Time) error {
+	if f.Undated {
+		if !d.Date.IsZero() || !d.ValidUntil.IsZero() {
+			return fmt.Errorf("an index for %s has no dates", f.Name)
+		}
+		return nil
+	}
+	date, until := d.Recorded()
+	switch longest := rules.LongestValidity(); {
+	case date <= 0: // a decision cannot record an earlier one
+		return errors.New("the index has no Date after 1970-01-01T00:00:00Z")
+	case date > decided.Add(maxAhead):
+		return fmt.Errorf("its Date is %v, more than %v after the signer's clock (%v); check the clock of the repository's machine", date, maxAhead, decided)
+	case d.ValidUntil.IsZero() && rules.Validity > 0:
+		return fmt.Errorf("it has no Valid-Until; the policy requires one, at most %v after its Date", rules.Validity)
+	case until > date.Add(longest.Duration()):
+		return fmt.Errorf("it is dated %v and valid until %v; the policy allows at most %v", date, until, longest)
+	}
+	return nil
+}
+
+// CheckNewDates is [Format.CheckDates] with the two rules that only a signer can check: the index
+// has not expired, and is later than the previous one. previous is zero if there is none.
+func (f *Format) CheckNewDates(d Dates, rules *policy.Index, now, previous attest.Time) error {
+	if err := f.CheckDates(d, rules, now); err != nil || f.Undated {
+		return err
+	}
+	switch date, until := d.Recorded(); {
+	case date <= previous:
+		return fmt.Errorf("its Date is %v, the one before it has %v; %s", date, previous, LaterDate)
+	case !d.ValidUntil.IsZero() && until <= now:
+		return fmt.Errorf("it was valid until %v and has expired; write the index again", until)
+	}
+	return nil
+}

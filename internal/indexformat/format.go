@@ -1,0 +1,117 @@
+// Package indexformat describes the formats of repository indexes, and holds the rules for the
+// name, the dates and the signatures of an index. Signer, verifier, monitor, coordinator and
+// publisher all take them from here.
+//
+// Each format is one [Format] value in a file of its own. Callers get it from [Lookup], which
+// refuses unknown formats, and never compare its name. A boolean that a format leaves out has the
+// value that checks more, or that does no more than sign the index.
+//
+// Packages below attest import this one, so it does no input or output and reads no clock.
+package indexformat
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/attest/repoindex"
+)
+
+// formats has one entry for each of [policy.IndexFormats].
+var formats = []*Format{&apt, &pacman}
+
+// Format describes one format of repository indexes. Callers must not change it.
+type Format struct {
+	Name policy.IndexFormat
+
+	// MaxSize is the size in bytes above which an index file is invalid.
+	MaxSize int64
+	// Undated says that the index file has no dates, so clients cannot tell how old it is.
+	Undated bool
+	// Unnamed says that the index file does not name its repository. Clients know it by the
+	// name of the file.
+	Unnamed bool
+	// ManyArchitectures says that one index may list packages of several architectures.
+	ManyArchitectures bool
+	// SelfContained says that the index file lists the packages itself, and names no lists.
+	SelfContained bool
+	// FilesDatabase says that a second index, NAME.files, may be stored beside NAME.db. It lists
+	// the same packages with their files, and is signed after it.
+	FilesDatabase bool
+
+	// Signatures are all signatures over an index, sorted by kind.
+	Signatures []Signature
+	// FilePrefix is how the name of an index file must begin, so that the names of its
+	// signatures follow from it. It is empty if any name will do.
+	FilePrefix string
+	// ClientPath returns the file that clients download first, below the URL of a repository.
+	// name is the one that the index is published as.
+	ClientPath func(name string) string
+
+	// PackageKind is the kind of the listed files, as in package packaging.
+	PackageKind string
+	// PackageEnding is how their names end, with the dot.
+	PackageEnding string
+	// Backend is the name of the back-end that builds them.
+	Backend string
+	// ClientsVerifyPackages says that clients also verify signatures of single packages, with
+	// the keys that they trust for the index.
+	ClientsVerifyPackages bool
+	// AnyArchitecture is the architecture of packages that run on all machines.
+	AnyArchitecture string
+	// CompareVersions orders versions of packages as clients do.
+	CompareVersions func(a, b string) int
+	// Identify returns the name under which clients know a listed package, and how the name of
+	// its file must begin.
+	Identify func(repoindex.Entry) (name, filePrefix string)
+
+	// recognizes tells an index file from those of all other formats, without validating it.
+	recognizes func(content []byte) bool
+	// parse reads an index file. [Format.Parse] sets the members Format and Content.
+	parse func(content []byte) (*Index, error)
+	// evidenceOf returns the path of the file that the evidence of an index is named after.
+	evidenceOf func(index string) string
+}
+
+// ErrUnknown is wrapped by errors about a format that this program does not have.
+var ErrUnknown = errors.New("unknown index format")
+
+// Lookup returns the format with this name, or an error that wraps [ErrUnknown].
+func Lookup(name policy.IndexFormat) (*Format, error) {
+	for _, f := range formats {
+		if f.Name == name {
+			return f, nil
+		}
+	}
+	return nil, fmt.Errorf("%w %.40q, expected %s", ErrUnknown, name, Names())
+}
+
+// All returns all formats.
+func All() []*Format { return slices.Clone(formats) }
+
+// Names returns the names of all formats for a message: "apt or pacman".
+func Names() string {
+	names := make([]string, len(formats))
+	for i, f := range formats {
+		names[i] = string(f.Name)
+	}
+	return strings.Join(names, " or ")
+}
+
+// Detect returns the format that an index file seems to have, or an error that wraps
+// [ErrUnknown]. It is for publishers. Signer and verifier take the format from the policy.
+func Detect(content []byte) (*Format, error) {
+	found := slices.DeleteFunc(All(), func(f *Format) bool { return !f.recognizes(content) })
+	if len(found) != 1 {
+		return nil, fmt.Errorf("%w, expected an index for %s", ErrUnknown, Names())
+	}
+	return found[0], nil
+}
+
+// EvidenceEnding is how the name of a file with evidence ends.
+const EvidenceEnding = ".evidence.json"
+
+// EvidencePath returns where the evidence of the index file at a path is stored.
+func (f *Format) EvidencePath(index string) string { return f.evidenceOf(index) + EvidenceEnding }

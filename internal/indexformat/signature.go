@@ -1,0 +1,82 @@
+package indexformat
+
+import (
+	"bytes"
+	"crypto"
+	"slices"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/openpgp"
+)
+
+// Signature describes one of the signatures over an index. Its methods take and return the
+// signature as a binary OpenPGP packet.
+type Signature struct {
+	scheme
+
+	// Path returns where the signature of the index file at a path is stored.
+	Path func(index string) string
+	// Encode returns the content of that file.
+	Encode func(content, packet []byte) ([]byte, error)
+}
+
+// scheme is how one kind of signature is made and verified.
+type scheme struct {
+	kind   attest.SignatureKind
+	sign   func(*openpgp.Certificate, crypto.Signer, []byte, openpgp.Options) ([]byte, error)
+	parse  func(packet []byte) (*openpgp.Signature, error)
+	verify func(c *openpgp.Certificate, packet, content []byte) (*openpgp.Signature, error)
+}
+
+var (
+	cleartext = scheme{attest.Cleartext, openpgp.SignText, openpgp.ParseTextSignature, openpgp.VerifyText}
+	detached  = scheme{attest.DetachedBinary, openpgp.SignBytes, openpgp.ParseSignature, verifyBytes}
+)
+
+func verifyBytes(c *openpgp.Certificate, packet, content []byte) (*openpgp.Signature, error) {
+	return openpgp.Verify(c, packet, bytes.NewReader(content))
+}
+
+// Kind returns the name of the signature in statements and evidence.
+func (s Signature) Kind() attest.SignatureKind { return s.kind }
+
+// Sign signs an index file.
+func (s Signature) Sign(c *openpgp.Certificate, key crypto.Signer, content []byte, o openpgp.Options) ([]byte, error) {
+	return s.sign(c, key, content, o)
+}
+
+// Parse reads a signature without verifying it. It refuses one of another kind.
+func (s Signature) Parse(packet []byte) (*openpgp.Signature, error) { return s.parse(packet) }
+
+// Verify verifies a signature over an index file.
+func (s Signature) Verify(c *openpgp.Certificate, packet, content []byte) (*openpgp.Signature, error) {
+	return s.verify(c, packet, content)
+}
+
+// Kinds returns the kinds of [Format.Signatures].
+func (f *Format) Kinds() []attest.SignatureKind {
+	kinds := make([]attest.SignatureKind, len(f.Signatures))
+	for i, s := range f.Signatures {
+		kinds[i] = s.kind
+	}
+	return kinds
+}
+
+func (f *Format) hasCleartext() bool { return slices.Contains(f.Kinds(), attest.Cleartext) }
+
+// CheckSignable returns an error if one of the signatures cannot be made over the index file.
+func (x *Index) CheckSignable() error {
+	if x.Format.hasCleartext() {
+		return openpgp.CheckText(x.Content)
+	}
+	return nil
+}
+
+// Unwrap returns the index in a file that clients download. If the file is a cleartext signed
+// message, such as InRelease, it also returns the signature, which it does not verify.
+func (f *Format) Unwrap(file []byte) (content, packet []byte, err error) {
+	if !f.hasCleartext() || !bytes.HasPrefix(file, []byte("-----BEGIN PGP SIGNED MESSAGE-----")) {
+		return file, nil, nil
+	}
+	return openpgp.DecodeCleartext(file)
+}
