@@ -22,6 +22,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/repoindex"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/internal/publisher"
 	"github.com/reprosign/reprosign/internal/repository"
 	"github.com/reprosign/reprosign/signer/key"
@@ -48,13 +49,20 @@ func newPublishing(t *testing.T, a *archive) *publishing {
 	t.Cleanup(conn.Close)
 	p.client = &publisher.Client{
 		Conn: conn, Name: id.Name, Key: a.Publisher, Trust: evidence.Trust{Policy: a.pinned}, Policy: a.Version,
-		Deadline: time.Now().Add(10 * patience), Waiting: waiting, Notice: func(text string) { p.notices = append(p.notices, text) },
+		Deadline: time.Now().Add(10 * patience),
+		Progress: func(e publisher.Event) {
+			if e.Kind == publisher.Waiting {
+				waiting(e.Text)
+			} else if e.Kind == publisher.Warning {
+				p.notices = append(p.notices, e.Text)
+			}
+		},
 	}
 	return p
 }
 
 // publish adds packages, and wants an error of this kind.
-func (p *publishing) publish(t *testing.T, want error, add ...string) *publisher.Result {
+func (p *publishing) publish(t *testing.T, want error, add ...string) *publisher.IndexResult {
 	t.Helper()
 	result, err := p.client.Publish(t.Context(), publisher.Publication{Dir: p.dir, Add: add})
 	if !errors.Is(err, want) {
@@ -245,7 +253,7 @@ func TestPublishKnowsTheSignersRefusalOfADate(t *testing.T) {
 		t.Fatal(err)
 	}
 	suite := &p.Version.Suites[0]
-	if _, err := p.client.Sign(t.Context(), x, publisher.Target{Suite: suite, Index: &suite.Indexes[0]}); err != nil {
+	if _, err := p.client.SignIndex(t.Context(), x, publisher.IndexTarget{Suite: suite, Index: &suite.Indexes[0]}); err != nil {
 		t.Fatal(err)
 	}
 	_, err = p.client.Publish(t.Context(), publisher.Publication{Dir: p.dir})
@@ -319,7 +327,7 @@ func TestPublishKeepsTwoIndexesWithOneNameApart(t *testing.T) {
 	second.Name = "second"
 	two.Suites[0].Indexes = []policy.Index{two.Suites[0].Indexes[0], second}
 	p.client.Policy = &two
-	if _, err := p.client.Publish(t.Context(), publisher.Publication{Dir: p.dir, Name: publisher.Name{Index: "second"}}); !errors.Is(err, publisher.ErrInput) {
+	if _, err := p.client.Publish(t.Context(), publisher.Publication{Dir: p.dir, Name: publisher.Name{Index: "second"}}); failure.StatusOf(err) != failure.Usage {
 		t.Errorf("another index in the same place: %v", err)
 	}
 }

@@ -90,12 +90,12 @@ func (p *publishing) checkAndSign(t *testing.T, want error, path string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	target, err := p.client.Choose(x, publisher.Name{Index: "main"})
+	target, err := p.client.ChooseIndex(x, publisher.Name{Index: "main"})
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, checked := p.client.Check(t.Context(), x, target)
-	_, signed := p.client.SignChecked(t.Context(), x, target)
+	_, checked := p.client.CheckIndex(t.Context(), x, target)
+	_, signed := p.client.CheckAndSignIndex(t.Context(), x, target)
 	if !errors.Is(checked, want) || !errors.Is(signed, want) {
 		t.Fatalf("checking %s: %v; signing it: %v; want %v", path, checked, signed, want)
 	}
@@ -111,9 +111,9 @@ func TestTheFilesDatabaseOfRepoAddIsSignedWithItsDatabase(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		target, err := p.client.Choose(x, publisher.Name{})
+		target, err := p.client.ChooseIndex(x, publisher.Name{})
 		if err == nil {
-			_, err = p.client.Sign(p.interruptAt(t, interruptAt), x, target)
+			_, err = p.client.SignIndex(p.interruptAt(t, interruptAt), x, target)
 		}
 		return err
 	}

@@ -19,6 +19,8 @@ import (
 // coordinator plays a coordinator on a real bus: scripts say in which scene it
 // is. It verifies nothing; the real one is tested elsewhere.
 type coordinator struct {
+	bus.Coordinator // nil: these tests ask for nothing else
+
 	world *world
 	url   string
 
@@ -168,7 +170,7 @@ func (c *coordinator) now() (scene, <-chan struct{}) {
 
 var errNotFound = bus.Errorf(bus.KindNotFound, "no such release, or none that may be shown yet")
 
-// Status implements bus.API.
+// Status implements bus.Coordinator.
 func (c *coordinator) Status(ctx context.Context, q bus.StatusRequest) bus.StatusReply {
 	c.mu.Lock()
 	if c.onStatus != nil {
@@ -178,12 +180,6 @@ func (c *coordinator) Status(ctx context.Context, q bus.StatusRequest) bus.Statu
 	c.mu.Unlock()
 	if withdrawn {
 		return bus.StatusReply{Error: bus.Errorf(bus.KindConflict, "the file was withdrawn by admin admin-1: malware")}
-	}
-	if !q.Index.IsZero() {
-		return c.signing.status(q)
-	}
-	if q.List != nil {
-		return c.list(*q.List)
 	}
 	if q.WaitFor != "" {
 		c.waits <- struct{}{}
@@ -269,20 +265,24 @@ func (c *coordinator) reply(s scene, q bus.StatusRequest) bus.StatusReply {
 	return reply
 }
 
-// Submit implements bus.API.
+// ListReleases implements bus.Coordinator.
+func (c *coordinator) ListReleases(_ context.Context, q bus.ListRequest) ([]*bus.ReleaseStatus, *bus.Error) {
+	return c.list(q).List, nil
+}
+
+// SubmitPolicy implements bus.Coordinator.
+func (c *coordinator) SubmitPolicy(_ context.Context, _ string, e *attest.Envelope) (attest.Digest, *bus.Error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.policies = append(c.policies, e)
+	if c.onPolicy != nil {
+		c.onPolicy(e)
+	}
+	return e.Digest(), nil
+}
+
+// Submit implements bus.Coordinator.
 func (c *coordinator) Submit(_ context.Context, _ string, q bus.SubmitRequest) bus.SubmitReply {
-	if q.Index != nil || q.Piece != nil {
-		return c.signing.submit(c.world, q)
-	}
-	if q.Policy != nil {
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		c.policies = append(c.policies, q.Policy)
-		if c.onPolicy != nil {
-			c.onPolicy(q.Policy)
-		}
-		return bus.SubmitReply{Policy: q.Policy.Digest()}
-	}
 	r, err := attest.OpenRequest(q.Request, c.world.Version.PublisherKey)
 	if err == nil {
 		err = c.world.Version.Admit(r)
@@ -310,7 +310,7 @@ func (c *coordinator) Submit(_ context.Context, _ string, q bus.SubmitRequest) b
 	return bus.SubmitReply{Release: c.world.first.ID, Attempt: 1}
 }
 
-// Policies implements bus.API.
+// Policies implements bus.Coordinator.
 func (c *coordinator) Policies(_ context.Context, q bus.PolicyRequest) bus.PolicyReply {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -323,30 +323,20 @@ func (c *coordinator) Policies(_ context.Context, q bus.PolicyRequest) bus.Polic
 	return bus.PolicyReply{Policies: after}
 }
 
-// Receipts implements bus.API.
+// Receipts implements bus.Coordinator.
 func (c *coordinator) Receipts(context.Context, string, bus.ReceiptsRequest) bus.ReceiptsReply {
 	return bus.ReceiptsReply{Error: bus.Errorf(bus.KindInvalid, "not in these tests")}
 }
 
-// Complain implements bus.API.
+// Complain implements bus.Coordinator.
 func (c *coordinator) Complain(context.Context, string, bus.ComplainRequest) bus.ComplainReply {
 	return bus.ComplainReply{Error: bus.Errorf(bus.KindInvalid, "not in these tests")}
 }
 
-// Withdraw implements bus.API.
+// Withdraw implements bus.Coordinator.
 func (c *coordinator) Withdraw(_ context.Context, q bus.WithdrawRequest) bus.WithdrawReply {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if q.Approval != nil {
-		return c.lift(q.Approval)
-	}
-	if !q.About.IsZero() {
-		reply := c.withdrawable(q.About)
-		if q.Exemption {
-			reply.About.Exemption = c.exempt[q.About]
-		}
-		return reply
-	}
 	w, err := attest.OpenWithdrawal(q.Withdrawal, c.world.Version.AuthorKey)
 	if err != nil {
 		return bus.WithdrawReply{Error: bus.Errorf(bus.KindDenied, "%v", err)}
@@ -358,25 +348,37 @@ func (c *coordinator) Withdraw(_ context.Context, q bus.WithdrawRequest) bus.Wit
 	return bus.WithdrawReply{Release: w.Release}
 }
 
-func (c *coordinator) lift(e *attest.Envelope) bus.WithdrawReply {
+// Exemption implements bus.Coordinator.
+func (c *coordinator) Exemption(_ context.Context, file attest.Digest) (*attest.Period, *bus.Error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.exempt[file], nil
+}
+
+// SubmitApproval implements bus.Coordinator.
+func (c *coordinator) SubmitApproval(_ context.Context, e *attest.Envelope) *bus.Error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	admins := c.world.Version.Admins
 	approval, err := attest.OpenApproval(e, admins.Keys, admins.Threshold)
 	if err != nil {
-		return bus.WithdrawReply{Error: bus.Errorf(bus.KindDenied, "%v", err)}
+		return bus.Errorf(bus.KindDenied, "%v", err)
 	}
 	if approval.Kind == attest.ApprovalListing {
 		period := attest.Period{At: approval.At, Until: approval.Until}
 		if before := c.exempt[approval.Digests[0]]; before != nil && before.Supersedes(period) {
-			return bus.WithdrawReply{Error: bus.Errorf(bus.KindConflict, "a newer approval counts")}
+			return bus.Errorf(bus.KindConflict, "a newer approval counts")
 		}
 		c.exempt = map[attest.Digest]*attest.Period{approval.Digests[0]: &period}
 	}
 	c.withdrawn = slices.DeleteFunc(c.withdrawn, func(w *attest.Envelope) bool { return slices.Contains(approval.Digests, w.Digest()) })
-	return bus.WithdrawReply{}
+	return nil
 }
 
-// withdrawable knows two releases with the same file, the second of another publisher.
-func (c *coordinator) withdrawable(about attest.Digest) bus.WithdrawReply {
+// Withdrawable knows two releases with the same file, the second of another publisher.
+func (c *coordinator) Withdrawable(_ context.Context, about attest.Digest) (*bus.Withdrawable, *bus.Error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	first := c.world.first
 	out := &bus.Withdrawable{Holders: []bus.Holder{}, Withdrawals: []*attest.Envelope{}}
 	holder := bus.Holder{
@@ -393,5 +395,5 @@ func (c *coordinator) withdrawable(about attest.Digest) bus.WithdrawReply {
 			out.Withdrawals = append(out.Withdrawals, e)
 		}
 	}
-	return bus.WithdrawReply{About: out}
+	return out, nil
 }

@@ -10,7 +10,6 @@ import (
 	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/internal/logkey"
 	"github.com/reprosign/reprosign/internal/program"
-	"github.com/reprosign/reprosign/internal/publisher"
 	"github.com/reprosign/reprosign/monitor"
 )
 
@@ -23,17 +22,11 @@ func exitCode(err error) int {
 	switch {
 	case errors.As(err, &wrong):
 		return failure.Usage
-	case errors.Is(err, publisher.ErrPending):
-		return failure.Timeout
-	case errors.Is(err, publisher.ErrRefused):
-		return failure.Refused
-	case errors.Is(err, publisher.ErrNoIndex):
-		return failure.Denied
 	case errors.Is(err, monitor.ErrNotVerified):
 		return failure.Unverified
 	case errors.Is(err, monitor.ErrUnreachable):
 		return failure.Unavailable
-	case errors.Is(err, logkey.ErrInput), errors.Is(err, logkey.ErrSameKey), errors.Is(err, publisher.ErrInput):
+	case errors.Is(err, logkey.ErrInput), errors.Is(err, logkey.ErrSameKey):
 		return failure.Usage
 	case errors.Is(err, logkey.ErrTimeout):
 		return failure.Timeout

@@ -2,13 +2,14 @@ package main
 
 import (
 	"context"
-	"errors"
 	"path/filepath"
 	"strings"
 
 	"github.com/spf13/cobra"
 
+	"github.com/reprosign/reprosign/internal/config"
 	"github.com/reprosign/reprosign/internal/failure"
+	"github.com/reprosign/reprosign/internal/publisher"
 	"github.com/reprosign/reprosign/internal/repohook"
 )
 
@@ -81,19 +82,27 @@ If the database is refused, every file stays as it is. If the command is interru
 
 // runsHook gives a command the flags of index sign, and lets it call a hook.
 func (a *app) runsHook(cmd *cobra.Command, call func(context.Context, *repohook.Hook, []string) error) *cobra.Command {
-	s := &hookSigner{app: a}
+	var s indexSigning
 	cmd.RunE = a.do(func(ctx context.Context, args []string) error {
-		defer s.close()
-		err := call(ctx, &repohook.Hook{Signer: s, Timeout: s.signing.timeout, Stdout: a.stdout, Stderr: a.stderr, Warn: a.warn}, args)
-		switch {
-		case errors.Is(err, repohook.ErrUsage):
-			return failure.New(failure.Usage, err)
-		case errors.Is(err, repohook.ErrBusy):
-			return timedOut("%w", err)
+		signer := &repohook.PublisherSigner{
+			Connect: func(ctx context.Context) (*publisher.Client, error) { return a.hookClient(ctx, s) },
+			Trust:   a.trust,
+			Report:  func(r *publisher.IndexResult) error { return a.printIndex(r, "text") },
+			Name:    s.name,
 		}
-		return err
+		defer signer.Close()
+		return call(ctx, &repohook.Hook{Signer: signer, Timeout: s.timeout, Stdout: a.stdout, Stderr: a.stderr, Warn: a.warn}, args)
 	})
-	s.signing.flags(cmd)
+	s.flags(cmd)
 	a.takes(cmd, append(connection, "key", "trust")...)
 	return cmd
+}
+
+// hookClient is indexClient with advice that fits a hook, to which a tool passes no flags.
+func (a *app) hookClient(ctx context.Context, s indexSigning) (*publisher.Client, error) {
+	if file, err := a.configFile(); err == nil && file == "" && a.settings.Key == "" {
+		return nil, failure.Advise(failure.Usagef("no settings file was found, so there is no publisher key"),
+			"set %s to the publisher's file, or put it at ~/.config/reprosign/config.toml or %s", config.FileVariable, systemConfig)
+	}
+	return a.indexClient(ctx, s)
 }

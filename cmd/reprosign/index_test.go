@@ -3,6 +3,7 @@ package main
 import (
 	"bytes"
 	"compress/gzip"
+	"context"
 	"crypto/sha256"
 	"encoding/json"
 	"errors"
@@ -41,50 +42,58 @@ type indexSigner struct {
 	t         testing.TB
 }
 
-func (s *indexSigner) submit(w *world, q bus.SubmitRequest) bus.SubmitReply {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.pieces == nil {
-		s.pieces, s.signed = map[attest.Digest][][]byte{}, map[attest.Digest]*evidencetest.Index{}
-	}
-	if p := q.Piece; p != nil {
-		if problem := p.Check(); problem != nil {
-			return bus.SubmitReply{Error: problem}
+// UploadPiece implements bus.Coordinator.
+func (c *coordinator) UploadPiece(_ context.Context, _ string, p bus.Piece) *bus.Error {
+	c.signing.with(func(s *indexSigner) {
+		if s.pieces == nil {
+			s.pieces, s.signed = map[attest.Digest][][]byte{}, map[attest.Digest]*evidencetest.Index{}
 		}
 		if s.pieces[p.File.SHA256] == nil {
 			s.pieces[p.File.SHA256] = make([][]byte, p.File.Pieces())
 		}
 		s.pieces[p.File.SHA256][p.Number] = p.Data
-		return bus.SubmitReply{}
-	}
-	r, err := attest.OpenIndexRequest(q.Index.Request, w.Version.PublisherKey)
+	})
+	return nil
+}
+
+// CheckIndex implements bus.Coordinator.
+func (c *coordinator) CheckIndex(ctx context.Context, publisher string, q bus.IndexSubmission) (*bus.IndexSubmitted, *bus.Error) {
+	return c.SubmitIndex(ctx, publisher, q)
+}
+
+// SubmitIndex implements bus.Coordinator.
+func (c *coordinator) SubmitIndex(_ context.Context, _ string, q bus.IndexSubmission) (*bus.IndexSubmitted, *bus.Error) {
+	s, w := &c.signing, c.world
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	r, err := attest.OpenIndexRequest(q.Request, w.Version.PublisherKey)
 	if err != nil {
-		return bus.SubmitReply{Error: bus.Errorf(bus.KindDenied, "%v", err)}
+		return nil, bus.Errorf(bus.KindDenied, "%v", err)
 	}
-	out := &bus.IndexSubmitted{Request: q.Index.Request.Digest(), Missing: s.missing(q.Index.Files)}
+	out := &bus.IndexSubmitted{Request: q.Request.Digest(), Missing: s.missing(q.Files)}
 	if len(out.Missing) > 0 {
-		return bus.SubmitReply{Index: out}
+		return out, nil
 	}
 	if err := s.read(w, r); err != nil {
-		return bus.SubmitReply{Error: bus.Errorf(bus.KindDenied, "%v", err)}
+		return nil, bus.Errorf(bus.KindDenied, "%v", err)
 	}
 	if s.away > 0 {
 		s.away--
 	}
-	if q.Index.Check {
+	if q.Check {
 		if out.Verdict = s.verdict(); s.withdrawn {
 			out.Verdict.Refused, out.Verdict.Problems = 1, []string{"a.deb: it was withdrawn"}
 		}
-		return bus.SubmitReply{Index: out}
+		return out, nil
 	}
 	x := w.NewIndex()
 	x.Content, x.Request = bytes.Join(s.pieces[r.File.SHA256], nil), r
 	x.Decision.File = r.File
 	s.signed[out.Request] = x.Sign(s.t)
 	if x.SealedRequest.Digest() != out.Request {
-		return bus.SubmitReply{Error: bus.Errorf(bus.KindInternal, "this world makes another request of it")}
+		return nil, bus.Errorf(bus.KindInternal, "this world makes another request of it")
 	}
-	return bus.SubmitReply{Index: out}
+	return out, nil
 }
 
 // missing returns which files are not there whole.
@@ -146,14 +155,16 @@ func (s *indexSigner) verdict() *bus.IndexVerdict {
 	return v
 }
 
-func (s *indexSigner) status(q bus.StatusRequest) bus.StatusReply {
+// IndexStatus implements bus.Coordinator.
+func (c *coordinator) IndexStatus(_ context.Context, request attest.Digest, _ int) (*bus.IndexStatus, *bus.Error) {
+	s := &c.signing
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	x := s.signed[q.Index]
+	x := s.signed[request]
 	if x == nil {
-		return bus.StatusReply{Error: errNotFound}
+		return nil, errNotFound
 	}
-	status := &bus.IndexStatus{Request: q.Index, Suite: x.Request.Suite, Index: x.Request.Index, SHA256: x.Request.File.SHA256, State: bus.IndexSigned, Verdict: s.verdict()}
+	status := &bus.IndexStatus{Request: request, Suite: x.Request.Suite, Index: x.Request.Index, SHA256: x.Request.File.SHA256, State: bus.IndexSigned, Verdict: s.verdict()}
 	if status.Verdict.Refused > 0 {
 		status.State, status.Reason = bus.IndexRefused, "packages are not covered"
 	}
@@ -162,18 +173,23 @@ func (s *indexSigner) status(q bus.StatusRequest) bus.StatusReply {
 		status.State, status.Verdict = bus.IndexRefused, nil
 		status.Reason = "asking the signer about the index: asking signer.v1.sign: its Date is taken; write the index again, with a later Date"
 	}
-	reply := bus.StatusReply{Index: status}
-	if q.Evidence {
-		if s.swap {
-			x = x.World.NewIndex().Sign(s.t)
-		}
-		data, err := x.Bundle(s.t).Encode()
-		if err != nil {
-			return bus.StatusReply{Error: bus.Errorf(bus.KindInternal, "%v", err)}
-		}
-		reply.Evidence = data
+	return status, nil
+}
+
+// IndexEvidence implements bus.Coordinator.
+func (c *coordinator) IndexEvidence(_ context.Context, request attest.Digest) ([]byte, *bus.Error) {
+	s := &c.signing
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	x := s.signed[request]
+	if s.swap {
+		x = x.World.NewIndex().Sign(s.t)
 	}
-	return reply
+	data, err := x.Bundle(s.t).Encode()
+	if err != nil {
+		return nil, bus.Errorf(bus.KindInternal, "%v", err)
+	}
+	return data, nil
 }
 
 // press runs the command as the publisher of a repository, whose files are in dir.

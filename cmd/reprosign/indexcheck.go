@@ -45,7 +45,7 @@ The exit status is that of reprosign index sign: 0 if the index would be signed,
   reprosign index check core.db.tar.gz --suite core --index core -o json`,
 		Args: cobra.ExactArgs(1),
 		RunE: a.do(func(ctx context.Context, args []string) error {
-			return a.withIndex(ctx, args[0], s, output, (*publisher.Client).Check)
+			return a.withIndex(ctx, args[0], s, output, (*publisher.Client).CheckIndex)
 		}),
 	}
 	s.nameFlags(cmd)
@@ -55,7 +55,7 @@ The exit status is that of reprosign index sign: 0 if the index would be signed,
 	return cmd
 }
 
-func indexResultOf(r *publisher.Result) indexResult {
+func indexResultOf(r *publisher.IndexResult) indexResult {
 	d := indexResult{
 		Schema: "reprosign/index/v1", Suite: r.Suite, Index: r.Index, SHA256: r.SHA256, Request: r.Request,
 		Problems: []string{}, Uncovered: []string{}, Written: r.Written,
@@ -76,7 +76,7 @@ func indexResultOf(r *publisher.Result) indexResult {
 
 // printIndex prints the verdict: the counts, then a line for each package that nothing
 // covers, those that must not be listed first. Without a result it prints nothing.
-func (a *app) printIndex(r *publisher.Result, output string) error {
+func (a *app) printIndex(r *publisher.IndexResult, output string) error {
 	if r == nil {
 		return nil
 	}

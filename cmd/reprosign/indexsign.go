@@ -32,7 +32,7 @@ If packages are not decided yet, the command fails with exit status 3. With --wa
   reprosign index sign core.db.tar.gz --wait --timeout=2h`,
 		Args: cobra.ExactArgs(1),
 		RunE: a.do(func(ctx context.Context, args []string) error {
-			return a.withIndex(ctx, args[0], s, output, (*publisher.Client).SignChecked)
+			return a.withIndex(ctx, args[0], s, output, (*publisher.Client).CheckAndSignIndex)
 		}),
 	}
 	s.flags(cmd)

@@ -7,6 +7,8 @@ import (
 	"sync"
 
 	"golang.org/x/term"
+
+	"github.com/reprosign/reprosign/internal/publisher"
 )
 
 // progress is one line on a terminal that tells what is waited for. Elsewhere
@@ -31,6 +33,29 @@ func (a *app) newProgress(all int) *progress {
 	defer a.reasons.mu.Unlock()
 	a.reasons.line = p
 	return p
+}
+
+// showProgress returns the callback that shows the events of a client on standard error.
+func (a *app) showProgress() publisher.Progress {
+	line := a.newProgress(0)
+	return func(e publisher.Event) {
+		switch e.Kind {
+		case publisher.Activity:
+			line.show(e.Text)
+		case publisher.Waiting:
+			if e.Subject == "" {
+				a.waitingFor(e.Text)
+			} else {
+				a.waitingOn(e.Subject, e.Text)
+			}
+		case publisher.Hint:
+			line.clear()
+			a.hint("%s", e.Text)
+		case publisher.Warning:
+			line.clear()
+			a.warn("%s", e.Text)
+		}
+	}
 }
 
 // show replaces the line.

@@ -41,7 +41,7 @@ If the policy gives the index the member published_as, that replaces SUITE or IN
 			if err := oneOf("output", output, "text", "json"); err != nil {
 				return err
 			}
-			c, err := a.newPublisher(ctx, s)
+			c, err := a.indexClient(ctx, s)
 			if err != nil {
 				return err
 			}

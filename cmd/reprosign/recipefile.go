@@ -9,9 +9,9 @@ import (
 	"github.com/go-json-experiment/json"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/cmd/internal/backends"
 	"github.com/reprosign/reprosign/internal/config"
 	"github.com/reprosign/reprosign/internal/publisher"
-	"github.com/reprosign/reprosign/rebuilder/backend"
 )
 
 // maxRecipeFile bounds a recipe as people write it, with comments and spaces.
@@ -87,14 +87,5 @@ func checkRecipe(r attest.Request, sent ...publisher.File) error {
 			return fmt.Errorf("recipe: source %q has no URL for rebuilders to get it from", s.Name)
 		}
 	}
-	for _, b := range []backend.Backend{
-		backend.Debian(backend.Fetcher{}), backend.Golang(backend.GolangConfig{}), backend.Archlinux(backend.Fetcher{}),
-	} {
-		if b.Name() == r.Recipe.Backend {
-			if err := b.Check(backend.JobOf(r)); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
+	return backends.Check(r)
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/reprosign/reprosign/internal/archive"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/failure"
+	"github.com/reprosign/reprosign/internal/publisher"
 )
 
 // submission is what the flags of submit say.
@@ -182,4 +183,10 @@ func submitFailed(err error) error {
 	default:
 		return err
 	}
+}
+
+func (a *app) sender(conn *bus.Conn) *publisher.Client {
+	c := a.newClient()
+	c.Conn = conn
+	return c
 }

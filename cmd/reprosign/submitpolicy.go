@@ -5,7 +5,6 @@ import (
 	"fmt"
 
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/internal/logkey"
 )
@@ -35,17 +34,17 @@ func (a *app) submitPolicy(ctx context.Context, file, output string) error {
 		return failure.Advise(failure.Usagef("policy %d changes the log's key: what is decided and not signed would be lost", p.Serial),
 			"use reprosign log switch --next %s", file)
 	}
-	reply, err := conn.Submit(ctx, a.settings.Name, bus.SubmitRequest{Policy: p.envelope})
+	accepted, err := conn.SubmitPolicy(ctx, a.settings.Name, p.envelope)
 	if err != nil {
 		return submitFailed(err)
 	}
-	if reply.Policy != p.envelope.Digest() {
-		return fmt.Errorf("the coordinator accepted policy %v, submitted was %v", reply.Policy, p.envelope.Digest())
+	if accepted != p.envelope.Digest() {
+		return fmt.Errorf("the coordinator accepted policy %v, submitted was %v", accepted, p.envelope.Digest())
 	}
 	if output == "json" {
-		return a.printJSON(submitDocument{Schema: schemaSubmit, Policy: reply.Policy})
+		return a.printJSON(submitDocument{Schema: schemaSubmit, Policy: accepted})
 	}
-	a.print("%v", reply.Policy)
+	a.print("%v", accepted)
 	a.hint("policy %d is accepted; if parties changed, nats-config prints the new configuration of the bus", p.Serial)
 	return nil
 }

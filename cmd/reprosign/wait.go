@@ -17,8 +17,6 @@ import (
 )
 
 const (
-	// longWait is what a negative time-out means.
-	longWait = 7 * 24 * time.Hour
 	// askAgain is the least pause before asking again for what is not known yet; up
 	// to as much again is added, so that many that wait do not ask at once.
 	askAgain = 2 * time.Second
@@ -109,14 +107,6 @@ func (a *app) prepareWait(w *waiting) error {
 	var err error
 	w.trust, err = a.trust()
 	return err
-}
-
-// waitAtMost sets the deadline of the command. It replaces a negative time-out by what that means.
-func (a *app) waitAtMost(timeout *time.Duration) {
-	if *timeout < 0 {
-		*timeout = longWait
-	}
-	a.deadline = time.Now().Add(*timeout)
 }
 
 // wait waits for all targets and prints the results.

@@ -3,49 +3,29 @@ package publisher
 import (
 	"errors"
 	"fmt"
+
+	"github.com/reprosign/reprosign/internal/failure"
 )
 
-// The kinds of errors, for [errors.Is].
 var (
 	// ErrRefused says that an index is not signed, and will not be unless it is requested again.
 	ErrRefused = errors.New("refused")
-	// ErrPending says that the deadline passed. The index may still be signed.
-	ErrPending = errors.New("still pending")
-	// ErrInput says that the caller named a wrong file or index. Nothing was sent.
-	ErrInput = errors.New("wrong input")
-	// ErrNoIndex says that the policy does not let the publisher request such an index. Nothing
-	// was sent.
-	ErrNoIndex = errors.New("no such index")
+	// ErrPending says that the deadline has passed. The release or index may still be signed.
+	ErrPending = failure.Newf(failure.Timeout, "still pending")
 )
 
-// problem is an error with a kind, and with advice for a person.
-type problem struct {
-	kind   error // nil if it is none of the above
-	cause  error
-	advice string
+// Pendingf returns an error that wraps [ErrPending] and says what was waited for.
+func Pendingf(format string, args ...any) error {
+	return failure.Advise(fmt.Errorf("%w: %w", ErrPending, fmt.Errorf(format, args...)),
+		"run the command again to continue; --timeout sets how long it waits")
 }
 
-func problemf(kind error, format string, args ...any) *problem {
-	return &problem{kind: kind, cause: fmt.Errorf(format, args...)}
-}
-
-func (p *problem) advise(format string, args ...any) error {
-	p.advice = fmt.Sprintf(format, args...)
-	return p
-}
-
-// Error implements error.
-func (p *problem) Error() string { return p.cause.Error() }
+// refusal matches [ErrRefused], and has the text of its cause alone.
+type refusal struct{ error }
 
 // Unwrap implements errors.Unwrap.
-func (p *problem) Unwrap() error { return p.cause }
+func (r refusal) Unwrap() []error { return []error{ErrRefused, r.error} }
 
-// Is reports whether the problem is of a kind.
-func (p *problem) Is(kind error) bool { return kind == p.kind }
-
-// Advice says what to do next. It may be empty.
-func (p *problem) Advice() string { return p.advice }
-
-func pending(format string, args ...any) error {
-	return problemf(ErrPending, "still pending: "+format, args...).advise("run the command again to continue; --timeout sets how long it waits")
+func refusedf(format string, args ...any) error {
+	return failure.New(failure.Refused, refusal{fmt.Errorf(format, args...)})
 }

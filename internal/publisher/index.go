@@ -19,6 +19,7 @@ import (
 	"github.com/reprosign/reprosign/attest/repoindex"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/config"
+	"github.com/reprosign/reprosign/internal/failure"
 )
 
 // Index is a Release file or a pacman database, with the files that its signer reads.
@@ -42,7 +43,7 @@ func ReadIndex(path string) (*Index, error) {
 		return x, nil
 	}
 	if x.release, err = repoindex.ParseRelease(data); err != nil {
-		return nil, problemf(ErrInput, "%s: %w", path, err).advise("name the Release file that is to be signed, or a pacman database")
+		return nil, failure.Advise(failure.Usagef("%s: %w", path, err), "name the Release file that is to be signed, or a pacman database")
 	}
 	return x, x.findLists()
 }
@@ -104,7 +105,7 @@ func (x *Index) find(f repoindex.File) (string, error) {
 		}
 	}
 	if other != "" {
-		return "", problemf(nil, "%s has other content than %s says", other, x.path).advise("write the Release file again, after the lists")
+		return "", failure.Advise(fmt.Errorf("%s has other content than %s says", other, x.path), "write the Release file again, after the lists")
 	}
 	return "", nil
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/internal/repository"
 	"github.com/reprosign/reprosign/internal/retry"
 )
@@ -39,7 +40,7 @@ type Publication struct {
 // Publish changes a repository, has its index signed, and shows it to clients. Before that it
 // publishes or discards the index of an earlier call that was interrupted. If no index had to be
 // signed, result and error are nil. After [ErrRefused] the repository is as it was.
-func (c *Client) Publish(ctx context.Context, p Publication) (result *Result, err error) {
+func (c *Client) Publish(ctx context.Context, p Publication) (result *IndexResult, err error) {
 	format, err := p.format()
 	if err != nil {
 		return nil, err
@@ -54,8 +55,8 @@ func (c *Client) Publish(ctx context.Context, p Publication) (result *Result, er
 	}
 	// For pacman, scripts begin an empty repository in this way.
 	if _, err := os.Stat(p.Dir); errors.Is(err, fs.ErrNotExist) && len(p.Add) == 0 && t.Index.Format == policy.IndexApt {
-		return nil, problemf(ErrInput, "there is no directory %s, and no package to add", p.Dir).
-			advise("check its name; to publish an empty repository, make the directory first")
+		return nil, failure.Advise(failure.Usagef("there is no directory %s, and no package to add", p.Dir),
+			"check its name; to publish an empty repository, make the directory first")
 	}
 	r, result, err := c.open(ctx, p.Dir, t)
 	if err != nil {
@@ -79,7 +80,7 @@ func (c *Client) Publish(ctx context.Context, p Publication) (result *Result, er
 			return signed, err
 		}
 		// finish has waited for the next second.
-		c.notice("another run or directory has published %v with this Date or a later one; trying again", t.Name())
+		c.Progress.Warnf("another run or directory has published %v with this Date or a later one; trying again", t.Name())
 	}
 }
 
@@ -92,10 +93,10 @@ func (p Publication) format() (policy.IndexFormat, error) {
 		if strings.HasSuffix(file, ".pkg.tar.zst") {
 			own = policy.IndexPacman
 		} else if !strings.HasSuffix(file, ".deb") {
-			return "", problemf(ErrInput, "%s is no package that can be published: its name must end in .deb or .pkg.tar.zst", file)
+			return "", failure.Usagef("%s is no package that can be published: its name must end in .deb or .pkg.tar.zst", file)
 		}
 		if format = cmp.Or(format, own); format != own {
-			return "", problemf(ErrInput, "packages for apt and for pacman are given; publish them in two repositories")
+			return "", failure.Usagef("packages for apt and for pacman are given; publish them in two repositories")
 		}
 	}
 	for _, there := range []policy.IndexFormat{policy.IndexApt, policy.IndexPacman} {
@@ -107,14 +108,14 @@ func (p Publication) format() (policy.IndexFormat, error) {
 }
 
 // change adds and removes packages, and returns the path of the new index; "" if none is needed.
-func (c *Client) change(ctx context.Context, r *repository.Repository, p Publication, t Target) (string, error) {
+func (c *Client) change(ctx context.Context, r *repository.Repository, p Publication, t IndexTarget) (string, error) {
 	for _, file := range p.Add {
 		if err := r.Add(file); err != nil {
 			return "", err
 		}
 	}
 	for _, d := range r.Downgrades() {
-		c.notice("%s has a lower version than %s, which it replaces; the signer refuses that, unless the admins exempt it or the higher one is withdrawn", d.Lower, d.Higher)
+		c.Progress.Warnf("%s has a lower version than %s, which it replaces; the signer refuses that, unless the admins exempt it or the higher one is withdrawn", d.Lower, d.Higher)
 	}
 	for _, file := range p.Remove {
 		if err := r.Remove(file); err != nil {
@@ -133,7 +134,7 @@ func (c *Client) change(ctx context.Context, r *repository.Repository, p Publica
 
 // signedAsNamed reports whether a published index, and for pacman its files database, is signed
 // with the certificate that the policy names now.
-func signedAsNamed(path string, t Target) bool {
+func signedAsNamed(path string, t IndexTarget) bool {
 	if t.Index.Format == policy.IndexPacman {
 		dir, name, _ := splitName(path, packagesKind)
 		if _, err := os.Stat(dir + name + filesKind + ".sig"); err != nil {
@@ -161,7 +162,7 @@ func (c *Client) nextDate(ctx context.Context, r *repository.Repository, format 
 	case format == policy.IndexPacman: // a clock was wrong, and pacman does not compare dates
 		return time.Now().Truncate(time.Second), nil
 	}
-	return date, c.Until(ctx, func() (string, error) {
+	return date, c.until(ctx, func() (string, error) {
 		if time.Until(date) <= maxAhead {
 			return "", nil
 		}
@@ -171,7 +172,7 @@ func (c *Client) nextDate(ctx context.Context, r *repository.Repository, format 
 
 // keep makes the request for a written index, unless the signer could not read it, and stores
 // both in the repository.
-func (c *Client) keep(r *repository.Repository, path string, t Target) (*request, error) {
+func (c *Client) keep(r *repository.Repository, path string, t IndexTarget) (*indexRequest, error) {
 	x, err := ReadIndex(path)
 	if err != nil {
 		return nil, err
@@ -182,9 +183,9 @@ func (c *Client) keep(r *repository.Repository, path string, t Target) (*request
 		x.listing, err = coverage.ReadPacman(bytes.NewReader(x.data))
 	}
 	if err != nil {
-		return nil, problemf(ErrRefused, "the signer could not read the new index, so nothing is changed: %w", err).advise("leave out the package, or split the repository if it is too large")
+		return nil, failure.Advise(refusedf("the signer could not read the new index, so nothing is changed: %w", err), "leave out the package, or split the repository if it is too large")
 	}
-	q, err := c.newRequest(x, t.Name())
+	q, err := c.newIndexRequest(x, t.Name())
 	if err != nil {
 		return nil, err
 	}
@@ -193,7 +194,7 @@ func (c *Client) keep(r *repository.Repository, path string, t Target) (*request
 
 // finish has the pending index signed and publishes it, or discards it if it is refused. After
 // any other error it stays pending.
-func (q *request) finish(ctx context.Context, r *repository.Repository, dir string, decide func(*filesDatabase) (*bus.IndexStatus, error)) (*Result, error) {
+func (q *indexRequest) finish(ctx context.Context, r *repository.Repository, dir string, decide func(*filesDatabase) (*bus.IndexStatus, error)) (*IndexResult, error) {
 	decided := false
 	result, err := q.sign(ctx, func(files *filesDatabase) (*bus.IndexStatus, error) {
 		status, err := decide(files)

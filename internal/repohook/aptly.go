@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/reprosign/reprosign/internal/durable"
+	"github.com/reprosign/reprosign/internal/failure"
 )
 
 // aptly is a distribution that aptly wrote below staging, and that clients get below published.
@@ -85,19 +86,19 @@ func openAptly(staging, published, distribution string) (*aptly, error) {
 	}
 	from, err := os.Stat(filepath.Join(a.staged, "Release"))
 	if err != nil {
-		return nil, adviceError{fmt.Errorf("%w: %w", ErrUsage, err), "run aptly publish first; if you publish with a prefix, add it to both directories"}
+		return nil, failure.Advise(fmt.Errorf("%w: %w", ErrUsage, err), "run aptly publish first; if you publish with a prefix, add it to both directories")
 	}
 	if to, err := os.Stat(filepath.Join(a.served, "Release")); err == nil && os.SameFile(from, to) {
-		return nil, adviceError{
+		return nil, failure.Advise(
 			fmt.Errorf("%w: %s and %s are the same", ErrUsage, a.staged, a.served),
 			"aptly changes the index before it is signed, so let it publish into a directory that clients do not read",
-		}
+		)
 	}
 	if versionsBelow(staging, distribution).has(a.staged) {
-		return nil, adviceError{
+		return nil, failure.Advise(
 			fmt.Errorf("%w: this hook has published %s, so it is not what aptly wrote", ErrUsage, a.staged),
 			"name the staging directory first, then the one that clients read",
-		}
+		)
 	}
 	return a, nil
 }

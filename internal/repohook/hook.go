@@ -11,11 +11,13 @@ import (
 	"errors"
 	"io"
 	"time"
+
+	"github.com/reprosign/reprosign/internal/failure"
 )
 
 var (
 	// ErrUsage marks errors in the arguments of a hook.
-	ErrUsage = errors.New("wrong call")
+	ErrUsage = failure.Usagef("wrong call")
 	// ErrBusy says that another hook did not end in time.
 	ErrBusy = errors.New("another hook is changing the repository")
 )
@@ -44,15 +46,3 @@ type Hook struct {
 	// Warn tells the operator of something that does not stop the hook.
 	Warn func(format string, args ...any)
 }
-
-// adviceError is an error with the next step for the operator.
-type adviceError struct {
-	error
-	advice string
-}
-
-// Unwrap returns the error without the advice.
-func (e adviceError) Unwrap() error { return e.error }
-
-// Advice says what to do next.
-func (e adviceError) Advice() string { return e.advice }

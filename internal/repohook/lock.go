@@ -7,6 +7,8 @@ import (
 	"os"
 	"syscall"
 	"time"
+
+	"github.com/reprosign/reprosign/internal/publisher"
 )
 
 const lockPause = 50 * time.Millisecond
@@ -14,7 +16,7 @@ const lockPause = 50 * time.Millisecond
 // lock waits until no other hook holds the file. The kernel frees the lock of a hook that is
 // killed. unlock deletes the file, so that a refusal leaves nothing behind.
 func (h *Hook) lock(ctx context.Context, path string) (unlock func() error, err error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, h.Timeout, fmt.Errorf("%w and holds %s", ErrBusy, path))
+	ctx, cancel := context.WithTimeoutCause(ctx, h.Timeout, publisher.Pendingf("%w and holds %s", ErrBusy, path))
 	defer cancel()
 	for told := false; ; told = true {
 		f, err := tryLock(path)

@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+
+	"github.com/reprosign/reprosign/internal/failure"
 )
 
 // Reprepro signs a Release file for reprepro, which publishes it afterwards. outputs are the
@@ -19,8 +21,8 @@ import (
 // hook must not publish any itself.
 func (h *Hook) Reprepro(ctx context.Context, release string, outputs []string, getenv func(string) string) error {
 	if err := h.signForReprepro(ctx, release, outputs); err != nil {
-		return adviceError{err, "reprepro keeps the change in its database, and does not export it if you repeat the command. " +
-			"Do not run deleteunreferenced before you have published it with: " + exportCommand(release, getenv)}
+		return failure.Advise(err, "reprepro keeps the change in its database, and does not export it if you repeat the command. "+
+			"Do not run deleteunreferenced before you have published it with: %s", exportCommand(release, getenv))
 	}
 	return nil
 }

@@ -11,6 +11,7 @@ import (
 	"syscall"
 
 	"github.com/reprosign/reprosign/internal/durable"
+	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/internal/publisher"
 )
 
@@ -121,7 +122,7 @@ func (p publication) resume(ctx context.Context) error {
 	p.Warn("an earlier call was interrupted; finishing it first")
 	// Only the answer to this very request may cancel it, not a mistake in the settings.
 	if _, err := p.Signer.Find(ctx, filepath.Join(dir, p.index)); err != nil {
-		return adviceError{err, "to cancel the interrupted call instead, delete " + p.versions.path(pending)}
+		return failure.Advise(err, "to cancel the interrupted call instead, delete %s", p.versions.path(pending))
 	}
 	err = p.settle(ctx, dir, p.Signer.Resume)
 	if errors.Is(err, publisher.ErrRefused) {
@@ -151,12 +152,12 @@ func (p publication) change(ctx context.Context, write func(dir string) error) e
 func (p publication) settle(ctx context.Context, dir string, sign func(context.Context, string) error) error {
 	switch err := sign(ctx, filepath.Join(dir, p.index)); {
 	case errors.Is(err, publisher.ErrRefused):
-		return adviceError{errors.Join(err, p.versions.discard(dir)), "clients still get the old index"}
+		return failure.Advise(errors.Join(err, p.versions.discard(dir)), "clients still get the old index")
 	case err != nil:
-		return adviceError{err, "clients still get the old index; the next call of this hook finishes or cancels this change"}
+		return failure.Advise(err, "clients still get the old index; the next call of this hook finishes or cancels this change")
 	}
 	if err := p.publish(dir); err != nil {
-		return adviceError{fmt.Errorf("publishing the signed index: %w", err), "correct this and call the hook again"}
+		return failure.Advise(fmt.Errorf("publishing the signed index: %w", err), "correct this and call the hook again")
 	}
 	return nil
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/config"
+	"github.com/reprosign/reprosign/internal/failure"
 )
 
 // ownIndex is the advice for a distribution or a database that the policy does not have.
@@ -26,25 +27,25 @@ func (n Name) String() string { return fmt.Sprintf("index %s of suite %s", n.Ind
 
 func nameOf(r attest.IndexRequest) Name { return Name{r.Suite, r.Index} }
 
-// Target is an index of the policy.
-type Target struct {
+// IndexTarget is an index of the policy.
+type IndexTarget struct {
 	Suite *policy.Suite
 	Index *policy.Index
 }
 
 // Name returns the complete name of the index.
-func (t Target) Name() Name { return Name{t.Suite.Name, t.Index.Name} }
+func (t IndexTarget) Name() Name { return Name{t.Suite.Name, t.Index.Name} }
 
 // targets are the indexes that a file may be.
-type targets []Target
+type targets []IndexTarget
 
 // only returns those that fit.
-func (ts targets) only(fits func(Target) bool) targets {
-	return slices.DeleteFunc(slices.Clone(ts), func(t Target) bool { return !fits(t) })
+func (ts targets) only(fits func(IndexTarget) bool) targets {
+	return slices.DeleteFunc(slices.Clone(ts), func(t IndexTarget) bool { return !fits(t) })
 }
 
 // prefer returns those that fit, or all if none does.
-func (ts targets) prefer(fits func(Target) bool) targets {
+func (ts targets) prefer(fits func(IndexTarget) bool) targets {
 	if some := ts.only(fits); len(some) > 0 {
 		return some
 	}
@@ -77,9 +78,9 @@ func (ts targets) expected() string {
 }
 
 // one returns the only index, of at least one, that a file or directory may be.
-func (ts targets) one(what string) (Target, error) {
+func (ts targets) one(what string) (IndexTarget, error) {
 	if len(ts) > 1 {
-		return Target{}, problemf(ErrInput, "%s could be any of %d indexes", what, len(ts)).advise("say which: %s", ts.flags())
+		return IndexTarget{}, failure.Advise(failure.Usagef("%s could be any of %d indexes", what, len(ts)), "say which: %s", ts.flags())
 	}
 	return ts[0], nil
 }
@@ -88,16 +89,16 @@ func (ts targets) one(what string) (Target, error) {
 // one. An empty format allows both.
 func (c *Client) allowed(format policy.IndexFormat, n Name) (targets, error) {
 	if key, err := c.Policy.PublisherKey(c.Name); err != nil || key.Fingerprint() != c.Key.Fingerprint() {
-		return nil, problemf(ErrNoIndex, "policy %d has no publisher %s with this key", c.Policy.Serial, c.Name).advise("check the settings name and key")
+		return nil, failure.Advise(failure.Newf(failure.Denied, "policy %d has no publisher %s with this key", c.Policy.Serial, c.Name), "check the settings name and key")
 	}
 	var all targets
 	for i := range c.Policy.Suites {
 		s := &c.Policy.Suites[i]
 		for j := range s.Indexes {
-			all = append(all, Target{s, &s.Indexes[j]})
+			all = append(all, IndexTarget{s, &s.Indexes[j]})
 		}
 	}
-	all = all.only(func(t Target) bool {
+	all = all.only(func(t IndexTarget) bool {
 		return cmp.Or(format, t.Index.Format) == t.Index.Format && slices.Contains(t.Index.Publishers, c.Name)
 	})
 	advice := "the admins name indexes and their publishers in the policy; reprosign policy check shows them"
@@ -107,14 +108,14 @@ func (c *Client) allowed(format policy.IndexFormat, n Name) (targets, error) {
 	if n.Suite != "" && n.Index != "" {
 		s, x, err := c.Policy.AdmitIndex(c.Name, n.Suite, n.Index)
 		if err != nil {
-			return nil, problemf(ErrNoIndex, "%w", err).advise("%s", advice)
+			return nil, failure.Advise(failure.New(failure.Denied, err), "%s", advice)
 		}
 		if format != "" && x.Format != format {
-			return nil, problemf(ErrInput, "%v is one for %s, not for %s", n, x.Format, format)
+			return nil, failure.Usagef("%v is one for %s, not for %s", n, x.Format, format)
 		}
 		return targets{{s, x}}, nil
 	}
-	all = all.only(func(t Target) bool {
+	all = all.only(func(t IndexTarget) bool {
 		return Name{cmp.Or(n.Suite, t.Suite.Name), cmp.Or(n.Index, t.Index.Name)} == t.Name()
 	})
 	if len(all) > 0 {
@@ -126,16 +127,16 @@ func (c *Client) allowed(format policy.IndexFormat, n Name) (targets, error) {
 	} else if n.Suite != "" {
 		wanted = fmt.Sprintf("index of suite %q", n.Suite)
 	}
-	return nil, problemf(ErrNoIndex, "policy %d has no %s for %s that %s may request", c.Policy.Serial, wanted, cmp.Or(format, "apt or pacman"), c.Name).advise("%s", advice)
+	return nil, failure.Advise(failure.Newf(failure.Denied, "policy %d has no %s for %s that %s may request", c.Policy.Serial, wanted, cmp.Or(format, "apt or pacman"), c.Name), "%s", advice)
 }
 
-// Choose returns the index of the policy that a file is. Of those that the name allows, it is
+// ChooseIndex returns the index of the policy that a file is. Of those that the name allows, it is
 // the one that the file itself names, or else the one that the evidence beside it is about.
 // Errors do not name the path, because hooks give that of a temporary copy.
-func (c *Client) Choose(x *Index, n Name) (Target, error) {
+func (c *Client) ChooseIndex(x *Index, n Name) (IndexTarget, error) {
 	all, err := c.allowed(x.format(), n)
 	if err != nil {
-		return Target{}, err
+		return IndexTarget{}, err
 	}
 	if x.release != nil {
 		return chooseForRelease(x, all)
@@ -143,58 +144,58 @@ func (c *Client) Choose(x *Index, n Name) (Target, error) {
 	return chooseForDatabase(x, all, n.Index != "")
 }
 
-func chooseForRelease(x *Index, all targets) (Target, error) {
+func chooseForRelease(x *Index, all targets) (IndexTarget, error) {
 	codename, suite := x.release.Codename, x.release.Suite
 	calls := func(name string) bool { return name != "" && (name == codename || name == suite) }
-	found := all.only(func(t Target) bool { return calls(t.Index.PublishedAs) }).
-		prefer(func(t Target) bool { return t.Index.PublishedAs == codename })
+	found := all.only(func(t IndexTarget) bool { return calls(t.Index.PublishedAs) }).
+		prefer(func(t IndexTarget) bool { return t.Index.PublishedAs == codename })
 	if len(found) == 0 {
 		// One whose names do not fit may be tried: the signer refuses a Release file that has
 		// another name than the one before it.
-		found = all.only(func(t Target) bool { return t.Index.PublishedAs == "" }).
-			prefer(func(t Target) bool { return calls(t.Suite.Name) }).
-			prefer(func(t Target) bool { return calls(t.Index.Name) }).
-			prefer(func(t Target) bool { return t.Suite.Name == codename || t.Index.Name == codename })
+		found = all.only(func(t IndexTarget) bool { return t.Index.PublishedAs == "" }).
+			prefer(func(t IndexTarget) bool { return calls(t.Suite.Name) }).
+			prefer(func(t IndexTarget) bool { return calls(t.Index.Name) }).
+			prefer(func(t IndexTarget) bool { return t.Suite.Name == codename || t.Index.Name == codename })
 	}
 	if len(found) == 0 {
-		return Target{}, problemf(ErrNoIndex, "the Release file is that of %q, but %s", cmp.Or(codename, suite), all.expected()).
-			advise(ownIndex, "distribution")
+		return IndexTarget{}, failure.Advise(failure.Newf(failure.Denied, "the Release file is that of %q, but %s", cmp.Or(codename, suite), all.expected()),
+			ownIndex, "distribution")
 	}
 	return found.prefer(x.wasSignedAs()).one(fmt.Sprintf("the Release file of %q", cmp.Or(codename, suite)))
 }
 
 // chooseForDatabase does not guess, because the signer cannot see the name of a database. named
 // says that a person gave the name of the index.
-func chooseForDatabase(x *Index, all targets, named bool) (Target, error) {
+func chooseForDatabase(x *Index, all targets, named bool) (IndexTarget, error) {
 	listing, err := x.database()
 	if err != nil {
-		return Target{}, err
+		return IndexTarget{}, err
 	}
 	_, name, _ := splitName(x.path, packagesKind)
 	architectures := listing.Architectures()
-	possible := all.only(func(t Target) bool {
+	possible := all.only(func(t IndexTarget) bool {
 		want := t.Index.Architecture
 		return cmp.Or(t.Index.PublishedAs, name) == name && !slices.ContainsFunc(architectures, func(a string) bool { return a != cmp.Or(want, a) })
 	})
 	what := strings.Join(append([]string{"database " + name}, architectures...), " for ")
 	if len(possible) == 0 {
-		return Target{}, problemf(ErrNoIndex, "this is %s, but %s", what, all.expected()).advise(ownIndex, "database")
+		return IndexTarget{}, failure.Advise(failure.Newf(failure.Denied, "this is %s, but %s", what, all.expected()), ownIndex, "database")
 	}
 	before := x.wasSignedAs()
-	found := possible.only(func(t Target) bool { return named || cmp.Or(t.Index.PublishedAs, t.Index.Name) == name })
+	found := possible.only(func(t IndexTarget) bool { return named || cmp.Or(t.Index.PublishedAs, t.Index.Name) == name })
 	if len(found) == 0 {
 		found = possible.only(before)
 	}
 	if len(found) == 0 {
-		return Target{}, problemf(ErrInput, "this is %s, and no index of the policy has this name", what).
-			advise("if it is one of them, say which: %s; otherwise "+ownIndex, possible.flags(), "database")
+		return IndexTarget{}, failure.Advise(failure.Usagef("this is %s, and no index of the policy has this name", what),
+			"if it is one of them, say which: %s; otherwise "+ownIndex, possible.flags(), "database")
 	}
-	return found.prefer(func(t Target) bool { return slices.Contains(architectures, t.Index.Architecture) }).
-		prefer(before).prefer(func(t Target) bool { return t.Index.PublishedAs != "" }).one(what)
+	return found.prefer(func(t IndexTarget) bool { return slices.Contains(architectures, t.Index.Architecture) }).
+		prefer(before).prefer(func(t IndexTarget) bool { return t.Index.PublishedAs != "" }).one(what)
 }
 
 // wasSignedAs returns a test for the index that the evidence beside the file is about.
-func (x *Index) wasSignedAs() func(Target) bool {
+func (x *Index) wasSignedAs() func(IndexTarget) bool {
 	dir, name, ending := splitName(x.path, packagesKind)
 	places := []string{evidencePath(x.path, x.format())}
 	if x.release == nil {
@@ -212,7 +213,7 @@ func (x *Index) wasSignedAs() func(Target) bool {
 			names = append(names, nameOf(request))
 		}
 	}
-	return func(t Target) bool { return slices.Contains(names, t.Name()) }
+	return func(t IndexTarget) bool { return slices.Contains(names, t.Name()) }
 }
 
 // readEvidence reads evidence that was verified when it was written.

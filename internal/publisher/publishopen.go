@@ -12,11 +12,12 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/internal/repository"
 )
 
 // publishedAs returns the name that clients know: the suite for apt, the database for pacman.
-func (t Target) publishedAs() string {
+func (t IndexTarget) publishedAs() string {
 	if t.Index.Format == policy.IndexApt {
 		return cmp.Or(t.Index.PublishedAs, t.Suite.Name)
 	}
@@ -25,7 +26,7 @@ func (t Target) publishedAs() string {
 
 // open opens an index of the repository in dir, with nothing pending. If the policy has given the
 // index another name, it keeps its packages. The result is that of an interrupted call, if any.
-func (c *Client) open(ctx context.Context, dir string, t Target) (*repository.Repository, *Result, error) {
+func (c *Client) open(ctx context.Context, dir string, t IndexTarget) (*repository.Repository, *IndexResult, error) {
 	format, name := t.Index.Format, t.publishedAs()
 	var earlier []string
 	for _, found := range repository.Find(dir, format) {
@@ -33,8 +34,8 @@ func (c *Client) open(ctx context.Context, dir string, t Target) (*repository.Re
 		case found.Name != name && owner == t.Name():
 			earlier = append(earlier, found.Name)
 		case found.Name == name && owner != t.Name() && c.isPublishedAs(owner, name):
-			return nil, nil, problemf(ErrInput, "%s in %s is %v, not %v", name, dir, owner, t.Name()).
-				advise("publish each of them in a directory of its own, or have the admins give one another published_as")
+			return nil, nil, failure.Advise(failure.Usagef("%s in %s is %v, not %v", name, dir, owner, t.Name()),
+				"publish each of them in a directory of its own, or have the admins give one another published_as")
 		}
 	}
 	r, result, err := c.openNamed(ctx, dir, format, name)
@@ -42,7 +43,7 @@ func (c *Client) open(ctx context.Context, dir string, t Target) (*repository.Re
 		return nil, nil, err
 	}
 	if _, err := os.Stat(r.Current()); errors.Is(err, fs.ErrNotExist) && len(earlier) == 0 {
-		c.notice("starting a new repository in %s; for the signer it replaces any other one of %v", dir, t.Name())
+		c.Progress.Warnf("starting a new repository in %s; for the signer it replaces any other one of %v", dir, t.Name())
 	}
 	for _, name := range earlier {
 		other, _, err := c.openNamed(ctx, dir, format, name)
@@ -73,12 +74,12 @@ func (c *Client) isPublishedAs(n Name, name string) bool {
 		return false
 	}
 	index, err := suite.Index(n.Index)
-	return err == nil && Target{suite, index}.publishedAs() == name
+	return err == nil && IndexTarget{suite, index}.publishedAs() == name
 }
 
 // openNamed waits until no other process has the repository, and finishes what is pending.
-func (c *Client) openNamed(ctx context.Context, dir string, format policy.IndexFormat, name string) (r *repository.Repository, result *Result, err error) {
-	err = c.Until(ctx, func() (reason string, err error) {
+func (c *Client) openNamed(ctx context.Context, dir string, format policy.IndexFormat, name string) (r *repository.Repository, result *IndexResult, err error) {
+	err = c.until(ctx, func() (reason string, err error) {
 		if r, err = repository.Open(dir, format, name); errors.Is(err, repository.ErrInUse) {
 			return fmt.Sprintf("another process is publishing %s in %s", name, dir), nil
 		}
@@ -95,14 +96,14 @@ func (c *Client) openNamed(ctx context.Context, dir string, format policy.IndexF
 
 // finishEarlier publishes or discards the index that an interrupted call has left. There is a
 // result if it is published.
-func (c *Client) finishEarlier(ctx context.Context, r *repository.Repository, dir string) (*Result, error) {
+func (c *Client) finishEarlier(ctx context.Context, r *repository.Repository, dir string) (*IndexResult, error) {
 	kept, there := r.Pending()
 	if !there {
 		return nil, nil
 	}
 	x, err := ReadIndex(kept.Path)
 	if errors.Is(err, fs.ErrNotExist) {
-		c.notice("the index of an interrupted run was deleted from %s, and is not published", dir)
+		c.Progress.Warnf("the index of an interrupted run was deleted from %s, and is not published", dir)
 		return nil, r.Discard()
 	}
 	if err != nil {
@@ -112,7 +113,7 @@ func (c *Client) finishEarlier(ctx context.Context, r *repository.Repository, di
 	if err != nil {
 		return nil, fmt.Errorf("reading the request for %s: %w", kept.Path, err)
 	}
-	q, err := c.newRequest(x, nameOf(asked))
+	q, err := c.newIndexRequest(x, nameOf(asked))
 	if err != nil {
 		return nil, err
 	}
@@ -120,13 +121,13 @@ func (c *Client) finishEarlier(ctx context.Context, r *repository.Repository, di
 	result, err := q.finish(ctx, r, dir, func(*filesDatabase) (*bus.IndexStatus, error) { return q.resume(ctx) })
 	switch {
 	case errors.Is(err, ErrRefused):
-		c.notice("the index of an interrupted run is not published: %v", err)
+		c.Progress.Warnf("the index of an interrupted run is not published: %v", err)
 		return nil, nil
 	case errors.Is(err, evidence.ErrNotVerified):
-		return nil, problemf(nil, "finishing an interrupted run: %w", err).advise("check the setting trust; to give that run up, delete %s", kept.Path)
+		return nil, failure.Advise(fmt.Errorf("finishing an interrupted run: %w", err), "check the setting trust; to give that run up, delete %s", kept.Path)
 	case err != nil:
 		return nil, fmt.Errorf("finishing an interrupted run, before anything else is changed: %w", err)
 	}
-	c.notice("the index of an interrupted run is published now")
+	c.Progress.Warnf("the index of an interrupted run is published now")
 	return result, nil
 }

@@ -3,13 +3,14 @@ package publisher
 import (
 	"context"
 	"errors"
-	"fmt"
 	"regexp"
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/internal/retry"
+	"github.com/reprosign/reprosign/internal/words"
 )
 
 // askAgain bounds the pause before an index is requested again whose packages are not decided.
@@ -18,8 +19,8 @@ const askAgain = 4 * time.Second
 // whoAsked begins a refusal that a coordinator passes on from the signer.
 var whoAsked = regexp.MustCompile(`^(asking [^:]+: )+`)
 
-// request is a file that is to be signed as an index.
-type request struct {
+// indexRequest is a file that is to be signed as an index.
+type indexRequest struct {
 	*Client
 
 	index      *Index
@@ -28,45 +29,38 @@ type request struct {
 	submission bus.IndexSubmission
 }
 
-func (c *Client) newRequest(x *Index, as Name) (*request, error) {
+func (c *Client) newIndexRequest(x *Index, as Name) (*indexRequest, error) {
 	sealed, err := x.request(c.Name, as).Seal(c.Key)
 	if err != nil {
 		return nil, err
 	}
-	return &request{c, x, as, sealed.Digest(), bus.IndexSubmission{Request: sealed, Files: filesOf(x.files)}}, nil
+	return &indexRequest{c, x, as, sealed.Digest(), bus.IndexSubmission{Request: sealed, Files: filesOf(x.files)}}, nil
 }
 
-// ask asks about the index, and sends the files that the coordinators miss.
-func (q *request) ask(ctx context.Context, ask func() (*bus.IndexSubmitted, error)) (reply *bus.IndexSubmitted, err error) {
+// send calls SubmitIndex or CheckIndex of the connection, and uploads the files that the
+// coordinators do not have.
+func (q *indexRequest) send(ctx context.Context, call func(context.Context, string, bus.IndexSubmission) (bus.IndexSubmitted, error)) (reply bus.IndexSubmitted, err error) {
 	err = q.withFiles(ctx, q.index.files, func() ([]attest.Digest, error) {
-		reply, err = ask()
-		switch kind := bus.KindOf(err); {
-		case bus.Answered(err) && (kind == bus.KindDenied || kind == bus.KindInvalid || kind == bus.KindConflict):
-			return nil, problemf(ErrRefused, "%v is refused: %w", q.as, err)
-		case err != nil:
-			return nil, err
-		case reply == nil:
-			return nil, errors.New("the coordinator answered about something else")
+		reply, err = call(ctx, q.Name, q.submission)
+		if kind := bus.KindOf(err); bus.Answered(err) && (kind == bus.KindDenied || kind == bus.KindInvalid || kind == bus.KindConflict) {
+			return nil, refusedf("%v is refused: %w", q.as, err)
 		}
-		return reply.Missing, nil
+		return reply.Missing, err
 	})
-	return reply, away(err)
+	return reply, adviseRetry(err)
 }
 
-// away adds what a publisher can do if a server did not answer in time.
-func away(err error) error {
+// adviseRetry adds what a publisher can do if a server did not answer in time.
+func adviseRetry(err error) error {
 	if bus.KindOf(err) != bus.KindUnavailable {
 		return err
 	}
-	return problemf(nil, "%w", err).advise("it is safe to run the command again; --timeout sets how long it tries")
+	return failure.Advise(err, "it is safe to run the command again; --timeout sets how long it tries")
 }
 
 // check returns what the signer makes of the index. The verdict may come with [ErrRefused].
-func (q *request) check(ctx context.Context) (*bus.IndexVerdict, error) {
-	reply, err := q.ask(ctx, func() (*bus.IndexSubmitted, error) {
-		r, err := q.Conn.CheckIndex(ctx, q.Name, q.submission)
-		return &r, err
-	})
+func (q *indexRequest) check(ctx context.Context) (*bus.IndexVerdict, error) {
+	reply, err := q.send(ctx, q.Conn.CheckIndex)
 	switch {
 	case err != nil:
 		return nil, err
@@ -78,34 +72,30 @@ func (q *request) check(ctx context.Context) (*bus.IndexVerdict, error) {
 	return reply.Verdict, nil
 }
 
-func (q *request) listsRefused(v *bus.IndexVerdict) error {
-	packages := "1 package"
-	if v.Refused != 1 {
-		packages = fmt.Sprintf("%d packages", v.Refused)
-	}
-	return problemf(ErrRefused, "%v is refused: %s must not be listed", q.as, packages).
-		advise("the line of each refused package says why, and what to do")
+func (q *indexRequest) listsRefused(v *bus.IndexVerdict) error {
+	return failure.Advise(refusedf("%v is refused: %s must not be listed", q.as, words.Count(v.Refused, "package")),
+		"the line of each refused package says why, and what to do")
 }
 
 // status returns what is known of the request now; nil if it was never made.
-func (q *request) status(ctx context.Context) (*bus.IndexStatus, error) {
-	reply, err := q.Conn.Status(ctx, bus.StatusRequest{Index: q.digest})
+func (q *indexRequest) status(ctx context.Context) (*bus.IndexStatus, error) {
+	status, err := q.Conn.IndexStatus(ctx, q.digest, 0)
 	if bus.KindOf(err) == bus.KindNotFound {
 		return nil, nil
 	}
-	return reply.Index, away(err)
+	if err != nil {
+		return nil, adviseRetry(err)
+	}
+	return &status, nil
 }
 
 // decide requests the signature and returns what became of it. The status comes with the error
 // if there is one that says why. With awaitPackages a refusal of packages is not final before the
 // deadline; after it the error is both [ErrPending] and [ErrRefused].
-func (q *request) decide(ctx context.Context, awaitPackages bool) (*bus.IndexStatus, error) {
+func (q *indexRequest) decide(ctx context.Context, awaitPackages bool) (*bus.IndexStatus, error) {
 	q.digest = q.submission.Request.Digest()
 	for {
-		if _, err := q.ask(ctx, func() (*bus.IndexSubmitted, error) {
-			r, err := q.Conn.Submit(ctx, q.Name, bus.SubmitRequest{Index: &q.submission})
-			return r.Index, err
-		}); err != nil {
+		if _, err := q.send(ctx, q.Conn.SubmitIndex); err != nil {
 			return nil, err
 		}
 		status, err := q.await(ctx)
@@ -114,9 +104,9 @@ func (q *request) decide(ctx context.Context, awaitPackages bool) (*bus.IndexSta
 		}
 		left := time.Until(q.Deadline)
 		if left <= 0 {
-			return status, pending("%w", err)
+			return status, Pendingf("%w", err)
 		}
-		q.waiting(status.Reason)
+		q.Progress.Wait(status.Reason)
 		if retry.Sleep(ctx, min(retry.Jitter(askAgain), left)) != nil {
 			return status, err
 		}
@@ -128,7 +118,7 @@ func refusesPackages(s *bus.IndexStatus) bool {
 }
 
 // await waits until the request is signed or refused.
-func (q *request) await(ctx context.Context) (*bus.IndexStatus, error) {
+func (q *indexRequest) await(ctx context.Context) (*bus.IndexStatus, error) {
 	within, cancel := context.WithDeadline(ctx, q.Deadline)
 	defer cancel()
 	answer, err := q.Conn.AwaitIndex(within, q.digest)
@@ -144,16 +134,16 @@ func (q *request) await(ctx context.Context) (*bus.IndexStatus, error) {
 	case status.State == bus.IndexSigned:
 		return status, nil
 	case status.State == bus.IndexWaiting:
-		return nil, pending("%v: %s", q.as, status.Reason)
+		return nil, Pendingf("%v: %s", q.as, status.Reason)
 	case refusesPackages(status):
 		return status, q.listsRefused(status.Verdict)
 	}
-	return status, problemf(ErrRefused, "%v is refused: %s", q.as, whoAsked.ReplaceAllString(status.Reason, ""))
+	return status, refusedf("%v is refused: %s", q.as, whoAsked.ReplaceAllString(status.Reason, ""))
 }
 
 // resume is decide for a request that may have been made before. It takes a signature that is
 // there, even if later indexes were signed.
-func (q *request) resume(ctx context.Context) (*bus.IndexStatus, error) {
+func (q *indexRequest) resume(ctx context.Context) (*bus.IndexStatus, error) {
 	status, err := q.status(ctx)
 	switch {
 	case err != nil:

@@ -12,6 +12,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/failure"
 )
 
 func write(t *testing.T, path string, data []byte) {
@@ -56,9 +57,9 @@ func chosen(t *testing.T, c *Client, path string, n Name) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	target, err := c.Choose(x, n)
-	if p := new(problem); errors.As(err, &p) {
-		return fmt.Sprintf("%v: %v; %s", p.kind, p, p.advice)
+	target, err := c.ChooseIndex(x, n)
+	if err != nil {
+		return fmt.Sprintf("status %d: %v; %s", failure.StatusOf(err), err, strings.Join(failure.Advice(err), "; "))
 	}
 	return "is " + target.Suite.Name + "/" + target.Index.Name
 }
@@ -74,8 +75,8 @@ func TestAReleaseFileIsTiedToItsIndexByItsNames(t *testing.T) {
 		want    string
 	}{
 		{"a/main", Name{}, "is a/main"},
-		{"a/main/bookworm", Name{}, "no such index"},
-		{"a/main/bookworm", Name{"a", "main"}, "no such index"},
+		{"a/main/bookworm", Name{}, "status 4"},
+		{"a/main/bookworm", Name{"a", "main"}, "status 4"},
 		{"a/main/bookworm b/main", Name{}, "is b/main"},
 		{"a/main/trixie trixie/main", Name{}, "is a/main"},
 		{"a/main/stable b/main/trixie", Name{}, "is b/main"},
@@ -120,7 +121,7 @@ func TestADatabaseIsTiedToItsIndexByNameAndArchitecture(t *testing.T) {
 		{"a/core", "extra.db.tar.gz", "x86_64", "", Name{Suite: "a"}, "say which"},
 		{"a/core", "core.dbg.db.tar.gz", "x86_64", "", Name{}, "say which"},
 		{"a/core", "extra.db", "x86_64", "", Name{Index: "core"}, "is a/core"},
-		{"a/main/core", "extra.db", "x86_64", "", Name{"a", "main"}, "no such index"},
+		{"a/main/core", "extra.db", "x86_64", "", Name{"a", "main"}, "status 4"},
 		{"a/core//x86_64", "core.db", "aarch64", "", Name{}, "is database core for aarch64"},
 		{"a/main/core/x86_64", "extra.db", "x86_64", "", Name{}, `: this is database extra for x86_64, but index main of suite a is published as "core" for x86_64; each database`},
 		{"a/core b/core//x86_64", "core.db", "x86_64", "", Name{}, "is b/core"},

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
 	"slices"
 	"sync/atomic"
 
@@ -13,13 +14,14 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/failure"
 )
 
 // piecesAtOnce is how many pieces of files are on their way at one time. Each takes
 // some 2 MB of memory here and as much at the coordinator.
 const piecesAtOnce = 4
 
-// File is a file for the coordinators, and where it lies here.
+// File is a file for the coordinators, and its local path.
 type File struct {
 	bus.RepositoryFile
 
@@ -53,18 +55,19 @@ func (c *Client) withFiles(ctx context.Context, files []File, ask func() (missin
 	if err != nil || len(missing) == 0 {
 		return err
 	}
-	wanted := slices.DeleteFunc(slices.Clone(files), func(f File) bool { return !slices.Contains(missing, f.SHA256) })
-	if err := c.send(ctx, wanted); err != nil {
+	required := slices.DeleteFunc(slices.Clone(files), func(f File) bool { return !slices.Contains(missing, f.SHA256) })
+	if err := c.upload(ctx, required); err != nil {
 		return err
 	}
 	if missing, err = ask(); err != nil || len(missing) == 0 {
 		return err
 	}
-	return problemf(nil, "the coordinators still miss %d of the %d files that were sent", len(missing), len(wanted)).advise("run the command again")
+	return failure.Advise(fmt.Errorf("the coordinators still miss %d of the %d files that were sent", len(missing), len(required)), "run the command again")
 }
 
-// send sends files to the coordinators in pieces, several at a time.
-func (c *Client) send(ctx context.Context, files []File) error {
+// upload sends files to the coordinators in pieces, several at a time.
+func (c *Client) upload(ctx context.Context, files []File) error {
+	defer c.Progress.Idle()
 	pieces := 0
 	for _, f := range files {
 		pieces += f.Pieces()
@@ -82,12 +85,10 @@ func (c *Client) send(ctx context.Context, files []File) error {
 				if err != nil {
 					return err
 				}
-				if _, err := c.Conn.Submit(ctx, c.Name, bus.SubmitRequest{Piece: piece}); err != nil {
+				if err := c.Conn.UploadPiece(ctx, c.Name, *piece); err != nil {
 					return fmt.Errorf("sending %s: %w", f.Path, err)
 				}
-				if c.Sending != nil {
-					c.Sending(f.Path, int(done.Add(1)), pieces)
-				}
+				c.Progress.Activityf("%d of %d done; uploading %s", done.Add(1), pieces, filepath.Base(f.Path))
 				return nil
 			})
 		}

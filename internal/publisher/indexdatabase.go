@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/reprosign/reprosign/attest/coverage"
+	"github.com/reprosign/reprosign/internal/failure"
 )
 
 // The kinds of pacman databases, as their file names have them.
@@ -33,7 +34,7 @@ func (x *Index) database() (*coverage.Listing, error) {
 	if x.listing == nil {
 		listing, err := coverage.ReadPacman(bytes.NewReader(x.data))
 		if err != nil {
-			return nil, problemf(ErrRefused, "%s cannot be signed: %w", x.path, err)
+			return nil, refusedf("%s cannot be signed: %w", x.path, err)
 		}
 		x.listing = listing
 	}
@@ -57,7 +58,7 @@ func (x *Index) filesBeside() (*filesDatabase, error) {
 		return nil, err
 	}
 	if listing.HasFileLists() {
-		return nil, problemf(ErrInput, "%s has lists of files", x.path).advise("name the database NAME.db; NAME.files beside it is signed with it")
+		return nil, failure.Advise(failure.Usagef("%s has lists of files", x.path), "name the database NAME.db; NAME.files beside it is signed with it")
 	}
 	dir, name, ending := splitName(x.path, packagesKind)
 	f := &filesDatabase{path: dir + name + filesKind + ending}
@@ -72,8 +73,8 @@ func (x *Index) filesBeside() (*filesDatabase, error) {
 		return f, nil //nolint:nilerr // the signer could not read it either, which must not hold back the database
 	}
 	if !listing.SamePackages(index.listing) {
-		return nil, problemf(ErrRefused, "%s lists other packages than %s; nothing is signed", f.path, x.path).
-			advise("write both again with repo-add, or delete %s", f.path)
+		return nil, failure.Advise(refusedf("%s lists other packages than %s; nothing is signed", f.path, x.path),
+			"write both again with repo-add, or delete %s", f.path)
 	}
 	f.index = index
 	return f, nil

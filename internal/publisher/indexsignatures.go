@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -16,18 +17,18 @@ import (
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/config"
 	"github.com/reprosign/reprosign/internal/durable"
+	"github.com/reprosign/reprosign/internal/failure"
+	"github.com/reprosign/reprosign/internal/userfile"
 )
 
-const (
-	fileMode       = 0o644
-	evidenceEnding = ".evidence.json"
-)
+const evidenceEnding = ".evidence.json"
 
 // checkName reports why no signatures can be written beside the index.
 func (x *Index) checkName() error {
 	if x.release != nil && !strings.HasPrefix(filepath.Base(x.path), "Release") {
-		return problemf(ErrInput, "%s: a Release file must be called so, since InRelease and Release.gpg are written beside it", x.path)
+		return failure.Usagef("%s: a Release file must be called so, since InRelease and Release.gpg are written beside it", x.path)
 	}
 	return nil
 }
@@ -43,13 +44,13 @@ func evidencePath(index string, format policy.IndexFormat) string {
 
 // write fetches the evidence of the signed index, verifies it here, and writes the signatures
 // and the evidence beside the index. It returns the names of the files. kind is for databases.
-func (q *request) write(ctx context.Context, kind string) ([]string, error) {
+func (q *indexRequest) write(ctx context.Context, kind string) ([]string, error) {
 	x := q.index
-	reply, err := q.Conn.Status(ctx, bus.StatusRequest{Index: q.digest, Evidence: true})
+	data, err := q.Conn.IndexEvidence(ctx, q.digest)
 	if err != nil {
-		return nil, away(err)
+		return nil, adviseRetry(err)
 	}
-	bundle, err := q.verify(reply.Evidence)
+	bundle, err := q.verify(data)
 	if err != nil {
 		return nil, err
 	}
@@ -58,9 +59,9 @@ func (q *request) write(ctx context.Context, kind string) ([]string, error) {
 		return nil, err
 	}
 	if same, err := holds(x.path, x.files[0].RepositoryFile); err != nil || !same {
-		return nil, errors.Join(err, problemf(nil, "%s was changed while its signature was made; nothing is written", x.path).advise("run the command again"))
+		return nil, errors.Join(err, failure.Advise(fmt.Errorf("%s was changed while its signature was made; nothing is written", x.path), "run the command again"))
 	}
-	files = append(files, durable.File{Path: evidencePath(x.path, x.format()), Data: reply.Evidence, Mode: fileMode})
+	files = append(files, durable.File{Path: evidencePath(x.path, x.format()), Data: data, Mode: userfile.Mode})
 	var names []string
 	for _, f := range files {
 		names = append(names, f.Path)
@@ -78,16 +79,9 @@ func (q *request) write(ctx context.Context, kind string) ([]string, error) {
 }
 
 // verify verifies that evidence is about this file as this index.
-func (q *request) verify(data []byte) (*evidence.IndexBundle, error) {
-	bundle, err := evidence.ParseIndex(data)
+func (q *indexRequest) verify(data []byte) (*evidence.IndexBundle, error) {
+	bundle, report, err := verifyIndex(data, q.Trust, q.index.path, bytes.NewReader(q.index.data))
 	if err != nil {
-		return nil, fmt.Errorf("%w: %w", evidence.ErrNotVerified, err)
-	}
-	report, err := evidence.VerifyIndex(bundle, q.Trust)
-	if err != nil {
-		return nil, err
-	}
-	if _, err := report.CheckFile(q.index.path, bytes.NewReader(q.index.data)); err != nil {
 		return nil, err
 	}
 	if about := nameOf(report.Request); about != q.as {
@@ -96,12 +90,44 @@ func (q *request) verify(data []byte) (*evidence.IndexBundle, error) {
 	return bundle, nil
 }
 
+// VerifyDatabase verifies a pacman database against the evidence that [Client.SignIndex] has
+// written beside it.
+func VerifyDatabase(path string, trust evidence.Trust) error {
+	data, err := config.ReadFile(path+evidenceEnding, evidence.MaxBundle)
+	if err != nil {
+		return err
+	}
+	f, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	_, _, err = verifyIndex(data, trust, path, f)
+	return err
+}
+
+// verifyIndex verifies evidence, and that it is about a file.
+func verifyIndex(data []byte, trust evidence.Trust, name string, file io.Reader) (*evidence.IndexBundle, *evidence.IndexReport, error) {
+	bundle, err := evidence.ParseIndex(data)
+	if err != nil {
+		return nil, nil, fmt.Errorf("%w: %w", evidence.ErrNotVerified, err)
+	}
+	report, err := evidence.VerifyIndex(bundle, trust)
+	if err != nil {
+		return nil, nil, err
+	}
+	if _, err := report.CheckFile(name, file); err != nil {
+		return nil, nil, err
+	}
+	return bundle, report, nil
+}
+
 // signatureFiles returns the files with signatures, beginning with the one that clients read first.
 func (x *Index) signatureFiles(signatures []evidence.IndexSignature, kind string) ([]durable.File, error) {
 	var files []durable.File
 	if x.release == nil {
 		for _, path := range x.paths(kind) {
-			files = append(files, durable.File{Path: path + ".sig", Data: signatures[0].Signature, Mode: fileMode})
+			files = append(files, durable.File{Path: path + ".sig", Data: signatures[0].Signature, Mode: userfile.Mode})
 		}
 		return files, nil
 	}
@@ -109,7 +135,7 @@ func (x *Index) signatureFiles(signatures []evidence.IndexSignature, kind string
 	dir, base := filepath.Split(x.path)
 	ending := strings.TrimPrefix(base, "Release")
 	for _, s := range signatures { // the cleartext is the first
-		f := durable.File{Path: dir + "Release.gpg" + ending, Data: openpgp.Armor(s.Signature), Mode: fileMode}
+		f := durable.File{Path: dir + "Release.gpg" + ending, Data: openpgp.Armor(s.Signature), Mode: userfile.Mode}
 		if s.Kind == attest.Cleartext {
 			text, err := openpgp.EncodeCleartext(x.data, s.Signature)
 			if err != nil {

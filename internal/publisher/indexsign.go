@@ -8,8 +8,8 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// Result is what the signer made of an index.
-type Result struct {
+// IndexResult is what the signer made of an index.
+type IndexResult struct {
 	Name
 
 	SHA256  attest.Digest // of the index file
@@ -18,18 +18,18 @@ type Result struct {
 	Written []string          // files, the one that clients read first at the beginning
 }
 
-func (q *request) result(v *bus.IndexVerdict) *Result {
-	return &Result{Name: q.as, SHA256: q.index.files[0].SHA256, Request: q.digest, Verdict: v}
+func (q *indexRequest) result(v *bus.IndexVerdict) *IndexResult {
+	return &IndexResult{Name: q.as, SHA256: q.index.files[0].SHA256, Request: q.digest, Verdict: v}
 }
 
-// Check returns what [Client.Sign] would make of an index, and changes nothing. There is a result
+// CheckIndex returns what [Client.SignIndex] would make of an index, and changes nothing. There is a result
 // whenever a server has accepted or refused the index, also with an error.
-func (c *Client) Check(ctx context.Context, x *Index, t Target) (*Result, error) {
+func (c *Client) CheckIndex(ctx context.Context, x *Index, t IndexTarget) (*IndexResult, error) {
 	files, err := x.filesBeside()
 	if err != nil {
 		return nil, err
 	}
-	q, err := c.newRequest(x, t.Name())
+	q, err := c.newIndexRequest(x, t.Name())
 	if err != nil {
 		return nil, err
 	}
@@ -38,19 +38,19 @@ func (c *Client) Check(ctx context.Context, x *Index, t Target) (*Result, error)
 		return nil, err
 	}
 	if files != nil && files.index == nil {
-		c.notice("%s would not be signed, so pacman -Fy would fail: %v", files.path, files.unreadable)
+		c.Progress.Warnf("%s would not be signed, so pacman -Fy would fail: %v", files.path, files.unreadable)
 	}
 	return q.result(verdict), err
 }
 
-// Sign has an index signed, verifies the evidence, and writes signatures and evidence beside the
+// SignIndex has an index signed, verifies the evidence, and writes signatures and evidence beside the
 // index. After a pacman database it does the same for the files database beside it; a refusal of
 // that one is only a notice. There is a result whenever a server has signed or refused the
 // index, also with an error.
 //
-// Sign can be called again for the same files, wherever it was interrupted.
-func (c *Client) Sign(ctx context.Context, x *Index, t Target) (*Result, error) {
-	q, err := c.newRequest(x, t.Name())
+// SignIndex can be called again for the same files, wherever it was interrupted.
+func (c *Client) SignIndex(ctx context.Context, x *Index, t IndexTarget) (*IndexResult, error) {
+	q, err := c.newIndexRequest(x, t.Name())
 	if err != nil {
 		return nil, err
 	}
@@ -63,10 +63,10 @@ func (c *Client) Sign(ctx context.Context, x *Index, t Target) (*Result, error) 
 	})
 }
 
-// SignChecked is [Client.Sign] with the verdict of [Client.Check]: it refuses an index that was
+// CheckAndSignIndex is [Client.SignIndex] with the verdict of [Client.CheckIndex]: it refuses an index that was
 // signed before and would not be signed today, for example because a package was withdrawn.
-func (c *Client) SignChecked(ctx context.Context, x *Index, t Target) (*Result, error) {
-	q, err := c.newRequest(x, t.Name())
+func (c *Client) CheckAndSignIndex(ctx context.Context, x *Index, t IndexTarget) (*IndexResult, error) {
+	q, err := c.newIndexRequest(x, t.Name())
 	if err != nil {
 		return nil, err
 	}
@@ -79,11 +79,11 @@ func (c *Client) SignChecked(ctx context.Context, x *Index, t Target) (*Result, 
 			return q.result(verdict), err
 		}
 	}
-	return c.Sign(ctx, x, t)
+	return c.SignIndex(ctx, x, t)
 }
 
 // sign does all that comes before and after the decision about the index itself.
-func (q *request) sign(ctx context.Context, decide func(*filesDatabase) (*bus.IndexStatus, error)) (*Result, error) {
+func (q *indexRequest) sign(ctx context.Context, decide func(*filesDatabase) (*bus.IndexStatus, error)) (*IndexResult, error) {
 	if err := q.index.checkName(); err != nil {
 		return nil, err
 	}
@@ -112,18 +112,18 @@ func (q *request) sign(ctx context.Context, decide func(*filesDatabase) (*bus.In
 
 // beforeItsFiles returns the status of a database that the coordinators refuse as old, if only
 // its own files database was signed after it. Otherwise it returns the refusal.
-func (q *request) beforeItsFiles(ctx context.Context, files *Index, refusal error) (*bus.IndexStatus, error) {
-	next, err := q.newRequest(files, q.as)
+func (q *indexRequest) beforeItsFiles(ctx context.Context, files *Index, refused error) (*bus.IndexStatus, error) {
+	next, err := q.newIndexRequest(files, q.as)
 	if err != nil {
 		return nil, err
 	}
 	var status *bus.IndexStatus
-	for _, r := range []*request{next, q} {
+	for _, r := range []*indexRequest{next, q} {
 		if status, err = r.status(ctx); err != nil {
 			return nil, err
 		}
 		if status == nil || status.State != bus.IndexSigned {
-			return nil, refusal
+			return nil, refused
 		}
 	}
 	if _, err := next.decide(ctx, false); err != nil { // refused unless it is the newest
@@ -133,21 +133,21 @@ func (q *request) beforeItsFiles(ctx context.Context, files *Index, refusal erro
 }
 
 // signFiles has the files database signed after the database of the request.
-func (q *request) signFiles(ctx context.Context, files *filesDatabase) ([]string, error) {
-	refusal := files.unreadable
+func (q *indexRequest) signFiles(ctx context.Context, files *filesDatabase) ([]string, error) {
+	refused := files.unreadable
 	if files.index != nil {
-		next, err := q.newRequest(files.index, q.as)
+		next, err := q.newIndexRequest(files.index, q.as)
 		if err != nil {
 			return nil, err
 		}
 		// A signature from an earlier time is as good: the packages are the same.
-		if _, refusal = next.resume(ctx); refusal == nil {
+		if _, refused = next.resume(ctx); refused == nil {
 			return next.write(ctx, filesKind)
 		}
-		if !errors.Is(refusal, ErrRefused) {
-			return nil, refusal
+		if !errors.Is(refused, ErrRefused) {
+			return nil, refused
 		}
 	}
-	q.notice("the database is signed, but %s is not, so pacman -Fy will fail: %v", files.path, refusal)
+	q.Progress.Warnf("the database is signed, but %s is not, so pacman -Fy will fail: %v", files.path, refused)
 	return nil, files.removeSignatures()
 }

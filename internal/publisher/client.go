@@ -1,0 +1,76 @@
+// Package publisher does what a publisher asks of the coordinators. It prints nothing: a [Client]
+// reports its progress through a callback. Errors have a status and advice, see [failure].
+//
+// # Releases
+//
+// [Client.Prepare] reads what is to be built, [Client.Requests] turns it into requests with their
+// claims, and [Client.Submit] sends one with its files. [Client.Wait] follows releases and verifies
+// their evidence. The same request is always the same release, so every call can be made again.
+//
+// # Indexes
+//
+// Read a file with [ReadIndex], find it in the policy with [Client.ChooseIndex], and call
+// [Client.SignIndex], which verifies the evidence and writes the signatures. [Client.Publish] does
+// all this for a repository that it manages itself.
+//
+// Only [ErrRefused] is a final answer. After any other error the index may still be signed, and
+// then counts for the indexes after it. So keep the file, and call [Client.SignIndex] again before
+// you write the next one.
+package publisher
+
+import (
+	"context"
+	"time"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/recipe"
+	"github.com/reprosign/reprosign/internal/retry"
+)
+
+// Client acts for one publisher. To follow releases, it needs no key.
+type Client struct {
+	Conn *bus.Conn
+	Name string
+	Key  attest.SigningKey
+
+	Trust  evidence.Trust  // against which evidence is verified
+	Policy *policy.Version // the newest; required for indexes and package archives
+
+	// CheckRecipe is required to request releases.
+	CheckRecipe recipe.Checker
+
+	// Deadline ends all waiting. A request that is under way still gets its answer.
+	Deadline time.Time
+	// AwaitPackages has an index requested again while it lists packages that it may not list.
+	AwaitPackages bool
+
+	Progress Progress
+}
+
+// SetTimeout sets the deadline. Until then, the client also retries if a server is unavailable.
+func (c *Client) SetTimeout(d time.Duration) {
+	c.Deadline = time.Now().Add(d)
+	c.Conn.RepeatUntil(c.Deadline)
+}
+
+// until calls try until it returns an error, or no reason to wait. It reports the reason, and
+// ends with [ErrPending] at the deadline.
+func (c *Client) until(ctx context.Context, try func() (reason string, err error)) error {
+	const pause = 100 * time.Millisecond
+	for {
+		reason, err := try()
+		if err != nil || reason == "" {
+			return err
+		}
+		if !time.Now().Before(c.Deadline) {
+			return Pendingf("%s", reason)
+		}
+		c.Progress.Wait(reason)
+		if err := retry.Sleep(ctx, pause); err != nil {
+			return err
+		}
+	}
+}

@@ -1,0 +1,54 @@
+package publisher
+
+import "fmt"
+
+// EventKind says how an [Event] is meant to be shown.
+type EventKind int
+
+// The kinds of events.
+const (
+	// Activity says what is being done. It replaces the activity before it. An empty text ends it.
+	Activity EventKind = iota
+	// Waiting says why the work waits. The same reason may come many times.
+	Waiting
+	// Hint is information that may help the user.
+	Hint
+	// Warning is a problem that does not stop the work.
+	Warning
+)
+
+// Event is a message for the user. Its texts may come from others, and may contain control
+// characters.
+type Event struct {
+	Kind    EventKind
+	Subject string // what is waited for; empty if the whole work waits
+	Text    string
+}
+
+// Progress receives events. It may be called concurrently. A nil Progress discards them.
+type Progress func(Event)
+
+func (p Progress) send(kind EventKind, subject, text string) {
+	if p != nil {
+		p(Event{kind, subject, text})
+	}
+}
+
+// Activityf sends an [Activity].
+func (p Progress) Activityf(format string, args ...any) {
+	p.send(Activity, "", fmt.Sprintf(format, args...))
+}
+
+// Idle ends the last [Activity].
+func (p Progress) Idle() { p.send(Activity, "", "") }
+
+// Wait sends a [Waiting] event for the whole work.
+func (p Progress) Wait(reason string) { p.send(Waiting, "", reason) }
+
+// Hintf sends a [Hint].
+func (p Progress) Hintf(format string, args ...any) { p.send(Hint, "", fmt.Sprintf(format, args...)) }
+
+// Warnf sends a [Warning].
+func (p Progress) Warnf(format string, args ...any) {
+	p.send(Warning, "", fmt.Sprintf(format, args...))
+}

@@ -1,0 +1,91 @@
+package repohook
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/internal/publisher"
+)
+
+// PublisherSigner is the [Signer] that asks the coordinators. Call Close at the end.
+type PublisherSigner struct {
+	// Connect makes the client. It is called only when the client is needed, so that a hook adds
+	// its advice to these errors too.
+	Connect func(context.Context) (*publisher.Client, error)
+	// Trust returns what databases are verified against. That needs no connection.
+	Trust func() (evidence.Trust, error)
+	// Report gets the verdict on each index that was signed or refused.
+	Report func(*publisher.IndexResult) error
+	// Name limits the indexes of the policy that a file may be.
+	Name publisher.Name
+
+	client *publisher.Client
+}
+
+var _ Signer = (*PublisherSigner)(nil)
+
+// Close closes the connection, if there is one.
+func (s *PublisherSigner) Close() {
+	if s.client != nil {
+		s.client.Conn.Close()
+	}
+}
+
+// choose reads an index and finds it in the policy.
+func (s *PublisherSigner) choose(ctx context.Context, index string) (x *publisher.Index, t publisher.IndexTarget, err error) {
+	if s.client == nil {
+		if s.client, err = s.Connect(ctx); err != nil {
+			return nil, t, err
+		}
+	}
+	if x, err = publisher.ReadIndex(index); err != nil {
+		return nil, t, err
+	}
+	t, err = s.client.ChooseIndex(x, s.Name)
+	return x, t, err
+}
+
+// Find implements [Signer].
+func (s *PublisherSigner) Find(ctx context.Context, index string) (time.Duration, error) {
+	_, target, err := s.choose(ctx, index)
+	if err != nil {
+		return 0, err
+	}
+	return target.Index.Validity.Duration(), nil
+}
+
+// Sign implements [Signer].
+func (s *PublisherSigner) Sign(ctx context.Context, index string) error {
+	return s.sign(ctx, index, true)
+}
+
+// Resume implements [Signer].
+func (s *PublisherSigner) Resume(ctx context.Context, index string) error {
+	return s.sign(ctx, index, false)
+}
+
+func (s *PublisherSigner) sign(ctx context.Context, index string, mayAwaitPackages bool) error {
+	x, target, err := s.choose(ctx, index)
+	if err != nil {
+		return err
+	}
+	c := *s.client
+	c.AwaitPackages = c.AwaitPackages && mayAwaitPackages
+	result, err := c.SignIndex(ctx, x, target)
+	if result == nil {
+		return err
+	}
+	result.Written = nil // clients get these files under other names
+	return errors.Join(s.Report(result), err)
+}
+
+// Verify implements [Signer].
+func (s *PublisherSigner) Verify(database string) error {
+	trust, err := s.Trust()
+	if err != nil {
+		return err
+	}
+	return publisher.VerifyDatabase(database, trust)
+}
