@@ -168,6 +168,7 @@ func (g *guide) said() string {
 var (
 	block      = regexp.MustCompile("(?ms)^```sh (\\w+)\n(.*?)^```$")
 	foreground = regexp.MustCompile(`(?m)^(reprosign run|nats-server) .*\n\z`)
+	exported   = regexp.MustCompile(`(?m)^export (.*)$`)
 )
 
 const ctrlC = "# Ctrl-C in reprosign run\n"
@@ -198,6 +199,9 @@ func (g *guide) follow(t *testing.T, page string, before func(m *machine, text s
 		}
 		before(m, text)
 		printed += m.run(t, strings.TrimSuffix(text, stays))
+		if variable := exported.FindStringSubmatch(text); variable != nil { // each block has a shell of its own
+			m.env = append(m.env, m.run(t, "printf %s "+variable[1]))
+		}
 		if stays != "" {
 			m.start(t, strings.TrimSuffix(stays, "\n"))
 		}
@@ -205,25 +209,55 @@ func (g *guide) follow(t *testing.T, page string, before func(m *machine, text s
 	return commands, printed
 }
 
-func TestLongFirstPackageIsSignedWithLessThanTenCommands(t *testing.T) {
+// scratchSystem lets one shell install packages: its changes to the system end with it, and apt
+// knows no other repository.
+const scratchSystem = `mkdir /srv/changes && mount -t tmpfs none /srv/changes &&
+for d in etc usr var; do
+	mkdir /srv/changes/$d /srv/changes/$d.work
+	mount -t overlay none -o lowerdir=/$d,upperdir=/srv/changes/$d,workdir=/srv/changes/$d.work /$d
+done &&
+mount -t tmpfs none /etc/apt && mkdir /etc/apt/sources.list.d &&`
+
+// expect checks that the commands of a page printed each of the texts.
+func expect(t *testing.T, printed string, texts ...string) {
+	t.Helper()
+	for _, text := range texts {
+		if !strings.Contains(printed, text) {
+			t.Errorf("nothing printed %q:\n%s", text, printed)
+		}
+	}
+}
+
+func TestLongFirstPackageIsInstalledWithLessThanTenCommandsAndVerifies(t *testing.T) {
 	g := newGuide(t, "one")
-	commands, printed := g.follow(t, "one-machine.md", func(*machine, string) {})
+	one := g.machines["one"]
+	commands, printed := g.follow(t, "start/one-machine.md", func(m *machine, text string) {
+		if strings.Contains(text, "apt install") {
+			m.mounts = scratchSystem
+		}
+	})
+	one.mounts = ""
 	if commands >= 10 {
 		t.Errorf("the page has %d commands", commands)
 	}
-	for _, want := range []string{
-		"ok: reprosign-sample 1.0 amd64 (stable): signed, verified", "ok: OpenPGP signature: over the file, by ", "verified, unwitnessed: reprosign-sample_1.0_all.deb",
-	} {
-		if !strings.Contains(printed, want) {
-			t.Errorf("nothing printed %q:\n%s", want, printed)
-		}
-	}
-	one := g.machines["one"]
-	one.run(t, "gpg --homedir /srv --import reprosign/certificates/stable.asc && gpg --homedir /srv --verify evidence/reprosign-sample_1.0_all.deb.asc reprosign-sample_1.0_all.deb")
-	if again := one.run(t, "reprosign init --dir reprosign"); !strings.Contains(again, "Nothing to do: everything is installed") {
-		t.Errorf("init again: %s", again)
-	}
+	expect(t, printed, "ok: reprosign-sample 1.0 amd64 (stable): signed, verified", "Setting up reprosign-sample (1.0)")
+	expect(t, one.run(t, "reprosign init --dir reprosign"), "Nothing to do: everything is installed")
 	// What init wrote passes the programs' own checks.
 	one.run(t, `reprosign policy check reprosign/policy.json
 for p in coordinator signer dashboard rebuilder; do reprosign-$p --config reprosign/$p.toml --print-config; done`)
+
+	// A user has the package and the policy, but no settings.
+	one.run(t, `mkdir /srv/user && cp reprosign/policy.json $(find apt/pool -name '*.deb') /srv/user`)
+	one.env = []string{"HOME=/srv/user", "file=reprosign-sample_1.0_all.deb", "dashboard=http://127.0.0.1:8080", "repository=file:///home/apt"}
+	g.machines = map[string]*machine{"user": one}
+	_, printed = g.follow(t, "start/verify.md", func(*machine, string) {})
+	expect(t, printed,
+		"ok: OpenPGP signature: over the file, by ", "verified, unwitnessed: reprosign-sample_1.0_all.deb", "1 of 1 packages reproduced; rule: all", "insecure policy")
+}
+
+func TestLongAnOperatorJoinsAndBothRebuild(t *testing.T) {
+	g := newGuide(t, "one", "gamma")
+	_, printed := g.follow(t, "start/add-operators.md", func(*machine, string) {})
+	expect(t, printed, "ok: reprosign-sample 1.0 amd64 (stable): signed, verified")
+	expect(t, g.machines["one"].run(t, "reprosign status --config reprosign/config.toml reprosign/state/rebuilder/spool/*/out/*.deb"), "2 of 2")
 }

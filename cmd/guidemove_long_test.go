@@ -169,9 +169,8 @@ func TestLongARepositoryMovesToTheRuleAllAsThePageSays(t *testing.T) {
 			m.ready(t)
 			m.run(t, c.client)
 
-			_, printed := g.follow(t, "move-your-repository.md", func(m *machine, text string) {
-				if variable, ok := strings.CutPrefix(text, "export "); ok { // each block has a shell of its own
-					m.env = append(m.env, strings.TrimSpace(variable))
+			_, printed := g.follow(t, "guides/move-a-repository.md", func(m *machine, text string) {
+				if strings.HasPrefix(text, "export ") {
 					// From here on only the HSM can sign.
 					m.run(t, "gpgconf --kill all && rm -r .gnupg/private-keys-v1.d")
 				}
@@ -233,16 +232,12 @@ func TestLongSuitesAndIndexesAreAddedWhileTheSignerRuns(t *testing.T) {
 	m.ready(t)
 	m.env = append(m.env, "REPROSIGN_CONFIG=/home/reprosign/config.toml")
 	printed += m.run(t, addedLater) + m.run(t, pacmanAsPrinted)
-	for _, want := range []string{
+	expect(t, printed,
 		"Clients need the certificate reprosign/certificates/stable.apt.asc, ",
 		"  deb [signed-by=/etc/apt/keyrings/testing.extra.asc] https://repo.example.org/ testing main\n",
 		"policy 2 is in /home/policy-2.json; keep it",
 		"Nothing to do: policy 3 has index extra of suite testing.",
-	} {
-		if !strings.Contains(printed, want) {
-			t.Errorf("nothing printed %q:\n%s", want, printed)
-		}
-	}
+	)
 	if strings.Contains(printed, "the signer has not taken up") || strings.Contains(printed, "the signer is not running") {
 		t.Errorf("the signer did not take up a certificate:\n%s", printed)
 	}

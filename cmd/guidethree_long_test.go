@@ -48,18 +48,20 @@ func TestLongSignerDatabaseAndBusMoveToOtherMachines(t *testing.T) {
 	}
 	three := g.machines["three"]
 	three.env = []string{"PGHOST=/srv/postgresql", "PGUSER=postgres", "SQL=" + sql}
-	_, printed := g.follow(t, "three-machines.md", func(m *machine, text string) {
+	_, printed := g.follow(t, "operate/several-machines.md", func(m *machine, text string) {
 		switch {
 		case strings.Contains(text, "roles.sql"):
 			three.run(t, installPostgres)
 			t.Cleanup(func() { three.run(t, stopPostgres) })
+		case strings.Contains(text, "nats-config"):
+			g.machines["one"].run(t, "cp /srv/reprosign/policy.json ~")
 		case strings.Contains(text, "[database]"):
 			three.run(t, setPasswords)
 			m.run(t, writePasswords)
 		}
 	})
 	if n := strings.Count(printed, "ok: reprosign-sample 1.0 amd64 (stable): signed, verified"); n != 2 {
-		t.Errorf("%d releases were signed, want one after the first step and one after the last:\n%s", n, printed)
+		t.Errorf("%d releases were signed, expected one after the first step and one after the last:\n%s", n, printed)
 	}
 	for _, file := range []string{"one/reprosign/state/signer", "one/reprosign/private/signer", "three/reprosign"} {
 		if found, _ := filepath.Glob(filepath.Join(g.dir, file)); found != nil {
