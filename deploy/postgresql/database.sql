@@ -1,4 +1,4 @@
--- Creates the database of reprosign, and says who can connect. Run it once, after roles.sql, as a
+-- Creates the database of reprosign, and sets who can connect. Run it once, after roles.sql, as a
 -- superuser:
 --
 --     psql -f roles.sql postgres
