@@ -31,7 +31,7 @@ func (s settings) check() error {
 		program.Required{Setting: "state", Value: s.State, What: "the directory for the signer's state"},
 		program.Required{Setting: "nats.url", Value: s.NATS.URL, What: "the address of the message bus"},
 		program.Required{Setting: "nats.seed", Value: s.NATS.Seed, What: "the file with the nkey seed"},
-		program.Required{Setting: "nethsm.url", Value: s.NetHSM.URL + s.Softkey.Directory, What: "the address of the NetHSM; for development, set softkey.directory"},
+		program.Required{Setting: "nethsm.url", Value: s.deviceLocation(), What: "the address of the NetHSM; for development, set softkey.directory"},
 		program.Required{Setting: "certificate.file", Value: certificate, What: "the OpenPGP certificate to sign with, in a table [[certificate]]; reprosign-signer certify makes one"},
 	)
 }
@@ -54,7 +54,7 @@ func check(ctx context.Context, c *program.Checkup, s settings) {
 	}
 	c.Directory("state", s.State)
 	device, err := openDevice(s, slog.New(slog.DiscardHandler))
-	if c.Report("device", s.NetHSM.URL+s.Softkey.Directory, err) {
+	if c.Report("device", s.deviceLocation(), err) {
 		defer device.Close()
 		for _, configured := range s.Certificates {
 			found, err := checkCertificate(ctx, device, configured, newest)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"strings"
 	"time"
 
 	"github.com/reprosign/reprosign/attest/openpgp"
@@ -12,52 +13,47 @@ import (
 	"github.com/reprosign/reprosign/internal/retry"
 	"github.com/reprosign/reprosign/signer"
 	"github.com/reprosign/reprosign/signer/key"
-	"github.com/reprosign/reprosign/signer/nethsm"
-	"github.com/reprosign/reprosign/signer/softkey"
 )
+
+// deviceSettings is the table of settings for one kind of device.
+type deviceSettings interface {
+	// location returns the name and the value of the setting that says where the device is. The
+	// device is configured if the value is not empty.
+	location() (setting, value string)
+	open(log *slog.Logger) (key.Device, error)
+}
+
+// devices returns the settings of every kind of device.
+func (s settings) devices() []deviceSettings { return []deviceSettings{s.NetHSM, s.Softkey} }
+
+// deviceLocation returns where the configured device is, "" if there is none.
+func (s settings) deviceLocation() string {
+	for _, d := range s.devices() {
+		if _, value := d.location(); value != "" {
+			return value
+		}
+	}
+	return ""
+}
 
 // openDevice opens the one device that is configured.
 func openDevice(s settings, log *slog.Logger) (key.Device, error) {
-	switch {
-	case s.NetHSM.URL != "" && s.Softkey.Directory != "":
-		return nil, errors.New("both a NetHSM and software keys are configured; choose one")
-	case s.NetHSM.URL != "":
-		c, err := hsmConfig(s, log)
-		if err != nil {
-			return nil, err
+	var all, set []string
+	var configured deviceSettings
+	for _, d := range s.devices() {
+		setting, value := d.location()
+		all = append(all, setting)
+		if value != "" {
+			set, configured = append(set, setting), d
 		}
-		device, err := nethsm.Open(c)
-		if err != nil {
-			return nil, err
-		}
-		return device, nil
-	case s.Softkey.Directory != "":
-		device, err := softkey.Open(softkey.Config{Directory: s.Softkey.Directory, Insecure: s.Softkey.Insecure})
-		return device, err
 	}
-	return nil, errors.New("no device is configured; set nethsm.url, or softkey.directory for development")
-}
-
-func hsmConfig(s settings, log *slog.Logger) (nethsm.Config, error) {
-	trust, err := nethsm.ParseTrust(s.NetHSM.Trust)
-	if err != nil {
-		return nethsm.Config{}, fmt.Errorf("setting nethsm.trust: %w", err)
-	}
-	return nethsm.Config{
-		URL: s.NetHSM.URL, Trust: trust, User: s.NetHSM.User, Passphrase: passphrase(s.NetHSM.Passphrase),
-		Workers: s.NetHSM.Workers, Logger: log,
-	}, nil
-}
-
-// passphrase reads the operator's passphrase each time it is needed, so that it
-// can be replaced while the signer runs.
-func passphrase(path string) func() (string, error) {
-	return func() (string, error) {
-		data, err := config.ReadSecretFile(path)
-		if err != nil {
-			return "", fmt.Errorf("%w: passphrase of the device's operator: %w", key.ErrMisconfigured, err)
-		}
-		return string(data), nil
+	switch len(set) {
+	case 0:
+		return nil, fmt.Errorf("no device is configured; set %s", strings.Join(all, " or "))
+	case 1:
+		return configured.open(log)
+	default:
+		return nil, fmt.Errorf("several devices are configured; set only one of %s", strings.Join(set, " and "))
 	}
 }
 

@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"log/slog"
 	"path/filepath"
+	"reflect"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -85,5 +87,22 @@ func TestReadinessSaysWhatIsWrongWithTheDevice(t *testing.T) {
 	defer end()
 	if err := check(ended); err == nil || !strings.Contains(err.Error(), "no answer from the device in time") {
 		t.Errorf("got %v, want that there was no answer in time", err)
+	}
+}
+
+func TestEveryTableForADeviceIsListed(t *testing.T) {
+	for field, value := range reflect.ValueOf(settings{}).Fields() {
+		if d, ok := value.Interface().(deviceSettings); ok && !slices.Contains(settings{}.devices(), d) {
+			t.Errorf("%s is missing in settings.devices", field.Name)
+		}
+	}
+}
+
+func TestExactlyOneDeviceMustBeConfigured(t *testing.T) {
+	both := settings{NetHSM: netHSMSettings{URL: "https://127.0.0.1:1"}, Softkey: softkeySettings{Directory: t.TempDir(), Insecure: true}}
+	for why, s := range map[string]settings{"set nethsm.url or softkey.directory": {}, "only one of nethsm.url and softkey.directory": both} {
+		if _, err := openDevice(s, slog.New(slog.DiscardHandler)); err == nil || !strings.Contains(err.Error(), why) {
+			t.Errorf("got %v, want %q", err, why)
+		}
 	}
 }

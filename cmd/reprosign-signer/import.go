@@ -72,7 +72,7 @@ func (m move) run(ctx context.Context, environ []string, stdout, stderr io.Write
 	if s.NetHSM.URL == "" {
 		return errors.New("no NetHSM is configured: set nethsm.url; a software key would be one more copy")
 	}
-	c, err := hsmConfig(s, slog.New(slog.NewTextHandler(stderr, nil)))
+	c, err := s.NetHSM.config(slog.New(slog.NewTextHandler(stderr, nil)))
 	if err != nil {
 		return err
 	}

@@ -28,17 +28,11 @@ type settings struct {
 	Listen  string      `toml:"listen" help:"address for metrics and health checks"`
 	Log     program.Log `toml:"log"`
 	NATS    program.Bus `toml:"nats"`
-	NetHSM  struct {
-		URL        string `toml:"url" help:"address of the NetHSM"`
-		Trust      string `toml:"trust" help:"sha256:<pin>, system or insecure-plain-http"`
-		User       string `toml:"user" help:"name of the operator on the NetHSM"`
-		Passphrase string `toml:"passphrase" help:"file with the operator's passphrase"`
-		Workers    int    `toml:"workers" help:"number of signatures at the same time, 1 to 4"`
-	} `toml:"nethsm"`
-	Softkey struct {
-		Directory string `toml:"directory" help:"directory with software keys, for development"`
-		Insecure  bool   `toml:"insecure" help:"permit software keys, which protect nothing"`
-	} `toml:"softkey"`
+
+	// Each kind of device has a table, and is listed in [settings.devices].
+	NetHSM  netHSMSettings  `toml:"nethsm"`
+	Softkey softkeySettings `toml:"softkey"`
+
 	// Certificates are in the file alone: a list of tables has no flag.
 	Certificates []certificate `toml:"certificate"`
 }

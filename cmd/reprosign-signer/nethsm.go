@@ -1,0 +1,51 @@
+package main
+
+import (
+	"fmt"
+	"log/slog"
+
+	"github.com/reprosign/reprosign/internal/config"
+	"github.com/reprosign/reprosign/signer/key"
+	"github.com/reprosign/reprosign/signer/nethsm"
+)
+
+// netHSMSettings is the table [nethsm].
+type netHSMSettings struct {
+	URL        string `toml:"url" help:"address of the NetHSM"`
+	Trust      string `toml:"trust" help:"sha256:<pin>, system or insecure-plain-http"`
+	User       string `toml:"user" help:"name of the operator on the NetHSM"`
+	Passphrase string `toml:"passphrase" help:"file with the operator's passphrase"`
+	Workers    int    `toml:"workers" help:"number of signatures at the same time, 1 to 4"`
+}
+
+func (s netHSMSettings) location() (setting, value string) { return "nethsm.url", s.URL }
+
+func (s netHSMSettings) open(log *slog.Logger) (key.Device, error) {
+	c, err := s.config(log)
+	if err != nil {
+		return nil, err
+	}
+	device, err := nethsm.Open(c)
+	if err != nil {
+		return nil, err
+	}
+	return device, nil
+}
+
+func (s netHSMSettings) config(log *slog.Logger) (nethsm.Config, error) {
+	trust, err := nethsm.ParseTrust(s.Trust)
+	if err != nil {
+		return nethsm.Config{}, fmt.Errorf("setting nethsm.trust: %w", err)
+	}
+	return nethsm.Config{URL: s.URL, Trust: trust, User: s.User, Passphrase: s.readPassphrase, Workers: s.Workers, Logger: log}, nil
+}
+
+// readPassphrase is called each time the passphrase is needed, so that it can be replaced while
+// the signer runs.
+func (s netHSMSettings) readPassphrase() (string, error) {
+	data, err := config.ReadSecretFile(s.Passphrase)
+	if err != nil {
+		return "", fmt.Errorf("%w: passphrase of the device's operator: %w", key.ErrMisconfigured, err)
+	}
+	return string(data), nil
+}
