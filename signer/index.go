@@ -19,21 +19,40 @@ import (
 // longer.
 const indexTime = 50 * time.Second
 
-// answerIndex judges a repository index, decides about it, or has the device sign it.
-func (s *Signer) answerIndex(ctx context.Context, task bus.IndexTask) bus.SignReply {
+// CheckIndex judges the repository index of a request, and decides nothing.
+func (s *Signer) CheckIndex(ctx context.Context, request *attest.Envelope) bus.SignReply {
+	return s.answerIndex(ctx, func(ctx context.Context) (reply bus.SignReply, err error) {
+		reply.Index, err = s.decideIndex(ctx, request, true)
+		return reply, err
+	})
+}
+
+// DecideIndex judges the repository index of a request. If the index follows its rule, the reply
+// has the decision that it may be signed.
+func (s *Signer) DecideIndex(ctx context.Context, request *attest.Envelope) bus.SignReply {
+	return s.answerIndex(ctx, func(ctx context.Context) (reply bus.SignReply, err error) {
+		reply.Index, err = s.decideIndex(ctx, request, false)
+		return reply, err
+	})
+}
+
+// SignIndex has the device sign a repository index whose decision is in the log. Everything that
+// is signed follows from the decision, so the same call gives the same bytes again.
+func (s *Signer) SignIndex(ctx context.Context, request *attest.Envelope, decision attest.Digest) bus.SignReply {
+	return s.answerIndex(ctx, func(ctx context.Context) (bus.SignReply, error) { return s.signIndex(ctx, request, decision) })
+}
+
+// answerIndex limits the time of the work on an index, and turns its error into a reply.
+func (s *Signer) answerIndex(ctx context.Context, work func(context.Context) (bus.SignReply, error)) bus.SignReply {
 	var reply bus.SignReply
 	within, cancel := context.WithTimeout(ctx, indexTime)
 	defer cancel()
 	err := s.guard(ctx, func() (err error) {
-		if task.Decision.IsZero() {
-			reply.Index, err = s.decideIndex(within, task)
-		} else {
-			reply, err = s.signIndex(within, task)
-		}
+		reply, err = work(within)
 		return err
 	})
 	if err != nil && within.Err() != nil && ctx.Err() == nil {
-		// Not that something is away: who asks for ever would keep others waiting.
+		// Not KindUnavailable: endless retries would keep other requests waiting.
 		err = refusal(bus.KindInternal, "the signer was not done with the index after %v; its lists are too long, or come too slowly: %w", indexTime, err)
 	}
 	if err != nil {
@@ -163,12 +182,12 @@ func verdictOf(rule attest.IndexRule, r coverage.Result) bus.IndexVerdict {
 
 // decideIndex judges an index and, unless it is only to be checked or breaks its rule,
 // seals the decision that it may be signed.
-func (s *Signer) decideIndex(ctx context.Context, task bus.IndexTask) (*bus.IndexAnswer, error) {
-	c, err := s.indexCase(ctx, task.Request, nil, nil)
+func (s *Signer) decideIndex(ctx context.Context, request *attest.Envelope, checkOnly bool) (*bus.IndexAnswer, error) {
+	c, err := s.indexCase(ctx, request, nil, nil)
 	if err != nil {
 		return nil, err
 	}
-	if c.isNewest() && !task.Check {
+	if c.isNewest() && !checkOnly {
 		return nil, refusal(bus.KindConflict, "index %s of %s is decided already, at log entry %d, at the request of another publisher or time",
 			c.rules.Name, c.suite.Name, c.newest.Index)
 	}
@@ -181,11 +200,11 @@ func (s *Signer) decideIndex(ctx context.Context, task bus.IndexTask) (*bus.Inde
 	}
 	var result coverage.Result
 	previous := c.newest.Statement
-	c, err = s.indexCase(ctx, task.Request, nil, func(c *indexCase, v ledger.View) error {
+	c, err = s.indexCase(ctx, request, nil, func(c *indexCase, v ledger.View) error {
 		if c.newest.Statement != previous {
 			return refusal(bus.KindNotReady, "index %s of %s was decided about meanwhile; ask again", c.rules.Name, c.suite.Name)
 		}
-		if err := c.unsigned(v, before, task.Check); err != nil {
+		if err := c.unsigned(v, before, checkOnly); err != nil {
 			return err
 		}
 		result = c.evaluate(v, now, before)
@@ -201,7 +220,7 @@ func (s *Signer) decideIndex(ctx context.Context, task bus.IndexTask) (*bus.Inde
 	if err := s.canSign(c); err != nil {
 		return nil, err
 	}
-	if task.Check {
+	if checkOnly {
 		return out, nil
 	}
 	decision := attest.IndexDecision{

@@ -26,7 +26,7 @@ import (
 // archive holds files of repositories by their SHA-256, as coordinators do.
 type archive map[attest.Digest][]byte
 
-func (a archive) Piece(_ context.Context, p bus.PieceOf) ([]byte, error) {
+func (a archive) DownloadPiece(_ context.Context, p bus.PieceOf) ([]byte, error) {
 	file, there := a[p.File.SHA256]
 	if !there {
 		return nil, bus.Errorf(bus.KindNotFound, "no file %s", p.File.SHA256.Short())
@@ -105,7 +105,13 @@ func fileOf(text string) attest.IndexFile {
 
 func (b *indexBench) ask(t *testing.T, task bus.IndexTask) bus.SignReply {
 	t.Helper()
-	return b.signer.Sign(t.Context(), bus.SignRequest{Index: &task})
+	switch {
+	case !task.Decision.IsZero():
+		return b.signer.SignIndex(t.Context(), task.Request, task.Decision)
+	case task.Check:
+		return b.signer.CheckIndex(t.Context(), task.Request)
+	}
+	return b.signer.DecideIndex(t.Context(), task.Request)
 }
 
 // decideIndex has the signer decide, and logs the decision.
@@ -383,7 +389,7 @@ func TestStricterReadingDoesNotEndAnIndex(t *testing.T) {
 // slow is an archive whose files never come.
 type slow struct{ archive }
 
-func (slow) Piece(ctx context.Context, _ bus.PieceOf) ([]byte, error) {
+func (slow) DownloadPiece(ctx context.Context, _ bus.PieceOf) ([]byte, error) {
 	<-ctx.Done()
 	return nil, ctx.Err()
 }

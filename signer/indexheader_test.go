@@ -8,6 +8,7 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/indexformat"
 )
 
 // wantBothDenied wants the same refusal from a check and from a request.
@@ -75,4 +76,23 @@ func TestVersionsInADatabaseAreComparedAsPacmanDoes(t *testing.T) {
 	b.publishIndex(t, of("1.0rc1-1"))
 	b.publishIndex(t, of("1.0-1"))
 	b.wantRefused(t, of("1.0rc2-1"), "hello-1.0rc2-1", "lower than 1.0-1")
+}
+
+// A decision would record this Date as none, and no verifier would accept the evidence.
+func TestAnIndexDatedAtTheUnixEpochIsNotSigned(t *testing.T) {
+	b := newIndexBench(t, attest.IndexReport)
+	b.wantBothDenied(t, b.archive.release(0, hello1), "no Date")
+}
+
+// Not parallel: it hides a format, as if only the policy had been taught it.
+func TestAnIndexOfAnUnknownFormatIsNotSigned(t *testing.T) {
+	b := newIndexBench(t, attest.IndexReport)
+	request, decision := b.decideIndex(t, b.archive.release(b.clock, hello1))
+	format, err := indexformat.Lookup(policy.IndexApt)
+	if err != nil {
+		t.Fatal(err)
+	}
+	format.Name = "other"
+	defer func() { format.Name = policy.IndexApt }()
+	wantDenied(t, b.signer.SignIndex(t.Context(), request, decision.Digest()), "unknown index format")
 }

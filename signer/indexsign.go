@@ -26,10 +26,8 @@ type indexWarrant struct {
 	index       *indexformat.Index
 }
 
-// signIndex has the device sign an index whose decision is in the log. All that is
-// signed follows from the decision: asking again gives the same bytes.
-func (s *Signer) signIndex(ctx context.Context, task bus.IndexTask) (bus.SignReply, error) {
-	w, err := s.indexWarrant(ctx, task)
+func (s *Signer) signIndex(ctx context.Context, request *attest.Envelope, decision attest.Digest) (bus.SignReply, error) {
+	w, err := s.indexWarrant(ctx, request, decision)
 	if err != nil {
 		return bus.SignReply{}, err
 	}
@@ -83,21 +81,21 @@ func (s *Signer) askIndex(ctx context.Context, w *indexWarrant, wanted indexform
 // indexWarrant looks at the log once more: the decision must be the newest about its
 // index, and the packages must still be allowed. That the decision says so is not
 // enough, since a statement key can get out.
-func (s *Signer) indexWarrant(ctx context.Context, task bus.IndexTask) (*indexWarrant, error) {
-	logged := func(v ledger.View) bool { _, there := v.IndexDecision(task.Decision); return there }
+func (s *Signer) indexWarrant(ctx context.Context, request *attest.Envelope, decision attest.Digest) (*indexWarrant, error) {
+	logged := func(v ledger.View) bool { _, there := v.IndexDecision(decision); return there }
 	w := &indexWarrant{}
 	look := func(c *indexCase, v ledger.View) error {
 		var there bool
-		if w.decision, there = v.IndexDecision(task.Decision); !there {
-			return refusal(bus.KindNotReady, "the published log has no decision %s about an index that counts", task.Decision.Short())
+		if w.decision, there = v.IndexDecision(decision); !there {
+			return refusal(bus.KindNotReady, "the published log has no decision %s about an index that counts", decision.Short())
 		}
 		if d := w.decision.Decision; d.Request != c.digest || d.File != c.request.File {
-			return refusal(bus.KindDenied, "decision %s is about another request", task.Decision.Short())
+			return refusal(bus.KindDenied, "decision %s is about another request", decision.Short())
 		}
-		if c.newest.Statement != task.Decision {
+		if c.newest.Statement != decision {
 			return refusal(bus.KindConflict, "a later decision about index %s of %s is in the log, at entry %d", c.rules.Name, c.suite.Name, c.newest.Index)
 		}
-		if v.SignedIndex(c.suite.Name, c.rules.Name, c.request.File, task.Decision) {
+		if v.SignedIndex(c.suite.Name, c.rules.Name, c.request.File, decision) {
 			return errSignedBefore
 		}
 		if err := c.follow(v, w.decision.Decision.Previous); err != nil {
@@ -109,7 +107,7 @@ func (s *Signer) indexWarrant(ctx context.Context, task bus.IndexTask) (*indexWa
 		}
 		return err
 	}
-	c, err := s.indexCase(ctx, task.Request, logged, look)
+	c, err := s.indexCase(ctx, request, logged, look)
 	if err != nil {
 		return nil, err
 	}
@@ -121,7 +119,7 @@ func (s *Signer) indexWarrant(ctx context.Context, task bus.IndexTask) (*indexWa
 	if w.certificate, err = s.indexCertificate(c); err != nil {
 		return nil, err
 	}
-	_, err = s.indexCase(ctx, task.Request, logged, func(c *indexCase, v ledger.View) error {
+	_, err = s.indexCase(ctx, request, logged, func(c *indexCase, v ledger.View) error {
 		if err := look(c, v); err != nil {
 			return err
 		}

@@ -16,7 +16,7 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 )
 
-// cosign is the stock program that go.cosign.mod pins, and what one run of it is given.
+// cosign is the stock program that tools/cosign.mod pins, and what one run of it is given.
 type cosign struct {
 	program string
 	key     attest.VerifierKey // statement key
@@ -29,7 +29,7 @@ type cosign struct {
 
 func newCosign(t *testing.T, r *evidencetest.Release) cosign {
 	t.Helper()
-	path, err := exec.CommandContext(t.Context(), "go", "tool", "-modfile=../../go.cosign.mod", "-n", "cosign").Output()
+	path, err := exec.CommandContext(t.Context(), "go", "tool", "-modfile=../../tools/cosign.mod", "-n", "cosign").Output()
 	if err != nil {
 		t.Fatalf("building cosign: %v; .ci/setup long fetches what it needs", err)
 	}

@@ -423,8 +423,11 @@ func FuzzBundleParseEncodeIsIdentityOrRefused(f *testing.F) {
 			t.Errorf("%q reads back as %q, %v", data, again, err)
 		}
 		// What parses may be verified, whatever it holds.
-		_, _ = evidence.Verify(b, evidence.Trust{Policy: r.World.Envelope})
-		_, _ = evidence.Verify(b, evidence.Trust{Policy: w.Envelope})
+		for _, pinned := range []*attest.Envelope{r.World.Envelope, w.Envelope} {
+			if _, err := evidence.Verify(b, evidence.Trust{Policy: pinned}); err != nil && !errors.Is(err, evidence.ErrNotVerified) {
+				t.Errorf("got %v, want nil or ErrNotVerified", err)
+			}
+		}
 	})
 }
 

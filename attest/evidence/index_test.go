@@ -15,6 +15,7 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/indexformat"
 )
 
 func signedIndex(t *testing.T, o evidencetest.Options) (*evidencetest.Index, *evidence.IndexReport) {
@@ -237,4 +238,19 @@ func FuzzIndexBundleParseEncodeIsIdentityOrRefused(f *testing.F) {
 			t.Error(err)
 		}
 	})
+}
+
+// Not parallel: it hides a format, as if only the policy had been taught it.
+func TestEvidenceOfAnIndexOfAnUnknownFormatIsRefused(t *testing.T) {
+	x := evidencetest.New(t, evidencetest.Options{Index: policy.IndexApt}).NewIndex().Sign(t)
+	format, err := indexformat.Lookup(policy.IndexApt)
+	if err != nil {
+		t.Fatal(err)
+	}
+	format.Name = "other"
+	defer func() { format.Name = policy.IndexApt }()
+	_, err = evidence.VerifyIndex(x.Bundle(t), evidence.Trust{Policy: x.World.Envelope})
+	if !errors.Is(err, evidence.ErrNotVerified) || !errors.Is(err, indexformat.ErrUnknown) {
+		t.Errorf("got %v, want ErrNotVerified and ErrUnknown", err)
+	}
 }

@@ -8,6 +8,7 @@ from forms import b64, items, need, sha256, shape, stamp, string, unbase64
 from keys import Envelope
 from log import Decision
 from openpgp import Signature, signing_keys
+from policy import index_format
 from statements import read_index_decision, read_index_request
 
 
@@ -33,6 +34,7 @@ class IndexEvidence(Bundle):
         request = read_index_request(envelope)
         envelope.signed_by(p.find(p.publishers, request["publisher"], "publisher"))
         self.rules, self.certificate = p.admit_index(request)
+        self.format = index_format(self.rules["format"])
         self.step("request", "{publisher} asked for index {index} of {suite}".format(**request))
 
         self.decision = Decision(self.b["decision"], p, p.log, self.witnesses, read_index_decision)
@@ -55,7 +57,7 @@ class IndexEvidence(Bundle):
         need(allowed == c["packages"], f"{c['packages'] - allowed} packages may not be listed by rule {d['rule']}")
         self.step("rule", "{packages} packages, of which {covered} are reproduced, {exempt} exempt and {kept} kept".format(**c))
 
-        if rules["format"] == "apt":
+        if self.format.dated:
             need(d["date"], "the index has no date")
             need(d["date"] <= d["decided"] + 300, "the index is of the future")
             need(d["validUntil"] or "validity" not in rules, "the index has no end")
@@ -69,7 +71,7 @@ class IndexEvidence(Bundle):
         keys = signing_keys(unbase64(self.b["certificate"], "OpenPGP certificate", 1, 32 << 10))
         need(fingerprint in keys, "the OpenPGP certificate is not the one that the policy names for this index")
         kinds = [shape(s, "signature", ["kind", "signature"])["kind"] for s in items(self.b["signatures"], "signatures", 1, 2)]
-        need(kinds == (list(KINDS) if self.rules["format"] == "apt" else ["detached-binary"]), "signatures of other kinds than the index has")
+        need(kinds == self.format.signatures, "signatures of other kinds than the index has")
         index = {"name": "the index", "sha256": d["file"][1], "sha512": d["file"][2]}
         self.signatures = [
             Signature(unbase64(s["signature"], "signature"), keys[fingerprint], fingerprint, index, [self.decision], KINDS[s["kind"]])
@@ -80,7 +82,7 @@ class IndexEvidence(Bundle):
     def check_file(self, file_name: str, file: bytes) -> None:
         """Verifies an index file. An InRelease file must contain the signature in the evidence."""
         text = file
-        if self.rules["format"] == "apt" and file.startswith(b"-----BEGIN PGP SIGNED MESSAGE-----"):
+        if "cleartext" in self.format.signatures and file.startswith(b"-----BEGIN PGP SIGNED MESSAGE-----"):
             text, packet = read_cleartext(file)
             need(b64(packet) == self.b["signatures"][0]["signature"], f"the signature in {file_name} is not the one in the evidence")
         need((len(text), sha256(text), hashlib.sha512(text).hexdigest()) == self.decision.value["file"], f"{file_name} is not the index that was decided")

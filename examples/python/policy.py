@@ -4,7 +4,7 @@
 import base64
 import binascii
 from collections.abc import Callable, Sequence
-from typing import cast
+from typing import NamedTuple, cast
 
 from forms import JSON, Object, digest, items, moment, name, need, number, parse, shape, string, text
 from keys import COSIGNATURE, COSIGNATURE_MLDSA44, ECDSA, ED25519, POLICY, Envelope, Key
@@ -16,6 +16,25 @@ GRACE = 600  # seconds
 PATTERN = r"([^\\\[]|\\.|\[(\^|(?!\^))(([^\\\]-]|\\.)(-([^\\\]-]|\\.))?)+\])*"
 PATH = r"(?=.{1,128}$)[0-9A-Za-z][!-.0-\[\]-~]*(/[0-9A-Za-z][!-.0-\[\]-~]*)*"
 FORMAT = 3  # the latest that is read here
+
+
+class IndexFormat(NamedTuple):
+    """What differs between the formats of repository indexes."""
+
+    dated: bool
+    signatures: list[str]  # their kinds
+    members: set[str]  # of an index or archive in the policy, which only some formats have
+
+
+FORMATS = {
+    "apt": IndexFormat(True, ["cleartext", "detached-binary"], {"components", "unchecked", "validity"}),
+    "pacman": IndexFormat(False, ["detached-binary"], {"architecture"}),
+}
+
+
+def index_format(value: JSON) -> IndexFormat:
+    need(isinstance(value, str) and value in FORMATS, "unknown format of an index or archive")
+    return FORMATS[value]
 
 
 class Policy:
@@ -152,15 +171,14 @@ class Policy:
 
     def index(self, x: JSON) -> str:
         shape(x, "index", ["format", "name", "publishers", "rule"], ["also", "architecture", "publishedAs", "unchecked", "validity"])
-        need(x["format"] in ("apt", "pacman") and x["rule"] in RULES, "index: format or rule")
+        need(x["rule"] in RULES, "index: rule")
         need(set(words(x["publishers"], "index: publishers", name)) <= set(self.publishers), "index: unknown publisher")
         if "also" in x:
             words(x["also"], "index: also", name)
         if "unchecked" in x:
             words(x["unchecked"], "index: unchecked", lambda s, what: string(text(s, what), PATTERN, what))
         number(x.get("validity", 1), "index: validity", 1, 366 * 86400)
-        need(x["format"] == "apt" or not {"unchecked", "validity"} & set(x), "index: only one for apt has this")
-        need(x["format"] == "pacman" or "architecture" not in x, "index: only one for pacman has an architecture")
+        need({"architecture", "unchecked", "validity"} & set(x) <= index_format(x["format"]).members, "index: a member that its format does not have")
         for member in {"architecture", "publishedAs"} & set(x):
             text(x[member], "index: " + member)
         return name(x["name"], "index")
@@ -238,7 +256,7 @@ def archives(value: JSON) -> list[str]:
     for a in items(value, "archives", 1, 64):
         shape(a, "archive", ["format", "keys", "name", "release", "urls"], ["components", "snapshots", "with"])
         found.append(name(a["name"], "archive"))
-        need(a["format"] in ("apt", "pacman") and ("components" in a) == (a["format"] == "apt"), "archive: format or components")
+        need(("components" in a) == ("components" in index_format(a["format"]).members), "archive: components")
         for path in [a["release"], *(words(a["components"], "archive: components", text) if "components" in a else [])]:
             string(path, PATH, "archive: path")
         need(len(words(a["keys"], "archive: keys", lambda k, what: string(k, r"[0-9A-F]{40}", what))) <= 128, "archive: keys")
