@@ -41,7 +41,7 @@ linters:
       rules:
         attest:
           list-mode: strict
-          files: ["${config-path}/attest/**", "!$test", "!**/attest/evidence/evidencetest/**"]
+          files: ["${config-path}/attest/**", "${config-path}/internal/indexformat/**", "!$test", "!**/attest/evidence/evidencetest/**"]
           # Not $gostd, which would allow net and os by their full names.
           allow:
             - archive/
@@ -51,6 +51,7 @@ linters:
             - compress/
             - context$
             - crypto
+            - debug/elf$
             - embed$
             - encoding
             - errors$
@@ -73,6 +74,7 @@ linters:
             - time$
             - unicode
             - github.com/reprosign/reprosign/attest
+            - github.com/reprosign/reprosign/internal/indexformat
             - github.com/go-json-experiment/json
             - github.com/goccy/go-yaml
             - github.com/anchore/go-lzo
@@ -136,28 +138,28 @@ linters:
           deny:
             - {pkg: os/exec, desc: "only builds, their sandbox, the box, internal/process and the demo start programs"}
 
-        rooms-rebuilder:
+        imports-rebuilder:
           files: ["${config-path}/rebuilder/**"]
           deny:
-            - {pkg: github.com/reprosign/reprosign/signer, desc: "the rooms meet in attest and internal/bus"}
-            - {pkg: github.com/reprosign/reprosign/coordinator, desc: "the rooms meet in attest and internal/bus"}
+            - {pkg: github.com/reprosign/reprosign/signer, desc: "the parties share only attest and internal/bus"}
+            - {pkg: github.com/reprosign/reprosign/coordinator, desc: "the parties share only attest and internal/bus"}
             - {pkg: github.com/reprosign/reprosign/cmd, desc: "imports run one way"}
 
-        rooms-signer:
+        imports-signer:
           files: ["${config-path}/signer/**"]
           deny:
             - {pkg: github.com/reprosign/reprosign/rebuilder, desc: "the signer is another trust domain"}
             - {pkg: github.com/reprosign/reprosign/coordinator, desc: "the signer is another trust domain: a coordinator's code must not decide for it"}
             - {pkg: github.com/reprosign/reprosign/cmd, desc: "imports run one way"}
 
-        rooms-coordinator:
+        imports-coordinator:
           files: ["${config-path}/coordinator/**"]
           deny:
-            - {pkg: github.com/reprosign/reprosign/rebuilder, desc: "the rooms meet in attest and internal/bus"}
-            - {pkg: github.com/reprosign/reprosign/signer, desc: "the rooms meet in attest and internal/bus"}
+            - {pkg: github.com/reprosign/reprosign/rebuilder, desc: "the parties share only attest and internal/bus"}
+            - {pkg: github.com/reprosign/reprosign/signer, desc: "the parties share only attest and internal/bus"}
             - {pkg: github.com/reprosign/reprosign/cmd, desc: "imports run one way"}
 
-        rooms-witness:
+        imports-witness:
           files: ["${config-path}/witness/**", "!$test"]
           deny:
             - {pkg: github.com/reprosign/reprosign/coordinator, desc: "a witness knows logs, not what is in them"}
@@ -170,7 +172,7 @@ linters:
             - {pkg: github.com/reprosign/reprosign/signer, desc: "a witness knows logs, not what is in them"}
             - {pkg: github.com/reprosign/reprosign/cmd, desc: "imports run one way"}
 
-        rooms-monitor:
+        imports-monitor:
           files: ["${config-path}/monitor/**", "!$test"]
           deny:
             - {pkg: github.com/reprosign/reprosign/coordinator, desc: "a monitor believes a log's files alone, not the code that made them"}
@@ -196,7 +198,7 @@ linters:
             - {pkg: github.com/reprosign/reprosign/signer/pkcs11, desc: "devices meet in signer/key: cmd wires them"}
             - {pkg: github.com/reprosign/reprosign/signer/softkey, desc: "devices meet in signer/key: cmd wires them"}
 
-        rooms-internal:
+        imports-internal:
           files: ["${config-path}/internal/**", "!$test"]
           deny:
             - {pkg: github.com/reprosign/reprosign/rebuilder, desc: "imports run one way"}

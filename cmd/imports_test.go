@@ -1,5 +1,4 @@
-// Package cmd_test checks what holds over all rooms of the house, from the
-// place where they are wired together.
+// Package cmd_test tests the programs together, and the rules that apply to the whole module.
 package cmd_test
 
 import (
@@ -30,6 +29,7 @@ var owners = map[string][]string{
 	"github.com/nats-io/nats.go":             {"internal/bus"},
 	"github.com/pressly/goose/v3":            {"coordinator/store", "migrations"},
 	"github.com/spf13/cobra":                 {"cmd", "internal/program"},
+	"github.com/spf13/pflag":                 {"cmd", "internal/config", "internal/program"},
 	"github.com/ulikunitz/xz":                {"attest/packaging", "attest/repoindex", "internal/lookalike"},
 	"os/exec":                                {"cmd/reprosign-demo", "internal/box", "internal/process", "rebuilder/backend", "rebuilder/sandbox"},
 	module + "/internal/box/boxtest":         {}, // tests alone
@@ -38,10 +38,14 @@ var owners = map[string][]string{
 	module + "/signer/nethsm/nethsmtest":     {"cmd/reprosign-demo", "cmd/reprosign-softhsm"},
 	module + "/internal/archive/archivetest": {}, // tests alone
 	module + "/internal/archive/pacmantest":  {},
+	module + "/internal/fetch/fetchtest":     {},
 }
 
-// closed say which of our packages a room must not import, with those below.
-// The process rooms meet in attest and internal/bus; cmd wires them.
+// pure is the one package below internal that attest may import. It follows the rules of attest.
+const pure = "internal/indexformat"
+
+// closed say which of our packages a package must not import, with those below.
+// The parties share attest and internal/bus; cmd connects them.
 var closed = map[string][]string{
 	"attest":      {"cmd", "coordinator", "deploy", "internal", "migrations", "rebuilder", "signer"},
 	"coordinator": {"cmd", "rebuilder", "signer"},
@@ -54,11 +58,11 @@ var closed = map[string][]string{
 	"witness":   {"cmd", "coordinator", "internal/box", "internal/bus", "internal/config", "internal/observe", "internal/program", "rebuilder", "signer"},
 	// Adapters of the coordinator know the domain, not one another; the domain
 	// knows none of them.
-	"coordinator/anchor":    {"coordinator/dashboard", "coordinator/publish", "coordinator/sequencer", "coordinator/store"},
-	"coordinator/dashboard": {"coordinator/anchor", "coordinator/publish", "coordinator/sequencer", "coordinator/store"},
-	"coordinator/publish":   {"coordinator/anchor", "coordinator/dashboard", "coordinator/sequencer", "coordinator/store"},
-	"coordinator/sequencer": {"coordinator/anchor", "coordinator/dashboard", "coordinator/publish", "coordinator/store"},
-	"coordinator/store":     {"coordinator/anchor", "coordinator/dashboard", "coordinator/publish", "coordinator/sequencer"},
+	"coordinator/anchor":    {"coordinator/dashboard", "coordinator/webhook", "coordinator/sequencer", "coordinator/store"},
+	"coordinator/dashboard": {"coordinator/anchor", "coordinator/webhook", "coordinator/sequencer", "coordinator/store"},
+	"coordinator/webhook":   {"coordinator/anchor", "coordinator/dashboard", "coordinator/sequencer", "coordinator/store"},
+	"coordinator/sequencer": {"coordinator/anchor", "coordinator/dashboard", "coordinator/webhook", "coordinator/store"},
+	"coordinator/store":     {"coordinator/anchor", "coordinator/dashboard", "coordinator/webhook", "coordinator/sequencer"},
 	// Devices of the signer know its key interface, not one another.
 	"signer/key":     {"signer/nethsm", "signer/pkcs11", "signer/softkey"},
 	"signer/nethsm":  {"signer/pkcs11", "signer/softkey"},
@@ -66,10 +70,10 @@ var closed = map[string][]string{
 	"signer/softkey": {"signer/nethsm", "signer/pkcs11"},
 }
 
-// domains are rooms whose own package must not import the packages below it
+// domains are packages that must not import the packages below them
 // that are named: adapters depend on the domain, never the other way round.
 var domains = map[string][]string{
-	"coordinator": {"coordinator/anchor", "coordinator/dashboard", "coordinator/publish", "coordinator/sequencer", "coordinator/store"},
+	"coordinator": {"coordinator/anchor", "coordinator/dashboard", "coordinator/webhook", "coordinator/sequencer", "coordinator/store"},
 	"signer":      {"signer/nethsm", "signer/pkcs11", "signer/softkey"},
 }
 
@@ -88,12 +92,12 @@ func under(path, parent string) bool {
 }
 
 // violations returns what the import of a path by a package of ours breaks.
-func violations(room, imported string) []string {
+func violations(importer, imported string) []string {
 	var broken []string
 	for foreign, allowed := range owners {
-		inside := func(owner string) bool { return under(room, owner) }
+		inside := func(owner string) bool { return under(importer, owner) }
 		// A package may import what it holds.
-		if under(imported, foreign) && !under(module+"/"+room, foreign) && !slices.ContainsFunc(allowed, inside) {
+		if under(imported, foreign) && !under(module+"/"+importer, foreign) && !slices.ContainsFunc(allowed, inside) {
 			broken = append(broken, "only "+strings.Join(append(allowed, "tests"), ", ")+" may")
 		}
 	}
@@ -103,12 +107,12 @@ func violations(room, imported string) []string {
 	}
 	for from, targets := range closed {
 		for _, target := range targets {
-			if under(room, from) && under(ours, target) {
+			if under(importer, from) && under(ours, target) && !under(ours, pure) {
 				broken = append(broken, from+" must not know "+target)
 			}
 		}
 	}
-	for _, target := range domains[room] {
+	for _, target := range domains[importer] {
 		if under(ours, target) {
 			broken = append(broken, "the domain must not know its adapters")
 		}
@@ -145,15 +149,15 @@ func TestImportsRunOneWay(t *testing.T) {
 		t.Fatal("no packages listed")
 	}
 	for _, p := range packages {
-		room := strings.TrimPrefix(p.ImportPath, module+"/")
+		importer := strings.TrimPrefix(p.ImportPath, module+"/")
 		for _, imported := range p.Imports {
-			for _, why := range violations(room, imported) {
-				t.Errorf("%s imports %s: %s", room, imported, why)
+			for _, why := range violations(importer, imported) {
+				t.Errorf("%s imports %s: %s", importer, imported, why)
 			}
 		}
-		for name := range strings.SplitSeq(room, "/") {
+		for name := range strings.SplitSeq(importer, "/") {
 			if slices.Contains(nowhere, name) {
-				t.Errorf("%s: name the package for what it holds", room)
+				t.Errorf("%s: name the package for what it holds", importer)
 			}
 		}
 	}
@@ -163,8 +167,8 @@ func TestImportsRunOneWay(t *testing.T) {
 func TestImportRulesFindViolations(t *testing.T) {
 	t.Parallel()
 	for _, test := range []struct {
-		room, imported string
-		lawful         bool
+		importer, imported string
+		lawful             bool
 	}{
 		{"signer", module + "/coordinator", false},
 		{"witness", module + "/coordinator", false},
@@ -183,6 +187,8 @@ func TestImportRulesFindViolations(t *testing.T) {
 		{"coordinator/anchor", module + "/coordinator/store", false},
 		{"attest/policy", module + "/internal/bus", false},
 		{"attest/policy", module + "/attest", true},
+		{"attest/evidence", module + "/" + pure, true},
+		{"internal/publisher", "github.com/spf13/cobra", false},
 		{"internal/bus", module + "/coordinator", false},
 		{"coordinator", module + "/internal/bus", true},
 		{"coordinator/sequencer", "github.com/jackc/pgx/v5/pgxpool", false},
@@ -203,8 +209,8 @@ func TestImportRulesFindViolations(t *testing.T) {
 		{"cmd/reprosign-softhsm", module + "/signer/nethsm/nethsmtest", true},
 		{"internal/box", module + "/internal/box/boxtest", false},
 	} {
-		if broken := violations(test.room, test.imported); (len(broken) == 0) != test.lawful {
-			t.Errorf("%s imports %s: got %q, want lawful %v", test.room, test.imported, broken, test.lawful)
+		if broken := violations(test.importer, test.imported); (len(broken) == 0) != test.lawful {
+			t.Errorf("%s imports %s: got %q, want lawful %v", test.importer, test.imported, broken, test.lawful)
 		}
 	}
 }

@@ -20,7 +20,7 @@ func complete(cmd *cobra.Command, flag string, words ...string) {
 
 // outputFlag defines -o; the first form is the default.
 func outputFlag(cmd *cobra.Command, output *string, forms ...string) {
-	cmd.Flags().StringVarP(output, "output", "o", forms[0], "form of the result: "+strings.Join(forms, " or "))
+	cmd.Flags().StringVarP(output, "output", "o", forms[0], "output format: "+strings.Join(forms, " or "))
 	complete(cmd, "output", forms...)
 }
 

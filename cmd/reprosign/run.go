@@ -60,7 +60,7 @@ func (a *app) root() (*cobra.Command, error) {
 		Short: "Submit, follow and verify releases that are signed by quorum",
 		Long: `Submit, follow and verify releases that are signed by quorum.
 
-Settings are read from a file, then from REPROSIGN_ variables, then from flags; the last one counts. The file is
+Settings are read from a file, then from REPROSIGN_ variables, then from flags; later ones override earlier ones. The file is
 --config, or $REPROSIGN_CONFIG, or $XDG_CONFIG_HOME/reprosign/config.toml, or /etc/reprosign/config.toml. The
 setting url in the table [nats], for example, is the variable REPROSIGN_NATS_URL and the flag --nats-url.`,
 		SilenceErrors: true,
@@ -111,7 +111,7 @@ func (a *app) takes(cmd *cobra.Command, settings ...string) {
 	for _, name := range settings {
 		f := a.settingFlags.Lookup(name)
 		if f == nil {
-			panic(fmt.Sprintf("reprosign %s takes a setting %q that there is not", cmd.Name(), name))
+			panic(fmt.Sprintf("reprosign %s takes a setting %q that does not exist", cmd.Name(), name))
 		}
 		cmd.Flags().AddFlag(f)
 	}

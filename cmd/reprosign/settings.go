@@ -27,15 +27,15 @@ type settings struct {
 	Role  string `toml:"role" help:"role on the bus: publisher or rebuilder"`
 	Name  string `toml:"name" help:"name on the bus, as in the policy"`
 	Key   string `toml:"key" help:"file with the publisher key"`
-	Trust string `toml:"trust" help:"trust file: a signed policy from its admins, or the output of trust new"`
+	Trust string `toml:"trust" help:"trust file: a signed policy from its admins, or the output of reprosign trust new"`
 	Color string `toml:"color" help:"auto, always or never"`
 	// Dashboard is asked where no identity is needed.
-	Dashboard string `toml:"dashboard" help:"URL of the dashboard; list asks it instead of the bus, and so does explain if no bus is set"`
+	Dashboard string `toml:"dashboard" help:"URL of the dashboard; list uses it instead of the bus, and so does explain if no bus is set"`
 	NATS      struct {
-		URL      string          `toml:"url" help:"address of the bus"`
+		URL      string          `toml:"url" help:"URL of the bus (NATS)"`
 		Seed     string          `toml:"seed" help:"file with the nkey seed"`
 		CA       string          `toml:"ca" help:"file with the certificate authority of the bus"`
-		Patience config.Duration `toml:"patience" help:"how long to wait for a bus that is away, or where nobody answers yet; 0s reports it at once, unless the command waits for its --timeout"`
+		Patience config.Duration `toml:"patience" help:"how long to retry while the bus or the coordinator is unavailable; 0s fails at once, unless the command waits for its --timeout"`
 	} `toml:"nats"`
 }
 
@@ -113,14 +113,14 @@ func (a *app) variable(name string) string {
 	return value
 }
 
-// connect connects to the bus as the party that the settings name. A server that is away is
-// tried again until the command's deadline, or for the patience in the settings.
+// connect connects to the bus as the party that the settings name. An unavailable server is
+// retried until the command's deadline, or for the patience in the settings.
 func (a *app) connect(ctx context.Context) (*bus.Conn, error) {
 	s := a.settings
 	var missing []error
 	for _, setting := range [][2]string{{"name", s.Name}, {"nats-url", s.NATS.URL}, {"nats-seed", s.NATS.Seed}} {
 		if setting[1] == "" {
-			missing = append(missing, fmt.Errorf("no setting %s; give --%[1]s or put it into the configuration file", setting[0]))
+			missing = append(missing, fmt.Errorf("setting %s is missing; give --%[1]s or put it into the configuration file", setting[0]))
 		}
 	}
 	if missing != nil {
@@ -136,7 +136,7 @@ func (a *app) connect(ctx context.Context) (*bus.Conn, error) {
 	conn, err := bus.Connect(ctx, c)
 	if patience := max(c.Patience, time.Until(a.deadline)); bus.KindOf(err) == bus.KindUnavailable && patience > 0 {
 		if a.deadline.IsZero() {
-			a.warn("%v; trying again for %v", err, patience)
+			a.warn("%v; retrying for %v", err, patience)
 		}
 		within, cancel := context.WithTimeout(ctx, patience)
 		defer cancel()
@@ -144,7 +144,7 @@ func (a *app) connect(ctx context.Context) (*bus.Conn, error) {
 		conn, err = bus.Connect(within, c)
 	}
 	if bus.KindOf(err) == bus.KindUnavailable {
-		return nil, failure.Advise(err, "nothing was changed; is %s the bus, and is it running", s.NATS.URL)
+		return nil, failure.Advise(err, "nothing was changed; check that the bus is running at %s", s.NATS.URL)
 	}
 	if err != nil {
 		return nil, err

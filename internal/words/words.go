@@ -1,4 +1,4 @@
-// Package words builds the parts of English messages that depend on a number.
+// Package words prepares text for messages to people.
 package words
 
 import (

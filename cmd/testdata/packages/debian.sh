@@ -25,7 +25,7 @@ test "$(reprosign --version)" = 'reprosign version v0.8.9'
 # shellcheck disable=SC2046 # one word for each unit
 test -z "$(systemd-analyze verify --man=no $(systemctl list-unit-files --no-legend 'reprosign-*' | cut -d' ' -f1 | sed 's/@/@1/') 2>&1)"
 
-# A witness, as docs/operations.md sets it up.
+# A witness, as docs/operate/witnesses-and-monitors.md sets it up.
 key=/etc/reprosign/private/witness/witness.pem
 reprosign keygen --role witness --name witness.example.net --out $key
 cp $examples/witness.toml /etc/reprosign/
