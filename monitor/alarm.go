@@ -99,17 +99,17 @@ func (k Kind) Announces() bool { return k == NewPolicy }
 func (k Kind) Next() string {
 	switch k {
 	case Fork:
-		return "publish both checkpoints, which prove it, and trust nothing that the log shows until its operator has explained them"
+		return "publish both checkpoints as proof, and do not trust the log until its operator has explained them"
 	case Shrunk:
-		return "ask the operator whether a stale copy serves the log; after a restore of its database the log has to end"
+		return "ask the operator whether a stale copy of the log is served; if its database was restored, the log must be ended with reprosign log end"
 	case Damaged:
-		return "read the log from its operator or another mirror; if it is damaged there too, tell the operator"
+		return "read the log from its operator or another mirror; if it is damaged there too, report it to the operator"
 	case Unsigned:
 		return "check the address; if the log's key was changed, pin the policy that names the new one"
 	case Unwitnessed:
-		return "ask the operator and the witnesses; believe no time in the log until they cosign again"
+		return "ask the operator and the witnesses; do not trust timestamps in the log until they cosign again"
 	case Stale:
-		return "ask the operator whether the coordinators and the witnesses run"
+		return "ask the operator whether the coordinators and the witnesses are running"
 	case Unreachable:
 		return "check the address and the network, then ask the operator"
 	case MissingBody:
@@ -117,11 +117,11 @@ func (k Kind) Next() string {
 	case OldPolicy:
 		return "pin the first policy of the log"
 	case UnreadablePolicy:
-		return "install the newer reprosign; nothing after this policy is watched until then"
+		return "upgrade reprosign; until then, entries after this policy are not checked"
 	case ForeignEntry:
 		return "ask the operator who else holds the opening or statement key, and replace it"
 	case LoneSignature:
-		return "treat the signing key as used without a decision: stop the signer and compare the device's audit log"
+		return "assume that the signing key was used without a decision: stop the signer and check the HSM's audit log"
 	case LoneDecision:
 		return "do not install its artifacts, stop the signer, and ask the admins to withdraw the release"
 	case NameTwice:
@@ -129,35 +129,35 @@ func (k Kind) Next() string {
 	case MissingEvidence:
 		return "do not install its artifacts until the evidence is served and verifies"
 	case Equivocation:
-		return "ask the operator which build it stands by; its vote is void"
+		return "ask the operator which build is correct; its vote does not count"
 	case Complaint:
-		return "ask the operators of coordinator and signer who lost the statement; reprosign evidence complaint judges it offline"
+		return "ask the operators of coordinator and signer who lost the statement; reprosign evidence complaint checks it offline"
 	case UnjustifiedComplaint:
-		return "ask the operator of the coordinator why it took the complaint"
+		return "ask the operator of the coordinator why it accepted the complaint"
 	case NewPolicy:
 		return "compare its digest with what the admins announced"
 	case UnexpectedPolicy:
-		return "ask the admins; if they meant it, raise the highest expected serial"
+		return "ask the admins; if the policy is intended, raise the setting max_serial"
 	case TwoPolicies:
 		return "sign nothing until the admins have explained both and signed a newer one"
 	case PolicyExpires:
-		return "have the admins sign the next policy: an expired one means no signatures"
+		return "ask the admins to sign the next policy; nothing is signed under an expired one"
 	case KeyExpires:
-		return "have the admins put a new key into the next policy"
+		return "ask the admins to add a new key to the next policy"
 	case LooserIndex:
-		return "ask the admins whether they meant it; clients notice nothing"
+		return "ask the admins whether this is intended; package managers do not show the change"
 	case ExemptionEnds:
-		return "have the packages rebuilt, replace them, or have the admins approve them again: the index will be refused"
+		return "rebuild or replace the packages, or ask the admins to renew the exemption; otherwise the index will be refused"
 	case IndexDiffers:
 		return "install nothing from the repository, and ask the operator of the signer why it signed the index"
 	case IndexUnknown:
-		return "compare the index with reprosign verify; if its signature is good, somebody else has the key"
+		return "check the index with reprosign verify; if its signature is valid, somebody else has the key"
 	case DeviceCount:
-		return "take the device's operator credential as stolen until its audit log explains the difference"
+		return "treat the HSM's operator credential as stolen until its audit log explains the difference"
 	case DeviceUnreachable:
 		return "check the signer's metrics listener"
 	}
-	return "look at the log"
+	return "inspect the log"
 }
 
 // Alarm is one thing that happened, in words for a person.

@@ -144,7 +144,7 @@ func (a *auditor) namesTwice(d *translog.DecisionFact) bool {
 func (a *auditor) name(release attest.Digest) string {
 	r, known := a.follower.Release(release)
 	if !known {
-		return "release " + release.Short() + ", which the log does not hold"
+		return "release " + release.Short() + ", which is not in the log"
 	}
 	return fmt.Sprintf("release %s of %s in suite %s", release.Short(), r.Source, r.Suite)
 }
@@ -167,14 +167,14 @@ func (a *auditor) reevaluate(ctx context.Context, release attest.Digest, signed 
 		return err
 	}
 	if bundle.Opening.Digest() != release {
-		return fmt.Errorf("%w: the evidence is of another release", evidence.ErrNotVerified)
+		return fmt.Errorf("%w: the evidence is for another release", evidence.ErrNotVerified)
 	}
 	report, err := evidence.Reevaluate(bundle, a.trustIn(bundle, r.Policy))
 	if err != nil {
 		return err
 	}
 	if bundle.Decision.Envelope.Digest() != r.Decision.Statement || report.LogIndex != r.Decision.Index {
-		return fmt.Errorf("%w: it is about another decision than log entry %d", evidence.ErrNotVerified, r.Decision.Index)
+		return fmt.Errorf("%w: it does not match the decision in log entry %d", evidence.ErrNotVerified, r.Decision.Index)
 	}
 	switch {
 	case signed && report.TooLate != nil:
@@ -216,7 +216,7 @@ func (a *auditor) judge(release attest.Digest, err error) (Alarm, bool) {
 		return Alarm{}, false
 	}
 	if errors.Is(err, policy.ErrTooLate) {
-		return alarm(LoneSignature, release.String(), "%s is signed, and its decision does not count: %v", a.name(release), err).
+		return alarm(LoneSignature, release.String(), "%s is signed, but its decision does not count: %v", a.name(release), err).
 			at(a.decidedAt(release), release), true
 	}
 	return alarm(LoneDecision, release.String(), "decision on %s: %v", a.name(release), err).at(a.decidedAt(release), release), true
@@ -241,12 +241,12 @@ func (a *auditor) decidedTime(release attest.Digest) attest.Time {
 // missingEvidence says, as an alarm, that there is no evidence of a decision, or
 // none of its signatures.
 func missingEvidence(a *auditor, release attest.Digest, signed bool, err error) Alarm {
-	what := "%s is decided, and the evidence for it is not served"
+	what := "%s is decided, but its evidence is not served"
 	switch {
 	case errors.Is(err, evidence.ErrUnsigned):
-		what = "%s is signed, and the evidence that is served does not show it"
+		what = "%s is signed, but the served evidence lacks the signatures"
 	case signed:
-		what = "%s is signed, and its evidence is not served"
+		what = "%s is signed, but its evidence is not served"
 	}
 	return alarm(MissingEvidence, release.String(), what, a.name(release)).at(a.decidedAt(release), release)
 }

@@ -77,7 +77,7 @@ func (a *auditor) dispute(ctx context.Context, c complaint) (string, error) {
 	newest, _ := a.follower.Chain().ByDigest(c.Newest)
 	const parts = 3
 	if !known || r.Decision == nil || len(c.Bodies) != parts || len(c.Envelopes) != parts {
-		return "", fmt.Errorf("%w: it has %d parts and is about no decision in the log", policy.ErrUnjustified, len(c.Bodies))
+		return "", fmt.Errorf("%w: it has %d parts and refers to no decision in the log", policy.ErrUnjustified, len(c.Bodies))
 	}
 	bodies := make([]*attest.Envelope, parts)
 	named := attest.Record{Bodies: c.Bodies, Envelopes: c.Envelopes}
@@ -99,7 +99,7 @@ func (a *auditor) dispute(ctx context.Context, c complaint) (string, error) {
 		Complaint: bodies[0], Receipt: bodies[1], Statement: bodies[2], Listed: bundle.Votes,
 	}
 	if d.Opening.Digest() != c.Release || d.Decision == nil || d.Decision.Digest() != r.Decision.Statement {
-		return "", fmt.Errorf("%w: the evidence is of another decision than log entry %d", ErrMissing, r.Decision.Index)
+		return "", fmt.Errorf("%w: the evidence does not match the decision in log entry %d", ErrMissing, r.Decision.Index)
 	}
 	// Both are in the log with good signatures. Whoever serves bad ones must not make the
 	// rebuilder look wrong.

@@ -13,13 +13,13 @@ import (
 func (t Tree) Consistency(ctx context.Context, size int64) ([]tlog.Hash, error) {
 	switch {
 	case size < 0 || size > t.at.Size:
-		return nil, fmt.Errorf("proof that a tree of %d entries continues one of %d", t.at.Size, size)
+		return nil, fmt.Errorf("invalid consistency proof request: tree of %d entries, old size %d", t.at.Size, size)
 	case size == 0 || size == t.at.Size:
 		return nil, nil
 	}
 	proof, err := tlog.ProveTree(t.at.Size, size, t.hashes(ctx))
 	if err != nil {
-		return nil, t.damaged(fmt.Errorf("proof that it continues %d entries: %w", size, err))
+		return nil, t.damaged(fmt.Errorf("consistency proof from size %d: %w", size, err))
 	}
 	return proof, nil
 }

@@ -106,7 +106,7 @@ func whole(m *dto.Metric) (int64, error) {
 	v := m.GetCounter().GetValue() + m.GetGauge().GetValue() + m.GetUntyped().GetValue()
 	const most = 1 << 53 // above it floating point skips numbers
 	if v != math.Trunc(v) || v < 0 || v > most {
-		return 0, fmt.Errorf("parsing the signer's metrics: %v counts nothing", v)
+		return 0, fmt.Errorf("parsing the signer's metrics: %v is not a valid count", v)
 	}
 	return int64(v), nil
 }
@@ -170,8 +170,8 @@ func (d *deviceRecord) balance(certificate string, count, unseen, logged int64, 
 	d.turn(count, logged, now)
 	if count < least {
 		return alarm(DeviceCount, fmt.Sprintf("%s %d to %d", certificate, before, count),
-			"the device's count of signatures for certificate %s went back from %d to %d, further than by a loss of power, after which it is %d or more: "+
-				"an old backup was restored, or this is another device", certificate, before, count, least), true
+			"the HSM's count of signatures for certificate %s went back from %d to %d, but after a power loss it would be at least %d: "+
+				"an old backup was restored, or this is another HSM", certificate, before, count, least), true
 	}
 	if count-logged <= d.Explained {
 		d.Ahead, d.Since = 0, 0
@@ -185,7 +185,7 @@ func (d *deviceRecord) balance(certificate string, count, unseen, logged int64, 
 	}
 	excess := d.Ahead - logged - d.Explained
 	a := alarm(DeviceCount, fmt.Sprintf("%s at %d", certificate, d.Ahead),
-		"the device counts %d signatures for certificate %s, of which the log and recorded attempts explain %d: %d are unexplained",
+		"the HSM counts %d signatures for certificate %s, of which the log and recorded attempts explain %d: %d are unexplained",
 		d.Ahead, certificate, logged+d.Explained, excess)
 	d.Explained += excess // told once
 	d.Ahead, d.Since = 0, 0

@@ -103,7 +103,7 @@ func TestASignatureThatTheLogDoesNotExplainIsAnAlarmAfterATime(t *testing.T) {
 	s.quiet(t)
 	s.restart(t)
 	s.now += 15 * 60
-	s.wants(t, "the device counts 5 signatures for certificate "+m.certificate+", of which the log and recorded attempts explain 4: 1 are unexplained", monitor.DeviceCount)
+	s.wants(t, "the HSM counts 5 signatures for certificate "+m.certificate+", of which the log and recorded attempts explain 4: 1 are unexplained", monitor.DeviceCount)
 	s.quiet(t)
 	s.now += 15 * 60
 	s.quiet(t)
@@ -139,7 +139,7 @@ func TestALostAnswerExplainsOneSignatureAndNoMore(t *testing.T) {
 	m.made.Add(1) // in secret
 	s.quiet(t)
 	s.now += 15 * 60
-	s.wants(t, "the device counts 6 signatures for certificate "+m.certificate+", of which the log and recorded attempts explain 5: 1 are unexplained", monitor.DeviceCount)
+	s.wants(t, "the HSM counts 6 signatures for certificate "+m.certificate+", of which the log and recorded attempts explain 5: 1 are unexplained", monitor.DeviceCount)
 }
 
 func TestADeviceMayMakeASignatureLongAfterItWasAskedFor(t *testing.T) {
@@ -194,7 +194,7 @@ func TestWhatADeviceForgetsWithoutPowerIsNoAlarm(t *testing.T) {
 	s.now += twoHours
 	s.quiet(t)
 	m.made.Store(3)
-	s.wants(t, "went back from 4 to 3, further than by a loss of power, after which it is 4 or more", monitor.DeviceCount)
+	s.wants(t, "went back from 4 to 3, but after a power loss it would be at least 4", monitor.DeviceCount)
 	s.quiet(t)
 }
 

@@ -109,7 +109,7 @@ func (w *watch) askInOrder(ctx context.Context, now attest.Time) ([]error, error
 }
 
 // errNotAsked is the outcome of an evaluation that was left for a later pass.
-var errNotAsked = errors.New("not asked for")
+var errNotAsked = errors.New("not requested")
 
 // judge judges the complaints that are due, as evaluate does decisions, and whatever
 // became of those: with time of its own, and also when their evidence was out of reach.
@@ -156,7 +156,7 @@ func (w *watch) keep(p *pending, outcome error, now attest.Time) bool {
 	missing := missingEvidence(w.auditor, p.Release, p.Signed, outcome)
 	if outcome == nil {
 		w.overOf(MissingEvidence, missing.Cause)
-		w.logger.Debug("decision evaluated again", slog.String("release", p.Release.String()))
+		w.logger.Debug("decision re-evaluated", slog.String("release", p.Release.String()))
 		return false
 	}
 	// Also of a decision that nothing was signed on: a log shows why it decides,
@@ -191,7 +191,7 @@ func (w *watch) expiries(ctx context.Context) {
 		}
 	}
 	for _, r := range p.Rebuilders {
-		key("rebuilder "+r.Key.String(), r.ValidUntil, "the key of rebuilder %s in policy %d ends at %v", r.Key.Name(), p.Serial, r.ValidUntil)
+		key("rebuilder "+r.Key.String(), r.ValidUntil, "the key of rebuilder %s in policy %d expires at %v", r.Key.Name(), p.Serial, r.ValidUntil)
 	}
 	for i := range p.Suites {
 		for _, c := range p.Suites[i].Certificates {
@@ -244,11 +244,11 @@ func (w *watch) device(ctx context.Context) {
 		record, known := w.state.Device[certificate]
 		if !known {
 			record = deviceRecord{Explained: count - logged, Retries: c.unseen}
-			w.logger.InfoContext(ctx, "first look at a device's count", slog.String("certificate", certificate),
+			w.logger.InfoContext(ctx, "first reading of the HSM's signature count", slog.String("certificate", certificate),
 				slog.Int64("device", count), slog.Int64("log", logged))
 		}
 		if count < record.Count {
-			w.logger.WarnContext(ctx, "a device's count decreased, as after a loss of power", slog.String("certificate", certificate),
+			w.logger.WarnContext(ctx, "the HSM's signature count decreased, possibly after a power loss", slog.String("certificate", certificate),
 				slog.Int64("before", record.Count), slog.Int64("device", count))
 		}
 		if a, bad := record.balance(certificate, count, c.unseen, logged, now, w.patience.Device); bad {

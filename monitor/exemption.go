@@ -36,7 +36,7 @@ func (w *watch) exemptions() {
 		if files := x.permits(w.auditor.follower); len(files) > 0 {
 			cause := x.approval.String()
 			ending = append(ending, cause)
-			w.standsAs(alarm(ExemptionEnds, cause, "the admins' approval %s, by which indexes may list %s, ends at %v",
+			w.standsAs(alarm(ExemptionEnds, cause, "exemption %s, which allows indexes to list %s, expires at %v",
 				x.approval.Short(), strings.Join(files, ", "), x.until))
 		}
 	}

@@ -23,7 +23,7 @@ func TestTheAlarmNamesTheEndThatCountsAndNoWithdrawnFile(t *testing.T) {
 	s.exempt(t, s.now-2, s.now+60*day, file)
 	s.quiet(t)
 	s.exempt(t, s.now, s.now+day, file)
-	s.wants(t, "ends at "+(s.now+day).String(), monitor.ExemptionEnds)
+	s.wants(t, "expires at "+(s.now+day).String(), monitor.ExemptionEnds)
 	s.exempt(t, s.now-1, s.now+2*day, file) // older, and kept back
 	s.quiet(t, monitor.ExemptionEnds)
 	e, err := attest.Withdrawal{Role: attest.RoleAdmin, By: "admin-1", File: file, Reason: "malware", At: s.now}.Seal(s.Admins[0])

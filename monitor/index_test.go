@@ -100,7 +100,7 @@ func TestAnExemptionThatSoonEndsIsAnAlarmUntilALaterOne(t *testing.T) {
 	s.now += 5 * day
 	s.quiet(t)
 	s.now += day
-	s.wants(t, "by which indexes may list 01", monitor.ExemptionEnds)
+	s.wants(t, "which allows indexes to list 01", monitor.ExemptionEnds)
 	s.restart(t)
 	s.quiet(t, monitor.ExemptionEnds)
 	approve(s.now+60*day, attest.Digest{1})

@@ -17,7 +17,7 @@ import (
 
 // ErrDamaged says that files of a log do not fit its signed checkpoint, or are
 // not there: nothing can be said of the log's entries until they do.
-var ErrDamaged = errors.New("files do not fit the signed checkpoint")
+var ErrDamaged = errors.New("files do not match the signed checkpoint")
 
 const (
 	// parallel is how many requests a reader has under way at most.
@@ -103,7 +103,7 @@ func (l *Log) Tree(c translog.Checkpoint) Tree { return Tree{l, c} }
 func (t Tree) Root(ctx context.Context, size int64) (tlog.Hash, error) {
 	switch {
 	case size < 0 || size > t.at.Size:
-		return tlog.Hash{}, fmt.Errorf("root of %d entries in a tree of %d", size, t.at.Size)
+		return tlog.Hash{}, fmt.Errorf("invalid tree size %d: the log has %d entries", size, t.at.Size)
 	case size == t.at.Size:
 		return t.at.Root, nil
 	case size == 0:
@@ -139,7 +139,7 @@ func (t Tree) Leaves(ctx context.Context, n int64) ([][]byte, error) {
 	}
 	for i, leaf := range leaves {
 		if translog.LeafHash(leaf) != hashes[i] {
-			return nil, fmt.Errorf("%w: log entry %d is another one than the tree holds", ErrDamaged, n*translog.TileWidth+int64(i))
+			return nil, fmt.Errorf("%w: log entry %d does not match its hash in the tree", ErrDamaged, n*translog.TileWidth+int64(i))
 		}
 	}
 	return leaves, nil
@@ -158,7 +158,7 @@ func (l *Log) bundle(ctx context.Context, n int64, width int) ([][]byte, error) 
 	}
 	leaves, err := translog.ParseEntries(data)
 	if err != nil || len(leaves) < width {
-		return nil, fmt.Errorf("%w: %s holds %d whole entries, want %d: %w", ErrDamaged, path, len(leaves), width, err)
+		return nil, fmt.Errorf("%w: %s has %d complete entries, expected %d: %w", ErrDamaged, path, len(leaves), width, err)
 	}
 	return leaves[:width], nil
 }
@@ -231,7 +231,7 @@ func (l *Log) tile(ctx context.Context, t tlog.Tile) ([]byte, error) {
 		return nil, err
 	}
 	if len(data) != want {
-		return nil, fmt.Errorf("%w: %s has %d bytes, want %d", ErrDamaged, path, len(data), want)
+		return nil, fmt.Errorf("%w: %s has %d bytes, expected %d", ErrDamaged, path, len(data), want)
 	}
 	return data, nil
 }

@@ -84,7 +84,7 @@ func (l *Log) searchPolicies(ctx context.Context, newest *policy.Version, claime
 // unreachable lets pass the errors after which one has to ask again.
 func unreachable(err error) error {
 	if errors.Is(err, ErrUnreachable) || errors.Is(err, context.Canceled) {
-		return fmt.Errorf("searching the policy that names the log's key: %w", err)
+		return fmt.Errorf("searching for the policy that names the log's key: %w", err)
 	}
 	return nil
 }

@@ -19,15 +19,15 @@ func newMetrics() *metrics {
 		return prometheus.NewGaugeVec(prometheus.GaugeOpts(opts(name, help)), []string{"log"})
 	}
 	return &metrics{
-		alarms: prometheus.NewCounterVec(prometheus.CounterOpts(opts("alarms_total", "Alarms raised, by log and kind. Alarm on any.")), []string{"log", "kind"}),
+		alarms: prometheus.NewCounterVec(prometheus.CounterOpts(opts("alarms_total", "Alarms raised, by log and kind. Alert on any.")), []string{"log", "kind"}),
 		standing: prometheus.NewGaugeVec(prometheus.GaugeOpts(opts("alarms_standing",
-			"Alarms whose condition holds, by log and kind.")), []string{"log", "kind"}),
-		size:    gauge("log_size", "Entries under the newest checkpoint that continues all before it."),
-		read:    gauge("entries_read", "Entries whose meaning is known. Alarm if it stays below log_size."),
-		pending: gauge("decisions_pending", "Decisions not evaluated again yet: their evidence is not public."),
-		last:    gauge("last_answer_seconds", "When the log answered last, Unix time."),
+			"Active alarms, by log and kind.")), []string{"log", "kind"}),
+		size:    gauge("log_size", "Size of the newest checkpoint that is consistent with all earlier ones."),
+		read:    gauge("entries_read", "Entries that were read and checked. Alert if it stays below log_size."),
+		pending: gauge("decisions_pending", "Decisions not re-evaluated yet, because their evidence is not public."),
+		last:    gauge("last_answer_seconds", "Time of the log's last response, Unix time."),
 		known:   gauge("policy_serial", "Serial of the newest policy in the log."),
-		untold:  gauge("alarms_untold", "Alarms that the webhook has not taken yet."),
+		untold:  gauge("alarms_untold", "Alarms not delivered to the webhook yet."),
 	}
 }
 

@@ -96,7 +96,7 @@ type Monitor struct {
 // Close. It reads no log yet.
 func New(c Config) (*Monitor, error) {
 	if len(c.Logs) == 0 {
-		return nil, errors.New("monitor of no log")
+		return nil, errors.New("no log to monitor")
 	}
 	if c.Every == 0 {
 		c.Every = DefaultEvery
@@ -125,7 +125,7 @@ func New(c Config) (*Monitor, error) {
 func (m *Monitor) open(l Watched) (*watch, error) {
 	pinned, _, err := l.Trust.Pinned()
 	if err != nil {
-		return nil, fmt.Errorf("trust for %s: %w", l.Source, err)
+		return nil, fmt.Errorf("trust file for %s: %w", l.Source, err)
 	}
 	place := attest.SHA256([]byte(l.Source.String()))
 	w := &watch{

@@ -197,7 +197,7 @@ func TestDamageIsAnAlarmUntilItIsRepaired(t *testing.T) {
 	broken := slices.Clone(whole)
 	broken[40] ^= 1
 	l.Set(path, broken)
-	s.wants(t, "log entry 0 is another one than the tree holds", monitor.Damaged)
+	s.wants(t, "log entry 0 does not match its hash in the tree", monitor.Damaged)
 	s.quiet(t, monitor.Damaged)
 	l.Set(path, whole)
 	s.quiet(t)
@@ -271,7 +271,7 @@ func TestADecisionThatItsVotesDoNotCarryIsAnAlarm(t *testing.T) {
 			}
 			l.Set(monitortest.EvidencePath(r.ID), data)
 		},
-		"the evidence is of another release": func(t *testing.T, l *monitortest.Log, r *evidencetest.Release) {
+		"the evidence is for another release": func(t *testing.T, l *monitortest.Log, r *evidencetest.Release) {
 			l.Set(monitortest.EvidencePath(r.ID), l.File(monitortest.EvidencePath(l.Release(t, 3).ID)))
 		},
 		"the evidence is none": func(_ *testing.T, l *monitortest.Log, r *evidencetest.Release) {
@@ -398,7 +398,7 @@ func TestWhatExpiresSoonIsAnAlarm(t *testing.T) {
 	s := newScene(t, l, nil)
 	s.quiet(t)
 	s.now = evidencetest.Opened + 20*86400
-	s.wants(t, "the key of rebuilder rebuilder-3 in policy 1 ends at", monitor.KeyExpires)
+	s.wants(t, "the key of rebuilder rebuilder-3 in policy 1 expires at", monitor.KeyExpires)
 	s.quiet(t, monitor.KeyExpires)
 	s.now = evidencetest.Expires - 86400
 	s.wants(t, "policy 1 of log.example.org expires at", monitor.KeyExpires, monitor.KeyExpires, monitor.PolicyExpires)
@@ -420,7 +420,7 @@ func TestAStaleCheckpointIsAnAlarmUntilThereIsANewOne(t *testing.T) {
 		s := newScene(t, lawful(t, evidencetest.Options{Witnesses: 3}), nil)
 		s.quiet(t)
 		s.now = s.World.Log.Now + 2*3600 + 2
-		s.wants(t, "the newest checkpoint of log.example.org is of", monitor.Stale)
+		s.wants(t, "the newest checkpoint of log.example.org is dated", monitor.Stale)
 		s.World.Log.Now = s.now
 		s.Publish(t)
 		s.quiet(t)
@@ -430,7 +430,7 @@ func TestAStaleCheckpointIsAnAlarmUntilThereIsANewOne(t *testing.T) {
 		s := newScene(t, lawful(t, evidencetest.Options{}), func(c *monitor.Config) { c.Patience.Stale = time.Hour })
 		s.quiet(t)
 		s.now += 3600
-		s.wants(t, "older than 1h0m0s", monitor.Stale)
+		s.wants(t, "more than 1h0m0s ago", monitor.Stale)
 		s.Decide(t, 3)
 		s.Publish(t)
 		s.quiet(t)
@@ -511,7 +511,7 @@ func TestAnUnreachableLogIsAnAlarmAfterATimeAndStopsNoOther(t *testing.T) {
 	s.now += 15 * 60
 	other.Made(t, attest.SignaturesMade{Release: r.ID, Decision: attest.SHA256(nil), LogIndex: 1}, r)
 	other.Publish(t)
-	s.wants(t, "the log has not answered completely since", monitor.LoneSignature, monitor.Unreachable)
+	s.wants(t, "the log has been unavailable, fully or in part, since", monitor.LoneSignature, monitor.Unreachable)
 	s.quiet(t, monitor.Unreachable)
 }
 
@@ -526,7 +526,7 @@ func TestAPartOfTheLogThatIsOutOfReachIsAnAlarmAfterATime(t *testing.T) {
 			s.Publish(t)
 			s.Away(part)
 			s.now += 15 * 60
-			s.wants(t, "has not answered completely since", monitor.Unreachable)
+			s.wants(t, "has been unavailable, fully or in part, since", monitor.Unreachable)
 			s.quiet(t, monitor.Unreachable)
 			s.Away("")
 			s.quiet(t)
@@ -545,7 +545,7 @@ func TestEvidenceThatIsNotServedIsAnAlarmAfterATime(t *testing.T) {
 	s := newScene(t, l, nil)
 	s.quiet(t)
 	s.now = s.World.Log.Now + 3600
-	s.wants(t, "release "+r.ID.Short()+" of hello in suite stable is signed, and its evidence is not served", monitor.MissingEvidence)
+	s.wants(t, "release "+r.ID.Short()+" of hello in suite stable is signed, but its evidence is not served", monitor.MissingEvidence)
 	s.restart(t)
 	s.quiet(t, monitor.MissingEvidence)
 	l.Set(path, data)
@@ -605,7 +605,7 @@ func TestMemoryIsOfOneProcessAndOnePolicy(t *testing.T) {
 	other := evidencetest.New(t, evidencetest.Options{Change: func(p *policy.Policy) { p.Expires-- }})
 	before := s.config.Logs[0].Trust
 	s.config.Logs[0].Trust.Policy = other.Envelope
-	if _, err := monitor.New(s.config); err == nil || !strings.Contains(err.Error(), "name another state directory") {
+	if _, err := monitor.New(s.config); err == nil || !strings.Contains(err.Error(), "use another state directory") {
 		t.Errorf("another policy: %v", err)
 	}
 	s.config.Logs[0].Trust = before

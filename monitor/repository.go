@@ -127,7 +127,7 @@ func (w *watch) count(ctx context.Context, r Repository, newest translog.IndexSt
 	}
 	switch {
 	case !there:
-		return fmt.Errorf("the log has no decision about the index that is published, SHA-256 %v", published)
+		return fmt.Errorf("the log has no decision about the published index, SHA-256 %v", published)
 	case !current || decided.Statement == known.counted:
 		return nil
 	}
@@ -202,7 +202,7 @@ func (w *watch) recount(entry int64, rules *policy.Index, now, before *coverage.
 	case !isBefore:
 		return nil
 	case !slices.Equal(result.Removed, d.Removed) || !slices.Equal(result.Barred, d.Barred):
-		return fmt.Errorf("%w: other packages left it than the decision at log entry %d says, so that an old version could return", errDiffers, entry)
+		return fmt.Errorf("%w: the removed packages differ from those in the decision at log entry %d, so an old version could return", errDiffers, entry)
 	}
 	return nil
 }

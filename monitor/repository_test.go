@@ -119,7 +119,7 @@ func TestAPackageThatLeavesInSecretIsAnAlarm(t *testing.T) {
 	x := p.put(t, nil, first, nil)
 	p.quiet(t)
 	p.put(t, x, second, nil) // and does not say that the first one left
-	p.wants(t, "so that an old version could return", monitor.IndexDiffers)
+	p.wants(t, "so an old version could return", monitor.IndexDiffers)
 }
 
 func TestAnIndexThatTheRuleForbidsIsAnAlarm(t *testing.T) {
@@ -153,7 +153,7 @@ func TestAnIndexThatIsInNoDecisionIsAnAlarmAfterATime(t *testing.T) {
 	p.now += 15 * 60
 	p.quiet(t)
 	p.now += 15 * 60
-	p.wants(t, "the log has no decision about the index that is published", monitor.IndexUnknown)
+	p.wants(t, "the log has no decision about the published index", monitor.IndexUnknown)
 	p.write(t, "InRelease", before)
 	p.quiet(t)
 	// A mirror that is behind is none.
@@ -180,5 +180,5 @@ func TestAnIndexThatALaterDecisionRepeatsIsCounted(t *testing.T) {
 	x := repeat(p.put(t, nil, first, nil))
 	p.quiet(t)
 	repeat(p.put(t, x, second, nil)) // and does not say that the first one left
-	p.wants(t, "so that an old version could return", monitor.IndexDiffers)
+	p.wants(t, "so an old version could return", monitor.IndexDiffers)
 }

@@ -20,7 +20,7 @@ import (
 // Errors of a source that its callers act on.
 var (
 	// ErrMissing says that there is no such file.
-	ErrMissing = errors.New("not there")
+	ErrMissing = errors.New("not found")
 	// ErrUnreachable says that the server did not answer, or answered with an error of
 	// its own. Whether the file exists is then unknown.
 	ErrUnreachable = errors.New("not reachable")
@@ -65,10 +65,10 @@ func Open(where string) (Source, error) {
 	}
 	base, err := url.Parse(where)
 	if err != nil {
-		return nil, errors.New("opening log: the address is no URL") // err quotes it, and whatever secret is in it
+		return nil, errors.New("opening log: the address is not a valid URL") // err quotes it, and whatever secret is in it
 	}
 	if base.Scheme != "http" && base.Scheme != "https" || base.Host == "" || base.RawQuery != "" || base.Fragment != "" || base.User != nil {
-		return nil, fmt.Errorf("opening log: %s is not the http or https URL of a host and a path alone", base.Redacted())
+		return nil, fmt.Errorf("opening log: invalid URL %s, expected http or https with only a host and a path", base.Redacted())
 	}
 	return &web{base: strings.TrimSuffix(where, "/"), client: newClient(), pause: firstPause}, nil
 }

@@ -67,7 +67,7 @@ func TestALogThatKeepsBackAllItsEvidenceKeepsNoAlarmFromBeingTold(t *testing.T) 
 		}
 	}
 	s.now += 3600
-	s.wants(t, "has not answered completely", monitor.Unreachable)
+	s.wants(t, "has been unavailable", monitor.Unreachable)
 	l.Away("")
 	if got := s.pass(t).Raised; len(got) != complaints {
 		t.Errorf("raised %v, want %d complaints", got, complaints)

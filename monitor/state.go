@@ -126,7 +126,7 @@ func openMemory(dir string, trust attest.Digest, learn learner) (*memory, *state
 	m := &memory{dir: dir}
 	s, err := m.open(trust, learn)
 	if err != nil {
-		return nil, nil, errors.Join(fmt.Errorf("opening the monitor's memory %s: %w", dir, err), m.close())
+		return nil, nil, errors.Join(fmt.Errorf("opening the monitor's state directory %s: %w", dir, err), m.close())
 	}
 	return m, s, nil
 }
@@ -168,7 +168,7 @@ func (m *memory) load(trust attest.Digest) (*state, error) {
 		return nil, fmt.Errorf("%s: %w", stateFile, err)
 	}
 	if s.Trust != trust {
-		return nil, fmt.Errorf("it follows from the policy %s, pinned is %s: name another state directory, or move this one away to read the log anew",
+		return nil, fmt.Errorf("it was created with policy %s, but policy %s is pinned: use another state directory, or rename this one to read the log from the start",
 			s.Trust.Short(), trust.Short())
 	}
 	return s, nil
@@ -188,7 +188,7 @@ func parseState(data []byte) (*state, error) {
 		}
 	}
 	if s.Schema != stateSchema {
-		return nil, fmt.Errorf("schema %.80q, want %q", s.Schema, stateSchema)
+		return nil, fmt.Errorf("schema %.80q, expected %q", s.Schema, stateSchema)
 	}
 	if s.Facts < 0 || s.Entries < 0 {
 		return nil, fmt.Errorf("%d entries in %d bytes of facts", s.Entries, s.Facts)
@@ -248,7 +248,7 @@ func eachFact(lines *bufio.Reader, n int64, each func(translog.Fact) error) erro
 // before it has not.
 func (m *memory) save(s *state, facts []translog.Fact) error {
 	if err := m.write(s, facts); err != nil {
-		return fmt.Errorf("saving the monitor's memory %s: %w", m.dir, err)
+		return fmt.Errorf("saving the monitor's state in %s: %w", m.dir, err)
 	}
 	return nil
 }

@@ -88,7 +88,7 @@ func (w *tower) compare(ctx context.Context, level, width int) error {
 	}
 	i /= tlog.HashSize
 	if level == 0 {
-		return fmt.Errorf("%w: log entry %d is not the one in %s", ErrDamaged, n*translog.TileWidth+int64(i), translog.TilePath(level, n, width))
+		return fmt.Errorf("%w: log entry %d does not match its hash in %s", ErrDamaged, n*translog.TileWidth+int64(i), translog.TilePath(level, n, width))
 	}
-	return fmt.Errorf("%w: hash %d of %s is not that of the tile below it", ErrDamaged, i, translog.TilePath(level, n, width))
+	return fmt.Errorf("%w: hash %d of %s does not match the tile below it", ErrDamaged, i, translog.TilePath(level, n, width))
 }

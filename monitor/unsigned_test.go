@@ -44,7 +44,7 @@ func TestADecisionWithoutEvidenceIsAnAlarmAfterATimeAlsoIfNothingIsSigned(t *tes
 	s.now += attest.Time(monitor.DefaultEvidence/time.Second) - 1
 	s.quiet(t)
 	s.now += 3600
-	s.wants(t, "release "+r.ID.Short()+" of hello in suite stable is decided, and the evidence for it is not served", monitor.MissingEvidence)
+	s.wants(t, "release "+r.ID.Short()+" of hello in suite stable is decided, but its evidence is not served", monitor.MissingEvidence)
 	s.restart(t)
 	s.quiet(t, monitor.MissingEvidence)
 	l.Set(path, data)
@@ -134,7 +134,7 @@ func TestASignatureOnADecisionThatCameTooLateIsAnAlarm(t *testing.T) {
 			l.Made(t, attest.SignaturesMade{Release: r.ID, Decision: r.Decision.Digest(), LogIndex: r.DecisionIndex}, r)
 			l.Publish(t)
 			s := newScene(t, l, nil)
-			s.wants(t, "release "+r.ID.Short()+" of hello in suite stable is signed, and its decision does not count", monitor.LoneSignature)
+			s.wants(t, "release "+r.ID.Short()+" of hello in suite stable is signed, but its decision does not count", monitor.LoneSignature)
 			s.quiet(t)
 		})
 	}
@@ -149,7 +149,7 @@ func TestEvidenceThatDoesNotShowTheSignaturesIsAnAlarmAfterATime(t *testing.T) {
 	l.Publish(t)
 	s.quiet(t)
 	s.now += 3600
-	s.wants(t, "is signed, and the evidence that is served does not show it", monitor.MissingEvidence)
+	s.wants(t, "is signed, but the served evidence lacks the signatures", monitor.MissingEvidence)
 	s.quiet(t, monitor.MissingEvidence)
 	l.Show(t, r, r.Bundle(t))
 	s.now += 3600
@@ -166,7 +166,7 @@ func TestLogVerifyWantsTheEvidenceOfEveryDecisionThatIsNotNew(t *testing.T) {
 		})
 	}
 	report, err := verify(monitor.DefaultEvidence - time.Second)
-	if err != nil || report.Steps[5].Detail != "1, of which 0 were evaluated again from their votes; 1 are so new that their evidence is not served yet" {
+	if err != nil || report.Steps[5].Detail != "1, of which 0 were re-evaluated from their votes; 1 are so new that their evidence is not served yet" {
 		t.Errorf("a new decision: %v, %+v", err, report.Steps)
 	}
 	report, err = verify(monitor.DefaultEvidence)

@@ -183,7 +183,7 @@ func (v *verification) witnesses(context.Context) (string, error) {
 	}
 	v.report.Unwitnessed = !w.Independent(v.pinned.Log.Operator)
 	if w.IsZero() {
-		return "none are trusted: only the log's own key vouches for it", nil
+		return "none are trusted: only the log's own key signed the checkpoint", nil
 	}
 	names := make([]string, len(v.report.Witnesses))
 	for i, by := range v.report.Witnesses {
@@ -209,7 +209,7 @@ func (v *verification) tree(ctx context.Context) (string, error) {
 		return "", err
 	}
 	if root := w.edge.Root(); root != v.report.Checkpoint.Root {
-		return "", fmt.Errorf("%w: its %d entries have the root %v, signed is %v", ErrDamaged, w.edge.Size(), root, v.report.Checkpoint.Root)
+		return "", fmt.Errorf("%w: its %d entries have the root %v, but the signed root is %v", ErrDamaged, w.edge.Size(), root, v.report.Checkpoint.Root)
 	}
 	return fmt.Sprintf("%d entries in %d bundles give the %d tiles that are served, and the signed root", w.edge.Size(), bundles, w.tiles), nil
 }
@@ -241,7 +241,7 @@ func (v *verification) entries(ctx context.Context) (string, error) {
 	if len(counts) == 0 {
 		counts = []string{"none"}
 	}
-	return fmt.Sprintf("each has its body and means something under the policies, of which %d is the newest: %s",
+	return fmt.Sprintf("each has its body and is valid under the policies, of which %d is the newest: %s",
 		v.report.Policy, strings.Join(counts, ", ")), nil
 }
 
@@ -279,7 +279,7 @@ func (v *verification) decisions(ctx context.Context) (string, error) {
 		for _, c := range v.auditor.takeComplaints() {
 			v.found(v.auditor.unjudged(c, errWithoutEvidence))
 		}
-		return fmt.Sprintf("%d, not evaluated again: their evidence was left out", len(v.decided)), nil
+		return fmt.Sprintf("%d, not re-evaluated: their evidence was skipped", len(v.decided)), nil
 	}
 	outcomes := make([]error, len(v.decided))
 	group, within := errgroup.WithContext(ctx)
@@ -313,14 +313,14 @@ func (v *verification) decisions(ctx context.Context) (string, error) {
 	if err := v.complaints(ctx); err != nil {
 		return "", err
 	}
-	detail := fmt.Sprintf("%d, of which %d were evaluated again from their votes", len(v.decided), v.report.Evaluated)
+	detail := fmt.Sprintf("%d, of which %d were re-evaluated from their votes", len(v.decided), v.report.Evaluated)
 	if fresh > 0 {
 		detail += fmt.Sprintf("; %d are so new that their evidence is not served yet", fresh)
 	}
 	return detail, nil
 }
 
-var errWithoutEvidence = errors.New("evidence was left out")
+var errWithoutEvidence = errors.New("evidence was skipped")
 
 // complaints judges every complaint in the log.
 func (v *verification) complaints(ctx context.Context) error {
@@ -339,5 +339,5 @@ func (v *verification) complaints(ctx context.Context) error {
 
 func (v *verification) signatures(context.Context) (string, error) {
 	v.foundOf(LoneSignature)
-	return fmt.Sprintf("%d by %d certificates, each made on a decision that stands before it", v.report.Signatures, len(v.auditor.signed)), nil
+	return fmt.Sprintf("%d by %d certificates, each for a decision earlier in the log", v.report.Signatures, len(v.auditor.signed)), nil
 }

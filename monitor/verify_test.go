@@ -57,9 +57,9 @@ func TestALawfulLogVerifiesOverHTTPAndFromADirectory(t *testing.T) {
 			fmt.Sprintf("checkpoint: the key of log.example.org signed a tree of 5 entries, root %v", report.Checkpoint.Root),
 			"witnesses: 2 of 3 must cosign, and did: witness-1 at 2027-01-16T09:01:41Z and witness-2 at 2027-01-16T09:01:42Z",
 			"tree: 5 entries in 1 bundles give the 1 tiles that are served, and the signed root",
-			"entries: each has its body and means something under the policies, of which 1 is the newest: 1 signatures-made, 2 decision, 2 opening",
-			"decisions: 2, of which 2 were evaluated again from their votes",
-			"signatures: 2 by 1 certificates, each made on a decision that stands before it",
+			"entries: each has its body and is valid under the policies, of which 1 is the newest: 1 signatures-made, 2 decision, 2 opening",
+			"decisions: 2, of which 2 were re-evaluated from their votes",
+			"signatures: 2 by 1 certificates, each for a decision earlier in the log",
 		}
 		if diff := cmp.Diff(want, told); diff != "" {
 			t.Errorf("%s (-want +got):\n%s", where, diff)
@@ -121,14 +121,14 @@ func TestABrokenLogIsRefusedWithTheReason(t *testing.T) {
 		spoil func(*testing.T, *monitortest.Log, *evidencetest.Release)
 		want  string
 	}{
-		"a byte of a leaf":      {spoil("tile/entries/000.p/3", 40), "tree: files do not fit the signed checkpoint: log entry 0 is not the one in tile/0/000.p/3"},
-		"a length in a bundle":  {spoil("tile/entries/000.p/3", 0), "tree: files do not fit the signed checkpoint: tile/entries/000.p/3 holds 0 whole entries, want 3"},
-		"a byte of a tile":      {spoil("tile/0/000.p/3", 33), "log entry 1 is not the one in tile/0/000.p/3"},
-		"a tile that is gone":   {remove("tile/0/000.p/3"), "not there"},
-		"a bundle that is gone": {remove("tile/entries/000.p/3"), "not there"},
+		"a byte of a leaf":      {spoil("tile/entries/000.p/3", 40), "tree: files do not match the signed checkpoint: log entry 0 does not match its hash in tile/0/000.p/3"},
+		"a length in a bundle":  {spoil("tile/entries/000.p/3", 0), "tree: files do not match the signed checkpoint: tile/entries/000.p/3 has 0 complete entries, expected 3"},
+		"a byte of a tile":      {spoil("tile/0/000.p/3", 33), "log entry 1 does not match its hash in tile/0/000.p/3"},
+		"a tile that is gone":   {remove("tile/0/000.p/3"), "not found"},
+		"a bundle that is gone": {remove("tile/entries/000.p/3"), "not found"},
 		"a short tile": {func(_ *testing.T, l *monitortest.Log, _ *evidencetest.Release) {
 			l.Set("tile/0/000.p/3", l.File("tile/0/000.p/3")[:64])
-		}, "tile/0/000.p/3 has 64 bytes, want 96"},
+		}, "tile/0/000.p/3 has 64 bytes, expected 96"},
 		"other entries under the signed root": {func(t *testing.T, l *monitortest.Log, _ *evidencetest.Release) {
 			leaves := append([][]byte{[]byte("another")}, l.World.Log.Leaves[1:]...)
 			for path, data := range monitortest.Tiles(t, leaves) {

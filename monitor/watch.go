@@ -175,7 +175,7 @@ func (w *watch) overOf(kind Kind, cause string) {
 
 func (w *watch) end(a *raised) {
 	a.Stands = false
-	w.logger.Info("alarm is over", slog.String("kind", string(a.Kind)), slog.String("what", a.What))
+	w.logger.Info("alarm resolved", slog.String("kind", string(a.Kind)), slog.String("what", a.What))
 }
 
 // away notes that something of the log is not to be had, and alarms when that
@@ -186,9 +186,9 @@ func (w *watch) away(err error) {
 	if w.state.Answered.IsZero() { // never since this memory began
 		w.state.Answered = w.time()
 	}
-	w.logger.Info("log not reached", slog.Any("reason", err))
+	w.logger.Info("log unreachable", slog.Any("reason", err))
 	if w.time() >= w.state.Answered.Add(w.patience.Unreachable) {
-		w.stands(alarm(Unreachable, "checkpoint", "the log has not answered completely since %v: %v", w.state.Answered, err))
+		w.stands(alarm(Unreachable, "checkpoint", "the log has been unavailable, fully or in part, since %v: %v", w.state.Answered, err))
 	}
 }
 
@@ -240,7 +240,7 @@ func (w *watch) seen() (translog.Checkpoint, error) {
 func (w *watch) continues(ctx context.Context, signed []byte, c translog.Checkpoint) bool {
 	seen, err := w.seen()
 	if err != nil {
-		w.stands(alarm(Damaged, "memory", "the remembered checkpoint: %v", err))
+		w.stands(alarm(Damaged, "memory", "the stored checkpoint: %v", err))
 		return false
 	}
 	older, newer := seen, c
@@ -252,7 +252,7 @@ func (w *watch) continues(ctx context.Context, signed []byte, c translog.Checkpo
 	case err == nil && root != older.Root:
 		w.state.Rival = signed
 		w.stands(alarm(Fork, "checkpoint",
-			"the key of %s signed two histories: the tree of %d entries with root %v does not continue that of %d entries with root %v; the state file holds both checkpoints",
+			"the key of %s signed two histories: the tree of %d entries with root %v does not continue that of %d entries with root %v; both checkpoints are stored in the state file",
 			w.origin, newer.Size, newer.Root, older.Size, older.Root))
 		return false
 	case c.Size < seen.Size:
@@ -310,7 +310,7 @@ func (w *watch) witnesses() {
 		w.over(Stale)
 		return
 	}
-	w.stands(alarm(Stale, "checkpoint", "the newest checkpoint of %s is of %v, older than %v", w.origin, from, limit))
+	w.stands(alarm(Stale, "checkpoint", "the newest checkpoint of %s is dated %v, more than %v ago", w.origin, from, limit))
 }
 
 // allowedAge is the longest that the newest policy lets a checkpoint be used.
@@ -416,7 +416,7 @@ func (w *watch) tell(ctx context.Context) error {
 			left++
 		default:
 			if err := w.hook.post(ctx, a.Alarm); err != nil {
-				w.logger.WarnContext(ctx, "alarm not posted, trying again", slog.Any("reason", err))
+				w.logger.WarnContext(ctx, "posting an alarm failed, retrying", slog.Any("reason", err))
 				w.deaf = true
 				left++
 				continue

@@ -53,7 +53,7 @@ func (w *webhook) try(ctx context.Context, body []byte) error {
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, w.url, bytes.NewReader(body))
 	if err != nil {
-		return errors.New("posting an alarm: the address of the webhook is no URL")
+		return errors.New("posting an alarm: the address of the webhook is not a valid URL")
 	}
 	req.Header.Set("Content-Type", "application/json")
 	res, err := w.client.Do(req)

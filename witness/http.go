@@ -58,8 +58,8 @@ func (w *Witness) serveAdd(rw http.ResponseWriter, r *http.Request) {
 			return
 		}
 	}
-	w.log.ErrorContext(r.Context(), "checkpoint not cosigned", slog.Any("reason", err))
-	w.refuse(rw, r, http.StatusInternalServerError, errors.New("fault of the witness"))
+	w.log.ErrorContext(r.Context(), "cosigning a checkpoint failed", slog.Any("reason", err))
+	w.refuse(rw, r, http.StatusInternalServerError, errors.New("internal error of the witness"))
 }
 
 // refuse answers with a status and, in the body, the reason, or for a conflict
@@ -81,12 +81,12 @@ func (w *Witness) refuse(rw http.ResponseWriter, r *http.Request, status int, re
 func (w *Witness) serveNewest(rw http.ResponseWriter, r *http.Request) {
 	note, err := w.newest(r.PathValue("log"))
 	if err != nil {
-		w.log.ErrorContext(r.Context(), "checkpoint not shown", slog.Any("reason", err))
-		http.Error(rw, "fault of the witness", http.StatusInternalServerError)
+		w.log.ErrorContext(r.Context(), "reading the last checkpoint failed", slog.Any("reason", err))
+		http.Error(rw, "internal error of the witness", http.StatusInternalServerError)
 		return
 	}
 	if note == nil {
-		http.Error(rw, "no checkpoint of such a log was cosigned", http.StatusNotFound)
+		http.Error(rw, "no checkpoint of this log was cosigned", http.StatusNotFound)
 		return
 	}
 	rw.Header().Set("Content-Type", "text/plain; charset=utf-8")

@@ -33,14 +33,14 @@ const (
 // It returns an error if the directory belongs to a key already.
 func Create(dir string, key attest.VerifierKey) error {
 	if err := os.MkdirAll(dir, dirMode); err != nil {
-		return fmt.Errorf("creating the witness's memory: %w", err)
+		return fmt.Errorf("creating the witness's state directory: %w", err)
 	}
 	path := filepath.Join(dir, keyFile)
 	if _, err := os.Lstat(path); !errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("creating the witness's memory: %s belongs to a witness already", dir)
+		return fmt.Errorf("creating the witness's state directory: %s belongs to a witness already", dir)
 	}
 	if err := durable.Replace(path, []byte(key.String()+"\n"), fileMode); err != nil {
-		return fmt.Errorf("creating the witness's memory: %w", err)
+		return fmt.Errorf("creating the witness's state directory: %w", err)
 	}
 	return nil
 }
@@ -59,23 +59,23 @@ type memory struct {
 func openMemory(dir string, key attest.VerifierKey) (*memory, error) {
 	owner, err := os.ReadFile(filepath.Join(dir, keyFile))
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("opening the witness's memory: %s holds none. If the key %s has never cosigned anything, run `reprosign witness init`; "+
-			"if it has, find the directory, or make a new key: a witness that forgot would cosign any history", dir, key.Name())
+		return nil, fmt.Errorf("opening the witness's state directory: %s is not initialized. If the key %s has never cosigned anything, run `reprosign witness init`; "+
+			"otherwise find the original directory or create a new key, because a witness without its state would cosign any history", dir, key.Name())
 	}
 	if err != nil {
-		return nil, fmt.Errorf("opening the witness's memory: %w", err)
+		return nil, fmt.Errorf("opening the witness's state directory: %w", err)
 	}
 	if got := string(bytes.TrimSuffix(owner, []byte("\n"))); got != key.String() {
-		return nil, fmt.Errorf("opening the witness's memory: %s belongs to key %.200s, not to %v", dir, got, key)
+		return nil, fmt.Errorf("opening the witness's state directory: %s belongs to key %.200s, not to %v", dir, got, key)
 	}
 	lock, err := durable.OpenAppend(filepath.Join(dir, lockFile), fileMode)
 	if err != nil {
-		return nil, fmt.Errorf("opening the witness's memory %s: %w", dir, err)
+		return nil, fmt.Errorf("opening the witness's state directory %s: %w", dir, err)
 	}
 	m := &memory{dir: dir, key: key, lock: lock}
 	list, err := os.ReadFile(m.listPath())
 	if err != nil && !errors.Is(err, fs.ErrNotExist) { // none yet, or of a time without it
-		return nil, errors.Join(fmt.Errorf("opening the witness's memory: %w", err), m.close())
+		return nil, errors.Join(fmt.Errorf("opening the witness's state directory: %w", err), m.close())
 	}
 	m.cosigned = strings.FieldsFunc(string(list), func(r rune) bool { return r == '\n' })
 	return m, nil
@@ -99,7 +99,7 @@ func (m *memory) mark(origin string) error {
 	}
 	list := slices.Concat(m.cosigned, []string{origin})
 	if err := durable.Replace(m.listPath(), []byte(strings.Join(list, "\n")+"\n"), fileMode); err != nil {
-		return fmt.Errorf("remembering log %q: %w", origin, err)
+		return fmt.Errorf("state of log %q: %w", origin, err)
 	}
 	m.cosigned = list
 	return nil
@@ -126,22 +126,22 @@ func (m *memory) load(origin string) (note []byte, c translog.Checkpoint, at att
 		return nil, translog.Checkpoint{}, 0, nil
 	}
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, translog.Checkpoint{}, 0, fmt.Errorf("remembering log %q: %s is gone, and this witness has cosigned the log: "+
-			"find the file as it was last, or make a new key: a witness that forgot would cosign any history", origin, m.path(origin))
+		return nil, translog.Checkpoint{}, 0, fmt.Errorf("state of log %q: %s is missing, but this witness has cosigned the log: "+
+			"find the latest version of the file or create a new key, because a witness without its state would cosign any history", origin, m.path(origin))
 	}
 	if err != nil {
-		return nil, translog.Checkpoint{}, 0, fmt.Errorf("remembering log %q: %w", origin, err)
+		return nil, translog.Checkpoint{}, 0, fmt.Errorf("state of log %q: %w", origin, err)
 	}
 	own := translog.Witnesses{Keys: []attest.VerifierKey{m.key}, Quorum: 1}
 	if at, _, err = own.Time(note); err != nil {
-		return nil, translog.Checkpoint{}, 0, fmt.Errorf("remembering log %q: %s was changed: %w", origin, m.path(origin), err)
+		return nil, translog.Checkpoint{}, 0, fmt.Errorf("state of log %q: %s was changed: %w", origin, m.path(origin), err)
 	}
 	if c, err = translog.ReadForeign(note); err != nil {
-		return nil, translog.Checkpoint{}, 0, fmt.Errorf("remembering log %q: %s holds no checkpoint: %w", origin, m.path(origin), err)
+		return nil, translog.Checkpoint{}, 0, fmt.Errorf("state of log %q: %s is not a valid checkpoint: %w", origin, m.path(origin), err)
 	}
 	if c.Origin != origin {
-		return nil, translog.Checkpoint{}, 0, fmt.Errorf("remembering log %q: %s holds a checkpoint of log %q: "+
-			"put the files back as they were last, or make a new key", origin, m.path(origin), c.Origin)
+		return nil, translog.Checkpoint{}, 0, fmt.Errorf("state of log %q: %s contains a checkpoint of log %q: "+
+			"put the latest files back in place, or create a new key", origin, m.path(origin), c.Origin)
 	}
 	return note, c, at, m.mark(origin) // a crash may have come before it
 }
@@ -150,7 +150,7 @@ func (m *memory) load(origin string) (note []byte, c translog.Checkpoint, at att
 // it that there must be one.
 func (m *memory) store(origin string, note []byte) error {
 	if err := durable.Replace(m.path(origin), note, fileMode); err != nil {
-		return fmt.Errorf("remembering log %q: %w", origin, err)
+		return fmt.Errorf("state of log %q: %w", origin, err)
 	}
 	return m.mark(origin)
 }

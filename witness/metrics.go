@@ -14,14 +14,14 @@ func newMetrics() *metrics {
 	return &metrics{
 		requests: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Namespace: "reprosign", Subsystem: "witness", Name: "requests_total",
-			Help: "Requests to cosign, by status. Alarm on any 500.",
+			Help: "Requests to cosign, by status. Alert on any 500.",
 		}, []string{"status"}),
 		contradictions: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Namespace: "reprosign", Subsystem: "witness", Name: "contradictions_total",
-			Help: "Checkpoints with the log's signature that were not shown to continue the one cosigned last, by log. Alarm on any: it may be a fork.",
+			Help: "Checkpoints signed by the log without a valid consistency proof from the last cosigned one, by log. Alert on any: it may be a fork.",
 		}, []string{"origin"}),
 		size: gauge("log_size", "Entries of the largest tree that was cosigned, by log."),
-		last: gauge("last_cosignature_seconds", "When a log was cosigned last, Unix time; 0 if never."),
+		last: gauge("last_cosignature_seconds", "Time of the last cosignature, by log, Unix time; 0 if never."),
 	}
 }
 

@@ -116,7 +116,7 @@ func Open(c Config) (*Witness, error) {
 		}
 	}
 	if len(w.logs) == 0 || len(w.logs) > MaxLogs {
-		return nil, fmt.Errorf("witness of %d logs, 1 to %d allowed", len(w.logs), MaxLogs)
+		return nil, fmt.Errorf("%d logs are configured, expected 1 to %d", len(w.logs), MaxLogs)
 	}
 	var err error
 	if w.memory, err = openMemory(c.Dir, c.Key.VerifierKey); err != nil {
@@ -136,7 +136,7 @@ func (w *Witness) Close() error { return w.memory.close() }
 func (w *Witness) watch(log Log) error {
 	origin, key := log.Origin, log.Key
 	if origin == "" || strings.ContainsFunc(origin, unicode.IsControl) {
-		return fmt.Errorf("origin %q of the log with key %q is empty or holds a control character", origin, key.Name())
+		return fmt.Errorf("origin %q of the log with key %q is empty or contains a control character", origin, key.Name())
 	}
 	if key.Algorithm() != attest.Ed25519 {
 		return fmt.Errorf("key of log %q is %v, must be %v", origin, key.Algorithm(), attest.Ed25519)
@@ -210,7 +210,7 @@ func (w *Witness) cosign(l *watched, r translog.AddCheckpoint, c translog.Checkp
 	}
 	now := attest.At(w.now())
 	if now < l.at {
-		return nil, fmt.Errorf("%w: it is %v, the last cosignature is of %v", ErrClock, now, l.at)
+		return nil, fmt.Errorf("%w: it is %v, the last cosignature is dated %v", ErrClock, now, l.at)
 	}
 	line, err := translog.Cosign(r.Checkpoint, w.key, now)
 	if err != nil {
@@ -244,7 +244,7 @@ func (w *Witness) suspect(l *watched, r translog.AddCheckpoint, c translog.Check
 	if pruned, err := translog.Prune(r.Checkpoint, l.keys...); err == nil {
 		r.Checkpoint = pruned
 	}
-	w.log.Error("checkpoint refused that does not continue its log", slog.String("request", string(r.Marshal())), slog.Any("reason", reason))
+	w.log.Error("inconsistent checkpoint refused, possible fork", slog.String("request", string(r.Marshal())), slog.Any("reason", reason))
 }
 
 // newest returns the last checkpoint of a log that was cosigned, by the log's

@@ -427,7 +427,7 @@ func TestWithoutItsMemoryAWitnessSaysNothing(t *testing.T) {
 		"changed":           {file, strings.Replace(string(good), "\n3\n", "\n2\n", 1), "was changed"},
 		"cut off":           {file, string(good[:len(good)-10]), "was changed"},
 		"without cosigning": {file, string(log.checkpoint(t, 2)), "was changed"},
-		"of another log":    {file, others, `holds a checkpoint of log "other.example.org": put`},
+		"of another log":    {file, others, `contains a checkpoint of log "other.example.org": put`},
 		"of another key":    {filepath.Join(h.config.Dir, "witness"), strings.Replace(string(owner), "net+", "com+", 1), "belongs to key"},
 	} {
 		before, err := os.ReadFile(c.file)
@@ -459,7 +459,7 @@ func TestALogWhoseCheckpointIsGoneIsNotBegunAnew(t *testing.T) {
 		file := filepath.Join(h.config.Dir, attest.SHA256([]byte(gone)).String()+".checkpoint")
 		must(t, os.Rename(file, file+".away"))
 		w, err := witness.Open(h.config)
-		for _, part := range []string{gone, file, "is gone", "new key"} {
+		for _, part := range []string{gone, file, "is missing", "new key"} {
 			if err == nil || !strings.Contains(err.Error(), part) {
 				t.Errorf("opened %v, %v; want an error that says %q", w, err, part)
 			}

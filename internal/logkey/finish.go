@@ -34,7 +34,7 @@ func (s *change) finish(ctx, deadline context.Context) error {
 	s.tellLost(ctx)
 	if !r.Continues {
 		return fail(monitor.ErrNotVerified, "the log of %d entries does not continue the last checkpoint under the old key, of %d entries", r.First.Size, r.Last.Size).
-			advise("if the database was lost, publish %s: it says so; if not, stop, and find out what was changed", s.Dir)
+			advise("if the database was lost, publish %s, which records that; otherwise stop and find out what was changed", s.Dir)
 	}
 	return nil
 }
@@ -105,7 +105,7 @@ func (s *change) tellLost(ctx context.Context) {
 		left, err = s.unsigned(ctx, chain)
 	}
 	if err != nil {
-		s.tell(Lost, "what is left unsigned cannot be seen: %v", err)
+		s.tell(Lost, "listing unsigned releases failed: %v", err)
 	}
 	for _, r := range left {
 		if r.Policy.Serial <= s.before.Serial && r.State == logged {

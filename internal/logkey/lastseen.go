@@ -42,7 +42,7 @@ func lastSeen(ctx context.Context, p *policy.Version, from []string) (note []byt
 		case note == nil || c.Size > newest.Size:
 			newest, note = c, signed
 		case c.Size == newest.Size && c.Root != newest.Root:
-			return nil, nil, fail(monitor.ErrNotVerified, "%s: another tree of %d entries, root %v, than one seen before it, root %v", where, c.Size, c.Root, newest.Root).
+			return nil, nil, fail(monitor.ErrNotVerified, "%s: the tree of %d entries has root %v, but another source shows root %v", where, c.Size, c.Root, newest.Root).
 				advise(twoHistories)
 		case c == newest:
 			note = withLines(note, signed)
@@ -63,7 +63,7 @@ func continuesAll(ctx context.Context, tree monitor.Tree, seen []sighting) error
 			return err
 		}
 		if root != c.Root {
-			return fail(monitor.ErrNotVerified, "%s: a tree of %d entries, root %v, that the newer checkpoint does not continue", c.where, c.Size, c.Root).
+			return fail(monitor.ErrNotVerified, "%s: the newer checkpoint does not continue this tree of %d entries, root %v", c.where, c.Size, c.Root).
 				advise(twoHistories)
 		}
 	}
@@ -85,7 +85,7 @@ func readSeen(ctx context.Context, origin, where string) ([]byte, error) {
 	}
 	signed, err := witness.Get(ctx, attest.SHA256([]byte(origin)).String()+"/checkpoint", translog.MaxCheckpoint)
 	if errors.Is(err, monitor.ErrMissing) {
-		return nil, fmt.Errorf("the witness knows of no checkpoint of %s: %w", origin, err)
+		return nil, fmt.Errorf("the witness has no checkpoint of %s: %w", origin, err)
 	}
 	return signed, err
 }

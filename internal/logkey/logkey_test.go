@@ -54,7 +54,7 @@ func TestTwoTreesOfOneSizeAreNoLastCheckpoint(t *testing.T) {
 		}
 	}
 	_, _, err := lastSeen(t.Context(), versionOf(t, w), files)
-	if !errors.Is(err, monitor.ErrNotVerified) || !strings.Contains(err.Error(), "another tree of 2 entries") {
+	if !errors.Is(err, monitor.ErrNotVerified) || !strings.Contains(err.Error(), "the tree of 2 entries has root") {
 		t.Errorf("two histories: %v", err)
 	}
 }

@@ -49,18 +49,18 @@ func withKey(chain *policy.Chain, key attest.VerifierKey, ends bool, now attest.
 	switch {
 	case now >= p.Expires:
 		return p, fail(ErrInput, "policy %d expired at %v: what is logged under it cannot be signed any more", p.Serial, p.Expires).
-			advise("renew the policy first, let everything be signed, and then change the log")
+			advise("renew the policy first, wait until all releases are signed, and then change the log")
 	case !ends && !same:
 		return p, fail(ErrInput, "--key: the key is named %q, the log %q", key.Name(), p.Log.Origin).
 			advise("to give this log another key: reprosign keygen --role log --name %s; to end it and open %s: reprosign log end", p.Log.Origin, key.Name())
 	case ends && same:
-		return p, fail(ErrInput, "--key: the key is named %q, as the log that is to end", key.Name()).
+		return p, fail(ErrInput, "--key: the key is named %q, like the log that you are ending", key.Name()).
 			advise("the next log needs a name of its own; to give this log another key: reprosign log rotate")
 	}
 	for _, v := range chain.Since(0) {
 		if v.Log.Key.Fingerprint() == key.Fingerprint() {
 			return p, fail(ErrInput, "--key: the log signed with this key under policy %d", v.Serial).
-				advise("make a new one with reprosign keygen --role log")
+				advise("create a new one with reprosign keygen --role log")
 		}
 		if ends && v.Log.Origin == key.Name() {
 			return p, fail(ErrInput, "--key: %s was the log of policy %d, and has ended", key.Name(), v.Serial).

@@ -14,7 +14,7 @@ var (
 	ErrSameKey = errors.New("does not change the log's key")
 	// ErrTimeout says that [Change].Timeout is over. The same call to [Switch] goes on
 	// from there.
-	ErrTimeout = errors.New("time-out")
+	ErrTimeout = errors.New("timeout")
 )
 
 // problem is an error with advice on what to do next. Both name the flags of the

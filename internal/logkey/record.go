@@ -120,7 +120,7 @@ type file struct {
 func (s *change) write(files ...file) error {
 	const dirMode, mode = 0o755, 0o644
 	if err := os.MkdirAll(s.Dir, dirMode); err != nil {
-		return fmt.Errorf("making the directory: %w", err)
+		return fmt.Errorf("creating the directory: %w", err)
 	}
 	list := make([]durable.File, len(files))
 	for i, f := range files {

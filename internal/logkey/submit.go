@@ -97,7 +97,7 @@ func (s *change) recall(ctx context.Context) error {
 	var err error
 	s.last, s.seen, err = lastSeen(ctx, s.before, from)
 	if errors.Is(err, fs.ErrNotExist) {
-		return fail(nil, "%w", err).advise("give the same --dir as when the policy was submitted, or name with --last who has the last checkpoint of the old key")
+		return fail(nil, "%w", err).advise("give the same --dir as when the policy was submitted, or use --last to name a file or witness with the last checkpoint of the old key")
 	}
 	return err
 }

@@ -94,7 +94,7 @@ func begin(log monitor.Source, c Change) (*change, error) {
 		return nil, fmt.Errorf("policy %d expired at %v", s.next.Serial, s.next.Expires)
 	}
 	if _, err := os.Stat(filepath.Join(c.Dir, fileReadme)); !errors.Is(err, fs.ErrNotExist) {
-		return nil, fail(ErrInput, "--dir: %s holds the record of a change already", c.Dir)
+		return nil, fail(ErrInput, "--dir: %s already contains the record of a change", c.Dir)
 	}
 	return s, nil
 }
@@ -128,5 +128,5 @@ func (s *change) pause(deadline context.Context, waiting error) error {
 	if !errors.Is(deadline.Err(), context.DeadlineExceeded) {
 		return waiting
 	}
-	return fail(ErrTimeout, "time-out after %v: %w", s.Timeout, waiting).advise("%s; run the command again to continue", s.soFar)
+	return fail(ErrTimeout, "timeout after %v: %w", s.Timeout, waiting).advise("%s; run the command again to continue", s.soFar)
 }
