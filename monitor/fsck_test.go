@@ -23,7 +23,7 @@ import (
 // Another reader of C2SP tlog-tiles, with code of its own, must come to the same
 // verdict on the tree. What entries mean it does not know.
 func TestLongTesserasFsckAgreesOnIntactAndDamagedLogs(t *testing.T) {
-	path, err := exec.CommandContext(t.Context(), "go", "tool", "-modfile=../go.fsck.mod", "-n", "fsck").Output()
+	path, err := exec.CommandContext(t.Context(), "go", "tool", "-modfile=../tools/fsck.mod", "-n", "fsck").Output()
 	if err != nil {
 		t.Fatalf("building Tessera's fsck: %v; .ci/setup fetches what it needs", err)
 	}

@@ -22,7 +22,7 @@ func TestLongStockCosignAcceptsTheExtractedBundleWithTheExportedRoot(t *testing.
 	in := func(name string) string { return filepath.Join(dir, name) }
 	reprosign(t, "trust", "export", "--trust", in("seen-trust.json"), "--bundle", in("seen.evidence.json"), "--dir", in("trust"))
 	reprosign(t, "evidence", "extract", in("seen.evidence.json"), "--dir", in("parts"))
-	tool, err := exec.CommandContext(t.Context(), "go", "tool", "-modfile=../../go.cosign.mod", "-n", "cosign").Output()
+	tool, err := exec.CommandContext(t.Context(), "go", "tool", "-modfile=../../tools/cosign.mod", "-n", "cosign").Output()
 	if err != nil {
 		t.Fatalf("building cosign: %v; .ci/setup long fetches what it needs", err)
 	}

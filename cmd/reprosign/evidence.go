@@ -2,56 +2,21 @@ package main
 
 import (
 	"context"
-	"errors"
+	"strings"
 
 	"github.com/spf13/cobra"
 
-	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence"
-	"github.com/reprosign/reprosign/internal/failure"
+	"github.com/reprosign/reprosign/internal/verify"
 )
 
 func (a *app) evidenceCommand() *cobra.Command {
 	return group("evidence", "Show, unpack and check evidence bundles", a.evidenceShowCommand(), a.evidenceExtractCommand(), a.evidenceAnchorCommand(), a.evidenceComplaintCommand(), a.evidenceVotesCommand())
 }
 
-// evidenceDocument is what the statements in a bundle say, for programs.
 type evidenceDocument struct {
-	Schema       string            `json:"schema"`
-	Verified     bool              `json:"verified"` // the evidence, but no file
-	Signed       bool              `json:"signed"`
-	Caveats      []string          `json:"caveats"`
-	Release      attest.Digest     `json:"release"`
-	Attempt      int               `json:"attempt"`
-	Suite        string            `json:"suite"`
-	Source       string            `json:"source"`
-	Version      string            `json:"version"`
-	Architecture string            `json:"architecture"`
-	Publisher    string            `json:"publisher"`
-	Coordinator  string            `json:"coordinator"`
-	Opened       attest.Time       `json:"opened"`
-	Policy       uint64            `json:"policy"`
-	Signer       string            `json:"signer"`
-	Decided      attest.Time       `json:"decided"`
-	Ground       string            `json:"ground"`
-	N            int               `json:"n"`
-	M            int               `json:"m"`
-	Witnesses    []witnessDocument `json:"witnesses"`
-	Votes        []rebuildDocument `json:"votes"`
-	Artifacts    []attest.Artifact `json:"artifacts"`
-	Signatures   []signatureOver   `json:"signatures"`
-}
-
-type rebuildDocument struct {
-	Rebuilder string      `json:"rebuilder"`
-	Outcome   string      `json:"outcome"`
-	Isolation string      `json:"isolation"`
-	Finished  attest.Time `json:"finished"`
-}
-
-type signatureOver struct {
-	Artifact    string `json:"artifact"`
-	Fingerprint string `json:"fpr"`
+	Schema string `json:"schema"`
+	verify.Contents
 }
 
 func (a *app) evidenceShowCommand() *cobra.Command {
@@ -67,22 +32,18 @@ func (a *app) evidenceShowCommand() *cobra.Command {
 			if err := oneOf("output", output, "text", "json"); err != nil {
 				return err
 			}
-			b, err := readBundle(args[0])
+			b, report, err := a.readBundle(args[0])
 			if err != nil {
 				return err
 			}
-			report, err := a.verifyIfTrusted(b)
-			if err != nil {
-				return err
-			}
-			d, err := contentOf(b, report)
+			contents, err := verify.ContentsOf(b, report)
 			if err != nil {
 				return err
 			}
 			if output == "json" {
-				return a.printJSON(d)
+				return a.printJSON(evidenceDocument{"reprosign/evidence/v1", contents})
 			}
-			a.printBundle(d, report)
+			a.printBundle(&contents, report)
 			return nil
 		}),
 	}
@@ -91,71 +52,36 @@ func (a *app) evidenceShowCommand() *cobra.Command {
 	return cmd
 }
 
-// verifyIfTrusted verifies a bundle if there is a trust file. Without, it
-// warns, and the report is nil.
-func (a *app) verifyIfTrusted(b *evidence.Bundle) (*evidence.Report, error) {
+// readBundle reads the evidence of a release, and verifies it if there is a trust file.
+// Otherwise it warns, and the report is nil.
+func (a *app) readBundle(path string) (*evidence.Bundle, *evidence.Report, error) {
+	b, err := verify.ReadBundle(path)
+	if err != nil {
+		return nil, nil, err
+	}
 	if a.settings.Trust == "" {
 		a.warn("nothing was verified; use --trust FILE to verify it")
-		return nil, nil // nothing to report
+		return b, nil, nil
 	}
 	trust, err := a.trust()
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	return evidence.Verify(b, trust)
+	report, err := evidence.Verify(b, trust)
+	return b, report, err
 }
 
-// contentOf returns what the statements in a bundle say, and who witnessed the decision if
-// that was verified.
-func contentOf(b *evidence.Bundle, report *evidence.Report) (*evidenceDocument, error) {
-	q, err := attest.ParseRequest(b.Request.Payload)
-	if err != nil {
-		return nil, unreadable(err)
-	}
-	o, err := attest.ParseOpening(b.Opening.Payload)
-	if err != nil {
-		return nil, unreadable(err)
-	}
-	if b.Decision.Envelope == nil {
-		return nil, unreadable(errors.New("the decision is missing"))
-	}
-	d, err := attest.ParseDecision(b.Decision.Envelope.Payload)
-	if err != nil {
-		return nil, unreadable(err)
-	}
-	doc := &evidenceDocument{
-		Schema: "reprosign/evidence/v1", Verified: report != nil, Signed: len(b.Signatures) > 0, Caveats: []string{"nothing was verified"},
-		Release: b.Opening.Digest(), Attempt: o.Attempt, Suite: plain(q.Suite), Source: plain(q.Source), Version: plain(q.Version),
-		Architecture: plain(q.Architecture), Publisher: plain(q.Publisher), Coordinator: plain(o.Coordinator), Opened: o.Opened, Policy: o.PolicySerial,
-		Signer: plain(d.Signer), Decided: d.Decided, Ground: string(d.Ground), N: d.Threshold, M: d.Operators,
-		Witnesses: []witnessDocument{}, Votes: []rebuildDocument{}, Artifacts: b.Artifacts, Signatures: []signatureOver{},
-	}
-	if report != nil {
-		doc.Caveats = append([]string{}, report.Caveats()...)
-		for _, w := range report.Witnesses {
-			doc.Witnesses = append(doc.Witnesses, witnessDocument{w.Witness, w.At})
-		}
-	}
-	for _, e := range b.Votes {
-		r, err := attest.ParseRebuild(e.Payload)
-		if err != nil {
-			return nil, unreadable(err)
-		}
-		doc.Votes = append(doc.Votes, rebuildDocument{plain(r.Rebuilder), string(r.Outcome), string(r.Isolation), r.Finished})
-	}
-	for _, s := range b.Signatures {
-		doc.Signatures = append(doc.Signatures, signatureOver{plain(s.Artifact), plain(s.Certificate)})
-	}
-	return doc, nil
-}
-
-func (a *app) printBundle(d *evidenceDocument, report *evidence.Report) {
-	a.print("%s %s %s (%s), asked for by %s", d.Source, d.Version, d.Architecture, d.Suite, d.Publisher)
+func (a *app) printBundle(d *verify.Contents, report *evidence.Report) {
+	a.print("%s %s %s (%s), requested by %s", d.Source, d.Version, d.Architecture, d.Suite, d.Publisher)
 	a.print("  release   %v, attempt %d", d.Release, d.Attempt)
 	a.print("  opened    %v by %s, under policy %d", d.Opened, d.Coordinator, d.Policy)
 	a.print("  decided   %v by %s: %s, %d of %d operators", d.Decided, d.Signer, d.Ground, d.N, d.M)
-	if len(d.Witnesses) > 0 {
-		a.print("  witnessed %v by %s", report.Seen.Decision, cosigners(report.Witnesses))
+	var witnesses []string
+	for _, w := range d.Witnesses {
+		witnesses = append(witnesses, w.Name)
+	}
+	if len(witnesses) > 0 {
+		a.print("  witnessed %v by %s", report.Seen.Decision, strings.Join(witnesses, ", "))
 	}
 	for _, r := range d.Votes {
 		a.print("  %-12s %s, isolation %s, finished %v", r.Outcome, r.Rebuilder, r.Isolation, r.Finished)
@@ -177,9 +103,4 @@ func (a *app) printBundle(d *evidenceDocument, report *evidence.Report) {
 	for _, c := range d.Caveats {
 		a.printStep("note", c)
 	}
-}
-
-// unreadable marks evidence that is well-formed as a bundle and holds nonsense.
-func unreadable(err error) error {
-	return failure.Newf(failure.Unverified, "evidence bundle: %w", err)
 }

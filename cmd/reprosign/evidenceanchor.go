@@ -5,10 +5,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/internal/config"
 	"github.com/reprosign/reprosign/internal/program"
+	"github.com/reprosign/reprosign/internal/verify"
 )
 
 func (a *app) evidenceAnchorCommand() *cobra.Command {
@@ -35,26 +34,14 @@ except for the files.`,
 			if err != nil {
 				return err
 			}
-			b, err := readBundle(args[1])
-			if err != nil {
-				return err
-			}
-			report, err := evidence.Verify(b, trust)
-			if err != nil {
-				return err
-			}
-			data, err := config.ReadJSON(args[0], evidence.MaxAnchor)
-			if err != nil {
-				return err
-			}
-			at, err := report.CheckAnchor(data, log)
+			at, err := verify.Anchor(args[0], args[1], trust, log)
 			if err != nil {
 				return err
 			}
 			if output == "json" {
-				return a.printJSON(anchorDocument{"reprosign/anchor/v1", report.Release, at.Log, at.Index, at.TreeSize})
+				return a.printJSON(anchorDocument{"reprosign/anchor/v1", at})
 			}
-			a.print("the decision on release %s is entry %d of %s, in a tree of %d", report.Release.Short(), at.Index, at.Log, at.TreeSize)
+			a.print("the decision on release %s is entry %d of %s, in a tree of %d", at.Release.Short(), at.Index, at.Log, at.TreeSize)
 			return nil
 		}),
 	}
@@ -66,11 +53,7 @@ except for the files.`,
 	return cmd
 }
 
-// anchorDocument says for programs where another log contains a decision.
 type anchorDocument struct {
-	Schema   string        `json:"schema"`
-	Release  attest.Digest `json:"release"`
-	Log      string        `json:"log"`
-	Index    int64         `json:"index"`
-	TreeSize int64         `json:"tree_size"`
+	Schema string `json:"schema"`
+	verify.Anchored
 }

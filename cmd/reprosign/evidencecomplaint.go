@@ -6,11 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/attest/evidence"
-	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/config"
-	"github.com/reprosign/reprosign/internal/failure"
+	"github.com/reprosign/reprosign/internal/verify"
 )
 
 func (a *app) evidenceComplaintCommand() *cobra.Command {
@@ -35,26 +31,15 @@ fault that was, or that the decision would have been different.`,
 			if err != nil {
 				return err
 			}
-			b, err := readBundle(args[1])
+			c, err := verify.Complaint(args[0], args[1], trust)
 			if err != nil {
 				return err
 			}
-			report, err := evidence.Reevaluate(b, trust)
-			if err != nil {
-				return err
+			if output == "json" {
+				return a.printJSON(complaintDocument{"reprosign/complaint/v1", c})
 			}
-			q, err := readComplaint(args[0])
-			if err != nil {
-				return err
-			}
-			c, err := policy.Dispute{
-				Policy: report.Policy, Opening: b.Opening, Request: b.Request, Decision: b.Decision.Envelope,
-				Complaint: q.Complaint, Receipt: q.Receipt, Statement: q.Statement, Listed: b.Votes,
-			}.Judge()
-			if err != nil {
-				return failure.Newf(failure.Unverified, "%s: %w", args[0], err)
-			}
-			return a.printComplaint(c, q.Statement, report, output)
+			a.printComplaint(c)
+			return nil
 		}),
 	}
 	outputFlag(cmd, &output, "text", "json")
@@ -62,54 +47,22 @@ fault that was, or that the decision would have been different.`,
 	return cmd
 }
 
-// complaintDocument is a justified complaint, for programs.
 type complaintDocument struct {
-	Schema    string         `json:"schema"`
-	Release   attest.Digest  `json:"release"`
-	Rebuilder string         `json:"rebuilder"`
-	Statement attest.Digest  `json:"statement"` // that the decision leaves out
-	Outcome   attest.Outcome `json:"outcome"`
-	Dissents  bool           `json:"dissents"` // the statement is a vote for other files than the decided ones
-	TooLate   bool           `json:"too_late"` // nothing may be signed on the decision
+	Schema string `json:"schema"`
+	verify.Justified
 }
 
-// printComplaint prints what a justified complaint is about, and what the
-// decision does not say for lack of the statement.
-func (a *app) printComplaint(c attest.Complaint, statement *attest.Envelope, report *evidence.Report, output string) error {
-	s, err := attest.ParseRebuild(statement.Payload)
-	if err != nil {
-		return err
-	}
-	dissents := s.Outcome == attest.Built && s.Set != report.Decision.Set
-	if output == "json" {
-		return a.printJSON(complaintDocument{
-			Schema: "reprosign/complaint/v1", Release: c.Release, Rebuilder: c.Rebuilder, Statement: c.Statement,
-			Outcome: s.Outcome, Dissents: dissents, TooLate: report.TooLate != nil,
-		})
-	}
-	if report.TooLate != nil {
-		a.printStep("note", "nothing may be signed on this decision: "+report.TooLate.Error())
+func (a *app) printComplaint(c verify.Justified) {
+	if c.TooLate {
+		a.printStep("note", "nothing may be signed on this decision: "+c.WhyLate)
 	}
 	a.print("justified: the decision on release %s leaves out a statement of %s that was counted", c.Release.Short(), c.Rebuilder)
 	switch {
-	case dissents:
+	case c.Dissents:
 		a.print("  it is a vote for OTHER files than the decided ones: dissent was hidden")
-	case s.Outcome == attest.Built:
+	case c.Outcome == attest.Built:
 		a.print("  it is a vote for the decided files")
 	default:
-		a.print("  it reports %s", s.Outcome)
+		a.print("  it reports %s", c.Outcome)
 	}
-	return nil
-}
-
-func readComplaint(path string) (bus.ComplainRequest, error) {
-	data, err := config.ReadJSON(path, bus.MaxRequest)
-	if err != nil {
-		return bus.ComplainRequest{}, err
-	}
-	q, err := bus.DecodeComplaint(data)
-	if err != nil {
-		return q, failure.Newf(failure.Unverified, "%s: %w", path, err)
-	}
-	return q, nil
 }

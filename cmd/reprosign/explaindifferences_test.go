@@ -46,7 +46,13 @@ func startDashboard(t *testing.T, release attest.Digest) string {
 			http.NotFound(w, r)
 			return
 		}
-		shown := shownDifferences{Release: release, Suite: evidencetest.Suite, Source: evidencetest.Source, Version: evidencetest.Version, State: "conflict", Reason: "they differ", Differences: *differing()}
+		shown := struct {
+			Release attest.Digest `json:"release"`
+			Source  string        `json:"source"`
+			Version string        `json:"version"`
+			State   string        `json:"state"`
+			*bus.Differences
+		}{release, evidencetest.Source, evidencetest.Version, "conflict", differing()}
 		if err := json.MarshalWrite(w, shown); err != nil {
 			t.Error(err)
 		}

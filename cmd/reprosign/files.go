@@ -1,43 +1,12 @@
 package main
 
 import (
-	"errors"
-	"fmt"
-	"os"
-	"path"
+	"github.com/spf13/cobra"
 
-	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/attest/evidence"
-	"github.com/reprosign/reprosign/internal/config"
-	"github.com/reprosign/reprosign/internal/failure"
+	"github.com/reprosign/reprosign/internal/export"
+	"github.com/reprosign/reprosign/internal/program"
 	"github.com/reprosign/reprosign/internal/userfile"
 )
-
-// readEvidence reads evidence in canonical form. What is none does not verify.
-func readEvidence(path string) ([]byte, error) {
-	data, err := config.ReadJSON(path, evidence.MaxBundle)
-	if errors.Is(err, attest.ErrMalformed) {
-		return nil, failure.Newf(failure.Unverified, "this is no evidence: %w", err)
-	}
-	return data, err
-}
-
-// readBundle reads the evidence of a release.
-func readBundle(path string) (*evidence.Bundle, error) {
-	data, err := readEvidence(path)
-	if err != nil {
-		return nil, err
-	}
-	return parseBundle(path, data)
-}
-
-func parseBundle(path string, data []byte) (*evidence.Bundle, error) {
-	b, err := evidence.Parse(data)
-	if err != nil {
-		return nil, failure.Newf(failure.Unverified, "%s: %w", path, err)
-	}
-	return b, nil
-}
 
 // writeOut writes a result to a file, or to standard output if none is named.
 func (a *app) writeOut(file string, data []byte, force bool) error {
@@ -48,44 +17,17 @@ func (a *app) writeOut(file string, data []byte, force bool) error {
 	return userfile.Write(file, data, force)
 }
 
-// part is one file of a bundle.
-type part struct {
-	name string
-	data []byte
+// exportFlags are the flags of commands that write files for other tools.
+type exportFlags struct {
+	dir, output string
+	force       bool
 }
 
-// parts collects files and remembers the first error.
-type parts struct {
-	list []part
-	err  error
-}
-
-func (p *parts) raw(name string, data []byte) { p.list = append(p.list, part{name, data}) }
-
-func (p *parts) add(name string, encode func() ([]byte, error)) {
-	data, err := encode()
-	if err != nil && p.err == nil {
-		p.err = unreadable(err)
-	}
-	p.raw(name, data)
-}
-
-// writeParts writes the files below dir and prints their names.
-func (a *app) writeParts(dir string, list []part, force bool, output string) error {
-	if err := writeParts(dir, list, force); err != nil {
-		return err
-	}
-	if output == "json" {
-		doc := filesDocument{Schema: "reprosign/files/v1", Dir: dir, Files: []string{}}
-		for _, f := range list {
-			doc.Files = append(doc.Files, f.name)
-		}
-		return a.printJSON(doc)
-	}
-	for _, f := range list {
-		a.print("%s", f.name)
-	}
-	return nil
+func (f *exportFlags) define(cmd *cobra.Command) {
+	cmd.Flags().StringVar(&f.dir, "dir", "", "directory for the files; created if it does not exist")
+	cmd.Flags().BoolVar(&f.force, "force", false, "replace existing files")
+	outputFlag(cmd, &f.output, "text", "json")
+	program.Require(cmd, "dir")
 }
 
 // filesDocument says for programs which files a command wrote.
@@ -95,24 +37,20 @@ type filesDocument struct {
 	Files  []string `json:"files"` // relative to the directory
 }
 
-// writeParts writes files below a directory, in their order.
-func writeParts(dir string, list []part, force bool) error {
-	const dirMode = 0o755
-	if err := os.MkdirAll(dir, dirMode); err != nil {
-		return fmt.Errorf("making the directory: %w", err)
+// writeExport writes files and prints their names.
+func (a *app) writeExport(to exportFlags, files []export.File) error {
+	if err := export.Write(to.dir, files, to.force); err != nil {
+		return err
 	}
-	root, err := os.OpenRoot(dir)
-	if err != nil {
-		return fmt.Errorf("opening the directory: %w", err)
+	doc := filesDocument{Schema: "reprosign/files/v1", Dir: to.dir}
+	for _, f := range files {
+		doc.Files = append(doc.Files, f.Name)
 	}
-	defer root.Close()
-	for _, f := range list {
-		if err := root.MkdirAll(path.Dir(f.name), dirMode); err != nil {
-			return fmt.Errorf("making a directory: %w", err)
-		}
-		if err := userfile.WriteIn(root, f.name, f.data, force); err != nil {
-			return err
-		}
+	if to.output == "json" {
+		return a.printJSON(doc)
+	}
+	for _, name := range doc.Files {
+		a.print("%s", name)
 	}
 	return nil
 }

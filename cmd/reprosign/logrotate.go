@@ -87,7 +87,7 @@ func (a *app) nextLogPolicyCommand(change nextLogPolicy, cmd cobra.Command) *cob
 	})
 	cmd.Flags().StringVar(&file, "policy", "", "the newest signed policy")
 	cmd.Flags().StringVar(&verifierKey, "key", "", "new verifier key of the log; its name is the origin of the log")
-	cmd.Flags().StringVar(&out, "out", "", "file for the next policy, (default standard output)")
+	cmd.Flags().StringVar(&out, "out", "", "file for the next policy (default standard output)")
 	cmd.Flags().BoolVar(&force, "force", false, "replace the file if it exists")
 	outputFlag(&cmd, &output, "yaml", "json")
 	program.Require(&cmd, "policy", "key")
@@ -102,7 +102,7 @@ func (a *app) tellSteps(url, newest, out string, next policy.Policy) {
 	} else if ext := filepath.Ext(typed); ext != ".json" {
 		signed = strings.TrimSuffix(typed, ext) + ".json"
 	}
-	steps := []string{"coordinators: set next_log_key to the file of the new key, and restart one after the other"}
+	steps := []string{"coordinators: set next_log_key to the file of the new key, and restart them one at a time"}
 	if !next.Witnesses.IsZero() {
 		steps = append(steps, fmt.Sprintf("witnesses: add %s to logs, keep the old key there, and restart; at least %d of them must do so: %s", next.Log.Key, next.Witnesses.Quorum, strings.Join(next.Witnesses.Names(), ", ")))
 	}

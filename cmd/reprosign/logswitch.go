@@ -73,7 +73,7 @@ to name several.`,
 	cmd.Flags().StringArrayVar(&c.LastSeen, "last", nil, "file with the last checkpoint of the old key, or address of a witness, if the database was lost; may be given several times")
 	cmd.Flags().BoolVar(&c.Wait, "wait", false, "wait until all decided releases are signed")
 	cmd.Flags().BoolVar(&c.AtOnce, "at-once", false, "do not check for decided releases without signatures, which are then lost")
-	durationFlag(cmd, &c.Timeout, "timeout", time.Hour, "how long to wait in total; 0 looks once")
+	durationFlag(cmd, &c.Timeout, "timeout", time.Hour, "how long to wait in total; 0 checks once")
 	cmd.MarkFlagsMutuallyExclusive("wait", "at-once")
 	outputFlag(cmd, &output, "text", "json")
 	a.takes(cmd, connection...)

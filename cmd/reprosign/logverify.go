@@ -8,6 +8,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/internal/failure"
+	"github.com/reprosign/reprosign/internal/verify"
 	"github.com/reprosign/reprosign/monitor"
 )
 
@@ -17,21 +18,21 @@ func (a *app) logCommand() *cobra.Command {
 }
 
 type logVerifyDocument struct {
-	Schema     string            `json:"schema"`
-	Verified   bool              `json:"verified"`
-	Error      string            `json:"error,omitzero"`
-	Log        string            `json:"log"`
-	Origin     string            `json:"origin,omitzero"`
-	Size       int64             `json:"size"`
-	Root       tlog.Hash         `json:"root"`
-	Policy     uint64            `json:"policy"`
-	Decisions  int               `json:"decisions"`
-	Evaluated  int               `json:"evaluated"`
-	Signatures int64             `json:"signatures"`
-	Steps      []stepDocument    `json:"steps"`
-	Caveats    []string          `json:"caveats"`
-	Witnesses  []witnessDocument `json:"witnesses"`
-	Findings   []monitor.Alarm   `json:"findings"`
+	Schema     string           `json:"schema"`
+	Verified   bool             `json:"verified"`
+	Error      string           `json:"error,omitzero"`
+	Log        string           `json:"log"`
+	Origin     string           `json:"origin,omitzero"`
+	Size       int64            `json:"size"`
+	Root       tlog.Hash        `json:"root"`
+	Policy     uint64           `json:"policy"`
+	Decisions  int              `json:"decisions"`
+	Evaluated  int              `json:"evaluated"`
+	Signatures int64            `json:"signatures"`
+	Steps      []verify.Step    `json:"steps"`
+	Caveats    []string         `json:"caveats"`
+	Witnesses  []verify.Witness `json:"witnesses"`
+	Findings   []monitor.Alarm  `json:"findings"`
 }
 
 func (a *app) logVerifyCommand() *cobra.Command {
@@ -102,19 +103,13 @@ func documentOfLog(log string, r *monitor.Report, err error) logVerifyDocument {
 		Schema: "reprosign/log-verify/v1", Verified: err == nil, Log: plain(log),
 		Origin: r.Checkpoint.Origin, Size: r.Checkpoint.Size, Root: r.Checkpoint.Root, Policy: r.Policy,
 		Decisions: r.Decisions, Evaluated: r.Evaluated, Signatures: r.Signatures,
-		Steps: []stepDocument{}, Caveats: []string{}, Witnesses: []witnessDocument{}, Findings: r.Findings,
+		Steps: verify.StepsOf(r.Steps), Witnesses: verify.WitnessesOf(r.Witnesses), Findings: r.Findings,
 	}
 	if err != nil {
 		doc.Error = plain(err.Error())
 	}
-	for _, s := range r.Steps {
-		doc.Steps = append(doc.Steps, stepDocument{s.What, plain(s.Detail)})
-	}
-	for _, w := range r.Witnesses {
-		doc.Witnesses = append(doc.Witnesses, witnessDocument{w.Witness, w.At})
-	}
 	if r.Unwitnessed {
-		doc.Caveats = append(doc.Caveats, unwitnessed)
+		doc.Caveats = []string{verify.Unwitnessed}
 	}
 	return doc
 }

@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"strings"
 
@@ -11,9 +10,9 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/internal/config"
 	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/internal/program"
+	"github.com/reprosign/reprosign/internal/verify"
 )
 
 func (a *app) trustCommand() *cobra.Command {
@@ -50,7 +49,7 @@ If you trust the witnesses in the policy, you do not need this: the signed polic
 				return err
 			}
 			if !t.Witnesses.Independent(p.Log.Operator) {
-				a.warn("%d of these witnesses may all be of one operator: every verdict will say unwitnessed", quorum)
+				a.warn("%d of these witnesses may all belong to one operator: every verdict will say unwitnessed", quorum)
 			}
 			_, err = a.stdout.Write(append(data, '\n'))
 			return err
@@ -86,22 +85,7 @@ func parseWitnesses(list []string, quorum int) (policy.Witnesses, error) {
 func (a *app) trust() (evidence.Trust, error) {
 	if a.settings.Trust == "" {
 		return evidence.Trust{}, failure.Advise(failure.Usagef("no trust file"),
-			"give --trust FILE: the signed policy that you were handed by the admins, not one that came with the evidence")
+			"give --trust FILE: the signed policy that you got from the admins, not one that came with the evidence")
 	}
-	return readTrust(a.settings.Trust)
-}
-
-func readTrust(path string) (evidence.Trust, error) {
-	data, err := config.ReadJSON(path, evidence.MaxTrust)
-	if errors.Is(err, attest.ErrMalformed) {
-		return evidence.Trust{}, failure.Advise(fmt.Errorf("parsing trust file: %w", err), "a trust file is the signed policy, as reprosign policy sign writes it, or the output of trust new")
-	}
-	if err != nil {
-		return evidence.Trust{}, err
-	}
-	trust, err := evidence.ParseTrust(data)
-	if err != nil {
-		return evidence.Trust{}, fmt.Errorf("%s: %w", path, err)
-	}
-	return trust, nil
+	return verify.ReadTrust(a.settings.Trust)
 }

@@ -2,12 +2,11 @@ package logkey
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"path/filepath"
 
 	"github.com/reprosign/reprosign/attest/translog"
-	"github.com/reprosign/reprosign/monitor"
+	"github.com/reprosign/reprosign/internal/failure"
 )
 
 // finish waits for the first checkpoint under the next policy, and records the change.
@@ -33,8 +32,8 @@ func (s *change) finish(ctx, deadline context.Context) error {
 	}
 	s.tellLost(ctx)
 	if !r.Continues {
-		return fail(monitor.ErrNotVerified, "the log of %d entries does not continue the last checkpoint under the old key, of %d entries", r.First.Size, r.Last.Size).
-			advise("if the database was lost, publish %s, which records that; otherwise stop and find out what was changed", s.Dir)
+		return failure.Advise(failure.Newf(failure.Unverified, "the log of %d entries does not continue the last checkpoint under the old key, of %d entries", r.First.Size, r.Last.Size),
+			"if the database was lost, publish %s, which records that; otherwise stop and find out what was changed", s.Dir)
 	}
 	return nil
 }
@@ -56,7 +55,7 @@ func (s *change) awaitFirst(ctx, deadline context.Context) ([]byte, error) {
 		}
 		if old.Origin != "" && len(s.LastSeen) == 0 {
 			// If it cannot be compared now, the last one stays as it is.
-			if err := s.takeNewer(ctx, signed); errors.Is(err, monitor.ErrNotVerified) {
+			if err := s.takeNewer(ctx, signed); failure.StatusOf(err) == failure.Unverified {
 				return nil, err
 			}
 		}
@@ -93,8 +92,8 @@ func (s *change) takeNewer(ctx context.Context, signed []byte) error {
 	if err := s.write(file{fileLast, s.last}, file{fileRival, signed}); err != nil {
 		return err
 	}
-	return fail(monitor.ErrNotVerified, "the old key signed two histories: the log of %d entries does not continue that of %d", now.Size, was.Size).
-		advise("stop, and publish %s and %s: together they prove it", filepath.Join(s.Dir, fileLast), filepath.Join(s.Dir, fileRival))
+	return failure.Advise(failure.Newf(failure.Unverified, "the old key signed two histories: the log of %d entries does not continue that of %d", now.Size, was.Size),
+		"stop, and publish %s and %s: together they prove it", filepath.Join(s.Dir, fileLast), filepath.Join(s.Dir, fileRival))
 }
 
 // tellLost names the releases that the change of the key has left unsigned for good.

@@ -11,6 +11,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/translog"
+	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/monitor"
 )
 
@@ -35,22 +36,22 @@ func lastSeen(ctx context.Context, p *policy.Version, from []string) (note []byt
 		}
 		c, err := translog.OpenCheckpoint(signed, p.Log.Key)
 		if err != nil {
-			return nil, nil, fail(monitor.ErrNotVerified, "%s: %w", where, err)
+			return nil, nil, failure.Newf(failure.Unverified, "%s: %w", where, err)
 		}
 		all = append(all, sighting{c, where})
 		switch {
 		case note == nil || c.Size > newest.Size:
 			newest, note = c, signed
 		case c.Size == newest.Size && c.Root != newest.Root:
-			return nil, nil, fail(monitor.ErrNotVerified, "%s: the tree of %d entries has root %v, but another source shows root %v", where, c.Size, c.Root, newest.Root).
-				advise(twoHistories)
+			return nil, nil, failure.Advise(failure.Newf(failure.Unverified, "%s: the tree of %d entries has root %v, but another source shows root %v", where, c.Size, c.Root, newest.Root),
+				twoHistories)
 		case c == newest:
 			note = withLines(note, signed)
 		}
 	}
 	if _, err := openUnder(p, note); err != nil {
-		return nil, nil, fail(monitor.ErrNotVerified, "checkpoint of %d entries from %s: %w", newest.Size, strings.Join(from, ", "), err).
-			advise("name more witnesses with --last")
+		return nil, nil, failure.Advise(failure.Newf(failure.Unverified, "checkpoint of %d entries from %s: %w", newest.Size, strings.Join(from, ", "), err),
+			"name more witnesses with --last")
 	}
 	return note, all, nil
 }
@@ -63,8 +64,8 @@ func continuesAll(ctx context.Context, tree monitor.Tree, seen []sighting) error
 			return err
 		}
 		if root != c.Root {
-			return fail(monitor.ErrNotVerified, "%s: the newer checkpoint does not continue this tree of %d entries, root %v", c.where, c.Size, c.Root).
-				advise(twoHistories)
+			return failure.Advise(failure.Newf(failure.Unverified, "%s: the newer checkpoint does not continue this tree of %d entries, root %v", c.where, c.Size, c.Root),
+				twoHistories)
 		}
 	}
 	return nil
@@ -81,7 +82,7 @@ func readSeen(ctx context.Context, origin, where string) ([]byte, error) {
 	}
 	witness, err := monitor.Open(where)
 	if err != nil {
-		return nil, fail(ErrInput, "--last: %w", err)
+		return nil, failure.Usagef("--last: %w", err)
 	}
 	signed, err := witness.Get(ctx, attest.SHA256([]byte(origin)).String()+"/checkpoint", translog.MaxCheckpoint)
 	if errors.Is(err, monitor.ErrMissing) {

@@ -1,7 +1,6 @@
 package logkey
 
 import (
-	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -10,6 +9,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/monitor"
 	"github.com/reprosign/reprosign/monitor/monitortest"
 )
@@ -54,7 +54,7 @@ func TestTwoTreesOfOneSizeAreNoLastCheckpoint(t *testing.T) {
 		}
 	}
 	_, _, err := lastSeen(t.Context(), versionOf(t, w), files)
-	if !errors.Is(err, monitor.ErrNotVerified) || !strings.Contains(err.Error(), "the tree of 2 entries has root") {
+	if failure.StatusOf(err) != failure.Unverified || !strings.Contains(err.Error(), "the tree of 2 entries has root") {
 		t.Errorf("two histories: %v", err)
 	}
 }
@@ -90,7 +90,7 @@ func TestNoLastCheckpointIsTakenThatDoesNotContinueTheOneBefore(t *testing.T) {
 			s := &change{site: siteOf(t, test.served), last: seen, before: versionOf(t, w)}
 			s.Dir = t.TempDir()
 			newest := test.served.File("checkpoint")
-			if err := s.takeNewer(t.Context(), newest); errors.Is(err, monitor.ErrNotVerified) == test.continues {
+			if err := s.takeNewer(t.Context(), newest); (failure.StatusOf(err) == failure.Unverified) == test.continues {
 				t.Fatalf("taking it: %v", err)
 			}
 			want, kept := newest, ""
@@ -145,7 +145,7 @@ func TestAnOlderCheckpointOfAnotherHistoryIsNotPassedOver(t *testing.T) {
 		if s.last, err = s.lastCheckpoint(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := s.compare(t.Context(), l.File("checkpoint")); (err == nil) != test.same || err != nil && !errors.Is(err, monitor.ErrNotVerified) {
+		if _, err := s.compare(t.Context(), l.File("checkpoint")); (err == nil) != test.same || err != nil && failure.StatusOf(err) != failure.Unverified {
 			t.Errorf("%s: %v", name, err)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/monitor"
 )
 
@@ -48,30 +49,30 @@ func withKey(chain *policy.Chain, key attest.VerifierKey, ends bool, now attest.
 	same := key.Name() == p.Log.Origin
 	switch {
 	case now >= p.Expires:
-		return p, fail(ErrInput, "policy %d expired at %v: what is logged under it cannot be signed any more", p.Serial, p.Expires).
-			advise("renew the policy first, wait until all releases are signed, and then change the log")
+		return p, failure.Advise(failure.Usagef("policy %d expired at %v: what is logged under it cannot be signed any more", p.Serial, p.Expires),
+			"renew the policy first, wait until all releases are signed, and then change the log")
 	case !ends && !same:
-		return p, fail(ErrInput, "--key: the key is named %q, the log %q", key.Name(), p.Log.Origin).
-			advise("to give this log another key: reprosign keygen --role log --name %s; to end it and open %s: reprosign log end", p.Log.Origin, key.Name())
+		return p, failure.Advise(failure.Usagef("--key: the key is named %q, the log %q", key.Name(), p.Log.Origin),
+			"to give this log another key: reprosign keygen --role log --name %s; to end it and open %s: reprosign log end", p.Log.Origin, key.Name())
 	case ends && same:
-		return p, fail(ErrInput, "--key: the key is named %q, like the log that you are ending", key.Name()).
-			advise("the next log needs a name of its own; to give this log another key: reprosign log rotate")
+		return p, failure.Advise(failure.Usagef("--key: the key is named %q, like the log that you are ending", key.Name()),
+			"the next log needs a name of its own; to give this log another key: reprosign log rotate")
 	}
 	for _, v := range chain.Since(0) {
 		if v.Log.Key.Fingerprint() == key.Fingerprint() {
-			return p, fail(ErrInput, "--key: the log signed with this key under policy %d", v.Serial).
-				advise("create a new one with reprosign keygen --role log")
+			return p, failure.Advise(failure.Usagef("--key: the log signed with this key under policy %d", v.Serial),
+				"create a new one with reprosign keygen --role log")
 		}
 		if ends && v.Log.Origin == key.Name() {
-			return p, fail(ErrInput, "--key: %s was the log of policy %d, and has ended", key.Name(), v.Serial).
-				advise("the next log needs a name that no log had before")
+			return p, failure.Advise(failure.Usagef("--key: %s was the log of policy %d, and has ended", key.Name(), v.Serial),
+				"the next log needs a name that no log had before")
 		}
 	}
 	p.Serial, p.Previous = newest.Serial+1, newest.Digest
 	p.Issued, p.Expires = now, now+(newest.Expires-newest.Issued)
 	p.Log.Key, p.Log.Origin = key, key.Name()
 	if err := p.Check(); err != nil {
-		return p, fail(ErrInput, "--key: %w", err)
+		return p, failure.Usagef("--key: %w", err)
 	}
 	return p, nil
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/translog"
+	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/monitor"
 )
 
@@ -57,9 +58,11 @@ func (s site) inForce(ctx context.Context, p *policy.Version) error {
 	}
 	switch {
 	case log.Policy > p.Serial:
-		return fail(nil, "policy %d is superseded: %s is under policy %d", p.Serial, s.source, log.Policy).advise("get the newest policy from the admins")
+		return failure.Advise(fmt.Errorf("policy %d is superseded: %s is under policy %d", p.Serial, s.source, log.Policy),
+			"get the newest policy from the admins")
 	case log.Policy < p.Serial:
-		return fail(nil, "policy %d is not in force: %s is under policy %d", p.Serial, s.source, log.Policy).advise("submit it first: reprosign submit --policy")
+		return failure.Advise(fmt.Errorf("policy %d is not in force: %s is under policy %d", p.Serial, s.source, log.Policy),
+			"submit it first: reprosign submit --policy")
 	}
 	return nil
 }
@@ -71,7 +74,7 @@ func (s site) checkpoint(ctx context.Context, p *policy.Version) ([]byte, error)
 		return nil, err
 	}
 	if _, err := openUnder(p, signed); err != nil {
-		return nil, fail(monitor.ErrNotVerified, "checkpoint of %s: %w", s.source, err)
+		return nil, failure.Newf(failure.Unverified, "checkpoint of %s: %w", s.source, err)
 	}
 	return signed, nil
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/failure"
 )
 
 // submit submits the next policy as soon as no release is lost by it, unless that
@@ -51,8 +52,8 @@ func (s *change) submit(ctx, deadline context.Context) error {
 		return err
 	}
 	s.soFar = fmt.Sprintf("policy %d was sent, and may be in force", s.next.Serial)
-	if _, err := conn.Submit(ctx, conn.Identity().Name, bus.SubmitRequest{Policy: s.next.Envelope}); err != nil {
-		return fail(nil, "%w", err).advise("run the command again to find out whether policy %d was accepted", s.next.Serial)
+	if _, err := conn.SubmitPolicy(ctx, conn.Identity().Name, s.next.Envelope); err != nil {
+		return failure.Advise(err, "run the command again to find out whether policy %d was accepted", s.next.Serial)
 	}
 	s.soFar = done
 	s.tell(Done, "policy %d is accepted", s.next.Serial)
@@ -74,8 +75,8 @@ func (s *change) submitted(ctx context.Context, conn *bus.Conn) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	return false, fail(nil, "policy %d is superseded: policy %d is in force", s.before.Serial, head.Serial).
-		advise("start again from that policy, with log rotate or log end")
+	return false, failure.Advise(fmt.Errorf("policy %d is superseded: policy %d is in force", s.before.Serial, head.Serial),
+		"start again from that policy, with log rotate or log end")
 }
 
 // lastCheckpoint returns the newest checkpoint under the policy before.
@@ -97,7 +98,8 @@ func (s *change) recall(ctx context.Context) error {
 	var err error
 	s.last, s.seen, err = lastSeen(ctx, s.before, from)
 	if errors.Is(err, fs.ErrNotExist) {
-		return fail(nil, "%w", err).advise("give the same --dir as when the policy was submitted, or use --last to name a file or witness with the last checkpoint of the old key")
+		return failure.Advise(err,
+			"give the same --dir as when the policy was submitted, or use --last to name a file or witness with the last checkpoint of the old key")
 	}
 	return err
 }
@@ -132,7 +134,7 @@ func (s *change) awaitSigned(ctx, deadline context.Context) error {
 		}
 		lost := fmt.Errorf("%s agreed or logged but not signed, and could not be signed after the change", releases)
 		if !s.Wait {
-			return fail(nil, "%w", lost).advise("ask publishers to submit nothing, and use --wait; if the log's key was stolen, use --at-once")
+			return failure.Advise(lost, "ask publishers to submit nothing, and use --wait; if the log's key was stolen, use --at-once")
 		}
 		s.tell(Waiting, "waiting for signatures: %v", left[0])
 		if err := s.pause(deadline, lost); err != nil {

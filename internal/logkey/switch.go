@@ -12,8 +12,12 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/monitor"
 )
+
+// ErrSameKey says that the next policy does not change the log's key.
+var ErrSameKey = errors.New("does not change the log's key")
 
 // Change is what [Switch] needs to know.
 type Change struct {
@@ -58,7 +62,8 @@ const (
 )
 
 // Switch brings the policy that gives a log another key into force, and records the
-// change. If it is interrupted, the same call goes on where it stopped.
+// change. If it is interrupted, or ends with [failure.Timeout], the same call continues where
+// it stopped.
 func Switch(ctx context.Context, log monitor.Source, c Change) error {
 	s, err := begin(log, c)
 	if err != nil {
@@ -88,13 +93,13 @@ type change struct {
 func begin(log monitor.Source, c Change) (*change, error) {
 	s := &change{Change: c, site: newSite(log), before: c.Policies.Oldest(), next: c.Policies.Newest(), soFar: "nothing was submitted"}
 	if s.next.Log.Key.Fingerprint() == s.before.Log.Key.Fingerprint() {
-		return nil, fmt.Errorf("policy %d %w", s.next.Serial, ErrSameKey)
+		return nil, failure.Usagef("policy %d %w", s.next.Serial, ErrSameKey)
 	}
 	if attest.At(time.Now()) >= s.next.Expires {
 		return nil, fmt.Errorf("policy %d expired at %v", s.next.Serial, s.next.Expires)
 	}
 	if _, err := os.Stat(filepath.Join(c.Dir, fileReadme)); !errors.Is(err, fs.ErrNotExist) {
-		return nil, fail(ErrInput, "--dir: %s already contains the record of a change", c.Dir)
+		return nil, failure.Usagef("--dir: %s already contains the record of a change", c.Dir)
 	}
 	return s, nil
 }
@@ -128,5 +133,6 @@ func (s *change) pause(deadline context.Context, waiting error) error {
 	if !errors.Is(deadline.Err(), context.DeadlineExceeded) {
 		return waiting
 	}
-	return fail(ErrTimeout, "timeout after %v: %w", s.Timeout, waiting).advise("%s; run the command again to continue", s.soFar)
+	return failure.Advise(failure.Newf(failure.Timeout, "timeout after %v: %w", s.Timeout, waiting),
+		"%s; run the command again to continue", s.soFar)
 }

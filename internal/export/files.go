@@ -1,0 +1,56 @@
+// Package export converts trusted keys and evidence into files that other tools read, such as
+// gpg, apt and cosign. It does the work of reprosign trust export and reprosign evidence extract.
+package export
+
+import (
+	"fmt"
+	"os"
+	"path"
+
+	"github.com/reprosign/reprosign/internal/userfile"
+)
+
+// File is a public file. Its name is relative, with slashes.
+type File struct {
+	Name string
+	Data []byte
+}
+
+// Write writes files below a directory, which it creates. A name cannot lead out of the
+// directory. Existing files are replaced only if force is set.
+func Write(dir string, files []File, force bool) error {
+	const dirMode = 0o755
+	if err := os.MkdirAll(dir, dirMode); err != nil {
+		return fmt.Errorf("creating the directory: %w", err)
+	}
+	root, err := os.OpenRoot(dir)
+	if err != nil {
+		return fmt.Errorf("opening the directory: %w", err)
+	}
+	defer root.Close()
+	for _, f := range files {
+		if err := root.MkdirAll(path.Dir(f.Name), dirMode); err != nil {
+			return fmt.Errorf("creating a directory: %w", err)
+		}
+		if err := userfile.WriteIn(root, f.Name, f.Data, force); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// collection collects files, and keeps the first error.
+type collection struct {
+	files []File
+	err   error
+}
+
+func (c *collection) add(name string, data []byte) { c.files = append(c.files, File{name, data}) }
+
+func (c *collection) encode(name string, encode func() ([]byte, error)) {
+	data, err := encode()
+	if err != nil && c.err == nil {
+		c.err = fmt.Errorf("%s: %w", name, err)
+	}
+	c.add(name, data)
+}

@@ -1,0 +1,119 @@
+package verify
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/attest/packaging"
+	"github.com/reprosign/reprosign/internal/config"
+	"github.com/reprosign/reprosign/internal/failure"
+	"github.com/reprosign/reprosign/internal/words"
+)
+
+func openRelease(path string, data []byte, trust evidence.Trust) (*Evidence, error) {
+	bundle, err := evidence.Parse(data)
+	if err != nil {
+		return nil, invalid(path, err)
+	}
+	report, err := evidence.Verify(bundle, trust)
+	if err != nil {
+		return nil, err
+	}
+	q, d := report.Request, report.Decision
+	return &Evidence{
+		Policy: report.Policy, Certificates: bundle.Certificates,
+		result: Result{
+			Steps: StepsOf(report.Steps), Caveats: report.Caveats(), Release: report.Release,
+			Suite: q.Suite, Source: q.Source, Version: q.Version, Architecture: q.Architecture, Ground: string(d.Ground),
+			Policy: &Policy{report.Policy.Serial, report.Policy.Digest, d.Threshold, d.Operators},
+			Log:    &Entry{report.LogIndex, report.TreeSize}, Witnesses: WitnessesOf(report.Witnesses), unwitnessed: report.Unwitnessed,
+		},
+		check: func(r *Result, file string, o Options) error {
+			if err := r.checkArtifact(report, file, o.Name); err != nil {
+				return err
+			}
+			return r.checkDetached(o.Signature, func(s []byte) error { return hasSignature(bundle, r.Artifact.Name, s) })
+		},
+	}, nil
+}
+
+// File checks a file against verified evidence of a release: its bytes, its name, its signatures
+// and, if it is a package, its metadata. A mismatch wraps [evidence.ErrNotVerified].
+func File(report *evidence.Report, path string) error {
+	return new(Result).checkArtifact(report, path, "")
+}
+
+func (r *Result) checkArtifact(report *evidence.Report, path, name string) error {
+	name = cmp.Or(name, decidedName(report, path))
+	f, err := config.Open(path)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	file, err := report.CheckFile(name, f)
+	if err != nil {
+		if right := renamedFrom(report, name, f); right != "" {
+			return failure.Advise(err, "the content is correct, but the name is not; if you renamed the file, use reprosign verify --name %s", right)
+		}
+		return err
+	}
+	r.stepf("file", "%s has the %d bytes that were decided, SHA-256 %v", file.Artifact.Name, file.Artifact.Size, file.Artifact.SHA256)
+	if err := r.checkPackage(f, file.Artifact, report.Request); err != nil {
+		return err
+	}
+	r.Artifact = &file.Artifact
+	for _, s := range file.Signatures {
+		r.addSignature("file", s.Certificate, s.UserID, s.Created)
+	}
+	return nil
+}
+
+// checkPackage compares the metadata of a verified file with the request: rebuilders agree on
+// bytes, but package managers go by the name inside them. If the metadata cannot be read, the
+// bytes are still those that were decided, so that is only a caveat.
+func (r *Result) checkPackage(f io.ReaderAt, a attest.Artifact, q attest.Request) error {
+	d, err := Describe(f, a.Size, a.Name, q)
+	var c *packaging.Contradiction
+	switch {
+	case errors.As(err, &c):
+		r.Contradiction = &Contradiction{c.What, words.Plain(c.Requested), words.Plain(c.Found)}
+		return fmt.Errorf("%w: package: %w", evidence.ErrNotVerified, err)
+	case err != nil:
+		r.Caveats = append(r.Caveats, words.Plain(fmt.Sprintf("the metadata of %s was not compared with the request: %v", a.Name, err)))
+	case d != (packaging.Description{}):
+		r.stepf("package", "its metadata names %s %s, of source %s %s", d.Name, d.Version, d.Source, d.SourceVersion)
+	}
+	return nil
+}
+
+// Describe returns the metadata of a package, and a *[packaging.Contradiction] if it does not
+// match the request. For a file without metadata it returns the zero value and no error.
+func Describe(f io.ReaderAt, size int64, name string, q attest.Request) (packaging.Description, error) {
+	d, err := packaging.Read(f, size, packaging.KindOf(f, size))
+	if err == nil && d != (packaging.Description{}) {
+		err = d.Check(name, q)
+	}
+	return d, err
+}
+
+// hasSignature requires the very bytes that are in the evidence: a certificate signs an
+// artifact only once.
+func hasSignature(b *evidence.Bundle, artifact string, signature []byte) error {
+	var signers []string
+	for _, s := range b.Signatures {
+		if s.Artifact != artifact {
+			continue
+		}
+		if bytes.Equal(s.Signature, signature) {
+			return nil
+		}
+		signers = append(signers, s.Certificate)
+	}
+	return fmt.Errorf("%w: detached signature: it is not the one in the evidence, by %s", evidence.ErrNotVerified, strings.Join(signers, ", "))
+}

@@ -1,0 +1,118 @@
+package verify
+
+import (
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+
+	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/attest/openpgp"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/attest/translog"
+	"github.com/reprosign/reprosign/internal/config"
+	"github.com/reprosign/reprosign/internal/failure"
+)
+
+// maxSignatureFile bounds a detached signature, in bytes. An armored one has a few thousand.
+const maxSignatureFile = 1 << 20
+
+// Options are further inputs for a single file.
+type Options struct {
+	// Name is the name under which an artifact was decided. Empty means the file's own.
+	Name string
+	// Signature is a file with a detached signature, which must be the one in the evidence.
+	Signature string
+}
+
+// Files verifies the evidence in the file bundle, and then each file against it. It returns a
+// result for each file, or a single one if the evidence does not verify.
+func Files(files []string, bundle string, trust evidence.Trust, o Options) []Result {
+	e, err := Open(bundle, trust)
+	if err != nil {
+		r := Result{Caveats: []string{Unwitnessed}}
+		r.end(adviseOnEvidence(err))
+		return []Result{r}
+	}
+	results := make([]Result, len(files))
+	for i, file := range files {
+		r := e.result
+		r.Steps, r.Caveats = slices.Clone(r.Steps), slices.Clone(r.Caveats)
+		r.sharedSteps, r.sharedCaveats = len(r.Steps), len(r.Caveats)
+		r.end(adviseOnFile(e.check(&r, file, o)))
+		results[i] = r
+	}
+	return results
+}
+
+// Evidence is verified evidence of a release or of a repository index.
+type Evidence struct {
+	Policy       *policy.Version // of the decision
+	Certificates [][]byte        // OpenPGP certificates, binary
+
+	result Result // what holds for all files
+	check  func(r *Result, file string, o Options) error
+}
+
+// Open reads and verifies the evidence of a release or of a repository index.
+func Open(path string, trust evidence.Trust) (*Evidence, error) {
+	data, err := readEvidence(path)
+	if err != nil {
+		return nil, err
+	}
+	if evidence.IsIndex(data) {
+		return openIndex(path, data, trust)
+	}
+	return openRelease(path, data, trust)
+}
+
+// checkDetached passes the binary form of a detached signature to compare. It does nothing
+// if the path is empty.
+func (r *Result) checkDetached(path string, compare func(signature []byte) error) error {
+	if path == "" {
+		return nil
+	}
+	data, err := config.ReadFile(path, maxSignatureFile)
+	if err != nil {
+		return err
+	}
+	if data, err = openpgp.ReadSignature(data); err != nil {
+		return fmt.Errorf("%w: detached signature: %w", evidence.ErrNotVerified, err)
+	}
+	if err := compare(data); err != nil {
+		return err
+	}
+	r.stepf("detached signature", "%s is the one in the evidence", filepath.Base(path))
+	return nil
+}
+
+// adviseOnEvidence adds what to do when the evidence does not verify. Nothing is known of the file then.
+func adviseOnEvidence(err error) error {
+	var advice string
+	switch {
+	case errors.Is(err, translog.ErrNotWitnessed):
+		advice = "if the log's witnesses were replaced since you got your trust file, ask the admins for the new one"
+	case errors.Is(err, policy.ErrUnreadable):
+		advice = "the evidence may be valid, but checking it requires a newer reprosign"
+	case errors.Is(err, policy.ErrStale):
+		advice = "if you accept the keys of that older policy, including those that were replaced since, verify with the trust file of that time"
+	case failure.StatusOf(err) == failure.Unverified:
+		advice = "download its evidence again"
+	default:
+		return err
+	}
+	return failure.Advise(err, "the file itself was not checked; %s", advice)
+}
+
+// adviseOnFile adds what to do when a file does not match valid evidence.
+func adviseOnFile(err error) error {
+	switch {
+	case len(failure.Advice(err)) > 0:
+		return err
+	case errors.Is(err, evidence.ErrUnsigned):
+		return failure.Advise(err, "do not use the file; if its release is signed by now, download the evidence again")
+	case failure.StatusOf(err) == failure.Unverified:
+		return failure.Advise(err, "do not use the file; if it came from a mirror, download file and evidence again")
+	}
+	return err
+}

@@ -1,0 +1,56 @@
+package verify
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/internal/config"
+	"github.com/reprosign/reprosign/internal/failure"
+)
+
+// ReadTrust reads a trust file: a signed policy, or the output of reprosign trust new.
+func ReadTrust(path string) (evidence.Trust, error) {
+	data, err := config.ReadJSON(path, evidence.MaxTrust)
+	if errors.Is(err, attest.ErrMalformed) {
+		return evidence.Trust{}, failure.Advise(fmt.Errorf("parsing trust file: %w", err),
+			"a trust file is the signed policy, as reprosign policy sign writes it, or the output of trust new")
+	}
+	if err != nil {
+		return evidence.Trust{}, err
+	}
+	trust, err := evidence.ParseTrust(data)
+	if err != nil {
+		return evidence.Trust{}, fmt.Errorf("%s: %w", path, err)
+	}
+	return trust, nil
+}
+
+// ReadBundle reads the evidence of a release, and does not verify it. A file with other
+// content is [failure.Unverified].
+func ReadBundle(path string) (*evidence.Bundle, error) {
+	data, err := readEvidence(path)
+	if err != nil {
+		return nil, err
+	}
+	b, err := evidence.Parse(data)
+	if err != nil {
+		return nil, invalid(path, err)
+	}
+	return b, nil
+}
+
+// readEvidence returns a file of evidence in canonical form.
+func readEvidence(path string) ([]byte, error) {
+	data, err := config.ReadJSON(path, evidence.MaxBundle)
+	if errors.Is(err, attest.ErrMalformed) {
+		return nil, invalid("not an evidence bundle", err)
+	}
+	return data, err
+}
+
+// invalid marks an error in the content of a file as a failed verification.
+func invalid(what string, err error) error {
+	return failure.Newf(failure.Unverified, "%s: %w", what, err)
+}
