@@ -69,20 +69,21 @@ func mirrorsOf(release, lines string) []string {
 // published.
 func (d *demo) lookUpDebian(ctx context.Context, r *release) error {
 	dir := d.place.party(archiveDir)
-	apt, err := archive.OpenApt(ctx, archive.Config{Archives: d.archives, Architecture: d.architecture, Cache: dir})
+	catalog, err := archive.Open(ctx, policy.IndexApt, archive.Config{Archives: d.archives, Architecture: d.architecture, Cache: dir})
 	if err != nil {
 		return err
 	}
-	defer apt.Close()
-	plans, err := apt.Published(ctx, r.name, "", archive.Build{})
+	defer catalog.Close()
+	plans, err := catalog.Plan(ctx, archive.Target{Name: r.name})
 	if err != nil {
 		return err
 	}
 	plan, deb := plans[0], plans[0].Published[0]
-	r.version = plan.Version
-	if r.claim, err = apt.Download(ctx, deb, dir); err != nil {
+	files, err := plan.Download(ctx, dir)
+	if err != nil {
 		return err
 	}
+	r.version, r.claim = plan.Version, files[0]
 	d.screen.event("archive", "publishes %s %s with SHA-256 %s…; its build environment has %d packages",
 		r.name, r.version, deb.SHA256.Short(), len(plan.List.Packages))
 	return nil

@@ -10,32 +10,17 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/fetch"
 	"github.com/reprosign/reprosign/internal/retry"
 )
 
-// Config says which archives to read, and how.
-type Config struct {
-	// Archives are those that the policy lets a suite build with. Those for pacman are ignored.
-	Archives     []policy.Archive
-	Architecture string // of the machines that build, named as in Debian
-	// Cache is a directory for what is downloaded. Several processes may use it. It also
-	// remembers how new each archive was.
-	Cache string
-	// Keyring is a file with the archives' certificates. If it is empty, those that apt uses on
-	// this machine are used.
-	Keyring string
-	// Progress is called while a file is downloaded, with sizes in bytes. It may be nil, and is
-	// called from several goroutines.
-	Progress func(url string, done, size int64)
-}
-
-// Apt reads archives for apt. The lists are read once, so it is quick for many sources. It is
-// not safe for concurrent use.
+// Apt is the [Catalog] of archives for apt.
 type Apt struct {
-	config    Config
-	keys      keyrings
-	downloads *downloads
+	config Config
+	keys   keyrings
+	cache  *cache
 
 	// Unread names lists of packages for Debian's installer that no mirror has; many leave them
 	// out. Plans then lack these packages among the published files.
@@ -50,13 +35,13 @@ type Apt struct {
 // OpenApt reads the archives' present indexes. It refuses an index that has expired, or that
 // is older than one that was read before.
 func OpenApt(ctx context.Context, c Config) (*Apt, error) {
-	c.Archives = slices.DeleteFunc(slices.Clone(c.Archives), func(a policy.Archive) bool { return a.Format != policy.IndexApt })
-	if len(c.Archives) == 0 {
-		return nil, errors.New("the policy lists no archive for apt that the suite may build with")
+	c, err := c.only(policy.IndexApt)
+	if err != nil {
+		return nil, err
 	}
+	c.Architecture = packaging.Architecture(c.Architecture)
 	a := &Apt{config: c, pools: map[string]*pool{}, sources: map[string][]*source{}, built: map[string][]*binary{}}
-	var err error
-	if a.downloads, err = newDownloads(c.Cache, c.Progress); err != nil {
+	if a.cache, err = openCache(c); err != nil {
 		return nil, err
 	}
 	if a.keys, err = readKeyrings(c.Keyring, c.Archives); err != nil {
@@ -77,6 +62,7 @@ func OpenApt(ctx context.Context, c Config) (*Apt, error) {
 		for _, l := range x.lists {
 			if l.path == "" {
 				a.Unread = append(a.Unread, x.archive.Name+": "+l.Name)
+				c.warn("no mirror has the list %s of %s; packages for Debian's installer are not compared with the published ones", l.Name, x)
 			}
 			for _, s := range l.sources {
 				a.sources[s.name] = append(a.sources[s.name], s)
@@ -89,8 +75,11 @@ func OpenApt(ctx context.Context, c Config) (*Apt, error) {
 	return a, nil
 }
 
-// Close closes connections to mirrors that are kept for further downloads.
-func (a *Apt) Close() { a.downloads.client.CloseIdleConnections() }
+// Close implements [Catalog].
+func (a *Apt) Close() { a.cache.client.Close() }
+
+// indexReads is how often an archive is read that changes meanwhile.
+const indexReads = 3
 
 // readWhole reads the present index of an archive with all its lists. If the archive changes
 // meanwhile, the lists that the index names may be gone; then it begins again.
@@ -103,13 +92,13 @@ func (a *Apt) readWhole(ctx context.Context, archive policy.Archive) (*index, er
 		}
 		lists, within := errgroup.WithContext(ctx)
 		for _, l := range x.lists {
-			lists.Go(func() error { return l.read(within, a.downloads) })
+			lists.Go(func() error { return l.read(within, a.cache) })
 		}
 		err = lists.Wait()
 		if err == nil {
 			return x, nil
 		}
-		if !errors.Is(err, errOther) && !errors.Is(err, errMissing) || round == rounds {
+		if !errors.Is(err, fetch.ErrMismatch) && !errors.Is(err, fetch.ErrNotFound) || round == indexReads {
 			return nil, err
 		}
 		if err := pauses.Wait(ctx); err != nil {

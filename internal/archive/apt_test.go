@@ -88,7 +88,7 @@ func TestAnArchiveThatChangesMeanwhileIsRead(t *testing.T) {
 		}))
 		defer server.Close()
 		a.Policy.URLs = []string{server.URL}
-		_, err := mustOpen(t, a).Published(t.Context(), "new", "", archive.Build{})
+		_, err := mustOpen(t, a).Plan(t.Context(), archive.Target{Name: "new"})
 		if isNew := err == nil; isNew == byHash || (indexes.Load() == 1) != byHash {
 			t.Errorf("lists by digest %v: read %d indexes, then %v", byHash, indexes.Load(), err)
 		}
@@ -126,7 +126,7 @@ func TestListsMayBePackedInEveryWayThatAptReads(t *testing.T) {
 		if err := os.Remove(filepath.Join(a.Dir, "dists/trixie/main/source/Sources")); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := mustOpen(t, a).Published(t.Context(), "make", "", archive.Build{}); err != nil {
+		if _, err := mustOpen(t, a).Plan(t.Context(), archive.Target{Name: "make"}); err != nil {
 			t.Errorf("%s: %v", ending, err)
 		}
 	}
@@ -145,11 +145,11 @@ func TestIrregularEntriesAreLeftOut(t *testing.T) {
 	if source, found := apt.Find("-rf", ""); found {
 		t.Errorf("found %v", source)
 	}
-	plans, err := apt.Published(t.Context(), "make", "", archive.Build{})
+	plans, err := apt.Plan(t.Context(), archive.Target{Name: "make"})
 	if err != nil {
 		t.Fatal(err)
 	}
-	environment := plans[0].Environment
+	environment := plans[0]
 	if got := fmt.Sprint(environment.List.Packages); !strings.Contains(got, "helper 1 amd64") || strings.Contains(got, "--root") {
 		t.Errorf("installed are %s", got)
 	}
@@ -167,12 +167,18 @@ func TestMirrorsMayLeaveOutTheInstaller(t *testing.T) {
 	if err := os.RemoveAll(filepath.Join(a.Dir, "dists/trixie/main/debian-installer")); err != nil {
 		t.Fatal(err)
 	}
-	apt := mustOpen(t, a)
-	plans, err := apt.Published(t.Context(), "make", "", archive.Build{})
+	var warnings []string
+	c := configOf(t.TempDir(), a)
+	c.Warn = func(message string) { warnings = append(warnings, message) }
+	apt, err := archive.OpenApt(t.Context(), c)
+	if err != nil {
+		t.Fatal(err)
+	}
+	plans, err := apt.Plan(t.Context(), archive.Target{Name: "make"})
 	if err != nil || len(plans[0].Published) != 1 {
 		t.Errorf("got %v, %v", plans, err)
 	}
-	if len(apt.Unread) != 1 || !strings.Contains(apt.Unread[0], "trixie: main/debian-installer/") {
-		t.Errorf("nothing is said of it: %q", apt.Unread)
+	if len(warnings) != 1 || !strings.Contains(warnings[0], "main/debian-installer/") {
+		t.Errorf("nothing is said of it: %q", warnings)
 	}
 }

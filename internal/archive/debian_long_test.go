@@ -33,7 +33,7 @@ deb-src [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] http://deb.de
 		"gnome-shell", "hello", "kubernetes", "libpng1.6", "libreoffice", "linux", "mariadb", "nodejs", "numpy", "openssl", "parallel", "php8.4", "postgresql-17",
 		"python3.13", "qimgv", "ruby3.3", "systemd", "vlc",
 	} {
-		plans, err := apt.Published(t.Context(), name, "", archive.Build{Packages: archive.Together})
+		plans, err := apt.Plan(t.Context(), archive.Target{Name: name, Build: archive.Build{Packages: archive.Together}})
 		if err != nil {
 			t.Errorf("%s: %v", name, err)
 			continue

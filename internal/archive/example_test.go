@@ -13,12 +13,16 @@ func Example() {
 	var archives []policy.Archive // from the policy's SuiteArchives
 
 	ctx := context.Background()
-	apt, err := archive.OpenApt(ctx, archive.Config{Archives: archives, Architecture: "amd64", Cache: "/var/cache/reprosign"})
+	target, err := archive.ParseTarget("pkg:deb/debian/hello@2.10-5", "amd64", archive.Build{})
 	if err != nil {
 		panic(err)
 	}
-	defer apt.Close()
-	plans, err := apt.Published(ctx, "hello", "2.10-5", archive.Build{})
+	catalog, err := archive.Open(ctx, target.Format, archive.Config{Archives: archives, Architecture: target.Machine, Cache: "/var/cache/reprosign"})
+	if err != nil {
+		panic(err)
+	}
+	defer catalog.Close()
+	plans, err := catalog.Plan(ctx, target)
 	if err != nil {
 		panic(err)
 	}

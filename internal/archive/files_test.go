@@ -29,15 +29,20 @@ func bothKeyrings(t *testing.T, archives ...*archivetest.Archive) string {
 	t.Helper()
 	var all []byte
 	for _, a := range archives {
-		data, err := os.ReadFile(a.Keyring)
-		if err != nil {
-			t.Fatal(err)
-		}
-		all = append(all, data...)
+		all = append(all, read(t, a.Keyring)...)
 	}
 	file := filepath.Join(t.TempDir(), "all.gpg")
 	if err := os.WriteFile(file, all, 0o644); err != nil {
 		t.Fatal(err)
 	}
 	return file
+}
+
+func read(t *testing.T, file string) []byte {
+	t.Helper()
+	data, err := os.ReadFile(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return data
 }

@@ -6,62 +6,48 @@ import (
 	"errors"
 	"io/fs"
 	"maps"
-	"net/http"
 	"slices"
 
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/repoindex"
+	"github.com/reprosign/reprosign/internal/config"
+	"github.com/reprosign/reprosign/internal/failure"
+	"github.com/reprosign/reprosign/internal/fetch"
 )
 
-// Pacman says how to read the archives of a distribution that uses pacman.
-type Pacman struct {
-	Archives []policy.Archive // those of the suite
-	Keyring  []byte           // certificates that the packages are signed with
-	Cache    string           // directory for downloads
-	Client   *http.Client     // nil is one that gives each file half an hour
-	// PKGBUILD is the directory with the PKGBUILD of a published package. Without it, the
-	// PKGBUILD comes from the URL in Packaging.
-	PKGBUILD string
-	// Packaging is the URL of a .tar.gz with the PKGBUILD of a version. {base} and {tag} in it
-	// stand for the name of the PKGBUILD and its version, as Arch Linux writes them in URLs.
-	Packaging string
-	// Config is a makepkg.conf for packages that were not built with devtools. If it is empty,
-	// that of the build environment counts.
-	Config string
-}
+// pacmanKeyring is where Arch Linux and others install the keys of their packagers.
+const pacmanKeyring = "/usr/share/pacman/keyrings/archlinux.gpg"
 
-// PacmanArchives finds packages in the archives of a suite. As for pacman, an archive hides
-// packages of the same name in later ones.
+// PacmanArchives is the [Catalog] of archives for pacman. As for pacman, an archive hides packages of the
+// same name in later ones.
 type PacmanArchives struct {
-	pacmanFetcher
-
-	config Pacman
+	config Config
+	client fetch.Client
 	keys   openpgp.Keyring
 	places []pacmanPlace
 }
 
-// Open reads the databases of the archives.
-func (p Pacman) Open(ctx context.Context) (*PacmanArchives, error) {
-	a := &PacmanArchives{pacmanFetcher: pacmanFetcher{cmp.Or(p.Client, &http.Client{Timeout: fetchTimeout})}, config: p}
-	var keys []string
-	for _, archive := range p.Archives {
-		if archive.Format == policy.IndexPacman {
-			keys = append(keys, archive.Keys...)
-		}
-	}
-	if keys == nil {
-		return nil, errors.New("the suite has no archive for pacman; add one to the policy")
-	}
-	var err error
-	if a.keys, err = openpgp.ReadKeyring(p.Keyring, keys); err != nil {
+// OpenPacman reads the databases of the archives for pacman.
+func OpenPacman(ctx context.Context, c Config) (*PacmanArchives, error) {
+	c, err := c.only(policy.IndexPacman)
+	if err != nil {
 		return nil, err
 	}
-	for _, archive := range p.Archives {
-		if archive.Format != policy.IndexPacman {
-			continue
-		}
+	keyring, err := config.ReadFile(cmp.Or(c.Keyring, pacmanKeyring), openpgp.MaxKeyring)
+	if err != nil {
+		return nil, failure.Advise(err, "give --archive-keyring FILE, with the certificates of the packagers")
+	}
+	var keys []string
+	for _, archive := range c.Archives {
+		keys = append(keys, archive.Keys...)
+	}
+	a := &PacmanArchives{config: c, client: c.client()}
+	if a.keys, err = openpgp.ReadKeyring(keyring, keys); err != nil {
+		return nil, err
+	}
+	for _, archive := range c.Archives {
 		if err := a.addPlace(ctx, archive, "", archive.URLs); err != nil {
 			return nil, err
 		}
@@ -69,8 +55,16 @@ func (p Pacman) Open(ctx context.Context) (*PacmanArchives, error) {
 	return a, errors.Join(forget(a.shared(), func(f fs.DirEntry) bool { return f.Type().IsRegular() }), forget(a.plans(), fs.DirEntry.IsDir))
 }
 
-// Available returns the PKGBUILDs of which the archives list packages, sorted by name.
-// Only Archive, Name and Version are set.
+// Close implements [Catalog].
+func (a *PacmanArchives) Close() { a.client.Close() }
+
+// Builds implements [Catalog]. makepkg makes all packages of a PKGBUILD together.
+func (*PacmanArchives) Builds(Available, Packages) []Packages { return []Packages{Together} }
+
+// Next implements [Catalog]. A package says how it was built, so there is nothing else to try.
+func (*PacmanArchives) Next(context.Context, Try) (*Plan, error) { return nil, ErrLastTry }
+
+// Available implements [Catalog]. The sources are PKGBUILDs.
 func (a *PacmanArchives) Available() []Available {
 	all := map[Available]bool{}
 	for _, place := range a.places {
@@ -83,8 +77,7 @@ func (a *PacmanArchives) Available() []Available {
 	})
 }
 
-// Find returns name and version of the PKGBUILD that [PacmanArchives.Published] builds, if a
-// database lists its packages.
+// Find implements [Catalog]. It sets only Name and Version.
 func (a *PacmanArchives) Find(name, version string) (Available, bool) {
 	fits := func(e repoindex.Entry) bool { return version == "" || version == e.Version }
 	for _, place := range a.places {

@@ -14,6 +14,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
@@ -24,6 +25,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/archive"
 	"github.com/reprosign/reprosign/internal/archive/pacmantest"
+	"github.com/reprosign/reprosign/internal/fetch/fetchtest"
 )
 
 const pkgbuild = "pkgname=sesame\n"
@@ -32,7 +34,7 @@ const pkgbuild = "pkgname=sesame\n"
 type shop struct {
 	*pacmantest.Repository
 
-	archive.Pacman
+	archive.Config
 
 	dir string
 }
@@ -49,7 +51,7 @@ func newShop(t *testing.T) *shop {
 		r.Pack("sesame", "1:2.0-1", "x86_64", pacmantest.Text(".BUILDINFO", buildInfo("gcc-15.1-1-x86_64", "filesystem-2026-1-any"))),
 	)
 	s := &shop{Repository: r, dir: t.TempDir()}
-	s.Pacman = archive.Pacman{Archives: []policy.Archive{r.Archive}, Keyring: r.Keyring, Cache: t.TempDir(), PKGBUILD: s.dir}
+	s.Config = archive.Config{Archives: []policy.Archive{r.Archive}, Keyring: r.KeyringFile(), Cache: t.TempDir(), Packaging: s.dir}
 	s.write(t, "PKGBUILD", pkgbuild)
 	s.write(t, "fix.patch", "a patch")
 	s.srcInfo(t, "source = fix.patch", "sha256sums = "+attest.SHA256([]byte("a patch")).String())
@@ -74,27 +76,40 @@ func (s *shop) srcInfo(t *testing.T, lines ...string) {
 	s.write(t, ".SRCINFO", "pkgbase = sesame\n\tpkgver = 2.0\n\tpkgrel = 1\n\tepoch = 1\n\tarch = x86_64\n\t"+strings.Join(lines, "\n\t")+"\n\npkgname = sesame\n")
 }
 
-func (s *shop) plan(t *testing.T, wanted packaging.InstalledPackage) (archive.PacmanPlan, error) {
+func (s *shop) open(t *testing.T) *archive.PacmanArchives {
 	t.Helper()
-	archives, err := s.Open(t.Context())
+	archives, err := archive.OpenPacman(t.Context(), s.Config)
 	if err != nil {
-		return archive.PacmanPlan{}, err
+		t.Fatal(err)
 	}
-	return archives.Published(t.Context(), wanted)
+	return archives
 }
 
-var sesame = packaging.InstalledPackage{Name: "sesame"}
+func (s *shop) plan(t *testing.T, target archive.Target) (archive.Plan, error) {
+	t.Helper()
+	archives, err := archive.OpenPacman(t.Context(), s.Config)
+	if err != nil {
+		return archive.Plan{}, err
+	}
+	plans, err := archives.Plan(t.Context(), target)
+	if err != nil {
+		return archive.Plan{}, err
+	}
+	return plans[0], nil
+}
+
+var sesame = archive.Target{Format: policy.IndexPacman, Name: "sesame"}
 
 func TestAPlanHasWhatAPublishedPackageWasBuiltWith(t *testing.T) {
 	t.Parallel()
 	s := newShop(t)
-	for _, target := range []packaging.InstalledPackage{sesame, {Name: "sesame", Version: "1:2.0-1", Architecture: "x86_64"}, {Name: "sesame", Version: "1:2.0-1"}} {
+	for _, target := range []archive.Target{sesame, {Name: "sesame", Version: "1:2.0-1", Architecture: "x86_64"}, {Name: "sesame", Version: "1:2.0-1"}} {
 		plan, err := s.plan(t, target)
 		if err != nil {
 			t.Fatal(err)
 		}
 		if plan.Source != "sesame" || plan.Version != "1:2.0-1" || plan.Architecture != "x86_64" || len(plan.Published) != 1 {
-			t.Errorf("%s: got %+v", target, plan)
+			t.Errorf("%v: got %+v", target, plan)
 		}
 		want := map[string]string{
 			"source_date_epoch": "1700000000", "packager": "A Person <person@example.org>", "builddir": "/build", "startdir": "/startdir",
@@ -104,15 +119,19 @@ func TestAPlanHasWhatAPublishedPackageWasBuiltWith(t *testing.T) {
 			t.Errorf("parameters of %s (-want +got):\n%s", plan.Recipe.Backend, diff)
 		}
 		files := map[string]string{}
-		for _, f := range plan.Files {
-			data, err := os.ReadFile(f.Path)
-			if err != nil || attest.SHA256(data) != f.SHA256 || f.Size != int64(len(data)) || len(f.URLs) > 0 {
-				t.Errorf("file %+v: %v", f, err)
+		for _, source := range plan.Recipe.Sources {
+			f, err := openFrom(plan.Files)(buildenv.File{SHA256: source.SHA256, Size: source.Size})
+			if err != nil {
+				t.Fatal(err)
 			}
-			files[f.Name] = string(data)
+			data, err := io.ReadAll(f)
+			if errors.Join(err, f.Close()) != nil || attest.SHA256(data) != source.SHA256 || len(source.URLs) > 0 {
+				t.Errorf("source %+v: %v", source, err)
+			}
+			files[source.Name] = string(data)
 		}
 		list, err := buildenv.Parse([]byte(files[buildenv.SourceName]))
-		if diff := cmp.Diff(plan.Environment, list); err != nil || diff != "" || len(list.Packages) != 2 {
+		if diff := cmp.Diff(plan.List, list); err != nil || diff != "" || len(list.Packages) != 2 {
 			t.Errorf("build environment: %v (-want +got):\n%s", err, diff)
 		}
 		delete(files, buildenv.SourceName)
@@ -148,10 +167,7 @@ func TestIrregularEntriesOfADatabaseAreLeftOut(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(s.Dir, s.Archive.Release+".db"), database.Bytes(), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	archives, err := s.Open(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
+	archives := s.open(t)
 	for name, want := range map[string]bool{"good": true, "odd": false} {
 		if source, found := archives.Find(name, ""); found != want {
 			t.Errorf("%s: got %v, %t", name, source, found)
@@ -183,7 +199,7 @@ func TestOldPackagesAreFoundByTheirNames(t *testing.T) {
 		{Name: "bash", Version: "5.1-1", Architecture: "x86_64"},
 		{Name: "filesystem", Version: "2026-1", Architecture: "any"},
 	}
-	list, err := s.Environment(t.Context(), "x86_64", installed, at)
+	list, err := s.open(t).Environment(t.Context(), "x86_64", installed, at)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -199,7 +215,7 @@ func TestOldPackagesAreFoundByTheirNames(t *testing.T) {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
 	installed[0].Version = "4.2-1"
-	if _, err := s.Environment(t.Context(), "x86_64", installed, at); err == nil || !strings.Contains(err.Error(), "package make-4.2-1-x86_64: no archive") {
+	if _, err := s.open(t).Environment(t.Context(), "x86_64", installed, at); err == nil || !strings.Contains(err.Error(), "package make-4.2-1-x86_64: no archive") {
 		t.Errorf("a package that nobody has: %v", err)
 	}
 }
@@ -252,9 +268,9 @@ func TestAPlanIsRefusedIfItWouldBuildSomethingElse(t *testing.T) {
 		}
 	}
 	s := newShop(t)
-	for _, target := range []packaging.InstalledPackage{{Version: "1"}, {Name: "./sesame", Version: "1:2.0-1"}, {Name: "gone"}} {
+	for _, target := range []archive.Target{{Version: "1"}, {Name: "./sesame", Version: "1:2.0-1"}, {Name: "gone"}} {
 		if _, err := s.plan(t, target); err == nil {
-			t.Errorf("%s has a plan", target)
+			t.Errorf("%v has a plan", target)
 		}
 	}
 }
@@ -278,7 +294,7 @@ func TestThePackagingIsDownloadedByItsTag(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.write(t, "sesame-1-2.0-1.tar.gz", packed.String())
-	s.PKGBUILD, s.Packaging = "", "file://"+s.dir+"/{base}-{tag}.tar.gz"
+	s.Packaging = "file://" + s.dir + "/{base}-{tag}.tar.gz"
 	if plan, err := s.plan(t, sesame); err != nil || len(plan.Files) != 4 {
 		t.Errorf("got %v, %v", plan.Files, err)
 	}
@@ -291,25 +307,21 @@ func TestThePackagingIsDownloadedByItsTag(t *testing.T) {
 func TestADirectoryIsPlannedByThePackagesBuiltThere(t *testing.T) {
 	t.Parallel()
 	s := newShop(t)
-	archives, err := s.Open(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := archives.Built(t.Context(), s.dir); err == nil || !strings.Contains(err.Error(), "build it there with makepkg first") {
+	target := archive.Target{Directory: s.dir}
+	if _, err := s.plan(t, target); err == nil || !strings.Contains(err.Error(), "build it there with makepkg first") {
 		t.Errorf("nothing built: %v", err)
 	}
 	const name = "sesame-1:2.0-1-x86_64.pkg.tar.zst"
-	data, err := os.ReadFile(filepath.Join(s.Dir, name))
+	s.write(t, name, string(read(t, filepath.Join(s.Dir, name))))
+	plan, err := s.plan(t, target)
 	if err != nil {
 		t.Fatal(err)
 	}
-	s.write(t, name, string(data))
-	plan, err := archives.Built(t.Context(), s.dir)
-	if want := fmt.Sprint([]string{filepath.Join(s.dir, name)}); err != nil || fmt.Sprint(plan.Published) != want {
-		t.Errorf("got %v, %v; want %s", plan.Published, err, want)
+	if got, err := plan.Download(t.Context(), t.TempDir()); err != nil || !slices.Equal(got, []string{filepath.Join(s.dir, name)}) {
+		t.Errorf("got %q, %v", got, err)
 	}
-	if !archive.HasPKGBUILD(s.dir) || archive.HasPKGBUILD(t.TempDir()) || archive.HasPKGBUILD("hello.dsc") {
-		t.Error("targets are not told apart")
+	if r, err := plan.Request(attest.Request{}); err != nil || r.ClaimPublic {
+		t.Errorf("packages that were built here are taken for public: %v", err)
 	}
 }
 
@@ -327,7 +339,7 @@ func TestOnlySourcesThatRebuildersCanDownloadAreDownloaded(t *testing.T) {
 		if (err != nil) != refused {
 			t.Errorf("%s: got %v", url, err)
 		}
-		if slices.ContainsFunc(plan.Files, func(f archive.PacmanFile) bool { return f.Name == "key" }) {
+		if slices.ContainsFunc(plan.Files, func(f archive.File) bool { return f.SHA256 == attest.SHA256([]byte("secret")) }) {
 			t.Errorf("%s would be sent to the coordinators", url)
 		}
 	}
@@ -350,19 +362,57 @@ func TestAWrongDownloadOfASourceIsNotKept(t *testing.T) {
 func TestFilesOfAPlanAreRemovedAfterAMonth(t *testing.T) {
 	t.Parallel()
 	s := newShop(t)
-	plan, err := s.plan(t, sesame)
-	if err != nil {
+	if _, err := s.plan(t, sesame); err != nil {
 		t.Fatal(err)
 	}
+	scratch := filepath.Join(s.Cache, "plans", "sesame@")
 	for _, days := range []int{29, 31} {
-		err := os.Chtimes(plan.Scratch, time.Time{}, time.Now().AddDate(0, 0, -days))
-		if _, unread := s.Open(t.Context()); err != nil || unread != nil {
-			t.Fatal(err, unread)
+		if err := os.Chtimes(scratch, time.Time{}, time.Now().AddDate(0, 0, -days)); err != nil {
+			t.Fatal(err)
 		}
-		if _, err := os.Stat(plan.Scratch); (err == nil) != (days < 30) {
+		s.open(t)
+		if _, err := os.Stat(scratch); (err == nil) != (days < 30) {
 			t.Errorf("after %d days: %v", days, err)
 		}
 	}
+}
+
+func TestADiscardedPlanLeavesNoFilesOfItsOwn(t *testing.T) {
+	t.Parallel()
+	s := newShop(t)
+	plan, err := s.plan(t, sesame)
+	if err := errors.Join(err, plan.Discard()); err != nil {
+		t.Fatal(err)
+	}
+	if left, err := os.ReadDir(filepath.Join(s.Cache, "plans")); err != nil || len(left) > 0 {
+		t.Errorf("got %v, %v", left, err)
+	}
+}
+
+func TestASignatureAndAnOldPackageComeFromTheNextMirrorAfterA503(t *testing.T) {
+	t.Parallel()
+	s := newShop(t)
+	s.Pack("g++", "1-1", "x86_64") // in no database
+	synctest.Test(t, func(t *testing.T) {
+		s.Archives[0].URLs = []string{"http://down.test", "http://up.test"}
+		s.HTTP = fetchtest.Serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if r.Host == "down.test" {
+				w.WriteHeader(http.StatusServiceUnavailable)
+				return
+			}
+			http.FileServer(http.Dir(s.Dir)).ServeHTTP(w, r)
+		}))
+		find := func(name, version string) error {
+			_, err := s.open(t).Environment(t.Context(), "x86_64", []packaging.InstalledPackage{{Name: name, Version: version, Architecture: "x86_64"}}, time.Time{})
+			return err
+		}
+		if err := errors.Join(find("gcc", "15.1-1"), find("g++", "1-1")); err != nil {
+			t.Error(err)
+		}
+		if err := find("gcc", "1-1"); err == nil || !strings.Contains(err.Error(), "503") {
+			t.Errorf("a package that the unavailable mirror may have: %v", err)
+		}
+	})
 }
 
 func TestAllPackagesOfAPKGBUILDAreClaimedInEveryArchive(t *testing.T) {
@@ -374,7 +424,7 @@ func TestAllPackagesOfAPKGBUILDAreClaimedInEveryArchive(t *testing.T) {
 	for _, archives := range [][]policy.Archive{{s.Archive, extra.Archive}, {extra.Archive, s.Archive}} {
 		s.Archives = archives
 		if plan, err := s.plan(t, sesame); err != nil || len(plan.Published) != 2 {
-			t.Errorf("%s first: got %q, %v", archives[0].Name, plan.Published, err)
+			t.Errorf("%s first: got %v, %v", archives[0].Name, plan.Published, err)
 		}
 	}
 }

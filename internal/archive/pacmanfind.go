@@ -1,13 +1,13 @@
 package archive
 
 import (
+	"cmp"
 	"context"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"os"
+	"path"
 	"path/filepath"
 	"runtime"
 	"slices"
@@ -21,6 +21,7 @@ import (
 	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/repoindex"
+	"github.com/reprosign/reprosign/internal/fetch"
 )
 
 // pacmanPlace is an archive at one time: now, or as a snapshot.
@@ -41,25 +42,22 @@ var pacmanEndings = []string{".pkg.tar.zst", ".pkg.tar.xz", ".pkg.tar.gz"}
 
 // addPlace reads the database of an archive, from the first of the URLs that has one.
 func (a *PacmanArchives) addPlace(ctx context.Context, archive policy.Archive, snapshot string, urls []string) error {
-	place := pacmanPlace{index: buildenv.Index{Archive: archive.Name, Snapshot: snapshot}, urls: urls, packages: map[string]repoindex.Entry{}}
-	for _, from := range urls {
-		database, err := a.open(ctx, from+"/"+archive.Release+".db")
-		if errors.Is(err, fs.ErrNotExist) {
-			continue
-		}
-		if err != nil {
-			return fmt.Errorf("archive %s: %w", archive.Name, err)
-		}
-		err = repoindex.ReadPacman(database, func(e repoindex.Entry) error {
+	place := pacmanPlace{index: buildenv.Index{Archive: archive.Name, Snapshot: snapshot}, urls: urls}
+	err := a.client.Get(ctx, fetch.URLs(urls, archive.Release+".db"), repoindex.MaxDatabase, func(_ string, database io.Reader) error {
+		packages := map[string]repoindex.Entry{}
+		err := repoindex.ReadPacman(database, func(e repoindex.Entry) error {
 			if e.Irregular == "" { // else its names must not become paths or arguments
-				place.packages[e.Name] = e
+				packages[e.Name] = e
 			}
 			return nil
 		})
-		if err := errors.Join(err, database.Close()); err != nil {
-			return fmt.Errorf("archive %s: %s: %w", archive.Name, from, err)
+		if err == nil {
+			place.packages = packages
 		}
-		break
+		return err
+	})
+	if err != nil && !fetch.All(err, fetch.ErrNotFound) {
+		return fmt.Errorf("archive %s: %w", archive.Name, err)
 	}
 	a.places = append(a.places, place)
 	return nil
@@ -68,7 +66,7 @@ func (a *PacmanArchives) addPlace(ctx context.Context, archive policy.Archive, s
 // addSnapshots adds the archives as they were at a time.
 func (a *PacmanArchives) addSnapshots(ctx context.Context, at time.Time) error {
 	for _, archive := range a.config.Archives {
-		if archive.Format != policy.IndexPacman || archive.Snapshots == "" {
+		if archive.Snapshots == "" {
 			continue
 		}
 		snapshot := at.UTC().Format(buildenv.SnapshotForm)
@@ -79,50 +77,79 @@ func (a *PacmanArchives) addSnapshots(ctx context.Context, at time.Time) error {
 	return nil
 }
 
-// find returns a package and its signature. Its Index is the number of the place. A package
-// without architecture may be for any, or for this machine's.
-func (a *PacmanArchives) find(ctx context.Context, wanted packaging.InstalledPackage) (buildenv.Package, error) {
-	if wanted.Architecture == "" {
-		wanted.Architecture = "any"
-		if p, err := a.find(ctx, wanted); !errors.Is(err, errNoPackage) {
-			return p, err
-		}
-		wanted.Architecture = map[string]string{"amd64": "x86_64", "arm64": "aarch64"}[runtime.GOARCH]
-	}
-	p := buildenv.Package{Name: wanted.Name, Version: wanted.Version, Architecture: wanted.Architecture}
-	for i, place := range a.places {
-		e, ok := place.packages[wanted.Name]
-		if !ok || e.Version != wanted.Version || e.Architecture != wanted.Architecture {
-			continue
-		}
-		for _, from := range place.urls {
-			signature, err := a.signature(ctx, from+"/"+e.File)
-			if errors.Is(err, fs.ErrNotExist) {
-				continue
-			}
-			p.Index, p.Path, p.Signature, p.File = i, e.File, signature, buildenv.File{SHA256: e.SHA256, Size: e.Size}
-			return p, err
-		}
-	}
-	for i, place := range a.places {
-		for _, from := range place.urls {
-			for _, path := range pacmanPaths(wanted) {
-				signature, err := a.signature(ctx, from+"/"+path)
-				if errors.Is(err, fs.ErrNotExist) {
-					continue
-				}
-				p.Index, p.Path, p.Signature = i, path, signature
-				if err == nil {
-					_, p.File, err = a.download(ctx, p, a.shared())
-				}
-				return p, err
-			}
-		}
-	}
-	return p, fmt.Errorf("package %s: %w; add the URL of a directory that has it to the policy", wanted, errNoPackage)
+// pacmanCandidate is where a package may be. Its File is zero unless a database lists it.
+type pacmanCandidate struct {
+	buildenv.Package
+
+	paths []string // below the URLs of its place
 }
 
-var errNoPackage = errors.New("no archive of the suite has it")
+// candidates returns where to look for a package: first where a database lists it. A package
+// without architecture may be for any, or for this machine's.
+func (a *PacmanArchives) candidates(wanted packaging.InstalledPackage) []pacmanCandidate {
+	if wanted.Architecture == "" {
+		forAny, forThis := wanted, wanted
+		forAny.Architecture, forThis.Architecture = "any", cmp.Or(pacmanArchitectures[runtime.GOARCH], runtime.GOARCH)
+		return append(a.candidates(forAny), a.candidates(forThis)...)
+	}
+	var listed, unlisted []pacmanCandidate
+	for i, place := range a.places {
+		p := buildenv.Package{Name: wanted.Name, Version: wanted.Version, Architecture: wanted.Architecture, Index: i}
+		unlisted = append(unlisted, pacmanCandidate{p, pacmanPaths(wanted)})
+		if e, ok := place.packages[p.Name]; ok && e.Version == p.Version && e.Architecture == p.Architecture {
+			p.File = buildenv.File{SHA256: e.SHA256, Size: e.Size}
+			listed = append(listed, pacmanCandidate{p, []string{e.File}})
+		}
+	}
+	return append(listed, unlisted...)
+}
+
+// pacmanArchitectures are pacman's names where they differ from Go's.
+var pacmanArchitectures = map[string]string{"amd64": "x86_64", "arm64": "aarch64"}
+
+// find returns a package and its signature. Its Index is the number of the place.
+func (a *PacmanArchives) find(ctx context.Context, wanted packaging.InstalledPackage) (buildenv.Package, error) {
+	var fault error // of a mirror that may have it
+	for _, c := range a.candidates(wanted) {
+		p, err := a.locate(ctx, c)
+		switch {
+		case err == nil && p.File == buildenv.File{}:
+			file, err := a.download(ctx, p, a.shared())
+			if err == nil {
+				p.File, err = describe(file)
+			}
+			return p, err
+		case err == nil || ctx.Err() != nil:
+			return p, err
+		case fault == nil && !fetch.All(err, fetch.ErrNotFound):
+			fault = err
+		}
+	}
+	return buildenv.Package{}, fmt.Errorf("package %s: %w", wanted, cmp.Or(fault, errNoPackage))
+}
+
+var errNoPackage = errors.New("no archive of the suite has it; add the URL of a directory that has it to the policy")
+
+// locate completes a candidate with the first of its paths that has a signature.
+func (a *PacmanArchives) locate(ctx context.Context, c pacmanCandidate) (buildenv.Package, error) {
+	var urls []string
+	pathOf := map[string]string{}
+	for _, mirror := range a.places[c.Index].urls {
+		for _, path := range c.paths {
+			url := fetch.URLs([]string{mirror}, path+".sig")[0]
+			urls, pathOf[url] = append(urls, url), path
+		}
+	}
+	p := c.Package
+	err := a.client.Get(ctx, urls, maxPacmanSignature, func(url string, body io.Reader) (err error) {
+		p.Path = pathOf[url]
+		if p.Signature, err = io.ReadAll(body); err == nil && len(p.Signature) == 0 {
+			err = errors.New("the signature is empty")
+		}
+		return err
+	})
+	return p, err
+}
 
 // pacmanPaths are where a directory of old packages may have one: in the directory itself, or
 // as in b/bash.
@@ -136,70 +163,56 @@ func pacmanPaths(p packaging.InstalledPackage) []string {
 	return paths
 }
 
-func (a *PacmanArchives) signature(ctx context.Context, of string) ([]byte, error) {
-	body, err := a.open(ctx, of+".sig")
-	if err != nil {
-		return nil, err
-	}
-	defer body.Close()
-	signature, err := io.ReadAll(io.LimitReader(body, maxPacmanSignature+1))
-	if err == nil && (len(signature) == 0 || len(signature) > maxPacmanSignature) {
-		err = fmt.Errorf("%s.sig has %d bytes, 1 to %d allowed", of, len(signature), maxPacmanSignature)
-	}
-	return signature, err
-}
-
 // shared is the directory for packages that many plans need.
 func (a *PacmanArchives) shared() string { return filepath.Join(a.config.Cache, "packages") }
 
-// download saves a package in a directory and returns its path, after verifying its signature.
-func (a *PacmanArchives) download(ctx context.Context, p buildenv.Package, dir string) (string, buildenv.File, error) {
-	var errs []error
-	for _, from := range a.places[p.Index].urls {
-		file, err := a.store(ctx, from+"/"+p.Path, dir, p.Path[strings.LastIndexByte(p.Path, '/')+1:])
-		if err != nil {
-			errs = append(errs, err)
-			continue
-		}
-		found, err := a.verify(file, p.Signature)
-		if err != nil { // another mirror may have the right one
-			errs = append(errs, fmt.Errorf("%s: %w", from, err), os.Remove(file))
-			continue
-		}
-		return file, found, nil
+// download saves a package in a directory unless it is there, and returns its path. It verifies
+// the signature either way.
+func (a *PacmanArchives) download(ctx context.Context, p buildenv.Package, dir string) (string, error) {
+	name := path.Base(p.Path)
+	err := a.save(ctx, fetch.URLs(a.places[p.Index].urls, p.Path), dir, name, func(f *os.File) error {
+		return a.keys.VerifyFile(p.Signature, func() (io.Reader, error) {
+			_, err := f.Seek(0, io.SeekStart)
+			return f, err
+		})
+	})
+	if err != nil {
+		return "", fmt.Errorf("package %s: %w", p, err)
 	}
-	return "", buildenv.File{}, fmt.Errorf("package %s: %w", p, errors.Join(errs...))
+	return filepath.Join(dir, name), nil
 }
 
-func (a *PacmanArchives) verify(file string, signature []byte) (buildenv.File, error) {
-	f, err := os.Open(file)
-	if err != nil {
-		return buildenv.File{}, err
+// save makes sure that a directory has a file of this name that check accepts. If it has none,
+// the file is downloaded.
+func (a *PacmanArchives) save(ctx context.Context, urls []string, dir, name string, check func(*os.File) error) error {
+	if err := attest.CheckArtifactName(name); err != nil {
+		return err
 	}
-	defer f.Close()
-	h := sha256.New()
-	size, err := io.Copy(h, f)
-	if err != nil {
-		return buildenv.File{}, err
+	file := filepath.Join(dir, name)
+	if f, err := os.Open(file); err == nil && errors.Join(check(f), f.Close()) == nil {
+		return nil
 	}
-	err = a.keys.VerifyFile(signature, func() (io.Reader, error) {
-		_, err := f.Seek(0, io.SeekStart)
-		return f, err
-	})
-	return buildenv.File{SHA256: attest.Digest(h.Sum(nil)), Size: size}, err
+	if err := os.MkdirAll(dir, 0o750); err != nil {
+		return err
+	}
+	return a.client.Get(ctx, urls, attest.MaxArtifactSize, func(_ string, body io.Reader) error { return fetch.StoreChecked(file, body, check) })
 }
 
 // Environment finds the packages that were installed at a time. It downloads only those that
 // no database lists any more.
-func (p Pacman) Environment(ctx context.Context, architecture string, installed []packaging.InstalledPackage, at time.Time) (buildenv.List, error) {
-	archives, err := p.Open(ctx)
-	if err != nil {
+func (a *PacmanArchives) Environment(ctx context.Context, architecture string, installed []packaging.InstalledPackage, at time.Time) (buildenv.List, error) {
+	then := a.clone()
+	if err := then.addSnapshots(ctx, at); err != nil {
 		return buildenv.List{}, err
 	}
-	if err := archives.addSnapshots(ctx, at); err != nil {
-		return buildenv.List{}, err
-	}
-	return archives.environment(ctx, architecture, installed)
+	return then.environment(ctx, architecture, installed)
+}
+
+// clone returns a copy to which snapshots can be added.
+func (a *PacmanArchives) clone() *PacmanArchives {
+	c := *a
+	c.places = slices.Clone(a.places)
+	return &c
 }
 
 func (a *PacmanArchives) environment(ctx context.Context, architecture string, installed []packaging.InstalledPackage) (buildenv.List, error) {

@@ -16,7 +16,6 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/packaging"
-	"github.com/reprosign/reprosign/internal/durable"
 )
 
 const (
@@ -32,14 +31,10 @@ func (p *pacmanPlanner) fetchPackaging(ctx context.Context, build packaging.Buil
 		return "", errors.New("name the directory with its PKGBUILD, or the URL from which PKGBUILDs can be downloaded")
 	}
 	from := strings.NewReplacer("{base}", projectPath(build.Base), "{tag}", versionTag(build.Version)).Replace(p.config.Packaging)
-	body, err := p.open(ctx, from)
+	dir := filepath.Join(p.scratch, "packaging", build.Base+"-"+build.Version)
+	err := p.client.Get(ctx, []string{from}, maxPackaging, func(_ string, body io.Reader) error { return unpackPackaging(body, dir) })
 	if err != nil {
 		return "", fmt.Errorf("downloading its PKGBUILD: %w", err)
-	}
-	defer body.Close()
-	dir := filepath.Join(p.scratch, "packaging", build.Base+"-"+build.Version)
-	if err := unpackPackaging(body, dir); err != nil {
-		return "", fmt.Errorf("unpacking %s: %w", from, err)
 	}
 	return dir, nil
 }
@@ -63,21 +58,10 @@ func unpackPackaging(r io.Reader, dir string) error {
 		if h.Typeflag != tar.TypeReg || strings.Count(strings.TrimPrefix(h.Name, "./"), "/") != 1 || name != srcInfoName && attest.CheckArtifactName(name) != nil {
 			continue
 		}
-		data, err := io.ReadAll(archive)
-		if err == nil {
-			err = writeCached(filepath.Join(dir, name), data)
-		}
-		if err != nil {
+		if err := store(filepath.Join(dir, name), archive); err != nil {
 			return err
 		}
 	}
-}
-
-func writeCached(file string, data []byte) error {
-	if err := os.MkdirAll(filepath.Dir(file), 0o750); err != nil {
-		return err
-	}
-	return durable.Replace(file, data, 0o644)
 }
 
 // versionTag is how Arch Linux tags a version: git allows no colon and no tilde.
@@ -106,26 +90,15 @@ var projectRules = []struct {
 
 // addConfig adds the makepkg.conf that a package was built with. That of devtools is not in the
 // build environment: devtools is installed outside of it.
-func (p *pacmanPlanner) addConfig(ctx context.Context, plan *PacmanPlan, build packaging.BuildInfo) error {
-	var text []byte
-	var err error
-	switch {
-	case p.config.Config != "":
-		text, err = readSmall(p.config.Config, maxConfig)
-	case build.Tool == "devtools":
-		text, err = p.devtoolsConfig(ctx, build.ToolVersion, plan.Architecture)
-	default:
+func (p *pacmanPlanner) addConfig(ctx context.Context, plan *Plan, build packaging.BuildInfo) error {
+	if build.Tool != "devtools" {
 		return nil
 	}
+	text, err := p.devtoolsConfig(ctx, build.ToolVersion, plan.Architecture)
 	if err != nil {
 		return err
 	}
-	file := filepath.Join(p.scratch, "configurations", attest.SHA256(text).String())
-	if err := writeCached(file, text); err != nil {
-		return err
-	}
-	plan.local(attest.Source{Name: configName, SHA256: attest.SHA256(text), Size: int64(len(text))}, file)
-	return nil
+	return p.addData(plan, configName, text)
 }
 
 // devtoolsConfig returns the makepkg.conf for an architecture from the package devtools. The
@@ -139,7 +112,7 @@ func (a *PacmanArchives) devtoolsConfig(ctx context.Context, version, architectu
 	if err != nil {
 		return nil, err
 	}
-	file, _, err := a.download(ctx, found, a.shared())
+	file, err := a.download(ctx, found, a.shared())
 	if err != nil {
 		return nil, err
 	}

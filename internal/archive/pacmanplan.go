@@ -18,76 +18,65 @@ import (
 	"github.com/reprosign/reprosign/attest/packaging"
 )
 
-// PacmanPlan is how to build what a PKGBUILD made.
-type PacmanPlan struct {
-	Source, Version, Architecture string
-	Recipe                        attest.Recipe
-	Environment                   buildenv.List
-	// Files are local files that rebuilders cannot download: sources without URL.
-	Files []PacmanFile
-	// Published are local paths of the packages that the build must give.
-	Published []string
-	// Scratch is the directory in the cache with what only this plan needs. It may be removed once
-	// the release is requested.
-	Scratch string
+// Plan implements [Catalog]. It returns one plan for all packages of a PKGBUILD, and ignores the
+// target's Build.
+func (a *PacmanArchives) Plan(ctx context.Context, t Target) ([]Plan, error) {
+	var plan Plan
+	var err error
+	if t.Directory != "" {
+		plan, err = a.planBuilt(ctx, t.Directory)
+	} else {
+		plan, err = a.planPublished(ctx, packaging.InstalledPackage{Name: t.Name, Version: t.Version, Architecture: t.Architecture})
+	}
+	if err != nil {
+		return nil, err
+	}
+	return []Plan{plan}, nil
 }
 
-// PacmanFile is a source of the recipe that is on this machine.
-type PacmanFile struct {
-	attest.Source
-
-	Path string
-}
-
-const pkgbuildName = "PKGBUILD"
-
-// HasPKGBUILD reports whether a path is a directory with a PKGBUILD.
-func HasPKGBUILD(dir string) bool {
-	_, err := os.Stat(filepath.Join(dir, pkgbuildName))
-	return err == nil
-}
-
-// Published plans to build a published package again, with the others of its PKGBUILD. The name
-// may be that of the PKGBUILD. Without a version the newest one is built.
-func (a *PacmanArchives) Published(ctx context.Context, wanted packaging.InstalledPackage) (PacmanPlan, error) {
+// planPublished plans to rebuild a published package. The name may be that of its PKGBUILD.
+func (a *PacmanArchives) planPublished(ctx context.Context, wanted packaging.InstalledPackage) (Plan, error) {
 	if wanted.Name == "" || strings.Contains(wanted.String(), "/") {
-		return PacmanPlan{}, fmt.Errorf("%q is not the name of a package", wanted)
+		return Plan{}, fmt.Errorf("%q is not the name of a package", wanted)
 	}
 	own := a.forSource(wanted.Name, wanted.Version)
 	published, err := own.published(ctx, wanted)
 	if err != nil {
-		return PacmanPlan{}, err
+		return Plan{}, err
 	}
-	return own.plan(ctx, published, a.config.PKGBUILD)
+	if info, err := os.Stat(a.config.Packaging); err == nil && info.IsDir() {
+		return own.plan(ctx, published, a.config.Packaging)
+	}
+	return own.plan(ctx, published, "")
 }
 
-// Built plans to build the packages again that makepkg made in a directory with a PKGBUILD.
-func (a *PacmanArchives) Built(ctx context.Context, dir string) (PacmanPlan, error) {
+// planBuilt plans to rebuild the packages that makepkg made in a directory with a PKGBUILD.
+func (a *PacmanArchives) planBuilt(ctx context.Context, dir string) (Plan, error) {
 	info, err := readSrcInfo(dir, "")
 	if err != nil {
-		return PacmanPlan{}, err
+		return Plan{}, err
 	}
 	built, err := builtIn(dir, info)
 	if err != nil {
-		return PacmanPlan{}, err
+		return Plan{}, err
 	}
-	return a.forSource(info.base, info.version).plan(ctx, built, dir)
+	plan, err := a.forSource(info.base, info.version).plan(ctx, built, dir)
+	plan.private = true
+	return plan, err
 }
 
 // pacmanPlanner makes one plan. It has a copy of the archives, since it adds their snapshots.
 type pacmanPlanner struct {
-	PacmanArchives
+	*PacmanArchives
 
 	scratch string
 }
 
-// plans is the directory that holds each [PacmanPlan.Scratch].
+// plans is the directory that holds the scratch directory of each plan.
 func (a *PacmanArchives) plans() string { return filepath.Join(a.config.Cache, "plans") }
 
 func (a *PacmanArchives) forSource(name, version string) *pacmanPlanner {
-	p := &pacmanPlanner{*a, filepath.Join(a.plans(), url.PathEscape(name+"@"+version))}
-	p.places = slices.Clone(a.places)
-	return p
+	return &pacmanPlanner{a.clone(), filepath.Join(a.plans(), url.PathEscape(name+"@"+version))}
 }
 
 // builtIn lists the packages in a directory that makepkg made of the PKGBUILD there.
@@ -132,7 +121,7 @@ func (p *pacmanPlanner) published(ctx context.Context, wanted packaging.Installe
 		if err != nil {
 			return nil, err
 		}
-		file, _, err := p.download(ctx, found, filepath.Join(p.scratch, "packages"))
+		file, err := p.download(ctx, found, filepath.Join(p.scratch, "packages"))
 		if err != nil {
 			return nil, err
 		}
@@ -154,16 +143,23 @@ func readHead(file string) (packaging.PacmanHead, error) {
 	return head, nil
 }
 
-// plan plans to build packages again that one call of makepkg made.
-func (p *pacmanPlanner) plan(ctx context.Context, published []string, dir string) (PacmanPlan, error) {
-	plan := PacmanPlan{Published: published, Scratch: p.scratch}
+// plan plans to rebuild packages that one call of makepkg made. Without dir it downloads the PKGBUILD.
+func (p *pacmanPlanner) plan(ctx context.Context, published []string, dir string) (Plan, error) {
+	plan := Plan{scratch: p.scratch}
+	for _, path := range published {
+		file, err := describe(path)
+		if err != nil {
+			return plan, err
+		}
+		plan.Published = append(plan.Published, Published{File: file, Name: filepath.Base(path), path: path})
+	}
 	build, err := buildOf(published)
 	if err != nil {
 		return plan, err
 	}
 	plan.Source, plan.Version = build.Base, build.Version
-	fail := func(err error) (PacmanPlan, error) {
-		return PacmanPlan{}, fmt.Errorf("%s %s: %w", plan.Source, plan.Version, err)
+	fail := func(err error) (Plan, error) {
+		return Plan{}, fmt.Errorf("%s %s: %w", plan.Source, plan.Version, err)
 	}
 	if len(build.Installed) == 0 {
 		return fail(errors.New("its .BUILDINFO lists no installed packages; build it on a system whose packages pacman manages"))
@@ -216,8 +212,8 @@ func architectureOf(installed []packaging.InstalledPackage) string {
 	return "any"
 }
 
-// recipe writes plan.Recipe, plan.Environment and plan.Files.
-func (p *pacmanPlanner) recipe(ctx context.Context, plan *PacmanPlan, build packaging.BuildInfo, dir string) error {
+// recipe writes plan.Recipe, plan.List and plan.Files.
+func (p *pacmanPlanner) recipe(ctx context.Context, plan *Plan, build packaging.BuildInfo, dir string) error {
 	info, err := readSrcInfo(dir, plan.Architecture)
 	if err != nil {
 		return err
@@ -251,32 +247,37 @@ func (p *pacmanPlanner) recipe(ctx context.Context, plan *PacmanPlan, build pack
 		return err
 	}
 	// Last, since it takes a request for each package.
-	if plan.Environment, err = p.environment(ctx, plan.Architecture, build.Installed); err != nil {
+	if plan.List, err = p.environment(ctx, plan.Architecture, build.Installed); err != nil {
 		return err
 	}
-	list, err := plan.Environment.Encode()
+	list, err := plan.List.Encode()
 	if err != nil {
 		return err
 	}
-	file := filepath.Join(p.scratch, "environments", attest.SHA256(list).String()+".json")
-	if err := writeCached(file, list); err != nil {
+	if err := p.addData(plan, buildenv.SourceName, list); err != nil {
 		return err
 	}
-	plan.local(attest.Source{Name: buildenv.SourceName, SHA256: attest.SHA256(list), Size: int64(len(list))}, file)
 	slices.SortFunc(plan.Recipe.Sources, func(a, b attest.Source) int { return strings.Compare(a.Name, b.Name) })
 	return plan.Recipe.Check()
 }
 
 // local adds a source that rebuilders get from the coordinators.
-func (p *PacmanPlan) local(s attest.Source, path string) {
+func (p *Plan) local(s attest.Source, path string) {
 	p.Recipe.Sources = append(p.Recipe.Sources, s)
-	p.Files = append(p.Files, PacmanFile{Source: s, Path: path})
+	p.Files = append(p.Files, File{buildenv.File{SHA256: s.SHA256, Size: s.Size}, path})
+}
+
+// addData adds a source that is not a file yet.
+func (p *pacmanPlanner) addData(plan *Plan, name string, data []byte) error {
+	file, err := storeData(p.scratch, data)
+	plan.local(attest.Source{Name: name, SHA256: file.SHA256, Size: file.Size}, file.Path)
+	return err
 }
 
 // source adds a source of the PKGBUILD. It is downloaded unless it is in dir, where makepkg
 // leaves it too. Only files in dir go to the coordinators: nobody has signed the .SRCINFO, and its
 // URLs could name the publisher's key, or a server that only the publisher reaches.
-func (p *pacmanPlanner) source(ctx context.Context, plan *PacmanPlan, s pacmanSource, dir string) error {
+func (p *pacmanPlanner) source(ctx context.Context, plan *Plan, s pacmanSource, dir string) error {
 	found, err := s.check(dir)
 	missing := errors.Is(err, fs.ErrNotExist)
 	downloadable := !s.git && attest.CheckURL(s.url) == nil && !strings.HasPrefix(s.url, "file:")
@@ -288,12 +289,10 @@ func (p *pacmanPlanner) source(ctx context.Context, plan *PacmanPlan, s pacmanSo
 	case missing && !downloadable:
 		return fmt.Errorf("source %s has no plain https or http URL: put the file into %s", s.name, dir)
 	case missing:
-		var file string
-		if file, err = p.store(ctx, s.url, filepath.Join(p.scratch, "sources", plan.Source+"-"+plan.Version), s.name); err == nil {
-			if found, err = s.check(filepath.Dir(file)); err != nil {
-				err = errors.Join(err, os.Remove(file)) // the server may send the right one next time
-			}
-		}
+		err = p.save(ctx, []string{s.url}, filepath.Join(p.scratch, "sources", plan.Source+"-"+plan.Version), s.name, func(f *os.File) (err error) {
+			found, err = s.verify(f)
+			return err
+		})
 	}
 	if err != nil {
 		return fmt.Errorf("source %s: %w", s.name, err)

@@ -164,6 +164,11 @@ func (s pacmanSource) check(dir string) (attest.Source, error) {
 		return attest.Source{}, err
 	}
 	defer f.Close()
+	return s.verify(f)
+}
+
+// verify is check for the content of the file.
+func (s pacmanSource) verify(r io.Reader) (attest.Source, error) {
 	all := sha256.New()
 	writers := []io.Writer{all}
 	hashes := map[string]hash.Hash{}
@@ -171,7 +176,7 @@ func (s pacmanSource) check(dir string) (attest.Source, error) {
 		hashes[algorithm] = checksums[algorithm]()
 		writers = append(writers, hashes[algorithm])
 	}
-	size, err := io.Copy(io.MultiWriter(writers...), f)
+	size, err := io.Copy(io.MultiWriter(writers...), r)
 	if err != nil {
 		return attest.Source{}, err
 	}

@@ -3,17 +3,102 @@ package archive
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
-	"maps"
-	"path"
+	"os"
 	"path/filepath"
-	"slices"
-	"strings"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/buildenv"
 	"github.com/reprosign/reprosign/attest/packaging"
+	"github.com/reprosign/reprosign/internal/failure"
+	"github.com/reprosign/reprosign/internal/fetch"
 )
+
+// Plan is one build of a source.
+type Plan struct {
+	Source, Version string
+	Architecture    string // of the machines that build, as the distribution names it
+	Recipe          attest.Recipe
+	List            buildenv.List // the build environment
+	// Files are what agents need and get from no URL. They are uploaded with the request.
+	Files []File
+	// Published are the files that the build must give. A build that a .buildinfo describes may
+	// have none in the archives.
+	Published []Published
+	Try       Try // zero unless other ways to build may follow
+
+	client  fetch.Client
+	private bool   // the files in Published were built on this machine
+	scratch string // directory in the cache with what only this plan needs; may be empty
+}
+
+// File is a file on this machine.
+type File struct {
+	buildenv.File
+
+	Path string
+}
+
+// Published is a file that was built from a source.
+type Published struct {
+	buildenv.File
+
+	Name string
+	URLs []string // mirrors; none if the file is on this machine
+	path string   // on this machine
+}
+
+// String names the build for people.
+func (p *Plan) String() string {
+	if build := p.Recipe.Parameters["build"]; build != "" {
+		return p.Source + " " + p.Version + ", build " + build
+	}
+	return p.Source + " " + p.Version
+}
+
+// Request returns the request for the build. What the plan does not say is taken from like. It
+// is a usage error if like names another architecture.
+func (p *Plan) Request(like attest.Request) (attest.Request, error) {
+	r, built := like, packaging.Architecture(p.Architecture)
+	r.Source, r.Version, r.Recipe, r.Architecture = p.Source, p.Version, p.Recipe, cmp.Or(like.Architecture, built)
+	if built != packaging.Independent && built != packaging.Architecture(r.Architecture) {
+		return attest.Request{}, failure.Usagef("%s was built on %s, not on %s: give --arch %[2]s", p, built, r.Architecture)
+	}
+	if len(p.Published) > 0 {
+		r.ClaimPublic = !p.private
+	}
+	return r, nil
+}
+
+// Download returns the paths of the published files. It saves those in dir that are not on this
+// machine yet.
+func (p *Plan) Download(ctx context.Context, dir string) ([]string, error) {
+	paths := make([]string, len(p.Published))
+	for i, f := range p.Published {
+		if paths[i] = f.path; f.path != "" {
+			continue
+		}
+		paths[i] = filepath.Join(dir, f.Name)
+		err := attest.CheckArtifactName(f.Name)
+		if err == nil {
+			err = p.client.Save(ctx, f.URLs, f.File, paths[i])
+		}
+		if err != nil {
+			return nil, fmt.Errorf("downloading the published file %s: %w", f.Name, err)
+		}
+	}
+	return paths, nil
+}
+
+// Discard removes from the cache what only this plan needs. Call it once the release is
+// requested, or planning a whole archive fills the cache with it.
+func (p *Plan) Discard() error {
+	if p.scratch == "" {
+		return nil
+	}
+	return os.RemoveAll(p.scratch)
+}
 
 // Packages says which packages of a source are built.
 type Packages string
@@ -25,203 +110,33 @@ const (
 	Together    Packages = "binary"
 )
 
-// Build says how a source is to be built.
+// Build says how a source is to be built, if its format leaves a choice.
 type Build struct {
-	Packages Packages // empty: as Debian's builders did, which may be two builds
+	Packages Packages // empty: as the distribution's builders did, which may be two builds
 	Options  string   // words of DEB_BUILD_OPTIONS; empty: Way decides whether the tests run
 	Way      Way
 }
 
-func (b Build) options() string {
-	if b.Options == "" && b.Way != WithTests {
-		return "nocheck"
-	}
-	return b.Options
+// Way is a guess at how published packages were built, where an archive does not say it.
+type Way string
+
+// The ways, in the order in which they are tried. Files of import hold these words.
+const (
+	// Usual skips the tests, which can take many times as long as the build.
+	Usual Way = ""
+	// WithoutUpdates also leaves out the source's own archive, if that is used with others. Some
+	// security updates were built with the release alone.
+	WithoutUpdates Way = "without other updates"
+	// WithTests runs the tests. Some of them change files that are packed.
+	WithTests Way = "with its tests"
+)
+
+// Try is one build of published packages, as a [Target] asks for it.
+type Try struct {
+	Build
+
+	Name, Version string
 }
 
-// Plan is how a published source is built again.
-type Plan struct {
-	*Environment
-
-	Source, Version string
-	Architecture    string // of the machines that build
-	Recipe          attest.Recipe
-	Published       []Published // sorted by name
-	Try             Try         // zero if a .buildinfo says how to build
-}
-
-// Published is a file that was built from a source.
-type Published struct {
-	buildenv.File
-
-	Name string
-	URLs []string // mirrors
-}
-
-// Published plans to build a source again that the archives have. The name is that of the
-// source or of one of its packages, and the version that of either. Without a version the
-// newest one is built.
-func (a *Apt) Published(ctx context.Context, name, version string, b Build) ([]Plan, error) {
-	s, err := a.find(name, version)
-	if err != nil {
-		return nil, err
-	}
-	published := a.publishedFrom(s)
-	kinds := []Packages{b.Packages}
-	if b.Packages == "" {
-		kinds = []Packages{Dependent, Independent}
-	}
-	var plans []Plan
-	for _, kind := range kinds {
-		files := slices.DeleteFunc(slices.Clone(published), func(p *binary) bool {
-			return kind != Together && (kind == Independent) != (p.architecture == packaging.Independent)
-		})
-		if len(files) == 0 {
-			continue
-		}
-		try := Try{b, s.name, cmp.Or(version, s.version)}
-		try.Packages = kind
-		plan, err := a.plan(ctx, s, files, try)
-		if err != nil {
-			return nil, fmt.Errorf("source %s: %w", s, err)
-		}
-		plans = append(plans, *plan)
-	}
-	if plans == nil {
-		return nil, fmt.Errorf("source %s: %s has none of its packages for %s", s, s.list.index, cmp.Or(string(b.Packages), a.config.Architecture))
-	}
-	return plans, nil
-}
-
-func (a *Apt) plan(ctx context.Context, s *source, published []*binary, try Try) (*Plan, error) {
-	e, err := a.environment(s.list.index, s.needs, s.String(), try.Build)
-	if err != nil {
-		return nil, err
-	}
-	p, err := a.planIn(e, s, try.Packages, try.options())
-	if err != nil {
-		return nil, err
-	}
-	p.Try = try
-	for _, b := range published {
-		p.Published = append(p.Published, b.published())
-	}
-	if slices.ContainsFunc(published, func(b *binary) bool { return b.rebuild() != "" }) {
-		entry, err := a.rebuildEntry(ctx, published)
-		if err != nil {
-			return nil, err
-		}
-		p.Recipe.Parameters["changelog_entry"] = entry
-	}
-	return p, p.Recipe.Check()
-}
-
-// planIn makes the plan to build a source in an environment, without published files.
-func (a *Apt) planIn(e *Environment, s *source, kind Packages, options string) (*Plan, error) {
-	files, err := a.filesOf(s)
-	if err != nil {
-		return nil, err
-	}
-	files = append(files, e.Source())
-	slices.SortFunc(files, func(a, b attest.Source) int { return strings.Compare(a.Name, b.Name) })
-	parameters := map[string]string{"build": string(kind)}
-	if options != "" {
-		parameters["build_options"] = options
-	}
-	return &Plan{
-		Environment: e, Source: s.name, Version: s.version, Architecture: a.config.Architecture,
-		Recipe: attest.Recipe{Backend: "debian", Sources: files, Parameters: parameters},
-	}, nil
-}
-
-// find returns the newest source that is meant by a name and a version.
-func (a *Apt) find(name, version string) (*source, error) {
-	var known []*source
-	for _, find := range []func(string) []*source{a.sourcesNamed, a.sourcesOf} {
-		named := find(name)
-		known = append(known, named...)
-		matching := slices.DeleteFunc(slices.Clone(named), func(s *source) bool {
-			return version != "" && s.version != version &&
-				!slices.ContainsFunc(a.publishedFrom(s), func(b *binary) bool { return b.version == version })
-		})
-		if len(matching) > 0 {
-			return newestOf(matching), nil
-		}
-	}
-	if known == nil {
-		return nil, fmt.Errorf("%s is neither a source nor a package in %s", name, a)
-	}
-	return nil, fmt.Errorf("%s %s is not in %s, the newest version is %s: to build an old version, give its .buildinfo",
-		name, version, a, newestOf(known).version)
-}
-
-func newestOf(some []*source) *source {
-	return slices.MinFunc(some, func(x, y *source) int {
-		// What two archives have came to the one through the other, which is built with the one.
-		through := slices.Contains(x.list.index.archive.With, y.list.index.archive.Name)
-		return cmp.Or(first(!x.kept, !y.kept), packaging.CompareVersions(y.version, x.version), first(through, !through))
-	})
-}
-
-func (a *Apt) sourcesNamed(name string) []*source { return a.sources[name] }
-
-// sourcesOf returns the sources of a package.
-func (a *Apt) sourcesOf(name string) []*source {
-	var found []*source
-	for _, x := range a.current {
-		for _, l := range x.lists {
-			for _, b := range l.binaries {
-				if b.name == name {
-					found = append(found, a.sources[b.source]...)
-				}
-			}
-		}
-	}
-	return found
-}
-
-// String names the archives for people.
-func (a *Apt) String() string {
-	names := make([]string, len(a.current))
-	for i, x := range a.current {
-		names[i] = x.archive.Name
-	}
-	if len(names) == 1 {
-		return "archive " + names[0]
-	}
-	return "archives " + strings.Join(names, ", ")
-}
-
-// publishedFrom returns the packages that were built from a source, in the archive that has
-// the source, sorted by file name.
-func (a *Apt) publishedFrom(s *source) []*binary {
-	newest := map[string]*binary{}
-	for _, b := range a.built[s.name] {
-		if b.sourceVersion != s.version || b.list.index != s.list.index {
-			continue
-		}
-		key := b.name + " " + b.architecture
-		if old := newest[key]; old == nil || packaging.CompareVersions(old.version, b.version) < 0 {
-			newest[key] = b
-		}
-	}
-	return slices.SortedFunc(maps.Values(newest), func(a, b *binary) int { return strings.Compare(path.Base(a.path), path.Base(b.path)) })
-}
-
-func (b *binary) published() Published {
-	urls := b.list.index.urls(b.path)
-	return Published{buildenv.File{SHA256: b.sha256, Size: b.size}, path.Base(b.path), urls}
-}
-
-// Download saves a published file in a directory and returns its path.
-func (a *Apt) Download(ctx context.Context, p Published, dir string) (string, error) {
-	file := filepath.Join(dir, p.Name)
-	err := attest.CheckArtifactName(p.Name)
-	if err == nil {
-		err = a.downloads.each(ctx, p.URLs, func(ctx context.Context, url string) error { return a.downloads.save(ctx, url, p.File, file) })
-	}
-	if err != nil {
-		return "", fmt.Errorf("downloading the published file %s: %w", p.Name, err)
-	}
-	return file, nil
-}
+// ErrLastTry means that no other way to build is left.
+var ErrLastTry = errors.New("no other way to build it is left")

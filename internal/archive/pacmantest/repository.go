@@ -47,6 +47,14 @@ func New(t testing.TB, dir string) *Repository {
 	return r
 }
 
+// KeyringFile returns the path of a file with the Keyring.
+func (r *Repository) KeyringFile() string {
+	r.t.Helper()
+	file := filepath.Join(r.t.TempDir(), "keyring.gpg")
+	r.must(os.WriteFile(file, r.Keyring, 0o600))
+	return file
+}
+
 func (r *Repository) must(err error) {
 	r.t.Helper()
 	if err != nil {

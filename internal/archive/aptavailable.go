@@ -8,20 +8,7 @@ import (
 	"github.com/reprosign/reprosign/attest/packaging"
 )
 
-// Available is a source package that can be built again.
-type Available struct {
-	Archive, Component string
-	Name, Version      string
-	// Rebuild is what the newest binary-only rebuild added to the version, such as +b1.
-	Rebuild string
-	// Dependent and Independent say whether there are packages of the architecture, and for all.
-	Dependent, Independent bool
-	Installer              bool  // some are for Debian's installer (.udeb)
-	Size                   int64 // of the published packages, in bytes
-}
-
-// Available returns the sources of which the archives have packages, each in its newest
-// version, sorted by name.
+// Available implements [Catalog]. It returns the newest version of each source.
 func (a *Apt) Available() []Available {
 	var all []Available
 	for _, versions := range a.sources {
@@ -34,13 +21,25 @@ func (a *Apt) Available() []Available {
 	return all
 }
 
-// Find returns the source that [Apt.Published] builds for a name and a version.
+// Find implements [Catalog].
 func (a *Apt) Find(name, version string) (Available, bool) {
 	s, err := a.find(name, version)
 	if err != nil {
 		return Available{}, false
 	}
 	return a.available(s), true
+}
+
+// Builds implements [Catalog].
+func (*Apt) Builds(s Available, only Packages) []Packages {
+	var builds []Packages
+	if s.Dependent && only != Independent {
+		builds = append(builds, Dependent)
+	}
+	if s.Independent && only != Dependent {
+		builds = append(builds, Independent)
+	}
+	return builds
 }
 
 func (a *Apt) available(s *source) Available {

@@ -40,7 +40,7 @@ func TestOnlyWaysThatChangeTheBuildAreTried(t *testing.T) {
 		{"newer", "", []string{"nocheck; zlib 2", "; zlib 2"}},
 		{"unaffected", "nocheck", []string{"nocheck; zip 1"}},
 	} {
-		plans, err := apt.Published(t.Context(), c.source, "", archive.Build{Options: c.options})
+		plans, err := apt.Plan(t.Context(), archive.Target{Name: c.source, Build: archive.Build{Options: c.options}})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -27,7 +27,7 @@ func (a *Apt) rebuildEntry(ctx context.Context, published []*binary) (string, er
 	rebuilt := slices.DeleteFunc(slices.Clone(published), func(b *binary) bool { return b.rebuild() == "" || b.list.contents != ofPackages })
 	slices.SortFunc(rebuilt, func(a, b *binary) int { return cmp.Compare(a.size, b.size) })
 	for _, b := range rebuilt { // some have only a link to the documentation of another
-		file, err := a.downloads.fetch(ctx, b.published().File, b.list.index.urls(b.path))
+		file, err := a.cache.get(ctx, b.published().File, b.list.index.urls(b.path))
 		if err != nil {
 			return "", fmt.Errorf("package %s: %w", b, err)
 		}

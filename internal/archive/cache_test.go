@@ -17,7 +17,7 @@ func TestOnlyDownloadsAreRemovedFromTheCacheAfterAMonth(t *testing.T) {
 		if err := errors.Join(os.WriteFile(file, nil, 0o600), os.Chtimes(file, time.Time{}, time.Now().AddDate(0, 0, -31))); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := newDownloads(filepath.Dir(file), nil); err != nil {
+		if _, err := openCache(Config{Cache: filepath.Dir(file)}); err != nil {
 			t.Fatal(err)
 		}
 		if _, err := os.Stat(file); (err == nil) != stays {

@@ -75,10 +75,11 @@ func TestABuildIsRepeatedWithItsOwnPackages(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	p, err := mustOpen(t, a).Rebuild(t.Context(), info, "")
+	plans, err := mustOpen(t, a).Plan(t.Context(), archive.Target{BuildInfo: info})
 	if err != nil {
 		t.Fatal(err)
 	}
+	p := plans[0]
 	if diff := cmp.Diff([]string{"early 1", "gcc 4:14.1.0-1", "late 1", "make 4.4-1"}, versions(p.List)); diff != "" {
 		t.Error(diff)
 	}
@@ -114,7 +115,7 @@ func TestWhatABuildHasUsedAndNoArchiveHasIsNamed(t *testing.T) {
 		if err != nil {
 			return err
 		}
-		_, err = mustOpen(t, a).Rebuild(t.Context(), info, "")
+		_, err = mustOpen(t, a).Plan(t.Context(), archive.Target{BuildInfo: info})
 		return err
 	}
 	wantError := func(err error, why string) {

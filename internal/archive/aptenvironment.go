@@ -3,6 +3,7 @@ package archive
 import (
 	"bytes"
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -12,14 +13,8 @@ import (
 	"github.com/reprosign/reprosign/attest/deb822"
 	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/failure"
 )
-
-// File is a file on this machine.
-type File struct {
-	buildenv.File
-
-	Path string
-}
 
 // Environment is what a source is built in.
 type Environment struct {
@@ -32,6 +27,17 @@ type Environment struct {
 // Source is the list as a recipe names it.
 func (e *Environment) Source() attest.Source {
 	return attest.Source{Name: buildenv.SourceName, SHA256: e.Files[0].SHA256, Size: e.Files[0].Size, URLs: []string{}}
+}
+
+// DSCEnvironment reads the archives for apt and returns their [Apt.Environment] for a .dsc.
+func DSCEnvironment(ctx context.Context, c Config, dsc []byte, packages Packages) (*Environment, error) {
+	a, err := OpenApt(ctx, c)
+	if err != nil {
+		return nil, err
+	}
+	defer a.Close()
+	e, err := a.Environment(dsc, packages)
+	return e, failure.Advise(err, "--no-environment builds with what the rebuilders have installed")
 }
 
 // Environment returns what the source package with this .dsc is built in. If an archive has
@@ -108,10 +114,10 @@ func (a *Apt) environmentOf(packages []*binary) (*Environment, error) {
 	if err != nil {
 		return nil, err
 	}
-	path, err := a.downloads.keep(data)
+	list, err := storeData(a.cache.dir, data)
 	if err != nil {
 		return nil, err
 	}
-	e.Files = append([]File{{fileOf(data), path}}, files...)
+	e.Files = append([]File{list}, files...)
 	return e, nil
 }

@@ -10,11 +10,12 @@ import (
 	"time"
 
 	"github.com/reprosign/reprosign/attest/buildenv"
+	"github.com/reprosign/reprosign/internal/fetch"
 )
 
-// Rebuild plans to repeat a build with the same packages. Those that the archives do not have
+// planRebuild plans to repeat a build with the same packages. Those that the archives do not have
 // any more are taken from their snapshots. Options, if any, replace the recorded ones.
-func (a *Apt) Rebuild(ctx context.Context, info *BuildInfo, options string) (*Plan, error) {
+func (a *Apt) planRebuild(ctx context.Context, info *BuildInfo, options string) (*Plan, error) {
 	if info.Architecture != a.config.Architecture {
 		return nil, fmt.Errorf("it was built on %s, not on %s", info.Architecture, a.config.Architecture)
 	}
@@ -74,7 +75,7 @@ func (h *history) search(ctx context.Context, x *index) error {
 		if l.contents == ofSources && h.source != nil {
 			continue
 		}
-		if err := l.read(ctx, h.apt.downloads); err != nil {
+		if err := l.read(ctx, h.apt.cache); err != nil {
 			return err
 		}
 		for _, s := range l.sources {
@@ -135,7 +136,7 @@ func (h *history) searchSnapshots(ctx context.Context) error {
 				continue
 			}
 			x, err := h.apt.readIndex(ctx, archive, at.UTC().Format(buildenv.SnapshotForm))
-			if errors.Is(err, errMissing) {
+			if errors.Is(err, fetch.ErrNotFound) {
 				continue // there was no archive then
 			}
 			if err != nil {

@@ -20,13 +20,17 @@ func stocked(t *testing.T, release string) *archivetest.Archive {
 	return a
 }
 
-func open(t *testing.T, cache string, archives ...*archivetest.Archive) (*archive.Apt, error) {
-	t.Helper()
+func configOf(cache string, archives ...*archivetest.Archive) archive.Config {
 	c := archive.Config{Architecture: archivetest.Architecture, Cache: cache, Keyring: archives[0].Keyring}
 	for _, a := range archives {
 		c.Archives = append(c.Archives, a.Policy)
 	}
-	return archive.OpenApt(t.Context(), c)
+	return c
+}
+
+func open(t *testing.T, cache string, archives ...*archivetest.Archive) (*archive.Apt, error) {
+	t.Helper()
+	return archive.OpenApt(t.Context(), configOf(cache, archives...))
 }
 
 func mustOpen(t *testing.T, archives ...*archivetest.Archive) *archive.Apt {
@@ -90,7 +94,7 @@ func TestBuildsHaveThePackagesThatAptChooses(t *testing.T) {
 	apt, real := mustOpen(t, a), newAptRoot(t, a.SourcesList())
 	for name := range needs {
 		for packages, options := range map[archive.Packages][]string{archive.Together: nil, archive.Dependent: {"--arch-only"}, archive.Independent: {"--indep-only"}} {
-			plans, err := apt.Published(t.Context(), name, "", archive.Build{Packages: packages})
+			plans, err := apt.Plan(t.Context(), archive.Target{Name: name, Build: archive.Build{Packages: packages}})
 			if err != nil {
 				t.Errorf("%s: %v", name, err)
 				continue
@@ -119,7 +123,7 @@ func TestWhatCannotBeInstalledIsNamedWithTheReason(t *testing.T) {
 		a.AddSource(t, archivetest.Source{Name: name, Version: "1", Fields: "Build-Depends: " + c.needs + "\n"})
 		a.Add(t, archivetest.Package{Name: name, Version: "1"})
 		a.Publish(t, time.Now())
-		if _, err := mustOpen(t, a).Published(t.Context(), name, "", archive.Build{}); err == nil || !strings.Contains(err.Error(), c.why) {
+		if _, err := mustOpen(t, a).Plan(t.Context(), archive.Target{Name: name}); err == nil || !strings.Contains(err.Error(), c.why) {
 			t.Errorf("%s: got %v, want …%s…", name, err, c.why)
 		}
 	}
@@ -131,7 +135,7 @@ func TestArchivesVouchForTheListsMadeFromThem(t *testing.T) {
 	a := stocked(t, "trixie")
 	a.AddSource(t, archivetest.Source{Name: "make", Version: "4.4-1"})
 	a.Publish(t, time.Now())
-	plans, err := mustOpen(t, a).Published(t.Context(), "make", "", archive.Build{})
+	plans, err := mustOpen(t, a).Plan(t.Context(), archive.Target{Name: "make"})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest/buildenv"
 	"github.com/reprosign/reprosign/attest/repoindex"
+	"github.com/reprosign/reprosign/internal/fetch"
 )
 
 // list is a list of packages or sources that a signed index names.
@@ -26,7 +27,7 @@ type list struct {
 
 // read fetches and parses the list, once. Nothing is built with the packages of the installer,
 // so their list may be missing.
-func (l *list) read(ctx context.Context, from *downloads) error {
+func (l *list) read(ctx context.Context, from *cache) error {
 	if l.path != "" {
 		return nil
 	}
@@ -35,8 +36,8 @@ func (l *list) read(ctx context.Context, from *downloads) error {
 	if l.byHash {
 		urls = append(l.index.urls(place+path.Dir(l.Name)+"/by-hash/SHA256/"+l.SHA256.String()), urls...)
 	}
-	file, err := from.fetch(ctx, l.File, urls)
-	if l.contents == ofInstaller && (errors.Is(err, errMissing) || errors.Is(err, errOther)) {
+	file, err := from.get(ctx, l.File, urls)
+	if l.contents == ofInstaller && (errors.Is(err, fetch.ErrNotFound) || errors.Is(err, fetch.ErrMismatch)) {
 		return nil
 	}
 	if err == nil {

@@ -1,10 +1,10 @@
 package archive
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -18,6 +18,7 @@ import (
 	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/repoindex"
+	"github.com/reprosign/reprosign/internal/fetch"
 )
 
 // index is an archive at one time, as one of its keys has signed it.
@@ -38,11 +39,7 @@ func (x *index) roots() []string {
 
 // urls returns where a file of the archive can be had.
 func (x *index) urls(path string) []string {
-	var all []string
-	for _, root := range x.roots() {
-		all = append(all, root+"/"+strings.ReplaceAll(path, "%", "%25"))
-	}
-	return all
+	return fetch.URLs(x.roots(), path)
 }
 
 // String names the index for people.
@@ -61,8 +58,8 @@ func (a *Apt) readIndex(ctx context.Context, archive policy.Archive, snapshot st
 		return nil, fmt.Errorf("%s: none of its keys is known here (%s): install the distribution's package with the keyring, or name a file that has them",
 			x, strings.Join(archive.Keys, ", "))
 	}
-	err = a.downloads.each(ctx, x.urls("dists/"+archive.Release+"/InRelease"), func(ctx context.Context, url string) error {
-		message, err := a.downloads.read(ctx, url, 2*repoindex.MaxRelease)
+	err = a.cache.client.Get(ctx, x.urls("dists/"+archive.Release+"/InRelease"), 2*repoindex.MaxRelease, func(_ string, body io.Reader) error {
+		message, err := io.ReadAll(body)
 		if err != nil {
 			return err
 		}
@@ -95,8 +92,7 @@ func (a *Apt) accept(x *index, message, text []byte) error {
 			return err
 		}
 	}
-	x.release.File = fileOf(message)
-	if x.release.Path, err = a.downloads.keep(message); err != nil {
+	if x.release, err = storeData(a.cache.dir, message); err != nil {
 		return err
 	}
 	x.lists, err = listsOf(x, release, a.config.Architecture)
@@ -106,11 +102,7 @@ func (a *Apt) accept(x *index, message, text []byte) error {
 // remember refuses an index that is older than one that was read before: whoever can change
 // what the mirror sends could else offer packages with known faults.
 func (a *Apt) remember(archive policy.Archive, date time.Time) error {
-	dir := filepath.Join(a.downloads.dir, "seen")
-	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return err
-	}
-	file := filepath.Join(dir, attest.SHA256([]byte(archive.URLs[0]+" "+archive.Release)).String())
+	file := filepath.Join(a.cache.dir, "seen", attest.SHA256([]byte(archive.URLs[0]+" "+archive.Release)).String())
 	text, err := os.ReadFile(file)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
@@ -125,17 +117,7 @@ func (a *Apt) remember(archive policy.Archive, date time.Time) error {
 				date.Format(time.RFC3339), string(text), file)
 		}
 	}
-	return write(file, strings.NewReader(date.Format(time.RFC3339)), nil)
-}
-
-// keep stores data in the cache and returns where it lies.
-func (d *downloads) keep(data []byte) (string, error) {
-	path := filepath.Join(d.dir, attest.SHA256(data).String())
-	return path, write(path, bytes.NewReader(data), nil)
-}
-
-func fileOf(data []byte) buildenv.File {
-	return buildenv.File{SHA256: attest.SHA256(data), Size: int64(len(data))}
+	return store(file, strings.NewReader(date.Format(time.RFC3339)))
 }
 
 // contents is what a list is about.

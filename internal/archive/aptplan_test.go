@@ -65,7 +65,7 @@ func TestASourceIsFoundByAnyNameAndBuiltWithItsArchive(t *testing.T) {
 		{"beta", "", []string{"beta 1.0+b2 any with gcc 4:14.2.0-1: beta_1.0+b2_amd64.deb"}},
 		{"bar", "", []string{"bar 2 any with gcc 4:14.2.0-1+deb13u1: bar_2_amd64.deb"}},
 	} {
-		plans, err := apt.Published(t.Context(), c.name, c.version, archive.Build{})
+		plans, err := apt.Plan(t.Context(), archive.Target{Name: c.name, Version: c.version})
 		var got []string
 		for _, p := range plans {
 			got = append(got, summary(p))
@@ -75,7 +75,7 @@ func TestASourceIsFoundByAnyNameAndBuiltWithItsArchive(t *testing.T) {
 		}
 	}
 	for name, why := range map[string]string{"foo": "the newest version is 1.0-2", "nobody": "neither a source nor a package"} {
-		if _, err := apt.Published(t.Context(), name, "3", archive.Build{}); err == nil || !strings.Contains(err.Error(), why) {
+		if _, err := apt.Plan(t.Context(), archive.Target{Name: name, Version: "3"}); err == nil || !strings.Contains(err.Error(), why) {
 			t.Errorf("%s 3: got %v, want …%s…", name, err, why)
 		}
 	}
@@ -87,7 +87,7 @@ func TestThePlanNamesTheSourceOnEveryMirrorAndTheEnvironment(t *testing.T) {
 	dsc := a.AddSource(t, archivetest.Source{Name: "make", Version: "4.4-1"})
 	a.Publish(t, time.Now())
 	a.Policy.URLs = append(a.Policy.URLs, "https://mirror.example.org/debian")
-	plans, err := mustOpen(t, a).Published(t.Context(), "make", "", archive.Build{})
+	plans, err := mustOpen(t, a).Plan(t.Context(), archive.Target{Name: "make"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -99,7 +99,7 @@ func TestThePlanNamesTheSourceOnEveryMirrorAndTheEnvironment(t *testing.T) {
 		Name: "make_4.4-1.dsc", SHA256: attest.SHA256(dsc), Size: int64(len(dsc)),
 		URLs: []string{a.Policy.URLs[0] + "/pool/main/make_4.4-1.dsc", "https://mirror.example.org/debian/pool/main/make_4.4-1.dsc"},
 	}
-	if diff := cmp.Diff([]attest.Source{p.Environment.Source(), want}, p.Recipe.Sources[:2]); diff != "" || len(p.Recipe.Sources) != 3 {
+	if diff := cmp.Diff([]attest.Source{(&archive.Environment{Files: p.Files}).Source(), want}, p.Recipe.Sources[:2]); diff != "" || len(p.Recipe.Sources) != 3 {
 		t.Errorf("%d sources, -want +got:\n%s", len(p.Recipe.Sources), diff)
 	}
 }
@@ -117,7 +117,7 @@ func TestASourceIsDownloadedFromEveryArchiveThatHasIt(t *testing.T) {
 		want = append(want, a.Policy.URLs[0]+"/pool/main/bar_2.dsc")
 	}
 	main.Keyring = bothKeyrings(t, main, security)
-	plans, err := mustOpen(t, main, security).Published(t.Context(), "bar", "", archive.Build{})
+	plans, err := mustOpen(t, main, security).Plan(t.Context(), archive.Target{Name: "bar"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -150,7 +150,7 @@ func TestTheEntryOfABinaryOnlyRebuildComesFromThePackage(t *testing.T) {
 		Name: "libfoo", Version: "1.0-1+b2", Source: "foo (1.0-1)", Files: map[string][]byte{"usr/share/doc/libfoo/changelog.Debian.amd64.gz": packed.Bytes()},
 	})
 	a.Publish(t, time.Now())
-	plans, err := mustOpen(t, a).Published(t.Context(), "libfoo", "1.0-1+b2", archive.Build{})
+	plans, err := mustOpen(t, a).Plan(t.Context(), archive.Target{Name: "libfoo", Version: "1.0-1+b2"})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,0 +1,186 @@
+package archive
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/buildenv"
+	"github.com/reprosign/reprosign/attest/packaging"
+)
+
+func (b Build) options() string {
+	if b.Options == "" && b.Way != WithTests {
+		return "nocheck"
+	}
+	return b.Options
+}
+
+// Plan implements [Catalog].
+func (a *Apt) Plan(ctx context.Context, t Target) ([]Plan, error) {
+	if t.BuildInfo == nil {
+		return a.planPublished(ctx, t.Name, t.Version, t.Build)
+	}
+	p, err := a.planRebuild(ctx, t.BuildInfo, t.Build.Options)
+	if err != nil {
+		return nil, err
+	}
+	return []Plan{*p}, nil
+}
+
+// planPublished plans to rebuild a source that the archives have.
+func (a *Apt) planPublished(ctx context.Context, name, version string, b Build) ([]Plan, error) {
+	s, err := a.find(name, version)
+	if err != nil {
+		return nil, err
+	}
+	published := a.publishedFrom(s)
+	kinds := []Packages{b.Packages}
+	if b.Packages == "" {
+		kinds = []Packages{Dependent, Independent}
+	}
+	var plans []Plan
+	for _, kind := range kinds {
+		files := slices.DeleteFunc(slices.Clone(published), func(p *binary) bool {
+			return kind != Together && (kind == Independent) != (p.architecture == packaging.Independent)
+		})
+		if len(files) == 0 {
+			continue
+		}
+		try := Try{b, s.name, cmp.Or(version, s.version)}
+		try.Packages = kind
+		plan, err := a.plan(ctx, s, files, try)
+		if err != nil {
+			return nil, fmt.Errorf("source %s: %w", s, err)
+		}
+		plans = append(plans, *plan)
+	}
+	if plans == nil {
+		return nil, fmt.Errorf("source %s: %s has none of its packages for %s", s, s.list.index, cmp.Or(string(b.Packages), a.config.Architecture))
+	}
+	return plans, nil
+}
+
+func (a *Apt) plan(ctx context.Context, s *source, published []*binary, try Try) (*Plan, error) {
+	e, err := a.environment(s.list.index, s.needs, s.String(), try.Build)
+	if err != nil {
+		return nil, err
+	}
+	p, err := a.planIn(e, s, try.Packages, try.options())
+	if err != nil {
+		return nil, err
+	}
+	p.Try = try
+	for _, b := range published {
+		p.Published = append(p.Published, b.published())
+	}
+	if slices.ContainsFunc(published, func(b *binary) bool { return b.rebuild() != "" }) {
+		entry, err := a.rebuildEntry(ctx, published)
+		if err != nil {
+			return nil, err
+		}
+		p.Recipe.Parameters["changelog_entry"] = entry
+	}
+	return p, p.Recipe.Check()
+}
+
+// planIn makes the plan to build a source in an environment, without published files.
+func (a *Apt) planIn(e *Environment, s *source, kind Packages, options string) (*Plan, error) {
+	files, err := a.filesOf(s)
+	if err != nil {
+		return nil, err
+	}
+	files = append(files, e.Source())
+	slices.SortFunc(files, func(a, b attest.Source) int { return strings.Compare(a.Name, b.Name) })
+	parameters := map[string]string{"build": string(kind)}
+	if options != "" {
+		parameters["build_options"] = options
+	}
+	return &Plan{
+		Source: s.name, Version: s.version, Architecture: a.config.Architecture, List: e.List, Files: e.Files, client: a.cache.client,
+		Recipe: attest.Recipe{Backend: "debian", Sources: files, Parameters: parameters},
+	}, nil
+}
+
+// find returns the newest source that is meant by a name and a version.
+func (a *Apt) find(name, version string) (*source, error) {
+	var known []*source
+	for _, find := range []func(string) []*source{a.sourcesNamed, a.sourcesOf} {
+		named := find(name)
+		known = append(known, named...)
+		matching := slices.DeleteFunc(slices.Clone(named), func(s *source) bool {
+			return version != "" && s.version != version &&
+				!slices.ContainsFunc(a.publishedFrom(s), func(b *binary) bool { return b.version == version })
+		})
+		if len(matching) > 0 {
+			return newestOf(matching), nil
+		}
+	}
+	if known == nil {
+		return nil, fmt.Errorf("%s is neither a source nor a package in %s", name, a)
+	}
+	return nil, fmt.Errorf("%s %s is not in %s, the newest version is %s: to build an old version, give its .buildinfo",
+		name, version, a, newestOf(known).version)
+}
+
+func newestOf(some []*source) *source {
+	return slices.MinFunc(some, func(x, y *source) int {
+		// What two archives have came to the one through the other, which is built with the one.
+		through := slices.Contains(x.list.index.archive.With, y.list.index.archive.Name)
+		return cmp.Or(first(!x.kept, !y.kept), packaging.CompareVersions(y.version, x.version), first(through, !through))
+	})
+}
+
+func (a *Apt) sourcesNamed(name string) []*source { return a.sources[name] }
+
+// sourcesOf returns the sources of a package.
+func (a *Apt) sourcesOf(name string) []*source {
+	var found []*source
+	for _, x := range a.current {
+		for _, l := range x.lists {
+			for _, b := range l.binaries {
+				if b.name == name {
+					found = append(found, a.sources[b.source]...)
+				}
+			}
+		}
+	}
+	return found
+}
+
+// String names the archives for people.
+func (a *Apt) String() string {
+	names := make([]string, len(a.current))
+	for i, x := range a.current {
+		names[i] = x.archive.Name
+	}
+	if len(names) == 1 {
+		return "archive " + names[0]
+	}
+	return "archives " + strings.Join(names, ", ")
+}
+
+// publishedFrom returns the packages that were built from a source, in the archive that has
+// the source, sorted by file name.
+func (a *Apt) publishedFrom(s *source) []*binary {
+	newest := map[string]*binary{}
+	for _, b := range a.built[s.name] {
+		if b.sourceVersion != s.version || b.list.index != s.list.index {
+			continue
+		}
+		key := b.name + " " + b.architecture
+		if old := newest[key]; old == nil || packaging.CompareVersions(old.version, b.version) < 0 {
+			newest[key] = b
+		}
+	}
+	return slices.SortedFunc(maps.Values(newest), func(a, b *binary) int { return strings.Compare(path.Base(a.path), path.Base(b.path)) })
+}
+
+func (b *binary) published() Published {
+	return Published{File: buildenv.File{SHA256: b.sha256, Size: b.size}, Name: path.Base(b.path), URLs: b.list.index.urls(b.path)}
+}
