@@ -6,7 +6,12 @@
 // in append-only tables, states move only along the allowed edges, a withdrawn
 // release takes no decision and no signature, a decided file name keeps its
 // content, and the public face reads views that cannot show what is embargoed.
+//
+// To read today's schema, open schema.sql. It is no migration: go generate writes it from a
+// migrated database, and a test of package store fails if it is out of date.
 package migrations
+
+//go:generate go test ../coordinator/store -run ^TestSchemaFileIsCurrent$ -count 1 -update-schema
 
 import (
 	"embed"
@@ -18,7 +23,7 @@ import (
 
 // Files holds the migrations, named <version>_<what>.sql.
 //
-//go:embed *.sql
+//go:embed [0-9]*.sql
 var Files embed.FS
 
 // Newest returns the version of the schema after all migrations.
