@@ -19,8 +19,8 @@ func TestLongPageAboutDifferencesIsReadableInABrowser(t *testing.T) {
 		for _, scheme := range []string{"light", "dark"} {
 			where := fmt.Sprintf("differences-%d-%s", width, scheme)
 			w.open(h.server.URL+"/releases/"+n.ID.String()+"/differences", width, 800, scheme)
-			if len(w.problems) > 0 {
-				t.Errorf("%s: the console says %s", where, w.problems)
+			if len(w.problems()) > 0 {
+				t.Errorf("%s: the console says %s", where, w.problems())
 			}
 			if got := w.eval("document.documentElement.scrollWidth"); got != fmt.Sprint(width) {
 				t.Errorf("%s: the page is %s pixels wide", where, got)

@@ -7,26 +7,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/go-json-experiment/json"
+	"github.com/chromedp/cdproto/emulation"
+	"github.com/chromedp/chromedp"
 )
-
-// await waits until an expression holds on the page, and says what the page shows if an
-// error of the page comes first.
-func (b *browser) await(expression string) {
-	b.t.Helper()
-	var got struct {
-		Exception any `json:"exceptionDetails"`
-	}
-	must(b.t, json.Unmarshal(b.call("Runtime.evaluate", map[string]any{"awaitPromise": true, "expression": `new Promise(done => {
-		const look = () => { if (` + expression + `) { observer.disconnect(); done(); } };
-		const observer = new MutationObserver(look);
-		observer.observe(document, {subtree: true, childList: true, characterData: true, attributes: true});
-		look();
-	})`}), &got))
-	if got.Exception != nil {
-		b.t.Fatalf("waiting for %s: %v", expression, got.Exception)
-	}
-}
 
 func TestLongAnOpenPageFollowsItsReleaseWithoutBeingLoadedAgain(t *testing.T) {
 	h := newHouse(t)
@@ -56,7 +39,7 @@ func TestLongAnOpenPageFollowsItsReleaseWithoutBeingLoadedAgain(t *testing.T) {
 	if got := w.eval("[window.first, document.activeElement.textContent, document.querySelector('#news').textContent, scrollY > 0]"); got != "true,stable,"+w.eval("document.title")+",true" {
 		t.Errorf("first load, focus, news, scrolled: %s", got)
 	}
-	for _, p := range w.problems {
+	for _, p := range w.problems() {
 		if !strings.Contains(p, `"canceled":true`) { // the page closed its stream
 			t.Errorf("the console says %s", p)
 		}
@@ -74,7 +57,7 @@ func TestLongAListThatGrowsKeepsWhatSomebodyTypes(t *testing.T) {
 	w.open(server.URL+"/releases", 1280, 800, "light")
 	w.await("document.querySelector('th a')")
 	w.eval("document.querySelector('input[name=source]').focus()")
-	w.call("Input.insertText", map[string]any{"text": "typed"})
+	w.do(chromedp.KeyEvent("typed"))
 	w.eval("(window.row = document.querySelector('th a').closest('tr'), 0)")
 	for i := range 3 {
 		h.open(fmt.Sprintf("later-%d", i), "1.0")
@@ -92,7 +75,7 @@ func TestLongPagesRefreshThemselvesWithoutScripts(t *testing.T) {
 	server := h.live()
 	n := h.open("hello", "1.0")
 	w := startBrowser(t)
-	w.call("Emulation.setScriptExecutionDisabled", map[string]any{"value": true})
+	w.do(command(emulation.SetScriptExecutionDisabled, emulation.SetScriptExecutionDisabledParams{Value: true}))
 	w.open(server.URL+"/releases/"+n.ID.String(), 1280, 800, "light")
 	if outline := w.outline(); !strings.Contains(outline, "Waiting:") {
 		t.Fatalf("before: %s", outline)
@@ -105,10 +88,7 @@ func TestLongPagesRefreshThemselvesWithoutScripts(t *testing.T) {
 	h.publish()
 	h.sign()
 	h.publish()
-	for w.loaded = false; !w.loaded; {
-		w.next()
-	}
-	if outline := w.outline(); !strings.Contains(outline, "Signed:") {
-		t.Errorf("after the refresh: %s", outline)
+	for !strings.Contains(w.outline(), "Signed:") {
+		w.awaitLoad()
 	}
 }

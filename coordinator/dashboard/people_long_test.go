@@ -7,27 +7,22 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/chromedp/cdproto/input"
+	"github.com/chromedp/cdproto/page"
+	"github.com/chromedp/chromedp"
+	"github.com/chromedp/chromedp/kb"
 	"github.com/jackc/pgx/v5"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// press presses a key and lets it go.
-func (b *browser) press(key, text string, code int) {
-	b.t.Helper()
-	for _, kind := range []string{"keyDown", "keyUp"} {
-		b.call("Input.dispatchKeyEvent", map[string]any{"type": kind, "key": key, "code": key, "windowsVirtualKeyCode": code, "text": text})
-		text = ""
-	}
-}
-
 // reach presses the tabulator until something with this text or label has the focus.
 func (b *browser) reach(name string) {
 	b.t.Helper()
 	const farthest = 100
 	for range farthest {
-		b.press("Tab", "", 9)
+		b.do(chromedp.KeyEvent(kb.Tab))
 		if b.eval("(document.activeElement.labels?.[0] ?? document.activeElement).textContent.trim()") == name {
 			return
 		}
@@ -38,18 +33,14 @@ func (b *browser) reach(name string) {
 // enter presses Enter and waits for the page that it leads to.
 func (b *browser) enter() {
 	b.t.Helper()
-	b.loaded = false
-	b.press("Enter", "\r", 13)
-	for !b.loaded {
-		b.next()
-	}
+	inBrowser(b, chromedp.WaitEvent(page.LoadEventFired, nil, chromedp.KeyEvent(kb.Enter)))
 }
 
 // search types or pastes a text into the search box, and searches.
 func (b *browser) search(text string) {
 	b.t.Helper()
 	b.reach("Package, file, SHA-256, fingerprint or log entry")
-	b.call("Input.insertText", map[string]any{"text": text})
+	b.do(command(input.InsertText, input.InsertTextParams{Text: text}))
 	b.enter()
 }
 
@@ -72,7 +63,7 @@ func (b *browser) reads(step string, texts ...string) {
 	if got := b.eval("document.documentElement.scrollWidth <= innerWidth"); got != "true" {
 		b.t.Errorf("%s: the page is wider than the window", step)
 	}
-	for _, p := range b.problems {
+	for _, p := range b.problems() {
 		// A page that was left closes its stream, and logs have no icon.
 		if !strings.Contains(p, `"canceled":true`) && !strings.Contains(p, "/favicon.ico") {
 			b.t.Errorf("%s: the console says %s", step, p)
@@ -158,7 +149,7 @@ func TestLongAUserLearnsWhetherAFileIsTheAgreedOne(t *testing.T) {
 		w.reads("user-agreed-"+look, "This is the agreed file: hello_1.0_amd64.deb with this SHA-256 is exactly what the rebuilders agreed on.",
 			"reprosign verify hello_1.0_amd64.deb hello_1.0_amd64.evidence.json --trust policy.json", "gpg --verify hello_1.0_amd64.deb.sig hello_1.0_amd64.deb")
 		w.reach("Check it yourself")
-		w.press("Enter", "\r", 13)
+		w.do(chromedp.KeyEvent(kb.Enter))
 		if top := w.eval("Math.round(document.querySelector('#check').getBoundingClientRect().top)"); len(top) > 2 {
 			t.Errorf("%s: the commands are at %s after their link was followed", look, top)
 		}

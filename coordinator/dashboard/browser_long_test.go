@@ -1,0 +1,202 @@
+//go:build long
+
+package dashboard_test
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/chromedp/cdproto/accessibility"
+	"github.com/chromedp/cdproto/cdp"
+	"github.com/chromedp/cdproto/emulation"
+	"github.com/chromedp/cdproto/log"
+	"github.com/chromedp/cdproto/network"
+	"github.com/chromedp/cdproto/page"
+	"github.com/chromedp/cdproto/runtime"
+	"github.com/chromedp/chromedp"
+	"github.com/go-json-experiment/json"
+)
+
+// browserTimeout ends a step of the browser that hangs, also on a busy machine.
+const browserTimeout = 3 * time.Minute
+
+// browser is one tab of a headless Chromium.
+type browser struct {
+	t      testing.TB
+	tab    context.Context //nolint:containedctx // chromedp names a tab by a context
+	loaded chan struct{}   // has a value if a page was loaded since the last one was taken
+
+	mu      sync.Mutex
+	console []string // since the last call of open
+}
+
+// startBrowser starts a browser that ends with the test. chromedp turns its sandbox off only
+// for root, for whom it would not start otherwise.
+func startBrowser(t testing.TB) *browser {
+	t.Helper()
+	program, err := exec.LookPath("chromium")
+	if err != nil {
+		t.Fatal("Chromium is missing; Debian and Ubuntu have it in the package chromium, and fonts in fonts-dejavu-core")
+	}
+	options := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.ExecPath(program), chromedp.DisableGPU,
+		chromedp.Flag("disable-quic", true), chromedp.Flag("disable-component-update", true))
+	// The test's own context ends before the browser can be asked to close.
+	allocator, remove := chromedp.NewExecAllocator(context.WithoutCancel(t.Context()), options...)
+	t.Cleanup(remove)
+	tab, closeTab := chromedp.NewContext(allocator)
+	t.Cleanup(closeTab)
+	b := &browser{t: t, tab: tab, loaded: make(chan struct{}, 1)}
+	must(t, chromedp.Listen(tab, b.note))
+	b.do(command(accessibility.Enable, cdp.Empty{}))
+	return b
+}
+
+// note takes an event of the tab.
+func (b *browser) note(event any) {
+	switch e := event.(type) {
+	case *page.EventLoadEventFired:
+		select {
+		case b.loaded <- struct{}{}:
+		default:
+		}
+	case *log.EventEntryAdded, *runtime.EventConsoleAPICalled, *runtime.EventExceptionThrown, *network.EventLoadingFailed:
+		text, err := json.Marshal(e)
+		if err != nil {
+			text = fmt.Appendf(nil, "%+v", e)
+		}
+		b.mu.Lock()
+		defer b.mu.Unlock()
+		b.console = append(b.console, string(text))
+	}
+}
+
+// problems returns what the console said, and which requests failed, since the last call of open.
+func (b *browser) problems() []string {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return slices.Clone(b.console)
+}
+
+// inBrowser runs an action and returns its result.
+func inBrowser[T any](b *browser, action chromedp.Action[T]) T {
+	b.t.Helper()
+	ctx, cancel := context.WithTimeout(b.tab, browserTimeout)
+	defer cancel()
+	result, err := chromedp.Run(ctx, action)
+	must(b.t, err)
+	return result
+}
+
+func (b *browser) do(steps ...chromedp.Action[chromedp.Void]) {
+	b.t.Helper()
+	inBrowser(b, chromedp.Steps(steps...))
+}
+
+// command is a command of the DevTools protocol for which chromedp has no action.
+func command[P any](c cdp.Command[P, cdp.Empty], params P) chromedp.Action[chromedp.Void] {
+	return chromedp.Func(func(ctx context.Context, tab *chromedp.Target) error {
+		_, err := cdp.Call(ctx, tab, c, params)
+		return err
+	})
+}
+
+// open loads a page in a window of a size and a colour scheme.
+func (b *browser) open(url string, width, height int, scheme string) {
+	b.t.Helper()
+	b.do(chromedp.EmulateViewport(int64(width), int64(height)), command(emulation.SetEmulatedMedia,
+		emulation.SetEmulatedMediaParams{Features: []*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: scheme}}}))
+	b.mu.Lock()
+	b.console = nil
+	b.mu.Unlock()
+	b.do(chromedp.Navigate(url))
+}
+
+// awaitLoad returns when a page has been loaded since the last call.
+func (b *browser) awaitLoad() {
+	b.t.Helper()
+	select {
+	case <-b.loaded:
+	case <-time.After(browserTimeout):
+		b.t.Fatalf("no page is loaded after this one:\n%s", b.outline())
+	}
+}
+
+// eval runs an expression beside the page, whose own policy permits none.
+func (b *browser) eval(expression string) string {
+	b.t.Helper()
+	return inBrowser(b, chromedp.Evaluate[string]("String("+expression+")"))
+}
+
+// await waits until an expression holds on the page. [chromedp.Poll] compiles its expression
+// inside the page, which the page's policy forbids.
+func (b *browser) await(expression string) {
+	b.t.Helper()
+	b.do(chromedp.Evaluate[chromedp.Void](`new Promise(done => {
+		const look = () => { if (`+expression+`) { observer.disconnect(); done(); } };
+		const observer = new MutationObserver(look);
+		observer.observe(document, {subtree: true, childList: true, characterData: true, attributes: true});
+		look();
+	})`, chromedp.EvalAwaitPromise))
+}
+
+// screenshot keeps what the page looks like, for people, where the variable
+// SCREENSHOTS names a directory.
+func (b *browser) screenshot(name string) {
+	b.t.Helper()
+	if dir := os.Getenv("SCREENSHOTS"); dir != "" {
+		const png = 100 // any lower quality gives JPEG
+		must(b.t, os.WriteFile(filepath.Join(dir, name+".png"), inBrowser(b, chromedp.FullScreenshot(png)), 0o600))
+	}
+}
+
+// node is what a screen reader finds at one place of a page.
+type node struct{ role, name string }
+
+// nodes returns what a screen reader finds, in the order in which it reads.
+func (b *browser) nodes() []node {
+	b.t.Helper()
+	tree, err := chromedp.Call(b.tab, accessibility.GetFullAXTree, accessibility.GetFullAXTreeParams{})
+	must(b.t, err)
+	byID := map[accessibility.NodeID]*accessibility.Node{}
+	for _, n := range tree.Nodes {
+		byID[n.NodeID] = n
+	}
+	word := func(v *accessibility.Value) (s string) {
+		if v != nil && len(v.Value) > 0 {
+			must(b.t, json.Unmarshal(v.Value, &s))
+		}
+		return s
+	}
+	var out []node
+	var read func(n *accessibility.Node)
+	read = func(n *accessibility.Node) {
+		if !n.Ignored {
+			out = append(out, node{word(n.Role), word(n.Name)})
+		}
+		for _, id := range n.ChildIDs {
+			if child := byID[id]; child != nil {
+				read(child)
+			}
+		}
+	}
+	read(tree.Nodes[0])
+	return out
+}
+
+// outline returns role and name of what a screen reader finds, a line for each.
+func (b *browser) outline() string {
+	b.t.Helper()
+	var out strings.Builder
+	for _, n := range b.nodes() {
+		fmt.Fprintf(&out, "%s %q\n", n.role, n.name)
+	}
+	return out.String()
+}
