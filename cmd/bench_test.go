@@ -242,8 +242,8 @@ func benchCoordinator(ctx context.Context, t *testing.T, dir string) {
 	group, ctx := errgroup.WithContext(ctx)
 	group.Go(func() error { return seq.Run(ctx) })
 	group.Go(func() error { return c.Run(ctx) })
-	group.Go(func() error { return conn.ServeAPI(ctx, c) })
-	group.Go(func() error { return conn.ServeLog(ctx, c) })
+	group.Go(func() error { return conn.ServeAPI(ctx, c.API()) })
+	group.Go(func() error { return conn.ServeLog(ctx, c.API()) })
 	benchReady(t, dir, "coordinator", "")
 	_ = group.Wait() // ends with the context
 }

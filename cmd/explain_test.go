@@ -33,7 +33,7 @@ func (h *house) wanted(t *testing.T, rebuilder string, release attest.Digest) []
 func (h *house) bring(t *testing.T, rebuilder string, f bus.BuildFile, content []byte) error {
 	t.Helper()
 	f.File.Size = int64(len(content))
-	return bus.BringFile(t.Context(), h.agents[rebuilder], rebuilder, f, bytes.NewReader(content))
+	return bus.ExplainClient{Conn: h.agents[rebuilder], Rebuilder: rebuilder}.UploadBuildFile(t.Context(), f, bytes.NewReader(content))
 }
 
 func wantWanted(t *testing.T, who string, got []bus.BuildFile, want ...bus.BuildFile) {

@@ -352,8 +352,8 @@ func (h *house) startCoordinator(t *testing.T) {
 	}
 	stops := []func(){
 		background(t, seq.Run), background(t, c.Run),
-		background(t, func(ctx context.Context) error { return conn.ServeAPI(ctx, c) }),
-		background(t, func(ctx context.Context) error { return conn.ServeLog(ctx, c) }),
+		background(t, func(ctx context.Context) error { return conn.ServeAPI(ctx, c.API()) }),
+		background(t, func(ctx context.Context) error { return conn.ServeLog(ctx, c.API()) }),
 	}
 	h.stopCoordinator = func() {
 		for _, stop := range stops {

@@ -14,8 +14,8 @@ import (
 // API returns what the coordinator answers on the bus.
 func (c *Coordinator) API() bus.Coordinator { return api{c} }
 
-// api has the methods that other parties call. What they return travels, so each passes its
-// error through [answer].
+// api has the methods that other parties call, so that they need not be exported. What they
+// return travels, so each passes its error through [answer].
 type api struct{ *Coordinator }
 
 // Status answers what may be known of a release, waiting for a state if asked to.
@@ -135,7 +135,7 @@ func status(v *View) *bus.ReleaseStatus {
 const policyBytes = bus.MaxMessage / 2
 
 // Policies answers with the signed policies after a serial, as many as fit.
-func (c api) Policies(ctx context.Context, r bus.PolicyRequest) bus.PolicyReply {
+func (c *Coordinator) Policies(ctx context.Context, r bus.PolicyRequest) bus.PolicyReply {
 	policies, err := c.store.Policies(ctx, r.After)
 	fit := fittingPolicies(policies)
 	return bus.PolicyReply{Policies: policies[:fit], More: fit < len(policies), Error: answer(err)}
@@ -156,7 +156,7 @@ func fittingPolicies(policies []*attest.Envelope) int {
 
 // Receipts tells a rebuilder what became of its statements, in fresh receipts
 // and the rejections that were sealed then.
-func (c api) Receipts(ctx context.Context, rebuilder string, r bus.ReceiptsRequest) bus.ReceiptsReply {
+func (c *Coordinator) Receipts(ctx context.Context, rebuilder string, r bus.ReceiptsRequest) bus.ReceiptsReply {
 	if len(r.Statements) == 0 || len(r.Statements) > attest.MaxReceipt {
 		return bus.ReceiptsReply{Error: bus.Errorf(bus.KindInvalid, "%d statements, 1 to %d allowed", len(r.Statements), attest.MaxReceipt)}
 	}

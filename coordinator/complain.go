@@ -54,7 +54,7 @@ type ComplaintStore interface {
 // its, and brings it into the log with its proof. A complaint that is not
 // justified is refused with the reason. It may well be about ourselves: who
 // takes none, its agent catches, since it looks for the complaint in the log.
-func (c api) Complain(ctx context.Context, rebuilder string, q bus.ComplainRequest) bus.ComplainReply {
+func (c *Coordinator) Complain(ctx context.Context, rebuilder string, q bus.ComplainRequest) bus.ComplainReply {
 	stored, err := c.complain(ctx, rebuilder, q)
 	if err != nil {
 		c.metrics.complaints.WithLabelValues(complaintRefused).Inc()

@@ -9,8 +9,8 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/attest/repoindex"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/indexformat"
 )
 
 // Bounds of what publishers may leave here.
@@ -213,7 +213,11 @@ func (c *Coordinator) submitIndex(ctx context.Context, publisher string, q bus.I
 // namesAll refuses a request that does not name all lists of its index. They would go
 // before the signer reads them again for the next one, which could then never be signed.
 func (c *Coordinator) namesAll(ctx context.Context, rules *policy.Index, index attest.IndexFile, named []bus.RepositoryFile) error {
-	if rules.Format != policy.IndexApt || index.Size > repoindex.MaxRelease {
+	format, err := indexformat.Lookup(rules.Format)
+	if err != nil {
+		return bus.Errorf(bus.KindInvalid, "%v", err)
+	}
+	if format.SelfContained || index.Size > format.MaxSize {
 		return nil
 	}
 	var text []byte
@@ -225,11 +229,11 @@ func (c *Coordinator) namesAll(ctx context.Context, rules *policy.Index, index a
 		}
 		text = append(text, piece...)
 	}
-	release, err := repoindex.ParseRelease(text)
+	parsed, err := format.Parse(text)
 	if err != nil {
 		return nil //nolint:nilerr // the signer refuses it, and says why
 	}
-	for _, f := range release.Needed(rules.MayMiss) {
+	for _, f := range parsed.Needed(rules.MayMiss) {
 		if !slices.Contains(named, bus.RepositoryFile{SHA256: f.SHA256, Size: f.Size}) {
 			return bus.Errorf(bus.KindInvalid, "the files of the index lack the list %s", f.Name)
 		}

@@ -13,7 +13,7 @@ import (
 )
 
 // whatToDo ends every message about a fork.
-const whatToDo = "nothing is signed any more: connect the newest copy of the database, or, if it is lost, end this log and open the next one (docs/operate/keys-and-policy.md, \"After a restore\")"
+const whatToDo = "nothing is signed any more: connect the newest copy of the database, or, if it is lost, end this log and open the next one (docs/operate/backup.md, \"After a restore\")"
 
 // vouched asks the witnesses how large the log was that they cosigned, before
 // this process signs for the first time, and again after every fault of the

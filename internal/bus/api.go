@@ -54,19 +54,31 @@ func (c *Conn) ServeAPI(ctx context.Context, given any) error {
 		}
 	}
 	endpoints := []endpoint{
-		serve("submit", submitSubject("*"), maxRequests, submitHandler(api)),
-		serve("status", subjectStatus, maxWaits, statusHandler(api)),
+		serve("submit", submitSubject("*"), maxRequests,
+			respond(MaxRequest, func(ctx context.Context, publisher string, q SubmitRequest) SubmitReply {
+				return q.Dispatch(ctx, api, publisher)
+			},
+				func(r SubmitReply) *Error { return r.Error })),
+		serve("status", subjectStatus, maxWaits,
+			respond(MaxRequest, func(ctx context.Context, _ string, q StatusRequest) StatusReply { return q.Dispatch(ctx, api) },
+				func(r StatusReply) *Error { return r.Error })),
 		serve("policy", subjectPolicy, maxRequests,
 			respond(MaxRequest, func(ctx context.Context, _ string, q PolicyRequest) PolicyReply { return api.Policies(ctx, q) },
 				func(r PolicyReply) *Error { return r.Error })),
 		serve("receipts", receiptsSubject("*"), maxRequests,
 			respond(MaxRequest, api.Receipts, func(r ReceiptsReply) *Error { return r.Error })),
-		serve("withdraw", subjectWithdraw, maxRequests, withdrawHandler(api)),
+		serve("withdraw", subjectWithdraw, maxRequests,
+			respond(MaxRequest, func(ctx context.Context, _ string, q WithdrawRequest) WithdrawReply { return q.Dispatch(ctx, api) },
+				func(r WithdrawReply) *Error { return r.Error })),
 		serve("complain", complainSubject("*"), maxRequests,
 			respond(MaxRequest, api.Complain, func(r ComplainReply) *Error { return r.Error })),
 	}
 	if explain, ok := adaptExplain(given); ok {
-		endpoints = append(endpoints, serve("explain", explainSubject("*"), maxRequests, explainHandler(explain)))
+		endpoints = append(endpoints, serve("explain", explainSubject("*"), maxRequests,
+			respond(MaxRequest, func(ctx context.Context, rebuilder string, q ExplainRequest) ExplainReply {
+				return q.Dispatch(ctx, explain, rebuilder)
+			},
+				func(r ExplainReply) *Error { return r.Error })))
 	}
 	return c.serveMicro(ctx, micro.Config{
 		Name: apiName, Version: apiVersion, Description: "release requests, their status, and receipts",

@@ -2,7 +2,6 @@ package bus
 
 import (
 	"context"
-	"errors"
 	"io"
 
 	"github.com/reprosign/reprosign/attest"
@@ -10,36 +9,34 @@ import (
 
 // This file keeps callers and servers working that have no method for each function yet.
 
-// Piece is [Conn.DownloadPiece].
-func (c *Conn) Piece(ctx context.Context, p PieceOf) ([]byte, error) { return c.DownloadPiece(ctx, p) }
-
-// Explain asks or brings, as a rebuilder, what explains why builds differ. Coordinators
-// that do not know this subject yet look like none: [KindUnavailable] or [KindDenied].
-func (c *Conn) Explain(ctx context.Context, rebuilder string, q ExplainRequest) (ExplainReply, error) {
-	r, err := ask[ExplainReply](ctx, c, explainSubject(rebuilder), requestTimeout, q)
-	return r, orProblem(err, r.Error)
-}
-
-// Explainer is the part of a [Conn] that [BringFile] needs.
-type Explainer interface {
-	Explain(ctx context.Context, rebuilder string, q ExplainRequest) (ExplainReply, error)
-}
-
 // BringFile sends a file that the coordinators want, piece by piece.
 func BringFile(ctx context.Context, to Explainer, rebuilder string, f BuildFile, from io.Reader) error {
-	for number := range f.File.Pieces() {
-		data := make([]byte, PieceOf{File: f.File, Number: number}.length())
-		if _, err := io.ReadFull(from, data); err != nil {
-			if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-				err = errors.New("it became shorter meanwhile")
-			}
-			return err
-		}
-		if _, err := to.Explain(ctx, rebuilder, ExplainRequest{Piece: &BuildPiece{File: f, Number: number, Data: data}}); err != nil {
-			return err
-		}
-	}
-	return nil
+	return ExplainClient{to, rebuilder}.UploadBuildFile(ctx, f, from)
+}
+
+// WantedFiles is that of [ExplainClient].
+func (c *Conn) WantedFiles(ctx context.Context, rebuilder string, d []attest.Digest) ([]BuildFile, error) {
+	return ExplainClient{c, rebuilder}.WantedFiles(ctx, d)
+}
+
+// UploadBuildFile is that of [ExplainClient].
+func (c *Conn) UploadBuildFile(ctx context.Context, rebuilder string, f BuildFile, r io.Reader) error {
+	return ExplainClient{c, rebuilder}.UploadBuildFile(ctx, f, r)
+}
+
+// ClaimComparison is that of [ExplainClient].
+func (c *Conn) ClaimComparison(ctx context.Context, rebuilder string) (*Comparison, error) {
+	return ExplainClient{c, rebuilder}.ClaimComparison(ctx)
+}
+
+// FinishComparison is that of [ExplainClient].
+func (c *Conn) FinishComparison(ctx context.Context, rebuilder string, r ComparisonResult) error {
+	return ExplainClient{c, rebuilder}.FinishComparison(ctx, r)
+}
+
+// Heartbeat is that of [ExplainClient].
+func (c *Conn) Heartbeat(ctx context.Context, rebuilder string, w Working) error {
+	return ExplainClient{c, rebuilder}.Heartbeat(ctx, w)
 }
 
 type (

@@ -165,49 +165,65 @@ type ExplainReply struct {
 	Error      *Error      `json:"error,omitzero"`
 }
 
-// ExplainAPI is what a coordinator answers on api.v1.explain.<rebuilder>. The methods of [Conn]
-// with the same names call it. Arguments are within the limits of this package.
+// ExplainAPI is what a coordinator answers on api.v1.explain.<rebuilder>. The methods of
+// [ExplainClient] with the same names call it. Arguments are within the limits of this package.
 //
 // Coordinators that do not know this subject yet look like none: calls fail with
 // [KindUnavailable] or [KindDenied].
 type ExplainAPI interface {
 	WantedFiles(ctx context.Context, rebuilder string, releases []attest.Digest) ([]BuildFile, *Error)
-	// UploadBuildPiece is called for each piece of [Conn.UploadBuildFile].
+	// UploadBuildPiece is called for each piece of [ExplainClient.UploadBuildFile].
 	UploadBuildPiece(ctx context.Context, rebuilder string, p BuildPiece) *Error
 	ClaimComparison(ctx context.Context, rebuilder string) (*Comparison, *Error)
 	FinishComparison(ctx context.Context, rebuilder string, r ComparisonResult) *Error
 	Heartbeat(ctx context.Context, rebuilder string, w Working) *Error
 }
 
-func explainHandler(api ExplainAPI) handler {
-	return respond(MaxRequest, func(ctx context.Context, rebuilder string, q ExplainRequest) (r ExplainReply) {
-		switch r.Error = q.check(); {
-		case r.Error != nil:
-		case q.Piece != nil:
-			r.Error = api.UploadBuildPiece(ctx, rebuilder, *q.Piece)
-		case q.Compare:
-			r.Comparison, r.Error = api.ClaimComparison(ctx, rebuilder)
-		case q.Result != nil:
-			r.Error = api.FinishComparison(ctx, rebuilder, *q.Result)
-		case q.Working != nil:
-			r.Error = api.Heartbeat(ctx, rebuilder, *q.Working)
-		default:
-			r.Wanted, r.Error = api.WantedFiles(ctx, rebuilder, q.Releases)
-		}
-		return r
-	}, func(r ExplainReply) *Error { return r.Error })
+// Dispatch calls the method of api that the request is for, unless the request is invalid.
+func (q ExplainRequest) Dispatch(ctx context.Context, api ExplainAPI, rebuilder string) (r ExplainReply) {
+	switch r.Error = q.check(); {
+	case r.Error != nil:
+	case q.Piece != nil:
+		r.Error = api.UploadBuildPiece(ctx, rebuilder, *q.Piece)
+	case q.Compare:
+		r.Comparison, r.Error = api.ClaimComparison(ctx, rebuilder)
+	case q.Result != nil:
+		r.Error = api.FinishComparison(ctx, rebuilder, *q.Result)
+	case q.Working != nil:
+		r.Error = api.Heartbeat(ctx, rebuilder, *q.Working)
+	default:
+		r.Wanted, r.Error = api.WantedFiles(ctx, rebuilder, q.Releases)
+	}
+	return r
+}
+
+// Explain sends a message on api.v1.explain.<rebuilder>, for [ExplainClient].
+func (c *Conn) Explain(ctx context.Context, rebuilder string, q ExplainRequest) (ExplainReply, error) {
+	r, err := ask[ExplainReply](ctx, c, explainSubject(rebuilder), requestTimeout, q)
+	return r, orProblem(err, r.Error)
+}
+
+// Explainer carries the messages of api.v1.explain.<rebuilder>. [Conn] is one.
+type Explainer interface {
+	Explain(ctx context.Context, rebuilder string, q ExplainRequest) (ExplainReply, error)
+}
+
+// ExplainClient calls the functions that share this subject, in the name of one rebuilder.
+type ExplainClient struct {
+	Conn      Explainer
+	Rebuilder string
 }
 
 // WantedFiles asks which files of its builds a rebuilder is to upload, for 1 to
 // [MaxReleasesAsked] releases.
-func (c *Conn) WantedFiles(ctx context.Context, rebuilder string, releases []attest.Digest) ([]BuildFile, error) {
-	r, err := c.askExplain(ctx, rebuilder, ExplainRequest{Releases: releases})
+func (c ExplainClient) WantedFiles(ctx context.Context, releases []attest.Digest) ([]BuildFile, error) {
+	r, err := c.Conn.Explain(ctx, c.Rebuilder, ExplainRequest{Releases: releases})
 	return r.Wanted, err
 }
 
 // UploadBuildFile sends a file that the coordinators asked this rebuilder for, piece by piece.
 // They refuse any other with [KindDenied].
-func (c *Conn) UploadBuildFile(ctx context.Context, rebuilder string, f BuildFile, from io.Reader) error {
+func (c ExplainClient) UploadBuildFile(ctx context.Context, f BuildFile, from io.Reader) error {
 	for number := range f.File.Pieces() {
 		data := make([]byte, PieceOf{File: f.File, Number: number}.length())
 		if _, err := io.ReadFull(from, data); err != nil {
@@ -216,7 +232,7 @@ func (c *Conn) UploadBuildFile(ctx context.Context, rebuilder string, f BuildFil
 			}
 			return err
 		}
-		if _, err := c.askExplain(ctx, rebuilder, ExplainRequest{Piece: &BuildPiece{File: f, Number: number, Data: data}}); err != nil {
+		if _, err := c.Conn.Explain(ctx, c.Rebuilder, ExplainRequest{Piece: &BuildPiece{File: f, Number: number, Data: data}}); err != nil {
 			return err
 		}
 	}
@@ -224,26 +240,21 @@ func (c *Conn) UploadBuildFile(ctx context.Context, rebuilder string, f BuildFil
 }
 
 // ClaimComparison asks for a comparison that this rebuilder is to make; nil if there is none.
-func (c *Conn) ClaimComparison(ctx context.Context, rebuilder string) (*Comparison, error) {
-	r, err := c.askExplain(ctx, rebuilder, ExplainRequest{Compare: true})
+func (c ExplainClient) ClaimComparison(ctx context.Context) (*Comparison, error) {
+	r, err := c.Conn.Explain(ctx, c.Rebuilder, ExplainRequest{Compare: true})
 	return r.Comparison, err
 }
 
 // FinishComparison reports how a comparison ended. Upload [ComparisonResult.TextFile] next. The
 // error is of [KindConflict] if the comparison was handed to another rebuilder since.
-func (c *Conn) FinishComparison(ctx context.Context, rebuilder string, r ComparisonResult) error {
-	_, err := c.askExplain(ctx, rebuilder, ExplainRequest{Result: &r})
+func (c ExplainClient) FinishComparison(ctx context.Context, r ComparisonResult) error {
+	_, err := c.Conn.Explain(ctx, c.Rebuilder, ExplainRequest{Result: &r})
 	return err
 }
 
 // Heartbeat reports that an agent is running, and what it builds. Send one at least every
 // [WorkingPause].
-func (c *Conn) Heartbeat(ctx context.Context, rebuilder string, w Working) error {
-	_, err := c.askExplain(ctx, rebuilder, ExplainRequest{Working: &w})
+func (c ExplainClient) Heartbeat(ctx context.Context, w Working) error {
+	_, err := c.Conn.Explain(ctx, c.Rebuilder, ExplainRequest{Working: &w})
 	return err
-}
-
-func (c *Conn) askExplain(ctx context.Context, rebuilder string, q ExplainRequest) (ExplainReply, error) {
-	r, err := ask[ExplainReply](ctx, c, explainSubject(rebuilder), requestTimeout, q)
-	return r, orProblem(err, r.Error)
 }

@@ -28,9 +28,10 @@ func TestFilesOfBuildsArriveInPiecesWithinTheirLimits(t *testing.T) {
 	api := &explainingAPI{}
 	serveAPI(t, h, one, api)
 	a := h.connect(t, alpha)
+	client := bus.ExplainClient{Conn: a, Rebuilder: "alpha"}
 	text := strings.Repeat("a line of a log\n", bus.MaxPiece/10)
 	file := bus.BuildFile{Release: digestOf("release"), Kind: bus.FileLog, Name: "alpha", File: bus.RepositoryFile{SHA256: digestOf(text), Size: int64(len(text))}}
-	if err := a.UploadBuildFile(within(t), "alpha", file, strings.NewReader(text)); err != nil {
+	if err := client.UploadBuildFile(within(t), file, strings.NewReader(text)); err != nil {
 		t.Fatal(err)
 	}
 	var got strings.Builder
@@ -43,7 +44,7 @@ func TestFilesOfBuildsArriveInPiecesWithinTheirLimits(t *testing.T) {
 	if got.String() != text {
 		t.Errorf("got %d bytes, want %d", got.Len(), len(text))
 	}
-	wantErr := a.UploadBuildFile(within(t), "alpha", file, strings.NewReader("short"))
+	wantErr := client.UploadBuildFile(within(t), file, strings.NewReader("short"))
 	if wantErr == nil || !strings.Contains(wantErr.Error(), "shorter") {
 		t.Errorf("a file that became shorter: %v", wantErr)
 	}
@@ -63,7 +64,7 @@ func TestFilesOfBuildsArriveInPiecesWithinTheirLimits(t *testing.T) {
 		"a text that is larger": {Result: &bus.ComparisonResult{Outcome: bus.Compared, Text: bus.RepositoryFile{Size: bus.MaxComparison + 1}}},
 		"no text":               {Result: &bus.ComparisonResult{Outcome: bus.Compared}},
 	} {
-		if _, err := bus.AskExplain(a, within(t), "alpha", q); bus.KindOf(err) != bus.KindInvalid {
+		if _, err := a.Explain(within(t), "alpha", q); bus.KindOf(err) != bus.KindInvalid {
 			t.Errorf("%s: got %v, want it invalid", name, err)
 		}
 	}
@@ -74,7 +75,7 @@ func TestACoordinatorOfAnEarlierVersionTakesNoFilesAndAnswersTheRest(t *testing.
 	h := startHouse(t)
 	serveAPI(t, h, one, &fakeAPI{})
 	a := h.connect(t, alpha)
-	_, err := a.ClaimComparison(within(t), "alpha")
+	_, err := a.Explain(within(t), "alpha", bus.ExplainRequest{Compare: true})
 	wantKind(t, err, bus.KindUnavailable)
 	if _, err := a.Policies(within(t), bus.PolicyRequest{}); err != nil {
 		t.Errorf("a question after it: %v", err)

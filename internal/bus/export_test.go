@@ -19,9 +19,6 @@ const MaxLogGuests = maxLogGuests
 // QuestionWait is how long one question of a client that waits does so at the coordinator.
 const QuestionWait = questionWait
 
-// AskExplain sends any request on api.v1.explain, also one that no method would make.
-var AskExplain = (*Conn).askExplain
-
 // Collect is how a batch is filled.
 var Collect = collect
 

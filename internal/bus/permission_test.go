@@ -35,7 +35,7 @@ func TestTypedCallsUnderAnothersNameAreDeniedAtOnce(t *testing.T) {
 			return err
 		},
 		`"api.v1.explain.beta"`: func(ctx context.Context) error {
-			_, err := a().ClaimComparison(ctx, "beta")
+			_, err := a().Explain(ctx, "beta", bus.ExplainRequest{Compare: true})
 			return err
 		},
 		`"api.v1.complain.press"`: func(ctx context.Context) error {

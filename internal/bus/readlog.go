@@ -69,17 +69,21 @@ func (c *Conn) ServeLog(ctx context.Context, given any) error {
 	return c.serveQueue(ctx, logQueue, []endpoint{{
 		name: "log", subject: subjectLog, limit: maxLogRequest, atOnce: maxLogReads, guests: maxLogGuests, time: MaxAPITime - 10*time.Second,
 		asker: RoleSigner,
-		handle: respond(maxLogRequest, func(ctx context.Context, _ string, q LogRequest) (r LogReply) {
-			switch r.Error = q.check(); {
-			case r.Error != nil:
-			case q.Piece != nil:
-				r.Piece, r.Error = api.DownloadPiece(ctx, *q.Piece)
-			default:
-				r = api.ReadLog(ctx, q)
-			}
-			return r
-		}, func(r LogReply) *Error { return r.Error }),
+		handle: respond(maxLogRequest, func(ctx context.Context, _ string, q LogRequest) LogReply { return q.Dispatch(ctx, api) },
+			func(r LogReply) *Error { return r.Error }),
 	}})
+}
+
+// Dispatch calls the method of api that the request is for, unless the request is invalid.
+func (q LogRequest) Dispatch(ctx context.Context, api LogAPI) (r LogReply) {
+	switch r.Error = q.check(); {
+	case r.Error != nil:
+	case q.Piece != nil:
+		r.Piece, r.Error = api.DownloadPiece(ctx, *q.Piece)
+	default:
+		r = api.ReadLog(ctx, q)
+	}
+	return r
 }
 
 func (q LogRequest) check() *Error {
@@ -117,3 +121,6 @@ func (c *Conn) DownloadPiece(ctx context.Context, p PieceOf) ([]byte, error) {
 	}
 	return r.Piece, nil
 }
+
+// Piece is [Conn.DownloadPiece] under the name that the signer's released interface has for it.
+func (c *Conn) Piece(ctx context.Context, p PieceOf) ([]byte, error) { return c.DownloadPiece(ctx, p) }

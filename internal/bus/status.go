@@ -29,22 +29,21 @@ type StatusAPI interface {
 	IndexEvidence(ctx context.Context, request attest.Digest) ([]byte, *Error)
 }
 
-func statusHandler(api StatusAPI) handler {
-	return respond(MaxRequest, func(ctx context.Context, _ string, q StatusRequest) (r StatusReply) {
-		switch r.Error = q.check(); {
-		case r.Error != nil:
-		case q.List != nil:
-			r.List, r.Error = api.ListReleases(ctx, *q.List)
-		case !q.Index.IsZero():
-			r.Index, r.Error = api.IndexStatus(ctx, q.Index, q.WaitSeconds)
-			if r.Error == nil && q.Evidence && r.Index.State == IndexSigned {
-				r.Evidence, r.Error = api.IndexEvidence(ctx, q.Index)
-			}
-		default:
-			r = api.Status(ctx, q)
+// Dispatch calls the method of api that the request is for, unless the request is invalid.
+func (q StatusRequest) Dispatch(ctx context.Context, api StatusAPI) (r StatusReply) {
+	switch r.Error = q.check(); {
+	case r.Error != nil:
+	case q.List != nil:
+		r.List, r.Error = api.ListReleases(ctx, *q.List)
+	case !q.Index.IsZero():
+		r.Index, r.Error = api.IndexStatus(ctx, q.Index, q.WaitSeconds)
+		if r.Error == nil && q.Evidence && r.Index.State == IndexSigned {
+			r.Evidence, r.Error = api.IndexEvidence(ctx, q.Index)
 		}
-		return r
-	}, func(r StatusReply) *Error { return r.Error })
+	default:
+		r = api.Status(ctx, q)
+	}
+	return r
 }
 
 // check reports why the request asks for nothing or for too much.

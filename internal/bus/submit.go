@@ -22,23 +22,22 @@ type SubmitAPI interface {
 	UploadPiece(ctx context.Context, publisher string, p Piece) *Error
 }
 
-func submitHandler(api SubmitAPI) handler {
-	return respond(MaxRequest, func(ctx context.Context, publisher string, q SubmitRequest) (r SubmitReply) {
-		switch r.Error = q.check(); {
-		case r.Error != nil:
-		case q.Policy != nil:
-			r.Policy, r.Error = api.SubmitPolicy(ctx, publisher, q.Policy)
-		case q.Index != nil && q.Index.Check:
-			r.Index, r.Error = api.CheckIndex(ctx, publisher, *q.Index)
-		case q.Index != nil:
-			r.Index, r.Error = api.SubmitIndex(ctx, publisher, *q.Index)
-		case q.Piece != nil:
-			r.Error = api.UploadPiece(ctx, publisher, *q.Piece)
-		default:
-			r = api.Submit(ctx, publisher, q)
-		}
-		return r
-	}, func(r SubmitReply) *Error { return r.Error })
+// Dispatch calls the method of api that the request is for, unless the request is invalid.
+func (q SubmitRequest) Dispatch(ctx context.Context, api SubmitAPI, publisher string) (r SubmitReply) {
+	switch r.Error = q.check(); {
+	case r.Error != nil:
+	case q.Policy != nil:
+		r.Policy, r.Error = api.SubmitPolicy(ctx, publisher, q.Policy)
+	case q.Index != nil && q.Index.Check:
+		r.Index, r.Error = api.CheckIndex(ctx, publisher, *q.Index)
+	case q.Index != nil:
+		r.Index, r.Error = api.SubmitIndex(ctx, publisher, *q.Index)
+	case q.Piece != nil:
+		r.Error = api.UploadPiece(ctx, publisher, *q.Piece)
+	default:
+		r = api.Submit(ctx, publisher, q)
+	}
+	return r
 }
 
 func (q SubmitRequest) check() *Error {

@@ -42,21 +42,20 @@ type WithdrawAPI interface {
 	Exemption(ctx context.Context, file attest.Digest) (*attest.Period, *Error)
 }
 
-func withdrawHandler(api WithdrawAPI) handler {
-	return respond(MaxRequest, func(ctx context.Context, _ string, q WithdrawRequest) (r WithdrawReply) {
-		switch {
-		case q.Approval != nil:
-			r.Error = api.SubmitApproval(ctx, q.Approval)
-		case !q.About.IsZero():
-			r.About, r.Error = api.Withdrawable(ctx, q.About)
-			if r.Error == nil && q.Exemption {
-				r.About.Exemption, r.Error = api.Exemption(ctx, q.About)
-			}
-		default:
-			r = api.Withdraw(ctx, q)
+// Dispatch calls the method of api that the request is for.
+func (q WithdrawRequest) Dispatch(ctx context.Context, api WithdrawAPI) (r WithdrawReply) {
+	switch {
+	case q.Approval != nil:
+		r.Error = api.SubmitApproval(ctx, q.Approval)
+	case !q.About.IsZero():
+		r.About, r.Error = api.Withdrawable(ctx, q.About)
+		if r.Error == nil && q.Exemption {
+			r.About.Exemption, r.Error = api.Exemption(ctx, q.About)
 		}
-		return r
-	}, func(r WithdrawReply) *Error { return r.Error })
+	default:
+		r = api.Withdraw(ctx, q)
+	}
+	return r
 }
 
 // Withdraw delivers a withdrawal, whoever signed it.

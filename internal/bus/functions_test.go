@@ -1,0 +1,226 @@
+package bus_test
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"reflect"
+	"strings"
+	"testing"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/bus"
+)
+
+// naming is a coordinator that refuses each call with the name of its method. It
+// answers only what must succeed before another method is called.
+type naming struct {
+	bus.Coordinator
+
+	known attest.Digest
+}
+
+func named(method string, arguments ...any) *bus.Error {
+	return bus.Errorf(bus.KindConflict, "called %s", strings.TrimSpace(fmt.Sprintln(append([]any{method}, arguments...)...)))
+}
+
+func (naming) Submit(_ context.Context, p string, _ bus.SubmitRequest) bus.SubmitReply {
+	return bus.SubmitReply{Error: named("Submit", p)}
+}
+
+func (naming) SubmitPolicy(_ context.Context, p string, e *attest.Envelope) (attest.Digest, *bus.Error) {
+	return attest.Digest{}, named("SubmitPolicy", p, e.Digest())
+}
+
+func (naming) SubmitIndex(_ context.Context, p string, _ bus.IndexSubmission) (*bus.IndexSubmitted, *bus.Error) {
+	return nil, named("SubmitIndex", p)
+}
+
+func (naming) CheckIndex(_ context.Context, p string, _ bus.IndexSubmission) (*bus.IndexSubmitted, *bus.Error) {
+	return nil, named("CheckIndex", p)
+}
+
+func (naming) UploadPiece(_ context.Context, p string, _ bus.Piece) *bus.Error {
+	return named("UploadPiece", p)
+}
+
+func (naming) Status(_ context.Context, _ bus.StatusRequest) bus.StatusReply {
+	return bus.StatusReply{Error: named("Status")}
+}
+
+func (naming) ListReleases(_ context.Context, q bus.ListRequest) ([]*bus.ReleaseStatus, *bus.Error) {
+	return nil, named("ListReleases", q.Suite)
+}
+
+func (naming) IndexEvidence(_ context.Context, d attest.Digest) ([]byte, *bus.Error) {
+	return nil, named("IndexEvidence", d)
+}
+
+func (naming) Withdraw(_ context.Context, _ bus.WithdrawRequest) bus.WithdrawReply {
+	return bus.WithdrawReply{Error: named("Withdraw")}
+}
+
+func (naming) SubmitApproval(_ context.Context, e *attest.Envelope) *bus.Error {
+	return named("SubmitApproval", e.Digest())
+}
+
+func (naming) Exemption(_ context.Context, d attest.Digest) (*attest.Period, *bus.Error) {
+	return nil, named("Exemption", d)
+}
+
+func (naming) WantedFiles(_ context.Context, r string, _ []attest.Digest) ([]bus.BuildFile, *bus.Error) {
+	return nil, named("WantedFiles", r)
+}
+
+func (naming) UploadBuildPiece(_ context.Context, r string, _ bus.BuildPiece) *bus.Error {
+	return named("UploadBuildPiece", r)
+}
+
+func (naming) ClaimComparison(_ context.Context, r string) (*bus.Comparison, *bus.Error) {
+	return nil, named("ClaimComparison", r)
+}
+
+func (naming) FinishComparison(_ context.Context, r string, _ bus.ComparisonResult) *bus.Error {
+	return named("FinishComparison", r)
+}
+
+func (naming) Heartbeat(_ context.Context, r string, w bus.Working) *bus.Error {
+	return named("Heartbeat", r, w.Agent)
+}
+
+func (naming) ReadLog(_ context.Context, _ bus.LogRequest) bus.LogReply {
+	return bus.LogReply{Error: named("ReadLog")}
+}
+
+func (naming) DownloadPiece(_ context.Context, _ bus.PieceOf) ([]byte, *bus.Error) {
+	return nil, named("DownloadPiece")
+}
+
+func (n naming) IndexStatus(_ context.Context, d attest.Digest, wait int) (*bus.IndexStatus, *bus.Error) {
+	if d == n.known {
+		return &bus.IndexStatus{State: bus.IndexSigned}, nil
+	}
+	return nil, named("IndexStatus", d, wait)
+}
+
+func (n naming) Withdrawable(_ context.Context, d attest.Digest) (*bus.Withdrawable, *bus.Error) {
+	if d == n.known {
+		return &bus.Withdrawable{}, nil
+	}
+	return nil, named("Withdrawable", d)
+}
+
+// namingSigner is the same for a signer.
+type namingSigner struct{ bus.Signer }
+
+func (namingSigner) Sign(_ context.Context, _ bus.SignRequest) bus.SignReply {
+	return bus.SignReply{Error: named("Sign")}
+}
+
+func (namingSigner) CheckIndex(_ context.Context, e *attest.Envelope) bus.SignReply {
+	return bus.SignReply{Error: named("CheckIndex", e.Digest())}
+}
+
+func (namingSigner) DecideIndex(_ context.Context, e *attest.Envelope) bus.SignReply {
+	return bus.SignReply{Error: named("DecideIndex", e.Digest())}
+}
+
+func (namingSigner) SignIndex(_ context.Context, e *attest.Envelope, d attest.Digest) bus.SignReply {
+	return bus.SignReply{Error: named("SignIndex", e.Digest(), d)}
+}
+
+func errorOf[R any](_ R, err error) error { return err }
+
+func TestFunctionsThatShareASubjectReachTheirOwnMethods(t *testing.T) {
+	t.Parallel()
+	h, ctx := startHouse(t), within(t)
+	known, d, e := digestOf("known"), digestOf("unknown"), envelope(t, "any")
+	c, s, p, a := h.connect(t, one), h.connect(t, hsm), h.connect(t, press), h.connect(t, alpha)
+	run(t, func(ctx context.Context) error { return c.ServeAPI(ctx, naming{known: known}) })
+	run(t, func(ctx context.Context) error { return c.ServeLog(ctx, naming{}) })
+	run(t, func(ctx context.Context) error { return s.ServeSigner(ctx, namingSigner{}) })
+	deadline, _ := ctx.Deadline()
+	for _, caller := range []*bus.Conn{c, p, a} {
+		caller.RepeatUntil(deadline) // until the services are there
+	}
+	agent, signer := bus.ExplainClient{Conn: a, Rebuilder: "alpha"}, bus.SignerClient{Conn: c}
+	file := bus.RepositoryFile{SHA256: d, Size: 1}
+	for _, call := range []struct {
+		got  error
+		want *bus.Error
+	}{
+		{errorOf(p.Submit(ctx, "press", bus.SubmitRequest{Request: e})), named("Submit", "press")},
+		{errorOf(p.SubmitPolicy(ctx, "press", e)), named("SubmitPolicy", "press", e.Digest())},
+		{errorOf(p.SubmitIndex(ctx, "press", bus.IndexSubmission{Request: e})), named("SubmitIndex", "press")},
+		{errorOf(p.CheckIndex(ctx, "press", bus.IndexSubmission{Request: e})), named("CheckIndex", "press")},
+		{p.UploadPiece(ctx, "press", bus.Piece{PieceOf: bus.PieceOf{File: file}, Data: []byte{0}}), named("UploadPiece", "press")},
+		{errorOf(p.Status(ctx, bus.StatusRequest{Release: d})), named("Status")},
+		{errorOf(p.ListReleases(ctx, bus.ListRequest{Suite: "stable"})), named("ListReleases", "stable")},
+		{errorOf(p.IndexStatus(ctx, d, 3)), named("IndexStatus", d, 3)},
+		{errorOf(p.IndexEvidence(ctx, known)), named("IndexEvidence", known)},
+		{errorOf(p.Withdraw(ctx, bus.WithdrawRequest{Withdrawal: e})), named("Withdraw")},
+		{p.SubmitApproval(ctx, e), named("SubmitApproval", e.Digest())},
+		{errorOf(p.Withdrawable(ctx, d)), named("Withdrawable", d)},
+		{errorOf(p.Exemption(ctx, known)), named("Exemption", known)},
+		{errorOf(agent.WantedFiles(ctx, []attest.Digest{d})), named("WantedFiles", "alpha")},
+		{agent.UploadBuildFile(ctx, bus.BuildFile{Kind: bus.FileLog, File: file}, strings.NewReader("x")), named("UploadBuildPiece", "alpha")},
+		{errorOf(agent.ClaimComparison(ctx)), named("ClaimComparison", "alpha")},
+		{agent.FinishComparison(ctx, bus.ComparisonResult{Outcome: bus.Compared, Text: file}), named("FinishComparison", "alpha")},
+		{agent.Heartbeat(ctx, bus.Working{Agent: "first"}), named("Heartbeat", "alpha", "first")},
+		{errorOf(a.ReadLog(ctx, bus.LogRequest{})), named("ReadLog")},
+		{errorOf(a.DownloadPiece(ctx, bus.PieceOf{File: file})), named("DownloadPiece")},
+		{errorOf(c.Sign(ctx, bus.SignRequest{})), named("Sign")},
+		{errorOf(signer.CheckIndex(ctx, e)), named("CheckIndex", e.Digest())},
+		{errorOf(signer.DecideIndex(ctx, e)), named("DecideIndex", e.Digest())},
+		{errorOf(signer.SignIndex(ctx, e, d)), named("SignIndex", e.Digest(), d)},
+	} {
+		if call.got == nil || !strings.HasSuffix(call.got.Error(), call.want.Message) {
+			t.Errorf("got %v, want %v", call.got, call.want)
+		}
+	}
+	if err := signer.ProbeFileWithdrawals(ctx); err != nil {
+		t.Errorf("this signer knows withdrawals of files: %v", err)
+	}
+}
+
+func TestASubmissionHoldsExactlyOneThing(t *testing.T) {
+	t.Parallel()
+	e := envelope(t, "any")
+	for name, q := range map[string]bus.SubmitRequest{
+		"nothing":                  {},
+		"a request and a policy":   {Request: e, Policy: e},
+		"a policy with a claim":    {Policy: e, Claim: &attest.Claim{}},
+		"an index with files":      {Index: &bus.IndexSubmission{}, Files: []bus.RepositoryFile{}},
+		"a piece that is too long": {Piece: &bus.Piece{PieceOf: bus.PieceOf{File: bus.RepositoryFile{Size: 1}}, Data: []byte("two")}},
+	} {
+		if r := q.Dispatch(t.Context(), naming{}, "press"); r.Error == nil || r.Error.Kind != bus.KindInvalid {
+			t.Errorf("%s: got %v, want it invalid", name, r.Error)
+		}
+	}
+}
+
+func TestSpecificationNamesEverySubjectAndFunction(t *testing.T) {
+	t.Parallel()
+	spec, err := os.ReadFile("../../docs/spec/bus.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	want := func(text string) {
+		t.Helper()
+		if !strings.Contains(string(spec), text) {
+			t.Errorf("docs/spec/bus.md has no row with %s", text)
+		}
+	}
+	for _, role := range []bus.Role{bus.RoleCoordinator, bus.RoleSigner, bus.RoleRebuilder, bus.RolePublisher} {
+		for _, subject := range bus.PermissionsOf(bus.Identity{Role: role, Name: "<" + string(role) + ">"}).Publish {
+			if prefix, _, _ := strings.Cut(subject, "*"); !strings.HasPrefix(subject, "$JS.") && !strings.HasPrefix(subject, "js.") {
+				want("\n| `" + prefix)
+			}
+		}
+	}
+	for _, served := range []reflect.Type{reflect.TypeFor[bus.Coordinator](), reflect.TypeFor[bus.Signer]()} {
+		for method := range served.Methods() {
+			want("| `" + method.Name + "` |")
+		}
+	}
+}
