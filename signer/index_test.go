@@ -26,7 +26,7 @@ import (
 // archive holds files of repositories by their SHA-256, as coordinators do.
 type archive map[attest.Digest][]byte
 
-func (a archive) DownloadPiece(_ context.Context, p bus.PieceOf) ([]byte, error) {
+func (a archive) Piece(_ context.Context, p bus.PieceOf) ([]byte, error) {
 	file, there := a[p.File.SHA256]
 	if !there {
 		return nil, bus.Errorf(bus.KindNotFound, "no file %s", p.File.SHA256.Short())
@@ -389,7 +389,7 @@ func TestStricterReadingDoesNotEndAnIndex(t *testing.T) {
 // slow is an archive whose files never come.
 type slow struct{ archive }
 
-func (slow) DownloadPiece(ctx context.Context, _ bus.PieceOf) ([]byte, error) {
+func (slow) Piece(ctx context.Context, _ bus.PieceOf) ([]byte, error) {
 	<-ctx.Done()
 	return nil, ctx.Err()
 }

@@ -21,9 +21,9 @@ import (
 // Files are the files of repositories, which the coordinators keep. They are not
 // believed: the signer compares each with its digest.
 type Files interface {
-	// DownloadPiece returns a piece of a file; its error is a [bus.KindNotFound] if the file
+	// Piece returns a piece of a file; its error is a [bus.KindNotFound] if the file
 	// is not there.
-	DownloadPiece(ctx context.Context, p bus.PieceOf) ([]byte, error)
+	Piece(ctx context.Context, p bus.PieceOf) ([]byte, error)
 }
 
 // Bounds of the listings that are remembered: of each index there are two, the newest
@@ -163,7 +163,7 @@ func (p *pieces) Read(b []byte) (int, error) {
 }
 
 func (p *pieces) next() error {
-	data, err := p.files.DownloadPiece(p.ctx, p.at)
+	data, err := p.files.Piece(p.ctx, p.at)
 	if bus.KindOf(err) == bus.KindNotFound {
 		return fmt.Errorf("%w: %w", repoindex.ErrMissing, err)
 	}
