@@ -16,6 +16,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/repoindex"
 	"github.com/reprosign/reprosign/attest/translog"
+	"github.com/reprosign/reprosign/internal/indexformat"
 )
 
 const (
@@ -115,10 +116,12 @@ func (w *watch) count(ctx context.Context, r Repository, newest translog.IndexSt
 	if err != nil {
 		return err
 	}
-	if rules.Format == policy.IndexApt && bytes.HasPrefix(content, []byte("-----BEGIN")) {
-		if content, _, err = openpgp.DecodeCleartext(content); err != nil {
-			return err
-		}
+	format, err := indexformat.Lookup(rules.Format)
+	if err != nil {
+		return err
+	}
+	if content, _, err = format.Unwrap(content); err != nil {
+		return err
 	}
 	published, decided, current := attest.SHA256(content), newest, true
 	for there = true; there && decided.Decision.File.SHA256 != published; {
@@ -155,20 +158,13 @@ func (w *watch) listsAs(decision, earlier attest.Digest) bool {
 
 // read reads all packages that an index lists.
 func (r Repository) read(ctx context.Context, rules *policy.Index, content []byte) (*coverage.Listing, error) {
-	if rules.Format == policy.IndexPacman {
-		return coverage.ReadPacmanContext(ctx, bytes.NewReader(content))
-	}
-	release, err := repoindex.ParseRelease(content)
-	if err != nil {
-		return nil, err
-	}
-	return coverage.ReadAptContext(ctx, release, func(f repoindex.File) (io.ReadCloser, error) {
+	return coverage.ReadIndex(ctx, rules, content, func(f repoindex.File) (io.ReadCloser, error) {
 		data, err := r.Source.Get(ctx, f.Name, f.Size)
 		if errors.Is(err, ErrMissing) {
 			return nil, fmt.Errorf("%w: %w", repoindex.ErrMissing, err)
 		}
 		return io.NopCloser(bytes.NewReader(data)), err
-	}, rules.MayMiss)
+	})
 }
 
 // recount judges the packages by what the log said before the decision. The signer may
