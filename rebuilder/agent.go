@@ -144,13 +144,13 @@ type Agent struct {
 func New(c Config) (*Agent, error) {
 	switch {
 	case c.Key.Name() != c.Name:
-		return nil, fmt.Errorf("attestation key is of %q, agent is of rebuilder %q", c.Key.Name(), c.Name)
+		return nil, fmt.Errorf("the attestation key belongs to %q, but the agent's name is %q", c.Key.Name(), c.Name)
 	case c.Slots < 1 || c.Slots > MaxSlots:
-		return nil, fmt.Errorf("%d slots: an agent has 1 to %d", c.Slots, MaxSlots)
+		return nil, fmt.Errorf("%d slots, expected 1 to %d", c.Slots, MaxSlots)
 	case c.Timeout < 0 || c.Drain < 0 || c.Patience < 0 || c.Retry < 0 || c.ExplainPause < 0:
-		return nil, errors.New("timeout, drain time, patience and pauses cannot be negative")
+		return nil, errors.New("Timeout, Drain, Patience, Retry and ExplainPause must not be negative")
 	case len(c.Backends) == 0:
-		return nil, errors.New("no back-end configured: the agent could build nothing")
+		return nil, errors.New("no back-end is configured")
 	}
 	recalled := c.Spool.Recall(c.Trust)
 	if recalled != nil && !errors.Is(recalled, policy.ErrUnreadable) {
@@ -262,7 +262,7 @@ func (a *Agent) repeating(ctx context.Context, what string, work func() error) e
 		}
 		pause := pauses.Next()
 		a.metrics.failures.WithLabelValues(what).Inc()
-		a.Log.WarnContext(ctx, "subscription ended, repeating", slog.String("subscription", what), slog.Any("reason", err), slog.Duration("pause", pause))
+		a.Log.WarnContext(ctx, "subscription ended, retrying", slog.String("subscription", what), slog.Any("reason", err), slog.Duration("pause", pause))
 		if err := retry.Sleep(ctx, pause); err != nil {
 			return err
 		}
@@ -273,7 +273,7 @@ func (a *Agent) clean(ctx context.Context) error {
 	for {
 		if err := errors.Join(a.Spool.Clean(time.Now()), a.Spool.Shrink(a.Keep)); err != nil {
 			a.metrics.failures.WithLabelValues("spool").Inc()
-			a.Log.WarnContext(ctx, "spool not cleaned completely", slog.Any("reason", err))
+			a.Log.WarnContext(ctx, "cleaning the spool failed", slog.Any("reason", err))
 		}
 		if err := retry.Sleep(ctx, cleanPause); err != nil {
 			return err

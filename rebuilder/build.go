@@ -49,7 +49,7 @@ func (a *Agent) run(ctx context.Context, j *job) backend.Report {
 	defer func() {
 		if err := slot.Close(); err != nil {
 			a.metrics.failures.WithLabelValues("slot").Inc()
-			a.Log.ErrorContext(ctx, "build slot not cleared", slog.Any("release", j.id), slog.Any("reason", err))
+			a.Log.ErrorContext(ctx, "cleaning up the build slot failed", slog.Any("release", j.id), slog.Any("reason", err))
 		}
 	}()
 	logFile, err := a.Spool.Log(j.id)
@@ -68,7 +68,7 @@ func (a *Agent) run(ctx context.Context, j *job) backend.Report {
 		report.Log, report.LogTruncated = digest, cut
 	}
 	if err := errors.Join(err, a.Spool.PutInputs(j.id, report.Inputs)); err != nil {
-		return report.Explain(fmt.Errorf("keeping what explains the build: %w", err))
+		return report.Explain(fmt.Errorf("storing the build log and input manifest: %w", err))
 	}
 	return report
 }

@@ -306,7 +306,7 @@ func TestNobodyHearsOfAVoteThatIsNotDurable(t *testing.T) {
 	h.send(t, broken)
 	h.wantOutcome(t, broken, attest.InfraError)
 	h.wantOutcome(t, h.sent(t), attest.Built) // the agent goes on
-	if all := h.statements(t, broken.release); len(all) != 1 || !p.log.has("level=ERROR", "cannot be signed and kept", broken.release.String()) {
+	if all := h.statements(t, broken.release); len(all) != 1 || !p.log.has("level=ERROR", "cannot be signed or stored", broken.release.String()) {
 		t.Errorf("statements: %v", all)
 	}
 }

@@ -101,7 +101,7 @@ func (a *Agent) dispute(release attest.Digest) error {
 		return err
 	}
 	if err := a.justified(release, decision, q); errors.Is(err, policy.ErrUnjustified) {
-		a.Log.Info("decision rightly omits our statement", slog.Any("release", release), slog.Any("reason", err))
+		a.Log.Info("the decision omits our statement for a valid reason", slog.Any("release", release), slog.Any("reason", err))
 		return a.Spool.DropDecision(release)
 	} else if err != nil {
 		return err
@@ -144,7 +144,7 @@ func (a *Agent) complain(ctx context.Context) error {
 	for {
 		if err := a.deliver(ctx); err != nil && ctx.Err() == nil {
 			a.metrics.failures.WithLabelValues("complaint").Inc()
-			a.Log.WarnContext(ctx, "complaints not delivered, repeating; if this lasts, publish the files yourself (docs/operate/troubleshooting.md)", slog.Any("reason", err))
+			a.Log.WarnContext(ctx, "sending complaints failed, retrying; if this continues, publish the files yourself (docs/operate/troubleshooting.md)", slog.Any("reason", err))
 		}
 		a.metrics.unheard.Set(float64(len(a.Spool.Unheard())))
 		timer := time.NewTimer(a.Patience)

@@ -227,7 +227,7 @@ func TestASuppressedComplaintStaysForItsOperatorToPublish(t *testing.T) {
 	eventually(t, "receipt", func() bool { return p.has(o, "receipt.json") })
 	decision := h.decide(t, o)
 	eventually(t, "the refusal in the log", func() bool {
-		return p.log.has("level=WARN", "complaints not delivered", p.path(o, "complaint.json"), "nobody complains here")
+		return p.log.has("level=WARN", "sending complaints failed", p.path(o, "complaint.json"), "nobody complains here")
 	})
 	p.stop()
 
@@ -314,10 +314,10 @@ func TestALogThatNoHonestCoordinatorServesIsAnAlarm(t *testing.T) {
 			for i := range r.Entries {
 				r.Entries[i] = l.Entries[r.Entries[i].Index]
 			}
-		}, "signed over other entries", 0},
+		}, "does not match the entries", 0},
 		"two histories": {func(t *testing.T, h *house, r *bus.LogReply) {
 			r.Checkpoint = other(t, h).Checkpoint(t)
-		}, "signed over other entries", 0},
+		}, "does not match the entries", 0},
 		"a log that shrinks": {func(t *testing.T, h *house, r *bus.LogReply) {
 			l := &evidencetest.Log{Key: h.Log.Key}
 			l.Record(t, attest.RecordPolicy, h.Coordinator, h.Envelope)
@@ -328,16 +328,16 @@ func TestALogThatNoHonestCoordinatorServesIsAnAlarm(t *testing.T) {
 		}, "log without checkpoint", 0},
 		"a missing envelope": {func(_ *testing.T, _ *house, r *bus.LogReply) {
 			r.Entries[0].Envelope = nil
-		}, "is missing, or another one served", 0},
+		}, "is missing, or a different one was served", 0},
 		"another envelope": {func(_ *testing.T, h *house, r *bus.LogReply) {
 			r.Entries[0].Envelope = h.Log.Entries[0].Envelope
-		}, "is missing, or another one served", 0},
+		}, "is missing, or a different one was served", 0},
 		"a gap": {func(_ *testing.T, _ *house, r *bus.LogReply) {
 			r.Entries = r.Entries[1:]
-		}, "entry 4 came where entry 3", 0},
+		}, "received entry 4, expected entry 3", 0},
 		"entries beyond the checkpoint": {func(_ *testing.T, _ *house, r *bus.LogReply) {
 			r.Entries = append(r.Entries, translog.Entry{Index: 5, Leaf: []byte("leaf")})
-		}, "entry 5 came where", 2},
+		}, "received entry 5, expected", 2},
 	} {
 		t.Run(name, func(t *testing.T) {
 			h := newHouse(t, nil)
@@ -359,7 +359,7 @@ func TestALogThatNoHonestCoordinatorServesIsAnAlarm(t *testing.T) {
 			h.doctor = func(r *bus.LogReply) { test.doctor(t, h, r) } // under the lock
 			h.mu.Unlock()
 			grow(2)
-			eventually(t, "alarm", func() bool { return p.log.has("level=ERROR", "the log breaks its rules", test.want) })
+			eventually(t, "alarm", func() bool { return p.log.has("level=ERROR", "the log is inconsistent", test.want) })
 			if at := p.place(t); at != 3+test.confirmed {
 				t.Errorf("the agent went on to entry %d", at)
 			}
@@ -426,7 +426,7 @@ func TestALogThatAdminsReplaceIsReadFromItsFirstEntry(t *testing.T) {
 	})
 	eventually(t, "complaint about the first entry", func() bool { return len(h.complained()) > 0 })
 	p.hasRead(t, h)
-	if p.log.has("level=ERROR", "breaks its rules") || !p.log.has("names another log", "log=log-2.example.org") {
+	if p.log.has("level=ERROR", "is inconsistent") || !p.log.has("names another log", "log=log-2.example.org") {
 		t.Error("a new log is taken for a fault of the old one")
 	}
 }

@@ -29,7 +29,7 @@ func (a *Agent) explain(ctx context.Context) error {
 	for {
 		if err := a.explainOnce(ctx); err != nil && ctx.Err() == nil {
 			a.metrics.failures.WithLabelValues("explain").Inc()
-			a.Log.InfoContext(ctx, "files that explain differing builds not brought, repeating; coordinators of earlier versions take none", slog.Any("reason", err))
+			a.Log.InfoContext(ctx, "uploading build logs failed, retrying; older coordinators do not accept them", slog.Any("reason", err))
 		}
 		least := min(a.ExplainPause, leastExplainPause)
 		if err := retry.Sleep(ctx, least); err != nil {
@@ -55,7 +55,7 @@ func (a *Agent) explainOnce(ctx context.Context) error {
 	for some := range slices.Chunk(releases, bus.MaxReleasesAsked) {
 		reply, err := a.Explainer.Explain(ctx, a.Name, bus.ExplainRequest{Releases: some})
 		if err != nil {
-			return fmt.Errorf("asking which files are wanted: %w", err)
+			return fmt.Errorf("asking which files to upload: %w", err)
 		}
 		for _, f := range reply.Wanted {
 			err := a.bring(ctx, f)
@@ -64,7 +64,7 @@ func (a *Agent) explainOnce(ctx context.Context) error {
 			}
 			if err != nil { // the others may do better
 				a.metrics.failures.WithLabelValues("explain").Inc()
-				a.Log.WarnContext(ctx, "file of a build not brought", slog.Any("release", f.Release), slog.String("kind", f.Kind), slog.String("name", f.Name), slog.Any("reason", err))
+				a.Log.WarnContext(ctx, "uploading a build file failed", slog.Any("release", f.Release), slog.String("kind", f.Kind), slog.String("name", f.Name), slog.Any("reason", err))
 			}
 		}
 	}
@@ -86,7 +86,7 @@ func (a *Agent) bring(ctx context.Context, f bus.BuildFile) error {
 		return err
 	}
 	if f.File.Size = info.Size(); f.File.Size > f.Limit() {
-		return fmt.Errorf("it has %d bytes, at most %d are taken", f.File.Size, f.Limit())
+		return fmt.Errorf("the file has %d bytes, the limit is %d", f.File.Size, f.Limit())
 	}
 	if err := bus.BringFile(ctx, a.Explainer, a.Name, f, file); err != nil {
 		return err

@@ -33,7 +33,7 @@ func (a *Agent) putOff(ctx context.Context, j *job, report backend.Report) (v bu
 	log := a.Log.With(slog.Any("release", j.id))
 	t, err := a.Spool.tries(j.id)
 	if err != nil {
-		log.ErrorContext(ctx, "earlier faults are forgotten", slog.Any("reason", err))
+		log.ErrorContext(ctx, "reading the record of earlier attempts failed", slog.Any("reason", err))
 	}
 	again = min(a.Retry<<min(t.Failed, 10), longestRetry)
 	next := time.Now().Add(again)
@@ -44,7 +44,7 @@ func (a *Agent) putOff(ctx context.Context, j *job, report backend.Report) (v bu
 	}
 	cause := attest.Cause(report.Environment[attest.EnvironmentCause])
 	a.metrics.faults.WithLabelValues(string(cause)).Inc()
-	log.WarnContext(ctx, "a fault of this machine kept the release from being built", slog.Any("cause", cause),
+	log.WarnContext(ctx, "build failed because of a fault of this machine", slog.Any("cause", cause),
 		slog.String("remedy", report.Environment[attest.EnvironmentRemedy]), slog.Duration("again", again))
 
 	if t.Reports == 0 || again == 0 || cause != t.Cause && t.Reports < maxReports {
@@ -52,7 +52,7 @@ func (a *Agent) putOff(ctx context.Context, j *job, report backend.Report) (v bu
 		v = a.report(ctx, j, report, t.Next)
 	}
 	if err := a.Spool.keepTries(j.id, t); err != nil {
-		log.ErrorContext(ctx, "a fault is remembered until the next start only", slog.Any("reason", err))
+		log.ErrorContext(ctx, "storing the record of attempts failed, it is lost at the next restart", slog.Any("reason", err))
 	}
 	return v, again
 }
@@ -74,7 +74,7 @@ func (a *Agent) report(ctx context.Context, j *job, report backend.Report, next 
 		err = a.Spool.Put(j.id, v)
 	}
 	if err != nil {
-		a.Log.ErrorContext(ctx, "the report on a fault is not in the spool", slog.Any("release", j.id), slog.Any("reason", err))
+		a.Log.ErrorContext(ctx, "storing the fault report in the spool failed", slog.Any("release", j.id), slog.Any("reason", err))
 	}
 	return v
 }
@@ -83,8 +83,8 @@ func (a *Agent) report(ctx context.Context, j *job, report backend.Report, next 
 var (
 	errDrained = backend.Fault(attest.CauseRestart, "nothing, or give builds more time when the agent stops (drain)",
 		errors.New("the agent is stopping and its drain time is over"))
-	errRestarted = backend.Fault(attest.CauseRestart, "nothing, unless the agent's log shows that it crashes again and again",
-		errors.New("the agent ended during the build"))
+	errRestarted = backend.Fault(attest.CauseRestart, "nothing, unless the agent's log shows frequent crashes",
+		errors.New("the agent stopped during the build"))
 )
 
 // settleInterrupted reports every build that a crash cut off. The bus delivers

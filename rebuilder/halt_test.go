@@ -105,7 +105,7 @@ func TestNobodyHaltsAnAgentWithAPolicyOfTheirOwn(t *testing.T) {
 	alone := h.later(t)
 	alone.Signatures = alone.Signatures[:1]
 	h.serve(alone)
-	eventually(t, "refusal", func() bool { return p.log.has("policies not refreshed", "too few admins signed the policy") })
+	eventually(t, "refusal", func() bool { return p.log.has("refreshing policies failed", "too few admins signed the policy") })
 	h.wantOutcome(t, h.sent(t), attest.Built)
 	if err := p.agent.Ready(t.Context()); err != nil {
 		t.Errorf("halted: %v", err)

@@ -50,7 +50,7 @@ func (s *Spool) Recall(trust *policy.Chain) error {
 			return fmt.Errorf("%s, which the agent wrote, is damaged: %w; ask an admin for policy %d or a newer one, pin that and remove the file", path, err, serial)
 		}
 		if err := trust.Add(e); err != nil {
-			return fmt.Errorf("policy %d, which the agent learned earlier, does not follow from the pinned policy %d: %w; pin a policy that the admins confirm, and if they do not know %s, remove it",
+			return fmt.Errorf("policy %d, which the agent learned earlier, does not follow from the pinned policy %d: %w; pin a policy that the admins confirm, and remove %s if they do not recognize it",
 				serial, pinned, err, path)
 		}
 	}
@@ -128,7 +128,7 @@ func (s *Spool) keep(name string, e *attest.Envelope) error {
 		err = durable.Replace(filepath.Join(dir, name), data, fileMode)
 	}
 	if err != nil {
-		return fmt.Errorf("keeping policy %s: %w", e.Digest().Short(), err)
+		return fmt.Errorf("storing policy %s: %w", e.Digest().Short(), err)
 	}
 	return nil
 }

@@ -64,11 +64,11 @@ func (a *Agent) chase(ctx context.Context) error {
 		// First the policy: it may name a new coordinator, whose receipts count.
 		if err := a.refresh(ctx); err != nil && ctx.Err() == nil {
 			a.metrics.failures.WithLabelValues("policies").Inc()
-			a.Log.WarnContext(ctx, "policies not refreshed, repeating", slog.Any("reason", err))
+			a.Log.WarnContext(ctx, "refreshing policies failed, retrying", slog.Any("reason", err))
 		}
 		if err := a.chaseOnce(ctx, quiet); err != nil && ctx.Err() == nil {
 			a.metrics.failures.WithLabelValues("chase").Inc()
-			a.Log.WarnContext(ctx, "statements not settled, repeating", slog.Any("reason", err))
+			a.Log.WarnContext(ctx, "requesting receipts or resending statements failed, retrying", slog.Any("reason", err))
 		}
 		a.metrics.unacknowledged.Set(float64(len(a.Spool.Pending(0))))
 		if err := retry.Sleep(ctx, a.Patience); err != nil {
@@ -102,7 +102,7 @@ func (a *Agent) chaseOnce(ctx context.Context, quiet time.Duration) error {
 			err = a.Bus.PublishVote(ctx, a.Name, v)
 		}
 		if err != nil {
-			unsent = append(unsent, fmt.Errorf("sending the statement on release %s again: %w", release, err))
+			unsent = append(unsent, fmt.Errorf("resending the statement on release %s: %w", release, err))
 		}
 		if bus.KindOf(err) == bus.KindUnavailable {
 			break // the others would fare no better

@@ -75,7 +75,7 @@ func OpenSpool(dir string) (*Spool, error) {
 	}
 	lock, err := durable.OpenAppend(filepath.Join(dir, "lock"), fileMode)
 	if errors.Is(err, durable.ErrInUse) {
-		return nil, fmt.Errorf("opening spool %s: %w; give each agent its own", dir, err)
+		return nil, fmt.Errorf("opening spool %s: %w; each agent requires its own spool", dir, err)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("opening spool: %w", err)
@@ -147,7 +147,7 @@ func (s *Spool) Start(release attest.Digest, task bus.Task) error {
 	if _, said, err := s.LastWord(release); err != nil {
 		return err
 	} else if said {
-		return fmt.Errorf("release %s has its last word, and is never built again", release)
+		return fmt.Errorf("release %s has a final statement and is never built again", release)
 	}
 	for _, name := range []string{outputsDir, evidenceDir} {
 		if err := errors.Join(os.RemoveAll(s.path(release, name)), os.MkdirAll(s.path(release, name), spoolMode)); err != nil {

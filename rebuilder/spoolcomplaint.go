@@ -142,7 +142,7 @@ func (s *Spool) PutComplaint(release attest.Digest, q bus.ComplainRequest) error
 		return err
 	}
 	if made {
-		return fmt.Errorf("release %s has a complaint already", release)
+		return fmt.Errorf("release %s already has a complaint", release)
 	}
 	data, err := attest.MarshalCanonical(q)
 	if err != nil {
@@ -201,7 +201,7 @@ func (s *Spool) place() (place, error) {
 		err = attest.UnmarshalStrict(data, maxPlace, &p)
 	}
 	if err != nil {
-		return place{}, fmt.Errorf("%s is damaged: %w; restore it, or remove it: then the agent begins again at the newest entry of the log, and does not see the decisions in between", path, err)
+		return place{}, fmt.Errorf("%s is damaged: %w; restore it, or remove it: the agent then starts at the newest log entry and skips the decisions in between", path, err)
 	}
 	return p, nil
 }
@@ -212,7 +212,7 @@ func (s *Spool) putPlace(p place) error {
 		err = durable.Replace(filepath.Join(s.dir, placeFile), data, fileMode)
 	}
 	if err != nil {
-		return fmt.Errorf("writing to the spool how far the log was read: %w", err)
+		return fmt.Errorf("storing the log position in the spool: %w", err)
 	}
 	return nil
 }

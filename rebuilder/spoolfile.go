@@ -29,7 +29,7 @@ func (s *Spool) has(release attest.Digest, name string) (bool, error) {
 		return false, nil
 	}
 	if err != nil {
-		return false, fmt.Errorf("looking into the spool: %w", err)
+		return false, fmt.Errorf("reading spool: %w", err)
 	}
 	return true, nil
 }
@@ -44,7 +44,7 @@ func read[T any](s *Spool, release attest.Digest, name string, parse func([]byte
 	}
 	v, parseErr := parse(data)
 	if err = errors.Join(err, parseErr); err != nil {
-		return v, fmt.Errorf("%s of release %s is damaged: %w; restore it from a backup or, when the release's deadline has passed, move the directory %s away",
+		return v, fmt.Errorf("%s of release %s is damaged: %w; restore it from a backup or, when the release's deadline has passed, move the directory %s out of the spool",
 			name, release, err, s.path(release))
 	}
 	return v, nil

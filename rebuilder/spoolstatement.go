@@ -49,7 +49,7 @@ func (s *Spool) Put(release attest.Digest, v bus.EncodedVote) error {
 	if _, said, err := s.LastWord(release); err != nil {
 		return err
 	} else if said {
-		return fmt.Errorf("release %s has its last word already", release)
+		return fmt.Errorf("release %s already has a final statement", release)
 	}
 	// The receipt of an earlier statement must never be taken for this one's.
 	answered, err := s.has(release, receiptFile)
@@ -113,7 +113,7 @@ func (s *Spool) Message(release attest.Digest) (bus.EncodedVote, error) {
 		return bus.EncodedVote{}, err
 	}
 	if err := durable.SyncDirectory(s.path(release)); err != nil {
-		return bus.EncodedVote{}, fmt.Errorf("making the statement on release %s durable: %w", release, err)
+		return bus.EncodedVote{}, fmt.Errorf("syncing the statement on release %s to disk: %w", release, err)
 	}
 	return bus.EncodeVote(v)
 }

@@ -39,7 +39,7 @@ func (a *Agent) take(ctx context.Context, m bus.TaskMessage) (again time.Duratio
 	var later *notYet
 	switch {
 	case errors.As(err, &later):
-		log.InfoContext(ctx, "task put back", slog.Any("reason", err))
+		log.InfoContext(ctx, "task postponed", slog.Any("reason", err))
 		if m.Redelivered {
 			return longPause
 		}
@@ -55,7 +55,7 @@ func (a *Agent) take(ctx context.Context, m bus.TaskMessage) (again time.Duratio
 	again, err = a.work(ctx, j)
 	if err != nil {
 		a.metrics.failures.WithLabelValues("statement").Inc()
-		log.ErrorContext(ctx, "no statement", slog.Any("reason", err))
+		log.ErrorContext(ctx, "task failed without a statement, retrying", slog.Any("reason", err))
 		return longPause
 	}
 	return again
@@ -130,7 +130,7 @@ func (a *Agent) work(ctx context.Context, j *job) (again time.Duration, err erro
 			a.publish(ctx, j.id, v)
 			return 0, nil
 		}
-		a.Log.ErrorContext(ctx, "outcome cannot be signed and kept", slog.Any("release", j.id), slog.Any("reason", err))
+		a.Log.ErrorContext(ctx, "outcome cannot be signed or stored", slog.Any("release", j.id), slog.Any("reason", err))
 		report = a.fault(err)
 	}
 	v, again = a.putOff(ctx, j, report)

@@ -66,7 +66,7 @@ func (a *Agent) verify(ctx context.Context, t bus.Task) (*job, error) {
 		return nil, err
 	}
 	if j.opening.Request != t.Request.Digest() {
-		return nil, errors.New("opening is of another request than the task's")
+		return nil, errors.New("the opening names a different request than the task")
 	}
 	if err := p.Admit(j.request); err != nil {
 		return nil, err

@@ -40,7 +40,7 @@ func TestTasksThatCouldNeverBeDecidedAreRefusedAndNothingIsBuilt(t *testing.T) {
 			o.Opening = seal(t, impostor, o.opening)
 		}, "signature"},
 		"foreign key under the publisher's name": {func(o *order) { o.Request = seal(t, stranger, o.request) }, "signature"},
-		"opening of another request":             {func(o *order) { o.opening.Request = attest.SHA256([]byte("other")) }, "opening is of another request"},
+		"opening of another request":             {func(o *order) { o.opening.Request = attest.SHA256([]byte("other")) }, "opening names a different request"},
 		"request instead of an opening":          {func(o *order) { o.Opening = seal(t, h.Publisher, o.request) }, "opening"},
 		"policy that does not follow": {func(o *order) {
 			o.opening.Policy = attest.SHA256([]byte("policy"))
@@ -106,7 +106,7 @@ func TestAnUnknownPolicyIsAskedForUntilItIsKnownAndThenTheOnlyOne(t *testing.T) 
 	h.mu.Unlock()
 	o := h.sent(t, func(o *order) { o.opening.Policy, o.opening.PolicySerial = successor.Digest(), 2 })
 	h.wantOutcome(t, o, attest.Built)
-	if !p.log.has("task put back", o.release.String(), "database is away") || h.questions() < 3 {
+	if !p.log.has("task postponed", o.release.String(), "database is away") || h.questions() < 3 {
 		t.Errorf("%d questions for policies", h.questions())
 	}
 

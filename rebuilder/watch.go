@@ -53,7 +53,7 @@ func (a *Agent) watch(ctx context.Context) error {
 	}()
 	if errors.Is(err, errAlarm) {
 		a.metrics.alarms.Inc()
-		a.Log.ErrorContext(ctx, "the log breaks its rules", slog.Any("reason", err))
+		a.Log.ErrorContext(ctx, "the log is inconsistent", slog.Any("reason", err))
 	}
 	return err
 }
@@ -88,7 +88,7 @@ func (a *Agent) begin(ctx context.Context) (*reading, error) {
 	if err := r.take(ctx, reply); err != nil {
 		return nil, err
 	}
-	a.Log.InfoContext(ctx, "reading the log from here on", slog.String("log", r.kept.Origin), slog.Int64("entry", r.tree.Size()))
+	a.Log.InfoContext(ctx, "started reading the log", slog.String("log", r.kept.Origin), slog.Int64("entry", r.tree.Size()))
 	return r, nil
 }
 
@@ -119,7 +119,7 @@ func (r *reading) ask(ctx context.Context) error {
 func (r *reading) take(ctx context.Context, reply bus.LogReply) error {
 	if len(reply.Checkpoint) == 0 {
 		if r.tree.Size() > 0 || len(reply.Entries) > 0 {
-			return alarm("log without checkpoint, of which %d entries were read; was the database put back?", r.kept.Size)
+			return alarm("log without checkpoint, of which %d entries were read; was the database restored from a backup?", r.kept.Size)
 		}
 		return nil
 	}
@@ -129,12 +129,12 @@ func (r *reading) take(ctx context.Context, reply bus.LogReply) error {
 	}
 	if newest.Origin != r.kept.Origin {
 		// Only admins can name another log, in a policy.
-		r.agent.Log.WarnContext(ctx, "the policy names another log, reading it from its first entry on", slog.String("before", r.kept.Origin), slog.String("log", newest.Origin))
+		r.agent.Log.WarnContext(ctx, "the policy names another log, reading it from its first entry", slog.String("before", r.kept.Origin), slog.String("log", newest.Origin))
 		r.kept, r.tree, r.next = place{Origin: newest.Origin}, translog.Range{}, translog.Checkpoint{}
 		return nil
 	}
 	if newest.Size < r.tree.Size() {
-		return alarm("log has shrunk from %d entries to %d; was the database put back?", r.tree.Size(), newest.Size)
+		return alarm("log has shrunk from %d entries to %d; was the database restored from a backup?", r.tree.Size(), newest.Size)
 	}
 	if r.next.Size == 0 {
 		r.next = newest
@@ -144,7 +144,7 @@ func (r *reading) take(ctx context.Context, reply bus.LogReply) error {
 	}
 	for _, e := range reply.Entries {
 		if e.Index != r.tree.Size() || e.Index >= newest.Size {
-			return alarm("entry %d came where entry %d of %d is next", e.Index, r.tree.Size(), newest.Size)
+			return alarm("received entry %d, expected entry %d of %d", e.Index, r.tree.Size(), newest.Size)
 		}
 		if err := r.agent.entry(ctx, e); err != nil {
 			return fmt.Errorf("log entry %d: %w", e.Index, err)
@@ -187,12 +187,12 @@ func (r *reading) compare(newest translog.Checkpoint) error {
 		return nil
 	}
 	if r.tree.Root() != r.next.Root {
-		return alarm("checkpoint of size %d is signed over other entries than those that were served; keep it, and show it to the admins", r.next.Size)
+		return alarm("checkpoint of size %d does not match the entries that were served; save it and show it to the admins", r.next.Size)
 	}
 	if r.next = newest; newest.Size == r.tree.Size() {
 		r.next = translog.Checkpoint{}
 		if newest.Root != r.tree.Root() {
-			return alarm("two checkpoints of size %d are signed over different entries; keep them, and show them to the admins", newest.Size)
+			return alarm("two checkpoints of size %d are signed over different entries; save them and show them to the admins", newest.Size)
 		}
 	}
 	if r.kept.Size == r.tree.Size() && r.kept.Size > 0 {
@@ -213,7 +213,7 @@ func (a *Agent) entry(ctx context.Context, e translog.Entry) error {
 		return nil //nolint:nilerr // no statement of anybody, and not for an agent to judge
 	}
 	if e.Envelope == nil || translog.BodyDigest(e.Envelope) != body {
-		return alarm("statement %s is missing, or another one served in its place", body.Short())
+		return alarm("statement %s is missing, or a different one was served", body.Short())
 	}
 	switch attest.PredicateType(e.Envelope.Payload) {
 	case attest.DecisionType:

@@ -19,7 +19,7 @@ func (a *Agent) tellWork(ctx context.Context) error {
 	name := rand.Text()
 	for {
 		if _, err := a.Explainer.Explain(ctx, a.Name, bus.ExplainRequest{Working: &bus.Working{Agent: name, Releases: a.inWork()}}); err != nil && ctx.Err() == nil {
-			a.Log.DebugContext(ctx, "coordinators not told what is built here; earlier versions do not want to know", slog.Any("reason", err))
+			a.Log.DebugContext(ctx, "sending the heartbeat failed; older coordinators do not accept it", slog.Any("reason", err))
 		}
 		if err := retry.Sleep(ctx, time.Second); err != nil {
 			return err

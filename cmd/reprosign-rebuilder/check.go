@@ -83,7 +83,7 @@ func voter(version *policy.Version, key attest.VerifierKey, now attest.Time) (st
 	r, err := version.Rebuilder(key.Name())
 	switch {
 	case err != nil:
-		return "", fmt.Errorf("%w; ask the admins for the newest policy, or to be added to the next", err)
+		return "", fmt.Errorf("%w; ask the admins for the newest policy, or to add this rebuilder", err)
 	case r.Key.String() != key.String():
 		return "", fmt.Errorf("policy %d has another key for rebuilder %s; ask the admins to replace it", version.Serial, key.Name())
 	case now < r.ValidFrom || now >= r.ValidUntil:

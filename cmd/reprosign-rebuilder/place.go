@@ -26,7 +26,7 @@ func (s settings) check() error {
 		program.Required{Setting: "name", Value: s.Name, What: "the rebuilder's name in the policy"},
 		program.Required{Setting: "policy", Value: s.Policy, What: "the file with the pinned, signed policy"},
 		program.Required{Setting: "key", Value: s.Key, What: "the file with the attestation key"},
-		program.Required{Setting: "spool", Value: s.Spool, What: "a directory of this agent alone"},
+		program.Required{Setting: "spool", Value: s.Spool, What: "a directory that only this agent uses"},
 		program.Required{Setting: "nats.url", Value: s.NATS.URL, What: "the address of the message bus"},
 		program.Required{Setting: "nats.seed", Value: s.NATS.Seed, What: "the file with the nkey seed"},
 		program.Required{Setting: "sandbox.work_dir", Value: s.Sandbox.WorkDir, What: "a directory for builds and nothing else"},
@@ -34,7 +34,7 @@ func (s settings) check() error {
 		return err
 	}
 	if s.Slots < 1 || s.Slots > rebuilder.MaxSlots {
-		return fmt.Errorf("setting slots is %d: an agent has 1 to %d", s.Slots, rebuilder.MaxSlots)
+		return fmt.Errorf("setting slots is %d, expected 1 to %d", s.Slots, rebuilder.MaxSlots)
 	}
 	if s.Timeout < 0 || s.Drain < 0 {
 		return errors.New("setting timeout or drain is negative")
@@ -44,7 +44,7 @@ func (s settings) check() error {
 	}
 	for setting, value := range map[string]int{"sandbox.uid_base": s.Sandbox.UIDBase, "sandbox.uid_count": s.Sandbox.UIDCount} {
 		if value < 0 || value > math.MaxInt32 {
-			return fmt.Errorf("setting %s is %d: no user id", setting, value)
+			return fmt.Errorf("setting %s is %d, which is not a valid user id", setting, value)
 		}
 	}
 	uids := s.Sandbox.UIDCount
@@ -52,7 +52,7 @@ func (s settings) check() error {
 		uids = sandbox.DefaultUIDCount
 	}
 	if os.Geteuid() == 0 && s.Slots > uids {
-		return fmt.Errorf("setting slots is %d, and sandbox.uid_count %d: each build needs a user id of its own", s.Slots, uids)
+		return fmt.Errorf("setting slots is %d, and sandbox.uid_count %d: each build requires its own user id", s.Slots, uids)
 	}
 	return nil
 }
@@ -87,7 +87,7 @@ func (s settings) secrets() ([]string, error) {
 	for i, name := range secrets {
 		var err error
 		if secrets[i], err = filepath.Abs(name); err != nil {
-			return nil, fmt.Errorf("finding what builds must not read: %w", err)
+			return nil, fmt.Errorf("resolving the paths of secrets: %w", err)
 		}
 	}
 	return secrets, nil

@@ -28,12 +28,12 @@ type settings struct {
 	Key     string          `toml:"key" help:"file with the attestation key"`
 	Spool   string          `toml:"spool" help:"directory of this agent's spool"`
 	Slots   int             `toml:"slots" help:"number of builds at the same time"`
-	Timeout config.Duration `toml:"timeout" help:"longest time of one build"`
+	Timeout config.Duration `toml:"timeout" help:"timeout of one build"`
 	Drain   config.Duration `toml:"drain" help:"how long running builds may continue when the agent stops"`
 	Listen  string          `toml:"listen" help:"address for metrics and health checks"`
-	Replay  bool            `toml:"replay" help:"ask for all receipts again and send again what the coordinator lost; use it once after a restore"`
+	Replay  bool            `toml:"replay" help:"request all receipts again and resend what the coordinator lost; use it once after a restore"`
 	Keep    int             `toml:"keep" help:"size limit of the logs and outputs of finished builds in GB"`
-	Explain bool            `toml:"explain" help:"bring logs and differing outputs to the coordinators after the embargo, so that everybody can see why builds differ"`
+	Explain bool            `toml:"explain" help:"upload logs and differing outputs to the coordinators after the embargo, so that everybody can see why builds differ"`
 	Log     program.Log     `toml:"log"`
 	NATS    program.Bus     `toml:"nats"`
 	Sandbox struct {
@@ -49,15 +49,15 @@ type settings struct {
 		FileRoots []string `toml:"file_roots" help:"directories from which sources with file URLs may be read, in Debian and command recipes"`
 	} `toml:"sources"`
 	Packages struct {
-		Dir          string   `toml:"dir" help:"directory for the packages of build environments; empty means that this agent makes none"`
-		Limit        int      `toml:"limit" help:"size limit of the kept packages in GB"`
+		Dir          string   `toml:"dir" help:"directory for the packages of build environments; empty disables build environments"`
+		Limit        int      `toml:"limit" help:"size limit of the stored packages in GB"`
 		Environments int      `toml:"environments" help:"how many installed build environments are kept"`
-		Listen       string   `toml:"listen" help:"address that serves the kept packages to other agents of this operator"`
+		Listen       string   `toml:"listen" help:"address that serves the stored packages to other agents of this operator"`
 		Peers        []string `toml:"peers" help:"URLs of other agents of this operator that serve packages"`
 	} `toml:"packages"`
 	Diffoscope struct {
-		Program string          `toml:"program" help:"the program diffoscope, which compares files that rebuilders built differently; empty means that this agent compares none"`
-		Timeout config.Duration `toml:"timeout" help:"longest time of one comparison"`
+		Program string          `toml:"program" help:"the program diffoscope, which compares files that rebuilders built differently; empty disables comparisons"`
+		Timeout config.Duration `toml:"timeout" help:"timeout of one comparison"`
 		Memory  int             `toml:"memory" help:"memory limit of each process of a comparison in GB"`
 	} `toml:"diffoscope"`
 	backends.Settings

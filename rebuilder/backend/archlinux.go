@@ -77,7 +77,7 @@ func (archlinux) Check(job Job) error {
 	}
 	for _, name := range []string{"builddir", "startdir"} {
 		if top := topOf(p[name]); slices.Contains(occupied, top) {
-			return refuse("parameter %q is in /%s, which every system has", name, top)
+			return refuse("parameter %q is in the system directory /%s; choose another directory", name, top)
 		}
 	}
 	var names []string

@@ -87,7 +87,7 @@ func Run(ctx context.Context, b Backend, job Job, slot *sandbox.Slot, o Options)
 	report.Err = report.run(ctx, b, job, slot, o)
 	if report.Err != nil && ctx.Err() != nil {
 		// Whatever failed then, it failed because the agent cut it off.
-		report.Err = fmt.Errorf("build cut off: %w", context.Cause(ctx))
+		report.Err = fmt.Errorf("build aborted: %w", context.Cause(ctx))
 	}
 	report.Outcome = attest.Built
 	if report.Err != nil {
@@ -118,15 +118,15 @@ func (r *Report) run(ctx context.Context, b Backend, job Job, slot *sandbox.Slot
 	}
 	site.Timeout, site.LogLimit = o.Timeout, o.LogLimit
 	if r.Inputs, err = b.Fetch(ctx, job, site); err != nil {
-		return fmt.Errorf("fetching inputs: %w", err)
+		return fmt.Errorf("downloading inputs: %w", err)
 	}
 	if err := makeReadable(site.In); err != nil {
-		return fmt.Errorf("handing inputs to the build: %w", err)
+		return fmt.Errorf("making inputs readable for the build: %w", err)
 	}
 	if _, pinned := environmentOf(job.Recipe.Sources); pinned {
 		tools, leave, err := site.enter(ctx, job, o.Roots, o.Log)
 		if err != nil {
-			return fmt.Errorf("making the build environment: %w", err)
+			return fmt.Errorf("installing the build environment: %w", err)
 		}
 		defer leave()
 		for name, version := range tools {
@@ -161,12 +161,12 @@ func failed(result sandbox.Result) bool { return result.ExitCode != 0 && !result
 func judge(result sandbox.Result, said *ending) error {
 	switch {
 	case result.TimedOut:
-		return failure(attest.TimedOut, "build did not end within %v", result.Finished.Sub(result.Started).Round(time.Second))
+		return failure(attest.TimedOut, "build timed out after %v", result.Finished.Sub(result.Started).Round(time.Second))
 	case result.ExitCode != 0 && lacksNetwork.Match(said.kept):
 		return failure(attest.BuildFailed, "build command ended with status %d after it had tried to use the network, which builds do not have: "+
 			"the source must contain all that it needs", result.ExitCode)
 	case result.ExitCode != 0:
-		return failure(attest.BuildFailed, "build command ended with status %d, its log says why", result.ExitCode)
+		return failure(attest.BuildFailed, "build command ended with status %d; see the build log", result.ExitCode)
 	}
 	return nil
 }

@@ -66,7 +66,7 @@ func collectEvidence(dir, keep string) (attest.Artifacts, error) {
 func collect(dir, keep string, maxFiles int, maxBytes int64, check checkFile) (attest.Artifacts, []attest.State, error) {
 	info, err := os.Lstat(dir)
 	if err != nil {
-		return nil, nil, fmt.Errorf("looking at the output directory: %w", err)
+		return nil, nil, fmt.Errorf("checking the output directory: %w", err)
 	}
 	// A root agent could read it all the same, and would then vote where others cannot.
 	if info.Mode()&0o500 != 0o500 {
@@ -135,7 +135,7 @@ func collectFile(root *os.Root, name, keep string, left int64, check checkFile) 
 	defer f.Close()
 	info, err := f.Stat()
 	if err != nil {
-		return attest.Artifact{}, nil, fmt.Errorf("looking at output %q: %w", name, err)
+		return attest.Artifact{}, nil, fmt.Errorf("checking output %q: %w", name, err)
 	}
 	if !info.Mode().IsRegular() {
 		return attest.Artifact{}, nil, failure(attest.BuildFailed, "output %q is not a regular file", name)
@@ -157,7 +157,7 @@ func collectFile(root *os.Root, name, keep string, left int64, check checkFile) 
 	if keep != "" {
 		out, err := os.OpenFile(filepath.Join(keep, name), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
 		if err != nil {
-			return attest.Artifact{}, nil, fmt.Errorf("keeping output: %w", err)
+			return attest.Artifact{}, nil, fmt.Errorf("storing output: %w", err)
 		}
 		r, closeCopy = io.TeeReader(f, out), out.Close
 	}
@@ -166,7 +166,7 @@ func collectFile(root *os.Root, name, keep string, left int64, check checkFile) 
 		return attest.Artifact{}, nil, fmt.Errorf("reading output: %w", err)
 	}
 	if a.Size != info.Size() {
-		return attest.Artifact{}, nil, fmt.Errorf("output %q changed while it was read: a process of the build survives", name)
+		return attest.Artifact{}, nil, fmt.Errorf("output %q changed while it was read: a process of the build is still running", name)
 	}
 	return a, state, nil
 }

@@ -68,7 +68,7 @@ func (command) Check(job Job) error {
 		case !ok:
 			own[name] = value
 		case !argumentName.MatchString(arg) || !argumentValue.MatchString(value):
-			return refuse("parameter %q is not a usable argument", name)
+			return refuse("parameter %q has an invalid name or value", name)
 		}
 	}
 	if err := checkParameters(own, commandParameters); err != nil {
@@ -76,7 +76,7 @@ func (command) Check(job Job) error {
 	}
 	for _, s := range job.Recipe.Sources {
 		if !isName(s.Name) {
-			return refuse("source name %q is not usable", s.Name)
+			return refuse("source name %q is invalid", s.Name)
 		}
 	}
 	if s, pinned := environmentOf(job.Recipe.Sources); pinned {
@@ -100,7 +100,7 @@ func inputOf(r attest.Recipe) (string, error) {
 	if name == "" {
 		return "", refuse("parameter \"input\" must say which of %d sources is the input file", len(r.Sources))
 	}
-	return "", refuse("input %q is none of the sources", name)
+	return "", refuse("input %q is not one of the sources", name)
 }
 
 const (
@@ -117,7 +117,7 @@ func (c command) Fetch(ctx context.Context, job Job, site *Site) (Inputs, error)
 		return nil, Fault(attest.CauseConfiguration, "install the command "+name+" and pin it in the settings", fmt.Errorf("command %q is not installed on this agent", name))
 	}
 	if want := job.Recipe.Parameters["sha256"]; exe.SHA256.String() != want {
-		return nil, Fault(attest.CauseConfiguration, "pin the version of the command "+name+" that the recipe wants", fmt.Errorf("command %q is pinned here with SHA-256 %v, the recipe wants %s", name, exe.SHA256, want))
+		return nil, Fault(attest.CauseConfiguration, "pin the version of the command "+name+" that the recipe requires", fmt.Errorf("command %q is pinned here with SHA-256 %v, the recipe requires %s", name, exe.SHA256, want))
 	}
 	size, err := installPinned(exe, filepath.Join(site.In, path.Base(commandExecutable)))
 	if err != nil {

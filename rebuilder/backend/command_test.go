@@ -125,7 +125,7 @@ func TestEveryEndOfABuildHasItsOutcome(t *testing.T) {
 			change: func(s *shell) { s.job.Recipe.Sources[0].SHA256[0] ^= 1 },
 		},
 		"wrong source size": {
-			script: ok, outcome: attest.FetchFailed, why: "size is not",
+			script: ok, outcome: attest.FetchFailed, why: "more than 5 bytes",
 			change: func(s *shell) { s.job.Recipe.Sources[0].Size-- },
 		},
 		"source outside the roots": {
@@ -136,8 +136,8 @@ func TestEveryEndOfABuildHasItsOutcome(t *testing.T) {
 		"pretends a full disk":                {script: "echo 'No space left on device'; exit 1", outcome: attest.InfraError, why: "disk-full", cause: attest.CauseDisk},
 		"quotes a full disk":                  {script: "echo '12 | die(\"No space left on device\")'; exit 1", outcome: attest.BuildFailed, why: "status 1"},
 		"killed":                              {script: "kill -KILL $$", outcome: attest.InfraError, why: "killed", cause: attest.CauseKilled},
-		"never ends":                          {script: "exec sleep 1000", outcome: attest.TimedOut, why: "did not end", change: func(s *shell) { s.timeout = time.Second }},
-		"pretends to be full, and never ends": {script: "echo 'No space left on device'; exec sleep 1000", outcome: attest.TimedOut, why: "did not end", change: func(s *shell) { s.timeout = time.Second }},
+		"never ends":                          {script: "exec sleep 1000", outcome: attest.TimedOut, why: "timed out", change: func(s *shell) { s.timeout = time.Second }},
+		"pretends to be full, and never ends": {script: "echo 'No space left on device'; exec sleep 1000", outcome: attest.TimedOut, why: "timed out", change: func(s *shell) { s.timeout = time.Second }},
 		"unknown parameter": {
 			script: ok, outcome: attest.BuildFailed, why: `unknown parameter "comand"`,
 			change: func(s *shell) { s.job.Recipe.Parameters["comand"] = "x" },
@@ -236,7 +236,7 @@ func TestReadingPackagesEndsWithTheTimeOfTheBuild(t *testing.T) {
 	ctx, cancel := context.WithTimeoutCause(t.Context(), time.Second, errors.New("the deadline is near"))
 	defer cancel()
 	report := backend.Run(ctx, s.backend, s.job, slot, backend.Options{Log: &s.log, Keep: t.TempDir()})
-	wantOutcome(t, report, attest.InfraError, "cut off: the deadline is near")
+	wantOutcome(t, report, attest.InfraError, "aborted: the deadline is near")
 	if err := slot.Close(); err != nil {
 		t.Error(err)
 	}
@@ -282,7 +282,7 @@ func TestMirrorsAreTriedInOrderUntilOneGivesTheRightBytes(t *testing.T) {
 		t.Errorf("built from other bytes: %v", report.Artifacts)
 	}
 	source.URLs = source.URLs[:3]
-	wantOutcome(t, s.run(s.backend, s.job), attest.FetchFailed, "/missing: answered 404")
+	wantOutcome(t, s.run(s.backend, s.job), attest.FetchFailed, "/missing: not found")
 }
 
 func TestABuildThatWantsTheNetworkIsToldThatThereIsNone(t *testing.T) {

@@ -99,7 +99,7 @@ func (debian) Check(job Job) error {
 	}
 	for _, s := range job.Recipe.Sources {
 		if !isName(s.Name) {
-			return refuse("source name %q is not one of a Debian source package", s.Name)
+			return refuse("source name %q is invalid in a Debian source package", s.Name)
 		}
 	}
 	return checkRootParameters(job.Recipe)

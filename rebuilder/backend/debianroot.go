@@ -45,11 +45,11 @@ func checkRootParameters(r attest.Recipe) error {
 	_, pinned := environmentOf(r.Sources)
 	for _, name := range []string{"build_path", "changelog_entry"} {
 		if r.Parameters[name] != "" && !pinned {
-			return refuse("parameter %q needs a build environment: a source named build-environment.json", name)
+			return refuse("parameter %q requires a build environment: a source named build-environment.json", name)
 		}
 	}
 	if top := topOf(r.Parameters["build_path"]); slices.Contains(occupied, top) {
-		return refuse("parameter \"build_path\" is in /%s, which every system has", top)
+		return refuse("parameter \"build_path\" is in the system directory /%s; choose another directory", top)
 	}
 	return nil
 }

@@ -27,7 +27,7 @@ func environment(ctx context.Context, b Backend, job Job) (map[string]string, er
 	env := map[string]string{"machine": runtime.GOARCH}
 	var uname unix.Utsname
 	if err := unix.Uname(&uname); err != nil {
-		return env, fmt.Errorf("asking for the kernel: %w", err)
+		return env, fmt.Errorf("reading the kernel version: %w", err)
 	}
 	env["kernel"] = printable(unix.ByteSliceToString(uname.Release[:]))
 	env["cpu"] = printable(cpuModel())
@@ -45,7 +45,7 @@ func environment(ctx context.Context, b Backend, job Job) (map[string]string, er
 	}
 	tools, err := b.Toolchain(ctx, job)
 	if err != nil {
-		return env, fmt.Errorf("asking the toolchain of back-end %s: %w", b.Name(), err)
+		return env, fmt.Errorf("querying the toolchain of back-end %s: %w", b.Name(), err)
 	}
 	for name, value := range tools {
 		env[name] = printable(value)

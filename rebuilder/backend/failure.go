@@ -64,8 +64,8 @@ var shortages = []struct {
 	{unix.EAGAIN, attest.CauseOther, "let the agent start more processes (TasksMax)"},
 	{unix.EMFILE, attest.CauseOther, "let the agent open more files (LimitNOFILE)"},
 	{unix.ENFILE, attest.CauseOther, "let the machine open more files (fs.file-max)"},
-	{unix.EIO, attest.CauseOther, "look at the machine's disks: the kernel reports errors"},
-	{unix.EROFS, attest.CauseOther, "look at the machine's disks: one became read-only"},
+	{unix.EIO, attest.CauseOther, "check the machine's disks: the kernel reports errors"},
+	{unix.EROFS, attest.CauseOther, "check the machine's disks: one became read-only"},
 }
 
 // OutcomeOf classes an error of a back-end or of Run's other steps; nil is built.
@@ -86,7 +86,7 @@ func classify(err error) (attest.Outcome, map[string]string) {
 	}
 	var f *Failure
 	if !errors.As(err, &f) {
-		return attest.InfraError, because(attest.CauseOther, "see what the agent's log says of this release")
+		return attest.InfraError, because(attest.CauseOther, "see the agent's log for this release")
 	}
 	var e *explained
 	if errors.As(f.Err, &e) {
@@ -96,11 +96,11 @@ func classify(err error) (attest.Outcome, map[string]string) {
 	case attest.BuildFailed:
 		return f.Outcome, map[string]string{attest.EnvironmentCause: string(attest.CauseSource)}
 	case attest.FetchFailed:
-		return f.Outcome, because(attest.CauseDownload, "let this agent reach the mirrors of the source; its log has their answers")
+		return f.Outcome, because(attest.CauseDownload, "let this agent reach the mirrors of the source; its log shows their responses")
 	case attest.TimedOut:
 		return f.Outcome, because(attest.CauseTime, "give builds more time or a faster machine")
 	default:
-		return f.Outcome, because(attest.CauseOther, "see what the agent's log says of this release")
+		return f.Outcome, because(attest.CauseOther, "see the agent's log for this release")
 	}
 }
 

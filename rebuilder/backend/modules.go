@@ -51,7 +51,7 @@ func takeModules(download, proxy string, job Job) (Inputs, error) {
 		}
 	}
 	if !found {
-		return nil, failure(attest.FetchFailed, "go fetched no zip file of %s@%s", p["module"], p["version"])
+		return nil, failure(attest.FetchFailed, "go downloaded no zip file of %s@%s", p["module"], p["version"])
 	}
 	// go asks which versions there are, to warn of retractions. Later ones than the recipe's do not concern the build.
 	list := filepath.Join(proxy, filepath.FromSlash(path.Dir(main)), "list")
@@ -194,12 +194,12 @@ func copyModules(download, proxy string) (Inputs, error) {
 		}
 		inputs = append(inputs, in)
 		if total += in.Size; total > maxModuleBytes || len(inputs) > maxModuleFiles {
-			return failure(attest.FetchFailed, "modules of more than %d files or %d bytes", maxModuleFiles, int64(maxModuleBytes))
+			return failure(attest.FetchFailed, "the modules exceed the limit of %d files or %d bytes", maxModuleFiles, int64(maxModuleBytes))
 		}
 		return nil
 	})
 	if err != nil {
-		return nil, fmt.Errorf("taking over modules: %w", err)
+		return nil, fmt.Errorf("copying modules: %w", err)
 	}
 	return inputs.sorted(), nil
 }

@@ -28,8 +28,8 @@ func environmentOf(sources []attest.Source) (attest.Source, bool) {
 // directory stays until leave is called.
 func (s *Site) enter(ctx context.Context, job Job, store *roots.Store, log io.Writer) (tools map[string]string, leave func(), err error) {
 	if store == nil {
-		return nil, nil, Fault(attest.CauseConfiguration, "set packages.dir, where this agent may keep the packages of build environments",
-			errors.New("the recipe has a build environment, and this agent makes none"))
+		return nil, nil, Fault(attest.CauseConfiguration, "set packages.dir to a directory for the packages of build environments",
+			errors.New("the recipe requires a build environment, and this agent does not install them"))
 	}
 	list, err := os.ReadFile(filepath.Join(s.In, buildenv.SourceName))
 	if err != nil {

@@ -103,7 +103,7 @@ func (s *Site) run(ctx context.Context, log io.Writer, script string, args []str
 	switch {
 	case err != nil || result.TimedOut:
 	case result.Fault.Cause != "":
-		err = Fault(result.Fault.Cause, result.Fault.Remedy, fmt.Errorf("command ended with status %d, and the machine is why: %s", result.ExitCode, result.Fault.Cause))
+		err = Fault(result.Fault.Cause, result.Fault.Remedy, fmt.Errorf("command ended with status %d because of this machine: %s", result.ExitCode, result.Fault.Cause))
 	case result.ExitCode == notFound || result.ExitCode == notExecutable,
 		// The recipe chooses the programs of a build environment, so there the operator cannot add one.
 		s.Root == "" && failed(result) && notFoundByMake.Match(said.kept):

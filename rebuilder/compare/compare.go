@@ -75,13 +75,13 @@ type Worker struct {
 // New returns a worker. The error says what the operator has to change.
 func New(c Config) (*Worker, error) {
 	if level := c.Sandbox.Level(); level != attest.IsolationBwrap && level != attest.IsolationUserns {
-		return nil, fmt.Errorf("isolation level %v leaves diffoscope the network, while it reads files of others: it needs bwrap or userns", level)
+		return nil, fmt.Errorf("isolation level %v does not block the network; diffoscope reads untrusted files and requires bwrap or userns", level)
 	}
 	if c.Timeout < 0 || c.Timeout > MaxTimeout {
-		return nil, fmt.Errorf("a comparison may take %v: at most %v allowed", c.Timeout, MaxTimeout)
+		return nil, fmt.Errorf("the timeout is %v, expected at most %v", c.Timeout, MaxTimeout)
 	}
 	if info, err := os.Stat(c.Program); !path.IsAbs(c.Program) || err != nil || !info.Mode().IsRegular() {
-		return nil, fmt.Errorf("%q is no program with an absolute path; install the package diffoscope-minimal", c.Program)
+		return nil, fmt.Errorf("%q is not the absolute path of a program; install the package diffoscope-minimal", c.Program)
 	}
 	c.Timeout, c.Memory, c.Pause = cmp.Or(c.Timeout, DefaultTimeout), cmp.Or(c.Memory, DefaultMemory), cmp.Or(c.Pause, DefaultPause)
 	if c.Log == nil {
@@ -104,7 +104,7 @@ func (w *Worker) Run(ctx context.Context) error {
 			return nil //nolint:nilerr // told to stop
 		}
 		if err != nil {
-			w.Log.InfoContext(ctx, "no comparison made, repeating; coordinators of earlier versions have none", slog.Any("reason", err))
+			w.Log.InfoContext(ctx, "comparison failed, retrying; older coordinators do not support comparisons", slog.Any("reason", err))
 		}
 		if !found || err != nil {
 			if retry.Sleep(ctx, w.Pause) != nil {
@@ -136,7 +136,7 @@ func (w *Worker) next(ctx context.Context) (found bool, err error) {
 		return true, err
 	}
 	w.made.WithLabelValues(outcome).Inc()
-	w.Log.InfoContext(ctx, "comparison made", slog.Any("release", c.Release), slog.Int("number", c.Number), slog.String("outcome", outcome), slog.Int("bytes", len(text)))
+	w.Log.InfoContext(ctx, "comparison finished", slog.Any("release", c.Release), slog.Int("number", c.Number), slog.String("outcome", outcome), slog.Int("bytes", len(text)))
 	return true, nil
 }
 
@@ -190,7 +190,7 @@ func (w *Worker) compare(ctx context.Context, c bus.Comparison) (outcome string,
 	}
 	const notExecutable, notFound = 126, 127 // as a shell ends
 	if f := result.Fault; !result.TimedOut && (f.Cause != "" || result.ExitCode == notExecutable || result.ExitCode == notFound) {
-		return "", nil, fmt.Errorf("diffoscope could not work on this machine: status %d, %s %s: %.500s", result.ExitCode, f.Cause, f.Remedy, clean(printed.Bytes()))
+		return "", nil, fmt.Errorf("diffoscope failed because of this machine: status %d, %s %s: %.500s", result.ExitCode, f.Cause, f.Remedy, clean(printed.Bytes()))
 	}
 	outcome, note := w.judge(result)
 	return outcome, textOf(note, printed.Bytes(), result.LogTruncated), nil
@@ -199,7 +199,7 @@ func (w *Worker) compare(ctx context.Context, c bus.Comparison) (outcome string,
 func (w *Worker) fetch(ctx context.Context, f bus.RepositoryFile, name string) error {
 	from, err := w.Bus.OpenFile(ctx, f)
 	if err != nil {
-		return fmt.Errorf("fetching a file: %w", err)
+		return fmt.Errorf("downloading a file: %w", err)
 	}
 	defer from.Close()
 	to, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)

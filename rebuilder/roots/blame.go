@@ -25,7 +25,7 @@ func (i *installation) blame(ctx context.Context, unsafe *sandbox.LayoutError) e
 		}
 		found, err := i.contains(p, unsafe)
 		if err != nil { // which must not hide the refusal
-			i.store.cfg.Log.WarnContext(ctx, "package not searched for an unsafe entry", slog.String("package", p.String()), slog.Any("error", err))
+			i.store.cfg.Log.WarnContext(ctx, "searching a package for an unsafe entry failed", slog.String("package", p.String()), slog.Any("error", err))
 		}
 		if found {
 			return fmt.Errorf("%w: package %s: %w; report it to the archive", ErrInstall, p, unsafe)

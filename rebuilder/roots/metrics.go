@@ -20,11 +20,11 @@ func newMetrics() *metrics {
 		return prometheus.NewCounter(prometheus.CounterOpts(opts(name, help)))
 	}
 	return &metrics{
-		bytes:   gauge("packages_bytes", "Size of the kept packages of build environments."),
-		limit:   gauge("packages_limit_bytes", "Limit of that size."),
+		bytes:   gauge("packages_bytes", "Size of the stored packages of build environments."),
+		limit:   gauge("packages_limit_bytes", "Size limit of the stored packages."),
 		kept:    gauge("environments", "Build environments that are installed."),
 		fetched: counter("packages_fetched_bytes_total", "Packages downloaded for build environments."),
-		early:   counter("packages_dropped_early_total", "Packages removed for want of space although their suite wants to keep them. Raise the limit if this grows."),
+		early:   counter("packages_dropped_early_total", "Packages removed to free space before their suite's retention time ended. Raise the limit if this grows."),
 		made: prometheus.NewHistogram(prometheus.HistogramOpts{
 			Namespace: "reprosign", Subsystem: "rebuilder", Name: "environment_seconds", Help: "Time to download and install a build environment.",
 			Buckets: prometheus.ExponentialBuckets(1, 2, 10),

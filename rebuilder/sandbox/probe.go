@@ -65,7 +65,7 @@ func Probe(ctx context.Context, cfg Config) (Report, error) {
 	report := Report{Level: attest.IsolationNone}
 	root := os.Geteuid() == 0
 	if cfg.Level.AtLeast(attest.IsolationUID) && len(candidates(cfg.Level, root)) == 0 {
-		report.Refused = append(report.Refused, Refusal{cfg.Level, fmt.Errorf("not for an agent with uid %d: root has bwrap and uid, others have userns", os.Geteuid())})
+		report.Refused = append(report.Refused, Refusal{cfg.Level, fmt.Errorf("unavailable to an agent with uid %d: bwrap and uid require root, userns requires an ordinary user", os.Geteuid())})
 	}
 	for _, level := range candidates(cfg.Level, root) {
 		err := probeLevel(ctx, newSandbox(cfg, level))

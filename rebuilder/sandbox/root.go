@@ -18,7 +18,7 @@ import (
 var ErrNoRoots = errors.New("this agent cannot install build environments")
 
 // errNoNamespaces is an [ErrNoRoots].
-var errNoNamespaces = fmt.Errorf("%w: they need isolation by namespaces (level bwrap or userns)", ErrNoRoots)
+var errNoNamespaces = fmt.Errorf("%w: they require isolation by namespaces (level bwrap or userns)", ErrNoRoots)
 
 // rootTools are where every distribution has these programs.
 var rootTools = tools{setpriv: "/usr/bin/setpriv", prlimit: "/usr/bin/prlimit", env: "/usr/bin/env"}

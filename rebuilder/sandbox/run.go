@@ -76,7 +76,7 @@ func (s *Slot) Run(ctx context.Context, spec Spec) (Result, error) {
 		return Result{}, fmt.Errorf("closing the build log: %w", err)
 	}
 	if err := <-logged; err != nil {
-		return Result{}, fmt.Errorf("reading the build log to its end, so a process of the build survives: %w", err)
+		return Result{}, fmt.Errorf("the build log is still open, so a process of the build is still running: %w", err)
 	}
 	result.Finished = time.Now()
 	result.LogDigest, result.LogBytes, result.LogTruncated = log.digest(), log.total, log.total > log.size
@@ -91,7 +91,7 @@ func (s *Slot) Run(ctx context.Context, spec Spec) (Result, error) {
 		return result, fmt.Errorf("waiting for the build: %w", err)
 	}
 	if !<-begun && !result.TimedOut {
-		return result, fmt.Errorf("setting up the sandbox ended with status %d before the command started; its log says why", result.ExitCode)
+		return result, fmt.Errorf("setting up the sandbox ended with status %d before the command started; see the build log", result.ExitCode)
 	}
 	if used, err := diskUse(spec.written()); err != nil {
 		return result, fmt.Errorf("measuring what the build wrote: %w", err)
@@ -135,7 +135,7 @@ func (s *Slot) supervise(ctx context.Context, spec Spec, c *child, result *Resul
 // killNow leaves it to Run to report what could not be killed.
 func (s *Slot) killNow(ctx context.Context, c *child) {
 	if err := c.tree.kill(context.WithoutCancel(ctx)); err != nil {
-		s.box.cfg.Log.WarnContext(ctx, "killing a build", slog.Any("error", err))
+		s.box.cfg.Log.WarnContext(ctx, "killing a build failed", slog.Any("error", err))
 		// The outermost program at least, so that Wait returns.
 		_ = c.cmd.Process.Kill()
 	}
@@ -170,7 +170,7 @@ func (s *Slot) start(argv []string) (_ *child, err error) {
 	defer info.Close()
 	defer blockW.Close()
 	if err != nil {
-		return nil, fmt.Errorf("making pipes: %w", err)
+		return nil, fmt.Errorf("creating pipes: %w", err)
 	}
 
 	// Whatever the agent inherited without close-on-exec, from a shell or a service manager, must not reach a build.
@@ -240,11 +240,11 @@ func namespaceOf(info io.Reader) (tree, error) {
 		Pid int `json:"child-pid"`
 	}
 	if err := json.UnmarshalDecode(jsontext.NewDecoder(info), &first); err != nil {
-		return nil, fmt.Errorf("bubblewrap made no namespaces (%w)", err)
+		return nil, fmt.Errorf("bubblewrap created no namespaces (%w)", err)
 	}
 	fd, err := unix.PidfdOpen(first.Pid, 0)
 	if err != nil {
-		return nil, fmt.Errorf("taking hold of process %d: %w", first.Pid, err)
+		return nil, fmt.Errorf("opening a pidfd for process %d: %w", first.Pid, err)
 	}
 	return &namespaceTree{init: first.Pid, pidfd: fd}, nil
 }

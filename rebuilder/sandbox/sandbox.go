@@ -14,7 +14,7 @@ import (
 )
 
 // ErrInsecure means that no level stronger than none works here and that Config.Insecure does not name it.
-var ErrInsecure = errors.New("no isolation works on this host; fix what the reasons name, or name `insecure` and cast votes that never count")
+var ErrInsecure = errors.New("no isolation works on this host; fix the reported problems, or set `insecure`, with which votes never count")
 
 // Where uids are taken from when the configuration names no range: above those of people and below those that container
 // runtimes hand out by default.
@@ -67,7 +67,7 @@ func Open(ctx context.Context, cfg Config) (*Sandbox, error) {
 		return nil, err
 	}
 	if cfg.Level != Auto && !cfg.Level.Valid() {
-		return nil, fmt.Errorf("isolation level %q is unknown: want none, uid, userns or bwrap", cfg.Level)
+		return nil, fmt.Errorf("isolation level %q is unknown, expected none, uid, userns or bwrap", cfg.Level)
 	}
 	if cfg.Level == attest.IsolationNone && !cfg.Insecure {
 		return nil, ErrInsecure
@@ -122,7 +122,7 @@ func (cfg Config) withDefaults() (Config, error) {
 	}
 	// The highest uids are reserved (2³²-1 is no uid at all).
 	if cfg.UIDBase < leastUID || uint64(cfg.UIDBase)+uint64(cfg.UIDCount) > 1<<31 {
-		return cfg, fmt.Errorf("build uids %d+%d: the range must lie between 65536 and 2147483647", cfg.UIDBase, cfg.UIDCount)
+		return cfg, fmt.Errorf("build uids %d+%d: the range must be between 65536 and 2147483647", cfg.UIDBase, cfg.UIDCount)
 	}
 	if cfg.LockDir == "" {
 		cfg.LockDir = DefaultLockDir

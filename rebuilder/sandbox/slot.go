@@ -49,7 +49,7 @@ func (b *Sandbox) Acquire(ctx context.Context) (*Slot, error) {
 		s.uid = s.claim.uid
 	}
 	if err := s.makeDirs(); err != nil {
-		return nil, errors.Join(fmt.Errorf("making a build directory: %w", err), s.Close())
+		return nil, errors.Join(fmt.Errorf("creating a build directory: %w", err), s.Close())
 	}
 	return s, nil
 }
@@ -101,19 +101,19 @@ func (s *Slot) insideID() uint32 {
 // Dir makes a directory of the slot and returns its host path. With BuildWrites it belongs to the build.
 func (s *Slot) Dir(name string, access Access) (string, error) {
 	if !filepath.IsLocal(name) || strings.ContainsRune(name, filepath.Separator) || name == "etc" {
-		return "", fmt.Errorf("slot directory name %q is not usable", name)
+		return "", fmt.Errorf("slot directory name %q is invalid", name)
 	}
 	dir := filepath.Join(s.dir, name)
 	if err := os.Mkdir(dir, 0o755); err != nil {
-		return "", fmt.Errorf("making slot directory: %w", err)
+		return "", fmt.Errorf("creating slot directory: %w", err)
 	}
 	// The agent's umask must not decide what the build can reach.
 	if err := os.Chmod(dir, 0o755); err != nil {
-		return "", fmt.Errorf("making slot directory: %w", err)
+		return "", fmt.Errorf("creating slot directory: %w", err)
 	}
 	if access == BuildWrites && ownUID(s.box.level) {
 		if err := os.Chown(dir, int(s.uid), int(s.uid)); err != nil {
-			return "", fmt.Errorf("giving slot directory to the build: %w", err)
+			return "", fmt.Errorf("changing the owner of a slot directory: %w", err)
 		}
 	}
 	return dir, nil

@@ -145,15 +145,15 @@ func (s Spec) validate() error {
 		}
 	}
 	if s.Root != "" && !path.IsAbs(s.Root) || s.Install && (s.Root == "" || s.Network) {
-		return fmt.Errorf("root directory %q: it must be absolute, and installing needs one and no network", s.Root)
+		return fmt.Errorf("root directory %q: it must be absolute; an installation requires a root directory and must not use the network", s.Root)
 	}
 	for name, value := range s.Env {
 		if name == "" || strings.ContainsAny(name, "=\x00") || strings.Contains(value, "\x00") {
-			return fmt.Errorf("environment name %q is not usable", name)
+			return fmt.Errorf("environment variable %q is invalid", name)
 		}
 		// The loader reads these in every program, also in those that set the sandbox up.
 		if strings.HasPrefix(name, "LD_") {
-			return fmt.Errorf("environment name %q is refused", name)
+			return fmt.Errorf("environment variable %q is not allowed", name)
 		}
 	}
 	return nil

@@ -47,7 +47,7 @@ func (t *namespaceTree) kill(context.Context) error {
 		}
 		n, err := unix.Poll([]unix.PollFd{{Fd: int32(t.pidfd), Events: unix.POLLIN}}, int(left.Milliseconds())+1)
 		if err != nil && !errors.Is(err, unix.EINTR) {
-			return fmt.Errorf("awaiting the end of the pid namespace: %w", err)
+			return fmt.Errorf("waiting for the pid namespace to end: %w", err)
 		}
 		if n > 0 {
 			return nil

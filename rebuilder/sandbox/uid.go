@@ -41,7 +41,7 @@ type uidClaim struct {
 // claimUID fails with errTaken if another agent has the uid. A process of the uid without a claim does not matter here.
 func claimUID(lockDir string, uid uint32) (_ *uidClaim, err error) {
 	if err := os.MkdirAll(lockDir, 0o700); err != nil {
-		return nil, fmt.Errorf("making the directory of uid locks: %w", err)
+		return nil, fmt.Errorf("creating the directory of uid locks: %w", err)
 	}
 	c := &uidClaim{uid: uid}
 	name := filepath.Join(lockDir, "build-uid-"+strconv.FormatUint(uint64(uid), 10))
@@ -60,10 +60,10 @@ func claimUID(lockDir string, uid uint32) (_ *uidClaim, err error) {
 	holder.Env, holder.Dir = []string{}, "/"
 	holder.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: 0, Gid: uid}}
 	if c.hold, err = holder.StdinPipe(); err != nil {
-		return nil, fmt.Errorf("holding a build uid: %w", err)
+		return nil, fmt.Errorf("reserving a build uid: %w", err)
 	}
 	if err := holder.Start(); err != nil {
-		return nil, fmt.Errorf("holding a build uid: %w", err)
+		return nil, fmt.Errorf("reserving a build uid: %w", err)
 	}
 	c.holder = holder
 	// Two agents that come at the same moment see each other, and both go on to another uid.
@@ -103,7 +103,7 @@ func (b *Sandbox) takeUID(ctx context.Context) (*uidClaim, error) {
 			return nil, err
 		}
 	}
-	return nil, fmt.Errorf("all %d build uids from %d on are in use: raise uid_count or run fewer builds at once", count, first)
+	return nil, fmt.Errorf("all %d build uids starting at %d are in use: raise uid_count or run fewer builds at once", count, first)
 }
 
 // endAbandoned kills what an agent that died left running of the build in dir, which has the build's uid as its group.
