@@ -5,11 +5,15 @@ import (
 	"context"
 	"errors"
 	"io"
+	"net/http"
 	"os"
 	"path/filepath"
+	"syscall"
 	"testing"
+	"testing/fstest"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/fetch/fetchtest"
 	"github.com/reprosign/reprosign/rebuilder/backend"
 )
 
@@ -45,5 +49,47 @@ func TestSourcesWithoutURLComeFromTheCoordinators(t *testing.T) {
 	}
 	if _, err := (backend.Fetcher{}).Sources(t.Context(), []attest.Source{source}, t.TempDir()); backend.OutcomeOf(err) != attest.BuildFailed {
 		t.Errorf("an agent that cannot ask coordinators: %v, want the recipe refused", err)
+	}
+}
+
+func TestOnlyTheRecipesSourceIsStoredWhateverMirrorsDo(t *testing.T) {
+	t.Parallel()
+	const name = "libstdc++_1.tar"
+	content := []byte("a source")
+	fetchtest.Run(t, fstest.MapFS{name: {Data: content}}, name, func(t *testing.T, client *http.Client, mirrors []string) error {
+		t.Helper()
+		source := attest.Source{Name: name, SHA256: attest.SHA256(content), Size: int64(len(content))}
+		for _, mirror := range mirrors {
+			source.URLs = append(source.URLs, mirror+"/"+name)
+		}
+		dir := t.TempDir()
+		// Also with every directory allowed, a redirect must not lead to a local file.
+		_, err := backend.Fetcher{Client: client, FileRoots: []string{"/"}}.Sources(t.Context(), []attest.Source{source}, dir)
+		got, _ := os.ReadFile(filepath.Join(dir, name))
+		left, _ := os.ReadDir(dir)
+		if err == nil && !bytes.Equal(got, content) || err != nil && (len(left) > 0 || backend.OutcomeOf(err) != attest.FetchFailed) {
+			t.Errorf("after %v (%s) the directory has %v, and the source is %q", err, backend.OutcomeOf(err), left, got)
+		}
+		return err
+	})
+}
+
+func TestAFileURLReachesOnlyRegularFilesBelowTheRoots(t *testing.T) {
+	t.Parallel()
+	root, outside := t.TempDir(), t.TempDir()
+	content := []byte("a source")
+	source := sourceFile(t, root, "inside", content)
+	sourceFile(t, outside, "secret", content)
+	if err := errors.Join(os.Symlink(outside+"/secret", root+"/link"), syscall.Mkfifo(root+"/pipe", 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	for path, want := range map[string]attest.Outcome{
+		root + "/inside": attest.Built, outside + "/secret": attest.FetchFailed, root + "/link": attest.FetchFailed, root + "/pipe": attest.FetchFailed,
+		root + "/../" + filepath.Base(outside) + "/secret": attest.FetchFailed,
+	} {
+		source.URLs = []string{"file://" + path}
+		if _, err := (backend.Fetcher{FileRoots: []string{root}}).Sources(t.Context(), []attest.Source{source}, t.TempDir()); backend.OutcomeOf(err) != want {
+			t.Errorf("%s: got %v, want %s", path, err, want)
+		}
 	}
 }

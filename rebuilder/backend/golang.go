@@ -13,6 +13,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/packaging"
+	"github.com/reprosign/reprosign/internal/fetch"
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
 
@@ -90,7 +91,7 @@ func (golang) Check(job Job) error {
 		return refuse("architecture %q has no Go name, and parameter \"goarch\" gives none", job.Architecture)
 	}
 	if len(job.Recipe.Sources) != 1 {
-		return refuse("%d sources instead of one, the module's zip file", len(job.Recipe.Sources))
+		return refuse("%d sources, expected one: the module's zip file", len(job.Recipe.Sources))
 	}
 	return checkGoSource(job)
 }
@@ -135,7 +136,7 @@ func (g golang) Fetch(ctx context.Context, job Job, site *Site) (Inputs, error) 
 			}
 		}
 		spec.LogLimit = 16 << 10
-		spec.Timeout = fetchTimeout
+		spec.Timeout = fetch.Timeout
 		at := func(p string) string { return site.Slot.Path(spec.Mounts, p) }
 		spec.Env = g.env(job, at(fetchPath))
 		spec.Env["GOPROXY"], spec.Env["GOSUMDB"] = g.cfg.Proxy, g.cfg.SumDB

@@ -7,7 +7,6 @@ import (
 	"io"
 	"io/fs"
 	"net/http"
-	"net/url"
 	"strings"
 	"time"
 
@@ -16,15 +15,13 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/buildenv"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/fetch"
 )
 
 // ErrFetch is wrapped by errors about a file that could not be downloaded.
 var ErrFetch = errors.New("download failed")
 
-const (
-	downloads    = 6                // at the same time
-	fetchTimeout = 30 * time.Minute // of one file from one place
-)
+const downloads = 6 // at the same time
 
 // open opens a file that [buildenv.List.Vouch] asks for: an index from the coordinators, or a
 // package from an archive.
@@ -41,7 +38,7 @@ func (s *Store) open(ctx context.Context, f buildenv.File, l buildenv.List, arch
 		}
 	}
 	if s.cfg.Open == nil {
-		return nil, fmt.Errorf("the signed index %v cannot be fetched: this agent has no way to the coordinators' files", f.SHA256)
+		return nil, fmt.Errorf("the signed index %v cannot be downloaded: this agent has no access to the coordinators' files", f.SHA256)
 	}
 	r, err := s.cfg.Open(ctx, f)
 	if err != nil {
@@ -53,8 +50,8 @@ func (s *Store) open(ctx context.Context, f buildenv.File, l buildenv.List, arch
 	return s.files.open(f)
 }
 
-// fetch brings in the packages of a list that are not there yet.
-func (s *Store) fetch(ctx context.Context, l buildenv.List, archives []policy.Archive) error {
+// downloadAll downloads the packages of a list that are not there yet.
+func (s *Store) downloadAll(ctx context.Context, l buildenv.List, archives []policy.Archive) error {
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(downloads)
 	for _, p := range l.Packages {
@@ -71,25 +68,19 @@ func (s *Store) fetch(ctx context.Context, l buildenv.List, archives []policy.Ar
 
 // download gets a package from the first place that has it.
 func (s *Store) download(ctx context.Context, p buildenv.Package, l buildenv.List, archives []policy.Archive) error {
-	var errs []error
-	gone := true
-	for _, from := range s.places(p, l, archives) {
-		err := s.get(ctx, from, p.File)
-		if err == nil {
-			s.metrics.fetched.Add(float64(p.Size))
-			return nil
-		}
-		if ctx.Err() != nil {
-			return context.Cause(ctx)
-		}
-		gone = gone && errors.Is(err, fs.ErrNotExist)
-		errs = append(errs, fmt.Errorf("%s: %w", from, err))
+	err := fetch.Client{HTTP: s.cfg.Client}.Get(ctx, s.places(p, l, archives), p.Size, func(_ string, body io.Reader) error {
+		return s.files.store(body, p.File)
+	})
+	switch {
+	case err == nil:
+		s.metrics.fetched.Add(float64(p.Size))
+		return nil
+	case ctx.Err() != nil:
+		return context.Cause(ctx)
+	case fetch.All(err, fetch.ErrNotFound):
+		return fmt.Errorf("%w: package %s: no mirror has it; add a snapshot service to the policy, or request the release again with a new build environment: %w", ErrFetch, p, err)
 	}
-	remedy := "" // of a fault that passes
-	if gone {
-		remedy = "nobody has it any more: name a snapshot service in the policy, or request the release again with a new build environment: "
-	}
-	return fmt.Errorf("%w: package %s: %s%w", ErrFetch, p, remedy, errors.Join(errs...))
+	return fmt.Errorf("%w: package %s: %w", ErrFetch, p, err)
 }
 
 // places lists the URLs at which a package may be.
@@ -99,43 +90,16 @@ func (s *Store) places(p buildenv.Package, l buildenv.List, archives []policy.Ar
 		urls = append(urls, strings.TrimSuffix(peer, "/")+peerPath+p.SHA256.String())
 	}
 	x := l.Indexes[p.Index]
-	// Names of files hold characters that a URL spells otherwise, such as plus.
-	path := (&url.URL{Path: p.Path}).EscapedPath()
 	for _, a := range archives {
 		switch {
 		case a.Name != x.Archive:
 		case x.Snapshot != "" && a.Snapshots != "":
-			urls = append(urls, a.Snapshots+"/"+x.Snapshot+"/"+path)
+			urls = append(urls, fetch.URLs([]string{a.Snapshots + "/" + x.Snapshot}, p.Path)...)
 		default:
-			for _, u := range a.URLs {
-				urls = append(urls, u+"/"+path)
-			}
+			urls = append(urls, fetch.URLs(a.URLs, p.Path)...)
 		}
 	}
 	return urls
-}
-
-// get downloads one file; [fs.ErrNotExist] if there is none.
-func (s *Store) get(ctx context.Context, from string, f buildenv.File) error {
-	ctx, cancel := context.WithTimeout(ctx, fetchTimeout)
-	defer cancel()
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, from, http.NoBody)
-	if err != nil {
-		return err
-	}
-	response, err := s.cfg.Client.Do(request)
-	if err != nil {
-		return err
-	}
-	defer response.Body.Close()
-	switch response.StatusCode {
-	case http.StatusOK:
-		return s.files.store(response.Body, f)
-	case http.StatusNotFound, http.StatusGone:
-		return fmt.Errorf("answered %s: %w", response.Status, fs.ErrNotExist)
-	default:
-		return fmt.Errorf("answered %s", response.Status)
-	}
 }
 
 // peerPath is where stores serve their files, by digest.

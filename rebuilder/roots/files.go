@@ -2,9 +2,7 @@ package roots
 
 import (
 	"cmp"
-	"crypto/sha256"
 	"errors"
-	"fmt"
 	"io"
 	"io/fs"
 	"os"
@@ -15,6 +13,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/buildenv"
+	"github.com/reprosign/reprosign/internal/fetch"
 )
 
 // files keeps files by their digest. The modification time of each says until when it is
@@ -109,13 +108,9 @@ func (f *files) store(r io.Reader, want buildenv.File) error {
 		return err
 	}
 	defer func() { _ = os.Remove(part.Name()) }()
-	hash := sha256.New()
-	size, err := io.Copy(io.MultiWriter(part, hash), io.LimitReader(r, want.Size+1))
+	_, err = io.Copy(part, fetch.Verified(r, want))
 	if err := errors.Join(err, part.Sync(), part.Close()); err != nil {
 		return err
-	}
-	if got := attest.Digest(hash.Sum(nil)); size != want.Size || got != want.SHA256 {
-		return fmt.Errorf("it is another file: %d bytes with SHA-256 %v, listed are %d and %v", size, got, want.Size, want.SHA256)
 	}
 	if err := os.Chmod(part.Name(), 0o644); err != nil { // builds' installers read it as other users
 		return err

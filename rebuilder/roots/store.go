@@ -185,7 +185,7 @@ func (s *Store) ensure(ctx context.Context, r *root, list buildenv.List, digest 
 	}
 	defer s.files.pin(list)()
 	if !r.ready && list.Format == policy.IndexPacman { // the signatures are over the packages, and many come at a time
-		if err := s.fetch(ctx, list, w.Archives); err != nil {
+		if err := s.downloadAll(ctx, list, w.Archives); err != nil {
 			s.files.discard(list)
 			return err
 		}
@@ -203,7 +203,7 @@ func (s *Store) ensure(ctx context.Context, r *root, list buildenv.List, digest 
 		return nil
 	}
 	began := time.Now()
-	if err := s.fetch(ctx, list, w.Archives); err != nil {
+	if err := s.downloadAll(ctx, list, w.Archives); err != nil {
 		return err
 	}
 	fetched := time.Now()

@@ -85,7 +85,7 @@ func TestListsAndPackagesThatAreNotAsTheyShouldBeAreRefused(t *testing.T) {
 			if err := os.Remove(filepath.Join(a.dir, a.list.Packages[0].Path)); err != nil {
 				t.Fatal(err)
 			}
-		}, roots.ErrFetch, "package base 1.0 all: nobody has it any more"},
+		}, roots.ErrFetch, "package base 1.0 all: no mirror has it"},
 		"package changed": {nil, func(t *testing.T, a *archive) {
 			t.Helper()
 			if err := os.WriteFile(filepath.Join(a.dir, a.list.Packages[0].Path), []byte("evil"), 0o644); err != nil {
