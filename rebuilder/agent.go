@@ -23,8 +23,8 @@
 // The agent also reads the evidence log. If a decision omits a statement that a receipt
 // confirmed as counted, it publishes a complaint, and repeats it until the log shows it.
 //
-// When the embargo of a release is over and its builds differ or failed, the agent brings
-// the coordinators the end of its build log and the outputs that differ, if they want them.
+// When the embargo of a release is over and its builds differ or failed, the agent uploads
+// the end of its build log and the outputs that differ, if the coordinators ask for them.
 package rebuilder
 
 import (
@@ -32,6 +32,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"sync"
 	"time"
@@ -59,6 +60,13 @@ type Bus interface {
 	Policies(ctx context.Context, r bus.PolicyRequest) (bus.PolicyReply, error)
 	ReadLog(ctx context.Context, q bus.LogRequest) (bus.LogReply, error)
 	Complain(ctx context.Context, rebuilder string, q bus.ComplainRequest) (bus.ComplainReply, error)
+}
+
+// explainer is what an agent needs of the message bus to show others what it builds.
+type explainer interface {
+	WantedFiles(ctx context.Context, rebuilder string, releases []attest.Digest) ([]bus.BuildFile, error)
+	UploadBuildFile(ctx context.Context, rebuilder string, f bus.BuildFile, from io.Reader) error
+	Heartbeat(ctx context.Context, rebuilder string, w bus.Working) error
 }
 
 var _ Bus = (*bus.Conn)(nil)
@@ -98,7 +106,7 @@ type Config struct {
 	Keep int64
 	// Explainer takes the logs and outputs of builds that differ or failed, so that everybody
 	// can see why. Nil means that the agent gives them to nobody.
-	Explainer bus.Explainer
+	Explainer explainer
 	// ExplainPause is the time between two questions for what is wanted. Zero means
 	// DefaultExplainPause.
 	ExplainPause time.Duration
@@ -125,6 +133,8 @@ type Agent struct {
 
 	backends map[string]backend.Backend
 	metrics  *metrics
+	// resubscribe is copied for each subscription.
+	resubscribe retry.Pauses
 
 	mu   sync.Mutex
 	busy map[attest.Digest]bool // releases in work in this process
@@ -169,7 +179,11 @@ func New(c Config) (*Agent, error) {
 	if c.Log == nil {
 		c.Log = slog.New(slog.DiscardHandler)
 	}
-	a := &Agent{Config: c, backends: map[string]backend.Backend{}, metrics: newMetrics(), busy: map[attest.Digest]bool{}, changed: make(chan struct{}, 1), wronged: make(chan struct{}, 1), disclosed: make(chan struct{}, 1), halted: halt{now: make(chan struct{})}}
+	a := &Agent{
+		Config: c, backends: map[string]backend.Backend{}, metrics: newMetrics(), resubscribe: retry.Pauses{First: firstPause, Longest: longPause},
+		busy: map[attest.Digest]bool{}, changed: make(chan struct{}, 1), wronged: make(chan struct{}, 1), disclosed: make(chan struct{}, 1),
+		halted: halt{now: make(chan struct{})},
+	}
 	if recalled != nil {
 		a.halt(recalled)
 	}
@@ -223,7 +237,7 @@ func (a *Agent) serve(ctx context.Context) error {
 	group.Go(func() error { return a.clean(ctx) })
 	if a.Explainer != nil {
 		group.Go(func() error { return a.explain(ctx) })
-		group.Go(func() error { return a.tellWork(ctx) })
+		group.Go(func() error { return a.sendHeartbeats(ctx) })
 	}
 	if err := group.Wait(); err != nil && !errors.Is(err, context.Canceled) {
 		return err
@@ -254,7 +268,7 @@ func (a *Agent) outlasting(ctx context.Context) (_ context.Context, stop func())
 
 // repeating keeps a subscription alive while the bus or the coordinator is away.
 func (a *Agent) repeating(ctx context.Context, what string, work func() error) error {
-	pauses := retry.Pauses{First: firstPause, Longest: longPause}
+	pauses := a.resubscribe
 	for {
 		err := work()
 		if ctx.Err() != nil {

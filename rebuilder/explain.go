@@ -22,7 +22,7 @@ import (
 // all the time.
 const leastExplainPause = 30 * time.Second
 
-// explain brings the coordinators what they want to know of this agent's builds: logs, and
+// explain uploads what the coordinators want to know of this agent's builds: logs, and
 // outputs that differ from those of others. It asks from time to time, and when the log
 // shows a decision about a release that was built here.
 func (a *Agent) explain(ctx context.Context) error {
@@ -53,12 +53,12 @@ func (a *Agent) explainOnce(ctx context.Context) error {
 		return err
 	}
 	for some := range slices.Chunk(releases, bus.MaxReleasesAsked) {
-		reply, err := a.Explainer.Explain(ctx, a.Name, bus.ExplainRequest{Releases: some})
+		wanted, err := a.Explainer.WantedFiles(ctx, a.Name, some)
 		if err != nil {
 			return fmt.Errorf("asking which files to upload: %w", err)
 		}
-		for _, f := range reply.Wanted {
-			err := a.bring(ctx, f)
+		for _, f := range wanted {
+			err := a.upload(ctx, f)
 			if kind := bus.KindOf(err); ctx.Err() != nil || kind == bus.KindUnavailable {
 				return err
 			}
@@ -71,8 +71,8 @@ func (a *Agent) explainOnce(ctx context.Context) error {
 	return nil
 }
 
-// bring sends a file, if it is here: another agent of this rebuilder may have it.
-func (a *Agent) bring(ctx context.Context, f bus.BuildFile) error {
+// upload sends a file, if it is here: another agent of this rebuilder may have it.
+func (a *Agent) upload(ctx context.Context, f bus.BuildFile) error {
 	file, err := a.Spool.open(f)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
@@ -88,7 +88,7 @@ func (a *Agent) bring(ctx context.Context, f bus.BuildFile) error {
 	if f.File.Size = info.Size(); f.File.Size > f.Limit() {
 		return fmt.Errorf("the file has %d bytes, the limit is %d", f.File.Size, f.Limit())
 	}
-	if err := bus.BringFile(ctx, a.Explainer, a.Name, f, file); err != nil {
+	if err := a.Explainer.UploadBuildFile(ctx, a.Name, f, file); err != nil {
 		return err
 	}
 	a.metrics.brought.WithLabelValues(f.Kind).Inc()

@@ -13,12 +13,12 @@ import (
 	"github.com/reprosign/reprosign/internal/retry"
 )
 
-// tellWork says what is built here: when it changes, but at most once a second, and from time
+// sendHeartbeats says what is built here: when it changes, but at most once a second, and from time
 // to time, so that people see that the agent is there. Nothing depends on it.
-func (a *Agent) tellWork(ctx context.Context) error {
+func (a *Agent) sendHeartbeats(ctx context.Context) error {
 	name := rand.Text()
 	for {
-		if _, err := a.Explainer.Explain(ctx, a.Name, bus.ExplainRequest{Working: &bus.Working{Agent: name, Releases: a.inWork()}}); err != nil && ctx.Err() == nil {
+		if err := a.Explainer.Heartbeat(ctx, a.Name, bus.Working{Agent: name, Releases: a.inWork()}); err != nil && ctx.Err() == nil {
 			a.Log.DebugContext(ctx, "sending the heartbeat failed; older coordinators do not accept it", slog.Any("reason", err))
 		}
 		if err := retry.Sleep(ctx, time.Second); err != nil {

@@ -48,7 +48,10 @@ const (
 
 // Bus is what a worker needs of the message bus.
 type Bus interface {
-	bus.Explainer
+	// ClaimComparison returns nil if there is nothing to compare.
+	ClaimComparison(ctx context.Context, rebuilder string) (*bus.Comparison, error)
+	FinishComparison(ctx context.Context, rebuilder string, r bus.ComparisonResult) error
+	UploadBuildFile(ctx context.Context, rebuilder string, f bus.BuildFile, from io.Reader) error
 	// OpenFile reads a file that the coordinators keep.
 	OpenFile(ctx context.Context, f bus.RepositoryFile) (io.ReadCloser, error)
 }
@@ -116,12 +119,11 @@ func (w *Worker) Run(ctx context.Context) error {
 
 // next makes a comparison, if there is one to make.
 func (w *Worker) next(ctx context.Context) (found bool, err error) {
-	reply, err := w.Bus.Explain(ctx, w.Rebuilder, bus.ExplainRequest{Compare: true})
-	if err != nil || reply.Comparison == nil {
+	c, err := w.Bus.ClaimComparison(ctx, w.Rebuilder)
+	if err != nil || c == nil {
 		return false, err
 	}
-	c := *reply.Comparison
-	outcome, text, err := w.compare(ctx, c)
+	outcome, text, err := w.compare(ctx, *c)
 	if err != nil {
 		return true, fmt.Errorf("comparison %d of release %s: %w", c.Number, c.Release, err)
 	}
@@ -129,10 +131,10 @@ func (w *Worker) next(ctx context.Context) (found bool, err error) {
 		Release: c.Release, Number: c.Number, Try: c.Try, Outcome: outcome,
 		Text: bus.RepositoryFile{SHA256: attest.SHA256(text), Size: int64(len(text))},
 	}
-	if _, err := w.Bus.Explain(ctx, w.Rebuilder, bus.ExplainRequest{Result: &result}); err != nil {
+	if err := w.Bus.FinishComparison(ctx, w.Rebuilder, result); err != nil {
 		return true, err
 	}
-	if err := bus.BringFile(ctx, w.Bus, w.Rebuilder, result.TextFile(), bytes.NewReader(text)); err != nil {
+	if err := w.Bus.UploadBuildFile(ctx, w.Rebuilder, result.TextFile(), bytes.NewReader(text)); err != nil {
 		return true, err
 	}
 	w.made.WithLabelValues(outcome).Inc()

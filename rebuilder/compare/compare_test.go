@@ -30,23 +30,24 @@ type desk struct {
 	done       func() // called when the text is whole
 }
 
-func (d *desk) Explain(_ context.Context, _ string, q bus.ExplainRequest) (bus.ExplainReply, error) {
-	switch {
-	case q.Compare:
-		c := d.comparison
-		d.comparison = nil
-		return bus.ExplainReply{Comparison: c}, nil
-	case q.Result != nil:
-		d.result = *q.Result
-	case q.Piece != nil:
-		if q.Piece.File != d.result.TextFile() {
-			return bus.ExplainReply{}, errors.New("this file is not wanted")
-		}
-		if d.text = append(d.text, q.Piece.Data...); int64(len(d.text)) == d.result.Text.Size {
-			d.done()
-		}
+func (d *desk) ClaimComparison(context.Context, string) (*bus.Comparison, error) {
+	c := d.comparison
+	d.comparison = nil
+	return c, nil
+}
+
+func (d *desk) FinishComparison(_ context.Context, _ string, r bus.ComparisonResult) error {
+	d.result = r
+	return nil
+}
+
+func (d *desk) UploadBuildFile(_ context.Context, _ string, f bus.BuildFile, from io.Reader) (err error) {
+	if f != d.result.TextFile() {
+		return errors.New("this file is not wanted")
 	}
-	return bus.ExplainReply{}, nil
+	defer d.done()
+	d.text, err = io.ReadAll(io.LimitReader(from, f.File.Size))
+	return err
 }
 
 func (d *desk) OpenFile(_ context.Context, f bus.RepositoryFile) (io.ReadCloser, error) {
@@ -150,7 +151,7 @@ func TestBytesThatWouldMisleadReadersDoNotLeaveTheMachine(t *testing.T) {
 
 func TestAHugeOutputIsCutAtTheEndOfALine(t *testing.T) {
 	t.Parallel()
-	d := compared(t, program(t, `seq -f "a line %012.0f" 1 10000000; exit 1`), 0, "a.deb", []byte("a"), []byte("b"))
+	d := compared(t, program(t, `seq -f "a line %012.0f" 1 `+fmt.Sprint(bus.MaxComparison/10)+`; exit 1`), 0, "a.deb", []byte("a"), []byte("b"))
 	wantOutcome(t, d, bus.Compared, "a line 000000000001\n")
 	lines := strings.Split(string(d.text), "\n")
 	last, note := lines[len(lines)-3], lines[len(lines)-2]
