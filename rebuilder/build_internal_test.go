@@ -8,6 +8,7 @@ import (
 )
 
 func TestABuildLeavesTimeForItsReport(t *testing.T) {
+	t.Parallel()
 	const opened = attest.Time(1_700_000_000)
 	for lasts, want := range map[time.Duration]time.Duration{
 		20 * time.Second:   time.Second,

@@ -60,6 +60,7 @@ func (w *workshop) script(t *testing.T, name, script string, changes ...func(*or
 }
 
 func TestEveryEndOfABuildIsRecordedAndSignedBesideOthers(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t, nil)
 	w := h.workshop(t)
 	keyFile := filepath.Join(t.TempDir(), "attestation.pem")
@@ -141,6 +142,7 @@ func processesOf(t *testing.T, commandLine string) int {
 }
 
 func TestSlotsBuildAtTheSameTimeAndNoMoreThanThereAre(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t, nil)
 	p := h.party(t)
 	p.Slots = 3
@@ -173,6 +175,7 @@ func TestSlotsBuildAtTheSameTimeAndNoMoreThanThereAre(t *testing.T) {
 }
 
 func TestAStoppedAgentFinishesAndPublishesWhatItBegan(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t, nil)
 	p := h.party(t)
 	begun, open := p.quick.gate()
@@ -191,6 +194,7 @@ func TestAStoppedAgentFinishesAndPublishesWhatItBegan(t *testing.T) {
 }
 
 func TestWhatRunsOnAfterTheDrainTimeIsReportedAsInfraError(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t, nil)
 	w := h.workshop(t)
 	w.Drain = moment
@@ -228,6 +232,7 @@ func (b *twice) Tasks(ctx context.Context, name string, slots int, handle func(c
 }
 
 func TestAReleaseIsNotBuiltBesideItself(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t, nil)
 	p := h.party(t)
 	begun, open := p.quick.gate()
@@ -244,6 +249,7 @@ func TestAReleaseIsNotBuiltBesideItself(t *testing.T) {
 }
 
 func TestAnOutcomeThatCannotBeSignedIsReportedAsInfraError(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t, nil)
 	p := h.party(t)
 	p.quick.toolchain = map[string]string{}
@@ -259,6 +265,7 @@ func TestAnOutcomeThatCannotBeSignedIsReportedAsInfraError(t *testing.T) {
 }
 
 func TestABuildIsCutOffBeforeItsReleasesDeadline(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t, nil)
 	p := h.party(t)
 	begun, _ := p.quick.gate()
@@ -272,11 +279,13 @@ func TestABuildIsCutOffBeforeItsReleasesDeadline(t *testing.T) {
 }
 
 func TestAnAgentWithoutABuildUserReportsInfraError(t *testing.T) {
+	t.Parallel()
 	if os.Geteuid() != 0 {
-		return // an ordinary user's builds need no user of their own
+		t.Skip("requires root: an ordinary user's builds have no uid of their own")
 	}
 	h := newHouse(t, nil)
 	p := h.party(t)
+	p.Sandbox = openSandbox(t)
 	for range uidsEach {
 		slot, err := p.Sandbox.Acquire(t.Context())
 		if err != nil {
@@ -293,6 +302,7 @@ func TestAnAgentWithoutABuildUserReportsInfraError(t *testing.T) {
 }
 
 func TestNobodyHearsOfAVoteThatIsNotDurable(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t, nil)
 	p := h.party(t)
 	broken := h.order(t)
@@ -312,6 +322,7 @@ func TestNobodyHearsOfAVoteThatIsNotDurable(t *testing.T) {
 }
 
 func TestAnAgentIsRefusedSettingsThatCouldNotWork(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t, nil)
 	for what, change := range map[string]func(*rebuilder.Config){
 		"another's key":   func(c *rebuilder.Config) { c.Key = h.Rebuilders[1] },

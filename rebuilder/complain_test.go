@@ -88,6 +88,7 @@ func (h *house) judge(o *order, decision *attest.Envelope, q bus.ComplainRequest
 }
 
 func TestADecisionWithoutACountedVoteIsComplainedAboutUntilTheLogShowsIt(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t, nil)
 	h.log(t, func(l *evidencetest.Log) { l.Record(t, attest.RecordPolicy, h.Coordinator, h.Envelope) })
 	p := h.party(t)
@@ -143,6 +144,7 @@ func TestADecisionWithoutACountedVoteIsComplainedAboutUntilTheLogShowsIt(t *test
 }
 
 func TestDecisionsInOrderAreNotComplainedAbout(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t, nil)
 	h.log(t, func(l *evidencetest.Log) { l.Record(t, attest.RecordPolicy, h.Coordinator, h.Envelope) })
 	p := h.party(t).start(t)
@@ -187,6 +189,7 @@ func TestDecisionsInOrderAreNotComplainedAbout(t *testing.T) {
 }
 
 func TestAReceiptThatComesAfterTheDecisionIsEnoughToComplain(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t, nil)
 	h.log(t, func(l *evidencetest.Log) { l.Record(t, attest.RecordPolicy, h.Coordinator, h.Envelope) })
 	p := h.party(t).start(t)
@@ -215,6 +218,7 @@ func TestAReceiptThatComesAfterTheDecisionIsEnoughToComplain(t *testing.T) {
 }
 
 func TestASuppressedComplaintStaysForItsOperatorToPublish(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t, nil)
 	h.deaf = bus.Errorf(bus.KindDenied, "nobody complains here")
 	h.log(t, func(l *evidencetest.Log) { l.Record(t, attest.RecordPolicy, h.Coordinator, h.Envelope) })
@@ -258,6 +262,7 @@ func TestASuppressedComplaintStaysForItsOperatorToPublish(t *testing.T) {
 }
 
 func TestAnAgentBeginsAtTheNewestEntryAndGoesOnWhereItStopped(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t, nil)
 	h.log(t, func(l *evidencetest.Log) {
 		for range 300 { // more than a tile
@@ -288,6 +293,7 @@ func TestAnAgentBeginsAtTheNewestEntryAndGoesOnWhereItStopped(t *testing.T) {
 }
 
 func TestAnEmptyLogIsReadFromItsFirstEntry(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t, nil)
 	p := h.party(t).start(t)
 	eventually(t, "the beginning", func() bool { return p.log.has("reading the log", "entry=0") })
@@ -296,6 +302,7 @@ func TestAnEmptyLogIsReadFromItsFirstEntry(t *testing.T) {
 }
 
 func TestALogThatNoHonestCoordinatorServesIsAnAlarm(t *testing.T) {
+	t.Parallel()
 	other := func(t *testing.T, h *house) *evidencetest.Log { // another history of the same log
 		t.Helper()
 		l := &evidencetest.Log{Key: h.Log.Key}
@@ -340,6 +347,7 @@ func TestALogThatNoHonestCoordinatorServesIsAnAlarm(t *testing.T) {
 		}, "received entry 5, expected", 2},
 	} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			h := newHouse(t, nil)
 			grow := func(n int) {
 				var decisions []*attest.Envelope
@@ -372,6 +380,7 @@ func TestALogThatNoHonestCoordinatorServesIsAnAlarm(t *testing.T) {
 }
 
 func TestACheckpointOfAnotherKeyIsNotRead(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t, nil)
 	h.log(t, func(l *evidencetest.Log) { l.Record(t, attest.RecordPolicy, h.Coordinator, h.Envelope) })
 	forger := &evidencetest.Log{Key: evidencetest.Ed25519Key(t, "impostor", evidencetest.Origin)}
@@ -385,6 +394,7 @@ func TestACheckpointOfAnotherKeyIsNotRead(t *testing.T) {
 }
 
 func TestWitnessesThatThePolicyNamesMustHaveCosigned(t *testing.T) {
+	t.Parallel()
 	witnesses := []attest.SigningKey{evidencetest.WitnessKey(t, "witness-1"), evidencetest.WitnessKey(t, "witness-2")}
 	h := newHouse(t, func(p *policy.Policy) {
 		p.Log.Operator, p.Witnesses = "log-operator", evidencetest.WitnessesOf(witnesses...)
@@ -401,6 +411,7 @@ func TestWitnessesThatThePolicyNamesMustHaveCosigned(t *testing.T) {
 }
 
 func TestALogThatAdminsReplaceIsReadFromItsFirstEntry(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t, nil)
 	h.log(t, func(l *evidencetest.Log) {
 		for range 3 {
@@ -432,6 +443,7 @@ func TestALogThatAdminsReplaceIsReadFromItsFirstEntry(t *testing.T) {
 }
 
 func TestEachAgentOfARebuilderComplainsAboutItsOwnStatementAlone(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t, nil)
 	h.log(t, func(l *evidencetest.Log) { l.Record(t, attest.RecordPolicy, h.Coordinator, h.Envelope) })
 	o := h.order(t)

@@ -175,6 +175,7 @@ func (h *house) kill(t *testing.T, at point, spool string) {
 
 // Each build gives another set (quick), so that a second vote would be seen.
 func TestACrashAtAnyPointLeadsToOneVoteThatIsNeverLost(t *testing.T) {
+	t.Parallel()
 	for at, want := range map[point]struct {
 		builds int // by the agent after the crash
 		before int // statements sent before the crash
@@ -186,6 +187,7 @@ func TestACrashAtAnyPointLeadsToOneVoteThatIsNeverLost(t *testing.T) {
 		afterAck:     {0, 1},
 	} {
 		t.Run(string(at), func(t *testing.T) {
+			t.Parallel()
 			h := newHouse(t, nil)
 			spool := filepath.Join(t.TempDir(), "spool")
 			o := h.sent(t)
@@ -228,6 +230,7 @@ func TestACrashAtAnyPointLeadsToOneVoteThatIsNeverLost(t *testing.T) {
 }
 
 func TestAnInterruptedReleaseIsReportedOnceHoweverOftenTheAgentRestarts(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t, nil)
 	spool := filepath.Join(t.TempDir(), "spool")
 	o := h.sent(t)
@@ -247,6 +250,7 @@ func TestAnInterruptedReleaseIsReportedOnceHoweverOftenTheAgentRestarts(t *testi
 }
 
 func TestATaskThatAnotherAgentDroppedIsBuilt(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t, nil)
 	o := h.sent(t)
 	crashed := filepath.Join(t.TempDir(), "spool")
@@ -270,6 +274,7 @@ func TestATaskThatAnotherAgentDroppedIsBuilt(t *testing.T) {
 
 // The spool is as agents left it that never repeated a build.
 func TestABuildThatWasInterruptedIsReportedAndDoneAgain(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t, nil)
 	p := h.party(t)
 	o := h.order(t)

@@ -19,37 +19,41 @@ type curious struct {
 	got     map[bus.BuildFile][]byte
 }
 
-// Explain makes the house a [bus.ExplainAPI].
-func (h *house) Explain(_ context.Context, _ string, q bus.ExplainRequest) bus.ExplainReply {
+func (h *house) WantedFiles(_ context.Context, _ string, releases []attest.Digest) (wanted []bus.BuildFile, _ *bus.Error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if q.Piece != nil {
-		h.curious.got[q.Piece.File] = append(h.curious.got[q.Piece.File], q.Piece.Data...)
-		return bus.ExplainReply{}
-	}
-	if q.Working != nil {
-		for _, release := range q.Working.Releases {
-			if h.curious.working == nil {
-				h.curious.working = map[attest.Digest]int{}
-			}
-			h.curious.working[release]++
-		}
-		return bus.ExplainReply{}
-	}
-	var reply bus.ExplainReply
-	for _, release := range q.Releases {
+	for _, release := range releases {
 		if h.curious.wants != nil {
-			reply.Wanted = append(reply.Wanted, h.curious.wants(release)...)
+			wanted = append(wanted, h.curious.wants(release)...)
 		}
 	}
-	return reply
+	return wanted, nil
 }
 
-// brought returns a file that was wanted, once it is there.
-func (h *house) brought(t *testing.T, kind, name string) []byte {
+func (h *house) UploadBuildPiece(_ context.Context, _ string, p bus.BuildPiece) *bus.Error {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.curious.got[p.File] = append(h.curious.got[p.File], p.Data...)
+	return nil
+}
+
+func (h *house) Heartbeat(_ context.Context, _ string, w bus.Working) *bus.Error {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for _, release := range w.Releases {
+		if h.curious.working == nil {
+			h.curious.working = map[attest.Digest]int{}
+		}
+		h.curious.working[release]++
+	}
+	return nil
+}
+
+// uploaded returns a file that was wanted, once it is there.
+func (h *house) uploaded(t *testing.T, kind, name string) []byte {
 	t.Helper()
 	var content []byte
-	eventually(t, kind+" "+name+" brought", func() bool {
+	eventually(t, kind+" "+name+" uploaded", func() bool {
 		h.mu.Lock()
 		defer h.mu.Unlock()
 		for f, data := range h.curious.got {
@@ -64,11 +68,12 @@ func (h *house) brought(t *testing.T, kind, name string) []byte {
 }
 
 func TestAgentBringsTheLogsAndOutputsThatAreWantedAndNothingElse(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t, nil)
 	w := h.workshop(t)
 	w.Explainer, w.ExplainPause = w.line.Bus.(*bus.Conn), moment
 	// 16 bytes a line, more of them than a log keeps.
-	long := w.script(t, "long", `seq -f "line %010.0f" 1 1000000; echo the reason; exit 1`)
+	long := w.script(t, "long", `seq 100000000000001 100000001000000; echo the reason; exit 1`)
 	good := w.script(t, "good", `echo fine; echo content > $REPROSIGN_OUT/thing`)
 	w.start(t)
 	h.send(t, long, good)
@@ -79,11 +84,11 @@ func TestAgentBringsTheLogsAndOutputsThatAreWantedAndNothingElse(t *testing.T) {
 		t.Error("the statement names another log than the one that is kept")
 	}
 	text := string(log)
-	if len(text) > bus.MaxBuildLog || !strings.HasSuffix(text, "line 0001000000\nthe reason\n") {
+	if len(text) > bus.MaxBuildLog || !strings.HasSuffix(text, "100000001000000\nthe reason\n") {
 		t.Errorf("a log of %d bytes is kept that ends with %q, want the end of the build's", len(text), text[max(0, len(text)-40):])
 	}
 	first, rest, _ := strings.Cut(text, "\n")
-	if !strings.Contains(first, "were not kept") || !strings.HasPrefix(rest, "line 0000") {
+	if !strings.Contains(first, "were not kept") || !strings.HasPrefix(rest, "10000000") {
 		t.Errorf("the log begins with %.100q, want a note and a whole line", text)
 	}
 
@@ -100,10 +105,10 @@ func TestAgentBringsTheLogsAndOutputsThatAreWantedAndNothingElse(t *testing.T) {
 		return wanted
 	}
 	h.mu.Unlock()
-	if got := h.brought(t, bus.FileOutput, "thing"); !bytes.HasPrefix(got, []byte("content\n")) {
+	if got := h.uploaded(t, bus.FileOutput, "thing"); !bytes.HasPrefix(got, []byte("content\n")) {
 		t.Errorf("output: %q", got)
 	}
-	h.brought(t, bus.FileLog, name)
+	h.uploaded(t, bus.FileLog, name)
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for f := range h.curious.got {
@@ -114,6 +119,7 @@ func TestAgentBringsTheLogsAndOutputsThatAreWantedAndNothingElse(t *testing.T) {
 }
 
 func TestSpoolRemovesTheOutputsOfTheOldestBuildsFirst(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t, nil)
 	p := h.party(t).start(t)
 	first, second := h.sent(t), (*order)(nil)
@@ -138,6 +144,7 @@ func TestSpoolRemovesTheOutputsOfTheOldestBuildsFirst(t *testing.T) {
 }
 
 func TestAgentSaysWhatItBuilds(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t, nil)
 	w := h.workshop(t)
 	w.Explainer, w.Drain = w.line.Bus.(*bus.Conn), moment

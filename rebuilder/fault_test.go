@@ -33,6 +33,7 @@ func fault(cause attest.Cause, remedy string) error {
 }
 
 func TestAReleaseIsBuiltAsSoonAsTheMachineIsInOrderAndTheFaultReportedOnce(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t, nil)
 	p := h.party(t)
 	p.Retry = moment
@@ -59,6 +60,7 @@ func TestAReleaseIsBuiltAsSoonAsTheMachineIsInOrderAndTheFaultReportedOnce(t *te
 }
 
 func TestAFaultThatChangesIsReportedAFewTimesAtMost(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t, nil)
 	p := h.party(t)
 	p.Retry = 1
@@ -81,6 +83,7 @@ func TestAFaultThatChangesIsReportedAFewTimesAtMost(t *testing.T) {
 }
 
 func TestAReleaseThatWaitsForTheMachineKeepsNoSlot(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t, nil)
 	p := h.party(t) // of one slot
 	o := h.order(t)
@@ -97,6 +100,7 @@ func TestAReleaseThatWaitsForTheMachineKeepsNoSlot(t *testing.T) {
 }
 
 func TestAnotherAgentOfTheRebuilderTakesOverWhatOneCannotBuild(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t, nil)
 	broken, sound := h.party(t), h.party(t)
 	broken.Retry = moment
@@ -113,6 +117,7 @@ func TestAnotherAgentOfTheRebuilderTakesOverWhatOneCannotBuild(t *testing.T) {
 }
 
 func TestFailuresOfTheSourceAndTimeOutsAreTheLastWord(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t, nil)
 	for _, outcome := range []attest.Outcome{attest.BuildFailed, attest.TimedOut} {
 		p := h.party(t)
@@ -134,6 +139,7 @@ func TestFailuresOfTheSourceAndTimeOutsAreTheLastWord(t *testing.T) {
 }
 
 func TestNoTryBeginsWhenTheFailedOnesTookAsLongAsABuildMay(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t, nil)
 	p := h.party(t)
 	p.Retry, p.Timeout = 1, 1
@@ -149,6 +155,7 @@ func TestNoTryBeginsWhenTheFailedOnesTookAsLongAsABuildMay(t *testing.T) {
 }
 
 func TestAReceiptForAReportIsNotTakenForThatOfTheVote(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t, nil)
 	for _, early := range []bool{true, false} {
 		p := h.party(t)
@@ -190,8 +197,9 @@ func TestAReceiptForAReportIsNotTakenForThatOfTheVote(t *testing.T) {
 }
 
 func TestAnAgentWhoseSpoolIsFullSaysSoAndBuildsWhenThereIsRoom(t *testing.T) {
+	t.Parallel()
 	if os.Geteuid() != 0 {
-		return // an ordinary user cannot mount a small disk
+		t.Skip("requires root: an ordinary user cannot mount a small disk")
 	}
 	h := newHouse(t, nil)
 	disk := t.TempDir()
@@ -222,6 +230,7 @@ func TestAnAgentWhoseSpoolIsFullSaysSoAndBuildsWhenThereIsRoom(t *testing.T) {
 
 // As when the disk fails after the file of a statement got its name.
 func TestALastWordThatTheAgentTookForUnwrittenIsSent(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t, nil)
 	p := h.party(t)
 	p.Retry, p.Patience = moment, patience

@@ -51,6 +51,7 @@ func (p *party) wantHalted(t *testing.T) {
 }
 
 func TestAnAgentHaltsAtAPolicyThatItCannotReadUntilALaterProgramDoes(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t, nil)
 	p := h.party(t)
 	p.Patience, p.Drain, p.Retry = moment, time.Hour, moment
@@ -98,6 +99,7 @@ func TestAnAgentHaltsAtAPolicyThatItCannotReadUntilALaterProgramDoes(t *testing.
 }
 
 func TestNobodyHaltsAnAgentWithAPolicyOfTheirOwn(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t, nil)
 	p := h.party(t)
 	p.Patience = moment
@@ -114,6 +116,7 @@ func TestNobodyHaltsAnAgentWithAPolicyOfTheirOwn(t *testing.T) {
 
 // Its admins of before had signed, those that it brings had not: nobody could see that.
 func TestAPolicyThatProvesToBeADraftIsForgotten(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t, nil)
 	dir := filepath.Join(t.TempDir(), "spool")
 	spool, trust := open(t, dir), pin(t, h.Envelope)
@@ -139,6 +142,7 @@ func TestAPolicyThatProvesToBeADraftIsForgotten(t *testing.T) {
 }
 
 func TestANewerPinnedPolicySupersedesOneThatCannotBeRead(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t, nil)
 	dir := filepath.Join(t.TempDir(), "spool")
 	spool, trust := open(t, dir), pin(t, h.Envelope)

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"go.uber.org/goleak"
 	"golang.org/x/mod/sumdb/tlog"
 
 	"github.com/reprosign/reprosign/attest"
@@ -19,13 +20,32 @@ import (
 	"github.com/reprosign/reprosign/internal/box/boxtest"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/config"
+	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
 
 func TestMain(m *testing.M) {
 	if file := os.Getenv(doomedVariable); file != "" {
 		runDoomed(file)
 	}
-	boxtest.Main(m)
+	dir, err := os.MkdirTemp("", "reprosign-rebuilder-")
+	if err == nil {
+		err = os.Chmod(dir, 0o711)
+	}
+	if err == nil {
+		cfg := sandboxConfig(dir, firstUID())
+		cfg.UIDCount = sharedUIDs
+		sharedSandbox, err = sandbox.Open(context.Background(), cfg)
+	}
+	code := 1
+	if err == nil {
+		code = m.Run()
+		err = goleak.Find()
+	}
+	if err := errors.Join(err, os.RemoveAll(dir)); err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		code = 1
+	}
+	os.Exit(code)
 }
 
 // patience bounds the wait for anything in these tests.
@@ -41,10 +61,15 @@ func eventually(t *testing.T, what string, ok func() bool) {
 	t.Fatalf("never happened: %s", what)
 }
 
+// unanswered is nil. It stands for the requests that no agent sends, and has a type of its own
+// because a World has a Coordinator too.
+type unanswered interface{ bus.Coordinator }
+
 // house is a real bus under a policy with real keys, and a coordinator on it
 // that keeps what it is sent and answers as the test says.
 type house struct {
 	*evidencetest.World
+	unanswered
 
 	url   string
 	seeds map[bus.Identity]string
@@ -52,6 +77,7 @@ type house struct {
 
 	mu       sync.Mutex
 	messages []bus.Message
+	verified []attest.Rebuild // the statements of the first messages
 	asked    []attest.Digest
 	answers  map[attest.Digest]*attest.Envelope   // receipts to give when asked
 	answer   func(attest.Digest) *attest.Envelope // for those not in answers
@@ -73,7 +99,7 @@ type house struct {
 }
 
 var (
-	_ bus.API = (*house)(nil)
+	_ bus.Coordinator = (*house)(nil)
 	// The first rebuilder's name, which agents have if a test says nothing else.
 	name = "rebuilder-1"
 )
@@ -250,8 +276,7 @@ func (h *house) statements(t *testing.T, release attest.Digest) []attest.Rebuild
 	t.Helper()
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	var all []attest.Rebuild
-	for _, m := range h.messages {
+	for _, m := range h.messages[len(h.verified):] {
 		v, err := bus.DecodeVote(m.Data)
 		if err != nil {
 			t.Fatal(err)
@@ -266,11 +291,9 @@ func (h *house) statements(t *testing.T, release attest.Digest) []attest.Rebuild
 		if err := attest.CheckStates(v.Artifacts, v.States); r.Outcome == attest.Built && err != nil {
 			t.Error(err)
 		}
-		if r.Release == release {
-			all = append(all, r)
-		}
+		h.verified = append(h.verified, r)
 	}
-	return all
+	return slices.DeleteFunc(slices.Clone(h.verified), func(r attest.Rebuild) bool { return r.Release != release })
 }
 
 // statement waits for the statement on a release.
@@ -317,17 +340,9 @@ func (h *house) push(t *testing.T, e *attest.Envelope) {
 	}
 }
 
-// Submit, Status and Withdraw are for others.
-func (h *house) Submit(context.Context, string, bus.SubmitRequest) bus.SubmitReply {
-	return bus.SubmitReply{Error: bus.Errorf(bus.KindInternal, "not for rebuilders")}
-}
-
-func (h *house) Status(context.Context, bus.StatusRequest) bus.StatusReply {
-	return bus.StatusReply{Error: bus.Errorf(bus.KindInternal, "not for rebuilders")}
-}
-
-func (h *house) Withdraw(context.Context, bus.WithdrawRequest) bus.WithdrawReply {
-	return bus.WithdrawReply{Error: bus.Errorf(bus.KindInternal, "not for rebuilders")}
+// Withdraw hides the World's method of this name.
+func (h *house) Withdraw(ctx context.Context, q bus.WithdrawRequest) bus.WithdrawReply {
+	return h.unanswered.Withdraw(ctx, q)
 }
 
 func (h *house) Complain(_ context.Context, rebuilder string, q bus.ComplainRequest) bus.ComplainReply {

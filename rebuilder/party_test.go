@@ -178,7 +178,7 @@ func (h *house) partyOf(t *testing.T, spool string) *party {
 	p := &party{quick: &quick{}, spool: spool, log: &journal{}, ended: make(chan error, 1)}
 	p.line = &line{Bus: h.connect(t, bus.Identity{Role: bus.RoleRebuilder, Name: name})}
 	p.Config = rebuilder.Config{
-		Name: name, Key: h.Rebuilders[0], Trust: trust, Bus: p.line, Slots: 1, Sandbox: openSandbox(t),
+		Name: name, Key: h.Rebuilders[0], Trust: trust, Bus: p.line, Slots: 1, Sandbox: sharedSandbox,
 		Backends: []backend.Backend{p.quick}, Drain: patience, Log: slog.New(slog.NewTextHandler(p.log, nil)),
 	}
 	p.stop = func() {}
@@ -201,6 +201,7 @@ func (p *party) start(t *testing.T) *party {
 	if err != nil {
 		t.Fatal(err)
 	}
+	agent.ResubscribeAfter(moment)
 	p.agent = agent
 	ctx, cancel := context.WithCancel(context.Background())
 	go func() { p.ended <- agent.Run(ctx) }()
@@ -217,17 +218,22 @@ func (p *party) start(t *testing.T) *party {
 	return p
 }
 
+// sharedSandbox serves all agents that need none of their own, since opening one runs a probe.
+var sharedSandbox *sandbox.Sandbox
+
+// Each run of these tests has uidsPerRun build users. The first sharedUIDs are the shared sandbox's.
+const uidsPerRun, sharedUIDs, uidsEach = 1024, 512, 8
+
+func firstUID() uint32 { return 1<<30 + uint32(os.Getpid()%1_000_000)*uidsPerRun }
+
 // uidRanges counts the ranges of build users that this run has taken.
 var uidRanges atomic.Uint32
 
 // uidRange returns the first of uidsEach build users that nothing else has: an
 // agent kills what runs under its own, also that of another run of these tests.
 func uidRange() uint32 {
-	const base, perRun = 1 << 30, 1024
-	return base + uint32(os.Getpid()%1_000_000)*perRun + uidRanges.Add(1)%(perRun/uidsEach)*uidsEach
+	return firstUID() + sharedUIDs + uidRanges.Add(1)*uidsEach%(uidsPerRun-sharedUIDs)
 }
-
-const uidsEach = 8
 
 func openSandbox(t *testing.T) *sandbox.Sandbox {
 	t.Helper()

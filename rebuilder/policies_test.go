@@ -32,6 +32,7 @@ func recalled(t *testing.T, dir string, trust *policy.Chain) error {
 }
 
 func TestARestartedAgentKnowsThePoliciesThatItLearned(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t, nil)
 	p := h.party(t).start(t)
 	old, successor := h.order(t), h.successor(t, nil)
@@ -57,6 +58,7 @@ func TestARestartedAgentKnowsThePoliciesThatItLearned(t *testing.T) {
 }
 
 func TestAnAgentRefusesToBePinnedBack(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t, nil)
 	first, second := h.Envelope, h.successor(t, nil)
 	rival := h.successor(t, func(p *policy.Policy) { p.Publishers[0].Quota++ })
@@ -90,6 +92,7 @@ func TestAnAgentRefusesToBePinnedBack(t *testing.T) {
 }
 
 func TestAPolicyIsDurableBeforeItIsInForce(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t, nil)
 	second := h.successor(t, nil)
 	dir := filepath.Join(t.TempDir(), "spool")
@@ -125,6 +128,7 @@ func TestAPolicyIsDurableBeforeItIsInForce(t *testing.T) {
 }
 
 func TestADamagedPolicyOfTheSpoolIsNotSkipped(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t, nil)
 	dir := filepath.Join(t.TempDir(), "spool")
 	if err := recalled(t, dir, pin(t, h.successor(t, nil))); err != nil {

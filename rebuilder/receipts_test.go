@@ -26,6 +26,7 @@ func (h *house) rejection(t *testing.T, rebuilder string, statement attest.Diges
 }
 
 func TestOnlyAWordOfACoordinatorToThisRebuilderEndsTheDuty(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t, nil)
 	p := h.party(t).start(t)
 	o := h.sent(t)
@@ -63,6 +64,7 @@ func TestOnlyAWordOfACoordinatorToThisRebuilderEndsTheDuty(t *testing.T) {
 }
 
 func TestARejectionEndsTheDutyAndIsLogged(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t, nil)
 	p := h.party(t).start(t)
 	o := h.sent(t)
@@ -81,6 +83,7 @@ func TestARejectionEndsTheDutyAndIsLogged(t *testing.T) {
 }
 
 func TestAnAgentAsksForReceiptsAndSendsAgainWhatIsUnknown(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t, nil)
 	p := h.party(t)
 	p.Patience = moment
@@ -103,6 +106,7 @@ func TestAnAgentAsksForReceiptsAndSendsAgainWhatIsUnknown(t *testing.T) {
 }
 
 func TestWhatTheCoordinatorKnowsIsNotSentAgain(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t, nil)
 	h.answer = func(d attest.Digest) *attest.Envelope { return h.receipt(t, d) }
 	p := h.party(t)
@@ -139,6 +143,7 @@ func (b *again) Tasks(ctx context.Context, name string, slots int, handle func(c
 }
 
 func TestATaskThatComesAgainAfterTheReceiptIsNotAnsweredAgain(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t, nil)
 	p := h.party(t)
 	b := &again{p.line.Bus, make(chan struct{}), make(chan struct{}, 2)}
@@ -156,6 +161,7 @@ func TestATaskThatComesAgainAfterTheReceiptIsNotAnsweredAgain(t *testing.T) {
 }
 
 func TestAStatementThatTheBusRefusedIsSentLater(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t, nil)
 	p := h.party(t)
 	p.Patience = moment
@@ -175,6 +181,7 @@ func TestAStatementThatTheBusRefusedIsSentLater(t *testing.T) {
 }
 
 func TestWhatIsSentIsWhatTheSpoolHolds(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t, nil)
 	p := h.party(t)
 	p.Patience = moment
@@ -194,6 +201,7 @@ func TestWhatIsSentIsWhatTheSpoolHolds(t *testing.T) {
 }
 
 func TestOneStatementThatCannotBeSentDoesNotKeepTheOthers(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t, nil)
 	p := h.party(t)
 	p.Patience = moment
@@ -223,6 +231,7 @@ func TestOneStatementThatCannotBeSentDoesNotKeepTheOthers(t *testing.T) {
 }
 
 func TestReceiptsOfANewCoordinatorCountOnceThePolicyNamesIt(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t, nil)
 	p := h.party(t)
 	p.Patience = moment
@@ -242,6 +251,7 @@ func TestReceiptsOfANewCoordinatorCountOnceThePolicyNamesIt(t *testing.T) {
 }
 
 func TestAgentsOfOneRebuilderShareReceiptsHarmlessly(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t, nil)
 	parties := []*party{h.party(t), h.party(t)}
 	begun, open := make(chan string, 2), make(chan struct{})
@@ -290,6 +300,7 @@ func TestAgentsOfOneRebuilderShareReceiptsHarmlessly(t *testing.T) {
 }
 
 func TestAfterARestoreTheStatementsAreReplayed(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t, nil)
 	spool := filepath.Join(t.TempDir(), "spool")
 	p := h.partyOf(t, spool).start(t)

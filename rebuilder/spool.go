@@ -99,7 +99,10 @@ func makePrivate(dir string) error {
 }
 
 // Close releases the spool for other processes.
-func (s *Spool) Close() error { return s.lock.Close() }
+func (s *Spool) Close() error {
+	// A process that is being started shares the descriptor for a moment, and would keep the lock.
+	return errors.Join(unix.Flock(int(s.lock.Fd()), unix.LOCK_UN), s.lock.Close())
+}
 
 // load reads what a release still owes.
 func (s *Spool) load(release attest.Digest) error {

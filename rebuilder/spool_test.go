@@ -40,6 +40,7 @@ func open(t *testing.T, dir string) *rebuilder.Spool {
 }
 
 func TestASpoolKeepsEachThingAsLongAsItMust(t *testing.T) {
+	t.Parallel()
 	p, receipted, owed := filled(t, newHouse(t, nil))
 	s := open(t, p.spool)
 	deadline := receipted.opening.Deadline.Time()
@@ -81,6 +82,7 @@ func TestASpoolKeepsEachThingAsLongAsItMust(t *testing.T) {
 }
 
 func TestASpoolServesOneAgentAtATime(t *testing.T) {
+	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "spool")
 	s := open(t, dir)
 	_, err := rebuilder.OpenSpool(dir)
@@ -94,6 +96,7 @@ func TestASpoolServesOneAgentAtATime(t *testing.T) {
 }
 
 func TestNobodyElseCanEnterASpool(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t, nil)
 	dir := filepath.Join(t.TempDir(), "spool")
 	if err := os.Mkdir(dir, 0o755); err != nil {
@@ -116,6 +119,7 @@ func TestNobodyElseCanEnterASpool(t *testing.T) {
 }
 
 func TestADamagedFileIsAnErrorThatNamesItsRelease(t *testing.T) {
+	t.Parallel()
 	p, receipted, owed := filled(t, newHouse(t, nil))
 	vote, task := p.file(t, owed, "vote.json"), p.file(t, owed, "task.json")
 	for what, damage := range map[string]struct {
@@ -154,6 +158,7 @@ func TestADamagedFileIsAnErrorThatNamesItsRelease(t *testing.T) {
 
 // As agents of before have spelled theirs.
 func TestAStatementKeptInAnotherSpellingIsSentInTheUsualOne(t *testing.T) {
+	t.Parallel()
 	p, _, owed := filled(t, newHouse(t, nil))
 	usual := p.file(t, owed, "vote.json")
 	v, err := bus.DecodeVote(usual)
@@ -178,6 +183,7 @@ func TestAStatementKeptInAnotherSpellingIsSentInTheUsualOne(t *testing.T) {
 }
 
 func TestCleaningGoesOnBesideADamagedRelease(t *testing.T) {
+	t.Parallel()
 	p, receipted, _ := filled(t, newHouse(t, nil))
 	s := open(t, p.spool)
 	damaged := strings.Repeat("0", 64) // the first to be cleaned
@@ -197,6 +203,7 @@ func TestCleaningGoesOnBesideADamagedRelease(t *testing.T) {
 }
 
 func TestAReleaseHasOneTaskAndOneStatement(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t, nil)
 	p, receipted, owed := filled(t, h)
 	s := open(t, p.spool)
@@ -216,6 +223,7 @@ func TestAReleaseHasOneTaskAndOneStatement(t *testing.T) {
 }
 
 func TestHalvesOfACrashAreRemovedAndNeverTakenForInterruptedBuilds(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t, nil)
 	p, receipted, owed := filled(t, h)
 	// A crash while the release was removed, and one before its task was durable.

@@ -12,6 +12,7 @@ import (
 )
 
 func TestTasksThatCouldNeverBeDecidedAreRefusedAndNothingIsBuilt(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t, func(p *policy.Policy) {
 		// Two suites more: one without this rebuilder, one that the publisher may not use.
 		closed, foreign := p.Suites[0], p.Suites[0]
@@ -95,6 +96,7 @@ func (h *house) successor(t *testing.T, change func(*policy.Policy)) *attest.Env
 }
 
 func TestAnUnknownPolicyIsAskedForUntilItIsKnownAndThenTheOnlyOne(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t, nil)
 	p := h.party(t)
 	p.Patience = patience
@@ -119,6 +121,7 @@ func TestAnUnknownPolicyIsAskedForUntilItIsKnownAndThenTheOnlyOne(t *testing.T) 
 }
 
 func TestAnAgentRefusesWhatItsOwnKeyCannotVoteOn(t *testing.T) {
+	t.Parallel()
 	now := attest.At(time.Now())
 	for what, c := range map[string]struct {
 		change func(*policy.Policy)
@@ -131,6 +134,7 @@ func TestAnAgentRefusesWhatItsOwnKeyCannotVoteOn(t *testing.T) {
 		"policy expired":         {func(p *policy.Policy) { p.Expires = now - 1 }, "expired"},
 	} {
 		t.Run(what, func(t *testing.T) {
+			t.Parallel()
 			h := newHouse(t, c.change)
 			p := h.party(t).start(t)
 			o := h.sent(t)

@@ -2,7 +2,9 @@ package backend_test
 
 import (
 	"bytes"
+	"context"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -14,7 +16,29 @@ import (
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
 
-// site is one agent of its own: work directory, uid locks, kept outputs.
+// sharedSandbox serves all tests that need none of their own, since opening one runs a probe.
+var sharedSandbox *sandbox.Sandbox
+
+func TestMain(m *testing.M) {
+	dir, err := os.MkdirTemp("", "reprosign-backend-")
+	if err == nil {
+		err = os.Chmod(dir, 0o711)
+	}
+	if err == nil {
+		sharedSandbox, err = sandbox.Open(context.Background(), sandbox.Config{WorkDir: dir, LockDir: filepath.Join(dir, "locks")})
+	}
+	code := 1
+	if err == nil {
+		code = m.Run()
+	}
+	if err := errors.Join(err, os.RemoveAll(dir)); err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		code = 1
+	}
+	os.Exit(code)
+}
+
+// site is an agent that builds one job at a time.
 type site struct {
 	t    *testing.T
 	box  *sandbox.Sandbox
@@ -22,9 +46,16 @@ type site struct {
 	log  bytes.Buffer
 
 	timeout time.Duration
+	prepare func(*sandbox.Slot) // before each build, if not nil
 }
 
 func newSite(t *testing.T) *site {
+	t.Helper()
+	return &site{t: t, box: sharedSandbox}
+}
+
+// separateSite has a work directory and uid locks of its own, as the agent of another operator has.
+func separateSite(t *testing.T) *site {
 	t.Helper()
 	cfg := sandbox.Config{WorkDir: publicDir(t), LockDir: publicDir(t)}
 	box, err := sandbox.Open(t.Context(), cfg)
@@ -63,6 +94,9 @@ func (s *site) run(b backend.Backend, job backend.Job) backend.Report {
 			s.t.Error(err)
 		}
 	}()
+	if s.prepare != nil {
+		s.prepare(slot)
+	}
 	s.log.Reset()
 	s.keep = s.t.TempDir()
 	return backend.Run(s.t.Context(), b, job, slot, backend.Options{Log: &s.log, Keep: s.keep, Timeout: s.timeout})

@@ -53,6 +53,7 @@ func newShell(t *testing.T, script string) *shell {
 }
 
 func TestACommandGetsItsJobAsFileEnvironmentAndArgument(t *testing.T) {
+	t.Parallel()
 	s := newShell(t, `cp "$REPROSIGN_JOB" "$REPROSIGN_OUT/job"
 env | grep -E '^(REPROSIGN|REBUILDERD|SOURCE)' | sort > "$REBUILDERD_OUTDIR/env"
 cp "$1" "$REPROSIGN_OUT/input"
@@ -102,6 +103,7 @@ SOURCE_DATE_EPOCH=1700000000
 }
 
 func TestEveryEndOfABuildHasItsOutcome(t *testing.T) {
+	t.Parallel()
 	const ok = "echo x > $REPROSIGN_OUT/x\n"
 	for name, c := range map[string]struct {
 		script  string
@@ -152,6 +154,7 @@ func TestEveryEndOfABuildHasItsOutcome(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			s := newShell(t, c.script)
 			if c.change != nil {
 				c.change(s)
@@ -165,6 +168,7 @@ func TestEveryEndOfABuildHasItsOutcome(t *testing.T) {
 }
 
 func TestAFileThatAClientTakesForAnIndexGetsNoVote(t *testing.T) {
+	t.Parallel()
 	s := newShell(t, `mkdir a-1-1; printf '%%FILENAME%%\na.pkg.tar.zst\n' >a-1-1/desc; tar czf "$REPROSIGN_OUT/thing.tar.gz" a-1-1`)
 	report := s.run(s.backend, s.job)
 	wantOutcome(t, report, attest.BuildFailed, `output "thing.tar.gz": pacman would read it as a database`)
@@ -175,6 +179,7 @@ func TestAFileThatAClientTakesForAnIndexGetsNoVote(t *testing.T) {
 }
 
 func TestACommandCannotPassAPackageOffAsAnother(t *testing.T) {
+	t.Parallel()
 	const own = "openssh-server_9.2p1-2_amd64.deb"
 	for _, c := range []struct{ source, architecture, file, requested string }{
 		{"thing", "amd64", own, ""},
@@ -226,6 +231,7 @@ func bomb(t *testing.T) []byte {
 }
 
 func TestReadingPackagesEndsWithTheTimeOfTheBuild(t *testing.T) {
+	t.Parallel()
 	s := newShell(t, `cp "$1" "$REPROSIGN_OUT/thing-1.0-1-any.pkg.tar.zst"`)
 	dir := filepath.Dir(strings.TrimPrefix(s.job.Recipe.Sources[0].URLs[0], "file://"))
 	s.job.Recipe.Sources = []attest.Source{sourceFile(t, dir, "bomb", bomb(t))}
@@ -243,12 +249,14 @@ func TestReadingPackagesEndsWithTheTimeOfTheBuild(t *testing.T) {
 }
 
 func TestACommandWithABuildEnvironmentIsTheRecipesFault(t *testing.T) {
+	t.Parallel()
 	s := newShell(t, "echo x > $REPROSIGN_OUT/x")
 	s.job.Recipe.Sources[0].Name = buildenv.SourceName
 	wantOutcome(t, s.run(s.backend, s.job), attest.BuildFailed, "is a build environment")
 }
 
 func TestAnExecutableThatChangedIsNeverRun(t *testing.T) {
+	t.Parallel()
 	s := newShell(t, "echo x > $REPROSIGN_OUT/x")
 	s.built(s.backend, s.job)
 	exe := filepath.Join(filepath.Dir(strings.TrimPrefix(s.job.Recipe.Sources[0].URLs[0], "file://")), "build-it")
@@ -262,6 +270,7 @@ func TestAnExecutableThatChangedIsNeverRun(t *testing.T) {
 }
 
 func TestMirrorsAreTriedInOrderUntilOneGivesTheRightBytes(t *testing.T) {
+	t.Parallel()
 	mirror := http.NewServeMux()
 	mirror.HandleFunc("/wrong", func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write([]byte("SOURCE")) })
 	mirror.HandleFunc("/endless", func(w http.ResponseWriter, _ *http.Request) {
@@ -286,6 +295,7 @@ func TestMirrorsAreTriedInOrderUntilOneGivesTheRightBytes(t *testing.T) {
 }
 
 func TestABuildThatWantsTheNetworkIsToldThatThereIsNone(t *testing.T) {
+	t.Parallel()
 	s := newShell(t, `getent hosts example.org || echo "curl: (6) Could not resolve host: example.org" >&2
 exit 2`)
 	report := s.run(s.backend, s.job)
@@ -295,6 +305,7 @@ exit 2`)
 }
 
 func TestAnOutageOfAGrantedNetworkIsAFailedDownload(t *testing.T) {
+	t.Parallel()
 	for said, cause := range map[string]attest.Cause{
 		"curl: (6) Could not resolve host: example.org": attest.CauseDownload,
 		"Temporary failure resolving 'example.org'":     attest.CauseDownload,
@@ -315,6 +326,7 @@ func TestAnOutageOfAGrantedNetworkIsAFailedDownload(t *testing.T) {
 }
 
 func TestAProgramThatMakeDoesNotFindIsAMissingDependency(t *testing.T) {
+	t.Parallel()
 	for rule, cause := range map[string]attest.Cause{
 		`reprosign-no-such-program`:           attest.CauseDependencies,
 		`true && reprosign-no-such-program`:   attest.CauseDependencies,

@@ -65,8 +65,9 @@ binary binary-indep:
 `
 
 func TestADebianSourceBuildsEquallyOnTwoAgents(t *testing.T) {
+	t.Parallel()
 	b, job := debianSource(t, tinyRules)
-	first, second := newSite(t).built(b, job), newSite(t).built(b, job)
+	first, second := newSite(t).built(b, job), separateSite(t).built(b, job)
 	if diff := cmp.Diff(first.Artifacts, second.Artifacts); diff != "" {
 		t.Errorf("two agents differ:\n%s", diff)
 	}
@@ -86,6 +87,7 @@ func TestADebianSourceBuildsEquallyOnTwoAgents(t *testing.T) {
 }
 
 func TestADebianSourceThatWasNotRequestedNeverRuns(t *testing.T) {
+	t.Parallel()
 	s := newSite(t)
 	b, good := debianSource(t, tinyRules)
 	for requested, change := range map[string]func(*backend.Job){
@@ -108,6 +110,7 @@ func TestADebianSourceThatWasNotRequestedNeverRuns(t *testing.T) {
 
 // The .dsc can say one thing and what is packed another.
 func TestADebianSourceCannotBuildAPackageOfAnother(t *testing.T) {
+	t.Parallel()
 	s := newSite(t)
 	b, job := debianSource(t, strings.Replace(tinyRules, "dpkg-deb --build debian/tiny ..",
 		`sed -i 's/^Package:.*/Package: openssh-server\nSource: openssh/' debian/tiny/DEBIAN/control
@@ -118,6 +121,7 @@ func TestADebianSourceCannotBuildAPackageOfAnother(t *testing.T) {
 }
 
 func TestADebianSourceThatFailsToBuildIsBuildFailed(t *testing.T) {
+	t.Parallel()
 	s := newSite(t)
 	b, job := debianSource(t, "build binary clean:\n\techo no such luck; exit 1\n")
 	report := s.run(b, job)
@@ -129,6 +133,7 @@ func TestADebianSourceThatFailsToBuildIsBuildFailed(t *testing.T) {
 }
 
 func TestMissingBuildDependenciesAreTheMachinesFault(t *testing.T) {
+	t.Parallel()
 	s := newSite(t)
 	b, job := debianSource(t, tinyRules, "Build-Depends: build-tool-that-nobody-has (>= 3), libnobody-dev | libnothing-dev", "Build-Conflicts: dpkg-dev", "")
 	report := s.run(b, job)
@@ -140,6 +145,7 @@ func TestMissingBuildDependenciesAreTheMachinesFault(t *testing.T) {
 }
 
 func TestUnmetDependenciesAreReadInEitherCase(t *testing.T) {
+	t.Parallel()
 	for _, unmet := range []string{"Unmet", "unmet"} {
 		line := "dpkg-checkbuilddeps: error: " + unmet
 		got := backend.DebianRemedy(line + " build dependencies: flex\n" + line + " build conflicts: bison\n")
@@ -150,6 +156,7 @@ func TestUnmetDependenciesAreReadInEitherCase(t *testing.T) {
 }
 
 func TestASourceThatDoesNotCompileIsBuildFailed(t *testing.T) {
+	t.Parallel()
 	b, job := debianSource(t, "build binary clean:\n\techo 'int main(void) { return x; }' | gcc -xc -o /dev/null -\n")
 	report := newSite(t).run(b, job)
 	wantOutcome(t, report, attest.BuildFailed, "status 2")
@@ -157,8 +164,9 @@ func TestASourceThatDoesNotCompileIsBuildFailed(t *testing.T) {
 }
 
 func TestADebianBuildOnAFullDiskIsTheMachinesFault(t *testing.T) {
+	t.Parallel()
 	if os.Geteuid() != 0 {
-		return // an ordinary user cannot mount a small disk
+		t.Skip("requires root: an ordinary user cannot mount a small disk")
 	}
 	work := publicDir(t)
 	if err := unix.Mount("tmpfs", work, "tmpfs", 0, "size=4m,mode=711"); err != nil {
@@ -177,6 +185,7 @@ func TestADebianBuildOnAFullDiskIsTheMachinesFault(t *testing.T) {
 }
 
 func TestDebianRecipesAreReadStrictly(t *testing.T) {
+	t.Parallel()
 	b, good := debianSource(t, tinyRules)
 	for name, change := range map[string]func(*attest.Recipe){
 		"free build options": func(r *attest.Recipe) { r.Parameters["build_options"] = "nocheck hardening=-all" },

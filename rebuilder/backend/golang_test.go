@@ -103,11 +103,12 @@ func goCommand(t *testing.T) string {
 
 func right(sum string) string { return sum }
 
-func TestAGoModuleBuildsEquallyOnTwoColdAgents(t *testing.T) {
+func TestAGoModuleBuildsEquallyWithAndWithoutACompileCache(t *testing.T) {
+	t.Parallel()
 	cfg, job := golangJob(t, right)
 	a, b := cfg, cfg
-	a.Cache, b.Cache = publicDir(t), "" // one agent keeps its compile cache, in a place of its own
-	one, two := newSite(t), newSite(t)
+	one, two := newSite(t), separateSite(t)
+	a.Cache, b.Cache = one.warmCache("linux/amd64"), ""
 	first, second := one.built(backend.Golang(a), job), two.built(backend.Golang(b), job)
 	if diff := cmp.Diff(first.Artifacts, second.Artifacts); diff != "" {
 		t.Errorf("two agents differ:\n%s", diff)
@@ -130,13 +131,14 @@ func TestAGoModuleBuildsEquallyOnTwoColdAgents(t *testing.T) {
 	if diff := cmp.Diff(first.Inputs, second.Inputs); diff != "" {
 		t.Errorf("input manifests differ:\n%s", diff)
 	}
-	// The same agent again, with a warm cache and another slot.
+	// The same agent again, in another slot, with what the first build left in the cache.
 	if again := one.built(backend.Golang(a), job); cmp.Diff(first.Artifacts, again.Artifacts) != "" {
 		t.Error("a warm cache changes the artifact")
 	}
 }
 
 func TestAModuleThatIsNotTheRecipesIsFetchFailed(t *testing.T) {
+	t.Parallel()
 	cfg, job := golangJob(t, right)
 	s := newSite(t)
 	changed := job
@@ -149,6 +151,7 @@ func TestAModuleThatIsNotTheRecipesIsFetchFailed(t *testing.T) {
 }
 
 func TestADependencyMustMatchTheModulesGoSum(t *testing.T) {
+	t.Parallel()
 	s := newSite(t)
 	cfg, job := golangJob(t, func(string) string { return "h1:AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA=" })
 	wantOutcome(t, s.run(backend.Golang(cfg), job), attest.FetchFailed, "of go.sum")
@@ -175,6 +178,7 @@ func nestedJob(t *testing.T, version, goMod, goSum, code string) (backend.Golang
 }
 
 func TestAParentModuleIsAnInputOnlyIfItIsPartOfTheBuild(t *testing.T) {
+	t.Parallel()
 	const (
 		modSum  = "example.org/mono VERSION/go.mod h1:AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA=\n"
 		zipSum  = "example.org/mono VERSION SUM\n"
@@ -182,7 +186,8 @@ func TestAParentModuleIsAnInputOnlyIfItIsPartOfTheBuild(t *testing.T) {
 		own     = "func main() { println(1) }\n"
 		parents = "import \"example.org/mono\"\n\nfunc main() { println(mono.Word) }\n"
 	)
-	s, cache := newSite(t), publicDir(t)
+	s := newSite(t)
+	cache := s.warmCache("linux/amd64")
 	// A version for each, since go's cache takes it that the content of a version never changes.
 	for version, c := range map[string]struct {
 		goMod, goSum, code string
@@ -211,11 +216,13 @@ func TestAParentModuleIsAnInputOnlyIfItIsPartOfTheBuild(t *testing.T) {
 }
 
 func TestEachVersionOfAGoProgramCanHaveAFileNameOfItsOwn(t *testing.T) {
+	t.Parallel()
 	cfg, job := golangJob(t, right)
 	s := newSite(t)
+	cfg.Cache = s.warmCache("linux/amd64", "windows/arm64")
 	for _, c := range []struct{ goos, architecture, want string }{
-		{"", "aarch64", "hello_v1.2.3_linux_arm64"},
-		{"windows", "x86_64", "hello_v1.2.3_windows_amd64.exe"},
+		{"", "x86_64", "hello_v1.2.3_linux_amd64"},
+		{"windows", "aarch64", "hello_v1.2.3_windows_arm64.exe"},
 	} {
 		job.Architecture = c.architecture
 		job.Recipe.Parameters["names"] = "versioned"
@@ -229,6 +236,7 @@ func TestEachVersionOfAGoProgramCanHaveAFileNameOfItsOwn(t *testing.T) {
 }
 
 func TestAGoModuleIsRequestedUnderItsOwnNameAndVersion(t *testing.T) {
+	t.Parallel()
 	cfg, good := golangJob(t, right)
 	for _, c := range []struct{ module, packages, source, version, architecture, goarch, what string }{
 		{"github.com/rogpeppe/go-internal", "/cmd/txtar-x", "txtar-x", "v1.16.0", "amd64", "", ""},
@@ -275,6 +283,7 @@ func TestAGoModuleIsRequestedUnderItsOwnNameAndVersion(t *testing.T) {
 }
 
 func TestGoRecipesAreReadStrictly(t *testing.T) {
+	t.Parallel()
 	cfg, good := golangJob(t, right)
 	b := backend.Golang(cfg)
 	if err := b.Check(good); err != nil {

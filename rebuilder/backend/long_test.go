@@ -114,7 +114,7 @@ func TestLongTxtarXBuildsEquallyOnTwoColdAgents(t *testing.T) {
 		Sources:    []attest.Source{{Name: version + ".zip", SHA256: digest, Size: size, URLs: []string{}}},
 	}}
 	b := backend.Golang(backend.GolangConfig{Go: goCommand(t), Proxy: proxy, SumDB: sumDB})
-	first, second := newSite(t).built(b, job), newSite(t).built(b, job)
+	first, second := newSite(t).built(b, job), separateSite(t).built(b, job)
 	if diff := cmp.Diff(first.Artifacts, second.Artifacts); diff != "" {
 		t.Errorf("two agents differ:\n%s", diff)
 	}
@@ -125,6 +125,7 @@ func TestLongTxtarXBuildsEquallyOnTwoColdAgents(t *testing.T) {
 func TestLongAWrappedGoThatDropsTrimpathDiffers(t *testing.T) {
 	cfg, job := golangJob(t, right)
 	s := newSite(t)
+	cfg.Cache = s.warmCache("linux/amd64")
 	good := s.built(backend.Golang(cfg), job)
 	dir := publicDir(t)
 	wrapper := "#!/bin/bash\nfor a; do shift; [ \"$a\" = -trimpath ] || set -- \"$@\" \"$a\"; done\nexec " + cfg.Go + " \"$@\"\n"

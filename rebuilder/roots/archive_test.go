@@ -52,7 +52,6 @@ func TestMain(m *testing.M) {
 
 // system is a package with what dpkg needs, taken from this machine. It is made once.
 var system = sync.OnceValues(func() (string, error) {
-	defer syscall.Umask(syscall.Umask(0o022))
 	dir, err := os.MkdirTemp("", "reprosign-system-")
 	if err != nil {
 		return "", err
@@ -73,7 +72,8 @@ var system = sync.OnceValues(func() (string, error) {
 			}
 		}
 	}
-	for _, file := range files {
+	slices.Sort(files)
+	for _, file := range slices.Compact(files) {
 		content, err := os.ReadFile(file)
 		to := filepath.Join(dir, "base", file)
 		if err = errors.Join(err, os.MkdirAll(filepath.Dir(to), 0o755), os.WriteFile(to, content, 0o755)); err != nil {
@@ -103,7 +103,8 @@ func packDeb(dir, name, version, fields string) error {
 	if err := errors.Join(os.MkdirAll(filepath.Dir(control), 0o755), os.WriteFile(control, []byte(controlOf(name, version, fields)), 0o644)); err != nil {
 		return err
 	}
-	out, err := exec.Command("dpkg-deb", "--root-owner-group", "-Zgzip", "-z1", "--build", filepath.Join(dir, name), filepath.Join(dir, name+"_"+version+"_all.deb")).CombinedOutput()
+	const pack = `chmod -R go=u-w "$1" && dpkg-deb --root-owner-group -Znone --build "$1" "$2"` // whatever the umask
+	out, err := exec.Command("/bin/sh", "-c", pack, "sh", filepath.Join(dir, name), filepath.Join(dir, name+"_"+version+"_all.deb")).CombinedOutput()
 	if err != nil {
 		return errors.Join(err, errors.New(string(out)))
 	}
@@ -116,7 +117,6 @@ type content map[string]string
 // newArchive serves the basic system and more packages.
 func newArchive(t *testing.T, packages map[string]content, packed ...string) *archive {
 	t.Helper()
-	defer syscall.Umask(syscall.Umask(0o022))
 	basic, err := system()
 	if err != nil {
 		t.Fatal(err)

@@ -67,6 +67,7 @@ func refusal(t *testing.T, a *archive, c roots.Config) error {
 }
 
 func TestNoPackageReachesFilesOutsideItsRoot(t *testing.T) {
+	t.Parallel()
 	const essential = "Essential: yes\n"
 	box, host := newSandbox(t), publicDir(t)
 	key := filepath.Join(host, "key")
@@ -116,6 +117,7 @@ func wantTooLarge(t *testing.T, err error, want string) {
 }
 
 func TestAPackageThatFillsTheDiskIsNamed(t *testing.T) {
+	t.Parallel()
 	box := newSandbox(t)
 	for name, huge := range map[string]content{
 		"announced": {"control": "Installed-Size: 70000\n"},

@@ -34,6 +34,7 @@ func servePacman(t *testing.T, repository *pacmantest.Repository, installed []pa
 }
 
 func TestAPacmanPackageWithAnUnsafeLinkIsNamed(t *testing.T) {
+	t.Parallel()
 	repository := pacmantest.New(t, t.TempDir())
 	repository.List(
 		repository.Pack("directory", "1-1", "any", pacmantest.File{Header: tar.Header{Typeflag: tar.TypeDir, Name: "etc/", Mode: 0o755}}),
@@ -47,6 +48,7 @@ func TestAPacmanPackageWithAnUnsafeLinkIsNamed(t *testing.T) {
 }
 
 func TestPacmansPackagesAreInstalledByTheirOwnPacman(t *testing.T) {
+	t.Parallel()
 	repository := pacmantest.New(t, t.TempDir())
 	installed := repository.System()
 	a := servePacman(t, repository, installed)

@@ -13,6 +13,8 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/buildenv"
 	"github.com/reprosign/reprosign/attest/policy"
@@ -125,7 +127,8 @@ func Open(ctx context.Context, cfg Config) (*Store, error) {
 // Close lets another process open the directory. No root may be in use.
 func (s *Store) Close() error {
 	s.cfg.Client.CloseIdleConnections()
-	return s.lock.Close()
+	// A process that is being started shares the descriptor for a moment, and would keep the lock.
+	return errors.Join(unix.Flock(int(s.lock.Fd()), unix.LOCK_UN), s.lock.Close())
 }
 
 // Root returns the root directory for a list, and makes it if need be. What the installation

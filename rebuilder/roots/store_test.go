@@ -46,6 +46,7 @@ func build(t *testing.T, box *sandbox.Sandbox, s *roots.Store, a *archive, scrip
 }
 
 func TestPackagesAreInstalledWithTheirScriptsAndThenKept(t *testing.T) {
+	t.Parallel()
 	a := newArchive(t, map[string]content{
 		"tool":    {"usr/bin/tool": "#!/bin/sh\necho tool of $(cat /etc/tool)\n", "DEBIAN/postinst": "#!/bin/sh\nid -u >/etc/tool\n", "control": "Depends: library\n"},
 		"library": {"usr/lib/library": "", "DEBIAN/postinst": "#!/bin/sh\n[ ! -e /etc/tool ]\n"},
@@ -70,6 +71,7 @@ func TestPackagesAreInstalledWithTheirScriptsAndThenKept(t *testing.T) {
 }
 
 func TestListsAndPackagesThatAreNotAsTheyShouldBeAreRefused(t *testing.T) {
+	t.Parallel()
 	box := newSandbox(t)
 	for name, test := range map[string]struct {
 		packages map[string]content
@@ -110,6 +112,7 @@ func TestListsAndPackagesThatAreNotAsTheyShouldBeAreRefused(t *testing.T) {
 }
 
 func TestAnAgentWithoutNamespacesSaysSoBeforeItDownloadsPackages(t *testing.T) {
+	t.Parallel()
 	box, err := sandbox.Open(t.Context(), sandbox.Config{WorkDir: t.TempDir(), Level: attest.IsolationNone, Insecure: true})
 	if err != nil {
 		t.Fatal(err)
@@ -122,6 +125,7 @@ func TestAnAgentWithoutNamespacesSaysSoBeforeItDownloadsPackages(t *testing.T) {
 }
 
 func TestAnArchiveThatThePolicyDropsNoLongerVouches(t *testing.T) {
+	t.Parallel()
 	a, box := newArchive(t, nil), newSandbox(t)
 	s := openStore(t, a.config(t, box))
 	build(t, box, s, a, "true")
@@ -132,6 +136,7 @@ func TestAnArchiveThatThePolicyDropsNoLongerVouches(t *testing.T) {
 }
 
 func TestPeersHaveWhatTheArchiveRemoved(t *testing.T) {
+	t.Parallel()
 	a, box := newArchive(t, nil), newSandbox(t)
 	first := openStore(t, a.config(t, box))
 	build(t, box, first, a, "true")
@@ -146,6 +151,7 @@ func TestPeersHaveWhatTheArchiveRemoved(t *testing.T) {
 }
 
 func TestWhatWasNotUsedForLongGoesFirst(t *testing.T) {
+	t.Parallel()
 	box := newSandbox(t)
 	one, two := newArchive(t, map[string]content{"one": {"one": "1"}}), newArchive(t, map[string]content{"two": {"two": "2"}})
 	config := one.config(t, box)
@@ -175,6 +181,7 @@ func sizeOfPackages(t *testing.T, config roots.Config) (size int64) {
 }
 
 func TestPackagesStayAsLongAsTheirSuiteSays(t *testing.T) {
+	t.Parallel()
 	box := newSandbox(t)
 	kept, later := newArchive(t, map[string]content{"kept": {}}), newArchive(t, map[string]content{"later": {}})
 	maps.Copy(kept.indexes, later.indexes)
@@ -198,6 +205,7 @@ func TestPackagesStayAsLongAsTheirSuiteSays(t *testing.T) {
 }
 
 func TestFilesOfARefusedListAreNotKept(t *testing.T) {
+	t.Parallel()
 	a := newArchive(t, nil)
 	a.list.Indexes[0].Release = a.index([]byte("whatever the publisher likes"))
 	a.list.Indexes[0].Lists[0].File = a.list.Indexes[0].Release // naming it twice must not keep it
@@ -212,6 +220,7 @@ func TestFilesOfARefusedListAreNotKept(t *testing.T) {
 }
 
 func TestAnUncheckedFileIsNotServedAfterACrash(t *testing.T) {
+	t.Parallel()
 	a := newArchive(t, nil)
 	config, crashed := a.config(t, newSandbox(t)), publicDir(t)
 	index, open := a.list.Indexes[0].Release, config.Open
@@ -234,6 +243,7 @@ func TestAnUncheckedFileIsNotServedAfterACrash(t *testing.T) {
 }
 
 func TestWhatAPowerFailureCutOffIsNotUsed(t *testing.T) {
+	t.Parallel()
 	a, box := newArchive(t, map[string]content{"tool": {"usr/tool": "whole"}}), newSandbox(t)
 	config := a.config(t, box)
 	s := openStore(t, config)

@@ -16,10 +16,10 @@ const (
 )
 
 // watchDisk closes the returned channel when the directories hold more than limit bytes.
-func watchDisk(ctx context.Context, dirs []string, limit int64) <-chan struct{} {
+func watchDisk(ctx context.Context, dirs []string, limit int64, interval time.Duration) <-chan struct{} {
 	full := make(chan struct{})
 	go func() {
-		wait := diskInterval
+		wait := interval
 		for {
 			select {
 			case <-ctx.Done():
@@ -32,7 +32,7 @@ func watchDisk(ctx context.Context, dirs []string, limit int64) <-chan struct{} 
 				close(full)
 				return
 			}
-			wait = max(diskInterval, diskShare*time.Since(began))
+			wait = max(interval, diskShare*time.Since(began))
 		}
 	}()
 	return full

@@ -19,14 +19,18 @@ import (
 // allLevels adds None, which must end its processes too.
 func allLevels() []attest.Isolation { return append(isolated(), attest.IsolationNone) }
 
-// escape forks twice, starts a session of its own, keeps the log open and would write to the output directory for ever.
-const escape = `cd "$1"; setsid -f sh -c 'trap "" TERM HUP; while :; do echo x > late; done'; until test -e late; do :; done`
+// escape starts a script that forks twice, has a session of its own and keeps the log open. It returns when the script has
+// written the file late to the output directory.
+func escape(script string) string {
+	return `cd "$1"; setsid -f sh -c 'trap "" TERM HUP; ` + script + `'; until test -e late; do :; done`
+}
 
 func TestNoProcessOutlivesTheBuild(t *testing.T) {
+	t.Parallel()
 	for _, level := range allLevels() {
 		t.Run(string(level), func(t *testing.T) {
 			s := newSite(t, level)
-			s.output(escape, s.slot.Path([]sandbox.Mount{{Host: s.out, Inside: "/out"}}, "/out"))
+			s.output(escape("while :; do echo x > late; done"), s.slot.Path([]sandbox.Mount{{Host: s.out, Inside: "/out"}}, "/out"))
 			late := filepath.Join(s.out, "late")
 			if err := os.Remove(late); err != nil {
 				t.Fatal(err)
@@ -41,10 +45,11 @@ func TestNoProcessOutlivesTheBuild(t *testing.T) {
 }
 
 func TestATimeoutEndsEveryProcess(t *testing.T) {
+	t.Parallel()
 	for _, level := range allLevels() {
 		t.Run(string(level), func(t *testing.T) {
 			s := newSite(t, level)
-			spec := s.spec(escape+`; trap 'echo asked; exit 3' TERM; while :; do sleep 0.05; done`,
+			spec := s.spec(escape("echo x > late; exec sleep 1000")+`; trap 'echo asked; exit 3' TERM; while :; do sleep 0.05; done`,
 				s.slot.Path([]sandbox.Mount{{Host: s.out, Inside: "/out"}}, "/out"))
 			spec.Timeout = time.Second
 			result := s.run(t.Context(), spec)
@@ -59,6 +64,7 @@ func TestATimeoutEndsEveryProcess(t *testing.T) {
 }
 
 func TestTheEndOfTheContextIsAnErrorAndEndsTheBuild(t *testing.T) {
+	t.Parallel()
 	for _, level := range allLevels() {
 		t.Run(string(level), func(t *testing.T) {
 			s := newSite(t, level)
@@ -77,6 +83,7 @@ func TestTheEndOfTheContextIsAnErrorAndEndsTheBuild(t *testing.T) {
 }
 
 func TestALogBombIsCutAndDrained(t *testing.T) {
+	t.Parallel()
 	atEachLevel(t, func(t *testing.T, s *site) {
 		spec := s.spec(`head -c 50000000 /dev/zero; echo done >&2`)
 		spec.LogLimit = 1000
@@ -94,6 +101,7 @@ func TestALogBombIsCutAndDrained(t *testing.T) {
 }
 
 func TestALogThatCannotBeStoredIsTheAgentsError(t *testing.T) {
+	t.Parallel()
 	s := newSite(t, isolated()[0])
 	full := errors.New("disk full")
 	spec := s.spec(`head -c 10000000 /dev/zero`)
@@ -104,6 +112,7 @@ func TestALogThatCannotBeStoredIsTheAgentsError(t *testing.T) {
 }
 
 func TestTheNumberOfProcessesIsBounded(t *testing.T) {
+	t.Parallel()
 	atEachLevel(t, func(t *testing.T, s *site) {
 		// No real fork bomb: should the limit be missing, it would be the machine's end and not the test's.
 		spec := s.spec("")
@@ -116,6 +125,7 @@ func TestTheNumberOfProcessesIsBounded(t *testing.T) {
 }
 
 func TestAFullDiskEndsTheBuild(t *testing.T) {
+	t.Parallel()
 	atEachLevel(t, func(t *testing.T, s *site) {
 		spec := s.spec(`cd "$1"; head -c 3000000 /dev/zero > a; exec sleep 1000`, s.slot.Path([]sandbox.Mount{{Host: s.out, Inside: "/out"}}, "/out"))
 		spec.Limits.DiskBytes = 2_000_000
@@ -131,6 +141,7 @@ func TestAFullDiskEndsTheBuild(t *testing.T) {
 }
 
 func TestAnExitCodeIsAResultAndASandboxThatCannotStartIsAnError(t *testing.T) {
+	t.Parallel()
 	atEachLevel(t, func(t *testing.T, s *site) {
 		for script, want := range map[string]int{"exit 7": 7, "kill -KILL $$": 137, "exec /reprosign-nonexistent": 127} {
 			if result := s.run(t.Context(), s.spec(script)); result.ExitCode != want {
@@ -153,8 +164,9 @@ func TestAnExitCodeIsAResultAndASandboxThatCannotStartIsAnError(t *testing.T) {
 }
 
 func TestSlotsNeverShareAUIDAndAreFreedByClose(t *testing.T) {
+	t.Parallel()
 	if os.Geteuid() != 0 {
-		return // an ordinary user's builds have no uid of their own
+		t.Skip("requires root: an ordinary user's builds have no uid of their own")
 	}
 	cfg := config(t)
 	cfg.UIDCount = 2
@@ -184,6 +196,7 @@ func TestSlotsNeverShareAUIDAndAreFreedByClose(t *testing.T) {
 }
 
 func TestOpenRemovesAbandonedBuildsAndNoOthers(t *testing.T) {
+	t.Parallel()
 	s := newSite(t, isolated()[0])
 	work := filepath.Dir(filepath.Dir(s.out))
 	abandoned := filepath.Join(work, "build-abandoned")
@@ -202,6 +215,7 @@ func TestOpenRemovesAbandonedBuildsAndNoOthers(t *testing.T) {
 }
 
 func TestCloseRemovesWhatABuildMadeUnreadable(t *testing.T) {
+	t.Parallel()
 	atEachLevel(t, func(t *testing.T, s *site) {
 		s.output(`cd "$1" && mkdir -p a/b && touch a/b/c && ln -s /etc/passwd link && chmod 000 a/b && chmod 500 a`,
 			s.slot.Path([]sandbox.Mount{{Host: s.out, Inside: "/out"}}, "/out"))
@@ -215,6 +229,7 @@ func TestCloseRemovesWhatABuildMadeUnreadable(t *testing.T) {
 }
 
 func TestNothingOfABuildStaysInTheHostsTemporaryDirectories(t *testing.T) {
+	t.Parallel()
 	atEachLevel(t, func(t *testing.T, s *site) {
 		mark := "reprosign-test-" + rand.Text()
 		s.output(`for d in /tmp /var/tmp /dev/shm; do if test -w $d; then mkdir -p $d/$1/x; touch $d/$1/x/y; chmod 000 $d/$1; fi; done`, mark)

@@ -10,6 +10,7 @@ import (
 )
 
 func TestAFailureWhileTheKernelKillsForWantOfMemoryIsNoFaultOfTheSource(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	counters := filepath.Join(dir, "vmstat")
 	count := func(kills string) {
@@ -48,6 +49,7 @@ type writerFunc func([]byte) (int, error)
 func (f writerFunc) Write(p []byte) (int, error) { return f(p) }
 
 func TestASymptomIsHeardHoweverTheLogIsCutAndNotInQuotationMarks(t *testing.T) {
+	t.Parallel()
 	const line = "cp: error writing 'x': No space left on device\n"
 	for cut := range len(line) {
 		var l listener
@@ -73,6 +75,7 @@ func TestASymptomIsHeardHoweverTheLogIsCutAndNotInQuotationMarks(t *testing.T) {
 }
 
 func TestAFileSystemWithoutAFixedSizeIsNeverFull(t *testing.T) {
+	t.Parallel()
 	if isFull("/proc") { // which says zero of everything, as a tmpfs without a limit does
 		t.Error("it counts as full")
 	}

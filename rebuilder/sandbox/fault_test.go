@@ -42,16 +42,17 @@ func (s *site) wantFault(result sandbox.Result, cause attest.Cause, remedy strin
 }
 
 func TestAFullDiskIsTheMachinesFaultAlsoWhenTheBuildHasCleanedUp(t *testing.T) {
+	t.Parallel()
 	if os.Geteuid() != 0 {
-		return // an ordinary user cannot mount a small disk
+		t.Skip("requires root: an ordinary user cannot mount a small disk")
 	}
 	for _, level := range isolated() {
 		for what, c := range map[string]struct{ options, script string }{
 			"full":             {"size=4m", `head -c 9000000 /dev/zero > big 2>/dev/null`},
 			"cleaned up":       {"size=4m", `head -c 9000000 /dev/zero > big || { rm big; exit 1; }`},
-			"cleaned up, mute": {"size=4m", `head -c 9000000 /dev/zero > big 2>/dev/null || { sleep 1; rm big; exit 1; }`},
+			"cleaned up, mute": {"size=4m", `head -c 9000000 /dev/zero > big 2>/dev/null || { sleep 0.5; rm big; exit 1; }`},
 			"without inodes":   {"size=40m,nr_inodes=100", `for i in $(seq 200); do : > $i 2>/dev/null || exit 1; done`},
-			"passed over":      {"size=4m", `head -c 9000000 /dev/zero > big 2>/dev/null; sleep 1; rm big; echo x > artifact`},
+			"passed over":      {"size=4m", `head -c 9000000 /dev/zero > big 2>/dev/null; sleep 0.5; rm big; echo x > artifact`},
 		} {
 			t.Run(string(level)+" "+what, func(t *testing.T) {
 				s := smallDisk(t, level, c.options)
@@ -64,6 +65,7 @@ func TestAFullDiskIsTheMachinesFaultAlsoWhenTheBuildHasCleanedUp(t *testing.T) {
 }
 
 func TestTheAgentsOwnLimitsAreNoFaultOfTheSource(t *testing.T) {
+	t.Parallel()
 	atEachLevel(t, func(t *testing.T, s *site) {
 		out := s.slot.Path([]sandbox.Mount{{Host: s.out, Inside: "/out"}}, "/out")
 		spec := s.spec(`cd "$1"; head -c 3000000 /dev/zero > a`, out)
@@ -79,6 +81,7 @@ func TestTheAgentsOwnLimitsAreNoFaultOfTheSource(t *testing.T) {
 }
 
 func TestWhatASourceDoesWrongIsNoFaultOfTheMachine(t *testing.T) {
+	t.Parallel()
 	atEachLevel(t, func(t *testing.T, s *site) {
 		for what, script := range map[string]string{
 			"success":       `true`,
@@ -95,8 +98,9 @@ func TestWhatASourceDoesWrongIsNoFaultOfTheMachine(t *testing.T) {
 }
 
 func TestAProcessThatIsKilledFromOutsideIsNoFaultOfTheSource(t *testing.T) {
+	t.Parallel()
 	if os.Geteuid() != 0 {
-		return // processes have other numbers inside of namespaces
+		t.Skip("requires root: processes have other numbers inside of namespaces")
 	}
 	for what, script := range map[string]string{
 		"the whole command": `echo $$; exec sleep 1000`,

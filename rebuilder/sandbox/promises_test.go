@@ -17,6 +17,7 @@ import (
 )
 
 func TestABuildCannotReadTheAgentsKey(t *testing.T) {
+	t.Parallel()
 	key := filepath.Join(publicDir(t), "key")
 	if err := os.WriteFile(key, []byte("PRIVATE"), 0o600); err != nil {
 		t.Fatal(err)
@@ -29,6 +30,7 @@ func TestABuildCannotReadTheAgentsKey(t *testing.T) {
 }
 
 func TestABuildCannotSeeTheAgentsProcess(t *testing.T) {
+	t.Parallel()
 	const value = "the-agents-own-value"
 	agent := exec.CommandContext(context.Background(), "/bin/cat") // t.Context ends before the clean-up that awaits it
 	agent.Env = []string{"AGENT=" + value}
@@ -65,6 +67,7 @@ func TestABuildCannotSeeTheAgentsProcess(t *testing.T) {
 }
 
 func TestABuildCannotWriteOutsideItsMounts(t *testing.T) {
+	t.Parallel()
 	outside := publicDir(t)
 	atEachLevel(t, func(t *testing.T, s *site) {
 		got := s.output(`for d in / /etc /usr /usr/bin /dev /var/lib "$1" "$2"; do ( : > "$d/written" ) 2>/dev/null && echo "$d"; done; true`,
@@ -76,6 +79,7 @@ func TestABuildCannotWriteOutsideItsMounts(t *testing.T) {
 }
 
 func TestABuildCannotReplaceItsOutputDirectory(t *testing.T) {
+	t.Parallel()
 	atEachLevel(t, func(t *testing.T, s *site) {
 		out := s.slot.Path([]sandbox.Mount{{Host: s.out, Inside: "/out"}}, "/out")
 		got := s.output(`mv "$1" "$1.old" 2>/dev/null && echo moved; rmdir "$1" 2>/dev/null && echo removed; true`, out)
@@ -86,6 +90,7 @@ func TestABuildCannotReplaceItsOutputDirectory(t *testing.T) {
 }
 
 func TestTwoBuildsCannotReadEachOther(t *testing.T) {
+	t.Parallel()
 	atEachLevel(t, func(t *testing.T, first *site) {
 		first.output(`cd "$1" && echo private > file && chmod 644 file`, first.slot.Path([]sandbox.Mount{{Host: first.out, Inside: "/out"}}, "/out"))
 		second := first.neighbour()
@@ -96,6 +101,7 @@ func TestTwoBuildsCannotReadEachOther(t *testing.T) {
 }
 
 func TestABuildHasNoNetworkAndAFetchHas(t *testing.T) {
+	t.Parallel()
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -149,6 +155,7 @@ func TestABuildGetsTheFixedEnvironmentAndNoOther(t *testing.T) {
 }
 
 func TestNamespacesGiveTheSameWorldEverywhere(t *testing.T) {
+	t.Parallel()
 	for _, level := range isolated() {
 		if level == attest.IsolationUID {
 			continue
@@ -170,6 +177,7 @@ func TestNamespacesGiveTheSameWorldEverywhere(t *testing.T) {
 }
 
 func TestTheLoaderIsNotConfigurableByABuildsEnvironment(t *testing.T) {
+	t.Parallel()
 	s := newSite(t, isolated()[0])
 	spec := s.spec("true")
 	spec.Env = map[string]string{"LD_PRELOAD": "/out/x.so"}

@@ -6,12 +6,30 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
+
+// systemFiles are a few programs of this machine, and their libraries.
+var systemFiles = sync.OnceValues(func() ([]string, error) {
+	var files []string
+	for _, program := range []string{"sh", "bash", "env", "setpriv", "prlimit", "id", "cat", "ls", "touch", "chown", "stat", "rm", "mkdir"} {
+		files = append(files, "/usr/bin/"+program)
+	}
+	libraries, err := exec.Command("ldd", files...).Output()
+	for word := range strings.FieldsSeq(string(libraries)) {
+		if strings.HasPrefix(word, "/") && !strings.HasSuffix(word, ":") { // a colon follows each program's name
+			files = append(files, "/usr"+strings.TrimPrefix(word, "/usr"))
+		}
+	}
+	slices.Sort(files)
+	return slices.Compact(files), err
+})
 
 // newRoot installs a system of a few programs into a new root directory, as its root.
 func newRoot(t *testing.T, s *site) string {
@@ -25,25 +43,12 @@ func newRoot(t *testing.T, s *site) string {
 			t.Error(err)
 		}
 	})
-	add := func(from string) {
-		to := filepath.Join(root, from)
-		if err := os.MkdirAll(filepath.Dir(to), 0o755); err != nil {
-			t.Fatal(err)
-		}
-		copyFile(t, from, to)
+	files, err := systemFiles()
+	if err != nil {
+		t.Fatal(err)
 	}
-	for _, program := range []string{"sh", "bash", "env", "setpriv", "prlimit", "id", "cat", "ls", "touch", "chown", "stat", "rm", "mkdir"} {
-		program = "/usr/bin/" + program
-		add(program)
-		libraries, err := exec.CommandContext(t.Context(), "ldd", program).Output()
-		if err != nil {
-			t.Fatal(err)
-		}
-		for word := range strings.FieldsSeq(string(libraries)) {
-			if strings.HasPrefix(word, "/") {
-				add("/usr" + strings.TrimPrefix(word, "/usr"))
-			}
-		}
+	if out, err := exec.CommandContext(t.Context(), "/usr/bin/cp", append([]string{"--parents", "--dereference", "-t", root}, files...)...).CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
 	}
 	for _, dir := range []string{"bin", "lib", "lib64"} {
 		if err := os.Symlink("usr/"+dir, filepath.Join(root, dir)); err != nil {
@@ -93,6 +98,7 @@ func atEachLevelWithRoots(t *testing.T, test func(t *testing.T, s *site, root st
 }
 
 func TestPackagesAreInstalledAsRootOfTheirDirectoryAlone(t *testing.T) {
+	t.Parallel()
 	atEachLevelWithRoots(t, func(t *testing.T, s *site, root string) {
 		spec := s.inRoot(root, `id -u; touch /usr/new /etc/man; chown 0:0 /usr/new; chown 6:12 /etc/man; stat -c '%u:%g' /usr/new /etc/man
 			cat "$1" 2>/dev/null; touch /proc/sys/kernel/hostname 2>/dev/null && echo >/proc/sys/kernel/core_pattern; ls /sys/class/net /out 2>/dev/null; true`, s.out)
@@ -107,6 +113,7 @@ func TestPackagesAreInstalledAsRootOfTheirDirectoryAlone(t *testing.T) {
 }
 
 func TestABuildSeesItsRootDirectoryAndCannotChangeIt(t *testing.T) {
+	t.Parallel()
 	atEachLevelWithRoots(t, func(t *testing.T, s *site, root string) {
 		spec := s.inRoot(root, `id -un; stat -c %U /usr/bin/sh; for d in / /usr /etc /var; do touch "$d/new" 2>/dev/null && echo "wrote in $d"; done
 			touch /tmp/a /var/tmp/a /run/lock/a /out/a && echo tmp; ls /usr/share /home "$1" 2>/dev/null
@@ -122,6 +129,7 @@ func TestABuildSeesItsRootDirectoryAndCannotChangeIt(t *testing.T) {
 }
 
 func TestEachBuildHasItsOwnDirectoriesWhereEverybodyMayWrite(t *testing.T) {
+	t.Parallel()
 	atEachLevelWithRoots(t, func(t *testing.T, s *site, root string) {
 		install := s.inRoot(root, `mkdir -m 1733 /var/sessions; mkdir -m 1777 /var/fonts /var/fonts/pk; touch /var/fonts/list
 			mkdir -m 700 /var/private; mkdir -m 777 /var/private/open; mkdir /var/closed`)
@@ -137,6 +145,7 @@ func TestEachBuildHasItsOwnDirectoriesWhereEverybodyMayWrite(t *testing.T) {
 }
 
 func TestABuildInARootDirectoryIsEndedWithTheContext(t *testing.T) {
+	t.Parallel()
 	atEachLevelWithRoots(t, func(t *testing.T, s *site, root string) {
 		for _, install := range []bool{false, true} {
 			ctx, cancel := context.WithCancel(t.Context())

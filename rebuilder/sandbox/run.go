@@ -108,7 +108,7 @@ func (s *Slot) supervise(ctx context.Context, spec Spec, c *child, result *Resul
 	defer timeout.Stop()
 	watchCtx, stopWatch := context.WithCancel(ctx)
 	defer stopWatch()
-	full := watchDisk(watchCtx, spec.written(), spec.Limits.DiskBytes)
+	full := watchDisk(watchCtx, spec.written(), spec.Limits.DiskBytes, s.box.diskInterval)
 
 	var kill <-chan time.Time
 	done := ctx.Done()

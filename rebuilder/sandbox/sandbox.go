@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"time"
 
 	"github.com/reprosign/reprosign/attest"
 )
@@ -54,6 +55,8 @@ type Sandbox struct {
 	report Report
 	tools  tools
 	vmstat string // the kernel's counters
+
+	diskInterval time.Duration
 }
 
 // tools are the system programs that set a sandbox up, by absolute path.
@@ -100,7 +103,7 @@ func (b *Sandbox) Level() attest.Isolation { return b.level }
 func (b *Sandbox) Report() Report { return b.report }
 
 func newSandbox(cfg Config, level attest.Isolation) *Sandbox {
-	return &Sandbox{cfg: cfg, level: level, vmstat: "/proc/vmstat", tools: tools{
+	return &Sandbox{cfg: cfg, level: level, vmstat: "/proc/vmstat", diskInterval: diskInterval, tools: tools{
 		bwrap: findTool("bwrap"), setpriv: findTool("setpriv"), prlimit: findTool("prlimit"), env: findTool("env"),
 	}}
 }

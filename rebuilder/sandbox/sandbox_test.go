@@ -7,6 +7,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -16,9 +17,6 @@ import (
 
 // nobody is the uid the tests take to be an ordinary user's agent.
 const nobody = 65534
-
-// rerunAs is set in the environment when the tests run themselves again as nobody.
-const rerunAs = "REPROSIGN_TEST_UNPRIVILEGED"
 
 // isolated lists the levels that must work for an agent with the tests' uid.
 func isolated() []attest.Isolation {
@@ -30,8 +28,9 @@ func isolated() []attest.Isolation {
 
 // TestPromisesHoldForAnUnprivilegedAgent runs every other test of this package again as an ordinary user.
 func TestPromisesHoldForAnUnprivilegedAgent(t *testing.T) {
+	t.Parallel()
 	if os.Geteuid() != 0 {
-		return // this is the second run, or a developer's only one
+		t.Skip("requires root, to change the user; the other tests of this run are those of an ordinary user")
 	}
 	dir := publicDir(t)
 	binary := filepath.Join(dir, "sandbox.test")
@@ -45,15 +44,15 @@ func TestPromisesHoldForAnUnprivilegedAgent(t *testing.T) {
 	asNobody := func(args ...string) *exec.Cmd {
 		cmd := exec.CommandContext(t.Context(), "/usr/bin/unshare", append([]string{"--mount", "/bin/sh", "-c", asNobodyWithIDs, "sh", ids}, args...)...)
 		cmd.Dir = dir
-		cmd.Env = []string{"PATH=/usr/bin:/bin", "TMPDIR=" + dir, rerunAs + "=1"}
+		cmd.Env = []string{"PATH=/usr/bin:/bin", "TMPDIR=" + dir}
 		return cmd
 	}
 	if err := os.Chown(dir, nobody, nobody); err != nil {
 		t.Fatal(err)
 	}
 	run := "-test.run=."
-	if out, err := asNobody("/usr/bin/unshare", "-Ur", "/bin/true").CombinedOutput(); err != nil {
-		t.Logf("this kernel refuses user namespaces: %s", out)
+	said, refused := asNobody("/usr/bin/unshare", "-Ur", "/bin/true").CombinedOutput()
+	if refused != nil {
 		run = "-test.run=^TestProbeNamesWhatTheKernelRefuses$"
 	}
 	out, err := asNobody(binary, run, "-test.count=1", "-test.v").CombinedOutput()
@@ -63,9 +62,13 @@ func TestPromisesHoldForAnUnprivilegedAgent(t *testing.T) {
 	if !bytes.Contains(out, []byte("--- PASS")) {
 		t.Errorf("no test ran as nobody:\n%s", out)
 	}
+	if refused != nil {
+		t.Skipf("only the probe was tested: this kernel refuses user namespaces: %s", said)
+	}
 }
 
 func TestProbeNamesWhatTheKernelRefuses(t *testing.T) {
+	t.Parallel()
 	report, err := sandbox.Probe(t.Context(), config(t))
 	if err != nil {
 		t.Fatal(err)
@@ -79,6 +82,7 @@ func TestProbeNamesWhatTheKernelRefuses(t *testing.T) {
 }
 
 func TestProbeRefusesALevelThatLetsABuildReadASecret(t *testing.T) {
+	t.Parallel()
 	cfg := config(t)
 	// Everybody may read /usr, so naming it a secret makes every level break its promise.
 	cfg.Secrets = []string{"/usr/bin/env"}
@@ -103,6 +107,7 @@ func TestProbeRefusesALevelThatLetsABuildReadASecret(t *testing.T) {
 }
 
 func TestLevelNoneIsRefusedUnlessInsecureIsNamed(t *testing.T) {
+	t.Parallel()
 	cfg := config(t)
 	cfg.Level = attest.IsolationNone
 	if _, err := sandbox.Open(t.Context(), cfg); err == nil {
@@ -111,6 +116,7 @@ func TestLevelNoneIsRefusedUnlessInsecureIsNamed(t *testing.T) {
 }
 
 func TestBuildReachesAToolchainBelowTmp(t *testing.T) {
+	t.Parallel()
 	atEachLevel(t, func(t *testing.T, s *site) {
 		tools := filepath.Join(publicDir(t), "tools")
 		if err := os.Mkdir(tools, 0o755); err != nil {
@@ -126,11 +132,15 @@ func TestBuildReachesAToolchainBelowTmp(t *testing.T) {
 	})
 }
 
-// config gives a range of uids that no other run of these tests has.
+// configs counts the calls of config.
+var configs atomic.Uint32
+
+// config gives a range of uids that no other test has, of this run or of another.
 func config(t *testing.T) sandbox.Config {
 	t.Helper()
-	const count = 8
-	return sandbox.Config{WorkDir: publicDir(t), LockDir: publicDir(t), UIDBase: 1<<29 + uint32(os.Getpid())*count, UIDCount: count}
+	const count, perRun = 4, 1024
+	base := 1<<29 + uint32(os.Getpid()%500_000)*perRun + configs.Add(1)*count%perRun
+	return sandbox.Config{WorkDir: publicDir(t), LockDir: publicDir(t), UIDBase: base, UIDCount: count}
 }
 
 // publicDir is a temporary directory that other users can pass through.
@@ -151,14 +161,12 @@ func publicDir(t *testing.T) string {
 	return dir
 }
 
+// copyFile leaves the writing to another process. A program cannot be run while it is open for
+// writing, as it would be in each process that a parallel test is just starting.
 func copyFile(t *testing.T, from, to string) {
 	t.Helper()
-	content, err := os.ReadFile(from)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(to, content, 0o755); err != nil {
-		t.Fatal(err)
+	if out, err := exec.CommandContext(t.Context(), "/usr/bin/install", from, to).CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
 	}
 }
 
@@ -186,6 +194,7 @@ func newSite(t *testing.T, level attest.Isolation) *site {
 	if err != nil {
 		t.Fatal(err)
 	}
+	box.MeasureDiskEvery(50 * time.Millisecond)
 	return enter(t, box)
 }
 

@@ -10,8 +10,9 @@ import (
 
 // TestAUIDIsClearedWithoutAHelperProcess covers what kill falls back on when the process table is full.
 func TestAUIDIsClearedWithoutAHelperProcess(t *testing.T) {
+	t.Parallel()
 	if os.Geteuid() != 0 {
-		return // an ordinary user's agent has no build uids
+		t.Skip("requires root: an ordinary user's agent has no build uids")
 	}
 	tree := uidTree{300_200}
 	var pids []int

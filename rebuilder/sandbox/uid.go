@@ -80,7 +80,8 @@ func (c *uidClaim) release() error {
 		_ = c.hold.Close()
 		_ = c.holder.Wait() // however it ended, it is gone
 	}
-	return c.lock.Close()
+	// A process that is being started shares the descriptor for a moment, and would keep the lock.
+	return errors.Join(unix.Flock(int(c.lock.Fd()), unix.LOCK_UN), c.lock.Close())
 }
 
 // takeUID claims the first uid of the range that nothing on the host uses. Processes that run under one without a claim are

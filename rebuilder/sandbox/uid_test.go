@@ -116,7 +116,7 @@ func (a *agent) finish(t *testing.T) {
 
 func TestAgentsOfOneHostWithDefaultSettingsLeaveEachOthersBuildsAlone(t *testing.T) {
 	if os.Geteuid() != 0 {
-		return // an ordinary user's builds have no uid of their own
+		t.Skip("requires root: an ordinary user's builds have no uid of their own")
 	}
 	for _, level := range isolated() {
 		for what, locks := range map[string][2]string{
@@ -141,7 +141,7 @@ func TestAgentsOfOneHostWithDefaultSettingsLeaveEachOthersBuildsAlone(t *testing
 
 func TestAnAgentEndsWhatItsPredecessorLeftRunningAndNothingElse(t *testing.T) {
 	if os.Geteuid() != 0 {
-		return // an ordinary user's builds have no uid of their own
+		t.Skip("requires root: an ordinary user's builds have no uid of their own")
 	}
 	work, locks := publicDir(t), publicDir(t)
 	dead := startAgent(t, attest.IsolationUID, work, locks)
