@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/packaging"
 )
 
 const (
@@ -143,7 +144,7 @@ func collectFile(root *os.Root, name, keep string, left int64, check checkFile) 
 	if info.Size() > left {
 		return attest.Artifact{}, nil, failure(attest.BuildFailed, "outputs up to %q are larger than the limit", name)
 	}
-	kind := Kind(f, info.Size())
+	kind := packaging.KindOf(f, info.Size())
 	if check != nil {
 		if err := check(f, info.Size(), name, kind); err != nil {
 			return attest.Artifact{}, nil, err

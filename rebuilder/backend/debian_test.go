@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/rebuilder/backend"
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
@@ -71,7 +72,7 @@ func TestADebianSourceBuildsEquallyOnTwoAgents(t *testing.T) {
 	if diff := cmp.Diff(first.Artifacts, second.Artifacts); diff != "" {
 		t.Errorf("two agents differ:\n%s", diff)
 	}
-	if len(first.Artifacts) != 1 || first.Artifacts[0].Name != "tiny_1.0_all.deb" || first.Artifacts[0].Kind != backend.KindDeb {
+	if len(first.Artifacts) != 1 || first.Artifacts[0].Name != "tiny_1.0_all.deb" || first.Artifacts[0].Kind != packaging.Deb {
 		t.Errorf("artifacts: %v", first.Artifacts)
 	}
 	var names []string

@@ -15,6 +15,7 @@ import (
 	"golang.org/x/mod/sumdb/dirhash"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/rebuilder/backend"
 )
 
@@ -113,7 +114,7 @@ func TestAGoModuleBuildsEquallyWithAndWithoutACompileCache(t *testing.T) {
 	if diff := cmp.Diff(first.Artifacts, second.Artifacts); diff != "" {
 		t.Errorf("two agents differ:\n%s", diff)
 	}
-	if len(first.Artifacts) != 1 || first.Artifacts[0].Name != "hello" || first.Artifacts[0].Kind != backend.KindExecutable {
+	if len(first.Artifacts) != 1 || first.Artifacts[0].Name != "hello" || first.Artifacts[0].Kind != packaging.Executable {
 		t.Errorf("artifacts: %v", first.Artifacts)
 	}
 	if !strings.HasPrefix(first.Environment["go"], "go1.") {
@@ -229,7 +230,7 @@ func TestEachVersionOfAGoProgramCanHaveAFileNameOfItsOwn(t *testing.T) {
 		if c.goos != "" {
 			job.Recipe.Parameters["goos"] = c.goos
 		}
-		if got := s.built(backend.Golang(cfg), job).Artifacts; len(got) != 1 || got[0].Name != c.want || got[0].Kind != backend.KindExecutable {
+		if got := s.built(backend.Golang(cfg), job).Artifacts; len(got) != 1 || got[0].Name != c.want || got[0].Kind != packaging.Executable {
 			t.Errorf("got %v, want %s", got, c.want)
 		}
 	}
