@@ -18,6 +18,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/config"
+	"github.com/reprosign/reprosign/internal/indexformat"
 	"github.com/reprosign/reprosign/internal/program"
 	"github.com/reprosign/reprosign/rebuilder/compare"
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
@@ -131,25 +132,26 @@ func room(dir string) (string, error) {
 // archives asks each archive that build environments are made from.
 func archives(ctx context.Context, c *program.Checkup, version *policy.Version) {
 	for _, a := range version.Archives {
-		var errs []error
-		found := ""
-		for _, u := range a.URLs {
-			file := u + "/" + a.Release + ".db"
-			if a.Format == policy.IndexApt {
-				file = u + "/dists/" + a.Release + "/InRelease"
-			}
-			err := reach(ctx, file)
-			if err == nil {
-				found = u
-				break
-			}
-			errs = append(errs, err)
-		}
-		if found != "" {
-			errs = nil
-		}
-		c.Report("archive "+a.Name, found, errors.Join(errs...))
+		found, err := workingMirror(ctx, a)
+		c.Report("archive "+a.Name, found, err)
 	}
+}
+
+// workingMirror returns the first URL of an archive that serves its index.
+func workingMirror(ctx context.Context, a policy.Archive) (string, error) {
+	format, err := indexformat.Lookup(a.Format)
+	if err != nil {
+		return "", err
+	}
+	var errs []error
+	for _, mirror := range a.URLs {
+		err := reach(ctx, mirror+"/"+format.ClientPath(a.Release))
+		if err == nil {
+			return mirror, nil
+		}
+		errs = append(errs, err)
+	}
+	return "", errors.Join(errs...)
 }
 
 func reach(ctx context.Context, url string) error {

@@ -1,7 +1,6 @@
 package roots
 
 import (
-	"archive/tar"
 	"context"
 	"errors"
 	"fmt"
@@ -10,8 +9,6 @@ import (
 	"path"
 
 	"github.com/reprosign/reprosign/attest/buildenv"
-	"github.com/reprosign/reprosign/attest/packaging"
-	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
 
@@ -41,13 +38,7 @@ func (i *installation) contains(p buildenv.Package, entry *sandbox.LayoutError) 
 		return false, err
 	}
 	defer f.Close()
-	var files *tar.Reader
-	var closeFiles func()
-	if i.list.Format == policy.IndexPacman {
-		files, closeFiles, err = packaging.OpenPacman(f)
-	} else {
-		files, closeFiles, err = packaging.OpenDeb(f, p.Size)
-	}
+	files, closeFiles, err := i.format.open(io.NewSectionReader(f, 0, p.Size))
 	if err != nil {
 		return false, err
 	}

@@ -1,6 +1,7 @@
 package roots
 
 import (
+	"archive/tar"
 	"context"
 	"fmt"
 	"io"
@@ -49,6 +50,12 @@ if [ -n "$broken" ]; then printf '%s\n' "$broken"; exit 1; fi
 rm -f /usr/sbin/policy-rc.d /var/lib/dpkg/*-old /var/cache/debconf/*-old /var/log/dpkg.log /var/log/alternatives.log
 cp -a /var/lib/dpkg/. /run/dpkg/
 `
+
+var debianInstaller = installer{
+	install: installDebian,
+	open:    func(f *io.SectionReader) (*tar.Reader, func(), error) { return packaging.OpenDeb(f, f.Size()) },
+	steps:   stepPattern(`(dpkg: error processing (?:package |archive ` + packagesPath + `/))|Setting up `),
+}
 
 func installDebian(ctx context.Context, i *installation) error {
 	first, rest, err := i.essential()

@@ -1,12 +1,14 @@
 package roots
 
 import (
+	"archive/tar"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strconv"
 	"time"
 
@@ -20,7 +22,7 @@ import (
 // the list's fault, and the log says more.
 var ErrInstall = errors.New("the packages cannot be installed together")
 
-// MachineError is a fault of this machine that its operator can mend.
+// MachineError is a fault of this machine that its operator can fix.
 type MachineError struct {
 	sandbox.Fault
 
@@ -32,15 +34,36 @@ func (m *MachineError) Error() string { return m.err.Error() }
 
 const installTime = time.Hour // of one step
 
-// installers make a root directory, by the format of the packages. They find it empty, and
-// leave it as a build sees it.
-var installers = map[policy.IndexFormat]func(context.Context, *installation) error{
-	policy.IndexApt:    installDebian,
-	policy.IndexPacman: installPacman,
+// installer is all that this package knows about one format of packages.
+type installer struct {
+	// install finds the root directory empty, and leaves it as a build sees it.
+	install func(context.Context, *installation) error
+	// open returns the files of a package, and a function to call afterwards.
+	open func(*io.SectionReader) (*tar.Reader, func(), error)
+	// steps matches the lines in which the package manager names a package; see [stepPattern].
+	steps *regexp.Regexp
+	// signedPackages says that the archive signs each package, and not an index. Then all
+	// packages are downloaded before they are verified, which is faster than one at a time.
+	signedPackages bool
+}
+
+// installers has one entry for each of [policy.IndexFormats].
+var installers = map[policy.IndexFormat]installer{
+	policy.IndexApt:    debianInstaller,
+	policy.IndexPacman: pacmanInstaller,
+}
+
+func installerOf(format policy.IndexFormat) (installer, error) {
+	found, known := installers[format]
+	if !known {
+		return installer{}, fmt.Errorf("%w: this agent cannot install packages of format %q", ErrInstall, format)
+	}
+	return found, nil
 }
 
 // installation is a root directory that is being made.
 type installation struct {
+	format   installer
 	list     buildenv.List
 	dir      string // the new root directory
 	slot     *sandbox.Slot
@@ -50,11 +73,7 @@ type installation struct {
 }
 
 func (i *installation) install(ctx context.Context) error {
-	install, known := installers[i.list.Format]
-	if !known {
-		return fmt.Errorf("%w: this agent cannot install packages of format %s", ErrInstall, i.list.Format)
-	}
-	err := install(ctx, i)
+	err := i.format.install(ctx, i)
 	if err == nil {
 		err = sandbox.CheckLayout(i.dir)
 	}
@@ -134,7 +153,7 @@ func (i *installation) writeTar(p buildenv.Package, name string, write tarOf) er
 
 // run runs a step of the installation. Only a fault of the machine is no [ErrInstall].
 func (i *installation) run(ctx context.Context, what string, spec sandbox.Spec) error {
-	seen := &progress{packages: i.list.Packages}
+	seen := &progress{steps: i.format.steps, packages: i.list.Packages}
 	spec.Log, spec.Timeout = io.MultiWriter(i.log, seen), installTime
 	spec.Limits.DiskBytes = i.store.cfg.RootBytes
 	result, err := i.slot.Run(ctx, spec)

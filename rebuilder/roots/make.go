@@ -78,7 +78,7 @@ func (s *Store) findRoots(ctx context.Context) error {
 }
 
 // makeRoot installs the packages of a list into a new directory.
-func (s *Store) makeRoot(ctx context.Context, list buildenv.List, digest, rules attest.Digest, log io.Writer) error {
+func (s *Store) makeRoot(ctx context.Context, format installer, list buildenv.List, digest, rules attest.Digest, log io.Writer) error {
 	dir, err := os.MkdirTemp(filepath.Join(s.cfg.Dir, rootsDir), newRoot)
 	if err != nil {
 		return err
@@ -87,7 +87,7 @@ func (s *Store) makeRoot(ctx context.Context, list buildenv.List, digest, rules 
 	if err != nil {
 		return errors.Join(err, os.Remove(dir))
 	}
-	i := &installation{list: list, dir: dir, slot: slot, store: s, log: log}
+	i := &installation{format: format, list: list, dir: dir, slot: slot, store: s, log: log}
 	err = errors.Join(i.install(ctx), slot.Close())
 	if err == nil {
 		err = os.Rename(dir, s.rootDir(digest))

@@ -30,6 +30,13 @@ fi
 rm -rf /var/log/pacman.log /var/cache/pacman/pkg/*
 `
 
+var pacmanInstaller = installer{
+	install:        installPacman,
+	open:           func(f *io.SectionReader) (*tar.Reader, func(), error) { return packaging.OpenPacman(f) },
+	steps:          stepPattern(`()installing `),
+	signedPackages: true,
+}
+
 func installPacman(ctx context.Context, i *installation) error {
 	if err := i.unpack(ctx, i.list.Packages, i.plainTar); err != nil {
 		return err

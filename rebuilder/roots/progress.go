@@ -11,14 +11,19 @@ import (
 // progress reads what an installation prints, to tell at which package it failed. Packages can
 // print anything, so only names from the list are believed.
 type progress struct {
+	steps    *regexp.Regexp
 	packages []buildenv.Package
 	line     []byte // the beginning of the unfinished line
 	at       *buildenv.Package
 	failed   bool // dpkg goes on after an error, and the first one explains the others
 }
 
-// step matches the lines in which dpkg, pacman and unpackFiles name a package or its file.
-var step = regexp.MustCompile(`^(?:(dpkg: error processing (?:package |archive ` + packagesPath + `/))|Unpacking |Setting up |installing )([^\s:]+?)(?:[ :]|\.\.\.$|$)`)
+// stepPattern matches the lines in which unpackFiles or a package manager names a package or its
+// file. steps matches what the package manager prints before the name, and has one group, which is
+// not empty if the line reports an error.
+func stepPattern(steps string) *regexp.Regexp {
+	return regexp.MustCompile(`^(?:Unpacking |` + steps + `)([^\s:]+?)(?:[ :]|\.\.\.$|$)`)
+}
 
 func (p *progress) Write(data []byte) (int, error) {
 	const enough = 512
@@ -34,7 +39,7 @@ func (p *progress) Write(data []byte) (int, error) {
 }
 
 func (p *progress) read(line string) {
-	m := step.FindStringSubmatch(line)
+	m := p.steps.FindStringSubmatch(line)
 	if m == nil || p.failed {
 		return
 	}

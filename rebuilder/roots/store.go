@@ -174,6 +174,10 @@ func (s *Store) disuse(r *root) {
 
 // ensure makes a root directory unless it is there, and unless its archives are still permitted.
 func (s *Store) ensure(ctx context.Context, r *root, list buildenv.List, digest attest.Digest, w Wanted, log io.Writer) error {
+	format, err := installerOf(list.Format)
+	if err != nil {
+		return err
+	}
 	r.making.Lock()
 	defer r.making.Unlock()
 	permitted, err := attest.MarshalCanonical(w.Archives)
@@ -187,7 +191,7 @@ func (s *Store) ensure(ctx context.Context, r *root, list buildenv.List, digest 
 		}
 	}
 	defer s.files.pin(list)()
-	if !r.ready && list.Format == policy.IndexPacman { // the signatures are over the packages, and many come at a time
+	if !r.ready && format.signedPackages {
 		if err := s.downloadAll(ctx, list, w.Archives); err != nil {
 			s.files.discard(list)
 			return err
@@ -210,7 +214,7 @@ func (s *Store) ensure(ctx context.Context, r *root, list buildenv.List, digest 
 		return err
 	}
 	fetched := time.Now()
-	if err := s.makeRoot(ctx, list, digest, rules, log); err != nil {
+	if err := s.makeRoot(ctx, format, list, digest, rules, log); err != nil {
 		return err
 	}
 	s.mu.Lock()

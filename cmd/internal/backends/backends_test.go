@@ -9,12 +9,21 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/cmd/internal/backends"
+	"github.com/reprosign/reprosign/internal/indexformat"
 )
 
 func TestNamesAreSortedAndUnique(t *testing.T) {
 	names := backends.Names()
 	if !slices.IsSorted(names) || len(slices.Compact(slices.Clone(names))) != len(names) || !slices.Contains(names, "debian") {
 		t.Errorf("names: %q", names)
+	}
+}
+
+func TestEveryIndexFormatNamesAKnownBackend(t *testing.T) {
+	for _, format := range indexformat.All() {
+		if !slices.Contains(backends.Names(), format.Backend) {
+			t.Errorf("%s: back-end %q is not in the list", format.Name, format.Backend)
+		}
 	}
 }
 
