@@ -28,12 +28,12 @@ func (d *demo) attack(ctx context.Context) error {
 		tried, by string
 		do        func(context.Context) (reason string, err error)
 	}{
-		{"have release " + stampedName + " decided on votes that were altered until three agree, with the coordinator's credentials", signerName, d.alteredVotes},
-		{"have release " + stampedName + " signed on a decision by a foreign statement key, with the coordinator's credentials", signerName, d.foreignDecision},
-		{"have release " + stampedName + " decided on three genuine votes replayed from release " + goProgram, signerName, d.replayedToSigner},
+		{"get a decision about release " + stampedName + " with votes that were altered to agree, using the coordinator's credentials", signerName, d.alteredVotes},
+		{"get release " + stampedName + " signed with a decision from an unknown key, using the coordinator's credentials", signerName, d.foreignDecision},
+		{"get a decision about release " + stampedName + " by replaying three valid votes from release " + goProgram, signerName, d.replayedToSigner},
 		{"replay alpha's vote on release " + goProgram + " as " + misconfigured + "'s own", coordinatorName, d.replayedVote},
-		{"change one byte of a signed file, and ask gpg", "gpg --verify", d.changedForGPG},
-		{"change one byte of a signed file, and ask reprosign", "reprosign verify", d.changedForReprosign},
+		{"pass gpg's check with a signed file in which one byte is changed", "gpg --verify", d.changedForGPG},
+		{"pass reprosign's check with a signed file in which one byte is changed", "reprosign verify", d.changedForReprosign},
 	} {
 		d.screen.event("attacker", "tries to %s", a.tried)
 		reason, err := a.do(ctx)

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net/http"
 	"time"
 
 	"github.com/go-json-experiment/json"
@@ -13,18 +12,18 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/translog"
+	"github.com/reprosign/reprosign/internal/fetch"
 )
 
 const (
-	httpTimeout = 30 * time.Second
-	maxAnswer   = 16 << 20
+	maxAnswer = 16 << 20
 	// auditPatience bounds the wait until the last statement is in the log.
 	auditPatience = 30 * time.Second
 )
 
 // count compares how many signatures the HSM says it made with what the log explains.
 func (d *demo) count(ctx context.Context) error {
-	d.screen.section("Accounts")
+	d.screen.section("Count of signatures")
 	d.screen.explain("The HSM counts its signatures. Each of them must be in the public log, except for those on the certificates\nof the HSM's own keys, one for each key.")
 	a := accounts{Ceremony: d.hsm.ceremony}
 	var err error
@@ -37,15 +36,15 @@ func (d *demo) count(ctx context.Context) error {
 	d.summary.Signatures = a
 	d.expect(a.balanced(), "the HSM counts %d signatures, but %d are in the log and %d on its own certificates", a.HSM, a.Log, a.Ceremony)
 	if a.balanced() {
-		d.screen.good("accounts", "the HSM counts %d signatures: %d are in the log, %d are on its own certificates", a.HSM, a.Log, a.Ceremony)
+		d.screen.good("audit", "the HSM counts %d signatures: %d are in the log, %d are on its own certificates", a.HSM, a.Log, a.Ceremony)
 	}
 	silent, err := d.hsm.operator.Signatures(ctx, d.named(stampedName).suite)
 	if err != nil {
 		return err
 	}
-	d.expect(silent == 1, "the key of suite %s signed %d times, want 1, its own certificate", d.named(stampedName).suite, silent)
+	d.expect(silent == 1, "the key of suite %s signed %d times, expected once, for its own certificate", d.named(stampedName).suite, silent)
 	if silent == 1 {
-		d.screen.good("accounts", "the key of suite %s signed its own certificate and nothing else", d.named(stampedName).suite)
+		d.screen.good("audit", "the key of suite %s signed its own certificate and nothing else", d.named(stampedName).suite)
 	}
 	return nil
 }
@@ -70,7 +69,7 @@ func (d *demo) explained(ctx context.Context, want uint64) (uint64, error) {
 	defer cancel()
 	ticker := time.NewTicker(watchPause)
 	defer ticker.Stop()
-	l := logReader{face: d.face, client: &http.Client{Timeout: httpTimeout}}
+	l := logReader{face: d.face}
 	for {
 		n, err := d.audit(ctx, l)
 		if err != nil || n >= want {
@@ -100,7 +99,7 @@ func (d *demo) audit(ctx context.Context, l logReader) (uint64, error) {
 		return 0, err
 	}
 	if root, err := rootOf(leaves); err != nil || root != checkpoint.Root {
-		return 0, errors.Join(errors.New("the entries are not those of the signed checkpoint"), err)
+		return 0, errors.Join(errors.New("the entries do not match the signed checkpoint"), err)
 	}
 	var signatures uint64
 	for _, leaf := range leaves {
@@ -128,7 +127,7 @@ func (d *demo) signaturesIn(ctx context.Context, l logReader, leaf []byte) (uint
 		return 0, err
 	}
 	if translog.BodyDigest(e) != digest {
-		return 0, fmt.Errorf("body %s is another statement's", digest.Short())
+		return 0, fmt.Errorf("body %s does not match its digest", digest.Short())
 	}
 	var statement struct {
 		PredicateType string `json:"predicateType"`
@@ -150,28 +149,15 @@ func (d *demo) signaturesIn(ctx context.Context, l logReader, leaf []byte) (uint
 
 // logReader reads the log from the dashboard.
 type logReader struct {
-	face   string
-	client *http.Client
+	face string
 }
 
-func (l logReader) get(ctx context.Context, path string) ([]byte, error) {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, l.face+"/"+path, http.NoBody)
-	if err != nil {
-		return nil, err
-	}
-	resp, err := l.client.Do(req)
-	if err != nil {
-		return nil, err
-	}
-	defer resp.Body.Close()
-	if resp.StatusCode != http.StatusOK {
-		return nil, fmt.Errorf("%s answered %s", req.URL, resp.Status)
-	}
-	data, err := io.ReadAll(io.LimitReader(resp.Body, maxAnswer+1))
-	if err != nil || len(data) > maxAnswer {
-		return nil, errors.Join(fmt.Errorf("%s answered more than can be read", req.URL), err)
-	}
-	return data, nil
+func (l logReader) get(ctx context.Context, path string) (data []byte, err error) {
+	err = fetch.Client{}.Get(ctx, []string{l.face + "/" + path}, maxAnswer, func(_ string, body io.Reader) error {
+		data, err = io.ReadAll(body)
+		return err
+	})
+	return data, err
 }
 
 func (l logReader) leaves(ctx context.Context, size int64) ([][]byte, error) {
@@ -187,7 +173,7 @@ func (l logReader) leaves(ctx context.Context, size int64) ([][]byte, error) {
 			return nil, err
 		}
 		if len(leaves) != width {
-			return nil, fmt.Errorf("tile %d of the log holds %d entries, want %d", n, len(leaves), width)
+			return nil, fmt.Errorf("tile %d of the log has %d entries, expected %d", n, len(leaves), width)
 		}
 		all = append(all, leaves...)
 	}

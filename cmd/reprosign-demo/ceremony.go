@@ -81,7 +81,7 @@ func (d *demo) holdCeremony(ctx context.Context) error {
 	}
 	held, err := ceremony.Hold(ctx, device)
 	if err != nil {
-		return fmt.Errorf("setting the HSM up: %w", err)
+		return fmt.Errorf("setting up the HSM: %w", err)
 	}
 	defer held.Close()
 	d.hsm.user = device.OperatorName()
@@ -93,7 +93,7 @@ func (d *demo) holdCeremony(ctx context.Context) error {
 	for _, id := range d.hsmKeys() {
 		certificate, err := held.Certify(ctx, id, fmt.Sprintf("Demo %s <%s@demo.reprosign.example>", id, id), certificateLife)
 		if err != nil {
-			return fmt.Errorf("making key %s: %w", id, err)
+			return fmt.Errorf("generating key %s: %w", id, err)
 		}
 		d.hsm.ceremony++ // a certificate is one signature by its own key
 		d.certificates[id] = certificate

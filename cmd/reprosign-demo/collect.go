@@ -37,7 +37,7 @@ func (d *demo) collect(ctx context.Context, r *release, status *bus.ReleaseStatu
 			filepath.Join(parts, a.Name+".sig"): kept.Signature,
 		} {
 			if err := copyFile(from, d.place.result(to)); err != nil {
-				return fmt.Errorf("keeping %s: %w", to, err)
+				return fmt.Errorf("saving %s: %w", to, err)
 			}
 		}
 		r.artifact = a.Name
@@ -71,7 +71,7 @@ func (d *demo) verify(ctx context.Context, r *release, a artifactSummary) {
 	if err == nil && verr == nil {
 		whose := ""
 		if r.claim != "" {
-			whose = ", on the very file that Debian published"
+			whose = ", the same file that Debian published"
 		}
 		d.screen.good("verifier", "gpg --verify and reprosign verify pass on %s%s", filepath.Base(a.File), whose)
 		d.screen.event("verifier", "%s", lastLine(out))

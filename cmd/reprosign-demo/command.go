@@ -52,7 +52,7 @@ func (o options) openDir() (string, error) {
 	if o.dir == "" {
 		dir, err := os.MkdirTemp("", "reprosign-demo-results-")
 		if err != nil {
-			return "", fmt.Errorf("making a directory for the results: %w", err)
+			return "", fmt.Errorf("creating a directory for the results: %w", err)
 		}
 		return dir, nil
 	}

@@ -87,7 +87,7 @@ func (d *demo) hints() {
 		}
 	}
 	verify := d.programPath() + " verify %s %s --trust " + filepath.Join(trustDir, policyFile)
-	d.hint("all checks from the pinned policy on, offline")
+	d.hint("verify all evidence offline, starting from the pinned policy")
 	for _, r := range d.summary.Releases {
 		for _, a := range r.Artifacts {
 			d.hint("", fmt.Sprintf(verify, a.File, r.Evidence))
@@ -137,7 +137,7 @@ func (d *demo) stayOpen(ctx context.Context) error {
 	for _, id := range d.hsmKeys() {
 		d.hint("", "curl -K "+d.place.party(signerName, curlFile)+" "+d.hsm.url+"/api/v1/keys/"+id)
 	}
-	d.screen.line("  Ctrl-C ends all processes and deletes keys and database; the results stay in " + d.place.results)
+	d.screen.line("  Ctrl-C stops all processes and deletes keys and database; the results stay in " + d.place.results)
 	<-ctx.Done()
 	return nil
 }

@@ -43,7 +43,7 @@ type demo struct {
 
 // errNotVerified is the exit status of a demo that went through, but whose
 // results are not what they must be.
-var errNotVerified = errors.New("not everything verified; see above")
+var errNotVerified = errors.New("some checks failed; see above")
 
 // run is the whole demo. Its results are in dir; it returns when it is done,
 // or if it is to stay open, when ctx ends.
@@ -194,13 +194,13 @@ func (d *demo) dial(ctx context.Context, role bus.Role, name string) (*bus.Conn,
 
 // close ends the processes and takes keys and database away.
 func (d *demo) close(ctx context.Context) {
-	d.screen.live("ending %d processes", len(d.supervisor.running))
+	d.screen.live("stopping %d processes", len(d.supervisor.running))
 	if d.publisher != nil {
 		d.publisher.Close()
 	}
 	d.supervisor.stopAll()
 	d.screen.still()
 	if err := d.place.remove(ctx); err != nil {
-		d.screen.notable("demo", "left %s behind: %v", d.place.work, err)
+		d.screen.notable("demo", "could not remove %s: %v", d.place.work, err)
 	}
 }

@@ -92,7 +92,7 @@ func (d *demo) submit(ctx context.Context, r *release) error {
 		Release attest.Digest `json:"release"`
 	}
 	if err := json.Unmarshal([]byte(out), &answer); err != nil {
-		return fmt.Errorf("reading the answer of submit: %w", err)
+		return fmt.Errorf("reading the output of submit: %w", err)
 	}
 	r.id = answer.Release
 	d.screen.event(publisherName, "signed a release request; the coordinator opened release %s", r.id.Short())
@@ -108,7 +108,7 @@ func (d *demo) publisherArgs(command ...string) []string {
 func (d *demo) watch(ctx context.Context, r *release) (*bus.ReleaseStatus, error) {
 	defer d.screen.still()
 	ctx, cancel := context.WithTimeoutCause(ctx, releasePatience,
-		fmt.Errorf("not settled after %v; the logs in %s tell what each process waits for", releasePatience, d.place.result(logsDir)))
+		fmt.Errorf("timeout after %v; the logs in %s show what each process is waiting for", releasePatience, d.place.result(logsDir)))
 	defer cancel()
 	ticker := time.NewTicker(watchPause)
 	defer ticker.Stop()

@@ -181,7 +181,7 @@ func (d *demo) replayedVote(ctx context.Context) (string, error) {
 	if err := conn.PublishVote(ctx, misconfigured, stolen); err != nil {
 		return "", err
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, readyPatience, errors.New("no rejection came back"))
+	ctx, cancel := context.WithTimeoutCause(ctx, readyPatience, errors.New("no rejection was received"))
 	defer cancel()
 	ticker := time.NewTicker(watchPause)
 	defer ticker.Stop()
@@ -192,7 +192,7 @@ func (d *demo) replayedVote(ctx context.Context) (string, error) {
 		}
 		for _, e := range reply.Envelopes {
 			if rejection, err := attest.OpenRejection(e, d.policy.CoordinatorKey); err == nil {
-				return fmt.Sprintf("%s (%s; a rejection that it signed)", rejection.Reason, rejection.Code), nil
+				return fmt.Sprintf("%s (%s; the rejection is signed)", rejection.Reason, rejection.Code), nil
 			}
 			return "", errNotRefused
 		}

@@ -58,17 +58,17 @@ func (d *demo) generateKeys(ctx context.Context) error {
 		}
 		public, err := d.keygen(ctx, k)
 		if err != nil {
-			return fmt.Errorf("making a key of %s: %w", k.party, err)
+			return fmt.Errorf("generating a key for %s: %w", k.party, err)
 		}
 		if k.role == natsKey {
 			d.keys.nats[k.party] = public
 			continue
 		}
 		if d.keys.verifier[k.name], err = attest.ParseVerifierKey(public); err != nil {
-			return fmt.Errorf("making a key of %s: %w", k.party, err)
+			return fmt.Errorf("generating a key for %s: %w", k.party, err)
 		}
 	}
-	d.screen.event("everybody", "made their own keys, %d in total", len(d.keys.verifier)+len(d.keys.nats))
+	d.screen.event("everybody", "generated their own keys, %d in total", len(d.keys.verifier)+len(d.keys.nats))
 	return nil
 }
 

@@ -59,15 +59,15 @@ func makePlace(results, cache string) (*place, error) {
 	// Not $TMPDIR: a database's socket has a path of at most 107 bytes.
 	work, err := os.MkdirTemp("/tmp", "reprosign-demo-")
 	if err != nil {
-		return nil, fmt.Errorf("making a work directory: %w", err)
+		return nil, fmt.Errorf("creating a work directory: %w", err)
 	}
 	p := &place{results: results, work: work, cache: cmp.Or(cache, work)}
 	if err := os.Chmod(work, passableDir); err != nil {
-		return nil, fmt.Errorf("making a work directory: %w", err)
+		return nil, fmt.Errorf("creating a work directory: %w", err)
 	}
 	for _, dir := range []string{artifactsDir, signaturesDir, evidenceDir, trustDir, logsDir} {
 		if err := os.MkdirAll(p.result(dir), publicDir); err != nil {
-			return nil, fmt.Errorf("making a directory for the results: %w", err)
+			return nil, fmt.Errorf("creating a directory for the results: %w", err)
 		}
 	}
 	return p, nil
@@ -106,7 +106,7 @@ func (p *place) party(name string, file ...string) string {
 func (p *place) directory(mode os.FileMode, name string) (string, error) {
 	dir := p.party(name)
 	if err := os.Mkdir(dir, mode); err != nil {
-		return "", fmt.Errorf("making a directory of %s: %w", name, err)
+		return "", fmt.Errorf("creating a directory for %s: %w", name, err)
 	}
 	return dir, nil
 }

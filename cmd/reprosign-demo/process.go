@@ -81,7 +81,7 @@ func (s *supervisor) start(name, program string, stdout *os.File, args ...string
 
 // died says what is known about the end of a process.
 func (p *party) died() error {
-	return fmt.Errorf("%s ended by itself (%s); the end of %s:\n%s", p.name, p.Ended(), p.log, tail(p.log))
+	return fmt.Errorf("%s exited unexpectedly (%s); the end of %s:\n%s", p.name, p.Ended(), p.log, tail(p.log))
 }
 
 func tail(path string) string {

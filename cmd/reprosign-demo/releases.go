@@ -71,7 +71,7 @@ func debianRebuild(codename string) *release {
 		name: debianName, suite: repositorySuite, codename: codename, end: "signed", backend: "debian", kind: backend.KindDeb,
 		story: "A Debian package. Four rebuilders build it from Debian's source. Only the coordinator gets the .deb that\n" +
 			"Debian published, and compares. (Rebuilders could have downloaded this file instead of building it, and the\n" +
-			"evidence says so.) In this suite, no rebuilder may get another result. Each agent first installs its own\n" +
+			"evidence says so.) In this suite, all rebuilders must get the same result. Each agent first installs its own\n" +
 			"build environment from Debian's packages, which takes about a minute.",
 	}
 }
@@ -108,7 +108,7 @@ func (r *release) fillGo(ctx context.Context, goCommand, dir string) error {
 		Zip string
 	}
 	if err := json.Unmarshal([]byte(out), &module, json.MatchCaseInsensitiveNames(false)); err != nil {
-		return fmt.Errorf("reading what go says of %s: %w", goModule, err)
+		return fmt.Errorf("reading the output of go about %s: %w", goModule, err)
 	}
 	data, err := os.ReadFile(module.Zip)
 	if err != nil {
@@ -188,5 +188,5 @@ func architecture() (string, error) {
 	if word, ok := words[runtime.GOARCH]; ok {
 		return word, nil
 	}
-	return "", errors.New("this machine's architecture, " + runtime.GOARCH + ", has no name in Debian that the demo knows")
+	return "", errors.New("this machine's architecture, " + runtime.GOARCH + ", is not supported by the demo")
 }

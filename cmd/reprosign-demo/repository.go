@@ -62,10 +62,10 @@ func (d *demo) publish(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	d.screen.event("attacker", "adds %s, which nobody rebuilt, and asks for the index again", filepath.Base(uncovered))
+	d.screen.event("attacker", "adds %s, which nobody rebuilt, and requests a signature for the new index", filepath.Base(uncovered))
 	said, _, err = d.try(ctx, d.publishArgs(uncovered)...)
 	refused := err != nil && strings.Contains(said, filepath.Base(uncovered))
-	d.expect(refused, "an index with an uncovered package was not refused by name: %v, %s", err, said)
+	d.expect(refused, "an index with an uncovered package was not refused, or the refusal does not name the package: %v, %s", err, said)
 	if refused {
 		_, why, _ := strings.Cut(said, "refused: ")
 		d.screen.good(signerName, "refuses %s", firstLine(why))
@@ -127,7 +127,7 @@ func (d *demo) install(ctx context.Context, r *release) error {
 	if err != nil {
 		return err
 	}
-	d.expect(installed == r.name+" "+r.version, "apt installed %q, want %s %s", installed, r.name, r.version)
+	d.expect(installed == r.name+" "+r.version, "apt installed %q, expected %s %s", installed, r.name, r.version)
 	d.screen.good("apt", "trusts only the certificate of the index, and installs %s", installed)
 	d.summary.Repository = &repositorySummary{
 		Suite: repositorySuite, Directory: repositoryDir, Certificate: repositoryCertificate, Installed: installed,

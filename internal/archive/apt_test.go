@@ -42,8 +42,8 @@ func TestArchivesThatCannotBeTrustedAreRefused(t *testing.T) {
 		change func(a *archivetest.Archive)
 		why    string
 	}{
-		"expired":         {func(a *archivetest.Archive) { a.ValidUntil = time.Now().Add(-time.Minute) }, "the index was valid until"},
-		"unknown key":     {func(a *archivetest.Archive) { a.Keyring = other.Keyring }, "none of its keys is known here"},
+		"expired":         {func(a *archivetest.Archive) { a.ValidUntil = time.Now().Add(-time.Minute) }, "the index expired at"},
+		"unknown key":     {func(a *archivetest.Archive) { a.Keyring = other.Keyring }, "none of its keys is in the keyring"},
 		"another's index": {func(a *archivetest.Archive) { a.Policy.Keys = other.Policy.Keys; a.Keyring = other.Keyring }, "no permitted key has signed this"},
 		"another release": {func(a *archivetest.Archive) {
 			if err := os.Symlink("trixie", filepath.Join(a.Dir, "dists/sid")); err != nil {

@@ -34,7 +34,7 @@ type BuildInfo struct {
 // ReadBuildInfo reads a .buildinfo file. It does not verify a signature on it.
 func ReadBuildInfo(data []byte) (*BuildInfo, error) {
 	if len(data) > MaxBuildInfo {
-		return nil, fmt.Errorf("%d bytes are too many for a .buildinfo, at most %d allowed", len(data), MaxBuildInfo)
+		return nil, fmt.Errorf("the .buildinfo is too large: %d bytes, at most %d allowed", len(data), MaxBuildInfo)
 	}
 	p, err := deb822.Only(bytes.NewReader(data))
 	if err != nil {
@@ -42,7 +42,7 @@ func ReadBuildInfo(data []byte) (*BuildInfo, error) {
 	}
 	for _, name := range []string{"Source", "Version", "Architecture", "Build-Architecture", "Build-Date", "Installed-Build-Depends"} {
 		if p.Get(name) == "" {
-			return nil, fmt.Errorf("not a .buildinfo, or not a complete one: it has no field %s", name)
+			return nil, fmt.Errorf("invalid .buildinfo: it has no field %s", name)
 		}
 	}
 	b := &BuildInfo{Version: p.Get("Version"), Architecture: p.Get("Build-Architecture"), path: strings.TrimSuffix(p.Get("Build-Path"), "/")}
@@ -114,7 +114,7 @@ func builtFor(architectures []string) (Packages, error) {
 	case independent:
 		return Independent, nil
 	default:
-		return "", errors.New("this .buildinfo is about a source alone, not about built packages: give that of a builder, or the .dsc")
+		return "", errors.New("this .buildinfo describes a source-only build: give the .buildinfo of a binary build, or the .dsc")
 	}
 }
 

@@ -39,7 +39,7 @@ func (a *Apt) rebuildEntry(ctx context.Context, published []*binary) (string, er
 			return encodeEntry(entry)
 		}
 	}
-	return "", errors.New("its packages were built again without a change of the source, and none of them contains the changelog of that: give the .buildinfo, which has it")
+	return "", errors.New("its packages are a binary-only rebuild (binNMU), and none contains the changelog entry of the rebuild: give the .buildinfo instead")
 }
 
 // changelogIn returns the changelog of a package, or nil.

@@ -115,10 +115,10 @@ func TestWhatCannotBeInstalledIsNamedWithTheReason(t *testing.T) {
 	a.Add(t, archivetest.Package{Name: "enemy2", Version: "1-1", Fields: "Breaks: friend\n"})
 	a.Add(t, archivetest.Package{Name: "friend", Version: "1-1"})
 	for name, c := range map[string]struct{ needs, why string }{
-		"too-old": {"libfoo-dev", "source too-old 1 needs libfoo-dev: libfoo-dev 1.1-1 needs libfoo1 (>= 1.1): the newest version is 1.0-1"},
-		"unknown": {"x | libfoo1", "source unknown 1 needs x: no archive has it"},
-		"opposed": {"enemy2, friend", "friend 1-1 must not be installed with enemy2 1-1, which is needed too"},
-		"at-odds": {"enemy", "enemy 1-1 must not be installed with make 4.4-1, which is needed too"},
+		"too-old": {"libfoo-dev", "source too-old 1 requires libfoo-dev: libfoo-dev 1.1-1 requires libfoo1 (>= 1.1): the newest version is 1.0-1"},
+		"unknown": {"x | libfoo1", "source unknown 1 requires x: no archive has it"},
+		"opposed": {"enemy2, friend", "friend 1-1 conflicts with enemy2 1-1, which is also required"},
+		"at-odds": {"enemy", "enemy 1-1 conflicts with make 4.4-1, which is also required"},
 	} {
 		a.AddSource(t, archivetest.Source{Name: name, Version: "1", Fields: "Build-Depends: " + c.needs + "\n"})
 		a.Add(t, archivetest.Package{Name: name, Version: "1"})

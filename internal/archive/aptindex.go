@@ -55,7 +55,7 @@ func (a *Apt) readIndex(ctx context.Context, archive policy.Archive, snapshot st
 	x := &index{archive: archive, snapshot: snapshot}
 	keys, err := openpgp.ReadKeyring(a.keys.of(archive), archive.Keys)
 	if err != nil {
-		return nil, fmt.Errorf("%s: none of its keys is known here (%s): install the distribution's package with the keyring, or name a file that has them",
+		return nil, fmt.Errorf("%s: none of its keys is in the keyring (%s): install the distribution's keyring package, or give --archive-keyring FILE",
 			x, strings.Join(archive.Keys, ", "))
 	}
 	err = a.cache.client.Get(ctx, x.urls("dists/"+archive.Release+"/InRelease"), 2*repoindex.MaxRelease, func(_ string, body io.Reader) error {
@@ -86,7 +86,7 @@ func (a *Apt) accept(x *index, message, text []byte) error {
 	}
 	if x.snapshot == "" {
 		if until := release.ValidUntil; !until.IsZero() && time.Now().After(until) {
-			return fmt.Errorf("the index was valid until %s: the mirror is not updated any more, or somebody holds updates back", until.Format(time.RFC3339))
+			return fmt.Errorf("the index expired at %s: the mirror is out of date, or an attacker is withholding updates", until.Format(time.RFC3339))
 		}
 		if err := a.remember(x.archive, release.Date); err != nil {
 			return err
@@ -113,7 +113,7 @@ func (a *Apt) remember(archive policy.Archive, date time.Time) error {
 			return fmt.Errorf("%s is damaged, remove it: %w", file, err)
 		}
 		if date.Before(seen) {
-			return fmt.Errorf("the index of %s is older than the one of %s, which was read before: try again later; if the archive was really set back, remove %s",
+			return fmt.Errorf("the index of %s is older than the one of %s, which was read before: try again later; if the archive was really rolled back, remove %s",
 				date.Format(time.RFC3339), string(text), file)
 		}
 	}

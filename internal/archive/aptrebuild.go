@@ -116,7 +116,7 @@ func (h *history) claim(b *binary) error {
 			continue
 		}
 		if f.SHA256 != p.SHA256 {
-			return fmt.Errorf("%s has published another %s than the one of this build: the .buildinfo is about a build that was not published", b.list.index, f.Name)
+			return fmt.Errorf("%s has published a different %s: the .buildinfo describes a build that was not published", b.list.index, f.Name)
 		}
 		h.published = append(h.published, p)
 		slices.SortFunc(h.published, func(a, b Published) int { return strings.Compare(a.Name, b.Name) })
@@ -178,9 +178,9 @@ func (h *history) missing() error {
 			what += fmt.Sprintf(" and %d other packages", more)
 		}
 	}
-	remedy := "nor has any snapshot of them"
+	remedy := "and neither has any snapshot"
 	if !slices.ContainsFunc(h.apt.current, func(x *index) bool { return x.archive.Snapshots != "" }) {
-		remedy = "and the policy names no snapshots of them: the admins can add the member snapshots to an archive"
+		remedy = "and the policy names no snapshots: the admins can add a snapshots URL to the archive"
 	}
 	return fmt.Errorf("%s has no %s, %s", h.apt, what, remedy)
 }

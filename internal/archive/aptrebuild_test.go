@@ -124,8 +124,8 @@ func TestWhatABuildHasUsedAndNoArchiveHasIsNamed(t *testing.T) {
 			t.Errorf("got %v, want …%s…", err, why)
 		}
 	}
-	wantError(rebuild(built(at, "", deb, "gcc (= 4:14.1.0-2)", "make (= 4.4-1)")), "archive sid has no gcc (= 4:14.1.0-2), nor has any snapshot of them")
-	wantError(rebuild(built(at, "", []byte("another"), "gcc (= 4:14.1.0-1)")), "about a build that was not published")
+	wantError(rebuild(built(at, "", deb, "gcc (= 4:14.1.0-2)", "make (= 4.4-1)")), "archive sid has no gcc (= 4:14.1.0-2), and neither has any snapshot")
+	wantError(rebuild(built(at, "", []byte("another"), "gcc (= 4:14.1.0-1)")), "describes a build that was not published")
 	a.Policy.Snapshots = ""
 	wantError(rebuild(built(at, "", deb, "gcc (= 4:15.1.0-1)")), "no source foo 1.0-1, and the policy names no snapshots")
 }
@@ -135,12 +135,12 @@ func TestFilesThatDescribeNoBuildAreRefused(t *testing.T) {
 	good := string(built(time.Now(), "/build/x", nil, "gcc (= 1)"))
 	for name, c := range map[string]struct{ text, why string }{
 		"no .buildinfo":  {"Source: foo\n", "it has no field Version"},
-		"a source alone": {strings.Replace(good, "Architecture: amd64", "Architecture: source", 1), "about a source alone"},
+		"a source alone": {strings.Replace(good, "Architecture: amd64", "Architecture: source", 1), "a source-only build"},
 		"no exact":       {strings.Replace(good, "gcc (= 1)", "gcc", 1), "gcc has no exact version"},
 		"no date":        {strings.Replace(good, "Build-Date: ", "Build-Date: on ", 1), "field Build-Date"},
 		"a long entry":   {strings.Replace(good, "* Rebuild.", strings.Repeat("x", 5000), 1), "at most 4096 allowed"},
 		"no digests":     {strings.Replace(good, "Checksums-Sha256", "Checksums-Md5", 1), "it lists no files"},
-		"too long":       {good + strings.Repeat("#", archive.MaxBuildInfo), "too many for a .buildinfo"},
+		"too long":       {good + strings.Repeat("#", archive.MaxBuildInfo), "is too large"},
 	} {
 		if _, err := archive.ReadBuildInfo([]byte(c.text)); err == nil || !strings.Contains(err.Error(), c.why) {
 			t.Errorf("%s: got %v, want …%s…", name, err, c.why)

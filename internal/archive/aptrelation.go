@@ -76,7 +76,7 @@ func parseRelations(field, architecture string) ([]alternatives, error) {
 		for one := range strings.SplitSeq(text, "|") {
 			r, applies, err := parseRelation(one, architecture)
 			if err != nil {
-				return nil, fmt.Errorf("%.80q is no relation to a package: %w", text, err)
+				return nil, fmt.Errorf("invalid package relation %.80q: %w", text, err)
 			}
 			if applies {
 				some = append(some, r)

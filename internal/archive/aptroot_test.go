@@ -50,7 +50,7 @@ Dir::Etc::preferencesparts "%[1]s/none";
 	r.run(t, "apt-get", "update")
 
 	var essential []string
-	known := regexp.MustCompile(`(?m)^Package: (\S+)$`)
+	known, versioned := regexp.MustCompile(`(?m)^Package: (\S+)$`), regexp.MustCompile(`(?m)^Version: (\S+)$`)
 	packages := strings.Split(r.run(t, "apt-cache", "dumpavail"), "\n\n")
 	for _, p := range packages {
 		if strings.Contains(p, "\nEssential: yes") {
@@ -60,7 +60,7 @@ Dir::Etc::preferencesparts "%[1]s/none";
 	base := r.chooses(t, append([]string{"install", "build-essential", "fakeroot"}, essential...)...)
 	var status strings.Builder
 	for _, p := range packages {
-		name, version := known.FindStringSubmatch(p), regexp.MustCompile(`(?m)^Version: (\S+)$`).FindStringSubmatch(p)
+		name, version := known.FindStringSubmatch(p), versioned.FindStringSubmatch(p)
 		if name != nil && slices.Contains(base, name[1]+" "+version[1]) {
 			status.WriteString(strings.TrimSpace(p) + "\nStatus: install ok installed\n\n")
 		}
@@ -79,6 +79,10 @@ func (r *aptRoot) write(t *testing.T, name, text string) {
 
 func (r *aptRoot) run(t *testing.T, name string, args ...string) string {
 	t.Helper()
+	if strings.HasPrefix(name, "apt-") {
+		// Container images turn apt's caches off, in files that override APT_CONFIG.
+		args = append([]string{"-o", "Dir::Cache::pkgcache=pkgcache.bin", "-o", "Dir::Cache::srcpkgcache=srcpkgcache.bin", "-o", "Acquire::GzipIndexes=false"}, args...)
+	}
 	cmd := exec.CommandContext(t.Context(), name, args...)
 	cmd.Env = append(os.Environ(), "LC_ALL=C", "APT_CONFIG="+filepath.Join(r.dir, "apt.conf"))
 	var stderr strings.Builder

@@ -80,7 +80,7 @@ func (s *selection) tryInstall(b *binary, only bool) error {
 	opponents := s.opponents(b)
 	for _, other := range opponents {
 		if s.fixed[other] || s.active[other] {
-			return fmt.Errorf("%s must not be installed with %s, which is needed too", b, other)
+			return fmt.Errorf("%s conflicts with %s, which is also required", b, other)
 		}
 	}
 	for _, other := range opponents {
@@ -99,7 +99,7 @@ func (s *selection) tryInstall(b *binary, only bool) error {
 	defer delete(s.active, b)
 	for _, some := range relations.needs {
 		if err := s.satisfy(some, only); err != nil {
-			return fmt.Errorf("%s needs %s: %w", b, some, err)
+			return fmt.Errorf("%s requires %s: %w", b, some, err)
 		}
 	}
 	return nil
@@ -114,7 +114,7 @@ func (s *selection) satisfy(some alternatives, fixed bool) error {
 	for _, b := range s.pool.satisfyingAny(some) {
 		opponents := s.opponents(b)
 		if at := slices.IndexFunc(opponents, func(other *binary) bool { return s.fixed[other] }); at >= 0 {
-			reason = fmt.Errorf("%s must not be installed with %s, which is needed too", b, opponents[at])
+			reason = fmt.Errorf("%s conflicts with %s, which is also required", b, opponents[at])
 			continue
 		}
 		possible = append(possible, b)
@@ -193,7 +193,7 @@ func (s *selection) settle(roots []*binary) error {
 				}
 				broken = true
 				if err := s.satisfy(some, s.fixed[b]); err != nil {
-					return fmt.Errorf("%s needs %s: %w", b, some, err)
+					return fmt.Errorf("%s requires %s: %w", b, some, err)
 				}
 			}
 		}
@@ -202,5 +202,5 @@ func (s *selection) settle(roots []*binary) error {
 			return nil
 		}
 	}
-	return fmt.Errorf("%s: some of the packages that it needs exclude one another", roots[len(roots)-1])
+	return fmt.Errorf("%s: some of its dependencies conflict with one another", roots[len(roots)-1])
 }

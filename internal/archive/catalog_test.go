@@ -66,8 +66,9 @@ func TestEveryFormatPlansWhatItOffers(t *testing.T) {
 	a.AddSource(t, archivetest.Source{Name: "sesame", Version: "1"})
 	a.Add(t, archivetest.Package{Name: "sesame", Version: "1"})
 	a.Publish(t, time.Now())
-	for format, c := range map[policy.IndexFormat]archive.Config{policy.IndexApt: configOf(t.TempDir(), a), policy.IndexPacman: newShop(t).Config} {
-		catalog, err := archive.Open(t.Context(), format, c)
+	configs := map[policy.IndexFormat]archive.Config{policy.IndexApt: configOf(t.TempDir(), a), policy.IndexPacman: newShop(t).Config}
+	for _, format := range policy.IndexFormats() {
+		catalog, err := archive.Open(t.Context(), format, configs[format])
 		if err != nil {
 			t.Fatal(err)
 		}

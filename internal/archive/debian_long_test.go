@@ -28,17 +28,19 @@ func TestLongDebianIsBuiltWithWhatAptChooses(t *testing.T) {
 	real := newAptRoot(t, `deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] http://deb.debian.org/debian trixie main
 deb-src [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] http://deb.debian.org/debian trixie main
 `)
-	for _, name := range []string{
+	names := []string{
 		"aeonbits-owner", "apache2", "bash", "bind9", "clojure", "coq", "cups", "curl", "docker.io", "emacs", "firefox-esr", "gcc-14", "ghc", "git", "glibc",
 		"gnome-shell", "hello", "kubernetes", "libpng1.6", "libreoffice", "linux", "mariadb", "nodejs", "numpy", "openssl", "parallel", "php8.4", "postgresql-17",
 		"python3.13", "qimgv", "ruby3.3", "systemd", "vlc",
-	} {
+	}
+	sources := real.run(t, "apt-cache", append([]string{"showsrc", "--only-source"}, names...)...)
+	for _, name := range names {
 		plans, err := apt.Plan(t.Context(), archive.Target{Name: name, Build: archive.Build{Packages: archive.Together}})
 		if err != nil {
 			t.Errorf("%s: %v", name, err)
 			continue
 		}
-		if diff := cmp.Diff(real.onBase(t, append([]string{"satisfy"}, needs(t, real, name, plans[0].Version)...)...), versions(plans[0].List)); diff != "" {
+		if diff := cmp.Diff(real.onBase(t, append([]string{"satisfy"}, needs(t, real, sources, name, plans[0].Version)...)...), versions(plans[0].List)); diff != "" {
 			t.Errorf("%s: -apt +chosen:\n%s", name, diff)
 		}
 	}
@@ -46,15 +48,15 @@ deb-src [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] http://deb.de
 
 // needs returns the build dependencies of a source as Debian's builders pass them to apt, which
 // is with the first alternative alone.
-func needs(t *testing.T, apt *aptRoot, name, version string) []string {
+func needs(t *testing.T, apt *aptRoot, sources, name, version string) []string {
 	t.Helper()
 	const first = `use Dpkg::Deps;
 my $d = deps_parse($ARGV[0], build_dep => 1, reduce_restrictions => 1, host_arch => "amd64", build_arch => "amd64", build_profiles => []);
 print join(", ", map { ref($_) eq "Dpkg::Deps::OR" ? ($_->get_deps())[0]->output() : $_->output() } $d->get_deps());`
 	field := regexp.MustCompile(`(?m)^Build-(Depends|Conflicts)(?:-Arch|-Indep)?: (.+)$`)
 	var all []string
-	for source := range strings.SplitSeq(apt.run(t, "apt-cache", "showsrc", "--only-source", name), "\n\n") {
-		if !strings.Contains(source+"\n", "\nVersion: "+version+"\n") {
+	for source := range strings.SplitSeq(sources, "\n\n") {
+		if !strings.Contains("\n"+source, "\nPackage: "+name+"\n") || !strings.Contains(source+"\n", "\nVersion: "+version+"\n") {
 			continue
 		}
 		for _, f := range field.FindAllStringSubmatch(source, -1) {

@@ -227,12 +227,12 @@ func TestAPlanIsRefusedIfItWouldBuildSomethingElse(t *testing.T) {
 		change func(*testing.T, *shop)
 		why    string
 	}{
-		"other PKGBUILD": {func(t *testing.T, s *shop) { t.Helper(); s.write(t, "PKGBUILD", "pkgname=evil\n") }, "from another PKGBUILD"},
+		"other PKGBUILD": {func(t *testing.T, s *shop) { t.Helper(); s.write(t, "PKGBUILD", "pkgname=evil\n") }, "not the one that the package was built from"},
 		"other patch":    {func(t *testing.T, s *shop) { t.Helper(); s.write(t, "fix.patch", "evil") }, "source fix.patch"},
 		"old .SRCINFO": {func(t *testing.T, s *shop) {
 			t.Helper()
 			s.write(t, ".SRCINFO", "pkgbase = sesame\npkgver = 1\npkgrel = 1\n")
-		}, "is of sesame 1-1; write it again"},
+		}, "describes sesame 1-1; regenerate it"},
 		"missing .SRCINFO": {func(t *testing.T, s *shop) { t.Helper(); _ = os.Remove(filepath.Join(s.dir, ".SRCINFO")) }, "makepkg --printsrcinfo"},
 		"missing patch":    {func(t *testing.T, s *shop) { t.Helper(); _ = os.Remove(filepath.Join(s.dir, "fix.patch")) }, "source fix.patch"},
 		"file of somebody else": {func(t *testing.T, s *shop) {
@@ -299,7 +299,7 @@ func TestThePackagingIsDownloadedByItsTag(t *testing.T) {
 		t.Errorf("got %v, %v", plan.Files, err)
 	}
 	s.Packaging = ""
-	if _, err := s.plan(t, sesame); err == nil || !strings.Contains(err.Error(), "name the directory with its PKGBUILD") {
+	if _, err := s.plan(t, sesame); err == nil || !strings.Contains(err.Error(), "give --packaging") {
 		t.Error(err)
 	}
 }

@@ -28,7 +28,7 @@ const (
 // their directory.
 func (p *pacmanPlanner) fetchPackaging(ctx context.Context, build packaging.BuildInfo) (string, error) {
 	if p.config.Packaging == "" {
-		return "", errors.New("name the directory with its PKGBUILD, or the URL from which PKGBUILDs can be downloaded")
+		return "", errors.New("its PKGBUILD is required: give --packaging with the directory that has it, or with the URL to download it from")
 	}
 	from := strings.NewReplacer("{base}", projectPath(build.Base), "{tag}", versionTag(build.Version)).Replace(p.config.Packaging)
 	dir := filepath.Join(p.scratch, "packaging", build.Base+"-"+build.Version)
@@ -106,7 +106,7 @@ func (p *pacmanPlanner) addConfig(ctx context.Context, plan *Plan, build packagi
 func (a *PacmanArchives) devtoolsConfig(ctx context.Context, version, architecture string) ([]byte, error) {
 	version, ok := strings.CutSuffix(version, "-any")
 	if !ok {
-		return nil, fmt.Errorf("version %q of devtools is no version of a package; name the makepkg.conf that was used", version)
+		return nil, fmt.Errorf("its .BUILDINFO has the version %q of devtools, expected the form VERSION-any", version)
 	}
 	found, err := a.find(ctx, packaging.InstalledPackage{Name: "devtools", Version: version, Architecture: "any"})
 	if err != nil {

@@ -96,7 +96,7 @@ func builtIn(dir string, info srcInfo) ([]string, error) {
 		}
 	}
 	if built == nil {
-		return nil, fmt.Errorf("no package of %s %s is in %s; build it there with makepkg first: a package says what was installed then", info.base, info.version, dir)
+		return nil, fmt.Errorf("no package of %s %s is in %s; build it there with makepkg first, which records the build environment in the package", info.base, info.version, dir)
 	}
 	return built, nil
 }
@@ -109,7 +109,7 @@ func (p *pacmanPlanner) published(ctx context.Context, wanted packaging.Installe
 		all = append(all, packaging.InstalledPackage{Name: e.Name, Version: e.Version, Architecture: e.Architecture})
 	}
 	if all == nil && wanted.Version == "" {
-		return nil, fmt.Errorf("no archive of the suite lists package %s; for a removed one name the version too", wanted.Name)
+		return nil, fmt.Errorf("no archive of the suite lists package %s; if it was removed, also give its version", wanted.Name)
 	}
 	if all == nil {
 		all = append(all, wanted)
@@ -219,14 +219,14 @@ func (p *pacmanPlanner) recipe(ctx context.Context, plan *Plan, build packaging.
 		return err
 	}
 	if info.base != build.Base || info.version != build.Version {
-		return fmt.Errorf("%s in %s is of %s %s; write it again with makepkg --printsrcinfo > %[1]s", srcInfoName, dir, info.base, info.version)
+		return fmt.Errorf("%s in %s describes %s %s; regenerate it with makepkg --printsrcinfo > %[1]s", srcInfoName, dir, info.base, info.version)
 	}
 	script, err := pacmanSource{name: pkgbuildName}.check(dir)
 	if err != nil {
 		return err
 	}
 	if script.SHA256 != build.PKGBUILD {
-		return fmt.Errorf("the package was built from another PKGBUILD than that in %s: its SHA-256 is %v, want %v", dir, script.SHA256, build.PKGBUILD)
+		return fmt.Errorf("the PKGBUILD in %s is not the one that the package was built from: its SHA-256 is %v, expected %v", dir, script.SHA256, build.PKGBUILD)
 	}
 	plan.Recipe = attest.Recipe{Backend: "archlinux", Parameters: map[string]string{
 		"builddir": build.BuildDir, "packager": build.Packager, "source_date_epoch": strconv.FormatInt(build.Date.Unix(), 10),

@@ -49,7 +49,7 @@ var checksums = map[string]func() hash.Hash{"sha256": sha256.New, "sha512": sha5
 func readSrcInfo(dir, architecture string) (srcInfo, error) {
 	text, err := readSmall(filepath.Join(dir, srcInfoName), maxSrcInfo)
 	if errors.Is(err, os.ErrNotExist) {
-		err = fmt.Errorf("%w; write it with makepkg --printsrcinfo > %s", err, srcInfoName)
+		err = fmt.Errorf("%w; create it with makepkg --printsrcinfo > %s", err, srcInfoName)
 	}
 	if err != nil {
 		return srcInfo{}, err
@@ -182,7 +182,7 @@ func (s pacmanSource) verify(r io.Reader) (attest.Source, error) {
 	}
 	for algorithm, h := range hashes {
 		if got := hex.EncodeToString(h.Sum(nil)); got != s.sums[algorithm] {
-			return attest.Source{}, fmt.Errorf("source %s is another file than the PKGBUILD names: %s is %s, want %s", s.name, algorithm, got, s.sums[algorithm])
+			return attest.Source{}, fmt.Errorf("source %s does not match its checksum in the PKGBUILD: %s is %s, expected %s", s.name, algorithm, got, s.sums[algorithm])
 		}
 	}
 	return attest.Source{Name: s.name, SHA256: attest.Digest(all.Sum(nil)), Size: size}, nil

@@ -48,11 +48,11 @@ func currentAccount() (account, error) {
 func (a account) take(dir string) error {
 	if a.credential != nil {
 		if err := os.Chown(dir, int(a.uid), int(a.gid)); err != nil {
-			return fmt.Errorf("handing the directory to user %s: %w", a.name, err)
+			return fmt.Errorf("changing the owner of the directory to user %s: %w", a.name, err)
 		}
 	}
 	if err := os.Chmod(dir, 0o700); err != nil { //nolint:gosec // G302: a directory, and as closed as one can be
-		return fmt.Errorf("closing the directory to others: %w", err)
+		return fmt.Errorf("restricting the permissions of the directory: %w", err)
 	}
 	return nil
 }
@@ -67,10 +67,10 @@ func (a account) canReach(dir string) error {
 	for parent := filepath.Dir(dir); ; parent = filepath.Dir(parent) {
 		info, err := os.Stat(parent)
 		if err != nil {
-			return fmt.Errorf("examining the directories above the cluster: %w", err)
+			return fmt.Errorf("checking the parent directories of the cluster: %w", err)
 		}
 		if !a.mayEnter(info) {
-			return fmt.Errorf("user %[2]s, who runs PostgreSQL for root, cannot enter directory %[1]s: choose another directory, for example below /var/lib or /tmp, or do not run as root", parent, a.name)
+			return fmt.Errorf("PostgreSQL runs as user %[2]s, who cannot enter directory %[1]s: choose another directory, for example below /var/lib or /tmp, or do not run as root", parent, a.name)
 		}
 		if parent == filepath.Dir(parent) {
 			return nil

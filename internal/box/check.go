@@ -28,7 +28,7 @@ func CheckPostgres(ctx context.Context, dir string) error {
 		if _, err := os.Stat(parent); err == nil {
 			return as.canReach(dir)
 		} else if !errors.Is(err, fs.ErrNotExist) {
-			return fmt.Errorf("examining the directories above the cluster: %w", err)
+			return fmt.Errorf("checking the parent directories of the cluster: %w", err)
 		}
 		dir = parent
 	}

@@ -44,10 +44,10 @@ func openDir(ctx context.Context, dir string, as account) (*os.File, error) {
 	}
 	// Parents are made passable, since the account may not be ours.
 	if err := os.MkdirAll(filepath.Dir(dir), 0o755); err != nil { //nolint:gosec // G301: the cluster directory itself is 0700
-		return nil, fmt.Errorf("making the directories above the cluster: %w", err)
+		return nil, fmt.Errorf("creating the parent directories of the cluster: %w", err)
 	}
 	if err := os.Mkdir(dir, 0o700); err != nil && !errors.Is(err, os.ErrExist) {
-		return nil, fmt.Errorf("making the cluster directory: %w", err)
+		return nil, fmt.Errorf("creating the cluster directory: %w", err)
 	}
 	if err := as.canReach(dir); err != nil {
 		return nil, err
@@ -77,7 +77,7 @@ func checkLength(dir string) error {
 func refuseForeign(dir string) error {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
-		return fmt.Errorf("examining the cluster directory: %w", err)
+		return fmt.Errorf("checking the cluster directory: %w", err)
 	}
 	ours := func(entry os.DirEntry) bool { return strings.HasPrefix(entry.Name(), lockName) }
 	if len(entries) > 0 && !slices.ContainsFunc(entries, ours) {

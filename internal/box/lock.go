@@ -114,7 +114,7 @@ func clearStalePid(data string) error {
 	if _, err := strconv.Atoi(pid); err == nil {
 		cwd, err := os.Readlink(filepath.Join("/proc", pid, "cwd"))
 		if err == nil && cwd == data {
-			return fmt.Errorf("process %s is a PostgreSQL server on %s that was started by other means; stop it first", pid, data)
+			return fmt.Errorf("process %s is a PostgreSQL server on %s that reprosign did not start; stop it first", pid, data)
 		}
 	}
 	if err := os.Remove(name); err != nil {

@@ -131,7 +131,7 @@ func (p *Postgres) open(ctx context.Context) error {
 	defer p.mu.Unlock()
 	if best.major > own.major {
 		if err := p.upgrade(ctx, best); err != nil {
-			p.logger.WarnContext(ctx, "moving the private database to the newer version of PostgreSQL failed, it stays with the old one",
+			p.logger.WarnContext(ctx, "upgrading the private database failed, using the old version of PostgreSQL",
 				slog.Int("major", own.major), slog.Int("newer", best.major), slog.Any("reason", err))
 		}
 	}
@@ -139,7 +139,7 @@ func (p *Postgres) open(ctx context.Context) error {
 		return err
 	}
 	if err := p.forget(ctx); err != nil && ctx.Err() == nil {
-		p.logger.WarnContext(ctx, "what a move to a newer PostgreSQL left is still there, the next start tries again", slog.Any("reason", err))
+		p.logger.WarnContext(ctx, "removing the leftovers of a PostgreSQL upgrade failed, retrying at the next start", slog.Any("reason", err))
 	}
 	return ctx.Err()
 }
@@ -173,7 +173,7 @@ func (p *Postgres) initialise(ctx context.Context) error {
 		return err
 	}
 	if err := os.Rename(p.unfinished(), p.data()); err != nil {
-		return fmt.Errorf("naming the new cluster: %w", err)
+		return fmt.Errorf("renaming the new cluster: %w", err)
 	}
 	return nil
 }
@@ -269,5 +269,5 @@ func (p *Postgres) awaitReady(ctx context.Context) error {
 }
 
 func (p *Postgres) exitError() error {
-	return fmt.Errorf("PostgreSQL in %s ended by itself (%w); its last lines:\n%s", p.dir, p.server.err, p.output.last())
+	return fmt.Errorf("PostgreSQL in %s exited unexpectedly (%w); its last lines:\n%s", p.dir, p.server.err, p.output.last())
 }

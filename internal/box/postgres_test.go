@@ -208,7 +208,7 @@ func TestServerStartedByOtherMeansIsLeftAlone(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, err := box.StartPostgres(t.Context(), box.PostgresOptions{Dir: dir})
-	if err == nil || !strings.Contains(err.Error(), "started by other means; stop it first") {
+	if err == nil || !strings.Contains(err.Error(), "reprosign did not start; stop it first") {
 		t.Errorf("got error %v", err)
 	}
 }

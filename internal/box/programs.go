@@ -19,13 +19,13 @@ const MinPostgresMajor = 15
 // that wrap it say what to install on each distribution.
 var ErrNoPostgres = errors.New("no usable PostgreSQL server programs found")
 
-const installAdvice = `Install them; no system service is needed, and none that runs is touched:
+const installAdvice = `Install them. No system service is required, and a running one is not affected:
   Debian, Ubuntu:   apt-get install postgresql
   Fedora, RHEL:     dnf install postgresql-server
   openSUSE:         zypper install postgresql-server
   Arch Linux:       pacman -S postgresql
   Alpine:           apk add postgresql
-or name the directory that holds initdb and postgres in PG_BINDIR,
+or set PG_BINDIR to the directory with initdb and postgres,
 or configure an existing PostgreSQL server instead of the private one.`
 
 // programs names one installed set of PostgreSQL programs.
@@ -68,14 +68,14 @@ func findPrograms(ctx context.Context, dataMajor int) (own, best programs, err e
 		looked = strings.Join(unusable, "\n  ")
 	}
 	if best.major > dataMajor && dataMajor != 0 {
-		return own, best, fmt.Errorf("%w (the data was made by version %[2]d; install that one beside version %[3]d and start again, then the data moves to version %[3]d by itself)\n  %[4]s\n"+
+		return own, best, fmt.Errorf("%w (the data was created by version %[2]d; install that version beside version %[3]d and restart, which upgrades the data to version %[3]d)\n  %[4]s\n"+
 			"  Debian, Ubuntu:   apt-get install postgresql-%[2]d   # from the release that this machine had before\n"+
 			"  others:           name the directories of both versions in PG_BINDIR, the newer one first, with a colon between them",
 			ErrNoPostgres, dataMajor, best.major, looked)
 	}
-	need := fmt.Sprintf("version %d or newer is needed", MinPostgresMajor)
+	need := fmt.Sprintf("version %d or newer is required", MinPostgresMajor)
 	if dataMajor != 0 {
-		need = fmt.Sprintf("version %d is needed, which made the data directory, or a newer one beside it", dataMajor)
+		need = fmt.Sprintf("version %d is required, which created the data directory; a newer one may be installed beside it", dataMajor)
 	}
 	return own, best, fmt.Errorf("%w (%s)\n  %s\n%s", ErrNoPostgres, need, looked, installAdvice)
 }
@@ -136,7 +136,7 @@ func programsIn(ctx context.Context, dir string) (programs, error) {
 	}
 	out, err := exec.CommandContext(ctx, p.postgres, "--version").Output()
 	if err != nil {
-		return programs{}, fmt.Errorf("asking for the version: %w", err)
+		return programs{}, fmt.Errorf("reading the version: %w", err)
 	}
 	p.major, err = parseMajor(string(out))
 	if err != nil {

@@ -73,7 +73,7 @@ func TestDataStaysWithItsVersionIfTheMoveToANewerOneFails(t *testing.T) {
 	if got := query(t, second, "postgres", "SELECT n FROM kept"); got != "7" {
 		t.Errorf("row after the failed move: got %q, want 7", got)
 	}
-	if !strings.Contains(log.String(), "moving the private database to the newer version of PostgreSQL failed") {
+	if !strings.Contains(log.String(), "upgrading the private database failed") {
 		t.Errorf("nobody is told:\n%s", log.String())
 	}
 }

@@ -22,7 +22,7 @@ const noChecksumsMajor = 18
 // is as it was. No server runs before or after. The caller holds p.mu.
 func (p *Postgres) upgrade(ctx context.Context, newer programs) error {
 	old := p.programs
-	p.logger.InfoContext(ctx, "moving the private database to a newer version of PostgreSQL",
+	p.logger.InfoContext(ctx, "upgrading the private database to a newer version of PostgreSQL",
 		slog.String("dir", p.dir), slog.Int("major", old.major), slog.Int("newer", newer.major))
 	// pg_upgrade takes only data that a server has closed, and into a cluster
 	// with the same kind of pages.
@@ -116,7 +116,7 @@ func (p *Postgres) forget(ctx context.Context) error {
 		return fmt.Errorf("analyzing the databases: %w\n%s", err, p.output.last())
 	}
 	if err := os.RemoveAll(p.unfinished()); err != nil {
-		return fmt.Errorf("removing what the cluster does not need: %w", err)
+		return fmt.Errorf("removing the leftovers of the upgrade: %w", err)
 	}
 	return nil
 }

@@ -115,7 +115,7 @@ func TestWhatNamesNoSettingIsAnErrorWithItsPlace(t *testing.T) {
 		{"environment", "", []string{"REPROSIGN_SLUTS=3"}, "REPROSIGN_SLUTS: no such setting"},
 		{"environment type", "", []string{"REPROSIGN_SLOTS=many"}, "whole number"},
 		{"environment bool", "", []string{"REPROSIGN_INSECURE=perhaps"}, "neither true nor false"},
-		{"environment secret", "", []string{"REPROSIGN_DATABASE_DSN=password=hunter2"}, "configuration file alone"},
+		{"environment secret", "", []string{"REPROSIGN_DATABASE_DSN=password=hunter2"}, "only be set in the configuration file"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			t.Parallel()
@@ -251,7 +251,7 @@ func TestOtherKindsOfKeysAreCalledWhatTheyAre(t *testing.T) {
 	for text, want := range map[string]string{
 		block("ENCRYPTED PRIVATE KEY", nil): "decrypt it with openssl pkey",
 		block("RSA PRIVATE KEY", map[string]string{"Proc-Type": "4,ENCRYPTED", "DEK-Info": "AES"}): "decrypt it with openssl pkey",
-		block("OPENSSH PRIVATE KEY", nil):   "is a key of OpenSSH; make one with reprosign keygen",
+		block("OPENSSH PRIVATE KEY", nil):   "is an OpenSSH key; create a key with reprosign keygen",
 		block("PGP PRIVATE KEY BLOCK", nil): "is an OpenPGP key",
 		block("EC PRIVATE KEY", nil):        "convert it with openssl pkcs8",
 		block("PUBLIC KEY", nil):            "holds a public key, not the private one",

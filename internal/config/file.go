@@ -27,13 +27,13 @@ func Open(path string) (*os.File, error) {
 	defer f.Close()
 	kept, err := os.CreateTemp("", "reprosign-input-")
 	if err != nil {
-		return nil, fmt.Errorf("keeping what was read from %s: %w", path, err)
+		return nil, fmt.Errorf("creating a temporary copy of %s: %w", path, err)
 	}
 	err = os.Remove(kept.Name()) // it lives as long as it is open
 	if err == nil {
 		var n int64
 		if n, err = io.Copy(kept, io.LimitReader(f, maxPiped+1)); err == nil && n > maxPiped {
-			err = fmt.Errorf("more than %d bytes came through the pipe", int64(maxPiped))
+			err = fmt.Errorf("more than %d bytes in the pipe", int64(maxPiped))
 		}
 	}
 	if err == nil {
@@ -96,7 +96,7 @@ func ReadText(path string, limit int64) ([]byte, error) {
 		return nil, err
 	}
 	if bytes.IndexByte(data, 0) >= 0 || !utf8.Valid(data) {
-		return nil, fmt.Errorf("reading %s: it is no text in UTF-8; if an editor wrote it, save it again as UTF-8", path)
+		return nil, fmt.Errorf("reading %s: it is not UTF-8 text; save it as UTF-8", path)
 	}
 	return bytes.TrimPrefix(data, []byte(byteOrderMark)), nil
 }

@@ -91,16 +91,16 @@ func LoadPrivateKey(path string) (crypto.Signer, error) {
 
 // notAKey says what a file is that people take for a private key, and what to do.
 func notAKey(path string, data []byte, block *pem.Block) error {
-	const make = "make one with reprosign keygen"
+	const make = "create a key with reprosign keygen"
 	is := ""
 	switch {
 	case block == nil && bytes.HasPrefix(data, []byte("SU")):
 		is = "is the seed of an nkey, which is for the message bus"
 	case block == nil:
 	case block.Type == "ENCRYPTED PRIVATE KEY" || block.Headers["DEK-Info"] != "":
-		return fmt.Errorf("%s is encrypted with a passphrase, which nobody could type when a program starts; decrypt it with openssl pkey -in %s -out NEW, and give NEW mode 0600", path, path)
+		return fmt.Errorf("%s is encrypted with a passphrase, which is not supported; decrypt it with openssl pkey -in %s -out NEW, and give NEW mode 0600", path, path)
 	case block.Type == "OPENSSH PRIVATE KEY":
-		is = "is a key of OpenSSH"
+		is = "is an OpenSSH key"
 	case block.Type == "PGP PRIVATE KEY BLOCK":
 		is = "is an OpenPGP key"
 	case block.Type == "EC PRIVATE KEY" || block.Type == "RSA PRIVATE KEY":

@@ -71,7 +71,7 @@ func expandHome(v reflect.Value, environ []string) error {
 			}
 		}
 		if home == "" {
-			return fmt.Errorf("reading the settings: %s: the variable HOME is not set; write the whole path", v.String())
+			return fmt.Errorf("reading the settings: %s: the variable HOME is not set; give an absolute path", v.String())
 		}
 		v.SetString(filepath.Join(home, rest))
 	case reflect.Struct:
@@ -128,7 +128,7 @@ func loadEnvironment(environ []string, settings []setting) error {
 			return fmt.Errorf("reading the environment: %s: no such setting", name)
 		}
 		if settings[i].secret {
-			return fmt.Errorf("reading the environment: %s: setting %s may contain a secret and is read from the configuration file alone", name, settings[i].key)
+			return fmt.Errorf("reading the environment: %s: setting %s may contain a secret and can only be set in the configuration file", name, settings[i].key)
 		}
 		if err := settings[i].set(value); err != nil {
 			return fmt.Errorf("reading the environment: %s: %w", name, err)

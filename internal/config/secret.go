@@ -50,10 +50,10 @@ func ReadSecretFile(path string) ([]byte, error) {
 		return nil, fmt.Errorf("reading a secret: %w", err)
 	}
 	if !info.Mode().IsRegular() && info.Mode()&os.ModeNamedPipe == 0 {
-		return nil, fmt.Errorf("reading a secret: %s is no regular file", path)
+		return nil, fmt.Errorf("reading a secret: %s is not a regular file", path)
 	}
 	if mode := info.Mode().Perm(); mode&forbidden != 0 {
-		return nil, fmt.Errorf("reading a secret: %s has mode %04o, others can read it: treat the secret as known to them, or if you are sure that it is not, chmod 600 %s", path, mode, path)
+		return nil, fmt.Errorf("reading a secret: %s has mode %04o, others can read it: replace the secret, or if you are sure that nobody has read it, run chmod 600 %s", path, mode, path)
 	}
 	data, err := io.ReadAll(io.LimitReader(f, MaxSecret+1))
 	if err != nil {
@@ -90,7 +90,7 @@ func SecretFile(path string) (string, error) {
 		return "", fmt.Errorf("reading %s: systemd passed no credentials; the unit needs LoadCredential=%s:/path", path, id)
 	}
 	if id == "" || id != filepath.Base(id) || id == "." || id == ".." {
-		return "", fmt.Errorf("reading %s: a credential's name has no slashes", path)
+		return "", fmt.Errorf("reading %s: the name of a credential must not contain a slash", path)
 	}
 	return filepath.Join(dir, id), nil
 }
@@ -101,7 +101,7 @@ func WriteSecretFile(path string, data []byte) (err error) {
 	const mode = 0o600
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, mode)
 	if errors.Is(err, os.ErrExist) {
-		return fmt.Errorf("writing a secret: %s exists already and is not replaced; move it away first if it is not needed", path)
+		return fmt.Errorf("writing a secret: %s exists already and is not replaced; rename or remove it first if it is not needed", path)
 	}
 	if err != nil {
 		return fmt.Errorf("writing a secret: %w", err)

@@ -121,7 +121,7 @@ func (s setting) set(text string) error {
 	case s.value.CanInt():
 		n, err := strconv.ParseInt(text, 10, s.value.Type().Bits())
 		if err != nil {
-			return fmt.Errorf("%q is not a whole number in range", text)
+			return fmt.Errorf("%q is not an integer, or is out of range", text)
 		}
 		s.value.SetInt(n)
 	default:

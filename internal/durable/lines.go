@@ -10,7 +10,7 @@ import (
 
 var (
 	// ErrTorn says that the last line of a file has no end: whoever wrote it was interrupted.
-	ErrTorn = errors.New("line without end")
+	ErrTorn = errors.New("incomplete last line")
 	// ErrTooLong says that a line is longer than any that was written.
 	ErrTooLong = errors.New("line too long")
 )

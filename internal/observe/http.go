@@ -45,7 +45,7 @@ func (p Public) Serve(ctx context.Context, log *slog.Logger, ready func()) error
 		MaxHeaderBytes:    publicMaxHeader,
 		ErrorLog:          slog.NewLogLogger(log.Handler(), slog.LevelDebug), // clients' own faults
 	}
-	log.InfoContext(ctx, "served over HTTP", slog.String("what", p.What), slog.String("address", "http://"+listener.Addr().String()))
+	log.InfoContext(ctx, "serving HTTP", slog.String("what", p.What), slog.String("address", "http://"+listener.Addr().String()))
 	ready()
 	if err := ServeHTTP(ctx, server, listener, publicPatience); err != nil {
 		return fmt.Errorf("serving %s: %w", p.What, err)

@@ -95,7 +95,7 @@ func serve(ctx context.Context, o Options, h *health) (stop func() error, err er
 	serving, end := context.WithCancel(context.WithoutCancel(ctx))
 	ended := make(chan error, 1)
 	go func() { ended <- ServeHTTP(serving, server, listener, httpPatience) }()
-	o.Logger.InfoContext(ctx, "metrics and health served", slog.String("address", listener.Addr().String()))
+	o.Logger.InfoContext(ctx, "serving metrics and health checks", slog.String("address", listener.Addr().String()))
 	if o.Listening != nil {
 		o.Listening(listener.Addr())
 	}
@@ -113,7 +113,7 @@ func serve(ctx context.Context, o Options, h *health) (stop func() error, err er
 func feed(ctx context.Context, o Options, h *health) {
 	interval, err := daemon.SdWatchdogEnabled(false)
 	if err != nil {
-		o.Logger.WarnContext(ctx, "systemd watchdog not understood", slog.Any("error", err))
+		o.Logger.WarnContext(ctx, "invalid systemd watchdog interval", slog.Any("error", err))
 	}
 	if err != nil || interval == 0 {
 		return
@@ -145,6 +145,6 @@ func feed(ctx context.Context, o Options, h *health) {
 // notify tells systemd; without systemd it does nothing.
 func notify(logger *slog.Logger, state string) {
 	if _, err := daemon.SdNotify(false, state); err != nil {
-		logger.Warn("systemd not notified", slog.String("state", state), slog.Any("error", err))
+		logger.Warn("notifying systemd failed", slog.String("state", state), slog.Any("error", err))
 	}
 }

@@ -87,7 +87,7 @@ func (k Kept) keep(ctx context.Context, log *prefixed, ready func()) {
 		}
 		pause := pauses.Next()
 		log.flush()
-		fmt.Fprintf(log, "ended: %s; starting it again in %v\n", how, pause.Round(100*time.Millisecond))
+		fmt.Fprintf(log, "exited: %s; restarting in %v\n", how, pause.Round(100*time.Millisecond))
 		if retry.Sleep(ctx, pause) != nil {
 			return
 		}

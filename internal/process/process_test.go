@@ -74,7 +74,7 @@ func TestAProcessThatEndsIsStartedAgain(t *testing.T) {
 	script := fmt.Sprintf("if [ -e %[1]s ]; then echo again; sleep 600; else touch %[1]s; printf 'no line break'; exit 3; fi", mark)
 	said, _ := keep(t, []Kept{{Name: "a", Program: "/bin/sh", Args: []string{"-c", script}}}, func() {})
 	lines := next(t, said, 3)
-	if lines[0] != "a | no line break" || !strings.HasPrefix(lines[1], "a | ended: exit status 3; starting it again in ") || lines[2] != "a | again" {
+	if lines[0] != "a | no line break" || !strings.HasPrefix(lines[1], "a | exited: exit status 3; restarting in ") || lines[2] != "a | again" {
 		t.Errorf("got %q", lines)
 	}
 }

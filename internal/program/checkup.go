@@ -64,7 +64,7 @@ func (c *Checkup) Policy(file string) *policy.Chain {
 	newest := trust.Newest()
 	if now := attest.At(time.Now()); now >= newest.Expires {
 		// The program gets newer policies when it runs, so it can start with this one.
-		c.Report("validity of the policy", fmt.Sprintf("policy %d expired at %v; the program must find a newer one", newest.Serial, newest.Expires), nil)
+		c.Report("validity of the policy", fmt.Sprintf("policy %d expired at %v; the program requires a newer one", newest.Serial, newest.Expires), nil)
 	}
 	return trust
 }
@@ -132,7 +132,7 @@ func CheckCommand[S any](environ []string, short string, defaults S, check func(
 		check(ctx, c, s)
 		return c.end()
 	})
-	cmd.Flags().StringVarP(&output, "output", "o", "text", "form of the result: text or json")
+	cmd.Flags().StringVarP(&output, "output", "o", "text", "output format: text or json")
 	run := cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		c.out = cmd.OutOrStdout()

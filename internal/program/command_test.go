@@ -102,8 +102,8 @@ func TestACheckupGoesOnAfterAFailure(t *testing.T) {
 		t.Fatal(err)
 	}
 	for output, want := range map[string][]string{
-		"text": {"FAILED  policy: reading the pinned policy: ", "ok      state: " + dir + "/new/state, which will be made\n", "FAILED  spool: stat " + file + "/spool: not a directory\n"},
-		"json": {`"schema": "reprosign/check/v1"`, `"ok": false`, `"found": "` + dir + `/new/state, which will be made"`},
+		"text": {"FAILED  policy: reading the pinned policy: ", "ok      state: " + dir + "/new/state, which will be created\n", "FAILED  spool: stat " + file + "/spool: not a directory\n"},
+		"json": {`"schema": "reprosign/check/v1"`, `"ok": false`, `"found": "` + dir + `/new/state, which will be created"`},
 	} {
 		cmd := program.CheckCommand(nil, "Check", settings{}, func(_ context.Context, c *program.Checkup, _ settings) {
 			c.Policy("")
