@@ -20,7 +20,7 @@ const (
 	hsmName         = "softhsm"
 
 	logOrigin   = "log.demo.reprosign.example"
-	logOperator = "house"
+	logOperator = "demo"
 	// misconfigured is the rebuilder whose go command drops -trimpath.
 	misconfigured = "delta"
 )

@@ -30,7 +30,7 @@ func TestRelationsApplyToTheirArchitectureAndWithoutProfiles(t *testing.T) {
 func TestFieldsThatAreNoRelationsAreRefused(t *testing.T) {
 	t.Parallel()
 	for _, field := range []string{"a (1.0)", "a (>= )", "a (>= 1", "a b", "(>= 1)", "a | | b", "a [amd64", "a (=> 1)", "a (>= 1 2)"} {
-		if got, err := parseRelations(field, "amd64"); err == nil || !strings.Contains(err.Error(), "no relation") {
+		if got, err := parseRelations(field, "amd64"); err == nil || !strings.Contains(err.Error(), "invalid package relation") {
 			t.Errorf("%q: got %v, %v", field, got, err)
 		}
 	}

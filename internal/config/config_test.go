@@ -113,7 +113,7 @@ func TestWhatNamesNoSettingIsAnErrorWithItsPlace(t *testing.T) {
 		{"no TOML", "slots: 1\n", nil, ":1:"},
 		{"no duration", "patience = \"soon\"\n", nil, "soon"},
 		{"environment", "", []string{"REPROSIGN_SLUTS=3"}, "REPROSIGN_SLUTS: no such setting"},
-		{"environment type", "", []string{"REPROSIGN_SLOTS=many"}, "whole number"},
+		{"environment type", "", []string{"REPROSIGN_SLOTS=many"}, "not an integer"},
 		{"environment bool", "", []string{"REPROSIGN_INSECURE=perhaps"}, "neither true nor false"},
 		{"environment secret", "", []string{"REPROSIGN_DATABASE_DSN=password=hunter2"}, "only be set in the configuration file"},
 	} {
