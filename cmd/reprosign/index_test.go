@@ -25,6 +25,7 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/config"
 	"github.com/reprosign/reprosign/internal/failure"
+	"github.com/reprosign/reprosign/internal/publisher"
 )
 
 // indexSigner takes the files of indexes as coordinators do, and signs each index that
@@ -392,8 +393,8 @@ func TestIndexSignWaitsForPackages(t *testing.T) {
 func TestWaitTakesTheListedPackagesOfAnIndex(t *testing.T) {
 	t.Parallel()
 	p := newPublisher(t, policy.IndexApt)
-	targets, err := expandTargets([]string{p.release(t, "")})
-	if err != nil || len(targets) != 4000 || targets[7].given != "pool/p7_1_amd64.deb" || targets[7].digest != sha256.Sum256([]byte{7, 0}) {
+	targets, err := publisher.ExpandTargets([]string{p.release(t, "")})
+	if err != nil || len(targets) != 4000 || targets[7].Given != "pool/p7_1_amd64.deb" || targets[7].Digest != sha256.Sum256([]byte{7, 0}) {
 		t.Errorf("%d targets, %v", len(targets), err)
 	}
 }

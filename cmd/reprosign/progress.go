@@ -75,12 +75,6 @@ func (p *progress) show(what string) {
 	fmt.Fprintf(p.out, "\r\x1b[K%s", string(line))
 }
 
-func (p *progress) done() {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.ready++
-}
-
 // clear removes the line, for what is printed after it.
 func (p *progress) clear() {
 	p.mu.Lock()

@@ -2,9 +2,15 @@ package main
 
 import (
 	"context"
+	"path/filepath"
 	"time"
 
+	"github.com/spf13/cobra"
+
 	"github.com/reprosign/reprosign/cmd/internal/backends"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/config"
+	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/internal/publisher"
 )
 
@@ -13,7 +19,13 @@ const longWait = 7 * 24 * time.Hour
 
 // newPublisher returns a client with the publisher's key. It is not connected yet.
 func (a *app) newPublisher() (*publisher.Client, error) {
-	key, err := a.publisherKey()
+	if a.settings.Role != string(bus.RolePublisher) {
+		return nil, failure.Usagef("role is %q; only publishers submit", a.settings.Role)
+	}
+	if a.settings.Key == "" {
+		return nil, failure.Usagef("no publisher key; give --key FILE or put it into the configuration file")
+	}
+	key, err := config.LoadKey(a.settings.Key, a.settings.Name)
 	if err != nil {
 		return nil, err
 	}
@@ -50,3 +62,21 @@ func (a *app) waitAtMost(timeout *time.Duration) {
 	a.deadline = time.Now().Add(*timeout)
 }
 
+// archiveFlags defines the flags of commands that read package archives.
+func archiveFlags(cmd *cobra.Command, o *publisher.ArchiveOptions) {
+	cmd.Flags().StringVar(&o.Keyring, "archive-keyring", "", "file with the certificates of the package archives (default those that apt uses here)")
+	cmd.Flags().StringVar(&o.Cache, "cache", "", "directory for downloaded lists of packages (default reprosign in the user's cache directory)")
+	cmd.Flags().StringVar(&o.Packaging, "packaging", "", "for pkg:alpm/…: directory with the package's PKGBUILD, or URL of a .tar.gz with it, in which {base} and {tag} stand for name and version")
+}
+
+// defaultCache returns the default of --cache. It is empty if the user has no cache directory.
+func (a *app) defaultCache() string {
+	base := a.variable("XDG_CACHE_HOME")
+	if home := a.variable("HOME"); base == "" && home != "" {
+		base = filepath.Join(home, ".cache")
+	}
+	if !filepath.IsAbs(base) {
+		return ""
+	}
+	return filepath.Join(base, "reprosign")
+}

@@ -2,19 +2,13 @@ package main
 
 import (
 	"context"
-	"fmt"
-	"io"
 	"strings"
 
-	"github.com/go-json-experiment/json"
 	"github.com/spf13/cobra"
-	"golang.org/x/mod/module"
 
-	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/internal/config"
-	"github.com/reprosign/reprosign/internal/failure"
+	"github.com/reprosign/reprosign/cmd/internal/backends"
 	"github.com/reprosign/reprosign/internal/program"
-	"github.com/reprosign/reprosign/internal/userfile"
+	"github.com/reprosign/reprosign/internal/recipe"
 )
 
 func (a *app) recipeCommand() *cobra.Command {
@@ -22,7 +16,7 @@ func (a *app) recipeCommand() *cobra.Command {
 }
 
 func (a *app) recipeDebianCommand() *cobra.Command {
-	var o debianOptions
+	var o recipe.DebianOptions
 	cmd := &cobra.Command{
 		Use:   "debian DSC --url-base URL",
 		Short: "Print the recipe for a Debian source package",
@@ -31,21 +25,20 @@ lists, with SHA-256 and size. Rebuilders download them from the directory --url-
 		Example: `  reprosign recipe debian hello_2.10-3.dsc --url-base https://deb.example.org/pool/h/hello >hello.json`,
 		Args:    cobra.ExactArgs(1),
 		RunE: a.do(func(_ context.Context, args []string) error {
-			r, _, err := debianRecipe(args[0], o)
+			r, err := recipe.Debian(args[0], o, backends.Check)
 			if err != nil {
 				return err
 			}
-			return a.printRecipe(r)
+			return a.printJSON(r)
 		}),
 	}
-	o.flags(cmd, "required")
+	debianFlags(cmd, &o, "required")
 	program.Require(cmd, "url-base")
 	return cmd
 }
 
 func (a *app) recipeGolangCommand() *cobra.Command {
-	var zip, download, goos, goarch, tags, names string
-	var urls []string
+	var m recipe.GoModule
 	cmd := &cobra.Command{
 		Use:   "golang MODULE@VERSION PACKAGE… (--zip FILE | --download FILE)",
 		Short: "Print the recipe for programs of a Go module",
@@ -55,104 +48,33 @@ proxies serve it. Name that file with --zip, or name a file with the output of g
   reprosign recipe golang example.org/hello@v1.2.3 example.org/hello/cmd/hello --download hello.download >hello.json`,
 		Args: cobra.MinimumNArgs(2),
 		RunE: a.do(func(_ context.Context, args []string) error {
-			mod, version, _ := strings.Cut(args[0], "@")
-			if err := module.Check(mod, version); err != nil {
-				return failure.New(failure.Usage, err)
-			}
-			if download != "" {
-				var err error
-				if zip, err = downloadedZip(download, mod, version); err != nil {
-					return err
-				}
-			}
-			source, err := zipSource(zip, version, urls)
+			m.Path, m.Version, _ = strings.Cut(args[0], "@")
+			m.Packages = args[1:]
+			r, err := recipe.Golang(m, backends.Check)
 			if err != nil {
 				return err
 			}
-			r := attest.Recipe{Backend: "golang", Sources: []attest.Source{source}, Parameters: map[string]string{
-				"module": mod, "version": version, "packages": strings.Join(args[1:], " "),
-			}}
-			set(r.Parameters, "goos", goos)
-			set(r.Parameters, "goarch", goarch)
-			set(r.Parameters, "tags", tags)
-			set(r.Parameters, "names", names)
-			request := attest.Request{Recipe: r}
-			fillFromModule(&request)
-			if err := checkRecipe(request); err != nil {
-				return failure.New(failure.Usage, err)
-			}
-			return a.printRecipe(r)
+			return a.printJSON(r)
 		}),
 	}
 	f := cmd.Flags()
-	f.StringVar(&zip, "zip", "", "the module's zip file")
-	f.StringVar(&download, "download", "", "file with the output of go mod download -json")
-	f.StringArrayVar(&urls, "url", nil, "URL of the zip file; may be given several times")
-	f.StringVar(&goos, "goos", "", "target system (default linux)")
-	f.StringVar(&goarch, "goarch", "", "target architecture, named as in Go (default that of the release)")
-	f.StringVar(&tags, "tags", "", "build tags, separated by commas")
-	f.StringVar(&names, "names", "", "versioned names the files PROGRAM_VERSION_SYSTEM_ARCHITECTURE, so that no two releases have the same names")
+	f.StringVar(&m.Zip, "zip", "", "the module's zip file")
+	f.StringVar(&m.Download, "download", "", "file with the output of go mod download -json")
+	f.StringArrayVar(&m.URLs, "url", nil, "URL of the zip file; may be given several times")
+	f.StringVar(&m.GOOS, "goos", "", "target system (default linux)")
+	f.StringVar(&m.GOARCH, "goarch", "", "target architecture, named as in Go (default that of the release)")
+	f.StringVar(&m.Tags, "tags", "", "build tags, separated by commas")
+	f.StringVar(&m.Names, "names", "", "versioned names the files PROGRAM_VERSION_SYSTEM_ARCHITECTURE, so that no two releases have the same names")
 	complete(cmd, "names", "versioned")
 	cmd.MarkFlagsOneRequired("zip", "download")
 	cmd.MarkFlagsMutuallyExclusive("zip", "download")
 	return cmd
 }
 
-// downloadedZip returns the path of the zip file from the output of go mod
-// download -json, which must be about this module.
-func downloadedZip(path, mod, version string) (string, error) {
-	const most = 1 << 20
-	data, err := config.ReadFile(path, most)
-	if err != nil {
-		return "", err
-	}
-	var d struct{ Path, Version, Zip, Error string } // among others
-	if err := json.Unmarshal(data, &d); err != nil {
-		return "", fmt.Errorf("%s: %w", path, err)
-	}
-	switch {
-	case d.Error != "":
-		return "", fmt.Errorf("%s: go could not download it: %s", path, plain(d.Error))
-	case d.Path != mod || d.Version != version:
-		return "", fmt.Errorf("%s: it is about %s@%s, not %s@%s", path, plain(d.Path), plain(d.Version), mod, version)
-	case d.Zip == "":
-		return "", fmt.Errorf("%s: it names no zip file", path)
-	}
-	return d.Zip, nil
-}
-
-func zipSource(path, version string, urls []string) (attest.Source, error) {
-	f, err := config.Open(path)
-	if err != nil {
-		return attest.Source{}, err
-	}
-	defer f.Close()
-	size, err := f.Seek(0, io.SeekEnd)
-	if err != nil {
-		return attest.Source{}, fmt.Errorf("reading %s: %w", path, err)
-	}
-	digest, err := userfile.Digest(path)
-	if err != nil {
-		return attest.Source{}, err
-	}
-	return attest.Source{Name: version + ".zip", SHA256: digest, Size: size, URLs: urls}, nil
-}
-
-// printRecipe checks a recipe and prints it in the form that submit reads.
-func (a *app) printRecipe(r attest.Recipe) error {
-	data, err := attest.MarshalCanonical(r)
-	if err != nil {
-		return err
-	}
-	if r, err = parseRecipe(data); err != nil { // sorted and checked
-		return err
-	}
-	return a.printJSON(r)
-}
-
-// set sets a parameter unless it is empty.
-func set(parameters map[string]string, name, value string) {
-	if value != "" {
-		parameters[name] = value
-	}
+// debianFlags defines the flags for a .dsc. otherwise says what holds without --url-base.
+func debianFlags(cmd *cobra.Command, o *recipe.DebianOptions, otherwise string) {
+	cmd.Flags().StringVar(&o.URLBase, "url-base", "", "URL from which rebuilders download the files of a .dsc: their directory, or one of them ("+otherwise+")")
+	cmd.Flags().StringVar(&o.Build, "build", "", "which packages of a .dsc to build: binary (all of them), any or all")
+	cmd.Flags().StringVar(&o.Options, "build-options", "", "DEB_BUILD_OPTIONS for Debian's packages")
+	complete(cmd, "build", "binary", "any", "all")
 }

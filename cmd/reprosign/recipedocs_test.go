@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/cmd/internal/backends"
+	"github.com/reprosign/reprosign/internal/recipe"
 )
 
 func TestRecipesInTheDocumentationAreComplete(t *testing.T) {
@@ -16,9 +18,9 @@ func TestRecipesInTheDocumentationAreComplete(t *testing.T) {
 	}
 	found := map[string]bool{}
 	for _, block := range regexp.MustCompile("(?s)```yaml recipe\n(.*?)```").FindAllSubmatch(page, -1) {
-		r, err := parseRecipe(block[1])
+		r, err := recipe.Parse(block[1])
 		if err == nil {
-			err = checkRecipe(attest.Request{Source: "hello", Version: "v1.2.3", Architecture: "amd64", Recipe: r})
+			err = backends.Check(attest.Request{Source: "hello", Version: "v1.2.3", Architecture: "amd64", Recipe: r})
 		}
 		if err != nil {
 			t.Errorf("%v\n%s", err, block[1])

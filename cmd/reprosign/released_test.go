@@ -3,11 +3,13 @@ package main
 import (
 	"testing"
 
+	"github.com/reprosign/reprosign/internal/lookup"
 	"github.com/reprosign/reprosign/internal/wiretest"
 )
 
 func TestPrintedJSONHasTheMembersOfAReleasedVersion(t *testing.T) {
 	t.Parallel()
+	type releaseDocument lookup.Release // released versions list each document by the name of its type
 	wiretest.WantAnswers(t, "../testdata/released/*/printed.txt",
 		wiretest.Full[releaseDocument](), wiretest.Full[submitDocument](), wiretest.Full[waitDocument](), wiretest.Full[verifyDocument](),
 		wiretest.Full[logVerifyDocument](), wiretest.Full[monitorDocument](), wiretest.Full[versionDocument](), wiretest.Full[approvalDocument](),

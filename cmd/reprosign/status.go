@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/reprosign/reprosign/internal/failure"
+	"github.com/reprosign/reprosign/internal/lookup"
 	"github.com/reprosign/reprosign/internal/words"
 )
 
@@ -26,7 +27,7 @@ This command prints what the coordinator answers. To verify the evidence, use re
 			if err := oneOf("output", output, "text", "json"); err != nil {
 				return err
 			}
-			t, err := parseTarget(args[0])
+			t, err := lookup.ParseTarget(args[0])
 			if err != nil {
 				return err
 			}
@@ -35,14 +36,14 @@ This command prints what the coordinator answers. To verify the evidence, use re
 				return err
 			}
 			defer conn.Close()
-			r, err := t.lookUp(ctx, conn)
-			if errors.Is(err, errUnknown) {
+			r, err := t.Find(ctx, conn)
+			if errors.Is(err, lookup.ErrUnknown) {
 				return failure.Advise(err, "a release is found by its files only after it is decided; until then, use the id that submit printed")
 			}
 			if err != nil {
 				return err
 			}
-			d := documentOf(r)
+			d := lookup.Describe(r)
 			if output == "json" {
 				return a.printJSON(d)
 			}
@@ -55,8 +56,8 @@ This command prints what the coordinator answers. To verify the evidence, use re
 	return cmd
 }
 
-func (a *app) printRelease(d *releaseDocument) {
-	a.print("%s: %s", d.title(), d.State)
+func (a *app) printRelease(d *lookup.Release) {
+	a.print("%s: %s", d.Title(), d.State)
 	a.print("  release   %v, attempt %d", d.Release, d.Attempt)
 	if d.Newest != d.Release {
 		a.print("  newest    %v", d.Newest)
@@ -73,5 +74,5 @@ func (a *app) printRelease(d *releaseDocument) {
 	if d.Log != nil {
 		a.print("  log       entry %d in a tree of %d", d.Log.Index, d.Log.Size)
 	}
-	a.hint("%s", next(d))
+	a.hint("%s", d.Advice())
 }

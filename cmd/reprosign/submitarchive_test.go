@@ -118,9 +118,11 @@ func TestALocalSourceIsBuiltWithTheArchivesOfItsSuite(t *testing.T) {
 	if status != failure.OK || len(requests) != 1 {
 		t.Fatalf("status %d, requests %v\n%s", status, requests, stderr)
 	}
-	for _, s := range requests[0].Recipe.Sources { // all travel with the request
-		if len(s.URLs) > 0 {
-			t.Errorf("source %s is at %q", s.Name, s.URLs)
+	for _, s := range requests[0].Recipe.Sources { // all are uploaded with the request
+		var uploaded []byte
+		p.coordinator.signing.with(func(x *indexSigner) { uploaded = bytes.Join(x.pieces[s.SHA256], nil) })
+		if attest.SHA256(uploaded) != s.SHA256 || len(s.URLs) > 0 {
+			t.Errorf("source %s: the coordinator has %d bytes of %d; URLs %q", s.Name, len(uploaded), s.Size, s.URLs)
 		}
 	}
 	status, _, stderr = p.submit(t, dsc, "--no-environment")

@@ -2,20 +2,25 @@ package main
 
 import (
 	"context"
+	"errors"
 
 	"github.com/spf13/cobra"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/internal/archive"
+	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/failure"
+	"github.com/reprosign/reprosign/internal/lookup"
+	"github.com/reprosign/reprosign/internal/publisher"
+	"github.com/reprosign/reprosign/internal/publisher/importer"
 )
 
 // afterwards is what a command does once its request is submitted: it waits for
 // the release, or says how it stands.
 type afterwards struct {
-	wait    bool
-	waiting waiting
+	waiting
+
+	wait bool
 }
 
 type submitDocument struct {
@@ -33,90 +38,77 @@ const schemaSubmit = "reprosign/submit/v1"
 
 func (w *afterwards) flags(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&w.wait, "wait", false, "wait for the release, as reprosign wait does")
-	w.waiting.flags(cmd, "signed")
-	outputFlag(cmd, &w.waiting.output, "text", "json", "github")
+	w.waiting.flags(cmd)
 }
 
-// prepareAfterwards checks the flags before anything is sent.
-func (a *app) prepareAfterwards(w *afterwards) error {
+// publisherFor checks the flags before anything is sent, and returns the client for them.
+func (a *app) publisherFor(w *afterwards) (*publisher.Client, error) {
+	var trust evidence.Trust
+	var err error
+	switch {
+	case w.wait:
+		trust, err = a.prepareWait(&w.waiting)
+	case w.EvidenceDir != "":
+		err = failure.Usagef("--evidence is for a release that is signed; add --wait")
+	default:
+		err = oneOf("output", w.output, "text", "json")
+	}
+	if err != nil {
+		return nil, err
+	}
+	c, err := a.newPublisher()
+	if err != nil {
+		return nil, err
+	}
+	c.Trust = trust
+	return c, nil
+}
+
+// afterSubmit waits for the releases, or prints their state: the same request may have been
+// submitted long ago.
+func (a *app) afterSubmit(ctx context.Context, c *publisher.Client, b publisher.Batch, w afterwards) error {
 	if w.wait {
-		return a.prepareWait(&w.waiting)
+		c.SetTimeout(w.timeout) // downloads and uploads do not count
+		results, err := importer.Wait(ctx, c, b, w.WaitOptions)
+		if err != nil {
+			return err
+		}
+		return a.printResults(w.waiting, results)
 	}
-	if w.waiting.evidence != "" {
-		return failure.Usagef("--evidence is for a release that is signed; add --wait")
-	}
-	return oneOf("output", w.waiting.output, "text", "json")
-}
-
-// submitted is a request with the coordinator's answer.
-type submitted struct {
-	request *attest.Envelope
-	reply   bus.SubmitReply
-	try     archive.Try // as in wantedRelease
-}
-
-func (s submitted) target() target {
-	return target{given: s.reply.Release.String(), digest: s.reply.Release, request: s.request.Digest()}
-}
-
-// follow waits for the release of a request, or says how it stands: the same
-// request may have been submitted long ago.
-func (a *app) follow(ctx context.Context, conn *bus.Conn, w afterwards, sealed *attest.Envelope, of bus.SubmitReply) error {
-	return a.followAll(ctx, conn, w, []submitted{{request: sealed, reply: of}})
-}
-
-// followAll does the same for several releases.
-func (a *app) followAll(ctx context.Context, conn *bus.Conn, w afterwards, all []submitted) error {
-	var targets []target
 	var failures []error
-	for _, s := range all {
-		if w.wait {
-			if s.try.Name == "" { // else tries.exhaust has named it
-				a.hint("submitted as release %v; if this is interrupted, continue with reprosign wait", s.reply.Release)
-			}
-			targets = append(targets, s.target())
-		} else if err := a.tell(ctx, conn, w.waiting.output, s); err != nil {
+	for _, s := range b.Releases {
+		status, err := s.Target().Find(ctx, c.Conn)
+		if err := a.printSubmitted(s, status, err, w.output); err != nil {
 			failures = append(failures, err)
 		}
-	}
-	if w.wait {
-		return a.wait(ctx, conn, w.waiting, targets)
 	}
 	return a.reportButWorst(failures)
 }
 
-// tell prints a release and how it stands.
-func (a *app) tell(ctx context.Context, conn *bus.Conn, output string, s submitted) error {
-	request, err := attest.ParseRequest(s.request.Payload)
-	if err != nil {
-		return err
-	}
-	of := s.reply
-	doc := submitDocument{Schema: schemaSubmit, Release: of.Release, Request: s.request.Digest(), Attempt: of.Attempt}
-	reply, err := conn.Status(ctx, bus.StatusRequest{Release: of.Release})
-	var release *releaseDocument
-	if err == nil && reply.Release != nil {
-		release = documentOf(reply.Release)
+// printSubmitted prints a release with its status, or with the reason why that is unknown.
+func (a *app) printSubmitted(s publisher.Submitted, status *bus.ReleaseStatus, unknown error, output string) error {
+	doc := submitDocument{Schema: schemaSubmit, Release: s.Release, Request: s.Request, Attempt: s.Attempt}
+	var release *lookup.Release
+	if status != nil {
+		release = lookup.Describe(status)
 		doc.State, doc.Final, doc.Reason = release.State, release.Final, release.Reason
 	}
-	if output == "json" {
-		if err := a.printJSON(doc); err != nil {
-			return err
-		}
-	} else {
-		a.print("%v", of.Release)
+	if output != "json" {
+		a.print("%v", s.Release)
+	} else if err := a.printJSON(doc); err != nil {
+		return err
 	}
 	switch {
-	case release != nil && release.endedUnsigned():
-		return release.notSigned()
+	case release != nil && release.EndedUnsigned():
+		return release.NotSigned()
 	case output == "json":
 	case release != nil && release.State != "building":
-		a.hint("%s is %s; %s", release.title(), release.State, next(release))
-	case release != nil || bus.KindOf(err) == bus.KindNotFound: // opened a moment ago, and not to be seen yet
+		a.hint("%s is %s; %s", release.Title(), release.State, release.Advice())
+	case release != nil || errors.Is(unknown, lookup.ErrUnknown): // opened a moment ago, and not shown yet
 		a.hint("attempt %d at %s %s %s is open; reprosign wait %v returns when it is signed",
-			of.Attempt, request.Source, request.Version, request.Architecture, of.Release)
+			s.Attempt, s.Statement.Source, s.Statement.Version, s.Statement.Architecture, s.Release)
 	default:
-		a.warn("submitted, but the state of the release is not known: %v", err)
+		a.warn("submitted, but the state of the release is not known: %v", unknown)
 	}
 	return nil
 }

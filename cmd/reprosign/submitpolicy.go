@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"fmt"
 
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/failure"
@@ -23,28 +22,24 @@ func (a *app) submitPolicy(ctx context.Context, file, output string) error {
 	if _, err := policy.Pin(p.envelope); err != nil {
 		return failure.Advise(err, "reprosign policy check %s shows whose signatures are missing", file)
 	}
-	conn, err := a.connect(ctx)
-	if err != nil {
+	c := a.newClient()
+	if err := a.connectClient(ctx, c, false); err != nil {
 		return err
 	}
-	defer conn.Close()
-	if changes, err := logkey.ChangedBy(ctx, conn, p.Policy); err != nil {
+	defer c.Conn.Close()
+	if changes, err := logkey.ChangedBy(ctx, c.Conn, p.Policy); err != nil {
 		return err
 	} else if changes {
 		return failure.Advise(failure.Usagef("policy %d changes the log's key: what is decided and not signed would be lost", p.Serial),
 			"use reprosign log switch --next %s", file)
 	}
-	accepted, err := conn.SubmitPolicy(ctx, a.settings.Name, p.envelope)
-	if err != nil {
-		return submitFailed(err)
-	}
-	if accepted != p.envelope.Digest() {
-		return fmt.Errorf("the coordinator accepted policy %v, submitted was %v", accepted, p.envelope.Digest())
+	if err := c.SubmitPolicy(ctx, p.envelope); err != nil {
+		return err
 	}
 	if output == "json" {
-		return a.printJSON(submitDocument{Schema: schemaSubmit, Policy: accepted})
+		return a.printJSON(submitDocument{Schema: schemaSubmit, Policy: p.envelope.Digest()})
 	}
-	a.print("%v", accepted)
+	a.print("%v", p.envelope.Digest())
 	a.hint("policy %d is accepted; if parties changed, nats-config prints the new configuration of the bus", p.Serial)
 	return nil
 }

@@ -7,19 +7,11 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/internal/failure"
+	"github.com/reprosign/reprosign/internal/lookup"
+	"github.com/reprosign/reprosign/internal/publisher"
 	"github.com/reprosign/reprosign/internal/userfile"
 )
-
-// waitResult is what became of one target.
-type waitResult struct {
-	target  target
-	release *releaseDocument // as last seen; nil if never
-	report  *evidence.Report // nil if nothing was verified
-	bundle  []byte
-	err     error
-}
 
 // severity orders exit statuses: of several results the worst counts.
 var severity = []int{failure.Unverified, failure.Refused, failure.Denied, failure.Failed, failure.Unavailable, failure.Interrupted, failure.Timeout, failure.OK}
@@ -35,38 +27,23 @@ type waitDocument struct {
 }
 
 type waitResultDocument struct {
-	Target     string           `json:"target"`
-	Met        bool             `json:"met"`
-	Verified   bool             `json:"verified"`
-	Caveats    []string         `json:"caveats"`
-	Exit       int              `json:"exit"`
-	Error      string           `json:"error,omitzero"`
-	RetryAfter int              `json:"retry_after,omitzero"`
-	Release    *releaseDocument `json:"release,omitzero"`
+	Target     string          `json:"target"`
+	Met        bool            `json:"met"`
+	Verified   bool            `json:"verified"`
+	Caveats    []string        `json:"caveats"`
+	Exit       int             `json:"exit"`
+	Error      string          `json:"error,omitzero"`
+	RetryAfter int             `json:"retry_after,omitzero"`
+	Release    *lookup.Release `json:"release,omitzero"`
 }
 
-// caveats returns what a reader must know before relying on the result.
-func (r waitResult) caveats() []string {
-	if r.err != nil {
-		return []string{}
-	}
-	if r.report == nil {
-		return []string{"nothing was verified: this is the coordinator's word alone"}
-	}
-	c := r.report.Caveats()
-	if t := r.target; t.file == "" && t.request.IsZero() && t.digest != r.report.Release && !t.isArtifactOf(r.report) {
-		c = append(c, fmt.Sprintf("followed from release %v on the coordinator's word that this is its next attempt", t.digest))
-	}
-	return c
-}
-
-func (r waitResult) document() waitResultDocument {
+func waitResultOf(r publisher.WaitResult) waitResultDocument {
 	d := waitResultDocument{
-		Target: plain(r.target.given), Met: r.err == nil, Verified: r.report != nil, Caveats: r.caveats(),
-		Exit: exitCode(r.err), Release: r.release,
+		Target: plain(r.Target.Given), Met: r.Err == nil, Verified: r.Report != nil, Caveats: append([]string{}, r.Caveats()...),
+		Exit: exitCode(r.Err), Release: r.Release,
 	}
-	if r.err != nil {
-		d.Error = plain(r.err.Error())
+	if r.Err != nil {
+		d.Error = plain(r.Err.Error())
 	}
 	if d.Exit == failure.Timeout {
 		d.RetryAfter = retryAfter
@@ -75,21 +52,17 @@ func (r waitResult) document() waitResultDocument {
 }
 
 // printResults prints what became of all targets and returns the worst error.
-func (a *app) printResults(w waiting, results []waitResult) error {
+func (a *app) printResults(w waiting, results []publisher.WaitResult) error {
 	var failures []error
-	for i := range results {
-		r := &results[i]
-		if r.err == nil && w.evidence != "" && r.report != nil {
-			r.err = saveEvidence(w.evidence, *r)
-		}
-		if r.err != nil {
-			failures = append(failures, r.err)
+	for _, r := range results {
+		if r.Err != nil {
+			failures = append(failures, r.Err)
 		}
 	}
 	worst := worstOf(failures)
-	doc := waitDocument{Schema: "reprosign/wait/v1", For: w.until, Exit: exitCode(worst), Results: []waitResultDocument{}}
+	doc := waitDocument{Schema: "reprosign/wait/v1", For: w.Until, Exit: exitCode(worst), Results: []waitResultDocument{}}
 	for _, r := range results {
-		doc.Results = append(doc.Results, r.document())
+		doc.Results = append(doc.Results, waitResultOf(r))
 	}
 	if w.output == "json" {
 		if err := a.printJSON(doc); err != nil {
@@ -136,30 +109,11 @@ func (a *app) printWait(doc waitDocument) {
 		if !r.Verified {
 			verified = "not verified"
 		}
-		a.printStep("ok", fmt.Sprintf("%s: %s, %s: release %v", r.Release.title(), r.Release.State, verified, r.Release.Release))
+		a.printStep("ok", fmt.Sprintf("%s: %s, %s: release %v", r.Release.Title(), r.Release.State, verified, r.Release.Release))
 		for _, c := range r.Caveats {
 			a.warn("%s", c)
 		}
 	}
-}
-
-// saveEvidence leaves a verified bundle in a directory. Several files of one
-// release share it, so the same bytes are written once.
-func saveEvidence(dir string, r waitResult) error {
-	const dirMode = 0o755
-	if err := os.MkdirAll(dir, dirMode); err != nil {
-		return fmt.Errorf("making the directory for evidence: %w", err)
-	}
-	root, err := os.OpenRoot(dir)
-	if err != nil {
-		return fmt.Errorf("opening the directory for evidence: %w", err)
-	}
-	defer root.Close()
-	name := r.report.Release.String() + ".evidence.json"
-	if old, err := root.ReadFile(name); err == nil && string(old) == string(r.bundle) {
-		return nil
-	}
-	return userfile.WriteIn(root, name, r.bundle, false)
 }
 
 // tellGitHub writes the outputs of a workflow step and its summary. Nothing
@@ -173,7 +127,7 @@ func (a *app) tellGitHub(doc waitDocument) error {
 		met, verified = met && r.Met, verified && r.Verified
 		title, state := r.Target, "unknown"
 		if r.Release != nil {
-			title, state = r.Release.title(), r.Release.State
+			title, state = r.Release.Title(), r.Release.State
 			ids = append(ids, r.Release.Release.String())
 		}
 		notes := append([]string{r.Error}, r.Caveats...)

@@ -3,9 +3,9 @@
 //
 // # Releases
 //
-// [Client.Prepare] reads what is to be built, [Client.Requests] turns it into requests with their
-// claims, and [Client.Submit] sends one with its files. [Client.Wait] follows releases and verifies
-// their evidence. The same request is always the same release, so every call can be made again.
+// [Client.Prepare] reads what is to be built. [Client.SubmitSource] requests its releases, with their
+// claims and files. [Client.Wait] follows releases and verifies their evidence. The same request is
+// always the same release, so it is safe to call any of them again.
 //
 // # Indexes
 //

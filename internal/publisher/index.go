@@ -1,7 +1,7 @@
 package publisher
 
 import (
-	"bytes"
+	"context"
 	"crypto/sha256"
 	"crypto/sha512"
 	"errors"
@@ -11,7 +11,6 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"unicode"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/coverage"
@@ -20,63 +19,48 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/config"
 	"github.com/reprosign/reprosign/internal/failure"
+	"github.com/reprosign/reprosign/internal/indexformat"
 )
 
-// Index is a Release file or a pacman database, with the files that its signer reads.
+// Index is an index file, such as a Release file or a pacman database, with the files that its
+// signer reads.
 type Index struct {
 	path    string
-	data    []byte
-	release *repoindex.Release // nil for pacman
-	files   []File             // the index first
-	listing *coverage.Listing  // of a database, once it was read
+	format  *indexformat.Format
+	parsed  *indexformat.Index
+	files   []File            // the index first
+	listing *coverage.Listing // once it was read
 }
 
-// ReadIndex reads a Release file and finds the lists that it names, or reads a pacman database.
+// ReadIndex reads an index file of any known format, and finds the lists that it names.
 func ReadIndex(path string) (*Index, error) {
 	data, err := config.ReadFile(path, attest.MaxIndex)
 	if err != nil {
 		return nil, err
 	}
-	x := &Index{path: path, data: data}
-	x.files = []File{{bus.RepositoryFile{SHA256: attest.SHA256(data), Size: int64(len(data))}, path}}
-	if !isText(data) {
-		return x, nil
+	x := &Index{path: path, files: []File{{bus.RepositoryFile{SHA256: attest.SHA256(data), Size: int64(len(data))}, path}}}
+	if x.format, err = indexformat.Detect(data); err == nil {
+		x.parsed, err = x.format.Parse(data)
 	}
-	if x.release, err = repoindex.ParseRelease(data); err != nil {
+	if err != nil {
 		return nil, failure.Advise(failure.Usagef("%s: %w", path, err), "name the Release file that is to be signed, or a pacman database")
 	}
 	return x, x.findLists()
 }
 
-// isText tells a Release file from a database. That is an archive: it has a NUL in its first
-// block or, packed, bytes that are no text.
-func isText(data []byte) bool {
-	head := data[:min(len(data), 512)]
-	return len(head) > 0 && head[0] <= unicode.MaxASCII && !bytes.ContainsFunc(head, func(r rune) bool { return r < ' ' && !unicode.IsSpace(r) })
-}
-
-func (x *Index) format() policy.IndexFormat {
-	if x.release != nil {
-		return policy.IndexApt
-	}
-	return policy.IndexPacman
-}
-
 // findLists finds every form of every list of packages that is there.
 func (x *Index) findLists() error {
 	known := map[attest.Digest]bool{}
-	for _, l := range x.release.Lists {
-		for _, f := range append([]repoindex.File{l.File}, l.Packed...) {
-			path, err := x.find(f)
-			if err != nil {
-				return err
-			}
-			if path == "" || known[f.SHA256] { // lists of several architectures are often equal
-				continue
-			}
-			known[f.SHA256] = true
-			x.files = append(x.files, File{bus.RepositoryFile{SHA256: f.SHA256, Size: f.Size}, path})
+	for _, f := range x.parsed.Lists {
+		path, err := x.find(f)
+		if err != nil {
+			return err
 		}
+		if path == "" || known[f.SHA256] { // lists of several architectures are often equal
+			continue
+		}
+		known[f.SHA256] = true
+		x.files = append(x.files, File{bus.RepositoryFile{SHA256: f.SHA256, Size: f.Size}, path})
 	}
 	if n := len(x.files); n > bus.MaxRepositoryFiles {
 		return fmt.Errorf("%s names %d lists of packages, at most %d allowed", x.path, n, bus.MaxRepositoryFiles)
@@ -84,7 +68,7 @@ func (x *Index) findLists() error {
 	return nil
 }
 
-// find returns where a file lies that the Release file names, "" if it is not there
+// find returns the path of a file that the Release file names, "" if it is not there
 // or holds nothing. While reprepro has an index signed, its new lists end in .new.
 func (x *Index) find(f repoindex.File) (string, error) {
 	if f.Size == 0 {
@@ -127,16 +111,20 @@ func holds(path string, want bus.RepositoryFile) (bool, error) {
 }
 
 // Packages calls each for the entries of the index. Lists that are not there are left out.
-func (x *Index) Packages(each func(repoindex.Entry) error) (err error) {
-	if x.release == nil {
-		err = repoindex.ReadPacman(bytes.NewReader(x.data), each)
-	} else {
-		err = x.release.Read(x.open, func(string) bool { return true }, each)
-	}
-	if err != nil {
+func (x *Index) Packages(each func(repoindex.Entry) error) error {
+	if err := x.parsed.Read(x.open, func(string) bool { return true }, each); err != nil {
 		return fmt.Errorf("%s: %w", x.path, err)
 	}
 	return nil
+}
+
+// read reads the packages as the signer does. It cannot be interrupted, so an error is always one
+// of the index.
+func (x *Index) read() (listing *coverage.Listing, err error) {
+	if x.listing == nil {
+		x.listing, err = coverage.ReadIndex(context.Background(), &policy.Index{Format: x.format.Name}, x.parsed.Content, x.open)
+	}
+	return x.listing, err
 }
 
 // open opens a list that the Release file names.
@@ -157,6 +145,6 @@ func (x *Index) open(f repoindex.File) (io.ReadCloser, error) {
 // request returns what a publisher asks to have the file signed as an index.
 func (x *Index) request(publisher string, as Name) attest.IndexRequest {
 	return attest.IndexRequest{Publisher: publisher, Suite: as.Suite, Index: as.Index, File: attest.IndexFile{
-		SHA256: x.files[0].SHA256, SHA512: sha512.Sum512(x.data), Size: x.files[0].Size,
+		SHA256: x.files[0].SHA256, SHA512: sha512.Sum512(x.parsed.Content), Size: x.files[0].Size,
 	}}
 }

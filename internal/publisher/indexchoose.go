@@ -13,6 +13,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/config"
 	"github.com/reprosign/reprosign/internal/failure"
+	"github.com/reprosign/reprosign/internal/indexformat"
 )
 
 // ownIndex is the advice for a distribution or a database that the policy does not have.
@@ -86,7 +87,7 @@ func (ts targets) one(what string) (IndexTarget, error) {
 }
 
 // allowed returns the indexes that the publisher may request and that a name allows: at least
-// one. An empty format allows both.
+// one. An empty format allows any.
 func (c *Client) allowed(format policy.IndexFormat, n Name) (targets, error) {
 	if key, err := c.Policy.PublisherKey(c.Name); err != nil || key.Fingerprint() != c.Key.Fingerprint() {
 		return nil, failure.Advise(failure.Newf(failure.Denied, "policy %d has no publisher %s with this key", c.Policy.Serial, c.Name), "check the settings name and key")
@@ -127,26 +128,26 @@ func (c *Client) allowed(format policy.IndexFormat, n Name) (targets, error) {
 	} else if n.Suite != "" {
 		wanted = fmt.Sprintf("index of suite %q", n.Suite)
 	}
-	return nil, failure.Advise(failure.Newf(failure.Denied, "policy %d has no %s for %s that %s may request", c.Policy.Serial, wanted, cmp.Or(format, "apt or pacman"), c.Name), "%s", advice)
+	return nil, failure.Advise(failure.Newf(failure.Denied, "policy %d has no %s for %s that %s may request", c.Policy.Serial, wanted, cmp.Or(format, policy.IndexFormat(indexformat.Names())), c.Name), "%s", advice)
 }
 
 // ChooseIndex returns the index of the policy that a file is. Of those that the name allows, it is
 // the one that the file itself names, or else the one that the evidence beside it is about.
 // Errors do not name the path, because hooks give that of a temporary copy.
 func (c *Client) ChooseIndex(x *Index, n Name) (IndexTarget, error) {
-	all, err := c.allowed(x.format(), n)
+	all, err := c.allowed(x.format.Name, n)
 	if err != nil {
 		return IndexTarget{}, err
 	}
-	if x.release != nil {
-		return chooseForRelease(x, all)
+	if x.format.Unnamed {
+		return chooseForDatabase(x, all, n.Index != "")
 	}
-	return chooseForDatabase(x, all, n.Index != "")
+	return chooseForRelease(x, all)
 }
 
 func chooseForRelease(x *Index, all targets) (IndexTarget, error) {
-	codename, suite := x.release.Codename, x.release.Suite
-	calls := func(name string) bool { return name != "" && (name == codename || name == suite) }
+	codename, suite := x.parsed.Codename, x.parsed.Suite
+	calls := x.parsed.IsCalled
 	found := all.only(func(t IndexTarget) bool { return calls(t.Index.PublishedAs) }).
 		prefer(func(t IndexTarget) bool { return t.Index.PublishedAs == codename })
 	if len(found) == 0 {
@@ -197,15 +198,15 @@ func chooseForDatabase(x *Index, all targets, named bool) (IndexTarget, error) {
 // wasSignedAs returns a test for the index that the evidence beside the file is about.
 func (x *Index) wasSignedAs() func(IndexTarget) bool {
 	dir, name, ending := splitName(x.path, packagesKind)
-	places := []string{evidencePath(x.path, x.format())}
-	if x.release == nil {
-		places = append(places, dir+name+packagesKind+evidenceEnding)
+	places := []string{x.format.EvidencePath(x.path)}
+	if x.format.FilesDatabase {
+		places = append(places, dir+name+packagesKind+indexformat.EvidenceEnding)
 	}
 	if inCopyOfOldHook(x.path) {
-		places = append(places, filepath.Join(dir, "..", "current", name+packagesKind+ending+evidenceEnding))
+		places = append(places, filepath.Join(dir, "..", "current", name+packagesKind+ending+indexformat.EvidenceEnding))
 	}
 	if target, err := os.Readlink(x.path); err == nil {
-		places = append(places, filepath.Join(dir, target)+evidenceEnding)
+		places = append(places, filepath.Join(dir, target)+indexformat.EvidenceEnding)
 	}
 	var names []Name
 	for _, place := range places {

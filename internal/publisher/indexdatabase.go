@@ -1,8 +1,8 @@
 package publisher
 
 import (
-	"bytes"
 	"errors"
+	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -29,16 +29,13 @@ func splitName(path, kind string) (dir, name, ending string) {
 	return dir, base, ""
 }
 
-// database reads a pacman database as the signer does.
+// database is [Index.read] for a database that the user has named.
 func (x *Index) database() (*coverage.Listing, error) {
-	if x.listing == nil {
-		listing, err := coverage.ReadPacman(bytes.NewReader(x.data))
-		if err != nil {
-			return nil, refusedf("%s cannot be signed: %w", x.path, err)
-		}
-		x.listing = listing
+	listing, err := x.read()
+	if err != nil {
+		return nil, refusedf("%s cannot be signed: %w", x.path, err)
 	}
-	return x.listing, nil
+	return listing, nil
 }
 
 // filesDatabase is NAME.files beside NAME.db.
@@ -50,7 +47,7 @@ type filesDatabase struct {
 
 // filesBeside returns the files database that belongs to a database, nil if there is none.
 func (x *Index) filesBeside() (*filesDatabase, error) {
-	if x.release != nil {
+	if !x.format.FilesDatabase {
 		return nil, nil
 	}
 	listing, err := x.database()
@@ -66,6 +63,9 @@ func (x *Index) filesBeside() (*filesDatabase, error) {
 		return nil, nil
 	}
 	index, err := ReadIndex(f.path)
+	if err == nil && index.format != x.format {
+		err = fmt.Errorf("%s is not a database", f.path)
+	}
 	if err == nil {
 		_, err = index.database()
 	}
@@ -80,7 +80,7 @@ func (x *Index) filesBeside() (*filesDatabase, error) {
 	return f, nil
 }
 
-// paths returns all paths under which a database lies in its directory. pacman asks for
+// paths returns all paths under which a database is stored in its directory. pacman asks for
 // NAME.db.sig, and repo-add writes NAME.db.tar.gz, with NAME.db as a link to it or a copy.
 func (x *Index) paths(kind string) []string {
 	dir, name, _ := splitName(x.path, kind)
@@ -100,7 +100,7 @@ func (x *Index) paths(kind string) []string {
 	return paths
 }
 
-// inCopyOfOldHook reports whether a database lies in the directory that the script repo-sign of
+// inCopyOfOldHook reports whether a database is stored in the directory that the script repo-sign of
 // earlier versions makes with mktemp. Installed copies of the script must keep working: they
 // make the link NAME.db.sig themselves, and fail if it is there.
 func inCopyOfOldHook(path string) bool {

@@ -14,32 +14,20 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence"
-	"github.com/reprosign/reprosign/attest/openpgp"
-	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/config"
 	"github.com/reprosign/reprosign/internal/durable"
 	"github.com/reprosign/reprosign/internal/failure"
+	"github.com/reprosign/reprosign/internal/indexformat"
 	"github.com/reprosign/reprosign/internal/userfile"
 )
 
-const evidenceEnding = ".evidence.json"
-
 // checkName reports why no signatures can be written beside the index.
 func (x *Index) checkName() error {
-	if x.release != nil && !strings.HasPrefix(filepath.Base(x.path), "Release") {
-		return failure.Usagef("%s: a Release file must be called so, since InRelease and Release.gpg are written beside it", x.path)
+	if prefix := x.format.FilePrefix; !strings.HasPrefix(filepath.Base(x.path), prefix) {
+		return failure.Usagef("%s: the name of the index file must begin with %s, because its signatures are named after it", x.path, prefix)
 	}
 	return nil
-}
-
-// evidencePath returns where the evidence of an index file is written.
-func evidencePath(index string, format policy.IndexFormat) string {
-	if format == policy.IndexPacman {
-		return index + evidenceEnding
-	}
-	dir, _ := filepath.Split(index)
-	return dir + "InRelease" + evidenceEnding
 }
 
 // write fetches the evidence of the signed index, verifies it here, and writes the signatures
@@ -61,7 +49,7 @@ func (q *indexRequest) write(ctx context.Context, kind string) ([]string, error)
 	if same, err := holds(x.path, x.files[0].RepositoryFile); err != nil || !same {
 		return nil, errors.Join(err, failure.Advise(fmt.Errorf("%s was changed while its signature was made; nothing is written", x.path), "run the command again"))
 	}
-	files = append(files, durable.File{Path: evidencePath(x.path, x.format()), Data: data, Mode: userfile.Mode})
+	files = append(files, durable.File{Path: x.format.EvidencePath(x.path), Data: data, Mode: userfile.Mode})
 	var names []string
 	for _, f := range files {
 		names = append(names, f.Path)
@@ -80,12 +68,16 @@ func (q *indexRequest) write(ctx context.Context, kind string) ([]string, error)
 
 // verify verifies that evidence is about this file as this index.
 func (q *indexRequest) verify(data []byte) (*evidence.IndexBundle, error) {
-	bundle, report, err := verifyIndex(data, q.Trust, q.index.path, bytes.NewReader(q.index.data))
+	bundle, report, err := verifyIndex(data, q.Trust, q.index.path, bytes.NewReader(q.index.parsed.Content))
 	if err != nil {
 		return nil, err
 	}
 	if about := nameOf(report.Request); about != q.as {
 		return nil, fmt.Errorf("%w: the evidence is about %v", evidence.ErrNotVerified, about)
+	}
+	sameKind := func(s evidence.IndexSignature, kind attest.SignatureKind) bool { return s.Kind == kind }
+	if format := q.index.format; !slices.EqualFunc(bundle.Signatures, format.Kinds(), sameKind) {
+		return nil, fmt.Errorf("%w: its signatures are not those of an index for %s", evidence.ErrNotVerified, format.Name)
 	}
 	return bundle, nil
 }
@@ -93,7 +85,7 @@ func (q *indexRequest) verify(data []byte) (*evidence.IndexBundle, error) {
 // VerifyDatabase verifies a pacman database against the evidence that [Client.SignIndex] has
 // written beside it.
 func VerifyDatabase(path string, trust evidence.Trust) error {
-	data, err := config.ReadFile(path+evidenceEnding, evidence.MaxBundle)
+	data, err := config.ReadFile(path+indexformat.EvidenceEnding, evidence.MaxBundle)
 	if err != nil {
 		return err
 	}
@@ -124,26 +116,19 @@ func verifyIndex(data []byte, trust evidence.Trust, name string, file io.Reader)
 
 // signatureFiles returns the files with signatures, beginning with the one that clients read first.
 func (x *Index) signatureFiles(signatures []evidence.IndexSignature, kind string) ([]durable.File, error) {
-	var files []durable.File
-	if x.release == nil {
-		for _, path := range x.paths(kind) {
-			files = append(files, durable.File{Path: path + ".sig", Data: signatures[0].Signature, Mode: userfile.Mode})
-		}
-		return files, nil
+	paths := []string{x.path}
+	if x.format.FilesDatabase {
+		paths = x.paths(kind)
 	}
-	// While reprepro has an index signed, all names end in .new.
-	dir, base := filepath.Split(x.path)
-	ending := strings.TrimPrefix(base, "Release")
-	for _, s := range signatures { // the cleartext is the first
-		f := durable.File{Path: dir + "Release.gpg" + ending, Data: openpgp.Armor(s.Signature), Mode: userfile.Mode}
-		if s.Kind == attest.Cleartext {
-			text, err := openpgp.EncodeCleartext(x.data, s.Signature)
-			if err != nil {
-				return nil, err
-			}
-			f.Path, f.Data = dir+"InRelease"+ending, text
+	var files []durable.File
+	for i, s := range x.format.Signatures { // [indexRequest.verify] has checked their kinds
+		data, err := s.Encode(x.parsed.Content, signatures[i].Signature)
+		if err != nil {
+			return nil, err
 		}
-		files = append(files, f)
+		for _, path := range paths {
+			files = append(files, durable.File{Path: s.Path(path), Data: data, Mode: userfile.Mode})
+		}
 	}
 	return files, nil
 }
@@ -152,7 +137,7 @@ func (x *Index) signatureFiles(signatures []evidence.IndexSignature, kind string
 // new one corrupted, even where it requires no signature.
 func (f *filesDatabase) removeSignatures() error {
 	dir, name, _ := splitName(f.path, filesKind)
-	for _, path := range []string{dir + name + filesKind + ".sig", f.path + ".sig", f.path + evidenceEnding} {
+	for _, path := range []string{dir + name + filesKind + ".sig", f.path + ".sig", f.path + indexformat.EvidenceEnding} {
 		if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return fmt.Errorf("removing an old signature: %w", err)
 		}

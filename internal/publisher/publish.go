@@ -1,8 +1,6 @@
 package publisher
 
 import (
-	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,11 +11,11 @@ import (
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/attest/coverage"
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/failure"
+	"github.com/reprosign/reprosign/internal/indexformat"
 	"github.com/reprosign/reprosign/internal/repository"
 	"github.com/reprosign/reprosign/internal/retry"
 )
@@ -25,10 +23,6 @@ import (
 // maxAhead is how far the date of an index may lie in the future: apt takes one of up to
 // ten seconds for right.
 const maxAhead = 5 * time.Second
-
-// dateTaken ends the signer's refusal of a Date that is not later than the one before it. The
-// status of a request has nothing but its text to tell this refusal from others.
-const dateTaken = "write the index again, with a later Date"
 
 // Publication is a change to a repository that [repository] manages.
 type Publication struct {
@@ -41,11 +35,11 @@ type Publication struct {
 // publishes or discards the index of an earlier call that was interrupted. If no index had to be
 // signed, result and error are nil. After [ErrRefused] the repository is as it was.
 func (c *Client) Publish(ctx context.Context, p Publication) (result *IndexResult, err error) {
-	format, err := p.format()
+	name, err := p.format()
 	if err != nil {
 		return nil, err
 	}
-	all, err := c.allowed(format, p.Name)
+	all, err := c.allowed(name, p.Name)
 	if err != nil {
 		return nil, err
 	}
@@ -53,18 +47,22 @@ func (c *Client) Publish(ctx context.Context, p Publication) (result *IndexResul
 	if err != nil {
 		return nil, err
 	}
+	format, err := indexformat.Lookup(t.Index.Format)
+	if err != nil {
+		return nil, err
+	}
 	// For pacman, scripts begin an empty repository in this way.
-	if _, err := os.Stat(p.Dir); errors.Is(err, fs.ErrNotExist) && len(p.Add) == 0 && t.Index.Format == policy.IndexApt {
+	if _, err := os.Stat(p.Dir); errors.Is(err, fs.ErrNotExist) && len(p.Add) == 0 && !format.SelfContained {
 		return nil, failure.Advise(failure.Usagef("there is no directory %s, and no package to add", p.Dir),
 			"check its name; to publish an empty repository, make the directory first")
 	}
-	r, result, err := c.open(ctx, p.Dir, t)
+	r, result, err := c.open(ctx, p.Dir, t, format)
 	if err != nil {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, r.Close()) }()
 	for again := false; ; again = true {
-		path, err := c.change(ctx, r, p, t)
+		path, err := c.change(ctx, r, p, t, format)
 		if err != nil {
 			return nil, err
 		}
@@ -76,10 +74,11 @@ func (c *Client) Publish(ctx context.Context, p Publication) (result *IndexResul
 			return nil, err
 		}
 		signed, err := q.finish(ctx, r, p.Dir, func(*filesDatabase) (*bus.IndexStatus, error) { return q.decide(ctx, c.AwaitPackages) })
-		if again || !errors.Is(err, ErrRefused) || !strings.HasSuffix(err.Error(), dateTaken) {
+		if again || !errors.Is(err, ErrRefused) || !strings.HasSuffix(err.Error(), indexformat.LaterDate) {
 			return signed, err
 		}
-		// finish has waited for the next second.
+		// The status of a request has only its text to tell this refusal from others. finish has
+		// waited for the next second.
 		c.Progress.Warnf("another run or directory has published %v with this Date or a later one; trying again", t.Name())
 	}
 }
@@ -88,27 +87,32 @@ func (c *Client) Publish(ctx context.Context, p Publication) (result *IndexResul
 // there is nothing yet.
 func (p Publication) format() (policy.IndexFormat, error) {
 	var format policy.IndexFormat
+	formats := indexformat.All()
 	for _, file := range slices.Concat(p.Add, p.Remove) {
-		own := policy.IndexApt
-		if strings.HasSuffix(file, ".pkg.tar.zst") {
-			own = policy.IndexPacman
-		} else if !strings.HasSuffix(file, ".deb") {
-			return "", failure.Usagef("%s is no package that can be published: its name must end in .deb or .pkg.tar.zst", file)
+		i := slices.IndexFunc(formats, func(f *indexformat.Format) bool { return strings.HasSuffix(file, f.PackageEnding) })
+		if i < 0 {
+			var endings []string
+			for _, f := range formats {
+				endings = append(endings, f.PackageEnding)
+			}
+			return "", failure.Usagef("%s is no package that can be published: its name must end in %s", file, strings.Join(endings, " or "))
 		}
-		if format = cmp.Or(format, own); format != own {
-			return "", failure.Usagef("packages for apt and for pacman are given; publish them in two repositories")
+		if own := formats[i].Name; format == "" {
+			format = own
+		} else if format != own {
+			return "", failure.Usagef("packages for %s and for %s are given; publish them in two repositories", format, own)
 		}
 	}
-	for _, there := range []policy.IndexFormat{policy.IndexApt, policy.IndexPacman} {
-		if format == "" && repository.Find(p.Dir, there) != nil {
-			format = there
+	for _, f := range formats {
+		if format == "" && repository.Find(p.Dir, f.Name) != nil {
+			format = f.Name
 		}
 	}
 	return format, nil
 }
 
 // change adds and removes packages, and returns the path of the new index; "" if none is needed.
-func (c *Client) change(ctx context.Context, r *repository.Repository, p Publication, t IndexTarget) (string, error) {
+func (c *Client) change(ctx context.Context, r *repository.Repository, p Publication, t IndexTarget, format *indexformat.Format) (string, error) {
 	for _, file := range p.Add {
 		if err := r.Add(file); err != nil {
 			return "", err
@@ -122,10 +126,10 @@ func (c *Client) change(ctx context.Context, r *repository.Repository, p Publica
 			return "", err
 		}
 	}
-	if !signedAsNamed(r.Current(), t) {
+	if !signedAsNamed(r.Current(), t, format) {
 		r.Renew()
 	}
-	date, err := c.nextDate(ctx, r, t.Index.Format)
+	date, err := c.nextDate(ctx, r, format)
 	if err != nil {
 		return "", err
 	}
@@ -134,14 +138,14 @@ func (c *Client) change(ctx context.Context, r *repository.Repository, p Publica
 
 // signedAsNamed reports whether a published index, and for pacman its files database, is signed
 // with the certificate that the policy names now.
-func signedAsNamed(path string, t IndexTarget) bool {
-	if t.Index.Format == policy.IndexPacman {
+func signedAsNamed(path string, t IndexTarget, format *indexformat.Format) bool {
+	if format.FilesDatabase {
 		dir, name, _ := splitName(path, packagesKind)
 		if _, err := os.Stat(dir + name + filesKind + ".sig"); err != nil {
 			return false
 		}
 	}
-	bundle, request, err := readEvidence(evidencePath(path, t.Index.Format))
+	bundle, request, err := readEvidence(format.EvidencePath(path))
 	if err != nil || nameOf(request) != t.Name() {
 		return false
 	}
@@ -154,12 +158,12 @@ func signedAsNamed(path string, t IndexTarget) bool {
 }
 
 // nextDate returns a date after that of the published index, as soon as clients accept it.
-func (c *Client) nextDate(ctx context.Context, r *repository.Repository, format policy.IndexFormat) (time.Time, error) {
+func (c *Client) nextDate(ctx context.Context, r *repository.Repository, format *indexformat.Format) (time.Time, error) {
 	date := r.NextDate(time.Now())
 	switch early := time.Until(date) - maxAhead; {
 	case early <= time.Second: // indexes follow each other faster than their dates can
 		return date, retry.Sleep(ctx, early)
-	case format == policy.IndexPacman: // a clock was wrong, and pacman does not compare dates
+	case format.Undated: // a clock was wrong, and clients compare no dates
 		return time.Now().Truncate(time.Second), nil
 	}
 	return date, c.until(ctx, func() (string, error) {
@@ -177,12 +181,7 @@ func (c *Client) keep(r *repository.Repository, path string, t IndexTarget) (*in
 	if err != nil {
 		return nil, err
 	}
-	if x.release != nil {
-		_, err = coverage.ReadApt(x.release, x.open, nil)
-	} else {
-		x.listing, err = coverage.ReadPacman(bytes.NewReader(x.data))
-	}
-	if err != nil {
+	if _, err := x.read(); err != nil {
 		return nil, failure.Advise(refusedf("the signer could not read the new index, so nothing is changed: %w", err), "leave out the package, or split the repository if it is too large")
 	}
 	q, err := c.newIndexRequest(x, t.Name())

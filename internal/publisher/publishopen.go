@@ -13,23 +13,24 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/failure"
+	"github.com/reprosign/reprosign/internal/indexformat"
 	"github.com/reprosign/reprosign/internal/repository"
 )
 
 // publishedAs returns the name that clients know: the suite for apt, the database for pacman.
-func (t IndexTarget) publishedAs() string {
-	if t.Index.Format == policy.IndexApt {
-		return cmp.Or(t.Index.PublishedAs, t.Suite.Name)
+func (t IndexTarget) publishedAs(format *indexformat.Format) string {
+	if format.Unnamed {
+		return cmp.Or(t.Index.PublishedAs, t.Index.Name)
 	}
-	return cmp.Or(t.Index.PublishedAs, t.Index.Name)
+	return cmp.Or(t.Index.PublishedAs, t.Suite.Name)
 }
 
 // open opens an index of the repository in dir, with nothing pending. If the policy has given the
 // index another name, it keeps its packages. The result is that of an interrupted call, if any.
-func (c *Client) open(ctx context.Context, dir string, t IndexTarget) (*repository.Repository, *IndexResult, error) {
-	format, name := t.Index.Format, t.publishedAs()
+func (c *Client) open(ctx context.Context, dir string, t IndexTarget, format *indexformat.Format) (*repository.Repository, *IndexResult, error) {
+	name := t.publishedAs(format)
 	var earlier []string
-	for _, found := range repository.Find(dir, format) {
+	for _, found := range repository.Find(dir, format.Name) {
 		switch owner := ownerOf(found, format); {
 		case found.Name != name && owner == t.Name():
 			earlier = append(earlier, found.Name)
@@ -38,7 +39,7 @@ func (c *Client) open(ctx context.Context, dir string, t IndexTarget) (*reposito
 				"publish each of them in a directory of its own, or have the admins give one another published_as")
 		}
 	}
-	r, result, err := c.openNamed(ctx, dir, format, name)
+	r, result, err := c.openNamed(ctx, dir, format.Name, name)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -46,7 +47,7 @@ func (c *Client) open(ctx context.Context, dir string, t IndexTarget) (*reposito
 		c.Progress.Warnf("starting a new repository in %s; for the signer it replaces any other one of %v", dir, t.Name())
 	}
 	for _, name := range earlier {
-		other, _, err := c.openNamed(ctx, dir, format, name)
+		other, _, err := c.openNamed(ctx, dir, format.Name, name)
 		if err == nil {
 			r.Continue(other)
 			err = other.Close()
@@ -59,10 +60,10 @@ func (c *Client) open(ctx context.Context, dir string, t IndexTarget) (*reposito
 }
 
 // ownerOf returns the index of the policy as which a repository was signed; zero if unknown.
-func ownerOf(found repository.Found, format policy.IndexFormat) Name {
+func ownerOf(found repository.Found, format *indexformat.Format) Name {
 	request, err := attest.ParseIndexRequest(found.Note)
 	if err != nil {
-		_, request, _ = readEvidence(evidencePath(found.Current, format))
+		_, request, _ = readEvidence(format.EvidencePath(found.Current))
 	}
 	return nameOf(request)
 }
@@ -74,7 +75,11 @@ func (c *Client) isPublishedAs(n Name, name string) bool {
 		return false
 	}
 	index, err := suite.Index(n.Index)
-	return err == nil && IndexTarget{suite, index}.publishedAs() == name
+	if err != nil {
+		return false
+	}
+	format, err := indexformat.Lookup(index.Format)
+	return err == nil && IndexTarget{suite, index}.publishedAs(format) == name
 }
 
 // openNamed waits until no other process has the repository, and finishes what is pending.

@@ -28,19 +28,6 @@ type File struct {
 	Path string
 }
 
-// Submit submits a release request together with the files that agents need and
-// get from no URL. Only files that the coordinators do not have are sent. Of the client it
-// needs only Conn and Name.
-func (c *Client) Submit(ctx context.Context, q bus.SubmitRequest, files []File) (bus.SubmitReply, error) {
-	q.Files = filesOf(files)
-	var reply bus.SubmitReply
-	err := c.withFiles(ctx, files, func() (missing []attest.Digest, err error) {
-		reply, err = c.Conn.Submit(ctx, c.Name, q)
-		return reply.Missing, err
-	})
-	return reply, err
-}
-
 func filesOf(files []File) (named []bus.RepositoryFile) {
 	for _, f := range files {
 		named = append(named, f.RepositoryFile)

@@ -1,30 +1,34 @@
-package main
+package publisher
 
 import (
 	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/attest/repoindex"
 	"github.com/reprosign/reprosign/internal/config"
 	"github.com/reprosign/reprosign/internal/failure"
-	"github.com/reprosign/reprosign/internal/publisher"
+	"github.com/reprosign/reprosign/internal/indexformat"
+	"github.com/reprosign/reprosign/internal/lookup"
 	"github.com/reprosign/reprosign/internal/userfile"
-	"github.com/reprosign/reprosign/rebuilder/backend"
 )
 
-// expandTargets reads what wait is given. A directory stands for the packages and
-// programs below it, a repository index for the packages that it lists.
-func expandTargets(args []string) ([]target, error) {
+// ExpandTargets reads targets for [Client.Wait]. Besides what [lookup.ParseTarget] takes, an argument
+// may be a pattern for file names, a directory (the packages and programs below it), or a repository
+// index (the packages that it lists).
+func ExpandTargets(args []string) ([]lookup.Target, error) {
 	args, err := userfile.Expand(args)
 	if err != nil {
 		return nil, err
 	}
-	var targets []target
+	var targets []lookup.Target
 	for _, arg := range args {
-		var more []target
+		var more []lookup.Target
 		info, err := os.Stat(arg)
 		switch {
 		case err == nil && info.IsDir():
@@ -32,7 +36,7 @@ func expandTargets(args []string) ([]target, error) {
 		case err == nil && isIndexName(filepath.Base(arg)):
 			more, err = listedIn(arg)
 		default:
-			more, err = parseTargets([]string{arg})
+			more, err = lookup.ParseTargets([]string{arg})
 		}
 		if err != nil {
 			return nil, err
@@ -47,8 +51,8 @@ func expandTargets(args []string) ([]target, error) {
 
 // targetsBelow finds the files in a directory that say themselves that they are
 // packages or programs; checksums, signatures and build logs are not waited for.
-func targetsBelow(dir string) ([]target, error) {
-	var targets []target
+func targetsBelow(dir string) ([]lookup.Target, error) {
+	var targets []lookup.Target
 	err := filepath.WalkDir(dir, func(path string, entry fs.DirEntry, err error) error {
 		if err != nil || !entry.Type().IsRegular() {
 			return err
@@ -59,10 +63,10 @@ func targetsBelow(dir string) ([]target, error) {
 		}
 		defer f.Close()
 		info, err := f.Stat()
-		if err != nil || backend.Kind(f, info.Size()) == backend.KindFile {
+		if err != nil || packaging.KindOf(f, info.Size()) == packaging.File {
 			return err
 		}
-		t, err := parseTarget(path)
+		t, err := lookup.ParseTarget(path)
 		targets = append(targets, t)
 		return err
 	})
@@ -72,20 +76,25 @@ func targetsBelow(dir string) ([]target, error) {
 	return targets, nil
 }
 
-func isIndexName(name string) bool { return name == "Release" || strings.Contains(name, ".db") }
+// isIndexName tells the index of a repository from a package or a program.
+func isIndexName(name string) bool {
+	return slices.ContainsFunc(indexformat.All(), func(f *indexformat.Format) bool {
+		return name == f.FilePrefix || f.FilesDatabase && strings.Contains(name, packagesKind)
+	})
+}
 
 // listedIn returns the packages of a repository index, by their digests.
-func listedIn(path string) ([]target, error) {
-	x, err := publisher.ReadIndex(path)
+func listedIn(path string) ([]lookup.Target, error) {
+	x, err := ReadIndex(path)
 	if err != nil {
 		return nil, err
 	}
-	var targets []target
-	known := map[string]bool{}
+	var targets []lookup.Target
+	known := map[attest.Digest]bool{}
 	take := func(e repoindex.Entry) error {
-		if digest := e.SHA256.String(); !known[digest] { // several lists may name a file
-			known[digest] = true
-			targets = append(targets, target{given: e.File, digest: e.SHA256})
+		if !known[e.SHA256] { // several lists may name a file
+			known[e.SHA256] = true
+			targets = append(targets, lookup.Target{Given: e.File, Digest: e.SHA256})
 		}
 		return nil
 	}

@@ -1,4 +1,4 @@
-package main
+package publisher
 
 import (
 	"os"
@@ -10,6 +10,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
+	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/internal/archive/archivetest"
 	"github.com/reprosign/reprosign/rebuilder/backend"
 )
@@ -42,7 +43,7 @@ func TestClaimIsTheSetThatRebuildersFind(t *testing.T) {
 	if diff := cmp.Diff(built, claimed); diff != "" {
 		t.Errorf("rebuilders' set and claim (-built +claimed):\n%s", diff)
 	}
-	if !slices.ContainsFunc(claimed, func(a attest.Artifact) bool { return a.Kind == backend.KindExecutable }) {
+	if !slices.ContainsFunc(claimed, func(a attest.Artifact) bool { return a.Kind == packaging.Executable }) {
 		t.Error("no kind was told from the bytes")
 	}
 }

@@ -1,4 +1,4 @@
-package main
+package importer
 
 import (
 	"bufio"
@@ -13,18 +13,19 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/archive"
 	"github.com/reprosign/reprosign/internal/durable"
+	"github.com/reprosign/reprosign/internal/publisher"
 )
 
-// importMemory is a file with a line for each build that was requested: the source's name, its
+// memory is a file with a line for each build that was requested: the source's name, its
 // version with that of a binary-only rebuild, and any, all or (for pacman) binary. A line without
 // the last word, as earlier versions wrote it, stands for both builds.
-type importMemory struct {
+type memory struct {
 	file *os.File
 	seen map[string]bool
 }
 
 // openMemory opens the file, or makes it. fresh says that it remembers nothing yet.
-func openMemory(path string) (m *importMemory, fresh bool, err error) {
+func openMemory(path string) (m *memory, fresh bool, err error) {
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		return nil, false, err
 	}
@@ -35,10 +36,10 @@ func openMemory(path string) (m *importMemory, fresh bool, err error) {
 	if err != nil {
 		return nil, false, err
 	}
-	m = &importMemory{file: file, seen: map[string]bool{}}
+	m = &memory{file: file, seen: map[string]bool{}}
 	lines := bufio.NewReader(file)
 	for {
-		line, err := durable.ReadLine(lines, maxURLLine)
+		line, err := durable.ReadLine(lines, maxLine)
 		if errors.Is(err, io.EOF) {
 			return m, len(m.seen) == 0, nil
 		}
@@ -53,20 +54,20 @@ func openMemory(path string) (m *importMemory, fresh bool, err error) {
 	}
 }
 
-func remembered(s wantedSource) string { return s.Name + " " + s.Version + s.Rebuild }
+func remembered(s source) string { return s.Name + " " + s.Version + s.Rebuild }
 
-func (m *importMemory) hasBuild(s wantedSource, b archive.Packages) bool {
+func (m *memory) hasBuild(s source, b archive.Packages) bool {
 	return m.seen[remembered(s)] || m.seen[remembered(s)+" "+string(b)]
 }
 
 // missing returns the builds of a source that are still to be requested.
-func (m *importMemory) missing(s wantedSource) []archive.Packages {
-	return slices.DeleteFunc(s.from.builds(s), func(b archive.Packages) bool { return m.hasBuild(s, b) })
+func (m *memory) missing(s source) []archive.Packages {
+	return slices.DeleteFunc(s.builds(), func(b archive.Packages) bool { return m.hasBuild(s, b) })
 }
 
 // has reports whether nothing of a source is left to request.
-func (m *importMemory) has(s wantedSource) bool {
-	if len(s.from.builds(s)) == 0 { // the archives may have removed it since it was requested
+func (m *memory) has(s source) bool {
+	if len(s.builds()) == 0 { // the archives may have removed it since it was requested
 		return m.hasBuild(s, archive.Dependent) || m.hasBuild(s, archive.Independent)
 	}
 	return len(m.missing(s)) == 0
@@ -74,7 +75,7 @@ func (m *importMemory) has(s wantedSource) bool {
 
 // add remembers the builds of a source. What a crash loses of the last seconds is requested
 // again, and then is the same release if the archive has not changed.
-func (m *importMemory) add(s wantedSource) error {
+func (m *memory) add(s source) error {
 	for _, b := range m.missing(s) {
 		line := remembered(s) + " " + string(b)
 		m.seen[line] = true
@@ -85,39 +86,28 @@ func (m *importMemory) add(s wantedSource) error {
 	return nil
 }
 
-// openRelease is a release whose end no run has seen.
-type openRelease struct {
-	release attest.Digest
-	try     archive.Try
-}
-
 // tryFormat is how a try follows the release on its line.
 const tryFormat = "%q %q %q %q %q"
 
-func (o openRelease) String() string {
-	t := o.try
-	return fmt.Sprintf("%v "+tryFormat, o.release, t.Name, t.Version, t.Packages, t.Options, t.Way)
-}
-
-func parseOpenRelease(line string) (o openRelease, err error) {
+func parseOpenRelease(line string) (s publisher.Submitted, err error) {
 	release, try, _ := strings.Cut(strings.TrimSpace(line), " ")
-	if o.release, err = attest.ParseDigest(release); err == nil && try != "" { // earlier versions wrote no try
-		t := &o.try
+	if s.Release, err = attest.ParseDigest(release); err == nil && try != "" { // earlier versions wrote no try
+		t := &s.Try
 		_, err = fmt.Sscanf(try, tryFormat, &t.Name, &t.Version, &t.Packages, &t.Options, &t.Way)
 	}
-	return o, err
+	return s, err
 }
 
 // openPath names a second file, with a line for each release that may still be open. The lock
 // on the first file guards it too.
-func (m *importMemory) openPath() string { return m.file.Name() + ".open" }
+func (m *memory) openPath() string { return m.file.Name() + ".open" }
 
-func (m *importMemory) openReleases() ([]openRelease, error) {
+func (m *memory) openReleases() ([]publisher.Submitted, error) {
 	data, err := os.ReadFile(m.openPath())
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return nil, err
 	}
-	var releases []openRelease
+	var releases []publisher.Submitted
 	for line := range strings.Lines(string(data)) {
 		release, err := parseOpenRelease(line)
 		if err != nil {
@@ -128,13 +118,14 @@ func (m *importMemory) openReleases() ([]openRelease, error) {
 	return releases, nil
 }
 
-func (m *importMemory) setOpenReleases(releases []openRelease) error {
+func (m *memory) setOpenReleases(releases []publisher.Submitted) error {
 	var data []byte
-	for _, release := range releases {
-		data = fmt.Appendln(data, release)
+	for _, s := range releases {
+		t := s.Try
+		data = fmt.Appendf(data, "%v "+tryFormat+"\n", s.Release, t.Name, t.Version, t.Packages, t.Options, t.Way)
 	}
 	return durable.Replace(m.openPath(), data, 0o600)
 }
 
 // Close ends the use of the file.
-func (m *importMemory) Close() error { return errors.Join(m.file.Sync(), m.file.Close()) }
+func (m *memory) Close() error { return errors.Join(m.file.Sync(), m.file.Close()) }

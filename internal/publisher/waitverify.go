@@ -1,4 +1,4 @@
-package main
+package publisher
 
 import (
 	"context"
@@ -8,16 +8,15 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/config"
 	"github.com/reprosign/reprosign/internal/failure"
+	"github.com/reprosign/reprosign/internal/lookup"
+	"github.com/reprosign/reprosign/internal/verify"
 )
 
-// verify gets the evidence and verifies it. Before a release is signed there is none.
-func (f *follower) verify(ctx context.Context) (*evidence.Report, []byte, error) {
-	if !bus.Reached(f.last.State, "signed") || f.trust.Policy == nil {
-		return nil, nil, nil
-	}
-	reply, err := f.conn.Status(ctx, bus.StatusRequest{Release: f.last.Release, Evidence: true})
+// verifyRelease downloads the evidence of a signed release, and verifies that it is about the
+// target. It returns the report and the bundle.
+func (c *Client) verifyRelease(ctx context.Context, t lookup.Target, status *bus.ReleaseStatus) (*evidence.Report, []byte, error) {
+	reply, err := c.Conn.Status(ctx, bus.StatusRequest{Release: status.Release, Evidence: true})
 	if err != nil {
 		return nil, nil, err
 	}
@@ -28,11 +27,11 @@ func (f *follower) verify(ctx context.Context) (*evidence.Report, []byte, error)
 	if err != nil {
 		return nil, nil, failure.New(failure.Unverified, err)
 	}
-	report, err := evidence.Verify(bundle, f.trust)
+	report, err := evidence.Verify(bundle, c.Trust)
 	if err != nil {
 		return nil, nil, err
 	}
-	for _, check := range []error{signedAll(report, bundle), describes(report, f.last), f.target.covered(report, f.last)} {
+	for _, check := range []error{signedAll(report, bundle), describes(report, status), covers(report, t, status)} {
 		if check != nil {
 			return nil, nil, check
 		}
@@ -74,35 +73,24 @@ func describes(r *evidence.Report, s *bus.ReleaseStatus) error {
 	return nil
 }
 
-// covered reports why verified evidence is not about the target.
-func (t target) covered(r *evidence.Report, s *bus.ReleaseStatus) error {
+// covers reports why verified evidence is not about the target.
+func covers(r *evidence.Report, t lookup.Target, s *bus.ReleaseStatus) error {
 	switch {
-	case t.file != "":
-		f, err := config.Open(t.file)
-		if err != nil {
-			return err
-		}
-		defer f.Close()
-		file, err := r.CheckFile(decidedName(r, t.file), f)
-		if err != nil {
-			return err
-		}
-		return new(verifyDocument).takePackage(f, file.Artifact, r.Request)
-	case !t.request.IsZero() && r.Decision.Request != t.request:
+	case t.File != "":
+		return verify.File(r, t.File)
+	case !t.Request.IsZero() && r.Decision.Request != t.Request:
 		return unverified("it is about another request than the one submitted")
-	case t.isArtifactOf(r) || t.isRelease(s):
+	case hasArtifact(r, t.Digest) || s.Release == t.Digest:
 		return nil
 	}
-	// The named release expired, and the coordinator says that this is the next
-	// attempt at its request. The result tells: see waitResult.caveats.
+	// The named release expired, and the coordinator says that this is the next attempt at its
+	// request. [WaitResult.Caveats] says so.
 	if s.Attempt < 2 {
 		return unverified("it is about another release")
 	}
 	return nil
 }
 
-func (t target) isRelease(s *bus.ReleaseStatus) bool { return s.Release == t.digest }
-
-func (t target) isArtifactOf(r *evidence.Report) bool {
-	return slices.ContainsFunc(r.Decision.Artifacts, func(a attest.Agreed) bool { return a.SHA256 == t.digest })
+func hasArtifact(r *evidence.Report, digest attest.Digest) bool {
+	return slices.ContainsFunc(r.Decision.Artifacts, func(a attest.Agreed) bool { return a.SHA256 == digest })
 }

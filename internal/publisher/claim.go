@@ -1,4 +1,4 @@
-package main
+package publisher
 
 import (
 	"errors"
@@ -9,15 +9,38 @@ import (
 	"strings"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/internal/config"
 	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/internal/userfile"
-	"github.com/reprosign/reprosign/rebuilder/backend"
+	"github.com/reprosign/reprosign/internal/verify"
 )
 
 // saltDomain begins what a salt is the signature of. No statement begins so:
 // those are signed behind "DSSEv1".
 const saltDomain = "reprosign claim salt v1"
+
+// claimFiles claims files of a build. The rebuilders may get other files too.
+func (c *Client) claimFiles(r attest.Request, files []string) (*attest.Claim, error) {
+	set, err := claimedSet(files, r)
+	if err != nil {
+		return nil, fmt.Errorf("claim: %w", err)
+	}
+	return claimOf(c.Key, r, set, true)
+}
+
+// claimSet claims all files of a build on another machine. It reads their set, in canonical JSON.
+func (c *Client) claimSet(r attest.Request, path string) (*attest.Claim, error) {
+	data, err := config.ReadJSON(path, attest.MaxArtifactList)
+	if err != nil {
+		return nil, fmt.Errorf("claim: %w", err)
+	}
+	set, err := attest.ParseArtifacts(data)
+	if err != nil {
+		return nil, fmt.Errorf("claim: %s: %w", path, err)
+	}
+	return claimOf(c.Key, r, set, false)
+}
 
 // claimOf returns the claim that a release will have these files. With partial, the
 // rebuilders may get others too, which only have to agree with one another.
@@ -86,12 +109,12 @@ func hashFile(path string, r attest.Request) (attest.Artifact, error) {
 	if err != nil {
 		return attest.Artifact{}, fmt.Errorf("reading %s: %w", path, err)
 	}
-	kind, name := backend.Kind(f, info.Size()), filepath.Base(path)
-	if kind == backend.KindDeb {
-		name = archiveName(name)
+	kind, name := packaging.KindOf(f, info.Size()), filepath.Base(path)
+	if kind == packaging.Deb {
+		name = verify.ArchiveName(name)
 	}
-	if _, err := ownWords(f, info.Size(), name, r); err != nil {
-		return attest.Artifact{}, failure.New(failure.Usage, fmt.Errorf("%s: %w", path, err))
+	if _, err := verify.Describe(f, info.Size(), name, r); err != nil {
+		return attest.Artifact{}, failure.Usagef("%s: %w", path, err)
 	}
 	if _, err := f.Seek(0, io.SeekStart); err != nil {
 		return attest.Artifact{}, fmt.Errorf("reading %s: %w", path, err)
@@ -104,18 +127,4 @@ func hashFile(path string, r attest.Request) (attest.Artifact, error) {
 		return attest.Artifact{}, fmt.Errorf("reading %s: %w", path, err)
 	}
 	return a, nil
-}
-
-// readSet reads an artifact set in canonical JSON, for candidates that are
-// elsewhere.
-func readSet(path string) (attest.Artifacts, error) {
-	data, err := config.ReadJSON(path, attest.MaxArtifactList)
-	if err != nil {
-		return nil, err
-	}
-	set, err := attest.ParseArtifacts(data)
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", path, err)
-	}
-	return set, nil
 }

@@ -1,0 +1,193 @@
+package publisher
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/url"
+	"os"
+	"path"
+	"slices"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/packaging"
+	"github.com/reprosign/reprosign/internal/archive"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/config"
+	"github.com/reprosign/reprosign/internal/failure"
+	"github.com/reprosign/reprosign/internal/recipe"
+	"github.com/reprosign/reprosign/internal/words"
+)
+
+// maxLocalSources bounds the local sources that are uploaded with one request, in bytes together.
+const maxLocalSources = 64 << 20
+
+// ErrNoArchives says that the policy names no package archives for a suite.
+var ErrNoArchives = errors.New("has no package archives in the policy")
+
+// ArchiveOptions say how package archives are read. See [archive.Config].
+type ArchiveOptions struct {
+	Cache              string // required as soon as an archive is read
+	Keyring, Packaging string
+}
+
+// ArchiveConfig returns the configuration for the archives that Client.Policy names for the suite
+// and the architecture of a request. If there are none, the error wraps [ErrNoArchives].
+func (c *Client) ArchiveConfig(r attest.Request, o ArchiveOptions) (archive.Config, error) {
+	suite, err := c.Policy.Suite(r.Suite)
+	if err != nil {
+		return archive.Config{}, err
+	}
+	archives := c.Policy.SuiteArchives(suite)
+	if len(archives) == 0 {
+		return archive.Config{}, fmt.Errorf("suite %s %w", r.Suite, ErrNoArchives)
+	}
+	if o.Cache == "" {
+		return archive.Config{}, failure.Usagef("no home directory to keep lists of packages in; give --cache DIRECTORY")
+	}
+	return archive.Config{
+		Archives: archives, Architecture: r.Architecture, Cache: o.Cache, Keyring: o.Keyring, Packaging: o.Packaging,
+		Progress: func(url string, done, size int64) {
+			c.Progress.Activityf("downloading %s: %d of %d MB", path.Base(url), done>>20, size>>20)
+		},
+		Warn: func(message string) { c.Progress.Warnf("%s", message) },
+	}, nil
+}
+
+// submitPublished requests that a published package is rebuilt.
+func (c *Client) submitPublished(ctx context.Context, s Source, t archive.Target) (Batch, error) {
+	template := s.Statement
+	template.Architecture = t.Machine
+	conf, err := c.ArchiveConfig(template, s.Archives)
+	if errors.Is(err, ErrNoArchives) {
+		return Batch{}, failure.Advise(fmt.Errorf("%s: %w", s.Name, err), "the admins list archives in the policy; without them, submit a .dsc")
+	}
+	if err != nil {
+		return Batch{}, err
+	}
+	catalog, err := archive.Open(ctx, t.Format, conf)
+	if err != nil {
+		return Batch{}, err
+	}
+	var releases []Submitted
+	plans, err := catalog.Plan(ctx, t)
+	if err == nil {
+		releases, err = c.submitPlans(ctx, template, plans)
+	} else {
+		err = fmt.Errorf("%s: %w", s.Name, err)
+	}
+	if err != nil {
+		catalog.Close()
+		return Batch{}, err
+	}
+	return Batch{Releases: releases, Catalogs: archive.Catalogs{t.Format: catalog}, Template: template}, nil
+}
+
+func (c *Client) submitPlans(ctx context.Context, template attest.Request, plans []archive.Plan) ([]Submitted, error) {
+	requests, err := c.RequestsFor(ctx, template, plans...)
+	if err != nil {
+		return nil, err
+	}
+	releases := make([]Submitted, len(plans))
+	for i, p := range plans {
+		c.Progress.Hintf("%v: installs %s, must give %s", &p, words.Count(len(p.List.Packages), "package"), words.Count(len(p.Published), "published file"))
+		if releases[i], err = c.Submit(ctx, requests[i]); err != nil {
+			return nil, err
+		}
+	}
+	return releases, nil
+}
+
+// RequestsFor returns a request for each planned build, with a claim on the published files, which
+// it downloads. What a plan does not say is taken from template.
+func (c *Client) RequestsFor(ctx context.Context, template attest.Request, plans ...archive.Plan) ([]Request, error) {
+	var requests []Request
+	for _, p := range plans {
+		statement, err := p.Request(template)
+		if err != nil {
+			return nil, err
+		}
+		r := Request{Statement: statement, Files: uploadsOf(p.Files), Try: p.Try}
+		if len(p.Published) > 0 {
+			if r.Claim, err = c.claimPublished(ctx, statement, &p); err != nil {
+				return nil, err
+			}
+		}
+		requests = append(requests, r)
+	}
+	return requests, nil
+}
+
+// claimPublished claims what an archive has published. The files are hashed as rebuilders hash
+// them, which takes more than the archive's index says.
+func (c *Client) claimPublished(ctx context.Context, r attest.Request, p *archive.Plan) (*attest.Claim, error) {
+	dir, err := os.MkdirTemp("", "reprosign-published-")
+	if err != nil {
+		return nil, fmt.Errorf("creating a directory for the published files: %w", err)
+	}
+	defer func() { _ = os.RemoveAll(dir) }()
+	files, err := p.Download(ctx, dir)
+	if err != nil {
+		return nil, err
+	}
+	return c.claimFiles(r, files)
+}
+
+// addEnvironment pins the packages that a .dsc is built with, if the policy names archives for
+// the suite. The files of the .dsc are then uploaded with the request.
+func (c *Client) addEnvironment(ctx context.Context, s Source, r *Request) error {
+	conf, err := c.ArchiveConfig(r.Statement, s.Archives)
+	if errors.Is(err, ErrNoArchives) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	dsc, err := config.ReadFile(s.Name, packaging.MaxDSC)
+	if err != nil {
+		return err
+	}
+	e, err := archive.DSCEnvironment(ctx, conf, dsc, archive.Packages(s.Debian.Build))
+	if err != nil {
+		return fmt.Errorf("%s: %w", s.Name, err)
+	}
+	to := &r.Statement.Recipe
+	r.Files = append(localSources(to), uploadsOf(e.Files)...)
+	to.Sources = slices.Concat(to.Sources, []attest.Source{e.Source()})
+	recipe.SortSources(to.Sources)
+	return nil
+}
+
+func uploadsOf(files []archive.File) []File {
+	uploads := make([]File, len(files))
+	for i, f := range files {
+		uploads[i] = File{bus.RepositoryFile{SHA256: f.SHA256, Size: f.Size}, f.Path}
+	}
+	return uploads
+}
+
+// localSources returns the sources of a recipe that only this machine has, to be uploaded with
+// the request, and removes their file URLs, which other machines cannot read. If they are
+// too large together, it returns none and leaves the recipe as it is.
+func localSources(r *attest.Recipe) []File {
+	var files []File
+	sources, left := slices.Clone(r.Sources), int64(maxLocalSources)
+	for i, s := range sources {
+		if len(s.URLs) != 1 {
+			continue
+		}
+		u, err := url.Parse(s.URLs[0])
+		if err != nil || u.Scheme != "file" {
+			continue
+		}
+		if left -= s.Size; left < 0 {
+			return nil
+		}
+		sources[i].URLs = nil
+		if s.Size > 0 {
+			files = append(files, File{RepositoryFile: bus.RepositoryFile{SHA256: s.SHA256, Size: s.Size}, Path: u.Path})
+		}
+	}
+	r.Sources = sources
+	return files
+}

@@ -1,0 +1,104 @@
+package publisher
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/lookup"
+	"github.com/reprosign/reprosign/internal/retry"
+)
+
+const (
+	// pollUnknown is the longest pause before asking again for a release that is not known yet.
+	// Each pause is partly random, so that many clients do not ask at once.
+	pollUnknown = 4 * time.Second
+	// maxLongPoll bounds how late a changed reason is shown: a coordinator answers early only when
+	// the release has reached the state.
+	maxLongPoll = 3 * time.Second
+)
+
+// Follow waits until the newest attempt at a target's request has reached the state until (agreed,
+// logged or signed) or has ended, and returns its status. Nothing is verified.
+//
+// It asks at least once, even after the deadline. At the deadline the error wraps [ErrPending], and
+// also [lookup.ErrUnknown] if the release was never seen. With an error, the status is the last one
+// seen, or nil.
+func (c *Client) Follow(ctx context.Context, t lookup.Target, until string, deadline time.Time) (*bus.ReleaseStatus, error) {
+	f := follower{client: c, target: t, until: until, deadline: deadline}
+	err := f.find(ctx)
+	for err == nil && !f.settled() {
+		err = f.await(ctx)
+	}
+	return f.last, err
+}
+
+// follower is one call of [Client.Follow].
+type follower struct {
+	client   *Client
+	target   lookup.Target
+	until    string
+	deadline time.Time
+	last     *bus.ReleaseStatus
+}
+
+// find asks until the release is known.
+func (f *follower) find(ctx context.Context) error {
+	for {
+		r, err := f.target.Find(ctx, f.client.Conn)
+		if err == nil {
+			f.last = r
+			if r.Newest != r.Release {
+				return f.ask(ctx, bus.StatusRequest{Request: r.Request})
+			}
+			return nil
+		}
+		if !errors.Is(err, lookup.ErrUnknown) {
+			return err
+		}
+		left := time.Until(f.deadline)
+		if left <= 0 {
+			return Pendingf("%w", err)
+		}
+		f.waiting("not known yet, or not decided")
+		if err := retry.Sleep(ctx, min(retry.Jitter(pollUnknown), left)); err != nil {
+			return err
+		}
+	}
+}
+
+// await waits for the next change. It asks by the request, which leads to the newest attempt as
+// soon as there is one.
+func (f *follower) await(ctx context.Context) error {
+	left := time.Until(f.deadline)
+	if left <= 0 {
+		return Pendingf("%s is %s: %s", lookup.Describe(f.last).Title(), f.last.State, f.last.Reason)
+	}
+	f.waiting(strings.TrimSuffix(fmt.Sprintf("%s, attempt %d: %s", f.last.State, f.last.Attempt, f.last.Reason), ": "))
+	seconds := max(1, int(min(left, maxLongPoll)/time.Second))
+	return f.ask(ctx, bus.StatusRequest{Request: f.last.Request, WaitFor: f.until, WaitSeconds: seconds})
+}
+
+// ask asks for the newest attempt at the same request.
+func (f *follower) ask(ctx context.Context, q bus.StatusRequest) error {
+	reply, err := f.client.Conn.Status(ctx, q)
+	if err != nil {
+		return err
+	}
+	if reply.Release == nil || reply.Release.Request != f.last.Request {
+		return errors.New("the coordinator answered about another request")
+	}
+	f.last = reply.Release
+	return nil
+}
+
+func (f *follower) waiting(reason string) { f.client.Progress.send(Waiting, f.target.Given, reason) }
+
+// settled reports whether the newest attempt reached the state, or never will.
+func (f *follower) settled() bool {
+	newest := f.last.Newest == f.last.Release
+	return newest && (f.last.Final || bus.Reached(f.last.State, f.until)) || bus.Reached(f.last.State, "signed")
+}

@@ -1,0 +1,104 @@
+package importer
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/archive"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/publisher"
+)
+
+// driver requests a published package in another way after a conflict. Each try claims the
+// published files, so none can lead to a signature on other bytes.
+type driver struct {
+	client   *publisher.Client
+	catalogs archive.Catalogs
+	template attest.Request // what requests say besides the source
+	until    string         // the state at which a release needs no further try
+
+	requested []attest.Digest // the releases that were requested through the driver
+}
+
+// tryError says that the next try could not be requested.
+type tryError struct{ error }
+
+// Unwrap implements errors.Unwrap.
+func (e tryError) Unwrap() error { return e.error }
+
+// drive follows a release, and replaces it by its next try for as long as it ends in conflict.
+// It returns nil when nothing is left to wait for. Other errors than [tryError] are those of
+// [publisher.Client.Follow]. With a zero deadline it only looks, and does not wait.
+func (d *driver) drive(ctx context.Context, s *publisher.Submitted, deadline time.Time) error {
+	for {
+		if !deadline.IsZero() {
+			d.client.Progress.Hintf("waiting for the builds of release %v; if this is interrupted, run the command again", s.Release)
+		}
+		status, err := d.client.Follow(ctx, s.Target(), d.until, deadline)
+		if err != nil {
+			return err
+		}
+		next, err := d.next(ctx, status, s.Try)
+		if errors.Is(err, archive.ErrLastTry) {
+			return nil
+		}
+		if err != nil {
+			return tryError{fmt.Errorf("after the conflict of release %v: %w", status.Release, err)}
+		}
+		*s = next
+	}
+}
+
+// next submits the try that follows a release. It returns [archive.ErrLastTry] if none does.
+func (d *driver) next(ctx context.Context, status *bus.ReleaseStatus, last archive.Try) (publisher.Submitted, error) {
+	if status.State != "conflict" || last.Name == "" {
+		return publisher.Submitted{}, archive.ErrLastTry
+	}
+	reply, err := d.client.Conn.Status(ctx, bus.StatusRequest{Release: status.Release, Differences: true})
+	if err != nil {
+		return publisher.Submitted{}, err
+	}
+	if !worthAnotherTry(reply.Differences) {
+		return publisher.Submitted{}, archive.ErrLastTry
+	}
+	plan, err := d.catalogs.Next(ctx, last)
+	if err != nil {
+		return publisher.Submitted{}, err
+	}
+	d.client.Progress.Warnf("%s %s, build %s: release %s did not give the published files; trying %s", last.Name, last.Version, last.Packages, status.Release.Short(), plan.Try.Way)
+	requests, err := d.client.RequestsFor(ctx, d.template, *plan)
+	if err != nil {
+		return publisher.Submitted{}, err
+	}
+	return d.submit(ctx, requests[0])
+}
+
+func (d *driver) submit(ctx context.Context, r publisher.Request) (publisher.Submitted, error) {
+	s, err := d.client.Submit(ctx, r)
+	if err == nil {
+		d.requested = append(d.requested, s.Release)
+	}
+	return s, err
+}
+
+// worthAnotherTry reports whether builds failed, or gave other files than the published ones. If
+// rebuilders got different files, a person must look at it, and another try would hide that.
+func worthAnotherTry(d *bus.Differences) bool {
+	if d == nil || slices.ContainsFunc(d.Files, disputed) {
+		return false
+	}
+	return len(d.Files) > 0 || slices.ContainsFunc(d.Builds, func(b bus.BuildOf) bool { return b.Outcome == attest.BuildFailed })
+}
+
+// disputed reports whether the rebuilders got several results for a file. Not getting it is one.
+func disputed(f bus.DifferingFile) bool {
+	results := min(len(f.Absent), 1)
+	for _, v := range f.Versions {
+		results += min(len(v.Rebuilders), 1)
+	}
+	return results > 1
+}

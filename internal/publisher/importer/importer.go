@@ -1,0 +1,129 @@
+// Package importer requests that published packages are rebuilt, and tries them in other ways
+// after a conflict. [Run] does that for whole archives, and remembers in a file what it has
+// requested. [Wait] does it for the releases of one package.
+package importer
+
+import (
+	"cmp"
+	"context"
+	"io"
+	"path"
+	"path/filepath"
+	"runtime"
+	"slices"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/packaging"
+	"github.com/reprosign/reprosign/internal/archive"
+	"github.com/reprosign/reprosign/internal/failure"
+	"github.com/reprosign/reprosign/internal/publisher"
+)
+
+// Options say what [Run] requests.
+type Options struct {
+	Suite        string
+	Architecture string // as in the policy; the default is that of this machine
+	BuildOptions string // DEB_BUILD_OPTIONS
+	Archives     publisher.ArchiveOptions
+
+	// From names archives of the policy, each as NAME or NAME:COMPONENT. Empty means all.
+	From []string
+	// URLs, if set, has the package URLs to request in place of From, one on each line.
+	URLs io.Reader
+	// First has patterns, as for [path.Match], for the sources that are requested first.
+	First []string
+	// Changed has the first run only remember what is published, and request nothing.
+	Changed bool
+
+	// MaxOpen is how many releases may be open at one time, those of earlier runs included.
+	MaxOpen int
+	// State is the file that remembers what was requested. The default is import-SUITE in the cache.
+	State string
+}
+
+// Check reports a usage error in the options. [Run] calls it too.
+func (o Options) Check() error {
+	if o.MaxOpen < 1 {
+		return failure.Usagef("--open is %d, want at least 1", o.MaxOpen)
+	}
+	for _, pattern := range o.First {
+		if _, err := path.Match(pattern, ""); err != nil {
+			return failure.Usagef("--first %s is no pattern", pattern)
+		}
+	}
+	return nil
+}
+
+// rank is lower for what is requested first.
+func (o Options) rank(s source) int {
+	for n, pattern := range o.First {
+		if ok, _ := path.Match(pattern, s.Name); ok {
+			return n
+		}
+	}
+	return len(o.First)
+}
+
+// Result is what a run did. The numbers count sources.
+type Result struct {
+	Requested int
+	Failed    int             // the next run retries them
+	Releases  []attest.Digest // all that were requested, further tries included
+
+	// FirstRun says that nothing was requested because of [Options.Changed]. The sources that are
+	// published were remembered in the file State.
+	FirstRun   bool
+	Remembered int
+	State      string
+}
+
+// Run requests the sources that no earlier run has requested, and the next try of each earlier
+// release that has ended in conflict. It waits while too many releases are open, but not for the
+// last ones to end. A source that cannot be requested is a warning; if none can, there is an error
+// and also a result. The client needs its policy.
+func Run(ctx context.Context, c *publisher.Client, o Options) (*Result, error) {
+	if err := o.Check(); err != nil {
+		return nil, err
+	}
+	defer c.Progress.Idle()
+	template := attest.Request{Publisher: c.Name, Suite: o.Suite, Architecture: cmp.Or(o.Architecture, packaging.Architecture(runtime.GOARCH))}
+	conf, err := c.ArchiveConfig(template, o.Archives)
+	if err != nil {
+		return nil, err
+	}
+	catalogs, err := archive.OpenAll(ctx, conf)
+	if err != nil {
+		return nil, err
+	}
+	defer catalogs.Close()
+	var sources []source
+	if o.URLs != nil {
+		sources, err = sourcesOfURLs(catalogs, packaging.Architecture(template.Architecture), o.URLs)
+	} else {
+		sources, err = sourcesOfArchives(catalogs, o.From)
+	}
+	if err != nil {
+		return nil, err
+	}
+	state := cmp.Or(o.State, filepath.Join(o.Archives.Cache, "import-"+o.Suite))
+	m, fresh, err := openMemory(state)
+	if err != nil {
+		return nil, err
+	}
+	defer m.Close()
+	sources = slices.DeleteFunc(sources, m.has)
+	if o.Changed && fresh {
+		for _, s := range sources {
+			if err := m.add(s); err != nil {
+				return nil, err
+			}
+		}
+		return &Result{FirstRun: true, Remembered: len(sources), State: state}, nil
+	}
+	slices.SortStableFunc(sources, func(x, y source) int { return o.rank(x) - o.rank(y) })
+	s := &scheduler{
+		driver: driver{client: c, catalogs: catalogs, template: template, until: "signed"},
+		memory: m, maxOpen: o.MaxOpen, buildOptions: o.BuildOptions,
+	}
+	return s.run(ctx, sources)
+}

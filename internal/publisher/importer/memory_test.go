@@ -1,0 +1,50 @@
+package importer
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/archive"
+	"github.com/reprosign/reprosign/internal/publisher"
+)
+
+func TestTheFilesOfEarlierVersionsAreRead(t *testing.T) {
+	t.Parallel()
+	path, release := filepath.Join(t.TempDir(), "state"), attest.SHA256(nil)
+	withTry := release.String() + ` "foo" "1.0-1" "any" "" "with its tests"` + "\n"
+	if err := errors.Join(
+		os.WriteFile(path, []byte("both 1\nhalf 1+b1 any\ntorn"), 0o600), os.WriteFile(path+".open", []byte(release.String()+"\n"+withTry), 0o600),
+	); err != nil {
+		t.Fatal(err)
+	}
+	m, fresh, err := openMemory(path)
+	if err != nil || fresh {
+		t.Fatalf("fresh %v, %v", fresh, err)
+	}
+	defer m.Close()
+	for name, want := range map[string]bool{"both 1 ": true, "half 1 +b1": false, "torn  ": false} {
+		part := strings.Split(name, " ")
+		s := source{Available: archive.Available{Name: part[0], Version: part[1], Rebuild: part[2]}}
+		if got := m.hasBuild(s, archive.Independent); got != want {
+			t.Errorf("%s: remembered %v, want %v", name, got, want)
+		}
+	}
+
+	open, err := m.openReleases()
+	try := archive.Try{Name: "foo", Version: "1.0-1", Build: archive.Build{Packages: archive.Dependent, Way: archive.WithTests}}
+	if diff := cmp.Diff([]publisher.Submitted{{Release: release}, {Release: release, Try: try}}, open); err != nil || diff != "" {
+		t.Fatalf("%v (-want +got):\n%s", err, diff)
+	}
+	if err := m.setOpenReleases(open[1:]); err != nil {
+		t.Fatal(err)
+	}
+	if got, err := os.ReadFile(path + ".open"); err != nil || string(got) != withTry {
+		t.Errorf("written as %q, %v", got, err)
+	}
+}

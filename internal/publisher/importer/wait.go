@@ -1,0 +1,27 @@
+package importer
+
+import (
+	"context"
+	"errors"
+
+	"github.com/reprosign/reprosign/internal/lookup"
+	"github.com/reprosign/reprosign/internal/publisher"
+)
+
+// Wait is [publisher.Client.Wait] for releases that were just requested. A published package that
+// ends in conflict is first tried in other ways, and its result is that of the last try. The error
+// says that a try could not be requested.
+func Wait(ctx context.Context, c *publisher.Client, b publisher.Batch, o publisher.WaitOptions) ([]publisher.WaitResult, error) {
+	defer c.Progress.Idle()
+	d := &driver{client: c, catalogs: b.Catalogs, template: b.Template, until: o.Until}
+	var targets []lookup.Target
+	for _, s := range b.Releases {
+		if s.Try.Name == "" {
+			c.Progress.Hintf("submitted as release %v; if this is interrupted, continue with reprosign wait", s.Release)
+		} else if err := d.drive(ctx, &s, c.Deadline); errors.As(err, new(tryError)) { // c.Wait reports any other
+			return nil, err
+		}
+		targets = append(targets, s.Target())
+	}
+	return c.Wait(ctx, targets, o), nil
+}

@@ -1,0 +1,93 @@
+package publisher
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/failure"
+	"github.com/reprosign/reprosign/internal/lookup"
+)
+
+// Retry requests a release again that expired or ended in conflict. The new request depends only
+// on the newest attempt of the old one, so a second call opens no further release. If the release
+// is open, signed or withdrawn, Retry requests nothing and returns its newest attempt.
+func (c *Client) Retry(ctx context.Context, release attest.Digest) (Submitted, error) {
+	old, err := askOpened(ctx, c.Conn, release)
+	if err == nil && old.status.Newest != release {
+		// Whichever attempt is named, the new request is the same.
+		named := old
+		if old, err = askOpened(ctx, c.Conn, old.status.Newest); err == nil && old.request.Digest() != named.request.Digest() {
+			err = errors.New("the coordinator calls a release of another request its newest attempt")
+		}
+	}
+	if err != nil {
+		return Submitted{}, err
+	}
+	if d := lookup.Describe(old.status); !d.EndedUnsigned() || d.State == "withdrawn" {
+		statement, err := attest.ParseRequest(old.request.Payload)
+		return Submitted{Statement: statement, Request: old.request.Digest(), Release: d.Release, Attempt: d.Attempt}, err
+	}
+	statement, err := old.again(c.Key)
+	if err != nil {
+		return Submitted{}, err
+	}
+	return c.signAndSubmit(ctx, statement, nil, nil)
+}
+
+// opened is a release with the request that it was opened for.
+type opened struct {
+	status  *bus.ReleaseStatus
+	request *attest.Envelope
+}
+
+// askOpened asks for a release and its request. What will be signed follows from
+// the answer, so the coordinator is not believed: the release's id is the digest
+// of the opening, which names the request.
+func askOpened(ctx context.Context, conn *bus.Conn, release attest.Digest) (opened, error) {
+	reply, err := conn.Status(ctx, bus.StatusRequest{Release: release, Task: true})
+	if bus.KindOf(err) == bus.KindInvalid {
+		return opened{}, failure.Advise(err, "the coordinator is older than this command and does not return requests; until it is updated, submit the source again with another --inputs file, which makes a new request")
+	}
+	if err != nil {
+		return opened{}, err
+	}
+	if reply.Release == nil || reply.Task == nil || reply.Task.Opening == nil || reply.Task.Request == nil {
+		return opened{}, errors.New("the coordinator answered without the release's request")
+	}
+	o, err := attest.ParseOpening(reply.Task.Opening.Payload)
+	if err != nil {
+		return opened{}, err
+	}
+	if reply.Release.Release != release || reply.Task.Opening.Digest() != release || reply.Task.Request.Digest() != o.Request {
+		return opened{}, fmt.Errorf("the coordinator answered with the request of another release than %v", release)
+	}
+	return opened{reply.Release, reply.Task.Request}, nil
+}
+
+// again returns a request that differs from the old one in its inputs alone, as
+// docs/spec/envelope-and-statements.md describes. The old one must be the publisher's own.
+func (o opened) again(key attest.SigningKey) (attest.Request, error) {
+	r, err := attest.OpenRequest(o.request, func(name string) (attest.VerifierKey, error) {
+		if name != key.Name() {
+			return attest.VerifierKey{}, fmt.Errorf("publisher %s requested it, not %s", name, key.Name())
+		}
+		return key.VerifierKey, nil
+	})
+	if err != nil {
+		return attest.Request{}, failure.Advise(failure.Newf(failure.Denied, "release %v: %w", o.status.Release, err),
+			"only the publisher who requested it can retry it, with the same key; with another key, submit its source again")
+	}
+	description, err := attest.MarshalCanonical(struct {
+		Inputs  attest.Digest `json:"inputs,omitzero"`
+		Release attest.Digest `json:"release"`
+		Request attest.Digest `json:"request"`
+	}{r.Inputs, o.status.Release, o.request.Digest()})
+	if err != nil {
+		return attest.Request{}, err
+	}
+	r.Inputs = attest.SHA256(description)
+	return r, nil
+}

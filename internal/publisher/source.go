@@ -1,0 +1,138 @@
+package publisher
+
+import (
+	"context"
+	"path/filepath"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/archive"
+	"github.com/reprosign/reprosign/internal/failure"
+	"github.com/reprosign/reprosign/internal/recipe"
+	"github.com/reprosign/reprosign/internal/userfile"
+)
+
+// Source says what is to be built, and what the publisher claims about it.
+type Source struct {
+	// Name is a recipe ("-" is standard input), a .dsc, or a published package as
+	// [archive.ParseTarget] takes it.
+	Name string
+	// Statement has the suite. Its source, version and architecture may be empty if Name says them.
+	Statement attest.Request
+	Debian    recipe.DebianOptions
+	Archives  ArchiveOptions
+	// NoEnvironment has a .dsc built with what the rebuilders have installed, and not with
+	// packages from the suite's archives.
+	NoEnvironment bool
+
+	Inputs   string   // file that describes the build inputs
+	Claim    []string // files of the publisher's own build, or patterns for them
+	ClaimSet string   // file with the complete set of artifacts, in place of Claim
+}
+
+// Prepared is a source whose local files were read and checked.
+type Prepared struct {
+	source    Source
+	published *archive.Target // nil for a recipe or a .dsc
+	request   Request         // for a recipe or a .dsc
+}
+
+// NeedsPolicy reports whether [Client.SubmitSource] needs Client.Policy, to find the suite's
+// archives. A published package always does. A .dsc uses them if the publisher has a trust file.
+func (p *Prepared) NeedsPolicy(hasTrust bool) bool {
+	return p.published != nil || hasTrust && p.takesEnvironment()
+}
+
+func (p *Prepared) takesEnvironment() bool {
+	return recipe.IsDSC(p.source.Name) && !p.source.NoEnvironment
+}
+
+// Prepare reads and checks all that needs no connection.
+func (c *Client) Prepare(s Source) (*Prepared, error) {
+	if s.Statement.Suite == "" {
+		return nil, failure.Usagef("no --suite is given; the policy lists the suites")
+	}
+	s.Statement.Publisher = c.Name
+	p := &Prepared{source: s}
+	var err error
+	if archive.IsTarget(s.Name) {
+		p.published, err = s.target()
+	} else {
+		p.request, err = c.localRequest(s)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return p, nil
+}
+
+// target returns the published package that the source names.
+func (s Source) target() (*archive.Target, error) {
+	switch {
+	case s.Statement.Source+s.Statement.Version != "":
+		return nil, failure.Usagef("--source and --version are for recipes; %s says it itself", s.Name)
+	case len(s.Claim) > 0 || s.ClaimSet != "":
+		return nil, failure.Usagef("--claim is for files of your own build; for %s the published files are claimed", s.Name)
+	case s.Debian.URLBase != "" || s.NoEnvironment:
+		return nil, failure.Usagef("--url-base and --no-environment are for a .dsc; %s is looked for in the archives", s.Name)
+	}
+	build := archive.Build{Packages: archive.Packages(s.Debian.Build), Options: s.Debian.Options}
+	t, err := archive.ParseTarget(s.Name, s.Statement.Architecture, build)
+	return &t, err
+}
+
+// localRequest returns the request for a recipe or a .dsc.
+func (c *Client) localRequest(s Source) (Request, error) {
+	r := Request{Statement: s.Statement}
+	err := recipe.Load(&r.Statement, s.Name, s.Debian)
+	if err != nil {
+		return r, failure.New(failure.Usage, err)
+	}
+	if s.Inputs != "" {
+		if r.Statement.Inputs, err = userfile.Digest(s.Inputs); err != nil {
+			return r, err
+		}
+	}
+	switch {
+	case len(s.Claim) > 0:
+		r.Claim, err = c.claimFiles(r.Statement, s.Claim)
+	case s.ClaimSet != "":
+		r.Claim, err = c.claimSet(r.Statement, s.ClaimSet)
+	}
+	if err != nil {
+		return r, err
+	}
+	_, err = c.statementOf(r)
+	return r, err
+}
+
+// Batch is the releases that were requested together.
+type Batch struct {
+	Releases []Submitted
+	// Catalogs are the archives from which the releases were planned, if any, and Template is
+	// what the requests say besides their source. Further tries need both.
+	Catalogs archive.Catalogs
+	Template attest.Request
+}
+
+// SubmitSource requests the releases of a source: one, or two for a Debian package that was built
+// in two parts. Close the catalogs of the batch at the end.
+func (c *Client) SubmitSource(ctx context.Context, p *Prepared) (Batch, error) {
+	defer c.Progress.Idle()
+	if p.published != nil {
+		return c.submitPublished(ctx, p.source, *p.published)
+	}
+	s, r := p.source, p.request
+	if p.takesEnvironment() && c.Policy != nil {
+		if err := c.addEnvironment(ctx, s, &r); err != nil {
+			return Batch{}, err
+		}
+	}
+	submitted, err := c.Submit(ctx, r)
+	if err != nil {
+		return Batch{}, err
+	}
+	if recipe.IsDSC(s.Name) && s.Debian.URLBase == "" && r.Files == nil {
+		c.Progress.Hintf("only rebuilders that can read %s can build it; --url-base names a place for others", filepath.Dir(s.Name))
+	}
+	return Batch{Releases: []Submitted{submitted}}, nil
+}

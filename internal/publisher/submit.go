@@ -1,0 +1,128 @@
+package publisher
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/archive"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/failure"
+	"github.com/reprosign/reprosign/internal/lookup"
+)
+
+// Request is a release that is ready to be requested.
+type Request struct {
+	Statement attest.Request // without the digest of the claim, which [Client.Submit] adds
+	Claim     *attest.Claim  // nil if nothing is claimed
+	Files     []File         // sources that rebuilders get from the coordinators, not from a URL
+	Try       archive.Try    // zero unless other ways to build it may follow
+}
+
+// Submitted is a request that a coordinator has accepted.
+type Submitted struct {
+	Statement attest.Request
+	Request   attest.Digest // of the signed request
+	Release   attest.Digest
+	Attempt   int
+	Try       archive.Try // as in [Request]
+}
+
+// Target returns the target for [Client.Wait], which then accepts evidence only for this request.
+func (s Submitted) Target() lookup.Target { return lookup.Submitted(s.Release, s.Request) }
+
+// Submit signs and submits a request, and uploads the files that the coordinators do not have. The
+// same request is always the same release, so it is safe to call Submit again after an error.
+func (c *Client) Submit(ctx context.Context, r Request) (Submitted, error) {
+	s, err := c.submit(ctx, r)
+	if bus.KindOf(err) != bus.KindInvalid || r.Claim == nil || r.Claim.Files == nil {
+		return s, err
+	}
+	// Until all coordinators are upgraded, one of them may only know claims about all files.
+	if r.Claim, err = claimOf(c.Key, r.Statement, *r.Claim.Files, false); err != nil {
+		return Submitted{}, err
+	}
+	if s, err = c.submit(ctx, r); err == nil {
+		c.Progress.Warnf("a coordinator of an earlier version took the claim to be about all files: if the rebuilders get others too, the release ends in conflict")
+	}
+	return s, err
+}
+
+func (c *Client) submit(ctx context.Context, r Request) (Submitted, error) {
+	statement, err := c.statementOf(r)
+	if err != nil {
+		return Submitted{}, err
+	}
+	s, err := c.signAndSubmit(ctx, statement, r.Claim, r.Files)
+	s.Try = r.Try
+	return s, err
+}
+
+// statementOf returns the complete statement of a request, unless every rebuilder would refuse it.
+func (c *Client) statementOf(r Request) (attest.Request, error) {
+	statement := r.Statement
+	if r.Claim != nil {
+		statement.Claim = r.Claim.Digest()
+	}
+	err := r.checkSources()
+	if err == nil {
+		err = c.CheckRecipe(statement)
+	}
+	return statement, failure.New(failure.Usage, errors.Join(statement.Check(), err))
+}
+
+// checkSources reports a file of a Debian source package that has no URL and is not uploaded.
+func (r Request) checkSources() error {
+	if r.Statement.Recipe.Backend != "debian" { // other back-ends have their own ways to get sources
+		return nil
+	}
+	for _, s := range r.Statement.Recipe.Sources {
+		uploaded := slices.ContainsFunc(r.Files, func(f File) bool { return f.SHA256 == s.SHA256 })
+		if len(s.URLs) == 0 && !uploaded {
+			return fmt.Errorf("recipe: source %q has no URL for rebuilders to get it from", s.Name)
+		}
+	}
+	return nil
+}
+
+func (c *Client) signAndSubmit(ctx context.Context, statement attest.Request, claim *attest.Claim, files []File) (Submitted, error) {
+	sealed, err := statement.Seal(c.Key)
+	if err != nil {
+		return Submitted{}, err
+	}
+	var reply bus.SubmitReply
+	err = c.withFiles(ctx, files, func() (missing []attest.Digest, err error) {
+		reply, err = c.Conn.Submit(ctx, c.Name, bus.SubmitRequest{Request: sealed, Claim: claim, Files: filesOf(files)})
+		return reply.Missing, err
+	})
+	if err != nil {
+		return Submitted{}, submitFailed(err)
+	}
+	return Submitted{Statement: statement, Request: sealed.Digest(), Release: reply.Release, Attempt: reply.Attempt}, nil
+}
+
+// submitFailed adds what a publisher can do.
+func submitFailed(err error) error {
+	switch bus.KindOf(err) {
+	case bus.KindDenied:
+		return failure.Advise(err, "nothing was opened; the policy says what this publisher may request: reprosign policy check")
+	case bus.KindUnavailable:
+		return failure.Advise(err, "it is safe to submit the same request again: it is the same release")
+	default:
+		return err
+	}
+}
+
+// SubmitPolicy submits a policy that enough admins have signed.
+func (c *Client) SubmitPolicy(ctx context.Context, signed *attest.Envelope) error {
+	accepted, err := c.Conn.SubmitPolicy(ctx, c.Name, signed)
+	if err != nil {
+		return submitFailed(err)
+	}
+	if accepted != signed.Digest() {
+		return fmt.Errorf("the coordinator accepted policy %v, submitted was %v", accepted, signed.Digest())
+	}
+	return nil
+}

@@ -1,0 +1,116 @@
+package publisher
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"sync/atomic"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/failure"
+	"github.com/reprosign/reprosign/internal/lookup"
+	"github.com/reprosign/reprosign/internal/userfile"
+)
+
+// followedAtOnce bounds the releases that are followed at one time. A coordinator lets some 2,000
+// requests wait, of all clients together.
+const followedAtOnce = 128
+
+// WaitOptions say what [Client.Wait] waits for.
+type WaitOptions struct {
+	Until string // the state: agreed, logged or signed
+	// EvidenceDir, if set, gets each verified bundle as RELEASE.evidence.json. It is created if needed.
+	EvidenceDir string
+}
+
+// WaitResult is what became of one target.
+type WaitResult struct {
+	Target  lookup.Target
+	Release *lookup.Release  // as last seen; nil if never
+	Report  *evidence.Report // nil if nothing was verified
+	Err     error            // nil if the release has reached the state
+
+	bundle []byte
+}
+
+// Wait follows all targets until the client's deadline, and returns a result for each, in their
+// order. The evidence of a signed release is verified against Client.Trust, which must be set to
+// wait for the state signed.
+func (c *Client) Wait(ctx context.Context, targets []lookup.Target, o WaitOptions) []WaitResult {
+	defer c.Progress.Idle()
+	results := make([]WaitResult, len(targets))
+	var done atomic.Int64
+	var all errgroup.Group
+	all.SetLimit(followedAtOnce)
+	for i, t := range targets {
+		all.Go(func() error {
+			results[i] = c.waitFor(ctx, t, o.Until)
+			c.Progress.Activityf("%d of %d done", done.Add(1), len(targets))
+			return nil
+		})
+	}
+	_ = all.Wait() // the errors are in the results
+	for i := range results {
+		if r := &results[i]; o.EvidenceDir != "" && r.Report != nil {
+			r.Err = r.saveEvidence(o.EvidenceDir)
+		}
+	}
+	return results
+}
+
+func (c *Client) waitFor(ctx context.Context, t lookup.Target, until string) WaitResult {
+	r := WaitResult{Target: t}
+	status, err := c.Follow(ctx, t, until, c.Deadline)
+	if status != nil {
+		r.Release = lookup.Describe(status)
+	}
+	switch {
+	case err != nil:
+		r.Err = err
+	case !bus.Reached(status.State, until):
+		r.Err = r.Release.NotSigned()
+	case until == "signed" || bus.Reached(status.State, "signed") && c.Trust.Policy != nil:
+		r.Report, r.bundle, r.Err = c.verifyRelease(ctx, t, status)
+	}
+	if r.Err != nil && ctx.Err() != nil {
+		r.Err = failure.Advise(failure.Newf(failure.Interrupted, "interrupted"), "run the command again to continue")
+	}
+	return r
+}
+
+// Caveats returns what a reader must know before relying on the result.
+func (r WaitResult) Caveats() []string {
+	if r.Err != nil {
+		return nil
+	}
+	if r.Report == nil {
+		return []string{"nothing was verified: this is the coordinator's word alone"}
+	}
+	c := r.Report.Caveats()
+	if t := r.Target; t.File == "" && t.Request.IsZero() && t.Digest != r.Report.Release && !hasArtifact(r.Report, t.Digest) {
+		c = append(c, fmt.Sprintf("followed from release %v on the coordinator's word that this is its next attempt", t.Digest))
+	}
+	return c
+}
+
+// saveEvidence leaves a verified bundle in a directory. Several files of one
+// release share it, so the same bytes are written once.
+func (r WaitResult) saveEvidence(dir string) error {
+	const dirMode = 0o755
+	if err := os.MkdirAll(dir, dirMode); err != nil {
+		return fmt.Errorf("making the directory for evidence: %w", err)
+	}
+	root, err := os.OpenRoot(dir)
+	if err != nil {
+		return fmt.Errorf("opening the directory for evidence: %w", err)
+	}
+	defer root.Close()
+	name := r.Report.Release.String() + ".evidence.json"
+	if old, err := root.ReadFile(name); err == nil && string(old) == string(r.bundle) {
+		return nil
+	}
+	return userfile.WriteIn(root, name, r.bundle, false)
+}
