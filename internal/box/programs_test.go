@@ -47,7 +47,7 @@ func TestDataOfAnAbsentVersionNamesTheVersionToInstall(t *testing.T) {
 	if !errors.Is(err, box.ErrNoPostgres) {
 		t.Fatalf("got error %v, want ErrNoPostgres", err)
 	}
-	for _, want := range []string{"version 99 is needed", "apt-get install postgresql", "dnf install postgresql-server"} {
+	for _, want := range []string{"version 99 is required", "apt-get install postgresql", "dnf install postgresql-server"} {
 		if !strings.Contains(err.Error(), want) {
 			t.Errorf("error lacks %q:\n%v", want, err)
 		}
