@@ -13,7 +13,7 @@ func (a *app) inviteCommand() *cobra.Command {
 		Use:   "invite",
 		Short: "Print an invitation for another operator",
 		Long: `Print an invitation for another operator, who uses it with reprosign join: the newest policy, and the address and
-certificate of the message bus as in your own settings. Hand it over on a way that nobody else can change.
+certificate of the message bus as in your own settings. Send it over a channel that nobody else can tamper with.
 
 reprosign init has written the first one. Write a new one when the bus has another address.`,
 		Example: `  reprosign invite >invitation.json`,

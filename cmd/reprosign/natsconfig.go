@@ -9,6 +9,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/failure"
+	"github.com/reprosign/reprosign/internal/setup/policyedit"
 )
 
 func (a *app) natsConfigCommand() *cobra.Command {
@@ -25,13 +26,13 @@ must set max_payload to at least 4 MiB + 4 KiB and must have a jetstream block.`
   reprosign nats-config policy.json --accounts-only >/etc/nats/accounts.conf`,
 		Args: cobra.ExactArgs(1),
 		RunE: a.do(func(_ context.Context, args []string) error {
-			p, err := readPolicy(args[0])
+			p, err := policyedit.Read(args[0])
 			if err != nil {
 				return err
 			}
-			if p.envelope == nil {
+			if p.Envelope == nil {
 				a.warn("the policy is not signed; the coordinator will not know these parties")
-			} else if _, err := policy.Pin(p.envelope); err != nil {
+			} else if _, err := policy.Pin(p.Envelope); err != nil {
 				return failure.Advise(err, "reprosign policy check %s shows whose signatures are missing", args[0])
 			}
 			text, err := bus.ServerConfig(&p.Policy, o)

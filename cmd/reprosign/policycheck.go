@@ -1,22 +1,20 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/internal/failure"
+	"github.com/reprosign/reprosign/cmd/internal/backends"
 	"github.com/reprosign/reprosign/internal/policydiff"
+	"github.com/reprosign/reprosign/internal/setup/policyedit"
+	"github.com/reprosign/reprosign/internal/words"
 )
-
-// renewal is how long before a policy ends its admins should be reminded.
-const renewal = 30 * 24 * time.Hour
 
 func (a *app) policyCheckCommand() *cobra.Command {
 	var previous, output string
@@ -24,7 +22,7 @@ func (a *app) policyCheckCommand() *cobra.Command {
 		Use:   "check FILE",
 		Short: "Check a policy and explain what it means",
 		Long: `Check a policy, in YAML or signed, and explain in sentences what it means. For a signed policy, the command also
-verifies the signatures of the policy's own admins, and with --previous those of the admins before.
+verifies the signatures of the policy's own admins, and with --previous those of the previous policy's admins.
 
 With --previous the command also shows every member that changes. Changes that permit more come first, marked LOOSER.
 
@@ -37,36 +35,20 @@ that are valid but unwise are shown as warnings. They do not change the exit sta
 			if err := oneOf("output", output, "text", "json"); err != nil {
 				return err
 			}
-			p, err := readPolicy(args[0])
+			c, err := policyedit.Check(args[0], previous, backends.Names(), attest.At(time.Now()))
 			if err != nil {
 				return err
 			}
-			if useless := unusable(p.Policy); useless != nil && p.envelope == nil {
-				return failure.Advise(fmt.Errorf("%s: %w", args[0], errors.Join(useless...)), "as it stands, no release could ever match; signed policies are not refused for this, so correct it before the admins sign")
-			} else if useless != nil {
-				a.warn("%v", errors.Join(useless...))
+			if c.Unusable != nil {
+				a.warn("%v", c.Unusable)
 			}
-			warnings := unwise(p.Policy, attest.At(time.Now()))
-			before, err := readPrevious(p.Policy, previous)
 			if output == "json" {
-				return a.printCheck(p, before, warnings, err)
+				return errors.Join(a.printJSON(checkDocumentOf(c)), c.Err())
 			}
-			if err != nil {
-				return err
-			}
-			explainPolicy(a.stdout, p.Policy)
-			if before != nil {
-				a.explainChanges(a.stdout, before.Policy, p.Policy)
-			} else {
-				a.hintPrevious(p.Policy)
-			}
-			for _, w := range warnings {
-				a.warn("%s", w)
-			}
-			return a.checkSignatures(p, before)
+			return a.printCheck(c)
 		}),
 	}
-	cmd.Flags().StringVar(&previous, "previous", "", "the signed policy before this one")
+	cmd.Flags().StringVar(&previous, "previous", "", "file with the previous signed policy")
 	outputFlag(cmd, &output, "text", "json")
 	return cmd
 }
@@ -87,105 +69,50 @@ type policyCheckDocument struct {
 	Error    string              `json:"error,omitzero"`
 }
 
-// printCheck prints the result for programs; err is why the policy before could not be used.
-func (a *app) printCheck(p draft, before *draft, warnings []string, err error) error {
-	m := missingOf(p.Admins, p.envelope)
+func checkDocumentOf(c policyedit.Checked) policyCheckDocument {
 	doc := policyCheckDocument{
-		Schema: "reprosign/policy-check/v1", Serial: p.Serial, Format: p.Format(), Issued: p.Issued, Expires: p.Expires,
-		Signed: append([]string{}, m.signed...), Missing: m.count, Warnings: append([]string{}, warnings...),
+		Schema: "reprosign/policy-check/v1", Serial: c.Serial, Format: c.Format(), Issued: c.Issued, Expires: c.Expires,
+		Signed: append([]string{}, c.Tally.Signed...), Missing: c.Tally.Missing, Warnings: append([]string{}, c.Warnings...),
 	}
-	if before != nil {
-		doc.Changes = policydiff.Compare(&before.Policy, &p.Policy)
+	if c.Before != nil {
+		doc.Changes = policydiff.Compare(&c.Before.Policy, &c.Policy)
 	}
-	if p.envelope != nil {
-		doc.Digest = p.envelope.Digest()
-		err = errors.Join(err, followed(p, before))
+	if c.Envelope != nil {
+		doc.Digest = c.Envelope.Digest()
 	}
-	if err != nil {
-		doc.Error = plain(err.Error())
+	if err := c.Err(); err != nil {
+		doc.Error = words.Plain(err.Error())
 	}
-	return errors.Join(a.printJSON(doc), err)
+	return doc
 }
 
-// followed verifies the signatures under a policy, and those of the admins before it if the
-// policy before is known.
-func followed(p draft, before *draft) error {
-	if _, err := policy.Pin(p.envelope); err != nil || before == nil {
-		return err
+// printCheck explains a policy and its signatures, and returns the error that the check found.
+func (a *app) printCheck(c policyedit.Checked) error {
+	if c.BadPrevious != nil {
+		return c.BadPrevious
 	}
-	chain, err := policy.Pin(before.envelope)
-	if err != nil {
-		return fmt.Errorf("--previous: %w", err)
+	explainPolicy(a.stdout, c.Policy)
+	if c.Before != nil {
+		a.explainChanges(a.stdout, c.Before.Policy, c.Policy)
+	} else {
+		a.hintPrevious(c.Policy)
 	}
-	return chain.Add(p.envelope)
-}
-
-func (a *app) checkSignatures(p draft, before *draft) error {
-	if p.envelope == nil {
+	for _, w := range c.Warnings {
+		a.warn("%s", w)
+	}
+	if c.Envelope == nil {
 		a.hint("the policy is not signed; use reprosign policy sign")
 		return nil
 	}
-	m := missingOf(p.Admins, p.envelope)
-	a.print("Signed by %s.", list(m.signed, "none of its admins"))
-	err := followed(p, before)
-	if err != nil && m.count > 0 {
-		return failure.Advise(err, "%d more of: %s", m.count, strings.Join(m.idle, ", "))
+	a.print("Signed by %s.", cmp.Or(strings.Join(c.Tally.Signed, ", "), "none of its admins"))
+	if c.Unverified != nil || c.Before == nil {
+		return c.Unverified
 	}
-	if err == nil && before != nil {
-		a.print("Follows policy %d, whose admins have signed it too.", before.Serial)
-		if first, last := before.Serial+1, p.Serial-1; first == last {
-			a.print("Policy %d lies between them and is not shown.", first)
-		} else if first < last {
-			a.print("Policies %d to %d lie between them and are not shown.", first, last)
-		}
+	a.print("Follows policy %d, whose admins have signed it too.", c.Before.Serial)
+	if first, last := c.Before.Serial+1, c.Serial-1; first == last {
+		a.print("Policy %d is between them and is not shown.", first)
+	} else if first < last {
+		a.print("Policies %d to %d are between them and are not shown.", first, last)
 	}
-	return err
-}
-
-// unwise lists what is valid but may surprise.
-func unwise(p policy.Policy, now attest.Time) []string {
-	var w []string
-	add := func(format string, args ...any) { w = append(w, fmt.Sprintf(format, args...)) }
-	if p.Insecure {
-		add("the policy is insecure: everything that it leads to will say so")
-	}
-	switch {
-	case now >= p.Expires:
-		add("the policy has expired; nothing is signed under it")
-	case now.Add(renewal) >= p.Expires:
-		add("the policy expires in %d days; its successor must be signed before", (p.Expires-now)/(24*60*60))
-	case now < p.Issued:
-		add("the policy is not in force before %v", p.Issued)
-	}
-	switch {
-	case p.Witnesses.IsZero():
-		add("the log has no witnesses: every verdict will say unwitnessed")
-	case !p.Witnessed():
-		add("%d witnesses may all be of %s or of one other operator: every verdict will say unwitnessed", p.Witnesses.Quorum, p.Log.Operator)
-	case p.Witnesses.Quorum == len(p.Witnesses.Keys):
-		add("all %d witnesses must cosign: one that is away stops every release", p.Witnesses.Quorum)
-	}
-	if len(p.Admins.Keys) == p.Admins.Threshold {
-		add("all admins must sign: the loss of one key ends the policy's renewal")
-	}
-	for i := range p.Rebuilders {
-		if r := &p.Rebuilders[i]; r.ValidUntil < p.Expires {
-			add("the key of rebuilder %s ends at %v, before the policy does", r.Key.Name(), r.ValidUntil)
-		}
-	}
-	for i := range p.Suites {
-		s := &p.Suites[i]
-		if m := p.Operators(s); m == s.Threshold {
-			add("suite %s needs all of its %d operators: one that is away stops every release", s.Name, m)
-		}
-	}
-	return w
-}
-
-// list joins words, or says what it means that there are none.
-func list(words []string, none string) string {
-	if len(words) == 0 {
-		return none
-	}
-	return strings.Join(words, ", ")
+	return nil
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/failure"
+	"github.com/reprosign/reprosign/internal/setup/policyedit"
 )
 
 // reprosign runs the command in this process and returns what it printed.
@@ -54,7 +55,7 @@ func TestNewPolicyWithAllKeysIsValid(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if why := whyInsecure(p); insecure && !strings.HasPrefix(why, `suite "testing": minimum isolation`) {
+		if why := policyedit.WhyInsecure(p); insecure && !strings.HasPrefix(why, `suite "testing": minimum isolation`) {
 			t.Errorf("the policy is insecure because of %q, want the isolation", why)
 		}
 		if p.Witnessed() == insecure || p.Witnesses.IsZero() != insecure {

@@ -1,24 +1,6 @@
 package main
 
-import (
-	"strings"
-	"testing"
-)
-
-func TestTextFromOthersCannotMoveTheCursor(t *testing.T) {
-	t.Parallel()
-	for in, want := range map[string]string{
-		"plain":                   "plain",
-		"a\x1b[2Jb":               "a [2Jb",
-		"a\nb\r\u202ec":           "a b  c",
-		"\xff":                    " ",
-		strings.Repeat("ä", 1000): strings.Repeat("ä", 1000),
-	} {
-		if got := plain(in); got != want {
-			t.Errorf("%q: got %q, want %q", in, got, want)
-		}
-	}
-}
+import "testing"
 
 func TestEveryCommandHasHelpWithAnExample(t *testing.T) {
 	t.Parallel()

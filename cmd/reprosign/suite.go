@@ -5,9 +5,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/internal/setup"
+	"github.com/reprosign/reprosign/internal/setup/policyedit"
 )
 
 func (a *app) suiteCommand() *cobra.Command {
@@ -28,52 +27,18 @@ gives it a repository index.
   reprosign suite add testing --like stable --certificate /etc/reprosign/certificates/stable.asc --shared --key alice.pem`,
 		Args: cobra.ExactArgs(1),
 		RunE: a.do(func(ctx context.Context, args []string) error {
-			return a.withResult(f.output, func() (any, error) { return a.addSuite(ctx, f, args[0], like) })
+			var added setup.Added
+			return a.withAddition(ctx, f, func(i setup.Installer, p policyedit.Proposal, add setup.Addition) (_ policyedit.Result, err error) {
+				added, err = i.AddSuite(ctx, p, add, args[0], like)
+				return added.Result, err
+			}, func() {
+				if file := added.Certificate.File; file != "" {
+					a.print("Users verify the files of suite %s with %s.", args[0], shellWord(file))
+				}
+			})
 		}),
 	}
 	cmd.Flags().StringVar(&like, "like", "", "suite whose rules it gets (default the first one)")
 	a.additionFlags(cmd, &f)
 	return cmd
-}
-
-func (a *app) addSuite(ctx context.Context, f additionFlags, name, like string) (*editDocument, error) {
-	current, err := a.policyInForce(ctx, f.edit.previous)
-	if err != nil {
-		return nil, err
-	}
-	rules := &current.Suites[0]
-	if like != "" {
-		if rules, err = current.Suite(like); err != nil {
-			return nil, failure.Usagef("--like: %w", err)
-		}
-	}
-	publishers, err := a.publishersOf(f)
-	if err != nil {
-		return nil, err
-	}
-	add := addition{
-		what: "suite " + name, suite: name, key: func(owner string) setup.SigningKey { return setup.SuiteKey(name, owner) },
-		apply: func(p *policy.Policy, key setup.Signing) error {
-			return setup.AddSuite(p, name, *rules, publishers, key)
-		},
-	}
-	if s, err := current.Suite(name); err == nil {
-		add.present = fileKeys(s)
-	}
-	doc, c, err := a.add(ctx, f, current, add)
-	if err == nil && c.File != "" {
-		a.print("Users verify the files of suite %s with %s.", name, shellWord(c.File))
-	}
-	return doc, err
-}
-
-// fileKeys returns the fingerprints of the keys that sign the files of a suite.
-func fileKeys(s *policy.Suite) []string {
-	var all []string
-	for _, c := range s.Certificates {
-		if c.Use == policy.UseArtifacts {
-			all = append(all, c.Fingerprint)
-		}
-	}
-	return all
 }

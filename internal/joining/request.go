@@ -41,10 +41,10 @@ func ParseRequest(data []byte) (Request, error) {
 	var r Request
 	err := attest.UnmarshalStrict(bytes.TrimSpace(data), MaxRequest, &r)
 	if err == nil && r.Schema != requestSchema {
-		err = fmt.Errorf("schema %.40q, want %s", r.Schema, requestSchema)
+		err = fmt.Errorf("schema %.40q, expected %s", r.Schema, requestSchema)
 	}
 	if err != nil {
-		return r, errors.Join(errors.New("this is no request, as reprosign join writes it (request.txt)"), err)
+		return r, errors.Join(errors.New("not a request to join; expected the file request.txt that reprosign join writes"), err)
 	}
 	return r, nil
 }

@@ -18,11 +18,11 @@ func (k *Key) Describe(w io.Writer) {
 	fmt.Fprintf(w, "%s signs: %s, of %q\n", c.Fingerprint(), what, c.UserIDs())
 	for _, other := range k.all {
 		if other.Fingerprint != c.Fingerprint() {
-			fmt.Fprintf(w, "%s is not moved\n", other.Fingerprint)
+			fmt.Fprintf(w, "%s is not imported\n", other.Fingerprint)
 		}
 	}
 	if public, ok := c.SigningKey().(*rsa.PublicKey); ok && public.N.BitLen() < openpgp.RSABits {
-		fmt.Fprintf(w, "warning: RSA key of %d bits: good for now, but plan to replace it with a key that is made in the device\n", public.N.BitLen())
+		fmt.Fprintf(w, "warning: RSA key of %d bits: acceptable for now, but plan to replace it with a key that is generated in the device\n", public.N.BitLen())
 	}
 	if err := c.CheckRPM(); err != nil {
 		fmt.Fprintf(w, "warning: %v; apt and pacman accept it\n", err)
@@ -36,7 +36,7 @@ func (k *Key) Advise(w io.Writer) {
 	if expires, ever := c.Expires(); ever {
 		end = "It expires on " + expires.Format("2006-01-02")
 	}
-	fmt.Fprintf(w, `- Only gpg with the primary key %s can extend or revoke the certificate. %s. If that is too soon, extend it now. Also make a revocation certificate.
+	fmt.Fprintf(w, `- Only gpg with the primary key %s can extend or revoke the certificate. %s. If that is too soon, extend it now. Also create a revocation certificate.
 - Make a backup of the device, and test that it can be restored. Without a backup, the key is lost when the device breaks.
 - When the signer makes all signatures with this key, destroy every other copy of it. Until then, anybody who has a copy can sign anything, and neither the log nor the device shows it.
   Copies can be in the file that was imported, the server's GNUPGHOME, backups and snapshots, CI secrets, and on the machines of other admins.

@@ -61,8 +61,11 @@ func (k *Key) Use(ctx context.Context, use func(crypto.Signer) error) error {
 	return k.chosen.Use(passphrase, use)
 }
 
-// Forget overwrites all secret keys of the file in memory.
+// Forget overwrites all secret keys of the file in memory. It does nothing for nil.
 func (k *Key) Forget() {
+	if k == nil {
+		return
+	}
 	for _, secret := range k.all {
 		secret.Forget()
 	}
@@ -82,7 +85,7 @@ func readSecretKeys(path string) ([]openpgp.SecretKey, error) {
 	}
 	const others = 0o077
 	if mode := info.Mode(); mode.IsRegular() && mode.Perm()&others != 0 {
-		return nil, fmt.Errorf("reading the secret key: %s has mode %04o, others can read it: if somebody may have, make a new key; else chmod 600 %s", path, mode.Perm(), path)
+		return nil, fmt.Errorf("reading the secret key: %s has mode %04o, others can read it: if somebody may have done so, create a new key; otherwise run chmod 600 %s", path, mode.Perm(), path)
 	}
 	data := make([]byte, openpgp.MaxExportedKey+1) // at once: a buffer that grows leaves copies behind
 	defer clear(data)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"os"
 	"strconv"
 	"strings"
 
@@ -27,7 +28,7 @@ type Answers struct {
 	Address  string `toml:"address"`   // IP address for the bus and the pages
 
 	Repository  string `toml:"repository,omitempty"`   // format of the suite's index; empty if it has none
-	Rule        string `toml:"rule,omitempty"`         // of the index; empty means [FirstRule]
+	Rule        string `toml:"rule,omitempty"`         // of the index; empty means [firstRule]
 	PublishedAs string `toml:"published_as,omitempty"` // name of the index that clients know
 	Imported    bool   `toml:"imported,omitempty"`     // a key that users trust already is used
 	Shared      bool   `toml:"shared,omitempty"`       // one key signs files and index
@@ -35,28 +36,14 @@ type Answers struct {
 	Ports Ports `toml:"ports"`
 }
 
-// Ports are where the processes listen.
-type Ports struct {
-	Bus         int `toml:"bus"`
-	Dashboard   int `toml:"dashboard"`
-	Coordinator int `toml:"coordinator"` // this and the following are for health checks and metrics
-	Signer      int `toml:"signer"`
-	Rebuilder   int `toml:"rebuilder"`
-	Pages       int `toml:"pages"`
-	HSM         int `toml:"hsm"` // of the software HSM
-}
-
-// DefaultPorts are those of the annotated settings.
-var DefaultPorts = Ports{Bus: 4222, Dashboard: 8080, Coordinator: 9464, Signer: 9465, Rebuilder: 9466, Pages: 9467, HSM: 8443}
-
-// CheckName says why the log cannot have this name.
-func (a Answers) CheckName() error {
-	if len(a.Name) > attest.MaxText {
-		return fmt.Errorf("name has %d bytes, at most %d are possible", len(a.Name), attest.MaxText)
+// checkLogName says why the log cannot have a name.
+func checkLogName(name string) error {
+	if len(name) > attest.MaxText {
+		return fmt.Errorf("name has %d bytes, the limit is %d", len(name), attest.MaxText)
 	}
-	for label := range strings.SplitSeq(a.Name, ".") {
+	for label := range strings.SplitSeq(name, ".") {
 		if attest.CheckName(label) != nil {
-			return fmt.Errorf("name %q is not a host name in lower case, such as log.example.org", a.Name)
+			return fmt.Errorf("name %q is not a host name in lower case, such as log.example.org", name)
 		}
 	}
 	return nil
@@ -64,7 +51,7 @@ func (a Answers) CheckName() error {
 
 // Check says which answer cannot be used.
 func (a Answers) Check() error {
-	if err := a.CheckName(); err != nil {
+	if err := checkLogName(a.Name); err != nil {
 		return err
 	}
 	if err := attest.CheckName(a.Suite); err != nil {
@@ -74,7 +61,7 @@ func (a Answers) Check() error {
 		return errors.New("the signing key has no user id; give one such as Example <packages@example.org>")
 	}
 	if address, err := netip.ParseAddr(a.Address); err != nil || address.IsUnspecified() {
-		return fmt.Errorf("address %q is not one IP address of this machine", a.Address)
+		return fmt.Errorf("address %q is not a specific IP address of this machine", a.Address)
 	}
 	if a.HSM != SoftwareHSM && !strings.HasPrefix(a.HSM, "https://") {
 		return fmt.Errorf("HSM %q is neither the https URL of a NetHSM nor the word %s", a.HSM, SoftwareHSM)
@@ -99,7 +86,7 @@ func (a Answers) own(port int) string {
 	if a.Local() {
 		return a.at(port)
 	}
-	return net.JoinHostPort("127.0.0.1", strconv.Itoa(port))
+	return net.JoinHostPort(loopback, strconv.Itoa(port))
 }
 
 func (a Answers) at(port int) string { return net.JoinHostPort(a.Address, strconv.Itoa(port)) }
@@ -123,10 +110,10 @@ func (a Answers) HSMURL() string {
 	return a.HSM
 }
 
-// AnswersFile is the name of the file that holds them.
-const AnswersFile = "init.toml"
+// answersFile is the name of the file with the [Answers].
+const answersFile = "init.toml"
 
-const answersHeader = `# What "reprosign init" was told. It reads this file when it runs again. To change the
+const answersHeader = `# The answers given to "reprosign init". It reads this file when it runs again. To change the
 # installation, edit the settings of its processes instead.
 `
 
@@ -136,11 +123,25 @@ func (a Answers) Encode() ([]byte, error) {
 	return append([]byte(answersHeader), data...), err
 }
 
-// ParseAnswers reads what Encode wrote.
-func ParseAnswers(data []byte) (Answers, error) {
+// parseAnswers reads what Encode wrote.
+func parseAnswers(data []byte) (Answers, error) {
 	var a Answers
 	if err := toml.NewDecoder(bytes.NewReader(data)).DisallowUnknownFields().Decode(&a); err != nil {
-		return a, fmt.Errorf("not what reprosign init wrote: %w", err)
+		return a, fmt.Errorf("not a file that reprosign init wrote: %w", err)
 	}
 	return a, a.Check()
+}
+
+// readAnswers reads the answers of an installation. If it has none, the error is [fs.ErrNotExist].
+func readAnswers(place Place) (Answers, error) {
+	file := place.Public(answersFile)
+	data, err := os.ReadFile(file)
+	if err != nil {
+		return Answers{}, fmt.Errorf("reading the earlier answers: %w", err)
+	}
+	a, err := parseAnswers(data)
+	if err != nil {
+		return a, fmt.Errorf("%s: %w", file, err)
+	}
+	return a, nil
 }

@@ -5,8 +5,8 @@
 // [Plan.Make] makes those that are missing and never changes one that is there. So it can be
 // interrupted at any time and called again, and a second call does nothing.
 //
-// Call [House.Plan] or [Guest.Plan] first, then [Plan.Make].
-//
-// An installation grows in the same steps: [Signer.AddKey] gives the signer a key, then [AddSuite]
-// or [AddIndex] names its certificate in the next policy.
+// An [Installer] does the work of the commands. [Installer.Init] and [Installer.Join] decide on a
+// plan and carry it out. [Installer.AddSuite] and [Installer.AddIndex] extend an installation: they
+// give the signer a key, then name its certificate in the next policy, by the rules of package
+// policyedit.
 package setup

@@ -22,12 +22,12 @@ type Invitation struct {
 
 const (
 	invitationSchema = "reprosign/invitation/v1"
-	// MaxInvitation is the largest size of an invitation, in bytes.
-	MaxInvitation = 1 << 20
+	// maxInvitation is the largest size of an invitation, in bytes.
+	maxInvitation = 1 << 20
 )
 
-func (h House) invitation(context.Context) ([]byte, error) {
-	data, err := os.ReadFile(h.PolicyFile())
+func (in Installation) invitation(context.Context) ([]byte, error) {
+	data, err := os.ReadFile(in.PolicyFile())
 	if err != nil {
 		return nil, err
 	}
@@ -35,7 +35,7 @@ func (h House) invitation(context.Context) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	return Invite(e, h.BusURL(), h.busCertificate())
+	return Invite(e, in.BusURL(), in.busCertificate())
 }
 
 // Invite writes an invitation. The file ca holds the certificate of the bus; it may be empty.
@@ -52,12 +52,12 @@ func Invite(p *attest.Envelope, bus, ca string) ([]byte, error) {
 	return append(out, '\n'), err
 }
 
-// ParseInvitation reads an invitation. Its policy is signed by enough of its own admins; whether
+// parseInvitation reads an invitation. Its policy is signed by enough of its own admins; whether
 // they are the right ones, only the reader can know.
-func ParseInvitation(data []byte) (Invitation, *policy.Version, error) {
+func parseInvitation(data []byte) (Invitation, *policy.Version, error) {
 	var i Invitation
-	if err := attest.UnmarshalStrict(bytes.TrimSpace(data), MaxInvitation, &i); err != nil || i.Schema != invitationSchema || i.Policy == nil || i.Bus == "" {
-		return i, nil, errors.Join(errors.New("this is no invitation, as reprosign init writes it (invitation.json)"), err)
+	if err := attest.UnmarshalStrict(bytes.TrimSpace(data), maxInvitation, &i); err != nil || i.Schema != invitationSchema || i.Policy == nil || i.Bus == "" {
+		return i, nil, errors.Join(errors.New("not an invitation; expected the file invitation.json that reprosign init writes"), err)
 	}
 	chain, err := policy.Pin(i.Policy)
 	if err != nil {

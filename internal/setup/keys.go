@@ -68,7 +68,7 @@ func NewBusKey(address string) ([]byte, error) {
 	}
 	serial, err := rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 127))
 	if err != nil {
-		return nil, fmt.Errorf("certifying the bus: %w", err)
+		return nil, fmt.Errorf("creating the TLS certificate of the bus: %w", err)
 	}
 	now := time.Now()
 	template := &x509.Certificate{
@@ -79,7 +79,7 @@ func NewBusKey(address string) ([]byte, error) {
 	}
 	der, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
 	if err != nil {
-		return nil, fmt.Errorf("certifying the bus: %w", err)
+		return nil, fmt.Errorf("creating the TLS certificate of the bus: %w", err)
 	}
 	text, err := encodeKey(key)
 	return append(text, pem.EncodeToMemory(&pem.Block{Type: certificateBlock, Bytes: der})...), err
@@ -92,5 +92,5 @@ func BusCertificate(data []byte) ([]byte, error) {
 			return pem.EncodeToMemory(block), nil
 		}
 	}
-	return nil, errors.New("there is no certificate in the file with the TLS key of the bus")
+	return nil, errors.New("the file with the TLS key of the bus contains no certificate")
 }

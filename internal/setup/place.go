@@ -1,6 +1,15 @@
 package setup
 
-import "path/filepath"
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/reprosign/reprosign/internal/failure"
+)
 
 // Place says where an installation keeps its files.
 type Place struct {
@@ -41,4 +50,32 @@ func (p Place) state(process string, name ...string) string {
 		dir = "/var/lib/reprosign-" + process
 	}
 	return filepath.Join(append([]string{dir}, name...)...)
+}
+
+// systemdRuns exists if systemd manages the machine (sd_booted(3)).
+const systemdRuns = "/run/systemd/system"
+
+// placeOf returns where to install. A directory must be empty, or contain an installation.
+func placeOf(dir string) (Place, error) {
+	if dir == "" {
+		if _, err := os.Stat(systemdRuns); err == nil && os.Geteuid() == 0 {
+			return Place{}, nil
+		}
+		dir = "reprosign"
+	}
+	dir, err := filepath.Abs(dir)
+	if err != nil {
+		return Place{}, fmt.Errorf("directory of the installation: %w", err)
+	}
+	entries, err := os.ReadDir(dir)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return Place{}, fmt.Errorf("directory of the installation: %w", err)
+	}
+	ours := func(e fs.DirEntry) bool {
+		return slices.Contains([]string{answersFile, ProcessesFile, "private"}, e.Name())
+	}
+	if len(entries) > 0 && !slices.ContainsFunc(entries, ours) {
+		return Place{}, failure.Advise(failure.Usagef("directory %s contains other files", dir), "choose a new one with --dir")
+	}
+	return Place{Dir: dir}, nil
 }

@@ -77,7 +77,7 @@ func (p Plan) Missing() ([]File, error) {
 		if errors.Is(err, fs.ErrNotExist) {
 			missing = append(missing, f)
 		} else if err != nil {
-			return nil, fmt.Errorf("looking at what is installed: %w", err)
+			return nil, fmt.Errorf("checking the installed files: %w", err)
 		}
 	}
 	return missing, nil
@@ -100,7 +100,7 @@ func (p Plan) Make(ctx context.Context) ([]File, error) {
 			err = durable.Replace(f.Path, data, f.Mode)
 		}
 		if err != nil {
-			return missing[:i], fmt.Errorf("making %s (%s): %w", f.Path, f.What, err)
+			return missing[:i], fmt.Errorf("creating %s (%s): %w", f.Path, f.What, err)
 		}
 	}
 	return missing, nil
@@ -109,7 +109,7 @@ func (p Plan) Make(ctx context.Context) ([]File, error) {
 // makeDirectory makes a directory with its mode, whatever the umask. One that is there stays as it is.
 func makeDirectory(d Directory) error {
 	if err := os.MkdirAll(filepath.Dir(d.Path), publicDir); err != nil {
-		return fmt.Errorf("making a directory: %w", err)
+		return fmt.Errorf("creating a directory: %w", err)
 	}
 	err := os.Mkdir(d.Path, d.Mode)
 	if errors.Is(err, fs.ErrExist) {
@@ -119,7 +119,7 @@ func makeDirectory(d Directory) error {
 		err = os.Chmod(d.Path, d.Mode)
 	}
 	if err != nil {
-		return fmt.Errorf("making a directory: %w", err)
+		return fmt.Errorf("creating a directory: %w", err)
 	}
 	return nil
 }

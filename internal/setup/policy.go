@@ -6,29 +6,30 @@ import (
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/config"
+	"github.com/reprosign/reprosign/internal/setup/policyedit"
 )
 
 // The rules of the first suite. Admins change them with `reprosign policy edit`.
 const (
-	policyLife = 365 * 24 * time.Hour
-	quota      = 100
-	settle     = policy.Seconds(10 * 60)
-	deadline   = policy.Seconds(24 * 60 * 60)
-	retries    = 3
+	quota    = 100
+	settle   = policy.Seconds(10 * 60)
+	deadline = policy.Seconds(24 * 60 * 60)
+	retries  = 3
 )
 
 // policy makes the first policy and signs it.
-func (h House) policy(context.Context) ([]byte, error) {
-	p, err := h.rules(attest.At(time.Now()))
+func (in Installation) policy(context.Context) ([]byte, error) {
+	p, err := in.rules(attest.At(time.Now()))
 	if err != nil {
 		return nil, err
 	}
 	if err := p.Check(); err != nil {
 		return nil, err
 	}
-	admin, err := config.LoadKey(h.AdminKey(), h.Operator())
+	admin, err := config.LoadKey(in.AdminKey(), in.Operator())
 	if err != nil {
 		return nil, err
 	}
@@ -36,22 +37,21 @@ func (h House) policy(context.Context) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	data, err := e.Encode()
-	return append(data, '\n'), err
+	return policyedit.Draft{Policy: p, Envelope: e}.Content()
 }
 
-// rules is the policy of an installation with one operator. It cannot be but insecure.
-func (h House) rules(now attest.Time) (policy.Policy, error) {
-	files, err := ReadCertificate(h.CertificateOf(h.FilesKey().ID))
+// rules is the policy of an installation with one operator. It is always insecure.
+func (in Installation) rules(now attest.Time) (policy.Policy, error) {
+	files, err := readCertificate(in.certificateOf(in.FilesKey().ID))
 	if err != nil {
 		return policy.Policy{}, err
 	}
-	parties := publicHalves{place: h.Place}
-	end := now.Add(policyLife)
+	parties := publicHalves{place: in.Place}
+	end := now.Add(policyedit.Validity)
 	p := policy.Policy{
 		Serial: 1, Issued: now, Expires: end, Insecure: true,
-		Admins:       policy.Admins{Keys: []attest.VerifierKey{parties.key("admin", h.Operator()+".pem", h.Operator())}, Threshold: 1},
-		Log:          policy.Log{Origin: h.Name, Key: parties.key(coordinatorName, "log.pem", h.Name), Operator: h.Operator()},
+		Admins:       policy.Admins{Keys: []attest.VerifierKey{parties.key("admin", in.Operator()+".pem", in.Operator())}, Threshold: 1},
+		Log:          policy.Log{Origin: in.Name, Key: parties.key(coordinatorName, "log.pem", in.Name), Operator: in.Operator()},
 		Coordinators: []policy.Party{{Key: parties.key(coordinatorName, "opening.pem", coordinatorName), NATS: parties.seed(coordinatorName)}},
 		Signers:      []policy.Party{{Key: parties.key(signerName, "statement.pem", signerName), NATS: parties.seed(signerName)}},
 		Publishers: []policy.Publisher{{
@@ -59,28 +59,29 @@ func (h House) rules(now attest.Time) (policy.Policy, error) {
 			Quota: quota, Sources: []string{"*"},
 		}},
 		Rebuilders: []policy.Rebuilder{{
-			Key: parties.key(rebuilderName, "attestation.pem", h.Operator()), NATS: parties.seed(rebuilderName),
-			Operator: h.Operator(), Architectures: []string{h.Architecture}, ValidFrom: now, ValidUntil: end,
+			Key: parties.key(rebuilderName, "attestation.pem", in.Operator()), NATS: parties.seed(rebuilderName),
+			Operator: in.Operator(), Architectures: []string{in.Architecture}, ValidFrom: now, ValidUntil: end,
 		}},
-		Archives: h.Archives,
+		Archives: in.Archives,
 	}
 	suite := policy.Suite{
-		Mode: policy.ModeEnforce, Threshold: 1, Rebuilders: []string{h.Operator()},
+		Mode: policy.ModeEnforce, Threshold: 1, Rebuilders: []string{in.Operator()},
 		Settle: settle, Deadline: deadline, Retries: retries, MinIsolation: attest.IsolationUID,
-		Backends: h.backends(), Kinds: h.kinds(),
+		// A choice, not a list of all back-ends. Other operators may have tools that this machine lacks.
+		Backends: []string{"debian", "golang"}, Kinds: []string{packaging.Deb, packaging.Executable},
 	}
-	for _, a := range h.Archives {
+	for _, a := range in.Archives {
 		suite.Archives = append(suite.Archives, a.Name)
 	}
 	if parties.err != nil {
 		return p, parties.err
 	}
-	if err := AddSuite(&p, h.Suite, suite, []string{publisherName}, Signing{Fingerprint: files.Fingerprint()}); err != nil || h.Repository == "" {
+	if err := policyedit.AddSuite(&p, in.Suite, suite, []string{publisherName}, policyedit.Signing{Fingerprint: files.Fingerprint()}); err != nil || in.Repository == "" {
 		return p, err
 	}
-	index, err := ReadCertificate(h.CertificateOf(h.IndexKey().ID))
+	index, err := readCertificate(in.certificateOf(in.IndexKey().ID))
 	if err == nil {
-		err = AddIndex(&p, h.Suite, h.Index(), Signing{Fingerprint: index.Fingerprint(), Shared: h.OneKey()})
+		err = policyedit.AddIndex(&p, in.Suite, in.Index(), policyedit.Signing{Fingerprint: index.Fingerprint(), Shared: in.OneKey()})
 	}
 	return p, err
 }

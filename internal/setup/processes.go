@@ -6,9 +6,13 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/pelletier/go-toml/v2"
+
+	"github.com/reprosign/reprosign/internal/failure"
+	"github.com/reprosign/reprosign/internal/process"
 )
 
 // ProcessesFile is the name of the file that says what `reprosign run` starts.
@@ -34,10 +38,10 @@ func encodeProcesses(list []Process) ([]byte, error) {
 	return append([]byte(processesHeader), data...), err
 }
 
-func (h House) processes(parts []part) []Process {
+func (in Installation) processes(parts []part) []Process {
 	var list []Process
-	if h.HSM == SoftwareHSM {
-		list = append(list, Process{Name: hsmName, Program: SoftHSMProgram, Args: h.SoftHSMArgs()})
+	if in.HSM == SoftwareHSM {
+		list = append(list, Process{Name: hsmName, Program: softHSMProgram, Args: in.softHSMArgs()})
 	}
 	for _, p := range parts {
 		list = append(list, p.process())
@@ -49,26 +53,26 @@ func (p part) process() Process {
 	return Process{Name: p.name, Program: p.program, Args: []string{"--config", p.file}, Health: p.health}
 }
 
-// SoftHSMProgram is the program that imitates a NetHSM.
-const SoftHSMProgram = "reprosign-softhsm"
+// softHSMProgram is the program that simulates a NetHSM.
+const softHSMProgram = "reprosign-softhsm"
 
-// SoftHSMArgs are its arguments. Only this machine can reach it, so it needs no TLS.
-func (h House) SoftHSMArgs() []string {
-	return []string{"--plain", "--listen", h.own(h.Ports.HSM), "--state", h.HSMState()}
+// softHSMArgs are its arguments. Only this machine can reach it, so it needs no TLS.
+func (in Installation) softHSMArgs() []string {
+	return []string{"--plain", "--listen", in.own(in.Ports.HSM), "--state", in.HSMState()}
 }
 
 // HSMUser returns the user that the signer logs in as.
-func (h House) HSMUser() string { return h.HSMNamespace() + "~signer" }
+func (in Installation) HSMUser() string { return in.HSMNamespace() + "~signer" }
 
 // HSMNamespace returns the namespace of the signing keys.
-func (h House) HSMNamespace() string { return h.Operator() }
+func (in Installation) HSMNamespace() string { return in.Operator() }
 
 // ReadProcesses reads what belongs to the installation in a directory.
 func ReadProcesses(dir string) ([]Process, error) {
 	file := filepath.Join(dir, ProcessesFile)
 	data, err := os.ReadFile(file)
 	if errors.Is(err, os.ErrNotExist) {
-		return nil, fmt.Errorf("%s holds no installation: there is no %s; reprosign init --dir %s makes one", dir, ProcessesFile, dir)
+		return nil, fmt.Errorf("%s contains no installation: %s is missing; reprosign init --dir %s creates one", dir, ProcessesFile, dir)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("reading the installation: %w", err)
@@ -86,4 +90,38 @@ func ReadProcesses(dir string) ([]Process, error) {
 		return nil, fmt.Errorf("reading %s: it names no process", file)
 	}
 	return d.Processes, nil
+}
+
+// Programs returns the processes of the installation in a directory, for [process.Keep]: those
+// with these names in the order of their start, or all if there are no names.
+func Programs(dir string, names []string) ([]process.Kept, error) {
+	dir, err := filepath.Abs(dir)
+	if err != nil {
+		return nil, err
+	}
+	list, err := ReadProcesses(dir)
+	if err != nil {
+		return nil, err
+	}
+	known := make([]string, len(list))
+	for i, p := range list {
+		known[i] = p.Name
+	}
+	for _, name := range names {
+		if !slices.Contains(known, name) {
+			return nil, failure.Usagef("unknown process %s, expected one of %s", name, strings.Join(known, ", "))
+		}
+	}
+	var programs []process.Kept
+	for _, p := range list {
+		if len(names) > 0 && !slices.Contains(names, p.Name) {
+			continue
+		}
+		path, err := process.Beside(p.Program)
+		if err != nil {
+			return nil, err
+		}
+		programs = append(programs, process.Kept{Name: p.Name, Program: path, Args: p.Args, Health: p.Health})
+	}
+	return programs, nil
 }

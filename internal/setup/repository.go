@@ -9,25 +9,26 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/indexformat"
 )
 
-// FirstRule is the rule of a new index unless somebody names another. The stricter ones would
+// firstRule is the rule of a new index unless somebody names another. The stricter ones would
 // refuse the first index of a repository that exists, because nothing in it is rebuilt yet.
-const FirstRule = attest.IndexReport
+const firstRule = attest.IndexReport
 
 // checkRepository says which answer about the repository cannot be used.
 func (a Answers) checkRepository() error {
 	if a.Repository == "" {
 		if a.Rule != "" || a.PublishedAs != "" || a.Shared {
-			return fmt.Errorf("a rule, a published name and a shared key need a repository: %s or %s", policy.IndexApt, policy.IndexPacman)
+			return fmt.Errorf("--rule, --published-as and --shared require --repository %s", indexformat.Names())
 		}
 		return nil
 	}
-	if format := policy.IndexFormat(a.Repository); format != policy.IndexApt && format != policy.IndexPacman {
-		return fmt.Errorf("repository %q is neither %s nor %s", a.Repository, policy.IndexApt, policy.IndexPacman)
+	if _, err := a.format(); err != nil {
+		return fmt.Errorf("repository: %w", err)
 	}
 	if !slices.Contains(attest.IndexRules(), a.Index().Rule) {
-		return fmt.Errorf("rule %q is none of %v", a.Rule, attest.IndexRules())
+		return fmt.Errorf("unknown rule %q, expected one of %v", a.Rule, attest.IndexRules())
 	}
 	if len(a.PublishedAs) > attest.MaxText || strings.ContainsFunc(a.PublishedAs, func(c rune) bool { return c <= ' ' || c > '~' }) {
 		return fmt.Errorf("published name %q is not one word, such as trixie or core", a.PublishedAs)
@@ -35,29 +36,35 @@ func (a Answers) checkRepository() error {
 	return nil
 }
 
+// format returns the format of the first suite's index, or an error if it has none.
+func (a Answers) format() (*indexformat.Format, error) {
+	return indexformat.Lookup(policy.IndexFormat(a.Repository))
+}
+
 // Index returns the index of the first suite. It is named after its format.
 func (a Answers) Index() policy.Index {
 	x := policy.Index{
-		Name: a.Repository, Format: policy.IndexFormat(a.Repository), Rule: cmp.Or(attest.IndexRule(a.Rule), FirstRule),
+		Name: a.Repository, Format: policy.IndexFormat(a.Repository), Rule: cmp.Or(attest.IndexRule(a.Rule), firstRule),
 		PublishedAs: a.PublishedAs, Publishers: []string{publisherName},
 	}
-	// For apt the first Release file decides, but a database would have the index's name.
-	if x.Format == policy.IndexPacman {
+	// An index that does not state its own name would otherwise be published under the format's.
+	if format, err := a.format(); err == nil && format.Unnamed {
 		x.PublishedAs = cmp.Or(a.PublishedAs, a.Suite)
 	}
 	return x
 }
 
-// OneKey reports whether the key of the files signs the index too. Users of pacman verify
-// both with the key that they trust, so an imported key must sign both.
+// OneKey reports whether the key of the files signs the index too. An imported key must sign
+// both if clients verify both with the key that they trust.
 func (a Answers) OneKey() bool {
-	return a.Shared || a.Imported && policy.IndexFormat(a.Repository) == policy.IndexPacman
+	format, err := a.format()
+	return a.Shared || a.Imported && err == nil && format.ClientsVerifyPackages
 }
 
-// FilesKey returns the key that signs the files of the first suite. Users of apt know only the
-// key of the index, so beside an imported one the files get a new key.
+// FilesKey returns the key that signs the files of the first suite. If clients know only the
+// key of the index, an imported key is for that, and the files get a new one.
 func (a Answers) FilesKey() SigningKey {
-	k := SuiteKey(a.Suite, a.UserID)
+	k := suiteKey(a.Suite, a.UserID)
 	k.Imported = a.Imported && (a.Repository == "" || a.OneKey())
 	return k
 }
@@ -67,7 +74,7 @@ func (a Answers) IndexKey() SigningKey {
 	if a.OneKey() {
 		return a.FilesKey()
 	}
-	k := IndexKey(a.Suite, a.Index().Name, a.UserID)
+	k := indexKey(a.Suite, a.Index().Name, a.UserID)
 	k.Imported = a.Imported
 	return k
 }
@@ -80,24 +87,43 @@ func (a Answers) Keys() []SigningKey {
 	return []SigningKey{a.FilesKey(), a.IndexKey()}
 }
 
-// ClientEntry returns the lines that users of an index need, who have a copy of the file with its
-// certificate. Fingerprint is that of the certificate's primary key. SignsPackages says that
-// the same key signs the files of the suite.
-func ClientEntry(suite string, x policy.Index, file, fingerprint string, signsPackages bool) []string {
-	file = filepath.Base(file)
-	if x.Format == policy.IndexApt {
-		return []string{fmt.Sprintf("deb [signed-by=/etc/apt/keyrings/%s] https://repo.example.org/ %s main", file, cmp.Or(x.PublishedAs, suite))}
+// Repository is what the owner of an index needs to know about its clients and tools.
+type Repository struct {
+	Index       policy.Index
+	Certificate string // file that clients need
+
+	ClientConfig []string // lines for the configuration of clients
+	HookUsage    []string // how the tools of an existing repository have the index signed
+
+	// KeepsClients says that clients which trust the key need no change.
+	KeepsClients bool
+	// SharesKey says that the key had another use before, after which its file is named.
+	SharesKey bool
+}
+
+// newRepository describes an index with its certificate. Existing says that the key is not new, and
+// signsPackages that it signs the files of the suite too.
+func newRepository(suite string, x policy.Index, c Certificate, existing, signsPackages bool) (Repository, error) {
+	format, err := indexformat.Lookup(x.Format)
+	if err != nil {
+		return Repository{}, err
 	}
-	// Unless it is told never to look, pacman refuses a package that an unknown key has signed.
-	packages, why := "PackageNever", "pacman needs no other signature"
-	if signsPackages {
-		packages, why = "PackageOptional", "a package's own signature is checked if it has one"
+	texts, err := instructionsFor(x.Format)
+	if err != nil {
+		return Repository{}, err
 	}
-	return []string{
-		fmt.Sprintf("# as root, once: pacman-key --add %s && pacman-key --lsign-key %s", file, fingerprint),
-		"[" + cmp.Or(x.PublishedAs, x.Name) + "]",
-		"# The signed database has the digest of each package; " + why + ".",
-		"SigLevel = " + packages + " DatabaseRequired",
-		"Server = https://repo.example.org/",
+	config := texts.clientConfig(client{suite, x, filepath.Base(c.File), c.PrimaryFingerprint(), signsPackages})
+	return Repository{
+		Index: x, Certificate: c.File, ClientConfig: config, HookUsage: texts.hookUsage(x.PublishedAs),
+		KeepsClients: existing && (signsPackages || !format.ClientsVerifyPackages),
+	}, nil
+}
+
+// FirstRepository describes the index of an installation that is complete and has one.
+func (in Installation) FirstRepository() (Repository, error) {
+	c, err := readCertificate(in.certificateOf(in.IndexKey().ID))
+	if err != nil {
+		return Repository{}, err
 	}
+	return newRepository(in.Suite, in.Index(), c, in.Imported, in.OneKey())
 }

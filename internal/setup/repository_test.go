@@ -1,11 +1,15 @@
 package setup
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"testing"
 
+	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
+	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/config"
+	"github.com/reprosign/reprosign/internal/indexformat"
 )
 
 func TestTheFirstPolicyAndTheSignerHaveTheKeysOfTheRepository(t *testing.T) {
@@ -21,17 +25,17 @@ func TestTheFirstPolicyAndTheSignerHaveTheKeysOfTheRepository(t *testing.T) {
 		"pacman":               {"pacman", false, false, "[stable stable.pacman]", 3},
 		"pacman with old key":  {"pacman", true, false, "[old:stable]", 3},
 	} {
-		h := newHouse(t)
-		h.Repository, h.Imported, h.Shared = c.repository, c.imported, c.shared
-		if _, err := h.Plan().Make(t.Context()); err != nil {
+		in := newInstallation(t)
+		in.Repository, in.Imported, in.Shared = c.repository, c.imported, c.shared
+		if _, err := in.Plan().Make(t.Context()); err != nil {
 			t.Fatalf("%s: %v", name, err)
 		}
-		chain, err := config.LoadPolicy(h.PolicyFile())
+		chain, err := config.LoadPolicy(in.PolicyFile())
 		if err != nil {
 			t.Fatalf("%s: %v", name, err)
 		}
 		var keys []string
-		for _, k := range h.Keys() {
+		for _, k := range in.Keys() {
 			keys = append(keys, map[bool]string{true: "old:"}[k.Imported]+k.ID)
 		}
 		p := chain.Newest()
@@ -39,17 +43,30 @@ func TestTheFirstPolicyAndTheSignerHaveTheKeysOfTheRepository(t *testing.T) {
 			t.Errorf("%s: keys %s and format %d, want %s and %d", name, got, p.Format(), c.want, c.format)
 		}
 		suite, index, err := p.AdmitIndex(publisherName, "stable", c.repository)
-		if err != nil || index.Rule != FirstRule || slices.Contains(suite.Backends, "archlinux") != (c.repository == "pacman") {
+		if err != nil || index.Rule != firstRule || slices.Contains(suite.Backends, "archlinux") != (c.repository == "pacman") {
 			t.Fatalf("%s: index %+v of %+v, %v", name, index, suite, err)
 		}
-		signer, err := ReadSigner(h.Public(SignerFile))
+		signer, err := ReadSigner(in.Public(SignerFile))
 		if err != nil || len(signer.Certificates) != len(keys) {
 			t.Fatalf("%s: the signer has %+v, %v", name, signer, err)
 		}
 		for _, entry := range suite.Certificates {
-			if _, held := signer.Find(entry.Fingerprint); !held || entry.Shared != (len(keys) == 1) {
+			if _, held := signer.find(entry.Fingerprint); !held || entry.Shared != (len(keys) == 1) {
 				t.Errorf("%s: %+v, held by the signer: %t", name, entry, held)
 			}
 		}
+	}
+}
+
+func TestEachFormatHasInstructionsAndOthersAreRefused(t *testing.T) {
+	c := Certificate{evidencetest.Certify(t, "index"), "/etc/reprosign/certificates/stable.asc"}
+	for _, format := range policy.IndexFormats() {
+		r, err := newRepository("stable", policy.Index{Name: "main", Format: format}, c, false, false)
+		if err != nil || len(r.ClientConfig) == 0 || len(r.HookUsage) == 0 {
+			t.Errorf("%s: %+v, %v", format, r, err)
+		}
+	}
+	if _, err := instructionsFor("rpm"); !errors.Is(err, indexformat.ErrUnknown) {
+		t.Errorf("rpm: %v", err)
 	}
 }

@@ -64,21 +64,21 @@ clean:
 	{"debian/source/format", 0o644, "3.0 (native)\n"},
 }
 
-func (h House) sampleDir() string {
-	if h.System() {
+func (in Installation) sampleDir() string {
+	if in.System() {
 		return "/var/lib/reprosign-sample"
 	}
-	return h.Public("sample")
+	return in.Public("sample")
 }
 
 // SampleFile returns the file that describes the sample.
-func (h House) SampleFile() string { return filepath.Join(h.sampleDir(), sampleDSC) }
+func (in Installation) SampleFile() string { return filepath.Join(in.sampleDir(), sampleDSC) }
 
 // sample returns the files of the sample.
-func (h House) sample() []File {
+func (in Installation) sample() []File {
 	return []File{
-		{filepath.Join(h.sampleDir(), sampleTar), "source of a sample package", public, func(context.Context) ([]byte, error) { return packSample() }},
-		{h.SampleFile(), "description of the sample package", public, func(context.Context) ([]byte, error) { return describeSample() }},
+		{filepath.Join(in.sampleDir(), sampleTar), "source of a sample package", public, func(context.Context) ([]byte, error) { return packSample() }},
+		{in.SampleFile(), "description of the sample package", public, func(context.Context) ([]byte, error) { return describeSample() }},
 	}
 }
 

@@ -31,74 +31,74 @@ func (p part) encode(context.Context) ([]byte, error) {
 }
 
 // parts are the processes that have settings.
-func (h House) parts() []part {
-	return []part{h.coordinator(), h.signer(), h.dashboard(), h.rebuilder()}
+func (in Installation) parts() []part {
+	return []part{in.coordinator(), in.signer(), in.dashboard(), in.rebuilder()}
 }
 
-func (h House) coordinator() part {
-	bus := table{"seed": h.secret(coordinatorName, seedFile, "nats"), "listen": h.at(h.Ports.Bus)}
-	if !h.Local() {
-		bus["certificate"], bus["ca"] = h.secret(coordinatorName, "bus.pem", "bus"), h.busCertificate()
+func (in Installation) coordinator() part {
+	bus := table{"seed": in.secret(coordinatorName, seedFile, "nats"), "listen": in.at(in.Ports.Bus)}
+	if !in.Local() {
+		bus["certificate"], bus["ca"] = in.secret(coordinatorName, "bus.pem", "bus"), in.busCertificate()
 	}
-	health := h.own(h.Ports.Coordinator)
+	health := in.own(in.Ports.Coordinator)
 	return part{
-		name: coordinatorName, program: "reprosign-coordinator", file: h.Public("coordinator.toml"), example: "coordinator.toml", health: health,
+		name: coordinatorName, program: "reprosign-coordinator", file: in.Public("coordinator.toml"), example: "coordinator.toml", health: health,
 		settings: table{
-			"name": coordinatorName, "policy": h.PolicyFile(), "state": h.state(coordinatorName), "listen": health,
-			"opening_key": h.secret(coordinatorName, "opening.pem", "opening"),
-			"log_key":     h.secret(coordinatorName, "log.pem", "log"),
-			"public_url":  h.PagesURL(),
+			"name": coordinatorName, "policy": in.PolicyFile(), "state": in.state(coordinatorName), "listen": health,
+			"opening_key": in.secret(coordinatorName, "opening.pem", "opening"),
+			"log_key":     in.secret(coordinatorName, "log.pem", "log"),
+			"public_url":  in.PagesURL(),
 			"nats":        bus,
 		},
 	}
 }
 
-func (h House) signer() part {
-	health := h.own(h.Ports.Signer)
+func (in Installation) signer() part {
+	health := in.own(in.Ports.Signer)
 	var certificates []heldCertificate
-	for _, k := range h.Keys() {
-		certificates = append(certificates, heldCertificate{File: h.CertificateOf(k.ID), Key: k.ID})
+	for _, k := range in.Keys() {
+		certificates = append(certificates, heldCertificate{File: in.certificateOf(k.ID), Key: k.ID})
 	}
 	return part{
-		name: signerName, program: "reprosign-signer", file: h.Public(SignerFile), example: "signer.toml", health: health,
+		name: signerName, program: "reprosign-signer", file: in.Public(SignerFile), example: "signer.toml", health: health,
 		settings: table{
-			"name": signerName, "policy": h.PolicyFile(), "state": h.state(signerName), "listen": health,
-			"key":  h.secret(signerName, "statement.pem", "statement"),
-			"nats": table{"url": h.BusURL(), "seed": h.secret(signerName, seedFile, "nats"), "ca": h.busCertificate()},
+			"name": signerName, "policy": in.PolicyFile(), "state": in.state(signerName), "listen": health,
+			"key":  in.secret(signerName, "statement.pem", "statement"),
+			"nats": table{"url": in.BusURL(), "seed": in.secret(signerName, seedFile, "nats"), "ca": in.busCertificate()},
 			"nethsm": table{
-				"url": h.HSMURL(), "trust": h.HSMTrust, "user": h.HSMUser(), "passphrase": h.secret(signerName, "passphrase", "passphrase"),
+				"url": in.HSMURL(), "trust": in.HSMTrust, "user": in.HSMUser(), "passphrase": in.secret(signerName, "passphrase", "passphrase"),
 			},
 			"certificate": certificates,
 		},
 	}
 }
 
-func (h House) dashboard() part {
-	health := h.own(h.Ports.Pages)
+func (in Installation) dashboard() part {
+	health := in.own(in.Ports.Pages)
 	return part{
-		name: dashboardName, program: "reprosign-dashboard", file: h.Public("dashboard.toml"), example: "dashboard.toml", health: health,
+		name: dashboardName, program: "reprosign-dashboard", file: in.Public("dashboard.toml"), example: "dashboard.toml", health: health,
 		settings: table{
-			"listen": h.at(h.Ports.Dashboard), "metrics": health,
-			"database": table{"dsn_file": h.state(coordinatorName, "dashboard.dsn")},
+			"listen": in.at(in.Ports.Dashboard), "metrics": health,
+			"database": table{"dsn_file": in.state(coordinatorName, "dashboard.dsn")},
 		},
 	}
 }
 
-func (h House) rebuilder() part {
-	a := agent{Place: h.Place, Tools: h.Tools, name: h.Operator(), health: h.own(h.Ports.Rebuilder), bus: h.BusURL(), ca: h.busCertificate()}
+func (in Installation) rebuilder() part {
+	a := agent{Place: in.Place, Tools: in.Tools, name: in.Operator(), health: in.own(in.Ports.Rebuilder), bus: in.BusURL(), ca: in.busCertificate()}
 	p := a.part()
-	p.settings["sources"] = table{"file_roots": []string{h.sampleDir()}}
+	p.settings["sources"] = table{"file_roots": []string{in.sampleDir()}}
 	return p
 }
 
 // publisher is the settings of the person who submits packages.
-func (h House) publisher() part {
+func (in Installation) publisher() part {
 	return part{
 		program: "reprosign", example: "cli.toml",
 		settings: table{
-			"name": publisherName, "key": h.Private(publisherName, "publisher.pem"), "trust": h.PolicyFile(),
+			"name": publisherName, "key": in.Private(publisherName, "publisher.pem"), "trust": in.PolicyFile(),
 			// The bus of a small installation starts again with each policy.
-			"nats": table{"url": h.BusURL(), "seed": h.Private(publisherName, seedFile), "ca": h.busCertificate(), "patience": "30s"},
+			"nats": table{"url": in.BusURL(), "seed": in.Private(publisherName, seedFile), "ca": in.busCertificate(), "patience": "30s"},
 		},
 	}
 }

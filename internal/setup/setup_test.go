@@ -17,10 +17,10 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-func newHouse(t *testing.T) House {
+func newInstallation(t *testing.T) Installation {
 	t.Helper()
-	return House{
-		Place:   Place{Dir: filepath.Join(t.TempDir(), "house")},
+	return Installation{
+		Place:   Place{Dir: filepath.Join(t.TempDir(), "installation")},
 		Answers: Answers{Name: "log.example.org", UserID: "Example", Suite: "stable", HSM: SoftwareHSM, HSMTrust: "insecure-plain-http", Address: "127.0.0.1", Ports: DefaultPorts},
 		Tools:   Tools{Architecture: "amd64"},
 		Certify: func(_ context.Context, k SigningKey) ([]byte, error) {
@@ -50,18 +50,18 @@ func contents(t *testing.T, dir string) map[string]string {
 
 func TestAnInterruptedInstallationContinuesWhereverItStopped(t *testing.T) {
 	stopped := errors.New("stopped")
-	for i, last := range newHouse(t).Plan().Files {
-		h := newHouse(t)
-		plan := h.Plan()
+	for i, last := range newInstallation(t).Plan().Files {
+		in := newInstallation(t)
+		plan := in.Plan()
 		plan.Files[i].Make = func(context.Context) ([]byte, error) { return nil, stopped }
 		if made, err := plan.Make(t.Context()); !errors.Is(err, stopped) || len(made) != i {
 			t.Fatalf("%s: made %d files, want %d: %v", last.What, len(made), i, err)
 		}
-		before := contents(t, h.Dir)
-		if _, err := h.Plan().Make(t.Context()); err != nil {
+		before := contents(t, in.Dir)
+		if _, err := in.Plan().Make(t.Context()); err != nil {
 			t.Fatalf("after %s: %v", last.What, err)
 		}
-		after := contents(t, h.Dir)
+		after := contents(t, in.Dir)
 		for path, text := range before {
 			if after[path] != text {
 				t.Errorf("after %s: %s was changed", last.What, path)
@@ -79,36 +79,36 @@ func TestAnInterruptedInstallationContinuesWhereverItStopped(t *testing.T) {
 }
 
 func TestACompleteInstallationStaysAsItIsEvenIfAKeyWasMovedAway(t *testing.T) {
-	h := newHouse(t)
-	if _, err := h.Plan().Make(t.Context()); err != nil {
+	in := newInstallation(t)
+	if _, err := in.Plan().Make(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	if err := os.Remove(h.AdminKey()); err != nil {
+	if err := os.Remove(in.AdminKey()); err != nil {
 		t.Fatal(err)
 	}
-	before := contents(t, h.Dir)
-	if made, err := h.Plan().Make(t.Context()); err != nil || len(made) != 0 {
+	before := contents(t, in.Dir)
+	if made, err := in.Plan().Make(t.Context()); err != nil || len(made) != 0 {
 		t.Errorf("made %v, %v", made, err)
 	}
-	if !maps.Equal(before, contents(t, h.Dir)) {
+	if !maps.Equal(before, contents(t, in.Dir)) {
 		t.Error("something was changed")
 	}
 }
 
 func TestWithOneOperatorThePolicyIsInsecureAndNamesTheArchives(t *testing.T) {
-	h := newHouse(t)
-	h.Archives = []policy.Archive{{
+	in := newInstallation(t)
+	in.Archives = []policy.Archive{{
 		Name: "trixie", Format: policy.IndexApt, Release: "trixie", Components: []string{"main"},
 		URLs: []string{"http://deb.example.org/debian"}, Keys: []string{strings.Repeat("A", 40)},
 	}}
-	if _, err := h.Plan().Make(t.Context()); err != nil {
+	if _, err := in.Plan().Make(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	data, err := os.ReadFile(h.InvitationFile())
+	data, err := os.ReadFile(in.InvitationFile())
 	if err != nil {
 		t.Fatal(err)
 	}
-	invitation, p, err := ParseInvitation(data)
+	invitation, p, err := parseInvitation(data)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -118,25 +118,25 @@ func TestWithOneOperatorThePolicyIsInsecureAndNamesTheArchives(t *testing.T) {
 	if invitation.Bus != "nats://127.0.0.1:4222" || invitation.CA != "" {
 		t.Errorf("invitation is %+v", invitation)
 	}
-	if _, _, err := ParseInvitation(data[1:]); err == nil || !strings.Contains(err.Error(), "invitation.json") {
+	if _, _, err := parseInvitation(data[1:]); err == nil || !strings.Contains(err.Error(), "invitation.json") {
 		t.Errorf("a damaged invitation: %v", err)
 	}
 }
 
 func TestOtherMachinesReachTheBusWithTLSOnly(t *testing.T) {
-	h := newHouse(t)
-	h.Address = "192.0.2.1"
-	if _, err := h.Plan().Make(t.Context()); err != nil {
+	in := newInstallation(t)
+	in.Address = "192.0.2.1"
+	if _, err := in.Plan().Make(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	data, err := os.ReadFile(h.InvitationFile())
+	data, err := os.ReadFile(in.InvitationFile())
 	if err != nil {
 		t.Fatal(err)
 	}
-	if i, _, err := ParseInvitation(data); err != nil || i.Bus != "tls://192.0.2.1:4222" || !strings.Contains(i.CA, "CERTIFICATE") {
+	if i, _, err := parseInvitation(data); err != nil || i.Bus != "tls://192.0.2.1:4222" || !strings.Contains(i.CA, "CERTIFICATE") {
 		t.Errorf("invitation is %+v, %v", i, err)
 	}
-	signer, err := os.ReadFile(h.Public("signer.toml"))
+	signer, err := os.ReadFile(in.Public("signer.toml"))
 	if err != nil || !strings.Contains(string(signer), "127.0.0.1:9465") {
 		t.Errorf("metrics are not for this machine alone: %s, %v", signer, err)
 	}
@@ -172,12 +172,12 @@ func TestArchivesOfADebianReleaseHaveTheKeysOfThisMachine(t *testing.T) {
 }
 
 func TestTheSampleIsASourcePackage(t *testing.T) {
-	h := newHouse(t)
-	if _, err := h.Plan().Make(t.Context()); err != nil {
+	in := newInstallation(t)
+	if _, err := in.Plan().Make(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	to := filepath.Join(t.TempDir(), "source")
-	if out, err := exec.CommandContext(t.Context(), "dpkg-source", "-x", h.SampleFile(), to).CombinedOutput(); err != nil {
+	if out, err := exec.CommandContext(t.Context(), "dpkg-source", "-x", in.SampleFile(), to).CombinedOutput(); err != nil {
 		t.Fatalf("%v; dpkg-source is in the package dpkg-dev\n%s", err, out)
 	}
 	if info, err := os.Stat(filepath.Join(to, "debian", "rules")); err != nil || info.Mode()&0o100 == 0 {
@@ -201,10 +201,10 @@ func TestOnlyProgramsOfReprosignAreRun(t *testing.T) {
 }
 
 func TestAnswersThatCannotBeUsedAreRefused(t *testing.T) {
-	good := newHouse(t).Answers
+	good := newInstallation(t).Answers
 	if data, err := good.Encode(); err != nil {
 		t.Error(err)
-	} else if again, err := ParseAnswers(data); err != nil || again != good {
+	} else if again, err := parseAnswers(data); err != nil || again != good {
 		t.Errorf("got %+v, %v", again, err)
 	}
 	for _, change := range []func(*Answers){

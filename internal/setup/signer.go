@@ -61,33 +61,30 @@ func ReadSigner(file string) (*Signer, error) {
 	return s, nil
 }
 
-// File returns the absolute path of the settings.
-func (s *Signer) File() string { return s.file }
-
 func (s *Signer) place() Place { return Place{Dir: filepath.Dir(s.file)} }
 
 // OperatorPassphrase returns the file with the signer's passphrase in the HSM. For a credential,
 // which only the unit gets, this is the file that the unit loads it from.
 func (s *Signer) OperatorPassphrase() string {
 	if strings.HasPrefix(s.NetHSM.Passphrase, "credential:") {
-		return House{Place: s.place()}.HSMOperator()
+		return Installation{Place: s.place()}.HSMOperator()
 	}
 	return s.NetHSM.Passphrase
 }
 
-// AdminPassphrase returns the file in which init stored the passphrase of the one who manages
+// AdminPassphrase returns the file in which init stored the passphrase of the user who manages
 // the signing keys, or "" if there is none.
 func (s *Signer) AdminPassphrase() string {
-	file := House{Place: s.place()}.HSMNamespaceAdmin()
+	file := Installation{Place: s.place()}.HSMNamespaceAdmin()
 	if _, err := os.Stat(file); err != nil {
 		return ""
 	}
 	return file
 }
 
-// Here reports whether the signer is on this machine. When it moves, its settings may stay
+// here reports whether the signer is on this machine. When it moves, its settings may stay
 // behind, but its secrets do not.
-func (s *Signer) Here() (bool, error) {
+func (s *Signer) here() (bool, error) {
 	_, err := os.Stat(s.OperatorPassphrase())
 	if errors.Is(err, fs.ErrNotExist) {
 		return false, nil
@@ -105,8 +102,8 @@ type Certificate struct {
 	File string
 }
 
-// ReadCertificate reads the file of a certificate, armored or binary.
-func ReadCertificate(file string) (Certificate, error) {
+// readCertificate reads the file of a certificate, armored or binary.
+func readCertificate(file string) (Certificate, error) {
 	data, err := config.ReadFile(file, 2*openpgp.MaxCertificate) // it may be armored
 	if err != nil {
 		return Certificate{}, fmt.Errorf("reading a certificate: %w", err)
@@ -118,27 +115,27 @@ func ReadCertificate(file string) (Certificate, error) {
 	return Certificate{c, file}, nil
 }
 
-// Find returns the certificate with this fingerprint if the settings name it.
-func (s *Signer) Find(fingerprint string) (Certificate, bool) {
+// find returns the certificate with this fingerprint if the settings name it.
+func (s *Signer) find(fingerprint string) (Certificate, bool) {
 	for _, held := range s.Certificates {
 		// The settings may name files that are still to be made.
-		if c, err := ReadCertificate(held.File); err == nil && c.Fingerprint() == fingerprint {
+		if c, err := readCertificate(held.File); err == nil && c.Fingerprint() == fingerprint {
 			return c, true
 		}
 	}
 	return Certificate{}, false
 }
 
-// AddKey gives the signer the key with this id: certify has the HSM make or import it, then the
+// addKey gives the signer the key with this id: certify has the HSM make or import it, then the
 // certificate is written, then the settings name it. Steps that are done already are left out.
 //
 // Imported is the fingerprint of the key that certify would import, or empty. If the signer has
 // this key under another id, that one is used: the HSM's count is right only for one copy.
-func (s *Signer) AddKey(ctx context.Context, id, imported string, certify func(context.Context) ([]byte, error)) (Certificate, error) {
-	if c, ok := s.Find(imported); ok {
+func (s *Signer) addKey(ctx context.Context, id, imported string, certify func(context.Context) ([]byte, error)) (Certificate, error) {
+	if c, ok := s.find(imported); ok {
 		return c, nil
 	}
-	entry := heldCertificate{File: s.place().CertificateOf(id), Key: id}
+	entry := heldCertificate{File: s.place().certificateOf(id), Key: id}
 	for _, held := range s.Certificates {
 		if held.Key == id {
 			entry = held
@@ -151,7 +148,7 @@ func (s *Signer) AddKey(ctx context.Context, id, imported string, certify func(c
 	if _, err := plan.Make(ctx); err != nil {
 		return Certificate{}, err
 	}
-	c, err := ReadCertificate(entry.File)
+	c, err := readCertificate(entry.File)
 	if err != nil {
 		return c, err
 	}

@@ -14,9 +14,9 @@ import (
 // maxMetrics bounds the signer's metrics, in bytes.
 const maxMetrics = 4 << 20
 
-// AwaitCertificate returns when the running signer has taken up a certificate: its metrics then
+// awaitCertificate returns when the running signer has loaded a certificate: its metrics then
 // count the key's signatures. Without an address for them it returns at once.
-func (s *Signer) AwaitCertificate(ctx context.Context, fingerprint string) error {
+func (s *Signer) awaitCertificate(ctx context.Context, fingerprint string) error {
 	if s.Listen == "" {
 		return nil
 	}

@@ -12,12 +12,12 @@ type SigningKey struct {
 	Imported bool   // it is a key that users trust already, with its certificate
 }
 
-// SuiteKey returns the key that signs the files of a suite.
-func SuiteKey(suite, owner string) SigningKey { return SigningKey{ID: suite, UserID: owner} }
+// suiteKey returns the key that signs the files of a suite.
+func suiteKey(suite, owner string) SigningKey { return SigningKey{ID: suite, UserID: owner} }
 
-// IndexKey returns the key that signs an index. Names have no dots, so no other key has its id.
+// indexKey returns the key that signs an index. Names have no dots, so no other key has its id.
 // Its user id has a comment, by which users can tell it from the key of the files.
-func IndexKey(suite, index, owner string) SigningKey {
+func indexKey(suite, index, owner string) SigningKey {
 	k := SigningKey{ID: suite + "." + index}
 	if owner != "" {
 		name, address, found := strings.Cut(owner, " <")
@@ -28,5 +28,5 @@ func IndexKey(suite, index, owner string) SigningKey {
 	return k
 }
 
-// CertificateOf returns the file with the certificate of a key in the HSM.
-func (p Place) CertificateOf(id string) string { return p.Public("certificates/" + id + ".asc") }
+// certificateOf returns the file with the certificate of a key in the HSM.
+func (p Place) certificateOf(id string) string { return p.Public("certificates/" + id + ".asc") }

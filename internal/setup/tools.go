@@ -18,8 +18,8 @@ type Tools struct {
 	Archives     []policy.Archive
 }
 
-// FindTools looks at this machine.
-func FindTools() (Tools, error) {
+// findTools looks at this machine.
+func findTools() (Tools, error) {
 	t := Tools{Architecture: packaging.Architecture(runtime.GOARCH), Go: process.Find("go"), Debian: process.Find("dpkg-buildpackage") != ""}
 	codename, err := DebianRelease()
 	if errors.Is(err, ErrNoDebian) {
@@ -33,9 +33,3 @@ func FindTools() (Tools, error) {
 	}
 	return t, nil
 }
-
-// backends are the ways to build that the first suite allows. Other operators may have tools
-// that this machine lacks.
-func (t Tools) backends() []string { return []string{"debian", "golang"} }
-
-func (t Tools) kinds() []string { return []string{packaging.Deb, "executable"} }

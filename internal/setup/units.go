@@ -17,7 +17,7 @@ const dropIn = "one-machine.conf"
 
 // The units of the package are for an installation with its own database. These changes let the
 // coordinator run PostgreSQL.
-const coordinatorDropIn = `# The coordinator runs its own PostgreSQL and message bus. Remove this file when it does not any more.
+const coordinatorDropIn = `# The coordinator runs its own PostgreSQL and message bus. Remove this file when they run separately.
 [Service]
 StateDirectory=reprosign-coordinator
 StateDirectoryMode=0700
@@ -30,7 +30,7 @@ LoadCredential=nats:/etc/reprosign/private/coordinator/nats.seed
 const coordinatorPostgres = `# PostgreSQL compiles queries, and sets limits of its processes.
 MemoryDenyWriteExecute=no
 SystemCallFilter=@resources
-# Only the coordinator is told to stop. It then stops PostgreSQL.
+# Only the coordinator gets the stop signal. It then stops PostgreSQL.
 KillMode=mixed
 `
 
@@ -41,9 +41,9 @@ LoadCredential=
 `
 
 // softHSMText is the unit of the software HSM; the package has none, because nobody should need it for long.
-const softHSMText = `# An imitation of an HSM. It protects nothing: its keys are in a file.
+const softHSMText = `# A simulated HSM. It protects nothing: its keys are in a file.
 [Unit]
-Description=reprosign: imitation of a NetHSM, which protects nothing
+Description=reprosign: simulated NetHSM, which protects nothing
 
 [Service]
 ExecStart=/usr/bin/%s %s
@@ -64,7 +64,7 @@ RestrictAddressFamilies=AF_INET AF_INET6 AF_UNIX
 WantedBy=multi-user.target
 `
 
-func (h House) unitDirectories() []Directory {
+func (in Installation) unitDirectories() []Directory {
 	return []Directory{
 		{filepath.Join(unitPath, "reprosign-coordinator.service.d"), publicDir},
 		{filepath.Join(unitPath, "reprosign-dashboard.service.d"), publicDir},
@@ -72,20 +72,20 @@ func (h House) unitDirectories() []Directory {
 }
 
 // units returns what systemd needs beside the units of the package.
-func (h House) units() []File {
+func (in Installation) units() []File {
 	text := func(s string) func(context.Context) ([]byte, error) {
 		return func(context.Context) ([]byte, error) { return []byte(s), nil }
 	}
 	coordinator := coordinatorDropIn
-	if !h.Local() {
-		coordinator += "LoadCredential=bus:" + h.busKey() + "\n"
+	if !in.Local() {
+		coordinator += "LoadCredential=bus:" + in.busKey() + "\n"
 	}
 	files := []File{
-		{filepath.Join(unitPath, "reprosign-coordinator.service.d", dropIn), "changes to a unit", public, text(coordinator + coordinatorPostgres)},
-		{filepath.Join(unitPath, "reprosign-dashboard.service.d", dropIn), "changes to a unit", public, text(dashboardDropIn)},
+		{filepath.Join(unitPath, "reprosign-coordinator.service.d", dropIn), "systemd drop-in", public, text(coordinator + coordinatorPostgres)},
+		{filepath.Join(unitPath, "reprosign-dashboard.service.d", dropIn), "systemd drop-in", public, text(dashboardDropIn)},
 	}
-	if h.HSM == SoftwareHSM {
-		unit := fmt.Sprintf(softHSMText, SoftHSMProgram, strings.Join(h.SoftHSMArgs(), " "))
+	if in.HSM == SoftwareHSM {
+		unit := fmt.Sprintf(softHSMText, softHSMProgram, strings.Join(in.softHSMArgs(), " "))
 		files = append(files, File{filepath.Join(unitPath, softHSMUnit), "unit of the software HSM", public, text(unit)})
 	}
 	return files

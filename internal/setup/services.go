@@ -1,4 +1,4 @@
-package main
+package setup
 
 import (
 	"context"
@@ -9,14 +9,13 @@ import (
 
 	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/internal/process"
-	"github.com/reprosign/reprosign/internal/setup"
 )
 
 // unitPaths are where packages and people install units.
-var unitPaths = []string{"/etc/systemd/system", "/usr/local/lib/systemd/system", "/usr/lib/systemd/system", "/lib/systemd/system"}
+var unitPaths = []string{unitPath, "/usr/local/lib/systemd/system", "/usr/lib/systemd/system", "/lib/systemd/system"}
 
-// checkUnits makes sure that the package of reprosign has brought its units.
-func checkUnits(plan setup.Plan) error {
+// checkUnits makes sure that the package of reprosign has installed its units.
+func checkUnits(plan Plan) error {
 	planned := map[string]bool{}
 	for _, f := range plan.Files {
 		planned[filepath.Base(f.Path)] = true
@@ -32,21 +31,21 @@ func checkUnits(plan setup.Plan) error {
 			found = found || err == nil
 		}
 		if !found {
-			return failure.Advise(fmt.Errorf("systemd has no %s", unit),
-				"install the package of reprosign, or the files in deploy/systemd; or give --dir for an installation without services")
+			return failure.Advise(fmt.Errorf("the systemd unit %s is not installed", unit),
+				"install the reprosign package, or the files in deploy/systemd; or give --dir for an installation without services")
 		}
 	}
 	return nil
 }
 
-// servicesPatience is how long init waits for services. The database needs some seconds.
-const servicesPatience = time.Minute
+// servicesTimeout is how long init waits for services. The database needs some seconds.
+const servicesTimeout = time.Minute
 
 // startServices enables the units, starts them, and waits until they are ready: the command that
 // init names next needs them. Units that run are left alone.
-func (a *app) startServices(ctx context.Context, plan setup.Plan) error {
+func (i Installer) startServices(ctx context.Context, plan Plan) error {
 	systemctl := func(ctx context.Context, args ...string) error {
-		return process.Run(ctx, process.Streams{Stdout: a.stderr, Stderr: a.stderr}, "systemctl", args...)
+		return process.Run(ctx, process.Streams{Stdout: i.Output, Stderr: i.Output}, "systemctl", args...)
 	}
 	var units []string
 	for _, s := range plan.Services {
@@ -60,13 +59,13 @@ func (a *app) startServices(ctx context.Context, plan setup.Plan) error {
 		err = systemctl(ctx, append([]string{"start", "--no-block"}, units...)...)
 	}
 	if err != nil {
-		return failure.Advise(err, "everything is installed; start the services by hand, or run reprosign init again")
+		return failure.Advise(err, "everything is installed; start the services manually, or run reprosign init again")
 	}
-	a.hint("waiting until the services are ready")
-	waiting, stop := context.WithTimeout(ctx, servicesPatience)
+	i.Hint("waiting until the services are ready")
+	waiting, stop := context.WithTimeout(ctx, servicesTimeout)
 	defer stop()
 	if err := systemctl(waiting, append([]string{"start"}, units...)...); err != nil && ctx.Err() == nil {
-		a.warn("not all services are ready; systemd goes on starting them, and journalctl -n 50 -u 'reprosign-*' says what is missing")
+		i.Warn("not all services are ready; systemd keeps starting them, and journalctl -n 50 -u 'reprosign-*' says what is missing")
 	}
 	return ctx.Err()
 }

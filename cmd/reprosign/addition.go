@@ -1,0 +1,55 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/reprosign/reprosign/internal/setup"
+	"github.com/reprosign/reprosign/internal/setup/policyedit"
+)
+
+const additionHelp = `The HSM creates the key and its certificate, or imports the key of --import-key. Both are added to the signer's settings,
+and a running signer loads them. Then the command creates the next policy as reprosign policy edit does: it shows what
+changes, signs with the keys of --key, and submits the policy when enough admins have signed.
+
+If the signer is on another machine, the command prints what to run there. Copy the certificate back, and run the
+command again with --certificate. After an interruption, run it again: it continues.`
+
+// additionFlags are the flags that suite add and index add have in common.
+type additionFlags struct {
+	key      newKeyFlags
+	addition setup.Addition
+	proposal proposalFlags
+}
+
+func (a *app) additionFlags(cmd *cobra.Command, f *additionFlags) {
+	f.key.flags(cmd)
+	cmd.Flags().StringVar(&f.addition.Certificate, "certificate", "", "file with the certificate of a key that the signer has already")
+	cmd.Flags().BoolVar(&f.addition.Shared, "shared", false, "permit a key that has another use in the policy; verdicts then say what that weakens")
+	cmd.Flags().StringArrayVar(&f.addition.Publishers, "publisher", nil, "who may request it; may be given several times (default the setting name)")
+	a.proposalFlags(cmd, &f.proposal)
+}
+
+// withAddition is [app.withProposal] for a command that adds a suite or an index.
+func (a *app) withAddition(ctx context.Context, f additionFlags, add func(setup.Installer, policyedit.Proposal, setup.Addition) (policyedit.Result, error), explain func()) error {
+	addition := f.addition
+	addition.NewKey, addition.SignerIsHere = a.newKey(f.key), f.key.signer.settings != ""
+	if addition.Publishers == nil && a.settings.Name != "" {
+		addition.Publishers = []string{a.settings.Name}
+	}
+	return a.withProposal(ctx, f.proposal, func(p policyedit.Proposal) (policyedit.Result, error) {
+		result, err := add(a.installer(f.key.signer.hsm), p, addition)
+		if remote, ok := errors.AsType[*setup.RemoteSignerError](err); ok {
+			quoted := make([]string, len(remote.Command))
+			for i, word := range remote.Command {
+				quoted[i] = shellQuoted(word)
+			}
+			a.print("Run this on the signer's machine:")
+			a.print("  %s", strings.Join(quoted, " "))
+		}
+		return result, err
+	}, explain)
+}

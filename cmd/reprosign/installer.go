@@ -1,0 +1,47 @@
+package main
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"github.com/reprosign/reprosign/internal/oldkey"
+	"github.com/reprosign/reprosign/internal/prompt"
+	"github.com/reprosign/reprosign/internal/setup"
+	"github.com/reprosign/reprosign/internal/words"
+)
+
+// installer returns an installer that talks to the person, and uses a NetHSM.
+func (a *app) installer(f hsmFlags) setup.Installer {
+	i := setup.Installer{
+		Driver: netHSM{a, f},
+		KeyPassphrase: func(ctx context.Context, file, question string) ([]byte, error) {
+			return readPassphrase(ctx, file, "--import-passphrase", question, false)
+		},
+		Hint: a.hint, Warn: a.warn, Output: a.stderr,
+		Created: func(files []setup.File) {
+			if len(files) > 0 {
+				a.print("Created %s:", words.Count(len(files), "file"))
+				a.printFiles(files)
+			}
+		},
+		KeyRead: func(k *oldkey.Key) { k.Describe(a.stderr) },
+		KeyImported: func(k *oldkey.Key) {
+			fmt.Fprintln(a.stderr, "The HSM signs with the imported key now. What you have to do:")
+			k.Advise(a.stderr)
+		},
+	}
+	if a.interactive() {
+		i.Ask = prompt.Line
+	}
+	return i
+}
+
+// importFlags defines the flags for a key that users trust already. Secrets are only in files.
+func importFlags(cmd *cobra.Command, k *setup.KeyImport) {
+	f := cmd.Flags()
+	f.StringVar(&k.File, "import-key", "", "use the key that users trust already: a file of mode 0600 from gpg --export-secret-keys, or /dev/stdin")
+	f.StringVar(&k.Fingerprint, "fingerprint", "", "key to import, if several keys in that file can sign")
+	f.StringVar(&k.PassphraseFile, "import-passphrase", "", "file with the passphrase of that key (default: ask at the terminal)")
+}

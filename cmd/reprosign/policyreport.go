@@ -1,0 +1,67 @@
+package main
+
+import (
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/policydiff"
+	"github.com/reprosign/reprosign/internal/setup/policyedit"
+	"github.com/reprosign/reprosign/internal/words"
+)
+
+// explainChanges shows every member in which a policy differs from the one before.
+func (a *app) explainChanges(w io.Writer, before, after policy.Policy) {
+	changes := policydiff.Compare(&before, &after)
+	fmt.Fprintf(w, "Policy %d changes this from policy %d:\n", after.Serial, before.Serial)
+	for _, c := range changes {
+		mark := ""
+		if c.Loosens {
+			mark = a.paint(w, "LOOSER") + " "
+		}
+		fmt.Fprintf(w, "  %s%s\n", mark, words.Plain(c.Text))
+		for _, detail := range c.Details {
+			fmt.Fprintf(w, "      %s\n", words.Plain(detail))
+		}
+	}
+	switch {
+	case before.Insecure && after.Insecure:
+		a.warn("the policy stays insecure: %s", policyedit.WhyInsecure(after))
+	case before.Insecure:
+		fmt.Fprintln(w, "The policy is not insecure any more.")
+	case after.Insecure:
+		a.warn("the policy becomes insecure: all results under it are marked as insecure")
+	}
+}
+
+// explainPolicy shows a policy in sentences.
+func explainPolicy(w io.Writer, p policy.Policy) {
+	for _, sentence := range p.Sentences() {
+		fmt.Fprintln(w, words.Plain(sentence))
+	}
+}
+
+// hintPrevious tells an admin who sees no changes how to see them.
+func (a *app) hintPrevious(p policy.Policy) {
+	if p.Serial > 1 {
+		a.hint("to see what policy %d changes, name the policy before it with --previous", p.Serial)
+	}
+}
+
+func (a *app) signedAlready(admin string) { a.warn("%s has signed already", admin) }
+
+// missingSignatures returns a line for each group of admins of which too few have signed a policy.
+// The policy before may be nil.
+func missingSignatures(d policyedit.Draft, before *policyedit.Draft) (lines []string) {
+	add := func(admins policy.Admins, whose string) {
+		if t := policyedit.Count(admins, d.Envelope); t.Missing > 0 {
+			lines = append(lines, fmt.Sprintf("%s from %s: %s", words.Count(t.Missing, "more signature"), whose, strings.Join(t.Pending, ", ")))
+		}
+	}
+	add(d.Admins, "its own admins")
+	if before != nil {
+		add(before.Admins, "the admins of the previous policy")
+	}
+	return lines
+}

@@ -1,0 +1,254 @@
+package setup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/failure"
+	"github.com/reprosign/reprosign/internal/oldkey"
+	"github.com/reprosign/reprosign/internal/setup/policyedit"
+)
+
+// Addition is how a suite or an index comes into the policy, with one key. The key is that of
+// Certificate if that is set, otherwise the one to import, otherwise a new one.
+type Addition struct {
+	NewKey
+
+	// SignerIsHere says that the person has named the signer's settings. Otherwise the signer
+	// counts as being on another machine if its settings or its secrets are missing.
+	SignerIsHere bool
+	Certificate  string   // file with the certificate of a key that the signer has already
+	Shared       bool     // the key may have other uses in the policy
+	Publishers   []string // who may request the suite or index
+}
+
+// HasKey reports whether the key exists already, so that clients may trust it.
+func (a Addition) HasKey() bool { return a.Certificate != "" || a.Import.File != "" }
+
+func (a Addition) checkPublishers() error {
+	if len(a.Publishers) == 0 {
+		return failure.Usagef("no publisher could request it; give --publisher")
+	}
+	return nil
+}
+
+// Added is the result of an [Addition].
+type Added struct {
+	policyedit.Result
+
+	// Certificate has no File if there was nothing to do and its file is not on this machine.
+	Certificate Certificate
+}
+
+// AddSuite proposes a policy with one more suite, which gets the rules of the suite like, or of
+// the first one if like is empty. It can be called again after an interruption.
+func (i Installer) AddSuite(ctx context.Context, p policyedit.Proposal, a Addition, name, like string) (Added, error) {
+	rules, err := p.Current.Suite(cmp.Or(like, p.Current.Suites[0].Name))
+	if err != nil {
+		return Added{}, failure.Usagef("--like: %w", err)
+	}
+	if err := a.checkPublishers(); err != nil {
+		return Added{}, err
+	}
+	it := item{
+		what: "suite " + name, suite: name, key: func(owner string) SigningKey { return suiteKey(name, owner) },
+		apply: func(next *policy.Policy, key policyedit.Signing) error {
+			return policyedit.AddSuite(next, name, *rules, a.Publishers, key)
+		},
+	}
+	if s, err := p.Current.Suite(name); err == nil {
+		it.present = fileKeys(s)
+	}
+	return i.add(ctx, p, a, it)
+}
+
+// AddIndex proposes a policy with one more index in a suite, whose name may be empty if the
+// policy has only one. It can be called again after an interruption.
+func (i Installer) AddIndex(ctx context.Context, p policyedit.Proposal, a Addition, suite string, x policy.Index) (Added, Repository, error) {
+	current := p.Current
+	if suite == "" && len(current.Suites) > 1 {
+		return Added{}, Repository{}, failure.Usagef("policy %d has %d suites; name one with --suite", current.Serial, len(current.Suites))
+	}
+	s, err := current.Suite(cmp.Or(suite, current.Suites[0].Name))
+	if err != nil {
+		return Added{}, Repository{}, failure.Usagef("--suite: %w", err)
+	}
+	it := item{
+		what: fmt.Sprintf("index %s of suite %s", x.Name, s.Name), suite: s.Name,
+		key: func(owner string) SigningKey { return indexKey(s.Name, x.Name, owner) },
+		apply: func(next *policy.Policy, key policyedit.Signing) error {
+			return policyedit.AddIndex(next, s.Name, x, key)
+		},
+	}
+	if existing, err := s.Index(x.Name); err != nil {
+		if err := a.checkPublishers(); err != nil {
+			return Added{}, Repository{}, err
+		}
+		x.Publishers, x.Rule = a.Publishers, cmp.Or(x.Rule, firstRule)
+	} else {
+		if !matches(*existing, x) {
+			return Added{}, Repository{}, failure.Advise(failure.Usagef("policy %d has %s already, with other settings than the flags", current.Serial, it.what),
+				"change its rule with reprosign index rule, and other settings with reprosign policy edit")
+		}
+		c, _ := s.IndexCertificate(x.Name) // each index of a valid policy has one
+		x, it.present = *existing, []string{c.Fingerprint}
+	}
+	added, err := i.add(ctx, p, a, it)
+	if err != nil || added.Certificate.File == "" {
+		return added, Repository{}, err
+	}
+	c := added.Certificate
+	r, err := newRepository(s.Name, x, c, a.HasKey(), slices.Contains(fileKeys(s), c.Fingerprint()))
+	r.SharesKey = a.Shared && inUse(current, c)
+	return added, r, err
+}
+
+// matches reports whether an index has all settings that are not empty in the flags.
+func matches(x, flags policy.Index) bool {
+	return x.Format == flags.Format && x.Rule == cmp.Or(flags.Rule, x.Rule) &&
+		x.PublishedAs == cmp.Or(flags.PublishedAs, x.PublishedAs) && x.Architecture == cmp.Or(flags.Architecture, x.Architecture)
+}
+
+// fileKeys returns the fingerprints of the keys that sign the files of a suite.
+func fileKeys(s *policy.Suite) []string {
+	var all []string
+	for _, c := range s.Certificates {
+		if c.Use == policy.UseArtifacts {
+			all = append(all, c.Fingerprint)
+		}
+	}
+	return all
+}
+
+// inUse reports whether a policy has a use for the key of a certificate.
+func inUse(p *policy.Version, c Certificate) bool {
+	suites, indexes := p.Uses(c.Fingerprint())
+	return suites+indexes > 0
+}
+
+// item is the suite or index that is added.
+type item struct {
+	what    string // for people
+	suite   string
+	present []string // fingerprints of its certificates, if the policy in force has it
+	key     func(owner string) SigningKey
+	apply   func(*policy.Policy, policyedit.Signing) error
+}
+
+// add gives the signer the key, then proposes the next policy.
+func (i Installer) add(ctx context.Context, p policyedit.Proposal, a Addition, it item) (Added, error) {
+	c, old, err := i.existingKey(a)
+	if err != nil {
+		return Added{}, err
+	}
+	defer old.Forget()
+	if it.present != nil {
+		return addedBefore(p, a, it, c)
+	}
+	change := func(fingerprint string) policyedit.Change {
+		return func(next *policy.Policy) error {
+			return it.apply(next, policyedit.Signing{Fingerprint: fingerprint, Shared: a.Shared})
+		}
+	}
+	// Mistakes are found before the HSM gets a key that nothing would use.
+	trial := strings.Repeat("0", 40)
+	if a.HasKey() {
+		trial = c.Fingerprint()
+	}
+	if err := p.Try(change(trial)); err != nil {
+		return Added{}, err
+	}
+	if !a.HasKey() {
+		i.Warn("%s gets a new key, which the clients of an existing repository do not trust; "+
+			"to keep their key, give --import-key FILE, and --shared if the policy has that key already", it.what)
+	}
+	if a.Certificate == "" {
+		if c, err = i.keyFor(ctx, a, it, old); err != nil {
+			return Added{}, err
+		}
+	}
+	if n := len(p.Current.Signers); n > 1 {
+		i.Warn("the policy has %d signers; each needs %s in a table [[certificate]] of its settings", n, c.File)
+	}
+	result, err := p.Apply(ctx, change(c.Fingerprint()))
+	return Added{result, c}, err
+}
+
+// existingKey returns the certificate of the key that an addition names, which is empty if it
+// names none, and the key itself if it is to be imported.
+func (i Installer) existingKey(a Addition) (Certificate, *oldkey.Key, error) {
+	if a.Certificate != "" {
+		c, err := readCertificate(a.Certificate)
+		return c, nil, err
+	}
+	old, err := i.readKey(a.Import)
+	if old == nil {
+		return Certificate{}, nil, err
+	}
+	return Certificate{Certificate: old.Certificate()}, old, nil
+}
+
+// addedBefore is the result for an item that the policy in force has already. It must have the
+// key of c, unless that is empty.
+func addedBefore(p policyedit.Proposal, a Addition, it item, c Certificate) (Added, error) {
+	if a.HasKey() && !slices.Contains(it.present, c.Fingerprint()) {
+		err := failure.Usagef("policy %d has %s already, with another key than %s", p.Current.Serial, it.what, c.Fingerprint())
+		edit := fmt.Sprintf("run reprosign policy edit, and in the certificates of suite %s replace %s by %s", it.suite, it.present[0], c.Fingerprint())
+		if inUse(p.Current, c) {
+			return Added{}, failure.Advise(err, "to change the key, %s; give every entry with that fingerprint the line shared: true", edit)
+		}
+		return Added{}, failure.Advise(err, "to change the key, give it to the signer with reprosign signer add-key; then %s", edit)
+	}
+	if s, err := ReadSigner(a.Signer); err == nil && c.File == "" {
+		c, _ = s.find(it.present[0])
+	}
+	return Added{p.InForce(it.what), c}, nil
+}
+
+// RemoteSignerError says that the key of an [Addition] must first be created on another machine.
+type RemoteSignerError struct {
+	Command []string // to run on the signer's machine
+
+	what string
+}
+
+// Error implements error.
+func (e *RemoteSignerError) Error() string {
+	return fmt.Sprintf("the signer is not on this machine, so %s has no key yet", e.what)
+}
+
+// keyFor gives the signer the key of an item, or returns a [RemoteSignerError].
+func (i Installer) keyFor(ctx context.Context, a Addition, it item, old *oldkey.Key) (Certificate, error) {
+	answers, _ := readAnswers(Place{Dir: filepath.Dir(a.Signer)}) // they are there only after init
+	k := it.key(answers.UserID)
+	k.UserID = cmp.Or(a.UserID, k.UserID)
+	here := false
+	s, err := ReadSigner(a.Signer)
+	if err == nil {
+		here, err = s.here()
+	}
+	switch {
+	case err != nil && (a.SignerIsHere || !errors.Is(err, fs.ErrNotExist)):
+		return Certificate{}, err
+	case here || a.SignerIsHere:
+		return i.addKey(ctx, s, k, old)
+	}
+	command := []string{"reprosign", "signer", "add-key", k.ID}
+	if old != nil {
+		command = append(command, "--import-key", "FILE", "--fingerprint", old.Certificate().Fingerprint())
+	} else {
+		command = append(command, "--user-id", cmp.Or(k.UserID, "NAME <ADDRESS>"))
+	}
+	if s != nil && s.file != (Place{}).Public(SignerFile) { // it has moved with its directory
+		command = append(command, "--signer-config", s.file)
+	}
+	return Certificate{}, failure.Advise(&RemoteSignerError{command, it.what},
+		"copy %s.asc from there, and run this command again with --certificate %[1]s.asc", k.ID)
+}

@@ -1,0 +1,71 @@
+package setup
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/reprosign/reprosign/internal/failure"
+	"github.com/reprosign/reprosign/internal/oldkey"
+)
+
+// signerTimeout is how long a running signer gets to load a certificate.
+const signerTimeout = 15 * time.Second
+
+// NewKey says how a signer gets one more key.
+type NewKey struct {
+	Signer string // file with the signer's settings
+	UserID string // of a key that the HSM creates
+	Import KeyImport
+}
+
+// AddKey has the HSM of the signer on this machine create or import a key with an id, adds its
+// certificate to the signer's settings, and waits until a running signer has loaded it.
+func (i Installer) AddKey(ctx context.Context, id string, k NewKey) (Certificate, error) {
+	s, err := ReadSigner(k.Signer)
+	if err != nil {
+		return Certificate{}, err
+	}
+	old, err := i.readKey(k.Import)
+	if err != nil {
+		return Certificate{}, err
+	}
+	defer old.Forget()
+	return i.addKey(ctx, s, SigningKey{ID: id, UserID: k.UserID}, old)
+}
+
+// addKey gives a signer the old key, or a new one if that is nil.
+func (i Installer) addKey(ctx context.Context, s *Signer, k SigningKey, old *oldkey.Key) (Certificate, error) {
+	if err := i.Driver.CheckID(k.ID); err != nil {
+		return Certificate{}, failure.New(failure.Usage, err)
+	}
+	imported := ""
+	if k.Imported = old != nil; k.Imported {
+		imported = old.Certificate().Fingerprint()
+	} else if strings.TrimSpace(k.UserID) == "" {
+		return Certificate{}, failure.Usagef("a new key needs --user-id, such as 'Example <packages@example.org>'")
+	}
+	defer syscall.Umask(syscall.Umask(umask))
+	c, err := s.addKey(ctx, k.ID, imported, func(ctx context.Context) ([]byte, error) {
+		hsm, err := i.Driver.Open(ctx, s)
+		if err != nil {
+			return nil, err
+		}
+		defer hsm.Close()
+		return i.provide(ctx, hsm, k, old)
+	})
+	if err != nil {
+		return c, failure.Advise(err, "nothing is lost: run the command again, and it continues")
+	}
+	within, cancel := context.WithTimeout(ctx, signerTimeout)
+	defer cancel()
+	switch err := s.awaitCertificate(within, c.Fingerprint()); {
+	case errors.Is(err, syscall.ECONNREFUSED):
+		i.Hint("the signer is not running; it reads the certificate when it starts")
+	case err != nil && ctx.Err() == nil:
+		i.Warn("the signer has not loaded the certificate (%v); its log says why, and an older version needs a restart", err)
+	}
+	return c, ctx.Err()
+}

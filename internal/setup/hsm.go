@@ -1,0 +1,148 @@
+package setup
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/reprosign/reprosign/attest/openpgp"
+	"github.com/reprosign/reprosign/internal/failure"
+	"github.com/reprosign/reprosign/internal/oldkey"
+	"github.com/reprosign/reprosign/internal/process"
+)
+
+// Driver is what an [Installer] needs of one kind of signing device. The command supplies it,
+// because no package below internal imports a device.
+type Driver interface {
+	// Trust returns the setting by which the signer authenticates the device at a URL. Given is
+	// what the person said about it, and may be empty.
+	Trust(ctx context.Context, url, given string) (string, error)
+	// CheckID says why a key on the device cannot have this id. An id that it accepts is a safe
+	// name for a file.
+	CheckID(id string) error
+	// Prepare makes the device of a new installation operational and adds the signer's users.
+	// It skips the steps that are done.
+	Prepare(context.Context, Installation) (HSM, error)
+	// Open opens the prepared device of a signer.
+	Open(context.Context, *Signer) (HSM, error)
+}
+
+// HSM is a device that is open for new keys. Its methods can be called again after an interruption.
+type HSM interface {
+	// Certify creates a key and its certificate, unless the id has them already.
+	Certify(ctx context.Context, id, userID string, lifetime time.Duration) (*openpgp.Certificate, error)
+	// Import stores a key under an id, unless it is there already, and tests that it signs.
+	Import(ctx context.Context, id string, key *oldkey.Key) error
+	Close()
+}
+
+// certificateLife is that of reprosign-signer certify.
+const certificateLife = 2 * 365 * 24 * time.Hour
+
+// KeyImport names a key that users trust already. Its zero value names none.
+type KeyImport struct {
+	File           string // from gpg --export-secret-keys
+	Fingerprint    string // required if several keys in the file can sign
+	PassphraseFile string // empty means that the person is asked
+}
+
+// readKey reads the key that is to be imported, or returns nil. Call [oldkey.Key.Forget] after use.
+func (i Installer) readKey(k KeyImport) (*oldkey.Key, error) {
+	if k.File == "" {
+		if k != (KeyImport{}) {
+			return nil, failure.Usagef("--fingerprint and --import-passphrase require --import-key")
+		}
+		return nil, nil
+	}
+	old, err := oldkey.Read(oldkey.Source{File: k.File, Fingerprint: k.Fingerprint, Passphrase: func(ctx context.Context, question string) ([]byte, error) {
+		return i.KeyPassphrase(ctx, k.PassphraseFile, question)
+	}})
+	if err == nil {
+		i.KeyRead(old)
+	}
+	return old, err
+}
+
+// provide has the HSM create a key, or import the old one, and returns its armored certificate.
+func (i Installer) provide(ctx context.Context, hsm HSM, k SigningKey, old *oldkey.Key) ([]byte, error) {
+	if !k.Imported {
+		certificate, err := hsm.Certify(ctx, k.ID, k.UserID, certificateLife)
+		if err != nil {
+			return nil, err
+		}
+		return certificate.Armor(), nil
+	}
+	if err := hsm.Import(ctx, k.ID, old); err != nil {
+		return nil, err
+	}
+	i.KeyImported(old)
+	return old.Certificate().Armor(), nil
+}
+
+// prepareHSM prepares the HSM of a new installation. The software HSM runs until it is closed.
+func (i Installer) prepareHSM(ctx context.Context, in Installation) (HSM, error) {
+	if in.HSM != SoftwareHSM {
+		return i.Driver.Prepare(ctx, in)
+	}
+	p, err := startSoftHSM(ctx, in)
+	if err != nil {
+		return nil, err
+	}
+	hsm, err := i.Driver.Prepare(ctx, in)
+	if err != nil {
+		p.Stop(softHSMStopTimeout)
+		return nil, err
+	}
+	return softHSM{hsm, p}, nil
+}
+
+const softHSMStopTimeout = 10 * time.Second
+
+// softHSM is the software HSM with its process.
+type softHSM struct {
+	HSM
+
+	process *process.Process
+}
+
+// Close implements [HSM].
+func (s softHSM) Close() {
+	s.HSM.Close()
+	s.process.Stop(softHSMStopTimeout)
+}
+
+// startSoftHSM returns when the software HSM listens.
+func startSoftHSM(ctx context.Context, in Installation) (*process.Process, error) {
+	program, err := process.Beside(softHSMProgram)
+	if err != nil {
+		return nil, err
+	}
+	listening := make(chan struct{})
+	var stderr bytes.Buffer
+	p, err := process.Start(process.Command{
+		Program: program, Args: in.softHSMArgs(), Stdout: onWrite(sync.OnceFunc(func() { close(listening) })), Stderr: &stderr,
+	})
+	if err != nil {
+		return nil, err
+	}
+	select {
+	case <-listening:
+		return p, nil
+	case <-p.Exited():
+		return nil, fmt.Errorf("the software HSM exited (%s): %s", p.Ended(), bytes.TrimSpace(stderr.Bytes()))
+	case <-ctx.Done():
+		p.Stop(softHSMStopTimeout)
+		return nil, ctx.Err()
+	}
+}
+
+// onWrite is called for each write, whose data is discarded.
+type onWrite func()
+
+// Write implements [io.Writer].
+func (f onWrite) Write(data []byte) (int, error) {
+	f()
+	return len(data), nil
+}

@@ -1,0 +1,75 @@
+package setup
+
+import (
+	"context"
+
+	"github.com/reprosign/reprosign/internal/box"
+	"github.com/reprosign/reprosign/internal/failure"
+)
+
+// InitOptions are what a person says about a new [Installation].
+type InitOptions struct {
+	Answers Answers // empty where nothing was said
+	Import  KeyImport
+	Dir     string // empty means the system's directories for root under systemd, otherwise ./reprosign
+	DryRun  bool
+}
+
+// Init creates an installation with all processes, or completes one that was interrupted. It asks
+// for the answers that are missing. Under systemd it also starts the services.
+func (i Installer) Init(ctx context.Context, o InitOptions) (in Installation, out Outcome, err error) {
+	if in.Place, err = placeOf(o.Dir); err != nil {
+		return in, out, err
+	}
+	if in.Answers, err = i.answers(ctx, in.Place, &o); err != nil {
+		return in, out, err
+	}
+	if in.Tools, err = findTools(); err != nil {
+		return in, out, err
+	}
+	out.Plan = in.Plan()
+	if out.Missing, err = out.Plan.Missing(); err != nil || o.DryRun {
+		return in, out, err
+	}
+	if len(out.Missing) > 0 {
+		if err := i.install(ctx, in, o.Import); err != nil {
+			return in, out, err
+		}
+	}
+	if in.System() {
+		err = i.startServices(ctx, out.Plan)
+	}
+	return in, out, err
+}
+
+// install creates the files that are missing. The HSM is prepared only if a certificate is among them.
+func (i Installer) install(ctx context.Context, in Installation, key KeyImport) error {
+	if err := box.CheckPostgres(ctx, in.databaseDir()); err != nil {
+		return err
+	}
+	old, err := i.readKey(key)
+	if err != nil {
+		return err
+	}
+	defer old.Forget()
+	var hsm HSM
+	defer func() {
+		if hsm != nil {
+			hsm.Close()
+		}
+	}()
+	in.Certify = func(ctx context.Context, k SigningKey) ([]byte, error) {
+		if k.Imported && old == nil {
+			return nil, failure.Usagef("this installation was started with --import-key; give the flag again")
+		}
+		if hsm == nil {
+			prepared, err := i.prepareHSM(ctx, in)
+			if err != nil {
+				return nil, err
+			}
+			hsm = prepared
+		}
+		return i.provide(ctx, hsm, k, old)
+	}
+	return i.create(ctx, in.Place, in.Plan(), "reprosign init")
+}

@@ -1,0 +1,158 @@
+package setup
+
+import (
+	"context"
+	"io/fs"
+	"os"
+
+	"github.com/reprosign/reprosign/attest"
+)
+
+// The processes and parties, by the names that are in the policy and in paths.
+const (
+	hsmName         = "softhsm"
+	coordinatorName = "coordinator"
+	signerName      = "signer"
+	dashboardName   = "dashboard"
+	rebuilderName   = "rebuilder"
+	publisherName   = "publisher"
+
+	seedFile = "nats.seed"
+)
+
+// Installation is an installation with all processes on one machine, by one operator.
+type Installation struct {
+	Place
+	Answers
+	Tools
+
+	// Certify has the HSM make or import a signing key, and returns its OpenPGP certificate.
+	Certify func(ctx context.Context, k SigningKey) ([]byte, error)
+}
+
+// AdminKey returns the file with the key that signs policies.
+func (in Installation) AdminKey() string { return in.Private("admin", in.Operator()+".pem") }
+
+// PolicyFile returns the file with the signed policy.
+func (in Installation) PolicyFile() string { return in.Public("policy.json") }
+
+// PublisherSettings returns the settings of the command reprosign.
+func (in Installation) PublisherSettings() string { return in.Public("config.toml") }
+
+// InvitationFile returns the file that other operators join with.
+func (in Installation) InvitationFile() string { return in.Public("invitation.json") }
+
+// HSMAdmin returns the file with the passphrase of the software HSM's administrator.
+func (in Installation) HSMAdmin() string { return in.Private("hsm", "admin") }
+
+// HSMNamespaceAdmin returns the file with the passphrase of the one who manages the signing keys.
+func (in Installation) HSMNamespaceAdmin() string { return in.Private("hsm", "namespace-admin") }
+
+// HSMOperator returns the file with the passphrase that the signer uses.
+func (in Installation) HSMOperator() string { return in.Private(signerName, "passphrase") }
+
+// HSMState returns the file in which the software HSM keeps its keys.
+func (in Installation) HSMState() string { return in.state(hsmName, "keys.json") }
+
+// databaseDir returns the directory of the coordinator's own PostgreSQL.
+func (in Installation) databaseDir() string { return in.state(coordinatorName, "postgresql") }
+
+func (in Installation) busKey() string { return in.Private(coordinatorName, "bus.pem") }
+
+// busCertificate is empty if no other machine can reach the bus, which then has no TLS.
+func (in Installation) busCertificate() string {
+	if in.Local() {
+		return ""
+	}
+	return in.Public("bus.pem")
+}
+
+// Plan returns what belongs to the installation.
+func (in Installation) Plan() Plan {
+	var files []File
+	add := func(path, what string, mode fs.FileMode, make func(context.Context) ([]byte, error)) {
+		files = append(files, File{path, what, mode, make})
+	}
+	// The answers come first, so that an interrupted installation goes on with them.
+	add(in.Public(answersFile), "your answers", public, func(context.Context) ([]byte, error) { return in.Encode() })
+
+	add(in.AdminKey(), "your admin key, which signs policies", private, newKey(attest.Ed25519))
+	add(in.Private(publisherName, "publisher.pem"), "your publisher key, which signs requests", private, newKey(attest.Ed25519))
+	add(in.Private(coordinatorName, "opening.pem"), "key of the coordinator", private, newKey(attest.ECDSAP256))
+	add(in.Private(coordinatorName, "log.pem"), "key of the log", private, newKey(attest.Ed25519))
+	add(in.Private(signerName, "statement.pem"), "key of the signer", private, newKey(attest.ECDSAP256))
+	add(in.Private(rebuilderName, "attestation.pem"), "key of the rebuilder", private, newKey(attest.Ed25519))
+	for _, name := range []string{coordinatorName, signerName, rebuilderName, publisherName} {
+		add(in.Private(name, seedFile), "key of the "+name+" for the bus", private, newSeed)
+	}
+	if !in.Local() {
+		add(in.busKey(), "TLS key of the bus", private, func(context.Context) ([]byte, error) { return NewBusKey(in.Address) })
+		add(in.busCertificate(), "TLS certificate of the bus", public, func(context.Context) ([]byte, error) {
+			data, err := os.ReadFile(in.busKey())
+			if err != nil {
+				return nil, err
+			}
+			return BusCertificate(data)
+		})
+	}
+
+	if in.HSM == SoftwareHSM {
+		add(in.HSMAdmin(), "passphrase of the HSM's administrator", private, newPassphrase)
+	}
+	add(in.HSMNamespaceAdmin(), "passphrase of the HSM user who manages the signing keys", private, newPassphrase)
+	add(in.HSMOperator(), "passphrase of the signer in the HSM", private, newPassphrase)
+	for _, k := range in.Keys() {
+		what := "OpenPGP certificate, for everybody who verifies packages"
+		if k != in.FilesKey() {
+			what = "OpenPGP certificate, for the clients of the repository"
+		}
+		add(in.certificateOf(k.ID), what, public, func(ctx context.Context) ([]byte, error) { return in.Certify(ctx, k) })
+	}
+
+	add(in.PolicyFile(), "policy, signed by you: who may do what", public, in.policy)
+	add(in.InvitationFile(), "invitation for other operators", public, in.invitation)
+	parts := in.parts()
+	for _, p := range parts {
+		add(p.file, "settings of "+p.program, public, p.encode)
+	}
+	files = append(files, in.sample()...)
+	if in.System() {
+		files = append(files, in.units()...)
+	} else {
+		add(in.Public(ProcessesFile), "processes that reprosign run starts", public, func(context.Context) ([]byte, error) { return encodeProcesses(in.processes(parts)) })
+	}
+	add(in.PublisherSettings(), "your settings for the reprosign command", public, in.publisher().encode)
+	return Plan{Directories: in.directories(), Files: files, Services: in.services()}
+}
+
+func (in Installation) directories() []Directory {
+	list := []Directory{
+		{in.Public(""), publicDir}, {in.Public("certificates"), publicDir}, {in.sampleDir(), publicDir}, {in.Public("private"), privateDir},
+	}
+	for _, name := range []string{"admin", "hsm", publisherName, coordinatorName, signerName, rebuilderName} {
+		list = append(list, Directory{in.Private(name, ""), privateDir})
+	}
+	if in.System() { // systemd makes the others
+		list = append(list, in.unitDirectories()...)
+	} else {
+		list = append(list, Directory{in.state(""), passableDir}, Directory{in.state(coordinatorName), passableDir}, Directory{in.state(signerName), privateDir})
+	}
+	if in.HSM == SoftwareHSM {
+		list = append(list, Directory{in.state(hsmName), privateDir})
+	}
+	return append(list, in.agentDirectories()...)
+}
+
+// services lists the processes in the order of their start.
+func (in Installation) services() []Service {
+	var list []Service
+	if in.HSM == SoftwareHSM {
+		list = append(list, Service{hsmName, softHSMUnit, []string{in.own(in.Ports.HSM)}})
+	}
+	return append(list,
+		Service{coordinatorName, "reprosign-coordinator.service", []string{in.at(in.Ports.Bus), in.own(in.Ports.Coordinator)}},
+		Service{signerName, "reprosign-signer.service", []string{in.own(in.Ports.Signer)}},
+		Service{dashboardName, "reprosign-dashboard.service", []string{in.at(in.Ports.Dashboard), in.own(in.Ports.Pages)}},
+		Service{rebuilderName, "reprosign-rebuilder@1.service", []string{in.own(in.Ports.Rebuilder)}},
+	)
+}

@@ -1,0 +1,60 @@
+package setup
+
+import (
+	"context"
+	"io"
+	"syscall"
+
+	"github.com/reprosign/reprosign/internal/failure"
+	"github.com/reprosign/reprosign/internal/oldkey"
+	"github.com/reprosign/reprosign/internal/process"
+)
+
+// Installer creates installations and adds to them. All fields but Ask are required.
+type Installer struct {
+	Driver Driver
+
+	// Ask asks a question at the terminal. It is nil if nobody is there to answer.
+	Ask func(ctx context.Context, question string) (string, error)
+	// KeyPassphrase returns the passphrase of a key that is imported. If file is empty, it asks.
+	KeyPassphrase func(ctx context.Context, file, question string) ([]byte, error)
+
+	Hint, Warn func(format string, args ...any)
+	// Created gets the files that were created, also if an error follows.
+	Created func([]File)
+	// KeyRead is called before a key is imported, and KeyImported when the HSM signs with it.
+	KeyRead, KeyImported func(*oldkey.Key)
+	// Output gets what systemctl prints.
+	Output io.Writer
+}
+
+// Outcome is a plan with the files that were missing before the call. They have been created,
+// unless it was a dry run.
+type Outcome struct {
+	Plan
+
+	Missing []File
+}
+
+// umask lets modes mean what they say: everybody may read a policy or a certificate, and the
+// processes may run as other users.
+const umask = 0o022
+
+// create creates the missing files of a plan, after checking that its processes could run here.
+// Command is the one that continues after an error.
+func (i Installer) create(ctx context.Context, place Place, plan Plan, command string) error {
+	for _, s := range plan.Services {
+		if _, err := process.Beside("reprosign-" + s.Name); err != nil {
+			return err
+		}
+	}
+	if place.System() {
+		if err := checkUnits(plan); err != nil {
+			return err
+		}
+	}
+	defer syscall.Umask(syscall.Umask(umask))
+	created, err := plan.Make(ctx)
+	i.Created(created)
+	return failure.Advise(err, "nothing is lost: run %s again, and it continues", command)
+}

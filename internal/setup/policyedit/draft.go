@@ -1,0 +1,114 @@
+// Package policyedit has the rules by which admins write, change and sign policies.
+//
+// A policy on its way is a [Draft]: YAML at first, then an envelope that collects signatures.
+// [Template] writes the first one. A [Proposal] creates each later one from the policy in force
+// and a [Change], signs it, and submits it when enough admins have signed.
+package policyedit
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/config"
+	"github.com/reprosign/reprosign/internal/failure"
+)
+
+// Draft is a policy as it is in a file: in YAML, or in an envelope with the signatures that it
+// has so far.
+type Draft struct {
+	policy.Policy
+
+	Envelope *attest.Envelope // nil while it is YAML
+}
+
+// Read reads a policy in either form. It verifies no signature.
+func Read(path string) (Draft, error) {
+	const limit = 2 * attest.MaxEnvelope // it may be indented
+	data, err := config.ReadText(path, limit)
+	if err != nil {
+		return Draft{}, err
+	}
+	d, err := parse(data)
+	if err != nil {
+		return Draft{}, fmt.Errorf("%s: %w", path, err)
+	}
+	return d, nil
+}
+
+func parse(data []byte) (Draft, error) {
+	if !bytes.HasPrefix(bytes.TrimSpace(data), []byte("{")) {
+		p, err := policy.ParseYAML(data)
+		return Draft{Policy: p}, err
+	}
+	data, err := config.CanonicalJSON(data)
+	if err != nil {
+		return Draft{}, err
+	}
+	e, err := attest.ParseEnvelope(data)
+	if err != nil {
+		return Draft{}, err
+	}
+	if e.PayloadType != attest.PolicyType {
+		return Draft{}, errors.New("the envelope does not contain a policy")
+	}
+	p, err := policy.Parse(e.Payload)
+	return Draft{p, e}, err
+}
+
+// ReadSigned reads a policy that enough of its own admins have signed. Flag is the flag that
+// named the file, for errors.
+func ReadSigned(path, flag string) (*policy.Version, error) {
+	d, err := Read(path)
+	if err != nil {
+		return nil, err
+	}
+	if d.Envelope == nil {
+		return nil, failure.Advise(failure.Usagef("%s: %s is not signed", flag, path), "use reprosign policy sign")
+	}
+	chain, err := policy.Pin(d.Envelope)
+	if err != nil {
+		return nil, failure.Advise(fmt.Errorf("%s: %w", path, err), "reprosign policy check %s shows whose signatures are missing", path)
+	}
+	return chain.Newest(), nil
+}
+
+// readPrevious reads the signed policy that d follows. It returns nil if path is empty.
+func (d Draft) readPrevious(path string) (*Draft, error) {
+	if path == "" {
+		return nil, nil
+	}
+	before, err := Read(path)
+	if err != nil {
+		return nil, err
+	}
+	if before.Envelope == nil {
+		return nil, failure.Usagef("--previous must be a signed policy, not YAML")
+	}
+	if err := d.follows(before.Serial, before.Envelope.Digest()); err != nil {
+		return nil, err
+	}
+	return &before, nil
+}
+
+// follows reports why d cannot come after the policy with this serial and digest.
+func (d Draft) follows(serial uint64, digest attest.Digest) error {
+	if d.Serial <= serial {
+		return fmt.Errorf("policy %d cannot follow policy %d: serials must increase", d.Serial, serial)
+	}
+	if d.Serial == serial+1 && d.Previous != digest {
+		return failure.Advise(fmt.Errorf("policy %d does not name policy %d as the one before", d.Serial, serial), "set previous to %v", digest)
+	}
+	return nil
+}
+
+// Content returns the content of the draft's file: its envelope, or YAML if it is not signed.
+func (d Draft) Content() ([]byte, error) {
+	if d.Envelope == nil {
+		return d.YAML()
+	}
+	data, err := d.Envelope.Encode()
+	return append(data, '\n'), err
+}

@@ -1,0 +1,174 @@
+package setup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"strings"
+
+	"github.com/reprosign/reprosign/internal/failure"
+	"github.com/reprosign/reprosign/internal/indexformat"
+)
+
+// answerNone is the answer of a person who has no repository, or no key.
+const answerNone = "none"
+
+// answers returns what was decided about an installation: earlier, by flags, or now at the
+// terminal. The person may also name a key to import, which is then set in o.
+func (i Installer) answers(ctx context.Context, place Place, o *InitOptions) (Answers, error) {
+	a := o.Answers
+	a.Imported = o.Import.File != ""
+	earlier, err := readAnswers(place)
+	if err == nil {
+		return earlier, earlier.checkFlags(a)
+	}
+	if !errors.Is(err, fs.ErrNotExist) {
+		return a, err
+	}
+	if err := i.askBasics(ctx, &a); err != nil {
+		return a, err
+	}
+	// With a flag for the repository the others have their defaults, so that nobody is asked
+	// who has said all that is required.
+	if a.Repository == "" && i.Ask != nil {
+		if err := i.askRepository(ctx, &a, &o.Import.File); err != nil {
+			return a, err
+		}
+	}
+	if a.Repository == answerNone {
+		a.Repository = ""
+	}
+	a.Imported, a.Address = o.Import.File != "", cmp.Or(a.Address, loopback)
+	if err := a.Check(); err != nil {
+		return a, failure.New(failure.Usage, err)
+	}
+	if a.HSM == SoftwareHSM {
+		a.HSMTrust = "insecure-plain-http" // within this machine
+	} else if a.HSMTrust, err = i.Driver.Trust(ctx, a.HSM, a.HSMTrust); err != nil {
+		return a, err
+	}
+	a.Ports, err = freePorts(ctx, a.Address)
+	return a, err
+}
+
+// checkFlags refuses flags that contradict the answers of an installation that exists.
+func (a Answers) checkFlags(given Answers) error {
+	for _, f := range []struct{ flag, stored, given string }{
+		{"name", a.Name, given.Name},
+		{"user-id", a.UserID, given.UserID},
+		{"hsm", a.HSM, given.HSM},
+		{"hsm-trust", a.HSMTrust, given.HSMTrust},
+		{"suite", a.Suite, given.Suite},
+		{"address", a.Address, given.Address},
+	} {
+		if f.given != "" && f.given != f.stored {
+			return failure.Advise(failure.Usagef("--%s is %q, but this installation was created with %q", f.flag, f.given, f.stored),
+				"omit the flag; to create another installation, name another --dir")
+		}
+	}
+	for _, f := range []struct {
+		flag    string
+		differs bool
+	}{
+		{"repository", given.Repository != "" && given.Repository != cmp.Or(a.Repository, answerNone)},
+		{"rule", given.Rule != "" && given.Rule != string(a.Index().Rule)},
+		{"published-as", given.PublishedAs != "" && given.PublishedAs != a.Index().PublishedAs},
+		{"import-key", given.Imported && !a.Imported},
+		{"shared", given.Shared && !a.OneKey()},
+	} {
+		if f.differs {
+			return failure.Advise(failure.Usagef("--%s differs from what this installation was created with", f.flag),
+				"omit the flag; reprosign index add and reprosign index rule change a running installation")
+		}
+	}
+	return nil
+}
+
+// ask asks for a value that no flag has set. Enter alone leaves it empty; usual says what that means.
+func (i Installer) ask(ctx context.Context, value *string, question, usual string) (err error) {
+	if *value == "" {
+		*value, err = i.Ask(ctx, fmt.Sprintf("%s [%s]", question, usual))
+	}
+	return err
+}
+
+// askBasics asks for the answers that every installation needs.
+func (i Installer) askBasics(ctx context.Context, a *Answers) error {
+	const firstSuite = "stable"
+	if i.Ask == nil {
+		a.Suite = cmp.Or(a.Suite, firstSuite)
+	}
+	var missing []string
+	for _, q := range []struct {
+		flag, text string
+		value      *string
+		usual      func() string // it may depend on the answers before
+	}{
+		{"--name", "Host name by which the log will be known", &a.Name, hostName},
+		{"--user-id", "Owner of the signing key, as users see it", &a.UserID, func() string {
+			return fmt.Sprintf("%s packages <packages@%s>", a.Operator(), a.Name)
+		}},
+		{"--hsm", "URL of your NetHSM, or software for a simulated HSM that protects nothing", &a.HSM, func() string { return SoftwareHSM }},
+		{"--suite", "Name of the first suite", &a.Suite, func() string { return firstSuite }},
+	} {
+		switch {
+		case *q.value != "":
+		case i.Ask == nil:
+			missing = append(missing, q.flag)
+		default:
+			usual := q.usual()
+			if err := i.ask(ctx, q.value, q.text, usual); err != nil {
+				return err
+			}
+			*q.value = cmp.Or(*q.value, usual)
+		}
+	}
+	if missing != nil {
+		return failure.Advise(failure.Usagef("there is no terminal to ask at, and these flags are missing: %s", strings.Join(missing, ", ")),
+			"for a trial: reprosign init --name test --user-id Test --hsm software")
+	}
+	return nil
+}
+
+// askRepository asks whether an index is signed, and if so for its name and an existing key.
+func (i Installer) askRepository(ctx context.Context, a *Answers, keyFile *string) error {
+	ask := func(value *string, question, usual string) error {
+		err := i.ask(ctx, value, question, usual)
+		if *value == answerNone {
+			*value = ""
+		}
+		return err
+	}
+	if err := ask(&a.Repository, "Repository whose index is signed: "+RepositoryChoices(), answerNone); err != nil || a.Repository == "" {
+		return err
+	}
+	texts, err := instructionsFor(a.Index().Format)
+	if err != nil {
+		return failure.New(failure.Usage, err)
+	}
+	if err := ask(&a.PublishedAs, texts.nameQuestion, cmp.Or(a.Index().PublishedAs, "that of the first index")); err != nil {
+		return err
+	}
+	return ask(keyFile, "File with the secret key that your users trust already, from gpg --export-secret-keys", answerNone)
+}
+
+// RepositoryChoices lists the answers about the repository for people: "apt, pacman or none".
+func RepositoryChoices() string {
+	var names []string
+	for _, f := range indexformat.All() {
+		names = append(names, string(f.Name))
+	}
+	return strings.Join(names, ", ") + " or " + answerNone
+}
+
+// hostName returns this machine's name if it can be the log's.
+func hostName() string {
+	name, err := os.Hostname()
+	if name = strings.ToLower(name); err != nil || checkLogName(name) != nil {
+		return "reprosign"
+	}
+	return name
+}
