@@ -12,8 +12,8 @@ import (
 	"github.com/go-json-experiment/json"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/rebuilder/backend"
 )
 
 // release is one of the demo's releases, from its recipe to its end.
@@ -68,7 +68,7 @@ const debianName = "distro-info-data"
 
 func debianRebuild(codename string) *release {
 	return &release{
-		name: debianName, suite: repositorySuite, codename: codename, end: "signed", backend: "debian", kind: backend.KindDeb,
+		name: debianName, suite: repositorySuite, codename: codename, end: "signed", backend: "debian", kind: packaging.Deb,
 		story: "A Debian package. Four rebuilders build it from Debian's source. Only the coordinator gets the .deb that\n" +
 			"Debian published, and compares. (Rebuilders could have downloaded this file instead of building it, and the\n" +
 			"evidence says so.) In this suite, all rebuilders must get the same result. Each agent first installs its own\n" +
@@ -85,7 +85,7 @@ const (
 func goRebuilds() []*release {
 	rebuild := func(version, story string) *release {
 		return &release{
-			name: goProgram, suite: "go-programs", version: version, end: "signed", backend: "golang", kind: backend.KindExecutable,
+			name: goProgram, suite: "go-programs", version: version, end: "signed", backend: "golang", kind: packaging.Executable,
 			maxDissent: 1, story: story,
 		}
 	}
@@ -154,7 +154,7 @@ exec cc -O2 -DBUILT="\"$(date +%s.%N)\"" -o "$REPROSIGN_OUT/timestamped" "$1"
 
 func stampedRebuild() *release {
 	return &release{
-		name: stampedName, suite: "experiments", version: "1.0", end: "conflict", backend: "command", kind: backend.KindExecutable,
+		name: stampedName, suite: "experiments", version: "1.0", end: "conflict", backend: "command", kind: packaging.Executable,
 		programs: []attest.Digest{attest.SHA256([]byte(stampedBuild))},
 		story: "A program that contains the time of its build, as many do. No two builds are equal, so the rebuilders cannot\n" +
 			"agree, and the HSM signs nothing.",
