@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"net"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -20,6 +21,12 @@ var (
 	errStalled  = &temporary{error: fmt.Errorf("timeout: no data for %v", stallTimeout)}
 	errRedirect = errors.New("redirect refused")
 )
+
+// defaultHTTP needs no timeout for requests, since each attempt has its own.
+var defaultHTTP = &http.Client{Transport: &http.Transport{
+	Proxy: http.ProxyFromEnvironment, DialContext: (&net.Dialer{Timeout: connectTimeout}).DialContext,
+	ForceAttemptHTTP2: true, IdleConnTimeout: time.Minute,
+}}
 
 // attempt downloads one URL once.
 func (c Client) attempt(ctx context.Context, from string, limit int64, use func(string, io.Reader) error) error {
@@ -126,7 +133,7 @@ func (c Client) request(ctx context.Context, u *url.URL) (io.ReadCloser, error) 
 
 // http returns the configured client, with this package's rules for redirects before its own.
 func (c Client) http() *http.Client {
-	client := *cmp.Or(c.HTTP, http.DefaultClient)
+	client := *cmp.Or(c.HTTP, defaultHTTP)
 	own := client.CheckRedirect
 	client.CheckRedirect = func(next *http.Request, via []*http.Request) error {
 		next.Header.Del("Referer") // it would show the query to another host

@@ -23,11 +23,12 @@ import (
 
 // Limits of a download.
 const (
-	Timeout       = 30 * time.Minute // for one attempt at one URL
-	stallTimeout  = 2 * time.Minute  // without a byte from the server
-	maxAttempts   = 3                // for each URL
-	maxRetryAfter = time.Minute      // a server that asks for a longer pause gets this one
-	maxRedirects  = 10
+	Timeout        = 30 * time.Minute // for one attempt at one URL
+	connectTimeout = 30 * time.Second // unless the caller has its own client
+	stallTimeout   = 2 * time.Minute  // without a byte from the server
+	maxAttempts    = 3                // for each URL
+	maxRetryAfter  = time.Minute      // a server that asks for a longer pause gets this one
+	maxRedirects   = 10
 )
 
 var (
@@ -40,7 +41,7 @@ var (
 // Client downloads files. The zero value downloads over http and https. It is safe for
 // concurrent use.
 type Client struct {
-	// HTTP makes the requests. Nil is [http.DefaultClient], which uses the proxies of the environment.
+	// HTTP makes the requests. Nil is a shared client that uses the proxies of the environment.
 	HTTP *http.Client
 	// OpenFile opens the path of a file URL. If it is nil, file URLs are refused. Redirects
 	// never lead to it.
