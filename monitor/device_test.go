@@ -255,7 +255,7 @@ func TestMetricsThatCountNothingAreRefused(t *testing.T) {
 		"":                                                                     false,
 		"<html>":                                                               false,
 	} {
-		if err := monitor.ParseCounts([]byte(text)); (err == nil) != lawful {
+		if _, _, err := monitor.ParseCounts([]byte(text)); (err == nil) != lawful {
 			t.Errorf("%q: %v", text, err)
 		}
 	}

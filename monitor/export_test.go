@@ -20,10 +20,10 @@ func Hasten(s Source) {
 // HastenWebhook makes a monitor post again at once.
 func (m *Monitor) HastenWebhook() { m.hook.pause = time.Microsecond }
 
-// ParseCounts is what the fuzz test parses.
-func ParseCounts(data []byte) error {
-	_, err := parseCounts(data)
-	return err
+// ParseCounts returns a signer's counts of signatures: by certificate, and those that it never saw.
+func ParseCounts(data []byte) (made map[string]int64, unseen int64, err error) {
+	c, err := parseCounts(data)
+	return c.made, c.unseen, err
 }
 
 // ParseState reads a state as the memory does.

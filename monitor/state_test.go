@@ -110,6 +110,23 @@ func FuzzMonitorStateReadsBackOrIsRefused(f *testing.F) {
 }
 
 func FuzzSignerMetricsAreCountedOrRefused(f *testing.F) {
-	f.Add([]byte("reprosign_hsm_signatures{certificate=\"" + strings.Repeat("A", 40) + "\"} 3\n"))
-	f.Fuzz(func(_ *testing.T, data []byte) { _ = monitor.ParseCounts(data) })
+	for _, value := range []string{"3", "-1", "0.5", "NaN", "1e300"} {
+		f.Add([]byte("reprosign_hsm_signatures{certificate=\"" + strings.Repeat("A", 40) + "\"} " + value + "\n"))
+	}
+	f.Add([]byte("reprosign_hsm_signatures{certificate=\"other\"} 3\n"))
+	f.Add([]byte("reprosign_signer_signatures_repeated_total 3\n"))
+	f.Fuzz(func(t *testing.T, data []byte) {
+		made, unseen, err := monitor.ParseCounts(data)
+		if err != nil {
+			return
+		}
+		if len(made) == 0 || unseen < 0 {
+			t.Errorf("accepted with the counts %v, and %d unseen", made, unseen)
+		}
+		for certificate, n := range made {
+			if attest.CheckFingerprint(certificate) != nil || n < 0 || n > 1<<53 {
+				t.Errorf("accepted %d signatures of certificate %q", n, certificate)
+			}
+		}
+	})
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/internal/verify"
+	"github.com/reprosign/reprosign/internal/words"
 	"github.com/reprosign/reprosign/monitor"
 )
 
@@ -100,13 +101,13 @@ func (a *app) printLogVerified(log, output string, r *monitor.Report, err error)
 
 func documentOfLog(log string, r *monitor.Report, err error) logVerifyDocument {
 	doc := logVerifyDocument{
-		Schema: "reprosign/log-verify/v1", Verified: err == nil, Log: plain(log),
+		Schema: "reprosign/log-verify/v1", Verified: err == nil, Log: words.Plain(log),
 		Origin: r.Checkpoint.Origin, Size: r.Checkpoint.Size, Root: r.Checkpoint.Root, Policy: r.Policy,
 		Decisions: r.Decisions, Evaluated: r.Evaluated, Signatures: r.Signatures,
 		Steps: verify.StepsOf(r.Steps), Witnesses: verify.WitnessesOf(r.Witnesses), Findings: r.Findings,
 	}
 	if err != nil {
-		doc.Error = plain(err.Error())
+		doc.Error = words.Plain(err.Error())
 	}
 	if r.Unwitnessed {
 		doc.Caveats = []string{verify.Unwitnessed}
