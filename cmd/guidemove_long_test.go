@@ -135,7 +135,7 @@ func installHooks(t *testing.T, m *machine) {
 	}
 	m.run(t, fmt.Sprintf(`install -D -m 755 -t /srv/usr/lib/reprosign %s/* && mkdir /srv/home
 echo "$(ip -br -4 addr show eth0 | grep -o '192[0-9.]*') repo.example.org" | cat /etc/hosts - >/srv/hosts`, hooks))
-	m.mounts = "mount -t overlay none -o lowerdir=/srv/usr:/usr /usr && mount --bind /srv/hosts /etc/hosts &&"
+	m.mounts = "mount -t overlay none -o lowerdir=/srv/usr:/usr /usr\nmount --bind /srv/hosts /etc/hosts"
 	m.env = append(m.env, "HOME=/srv/home")
 }
 
@@ -238,7 +238,7 @@ func TestLongSuitesAndIndexesAreAddedWhileTheSignerRuns(t *testing.T) {
 		"policy 2 is in /home/policy-2.json; keep it",
 		"Nothing to do: policy 3 has index extra of suite testing.",
 	)
-	if strings.Contains(printed, "the signer has not taken up") || strings.Contains(printed, "the signer is not running") {
+	if strings.Contains(printed, "the signer has not loaded") || strings.Contains(printed, "the signer is not running") {
 		t.Errorf("the signer did not take up a certificate:\n%s", printed)
 	}
 }
