@@ -3,12 +3,10 @@ package main
 import (
 	"context"
 	"errors"
-	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/reprosign/reprosign/internal/setup"
-	"github.com/reprosign/reprosign/internal/setup/policyedit"
 )
 
 const additionHelp = `The HSM creates the key and its certificate, or imports the key of --import-key. Both are added to the signer's settings,
@@ -33,23 +31,30 @@ func (a *app) additionFlags(cmd *cobra.Command, f *additionFlags) {
 	a.proposalFlags(cmd, &f.proposal)
 }
 
-// withAddition is [app.withProposal] for a command that adds a suite or an index.
-func (a *app) withAddition(ctx context.Context, f additionFlags, add func(setup.Installer, policyedit.Proposal, setup.Addition) (policyedit.Result, error), explain func()) error {
+// withAddition calls add with what the flags describe, and prints its result: first what becomes
+// of the policy, then what explain says about the addition.
+func (a *app) withAddition(ctx context.Context, f additionFlags, add func(setup.Installer, setup.Addition) (setup.Added, error), explain func(setup.Added)) error {
 	addition := f.addition
 	addition.NewKey, addition.SignerIsHere = a.newKey(f.key), f.key.signer.settings != ""
 	if addition.Publishers == nil && a.settings.Name != "" {
 		addition.Publishers = []string{a.settings.Name}
 	}
-	return a.withProposal(ctx, f.proposal, func(p policyedit.Proposal) (policyedit.Result, error) {
-		result, err := add(a.installer(f.key.signer.hsm), p, addition)
-		if remote, ok := errors.AsType[*setup.RemoteSignerError](err); ok {
-			quoted := make([]string, len(remote.Command))
-			for i, word := range remote.Command {
-				quoted[i] = shellQuoted(word)
-			}
-			a.print("Run this on the signer's machine:")
-			a.print("  %s", strings.Join(quoted, " "))
+	return a.withResult(f.proposal.output, func() (_ any, err error) {
+		if addition.Proposal, err = a.proposal(ctx, f.proposal); err != nil {
+			return nil, err
 		}
-		return result, err
-	}, explain)
+		added, err := add(a.installer(f.key.signer.hsm), addition)
+		if remote, ok := errors.AsType[*setup.RemoteSignerError](err); ok {
+			a.print("Run this on the signer's machine:")
+			a.print("  %s", shellCommand(remote.Command))
+		}
+		if err != nil {
+			return nil, err
+		}
+		doc := a.reportProposed(addition.Proposal.Current, added.Result)
+		if added.Certificate.File != "" {
+			explain(added)
+		}
+		return doc, nil
+	})
 }

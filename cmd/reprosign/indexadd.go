@@ -43,12 +43,9 @@ policy. For pacman it is also the name of the database, unless you give --publis
 				return failure.Usagef("--repository: %w", err)
 			}
 			x.Name = args[0]
-			var r setup.Repository
-			return a.withAddition(ctx, f, func(i setup.Installer, p policyedit.Proposal, add setup.Addition) (policyedit.Result, error) {
-				added, repository, err := i.AddIndex(ctx, p, add, suite, x)
-				r = repository
-				return added.Result, err
-			}, func() { a.explainClients(r) })
+			return a.withAddition(ctx, f, func(i setup.Installer, addition setup.Addition) (setup.Added, error) {
+				return i.AddIndex(ctx, addition, suite, x)
+			}, func(added setup.Added) { a.explainClients(added.Repository) })
 		}),
 	}
 	flags := cmd.Flags()
@@ -63,9 +60,6 @@ policy. For pacman it is also the name of the database, unless you give --publis
 
 // explainClients prints the entry for the clients of an index, and says what its rule does not protect.
 func (a *app) explainClients(r setup.Repository) {
-	if r.Certificate == "" {
-		return
-	}
 	if r.SharesKey {
 		a.print("Index %s shares its key. The certificate's file is named after the key's first use, and is right for this index too.", r.Index.Name)
 	}
@@ -103,7 +97,7 @@ and submits the policy when enough admins have signed.`,
 		RunE: a.do(func(ctx context.Context, args []string) error {
 			return a.withProposal(ctx, f, func(p policyedit.Proposal) (policyedit.Result, error) {
 				return p.SetRule(ctx, suite, index, attest.IndexRule(args[0]))
-			}, nil)
+			})
 		}),
 	}
 	cmd.Flags().StringVar(&suite, "suite", "", "suite that the index belongs to")

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"os"
 	"slices"
 	"strings"
 
@@ -132,22 +131,4 @@ func (a *app) explainRepository(in setup.Installation, command string) error {
 		a.warn("one key signs both packages and index, so clients cannot tell from the key what a signature is for; every verdict says so")
 	}
 	return nil
-}
-
-// shellWord quotes a path for a shell where that is needed. A path below the working directory is shortened.
-func shellWord(path string) string {
-	if dir, err := os.Getwd(); err == nil {
-		if rest, ok := strings.CutPrefix(path, dir+"/"); ok {
-			path = rest
-		}
-	}
-	return shellQuoted(path)
-}
-
-// shellQuoted quotes a word for a shell where that is needed.
-func shellQuoted(path string) string {
-	if strings.ContainsAny(path, " \t\n'\"\\$`*?[]{}()<>|&;!~#") {
-		return "'" + strings.ReplaceAll(path, "'", `'\''`) + "'"
-	}
-	return path
 }

@@ -46,7 +46,7 @@ only as long as its rules require it.`,
 					return next.Edit(ctx, func(p *policy.Policy) error { return a.editor(ctx).Edit(ctx, p) })
 				}
 				return next.Edit(ctx, operators.Apply)
-			}, nil)
+			})
 		}),
 	}
 	f := cmd.Flags()

@@ -40,8 +40,7 @@ type editDocument struct {
 }
 
 // withProposal calls propose with the proposal that the flags describe, and prints its result.
-// After that it calls explain, which may be nil.
-func (a *app) withProposal(ctx context.Context, f proposalFlags, propose func(policyedit.Proposal) (policyedit.Result, error), explain func()) error {
+func (a *app) withProposal(ctx context.Context, f proposalFlags, propose func(policyedit.Proposal) (policyedit.Result, error)) error {
 	return a.withResult(f.output, func() (any, error) {
 		p, err := a.proposal(ctx, f)
 		if err != nil {
@@ -51,14 +50,11 @@ func (a *app) withProposal(ctx context.Context, f proposalFlags, propose func(po
 		if err != nil {
 			return nil, err
 		}
-		a.printProposed(p.Current, r)
-		if explain != nil {
-			explain()
-		}
-		return editDocument{"reprosign/policy-edit/v1", r.Serial, r.File, r.State}, nil
+		return a.reportProposed(p.Current, r), nil
 	})
 }
 
+// proposal connects a proposal with the person, and with the policy in force.
 func (a *app) proposal(ctx context.Context, f proposalFlags) (p policyedit.Proposal, err error) {
 	p = policyedit.Proposal{
 		Keys: f.keys, Out: f.out, SignedAlready: a.signedAlready,
@@ -85,8 +81,9 @@ func (a *app) proposal(ctx context.Context, f proposalFlags) (p policyedit.Propo
 	return p, err
 }
 
-// printProposed says what to do next with the policy after the current one.
-func (a *app) printProposed(current *policy.Version, r policyedit.Result) {
+// reportProposed says what to do next with the policy after the current one, and returns the
+// result for programs.
+func (a *app) reportProposed(current *policy.Version, r policyedit.Result) editDocument {
 	switch {
 	case r.Present != "":
 		a.print("Nothing to do: policy %d has %s.", r.Serial, r.Present)
@@ -115,4 +112,5 @@ func (a *app) printProposed(current *policy.Version, r policyedit.Result) {
 			a.hint("results stay marked as insecure for those who trust an earlier policy; distribute %s, and replace your own trust file with it", r.File)
 		}
 	}
+	return editDocument{"reprosign/policy-edit/v1", r.Serial, r.File, r.State}
 }

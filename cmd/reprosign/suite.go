@@ -6,7 +6,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/reprosign/reprosign/internal/setup"
-	"github.com/reprosign/reprosign/internal/setup/policyedit"
 )
 
 func (a *app) suiteCommand() *cobra.Command {
@@ -27,14 +26,10 @@ gives it a repository index.
   reprosign suite add testing --like stable --certificate /etc/reprosign/certificates/stable.asc --shared --key alice.pem`,
 		Args: cobra.ExactArgs(1),
 		RunE: a.do(func(ctx context.Context, args []string) error {
-			var added setup.Added
-			return a.withAddition(ctx, f, func(i setup.Installer, p policyedit.Proposal, add setup.Addition) (_ policyedit.Result, err error) {
-				added, err = i.AddSuite(ctx, p, add, args[0], like)
-				return added.Result, err
-			}, func() {
-				if file := added.Certificate.File; file != "" {
-					a.print("Users verify the files of suite %s with %s.", args[0], shellWord(file))
-				}
+			return a.withAddition(ctx, f, func(i setup.Installer, addition setup.Addition) (setup.Added, error) {
+				return i.AddSuite(ctx, addition, args[0], like)
+			}, func(added setup.Added) {
+				a.print("Users verify the files of suite %s with %s.", args[0], shellWord(added.Certificate.File))
 			})
 		}),
 	}

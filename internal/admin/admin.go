@@ -20,7 +20,7 @@ import (
 
 // Client acts for the person at the terminal. All fields are required.
 type Client struct {
-	// Connect connects to the bus. It is called after the input was checked.
+	// Connect connects to the bus. Each method calls it once, and closes the connection.
 	Connect func(context.Context) (*bus.Conn, error)
 	// Newest returns the newest policy that follows from the one that the person trusts.
 	Newest func(context.Context, *bus.Conn) (*policy.Version, error)

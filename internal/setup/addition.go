@@ -21,6 +21,7 @@ import (
 type Addition struct {
 	NewKey
 
+	Proposal policyedit.Proposal // for the next policy
 	// SignerIsHere says that the person has named the signer's settings. Otherwise the signer
 	// counts as being on another machine if its settings or its secrets are missing.
 	SignerIsHere bool
@@ -29,8 +30,8 @@ type Addition struct {
 	Publishers   []string // who may request the suite or index
 }
 
-// HasKey reports whether the key exists already, so that clients may trust it.
-func (a Addition) HasKey() bool { return a.Certificate != "" || a.Import.File != "" }
+// hasKey reports whether the key exists already, so that clients may trust it.
+func (a Addition) hasKey() bool { return a.Certificate != "" || a.Import.File != "" }
 
 func (a Addition) checkPublishers() error {
 	if len(a.Publishers) == 0 {
@@ -45,12 +46,15 @@ type Added struct {
 
 	// Certificate has no File if there was nothing to do and its file is not on this machine.
 	Certificate Certificate
+	// Repository describes an index. It is empty for a suite, and if Certificate has no File.
+	Repository Repository
 }
 
 // AddSuite proposes a policy with one more suite, which gets the rules of the suite like, or of
 // the first one if like is empty. It can be called again after an interruption.
-func (i Installer) AddSuite(ctx context.Context, p policyedit.Proposal, a Addition, name, like string) (Added, error) {
-	rules, err := p.Current.Suite(cmp.Or(like, p.Current.Suites[0].Name))
+func (i Installer) AddSuite(ctx context.Context, a Addition, name, like string) (Added, error) {
+	current := a.Proposal.Current
+	rules, err := current.Suite(cmp.Or(like, current.Suites[0].Name))
 	if err != nil {
 		return Added{}, failure.Usagef("--like: %w", err)
 	}
@@ -63,22 +67,22 @@ func (i Installer) AddSuite(ctx context.Context, p policyedit.Proposal, a Additi
 			return policyedit.AddSuite(next, name, *rules, a.Publishers, key)
 		},
 	}
-	if s, err := p.Current.Suite(name); err == nil {
+	if s, err := current.Suite(name); err == nil {
 		it.present = fileKeys(s)
 	}
-	return i.add(ctx, p, a, it)
+	return i.add(ctx, a, it)
 }
 
 // AddIndex proposes a policy with one more index in a suite, whose name may be empty if the
 // policy has only one. It can be called again after an interruption.
-func (i Installer) AddIndex(ctx context.Context, p policyedit.Proposal, a Addition, suite string, x policy.Index) (Added, Repository, error) {
-	current := p.Current
+func (i Installer) AddIndex(ctx context.Context, a Addition, suite string, x policy.Index) (Added, error) {
+	current := a.Proposal.Current
 	if suite == "" && len(current.Suites) > 1 {
-		return Added{}, Repository{}, failure.Usagef("policy %d has %d suites; name one with --suite", current.Serial, len(current.Suites))
+		return Added{}, failure.Usagef("policy %d has %d suites; name one with --suite", current.Serial, len(current.Suites))
 	}
 	s, err := current.Suite(cmp.Or(suite, current.Suites[0].Name))
 	if err != nil {
-		return Added{}, Repository{}, failure.Usagef("--suite: %w", err)
+		return Added{}, failure.Usagef("--suite: %w", err)
 	}
 	it := item{
 		what: fmt.Sprintf("index %s of suite %s", x.Name, s.Name), suite: s.Name,
@@ -89,25 +93,25 @@ func (i Installer) AddIndex(ctx context.Context, p policyedit.Proposal, a Additi
 	}
 	if existing, err := s.Index(x.Name); err != nil {
 		if err := a.checkPublishers(); err != nil {
-			return Added{}, Repository{}, err
+			return Added{}, err
 		}
 		x.Publishers, x.Rule = a.Publishers, cmp.Or(x.Rule, firstRule)
 	} else {
 		if !matches(*existing, x) {
-			return Added{}, Repository{}, failure.Advise(failure.Usagef("policy %d has %s already, with other settings than the flags", current.Serial, it.what),
+			return Added{}, failure.Advise(failure.Usagef("policy %d has %s already, with other settings than the flags", current.Serial, it.what),
 				"change its rule with reprosign index rule, and other settings with reprosign policy edit")
 		}
 		c, _ := s.IndexCertificate(x.Name) // each index of a valid policy has one
 		x, it.present = *existing, []string{c.Fingerprint}
 	}
-	added, err := i.add(ctx, p, a, it)
+	added, err := i.add(ctx, a, it)
 	if err != nil || added.Certificate.File == "" {
-		return added, Repository{}, err
+		return added, err
 	}
 	c := added.Certificate
-	r, err := newRepository(s.Name, x, c, a.HasKey(), slices.Contains(fileKeys(s), c.Fingerprint()))
-	r.SharesKey = a.Shared && inUse(current, c)
-	return added, r, err
+	added.Repository, err = newRepository(s.Name, x, c, a.hasKey(), slices.Contains(fileKeys(s), c.Fingerprint()))
+	added.Repository.SharesKey = a.Shared && inUse(current, c)
+	return added, err
 }
 
 // matches reports whether an index has all settings that are not empty in the flags.
@@ -143,14 +147,14 @@ type item struct {
 }
 
 // add gives the signer the key, then proposes the next policy.
-func (i Installer) add(ctx context.Context, p policyedit.Proposal, a Addition, it item) (Added, error) {
+func (i Installer) add(ctx context.Context, a Addition, it item) (Added, error) {
 	c, old, err := i.existingKey(a)
 	if err != nil {
 		return Added{}, err
 	}
 	defer old.Forget()
 	if it.present != nil {
-		return addedBefore(p, a, it, c)
+		return addedBefore(a, it, c)
 	}
 	change := func(fingerprint string) policyedit.Change {
 		return func(next *policy.Policy) error {
@@ -159,13 +163,13 @@ func (i Installer) add(ctx context.Context, p policyedit.Proposal, a Addition, i
 	}
 	// Mistakes are found before the HSM gets a key that nothing would use.
 	trial := strings.Repeat("0", 40)
-	if a.HasKey() {
+	if a.hasKey() {
 		trial = c.Fingerprint()
 	}
-	if err := p.Try(change(trial)); err != nil {
+	if err := a.Proposal.Try(change(trial)); err != nil {
 		return Added{}, err
 	}
-	if !a.HasKey() {
+	if !a.hasKey() {
 		i.Warn("%s gets a new key, which the clients of an existing repository do not trust; "+
 			"to keep their key, give --import-key FILE, and --shared if the policy has that key already", it.what)
 	}
@@ -174,11 +178,11 @@ func (i Installer) add(ctx context.Context, p policyedit.Proposal, a Addition, i
 			return Added{}, err
 		}
 	}
-	if n := len(p.Current.Signers); n > 1 {
+	if n := len(a.Proposal.Current.Signers); n > 1 {
 		i.Warn("the policy has %d signers; each needs %s in a table [[certificate]] of its settings", n, c.File)
 	}
-	result, err := p.Apply(ctx, change(c.Fingerprint()))
-	return Added{result, c}, err
+	result, err := a.Proposal.Apply(ctx, change(c.Fingerprint()))
+	return Added{Result: result, Certificate: c}, err
 }
 
 // existingKey returns the certificate of the key that an addition names, which is empty if it
@@ -197,11 +201,12 @@ func (i Installer) existingKey(a Addition) (Certificate, *oldkey.Key, error) {
 
 // addedBefore is the result for an item that the policy in force has already. It must have the
 // key of c, unless that is empty.
-func addedBefore(p policyedit.Proposal, a Addition, it item, c Certificate) (Added, error) {
-	if a.HasKey() && !slices.Contains(it.present, c.Fingerprint()) {
-		err := failure.Usagef("policy %d has %s already, with another key than %s", p.Current.Serial, it.what, c.Fingerprint())
+func addedBefore(a Addition, it item, c Certificate) (Added, error) {
+	current := a.Proposal.Current
+	if a.hasKey() && !slices.Contains(it.present, c.Fingerprint()) {
+		err := failure.Usagef("policy %d has %s already, with another key than %s", current.Serial, it.what, c.Fingerprint())
 		edit := fmt.Sprintf("run reprosign policy edit, and in the certificates of suite %s replace %s by %s", it.suite, it.present[0], c.Fingerprint())
-		if inUse(p.Current, c) {
+		if inUse(current, c) {
 			return Added{}, failure.Advise(err, "to change the key, %s; give every entry with that fingerprint the line shared: true", edit)
 		}
 		return Added{}, failure.Advise(err, "to change the key, give it to the signer with reprosign signer add-key; then %s", edit)
@@ -209,7 +214,7 @@ func addedBefore(p policyedit.Proposal, a Addition, it item, c Certificate) (Add
 	if s, err := ReadSigner(a.Signer); err == nil && c.File == "" {
 		c, _ = s.find(it.present[0])
 	}
-	return Added{p.InForce(it.what), c}, nil
+	return Added{Result: a.Proposal.InForce(it.what), Certificate: c}, nil
 }
 
 // RemoteSignerError says that the key of an [Addition] must first be created on another machine.
