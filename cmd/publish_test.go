@@ -257,7 +257,7 @@ func TestPublishKnowsTheSignersRefusalOfADate(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, err = p.client.Publish(t.Context(), publisher.Publication{Dir: p.dir})
-	if !errors.Is(err, publisher.ErrRefused) || strings.Contains(err.Error(), "asking") || strings.Count(fmt.Sprint(p.notices), "trying again") != 1 {
+	if !errors.Is(err, publisher.ErrRefused) || strings.Contains(err.Error(), "asking") || strings.Count(fmt.Sprint(p.notices), "retrying") != 1 {
 		t.Errorf("%v, after the notices %q", err, p.notices)
 	}
 }

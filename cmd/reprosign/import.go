@@ -30,7 +30,7 @@ func (a *app) importCommand() *cobra.Command {
 		Use:   "import [ARCHIVE… | -] --suite SUITE",
 		Short: "Request that whole package archives are rebuilt",
 		Long: `Request a release for every source of a package archive, as reprosign submit does for one package URL. Name the
-archives as in the policy, with a component if only that is wanted (debian:main); without a name all archives of
+archives as in the policy, optionally with a component (debian:main); without a name all archives of
 the suite are meant. With - the package URLs are read from standard input, one a line.
 
 The command remembers in a file what it has requested. If you run it again, it continues where it was, and
@@ -40,14 +40,14 @@ remembers what is there, and requests nothing. Run it with a timer, since archiv
 Each run also tries Debian packages in another way whose releases ended in conflict, as submit --wait does.`,
 		Example: `  reprosign import debian-security debian:main --suite stable --first linux --first 'gcc*'
   reprosign import debian debian-security --suite stable --changed
-  cut -f1 wanted.txt | reprosign import - --suite stable`,
+  cut -f1 packages.txt | reprosign import - --suite stable`,
 		Args: cobra.ArbitraryArgs,
 		RunE: a.do(func(ctx context.Context, args []string) error { return a.importArchives(ctx, o, args, output) }),
 	}
 	f := cmd.Flags()
 	f.StringVar(&o.Suite, "suite", "", "suite that the releases belong to")
 	f.StringVar(&o.Architecture, "arch", "", "architecture, named as in the policy (default that of this machine)")
-	f.StringVar(&o.State, "state", "", "file that remembers what was requested (default import-SUITE in --cache)")
+	f.StringVar(&o.State, "state", "", "file that records what was requested (default import-SUITE in --cache)")
 	f.StringArrayVar(&o.First, "first", nil, "sources that are requested before the others, a name or a pattern; may be given several times")
 	f.IntVar(&o.MaxOpen, "open", 50, "how many releases may be open at the same time, with those of earlier runs")
 	f.BoolVar(&o.Changed, "changed", false, "request only what was published since the last run")

@@ -11,7 +11,7 @@ import (
 )
 
 func (a *app) indexCommand() *cobra.Command {
-	return group("index", "Have the index of an apt or pacman repository signed", a.indexCheckCommand(), a.indexSignCommand(), a.indexExemptCommand())
+	return group("index", "Check and sign the index of an apt or pacman repository", a.indexCheckCommand(), a.indexSignCommand(), a.indexExemptCommand())
 }
 
 // indexSigning is what the flags say of a command that has an index signed.
@@ -24,7 +24,7 @@ type indexSigning struct {
 func (s *indexSigning) flags(cmd *cobra.Command) {
 	s.nameFlags(cmd)
 	cmd.Flags().BoolVar(&s.wait, "wait", false, "wait for packages that are not decided yet")
-	durationFlag(cmd, &s.timeout, "timeout", 30*time.Minute, "how long to wait for the signature, and for a server that is away")
+	durationFlag(cmd, &s.timeout, "timeout", 30*time.Minute, "how long to wait for the signature, and for a server that is unavailable")
 }
 
 func (s *indexSigning) nameFlags(cmd *cobra.Command) {

@@ -366,7 +366,7 @@ func TestIndexSignKeepsTheOldSignaturesIfThereAreNoNewOnes(t *testing.T) {
 			p.signing.with(func(s *indexSigner) { s.swap = false })
 			write(t, filepath.Join(p.dir, "Release.gpg.new", "full"), nil, nil)
 		}, "writing the signatures"},
-		{"a list that is another", failure.Failed, func() { write(t, filepath.Join(p.dir, "main/binary-amd64/Packages"), []byte("newer"), nil) }, "has other content than"},
+		{"a list that is another", failure.Failed, func() { write(t, filepath.Join(p.dir, "main/binary-amd64/Packages"), []byte("newer"), nil) }, "does not match its checksum"},
 	} {
 		c.spoil()
 		if out := p.run(t, c.status, "index", "sign", release); !strings.Contains(out, c.want) {

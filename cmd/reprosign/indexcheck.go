@@ -49,7 +49,7 @@ The exit status is that of reprosign index sign: 0 if the index would be signed,
 		}),
 	}
 	s.nameFlags(cmd)
-	durationFlag(cmd, &s.timeout, "timeout", time.Minute, "how long to try again while a server cannot answer")
+	durationFlag(cmd, &s.timeout, "timeout", time.Minute, "how long to retry while a server is unavailable")
 	outputFlag(cmd, &output, "text", "json")
 	a.takes(cmd, append(connection, "key", "trust")...)
 	return cmd
@@ -66,10 +66,10 @@ func indexResultOf(r *publisher.IndexResult) indexResult {
 	}
 	d.Rule, d.Packages, d.Covered, d.Exempt, d.Kept, d.Refused = v.Rule, v.Packages, v.Covered, v.Exempt, v.Kept, v.Refused
 	for _, s := range v.Problems {
-		d.Problems = append(d.Problems, plain(s))
+		d.Problems = append(d.Problems, words.Plain(s))
 	}
 	for _, s := range v.Uncovered {
-		d.Uncovered = append(d.Uncovered, plain(s))
+		d.Uncovered = append(d.Uncovered, words.Plain(s))
 	}
 	return d
 }

@@ -13,7 +13,7 @@ func (a *app) indexSignCommand() *cobra.Command {
 	var output string
 	cmd := &cobra.Command{
 		Use:   "sign FILE",
-		Short: "Have an index signed, and write its signatures",
+		Short: "Request signatures for an index, and write them",
 		Long: `Have a repository index signed. FILE is a Release file or a pacman database. The lists that a Release file
 names must be there too. The signer signs the index only if its packages meet the suite's rule.
 

@@ -4,11 +4,13 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"strings"
 	"sync"
 
 	"golang.org/x/term"
 
 	"github.com/reprosign/reprosign/internal/publisher"
+	"github.com/reprosign/reprosign/internal/words"
 )
 
 // progress is one line on a terminal that tells what is waited for. Elsewhere
@@ -17,12 +19,12 @@ type progress struct {
 	mu    sync.Mutex
 	out   io.Writer // nil shows nothing
 	width int
-	all   int
-	ready int
 }
 
-func (a *app) newProgress(all int) *progress {
-	p := &progress{all: all}
+func (a *app) newProgress(int) *progress { return a.progressLine() }
+
+func (a *app) progressLine() *progress {
+	p := &progress{}
 	if f, ok := a.stderr.(*os.File); ok && isTerminal(f) {
 		p.out = f
 		if width, _, err := term.GetSize(int(f.Fd())); err == nil {
@@ -37,17 +39,13 @@ func (a *app) newProgress(all int) *progress {
 
 // showProgress returns the callback that shows the events of a client on standard error.
 func (a *app) showProgress() publisher.Progress {
-	line := a.newProgress(0)
+	line := a.progressLine()
 	return func(e publisher.Event) {
 		switch e.Kind {
 		case publisher.Activity:
 			line.show(e.Text)
 		case publisher.Waiting:
-			if e.Subject == "" {
-				a.waitingFor(e.Text)
-			} else {
-				a.waitingOn(e.Subject, e.Text)
-			}
+			a.waitingOn(e.Subject, e.Text)
 		case publisher.Hint:
 			line.clear()
 			a.hint("%s", e.Text)
@@ -65,10 +63,7 @@ func (p *progress) show(what string) {
 	if p.out == nil {
 		return
 	}
-	if p.all > 0 {
-		what = fmt.Sprintf("%d of %d done; %s", p.ready, p.all, what)
-	}
-	line := []rune(plain(what))
+	line := []rune(words.Plain(what))
 	if most := max(p.width-1, 20); len(line) > most {
 		line = append(line[:most-1], '…')
 	}
@@ -82,4 +77,36 @@ func (p *progress) clear() {
 	if p.out != nil {
 		fmt.Fprint(p.out, "\r\x1b[K")
 	}
+}
+
+// reasons remembers what a person was last told about each thing that the command waits for.
+type reasons struct {
+	mu   sync.Mutex
+	last map[string]string // by what is waited for
+	line *progress         // on the terminal, if there is one
+}
+
+// waitingFor tells why the command as a whole waits.
+func (a *app) waitingFor(reason string) { a.waitingOn("", reason) }
+
+// waitingOn tells why the command waits for one thing, unless it has just said so.
+func (a *app) waitingOn(what, reason string) {
+	reason = strings.TrimPrefix(reason, "waiting ") // the line begins with that word already
+	r := &a.reasons
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.last[what] == reason {
+		return
+	}
+	if r.last == nil {
+		r.last = map[string]string{}
+	}
+	r.last[what] = reason
+	if r.line != nil {
+		r.line.clear()
+	}
+	if what != "" {
+		reason = what + ": " + reason
+	}
+	a.say("waiting", reason)
 }

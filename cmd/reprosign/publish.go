@@ -19,7 +19,7 @@ func (a *app) publishCommand() *cobra.Command {
 		Long: `Add packages (.deb or .pkg.tar.zst) and their signatures (FILE.sig) to the repository in DIR, and have its index
 signed, as reprosign index sign does. Clients see the new index only when it is signed, and all of it at once.
 
-The directory is created if a package is added; for an empty repository, make it first. Use one directory for
+The directory is created if a package is added; for an empty repository, create it first. Use one directory for
 an index: for the signer, a new repository replaces the one before it.
 
 The index lists one version of each package. A new version replaces the old one; the old file stays, for clients

@@ -64,7 +64,7 @@ proxies serve it. Name that file with --zip, or name a file with the output of g
 	f.StringVar(&m.GOOS, "goos", "", "target system (default linux)")
 	f.StringVar(&m.GOARCH, "goarch", "", "target architecture, named as in Go (default that of the release)")
 	f.StringVar(&m.Tags, "tags", "", "build tags, separated by commas")
-	f.StringVar(&m.Names, "names", "", "versioned names the files PROGRAM_VERSION_SYSTEM_ARCHITECTURE, so that no two releases have the same names")
+	f.StringVar(&m.Names, "names", "", "with the value versioned, name the files PROGRAM_VERSION_SYSTEM_ARCHITECTURE, so that no two releases have the same names")
 	complete(cmd, "names", "versioned")
 	cmd.MarkFlagsOneRequired("zip", "download")
 	cmd.MarkFlagsMutuallyExclusive("zip", "download")

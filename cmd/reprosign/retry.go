@@ -16,9 +16,9 @@ func (a *app) retryCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "retry RELEASE",
 		Short: "Request a release again that was not signed",
-		Long: `Request a release again that expired or ended in conflict, and print the new id. First fix what its reason
-names. The new request has the same content as the old one, claim included. If you repeat the command, it
-makes no further release, but prints the state of this one.
+		Long: `Request a release again that expired or ended in conflict, and print the new id. First fix the
+cause. The new request has the same content as the old one, claim included. If you run the command again, it
+opens no further release, but prints the state of this one.
 
 Only the publisher who made the old request can do this, with the same key. A withdrawn release cannot be retried.`,
 		Example: `  reprosign retry "$RELEASE" --wait --trust policy.json`,

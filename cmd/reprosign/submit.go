@@ -22,9 +22,9 @@ release: it is safe to submit again after an error, and the command then prints 
 
 A package that Debian has published is named by its package URL, with the name and version of the source or of
 the package. Everything else is taken from the archives that the policy names for the suite: the source, the
-packages to install for the build, and the published files, which the rebuilders must get again. Debian's
-builders build packages for all architectures apart, so this can be two releases; ?arch=all or another
-architecture behind the version chooses one. A .buildinfo file does the same with exactly the packages that its
+packages to install for the build, and the published files, which the rebuilders must reproduce. Debian's
+builders build architecture-independent packages separately, so this can be two releases; ?arch=all or another
+architecture after the version chooses one. A .buildinfo file does the same with exactly the packages that its
 build has used. Without one, --wait tries other ways after a conflict: without other security updates, and with
 the package's tests.
 

@@ -26,7 +26,7 @@ func (a *app) waitCommand() *cobra.Command {
 		Use:   "wait RELEASE|SHA256|FILE|DIRECTORY|INDEX…",
 		Short: "Wait until releases are signed, and verify the evidence",
 		Long: `Wait until releases are signed, and verify their evidence here, against the pinned policy of --trust. If a
-release expires, the command goes on with its next attempt.
+release expires, the command continues with its next attempt.
 
 A directory means all packages and programs in it. A Release file or a pacman database means all packages
 that it lists; reprosign index check shows which of them are covered by decisions.
@@ -35,7 +35,7 @@ With --for=agreed and --for=logged the command returns earlier. Before a release
 evidence to verify: the result is what the coordinator says, and a warning reminds you of that.
 
 A file or digest that is unknown may belong to a release that is not decided yet, so the command waits.
---timeout=0 looks once, and a negative value waits for a week. -o github also writes to $GITHUB_OUTPUT and
+--timeout=0 checks once, and a negative value waits for a week. -o github also writes to $GITHUB_OUTPUT and
 $GITHUB_STEP_SUMMARY. For the exit status see reprosign help exit-codes.`,
 		Example: `  reprosign wait "$RELEASE" --trust policy.json
   reprosign wait dist/*.deb --trust policy.json --timeout=2h --evidence dist
@@ -66,8 +66,8 @@ $GITHUB_STEP_SUMMARY. For the exit status see reprosign help exit-codes.`,
 
 func (w *waiting) flags(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&w.Until, "for", "signed", "state to wait for: agreed, logged or signed")
-	durationFlag(cmd, &w.timeout, "timeout", 30*time.Minute, "how long to wait, such as 90s, 2h or 1d; 0 looks once, negative is a week")
-	cmd.Flags().StringVar(&w.EvidenceDir, "evidence", "", "directory to leave verified evidence bundles in, as RELEASE.evidence.json; created if it does not exist")
+	durationFlag(cmd, &w.timeout, "timeout", 30*time.Minute, "how long to wait, such as 90s, 2h or 1d; 0 checks once, negative is a week")
+	cmd.Flags().StringVar(&w.EvidenceDir, "evidence", "", "directory to store verified evidence bundles in, as RELEASE.evidence.json; created if it does not exist")
 	complete(cmd, "for", "agreed", "logged", "signed")
 	outputFlag(cmd, &w.output, "text", "json", "github")
 }
@@ -79,7 +79,7 @@ func (a *app) prepareWait(w *waiting) (evidence.Trust, error) {
 		return evidence.Trust{}, err
 	}
 	if w.output == "github" && a.variable("GITHUB_OUTPUT") == "" {
-		return evidence.Trust{}, failure.Usagef("-o github needs the variable GITHUB_OUTPUT, which the runner sets")
+		return evidence.Trust{}, failure.Usagef("-o github requires the variable GITHUB_OUTPUT, which the runner sets")
 	}
 	a.waitAtMost(&w.timeout)
 	if w.Until != "signed" && a.settings.Trust == "" {

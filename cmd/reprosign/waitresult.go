@@ -11,6 +11,7 @@ import (
 	"github.com/reprosign/reprosign/internal/lookup"
 	"github.com/reprosign/reprosign/internal/publisher"
 	"github.com/reprosign/reprosign/internal/userfile"
+	"github.com/reprosign/reprosign/internal/words"
 )
 
 // severity orders exit statuses: of several results the worst counts.
@@ -39,11 +40,11 @@ type waitResultDocument struct {
 
 func waitResultOf(r publisher.WaitResult) waitResultDocument {
 	d := waitResultDocument{
-		Target: plain(r.Target.Given), Met: r.Err == nil, Verified: r.Report != nil, Caveats: append([]string{}, r.Caveats()...),
+		Target: words.Plain(r.Target.Given), Met: r.Err == nil, Verified: r.Report != nil, Caveats: append([]string{}, r.Caveats()...),
 		Exit: exitCode(r.Err), Release: r.Release,
 	}
 	if r.Err != nil {
-		d.Error = plain(r.Err.Error())
+		d.Error = words.Plain(r.Err.Error())
 	}
 	if d.Exit == failure.Timeout {
 		d.RetryAfter = retryAfter
@@ -151,11 +152,11 @@ func cell(s string) string {
 func appendTo(path, text string) error {
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_APPEND|os.O_CREATE, userfile.Mode)
 	if err != nil {
-		return fmt.Errorf("writing for the workflow: %w", err)
+		return fmt.Errorf("writing the GitHub Actions output: %w", err)
 	}
 	_, err = f.WriteString(text)
 	if err := errors.Join(err, f.Close()); err != nil {
-		return fmt.Errorf("writing for the workflow: %w", err)
+		return fmt.Errorf("writing the GitHub Actions output: %w", err)
 	}
 	return nil
 }

@@ -110,13 +110,13 @@ func (d *Release) Advice() string {
 	case d.Newest != d.Release:
 		return fmt.Sprintf("there is a newer attempt: reprosign status %v", d.Newest)
 	case d.State == "held":
-		return "operators disagree more than the policy allows: look at what differs; an admin can withdraw it"
+		return "operators disagree more than the policy allows; reprosign explain shows what differs, and an admin can withdraw the release"
 	case d.State == "withdrawn":
 		return "a withdrawn release cannot be retried; submit another version"
 	case d.Final:
-		return fmt.Sprintf("fix what the reason names; then its publisher can use reprosign retry %v", d.Release)
+		return fmt.Sprintf("fix the cause; then its publisher can use reprosign retry %v", d.Release)
 	case d.State == "expired":
-		return fmt.Sprintf("another attempt follows, and reprosign wait %v with it", d.Release)
+		return fmt.Sprintf("another attempt follows; reprosign wait %v waits for it", d.Release)
 	}
 	return fmt.Sprintf("reprosign wait %v returns when it is signed", d.Release)
 }

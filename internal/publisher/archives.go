@@ -43,7 +43,7 @@ func (c *Client) ArchiveConfig(r attest.Request, o ArchiveOptions) (archive.Conf
 		return archive.Config{}, fmt.Errorf("suite %s %w", r.Suite, ErrNoArchives)
 	}
 	if o.Cache == "" {
-		return archive.Config{}, failure.Usagef("no home directory to keep lists of packages in; give --cache DIRECTORY")
+		return archive.Config{}, failure.Usagef("no home directory to cache package lists in; give --cache DIRECTORY")
 	}
 	return archive.Config{
 		Archives: archives, Architecture: r.Architecture, Cache: o.Cache, Keyring: o.Keyring, Packaging: o.Packaging,
@@ -90,7 +90,7 @@ func (c *Client) submitPlans(ctx context.Context, template attest.Request, plans
 	}
 	releases := make([]Submitted, len(plans))
 	for i, p := range plans {
-		c.Progress.Hintf("%v: installs %s, must give %s", &p, words.Count(len(p.List.Packages), "package"), words.Count(len(p.Published), "published file"))
+		c.Progress.Hintf("%v: installs %s, must reproduce %s", &p, words.Count(len(p.List.Packages), "package"), words.Count(len(p.Published), "published file"))
 		if releases[i], err = c.Submit(ctx, requests[i]); err != nil {
 			return nil, err
 		}

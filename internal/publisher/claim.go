@@ -69,13 +69,13 @@ func claimOf(key attest.SigningKey, r attest.Request, files attest.Artifacts, pa
 // shown; the salt is its SHA-256.
 func saltOf(key attest.SigningKey, r attest.Request, set attest.Digest) (attest.Digest, error) {
 	if key.Algorithm() != attest.Ed25519 {
-		return attest.Digest{}, fmt.Errorf("hiding the claim: the publisher's key is %v, must be %v", key.Algorithm(), attest.Ed25519)
+		return attest.Digest{}, fmt.Errorf("salting the claim: the publisher's key is %v, expected %v", key.Algorithm(), attest.Ed25519)
 	}
 	// None of the words can hold a line break.
 	message := strings.Join([]string{saltDomain, set.String(), r.Suite, r.Source, r.Version, r.Architecture}, "\n")
 	signature, err := key.Sign([]byte(message))
 	if err != nil {
-		return attest.Digest{}, fmt.Errorf("hiding the claim: %w", err)
+		return attest.Digest{}, fmt.Errorf("salting the claim: %w", err)
 	}
 	return attest.SHA256(signature), nil
 }

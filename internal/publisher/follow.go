@@ -89,7 +89,7 @@ func (f *follower) ask(ctx context.Context, q bus.StatusRequest) error {
 		return err
 	}
 	if reply.Release == nil || reply.Release.Request != f.last.Request {
-		return errors.New("the coordinator answered about another request")
+		return errors.New("the coordinator returned the status of another request")
 	}
 	f.last = reply.Release
 	return nil

@@ -89,7 +89,7 @@ func (x *Index) find(f repoindex.File) (string, error) {
 		}
 	}
 	if other != "" {
-		return "", failure.Advise(fmt.Errorf("%s has other content than %s says", other, x.path), "write the Release file again, after the lists")
+		return "", failure.Advise(fmt.Errorf("%s does not match its checksum in %s", other, x.path), "write the Release file again, after the lists")
 	}
 	return "", nil
 }

@@ -81,7 +81,7 @@ func (ts targets) expected() string {
 // one returns the only index, of at least one, that a file or directory may be.
 func (ts targets) one(what string) (IndexTarget, error) {
 	if len(ts) > 1 {
-		return IndexTarget{}, failure.Advise(failure.Usagef("%s could be any of %d indexes", what, len(ts)), "say which: %s", ts.flags())
+		return IndexTarget{}, failure.Advise(failure.Usagef("%s could be any of %d indexes", what, len(ts)), "choose one: %s", ts.flags())
 	}
 	return ts[0], nil
 }
@@ -112,7 +112,7 @@ func (c *Client) allowed(format policy.IndexFormat, n Name) (targets, error) {
 			return nil, failure.Advise(failure.New(failure.Denied, err), "%s", advice)
 		}
 		if format != "" && x.Format != format {
-			return nil, failure.Usagef("%v is one for %s, not for %s", n, x.Format, format)
+			return nil, failure.Usagef("%v is for %s, not for %s", n, x.Format, format)
 		}
 		return targets{{s, x}}, nil
 	}
@@ -159,7 +159,7 @@ func chooseForRelease(x *Index, all targets) (IndexTarget, error) {
 			prefer(func(t IndexTarget) bool { return t.Suite.Name == codename || t.Index.Name == codename })
 	}
 	if len(found) == 0 {
-		return IndexTarget{}, failure.Advise(failure.Newf(failure.Denied, "the Release file is that of %q, but %s", cmp.Or(codename, suite), all.expected()),
+		return IndexTarget{}, failure.Advise(failure.Newf(failure.Denied, "the Release file is for %q, but %s", cmp.Or(codename, suite), all.expected()),
 			ownIndex, "distribution")
 	}
 	return found.prefer(x.wasSignedAs()).one(fmt.Sprintf("the Release file of %q", cmp.Or(codename, suite)))
@@ -189,7 +189,7 @@ func chooseForDatabase(x *Index, all targets, named bool) (IndexTarget, error) {
 	}
 	if len(found) == 0 {
 		return IndexTarget{}, failure.Advise(failure.Usagef("this is %s, and no index of the policy has this name", what),
-			"if it is one of them, say which: %s; otherwise "+ownIndex, possible.flags(), "database")
+			"if it is one of these, choose it: %s; otherwise "+ownIndex, possible.flags(), "database")
 	}
 	return found.prefer(func(t IndexTarget) bool { return slices.Contains(architectures, t.Index.Architecture) }).
 		prefer(before).prefer(func(t IndexTarget) bool { return t.Index.PublishedAs != "" }).one(what)

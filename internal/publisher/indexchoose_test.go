@@ -84,12 +84,12 @@ func TestAReleaseFileIsTiedToItsIndexByItsNames(t *testing.T) {
 		{"a/main stable/main", Name{}, "is stable/main"},
 		{"stable/main trixie/main", Name{}, "is trixie/main"},
 		{"a/bookworm a/trixie", Name{}, "is a/trixie"},
-		{"a/main b/main", Name{}, "say which: --suite a --index main, or --suite b --index main"},
+		{"a/main b/main", Name{}, "choose one: --suite a --index main, or --suite b --index main"},
 		{"a/main b/main", Name{Suite: "b"}, "is b/main"},
 		{"a/main", Name{"a", "other"}, "not in the policy; publisher may request --suite a --index main"},
 		{"a/main", Name{Index: "mian"}, `no index "mian" for apt that publisher may request; publisher may request --suite a --index main`},
 		{"a/main", Name{Suite: "b"}, `no index of suite "b"`},
-		{"a/main/sid", Name{}, `: the Release file is that of "trixie", but index main of suite a is published as "sid"; each distribution`},
+		{"a/main/sid", Name{}, `: the Release file is for "trixie", but index main of suite a is published as "sid"; each distribution`},
 		{"a/main/sid", Name{}, "a new key, unless --import-key FILE --shared"},
 	} {
 		if got := chosen(t, clientWith(w, policy.IndexApt, c.indexes), path, c.name); !strings.Contains(got, c.want) {
@@ -117,9 +117,9 @@ func TestADatabaseIsTiedToItsIndexByNameAndArchitecture(t *testing.T) {
 		want                                  string
 	}{
 		{"a/core", "core.db.tar.gz", "x86_64", "", Name{}, "is a/core"},
-		{"a/core", "extra.db.tar.gz", "x86_64", "", Name{}, "say which: --suite a --index core"},
-		{"a/core", "extra.db.tar.gz", "x86_64", "", Name{Suite: "a"}, "say which"},
-		{"a/core", "core.dbg.db.tar.gz", "x86_64", "", Name{}, "say which"},
+		{"a/core", "extra.db.tar.gz", "x86_64", "", Name{}, "choose it: --suite a --index core"},
+		{"a/core", "extra.db.tar.gz", "x86_64", "", Name{Suite: "a"}, "choose it"},
+		{"a/core", "core.dbg.db.tar.gz", "x86_64", "", Name{}, "choose it"},
 		{"a/core", "extra.db", "x86_64", "", Name{Index: "core"}, "is a/core"},
 		{"a/main/core", "extra.db", "x86_64", "", Name{"a", "main"}, "status 4"},
 		{"a/core//x86_64", "core.db", "aarch64", "", Name{}, "is database core for aarch64"},
@@ -129,7 +129,7 @@ func TestADatabaseIsTiedToItsIndexByNameAndArchitecture(t *testing.T) {
 		{both, "core.db", "any", "", Name{}, "any of 2 indexes"},
 		{both, "core.db", "any", "core.db.evidence.json", Name{}, "is stable/main"},
 		{"stable/main", "ours.db.tar.gz", "x86_64", "ours.db.tar.gz.evidence.json", Name{}, "is stable/main"},
-		{"stable/main", "extra.db.tar.gz", "x86_64", "ours.db.tar.gz.evidence.json", Name{}, "say which"},
+		{"stable/main", "extra.db.tar.gz", "x86_64", "ours.db.tar.gz.evidence.json", Name{}, "choose it"},
 		{"stable/main", ".ours/AbCd1234/ours.db.tar.gz", "x86_64", ".ours/current/ours.db.tar.gz.evidence.json", Name{}, "is stable/main"},
 	} {
 		dir := t.TempDir()
@@ -172,7 +172,7 @@ func TestPublishTellsFormatsApart(t *testing.T) {
 		{[]string{"a.pkg.tar.zst"}, policy.IndexPacman, ""},
 		{nil, "", ""},
 		{[]string{"a.deb", "b.pkg.tar.zst"}, "", "in two repositories"},
-		{[]string{"a.rpm"}, "", "a.rpm is no package that can be published"},
+		{[]string{"a.rpm"}, "", "a.rpm is not a package that can be published"},
 	} {
 		got, err := Publication{Dir: t.TempDir(), Add: c.files}.format()
 		if got != c.want || (err != nil) != (c.err != "") || err != nil && !strings.Contains(err.Error(), c.err) {

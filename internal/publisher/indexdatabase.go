@@ -55,7 +55,7 @@ func (x *Index) filesBeside() (*filesDatabase, error) {
 		return nil, err
 	}
 	if listing.HasFileLists() {
-		return nil, failure.Advise(failure.Usagef("%s has lists of files", x.path), "name the database NAME.db; NAME.files beside it is signed with it")
+		return nil, failure.Advise(failure.Usagef("%s is a files database", x.path), "name the database NAME.db; NAME.files beside it is signed with it")
 	}
 	dir, name, ending := splitName(x.path, packagesKind)
 	f := &filesDatabase{path: dir + name + filesKind + ending}
@@ -73,7 +73,7 @@ func (x *Index) filesBeside() (*filesDatabase, error) {
 		return f, nil //nolint:nilerr // the signer could not read it either, which must not hold back the database
 	}
 	if !listing.SamePackages(index.listing) {
-		return nil, failure.Advise(refusedf("%s lists other packages than %s; nothing is signed", f.path, x.path),
+		return nil, failure.Advise(refusedf("%s and %s list different packages; nothing was signed", f.path, x.path),
 			"write both again with repo-add, or delete %s", f.path)
 	}
 	f.index = index

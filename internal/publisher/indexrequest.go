@@ -55,7 +55,7 @@ func adviseRetry(err error) error {
 	if bus.KindOf(err) != bus.KindUnavailable {
 		return err
 	}
-	return failure.Advise(err, "it is safe to run the command again; --timeout sets how long it tries")
+	return failure.Advise(err, "it is safe to run the command again; --timeout sets how long it retries")
 }
 
 // check returns what the signer makes of the index. The verdict may come with [ErrRefused].
@@ -130,7 +130,7 @@ func (q *indexRequest) await(ctx context.Context) (*bus.IndexStatus, error) {
 	case err != nil:
 		return nil, err
 	case status == nil:
-		return nil, errors.New("the coordinator does not know the request that it has accepted")
+		return nil, errors.New("the coordinator accepted the request, but now reports it as unknown")
 	case status.State == bus.IndexSigned:
 		return status, nil
 	case status.State == bus.IndexWaiting:

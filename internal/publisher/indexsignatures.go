@@ -47,7 +47,7 @@ func (q *indexRequest) write(ctx context.Context, kind string) ([]string, error)
 		return nil, err
 	}
 	if same, err := holds(x.path, x.files[0].RepositoryFile); err != nil || !same {
-		return nil, errors.Join(err, failure.Advise(fmt.Errorf("%s was changed while its signature was made; nothing is written", x.path), "run the command again"))
+		return nil, errors.Join(err, failure.Advise(fmt.Errorf("%s changed while it was being signed; nothing was written", x.path), "run the command again"))
 	}
 	files = append(files, durable.File{Path: x.format.EvidencePath(x.path), Data: data, Mode: userfile.Mode})
 	var names []string

@@ -54,7 +54,7 @@ func (c *Client) Publish(ctx context.Context, p Publication) (result *IndexResul
 	// For pacman, scripts begin an empty repository in this way.
 	if _, err := os.Stat(p.Dir); errors.Is(err, fs.ErrNotExist) && len(p.Add) == 0 && !format.SelfContained {
 		return nil, failure.Advise(failure.Usagef("there is no directory %s, and no package to add", p.Dir),
-			"check its name; to publish an empty repository, make the directory first")
+			"check its name; to publish an empty repository, create the directory first")
 	}
 	r, result, err := c.open(ctx, p.Dir, t, format)
 	if err != nil {
@@ -79,7 +79,7 @@ func (c *Client) Publish(ctx context.Context, p Publication) (result *IndexResul
 		}
 		// The status of a request has only its text to tell this refusal from others. finish has
 		// waited for the next second.
-		c.Progress.Warnf("another run or directory has published %v with this Date or a later one; trying again", t.Name())
+		c.Progress.Warnf("another run or directory has published %v with this Date or a later one; retrying", t.Name())
 	}
 }
 
@@ -95,7 +95,7 @@ func (p Publication) format() (policy.IndexFormat, error) {
 			for _, f := range formats {
 				endings = append(endings, f.PackageEnding)
 			}
-			return "", failure.Usagef("%s is no package that can be published: its name must end in %s", file, strings.Join(endings, " or "))
+			return "", failure.Usagef("%s is not a package that can be published: its name must end in %s", file, strings.Join(endings, " or "))
 		}
 		if own := formats[i].Name; format == "" {
 			format = own
@@ -170,7 +170,7 @@ func (c *Client) nextDate(ctx context.Context, r *repository.Repository, format 
 		if time.Until(date) <= maxAhead {
 			return "", nil
 		}
-		return fmt.Sprintf("the next index must have the Date %v or later, which is in the future; is this machine's clock right", attest.At(date)), nil
+		return fmt.Sprintf("the next index must have the Date %v or later, which is in the future; check this machine's clock", attest.At(date)), nil
 	})
 }
 

@@ -36,7 +36,7 @@ func (c *Client) open(ctx context.Context, dir string, t IndexTarget, format *in
 			earlier = append(earlier, found.Name)
 		case found.Name == name && owner != t.Name() && c.isPublishedAs(owner, name):
 			return nil, nil, failure.Advise(failure.Usagef("%s in %s is %v, not %v", name, dir, owner, t.Name()),
-				"publish each of them in a directory of its own, or have the admins give one another published_as")
+				"publish each of them in a directory of its own, or have the admins change published_as for one of them")
 		}
 	}
 	r, result, err := c.openNamed(ctx, dir, format.Name, name)
@@ -129,7 +129,7 @@ func (c *Client) finishEarlier(ctx context.Context, r *repository.Repository, di
 		c.Progress.Warnf("the index of an interrupted run is not published: %v", err)
 		return nil, nil
 	case errors.Is(err, evidence.ErrNotVerified):
-		return nil, failure.Advise(fmt.Errorf("finishing an interrupted run: %w", err), "check the setting trust; to give that run up, delete %s", kept.Path)
+		return nil, failure.Advise(fmt.Errorf("finishing an interrupted run: %w", err), "check the setting trust; to abandon that run, delete %s", kept.Path)
 	case err != nil:
 		return nil, fmt.Errorf("finishing an interrupted run, before anything else is changed: %w", err)
 	}

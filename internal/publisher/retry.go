@@ -20,7 +20,7 @@ func (c *Client) Retry(ctx context.Context, release attest.Digest) (Submitted, e
 		// Whichever attempt is named, the new request is the same.
 		named := old
 		if old, err = askOpened(ctx, c.Conn, old.status.Newest); err == nil && old.request.Digest() != named.request.Digest() {
-			err = errors.New("the coordinator calls a release of another request its newest attempt")
+			err = errors.New("the coordinator returned a release of another request as the newest attempt")
 		}
 	}
 	if err != nil {
@@ -49,7 +49,7 @@ type opened struct {
 func askOpened(ctx context.Context, conn *bus.Conn, release attest.Digest) (opened, error) {
 	reply, err := conn.Status(ctx, bus.StatusRequest{Release: release, Task: true})
 	if bus.KindOf(err) == bus.KindInvalid {
-		return opened{}, failure.Advise(err, "the coordinator is older than this command and does not return requests; until it is updated, submit the source again with another --inputs file, which makes a new request")
+		return opened{}, failure.Advise(err, "the coordinator is older than this command and does not return requests; until it is upgraded, submit the source again with another --inputs file, which makes a new request")
 	}
 	if err != nil {
 		return opened{}, err
@@ -62,7 +62,7 @@ func askOpened(ctx context.Context, conn *bus.Conn, release attest.Digest) (open
 		return opened{}, err
 	}
 	if reply.Release.Release != release || reply.Task.Opening.Digest() != release || reply.Task.Request.Digest() != o.Request {
-		return opened{}, fmt.Errorf("the coordinator answered with the request of another release than %v", release)
+		return opened{}, fmt.Errorf("the coordinator returned a request that is not that of release %v", release)
 	}
 	return opened{reply.Release, reply.Task.Request}, nil
 }

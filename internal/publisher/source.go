@@ -49,7 +49,7 @@ func (p *Prepared) takesEnvironment() bool {
 // Prepare reads and checks all that needs no connection.
 func (c *Client) Prepare(s Source) (*Prepared, error) {
 	if s.Statement.Suite == "" {
-		return nil, failure.Usagef("no --suite is given; the policy lists the suites")
+		return nil, failure.Usagef("--suite is required; the policy lists the suites")
 	}
 	s.Statement.Publisher = c.Name
 	p := &Prepared{source: s}
@@ -69,11 +69,11 @@ func (c *Client) Prepare(s Source) (*Prepared, error) {
 func (s Source) target() (*archive.Target, error) {
 	switch {
 	case s.Statement.Source+s.Statement.Version != "":
-		return nil, failure.Usagef("--source and --version are for recipes; %s says it itself", s.Name)
+		return nil, failure.Usagef("--source and --version are for recipes; %s already specifies them", s.Name)
 	case len(s.Claim) > 0 || s.ClaimSet != "":
 		return nil, failure.Usagef("--claim is for files of your own build; for %s the published files are claimed", s.Name)
 	case s.Debian.URLBase != "" || s.NoEnvironment:
-		return nil, failure.Usagef("--url-base and --no-environment are for a .dsc; %s is looked for in the archives", s.Name)
+		return nil, failure.Usagef("--url-base and --no-environment are for a .dsc; %s is rebuilt from the archives", s.Name)
 	}
 	build := archive.Build{Packages: archive.Packages(s.Debian.Build), Options: s.Debian.Options}
 	t, err := archive.ParseTarget(s.Name, s.Statement.Architecture, build)
@@ -132,7 +132,7 @@ func (c *Client) SubmitSource(ctx context.Context, p *Prepared) (Batch, error) {
 		return Batch{}, err
 	}
 	if recipe.IsDSC(s.Name) && s.Debian.URLBase == "" && r.Files == nil {
-		c.Progress.Hintf("only rebuilders that can read %s can build it; --url-base names a place for others", filepath.Dir(s.Name))
+		c.Progress.Hintf("only rebuilders that can read %s can build it; for others, give a download URL with --url-base", filepath.Dir(s.Name))
 	}
 	return Batch{Releases: []Submitted{submitted}}, nil
 }

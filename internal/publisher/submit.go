@@ -45,7 +45,7 @@ func (c *Client) Submit(ctx context.Context, r Request) (Submitted, error) {
 		return Submitted{}, err
 	}
 	if s, err = c.submit(ctx, r); err == nil {
-		c.Progress.Warnf("a coordinator of an earlier version took the claim to be about all files: if the rebuilders get others too, the release ends in conflict")
+		c.Progress.Warnf("an older coordinator accepts only claims about all files: if the rebuilders build further files, the release ends in conflict")
 	}
 	return s, err
 }
@@ -81,7 +81,7 @@ func (r Request) checkSources() error {
 	for _, s := range r.Statement.Recipe.Sources {
 		uploaded := slices.ContainsFunc(r.Files, func(f File) bool { return f.SHA256 == s.SHA256 })
 		if len(s.URLs) == 0 && !uploaded {
-			return fmt.Errorf("recipe: source %q has no URL for rebuilders to get it from", s.Name)
+			return fmt.Errorf("recipe: source %q has no URL for rebuilders to download it from", s.Name)
 		}
 	}
 	return nil
@@ -122,7 +122,7 @@ func (c *Client) SubmitPolicy(ctx context.Context, signed *attest.Envelope) erro
 		return submitFailed(err)
 	}
 	if accepted != signed.Digest() {
-		return fmt.Errorf("the coordinator accepted policy %v, submitted was %v", accepted, signed.Digest())
+		return fmt.Errorf("the coordinator accepted policy %v, expected %v", accepted, signed.Digest())
 	}
 	return nil
 }

@@ -49,7 +49,7 @@ func (c *Client) withFiles(ctx context.Context, files []File, ask func() (missin
 	if missing, err = ask(); err != nil || len(missing) == 0 {
 		return err
 	}
-	return failure.Advise(fmt.Errorf("the coordinators still miss %d of the %d files that were sent", len(missing), len(required)), "run the command again")
+	return failure.Advise(fmt.Errorf("%d of %d uploaded files are still missing at the coordinators", len(missing), len(required)), "run the command again")
 }
 
 // upload sends files to the coordinators in pieces, several at a time.
@@ -94,7 +94,7 @@ func (f File) piece(number int) (*bus.Piece, error) {
 	data := make([]byte, min(bus.MaxPiece, f.Size-at))
 	if _, err := file.ReadAt(data, at); err != nil {
 		if errors.Is(err, io.EOF) {
-			err = errors.New("it became shorter meanwhile")
+			err = errors.New("it was truncated during the upload")
 		}
 		return nil, fmt.Errorf("reading %s: %w", f.Path, err)
 	}

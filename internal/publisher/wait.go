@@ -87,11 +87,11 @@ func (r WaitResult) Caveats() []string {
 		return nil
 	}
 	if r.Report == nil {
-		return []string{"nothing was verified: this is the coordinator's word alone"}
+		return []string{"nothing was verified: this is only what the coordinator reports"}
 	}
 	c := r.Report.Caveats()
 	if t := r.Target; t.File == "" && t.Request.IsZero() && t.Digest != r.Report.Release && !hasArtifact(r.Report, t.Digest) {
-		c = append(c, fmt.Sprintf("followed from release %v on the coordinator's word that this is its next attempt", t.Digest))
+		c = append(c, fmt.Sprintf("the coordinator reports this as the next attempt at release %v; that was not verified", t.Digest))
 	}
 	return c
 }
@@ -101,7 +101,7 @@ func (r WaitResult) Caveats() []string {
 func (r WaitResult) saveEvidence(dir string) error {
 	const dirMode = 0o755
 	if err := os.MkdirAll(dir, dirMode); err != nil {
-		return fmt.Errorf("making the directory for evidence: %w", err)
+		return fmt.Errorf("creating the directory for evidence: %w", err)
 	}
 	root, err := os.OpenRoot(dir)
 	if err != nil {

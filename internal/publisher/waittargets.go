@@ -42,7 +42,7 @@ func ExpandTargets(args []string) ([]lookup.Target, error) {
 			return nil, err
 		}
 		if len(more) == 0 {
-			return nil, failure.Usagef("%s holds no package and no program", arg)
+			return nil, failure.Usagef("%s contains no packages or programs", arg)
 		}
 		targets = append(targets, more...)
 	}

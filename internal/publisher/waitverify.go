@@ -21,7 +21,7 @@ func (c *Client) verifyRelease(ctx context.Context, t lookup.Target, status *bus
 		return nil, nil, err
 	}
 	if len(reply.Evidence) == 0 {
-		return nil, nil, unverified("the coordinator gives none for a release that it calls signed")
+		return nil, nil, unverified("the coordinator reports the release as signed, but returned no evidence")
 	}
 	bundle, err := evidence.Parse(reply.Evidence)
 	if err != nil {
@@ -47,7 +47,7 @@ func unverified(format string, args ...any) error {
 func signedAll(r *evidence.Report, b *evidence.Bundle) error {
 	for _, a := range r.Decision.Artifacts {
 		if !slices.ContainsFunc(b.Signatures, func(s evidence.Signature) bool { return s.Artifact == a.Name }) {
-			return unverified("it holds no signature over %q", a.Name)
+			return unverified("it has no signature over %q", a.Name)
 		}
 	}
 	return nil
@@ -59,11 +59,11 @@ func describes(r *evidence.Report, s *bus.ReleaseStatus) error {
 	q := r.Request
 	if r.Release != s.Release || r.Decision.Request != s.Request || q.Suite != s.Suite || q.Source != s.Source ||
 		q.Version != s.Version || q.Architecture != s.Architecture || r.Policy.Digest != s.Policy {
-		return unverified("the coordinator describes another release than its evidence, which is about %s %s %s in suite %s",
+		return unverified("the coordinator's status does not match the evidence, which is about %s %s %s in suite %s",
 			q.Source, q.Version, q.Architecture, q.Suite)
 	}
 	if len(s.Artifacts) != len(r.Decision.Artifacts) {
-		return unverified("the coordinator lists %d artifacts, decided were %d", len(s.Artifacts), len(r.Decision.Artifacts))
+		return unverified("the coordinator lists %d artifacts, the decision %d", len(s.Artifacts), len(r.Decision.Artifacts))
 	}
 	for _, a := range s.Artifacts {
 		if err := r.Covers(a.Artifact); err != nil {
@@ -79,7 +79,7 @@ func covers(r *evidence.Report, t lookup.Target, s *bus.ReleaseStatus) error {
 	case t.File != "":
 		return verify.File(r, t.File)
 	case !t.Request.IsZero() && r.Decision.Request != t.Request:
-		return unverified("it is about another request than the one submitted")
+		return unverified("it is not about the request that was submitted")
 	case hasArtifact(r, t.Digest) || s.Release == t.Digest:
 		return nil
 	}

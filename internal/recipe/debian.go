@@ -82,13 +82,13 @@ func directoryURL(dir string, files []attest.Source) (string, error) {
 	for _, f := range files {
 		digest, err := userfile.Digest(filepath.Join(dir, f.Name))
 		if errors.Is(err, fs.ErrNotExist) {
-			return "", fmt.Errorf("%s is not in the same directory; put it there, or say with --url-base where rebuilders get the files", f.Name)
+			return "", fmt.Errorf("%s is not in the same directory; put it there, or give the download URL with --url-base", f.Name)
 		}
 		if err != nil {
 			return "", err
 		}
 		if digest != f.SHA256 {
-			return "", fmt.Errorf("%s in the same directory is another file: SHA-256 %v, listed is %v", f.Name, digest, f.SHA256)
+			return "", fmt.Errorf("%s in the same directory has SHA-256 %v, expected %v", f.Name, digest, f.SHA256)
 		}
 	}
 	dir, err := filepath.Abs(dir)
@@ -114,7 +114,7 @@ func withoutFile(base string, files []attest.Source) (string, error) {
 		}
 	}
 	if strings.HasSuffix(name, ".dsc") || strings.Contains(name, ".tar.") {
-		return "", fmt.Errorf("--url-base is a link to %s, want the URL of the directory that holds the files, or a plain link to one of them", last)
+		return "", fmt.Errorf("--url-base is a link to %s, expected the URL of the directory that holds the files, or a plain link to one of them", last)
 	}
 	return base, nil
 }

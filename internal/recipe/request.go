@@ -30,7 +30,7 @@ func Load(r *attest.Request, file string, o DebianOptions) error {
 		return fillFromDSC(r, filepath.Base(file), says)
 	}
 	if o != (DebianOptions{}) {
-		return fmt.Errorf("--url-base, --build and --build-options are for a .dsc; recipe %s says it itself", file)
+		return fmt.Errorf("--url-base, --build and --build-options are for a .dsc; set them in recipe %s", file)
 	}
 	var err error
 	if r.Recipe, err = read(file); err != nil {
@@ -50,7 +50,7 @@ func Load(r *attest.Request, file string, o DebianOptions) error {
 	}
 	for _, f := range []struct{ flag, value string }{{"source", r.Source}, {"version", r.Version}, {"arch", r.Architecture}} {
 		if f.value == "" {
-			return fmt.Errorf("no --%s is given, and neither recipe %s nor a .dsc beside it says it", f.flag, file)
+			return fmt.Errorf("--%s is required: neither recipe %s nor a .dsc beside it specifies it", f.flag, file)
 		}
 	}
 	return nil
@@ -84,7 +84,7 @@ func fillFromDSC(r *attest.Request, name string, says packaging.SourcePackage) e
 		return fmt.Errorf("%s is %q, but %s says %s %q", flag, c.Requested, c.File, c.What, c.Found)
 	}
 	if r.Recipe.Parameters["build"] == "any" && slices.Equal(says.Architectures, []string{packaging.Independent}) {
-		return fmt.Errorf("nothing would be built: the packages of %s are for all architectures, and the recipe's build is any; make it all", name)
+		return fmt.Errorf("nothing would be built: the packages of %s are for all architectures, and the recipe's build is any; change it to all", name)
 	}
 	return err
 }
@@ -138,7 +138,7 @@ func holdsAll(r attest.Recipe, files []attest.Source) error {
 	for _, f := range files {
 		same := func(s attest.Source) bool { return s.Name == f.Name && s.SHA256 == f.SHA256 && s.Size == f.Size }
 		if !slices.ContainsFunc(r.Sources, same) {
-			return fmt.Errorf("the recipe lacks %s of %d bytes with SHA-256 %v, which is listed here", f.Name, f.Size, f.SHA256)
+			return fmt.Errorf("the recipe lacks %s of %d bytes with SHA-256 %v, which the .dsc lists", f.Name, f.Size, f.SHA256)
 		}
 	}
 	return nil

@@ -45,7 +45,7 @@ func jsonOfYAML(data []byte) ([]byte, error) {
 		// then refused, never misread.
 		return yaml.YAMLToJSON(data)
 	}
-	return nil, fmt.Errorf("it holds %d YAML documents, separated by lines of ---; put each recipe into a file of its own", documents)
+	return nil, fmt.Errorf("it contains %d YAML documents, separated by lines of ---; put each recipe into a file of its own", documents)
 }
 
 func checkTokens(words token.Tokens) error {
@@ -53,7 +53,7 @@ func checkTokens(words token.Tokens) error {
 	for _, w := range words {
 		switch w.Type {
 		case token.AliasType:
-			return fmt.Errorf("line %d: YAML aliases (*name) are not read in recipes; write out what it stands for, or put the text in quotes", w.Position.Line)
+			return fmt.Errorf("line %d: YAML aliases (*name) are not supported in recipes; write out the value, or put the text in quotes", w.Position.Line)
 		case token.OctetIntegerType:
 			return fmt.Errorf("line %d: %s is an octal number in YAML; write it without the zero, or put it in quotes", w.Position.Line, w.Value)
 		case token.CommentType:
@@ -62,7 +62,7 @@ func checkTokens(words token.Tokens) error {
 		}
 	}
 	if n > maxYAMLTokens {
-		return fmt.Errorf("%d words and signs of YAML, at most %d are read", n, maxYAMLTokens)
+		return fmt.Errorf("%d YAML tokens, at most %d allowed", n, maxYAMLTokens)
 	}
 	return nil
 }
@@ -71,7 +71,7 @@ func checkTokens(words token.Tokens) error {
 // text in UTF-16 are told by their zero bytes.
 func decodeText(data []byte) ([]byte, error) {
 	if bytes.IndexByte(data, 0) >= 0 {
-		return nil, errors.New("it is no text in UTF-8; a recipe is JSON or YAML, and a Debian source package is named by its .dsc")
+		return nil, errors.New("it is not UTF-8 text; a recipe is JSON or YAML, and a Debian source package is named by its .dsc")
 	}
 	return bytes.TrimPrefix(data, []byte("\ufeff")), nil
 }

@@ -27,7 +27,7 @@ func (a *aptly) keepPackages(dir string) error {
 	served, _ := listedFiles(a.served) // it only saves comparing files
 	for name, checksum := range listed {
 		if !filepath.IsLocal(name) {
-			return fmt.Errorf("the file %q lies outside the repository", name)
+			return fmt.Errorf("the file %q is outside the repository", name)
 		}
 		from, to := filepath.Join(a.staging, name), filepath.Join(a.published, name)
 		if exists(to) && (checksum != "" && served[name] == checksum || sameContent(to, from)) {

@@ -17,7 +17,7 @@ import (
 
 var (
 	// ErrUsage marks errors in the arguments of a hook.
-	ErrUsage = failure.Usagef("wrong call")
+	ErrUsage = failure.Usagef("invalid arguments")
 	// ErrBusy says that another hook did not end in time.
 	ErrBusy = errors.New("another hook is changing the repository")
 )

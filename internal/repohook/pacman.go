@@ -103,7 +103,7 @@ func (r *pacman) write(ctx context.Context, dir string, date time.Time) (err err
 			return err
 		}
 	} else if !exists(r.served(packagesKind)) {
-		r.Warn("%s does not exist; making an empty database", r.served(packagesKind))
+		r.Warn("%s does not exist; creating an empty database", r.served(packagesKind))
 	}
 	after, err := readEntries(plain(packagesKind))
 	if err != nil {

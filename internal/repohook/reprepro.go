@@ -21,7 +21,7 @@ import (
 // hook must not publish any itself.
 func (h *Hook) Reprepro(ctx context.Context, release string, outputs []string, getenv func(string) string) error {
 	if err := h.signForReprepro(ctx, release, outputs); err != nil {
-		return failure.Advise(err, "reprepro keeps the change in its database, and does not export it if you repeat the command. "+
+		return failure.Advise(err, "reprepro keeps the change in its database, and does not export it if you run the command again. "+
 			"Do not run deleteunreferenced before you have published it with: %s", exportCommand(release, getenv))
 	}
 	return nil
@@ -31,7 +31,7 @@ func (h *Hook) signForReprepro(ctx context.Context, release string, outputs []st
 	dir, name := filepath.Split(release)
 	ending, named := strings.CutPrefix(name, "Release")
 	if !named {
-		return fmt.Errorf("%w: %s is no Release file", ErrUsage, release)
+		return fmt.Errorf("%w: %s is not a Release file", ErrUsage, release)
 	}
 	date := nextSecond(dir + "Release")
 	if err := h.redate(ctx, release, date); err != nil {

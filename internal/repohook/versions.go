@@ -136,7 +136,7 @@ func (p publication) resume(ctx context.Context) error {
 func (p publication) change(ctx context.Context, write func(dir string) error) error {
 	dir, err := p.versions.create()
 	if err != nil {
-		return fmt.Errorf("making a copy of the index: %w", err)
+		return fmt.Errorf("copying the index: %w", err)
 	}
 	if err = write(dir); err == nil {
 		err = durable.ReplaceLink(p.versions.path(pending), filepath.Base(dir))
@@ -157,7 +157,7 @@ func (p publication) settle(ctx context.Context, dir string, sign func(context.C
 		return failure.Advise(err, "clients still get the old index; the next call of this hook finishes or cancels this change")
 	}
 	if err := p.publish(dir); err != nil {
-		return failure.Advise(fmt.Errorf("publishing the signed index: %w", err), "correct this and call the hook again")
+		return failure.Advise(fmt.Errorf("publishing the signed index: %w", err), "fix this and run the hook again")
 	}
 	return nil
 }

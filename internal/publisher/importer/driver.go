@@ -69,7 +69,7 @@ func (d *driver) next(ctx context.Context, status *bus.ReleaseStatus, last archi
 	if err != nil {
 		return publisher.Submitted{}, err
 	}
-	d.client.Progress.Warnf("%s %s, build %s: release %s did not give the published files; trying %s", last.Name, last.Version, last.Packages, status.Release.Short(), plan.Try.Way)
+	d.client.Progress.Warnf("%s %s, build %s: release %s did not reproduce the published files; retrying %s", last.Name, last.Version, last.Packages, status.Release.Short(), plan.Try.Way)
 	requests, err := d.client.RequestsFor(ctx, d.template, *plan)
 	if err != nil {
 		return publisher.Submitted{}, err

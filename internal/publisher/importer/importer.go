@@ -37,18 +37,18 @@ type Options struct {
 
 	// MaxOpen is how many releases may be open at one time, those of earlier runs included.
 	MaxOpen int
-	// State is the file that remembers what was requested. The default is import-SUITE in the cache.
+	// State is the file that records what was requested. The default is import-SUITE in the cache.
 	State string
 }
 
 // Check reports a usage error in the options. [Run] calls it too.
 func (o Options) Check() error {
 	if o.MaxOpen < 1 {
-		return failure.Usagef("--open is %d, want at least 1", o.MaxOpen)
+		return failure.Usagef("--open is %d, expected at least 1", o.MaxOpen)
 	}
 	for _, pattern := range o.First {
 		if _, err := path.Match(pattern, ""); err != nil {
-			return failure.Usagef("--first %s is no pattern", pattern)
+			return failure.Usagef("--first %s is not a valid pattern", pattern)
 		}
 	}
 	return nil

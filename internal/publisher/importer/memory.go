@@ -31,7 +31,7 @@ func openMemory(path string) (m *memory, fresh bool, err error) {
 	}
 	file, err := durable.OpenAppend(path, 0o600)
 	if errors.Is(err, durable.ErrInUse) {
-		return nil, false, fmt.Errorf("another import uses %s at this moment; it goes on where that one ends", path)
+		return nil, false, fmt.Errorf("%s is in use by another import; retry when that one has ended", path)
 	}
 	if err != nil {
 		return nil, false, err

@@ -49,7 +49,7 @@ func (r *scheduler) run(ctx context.Context, sources []source) (*Result, error) 
 			return nil, fmt.Errorf("%s: %w", s.Name, err)
 		case err != nil: // of this source alone
 			failed++
-			r.client.Progress.Warnf("%s %s was not requested, the next run tries again: %v", s.Name, s.Version, err)
+			r.client.Progress.Warnf("%s %s was not requested, the next run retries it: %v", s.Name, s.Version, err)
 		}
 	}
 	result := &Result{Requested: len(sources) - failed, Failed: failed, Releases: r.requested}
@@ -120,7 +120,7 @@ func (r *scheduler) look(ctx context.Context) error {
 			return err
 		case errors.As(err, new(tryError)):
 			r.postponed = append(r.postponed, s)
-			r.client.Progress.Warnf("%s %s was not requested in another way, the next run tries again: %v", s.Try.Name, s.Try.Version, err)
+			r.client.Progress.Warnf("%s %s could not be requested with other build settings, the next run retries it: %v", s.Try.Name, s.Try.Version, err)
 		case errors.Is(err, lookup.ErrUnknown) || bus.KindOf(err) == bus.KindNotFound:
 			if slices.Contains(r.requested, s.Release) { // a new release is shown only once it is in the log
 				open = append(open, s)

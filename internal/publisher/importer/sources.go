@@ -49,7 +49,7 @@ func sourcesOfArchives(catalogs archive.Catalogs, names []string) ([]source, err
 			}
 		}
 		if len(sources) == before {
-			return nil, failure.Usagef("%s: no source of that archive is there; these have sources: %s", t, strings.Join(slices.Sorted(maps.Keys(archives)), ", "))
+			return nil, failure.Usagef("%s: unknown or empty archive; archives with sources: %s", t, strings.Join(slices.Sorted(maps.Keys(archives)), ", "))
 		}
 	}
 	return sources, nil

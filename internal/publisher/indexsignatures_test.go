@@ -1,0 +1,51 @@
+package publisher
+
+import (
+	"errors"
+	"fmt"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/indexformat"
+)
+
+func TestEvidenceForAnotherFormatGivesNoSignatures(t *testing.T) {
+	t.Parallel()
+	w := evidencetest.New(t, evidencetest.Options{Index: policy.IndexApt})
+	signed := w.NewIndex().Sign(t)
+	data, err := signed.Bundle(t).Encode()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, format := range indexformat.All() {
+		q := &indexRequest{
+			Client: &Client{Trust: evidence.Trust{Policy: w.Envelope}}, as: nameOf(signed.Request),
+			index: &Index{path: "Release", format: format, parsed: &indexformat.Index{Content: signed.Content}},
+		}
+		var want error
+		if format.Name != policy.IndexApt {
+			want = evidence.ErrNotVerified
+		}
+		if _, err := q.verify(data); !errors.Is(err, want) {
+			t.Errorf("as an index for %s: got %v, want %v", format.Name, err, want)
+		}
+	}
+}
+
+func TestAFilesDatabaseOfAnotherFormatIsUnreadable(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	write(t, filepath.Join(dir, "core.db"), databaseFor(t, "any"))
+	write(t, filepath.Join(dir, "core.files"), []byte("Suite: stable\nDate: Fri, 02 Jan 2026 03:04:05 UTC\n"))
+	x, err := ReadIndex(filepath.Join(dir, "core.db"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if files, err := x.filesBeside(); err != nil || files.index != nil || !strings.Contains(fmt.Sprint(files.unreadable), "not a database") {
+		t.Errorf("got %+v, %v", files, err)
+	}
+}
