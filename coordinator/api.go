@@ -21,7 +21,7 @@ type api struct{ *Coordinator }
 // Status answers what may be known of a release, waiting for a state if asked to.
 func (c api) Status(ctx context.Context, r bus.StatusRequest) bus.StatusReply {
 	if r.WaitFor != "" && !slices.Contains([]State{Agreed, Logged, Signed}, State(r.WaitFor)) {
-		return bus.StatusReply{Error: bus.Errorf(bus.KindInvalid, "one can wait for agreed, logged or signed")}
+		return bus.StatusReply{Error: bus.Errorf(bus.KindInvalid, "invalid state to wait for, expected agreed, logged or signed")}
 	}
 	deadline := time.Now().Add(time.Duration(min(max(r.WaitSeconds, 0), bus.MaxWait)) * time.Second)
 	timer := time.NewTimer(time.Until(deadline))
@@ -39,7 +39,7 @@ func (c api) Status(ctx context.Context, r bus.StatusRequest) bus.StatusReply {
 		case <-changed:
 		case <-timer.C:
 		case <-ctx.Done():
-			return bus.StatusReply{Error: bus.Errorf(bus.KindUnavailable, "coordinator is stopping; ask again")}
+			return bus.StatusReply{Error: bus.Errorf(bus.KindUnavailable, "coordinator is stopping; try again")}
 		}
 	}
 }
@@ -82,7 +82,7 @@ func (c *Coordinator) find(ctx context.Context, r bus.StatusRequest) (*View, err
 	case r.Source != "":
 		id, err = c.reader.NewestOfSource(ctx, r.Source)
 	default:
-		err = bus.Errorf(bus.KindInvalid, "a release id, a request's digest or an artifact's SHA-256 is wanted")
+		err = bus.Errorf(bus.KindInvalid, "a release id, a request's digest or an artifact's SHA-256 is required")
 	}
 	if err != nil {
 		return nil, err

@@ -67,7 +67,7 @@ func (c *Coordinator) Complain(ctx context.Context, rebuilder string, q bus.Comp
 func (c *Coordinator) complain(ctx context.Context, rebuilder string, q bus.ComplainRequest) (attest.Digest, error) {
 	none := attest.Digest{}
 	if q.Complaint == nil || q.Receipt == nil || q.Statement == nil {
-		return none, bus.Errorf(bus.KindInvalid, "a complaint comes with the receipt and the statement that it names")
+		return none, bus.Errorf(bus.KindInvalid, "a complaint requires the receipt and the statement that it names")
 	}
 	claimed, err := attest.ParseComplaint(q.Complaint.Payload)
 	if err != nil {
@@ -81,7 +81,7 @@ func (c *Coordinator) complain(ctx context.Context, rebuilder string, q bus.Comp
 	}
 	d, err := c.store.Disputed(ctx, claimed.Release, rebuilder)
 	if errors.Is(err, ErrNotFound) {
-		return none, bus.Errorf(bus.KindNotFound, "the log shows no decision about release %s that may be spoken about yet", claimed.Release.Short())
+		return none, bus.Errorf(bus.KindNotFound, "the decision about release %s is not public yet", claimed.Release.Short())
 	}
 	if err != nil {
 		return none, err
@@ -113,7 +113,7 @@ func (c *Coordinator) complain(ctx context.Context, rebuilder string, q bus.Comp
 	}
 	if created {
 		c.metrics.complaints.WithLabelValues(complaintTaken).Inc()
-		c.log.ErrorContext(ctx, "a decision lacks a statement that was counted, its rebuilder complains in public",
+		c.log.ErrorContext(ctx, "a rebuilder complains that a decision omits its counted statement",
 			slog.Any("rebuilder", rebuilder), slog.Any("release", justified.Release), slog.Any("decision", justified.Decision),
 			slog.Any("statement", justified.Statement), slog.Any("complaint", sealed))
 	}

@@ -228,12 +228,12 @@ func (c *Coordinator) run(ctx context.Context, l *loop) error {
 		case ctx.Err() != nil:
 			return ctx.Err()
 		case errors.Is(err, policy.ErrUnreadable):
-			c.log.ErrorContext(ctx, "halted, nothing is opened, counted or logged here", slog.Any("reason", err))
+			c.log.ErrorContext(ctx, "coordinator halted: it opens no releases, counts no votes and logs nothing", slog.Any("reason", err))
 			return err
 		case err != nil:
 			c.metrics.failures.WithLabelValues(string(l.topic)).Inc()
 			pause := pauses.Next()
-			c.log.WarnContext(ctx, "work failed, repeating", slog.Any("topic", l.topic), slog.Any("reason", err), slog.Any("pause", pause))
+			c.log.WarnContext(ctx, "background work failed, retrying", slog.Any("topic", l.topic), slog.Any("reason", err), slog.Any("pause", pause))
 			timer.Reset(pause)
 		default:
 			pauses.Reset()

@@ -180,7 +180,7 @@ const maxAhead = 5 * time.Minute
 // refuse its signatures until then, and no earlier decision could follow one about an index.
 func fromTheFuture(decided attest.Time, now time.Time) error {
 	if decided > attest.At(now).Add(maxAhead) {
-		return bus.Errorf(bus.KindNotReady, "the signer's clock is more than %v ahead of the database's; set the wrong one right", maxAhead)
+		return bus.Errorf(bus.KindNotReady, "the signer's clock is more than %v ahead of the database's; fix the clock that is wrong", maxAhead)
 	}
 	return nil
 }
@@ -258,7 +258,7 @@ func leavesOut(u Undecided, version *policy.Version, d attest.Decision) error {
 	accepted := policy.Evaluate(k, d.Decided).Accepted
 	for i, e := range u.Votes {
 		if unlisted(e) && slices.Contains(accepted, k.Votes[i].Statement) {
-			return fmt.Errorf("signer's decision leaves out a statement of %s that it was sent and that counts; find out whether the signer is at fault",
+			return fmt.Errorf("signer's decision leaves out a counted statement of %s that the signer received; check the signer's log",
 				k.Votes[i].Rebuilder)
 		}
 	}
@@ -279,7 +279,7 @@ func (c *Coordinator) undecideAll(ctx context.Context, cases []Undecided, why er
 	}
 	for _, u := range cases {
 		c.metrics.undecided.WithLabelValues(string(kind)).Inc()
-		c.log.WarnContext(ctx, "no decision", slog.Any("release", u.Release), slog.Any("kind", kind), slog.Any("reason", why))
+		c.log.WarnContext(ctx, "release not decided", slog.Any("release", u.Release), slog.Any("kind", kind), slog.Any("reason", why))
 		expire := attest.At(now) > u.Terms.Deadline.Add(policy.Grace)
 		reason := "the vote set is closed, but the signer has not decided"
 		if expire {

@@ -73,7 +73,7 @@ type ExplainStore interface {
 	NoteWork(ctx context.Context, rebuilder string, w bus.Working) error
 }
 
-var errNotWanted = bus.Errorf(bus.KindDenied, "this file is not wanted from this rebuilder, or not any more; ask which files are")
+var errNotWanted = bus.Errorf(bus.KindDenied, "this file was not requested from this rebuilder, or is no longer needed")
 
 // WantedFiles tells a rebuilder which files would explain why its builds differ. None of them
 // has a part in any decision.
@@ -100,7 +100,7 @@ func (c api) ClaimComparison(ctx context.Context, rebuilder string) (*bus.Compar
 func (c api) FinishComparison(ctx context.Context, rebuilder string, r bus.ComparisonResult) *bus.Error {
 	err := c.store.FinishComparison(ctx, rebuilder, r)
 	if errors.Is(err, ErrFenced) {
-		err = bus.Errorf(bus.KindConflict, "another rebuilder was asked for this comparison since")
+		err = bus.Errorf(bus.KindConflict, "the comparison was reassigned to another rebuilder")
 	}
 	return c.answerRebuilder(ctx, rebuilder, "finishing a comparison", err)
 }
@@ -136,7 +136,7 @@ func (c *Coordinator) wantedFrom(ctx context.Context, rebuilder string, releases
 	}
 	for _, x := range unexplained {
 		if err := x.list(ctx, c.reader); err != nil {
-			return nil, fmt.Errorf("listing what explains release %s: %w", x.Release.Short(), err)
+			return nil, fmt.Errorf("listing the build logs and differing files of release %s: %w", x.Release.Short(), err)
 		}
 		if err := c.store.WantFiles(ctx, x, MaxReleaseFiles, MaxBuildFiles); err != nil {
 			return nil, err
@@ -188,7 +188,7 @@ func (c *Coordinator) withDifferences(ctx context.Context, reply bus.StatusReply
 	}
 	var err error
 	if reply.Differences, err = DifferencesOf(ctx, c.reader, v.Release); err != nil {
-		c.log.WarnContext(ctx, "differences not read", slog.Any("release", v.Release), slog.Any("reason", err))
+		c.log.WarnContext(ctx, "reading the differences between builds failed", slog.Any("release", v.Release), slog.Any("reason", err))
 		return bus.StatusReply{Error: answer(err)}
 	}
 	return reply

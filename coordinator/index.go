@@ -28,7 +28,7 @@ const (
 
 // errWrongPieces: the pieces of a file are those of another one.
 var errWrongPieces = bus.Errorf(bus.KindConflict,
-	"the pieces of this file do not have its digest and were removed; bring them all again, and if that does not help, the file changed while it was read")
+	"the uploaded file does not match its digest and was removed; upload it again, and make sure that it does not change during the upload")
 
 // NewIndex is a verified request for a repository index on its way into the store.
 type NewIndex struct {
@@ -127,12 +127,12 @@ func (c api) UploadPiece(ctx context.Context, publisher string, p bus.Piece) *bu
 
 func (c *Coordinator) storePiece(ctx context.Context, publisher string, p bus.Piece) error {
 	if !mayUpload(c.trust.Newest(), publisher) {
-		return bus.Errorf(bus.KindDenied, "publisher %q may bring no files: the policy lists it neither for a repository index nor for a suite with archives", publisher)
+		return bus.Errorf(bus.KindDenied, "publisher %q may not upload files: the policy lists it neither for a repository index nor for a suite with archives", publisher)
 	}
 	wrong, err := c.store.StorePiece(ctx, publisher, p)
 	if errors.Is(err, ErrQuota) {
-		return bus.Errorf(bus.KindDenied, "files of %d GiB that no request names lie here, or %d GiB in all; request what they are for, or wait: "+
-			"those without request go after a day, those of an index when the signer has answered, those of a release when its suite's keep_packages is over",
+		return bus.Errorf(bus.KindDenied, "upload quota exceeded: %d GiB of uploads belong to no request, or %d GiB are stored in total; submit their requests, or wait: "+
+			"uploads without a request are removed after a day, those of an index when the signer has answered, those of a release after its suite's keep_packages",
 			MaxUnnamedFiles>>30, MaxFiles>>30)
 	}
 	if wrong {
@@ -183,7 +183,7 @@ func (c *Coordinator) admitIndex(ctx context.Context, publisher string, q bus.In
 		return none, nil, bus.Errorf(bus.KindInvalid, "%d files belong to index %s of %s, at most %d allowed", n, request.Index, request.Suite, bus.MaxRepositoryFiles)
 	}
 	if !slices.Contains(q.Files, bus.RepositoryFile{SHA256: request.File.SHA256, Size: request.File.Size}) {
-		return none, nil, bus.Errorf(bus.KindInvalid, "the files of index %s of %s lack the index itself", request.Index, request.Suite)
+		return none, nil, bus.Errorf(bus.KindInvalid, "the index file itself is missing from the files of index %s of %s", request.Index, request.Suite)
 	}
 	return request, rules, nil
 }
@@ -205,7 +205,7 @@ func (c *Coordinator) submitIndex(ctx context.Context, publisher string, q bus.I
 		err = bus.Errorf(bus.KindDenied, "this is an old version of index %s of %s, and a later one is signed; write the index again", request.Index, request.Suite)
 	}
 	if errors.Is(err, ErrQuota) {
-		err = bus.Errorf(bus.KindDenied, "%d requests wait for index %s of %s already; wait until the signer has answered some", MaxWaitingIndexes, request.Index, request.Suite)
+		err = bus.Errorf(bus.KindDenied, "%d requests for index %s of %s are already waiting; wait until the signer has answered some", MaxWaitingIndexes, request.Index, request.Suite)
 	}
 	return out, err
 }
@@ -235,7 +235,7 @@ func (c *Coordinator) namesAll(ctx context.Context, rules *policy.Index, index a
 	}
 	for _, f := range parsed.Needed(rules.MayMiss) {
 		if !slices.Contains(named, bus.RepositoryFile{SHA256: f.SHA256, Size: f.Size}) {
-			return bus.Errorf(bus.KindInvalid, "the files of the index lack the list %s", f.Name)
+			return bus.Errorf(bus.KindInvalid, "the package list %s is missing from the files of the index", f.Name)
 		}
 	}
 	return nil
@@ -251,11 +251,11 @@ func (c *Coordinator) checkIndex(ctx context.Context, publisher string, q bus.In
 		return &bus.IndexSubmitted{Request: q.Request.Digest(), Missing: missing}, err
 	}
 	if !c.checks.TryAcquire(1) {
-		return nil, bus.Errorf(bus.KindUnavailable, "%d indexes are being checked at this moment; ask again", checksWaiting)
+		return nil, bus.Errorf(bus.KindUnavailable, "%d indexes are already being checked; try again", checksWaiting)
 	}
 	defer c.checks.Release(1)
 	if err := c.checking.Acquire(ctx, 1); err != nil {
-		return nil, bus.Errorf(bus.KindUnavailable, "the signer is checking other indexes; ask again")
+		return nil, bus.Errorf(bus.KindUnavailable, "the signer is checking other indexes; try again")
 	}
 	defer c.checking.Release(1)
 	reply, err := c.askIndex(ctx, q.Request, c.signer.CheckIndex)
@@ -276,7 +276,7 @@ func (c api) DownloadPiece(ctx context.Context, p bus.PieceOf) ([]byte, *bus.Err
 	defer c.reading.Release(1)
 	data, err := c.store.Piece(ctx, p)
 	if errors.Is(err, ErrNotFound) {
-		err = bus.Errorf(bus.KindNotFound, "file %s is not here, or not any more; submit the release or the index that names it again", p.File.SHA256)
+		err = bus.Errorf(bus.KindNotFound, "file %s is not stored at the coordinators; submit the release or the index that names it again", p.File.SHA256)
 	}
 	return data, answer(err)
 }
@@ -291,7 +291,7 @@ func (c api) IndexStatus(ctx context.Context, request attest.Digest, waitSeconds
 		changed := c.indexes.changed.wait() // before reading, so that no change falls between
 		status, err := c.store.Index(ctx, request)
 		if errors.Is(err, ErrNotFound) {
-			err = bus.Errorf(bus.KindNotFound, "no repository index was requested by request %s", request.Short())
+			err = bus.Errorf(bus.KindNotFound, "unknown index request %s", request.Short())
 		}
 		if err != nil {
 			return nil, answer(err)
@@ -308,7 +308,7 @@ func (c api) IndexStatus(ctx context.Context, request attest.Digest, waitSeconds
 		case <-timer.C:
 			over = true
 		case <-ctx.Done():
-			return nil, bus.Errorf(bus.KindUnavailable, "coordinator is stopping; ask again")
+			return nil, bus.Errorf(bus.KindUnavailable, "coordinator is stopping; try again")
 		}
 	}
 }

@@ -85,7 +85,7 @@ func (c *Coordinator) signIndexes(ctx context.Context) error {
 				defer c.indexes.room.Release(1)
 				if err := c.indexJob(ctx, j); err != nil && ctx.Err() == nil {
 					c.metrics.failures.WithLabelValues(string(TopicIndex)).Inc()
-					c.log.WarnContext(ctx, "signing of an index interrupted, repeating when the lease ends", slog.Any("request", j.Request), slog.Any("reason", err))
+					c.log.WarnContext(ctx, "signing of an index interrupted, retrying when the lease ends", slog.Any("request", j.Request), slog.Any("reason", err))
 				}
 			})
 		}
@@ -111,15 +111,15 @@ func (c *Coordinator) indexJob(ctx context.Context, j IndexJob) error {
 	lost := errors.Is(context.Cause(held), ErrFenced)
 	release()
 	if c.indexes.givesUp(j.Request, err) {
-		err = bus.Errorf(bus.KindDenied, "the signer did not answer about this index %d times; look in its log whether it crashed, then request the index again", silentAttempts)
+		err = bus.Errorf(bus.KindDenied, "the signer did not answer about this index %d times; check its log for a crash, then request the index again", silentAttempts)
 	}
 	var refused *refusedIndex
 	switch {
 	case err == nil:
-		log.InfoContext(ctx, "index went a step on", slog.Any("signed", j.Decision != nil))
+		log.InfoContext(ctx, "index decided or signed", slog.Any("signed", j.Decision != nil))
 		return nil
 	case lost, errors.Is(err, ErrFenced):
-		log.WarnContext(ctx, "index is in the hands of another worker", slog.Any("reason", err))
+		log.WarnContext(ctx, "lease of the index lost to another worker", slog.Any("reason", err))
 		return nil
 	case errors.Is(err, ErrUnavailable) || ctx.Err() != nil:
 		return err
@@ -218,7 +218,7 @@ func (c *Coordinator) decideIndex(ctx context.Context, j IndexJob, request attes
 	}
 	err = c.store.DecideIndex(ctx, j, IndexDecision{sealed, d, logged, reply.Index.Verdict})
 	if errors.Is(err, ErrTooLate) {
-		return bus.Errorf(bus.KindNotReady, "the signer has yet to read the newest decision about index %s of %s in the log", d.Index, d.Suite)
+		return bus.Errorf(bus.KindNotReady, "the signer has not yet read the newest decision about index %s of %s in the log", d.Index, d.Suite)
 	}
 	return err
 }
@@ -250,7 +250,7 @@ func (c *Coordinator) finishIndex(ctx context.Context, j IndexJob, request attes
 	}
 	proof, err := c.prover.Proof(ctx, j.LogIndex, version)
 	if errors.Is(err, ErrNotFound) {
-		return bus.Errorf(bus.KindNotReady, "no checkpoint over entry %d, the decision, is witnessed as policy %d wants it", j.LogIndex, version.Serial)
+		return bus.Errorf(bus.KindNotReady, "no checkpoint over entry %d, the decision, is witnessed as policy %d requires", j.LogIndex, version.Serial)
 	}
 	if err != nil {
 		return err

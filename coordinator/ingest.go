@@ -213,7 +213,7 @@ func (c *Coordinator) dispose(r *checked, d Disposition, answers map[string]*att
 	case unstorable:
 		return errUnstorable
 	case UnknownRelease:
-		return refuse(attest.RejectedUnknown, "release %s is not known here", r.incoming.Rebuild.Release.Short())
+		return refuse(attest.RejectedUnknown, "release %s is unknown", r.incoming.Rebuild.Release.Short())
 	default:
 		return fmt.Errorf("unknown disposition %q", d)
 	}
@@ -286,6 +286,6 @@ func (c *Coordinator) sendReceipts(ctx context.Context, answers map[string]*atte
 // send pushes receipts or rejections. What gets lost here the agent asks for.
 func (c *Coordinator) send(ctx context.Context, rebuilder string, sealed ...*attest.Envelope) {
 	if err := c.bus.PublishReceipt(ctx, rebuilder, sealed...); err != nil && ctx.Err() == nil {
-		c.log.WarnContext(ctx, "pushing a receipt failed, the agent will ask for it", slog.Any("rebuilder", rebuilder), slog.Any("reason", err))
+		c.log.WarnContext(ctx, "sending a receipt failed, the agent will request it", slog.Any("rebuilder", rebuilder), slog.Any("reason", err))
 	}
 }

@@ -80,7 +80,7 @@ func (c *Coordinator) lift(ctx context.Context, e *attest.Envelope) error {
 	case errors.Is(err, ErrTooLate):
 		return bus.Errorf(bus.KindConflict, "a policy after policy %d came into force meanwhile; have its admins sign the approval", newest.Serial)
 	case errors.Is(err, ErrNotFound):
-		return bus.Errorf(bus.KindNotFound, "the approval names a withdrawal that is not known here")
+		return bus.Errorf(bus.KindNotFound, "the approval names an unknown withdrawal")
 	case err != nil:
 		return err
 	}
@@ -95,7 +95,7 @@ func (c *Coordinator) exempt(ctx context.Context, digest attest.Digest, a attest
 		return err
 	}
 	if a.At > attest.At(now).Add(maxApprovalAhead) {
-		return bus.Errorf(bus.KindDenied, "the approval is from %v, and now it is %v; set the clock of the first admin right, and sign a new one", a.At, attest.At(now))
+		return bus.Errorf(bus.KindDenied, "the approval is from %v, and now it is %v; fix the clock of the first admin, and sign a new one", a.At, attest.At(now))
 	}
 	return c.store.Exempt(ctx, digest, a, policy, entry)
 }

@@ -24,17 +24,17 @@ func newMetrics() *metrics {
 		return prometheus.NewCounterVec(opts(name, help), []string{label})
 	}
 	return &metrics{
-		opened:        counter("releases_opened_total", "Releases opened, attempts counted singly."),
+		opened:        counter("releases_opened_total", "Releases opened; each attempt counts."),
 		decided:       counter("decisions_total", "Decisions stored."),
 		signed:        counter("jobs_signed_total", "Signing jobs finished."),
-		withdrawn:     counter("withdrawals_total", "Withdrawals taken."),
+		withdrawn:     counter("withdrawals_total", "Withdrawals accepted."),
 		equivocations: counter("equivocations_total", "Proofs that an operator voted for two artifact sets. Alarm on any."),
-		entriesRead:   counter("log_entries_read_total", "Log entries given to those who follow the log over the bus."),
+		entriesRead:   counter("log_entries_read_total", "Log entries sent to readers on the bus."),
 		votes:         by("disposition", "statements_total", "Verified rebuild statements, by what the store did with them."),
 		rejected:      by("code", "rejections_total", "Messages rejected, by code."),
 		undecided:     by("kind", "decisions_refused_total", "Closed releases that the signer did not decide, by kind. Alarm on denied."),
-		unsigned:      by("kind", "signing_failures_total", "Signing jobs put back, by kind. Alarm on denied and on a growing unavailable."),
-		complaints:    by("verdict", "complaints_total", "Complaints of rebuilders that a decision lacks a counted statement, taken or refused. Alarm on any."),
+		unsigned:      by("kind", "signing_failures_total", "Signing jobs postponed for a retry, by kind. Alarm on denied and on a growing unavailable."),
+		complaints:    by("verdict", "complaints_total", "Complaints of rebuilders that a decision lacks a counted statement, accepted or refused. Alarm on any."),
 		failures:      by("topic", "loop_failures_total", "Failed rounds of work, by loop. Alarm when growing."),
 		policyExpires: prometheus.NewGauge(prometheus.GaugeOpts{
 			Namespace: "reprosign", Name: "policy_expires_seconds", Help: "When the newest policy expires, Unix time. Nothing is signed afterwards.",

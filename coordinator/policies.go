@@ -122,7 +122,7 @@ func (c *Coordinator) loadPolicies(ctx context.Context) error {
 		case <-time.After(answersUnderWay):
 		}
 		if err := c.parties.onPolicy(ctx, now); err != nil {
-			return fmt.Errorf("bringing policy %d to the bus: %w", now.Serial, err)
+			return fmt.Errorf("applying policy %d to the bus: %w", now.Serial, err)
 		}
 	}
 	for _, r := range now.Rebuilders {

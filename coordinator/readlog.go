@@ -37,7 +37,7 @@ func (c api) ReadLog(ctx context.Context, q bus.LogRequest) bus.LogReply {
 		case <-timer.C:
 			over = true
 		case <-ctx.Done():
-			return bus.LogReply{Error: bus.Errorf(bus.KindUnavailable, "coordinator is stopping; ask again")}
+			return bus.LogReply{Error: bus.Errorf(bus.KindUnavailable, "coordinator is stopping; try again")}
 		}
 	}
 }
@@ -70,7 +70,7 @@ func (c *Coordinator) newestEntry(ctx context.Context) (bus.LogReply, error) {
 	proof, err := c.prover.Proof(ctx, newest.Size-1, c.trust.Newest())
 	proven, readErr := translog.ReadForeign(proof.Checkpoint) // perhaps cosigned at another time than the note
 	if errors.Is(err, ErrNotFound) || err == nil && (readErr != nil || proven != newest) {
-		return bus.LogReply{}, bus.Errorf(bus.KindNotReady, "the log is growing, or not yet witnessed as the newest policy wants it; ask again")
+		return bus.LogReply{}, bus.Errorf(bus.KindNotReady, "the log is growing, or not yet witnessed as the newest policy requires; try again")
 	}
 	if err != nil {
 		return bus.LogReply{}, err

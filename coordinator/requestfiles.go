@@ -68,7 +68,7 @@ func unlessUnnamed(err error, r attest.Request, named []bus.RepositoryFile) erro
 		if i := slices.IndexFunc(r.Recipe.Sources, func(s attest.Source) bool { return s.SHA256 == d }); i >= 0 {
 			what = fmt.Sprintf("source %q", r.Recipe.Sources[i].Name)
 		}
-		return bus.Errorf(bus.KindInvalid, "%s has no URL, and is neither here nor among the files beside the request; submit the package again together with this file", what)
+		return bus.Errorf(bus.KindInvalid, "%s has no URL, and is neither stored nor among the files of the request; submit the package again together with this file", what)
 	}
 	return err
 }
@@ -76,15 +76,15 @@ func unlessUnnamed(err error, r attest.Request, named []bus.RepositoryFile) erro
 // checkFiles refuses a list of files that are too many, or too large together.
 func checkFiles(files []bus.RepositoryFile) error {
 	if n := len(files); n > bus.MaxRepositoryFiles {
-		return bus.Errorf(bus.KindInvalid, "%d files beside the request, at most %d allowed", n, bus.MaxRepositoryFiles)
+		return bus.Errorf(bus.KindInvalid, "%d files in the request, at most %d allowed", n, bus.MaxRepositoryFiles)
 	}
 	left := int64(MaxRequestFiles)
 	for _, f := range files {
 		if f.Size < 1 {
-			return bus.Errorf(bus.KindInvalid, "file %s beside the request has %d bytes; leave out what is empty", f.SHA256, f.Size)
+			return bus.Errorf(bus.KindInvalid, "file %s of the request has %d bytes; leave out empty files", f.SHA256, f.Size)
 		}
 		if left -= f.Size; left < 0 {
-			return bus.Errorf(bus.KindInvalid, "the files beside the request have more than %d MiB together; give large sources a URL", MaxRequestFiles>>20)
+			return bus.Errorf(bus.KindInvalid, "the files of the request have more than %d MiB together; give large sources a URL", MaxRequestFiles>>20)
 		}
 	}
 	return nil

@@ -41,7 +41,7 @@ func (c *Coordinator) loadFormer(ctx context.Context) error {
 		}
 		chain, err := policy.Pin(e)
 		if err != nil {
-			c.log.WarnContext(ctx, "stored policy not read, its releases keep the words they have", slog.Any("policy", e.Digest()), slog.Any("reason", err))
+			c.log.WarnContext(ctx, "reading a stored policy failed, the explanations of its releases are not updated", slog.Any("policy", e.Digest()), slog.Any("reason", err))
 			continue
 		}
 		former[e.Digest()] = chain.Newest()

@@ -75,7 +75,7 @@ func (c *Coordinator) sign(ctx context.Context) error {
 				defer c.jobs.room.Release(1)
 				if err := c.signJob(ctx, j); err != nil && ctx.Err() == nil {
 					c.metrics.failures.WithLabelValues(string(TopicSign)).Inc()
-					c.log.WarnContext(ctx, "signing interrupted, repeating when the lease ends", slog.Any("release", j.Release), slog.Any("reason", err))
+					c.log.WarnContext(ctx, "signing interrupted, retrying when the lease ends", slog.Any("release", j.Release), slog.Any("reason", err))
 				}
 			})
 		}
@@ -106,7 +106,7 @@ func (c *Coordinator) signJob(ctx context.Context, j Job) error {
 		return err
 	}
 	c.metrics.unsigned.WithLabelValues(string(answer(err).Kind)).Inc()
-	c.log.WarnContext(ctx, "no signature", slog.Any("release", j.Release), slog.Any("certificate", j.Certificate), slog.Any("reason", err))
+	c.log.WarnContext(ctx, "release not signed", slog.Any("release", j.Release), slog.Any("certificate", j.Certificate), slog.Any("reason", err))
 	now, timeErr := c.store.Now(ctx)
 	if timeErr != nil {
 		return timeErr
@@ -156,7 +156,7 @@ func (c *Coordinator) untilStored(ctx context.Context, store func() error) error
 		if !errors.Is(err, ErrUnavailable) {
 			return err
 		}
-		c.log.WarnContext(ctx, "signatures not stored yet, repeating", slog.Any("reason", err))
+		c.log.WarnContext(ctx, "storing signatures failed, retrying", slog.Any("reason", err))
 		if pauses.Wait(ctx) != nil {
 			return err
 		}

@@ -18,7 +18,7 @@ var (
 	// ErrExists: another replica or an earlier call was first.
 	ErrExists = errors.New("exists already")
 	// ErrQuota: the publisher has too many releases open.
-	ErrQuota = errors.New("quota of open releases used up")
+	ErrQuota = errors.New("quota of open releases exceeded")
 	// ErrFenced: the lease was lost to another worker; the result is not stored.
 	ErrFenced = errors.New("lease lost to another worker")
 	// ErrNewerApproval: another approval sets the end of a file's exemption.

@@ -72,7 +72,7 @@ func (c *Coordinator) submitRequest(ctx context.Context, publisher string, r bus
 		}
 	}
 	if request.Claim.IsZero() != (r.Claim == nil) || r.Claim != nil && !r.Claim.Matches(request.Claim) {
-		return none, 0, bus.Errorf(bus.KindInvalid, "the claim beside the request does not open the salted digest in it")
+		return none, 0, bus.Errorf(bus.KindInvalid, "the claim does not match the salted digest in the request")
 	}
 	rules, err := version.Publisher(publisher)
 	if err != nil {
@@ -243,11 +243,11 @@ func answer(err error) *bus.Error {
 	case errors.Is(err, ErrQuota):
 		return bus.Errorf(bus.KindDenied, "%v; wait until some are signed or withdraw them", err)
 	case errors.Is(err, ErrNotFound):
-		return bus.Errorf(bus.KindNotFound, "no such release, or none that may be shown yet")
+		return bus.Errorf(bus.KindNotFound, "no such release, or it is not public yet")
 	case errors.Is(err, ErrTooLate), errors.Is(err, ErrExists):
 		return bus.Errorf(bus.KindConflict, "%v", err)
 	case errors.Is(err, ErrUnavailable):
-		return bus.Errorf(bus.KindUnavailable, "database unavailable; the coordinator is alive, repeat later")
+		return bus.Errorf(bus.KindUnavailable, "the coordinator's database is unavailable; try again later")
 	}
-	return bus.Errorf(bus.KindInternal, "internal error at the coordinator; its log tells more")
+	return bus.Errorf(bus.KindInternal, "internal error at the coordinator; see its log")
 }

@@ -64,9 +64,9 @@ func (c *Coordinator) showUnsigned(ctx context.Context) error {
 				return err
 			case err != nil:
 				c.metrics.failures.WithLabelValues(string(TopicUnsigned)).Inc()
-				c.log.WarnContext(ctx, "evidence not built, repeating when the lease ends", slog.Any("release", u.Release), slog.Any("reason", err))
+				c.log.WarnContext(ctx, "building the evidence failed, retrying when the lease ends", slog.Any("release", u.Release), slog.Any("reason", err))
 			default:
-				c.log.InfoContext(ctx, "evidence shown without signatures", slog.Any("release", u.Release))
+				c.log.InfoContext(ctx, "evidence published without signatures", slog.Any("release", u.Release))
 			}
 		}
 	}

@@ -81,10 +81,10 @@ func (b *single) keepPostgres(ctx context.Context, log *slog.Logger) error {
 			return nil
 		default:
 		}
-		log.ErrorContext(ctx, "private database ended by itself, starting it again")
+		log.ErrorContext(ctx, "private database exited, restarting it")
 		if err := b.postgres.Restart(ctx); err != nil {
 			// Its own children may need a moment to see that it is gone.
-			log.WarnContext(ctx, "private database does not start, trying again", slog.Any("reason", err), slog.Any("pause", databasePause))
+			log.WarnContext(ctx, "starting the private database failed, retrying", slog.Any("reason", err), slog.Any("pause", databasePause))
 			select {
 			case <-ctx.Done():
 			case <-time.After(databasePause):

@@ -64,7 +64,7 @@ func checkWitnesses(c *program.Checkup, s settings, version *policy.Version) {
 	for _, k := range version.Witnesses.Keys {
 		i := slices.IndexFunc(s.Witnesses, func(at witnessSettings) bool { return at.Name == k.Key.Name() })
 		if i < 0 {
-			c.Report("witness "+k.Key.Name(), "", fmt.Errorf("the settings give no address of it; add it as a table [[witnesses]]"))
+			c.Report("witness "+k.Key.Name(), "", fmt.Errorf("its address is missing from the settings; add it as a table [[witnesses]]"))
 			continue
 		}
 		c.Report("witness "+k.Key.Name(), s.Witnesses[i].URL, nil)
@@ -88,7 +88,7 @@ func checkDatabase(ctx context.Context, c *program.Checkup, s settings) {
 			defer w.Close()
 			err = w.CheckSchema(within)
 		}
-		c.Report("database", "its schema is new enough", err)
+		c.Report("database", "its schema is up to date", err)
 	}
 	if s.Anchor != (anchorSettings{}) {
 		_, err = s.Anchor.open(w, p)

@@ -35,7 +35,7 @@ func openLog(ctx context.Context, s settings, trust *policy.Chain, w *store.Writ
 	}
 	for _, k := range trust.Newest().Witnesses.Keys {
 		if !slices.ContainsFunc(s.Witnesses, func(at witnessSettings) bool { return at.Name == k.Key.Name() }) {
-			log.WarnContext(ctx, "settings give no address of a witness", slog.String("witness", k.Key.Name()))
+			log.WarnContext(ctx, "address of a witness is missing from the settings", slog.String("witness", k.Key.Name()))
 		}
 	}
 	return sequencer.Open(c)

@@ -23,13 +23,13 @@ func migrateCommand() *cobra.Command {
 	var file string
 	cmd := &cobra.Command{
 		Use:   "migrate --owner FILE",
-		Short: "Bring the database's schema up to date",
-		Long: `Bring the schema of the database to the version of this program, as the owner of the schema. Run it before
+		Short: "Upgrade the database schema",
+		Long: `Upgrade the database schema to the version of this program, as the owner of the schema. Run it before
 the first start and before each start of a new version; running it again changes nothing. Coordinators
-that wait for it go on by themselves.
+that wait for it continue automatically.
 
-The owner can undo what protects the tables. The coordinator never needs that login: keep the file away
-from its user, and off its machine if you can.
+The owner can remove the protections of the tables. The coordinator never needs that login: do not let its
+user read the file, and keep the file off its machine if you can.
 
 FILE holds the owner's connection string and is a secret: mode 0600, or credential:NAME for a systemd credential.`,
 		Example: `  reprosign-coordinator migrate --owner /root/reprosign-owner.dsn
@@ -52,7 +52,7 @@ FILE holds the owner's connection string and is a secret: mode 0600, or credenti
 			return err
 		}
 		if err := migrate(cmd.Context(), string(owner), p.Log); err != nil {
-			return fmt.Errorf("as the owner whom %s names: %w", file, err)
+			return fmt.Errorf("migrating with the login in %s: %w", file, err)
 		}
 		_, err = fmt.Fprintln(cmd.OutOrStdout(), "the schema is up to date")
 		return err

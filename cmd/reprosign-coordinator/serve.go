@@ -25,7 +25,7 @@ type settings struct {
 	OpeningKey string      `toml:"opening_key" help:"file with the opening key"`
 	LogKey     string      `toml:"log_key" help:"file with the log's checkpoint key"`
 	NextLogKey string      `toml:"next_log_key" help:"file with the log key that the next policy names"`
-	State      string      `toml:"state" help:"state directory, for the private database and bus of a single box"`
+	State      string      `toml:"state" help:"state directory, for the private database and bus of a single machine"`
 	Listen     string      `toml:"listen" help:"address for metrics and health"`
 	Log        program.Log `toml:"log"`
 	Database   struct {
@@ -42,7 +42,7 @@ type settings struct {
 	Anchor         anchorSettings    `toml:"anchor"`
 	PublicURL      string            `toml:"public_url" help:"URL of the dashboard, for links in webhooks"`
 	Webhooks       []webhookSettings `toml:"webhook"`
-	WitnessTimeout config.Duration   `toml:"witness_timeout" help:"how long a witness of the log may take"`
+	WitnessTimeout config.Duration   `toml:"witness_timeout" help:"timeout for a witness of the log"`
 	Witnesses      []witnessSettings `toml:"witnesses"`
 }
 
@@ -56,7 +56,7 @@ func defaults() settings {
 }
 
 func newCommand(environ []string) *cobra.Command {
-	cmd := program.Command(environ, "reprosign-coordinator", "Open releases, take votes, keep the evidence log", defaults(), serve)
+	cmd := program.Command(environ, "reprosign-coordinator", "Open releases, count votes and maintain the evidence log", defaults(), serve)
 	cmd.AddCommand(checkCommand(environ), migrateCommand())
 	return cmd
 }

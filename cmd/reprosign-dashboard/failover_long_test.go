@@ -29,7 +29,7 @@ func TestLongPagesGoOnFromTheNextServerWhenOneHangs(t *testing.T) {
 
 	defer servers[0].Close()
 	servers[0].Hang()
-	if body := get(t, "http://"+metrics+"/readyz?verbose", 503); !strings.Contains(body, "database unavailable: it has not answered in time") {
+	if body := get(t, "http://"+metrics+"/readyz?verbose", 503); !strings.Contains(body, "database unavailable: timeout") {
 		t.Errorf("while it hangs: %q", body)
 	}
 	get(t, "http://"+metrics+"/readyz", 200)

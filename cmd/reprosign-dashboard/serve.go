@@ -70,7 +70,7 @@ func check(ctx context.Context, c *program.Checkup, s settings) {
 	if err == nil {
 		reader.Close()
 	}
-	c.Report("database", "its schema is new enough", err)
+	c.Report("database", "its schema is up to date", err)
 }
 
 func run(ctx context.Context, s settings) error {

@@ -165,7 +165,7 @@ func (a *Anchorer) Run(ctx context.Context) error {
 		}
 		changed, err := a.choose()
 		if err != nil {
-			a.log.WarnContext(ctx, "no open log for anchors, trying again later", slog.Any("reason", err))
+			a.log.WarnContext(ctx, "no log accepts anchors, retrying later", slog.Any("reason", err))
 		}
 		if a.server == nil {
 			timer.Reset(patience)
@@ -183,7 +183,7 @@ func (a *Anchorer) Run(ctx context.Context) error {
 		}
 		if recall {
 			if err := a.recall(ctx); err != nil {
-				a.log.WarnContext(ctx, "decisions that were refused before are not tried again yet", slog.Any("reason", err))
+				a.log.WarnContext(ctx, "rescheduling refused anchors failed", slog.Any("reason", err))
 			} else {
 				recall = false
 			}

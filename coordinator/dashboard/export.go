@@ -158,7 +158,7 @@ func (b *Board) sendPackages(w http.ResponseWriter, r *http.Request, q query, co
 	if err != nil {
 		// The status is sent already. So the connection is cut, which shows the client that the
 		// list is not complete.
-		b.log.WarnContext(r.Context(), "list of packages not sent to its end", slog.String("path", r.URL.Path), slog.Any("reason", err))
+		b.log.WarnContext(r.Context(), "sending the list of packages failed", slog.String("path", r.URL.Path), slog.Any("reason", err))
 		_ = http.NewResponseController(w).SetWriteDeadline(time.Unix(1, 0))
 	}
 	return nil

@@ -23,7 +23,7 @@ const (
 	maxAnswers = 400
 )
 
-var errNoFeed = &problem{http.StatusNotFound, "Not found", "There is no such suite, package or rebuilder, or nothing is known of it yet."}
+var errNoFeed = &problem{http.StatusNotFound, "Not found", "There is no such suite, package or rebuilder, or it has no data yet."}
 
 // feed is an Atom feed (RFC 4287).
 type feed struct {

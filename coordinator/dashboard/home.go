@@ -116,7 +116,7 @@ func attention(o *overview, now attest.Time) []Notice {
 	if o.policy.Serial == 0 {
 		add("Policy", "/log", "%s", errNoPolicyYet.Text)
 	} else if now.Add(policyNotice) > o.policy.Expires {
-		add("Policy", fmt.Sprintf("/policies/%d", o.policy.Serial), "Policy %d ends on %s. Nothing is signed afterwards, unless its admins sign the next one.",
+		add("Policy", fmt.Sprintf("/policies/%d", o.policy.Serial), "Policy %d expires on %s. Nothing is signed afterwards, unless its admins sign the next one.",
 			o.policy.Serial, o.policy.Expires.Time().Format(time.DateOnly))
 	}
 	for _, c := range o.complaints {

@@ -107,7 +107,7 @@ func (l *looks) render(name string, value frame) ([]byte, error) {
 	}
 	var b bytes.Buffer
 	if err := page.Execute(&b, value); err != nil {
-		return nil, fmt.Errorf("making page %q: %w", name, err)
+		return nil, fmt.Errorf("rendering page %q: %w", name, err)
 	}
 	return b.Bytes(), nil
 }
@@ -195,9 +195,9 @@ func lookOfView(v policy.View) look {
 	case policy.ViewBuildFailed:
 		return look{"gap", "did not build", "calm"}
 	case policy.ViewInfraError:
-		return look{"gap", "machine or network trouble", "calm"}
+		return look{"gap", "machine or network error", "calm"}
 	case policy.ViewEquivocated:
-		return look{"fork", "said two things, does not count", "notice"}
+		return look{"fork", "contradicted itself, does not count", "notice"}
 	case viewBuilt:
 		return look{"box", "built", "near"}
 	case viewAbsent:

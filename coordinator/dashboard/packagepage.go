@@ -63,7 +63,7 @@ func (b PackageBuild) Target() string {
 }
 
 var errNoPackage = &problem{
-	http.StatusNotFound, "No such package", "No release has a source or a package with this name. Perhaps it was not submitted yet, or is written differently.",
+	http.StatusNotFound, "No such package", "No release has a source or a package with this name. Perhaps it was not submitted yet, or is spelled differently.",
 }
 
 func (b *Board) packagePage(r *http.Request) (any, error) {

@@ -51,7 +51,7 @@ func TestSearchLeadsToWhatATextNames(t *testing.T) {
 		}
 	}
 	wantText(t, h.page("/search?q=LIBHEL"), `<a href="/packages/libhello1">libhello1</a>`)
-	wantText(t, h.page("/search?q=%3Cscript%3E"), "Nothing is known by this name", `value="<script>"`)
+	wantText(t, h.page("/search?q=%3Cscript%3E"), "Nothing has this name", `value="<script>"`)
 	wantText(t, h.page("/search?q="+strings.Repeat("0", 64)), "No file, release or statement here has this digest")
 	wantText(t, h.page("/search"), "Search")
 }
@@ -217,7 +217,7 @@ func TestAnInstallationWithoutAPolicySaysSo(t *testing.T) {
 	server := serve(t, reader, io.Discard)
 	for path, want := range map[string]string{
 		"/": "has no policy yet", "/rebuilders": "has no policy yet", "/log": "has no policy yet",
-		"/releases": "No release was opened yet", "/indexes": "No index was signed yet", "/search?q=hello": "Nothing is known by this name",
+		"/releases": "No release was opened yet", "/indexes": "No index was signed yet", "/search?q=hello": "Nothing has this name",
 	} {
 		wantText(t, ask(t, server, http.MethodGet, path).body, want)
 	}

@@ -30,7 +30,7 @@ type PolicyPage struct {
 func (b *Board) policy(r *http.Request) (any, error) {
 	serial, err := strconv.ParseUint(r.PathValue("serial"), 10, 64)
 	if err != nil {
-		return nil, badRequest("A policy has a whole number.")
+		return nil, badRequest("A policy's number is a whole number.")
 	}
 	envelopes, err := b.reader.Policies(r.Context())
 	if err != nil {

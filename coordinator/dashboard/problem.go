@@ -31,11 +31,11 @@ var (
 	// One answer for what does not exist and for what may not be shown yet.
 	errNotFound = &problem{
 		http.StatusNotFound, "Not found",
-		"There is no such release, file or log entry, or it may not be shown yet: digests are public once a release is decided and in the log.",
+		"There is no such release, file or log entry, or it is not public yet: digests are public once a release is decided and in the log.",
 	}
 	errMethod   = &problem{http.StatusMethodNotAllowed, "Read-only", "This service accepts only GET and HEAD. Requests and votes are sent over the message bus."}
-	errAway     = &problem{http.StatusServiceUnavailable, "Temporarily unavailable", "The database does not answer at the moment. No data is lost; try again in a few seconds."}
-	errFull     = &problem{http.StatusServiceUnavailable, "Too many clients", "Too many clients follow updates at the moment. Try again in a minute, or ask for the page from time to time."}
+	errAway     = &problem{http.StatusServiceUnavailable, "Temporarily unavailable", "The database is unavailable. No data is lost; try again in a few seconds."}
+	errFull     = &problem{http.StatusServiceUnavailable, "Too many clients", "Too many clients follow updates at the moment. Try again in a minute, or reload the page from time to time."}
 	errBusy     = &problem{http.StatusServiceUnavailable, "Too many clients", "Too many clients download large files at the moment. Try again in a minute."}
 	errOutdated = &problem{
 		http.StatusServiceUnavailable, "Dashboard too old",
@@ -43,7 +43,7 @@ var (
 	}
 	// For the metrics alone: there is nobody to read it. Proxies count it so, too.
 	errLeft  = &problem{499, "Request canceled", "The client closed the connection."}
-	errFault = &problem{http.StatusInternalServerError, "Internal error", "This page could not be made. The operators find the reason in the log of the dashboard."}
+	errFault = &problem{http.StatusInternalServerError, "Internal error", "This page could not be created. The reason is in the log of the dashboard."}
 )
 
 func badRequest(format string, args ...any) error {
@@ -71,7 +71,7 @@ func problemOf(err error) *problem {
 func (b *Board) fail(w http.ResponseWriter, r *http.Request, err error) {
 	p := problemOf(err)
 	if p.Status >= http.StatusInternalServerError && r.Context().Err() == nil {
-		b.log.ErrorContext(r.Context(), "request not answered", slog.String("path", r.URL.Path), slog.Int("status", p.Status), slog.Any("reason", err))
+		b.log.ErrorContext(r.Context(), "request failed", slog.String("path", r.URL.Path), slog.Int("status", p.Status), slog.Any("reason", err))
 	}
 	h := w.Header()
 	h.Set("Cache-Control", "no-store")
@@ -94,7 +94,7 @@ func (b *Board) fail(w http.ResponseWriter, r *http.Request, err error) {
 		body, err = b.looks.render("problem", frame{Page: p}) // the database may be away
 	}
 	if err != nil {
-		b.log.ErrorContext(r.Context(), "error page not made", slog.String("path", r.URL.Path), slog.Any("reason", err))
+		b.log.ErrorContext(r.Context(), "rendering an error page failed", slog.String("path", r.URL.Path), slog.Any("reason", err))
 	}
 	w.WriteHeader(p.Status)
 	send(w, r, body)

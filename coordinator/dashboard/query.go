@@ -54,7 +54,7 @@ func (known parameters) read(r *http.Request) (query, error) {
 	}
 	if len(unknown) > 0 && kindOf(r.URL.Path) == kindJSON {
 		slices.Sort(unknown)
-		return nil, badRequest("Unknown parameter %s. Known here: %s.",
+		return nil, badRequest("Unknown parameter %s. Valid parameters: %s.",
 			strings.Join(unknown[:min(len(unknown), maxNamed)], ", "), strings.Join(slices.Sorted(maps.Keys(known)), ", "))
 	}
 	return q, nil
@@ -100,7 +100,7 @@ func (q query) flag(name string) (bool, error) {
 	case "", "false", "0", "no":
 		return false, nil
 	}
-	return false, badRequest("The parameter %s is true or false.", name)
+	return false, badRequest("The parameter %s must be true or false.", name)
 }
 
 // limit reads how many items an answer may list.
@@ -110,7 +110,7 @@ func (q query) limit() (int, error) {
 	}
 	n, err := strconv.Atoi(q["limit"])
 	if err != nil || n < 1 || n > maxLimit {
-		return 0, badRequest("The parameter limit is a whole number from 1 to %d.", maxLimit)
+		return 0, badRequest("The parameter limit must be a whole number from 1 to %d.", maxLimit)
 	}
 	return n, nil
 }
@@ -131,7 +131,7 @@ func (q query) moment(name string, end bool) (attest.Time, error) {
 	}
 	at := attest.At(day)
 	if _, outside := at.MarshalText(); err != nil || outside != nil || at.IsZero() {
-		return 0, badRequest("The parameter %s is a day such as 2027-03-01, or a time such as 2027-03-01T12:00:00Z.", name)
+		return 0, badRequest("The parameter %s must be a day such as 2027-03-01, or a time such as 2027-03-01T12:00:00Z.", name)
 	}
 	return at, nil
 }

@@ -170,7 +170,7 @@ func numberOf(q url.Values, name string, otherwise int32) (int32, error) {
 	const decimal, bits = 10, 32
 	n, err := strconv.ParseInt(q.Get(name), decimal, bits)
 	if err != nil {
-		return 0, badRequest("The parameter %s must be a number of 32 bits.", name)
+		return 0, badRequest("The parameter %s must be a 32-bit number.", name)
 	}
 	return int32(n), nil
 }

@@ -242,6 +242,6 @@ func logOf(v *coordinator.View) []byte {
 	for _, vote := range v.Votes {
 		fmt.Fprintf(&b, "  %s (%s): %s\n", vote.Rebuilder, vote.Operator, lookOfView(vote.View).Word)
 	}
-	fmt.Fprintf(&b, "\nThe page /releases/%v of this host tells more.\n", v.Release)
+	fmt.Fprintf(&b, "\nThe page /releases/%v of this host has the details.\n", v.Release)
 	return b.Bytes()
 }

@@ -193,7 +193,7 @@ func (p *Rebuilder) chart(byDay map[string][]Answer, now time.Time) {
 }
 
 var errNoRebuilder = &problem{
-	http.StatusNotFound, "No such rebuilder", "No policy or release names a rebuilder like this. All of them are on the page Rebuilders.",
+	http.StatusNotFound, "No such rebuilder", "No policy or release names this rebuilder. All of them are on the page Rebuilders.",
 }
 
 // Sentence says what a rebuilder does at the moment.
@@ -209,7 +209,7 @@ func (s RebuilderSummary) Sentence() string {
 	case s.Waiting > 0:
 		return fmt.Sprintf("%s for it, the oldest for %s", plural(s.Waiting, "release waits", "releases wait"), took(policy.Seconds(now-min(now, s.WaitingSince))))
 	case s.Answers == 0:
-		return "was not asked lately"
+		return "was not invited recently"
 	}
 	return "has answered all open releases"
 }

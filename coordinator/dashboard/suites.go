@@ -41,7 +41,7 @@ func (s Suite) CausesChart() Chart {
 	return c
 }
 
-var errNoSuite = &problem{http.StatusNotFound, "No such suite", "No policy or release names a suite like this. The first page lists all of them."}
+var errNoSuite = &problem{http.StatusNotFound, "No such suite", "No policy or release names this suite. The first page lists all of them."}
 
 func (b *Board) suite(r *http.Request) (any, error) {
 	name := r.PathValue("suite")

@@ -83,7 +83,7 @@ func (b *Board) Run(ctx context.Context) {
 		}
 		again = nil
 		if err := b.updates.look(ctx); err != nil && ctx.Err() == nil {
-			b.log.WarnContext(ctx, "updates of releases not read, trying again", slog.Any("reason", err))
+			b.log.WarnContext(ctx, "reading updates of releases failed, retrying", slog.Any("reason", err))
 			again = time.After(lookAgain)
 		}
 		select {

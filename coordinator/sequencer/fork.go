@@ -39,7 +39,7 @@ func (s *Sequencer) vouched(ctx context.Context, r rule) error {
 		return err
 	}
 	if len(vouching) < r.vouchers() {
-		return lacking("waiting to hear how large the log is before anything is signed", r.vouchers(), all, vouching)
+		return lacking("waiting for witnesses to confirm the size of the log before anything is signed", r.vouchers(), all, vouching)
 	}
 	s.checked = true
 	return nil

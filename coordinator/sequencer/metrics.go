@@ -31,7 +31,7 @@ func newMetrics() *metrics {
 		asked: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Namespace: "reprosign", Subsystem: "log", Name: "witness_exchanges_total", Help: "Exchanges with witnesses, by how they ended: ok or failed.",
 		}, []string{"witness", "result"}),
-		up:       of("witness_up", "1 if the last exchange with a witness went well. Alarm when too few are left for the quorum."),
+		up:       of("witness_up", "1 if the last exchange with a witness succeeded. Alarm when too few are left for the quorum."),
 		cosigned: of("witness_cosigned_seconds", "When a witness cosigned last, Unix time."),
 		disputes: of("witness_disputes", "1 if a witness says that it cosigned another history. Alarm on 1."),
 	}

@@ -42,7 +42,7 @@ func (s *Sequencer) rule(ctx context.Context) (rule, error) {
 	newest := s.trust.Newest()
 	if newest.Log.Key.String() != s.key.String() {
 		if s.keyOf == nil {
-			return rule{}, fmt.Errorf("policy %d names another log key than the one that is here", newest.Serial)
+			return rule{}, fmt.Errorf("policy %d names a log key that this coordinator does not have", newest.Serial)
 		}
 		key, err := s.keyOf(newest.Log.Key)
 		if err != nil {
@@ -92,7 +92,7 @@ func (s *Sequencer) confirm(c coordinator.Case, d attest.Decision, seen policy.S
 	version, known := s.trust.ByDigest(c.Opening.Policy)
 	if !known {
 		// Older than the one pinned here: the next attempt is under a newer one.
-		return fmt.Errorf("%w: policy %d of the release is not known here any more", policy.ErrTooLate, c.Opening.PolicySerial)
+		return fmt.Errorf("%w: policy %d of the release is no longer known", policy.ErrTooLate, c.Opening.PolicySerial)
 	}
 	if version.Witnesses.IsZero() {
 		return nil

@@ -180,7 +180,7 @@ func TestALogKeyThatThePolicyDoesNotNameSignsNothing(t *testing.T) {
 	q, err := sequencer.Open(sequencer.Config{Store: f, Key: logKey(t), Trust: w.trust})
 	must(t, err)
 	add(t, connect(t, w.dsn), "writer", 1)
-	if err := q.Drain(t.Context()); err == nil || !strings.Contains(err.Error(), "another log key") {
+	if err := q.Drain(t.Context()); err == nil || !strings.Contains(err.Error(), "a log key that this coordinator does not have") {
 		t.Errorf("drain: %v", err)
 	}
 }

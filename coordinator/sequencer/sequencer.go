@@ -224,7 +224,7 @@ func (s *Sequencer) integrate(ctx context.Context) (int, error) {
 	}
 	total := 0
 	for range most {
-		end := s.rounds.Begin("bringing entries into the log")
+		end := s.rounds.Begin("adding entries to the log")
 		n, err := s.store.Integrate(ctx, batch, grow)
 		end()
 		if err != nil {

@@ -134,7 +134,7 @@ func (w *witness) trouble() string {
 	defer w.mu.Unlock()
 	switch {
 	case w.url == "":
-		return "has no address here"
+		return "has no address in the settings"
 	case (w.busy || w.queued) && w.fault == nil:
 		return "has not answered yet"
 	case w.fault == nil:
@@ -176,7 +176,7 @@ func (w *witness) cosign(ctx context.Context, c translog.Checkpoint, signed []by
 				return nil, &contradiction{size: size, why: fmt.Sprintf("says that it cosigned size %d already", size)}
 			}
 			if size == old {
-				return nil, fmt.Errorf("says 409, and the size that it was asked from")
+				return nil, fmt.Errorf("answers 409 with the size that it was sent")
 			}
 			old = size
 		case http.StatusUnprocessableEntity:
@@ -185,14 +185,14 @@ func (w *witness) cosign(ctx context.Context, c translog.Checkpoint, signed []by
 			return nil, fmt.Errorf("refuses with status %d", status)
 		}
 	}
-	return nil, errors.New("says another size at every request")
+	return nil, errors.New("reports another size at every request")
 }
 
 // accept checks a cosignature and remembers what it covers.
 func (w *witness) accept(c translog.Checkpoint, signed, body []byte) ([]byte, error) {
 	line, cosignature, err := translog.FindCosignature(signed, body, w.key)
 	if err != nil {
-		return nil, fmt.Errorf("answers with no cosignature of its key")
+		return nil, fmt.Errorf("answers without a valid cosignature")
 	}
 	if off := time.Since(cosignature.At.Time()); off.Abs() > clockTolerance {
 		return nil, fmt.Errorf("has a clock that is off by %v", off.Round(time.Second))
@@ -261,7 +261,7 @@ func (w *witness) do(req *http.Request, limit int64) (int, []byte, error) {
 		return 0, nil, unreachable(err)
 	}
 	if int64(len(body)) > limit {
-		return 0, nil, errors.New("answers without end")
+		return 0, nil, errors.New("sends an answer that is too large")
 	}
 	return resp.StatusCode, body, nil
 }
@@ -279,7 +279,7 @@ func parseSize(body []byte) (int64, error) {
 	text, ok := strings.CutSuffix(string(body), "\n")
 	size, err := strconv.ParseInt(text, 10, 64)
 	if !ok || err != nil || size < 0 || size > translog.MaxTreeSize || strconv.FormatInt(size, 10) != text {
-		return 0, errors.New("says 409 without a size")
+		return 0, errors.New("answers 409 without a size")
 	}
 	return size, nil
 }

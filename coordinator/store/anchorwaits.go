@@ -7,5 +7,5 @@ import "context"
 func (w *Writer) RecallAnchors(ctx context.Context) error {
 	_, err := w.pool.Exec(ctx, `
 		UPDATE anchors SET claimable_at = clock_timestamp(), attempts = 0 WHERE bundle IS NULL AND reason <> ''`)
-	return wrap("ending the waits of decisions without an anchor", err)
+	return wrap("rescheduling decisions without an anchor", err)
 }

@@ -17,7 +17,7 @@ import (
 // Catalogue implements coordinator.CatalogueStore. One replica does it at a time, so that
 // there is one newest file of each package.
 func (w *Writer) Catalogue(ctx context.Context, limit int, describe func(coordinator.Disclosed) ([]coordinator.Package, []coordinator.DifferingFile)) (n int, err error) {
-	err = w.mark(ctx, "making the files of releases known by name", func(tx pgx.Tx) error {
+	err = w.mark(ctx, "indexing the files of releases by name", func(tx pgx.Tx) error {
 		n = 0
 		var mine bool
 		if err := tx.QueryRow(ctx, `SELECT pg_try_advisory_xact_lock(hashtext('reprosign.packages'))`).Scan(&mine); err != nil || !mine {

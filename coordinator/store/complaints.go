@@ -15,7 +15,7 @@ var _ coordinator.ComplaintStore = (*Writer)(nil)
 
 // Disputed returns what a rebuilder's complaint about a release is judged by.
 func (w *Writer) Disputed(ctx context.Context, release attest.Digest, rebuilder string) (*coordinator.Disputed, error) {
-	what := "reading release " + release.Short() + ", which is complained about"
+	what := "reading release " + release.Short() + " for a complaint"
 	var encoded [3][]byte
 	if err := w.pool.QueryRow(ctx, `
 		SELECT o.envelope, q.envelope, b.envelope

@@ -11,7 +11,7 @@ import (
 
 // errSettings says what a connection string looks like. No part of one that is not
 // understood is ever shown: where in it the password is cannot be known.
-var errSettings = errors.New("the connection string of the database is not understood; it is of the form `host=HOST dbname=NAME user=USER …` " +
+var errSettings = errors.New("the connection string of the database is invalid; it must have the form `host=HOST dbname=NAME user=USER …` " +
 	"or `postgres://USER@HOST/NAME?…`, and is not shown here, as it may hold a password")
 
 // mistakes are what pgx finds wrong, by words of its own that no part of the
@@ -21,8 +21,8 @@ var mistakes = []struct{ words, advice string }{
 	{": failed to parse as keyword/value", "put values with spaces, and empty ones, into single quotes"},
 	{": could not match", "give one port, or one for each host"},
 	{": invalid port", "a port is a number from 1 to 65535"},
-	{": failed to configure TLS", "look at sslmode, and at the files of sslrootcert, sslcert and sslkey"},
-	{": failed to read service", "look at service and servicefile"},
+	{": failed to configure TLS", "check sslmode, and the files of sslrootcert, sslcert and sslkey"},
+	{": failed to read service", "check service and servicefile"},
 	{": unknown target_session_attrs", "target_session_attrs is any, read-write, read-only, primary, standby or prefer-standby"},
 }
 
@@ -82,17 +82,17 @@ func (e connectError) Error() string {
 // refusal says why a server does not admit a login.
 func refusal(code string) string {
 	why, ok := map[string]string{
-		"28P01":               "the password is wrong, or there is none",
-		"28000":               "pg_hba.conf does not admit the login from here, or there is no such login",
+		"28P01":               "the password is wrong or missing",
+		"28000":               "pg_hba.conf does not allow the login from this host, or there is no such login",
 		"3D000":               "there is no database of that name",
 		codeDenied:            "the login may not connect to the database",
 		codeUndefinedObject:   "the connection string has a setting that the server does not know",
 		"53300":               "too many connections",
 		"57P03":               "it is starting or stopping",
-		codeProtocolViolation: "it does not take this connection; of a pooler: no such database or login, or a setting in the connection string that it does not pass on",
+		codeProtocolViolation: "it rejects this connection; with a pooler: no such database or login, or a setting in the connection string that it does not pass on",
 	}[code]
 	if !ok {
-		why = "it refuses; its log says why"
+		why = "connection rejected; see the server's log"
 	}
 	return fmt.Sprintf("%s (SQLSTATE %s)", why, code)
 }

@@ -30,7 +30,7 @@ func (w *Writer) NextDue(ctx context.Context, topic coordinator.Topic) (time.Tim
 	}
 	var at *time.Time
 	if err := w.pool.QueryRow(ctx, query).Scan(&at); err != nil || at == nil {
-		return time.Time{}, wrap("reading when work falls due", err)
+		return time.Time{}, wrap("reading when the next work is due", err)
 	}
 	return *at, nil
 }

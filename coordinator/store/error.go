@@ -46,7 +46,7 @@ func classify(err error) error {
 		err = connectError{failed}
 	}
 	if errors.Is(err, context.DeadlineExceeded) {
-		return fmt.Errorf("%w: it has not answered in time: %w", coordinator.ErrUnavailable, err)
+		return fmt.Errorf("%w: timeout: %w", coordinator.ErrUnavailable, err)
 	}
 	if errors.Is(err, pgx.ErrNoRows) {
 		return fmt.Errorf("%w: %w", coordinator.ErrNotFound, err)

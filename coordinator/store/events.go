@@ -29,7 +29,7 @@ func (w *Writer) UnpublishedEvents(ctx context.Context, limit int) ([]coordinato
 
 // EventsPublished takes the events that are out from the outbox.
 func (w *Writer) EventsPublished(ctx context.Context, sequences []int64) error {
-	return w.mark(ctx, "noting published events", func(tx pgx.Tx) error {
+	return w.mark(ctx, "marking events as published", func(tx pgx.Tx) error {
 		_, err := tx.Exec(ctx, `DELETE FROM events WHERE sequence = ANY($1)`, sequences)
 		return err
 	})

@@ -24,7 +24,7 @@ func (w *Writer) Exempt(ctx context.Context, d attest.Digest, a attest.Approval,
 				return err
 			}
 			if newest != nil && newest.Supersedes(attest.Period{At: a.At, Until: a.Until}) {
-				return fmt.Errorf("%w: that of %v exempts the file %v until %v", coordinator.ErrNewerApproval, newest.At, file, newest.Until)
+				return fmt.Errorf("%w: the approval of %v exempts the file %v until %v", coordinator.ErrNewerApproval, newest.At, file, newest.Until)
 			}
 		}
 		var known bool

@@ -46,7 +46,7 @@ func (w *Writer) Unexplained(ctx context.Context, releases []attest.Digest) ([]c
 
 // WantFiles notes which files are wanted.
 func (w *Writer) WantFiles(ctx context.Context, x coordinator.Explanation, perRelease, total int64) error {
-	return w.mark(ctx, "noting what explains release "+x.Release.Short(), func(tx pgx.Tx) error {
+	return w.mark(ctx, "storing which files to request for release "+x.Release.Short(), func(tx pgx.Tx) error {
 		// The row also keeps others from listing the files of this release at the same time.
 		noted, err := tx.Exec(ctx, `
 			INSERT INTO explained_releases AS x (release, statements) SELECT release, $2 FROM embargoes WHERE release = $1 AND over
@@ -160,7 +160,7 @@ func noteComparisons(ctx context.Context, tx pgx.Tx, files ...int64) error {
 // WantedFrom returns the files that a rebuilder is to bring.
 func (w *Writer) WantedFrom(ctx context.Context, rebuilder string, releases []attest.Digest) ([]bus.BuildFile, error) {
 	var wanted []bus.BuildFile
-	err := w.mark(ctx, "looking for files that are wanted", func(tx pgx.Tx) error {
+	err := w.mark(ctx, "looking for files to request", func(tx pgx.Tx) error {
 		rows, err := tx.Query(ctx, `
 			WITH missing AS MATERIALIZED (
 			     SELECT f.id FROM build_files f JOIN embargoes e ON e.release = f.release AND e.over
@@ -308,7 +308,7 @@ const maxAgents = 64
 
 // NoteWork implements coordinator.ExplainStore. Agents that left are forgotten after a day.
 func (w *Writer) NoteWork(ctx context.Context, rebuilder string, work bus.Working) error {
-	return w.mark(ctx, "noting what "+rebuilder+" builds", func(tx pgx.Tx) error {
+	return w.mark(ctx, "storing the heartbeat of "+rebuilder, func(tx pgx.Tx) error {
 		b := &pgx.Batch{}
 		exec(b, `
 			INSERT INTO agents (rebuilder, agent, releases) VALUES ($1, $2, $3)

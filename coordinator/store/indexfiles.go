@@ -176,7 +176,7 @@ func (w *Writer) DropFiles(ctx context.Context) error {
 	const unneeded = `
 		       NOT EXISTS (SELECT FROM index_request_files n WHERE n.sha256 = f.sha256 AND n.size = f.size OFFSET 0)
 		   AND NOT EXISTS (SELECT FROM request_files n WHERE n.sha256 = f.sha256 AND n.size = f.size OFFSET 0)`
-	return w.mark(ctx, "removing files that nobody needs", func(tx pgx.Tx) error {
+	return w.mark(ctx, "removing unused files", func(tx pgx.Tx) error {
 		if _, err := tx.Exec(ctx, `
 			DELETE FROM request_files n USING request_progress p
 			 WHERE n.until <= `+asOf+` AND p.request = n.request AND NOT p.open`); err != nil {

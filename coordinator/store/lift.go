@@ -95,7 +95,7 @@ func lockPolicies(ctx context.Context, tx pgx.Tx) error {
 // Withdrawable returns what there is to withdraw or to lift about a file, a release
 // or a withdrawal. What the log does not show yet is left out.
 func (w *Writer) Withdrawable(ctx context.Context, about attest.Digest) (*bus.Withdrawable, error) {
-	const what = "looking for what is withdrawn"
+	const what = "looking for withdrawals"
 	var out bus.Withdrawable
 	rows, err := w.pool.Query(ctx, `
 		SELECT o.id, q.publisher, q.suite, q.source, q.version, q.architecture

@@ -91,7 +91,7 @@ func writeTree(ctx context.Context, tx pgx.Tx, old, tree coordinator.Tree, ids [
 		return err
 	}
 	if tag.RowsAffected() != 1 {
-		return fmt.Errorf("log of size %d was grown by somebody else: %w", old.Size, coordinator.ErrUnavailable)
+		return fmt.Errorf("log of size %d was extended by another process: %w", old.Size, coordinator.ErrUnavailable)
 	}
 	return nil
 }
@@ -145,7 +145,7 @@ func readTiles(ctx context.Context, q querier, want []tlog.Tile) ([][]byte, erro
 	for i, t := range want {
 		out[i] = found[key{int64(t.L), t.N}]
 		if len(out[i]) < t.W*hashSize {
-			return nil, fmt.Errorf("%w: tile %d of level %d has %d hashes, %d wanted", coordinator.ErrNotFound, t.N, t.L, len(out[i])/hashSize, t.W)
+			return nil, fmt.Errorf("%w: tile %d of level %d has %d hashes, expected %d", coordinator.ErrNotFound, t.N, t.L, len(out[i])/hashSize, t.W)
 		}
 	}
 	return out, nil

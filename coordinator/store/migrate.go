@@ -36,7 +36,7 @@ func Migrate(ctx context.Context, dsn string) error {
 // unless it exists. It is for the private database of a single box, whose
 // socket admits its owner alone; on a shared cluster deploy/postgresql does it.
 func AdmitReader(ctx context.Context, dsn, login string) error {
-	const what = "making the login of the public face"
+	const what = "creating the dashboard's login"
 	pool, err := openOwner(ctx, dsn, ownerPatience)
 	if err != nil {
 		return err

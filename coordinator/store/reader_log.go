@@ -29,7 +29,7 @@ func (r *Reader) Tile(ctx context.Context, t tlog.Tile) ([]byte, error) {
 	what := fmt.Sprintf("reading tile %d of level %d", t.N, t.L)
 	data, err := r.bytes(ctx, what, `SELECT substring(data FOR $3) FROM tiles WHERE level = $1 AND n = $2`, t.L, t.N, t.W*hashSize)
 	if err == nil && len(data) != t.W*hashSize {
-		return nil, fmt.Errorf("%s: %w: it is not as wide yet", what, coordinator.ErrNotFound)
+		return nil, fmt.Errorf("%s: %w: the tile is not that wide yet", what, coordinator.ErrNotFound)
 	}
 	return data, err
 }
@@ -45,7 +45,7 @@ func (r *Reader) entries(ctx context.Context, n int64, width int) ([]byte, error
 		return nil, wrap(what, err)
 	}
 	if len(leaves) != width {
-		return nil, fmt.Errorf("%s: %w: it is not as wide yet", what, coordinator.ErrNotFound)
+		return nil, fmt.Errorf("%s: %w: the tile is not that wide yet", what, coordinator.ErrNotFound)
 	}
 	var bundle []byte
 	for _, leaf := range leaves {

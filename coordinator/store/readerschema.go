@@ -20,7 +20,7 @@ func (r *Reader) checkSchema(ctx context.Context) error {
 	var version int64
 	err = r.pool.QueryRow(ctx, `SELECT version FROM schema_version`).Scan(&version)
 	if refused, ok := errors.AsType[*pgconn.PgError](err); ok && refused.Code == codeUndefinedTable {
-		return schemaOld("empty, or from before it could be asked", needed)
+		return schemaOld("empty, or too old to report its version", needed)
 	}
 	if err != nil {
 		return wrap("reading the version of the database's schema", err)
@@ -32,5 +32,5 @@ func (r *Reader) checkSchema(ctx context.Context) error {
 }
 
 func schemaOld(found string, needed int64) error {
-	return fmt.Errorf("%w: it is %s, this program needs version %d; the owner of the schema runs `reprosign-coordinator migrate --owner FILE`", ErrSchemaOld, found, needed)
+	return fmt.Errorf("%w: it is %s, this program needs version %d; as the owner of the schema, run `reprosign-coordinator migrate --owner FILE`", ErrSchemaOld, found, needed)
 }

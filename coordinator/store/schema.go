@@ -41,7 +41,7 @@ func (w *Writer) CheckSchema(ctx context.Context) error {
 		return wrap("reading the version of the database's schema", err)
 	} else if version >= needed {
 		_, err := w.pool.Exec(ctx, writable)
-		return wrap("asking whether the database can be written to", err)
+		return wrap("checking whether the database is writable", err)
 	} else {
 		found = fmt.Sprintf("at version %d", version)
 	}
@@ -52,7 +52,7 @@ func (w *Writer) CheckSchema(ctx context.Context) error {
 // whether these are new enough.
 func (r *Reader) Check(ctx context.Context) error {
 	if err := checkSessions(ctx, r.pool); err != nil {
-		return wrap("asking the database", err)
+		return wrap("querying the database", err)
 	}
 	return r.checkSchema(ctx)
 }

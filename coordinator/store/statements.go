@@ -38,7 +38,7 @@ func (w *Writer) Reject(ctx context.Context, rejected []coordinator.Rejected) er
 // Statements tells what became of a rebuilder's statements. One that was
 // rejected first and accepted when it came again is in both answers.
 func (w *Writer) Statements(ctx context.Context, rebuilder string, digests []attest.Digest) (map[attest.Digest]coordinator.Disposition, []*attest.Envelope, error) {
-	const doing = "reading what became of statements"
+	const doing = "reading the status of statements"
 	rows, err := w.pool.Query(ctx, `SELECT digest, disposition FROM statements WHERE digest = ANY($1) AND rebuilder = $2`, column(digests), rebuilder)
 	if err != nil {
 		return nil, nil, wrap(doing, err)

@@ -56,7 +56,7 @@ func (w *Writer) ClaimUnsigned(ctx context.Context, after time.Duration, limit i
 // enough, and notes the decisions it passes that have no evidence. It reports
 // whether there may be more; if another replica is at it, there is not.
 func (w *Writer) findUnsigned(ctx context.Context, after time.Duration) (more bool, err error) {
-	const what = "looking through the log for decisions without evidence"
+	const what = "scanning the log for decisions without evidence"
 	var from, ripe int64
 	if err := w.pool.QueryRow(ctx, `
 		SELECT p.next, COALESCE((SELECT max(c.size) FILTER (WHERE c.stored_at <= clock_timestamp() - $1::interval)

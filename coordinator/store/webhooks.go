@@ -19,7 +19,7 @@ func (w *Writer) KeepWebhook(ctx context.Context, receiver string, suites []stri
 	if suites == nil {
 		suites = []string{}
 	}
-	err = w.tx(ctx, "noting a receiver of webhooks", func(tx pgx.Tx) error {
+	err = w.tx(ctx, "registering a receiver of webhooks", func(tx pgx.Tx) error {
 		if _, err := tx.Exec(ctx, `
 			INSERT INTO webhooks (id, suites) VALUES ($1, $2)
 			ON CONFLICT (id) DO UPDATE SET suites = excluded.suites, wanted_at = now()`, receiver, suites); err != nil {

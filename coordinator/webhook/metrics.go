@@ -13,13 +13,13 @@ func newMetrics() *metrics {
 	const namespace, subsystem = "reprosign", "webhook"
 	return &metrics{
 		delivered: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Namespace: namespace, Subsystem: subsystem, Name: "delivered_total", Help: "Notices that a receiver has taken.",
+			Namespace: namespace, Subsystem: subsystem, Name: "delivered_total", Help: "Webhook notifications delivered.",
 		}, []string{"host"}),
 		failures: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Namespace: namespace, Subsystem: subsystem, Name: "failures_total", Help: "Notices that a receiver has not taken; each is sent again. Alarm when it keeps growing.",
+			Namespace: namespace, Subsystem: subsystem, Name: "failures_total", Help: "Failed deliveries of webhook notifications; each is retried. Alarm when it keeps growing.",
 		}, []string{"host"}),
 		lost: prometheus.NewCounter(prometheus.CounterOpts{
-			Namespace: namespace, Subsystem: subsystem, Name: "lost_total", Help: "Notices that no receiver took in three days. Alarm on any.",
+			Namespace: namespace, Subsystem: subsystem, Name: "lost_total", Help: "Webhook notifications dropped after three days of retries. Alarm on any.",
 		}),
 	}
 }

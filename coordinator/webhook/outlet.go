@@ -67,7 +67,7 @@ func newOutlet(r Receiver, public *url.URL) (*outlet, error) {
 	}
 	verifier, ok := r.Key.Public().(ed25519.PublicKey)
 	if !ok {
-		return nil, errors.New("its key is no Ed25519 key; make one with `openssl genpkey -algorithm ed25519`")
+		return nil, errors.New("its key is not an Ed25519 key; create one with `openssl genpkey -algorithm ed25519`")
 	}
 	const idBytes = 8
 	id := sha256.Sum256([]byte(r.URL))
@@ -128,7 +128,7 @@ func (o *outlet) send(ctx context.Context, n coordinator.Notice) error {
 	}
 	request, err := http.NewRequestWithContext(ctx, http.MethodPost, o.url, bytes.NewReader(data))
 	if err != nil {
-		return errors.New("its URL cannot be asked")
+		return errors.New("its URL is invalid")
 	}
 	request.Header.Set("Content-Type", "application/json")
 	request.Header.Set("User-Agent", "reprosign")

@@ -86,7 +86,7 @@ func New(c Config) (*Sender, error) {
 			return nil, fmt.Errorf("webhook %d: %w", i+1, err)
 		}
 		if known[out.endpoint] {
-			return nil, fmt.Errorf("webhook %d: its URL is that of another one; give each URL once", i+1)
+			return nil, fmt.Errorf("webhook %d: duplicate URL; give each URL once", i+1)
 		}
 		known[out.endpoint] = true
 		log := c.Log.With(slog.String("webhook", out.host), slog.String("endpoint", out.endpoint))
@@ -110,7 +110,7 @@ func (s *Sender) Run(ctx context.Context) error {
 	var all sync.WaitGroup
 	defer all.Wait()
 	for _, r := range s.receivers {
-		r.log.InfoContext(ctx, "state changes are told to a webhook", slog.String("public_key", r.verifier))
+		r.log.InfoContext(ctx, "sending state changes to a webhook", slog.String("public_key", r.verifier))
 		all.Go(func() { r.run(ctx) })
 	}
 	for topic := range topics {
@@ -152,7 +152,7 @@ func (r *receiver) run(ctx context.Context) {
 		}
 		wait, err := r.round(ctx)
 		if err != nil && ctx.Err() == nil {
-			r.log.WarnContext(ctx, "telling a webhook interrupted", slog.Any("reason", err))
+			r.log.WarnContext(ctx, "webhook delivery interrupted", slog.Any("reason", err))
 			wait = faultyPause
 		}
 		timer.Reset(wait)
@@ -169,7 +169,7 @@ func (r *receiver) round(ctx context.Context) (time.Duration, error) {
 		}
 		if lost > 0 {
 			r.metrics.lost.Add(float64(lost))
-			r.log.ErrorContext(ctx, "notices given up that no webhook took in time", slog.Int("notices", lost))
+			r.log.ErrorContext(ctx, "webhook notifications dropped, not delivered in time", slog.Int("notices", lost))
 		}
 		r.kept = time.Now()
 	}
@@ -204,7 +204,7 @@ func (r *receiver) sum(ctx context.Context, notices []coordinator.Notice, errs [
 			d.Taken = append(d.Taken, n.Sequence)
 		case !errors.Is(errs[i], context.Canceled) || ctx.Err() == nil:
 			d.Aside[n.Sequence] = backOff(n.Attempts, longAside)
-			r.log.WarnContext(ctx, "webhook did not take a notice, which is sent again", slog.Any("release", n.Release), slog.Any("state", n.State), slog.Any("reason", errs[i]))
+			r.log.WarnContext(ctx, "webhook delivery failed, retrying", slog.Any("release", n.Release), slog.Any("state", n.State), slog.Any("reason", errs[i]))
 		}
 	}
 	if len(d.Taken) == 0 && len(d.Aside) > 0 {

@@ -206,7 +206,7 @@ func TestPoliciesAreAskedForUntilAllAreThere(t *testing.T) {
 		}, ""},
 		"the same again and again": {func(uint64) bus.PolicyReply { return bus.PolicyReply{Policies: all[:2], More: true} }, "end with policy 2"},
 		"more of nothing":          {func(uint64) bus.PolicyReply { return bus.PolicyReply{More: true} }, "without policies"},
-		"no policy":                {func(uint64) bus.PolicyReply { return bus.PolicyReply{Policies: []*attest.Envelope{all[0], nil}} }, "a policy that is none"},
+		"no policy":                {func(uint64) bus.PolicyReply { return bus.PolicyReply{Policies: []*attest.Envelope{all[0], nil}} }, "an empty policy"},
 		"more without end": {func(after uint64) bus.PolicyReply {
 			p := w.Policy
 			p.Serial, p.Previous = after+2, w.Version.Digest
@@ -315,7 +315,7 @@ func TestSignersAnswerCoordinators(t *testing.T) {
 	h := startHouse(t)
 	c := h.connect(t, one)
 	_, err := c.Sign(within(t), bus.SignRequest{})
-	wantKind(t, err, bus.KindUnavailable, "nobody is there")
+	wantKind(t, err, bus.KindUnavailable, "service unavailable")
 
 	s := h.connect(t, hsm)
 	stop := run(t, func(ctx context.Context) error { return s.ServeSigner(ctx, device{}) })

@@ -31,7 +31,7 @@ func (c *Conn) Policies(ctx context.Context, q PolicyRequest) (PolicyReply, erro
 			return r, err
 		}
 		if slices.Contains(r.Policies, nil) {
-			return PolicyReply{}, errors.New("answer holds a policy that is none")
+			return PolicyReply{}, errors.New("answer contains an empty policy")
 		}
 		all.Policies = append(all.Policies, r.Policies...)
 		if !r.More {

@@ -113,10 +113,10 @@ func checkURL(addresses string) error {
 	for address := range strings.SplitSeq(addresses, ",") {
 		u, err := url.Parse(strings.TrimSpace(address))
 		if err != nil {
-			return errors.New("connecting to NATS: the address is no URL") // the parser's error would repeat it
+			return errors.New("connecting to NATS: the address is not a URL") // the parser's error would repeat it
 		}
 		if u.User != nil {
-			return errors.New("connecting to NATS: the address holds a user or password; a party proves itself by its nkey seed file alone")
+			return errors.New("connecting to NATS: the address contains a user or password; only the nkey seed file is used for authentication")
 		}
 	}
 	return nil
@@ -161,14 +161,14 @@ func (c *Conn) dial(ctx context.Context, cfg Config, public string, options []na
 			return nil
 		}
 		if errors.Is(err, nats.ErrAuthorization) {
-			return failed(err, KindDenied, "NATS at %s does not know the nkey %s of %s; the policy must name it, and the server must have been given that policy's configuration", addresses, public, c.id)
+			return failed(err, KindDenied, "NATS at %s does not know the nkey %s of %s; the policy must name it, and the server must have loaded the configuration for that policy", addresses, public, c.id)
 		}
 		if cfg.Once || !away(err) {
 			return failed(err, KindUnavailable, "connecting to NATS at %s", addresses)
 		}
 		c.repeats.tell(fmt.Sprintf("connecting to NATS at %s: %v", addresses, err))
 		if !waiting {
-			c.log.WarnContext(ctx, "nats is away, waiting for it", slog.String("url", addresses), slog.Any("error", err))
+			c.log.WarnContext(ctx, "nats unavailable, waiting for it", slog.String("url", addresses), slog.Any("error", err))
 			waiting = true
 		}
 		if retry.Sleep(ctx, reconnectWait) != nil {

@@ -44,7 +44,7 @@ func (c *Conn) consume(ctx context.Context, stream, name string, read func(conte
 		if c.nc.IsClosed() {
 			return failed(err, KindUnavailable, "reading consumer %s of stream %s: connection closed", name, stream)
 		}
-		c.log.WarnContext(ctx, "nats consumer not readable, trying again",
+		c.log.WarnContext(ctx, "reading a nats consumer failed, retrying",
 			slog.String("stream", stream), slog.String("consumer", name), slog.Any("error", err))
 		if pauses.Wait(ctx) != nil {
 			break

@@ -103,16 +103,16 @@ func (c *Conn) explain(ctx context.Context, err error, format string, args ...an
 	case errors.Is(err, nats.ErrMaxPayload), errors.As(err, &api) && api.ErrorCode == tooLargeForStream:
 		return failed(err, KindInvalid, "%s: message is too large", what)
 	case errors.As(err, &api) && api.ErrorCode == notStored && strings.Contains(api.Description, "per subject"):
-		return failed(err, KindUnavailable, "%s: as many votes of this rebuilder as may wait for a coordinator already do, no more are taken until it has stored some", what)
+		return failed(err, KindUnavailable, "%s: too many votes of this rebuilder are waiting; no more are accepted until a coordinator has stored some", what)
 	case errors.Is(err, nats.ErrNoResponders), errors.Is(err, jetstream.ErrNoStreamResponse):
-		return failed(err, KindUnavailable, "%s: nobody is there to answer", what)
+		return failed(err, KindUnavailable, "%s: service unavailable", what)
 	case errors.Is(err, context.Canceled) && ctx.Err() != nil:
 		return failed(err, KindUnavailable, "%s", what)
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, nats.ErrTimeout), errors.Is(err, jetstream.ErrAsyncPublishTimeout):
 		if !c.nc.IsConnected() {
-			return failed(err, KindUnavailable, "%s: no answer in time (not connected)", what)
+			return failed(err, KindUnavailable, "%s: timeout (not connected to NATS)", what)
 		}
-		return Unanswered{failed(err, KindUnavailable, "%s: no answer in time (connected)", what)}
+		return Unanswered{failed(err, KindUnavailable, "%s: timeout (connected to NATS)", what)}
 	}
 	return failed(err, KindUnavailable, "%s", what)
 }

@@ -379,7 +379,7 @@ func TestFloodOfOneRebuilderLeavesRoomForTheOthers(t *testing.T) {
 		vote(t, flooder, "alpha", fmt.Sprint(i))
 	}
 	over := encoded(t, bus.Vote{Envelope: envelope(t, "one too many")})
-	wantKind(t, flooder.PublishVote(within(t), "alpha", over), bus.KindUnavailable, "wait for a coordinator already", "maximum messages per subject")
+	wantKind(t, flooder.PublishVote(within(t), "alpha", over), bus.KindUnavailable, "too many votes of this rebuilder", "maximum messages per subject")
 	for range 1000 { // without asking for an acknowledgement
 		if err := flooder.Raw().Publish("vote.alpha", make([]byte, 1000)); err != nil {
 			t.Fatal(err)

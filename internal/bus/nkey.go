@@ -16,14 +16,14 @@ import (
 func GenerateNKey() (seed []byte, public string, err error) {
 	pair, err := nkeys.CreateUser()
 	if err != nil {
-		return nil, "", fmt.Errorf("making an nkey: %w", err)
+		return nil, "", fmt.Errorf("creating an nkey: %w", err)
 	}
 	defer pair.Wipe()
 	if seed, err = pair.Seed(); err != nil {
-		return nil, "", fmt.Errorf("making an nkey: %w", err)
+		return nil, "", fmt.Errorf("creating an nkey: %w", err)
 	}
 	if public, err = pair.PublicKey(); err != nil {
-		return nil, "", fmt.Errorf("making an nkey: %w", err)
+		return nil, "", fmt.Errorf("creating an nkey: %w", err)
 	}
 	// Seed shares no memory with the pair's, which is wiped.
 	return bytes.Clone(seed), public, nil
@@ -47,7 +47,7 @@ func LoadSeed(path string) (Seed, error) {
 	}
 	public, err := pair.PublicKey()
 	if err != nil || !nkeys.IsValidPublicUserKey(public) {
-		return Seed{}, fmt.Errorf("reading the NATS seed: %s holds the seed of something else than a user", path)
+		return Seed{}, fmt.Errorf("reading the NATS seed: %s is not the seed of a user nkey", path)
 	}
 	return Seed{pair}, nil
 }

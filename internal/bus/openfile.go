@@ -80,7 +80,7 @@ func (r *fileReader) Read(b []byte) (int, error) {
 		case len(r.ahead) > 0:
 			r.err = r.next()
 		case attest.Digest(r.hash.Sum(nil)) != r.file.SHA256:
-			r.err = Errorf(KindInternal, "file %s has other content at the coordinators than its digest says; their operator must look at the database", r.file.SHA256)
+			r.err = Errorf(KindInternal, "file %s from the coordinators does not match its digest; their operator must check the database", r.file.SHA256)
 		default:
 			r.err = io.EOF
 		}

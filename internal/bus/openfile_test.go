@@ -74,5 +74,5 @@ func TestAgentsReadWholeFilesOfTheCoordinators(t *testing.T) {
 	k.forged = 9
 	k.mu.Unlock()
 	_, err = read(k.named())
-	wantKind(t, err, bus.KindInternal, "other content")
+	wantKind(t, err, bus.KindInternal, "does not match its digest")
 }

@@ -91,13 +91,13 @@ func (q LogRequest) check() *Error {
 		return Errorf(KindInvalid, "log entries from %d on, 0 to %d allowed", q.From, int64(translog.MaxTreeSize))
 	}
 	if q.WaitSeconds < 0 || q.WaitSeconds > MaxLogWait {
-		return Errorf(KindInvalid, "question for log entries waits %d seconds, at most %d allowed", q.WaitSeconds, MaxLogWait)
+		return Errorf(KindInvalid, "request for log entries waits %d seconds, at most %d allowed", q.WaitSeconds, MaxLogWait)
 	}
 	if q.Piece != nil && (*q.Piece).length() == 0 {
 		return Errorf(KindInvalid, "a file of %d bytes has no piece %d", q.Piece.File.Size, q.Piece.Number)
 	}
 	if (q.Newest || q.Piece != nil) && (q.From != 0 || q.WaitSeconds != 0) {
-		return Errorf(KindInvalid, "question for the newest log entry, or for a piece of a file, names an index or a time to wait")
+		return Errorf(KindInvalid, "a request for the newest log entry, or for a piece of a file, must not have from or waitSeconds")
 	}
 	return nil
 }

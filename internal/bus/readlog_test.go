@@ -125,7 +125,7 @@ func TestQuestionsOfOneRebuilderThatWaitKeepNoSignerWaiting(t *testing.T) {
 		receive(t, log.waiting)
 	}
 	ask()
-	wantKind(t, receive(t, answers), bus.KindUnavailable, "too many ask")
+	wantKind(t, receive(t, answers), bus.KindUnavailable, "too many requests")
 	if _, err := s.ReadLog(within(t), bus.LogRequest{}); err != nil {
 		t.Errorf("signer: %v", err)
 	}

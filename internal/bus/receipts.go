@@ -51,7 +51,7 @@ func (c *Conn) handleReceipt(ctx context.Context, m jetstream.Msg, handle func(*
 			c.settle(m, m.Ack())
 			return
 		}
-		c.log.WarnContext(ctx, "receipt not noted, trying again", slog.Any("error", err))
+		c.log.WarnContext(ctx, "storing a receipt failed, retrying", slog.Any("error", err))
 		if pauses.Wait(ctx) != nil {
 			return
 		}
@@ -93,6 +93,6 @@ func (c *Conn) Events(ctx context.Context, handle func(Event)) error {
 
 func (c *Conn) unsubscribe(sub *nats.Subscription) {
 	if err := sub.Unsubscribe(); err != nil && !c.nc.IsClosed() {
-		c.log.Warn("nats subscription not ended", slog.String("subject", sub.Subject), slog.Any("error", err))
+		c.log.Warn("ending a nats subscription failed", slog.String("subject", sub.Subject), slog.Any("error", err))
 	}
 }

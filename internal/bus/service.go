@@ -78,7 +78,7 @@ func (s *service) receiver(e endpoint) func(subject, reply string, data []byte) 
 		if e.guests > 0 && fromOutside(reply) {
 			slots = guests
 			if len(guests) == e.guests { // nobody else fills it
-				s.refuse(subject, reply, "too many ask at this moment; ask again")
+				s.refuse(subject, reply, "too many requests; try again")
 				return
 			}
 		}
@@ -100,7 +100,7 @@ func (s *service) receiver(e endpoint) func(subject, reply string, data []byte) 
 	}
 }
 
-const stopping = "service is stopping; ask again"
+const stopping = "service is stopping; try again"
 
 // refuse answers what cannot be handled now: the other side asks again, and
 // does not wait for its time-out first.
@@ -132,11 +132,11 @@ func (s *service) answer(e endpoint, subject, reply string, data []byte) {
 	value, problem := s.protect(ctx, e, subject, data)
 	answer, err := encode(value, MaxMessage)
 	if err != nil {
-		problem = Errorf(KindInternal, "internal error, logged at the other side")
+		problem = Errorf(KindInternal, "internal error in the service; see its log")
 		if len(answer) > MaxMessage {
-			problem = Errorf(KindInternal, "answer is too large for the bus; fetch it over HTTP")
+			problem = Errorf(KindInternal, "answer is too large for the bus; download it from the dashboard")
 		}
-		s.conn.log.ErrorContext(ctx, "answer not encoded", slog.String("endpoint", e.name), slog.Any("error", err))
+		s.conn.log.ErrorContext(ctx, "encoding an answer failed", slog.String("endpoint", e.name), slog.Any("error", err))
 		answer, _ = encode(problemReply{problem}, MaxMessage) // cannot be too large
 	}
 	s.send(subject, &nats.Msg{Subject: reply, Data: answer}, problem)
@@ -150,7 +150,7 @@ func (s *service) send(subject string, m *nats.Msg, problem *Error) {
 		}
 	}
 	if err := s.conn.nc.PublishMsg(m); err != nil {
-		s.conn.log.Warn("nats answer not sent", slog.String("subject", subject), slog.Any("error", err))
+		s.conn.log.Warn("sending a nats answer failed", slog.String("subject", subject), slog.Any("error", err))
 		return
 	}
 	s.conn.metrics.count(sent, subject, len(m.Data))
@@ -163,7 +163,7 @@ func (s *service) protect(ctx context.Context, e endpoint, subject string, data 
 		if p := recover(); p != nil {
 			s.conn.log.ErrorContext(ctx, "request handler panicked", slog.String("endpoint", e.name),
 				slog.Any("panic", p), slog.String("stack", string(debug.Stack())))
-			problem = Errorf(KindInternal, "internal error, logged at the other side")
+			problem = Errorf(KindInternal, "internal error in the service; see its log")
 			value = problemReply{problem}
 		}
 	}()
@@ -236,7 +236,7 @@ func (c *Conn) serveMicro(ctx context.Context, config micro.Config, endpoints []
 		// Stop drains the subscriptions; the flush brings what the server had
 		// sent before it heard of that.
 		if err := errors.Join(service.Stop(), c.flush()); err != nil && !c.nc.IsClosed() {
-			c.log.WarnContext(ctx, "nats service not ended", slog.Any("error", err))
+			c.log.WarnContext(ctx, "stopping a nats service failed", slog.Any("error", err))
 		}
 	}()
 	for _, e := range endpoints {
@@ -258,7 +258,7 @@ func (c *Conn) drain(sub *nats.Subscription) {
 	sub.SetClosedHandler(func(string) { close(drained) })
 	if err := sub.Drain(); err != nil {
 		if !c.nc.IsClosed() {
-			c.log.Warn("nats subscription not ended", slog.String("subject", sub.Subject), slog.Any("error", err))
+			c.log.Warn("ending a nats subscription failed", slog.String("subject", sub.Subject), slog.Any("error", err))
 		}
 		return
 	}

@@ -93,7 +93,7 @@ func (c *Conn) EnsureStreams(ctx context.Context, o StreamOptions) error {
 			guarded, done := c.guard(ctx, publishing, c.id.api())
 			defer done()
 			_, err := c.js.CreateOrUpdateStream(guarded, s)
-			return c.explain(guarded, err, "making stream %s", s.Name)
+			return c.explain(guarded, err, "creating stream %s", s.Name)
 		})
 		if err != nil {
 			return err
@@ -165,5 +165,5 @@ func (c *Conn) ensureConsumer(ctx context.Context, stream string, cfg jetstream.
 	guarded, done := c.guard(ctx, publishing, c.id.api())
 	defer done()
 	_, err := c.js.CreateOrUpdateConsumer(guarded, stream, cfg)
-	return c.explain(guarded, err, "making consumer %s of stream %s", cfg.Durable, stream)
+	return c.explain(guarded, err, "creating consumer %s of stream %s", cfg.Durable, stream)
 }

@@ -62,7 +62,7 @@ func (b *broom) sweep(ctx context.Context, c *Conn, consumer jetstream.Consumer)
 			continue
 		}
 		if err := c.removeStored(ctx, consumer); err != nil && ctx.Err() == nil {
-			c.log.WarnContext(ctx, "stored votes not removed from the bus, trying again", slog.Any("error", err))
+			c.log.WarnContext(ctx, "removing stored votes from the bus failed, retrying", slog.Any("error", err))
 			b.stored.Add(votes)
 		}
 	}
@@ -75,12 +75,12 @@ func (c *Conn) removeStored(ctx context.Context, consumer jetstream.Consumer) er
 	defer cancel()
 	info, err := consumer.Info(ctx)
 	if err != nil {
-		return c.explain(ctx, err, "asking what of stream %s is stored", StreamVotes)
+		return c.explain(ctx, err, "reading which messages of stream %s are stored", StreamVotes)
 	}
 	stream, err := c.js.Stream(ctx, StreamVotes)
 	if err != nil {
 		return c.explain(ctx, err, "finding stream %s", StreamVotes)
 	}
 	err = stream.Purge(ctx, jetstream.WithPurgeSequence(info.AckFloor.Stream+1))
-	return c.explain(ctx, err, "removing from stream %s what is stored", StreamVotes)
+	return c.explain(ctx, err, "removing stored messages from stream %s", StreamVotes)
 }

@@ -119,7 +119,7 @@ func (c *Conn) storeVotes(ctx context.Context, votes []jetstream.Msg, handle fun
 		if ctx.Err() != nil {
 			return // not acknowledged: they come again after AckWait
 		}
-		c.log.WarnContext(ctx, "votes not stored, trying again", slog.Int("votes", len(votes)), slog.Any("error", err))
+		c.log.WarnContext(ctx, "storing votes failed, retrying", slog.Int("votes", len(votes)), slog.Any("error", err))
 		if pauses.Wait(ctx) != nil {
 			return
 		}
