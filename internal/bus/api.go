@@ -20,14 +20,14 @@ const (
 	apiVersion = "1.0.0"
 )
 
-// namedAPI is what a coordinator answers on the subjects api.v1.*. Several functions share a
+// API is what a coordinator answers on the subjects api.v1.*. Several functions share a
 // subject, because a new subject needs a new NATS configuration in every installation. This
 // package tells them apart by the members of the request, and calls a method for each.
 //
 // The implementation verifies every envelope; publisher and rebuilder are the parties that the
 // NATS server has admitted to the subject. An [*Error], returned or in the reply, goes to the
 // other side as it is. Methods are called concurrently and must end with their context.
-type namedAPI interface {
+type API interface {
 	SubmitAPI
 	StatusAPI
 	WithdrawAPI
@@ -39,15 +39,14 @@ type namedAPI interface {
 
 // Coordinator is all that a coordinator answers, for [Conn.ServeAPI] and [Conn.ServeLog].
 type Coordinator interface {
-	namedAPI
+	API
 	ExplainAPI
 	LogAPI
 }
 
 // ServeAPI answers requests until ctx ends; coordinators share them. If api is an [ExplainAPI]
 // too, that is served as well. A handler that panics answers with KindInternal.
-func (c *Conn) ServeAPI(ctx context.Context, given any) error {
-	api := adaptAPI(given)
+func (c *Conn) ServeAPI(ctx context.Context, api API) error {
 	serve := func(name, subject string, atOnce int, handle handler) endpoint {
 		return endpoint{
 			name: name, subject: subject, handle: handle, limit: MaxRequest, atOnce: atOnce, time: MaxAPITime - 10*time.Second, asker: RoleSigner,
@@ -73,7 +72,7 @@ func (c *Conn) ServeAPI(ctx context.Context, given any) error {
 		serve("complain", complainSubject("*"), maxRequests,
 			respond(MaxRequest, api.Complain, func(r ComplainReply) *Error { return r.Error })),
 	}
-	if explain, ok := adaptExplain(given); ok {
+	if explain, ok := api.(ExplainAPI); ok {
 		endpoints = append(endpoints, serve("explain", explainSubject("*"), maxRequests,
 			respond(MaxRequest, func(ctx context.Context, rebuilder string, q ExplainRequest) ExplainReply {
 				return q.Dispatch(ctx, explain, rebuilder)

@@ -64,8 +64,7 @@ type LogAPI interface {
 // ServeLog answers those who follow the log until ctx ends; coordinators share
 // the questions. What they answer is no secret: entries and their envelopes are
 // public, and whoever asks verifies them.
-func (c *Conn) ServeLog(ctx context.Context, given any) error {
-	api := adaptLog(given)
+func (c *Conn) ServeLog(ctx context.Context, api LogAPI) error {
 	return c.serveQueue(ctx, logQueue, []endpoint{{
 		name: "log", subject: subjectLog, limit: maxLogRequest, atOnce: maxLogReads, guests: maxLogGuests, time: MaxAPITime - 10*time.Second,
 		asker: RoleSigner,

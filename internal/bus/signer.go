@@ -23,8 +23,7 @@ type Signer interface {
 const maxSignerRequests = 4
 
 // ServeSigner answers coordinators until ctx ends; signers share the requests.
-func (c *Conn) ServeSigner(ctx context.Context, given any) error {
-	signer := adaptSigner(given)
+func (c *Conn) ServeSigner(ctx context.Context, signer Signer) error {
 	const patience = MaxSignerTime - 10*time.Second
 	serve := func(name, subject string, handle handler) endpoint {
 		return endpoint{
