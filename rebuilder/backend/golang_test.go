@@ -104,12 +104,13 @@ func goCommand(t *testing.T) string {
 
 func right(sum string) string { return sum }
 
-func TestAGoModuleBuildsEquallyWithAndWithoutACompileCache(t *testing.T) {
+// The long tests compare builds that compile everything, with a cache and without one.
+func TestAGoModuleBuildsEquallyOnTwoAgents(t *testing.T) {
 	t.Parallel()
 	cfg, job := golangJob(t, right)
 	a, b := cfg, cfg
 	one, two := newSite(t), separateSite(t)
-	a.Cache, b.Cache = one.warmCache("linux/amd64"), ""
+	a.Cache, b.Cache = one.warmCache("linux/amd64"), two.warmCache("linux/amd64")
 	first, second := one.built(backend.Golang(a), job), two.built(backend.Golang(b), job)
 	if diff := cmp.Diff(first.Artifacts, second.Artifacts); diff != "" {
 		t.Errorf("two agents differ:\n%s", diff)

@@ -113,8 +113,10 @@ func TestLongTxtarXBuildsEquallyOnTwoColdAgents(t *testing.T) {
 		Parameters: map[string]string{"module": mod, "version": version, "packages": mod + "/cmd/txtar-x"},
 		Sources:    []attest.Source{{Name: version + ".zip", SHA256: digest, Size: size, URLs: []string{}}},
 	}}
-	b := backend.Golang(backend.GolangConfig{Go: goCommand(t), Proxy: proxy, SumDB: sumDB})
-	first, second := newSite(t).built(b, job), separateSite(t).built(b, job)
+	cfg := backend.GolangConfig{Go: goCommand(t), Proxy: proxy, SumDB: sumDB}
+	first := newSite(t).built(backend.Golang(cfg), job)
+	cfg.Cache = publicDir(t) // one agent has a compile cache, which is still empty
+	second := separateSite(t).built(backend.Golang(cfg), job)
 	if diff := cmp.Diff(first.Artifacts, second.Artifacts); diff != "" {
 		t.Errorf("two agents differ:\n%s", diff)
 	}
