@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -112,14 +112,7 @@ func (t uidTree) strike(pids []int) {
 
 func (t uidTree) has(pid int) bool { return uidOf(pid) == int64(t.uid) }
 
-func (t uidTree) alive() bool {
-	for pid := range parentTable() {
-		if t.has(pid) {
-			return true
-		}
-	}
-	return false
-}
+func (t uidTree) alive() bool { return len(liveProcesses(t.has)) > 0 }
 
 func (t uidTree) signal(ctx context.Context, name string) error {
 	cmd := exec.CommandContext(ctx, "/bin/sh", "-c", "kill -"+name+" -1")
@@ -163,12 +156,7 @@ func (t markedTree) has(pid int) bool {
 // untilNone repeats strike until no live process matches.
 func untilNone(ctx context.Context, match func(pid int) bool, strike func(pids []int) error) error {
 	for {
-		var alive []int
-		for pid := range parentTable() {
-			if match(pid) {
-				alive = append(alive, pid)
-			}
-		}
+		alive := liveProcesses(match)
 		if len(alive) == 0 {
 			return nil
 		}
@@ -183,18 +171,33 @@ func untilNone(ctx context.Context, match func(pid int) bool, strike func(pids [
 	}
 }
 
-// parentTable maps every live process to its parent. Zombies are dead: whether their parent looks is not ours to await.
+// allProcesses lists the pids in /proc. Some may be gone by now.
+func allProcesses() []int {
+	entries, _ := os.ReadDir("/proc") // what it read before an error is all there is to know
+	var pids []int
+	for _, e := range entries {
+		if pid, err := strconv.Atoi(e.Name()); err == nil {
+			pids = append(pids, pid)
+		}
+	}
+	return pids
+}
+
+// liveProcesses lists the live processes that match. It asks match first, since few do.
+func liveProcesses(match func(pid int) bool) []int {
+	return slices.DeleteFunc(allProcesses(), func(pid int) bool {
+		if !match(pid) {
+			return true
+		}
+		_, alive := parentOf(pid)
+		return !alive
+	})
+}
+
+// parentTable maps every live process to its parent.
 func parentTable() map[int]int {
 	table := map[int]int{}
-	entries, err := filepath.Glob("/proc/[0-9]*")
-	if err != nil {
-		return table
-	}
-	for _, e := range entries {
-		pid, err := strconv.Atoi(filepath.Base(e))
-		if err != nil {
-			continue
-		}
+	for _, pid := range allProcesses() {
 		if parent, ok := parentOf(pid); ok {
 			table[pid] = parent
 		}
@@ -202,6 +205,7 @@ func parentTable() map[int]int {
 	return table
 }
 
+// parentOf reports false for a dead process. Zombies are dead: whether their parent looks is not ours to await.
 func parentOf(pid int) (int, bool) {
 	stat, err := os.ReadFile(procFile(pid, "stat"))
 	if err != nil {

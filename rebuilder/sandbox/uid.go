@@ -67,10 +67,9 @@ func claimUID(lockDir string, uid uint32) (_ *uidClaim, err error) {
 	}
 	c.holder = holder
 	// Two agents that come at the same moment see each other, and both go on to another uid.
-	for pid := range parentTable() {
-		if pid != holder.Process.Pid && gidOf(pid) == int64(uid) && uidOf(pid) == 0 {
-			return nil, errTaken
-		}
+	rival := func(pid int) bool { return pid != holder.Process.Pid && gidOf(pid) == int64(uid) && uidOf(pid) == 0 }
+	if len(liveProcesses(rival)) > 0 {
+		return nil, errTaken
 	}
 	return c, nil
 }
