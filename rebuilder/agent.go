@@ -32,7 +32,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"log/slog"
 	"sync"
 	"time"
@@ -60,13 +59,6 @@ type Bus interface {
 	Policies(ctx context.Context, r bus.PolicyRequest) (bus.PolicyReply, error)
 	ReadLog(ctx context.Context, q bus.LogRequest) (bus.LogReply, error)
 	Complain(ctx context.Context, rebuilder string, q bus.ComplainRequest) (bus.ComplainReply, error)
-}
-
-// explainer is what an agent needs of the message bus to show others what it builds.
-type explainer interface {
-	WantedFiles(ctx context.Context, rebuilder string, releases []attest.Digest) ([]bus.BuildFile, error)
-	UploadBuildFile(ctx context.Context, rebuilder string, f bus.BuildFile, from io.Reader) error
-	Heartbeat(ctx context.Context, rebuilder string, w bus.Working) error
 }
 
 var _ Bus = (*bus.Conn)(nil)
@@ -106,7 +98,7 @@ type Config struct {
 	Keep int64
 	// Explainer takes the logs and outputs of builds that differ or failed, so that everybody
 	// can see why. Nil means that the agent gives them to nobody.
-	Explainer explainer
+	Explainer bus.Explainer
 	// ExplainPause is the time between two questions for what is wanted. Zero means
 	// DefaultExplainPause.
 	ExplainPause time.Duration

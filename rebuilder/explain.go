@@ -45,6 +45,10 @@ func (a *Agent) explain(ctx context.Context) error {
 	}
 }
 
+func (a *Agent) explainClient() bus.ExplainClient {
+	return bus.ExplainClient{Conn: a.Explainer, Rebuilder: a.Name}
+}
+
 // explainOnce asks about all releases of which the spool still has files. Only the
 // coordinators know whose embargo is over and whose builds differ.
 func (a *Agent) explainOnce(ctx context.Context) error {
@@ -53,7 +57,7 @@ func (a *Agent) explainOnce(ctx context.Context) error {
 		return err
 	}
 	for some := range slices.Chunk(releases, bus.MaxReleasesAsked) {
-		wanted, err := a.Explainer.WantedFiles(ctx, a.Name, some)
+		wanted, err := a.explainClient().WantedFiles(ctx, some)
 		if err != nil {
 			return fmt.Errorf("asking which files to upload: %w", err)
 		}
@@ -88,7 +92,7 @@ func (a *Agent) upload(ctx context.Context, f bus.BuildFile) error {
 	if f.File.Size = info.Size(); f.File.Size > f.Limit() {
 		return fmt.Errorf("the file has %d bytes, the limit is %d", f.File.Size, f.Limit())
 	}
-	if err := a.Explainer.UploadBuildFile(ctx, a.Name, f, file); err != nil {
+	if err := a.explainClient().UploadBuildFile(ctx, f, file); err != nil {
 		return err
 	}
 	a.metrics.brought.WithLabelValues(f.Kind).Inc()

@@ -18,7 +18,7 @@ import (
 func (a *Agent) sendHeartbeats(ctx context.Context) error {
 	name := rand.Text()
 	for {
-		if err := a.Explainer.Heartbeat(ctx, a.Name, bus.Working{Agent: name, Releases: a.inWork()}); err != nil && ctx.Err() == nil {
+		if err := a.explainClient().Heartbeat(ctx, bus.Working{Agent: name, Releases: a.inWork()}); err != nil && ctx.Err() == nil {
 			a.Log.DebugContext(ctx, "sending the heartbeat failed; older coordinators do not accept it", slog.Any("reason", err))
 		}
 		if err := retry.Sleep(ctx, time.Second); err != nil {

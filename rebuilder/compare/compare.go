@@ -48,10 +48,7 @@ const (
 
 // Bus is what a worker needs of the message bus.
 type Bus interface {
-	// ClaimComparison returns nil if there is nothing to compare.
-	ClaimComparison(ctx context.Context, rebuilder string) (*bus.Comparison, error)
-	FinishComparison(ctx context.Context, rebuilder string, r bus.ComparisonResult) error
-	UploadBuildFile(ctx context.Context, rebuilder string, f bus.BuildFile, from io.Reader) error
+	bus.Explainer
 	// OpenFile reads a file that the coordinators keep.
 	OpenFile(ctx context.Context, f bus.RepositoryFile) (io.ReadCloser, error)
 }
@@ -119,7 +116,8 @@ func (w *Worker) Run(ctx context.Context) error {
 
 // next makes a comparison, if there is one to make.
 func (w *Worker) next(ctx context.Context) (found bool, err error) {
-	c, err := w.Bus.ClaimComparison(ctx, w.Rebuilder)
+	coordinators := bus.ExplainClient{Conn: w.Bus, Rebuilder: w.Rebuilder}
+	c, err := coordinators.ClaimComparison(ctx)
 	if err != nil || c == nil {
 		return false, err
 	}
@@ -131,10 +129,10 @@ func (w *Worker) next(ctx context.Context) (found bool, err error) {
 		Release: c.Release, Number: c.Number, Try: c.Try, Outcome: outcome,
 		Text: bus.RepositoryFile{SHA256: attest.SHA256(text), Size: int64(len(text))},
 	}
-	if err := w.Bus.FinishComparison(ctx, w.Rebuilder, result); err != nil {
+	if err := coordinators.FinishComparison(ctx, result); err != nil {
 		return true, err
 	}
-	if err := w.Bus.UploadBuildFile(ctx, w.Rebuilder, result.TextFile(), bytes.NewReader(text)); err != nil {
+	if err := coordinators.UploadBuildFile(ctx, result.TextFile(), bytes.NewReader(text)); err != nil {
 		return true, err
 	}
 	w.made.WithLabelValues(outcome).Inc()

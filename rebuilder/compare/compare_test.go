@@ -30,24 +30,23 @@ type desk struct {
 	done       func() // called when the text is whole
 }
 
-func (d *desk) ClaimComparison(context.Context, string) (*bus.Comparison, error) {
-	c := d.comparison
-	d.comparison = nil
-	return c, nil
-}
-
-func (d *desk) FinishComparison(_ context.Context, _ string, r bus.ComparisonResult) error {
-	d.result = r
-	return nil
-}
-
-func (d *desk) UploadBuildFile(_ context.Context, _ string, f bus.BuildFile, from io.Reader) (err error) {
-	if f != d.result.TextFile() {
-		return errors.New("this file is not wanted")
+func (d *desk) Explain(_ context.Context, _ string, q bus.ExplainRequest) (bus.ExplainReply, error) {
+	switch {
+	case q.Compare:
+		c := d.comparison
+		d.comparison = nil
+		return bus.ExplainReply{Comparison: c}, nil
+	case q.Result != nil:
+		d.result = *q.Result
+	case q.Piece != nil:
+		if q.Piece.File != d.result.TextFile() {
+			return bus.ExplainReply{}, errors.New("this file is not wanted")
+		}
+		if d.text = append(d.text, q.Piece.Data...); int64(len(d.text)) == d.result.Text.Size {
+			d.done()
+		}
 	}
-	defer d.done()
-	d.text, err = io.ReadAll(io.LimitReader(from, f.File.Size))
-	return err
+	return bus.ExplainReply{}, nil
 }
 
 func (d *desk) OpenFile(_ context.Context, f bus.RepositoryFile) (io.ReadCloser, error) {
