@@ -23,7 +23,6 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/archive"
 	"github.com/reprosign/reprosign/internal/archive/pacmantest"
@@ -77,7 +76,7 @@ type distribution struct {
 
 	box    *sandbox.Sandbox
 	store  *roots.Store
-	pacman archive.Pacman
+	pacman archive.Config
 }
 
 func newDistribution(t *testing.T) (*distribution, *roots.Root) {
@@ -87,8 +86,12 @@ func newDistribution(t *testing.T) (*distribution, *roots.Root) {
 	server := httptest.NewServer(http.FileServer(http.Dir(d.Dir)))
 	t.Cleanup(server.Close)
 	d.Archive.URLs = []string{server.URL}
-	d.pacman = archive.Pacman{Archives: []policy.Archive{d.Archive}, Keyring: d.Keyring, Cache: publicDir(t)}
-	list, err := d.pacman.Environment(t.Context(), "x86_64", installed, time.Now())
+	d.pacman = archive.Config{Archives: []policy.Archive{d.Archive}, Keyring: d.KeyringFile(), Cache: publicDir(t)}
+	archives, err := archive.OpenPacman(t.Context(), d.pacman)
+	if err != nil {
+		t.Fatal(err)
+	}
+	list, err := archives.Environment(t.Context(), "x86_64", installed, time.Now())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -201,15 +204,16 @@ func TestLongAPublishedPackageOfArchLinuxIsRebuiltFromItsBuildInfo(t *testing.T)
 	d, root := newDistribution(t)
 	dir := sesame(t)
 	d.publish(t, root, dir)
-	d.pacman.PKGBUILD = dir
-	archives, err := d.pacman.Open(t.Context())
+	d.pacman.Packaging = dir
+	archives, err := archive.OpenPacman(t.Context(), d.pacman)
 	if err != nil {
 		t.Fatal(err)
 	}
-	plan, err := archives.Published(t.Context(), packaging.InstalledPackage{Name: "sesame-doc"})
+	plans, err := archives.Plan(t.Context(), archive.Target{Name: "sesame-doc"})
 	if err != nil {
 		t.Fatal(err)
 	}
+	plan := plans[0]
 	for i, s := range plan.Recipe.Sources {
 		if len(s.URLs) > 0 { // the one that the PKGBUILD names by URL, which nobody serves
 			plan.Recipe.Sources[i].URLs = []string{"file://" + filepath.Join(dir, s.Name)}
@@ -243,12 +247,8 @@ func TestLongAPublishedPackageOfArchLinuxIsRebuiltFromItsBuildInfo(t *testing.T)
 	for _, a := range report.Artifacts {
 		got = append(got, a.Name+" "+a.SHA256.String())
 	}
-	for _, file := range plan.Published {
-		data, err := os.ReadFile(file)
-		if err != nil {
-			t.Fatal(err)
-		}
-		want = append(want, filepath.Base(file)+" "+attest.SHA256(data).String())
+	for _, f := range plan.Published {
+		want = append(want, f.Name+" "+f.SHA256.String())
 	}
 	if diff := cmp.Diff(want, got); diff != "" || !strings.HasPrefix(strings.Join(got, " "), "sesame-1:2.3-1-any.pkg.tar.zst ") {
 		t.Errorf("published and rebuilt packages (-published +rebuilt):\n%s\n%s", diff, log.String())

@@ -23,7 +23,10 @@ func servePacman(t *testing.T, repository *pacmantest.Repository, installed []pa
 	server := httptest.NewServer(http.FileServer(http.Dir(repository.Dir)))
 	t.Cleanup(server.Close)
 	repository.Archive.URLs = []string{server.URL}
-	reader := pacman.Pacman{Archives: []policy.Archive{repository.Archive}, Keyring: repository.Keyring, Cache: t.TempDir()}
+	reader, err := pacman.OpenPacman(t.Context(), pacman.Config{Archives: []policy.Archive{repository.Archive}, Keyring: repository.KeyringFile(), Cache: t.TempDir()})
+	if err != nil {
+		t.Fatal(err)
+	}
 	list, err := reader.Environment(t.Context(), "x86_64", installed, time.Now())
 	if err != nil {
 		t.Fatal(err)
