@@ -327,7 +327,7 @@ func TestPublishKeepsTwoIndexesWithOneNameApart(t *testing.T) {
 	second.Name = "second"
 	two.Suites[0].Indexes = []policy.Index{two.Suites[0].Indexes[0], second}
 	p.client.Policy = &two
-	if _, err := p.client.Publish(t.Context(), publisher.Publication{Dir: p.dir, Name: publisher.Name{Index: "second"}}); failure.StatusOf(err) != failure.Usage {
+	if _, err := p.client.Publish(t.Context(), publisher.Publication{Dir: p.dir, Name: publisher.IndexName{Index: "second"}}); failure.StatusOf(err) != failure.Usage {
 		t.Errorf("another index in the same place: %v", err)
 	}
 }

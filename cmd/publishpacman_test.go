@@ -90,7 +90,7 @@ func (p *publishing) checkAndSign(t *testing.T, want error, path string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	target, err := p.client.ChooseIndex(x, publisher.Name{Index: "main"})
+	target, err := p.client.ChooseIndex(x, publisher.IndexName{Index: "main"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -111,7 +111,7 @@ func TestTheFilesDatabaseOfRepoAddIsSignedWithItsDatabase(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		target, err := p.client.ChooseIndex(x, publisher.Name{})
+		target, err := p.client.ChooseIndex(x, publisher.IndexName{})
 		if err == nil {
 			_, err = p.client.SignIndex(p.interruptAt(t, interruptAt), x, target)
 		}

@@ -16,7 +16,7 @@ func (a *app) indexCommand() *cobra.Command {
 
 // indexSigning is what the flags say of a command that has an index signed.
 type indexSigning struct {
-	name    publisher.Name
+	name    publisher.IndexName
 	wait    bool
 	timeout time.Duration
 }

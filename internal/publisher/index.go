@@ -143,7 +143,7 @@ func (x *Index) open(f repoindex.File) (io.ReadCloser, error) {
 }
 
 // request returns what a publisher asks to have the file signed as an index.
-func (x *Index) request(publisher string, as Name) attest.IndexRequest {
+func (x *Index) request(publisher string, as IndexName) attest.IndexRequest {
 	return attest.IndexRequest{Publisher: publisher, Suite: as.Suite, Index: as.Index, File: attest.IndexFile{
 		SHA256: x.files[0].SHA256, SHA512: sha512.Sum512(x.parsed.Content), Size: x.files[0].Size,
 	}}

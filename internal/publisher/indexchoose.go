@@ -20,13 +20,13 @@ import (
 const ownIndex = "each %s needs an index of its own, which the admins add with reprosign index add; " +
 	"that makes a new key, unless --import-key FILE --shared names the one that users trust"
 
-// Name names an index of the policy. When an index is chosen, either part may be empty.
-type Name struct{ Suite, Index string }
+// IndexName names an index of the policy. When an index is chosen, either part may be empty.
+type IndexName struct{ Suite, Index string }
 
 // String names the index for people.
-func (n Name) String() string { return fmt.Sprintf("index %s of suite %s", n.Index, n.Suite) }
+func (n IndexName) String() string { return fmt.Sprintf("index %s of suite %s", n.Index, n.Suite) }
 
-func nameOf(r attest.IndexRequest) Name { return Name{r.Suite, r.Index} }
+func nameOf(r attest.IndexRequest) IndexName { return IndexName{r.Suite, r.Index} }
 
 // IndexTarget is an index of the policy.
 type IndexTarget struct {
@@ -35,7 +35,7 @@ type IndexTarget struct {
 }
 
 // Name returns the complete name of the index.
-func (t IndexTarget) Name() Name { return Name{t.Suite.Name, t.Index.Name} }
+func (t IndexTarget) Name() IndexName { return IndexName{t.Suite.Name, t.Index.Name} }
 
 // targets are the indexes that a file may be.
 type targets []IndexTarget
@@ -88,7 +88,7 @@ func (ts targets) one(what string) (IndexTarget, error) {
 
 // allowed returns the indexes that the publisher may request and that a name allows: at least
 // one. An empty format allows any.
-func (c *Client) allowed(format policy.IndexFormat, n Name) (targets, error) {
+func (c *Client) allowed(format policy.IndexFormat, n IndexName) (targets, error) {
 	if key, err := c.Policy.PublisherKey(c.Name); err != nil || key.Fingerprint() != c.Key.Fingerprint() {
 		return nil, failure.Advise(failure.Newf(failure.Denied, "policy %d has no publisher %s with this key", c.Policy.Serial, c.Name), "check the settings name and key")
 	}
@@ -117,7 +117,7 @@ func (c *Client) allowed(format policy.IndexFormat, n Name) (targets, error) {
 		return targets{{s, x}}, nil
 	}
 	all = all.only(func(t IndexTarget) bool {
-		return Name{cmp.Or(n.Suite, t.Suite.Name), cmp.Or(n.Index, t.Index.Name)} == t.Name()
+		return IndexName{cmp.Or(n.Suite, t.Suite.Name), cmp.Or(n.Index, t.Index.Name)} == t.Name()
 	})
 	if len(all) > 0 {
 		return all, nil
@@ -134,7 +134,7 @@ func (c *Client) allowed(format policy.IndexFormat, n Name) (targets, error) {
 // ChooseIndex returns the index of the policy that a file is. Of those that the name allows, it is
 // the one that the file itself names, or else the one that the evidence beside it is about.
 // Errors do not name the path, because hooks give that of a temporary copy.
-func (c *Client) ChooseIndex(x *Index, n Name) (IndexTarget, error) {
+func (c *Client) ChooseIndex(x *Index, n IndexName) (IndexTarget, error) {
 	all, err := c.allowed(x.format.Name, n)
 	if err != nil {
 		return IndexTarget{}, err
@@ -208,7 +208,7 @@ func (x *Index) wasSignedAs() func(IndexTarget) bool {
 	if target, err := os.Readlink(x.path); err == nil {
 		places = append(places, filepath.Join(dir, target)+indexformat.EvidenceEnding)
 	}
-	var names []Name
+	var names []IndexName
 	for _, place := range places {
 		if _, request, err := readEvidence(place); err == nil {
 			names = append(names, nameOf(request))

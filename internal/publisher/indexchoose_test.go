@@ -51,7 +51,7 @@ func clientWith(w *evidencetest.World, format policy.IndexFormat, indexes string
 }
 
 // chosen returns the index of a file as suite/name, or the error with its advice.
-func chosen(t *testing.T, c *Client, path string, n Name) string {
+func chosen(t *testing.T, c *Client, path string, n IndexName) string {
 	t.Helper()
 	x, err := ReadIndex(path)
 	if err != nil {
@@ -71,26 +71,26 @@ func TestAReleaseFileIsTiedToItsIndexByItsNames(t *testing.T) {
 	write(t, path, []byte("Suite: stable\nCodename: trixie\nDate: Fri, 02 Jan 2026 03:04:05 UTC\n"))
 	for _, c := range []struct {
 		indexes string
-		name    Name
+		name    IndexName
 		want    string
 	}{
-		{"a/main", Name{}, "is a/main"},
-		{"a/main/bookworm", Name{}, "status 4"},
-		{"a/main/bookworm", Name{"a", "main"}, "status 4"},
-		{"a/main/bookworm b/main", Name{}, "is b/main"},
-		{"a/main/trixie trixie/main", Name{}, "is a/main"},
-		{"a/main/stable b/main/trixie", Name{}, "is b/main"},
-		{"a/main/stable b/main", Name{}, "is a/main"},
-		{"a/main stable/main", Name{}, "is stable/main"},
-		{"stable/main trixie/main", Name{}, "is trixie/main"},
-		{"a/bookworm a/trixie", Name{}, "is a/trixie"},
-		{"a/main b/main", Name{}, "choose one: --suite a --index main, or --suite b --index main"},
-		{"a/main b/main", Name{Suite: "b"}, "is b/main"},
-		{"a/main", Name{"a", "other"}, "not in the policy; publisher may request --suite a --index main"},
-		{"a/main", Name{Index: "mian"}, `no index "mian" for apt that publisher may request; publisher may request --suite a --index main`},
-		{"a/main", Name{Suite: "b"}, `no index of suite "b"`},
-		{"a/main/sid", Name{}, `: the Release file is for "trixie", but index main of suite a is published as "sid"; each distribution`},
-		{"a/main/sid", Name{}, "a new key, unless --import-key FILE --shared"},
+		{"a/main", IndexName{}, "is a/main"},
+		{"a/main/bookworm", IndexName{}, "status 4"},
+		{"a/main/bookworm", IndexName{"a", "main"}, "status 4"},
+		{"a/main/bookworm b/main", IndexName{}, "is b/main"},
+		{"a/main/trixie trixie/main", IndexName{}, "is a/main"},
+		{"a/main/stable b/main/trixie", IndexName{}, "is b/main"},
+		{"a/main/stable b/main", IndexName{}, "is a/main"},
+		{"a/main stable/main", IndexName{}, "is stable/main"},
+		{"stable/main trixie/main", IndexName{}, "is trixie/main"},
+		{"a/bookworm a/trixie", IndexName{}, "is a/trixie"},
+		{"a/main b/main", IndexName{}, "choose one: --suite a --index main, or --suite b --index main"},
+		{"a/main b/main", IndexName{Suite: "b"}, "is b/main"},
+		{"a/main", IndexName{"a", "other"}, "not in the policy; publisher may request --suite a --index main"},
+		{"a/main", IndexName{Index: "mian"}, `no index "mian" for apt that publisher may request; publisher may request --suite a --index main`},
+		{"a/main", IndexName{Suite: "b"}, `no index of suite "b"`},
+		{"a/main/sid", IndexName{}, `: the Release file is for "trixie", but index main of suite a is published as "sid"; each distribution`},
+		{"a/main/sid", IndexName{}, "a new key, unless --import-key FILE --shared"},
 	} {
 		if got := chosen(t, clientWith(w, policy.IndexApt, c.indexes), path, c.name); !strings.Contains(got, c.want) {
 			t.Errorf("%s with %+v: %s, want %s", c.indexes, c.name, got, c.want)
@@ -98,7 +98,7 @@ func TestAReleaseFileIsTiedToItsIndexByItsNames(t *testing.T) {
 	}
 	stranger := clientWith(w, policy.IndexApt, "a/main")
 	stranger.Key = evidencetest.Ed25519Key(t, "stranger", stranger.Name)
-	if got := chosen(t, stranger, path, Name{}); !strings.Contains(got, "with this key") {
+	if got := chosen(t, stranger, path, IndexName{}); !strings.Contains(got, "with this key") {
 		t.Errorf("with another key: %s", got)
 	}
 }
@@ -113,24 +113,24 @@ func TestADatabaseIsTiedToItsIndexByNameAndArchitecture(t *testing.T) {
 	const both = "stable/arm/core/aarch64 stable/main/core/x86_64"
 	for _, c := range []struct {
 		indexes, file, architecture, evidence string
-		name                                  Name
+		name                                  IndexName
 		want                                  string
 	}{
-		{"a/core", "core.db.tar.gz", "x86_64", "", Name{}, "is a/core"},
-		{"a/core", "extra.db.tar.gz", "x86_64", "", Name{}, "choose it: --suite a --index core"},
-		{"a/core", "extra.db.tar.gz", "x86_64", "", Name{Suite: "a"}, "choose it"},
-		{"a/core", "core.dbg.db.tar.gz", "x86_64", "", Name{}, "choose it"},
-		{"a/core", "extra.db", "x86_64", "", Name{Index: "core"}, "is a/core"},
-		{"a/main/core", "extra.db", "x86_64", "", Name{"a", "main"}, "status 4"},
-		{"a/core//x86_64", "core.db", "aarch64", "", Name{}, "is database core for aarch64"},
-		{"a/main/core/x86_64", "extra.db", "x86_64", "", Name{}, `: this is database extra for x86_64, but index main of suite a is published as "core" for x86_64; each database`},
-		{"a/core b/core//x86_64", "core.db", "x86_64", "", Name{}, "is b/core"},
-		{both, "core.db", "aarch64", "", Name{}, "is stable/arm"},
-		{both, "core.db", "any", "", Name{}, "any of 2 indexes"},
-		{both, "core.db", "any", "core.db.evidence.json", Name{}, "is stable/main"},
-		{"stable/main", "ours.db.tar.gz", "x86_64", "ours.db.tar.gz.evidence.json", Name{}, "is stable/main"},
-		{"stable/main", "extra.db.tar.gz", "x86_64", "ours.db.tar.gz.evidence.json", Name{}, "choose it"},
-		{"stable/main", ".ours/AbCd1234/ours.db.tar.gz", "x86_64", ".ours/current/ours.db.tar.gz.evidence.json", Name{}, "is stable/main"},
+		{"a/core", "core.db.tar.gz", "x86_64", "", IndexName{}, "is a/core"},
+		{"a/core", "extra.db.tar.gz", "x86_64", "", IndexName{}, "choose it: --suite a --index core"},
+		{"a/core", "extra.db.tar.gz", "x86_64", "", IndexName{Suite: "a"}, "choose it"},
+		{"a/core", "core.dbg.db.tar.gz", "x86_64", "", IndexName{}, "choose it"},
+		{"a/core", "extra.db", "x86_64", "", IndexName{Index: "core"}, "is a/core"},
+		{"a/main/core", "extra.db", "x86_64", "", IndexName{"a", "main"}, "status 4"},
+		{"a/core//x86_64", "core.db", "aarch64", "", IndexName{}, "is database core for aarch64"},
+		{"a/main/core/x86_64", "extra.db", "x86_64", "", IndexName{}, `: this is database extra for x86_64, but index main of suite a is published as "core" for x86_64; each database`},
+		{"a/core b/core//x86_64", "core.db", "x86_64", "", IndexName{}, "is b/core"},
+		{both, "core.db", "aarch64", "", IndexName{}, "is stable/arm"},
+		{both, "core.db", "any", "", IndexName{}, "any of 2 indexes"},
+		{both, "core.db", "any", "core.db.evidence.json", IndexName{}, "is stable/main"},
+		{"stable/main", "ours.db.tar.gz", "x86_64", "ours.db.tar.gz.evidence.json", IndexName{}, "is stable/main"},
+		{"stable/main", "extra.db.tar.gz", "x86_64", "ours.db.tar.gz.evidence.json", IndexName{}, "choose it"},
+		{"stable/main", ".ours/AbCd1234/ours.db.tar.gz", "x86_64", ".ours/current/ours.db.tar.gz.evidence.json", IndexName{}, "is stable/main"},
 	} {
 		dir := t.TempDir()
 		write(t, filepath.Join(dir, c.file), databaseFor(t, c.architecture))

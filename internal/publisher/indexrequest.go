@@ -24,12 +24,12 @@ type indexRequest struct {
 	*Client
 
 	index      *Index
-	as         Name
+	as         IndexName
 	digest     attest.Digest // by which its status is asked for
 	submission bus.IndexSubmission
 }
 
-func (c *Client) newIndexRequest(x *Index, as Name) (*indexRequest, error) {
+func (c *Client) newIndexRequest(x *Index, as IndexName) (*indexRequest, error) {
 	sealed, err := x.request(c.Name, as).Seal(c.Key)
 	if err != nil {
 		return nil, err

@@ -10,7 +10,7 @@ import (
 
 // IndexResult is what the signer made of an index.
 type IndexResult struct {
-	Name
+	IndexName
 
 	SHA256  attest.Digest // of the index file
 	Request attest.Digest
@@ -19,7 +19,7 @@ type IndexResult struct {
 }
 
 func (q *indexRequest) result(v *bus.IndexVerdict) *IndexResult {
-	return &IndexResult{Name: q.as, SHA256: q.index.files[0].SHA256, Request: q.digest, Verdict: v}
+	return &IndexResult{IndexName: q.as, SHA256: q.index.files[0].SHA256, Request: q.digest, Verdict: v}
 }
 
 // CheckIndex returns what [Client.SignIndex] would make of an index, and changes nothing. There is a result

@@ -28,7 +28,7 @@ const maxAhead = 5 * time.Second
 type Publication struct {
 	Dir         string
 	Add, Remove []string // package files
-	Name        Name
+	Name        IndexName
 }
 
 // Publish changes a repository, has its index signed, and shows it to clients. Before that it

@@ -60,7 +60,7 @@ func (c *Client) open(ctx context.Context, dir string, t IndexTarget, format *in
 }
 
 // ownerOf returns the index of the policy as which a repository was signed; zero if unknown.
-func ownerOf(found repository.Found, format *indexformat.Format) Name {
+func ownerOf(found repository.Found, format *indexformat.Format) IndexName {
 	request, err := attest.ParseIndexRequest(found.Note)
 	if err != nil {
 		_, request, _ = readEvidence(format.EvidencePath(found.Current))
@@ -69,7 +69,7 @@ func ownerOf(found repository.Found, format *indexformat.Format) Name {
 }
 
 // isPublishedAs reports whether the policy still has an index, and under this name.
-func (c *Client) isPublishedAs(n Name, name string) bool {
+func (c *Client) isPublishedAs(n IndexName, name string) bool {
 	suite, err := c.Policy.Suite(n.Suite)
 	if err != nil {
 		return false

@@ -114,15 +114,3 @@ func submitFailed(err error) error {
 		return err
 	}
 }
-
-// SubmitPolicy submits a policy that enough admins have signed.
-func (c *Client) SubmitPolicy(ctx context.Context, signed *attest.Envelope) error {
-	accepted, err := c.Conn.SubmitPolicy(ctx, c.Name, signed)
-	if err != nil {
-		return submitFailed(err)
-	}
-	if accepted != signed.Digest() {
-		return fmt.Errorf("the coordinator accepted policy %v, expected %v", accepted, signed.Digest())
-	}
-	return nil
-}

@@ -19,7 +19,7 @@ type PublisherSigner struct {
 	// Report gets the verdict on each index that was signed or refused.
 	Report func(*publisher.IndexResult) error
 	// Name limits the indexes of the policy that a file may be.
-	Name publisher.Name
+	Name publisher.IndexName
 
 	client *publisher.Client
 }
