@@ -11,6 +11,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
+	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/box/boxtest"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/config"
@@ -39,6 +40,8 @@ type coordinator struct {
 
 	signing indexSigner // of repository indexes
 }
+
+var _ bus.Coordinator = (*coordinator)(nil)
 
 // scene is what the coordinator answers.
 type scene struct {
@@ -316,7 +319,7 @@ func (c *coordinator) Policies(_ context.Context, q bus.PolicyRequest) bus.Polic
 	defer c.mu.Unlock()
 	after := []*attest.Envelope{}
 	for _, e := range c.policies {
-		if serial, err := serialOf(e); err == nil && serial > q.After {
+		if p, err := policy.Parse(e.Payload); err == nil && p.Serial > q.After {
 			after = append(after, e)
 		}
 	}
@@ -396,4 +399,12 @@ func (c *coordinator) Withdrawable(_ context.Context, about attest.Digest) (*bus
 		}
 	}
 	return out, nil
+}
+
+// namesFile returns a test for a withdrawal of this file.
+func namesFile(file attest.Digest) func(*attest.Envelope) bool {
+	return func(e *attest.Envelope) bool {
+		w, err := attest.ParseWithdrawal(e.Payload)
+		return err == nil && w.File == file
+	}
 }

@@ -20,15 +20,3 @@ func readPolicy(path string) (draft, error) {
 }
 
 var readSigned = policyedit.ReadSigned
-
-func serialOf(e *attest.Envelope) (uint64, error) {
-	p, err := policy.Parse(e.Payload)
-	return p.Serial, err
-}
-
-func namesFile(file attest.Digest) func(*attest.Envelope) bool {
-	return func(e *attest.Envelope) bool {
-		w, err := attest.ParseWithdrawal(e.Payload)
-		return err == nil && w.File == file
-	}
-}

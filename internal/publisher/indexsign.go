@@ -22,8 +22,8 @@ func (q *indexRequest) result(v *bus.IndexVerdict) *IndexResult {
 	return &IndexResult{IndexName: q.as, SHA256: q.index.files[0].SHA256, Request: q.digest, Verdict: v}
 }
 
-// CheckIndex returns what [Client.SignIndex] would make of an index, and changes nothing. There is a result
-// whenever a server has accepted or refused the index, also with an error.
+// CheckIndex returns what [Client.SignIndex] would make of an index, and changes nothing. There is
+// a result whenever a server has accepted or refused the index, also with an error.
 func (c *Client) CheckIndex(ctx context.Context, x *Index, t IndexTarget) (*IndexResult, error) {
 	files, err := x.filesBeside()
 	if err != nil {
@@ -45,7 +45,7 @@ func (c *Client) CheckIndex(ctx context.Context, x *Index, t IndexTarget) (*Inde
 
 // SignIndex has an index signed, verifies the evidence, and writes signatures and evidence beside the
 // index. After a pacman database it does the same for the files database beside it; a refusal of
-// that one is only a notice. There is a result whenever a server has signed or refused the
+// that one is only a warning. There is a result whenever a server has signed or refused the
 // index, also with an error.
 //
 // SignIndex can be called again for the same files, wherever it was interrupted.

@@ -30,7 +30,7 @@ func (x *Index) checkName() error {
 	return nil
 }
 
-// write fetches the evidence of the signed index, verifies it here, and writes the signatures
+// write downloads the evidence of the signed index, verifies it here, and writes the signatures
 // and the evidence beside the index. It returns the names of the files. kind is for databases.
 func (q *indexRequest) write(ctx context.Context, kind string) ([]string, error) {
 	x := q.index
