@@ -82,7 +82,7 @@ func badVotes(t *testing.T, h *house, release attest.Digest, b built) []badVote 
 	vote("a request instead of a rebuild", attest.RejectedMalformed, "parsing rebuild", func(v *bus.Vote) {
 		v.Envelope = h.request(t, "9.9", nil).Request
 	})
-	vote("release nobody opened", attest.RejectedUnknown, "not known", func(*bus.Vote) {},
+	vote("release nobody opened", attest.RejectedUnknown, "is unknown", func(*bus.Vote) {},
 		func(r *attest.Rebuild) { r.Release = attest.SHA256([]byte("no such release")) })
 	for _, name := range []string{"../../etc/passwd", "pool/hello.deb", `pool\hello.deb`, "a\x00b", "a\nb", "..", "", strings.Repeat("n", attest.MaxArtifactName+1)} {
 		vote(fmt.Sprintf("artifact named %.20q", name), attest.RejectedMalformed, "artifact", func(v *bus.Vote) {

@@ -200,11 +200,11 @@ func TestAComplaintThatIsNotJustifiedIsRefusedWithTheReason(t *testing.T) {
 		want   string
 	}{
 		"the decision lists the vote": {key.Name(), func(*attest.Complaint, *bus.ComplainRequest) {}, bus.KindDenied, "the decision lists the statement"},
-		"no proof":                    {key.Name(), func(_ *attest.Complaint, q *bus.ComplainRequest) { q.Receipt = nil }, bus.KindInvalid, "comes with the receipt"},
+		"no proof":                    {key.Name(), func(_ *attest.Complaint, q *bus.ComplainRequest) { q.Receipt = nil }, bus.KindInvalid, "requires the receipt"},
 		"another's connection":        {other.Name(), func(*attest.Complaint, *bus.ComplainRequest) {}, bus.KindDenied, `on the connection of "rebuilder-2"`},
 		"no such release": {
 			key.Name(), func(c *attest.Complaint, _ *bus.ComplainRequest) { c.Release = attest.SHA256([]byte("x")) },
-			bus.KindNotFound, "the log shows no decision",
+			bus.KindNotFound, "is not public yet",
 		},
 		"another statement": {
 			key.Name(), func(_ *attest.Complaint, q *bus.ComplainRequest) { q.Statement = votes[other.Name()].Envelope },

@@ -22,6 +22,7 @@ import (
 	"github.com/reprosign/reprosign/attest/buildenv"
 	"github.com/reprosign/reprosign/attest/policy"
 	sources "github.com/reprosign/reprosign/internal/archive"
+	"github.com/reprosign/reprosign/internal/fetch"
 	"github.com/reprosign/reprosign/rebuilder/backend"
 	"github.com/reprosign/reprosign/rebuilder/roots"
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
@@ -128,7 +129,7 @@ func (r rebuilt) String() string {
 // builds. There are none if the archive lacks something for it.
 func (w *debianBuilder) plans(t *testing.T, source sources.Available) []sources.Plan {
 	t.Helper()
-	plans, err := w.apt.Published(t.Context(), source.Name, source.Version, sources.Build{})
+	plans, err := w.apt.Plan(t.Context(), sources.Target{Name: source.Name, Version: source.Version})
 	if err != nil { // such as a rebuild of which nobody has the changelog
 		t.Logf("not tried: %v", err)
 		return nil
@@ -200,8 +201,8 @@ func (w *debianBuilder) follow(t *testing.T, p sources.Plan) rebuilt {
 
 func (w *debianBuilder) download(t *testing.T, p sources.Published) (path string) {
 	t.Helper()
-	path, err := w.apt.Download(t.Context(), p, t.TempDir())
-	if err != nil {
+	path = filepath.Join(t.TempDir(), p.Name)
+	if err := (fetch.Client{HTTP: w.client}).Save(t.Context(), p.URLs, p.File, path); err != nil {
 		t.Fatal(err)
 	}
 	return path

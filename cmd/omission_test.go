@@ -25,7 +25,7 @@ func TestADecisionThatLeavesOutAVoteWhichTheSignerWasSentIsRefused(t *testing.T)
 	h.tap.omits.Store(&votes[2])
 	h.deliver(t, messages...)
 	h.await(t, release, "refused", func(s *bus.ReleaseStatus) bool {
-		return strings.Contains(s.Reason, "leaves out a statement of rebuilder-3")
+		return strings.Contains(s.Reason, "leaves out a counted statement of rebuilder-3")
 	})
 	h.tap.omits.Store(nil)
 	h.awaitState(t, release, coordinator.Signed)

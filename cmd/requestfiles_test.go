@@ -116,5 +116,5 @@ func TestOnlyWhoMayUseFilesBringsThem(t *testing.T) {
 	t.Parallel()
 	h := newHouse(t, houseOptions{})
 	h.submit(t, h.request(t, "1.0", nil))
-	h.refused(t, bus.KindDenied, "may bring no files", bus.SubmitRequest{Piece: &bus.Piece{PieceOf: bus.PieceOf{File: repositoryFile("a")}, Data: []byte("a")}})
+	h.refused(t, bus.KindDenied, "may not upload files", bus.SubmitRequest{Piece: &bus.Piece{PieceOf: bus.PieceOf{File: repositoryFile("a")}, Data: []byte("a")}})
 }

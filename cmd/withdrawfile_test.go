@@ -81,7 +81,7 @@ func TestAShorterExemptionCountsAndTheLongerOneCannotReturn(t *testing.T) {
 	a.awaitIndex(t, a.requestIndex(t, written(0, firmware)), bus.IndexSigned)
 	a.logs(t, exempt(now-50, now-40))
 	a.refuses(t, long, bus.KindConflict, "a newer approval counts")
-	a.refuses(t, exempt(now.Add(time.Hour), now.Add(2*time.Hour)), bus.KindDenied, "set the clock")
+	a.refuses(t, exempt(now.Add(time.Hour), now.Add(2*time.Hour)), bus.KindDenied, "fix the clock")
 	a.awaitIndex(t, a.requestIndex(t, written(1, firmware)), bus.IndexRefused)
 	reply, err := a.publisher.Withdraw(t.Context(), bus.WithdrawRequest{About: file, Exemption: true})
 	if err != nil || reply.About.Exemption == nil || reply.About.Exemption.Until != now-40 {

@@ -8,7 +8,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/reprosign/reprosign/internal/failure"
-	"github.com/reprosign/reprosign/internal/logkey"
 	"github.com/reprosign/reprosign/internal/program"
 	"github.com/reprosign/reprosign/monitor"
 )
@@ -18,6 +17,7 @@ func exitCode(err error) int {
 	if status := failure.StatusOf(err); status != failure.Failed {
 		return status
 	}
+	// These packages must not depend on the bus, so they cannot import package failure.
 	var wrong *program.UsageError
 	switch {
 	case errors.As(err, &wrong):
@@ -26,10 +26,6 @@ func exitCode(err error) int {
 		return failure.Unverified
 	case errors.Is(err, monitor.ErrUnreachable):
 		return failure.Unavailable
-	case errors.Is(err, logkey.ErrInput), errors.Is(err, logkey.ErrSameKey):
-		return failure.Usage
-	case errors.Is(err, logkey.ErrTimeout):
-		return failure.Timeout
 	}
 	return failure.Failed
 }
@@ -58,14 +54,14 @@ func exitCodesTopic() *cobra.Command {
 
   0    done; for wait and verify: the evidence was verified here
   1    error
-  2    wrong usage or configuration
+  2    invalid arguments or configuration
   3    the release will not be signed: it is in conflict, was withdrawn, or expired and has no attempt left.
-       The same command again does not help: fix what the reason names, then use reprosign retry.
+       Running the command again does not help: fix what the reason names, then use reprosign retry.
        For index and publish: the index is refused, for example because it does not meet its suite's rule
   4    denied: your keys, the policy or a quota do not permit it
-  5    coordinator or log unreachable
+  5    the coordinator or the log is unavailable
   6    evidence or log does not verify
-  7    log monitor --once: there is a new alarm, or an old one that still holds
+  7    log monitor --once: there is a new alarm, or an old one that is still active
   124  timeout, still pending
   130  interrupted, for example by Ctrl-C
 
