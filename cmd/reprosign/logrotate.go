@@ -13,6 +13,7 @@ import (
 	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/internal/logkey"
 	"github.com/reprosign/reprosign/internal/program"
+	"github.com/reprosign/reprosign/internal/setup/policyedit"
 	"github.com/reprosign/reprosign/monitor"
 )
 
@@ -60,7 +61,7 @@ func (a *app) nextLogPolicyCommand(change nextLogPolicy, cmd cobra.Command) *cob
 		if err != nil {
 			return failure.New(failure.Usage, fmt.Errorf("--key: %w", err))
 		}
-		newest, err := readSigned(file, "--policy")
+		newest, err := policyedit.ReadSigned(file, "--policy")
 		if err != nil {
 			return err
 		}

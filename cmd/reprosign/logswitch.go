@@ -8,7 +8,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/internal/logkey"
 	"github.com/reprosign/reprosign/internal/program"
@@ -44,7 +43,7 @@ to name several.`,
 			if err != nil {
 				return err
 			}
-			if c.Policies, err = readFollowing(before, next); err != nil {
+			if c.Policies, err = logkey.ReadPolicies(before, next); err != nil {
 				return err
 			}
 			log, err := monitor.Open(args[0])
@@ -58,13 +57,14 @@ to name several.`,
 			if errors.Is(err, logkey.ErrSameKey) {
 				return failure.Advise(err, "use reprosign submit --policy %s", next)
 			}
-			if err == nil {
-				a.tellSwitched(c, next)
-				if output == "json" {
-					return a.printJSON(switchDocument{"reprosign/log-switch/v1", c.Policies.Newest().Digest, c.Policies.Newest().Log.Key.String(), c.Dir})
-				}
+			if err != nil {
+				return err
 			}
-			return err
+			a.tellSwitched(c, next)
+			if newest := c.Policies.Newest(); output == "json" {
+				return a.printJSON(switchDocument{"reprosign/log-switch/v1", newest.Digest, newest.Log.Key.String(), c.Dir})
+			}
+			return nil
 		}),
 	}
 	cmd.Flags().StringVar(&before, "policy", "", "the signed policy that is in force")
@@ -87,23 +87,6 @@ type switchDocument struct {
 	Policy attest.Digest `json:"policy"` // that made the change
 	Key    string        `json:"key"`    // the log's verifier key
 	Dir    string        `json:"dir"`    // with the record
-}
-
-// readFollowing reads two signed policies, of which the second follows the first.
-func readFollowing(before, next string) (*policy.Chain, error) {
-	first, err := readSigned(before, "--policy")
-	if err != nil {
-		return nil, err
-	}
-	second, err := readSigned(next, "--next")
-	if err != nil {
-		return nil, err
-	}
-	chain, err := policy.Pin(first.Envelope)
-	if err == nil {
-		err = chain.Add(second.Envelope)
-	}
-	return chain, failure.Advise(err, "reprosign policy check %s --previous %s shows why", next, before)
 }
 
 // tellSwitch prints what happens while the key changes.

@@ -2,16 +2,13 @@ package main
 
 import (
 	"context"
-	"fmt"
-	"strings"
 
 	"github.com/spf13/cobra"
 
-	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence"
-	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/internal/program"
+	"github.com/reprosign/reprosign/internal/setup/policyedit"
 	"github.com/reprosign/reprosign/internal/verify"
 )
 
@@ -33,15 +30,15 @@ If you trust the witnesses in the policy, you do not need this: the signed polic
 		Example: `  reprosign trust new policy.json --witness "$W1,example" --witness "$W2,university" --witness-quorum 2 >trust.json`,
 		Args:    cobra.ExactArgs(1),
 		RunE: a.do(func(_ context.Context, args []string) error {
-			p, err := readPolicy(args[0])
+			p, err := policyedit.Read(args[0])
 			if err != nil {
 				return err
 			}
-			t := evidence.Trust{Policy: p.envelope}
-			if t.Witnesses, err = parseWitnesses(witnesses, quorum); err != nil {
+			t := evidence.Trust{Policy: p.Envelope}
+			if t.Witnesses, err = policyedit.ParseWitnesses(witnesses, quorum); err != nil {
 				return err
 			}
-			if p.envelope == nil {
+			if p.Envelope == nil {
 				return failure.Usagef("%s: the policy is not signed", args[0])
 			}
 			data, err := t.Encode()
@@ -59,26 +56,6 @@ If you trust the witnesses in the policy, you do not need this: the signed polic
 	cmd.Flags().IntVar(&quorum, "witness-quorum", 0, "number of witnesses that must have cosigned the log")
 	program.Require(cmd, "witness", "witness-quorum")
 	return cmd
-}
-
-// parseWitnesses reads witnesses as flags have them: a verifier key and,
-// behind a comma, its operator.
-func parseWitnesses(list []string, quorum int) (policy.Witnesses, error) {
-	w := policy.Witnesses{Quorum: quorum}
-	for _, s := range list {
-		text, operator, ok := strings.Cut(s, ",")
-		key, err := attest.ParseVerifierKey(text)
-		switch {
-		case err != nil:
-			return w, failure.New(failure.Usage, fmt.Errorf("--witness: %w", err))
-		case !key.Algorithm().Cosigns():
-			return w, failure.Usagef("--witness: %s is %v, not a witness's key", key.Name(), key.Algorithm())
-		case !ok:
-			return w, failure.Usagef("--witness: %s: name its operator behind a comma", key.Name())
-		}
-		w.Keys = append(w.Keys, policy.Witness{Key: key, Operator: operator})
-	}
-	return w, nil
 }
 
 // trust reads the trust file that the settings name.

@@ -13,6 +13,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/failure"
+	"github.com/reprosign/reprosign/internal/setup/policyedit"
 	"github.com/reprosign/reprosign/monitor"
 )
 
@@ -39,6 +40,24 @@ type Change struct {
 	Timeout time.Duration
 	// Tell is told what happens meanwhile. It may be nil.
 	Tell func(Kind, string)
+}
+
+// ReadPolicies reads the files of two signed policies for [Change].Policies. The second must
+// follow the first.
+func ReadPolicies(inForce, next string) (*policy.Chain, error) {
+	first, err := policyedit.ReadSigned(inForce, "--policy")
+	if err != nil {
+		return nil, err
+	}
+	second, err := policyedit.ReadSigned(next, "--next")
+	if err != nil {
+		return nil, err
+	}
+	chain, err := policy.Pin(first.Envelope)
+	if err == nil {
+		err = chain.Add(second.Envelope)
+	}
+	return chain, failure.Advise(err, "reprosign policy check %s --previous %s shows why", next, inForce)
 }
 
 // Kind is the kind of a message to [Change].Tell.
