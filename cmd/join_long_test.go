@@ -24,7 +24,7 @@ func TestLongOperatorsJoinWithOneCommandOnEachSide(t *testing.T) {
 	one.ready(t)
 	edit := "reprosign --config /srv/reprosign/config.toml policy edit "
 	said := one.run(t, edit+"--add gamma.txt --add delta.txt --key /srv/reprosign/private/admin/example.pem")
-	if !strings.Contains(said, "The policy is not insecure any more") || !strings.Contains(said, "Policy 2 needs 1 more signature of the new admins: ") {
+	if !strings.Contains(said, "The policy is not insecure any more") || !strings.Contains(said, "Policy 2 needs 1 more signature from its own admins: ") {
 		t.Errorf("adding two operators: %s", said)
 	}
 	// The other admin needs no connection, but the policy that he trusts.

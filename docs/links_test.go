@@ -2,6 +2,7 @@
 package docs_test
 
 import (
+	"fmt"
 	"io/fs"
 	"os"
 	"path"
@@ -9,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/reprosign/reprosign/attest/policy"
 )
 
 var (
@@ -21,8 +24,18 @@ var (
 // tree is the repository.
 var tree = os.DirFS("..")
 
-// pages returns every Markdown file of the tree by its path.
+// pages returns every Markdown file of the tree by its path, without its blocks of code.
 func pages(t *testing.T) map[string]string {
+	t.Helper()
+	all := files(t, ".md")
+	for name, text := range all {
+		all[name] = fence.ReplaceAllString(text, "")
+	}
+	return all
+}
+
+// files returns every file of the tree with one of the endings, by its path.
+func files(t *testing.T, endings ...string) map[string]string {
 	t.Helper()
 	all := map[string]string{}
 	err := fs.WalkDir(tree, ".", func(name string, entry fs.DirEntry, err error) error {
@@ -33,18 +46,18 @@ func pages(t *testing.T) map[string]string {
 		if entry.IsDir() && name != "." && (strings.HasPrefix(base, ".") || base == "testdata" || base == "bin") {
 			return fs.SkipDir
 		}
-		if path.Ext(name) != ".md" {
+		if !slices.Contains(endings, path.Ext(name)) {
 			return nil
 		}
 		data, err := fs.ReadFile(tree, name)
-		all[name] = fence.ReplaceAllString(string(data), "")
+		all[name] = string(data)
 		return err
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
 	if len(all) < 10 {
-		t.Fatalf("found %d pages only", len(all))
+		t.Fatalf("found %d files only", len(all))
 	}
 	return all
 }
@@ -117,6 +130,63 @@ func TestMetricsInTheManualExist(t *testing.T) {
 		_, rest, _ := strings.Cut(name, "_") // the part behind a subsystem
 		if !strings.Contains(code.String(), `"`+match[1]+`"`) && !strings.Contains(code.String(), `"`+rest+`"`) && !strings.Contains(code.String(), `"`+name+`"`) {
 			t.Errorf("no metric %s", match[1])
+		}
+	}
+}
+
+func TestTheContentsListEveryPage(t *testing.T) {
+	all := pages(t)
+	for name := range all {
+		// operations.md only redirects: installed units name it.
+		page, ok := strings.CutPrefix(name, "docs/")
+		if ok && page != "README.md" && page != "operations.md" && !strings.Contains(all["docs/README.md"], "]("+page+")") {
+			t.Errorf("docs/README.md has no link to %s", page)
+		}
+	}
+}
+
+// Messages, help texts and units send operators to these pages.
+func TestEveryPageThatTheCodeNamesExists(t *testing.T) {
+	named := regexp.MustCompile(`\b(docs/[a-z0-9/-]+\.md)(?:#([a-z0-9-]+))?`)
+	all := pages(t)
+	for name, text := range files(t, ".go", ".service", ".toml", ".conf", ".tmpl", ".html", ".py") {
+		for _, match := range named.FindAllStringSubmatch(text, -1) {
+			if page, ok := all[match[1]]; !ok || match[2] != "" && !slices.Contains(anchors(page), match[2]) {
+				t.Errorf("%s names %s, which does not exist", name, match[0])
+			}
+		}
+	}
+}
+
+func TestTheLayoutNamesEveryInternalPackage(t *testing.T) {
+	layout := pages(t)["docs/develop/layout.md"]
+	packages, err := fs.ReadDir(tree, "internal")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, p := range packages {
+		if !strings.HasSuffix(p.Name(), "test") && !strings.Contains(layout, "`"+p.Name()+"`") {
+			t.Errorf("the layout does not name internal/%s", p.Name())
+		}
+	}
+}
+
+// A party that halts at a later policy sends its operator to the changelog.
+func TestTheChangelogNamesAVersionForEachPolicyFormatAndRelease(t *testing.T) {
+	changelog := pages(t)["CHANGELOG.md"]
+	for format := range policy.KnownFormat() {
+		if row := fmt.Sprintf("\n| %d | v", format+1); !strings.Contains(changelog, row) {
+			t.Errorf("no version reads policy format %d", format+1)
+		}
+	}
+	released, err := fs.Glob(tree, "cmd/testdata/released/*/source.tar.gz")
+	if err != nil || len(released) == 0 {
+		t.Fatalf("%d released versions, %v", len(released), err)
+	}
+	for _, source := range released {
+		commit := path.Base(path.Dir(source))
+		if !regexp.MustCompile(`(?m)^## v.*` + commit).MatchString(changelog) {
+			t.Errorf("no heading names a version and its commit %s", commit)
 		}
 	}
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 	"golang.org/x/term"
 
-	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/words"
 )
 
 // colors of the words that begin a line; without color the words stay.
@@ -19,18 +19,18 @@ var colors = map[string]string{"error": "31", "warning": "33", "hint": "36", "ok
 
 // say writes one line for a person to standard error.
 func (a *app) say(word, text string) {
-	fmt.Fprintf(a.stderr, "%s %s\n", a.paint(a.stderr, word), plain(text))
+	fmt.Fprintf(a.stderr, "%s %s\n", a.paint(a.stderr, word), words.Plain(text))
 }
 
 // print writes a line of the result. What it prints came from others:
 // nothing in it may move the cursor.
 func (a *app) print(format string, args ...any) {
-	fmt.Fprintln(a.stdout, plain(fmt.Sprintf(format, args...)))
+	fmt.Fprintln(a.stdout, words.Plain(fmt.Sprintf(format, args...)))
 }
 
 // printStep writes a result that begins with a word such as ok.
 func (a *app) printStep(word, text string) {
-	fmt.Fprintf(a.stdout, "%s %s\n", a.paint(a.stdout, word), plain(text))
+	fmt.Fprintf(a.stdout, "%s %s\n", a.paint(a.stdout, word), words.Plain(text))
 }
 
 // paint returns the word with its colon, colored if w shows colors.
@@ -56,24 +56,6 @@ func (a *app) colored(w io.Writer) bool {
 func isTerminal(w io.Writer) bool {
 	f, ok := w.(*os.File)
 	return ok && term.IsTerminal(int(f.Fd()))
-}
-
-// plain takes out what would rewrite the terminal it is shown on: controls and
-// marks that turn the direction of writing.
-func plain(s string) string {
-	var out strings.Builder
-	for len(s) > 0 {
-		n := min(len(s), attest.MaxReason)
-		for n < len(s) && n > 0 && s[n]&0xc0 == 0x80 { // not within a character
-			n--
-		}
-		if n == 0 {
-			n = min(len(s), attest.MaxReason)
-		}
-		out.WriteString(attest.CleanReason(s[:n]))
-		s = s[n:]
-	}
-	return out.String()
 }
 
 // printJSON writes a result for programs.

@@ -19,9 +19,12 @@ package boxtest
 
 import (
 	"context"
+	"flag"
 	"fmt"
 	"os"
 	"reflect"
+	"runtime"
+	"strconv"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -33,6 +36,9 @@ import (
 
 // superuser is the database user that tests connect as.
 const superuser = "postgres"
+
+// maxParallel limits the tests that run at once: one can hold 25 of the cluster's 200 connections.
+const maxParallel = 6
 
 // shared is the one cluster of this test binary. It is a variable of the
 // package because tests of one binary have nothing else in common: the testing
@@ -56,6 +62,10 @@ type cluster struct {
 // error if goroutines are still running after the tests. options say which goroutines to
 // ignore.
 func Main(m *testing.M, options ...goleak.Option) {
+	// The command line is parsed later, and still overrides this.
+	if err := flag.Set("test.parallel", strconv.Itoa(min(runtime.GOMAXPROCS(0), maxParallel))); err != nil {
+		panic(err)
+	}
 	code := m.Run()
 	if err := shared.stop(); err != nil {
 		fmt.Fprintln(os.Stderr, "stopping the test cluster:", err)
