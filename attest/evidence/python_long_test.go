@@ -8,6 +8,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
+	"github.com/reprosign/reprosign/attest/policy"
 )
 
 // More changes, and of bundles of all kinds: without signatures, and with older
@@ -19,6 +20,7 @@ func TestLongIndependentVerifierAgreesOnChangedEvidence(t *testing.T) {
 	own := evidence.Trust{Policy: r.World.Envelope}
 	agreeOnChangedEvidence(t, p, "signed", r.Bundle(t), own, 4)
 	agreeOnChangedEvidence(t, p, "unsigned", r.UnsignedBundle(t), own, 16)
+	agreeOnChangedIndexEvidence(t, p, evidencetest.New(t, everyIndexMember(policy.IndexApt)).NewIndex().Sign(t), 4)
 	found := 0
 	for _, s := range evidencetest.Sounds() {
 		switch s.Name {

@@ -219,7 +219,7 @@ func TestIndependentReaderAgreesOnEveryChangedValue(t *testing.T) {
 		{"decision", r.Decision.Payload, func(data []byte) error { _, err := attest.ParseDecision(data); return err }},
 		{"artifacts", artifacts, func(data []byte) error { _, err := attest.ParseArtifacts(data); return err }},
 	} {
-		for _, changed := range append(changes(t, c.data), c.data) {
+		for _, changed := range append(changes(t, c.data, 1), c.data) {
 			want, got := c.read(changed), p.ask(t, question{What: c.what, Data: changed})
 			if (want == nil) != (got == nil) {
 				t.Errorf("%s: %v, but independently %v:\n%s", c.what, want, got, changed)
@@ -248,10 +248,7 @@ func TestIndependentVerifierAgreesOnChangedEvidence(t *testing.T) {
 func agreeOnChangedEvidence(t *testing.T, p *python, what string, bundle *evidence.Bundle, trust evidence.Trust, stride int) {
 	t.Helper()
 	q := question{What: "evidence", Trust: encodeTrust(t, trust)}
-	for i, changed := range changes(t, encode(t, bundle)) {
-		if i%stride != 0 {
-			continue
-		}
+	for _, changed := range changes(t, encode(t, bundle), stride) {
 		b, want := evidence.Parse(changed)
 		if want == nil {
 			_, want = evidence.Verify(b, trust)
@@ -266,8 +263,9 @@ func agreeOnChangedEvidence(t *testing.T, p *python, what string, bundle *eviden
 	}
 }
 
-// changes returns data with one value changed, in all ways that say something.
-func changes(t *testing.T, data []byte) [][]byte {
+// changes returns data with one value changed, in all ways that say something. Of these it
+// returns every stride-th.
+func changes(t *testing.T, data []byte, stride int) [][]byte {
 	t.Helper()
 	var out [][]byte
 	var root any
@@ -276,7 +274,11 @@ func changes(t *testing.T, data []byte) [][]byte {
 	if err := decode.Decode(&root); err != nil {
 		t.Fatal(err)
 	}
+	made := 0
 	emit := func() {
+		if made++; made%stride != 0 {
+			return
+		}
 		changed, err := attest.MarshalCanonical(numbers(root))
 		if err != nil {
 			t.Fatal(err)
@@ -419,8 +421,8 @@ func TestIndependentVerifierRunsAsACommand(t *testing.T) {
 		{[]string{"--trust", trust, bundle, file}, 0, "\nverified\n"},
 		{[]string{"--trust", trust, bundle}, 0, "\nverified; no file was given\n"},
 		{[]string{"--trust", trust, unsigned}, 0, "\nthe decision follows from its votes; nothing is signed, and no file verifies against it\n"},
-		{[]string{"--trust", trust, unsigned, file}, 1, "is decided, but the bundle holds no signature over it"},
-		{[]string{"--trust", trust, bundle, bundle}, 1, "not verified: bundle.json is none of the artifacts"},
+		{[]string{"--trust", trust, unsigned, file}, 1, "is decided, but the bundle contains no signature over it"},
+		{[]string{"--trust", trust, bundle, bundle}, 1, "not verified: bundle.json is not an artifact"},
 		{[]string{"--trust", trust, bundle, bundle, "--name", r.Artifacts[0].Name}, 1, "has other bytes than were decided"},
 		{[]string{"--trust", bundle, trust}, 1, "not verified: "},
 		{[]string{"--trust", later, bundle}, 1, fmt.Sprintf("a reprosign that reads policy format %d, CHANGELOG.md says which", evidencetest.LaterFormat())},

@@ -122,7 +122,7 @@ func TestIndependentReaderAgreesOnEveryChangedValueOfAnIndex(t *testing.T) {
 		{"index decision", x.SealedDecision.Payload, func(data []byte) error { _, err := attest.ParseIndexDecision(data); return err }},
 	} {
 		agreed := 0
-		for _, changed := range append(changes(t, c.data), c.data) {
+		for _, changed := range append(changes(t, c.data, 1), c.data) {
 			want, got := c.read(changed), p.ask(t, question{What: c.what, Data: changed})
 			if (want == nil) != (got == nil) {
 				t.Errorf("%s: %v, but independently %v:\n%s", c.what, want, got, changed)
@@ -154,13 +154,19 @@ func TestIndependentReaderAgreesOnEveryChangedValueOfAnIndex(t *testing.T) {
 			t.Errorf("pattern %q: %v, but independently %v", pattern, want, got)
 		}
 	}
+	agreeOnChangedIndexEvidence(t, p, x, 16) // the long tests try more
+}
+
+// agreeOnChangedIndexEvidence compares verdicts on every stride-th change of the evidence of an index.
+func agreeOnChangedIndexEvidence(t *testing.T, p *python, x *evidencetest.Index, stride int) {
+	t.Helper()
 	q := question{What: "evidence", Trust: encodeTrust(t, evidence.Trust{Policy: x.World.Envelope})}
-	for i, changed := range changes(t, encodeIndex(t, x.Bundle(t))) {
+	for _, changed := range changes(t, encodeIndex(t, x.Bundle(t)), stride) {
 		b, want := evidence.ParseIndex(changed)
 		if want == nil {
 			_, want = evidence.VerifyIndex(b, evidence.Trust{Policy: x.World.Envelope})
 		}
-		if i%4 != 0 || errors.Is(want, openpgp.ErrBadSignature) { // a certificate's own signatures are left to gpg
+		if errors.Is(want, openpgp.ErrBadSignature) { // a certificate's own signatures are left to gpg
 			continue
 		}
 		q.Data = changed
