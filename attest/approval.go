@@ -108,7 +108,7 @@ func ParseApproval(payload []byte) (Approval, error) { return parse[Approval]("a
 // wraps [ErrTooFewSigned].
 func OpenApproval(e *Envelope, admins []VerifierKey, threshold int) (Approval, error) {
 	if e == nil || e.PayloadType != StatementType {
-		return Approval{}, fmt.Errorf("opening approval: %w", malformed("no envelope of a statement"))
+		return Approval{}, fmt.Errorf("opening approval: %w", malformed("the envelope does not contain a statement"))
 	}
 	if err := e.Check(); err != nil {
 		return Approval{}, fmt.Errorf("opening approval: %w", err)
@@ -118,7 +118,7 @@ func OpenApproval(e *Envelope, admins []VerifierKey, threshold int) (Approval, e
 		return Approval{}, err
 	}
 	if n := len(e.SignedBy(admins)); n < max(threshold, 1) {
-		return Approval{}, fmt.Errorf("opening approval: %w: %d admins signed it, %d must", ErrTooFewSigned, n, threshold)
+		return Approval{}, fmt.Errorf("opening approval: %w: %d admins signed it, %d required", ErrTooFewSigned, n, threshold)
 	}
 	return a, nil
 }

@@ -53,7 +53,7 @@ func CheckArtifactName(s string) error {
 		return malformed("artifact name of %d bytes, 1 to %d allowed", len(s), MaxArtifactName)
 	}
 	if !printableASCII(s) || strings.ContainsAny(s, `/\`) {
-		return malformed("artifact name %q holds a path separator, a space or a character outside printable ASCII", clip(s))
+		return malformed("artifact name %q contains a path separator, a space or a character outside printable ASCII", clip(s))
 	}
 	if c := s[0]; !(c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || c >= '0' && c <= '9') {
 		return malformed("artifact name %q does not start with a letter or digit", clip(s))

@@ -46,7 +46,7 @@ func NewMLDSA44CosignatureKey(name string, public *mldsa.PublicKey) (VerifierKey
 		return VerifierKey{}, err
 	}
 	if public.Parameters() != mldsa.MLDSA44() {
-		return VerifierKey{}, malformed("%v key, want ML-DSA-44", public.Parameters())
+		return VerifierKey{}, malformed("%v key, expected ML-DSA-44", public.Parameters())
 	}
 	return VerifierKey{name: name, alg: CosignatureMLDSA44, raw: string(public.Bytes()), ml: public}, nil
 }
@@ -61,7 +61,7 @@ func NewCosigningKey(name string, signer crypto.Signer) (SigningKey, error) {
 	case *mldsa.PublicKey:
 		k, err = NewMLDSA44CosignatureKey(name, public)
 	default:
-		err = malformed("witness key type %T, want Ed25519 or ML-DSA-44", public)
+		err = malformed("witness key type %T, expected Ed25519 or ML-DSA-44", public)
 	}
 	if err != nil {
 		return SigningKey{}, err
@@ -108,7 +108,7 @@ func (k VerifierKey) VerifyCosignature(text, cosignature []byte) (Time, error) {
 		size = timeSize + mldsa.MLDSA44SignatureSize
 	}
 	if len(cosignature) != size {
-		return 0, malformed("cosignature of %q has %d bytes, want %d", k.name, len(cosignature), size)
+		return 0, malformed("cosignature of %q has %d bytes, expected %d", k.name, len(cosignature), size)
 	}
 	seconds := binary.BigEndian.Uint64(cosignature)
 	if seconds > uint64(latestTime) {

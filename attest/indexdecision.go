@@ -194,7 +194,7 @@ func packed[T any](w *canonical.Walk, before string, list *[]T) {
 	var one T
 	size := binary.Size(one)
 	if len(raw)%size != 0 {
-		w.Fail(malformed("%d bytes hold no list of values of %d bytes", len(raw), size))
+		w.Fail(malformed("%d bytes are not a list of values of %d bytes", len(raw), size))
 		return
 	}
 	if len(raw) > 0 {

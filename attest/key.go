@@ -78,7 +78,7 @@ func NewVerifierKey(name string, public crypto.PublicKey) (VerifierKey, error) {
 		return VerifierKey{name: name, alg: Ed25519, raw: string(p)}, nil
 	case *ecdsa.PublicKey:
 		if p.Curve != elliptic.P256() {
-			return VerifierKey{}, malformed("ECDSA key on another curve than P-256")
+			return VerifierKey{}, malformed("ECDSA key is not on the curve P-256")
 		}
 		point, err := p.Bytes()
 		if err != nil {
@@ -86,7 +86,7 @@ func NewVerifierKey(name string, public crypto.PublicKey) (VerifierKey, error) {
 		}
 		return VerifierKey{name: name, alg: ECDSAP256, raw: string(p256Prefix) + string(point), ec: p}, nil
 	}
-	return VerifierKey{}, malformed("public key type %T, want Ed25519 or P-256", public)
+	return VerifierKey{}, malformed("public key type %T, expected Ed25519 or P-256", public)
 }
 
 // ParseVerifierKey reads the text form. It is an error if the key id does not belong to
@@ -125,7 +125,7 @@ func ParseVerifierKey(s string) (VerifierKey, error) {
 		return VerifierKey{}, malformed("verifier key %q: %w", clip(name), err)
 	}
 	if k.String() != s {
-		return VerifierKey{}, malformed("verifier key %q: key id %q, want %08x", clip(name), clip(id), k.ID())
+		return VerifierKey{}, malformed("verifier key %q: key id %q, expected %08x", clip(name), clip(id), k.ID())
 	}
 	return k, nil
 }
@@ -275,7 +275,7 @@ func checkKeyName(name string) error {
 		return err
 	}
 	if strings.Contains(name, "+") {
-		return malformed("key name %q holds a plus sign", clip(name))
+		return malformed("key name %q contains a plus sign", clip(name))
 	}
 	return nil
 }

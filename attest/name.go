@@ -26,7 +26,7 @@ func CheckName(s string) error {
 		c := s[i]
 		inner := i > 0 && i < len(s)-1
 		if !(c >= 'a' && c <= 'z' || c >= '0' && c <= '9' || c == '-' && inner) {
-			return malformed("name %q holds other characters than lower-case letters, digits and inner hyphens", clip(s))
+			return malformed("name %q contains characters other than lower-case letters, digits and inner hyphens", clip(s))
 		}
 	}
 	return nil
@@ -39,7 +39,7 @@ func checkText(what, s string) error {
 		return malformed("%s has %d bytes, 1 to %d allowed", what, len(s), MaxText)
 	}
 	if !printableASCII(s) {
-		return malformed("%s %q holds a space or a character outside printable ASCII", what, clip(s))
+		return malformed("%s %q contains a space or a character outside printable ASCII", what, clip(s))
 	}
 	return nil
 }
@@ -50,7 +50,7 @@ func checkReason(s string) error {
 		return malformed("reason has %d bytes, at most %d allowed", len(s), MaxReason)
 	}
 	if !printable(s) {
-		return malformed("reason is not UTF-8 or holds a control character")
+		return malformed("reason is not UTF-8 or contains a control character")
 	}
 	return nil
 }

@@ -50,7 +50,7 @@ func (r Recipe) Check() error {
 			return malformed("recipe: %w", err)
 		}
 		if len(v) > maxParameter || !printable(v) {
-			return malformed("recipe: parameter %q is longer than %d bytes, not UTF-8 or holds a control character", k, maxParameter)
+			return malformed("recipe: parameter %q is longer than %d bytes, not UTF-8 or contains a control character", k, maxParameter)
 		}
 	}
 	if len(r.Sources) == 0 || len(r.Sources) > maxSources {

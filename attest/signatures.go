@@ -44,7 +44,7 @@ const fingerprintSize = 40
 // version 4: 40 hexadecimal digits in upper case.
 func CheckFingerprint(s string) error {
 	if len(s) != fingerprintSize {
-		return malformed("fingerprint of %d characters, want %d", len(s), fingerprintSize)
+		return malformed("fingerprint of %d characters, expected %d", len(s), fingerprintSize)
 	}
 	for i := range len(s) {
 		if c := s[i]; !(c >= '0' && c <= '9' || c >= 'A' && c <= 'F') {

@@ -68,7 +68,7 @@ func parse[S any, P interface {
 func open[S any](what string, e *Envelope, parse func([]byte) (S, error), author func(S) string, keys Keys) (S, error) {
 	var none S
 	if e == nil || e.PayloadType != StatementType {
-		return none, fmt.Errorf("opening %s: %w", what, malformed("no envelope of a statement"))
+		return none, fmt.Errorf("opening %s: %w", what, malformed("the envelope does not contain a statement"))
 	}
 	if err := e.Check(); err != nil {
 		return none, fmt.Errorf("opening %s: %w", what, err)

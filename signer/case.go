@@ -31,13 +31,13 @@ func (m *recollection) openCase(request, opening *attest.Envelope, claim *attest
 	case k.Opening.Request != k.RequestDigest:
 		return nil, nil, fmt.Errorf("opening is of request %s, not of %s", k.Opening.Request.Short(), k.RequestDigest.Short())
 	case m.Withdrawn:
-		return nil, nil, refusal(bus.KindDenied, "release %s was withdrawn, the log says", k.Release.Short())
+		return nil, nil, refusal(bus.KindDenied, "release %s was withdrawn according to the log", k.Release.Short())
 	case m.files != nil:
 		return nil, nil, refusal(bus.KindDenied, "%w", m.files)
 	case m.Reopened:
 		return nil, nil, refusal(bus.KindDenied, "release %s had expired: a later attempt at its request is in the log", k.Release.Short())
 	case k.Opening.Opened > at.Add(MaxClockSkew):
-		return nil, nil, refusal(bus.KindNotReady, "opening is from %v, which is in the future of the signer's clock (%v)", k.Opening.Opened, at)
+		return nil, nil, refusal(bus.KindNotReady, "opening is from %v, which is later than the signer's clock (%v)", k.Opening.Opened, at)
 	}
 	if err := m.Policy.Admit(k.Request); err != nil {
 		return nil, nil, err

@@ -12,7 +12,7 @@ func (s *Signer) Hold(c Certificate) error {
 	fingerprint := c.Certificate.Fingerprint()
 	held, ok := c.Key.Public().(interface{ Equal(x crypto.PublicKey) bool })
 	if !ok || !held.Equal(c.Certificate.SigningKey()) {
-		return fmt.Errorf("certificate %s: the device holds another key than the certificate names", fingerprint)
+		return fmt.Errorf("certificate %s: the key in the device is not the key of this certificate", fingerprint)
 	}
 	if _, twice := s.certificates.LoadOrStore(fingerprint, c); twice {
 		return fmt.Errorf("certificate %s: named twice", fingerprint)

@@ -53,7 +53,7 @@ func (s *Signer) answerIndex(ctx context.Context, work func(context.Context) (bu
 	})
 	if err != nil && within.Err() != nil && ctx.Err() == nil {
 		// Not KindUnavailable: endless retries would keep other requests waiting.
-		err = refusal(bus.KindInternal, "the signer was not done with the index after %v; its lists are too long, or come too slowly: %w", indexTime, err)
+		err = refusal(bus.KindInternal, "timeout: the signer did not finish the index within %v; its lists are too long, or download too slowly: %w", indexTime, err)
 	}
 	if err != nil {
 		e := answer(err)
@@ -202,7 +202,7 @@ func (s *Signer) decideIndex(ctx context.Context, request *attest.Envelope, chec
 	previous := c.newest.Statement
 	c, err = s.indexCase(ctx, request, nil, func(c *indexCase, v ledger.View) error {
 		if c.newest.Statement != previous {
-			return refusal(bus.KindNotReady, "index %s of %s was decided about meanwhile; ask again", c.rules.Name, c.suite.Name)
+			return refusal(bus.KindNotReady, "index %s of %s got another decision in the meantime; retry", c.rules.Name, c.suite.Name)
 		}
 		if err := c.unsigned(v, before, checkOnly); err != nil {
 			return err

@@ -198,7 +198,7 @@ func TestAnIndexIsSignedOnlyIfItMeetsTheRule(t *testing.T) {
 		b.wantRefused(t, b.archive.release(b.clock, hello1, world1), "pool/world_1.0-1_amd64.deb", "no decision in the log names it")
 		swapped := hello1
 		swapped.Content = "hello, changed"
-		b.wantRefused(t, b.archive.release(b.clock, swapped), "pool/hello_1.0-1_amd64.deb", "other content than was decided")
+		b.wantRefused(t, b.archive.release(b.clock, swapped), "pool/hello_1.0-1_amd64.deb", "content differs from what was decided")
 		other := world1
 		other.Content, other.File = hello1.Content, "hello_1.0-1_amd64.deb"
 		b.wantRefused(t, b.archive.release(b.clock, other), "pool/hello_1.0-1_amd64.deb", "another name, version or architecture")

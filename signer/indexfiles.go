@@ -100,7 +100,7 @@ func (s *Signer) read(ctx context.Context, rules *policy.Index, file attest.Inde
 		return nil, refusal(bus.KindUnavailable, "reading index file %s: %w", file.SHA256.Short(), err)
 	}
 	if attest.SHA256(content) != file.SHA256 || sha512.Sum512(content) != file.SHA512 {
-		return nil, refusal(bus.KindInvalid, "index file %s has other content than its digests say", file.SHA256.Short())
+		return nil, refusal(bus.KindInvalid, "index file %s does not match its digests", file.SHA256.Short())
 	}
 	r := &repository{}
 	if r.index, err = format.Parse(content); err == nil {
@@ -203,7 +203,7 @@ func (s *Signer) readEarlier(ctx context.Context, index *decidedIndex) (*reposit
 	r, err := s.read(ctx, index.rules, index.file)
 	if err != nil {
 		return nil, refusal(bus.KindUnavailable, "the index before this one must be read again, to see what left it; "+
-			"run reprosign index check on a copy of it, which brings its files back: %w", err)
+			"run reprosign index check on a copy of it, which uploads its files again: %w", err)
 	}
 	return r, nil
 }

@@ -87,7 +87,7 @@ func (s *Signer) indexWarrant(ctx context.Context, request *attest.Envelope, dec
 	look := func(c *indexCase, v ledger.View) error {
 		var there bool
 		if w.decision, there = v.IndexDecision(decision); !there {
-			return refusal(bus.KindNotReady, "the published log has no decision %s about an index that counts", decision.Short())
+			return refusal(bus.KindNotReady, "the published log has no valid decision %s about an index", decision.Short())
 		}
 		if d := w.decision.Decision; d.Request != c.digest || d.File != c.request.File {
 			return refusal(bus.KindDenied, "decision %s is about another request", decision.Short())
@@ -141,7 +141,7 @@ func (c *indexCase) confirm(v ledger.View, now *repository, e earlier) error {
 	var wrong string
 	switch date, until := now.index.Dates.Recorded(); {
 	case d.Decided > c.at.Add(MaxClockSkew):
-		return refusal(bus.KindNotReady, "decision is from %v, which is in the future of the signer's clock (%v)", d.Decided, c.at)
+		return refusal(bus.KindNotReady, "decision is from %v, which is later than the signer's clock (%v)", d.Decided, c.at)
 	case d.Date != date || d.ValidUntil != until:
 		wrong = "has other dates than the index"
 	case d.Counts.Packages != result.Counts.Packages || d.Counts.Covered > result.Counts.Covered:

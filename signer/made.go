@@ -55,7 +55,7 @@ func (m *made) signature(ctx context.Context, subject string, make func() ([]byt
 		select {
 		case <-s.done:
 		case <-ctx.Done():
-			return nil, refusal(bus.KindUnavailable, "waiting for the same signature, which another request is having made: %w", ctx.Err())
+			return nil, refusal(bus.KindUnavailable, "waiting for the same signature, which another request has started: %w", ctx.Err())
 		}
 		if !errors.Is(s.err, context.Canceled) && !errors.Is(s.err, context.DeadlineExceeded) {
 			return s.signature, s.err

@@ -246,7 +246,7 @@ func TestASignatureNeedsProofsThatTheWitnessesSawItInTime(t *testing.T) {
 		}, "opening in the log"},
 		"a proof of another entry": {func(_ *testing.T, _ *bench, req *bus.SignRequest) {
 			req.OpeningProof.Index = 1
-		}, "opening stands at entry 0"},
+		}, "opening is at entry 0"},
 		"a proof that leads elsewhere": {func(_ *testing.T, _ *bench, req *bus.SignRequest) {
 			req.Proof.Hashes = slices.Clone(req.Proof.Hashes)
 			req.Proof.Hashes[0][0] ^= 1

@@ -25,7 +25,7 @@ func (s *Signer) named(v ledger.View, certificate string, sha512 attest.Digest51
 	if !given {
 		d, decided := v.FirstDecision(sha512, certificate)
 		if !decided {
-			return naming{problem: refusal(bus.KindDenied, "the log has no decision about its bytes that this certificate may sign on")}
+			return naming{problem: refusal(bus.KindDenied, "the log has no decision about its bytes that permits a signature by this certificate")}
 		}
 		return naming{decision: d}
 	}

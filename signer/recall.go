@@ -71,12 +71,12 @@ func recollect(v ledger.View, opening *attest.Envelope, artifacts attest.Artifac
 	}
 	for _, a := range artifacts {
 		if w, withdrawn := v.WithdrawnFile(a.SHA256); withdrawn {
-			m.files = fmt.Errorf("the file %s was withdrawn by %s %s, log entry %d says; "+
+			m.files = fmt.Errorf("the file %s was withdrawn by %s %s at log entry %d; "+
 				"build other files, or have the admins lift the withdrawal", a.Name, w.Role, w.By, w.Index)
 			break
 		}
 		if w, covered := v.Covered(a.SHA512, m.Publisher); covered {
-			m.files = fmt.Errorf("the file %s was withdrawn by %s %s with release %s, log entry %d says; "+
+			m.files = fmt.Errorf("the file %s was withdrawn by %s %s with release %s at log entry %d; "+
 				"build other files, or have the admins lift the withdrawal", a.Name, w.Role, w.By, w.Release.Short(), w.Index)
 			break
 		}
@@ -97,10 +97,10 @@ func (m *recollection) inForce(suite *policy.Suite, at attest.Time) error {
 	}
 	if limit := suite.CheckpointAge(); m.seen.Add(limit) < at {
 		return refusal(bus.KindNotReady, "the log's newest checkpoint was seen by its witnesses at %v, more than %v ago: "+
-			"nobody can tell what was logged since; see that coordinators and witnesses are up", m.seen, limit)
+			"later entries may be missing; check that coordinators and witnesses are running", m.seen, limit)
 	}
 	if m.seen > at.Add(MaxClockSkew) {
-		return refusal(bus.KindNotReady, "the log's witnesses saw its newest checkpoint at %v, the signer's clock says %v; set it right", m.seen, at)
+		return refusal(bus.KindNotReady, "the log's witnesses saw its newest checkpoint at %v, but the signer's clock says %v; fix the clock", m.seen, at)
 	}
 	return nil
 }

@@ -95,7 +95,7 @@ func (s *Signer) warrant(ctx context.Context, req bus.SignRequest) (*warrant, er
 		return nil, err
 	}
 	if w.decision.Decided > at.Add(MaxClockSkew) {
-		return nil, refusal(bus.KindNotReady, "decision is from %v, which is in the future of the signer's clock (%v)", w.decision.Decided, at)
+		return nil, refusal(bus.KindNotReady, "decision is from %v, which is later than the signer's clock (%v)", w.decision.Decided, at)
 	}
 	if err := w.decision.Decides(req.Artifacts); err != nil {
 		return nil, err
@@ -129,7 +129,7 @@ func (w *warrant) logged(req bus.SignRequest, log *recollection) error {
 	d, release := log.Decision, req.Opening.Digest().Short()
 	switch {
 	case d == nil && log.Refused != "":
-		return refusal(bus.KindDenied, "the log has no decision about release %s that counts: %s", release, log.Refused)
+		return refusal(bus.KindDenied, "the log has no valid decision about release %s: %s", release, log.Refused)
 	case d == nil:
 		return refusal(bus.KindNotReady, "the published log has no decision about release %s", release)
 	case d.Statement != w.digest || d.Index != w.logIndex:
@@ -181,7 +181,7 @@ func (w *warrant) choose(req bus.SignRequest, named map[attest.Digest512]naming)
 		w.states = append(w.states, req.States[i])
 	}
 	if len(req.Only) > 0 && left != 0 {
-		return refusal(bus.KindInvalid, "a name among those asked for is not in the artifact set, or is there twice")
+		return refusal(bus.KindInvalid, "a requested name is not in the artifact set, or is listed twice")
 	}
 	return nil
 }

@@ -92,7 +92,7 @@ func New(c Config) (*Signer, error) {
 	}
 	newest := c.Trust.Newest()
 	if own, err := newest.SignerKey(c.Key.Name()); err != nil || own.Fingerprint() != c.Key.Fingerprint() {
-		c.Log.Warn("statement key is not in the newest policy known so far; nothing is decided until a later one brings it",
+		c.Log.Warn("statement key is not in the newest policy known so far; nothing is decided until a later policy adds it",
 			slog.String("signer", c.Key.Name()), slog.Uint64("policy", newest.Serial))
 	}
 	s := &Signer{

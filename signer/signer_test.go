@@ -277,7 +277,7 @@ func TestSignerRefusesToDecide(t *testing.T) {
 		}, bus.KindNotReady, "1 of 3 operators"},
 		"a bad vote behind a hundred": {func(_ *testing.T, _ *bench, c *bus.DecideCase) {
 			c.Votes = append(slices.Repeat(c.Votes, 34), nil)
-		}, bus.KindInvalid, "no envelope of a statement"},
+		}, bus.KindInvalid, "does not contain a statement"},
 		"a vote from another attempt": {func(t *testing.T, b *bench, c *bus.DecideCase) {
 			c.Votes[1] = b.Release(t, 2).Votes[1]
 		}, bus.KindDenied, "is for release"},
@@ -311,7 +311,7 @@ func TestSignerRefusesToDecide(t *testing.T) {
 		}, bus.KindNotReady, "not in the published log"},
 		"an opening from the future": {func(_ *testing.T, b *bench, _ *bus.DecideCase) {
 			b.clock = evidencetest.Opened - 3600
-		}, bus.KindNotReady, "future"},
+		}, bus.KindNotReady, "later than the signer's clock"},
 		"a release past its deadline": {func(_ *testing.T, b *bench, _ *bus.DecideCase) {
 			b.clock += 10 * 3600
 		}, bus.KindDenied, "expired"},
@@ -620,7 +620,7 @@ func TestSignerRefusesACertificateWhoseKeyTheDeviceDoesNotHold(t *testing.T) {
 		Trust: trust, Key: w.Signer, Now: time.Now,
 		Certificates: []signer.Certificate{{Certificate: w.Certificate, Key: &device{private: evidencetest.Ed25519("another")}}},
 	})
-	if err == nil || !strings.Contains(err.Error(), "another key") {
+	if err == nil || !strings.Contains(err.Error(), "not the key of this certificate") {
 		t.Errorf("got %v, want a refusal", err)
 	}
 }

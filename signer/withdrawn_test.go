@@ -69,7 +69,7 @@ func TestWithdrawnFilesAreNeitherDecidedNorSignedInAnotherRelease(t *testing.T) 
 			if e := b.signer.Sign(t.Context(), decided).Error; e != nil {
 				t.Errorf("signing, with nothing against it: %v", e)
 			}
-			wantRefusal(t, b.signer.Sign(t.Context(), b.signRequest(t)).Error, bus.KindDenied, "was withdrawn, the log says")
+			wantRefusal(t, b.signer.Sign(t.Context(), b.signRequest(t)).Error, bus.KindDenied, "was withdrawn according to the log")
 		})
 	}
 }
@@ -81,7 +81,7 @@ func TestAReleaseWithAFileThatAnAdminWithdrewIsNeitherDecidedNorSigned(t *testin
 	withdrawal := b.LogWithdrawal(t, b.Admins[0], attest.Withdrawal{Role: attest.RoleAdmin, File: file.SHA256})
 	b.publish(t)
 	for _, e := range []*bus.Error{b.decide(t, undecided).Error, b.signer.Sign(t.Context(), b.signRequest(t)).Error} {
-		wantRefusal(t, e, bus.KindDenied, "the file "+file.Name+" was withdrawn by admin admin-1, log entry")
+		wantRefusal(t, e, bus.KindDenied, "the file "+file.Name+" was withdrawn by admin admin-1 at log entry")
 	}
 	if n := b.device.asked.Load(); n != 0 {
 		t.Errorf("the device was asked %d times", n)

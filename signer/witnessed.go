@@ -31,7 +31,7 @@ func (m *recollection) witnessed(req bus.SignRequest, coordinator, signer string
 
 func (m *recollection) seenAt(what string, leaf []byte, index int64, shown bus.LogProof) (attest.Time, error) {
 	if shown.Index != index {
-		return 0, refusal(bus.KindDenied, "%s stands at entry %d of the log, the proof is of entry %d", what, index, shown.Index)
+		return 0, refusal(bus.KindDenied, "%s is at entry %d of the log, the proof is of entry %d", what, index, shown.Index)
 	}
 	proof := translog.Proof{Index: shown.Index, Checkpoint: shown.Checkpoint}
 	for _, h := range shown.Hashes {

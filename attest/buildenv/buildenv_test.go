@@ -175,11 +175,11 @@ func TestNobodyVouchesForAnythingElse(t *testing.T) {
 		"unknown archive":  {newApt, func(_ *testing.T, a *archive) { a.rules.Name = "sid" }, `archive "trixie"`},
 		"unknown key":      {newApt, func(_ *testing.T, a *archive) { a.rules.Keys = []string{strings.Repeat("A", 40)} }, "archive trixie"},
 		"other release":    {newApt, func(_ *testing.T, a *archive) { a.rules.Release = "bookworm" }, "is that of release trixie"},
-		"other component":  {newApt, func(_ *testing.T, a *archive) { a.rules.Components = []string{"contrib"} }, "of no component"},
+		"other component":  {newApt, func(_ *testing.T, a *archive) { a.rules.Components = []string{"contrib"} }, "not in a component"},
 		"list not in Release": {newApt, func(t *testing.T, a *archive) {
 			t.Helper()
 			a.list.Indexes[0].Release = a.sign(t, "Codename: trixie\nDate: Tue, 22 Dec 2026 10:00:00 UTC\nSHA256:\n")
-		}, "another one than its InRelease names"},
+		}, "differs from the one that its InRelease names"},
 		"changed index": {newApt, func(_ *testing.T, a *archive) {
 			d := a.list.Indexes[0].Release.SHA256
 			a.files[d] = bytes.Replace(a.files[d], []byte("stable"), []byte("stably"), 1)

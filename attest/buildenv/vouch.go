@@ -74,13 +74,13 @@ func (x Index) vouchApt(archive policy.Archive, keys openpgp.Keyring, wanted map
 	}
 	for _, list := range x.Lists {
 		if !slices.ContainsFunc(archive.Components, func(c string) bool { return strings.HasPrefix(list.Name, c+"/binary-") }) {
-			return unvouched("list %s is of no component that the policy names: %s", list.Name, strings.Join(archive.Components, ", "))
+			return unvouched("list %s is not in a component that the policy names: %s", list.Name, strings.Join(archive.Components, ", "))
 		}
 		named := slices.IndexFunc(release.Files, func(f repoindex.File) bool {
 			return f.Name == list.Name && f.SHA256 == list.SHA256 && f.Size == list.Size
 		})
 		if named < 0 {
-			return unvouched("list %s is another one than its InRelease names", list.Name)
+			return unvouched("list %s differs from the one that its InRelease names", list.Name)
 		}
 		file, err := open(list.File)
 		if err != nil {

@@ -181,7 +181,7 @@ func (w *Walk) Words(before string, m *map[string]string) {
 		}
 		Word(w, "", &names[i])
 		if i > 0 && names[i] <= names[i-1] {
-			w.wrong(0, "names that are sorted and not repeated")
+			w.wrong(0, "sorted names without duplicates")
 		}
 		value := (*m)[names[i]]
 		Word(w, `:`, &value)

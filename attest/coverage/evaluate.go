@@ -94,7 +94,7 @@ func (e *evaluation) judge(p *listed, downgrade string) {
 	r := &e.result
 	r.Counts.Packages++
 	if w, withdrawn := e.withdrawn[p.sha256]; withdrawn {
-		e.refuse(p, fmt.Sprintf("it was withdrawn by %s (log entry %d); take it out of the repository", w.By, w.Index))
+		e.refuse(p, fmt.Sprintf("it was withdrawn by %s (log entry %d); remove it from the repository", w.By, w.Index))
 		return
 	}
 	exempt, ended := e.log.Exempt(p.sha256, e.q.At)
@@ -169,7 +169,7 @@ func (e *evaluation) uncovered(p *listed) string {
 		}
 		switch source, version := e.log.DecidedSource(suite, file); {
 		case sha256 != p.sha256:
-			why = "it has other content than was decided in suite " + suite
+			why = "its content differs from what was decided in suite " + suite
 		case p.sha512 != nil && !e.log.DecidedWith(suite, file, *p.sha512):
 			return otherSHA512
 		case version != "" && (source != p.called.source() || version != p.called.sourceVersion()):

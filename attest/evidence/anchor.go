@@ -35,10 +35,10 @@ func (r *Report) checkAnchor(data []byte, log attest.VerifierKey) (Anchored, err
 		return Anchored{}, err
 	}
 	if s.Envelope == nil {
-		return Anchored{}, errors.New("it holds no decision")
+		return Anchored{}, errors.New("it contains no decision")
 	}
 	if s.Envelope.Digest() != r.decision {
-		return Anchored{}, fmt.Errorf("it is of another decision than %s", r.decision)
+		return Anchored{}, fmt.Errorf("it is not about decision %s", r.decision)
 	}
 	_, proof, err := s.Open(r.Policy.SignerKey, log)
 	if err != nil {

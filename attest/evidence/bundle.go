@@ -89,7 +89,7 @@ func (b *Bundle) SigstoreBundle() ([]byte, error) { return b.Decision.file() }
 // check settles what is there and in which number and order; what it means is for [Verify].
 func (b *Bundle) check() error {
 	if b.MediaType != MediaType {
-		return malformed("media type %.80q, want %q", b.MediaType, MediaType)
+		return malformed("media type %.80q, expected %q", b.MediaType, MediaType)
 	}
 	for what, e := range map[string]*attest.Envelope{"request": b.Request, "opening": b.Opening} {
 		if e == nil {
@@ -118,10 +118,10 @@ func (b *Bundle) check() error {
 	}
 	for i, s := range b.Signatures {
 		if i > 0 && compareSignatures(b.Signatures[i-1], s) == 0 {
-			return malformed("two signatures over %.128q by certificate %.40s; there is one, ever", s.Artifact, s.Certificate)
+			return malformed("two signatures over %.128q by certificate %.40s; only one is allowed", s.Artifact, s.Certificate)
 		}
 		if s.Kind != attest.DetachedBinary {
-			return malformed("signature of kind %.40q, want %q", s.Kind, attest.DetachedBinary)
+			return malformed("signature of kind %.40q, expected %q", s.Kind, attest.DetachedBinary)
 		}
 		if len(s.Signature) == 0 || len(s.Signature) > openpgp.MaxSignature {
 			return malformed("signature of %d bytes, 1 to %d allowed", len(s.Signature), openpgp.MaxSignature)

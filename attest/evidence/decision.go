@@ -30,7 +30,7 @@ func (v *verifier) decision() (string, error) {
 		return "", err
 	}
 	if proof.Index <= v.openingIndex {
-		return "", fmt.Errorf("it stands at entry %d of the log, before its opening at entry %d", proof.Index, v.openingIndex)
+		return "", fmt.Errorf("it is at entry %d of the log, before its opening at entry %d", proof.Index, v.openingIndex)
 	}
 	if err := d.Decides(v.bundle.Artifacts); err != nil {
 		return "", err
@@ -68,7 +68,7 @@ func (v *verifier) agreement() (string, error) {
 func (v *verifier) verdict() (string, error) {
 	d := v.own.Decision
 	if len(v.bundle.Votes) != len(d.Votes) {
-		return "", fmt.Errorf("the decision lists %d votes and reports, the bundle holds %d", len(d.Votes), len(v.bundle.Votes))
+		return "", fmt.Errorf("the decision lists %d votes and reports, the bundle contains %d", len(d.Votes), len(v.bundle.Votes))
 	}
 	if v.contradiction != nil {
 		return "", v.contradiction
@@ -88,7 +88,7 @@ func (v *verifier) earlierDecisions() (string, error) {
 	var older strings.Builder
 	for i, s := range v.bundle.Earlier {
 		if s.Envelope == nil {
-			return "", malformed("no envelope of a decision")
+			return "", malformed("the envelope does not contain a decision")
 		}
 		claimed, err := attest.ParseDecision(s.Envelope.Payload)
 		if err != nil {
@@ -109,7 +109,7 @@ func (v *verifier) earlierDecisions() (string, error) {
 			return "", err
 		}
 		if i > 0 && v.earlier[i-1].index >= proof.Index {
-			return "", malformed("earlier decision at entry %d is out of order or there twice", proof.Index)
+			return "", malformed("earlier decision at entry %d is out of order or listed twice", proof.Index)
 		}
 		if p.Serial < v.pinned.Serial {
 			fmt.Fprintf(&older, "; entry %d was decided under policy %d, older than the pinned policy %d", proof.Index, p.Serial, v.pinned.Serial)

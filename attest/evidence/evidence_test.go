@@ -186,14 +186,14 @@ func TestOtherFilesAreRefused(t *testing.T) {
 		data []byte
 		want string
 	}{
-		"changed byte":         {name, changed, "decided were"},
-		"changed, no name":     {"", changed, "none of the artifacts"},
-		"cut off":              {name, file[:len(file)-1], "decided were"},
-		"one byte more":        {name, append(bytes.Clone(file), 0), "decided were"},
-		"empty":                {name, nil, "decided were"},
+		"changed byte":         {name, changed, "the decision has"},
+		"changed, no name":     {"", changed, "not an artifact of this release"},
+		"cut off":              {name, file[:len(file)-1], "the decision has"},
+		"one byte more":        {name, append(bytes.Clone(file), 0), "the decision has"},
+		"empty":                {name, nil, "the decision has"},
 		"under another's name": {r.Artifacts[1].Name, file, "decided under the name"},
 		"under a new name":     {"other.deb", file, "decided under the name"},
-		"unknown":              {"other.deb", changed, "none of the artifacts"},
+		"unknown":              {"other.deb", changed, "not an artifact of this release"},
 	} {
 		f, err := report.CheckFile(c.name, bytes.NewReader(c.data))
 		if !errors.Is(err, evidence.ErrNotVerified) || !strings.Contains(err.Error(), c.want) || f != nil {

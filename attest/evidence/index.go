@@ -116,7 +116,7 @@ func (b *IndexBundle) Encode() ([]byte, error) {
 // check settles what is there and in which number and order; what it means is for [VerifyIndex].
 func (b *IndexBundle) check() error {
 	if b.MediaType != IndexMediaType {
-		return malformed("media type %.80q, want %q", b.MediaType, IndexMediaType)
+		return malformed("media type %.80q, expected %q", b.MediaType, IndexMediaType)
 	}
 	if b.Request == nil || b.Decision == nil || b.Decision.Envelope == nil || slices.Contains(b.Policies, nil) {
 		return malformed("request, decision or policy missing")
@@ -132,10 +132,10 @@ func (b *IndexBundle) check() error {
 	}
 	for i, s := range b.Signatures {
 		if s.Kind != attest.Cleartext && s.Kind != attest.DetachedBinary {
-			return malformed("signature of kind %.40q, want %q or %q", s.Kind, attest.Cleartext, attest.DetachedBinary)
+			return malformed("signature of kind %.40q, expected %q or %q", s.Kind, attest.Cleartext, attest.DetachedBinary)
 		}
 		if i > 0 && b.Signatures[i-1].Kind >= s.Kind {
-			return malformed("signature of kind %s is out of order or there twice", s.Kind)
+			return malformed("signature of kind %s is out of order or listed twice", s.Kind)
 		}
 		if n := len(s.Signature); n < 1 || n > openpgp.MaxSignature {
 			return malformed("signature of %d bytes, 1 to %d allowed", n, openpgp.MaxSignature)

@@ -140,8 +140,8 @@ func TestIndexFilesAreTheDecidedOnesOrRefused(t *testing.T) {
 	}{
 		{"Release", "", x.Content},
 		{"InRelease", "", inRelease(x.Content, own)},
-		{"another Release", "decided were", other},
-		{"another InRelease", "decided were", inRelease(other, own)},
+		{"another Release", "the decision has", other},
+		{"another InRelease", "the decision has", inRelease(other, own)},
 		{"an InRelease with another signature", "is not the one in the evidence", inRelease(x.Content, later.Signatures[0].Signature)},
 		{"an InRelease with something behind it", "not verified", append(inRelease(x.Content, own), '\n')},
 		{"an empty file", "has 0 bytes", nil},

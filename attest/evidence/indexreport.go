@@ -119,7 +119,7 @@ func (r *IndexReport) CheckFile(name string, file io.Reader) ([]FileSignature, e
 	decided := r.Decision.File
 	found := attest.IndexFile{SHA256: sha256.Sum256(content), SHA512: sha512.Sum512(content), Size: int64(len(content))}
 	if found != decided {
-		return nil, notVerified("file", fmt.Errorf("the index in %q has %d bytes with SHA-256 %s; decided were %d bytes with SHA-256 %s",
+		return nil, notVerified("file", fmt.Errorf("the index in %q has %d bytes with SHA-256 %s; the decision has %d bytes with SHA-256 %s",
 			name, found.Size, found.SHA256, decided.Size, decided.SHA256))
 	}
 	var valid []FileSignature

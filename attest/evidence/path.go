@@ -62,7 +62,7 @@ func (p *path) follow(policies []*attest.Envelope, claimed under) (*policy.Versi
 	var older []*attest.Envelope
 	for _, e := range policies {
 		if e.PayloadType != attest.PolicyType {
-			return nil, "", malformed("no envelope of a policy")
+			return nil, "", malformed("the envelope does not contain a policy")
 		}
 		if err := e.Check(); err != nil {
 			return nil, "", err
@@ -75,7 +75,7 @@ func (p *path) follow(policies []*attest.Envelope, claimed under) (*policy.Versi
 			return nil, "", err
 		}
 		if next.Serial <= before {
-			return nil, "", malformed("policy %d does not stand in order", next.Serial)
+			return nil, "", malformed("policy %d is out of order", next.Serial)
 		}
 		before = next.Serial
 		if next.Serial < p.pinned.Serial {
@@ -91,7 +91,7 @@ func (p *path) follow(policies []*attest.Envelope, claimed under) (*policy.Versi
 	}
 	version, known := p.chain.ByDigest(claimed.policy)
 	if !known {
-		return nil, "", fmt.Errorf("%w: the %s was %s under policy %d, pinned is policy %d",
+		return nil, "", fmt.Errorf("%w: the %s was %s under policy %d, but policy %d is pinned",
 			policy.ErrStale, claimed.what, claimed.done, claimed.serial, p.pinned.Serial)
 	}
 	p.precede(older)

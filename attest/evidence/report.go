@@ -15,7 +15,7 @@ import (
 
 // ErrUnsigned says that a bundle holds no signature over a decided file: the
 // release is not signed, or was not when the bundle was made.
-var ErrUnsigned = errors.New("the bundle holds no signature")
+var ErrUnsigned = errors.New("the bundle contains no signature")
 
 // Report is what a verified bundle says. Only [Verify] makes one.
 type Report struct {
@@ -165,10 +165,10 @@ func (r *Report) find(a attest.Artifact) (attest.Artifact, error) {
 			return attest.Artifact{}, notVerified("file", fmt.Errorf("these bytes were decided under the name %q, not %q", decided.Name, a.Name))
 		case a.Name == decided.Name:
 			return attest.Artifact{}, notVerified("file", fmt.Errorf(
-				"%q has %d bytes with SHA-256 %s; decided were %d bytes with SHA-256 %s", a.Name, a.Size, a.SHA256, decided.Size, decided.SHA256))
+				"%q has %d bytes with SHA-256 %s; the decision has %d bytes with SHA-256 %s", a.Name, a.Size, a.SHA256, decided.Size, decided.SHA256))
 		}
 	}
-	return attest.Artifact{}, notVerified("file", errors.New("it is none of the artifacts of this release"))
+	return attest.Artifact{}, notVerified("file", errors.New("it is not an artifact of this release"))
 }
 
 // CheckFile reads a file once and reports what the evidence says about it. The

@@ -26,7 +26,7 @@ func (v *verifier) openCertificates() (string, error) {
 			return "", malformed("certificate %s is armored", c.Fingerprint())
 		}
 		if i > 0 && v.certificates[i-1].Fingerprint() >= c.Fingerprint() {
-			return "", malformed("certificate %s is out of order or there twice", c.Fingerprint())
+			return "", malformed("certificate %s is out of order or listed twice", c.Fingerprint())
 		}
 		if err := v.suite.MaySign(c.Fingerprint()); err != nil {
 			return "", err

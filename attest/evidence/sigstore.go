@@ -222,7 +222,7 @@ func (s *Sigstore) Leaf() ([]byte, error) {
 
 func (s *Sigstore) proof() (translog.Proof, error) {
 	if len(s.Material.Entries) != 1 {
-		return translog.Proof{}, malformed("%d log entries in the Sigstore bundle, want 1", len(s.Material.Entries))
+		return translog.Proof{}, malformed("%d log entries in the Sigstore bundle, expected 1", len(s.Material.Entries))
 	}
 	p := s.Material.Entries[0].InclusionProof
 	proof := translog.Proof{Index: p.LogIndex, Checkpoint: []byte(p.Checkpoint.Envelope)}

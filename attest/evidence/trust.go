@@ -58,7 +58,7 @@ func parseTrust(data []byte) (Trust, error) {
 	}
 	switch {
 	case f.MediaType != TrustMediaType:
-		return Trust{}, malformed("media type %.80q, want %q", f.MediaType, TrustMediaType)
+		return Trust{}, malformed("media type %.80q, expected %q", f.MediaType, TrustMediaType)
 	case f.Policy == nil:
 		return Trust{}, malformed("policy missing")
 	case f.Witnesses.IsZero():

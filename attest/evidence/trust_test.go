@@ -74,7 +74,7 @@ func TestTrustFileIsRefusedInAnyOtherSpelling(t *testing.T) {
 		"space":                    {strings.Replace(good, `,"witnesses"`, ` ,"witnesses"`, 1), "canonical"},
 		"two line ends":            {good + "\n\n", "canonical"},
 		"the log's key as witness": {strings.Replace(good, mine, logKey.VerifierKey.String(), 1), "same key"},
-		"a key of another kind":    {strings.Replace(good, mine, evidencetest.Ed25519Key(t, "witness", "mine").VerifierKey.String(), 1), "want"},
+		"a key of another kind":    {strings.Replace(good, mine, evidencetest.Ed25519Key(t, "witness", "mine").VerifierKey.String(), 1), "expected"},
 		"empty":                    {"", ""},
 	} {
 		if _, err := evidence.ParseTrust([]byte(c.bad)); !errors.Is(err, attest.ErrMalformed) || !strings.Contains(err.Error(), c.want) {

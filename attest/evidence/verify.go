@@ -195,7 +195,7 @@ func (v *verifier) votes() (string, error) {
 	var names []string
 	for i, e := range v.bundle.Votes {
 		if i > 0 && compareEnvelopes(v.bundle.Votes[i-1], e) >= 0 {
-			return "", malformed("vote %d is out of order or there twice", i+1)
+			return "", malformed("vote %d is out of order or listed twice", i+1)
 		}
 		r, err := attest.OpenRebuild(e, v.c.Policy.RebuilderKey)
 		if err != nil {

@@ -58,7 +58,7 @@ func (v *Votes) Encode() ([]byte, error) {
 func (v *Votes) check() error {
 	switch {
 	case v.MediaType != VotesMediaType:
-		return malformed("media type %.80q, want %q", v.MediaType, VotesMediaType)
+		return malformed("media type %.80q, expected %q", v.MediaType, VotesMediaType)
 	case v.Opening == nil || slices.Contains(v.Policies, nil) || slices.Contains(v.Statements, nil):
 		return malformed("opening, policy or statement missing")
 	case len(v.Policies) < 1 || len(v.Policies) > MaxPolicies:

@@ -24,12 +24,12 @@ func cosigners(by []translog.Cosignature) string {
 // witnessTime judges the decision once more by the witnesses' time.
 func (v *verifier) witnessTime() (string, error) {
 	if v.witnesses.IsZero() {
-		return "there are no witnesses: the clocks of coordinator and signer stand alone", nil
+		return "there are no witnesses: only coordinator and signer vouch for the time", nil
 	}
 	err := policy.Confirm(v.c, v.own.Decision, v.report.Seen)
 	if v.orTooLate && len(v.bundle.Signatures) == 0 && errors.Is(err, policy.ErrTooLate) {
 		v.report.TooLate = err
-		return fmt.Sprintf("nothing may be signed on it, and nothing is: %v", err), nil
+		return fmt.Sprintf("the decision permits no signature, and the bundle has none: %v", err), nil
 	}
 	if err != nil {
 		return "", err

@@ -99,7 +99,7 @@ func PublicKey(key attest.VerifierKey) (string, error) {
 func bare(key attest.VerifierKey) ([]byte, error) {
 	public, ok := key.Public().(ed25519.PublicKey)
 	if !ok || key.Algorithm() != attest.Ed25519 {
-		return nil, fmt.Errorf("link key %q is %v, want %v", key.Name(), key.Algorithm(), attest.Ed25519)
+		return nil, fmt.Errorf("link key %q is %v, expected %v", key.Name(), key.Algorithm(), attest.Ed25519)
 	}
 	return public, nil
 }

@@ -76,14 +76,14 @@ func parseBody(data []byte) (*body, error) {
 	rest := data[4:]
 	for _, area := range []*[]byte{&b.hashed, &b.unhashed} {
 		if len(rest) < 2 {
-			return nil, malformed("signature cut short")
+			return nil, malformed("truncated signature")
 		}
 		if *area, rest, err = split(rest[2:], uint64(binary.BigEndian.Uint16(rest))); err != nil {
 			return nil, err
 		}
 	}
 	if copy(b.left[:], rest) != len(b.left) {
-		return nil, malformed("signature cut short")
+		return nil, malformed("truncated signature")
 	}
 	if b.raw, err = a.readValue(rest[len(b.left):]); err != nil {
 		return nil, err

@@ -158,7 +158,7 @@ func checkText(text []byte) error {
 			return malformed("line %d of the text has %d bytes, at most %d allowed", number, len(line), MaxTextLine)
 		}
 		if bytes.ContainsFunc(bytes.TrimSuffix(line, []byte("\r")), func(r rune) bool { return r < ' ' && r != '\t' || r == 0x7F }) {
-			return malformed("line %d of the text holds a control character", number)
+			return malformed("line %d of the text contains a control character", number)
 		}
 	}
 	return nil

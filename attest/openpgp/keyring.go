@@ -59,7 +59,7 @@ func ReadKeyring(data []byte, fingerprints []string) (Keyring, error) {
 		}
 	}
 	if len(p.EntityList) == 0 {
-		return Keyring{}, fmt.Errorf("reading keyring: %w: it holds none of %s", ErrNotVouched, strings.Join(fingerprints, ", "))
+		return Keyring{}, fmt.Errorf("reading keyring: %w: it contains none of %s", ErrNotVouched, strings.Join(fingerprints, ", "))
 	}
 	return Keyring{p}, nil
 }

@@ -68,7 +68,7 @@ func appendLength(b []byte, n int) []byte {
 // and are refused.
 func readPacket(data []byte) (packet, []byte, error) {
 	if len(data) == 0 || data[0]&0x80 == 0 {
-		return packet{}, nil, malformed("no packet header where one is due")
+		return packet{}, nil, malformed("packet header missing")
 	}
 	header := data[0]
 	var p packet
@@ -99,7 +99,7 @@ func readCounted(b []byte) (content, rest []byte, err error) {
 	case len(b) >= 5 && b[0] == lengthFourOctets:
 		n, b = uint64(binary.BigEndian.Uint32(b[1:])), b[5:]
 	default:
-		return nil, nil, malformed("length cut short or partial")
+		return nil, nil, malformed("length is truncated or partial")
 	}
 	return split(b, n)
 }
@@ -108,7 +108,7 @@ func readOldLength(b []byte, lengthType byte) (content, rest []byte, err error) 
 	const indeterminate = 3
 	octets := 1 << lengthType
 	if lengthType == indeterminate || len(b) < octets {
-		return nil, nil, malformed("length cut short or indeterminate")
+		return nil, nil, malformed("length is truncated or indeterminate")
 	}
 	var n uint64
 	for _, c := range b[:octets] {
@@ -141,7 +141,7 @@ func bitLength(value []byte) int {
 // readMPI reads one integer and refuses every spelling but that of appendMPI.
 func readMPI(b []byte) (value, rest []byte, err error) {
 	if len(b) < 2 {
-		return nil, nil, malformed("integer cut short")
+		return nil, nil, malformed("truncated integer")
 	}
 	announced := int(binary.BigEndian.Uint16(b))
 	value, rest, err = split(b[2:], uint64(announced+7)/8)

@@ -146,7 +146,7 @@ func span(p part, issuer, subject publicKey, verify func(part, packet, *selfSign
 			return nil, nil, malformed("self-signature is older than its key")
 		}
 		if times[s.created] {
-			return nil, nil, malformed("two self-signatures of the same second; which one holds is undecided")
+			return nil, nil, malformed("two self-signatures of the same second; it is unclear which one applies")
 		}
 		times[s.created] = true
 		if first == nil || s.created < first.created {
@@ -185,10 +185,10 @@ func (c *Certificate) verifyBinding(_ part, p packet, s *selfSignature) error {
 	}
 	answer, err := parseSelfSignature(s.embedded, c.signing.fingerprint)
 	if err != nil {
-		return fmt.Errorf("answer of the subkey: %w", err)
+		return fmt.Errorf("back-signature of the subkey: %w", err)
 	}
 	if answer.kind != typePrimaryBinding || answer.flags != 0 || answer.embedded != nil {
-		return malformed("answer of the subkey is of type 0x%02X", answer.kind)
+		return malformed("back-signature of the subkey is of type 0x%02X", answer.kind)
 	}
 	primary, signature, err := secondReader(c.primary, p.raw)
 	if err != nil {

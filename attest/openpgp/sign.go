@@ -118,7 +118,7 @@ func selfVerify(cert *Certificate, kind Kind, signature, state []byte, size uint
 		return err
 	}
 	if err := secondOpinion(cert.signing, signature, h); err != nil {
-		return fmt.Errorf("second opinion: %w: %w", ErrBadSignature, err)
+		return fmt.Errorf("second verification: %w: %w", ErrBadSignature, err)
 	}
 	return nil
 }

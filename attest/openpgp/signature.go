@@ -64,7 +64,7 @@ func parseSignature(kind Kind, data []byte) (*Signature, error) {
 		return nil, err
 	}
 	if p.tag != tagSignature {
-		return nil, malformed("packet of type %d is no signature", p.tag)
+		return nil, malformed("packet of type %d is not a signature", p.tag)
 	}
 	if len(rest) != 0 {
 		return nil, malformed("%d bytes after the signature packet", len(rest))

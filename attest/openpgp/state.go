@@ -39,7 +39,7 @@ func resume(state []byte, size uint64, digest [sha512.Size]byte) (hash.Hash, err
 		return nil, badState("it was made from %d bytes, but the file has %d", counted, size)
 	}
 	if !bytes.Equal(h.Sum(nil), digest[:]) {
-		return nil, badState("it gives another SHA-512 than that of the file")
+		return nil, badState("it does not give the SHA-512 of the file")
 	}
 	return h, nil
 }

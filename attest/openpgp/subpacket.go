@@ -51,7 +51,7 @@ func (n Notation) check() error {
 	}
 	for i := range len(n.Name) {
 		if c := n.Name[i]; c <= ' ' || c > '~' {
-			return malformed("notation name %q holds more than printable ASCII", n.Name)
+			return malformed("notation name %q contains characters outside printable ASCII", n.Name)
 		}
 	}
 	if len(n.Value) > MaxNotationValue || !oneLine(n.Value) {

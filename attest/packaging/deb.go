@@ -89,7 +89,7 @@ func debMember(r io.ReaderAt, size int64, wanted string) (member *io.SectionRead
 		}
 		length, err := strconv.ParseInt(strings.TrimRight(string(header[48:58]), " "), 10, 64)
 		if at += headerSize; err != nil || length < 0 || length > size-at {
-			return nil, "", fmt.Errorf("member %d has no possible size", i+1)
+			return nil, "", fmt.Errorf("member %d has an invalid size", i+1)
 		}
 		found := strings.TrimSuffix(strings.TrimRight(string(header[:16]), " "), "/")
 		// So ar writes that a name stands elsewhere. Some readers look there, dpkg does not.

@@ -66,7 +66,7 @@ func ReadChecksums(field string) ([]attest.Source, error) {
 		}
 		size, err := strconv.ParseInt(f[1], 10, 64)
 		if err != nil || size < 0 {
-			return nil, fmt.Errorf("Checksums-Sha256: %.80q is no size", f[1])
+			return nil, fmt.Errorf("Checksums-Sha256: %.80q is not a size", f[1])
 		}
 		if err := attest.CheckArtifactName(f[2]); err != nil {
 			return nil, fmt.Errorf("Checksums-Sha256: %w", err)

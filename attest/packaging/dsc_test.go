@@ -57,7 +57,7 @@ func TestWhatIsNoDSCIsNamed(t *testing.T) {
 		"!<arch>\ndebian-binary":                                   "not a .dsc",
 		strings.Replace(dsc, "Source", "Origin", 1):                "no field Source",
 		dsc[:strings.Index(dsc, "Checksums")]:                      "no files under Checksums-Sha256",
-		strings.Replace(dsc, " 724", " -1", 1):                     `"-1" is no size`,
+		strings.Replace(dsc, " 724", " -1", 1):                     `"-1" is not a size`,
 		strings.Replace(dsc, "sesame_2.3.orig", "../orig", 1):      "path separator",
 		dsc + " 4dec 1\n":                                          "not digest, size and name",
 		dsc + "X: " + strings.Repeat("x", packaging.MaxDSC) + "\n": "too many for a .dsc",

@@ -132,7 +132,7 @@ func TestADescriptionThatCouldBeReadInTwoWaysIsRefused(t *testing.T) {
 		"deb, strange source":    {"deb", debOf(member{"control.tar", tarOf(t, member{"control", control + "Source: b (1) c\n"})}), "not a name and a version"},
 		"deb, no architecture":   {"deb", debOf(member{"control.tar", tarOf(t, member{"control", control[:22]})}), "no architecture"},
 		"deb, strange packing":   {"deb", debOf(member{"control.tar.lzma", "x"}), "unknown method"},
-		"deb, cut short":         {"deb", debOf(member{"control.tar", good})[:600], "no possible size"},
+		"deb, cut short":         {"deb", debOf(member{"control.tar", good})[:600], "invalid size"},
 		"deb, many members":      {"deb", debOf(make([]member, 20)...), "more than 16 members"},
 		"xz, much memory":        {"deb", debOf(member{"control.tar.xz", string(hungry)}), "exceeds configured dictionary"},
 		// Other readers would unpack what follows, and find another control file there.
@@ -215,7 +215,7 @@ func TestAnRPMThatNamesItselfTwiceIsRefused(t *testing.T) {
 		why      string
 	}{
 		"name twice":     {tag(1022), tag(1000), "tag 1000 is given twice"},
-		"no text":        {tag(1000), append(tag(1000)[:7], 8), "is no text"},
+		"no text":        {tag(1000), append(tag(1000)[:7], 8), "is not a string"},
 		"no version":     {tag(1001), tag(9001), "no version, release or architecture"},
 		"a source rpm":   {tag(1044), tag(9044), "of kind srpm"},
 		"strange source": {[]byte("sesame-2.3-1.src"), []byte("sesame_2.3_1.src"), "not the file name of a source rpm"},

@@ -26,7 +26,7 @@ func readPacman(r io.ReaderAt, size int64) (Description, deb822.Paragraph, error
 			return nil
 		}
 		if info != nil || h.Typeflag != tar.TypeReg {
-			return errors.New("it has two files .PKGINFO, or one that is no regular file")
+			return errors.New("it has two files .PKGINFO, or one that is not a regular file")
 		}
 		var err error
 		info, err = readDescription(content)

@@ -72,14 +72,14 @@ func readPacmanHead(archive *tar.Reader) (PacmanHead, error) {
 			continue
 		}
 		if *file != nil || h.Typeflag != tar.TypeReg {
-			return head, fmt.Errorf("it has two files %s, or one that is no regular file", h.Name)
+			return head, fmt.Errorf("it has two files %s, or one that is not a regular file", h.Name)
 		}
 		if *file, err = readDescription(archive); err != nil {
 			return head, err
 		}
 	}
 	if info == nil {
-		return head, errors.New("no file .PKGINFO stands before its other files")
+		return head, errors.New("there is no .PKGINFO before its other files")
 	}
 	var err error
 	if head.Description, _, err = parsePackageInfo(string(info)); err != nil {

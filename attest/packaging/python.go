@@ -70,7 +70,7 @@ func readSdist(r io.ReaderAt, size int64) (Description, error) {
 			return nil
 		}
 		if info != nil || h.Typeflag != tar.TypeReg {
-			return errors.New("it has two files PKG-INFO, or one that is no regular file")
+			return errors.New("it has two files PKG-INFO, or one that is not a regular file")
 		}
 		var err error
 		info, err = readHeaders(content)

@@ -102,7 +102,7 @@ func (h rpmHeader) texts(r io.ReaderAt, text map[uint32]string) error {
 			continue
 		}
 		if seen[tag] || kind != rpmText {
-			return fmt.Errorf("tag %d is given twice, or is no text", tag)
+			return fmt.Errorf("tag %d is given twice, or is not a string", tag)
 		}
 		seen[tag] = true
 		data := make([]byte, maxRPMText)
@@ -112,7 +112,7 @@ func (h rpmHeader) texts(r io.ReaderAt, text map[uint32]string) error {
 		}
 		end := bytes.IndexByte(data[:n], 0)
 		if end < 0 {
-			return fmt.Errorf("tag %d holds no text of at most %d bytes", tag, maxRPMText)
+			return fmt.Errorf("tag %d is not a string of at most %d bytes", tag, maxRPMText)
 		}
 		text[tag] = string(data[:end])
 	}

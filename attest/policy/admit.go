@@ -18,7 +18,7 @@ func (p *Policy) InForce(at attest.Time) error {
 		return fmt.Errorf("%w: policy %d expired at %v; the admins must sign its successor", ErrNotInForce, p.Serial, p.Expires)
 	}
 	if at.Add(Grace) < p.Issued {
-		return fmt.Errorf("%w: policy %d is issued at %v, it is %v", ErrNotInForce, p.Serial, p.Issued, at)
+		return fmt.Errorf("%w: policy %d is issued at %v, and the time is %v", ErrNotInForce, p.Serial, p.Issued, at)
 	}
 	return nil
 }

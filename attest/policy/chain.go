@@ -110,7 +110,7 @@ func (c *Chain) follows(v *Version) error {
 		return fmt.Errorf("%w: policy %d is in force", ErrStale, newest.Serial)
 	}
 	if v.Serial == newest.Serial+1 && v.Previous != newest.Digest {
-		return fmt.Errorf("%w: it names %s as policy %d, known is %s",
+		return fmt.Errorf("%w: it names %s as policy %d, but that is %s",
 			ErrBroken, v.Previous.Short(), newest.Serial, newest.Digest.Short())
 	}
 	return nil
@@ -170,7 +170,7 @@ func (c *Chain) Since(serial uint64) []*Version {
 
 func read(e *attest.Envelope) (*Version, error) {
 	if e == nil || e.PayloadType != attest.PolicyType {
-		return nil, malformed("no envelope of a policy")
+		return nil, malformed("the envelope does not contain a policy")
 	}
 	// It may have stood inside a bundle, with any number of signatures.
 	if err := e.Check(); err != nil {

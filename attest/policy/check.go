@@ -61,7 +61,7 @@ func (p Policy) checkLog() error {
 		}
 	}
 	if p.Log.Key.Name() != p.Log.Origin {
-		return malformed("log: key is named %q, want the origin %q", p.Log.Key.Name(), p.Log.Origin)
+		return malformed("log: key is named %q, expected the origin %q", p.Log.Key.Name(), p.Log.Origin)
 	}
 	if p.Log.Operator == "" {
 		return nil
@@ -170,7 +170,7 @@ func checkWord(s string) error {
 		return malformed("%d bytes, 1 to %d allowed", len(s), attest.MaxText)
 	}
 	if strings.ContainsFunc(s, func(c rune) bool { return c <= ' ' || c > '~' }) {
-		return malformed("%q holds a character outside printable ASCII", clip(s))
+		return malformed("%q contains a character outside printable ASCII", clip(s))
 	}
 	return nil
 }

@@ -52,12 +52,12 @@ var breaches = map[string]struct {
 	"packages kept for ever":   {func(p *policy.Policy) { p.Suites[0].KeepPackages = 1 << 40 }, "keep_packages"},
 	"no suite":                 {func(p *policy.Policy) { p.Suites = nil }, "suites: 0 entries"},
 	"too many rebuilders":      {func(p *policy.Policy) { p.Rebuilders = make([]policy.Rebuilder, policy.MaxRebuilders+1) }, "rebuilders: 129 entries"},
-	"coordinator with Ed25519": {func(p *policy.Policy) { p.Coordinators[0].Key = edKey("coordinator", "c").VerifierKey }, "want ECDSA P-256"},
-	"signer with Ed25519":      {func(p *policy.Policy) { p.Signers[0].Key = edKey("signer", "s").VerifierKey }, "want ECDSA P-256"},
-	"rebuilder with P-256":     {func(p *policy.Policy) { p.Rebuilders[0].Key = ecKey("alpha", "a").VerifierKey }, "want Ed25519"},
-	"admin with P-256":         {func(p *policy.Policy) { p.Admins.Keys[0] = ecKey("ann", "a").VerifierKey }, "want Ed25519"},
-	"publisher with P-256":     {func(p *policy.Policy) { p.Publishers[0].Key = ecKey("builds", "b").VerifierKey }, "want Ed25519"},
-	"log with P-256":           {func(p *policy.Policy) { p.Log.Key = ecKey("log.example.org", "l").VerifierKey }, "want Ed25519"},
+	"coordinator with Ed25519": {func(p *policy.Policy) { p.Coordinators[0].Key = edKey("coordinator", "c").VerifierKey }, "expected ECDSA P-256"},
+	"signer with Ed25519":      {func(p *policy.Policy) { p.Signers[0].Key = edKey("signer", "s").VerifierKey }, "expected ECDSA P-256"},
+	"rebuilder with P-256":     {func(p *policy.Policy) { p.Rebuilders[0].Key = ecKey("alpha", "a").VerifierKey }, "expected Ed25519"},
+	"admin with P-256":         {func(p *policy.Policy) { p.Admins.Keys[0] = ecKey("ann", "a").VerifierKey }, "expected Ed25519"},
+	"publisher with P-256":     {func(p *policy.Policy) { p.Publishers[0].Key = ecKey("builds", "b").VerifierKey }, "expected Ed25519"},
+	"log with P-256":           {func(p *policy.Policy) { p.Log.Key = ecKey("log.example.org", "l").VerifierKey }, "expected Ed25519"},
 	"name that is no name":     {func(p *policy.Policy) { p.Rebuilders[0].Key = edKey("Alpha", "a").VerifierKey }, "lower-case letters"},
 	"a name twice in a role":   {func(p *policy.Policy) { p.Rebuilders[1].Key = edKey("alpha", "other").VerifierKey }, `two keys of role rebuilder are named "alpha"`},
 	"a key twice in a role":    {func(p *policy.Policy) { p.Admins.Keys[1] = edKey("bob", "admin ann").VerifierKey }, `admin "bob" has the same key as admin "ann"`},
@@ -123,12 +123,12 @@ var breaches = map[string]struct {
 	"quorum above the witnesses": {witnesses(2, witness("w", "w")), "quorum 2 of 1 keys"},
 	"too many witnesses":         {witnesses(1, slices.Repeat([]policy.Witness{witness("w", "w")}, 16)...), "16 entries, 1 to 15"},
 	"witness without operator":   {witnesses(1, witness("w", "")), `witness "w": operator`},
-	"witness twice":              {witnesses(1, witness("w", "w"), witness("w", "w")), `witness "w": its name or its key is there twice`},
+	"witness twice":              {witnesses(1, witness("w", "w"), witness("w", "w")), `witness "w": its name or its key is listed twice`},
 	"witness under two names": {func(p *policy.Policy) {
 		again := must(attest.NewCosignatureKey("again", witness("w", "w").Key.Public().(ed25519.PublicKey)))
 		witnesses(1, witness("w", "w"), policy.Witness{Key: again, Operator: "again"})(p)
-	}, `witness "again": its name or its key is there twice`},
-	"witness with another kind of key": {witnesses(1, policy.Witness{Key: edKey("w", "w").VerifierKey, Operator: "w"}), "key is Ed25519, want"},
+	}, `witness "again": its name or its key is listed twice`},
+	"witness with another kind of key": {witnesses(1, policy.Witness{Key: edKey("w", "w").VerifierKey, Operator: "w"}), "key is Ed25519, expected"},
 	"the log as its own witness": {func(p *policy.Policy) {
 		own := must(attest.NewCosignatureKey("w", p.Log.Key.Public().(ed25519.PublicKey)))
 		witnesses(1, policy.Witness{Key: own, Operator: "w"})(p)

@@ -130,9 +130,9 @@ func (d Dispute) counted(c attest.Complaint) (Vote, error) {
 	v := Vote{Rebuild: statement, Statement: d.Statement.Digest()}
 	switch {
 	case v.Statement != c.Statement:
-		return v, fmt.Errorf("it is about statement %s, with it came %s", c.Statement.Short(), v.Statement.Short())
+		return v, fmt.Errorf("it is about statement %s, but statement %s is attached", c.Statement.Short(), v.Statement.Short())
 	case d.Receipt.Digest() != c.Receipt:
-		return v, fmt.Errorf("it names receipt %s, with it came %s", c.Receipt.Short(), d.Receipt.Digest().Short())
+		return v, fmt.Errorf("it names receipt %s, but receipt %s is attached", c.Receipt.Short(), d.Receipt.Digest().Short())
 	case statement.Rebuilder != c.Rebuilder:
 		return v, fmt.Errorf("the statement is of rebuilder %q, the complaint of %q", statement.Rebuilder, c.Rebuilder)
 	case receipt.Rebuilder != c.Rebuilder:

@@ -109,11 +109,11 @@ func TestAComplaintIsUnjustified(t *testing.T) {
 			q.said.Rebuilder = "stranger"
 			q.complain(t, evidencetest.Ed25519Key(t, "stranger", "stranger"))
 		}, "not in the policy"},
-		"without a complaint": {func(_ *testing.T, q *quarrel) { q.Complaint = nil }, "no envelope"},
-		"without a receipt":   {func(_ *testing.T, q *quarrel) { q.Receipt = nil }, "no envelope"},
-		"without a statement": {func(_ *testing.T, q *quarrel) { q.Statement = nil }, "no envelope"},
-		"without a decision":  {func(_ *testing.T, q *quarrel) { q.Decision = nil }, "no envelope"},
-		"without an opening":  {func(_ *testing.T, q *quarrel) { q.Opening = nil }, "no envelope"},
+		"without a complaint": {func(_ *testing.T, q *quarrel) { q.Complaint = nil }, "does not contain a statement"},
+		"without a receipt":   {func(_ *testing.T, q *quarrel) { q.Receipt = nil }, "does not contain a statement"},
+		"without a statement": {func(_ *testing.T, q *quarrel) { q.Statement = nil }, "does not contain a statement"},
+		"without a decision":  {func(_ *testing.T, q *quarrel) { q.Decision = nil }, "does not contain a statement"},
+		"without an opening":  {func(_ *testing.T, q *quarrel) { q.Opening = nil }, "does not contain a statement"},
 		"without a request":   {func(_ *testing.T, q *quarrel) { q.Request = nil }, "not the one that the opening names"},
 		"without a policy":    {func(_ *testing.T, q *quarrel) { q.Policy = nil }, "policy of the release is not known"},
 		"under another policy": {func(_ *testing.T, q *quarrel) {

@@ -9,7 +9,7 @@ import (
 
 // ErrTooLate says that the log's witnesses saw a decision too late, or that keys were
 // not valid until then. The release expires and is tried again.
-var ErrTooLate = errors.New("decision does not hold by the witnesses' time")
+var ErrTooLate = errors.New("decision is invalid by the witnesses' time")
 
 // Seen are the times of the log's witnesses: of the quorum's last cosignature
 // over the checkpoint that shows the opening, or the decision, in the log.

@@ -25,7 +25,10 @@ const (
 	whySettle
 )
 
-const headWithdrawn = "the release was withdrawn"
+const (
+	headWithdrawn = "the release was withdrawn"
+	headClaim     = "a rebuilt file differs from the published one"
+)
 
 // maxNames is how many operators or files an explanation names before it counts the rest.
 const maxNames = 6
@@ -112,7 +115,10 @@ func (t *tally) head(v *Verdict, all bool) string {
 	case whyWithdrawn:
 		return headWithdrawn
 	case whyClaim:
-		return fmt.Sprintf("%d of %s with one another, but not with the publisher's claim", t.other, counted(v.Operators, t.other, "agrees", "agree"))
+		if t.other == 1 {
+			return headClaim
+		}
+		return fmt.Sprintf("%s (%d of %d operators built the same)", headClaim, t.other, v.Operators)
 	case whyOutOfReach:
 		reach := fmt.Sprintf("at most %d of %s can agree, %d needed", t.agree+t.outstanding, plural(v.Operators, "operator", "operators"), v.Threshold)
 		switch {
@@ -205,7 +211,7 @@ func (t *tally) failures(all bool) []string {
 var causes = map[attest.Cause]string{
 	attest.CauseContradiction: "source or files are not what the request says",
 	attest.CauseLookalike:     "a client would take a built file for an index or a Git object",
-	attest.CauseDependencies:  "something to build with is not installed",
+	attest.CauseDependencies:  "a build dependency is not installed",
 	attest.CauseConfiguration: "the agent is not set up for it",
 	attest.CauseDisk:          "the disk is full",
 	attest.CauseMemory:        "there is too little memory",
@@ -240,7 +246,7 @@ func (t *tally) failure(report *Vote, all bool) string {
 		more = append(more, "requested: "+requested, "found: "+found)
 	}
 	if remedy := report.Environment[attest.EnvironmentRemedy]; remedy != "" {
-		more = append(more, "for the operator to do: "+remedy)
+		more = append(more, "fix: "+remedy)
 	}
 	if again := report.Again(); !again.IsZero() {
 		more = append(more, "it tries again from "+t.clock(again)+" on")

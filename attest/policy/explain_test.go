@@ -110,7 +110,7 @@ func TestIdenticalBuildsThatAreNotTheClaimDiffer(t *testing.T) {
 			t.Errorf("%s %s", who, view)
 		}
 	}
-	if !strings.HasPrefix(v.Explanation, "3 of 3 operators agree with one another, but not with the publisher's claim") {
+	if !strings.HasPrefix(v.Explanation, "a rebuilt file differs from the published one (3 of 3 operators built the same)") {
 		t.Error(v.Explanation)
 	}
 }

@@ -19,7 +19,7 @@ func (c *Case) Concerns(d attest.Decision) error {
 	case d.Policy != c.Policy.Digest || d.PolicySerial != c.Policy.Serial:
 		return fmt.Errorf("it was made under policy %d, the release was opened under policy %d", d.PolicySerial, c.Policy.Serial)
 	case d.Blind == c.Request.ClaimPublic:
-		return errors.New("it says otherwise than the request whether the votes were blind")
+		return errors.New("it contradicts the request about whether the votes were blind")
 	}
 	return nil
 }

@@ -123,7 +123,7 @@ func (p Policy) checkIndex(s *Suite, x *Index) error {
 		return malformed("format %q, expected one of %v", clip(string(x.Format)), IndexFormats())
 	}
 	if !slices.Contains(attest.IndexRules(), x.Rule) {
-		return malformed("rule %q, want one of %v", clip(string(x.Rule)), attest.IndexRules())
+		return malformed("rule %q, expected one of %v", clip(string(x.Rule)), attest.IndexRules())
 	}
 	if err := checkList("publisher", x.Publishers, attest.CheckName); err != nil {
 		return err

@@ -67,7 +67,7 @@ func (p Policy) checkKeys() error {
 	for _, h := range p.holders() {
 		who := fmt.Sprintf("%s %q", h.role, clip(h.key.Name()))
 		if h.key.Algorithm() != h.alg {
-			return malformed("%s: key is %v, want %v", who, h.key.Algorithm(), h.alg)
+			return malformed("%s: key is %v, expected %v", who, h.key.Algorithm(), h.alg)
 		}
 		if h.role != roleLog && h.role != roleWitness { // those are named as C2SP has it
 			if err := attest.CheckName(h.key.Name()); err != nil {
@@ -111,7 +111,7 @@ func parseNKey(s string) (attest.Digest, error) {
 	}
 	body, sum := raw[:nkeySize-2], raw[nkeySize-2:]
 	if binary.LittleEndian.Uint16(sum) != crc16(body) {
-		return attest.Digest{}, malformed("NATS key %q is mistyped: its checksum does not fit", clip(s))
+		return attest.Digest{}, malformed("NATS key %q is mistyped: its checksum does not match", clip(s))
 	}
 	return attest.SHA256(append([]byte{byte(attest.Ed25519)}, body[1:]...)), nil
 }

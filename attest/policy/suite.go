@@ -38,7 +38,7 @@ func (p Policy) checkSuites() error {
 // checkRules checks what a suite builds and signs with.
 func (s *Suite) checkRules() error {
 	if s.Mode != ModeEnforce {
-		return malformed("mode %q, want %q", clip(string(s.Mode)), ModeEnforce)
+		return malformed("mode %q, expected %q", clip(string(s.Mode)), ModeEnforce)
 	}
 	if err := checkList("back-end", s.Backends, attest.CheckName); err != nil {
 		return err
@@ -77,7 +77,7 @@ func (c Certificate) check() error {
 		return fmt.Errorf("certificate: %w", err)
 	}
 	if c.Use != UseArtifacts && c.Use != UseIndex {
-		return malformed("certificate %s: use %q, want %q or %q", c.Fingerprint, clip(string(c.Use)), UseArtifacts, UseIndex)
+		return malformed("certificate %s: use %q, expected %q or %q", c.Fingerprint, clip(string(c.Use)), UseArtifacts, UseIndex)
 	}
 	if c.Use == UseArtifacts && c.Index != "" {
 		return malformed("certificate %s signs artifacts, so it names no index", c.Fingerprint)

@@ -157,7 +157,7 @@ func (t *tally) refusal(v *Vote, seat int) string {
 	case v.Outcome != attest.Built:
 		return ""
 	case !v.Isolation.AtLeast(t.suite.MinIsolation):
-		return "built with less isolation than the suite demands"
+		return "built with less isolation than the suite requires"
 	case v.Isolation == attest.IsolationNone && !t.c.Policy.Insecure:
 		return "built without isolation"
 	}

@@ -42,13 +42,13 @@ func (w Witnesses) Check() error {
 	for _, k := range w.Keys {
 		who := fmt.Sprintf("witness %q", clip(k.Key.Name()))
 		if !k.Key.Algorithm().Cosigns() {
-			return malformed("%s: key is %v, want %v or %v", who, k.Key.Algorithm(), attest.Cosignature, attest.CosignatureMLDSA44)
+			return malformed("%s: key is %v, expected %v or %v", who, k.Key.Algorithm(), attest.Cosignature, attest.CosignatureMLDSA44)
 		}
 		if err := attest.CheckName(k.Operator); err != nil {
 			return fmt.Errorf("%s: operator: %w", who, err)
 		}
 		if names[k.Key.Name()] || keys[k.Key.Fingerprint()] {
-			return malformed("%s: its name or its key is there twice", who)
+			return malformed("%s: its name or its key is listed twice", who)
 		}
 		names[k.Key.Name()], keys[k.Key.Fingerprint()] = true, true
 	}
@@ -97,7 +97,7 @@ func (p Policy) checkWitnesses() error {
 		return err
 	}
 	if !p.Witnesses.IsZero() && p.Log.Operator == "" {
-		return malformed("log: operator is missing: where there are witnesses, it says which of them are not the log's own")
+		return malformed("log: operator is missing: it is required with witnesses, to identify those that are independent of the log")
 	}
 	return nil
 }

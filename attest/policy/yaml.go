@@ -127,7 +127,7 @@ func (d duration) MarshalText() ([]byte, error) { return []byte(Seconds(d).Strin
 func (d *duration) UnmarshalText(text []byte) error {
 	parsed, err := ParseDuration(string(text))
 	if err != nil || parsed%time.Second != 0 {
-		return malformed("duration %q is not one in whole seconds, such as 90s, 1h30m or 2d", clip(string(text)))
+		return malformed("duration %q is not in whole seconds, such as 90s, 1h30m or 2d", clip(string(text)))
 	}
 	*d = duration(parsed / time.Second)
 	return nil
@@ -158,7 +158,7 @@ func ParseYAML(data []byte) (Policy, error) {
 	for _, s := range d.Suites {
 		if s.Settle == nil {
 			return Policy{}, fmt.Errorf("reading policy: suite %q: %w", clip(s.Name),
-				malformed("settle is missing: how long n that agree wait for the others, 0s for not at all"))
+				malformed("settle is missing: how long to wait for the other operators once enough agree, 0s for no wait"))
 		}
 		suite := Suite{
 			Archives: s.Archives, Backends: s.Backends, Certificates: s.Certificates, Deadline: Seconds(s.Deadline),

@@ -305,7 +305,7 @@ func TestMistakesInYAMLAreToldInItsOwnWords(t *testing.T) {
 		{"sources:\n  - hello\n  - lib*", "sources: hello", "sources is text, must be a list"},
 		{`"386"`, "386", "is a number, must be text; if it looks like a number, put it in quotes"},
 		{"serial: 2", "serial: 2\nsuite: x", `there is no setting "suite" here`},
-		{"settle: 1h30m", "settle: soon", `settle: duration "soon" is not one in whole seconds`},
+		{"settle: 1h30m", "settle: soon", `settle: duration "soon" is not in whole seconds`},
 		{"serial: 2", "serial: [", "line 1: "},
 		{good, "just text", "the whole file is text, must be a group of settings"},
 		{good, "# nothing\n", "nothing in it but comments"},

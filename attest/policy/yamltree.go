@@ -42,7 +42,7 @@ func jsonOfYAML(data []byte) ([]byte, places, error) {
 		return nil, nil, malformed("there is nothing in it but comments and blank lines")
 	}
 	if len(file.Docs) != 1 {
-		return nil, nil, malformed("%d YAML documents, want one", len(file.Docs))
+		return nil, nil, malformed("%d YAML documents, expected one", len(file.Docs))
 	}
 	var out bytes.Buffer
 	w := writer{jsontext.NewEncoder(&out), places{}}

@@ -113,7 +113,7 @@ func openCheckpoint(signed []byte, key attest.VerifierKey) (Checkpoint, error) {
 		return Checkpoint{}, err
 	}
 	if c.Origin != key.Name() {
-		return Checkpoint{}, fmt.Errorf("checkpoint of log %q, want %q", c.Origin, key.Name())
+		return Checkpoint{}, fmt.Errorf("checkpoint of log %q, expected %q", c.Origin, key.Name())
 	}
 	return c, nil
 }

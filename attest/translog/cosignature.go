@@ -60,7 +60,7 @@ func findCosignature(signed, answer []byte, key attest.VerifierKey) ([]byte, Cos
 	}
 	// An empty line in the answer would make lines above it text.
 	if len(answer) == 0 || answer[0] == '\n' || bytes.Contains(answer, []byte("\n\n")) {
-		return nil, Cosignature{}, malformed("answer is no list of signature lines")
+		return nil, Cosignature{}, malformed("answer is not a list of signature lines")
 	}
 	found, err := openCosignatures(bytes.Join([][]byte{text, answer}, []byte("\n")), Witnesses{Keys: []attest.VerifierKey{key}})
 	if err != nil {

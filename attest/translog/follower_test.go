@@ -306,7 +306,7 @@ func TestForeignEntriesAreNamedAndChangeNothing(t *testing.T) {
 		log    func()
 		reason string
 	}{
-		"a leaf that is none of ours": {func() { w.Log.Add(t, translog.Entry{Leaf: []byte("hello")}) }, "no entry of an ECDSA P-256 signature"},
+		"a leaf that is none of ours": {func() { w.Log.Add(t, translog.Entry{Leaf: []byte("hello")}) }, "not an entry of an ECDSA P-256 signature"},
 		"an opening by a stranger": {func() {
 			opening, err := attest.ParseOpening(o.Opening.Payload)
 			if err != nil {

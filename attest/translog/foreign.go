@@ -41,7 +41,7 @@ func openForeign(signed []byte, origin string, keys []attest.VerifierKey) (Check
 		return Checkpoint{}, err
 	}
 	if c.Origin != origin {
-		return Checkpoint{}, fmt.Errorf("checkpoint of log %.80q, want %.80q", c.Origin, origin)
+		return Checkpoint{}, fmt.Errorf("checkpoint of log %.80q, expected %.80q", c.Origin, origin)
 	}
 	return c, nil
 }

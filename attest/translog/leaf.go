@@ -57,17 +57,17 @@ func openLeaf(leaf []byte) (body attest.Digest, signature, spki []byte, err erro
 	digest, rest, ok := bytes.Cut(rest, []byte(leafSignature))
 	content, rest, also := bytes.Cut(rest, []byte(leafKey))
 	if !begins || !ok || !also {
-		return body, nil, nil, malformed("leaf is no entry of an ECDSA P-256 signature")
+		return body, nil, nil, malformed("leaf is not an entry of an ECDSA P-256 signature")
 	}
 	parts := [3][]byte{digest, content, bytes.TrimSuffix(rest, []byte(leafEnd))}
 	var decoded [3][]byte
 	for i, p := range parts {
 		if decoded[i], err = base64.StdEncoding.Strict().DecodeString(string(p)); err != nil {
-			return body, nil, nil, malformed("leaf holds no base64 where it should")
+			return body, nil, nil, malformed("leaf has invalid base64")
 		}
 	}
 	if len(decoded[0]) != len(body) {
-		return body, nil, nil, malformed("leaf holds a digest of %d bytes", len(decoded[0]))
+		return body, nil, nil, malformed("leaf has a digest of %d bytes", len(decoded[0]))
 	}
 	body = attest.Digest(decoded[0])
 	if !bytes.Equal(makeLeaf(body, decoded[1], decoded[2]), leaf) {

@@ -114,7 +114,7 @@ func (r *reader) by(kind Kind, author string, key func(*policy.Policy, string) (
 func (r *reader) under(what string, digest attest.Digest, serial uint64) (*policy.Version, error) {
 	version, known := r.f.chain.ByDigest(digest)
 	if oldest := r.f.chain.Oldest(); !known && serial < oldest.Serial && !oldest.Previous.IsZero() {
-		return nil, fmt.Errorf("%w: policy %d, known are those from %d on", ErrOldPolicy, serial, oldest.Serial)
+		return nil, fmt.Errorf("%w: policy %d, but the oldest known policy is %d", ErrOldPolicy, serial, oldest.Serial)
 	}
 	if !known || version.Serial != serial {
 		return nil, problemf("%s under policy %d, which is not in the log before it", what, serial)

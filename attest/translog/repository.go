@@ -78,7 +78,7 @@ func (r *reader) indexDecision() error {
 	case rules.Rule != d.Rule:
 		return problemf("index %s of %s is decided by rule %s, its policy says %s", d.Index, d.Suite, d.Rule, rules.Rule)
 	case d.Previous != newest.Statement:
-		return problemf("decision about index %s of %s does not follow on the newest one", d.Index, d.Suite)
+		return problemf("decision about index %s of %s does not follow the newest one", d.Index, d.Suite)
 	case there && version.Serial < newest.Decision.PolicySerial:
 		return problemf("index %s of %s is decided under policy %d, the one before it under policy %d", d.Index, d.Suite, version.Serial, newest.Decision.PolicySerial)
 	case there && (d.Decided < newest.Decision.Decided || !d.Date.IsZero() && d.Date <= newest.Decision.Date):

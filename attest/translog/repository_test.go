@@ -55,7 +55,7 @@ func TestOfTwoIndexesThatFollowOnTheSameOneTheFirstInTheLogCounts(t *testing.T) 
 	if !ok || newest.Statement != counts || newest.Index != 1 {
 		t.Errorf("newest is %+v, want %s", newest, counts)
 	}
-	if !strings.Contains(facts[2].Problem, "does not follow on the newest") {
+	if !strings.Contains(facts[2].Problem, "does not follow the newest") {
 		t.Errorf("the second one: %q", facts[2].Problem)
 	}
 }

@@ -40,7 +40,7 @@ func (a *additions) watch(ctx context.Context) error {
 			told = ""
 			pauses.Reset()
 		} else if reason := err.Error(); reason != told && ctx.Err() == nil {
-			a.log.WarnContext(ctx, "changed settings not taken up", slog.Any("reason", err))
+			a.log.WarnContext(ctx, "applying changed settings failed", slog.Any("reason", err))
 			told = reason
 		}
 	}

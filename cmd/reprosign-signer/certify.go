@@ -37,11 +37,11 @@ func certifyCommand(environ []string) *cobra.Command {
 	var c certification
 	cmd := &cobra.Command{
 		Use:   "certify --config FILE --key ID --user-id TEXT --out FILE",
-		Short: "Make the OpenPGP certificate of a key in the HSM",
-		Long: `Make the OpenPGP certificate of a key in the HSM that the settings name. The HSM makes one signature for this, which
+		Short: "Create the OpenPGP certificate of a key in the HSM",
+		Long: `Create the OpenPGP certificate of a key in the HSM that the settings name. The HSM makes one signature for this, which
 is in its own count of signatures but not in the log.
 
-The certificate is written to a new file, armored. Its fingerprint is printed on standard output; it belongs into the
+The certificate is written to a new file, armored. Its fingerprint is printed on standard output; add it to the
 policy. Time and user id cannot be changed later. Keep the file, and give it to everybody who verifies signatures.`,
 		Example:       `  reprosign-signer certify --config /etc/reprosign/signer.toml --key stable --user-id 'Example stable <stable@example.org>' --out stable.asc`,
 		Args:          cobra.NoArgs,
@@ -103,7 +103,7 @@ func (c certification) hold(ctx context.Context, environ []string, stdout, stder
 	if err = errors.Join(err, f.Sync(), f.Close()); err != nil {
 		return fmt.Errorf("writing the certificate: %w", err)
 	}
-	fmt.Fprintf(stderr, "%s contains the certificate; the line on standard output belongs into the policy\n", c.out)
+	fmt.Fprintf(stderr, "%s contains the certificate; add the fingerprint on standard output to the policy\n", c.out)
 	_, err = fmt.Fprintln(stdout, certificate.Fingerprint())
 	return err
 }
@@ -123,5 +123,5 @@ func parseLifetime(text string) (time.Duration, error) {
 			return time.Duration(n) * unit, nil
 		}
 	}
-	return 0, fmt.Errorf("lifetime %q is neither days or years, like 90d or 2y, up to %dy, nor none", text, maxLifetime/year)
+	return 0, fmt.Errorf("lifetime %q is invalid, expected days or years up to %dy, such as 90d or 2y, or none", text, maxLifetime/year)
 }

@@ -32,7 +32,7 @@ func (s settings) check() error {
 		program.Required{Setting: "nats.url", Value: s.NATS.URL, What: "the address of the message bus"},
 		program.Required{Setting: "nats.seed", Value: s.NATS.Seed, What: "the file with the nkey seed"},
 		program.Required{Setting: "nethsm.url", Value: s.deviceLocation(), What: "the address of the NetHSM; for development, set softkey.directory"},
-		program.Required{Setting: "certificate.file", Value: certificate, What: "the OpenPGP certificate to sign with, in a table [[certificate]]; reprosign-signer certify makes one"},
+		program.Required{Setting: "certificate.file", Value: certificate, What: "the OpenPGP certificate to sign with, in a table [[certificate]]; reprosign-signer certify creates one"},
 	)
 }
 

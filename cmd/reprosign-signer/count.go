@@ -62,7 +62,7 @@ func (d *deviceCounts) Collect(metrics chan<- prometheus.Metric) {
 	for certificate, id := range ids {
 		n, err := d.device.Signatures(ctx, id)
 		if err != nil {
-			d.log.WarnContext(ctx, "device not asked for its count", slog.String("certificate", certificate), slog.Any("reason", err))
+			d.log.WarnContext(ctx, "reading the device's signature count failed", slog.String("certificate", certificate), slog.Any("reason", err))
 			continue
 		}
 		metrics <- prometheus.MustNewConstMetric(d.desc, prometheus.GaugeValue, float64(n), certificate, id)

@@ -63,7 +63,7 @@ func checkDevice(device key.Device, list []certificate) func(context.Context) er
 		for _, c := range list {
 			_, err := device.Signatures(ctx, c.Key)
 			if errors.Is(err, context.DeadlineExceeded) {
-				return fmt.Errorf("no answer from the device in time: it is busy, or not to be reached: %w", err)
+				return fmt.Errorf("timeout: the device is busy or unreachable: %w", err)
 			}
 			if err != nil {
 				return err

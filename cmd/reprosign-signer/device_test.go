@@ -85,7 +85,7 @@ func TestReadinessSaysWhatIsWrongWithTheDevice(t *testing.T) {
 	}
 	ended, end := context.WithTimeout(t.Context(), 0)
 	defer end()
-	if err := check(ended); err == nil || !strings.Contains(err.Error(), "no answer from the device in time") {
+	if err := check(ended); err == nil || !strings.Contains(err.Error(), "timeout: the device is busy") {
 		t.Errorf("got %v, want that there was no answer in time", err)
 	}
 }

@@ -39,7 +39,7 @@ gpg --export-secret-keys. Use /dev/stdin to read it from a pipe, so that there i
 does not change, so users have nothing to do.
 
 The HSM signs a test text once. This signature is in its own count but not in the log. The certificate is written to a
-file, armored. The fingerprint of its signing key is printed on standard output; it belongs into the policy. If the command
+file, armored. The fingerprint of its signing key is printed on standard output; add it to the policy. If the command
 is interrupted, run it again: it continues where it stopped.
 
 The command asks for passphrases on the terminal, unless you name files with mode 0600. The key is protected only when all
@@ -102,7 +102,7 @@ func (m move) run(ctx context.Context, environ []string, stdout, stderr io.Write
 	if !written { // the file comes last: where it is, the device has been seen to sign
 		const mode = 0o644
 		if err := durable.Replace(m.out, old.Certificate().Armor(), mode); err != nil {
-			return fmt.Errorf("writing the certificate, after which the import is complete; run the command again: %w", err)
+			return fmt.Errorf("the key is imported, but writing the certificate failed; run the command again: %w", err)
 		}
 	}
 	fmt.Fprintf(stderr, `The device signs with this key, and %s contains its certificate. What you have to do now:

@@ -299,7 +299,7 @@ func TestADeviceThatKeepsAnotherKeyIsFoundOut(t *testing.T) {
 	k := newOldKey(t, "", "ed25519", "sign")
 	i := newImport(t, k, k.export(t, "--export-secret-keys"))
 	i.device.SetFault(on(http.MethodPut, "/keys/old", nethsmtest.Fault{OtherKey: true}))
-	if _, err := i.run(t); err == nil || !strings.Contains(err.Error(), "another key than it was given") {
+	if _, err := i.run(t); err == nil || !strings.Contains(err.Error(), "a different key from the imported one") {
 		t.Errorf("got %v", err)
 	}
 	if n := signatures(i.device); n != 0 {

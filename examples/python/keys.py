@@ -110,5 +110,5 @@ class Envelope:
 
     def signed_by(self, key: Key) -> None:
         """Verifies that the envelope has exactly one signature, and that it is by this key."""
-        need(len(self.signatures) == 1, f"{self.what}: {len(self.signatures)} signatures, want 1")
+        need(len(self.signatures) == 1, f"{self.what}: {len(self.signatures)} signatures, expected 1")
         need(key.verifies(self.pae, self.signatures[0]), f"{self.what}: the signature is not {key.name}'s")

@@ -165,11 +165,11 @@ class Evidence(Bundle):
     def check_file(self, file_name: str, file: bytes) -> None:
         """Verifies a file: its name, its size, both digests and every signature."""
         found = [a for a in self.b["artifacts"] if a["name"] == file_name]
-        need(found, f"{file_name} is none of the artifacts of this release")
+        need(found, f"{file_name} is not an artifact of this release")
         a = found[0]
         need((len(file), sha256(file), hashlib.sha512(file).hexdigest()) == (a["size"], a["sha256"], a["sha512"]), f"{file_name} has other bytes than were decided")
         over = [s for s in self.signatures if s.artifact is a]
-        need(over, f"{file_name} is decided, but the bundle holds no signature over it")
+        need(over, f"{file_name} is decided, but the bundle contains no signature over it")
         for s in over:
             s.verify(file)
         self.step("file", f"{file_name} is what was decided, with {len(over)} OpenPGP signature(s) over it")

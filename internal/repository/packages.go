@@ -77,7 +77,7 @@ func (p listed) replaces(other listed) bool {
 
 func (r *Repository) add(from string, p listed) error {
 	if err := r.writer.check(p); err != nil {
-		return fmt.Errorf("no index can list it; correct what it says of itself, and build it again: %w", err)
+		return fmt.Errorf("no index can list it; fix its metadata, and build it again: %w", err)
 	}
 	old := slices.DeleteFunc(slices.Clone(r.packages), func(l listed) bool { return !p.replaces(l) })
 	for _, l := range old {

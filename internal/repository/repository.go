@@ -165,7 +165,7 @@ func (r *Repository) read() error {
 	*r = Repository{dir: r.dir, indexes: r.indexes, format: r.format, writer: r.writer, lock: r.lock}
 	for link := range r.writer.links() {
 		if info, err := os.Lstat(filepath.Join(r.dir, link)); err == nil && info.Mode()&fs.ModeSymlink == 0 {
-			return fmt.Errorf("%s was not made by this program; move it away, or choose another directory for the repository", link)
+			return fmt.Errorf("%s was not created by this program; move it elsewhere, or choose another directory for the repository", link)
 		}
 	}
 	dir := filepath.Join(r.indexes, current)

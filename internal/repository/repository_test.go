@@ -609,7 +609,7 @@ func TestWhatIsRefusedIsNamed(t *testing.T) {
 		}
 	}
 	write(t, filepath.Join(dir, "dists/testing/Release"), "of another tool")
-	if _, err := repository.Open(dir, policy.IndexApt, "testing"); err == nil || !strings.Contains(err.Error(), "was not made by this program") {
+	if _, err := repository.Open(dir, policy.IndexApt, "testing"); err == nil || !strings.Contains(err.Error(), "was not created by this program") {
 		t.Errorf("another tool's suite: %v", err)
 	}
 }

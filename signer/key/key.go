@@ -78,18 +78,18 @@ func CheckPublic(public crypto.PublicKey) error {
 		return nil
 	case *rsa.PublicKey:
 		if bits := public.N.BitLen(); bits < MinRSABits || bits > MaxRSABits {
-			return fmt.Errorf("%w: RSA key of %d bits, want %d to %d: create another key", ErrMisconfigured, bits, MinRSABits, MaxRSABits)
+			return fmt.Errorf("%w: RSA key of %d bits, expected %d to %d: create another key", ErrMisconfigured, bits, MinRSABits, MaxRSABits)
 		}
 		return nil
 	default:
-		return fmt.Errorf("%w: public key of type %T, want Ed25519 or RSA", ErrMisconfigured, public)
+		return fmt.Errorf("%w: public key of type %T, expected Ed25519 or RSA", ErrMisconfigured, public)
 	}
 }
 
 // CheckDigest refuses digests that are not [DigestSize] bytes long. The error is ErrMisconfigured.
 func CheckDigest(digest []byte) error {
 	if len(digest) != DigestSize {
-		return fmt.Errorf("%w: digest of %d bytes, want %d (SHA-512)", ErrMisconfigured, len(digest), DigestSize)
+		return fmt.Errorf("%w: digest of %d bytes, expected %d (SHA-512)", ErrMisconfigured, len(digest), DigestSize)
 	}
 	return nil
 }

@@ -41,17 +41,17 @@ func checkOptions(public crypto.PublicKey, opts crypto.SignerOpts) error {
 		return fmt.Errorf("%w: no signature options", ErrMisconfigured)
 	}
 	if _, ok := opts.(*rsa.PSSOptions); ok {
-		return fmt.Errorf("%w: PSS signature asked for, only PKCS#1 v1.5 is deterministic", ErrMisconfigured)
+		return fmt.Errorf("%w: PSS signature requested, only PKCS#1 v1.5 is deterministic", ErrMisconfigured)
 	}
 	want := crypto.SHA512
 	if _, ok := public.(ed25519.PublicKey); ok {
 		want = crypto.Hash(0)
 		if o, ok := opts.(*ed25519.Options); ok && o.Context != "" {
-			return fmt.Errorf("%w: Ed25519ctx signature asked for, OpenPGP uses plain Ed25519", ErrMisconfigured)
+			return fmt.Errorf("%w: Ed25519ctx signature requested, OpenPGP uses plain Ed25519", ErrMisconfigured)
 		}
 	}
 	if got := opts.HashFunc(); got != want {
-		return fmt.Errorf("%w: signature over hash %d asked for, this key signs %d only", ErrMisconfigured, got, want)
+		return fmt.Errorf("%w: signature over hash %d requested, this key signs %d only", ErrMisconfigured, got, want)
 	}
 	return nil
 }

@@ -131,7 +131,7 @@ func (l *Ledger) load() error {
 		switch {
 		case n.Head != nil:
 			if n.Head.Form != fileForm || n.Head.Pinned != l.pinned.Digest {
-				return fmt.Errorf("it is of form %d and begins with policy %s, wanted are form %d and the pinned policy %s",
+				return fmt.Errorf("it is of form %d and begins with policy %s, expected form %d and the pinned policy %s",
 					n.Head.Form, n.Head.Pinned.Short(), fileForm, l.pinned.Digest.Short())
 			}
 			l.head, l.prepared = *n.Head, true
@@ -141,7 +141,7 @@ func (l *Ledger) load() error {
 		case n.Proof != nil:
 			return l.proven(n.Proof.Checkpoint)
 		}
-		return errors.New("line says nothing")
+		return errors.New("empty record")
 	})
 	if err != nil {
 		return err
@@ -189,14 +189,14 @@ func (l *Ledger) Run(ctx context.Context) error {
 		case err == nil:
 			pauses.Reset()
 		case errors.Is(err, ErrForked), errors.Is(err, ErrUnreadablePolicy):
-			l.log.ErrorContext(ctx, "halted until a person has looked", slog.Any("reason", err))
+			l.log.ErrorContext(ctx, "halted until an operator has investigated", slog.Any("reason", err))
 			<-ctx.Done()
 		case l.isBroken() != nil:
 			return l.isBroken()
 		default:
 			l.metrics.interruptions.Inc()
 			pause := pauses.Next()
-			l.log.WarnContext(ctx, "log not followed, trying again", slog.Duration("pause", pause), slog.Any("reason", err))
+			l.log.WarnContext(ctx, "reading the log failed, retrying", slog.Duration("pause", pause), slog.Any("reason", err))
 			_ = retry.Sleep(ctx, pause) // the loop ends with ctx
 		}
 	}

@@ -30,7 +30,7 @@ func (l *Ledger) renew() error {
 			return fmt.Errorf("its newest checkpoint: %w", err)
 		}
 	}
-	l.log.Info("the ledger is of an earlier form, reading the log anew", slog.Int("form", form), slog.Int64("verified_before", l.awaited.reached.Size))
+	l.log.Info("the ledger has an older format, reading the log again", slog.Int("form", form), slog.Int64("verified_before", l.awaited.reached.Size))
 	return l.file.empty()
 }
 

@@ -187,7 +187,7 @@ func (l *Ledger) read(ctx context.Context, size int64, entries []translog.Entry)
 	}
 	l.metrics.entries.Add(float64(len(facts)))
 	if l.follower.Size() == reached.Size && reached.Size > first && l.follower.Root() != reached.Root {
-		return fmt.Errorf("%w: its first %d entries are others than those that were verified before", ErrForked, reached.Size)
+		return fmt.Errorf("%w: its first %d entries differ from those that were verified before", ErrForked, reached.Size)
 	}
 	return err
 }
@@ -232,7 +232,7 @@ func (l *Ledger) breakOn(err error) error {
 // it until that of one with another, for it may have been changed because it got out.
 func (l *Ledger) accepted(note []byte, v *policy.Version) (attest.Time, error) {
 	if _, err := translog.OpenCheckpoint(note, v.Log.Key); err != nil {
-		return 0, fmt.Errorf("%w of policy %d, the newest that the log holds: %w", ErrBadCheckpoint, v.Serial, err)
+		return 0, fmt.Errorf("%w of policy %d, the newest in the log: %w", ErrBadCheckpoint, v.Serial, err)
 	}
 	return l.witnessed(note, v)
 }

@@ -171,7 +171,7 @@ func (s KeySpec) check() error {
 	case s.Type == Curve25519 && s.Bits == 0, s.Type == RSA && s.Bits >= key.MinRSABits && s.Bits <= key.MaxRSABits:
 		return nil
 	}
-	return fmt.Errorf("%w: type %q with %d bits, want Curve25519 or RSA with %d to %d", key.ErrMisconfigured, s.Type, s.Bits, key.MinRSABits, key.MaxRSABits)
+	return fmt.Errorf("%w: type %q with %d bits, expected Curve25519 or RSA with %d to %d", key.ErrMisconfigured, s.Type, s.Bits, key.MinRSABits, key.MaxRSABits)
 }
 
 func checkNewKey(id string, tags []string) error {
@@ -193,7 +193,7 @@ func (a *Admin) PutCertificate(ctx context.Context, id string, certificate []byt
 		return fmt.Errorf("storing a certificate: %w", err)
 	}
 	if len(certificate) == 0 || len(certificate) > MaxCertificateBytes {
-		return fmt.Errorf("storing the certificate of key %q: %w: %d bytes, want 1 to %d", id, key.ErrMisconfigured, len(certificate), MaxCertificateBytes)
+		return fmt.Errorf("storing the certificate of key %q: %w: %d bytes, expected 1 to %d", id, key.ErrMisconfigured, len(certificate), MaxCertificateBytes)
 	}
 	_, err := a.client.do(ctx, request{
 		name: "put_certificate", method: http.MethodPut, path: "keys/" + id + "/cert", body: certificate, contentType: typeBytes,

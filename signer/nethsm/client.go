@@ -131,7 +131,7 @@ func (c *client) do(ctx context.Context, r request) (*answer, error) {
 			return a, err
 		}
 		c.metrics.retries.Inc()
-		c.logger.WarnContext(ctx, "repeating a request", slog.String("request", r.name), slog.Int("attempt", attempt), slog.Any("error", err))
+		c.logger.WarnContext(ctx, "retrying a request", slog.String("request", r.name), slog.Int("attempt", attempt), slog.Any("error", err))
 		if err := retry.Sleep(ctx, pause); err != nil {
 			return nil, err
 		}
@@ -144,7 +144,7 @@ func (c *client) do(ctx context.Context, r request) (*answer, error) {
 type networkError struct{ cause error }
 
 func (e *networkError) Error() string {
-	return fmt.Sprintf("%v: no answer: %v: see whether it is switched on and this machine can reach it", key.ErrUnavailable, e.cause)
+	return fmt.Sprintf("%v: no answer: %v: check that it is switched on and that this machine can reach it", key.ErrUnavailable, e.cause)
 }
 func (e *networkError) Unwrap() error { return key.ErrUnavailable }
 
@@ -256,7 +256,7 @@ func (c *client) mayLogIn(passphrase string) error {
 	}
 	now := time.Now()
 	if now.Before(c.loginAt) {
-		return fmt.Errorf("%w: the device refuses user %q since %s and is asked again at %s: correct the passphrase if it is wrong, else see why the device cannot read its users",
+		return fmt.Errorf("%w: the device refuses user %q since %s and is asked again at %s: correct the passphrase if it is wrong, otherwise check why the device cannot read its users",
 			key.ErrUnauthorized, c.config.User, c.since.UTC().Format(time.RFC3339), c.loginAt.UTC().Format(time.RFC3339))
 	}
 	c.loginAt = now.Add(loginPause)
@@ -311,7 +311,7 @@ func (c *client) remember(ctx context.Context, status int, passphrase string) {
 		c.resumeAt = time.Now().Add(breather)
 	case succeeded(status) && c.refused == sent:
 		c.refused = [sha256.Size]byte{}
-		c.logger.InfoContext(ctx, "the device takes the credentials again", slog.String("user", c.config.User))
+		c.logger.InfoContext(ctx, "the device accepts the credentials again", slog.String("user", c.config.User))
 	}
 }
 

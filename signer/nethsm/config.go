@@ -77,13 +77,13 @@ func (c Config) check() (*url.URL, error) {
 		return nil, fmt.Errorf("%w: no trust named: pin the device's certificate (%s…)", key.ErrMisconfigured, pinPrefix)
 	}
 	if want := c.Trust.scheme(); base.Scheme != want {
-		return nil, fmt.Errorf("%w: URL scheme %q does not fit trust %q, want %q", key.ErrMisconfigured, base.Scheme, c.Trust, want)
+		return nil, fmt.Errorf("%w: URL scheme %q does not match trust %q, expected %q", key.ErrMisconfigured, base.Scheme, c.Trust, want)
 	}
 	if c.Workers < 0 || c.Workers > MaxWorkers {
-		return nil, fmt.Errorf("%w: %d workers, want 1 to %d", key.ErrMisconfigured, c.Workers, MaxWorkers)
+		return nil, fmt.Errorf("%w: %d workers, expected 1 to %d", key.ErrMisconfigured, c.Workers, MaxWorkers)
 	}
 	if c.RequestTimeout != 0 && c.RequestTimeout < MinRequestTimeout {
-		return nil, fmt.Errorf("%w: request timeout of %v, want at least %v", key.ErrMisconfigured, c.RequestTimeout, MinRequestTimeout)
+		return nil, fmt.Errorf("%w: request timeout of %v, expected at least %v", key.ErrMisconfigured, c.RequestTimeout, MinRequestTimeout)
 	}
 	return base, nil
 }

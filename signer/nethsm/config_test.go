@@ -23,8 +23,8 @@ func TestConfigurationsThatCannotBeMeantAreRefused(t *testing.T) {
 		says   string
 	}{
 		"no trust":              {func(c *nethsm.Config) { c.Trust = nethsm.Trust{} }, "no trust"},
-		"http with a pin":       {func(c *nethsm.Config) { c.URL = "http://192.0.2.1" }, `want "https"`},
-		"https called insecure": {func(c *nethsm.Config) { c.Trust = config(t, "", "insecure-plain-http").Trust }, `want "http"`},
+		"http with a pin":       {func(c *nethsm.Config) { c.URL = "http://192.0.2.1" }, `expected "https"`},
+		"https called insecure": {func(c *nethsm.Config) { c.Trust = config(t, "", "insecure-plain-http").Trust }, `expected "http"`},
 		"no URL":                {func(c *nethsm.Config) { c.URL = "" }, "URL"},
 		"no scheme":             {func(c *nethsm.Config) { c.URL = "192.0.2.1" }, "URL"},
 		"path":                  {func(c *nethsm.Config) { c.URL += "/api/v1" }, "URL"},

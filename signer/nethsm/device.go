@@ -95,7 +95,7 @@ func (d *Device) open(ctx context.Context, id string) (*hsmKey, error) {
 	}
 	kind, ok := kinds[about.Type]
 	if !ok {
-		return nil, fmt.Errorf("%w: key of type %q, want RSA or Curve25519", key.ErrMisconfigured, about.Type)
+		return nil, fmt.Errorf("%w: key of type %q, expected RSA or Curve25519", key.ErrMisconfigured, about.Type)
 	}
 	if !slices.Contains(about.Mechanisms, kind.mechanism) {
 		return nil, fmt.Errorf("%w: key without mechanism %s: generate one that has it", key.ErrMisconfigured, kind.mechanism)

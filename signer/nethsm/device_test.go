@@ -163,7 +163,7 @@ func TestKeysUnfitForSigningAreRefused(t *testing.T) {
 		"small": "1024 bits",
 		"p256":  "EC_P256",
 		"pss":   "RSA_Signature_PKCS1",
-		"none":  "no such thing",
+		"none":  "not found in the user's namespace",
 	} {
 		_, err := device.Open(t.Context(), id)
 		if !errors.Is(err, key.ErrMisconfigured) || !strings.Contains(err.Error(), says) {

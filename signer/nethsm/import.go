@@ -84,7 +84,7 @@ func (k KeyImport) encode() ([]byte, error) {
 		body = appendSecret(body, "data", private[:ed25519.SeedSize])
 	case *rsa.PrivateKey:
 		if len(private.Primes) != 2 {
-			return nil, fmt.Errorf("%w: RSA key of %d primes, want 2", key.ErrMisconfigured, len(private.Primes))
+			return nil, fmt.Errorf("%w: RSA key of %d primes, expected 2", key.ErrMisconfigured, len(private.Primes))
 		}
 		for i, name := range []string{"primeP", "primeQ"} {
 			prime := private.Primes[i].FillBytes(make([]byte, (private.Primes[i].BitLen()+7)/8))
@@ -93,7 +93,7 @@ func (k KeyImport) encode() ([]byte, error) {
 		}
 		body = appendSecret(body, "publicExponent", big.NewInt(int64(private.E)).Bytes())
 	default:
-		return nil, fmt.Errorf("%w: private key of type %T, want Ed25519 or RSA", key.ErrMisconfigured, private)
+		return nil, fmt.Errorf("%w: private key of type %T, expected Ed25519 or RSA", key.ErrMisconfigured, private)
 	}
 	return append(body, "}}"...), nil
 }

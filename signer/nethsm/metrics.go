@@ -35,16 +35,16 @@ func newMetrics(host string) *metrics {
 		}, []string{"request", "status"}),
 		seconds: prometheus.NewHistogramVec(prometheus.HistogramOpts{
 			Name: "reprosign_hsm_request_seconds", ConstLabels: labels,
-			Help:    "Time the hardware security module took to answer, the wait for a turn not included.",
+			Help:    "Time the hardware security module took to answer, without the time in the queue.",
 			Buckets: prometheus.ExponentialBuckets(0.001, 2, 16), // 1 ms to 33 s
 		}, []string{"request"}),
 		retries: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "reprosign_hsm_retries_total", ConstLabels: labels,
-			Help: "Requests repeated because no answer came.",
+			Help: "Requests retried because there was no answer.",
 		}),
 		ready: prometheus.NewGauge(prometheus.GaugeOpts{
 			Name: "reprosign_hsm_ready", ConstLabels: labels,
-			Help: "0 if the hardware security module was last found away, not operational, or refusing the credentials. Alarm on 0.",
+			Help: "0 if the hardware security module was last found unavailable, not operational, or refusing the credentials. Alarm on 0.",
 		}),
 	}
 }

@@ -64,9 +64,9 @@ func mend(state string) string {
 		return "it is new or was reset, and holds no key: restore its backup, or correct the address"
 	case "Failed":
 		return "it cannot reach its store, as in a cluster without a majority: GET /api/v1/health/diagnose says more; " +
-			"it goes on by itself when that is mended, and unlocking does not help"
+			"it resumes by itself when that is fixed, and unlocking does not help"
 	}
-	return "look at its documentation"
+	return "see its documentation"
 }
 
 // meaning is the table of reactions; no status is answered by repeating the request here.
@@ -77,11 +77,11 @@ func meaning(status int) (advice string, kind error) {
 	case http.StatusForbidden:
 		return "the user may not do this: check its role, its namespace and the tags of user and key", key.ErrMisconfigured
 	case http.StatusNotFound:
-		return "no such thing in the user's namespace: check the key id and the namespace", key.ErrMisconfigured
+		return "not found in the user's namespace: check the key id and the namespace", key.ErrMisconfigured
 	case http.StatusPreconditionFailed:
-		return "its state did not allow that: ask again", key.ErrLocked
+		return "its state did not allow that: retry", key.ErrLocked
 	case http.StatusTooManyRequests:
-		return "a log-in failed less than a second ago: wait, and find out whose", key.ErrThrottled
+		return "a login failed less than a second ago: wait, and find out which client failed", key.ErrThrottled
 	case http.StatusConflict:
 		return "it exists already", key.ErrMisconfigured
 	}
@@ -89,7 +89,7 @@ func meaning(status int) (advice string, kind error) {
 		return "the address redirects elsewhere and was not followed: correct the URL", key.ErrMisconfigured
 	}
 	if status >= 500 && status != http.StatusNotImplemented {
-		return "the device broke down while answering: wait, and look at its log", key.ErrUnavailable
+		return "the device had an internal error: wait, and check its log", key.ErrUnavailable
 	}
 	return "the device does not accept the request: check key type, mechanisms and firmware version", key.ErrMisconfigured
 }

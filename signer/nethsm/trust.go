@@ -54,7 +54,7 @@ func ParseTrust(text string) (Trust, error) {
 		digits, ok := strings.CutPrefix(part, pinPrefix)
 		raw, err := hex.DecodeString(digits)
 		if !ok || err != nil || len(raw) != sha256.Size || strings.ToLower(digits) != digits {
-			return Trust{}, fmt.Errorf("%w: trust is none of %q, %q and %s<64 lower-case hexadecimal digits>", key.ErrMisconfigured, systemWord, insecureWord, pinPrefix)
+			return Trust{}, fmt.Errorf("%w: trust must be %q, %q or %s<64 lower-case hexadecimal digits>", key.ErrMisconfigured, systemWord, insecureWord, pinPrefix)
 		}
 		trust.pins = append(trust.pins, [sha256.Size]byte(raw))
 	}

@@ -103,7 +103,7 @@ func Open(c Config) (*Book, error) {
 	}
 	path := filepath.Join(c.Directory, fileName)
 	if _, err := os.Lstat(path); c.Used && errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("opening the signer's promises: %s is gone, and this signer has worked before: %s", path, whatToDo)
+		return nil, fmt.Errorf("opening the signer's promises: %s is missing, but this signer has run before: %s", path, whatToDo)
 	}
 	var err error
 	if b.file, err = openFile(path); err != nil {

@@ -221,7 +221,7 @@ func TestAUsedSignersFileThatIsGoneIsNotMadeAnew(t *testing.T) {
 	dir := t.TempDir()
 	config := promise.Config{Directory: dir, Used: true}
 	for range 2 {
-		if _, err := promise.Open(config); err == nil || !strings.Contains(err.Error(), "is gone") || !strings.Contains(err.Error(), fileOf(dir)) {
+		if _, err := promise.Open(config); err == nil || !strings.Contains(err.Error(), "is missing") || !strings.Contains(err.Error(), fileOf(dir)) {
 			t.Errorf("opened: %v", err)
 		}
 	}

@@ -70,7 +70,7 @@ func parse(before attest.Digest, data []byte) (line, error) {
 		return line{}, err
 	}
 	if l.Sum != want {
-		return line{}, errors.New("its sum is not of it and of the lines before it")
+		return line{}, errors.New("its checksum does not match it and the lines before it")
 	}
 	if len(l.Promises) == 0 {
 		return line{}, errors.New("it promises nothing")

@@ -41,7 +41,7 @@ func readKey(root *os.Root, name string) (crypto.Signer, error) {
 	}
 	private, ok := parsed.(crypto.Signer)
 	if !ok {
-		return nil, fmt.Errorf("%w: %s holds a %T, which cannot sign", key.ErrMisconfigured, name, parsed)
+		return nil, fmt.Errorf("%w: %s contains a %T, which cannot sign", key.ErrMisconfigured, name, parsed)
 	}
 	if err := key.CheckPublic(private.Public()); err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
@@ -64,7 +64,7 @@ func readSecret(root *os.Root, name string) ([]byte, error) {
 	case !info.Mode().IsRegular():
 		return nil, fmt.Errorf("%s is not a regular file", name)
 	case info.Mode().Perm() != keyFileMode:
-		return nil, fmt.Errorf("%s has mode %04o, want %04o: chmod %04o it, and replace the key if others could read it", name, info.Mode().Perm(), keyFileMode, keyFileMode)
+		return nil, fmt.Errorf("%s has mode %04o, expected %04o: chmod %04o it, and replace the key if others could read it", name, info.Mode().Perm(), keyFileMode, keyFileMode)
 	}
 	data, err := io.ReadAll(io.LimitReader(file, maxKeyFileBytes+1))
 	if err != nil {

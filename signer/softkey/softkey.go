@@ -43,7 +43,7 @@ var _ key.Device = (*Device)(nil)
 // Open opens the directory. Keys are read when [Device.Open] first asks for them. The error is key.ErrMisconfigured.
 func Open(config Config) (*Device, error) {
 	if !config.Insecure {
-		return nil, fmt.Errorf("%w: software keys protect nothing: name insecure in the configuration to use them, or use a hardware security module", key.ErrMisconfigured)
+		return nil, fmt.Errorf("%w: software keys protect nothing: set softkey.insecure to use them, or use a hardware security module", key.ErrMisconfigured)
 	}
 	root, err := os.OpenRoot(config.Directory)
 	if err != nil {

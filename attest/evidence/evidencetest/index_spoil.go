@@ -53,7 +53,7 @@ func IndexSpoils() []IndexSpoil {
 	week := Options{Change: func(p *policy.Policy) { p.Suites[0].Indexes[0].Validity = 7 * day }}
 	return []IndexSpoil{
 		{Name: "no signature", Step: "bundle", Why: "no signature", After: func(_ testing.TB, _ *Index, b *evidence.IndexBundle) { b.Signatures = nil }},
-		{Name: "one signature twice", Step: "bundle", Why: "there twice", After: func(_ testing.TB, _ *Index, b *evidence.IndexBundle) {
+		{Name: "one signature twice", Step: "bundle", Why: "listed twice", After: func(_ testing.TB, _ *Index, b *evidence.IndexBundle) {
 			b.Signatures = append(b.Signatures, b.Signatures[1])
 		}},
 		{Name: "another policy", Step: "policy chain", Why: "does not end with policy 1", After: func(tb testing.TB, x *Index, b *evidence.IndexBundle) {

@@ -140,7 +140,7 @@ func spoiledLog() []Spoil {
 		{Name: "two log entries", Step: "decision in the log", Why: "2 log entries", Spoil: func(_ testing.TB, _ *Release, b *evidence.Bundle) {
 			b.Decision.Material.Entries = append(b.Decision.Material.Entries, b.Decision.Material.Entries[0])
 		}},
-		{Name: "no decision in the Sigstore bundle", Step: "decision in the log", Why: "no envelope", Spoil: func(_ testing.TB, _ *Release, b *evidence.Bundle) {
+		{Name: "no decision in the Sigstore bundle", Step: "decision in the log", Why: "does not contain a statement", Spoil: func(_ testing.TB, _ *Release, b *evidence.Bundle) {
 			b.Decision.Envelope = nil
 		}},
 	}

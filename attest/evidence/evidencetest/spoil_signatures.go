@@ -47,7 +47,7 @@ func spoiledSignatures() []Spoil {
 		{Name: "signature over an unknown artifact", Step: "signatures", Why: "not an artifact", Spoil: func(_ testing.TB, _ *Release, b *evidence.Bundle) {
 			b.Signatures[0].Artifact = "aaa.deb"
 		}},
-		{Name: "signature twice", Step: "bundle", Why: "one, ever", Spoil: func(_ testing.TB, _ *Release, b *evidence.Bundle) {
+		{Name: "signature twice", Step: "bundle", Why: "only one is allowed", Spoil: func(_ testing.TB, _ *Release, b *evidence.Bundle) {
 			b.Signatures = slices.Insert(b.Signatures, 0, b.Signatures[0])
 		}},
 		{Name: "signature with other notations", Step: "signatures", Why: "name no decision", Spoil: func(tb testing.TB, r *Release, b *evidence.Bundle) {

@@ -27,16 +27,16 @@ func spoiledStatements() []Spoil {
 			b.Votes[0] = r.World.Release(tb, 2).Votes[0]
 			sortVotes(b)
 		}},
-		{Name: "vote twice", Step: "votes", Why: "there twice", Spoil: func(_ testing.TB, _ *Release, b *evidence.Bundle) {
+		{Name: "vote twice", Step: "votes", Why: "listed twice", Spoil: func(_ testing.TB, _ *Release, b *evidence.Bundle) {
 			b.Votes = slices.Insert(b.Votes, 0, b.Votes[0])
 		}},
-		{Name: "vote dropped", Step: "verdict", Why: "lists 3 votes and reports, the bundle holds 2", Spoil: func(_ testing.TB, _ *Release, b *evidence.Bundle) {
+		{Name: "vote dropped", Step: "verdict", Why: "lists 3 votes and reports, the bundle contains 2", Spoil: func(_ testing.TB, _ *Release, b *evidence.Bundle) {
 			b.Votes = b.Votes[1:]
 		}},
 		{Name: "votes below the threshold", Step: "agreement", Why: "do not agree", Spoil: func(_ testing.TB, _ *Release, b *evidence.Bundle) {
 			b.Votes = b.Votes[:1]
 		}},
-		{Name: "vote that the decision does not list", Step: "verdict", Why: "lists 2 votes and reports, the bundle holds 3", Spoil: func(tb testing.TB, r *Release, b *evidence.Bundle) {
+		{Name: "vote that the decision does not list", Step: "verdict", Why: "lists 2 votes and reports, the bundle contains 3", Spoil: func(tb testing.TB, r *Release, b *evidence.Bundle) {
 			d := r.Decided()
 			d.Votes = d.Votes[1:]
 			redecide(tb, r, b, r.World.Signer, d)
@@ -86,7 +86,7 @@ func spoiledStatements() []Spoil {
 			files := r.Artifacts[1:]
 			b.Claim = &attest.Claim{Files: &files, Salt: b.Claim.Salt, Set: b.Claim.Set}
 		}},
-		{Name: "claim about some files said to be about all", World: Options{Claimed: 1}, Step: "agreement", Why: "not with the publisher's claim", Spoil: func(_ testing.TB, _ *Release, b *evidence.Bundle) {
+		{Name: "claim about some files said to be about all", World: Options{Claimed: 1}, Step: "agreement", Why: "differs from the published one", Spoil: func(_ testing.TB, _ *Release, b *evidence.Bundle) {
 			b.Claim = &attest.Claim{Salt: b.Claim.Salt, Set: b.Claim.Set}
 		}},
 		{

@@ -17,7 +17,7 @@ func spoiledSuccessions() []Spoil {
 		// The keys of a policy that was replaced may have been stolen.
 		{
 			Name: "release under an older policy than the pinned one", World: seen, Sound: succeeded(renew), Trust: newest,
-			Step: "policy chain", Why: "opened under policy 1, pinned is policy 2", Spoil: func(tb testing.TB, r *Release, b *evidence.Bundle) {
+			Step: "policy chain", Why: "opened under policy 1, but policy 2 is pinned", Spoil: func(tb testing.TB, r *Release, b *evidence.Bundle) {
 				parts := r.Parts()
 				parts.Policies = b.Policies[:1]
 				*b = *build(tb, parts)
@@ -25,7 +25,7 @@ func spoiledSuccessions() []Spoil {
 		},
 		{
 			Name: "the same before the log had another origin", World: seen, Sound: succeeded(endLog), Trust: newest,
-			Step: "policy chain", Why: "opened under policy 1, pinned is policy 2", Spoil: func(tb testing.TB, r *Release, b *evidence.Bundle) {
+			Step: "policy chain", Why: "opened under policy 1, but policy 2 is pinned", Spoil: func(tb testing.TB, r *Release, b *evidence.Bundle) {
 				parts := r.Parts()
 				parts.Policies = b.Policies[:1]
 				*b = *build(tb, parts)
@@ -46,7 +46,7 @@ func spoiledSuccessions() []Spoil {
 		// It is passed over, but must be what it stands for.
 		{
 			Name: "older policy in the envelope of a statement", World: seen, Sound: succeeded(renew), Trust: newest,
-			Step: "policy chain", Why: "no envelope of a policy", Spoil: changedPolicy(func(e *attest.Envelope) { e.PayloadType = attest.StatementType }),
+			Step: "policy chain", Why: "does not contain a policy", Spoil: changedPolicy(func(e *attest.Envelope) { e.PayloadType = attest.StatementType }),
 		},
 		{
 			Name: "older policy that nobody signed", World: seen, Sound: succeeded(renew), Trust: newest,

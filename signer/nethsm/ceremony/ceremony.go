@@ -103,7 +103,7 @@ func (d Device) provision(ctx context.Context, outside *nethsm.Admin) error {
 	if err := outside.Provision(ctx, unlock, admin, time.Now()); err != nil {
 		return err
 	}
-	d.Step("made the new HSM operational, with the user admin")
+	d.Step("provisioned the new HSM, with the user admin")
 	return nil
 }
 

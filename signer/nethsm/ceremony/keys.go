@@ -111,7 +111,7 @@ func (h *Held) Certify(ctx context.Context, id, userID string, lifetime time.Dur
 		if err := h.inside.GenerateKey(ctx, nethsm.KeySpec{ID: id, Type: nethsm.Curve25519, Tags: tags}); err != nil {
 			return nil, err
 		}
-		h.users.Step("the HSM made key " + id + ", which never leaves it")
+		h.users.Step("the HSM generated key " + id + ", which never leaves it")
 	} else if data, err := h.reading.GetCertificate(ctx, id); err == nil {
 		h.users.Step("the HSM has key " + id + " and its certificate")
 		return openpgp.ParseCertificate(data)
@@ -168,9 +168,9 @@ func (h *Held) Import(ctx context.Context, id string, old OldKey, tried bool) er
 	held, ok := k.Public().(interface{ Equal(crypto.PublicKey) bool })
 	switch same := ok && held.Equal(c.SigningKey()); {
 	case !same && had:
-		return fmt.Errorf("key %q in the device is another one than %s: choose another id", id, c.Fingerprint())
+		return fmt.Errorf("key %q in the device is not %s: choose another id", id, c.Fingerprint())
 	case !same:
-		return fmt.Errorf("key %q: the device keeps another key than it was given: delete it there, and do not use the device until this is understood", id)
+		return fmt.Errorf("key %q: the device stored a different key from the imported one: delete it there, and do not use the device until this is understood", id)
 	case had && tried:
 		return nil
 	case !had: // so that Certify never gives the key a second certificate
@@ -180,7 +180,7 @@ func (h *Held) Import(ctx context.Context, id string, old OldKey, tried bool) er
 	}
 	// No signature leaves package openpgp that the certificate does not verify.
 	if _, err := openpgp.SignBytes(c, key.Signer(ctx, k), []byte(testText), openpgp.Options{Created: time.Now().Truncate(time.Second)}); err != nil {
-		return fmt.Errorf("trying the imported key, which stays in the device; run the command again when this is mended: %w", err)
+		return fmt.Errorf("testing the imported key, which stays in the device; run the command again when this is fixed: %w", err)
 	}
 	h.users.Step("the HSM has imported key " + id + " and signed a test text, which it counts as a signature")
 	return nil
