@@ -29,7 +29,8 @@ func (f *hsmFlags) deviceFlags(cmd *cobra.Command) {
 
 // netHSM connects package setup with a NetHSM, and with the person who knows its passphrases.
 type netHSM struct {
-	app   *app
+	*app
+
 	files hsmFlags
 }
 
@@ -41,14 +42,14 @@ func (n netHSM) Trust(ctx context.Context, url, given string) (string, error) {
 		}
 		return given, nil
 	}
-	if !n.app.interactive() {
+	if !n.interactive() {
 		return "", failure.Usagef("--hsm-trust is required to authenticate the NetHSM at %s: sha256: and the digest of its TLS certificate", url)
 	}
 	trust, err := nethsm.Identify(ctx, url)
 	if err != nil {
 		return "", err
 	}
-	n.app.print("The NetHSM presents the TLS certificate %v. Compare it with the one on the device.", trust)
+	n.print("The NetHSM presents the TLS certificate %v. Compare it with the one on the device.", trust)
 	same, err := confirm(ctx, "Is it the same?", "no")
 	if !same {
 		return "", cmp.Or(err, errors.New("the NetHSM's certificate was not confirmed; nothing was created"))
@@ -112,7 +113,7 @@ func (n netHSM) prepareFor(ctx context.Context, settings string) error {
 	return err
 }
 
-func (n netHSM) step(what string) { n.app.say("HSM", what) }
+func (n netHSM) step(what string) { n.say("HSM", what) }
 
 // devicePassphrases returns functions that read the files, or ask at the terminal, once each.
 func (n netHSM) devicePassphrases(ctx context.Context) (unlock, admin ceremony.Passphrase) {
