@@ -47,6 +47,7 @@ func compiledRuntime(t *testing.T, target string) []string {
 	t.Helper()
 	goos, goarch, _ := strings.Cut(target, "/")
 	cmd := exec.CommandContext(t.Context(), goCommand(t), "list", "-export", "-deps", "-trimpath", "-f", "{{if .Export}}{{.BuildID}} {{.Export}}\n{{end}}", "runtime")
+	cmd.Dir = t.TempDir() // outside of any module
 	cmd.Env = append(os.Environ(), "GOOS="+goos, "GOARCH="+goarch, "CGO_ENABLED=0", "GOFLAGS=")
 	out, err := cmd.Output()
 	if err != nil {
