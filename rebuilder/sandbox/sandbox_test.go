@@ -165,7 +165,7 @@ func publicDir(t *testing.T) string {
 // writing, as it would be in each process that a parallel test is just starting.
 func copyFile(t *testing.T, from, to string) {
 	t.Helper()
-	if out, err := exec.CommandContext(t.Context(), "/usr/bin/install", from, to).CombinedOutput(); err != nil {
+	if out, err := exec.CommandContext(t.Context(), "/usr/bin/install", from, to).CombinedOutput(); err != nil { //nolint:gosec // the test's own files
 		t.Fatalf("%v: %s", err, out)
 	}
 }
