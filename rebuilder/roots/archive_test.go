@@ -256,7 +256,12 @@ func publicDir(t *testing.T) string {
 	if err := errors.Join(err, os.Chmod(dir, 0o711)); err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { _ = os.RemoveAll(dir) })
+	t.Cleanup(func() {
+		// An ordinary user's root directories hold files of subordinate uids.
+		if err := errors.Join(sandbox.RemoveRoot(context.WithoutCancel(t.Context()), filepath.Join(dir, "roots")), os.RemoveAll(dir)); err != nil {
+			t.Error(err)
+		}
+	})
 	return dir
 }
 

@@ -83,6 +83,11 @@ func (s *Store) makeRoot(ctx context.Context, format installer, list buildenv.Li
 	if err != nil {
 		return err
 	}
+	// An agent that is not root does not own the directory after the installation, and must still
+	// read it. The directory above keeps other users out.
+	if err := os.Chmod(dir, 0o755); err != nil {
+		return errors.Join(err, os.Remove(dir))
+	}
 	slot, err := s.cfg.Sandbox.Acquire(ctx)
 	if err != nil {
 		return errors.Join(err, os.Remove(dir))

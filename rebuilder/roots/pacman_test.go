@@ -5,11 +5,14 @@ import (
 	"errors"
 	"net/http"
 	"net/http/httptest"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/attest/policy"
 	pacman "github.com/reprosign/reprosign/internal/archive"
@@ -69,10 +72,17 @@ func TestPacmansPackagesAreInstalledByTheirOwnPacman(t *testing.T) {
 			t.Errorf("got %v, left behind: %q", err, left)
 		}
 	})
-	store := openStore(t, roots.Config{Dir: publicDir(t), Sandbox: box})
+	dir := publicDir(t)
+	store := openStore(t, roots.Config{Dir: dir, Sandbox: box})
 	said := build(t, box, store, a, "cat /etc/installed-by-script; stat -c '%U %a' /usr/bin /usr/bin/bash; pacman -Q")
 	const want = "filesystem\nroot 755\nroot 755\n"
 	if packages, ok := strings.CutPrefix(said, want); !ok || strings.Count(packages, "\n") != len(installed) {
 		t.Errorf("got\n%s\nwant %q and %d packages", said, want, len(installed))
+	}
+	// No pacman package lists the top directory, and an agent that is not root does not own it.
+	if info, err := os.Stat(filepath.Join(dir, "roots", attest.SHA256(a.data).String())); err != nil {
+		t.Error(err)
+	} else if info.Mode().Perm() != 0o755 {
+		t.Errorf("the root directory has mode %v", info.Mode())
 	}
 }
