@@ -30,7 +30,8 @@ const dpkgInfo = "/var/lib/dpkg/info/"
 
 // System packs the installed files of Debian packages for pacman: all that a root directory
 // needs to run pacman and makepkg. It lists the packages in the database, and returns them.
-func (r *Repository) System() []packaging.InstalledPackage {
+// If only names Debian packages, it packs just those and their dependencies, which is faster.
+func (r *Repository) System(only ...string) []packaging.InstalledPackage {
 	r.t.Helper()
 	installed := map[string]deb822.Paragraph{}
 	status, err := os.Open("/var/lib/dpkg/status")
@@ -49,6 +50,9 @@ func (r *Repository) System() []packaging.InstalledPackage {
 	system := []packaging.InstalledPackage{{Name: "filesystem", Version: "1-1", Architecture: "any"}}
 	packages := []string{r.Pack("filesystem", "1-1", "any", filesystem()...)}
 	wanted := slices.Clone(programs)
+	if len(only) > 0 {
+		wanted = slices.Clone(only)
+	}
 	seen := map[string]bool{}
 	for len(wanted) > 0 {
 		name := wanted[0]
