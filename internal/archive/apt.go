@@ -22,10 +22,6 @@ type Apt struct {
 	keys   keyrings
 	cache  *cache
 
-	// Unread names lists of packages for Debian's installer that no mirror has; many leave them
-	// out. Plans then lack these packages among the published files.
-	Unread []string
-
 	current []*index // the archives in the order of the configuration, as they are now
 	pools   map[string]*pool
 	sources map[string][]*source // by name
@@ -61,7 +57,6 @@ func OpenApt(ctx context.Context, c Config) (*Apt, error) {
 	for _, x := range a.current {
 		for _, l := range x.lists {
 			if l.path == "" {
-				a.Unread = append(a.Unread, x.archive.Name+": "+l.Name)
 				c.warn("no mirror has the list %s of %s; packages for Debian's installer are not compared with the published ones", l.Name, x)
 			}
 			for _, s := range l.sources {

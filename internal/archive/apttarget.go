@@ -16,7 +16,7 @@ func isBuildInfo(path string) bool { return strings.EqualFold(filepath.Ext(path)
 // completeForApt chooses the machine and the packages to build by the architecture of a package
 // URL, or by a .buildinfo.
 func completeForApt(t *Target, arg string) error {
-	if !IsPackageURL(arg) {
+	if !isPackageURL(arg) {
 		return completeFromBuildInfo(t, arg)
 	}
 	switch t.Architecture {

@@ -20,9 +20,9 @@ import (
 // pacmanKeyring is where Arch Linux and others install the keys of their packagers.
 const pacmanKeyring = "/usr/share/pacman/keyrings/archlinux.gpg"
 
-// PacmanArchives is the [Catalog] of archives for pacman. As for pacman, an archive hides packages of the
+// Pacman is the [Catalog] of archives for pacman. As for pacman, an archive hides packages of the
 // same name in later ones.
-type PacmanArchives struct {
+type Pacman struct {
 	config Config
 	client fetch.Client
 	keys   openpgp.Keyring
@@ -30,7 +30,7 @@ type PacmanArchives struct {
 }
 
 // OpenPacman reads the databases of the archives for pacman.
-func OpenPacman(ctx context.Context, c Config) (*PacmanArchives, error) {
+func OpenPacman(ctx context.Context, c Config) (*Pacman, error) {
 	c, err := c.only(policy.IndexPacman)
 	if err != nil {
 		return nil, err
@@ -43,7 +43,7 @@ func OpenPacman(ctx context.Context, c Config) (*PacmanArchives, error) {
 	for _, archive := range c.Archives {
 		keys = append(keys, archive.Keys...)
 	}
-	a := &PacmanArchives{config: c, client: c.client()}
+	a := &Pacman{config: c, client: c.client()}
 	if a.keys, err = openpgp.ReadKeyring(keyring, keys); err != nil {
 		return nil, err
 	}
@@ -56,16 +56,16 @@ func OpenPacman(ctx context.Context, c Config) (*PacmanArchives, error) {
 }
 
 // Close implements [Catalog].
-func (a *PacmanArchives) Close() { a.client.Close() }
+func (a *Pacman) Close() { a.client.Close() }
 
 // Builds implements [Catalog]. makepkg makes all packages of a PKGBUILD together.
-func (*PacmanArchives) Builds(Available, Packages) []Packages { return []Packages{Together} }
+func (*Pacman) Builds(Available, Packages) []Packages { return []Packages{Together} }
 
 // Next implements [Catalog]. A package says how it was built, so there is nothing else to try.
-func (*PacmanArchives) Next(context.Context, Try) (*Plan, error) { return nil, ErrLastTry }
+func (*Pacman) Next(context.Context, Try) (*Plan, error) { return nil, ErrLastTry }
 
 // Available implements [Catalog]. The sources are PKGBUILDs.
-func (a *PacmanArchives) Available() []Available {
+func (a *Pacman) Available() []Available {
 	all := map[Available]bool{}
 	for _, place := range a.places {
 		for _, e := range place.packages {
@@ -78,7 +78,7 @@ func (a *PacmanArchives) Available() []Available {
 }
 
 // Find implements [Catalog]. It sets only Name and Version.
-func (a *PacmanArchives) Find(name, version string) (Available, bool) {
+func (a *Pacman) Find(name, version string) (Available, bool) {
 	fits := func(e repoindex.Entry) bool { return version == "" || version == e.Version }
 	for _, place := range a.places {
 		if e, ok := place.packages[name]; ok && fits(e) {
@@ -98,7 +98,7 @@ func (a *PacmanArchives) Find(name, version string) (Available, bool) {
 }
 
 // listed returns the packages of that PKGBUILD by their names. They can be in several archives.
-func (a *PacmanArchives) listed(name, version string) map[string]repoindex.Entry {
+func (a *Pacman) listed(name, version string) map[string]repoindex.Entry {
 	source, found := a.Find(name, version)
 	all := map[string]repoindex.Entry{}
 	for _, place := range a.places {

@@ -76,7 +76,7 @@ func (s *shop) srcInfo(t *testing.T, lines ...string) {
 	s.write(t, ".SRCINFO", "pkgbase = sesame\n\tpkgver = 2.0\n\tpkgrel = 1\n\tepoch = 1\n\tarch = x86_64\n\t"+strings.Join(lines, "\n\t")+"\n\npkgname = sesame\n")
 }
 
-func (s *shop) open(t *testing.T) *archive.PacmanArchives {
+func (s *shop) open(t *testing.T) *archive.Pacman {
 	t.Helper()
 	archives, err := archive.OpenPacman(t.Context(), s.Config)
 	if err != nil {

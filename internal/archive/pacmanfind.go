@@ -41,7 +41,7 @@ const (
 var pacmanEndings = []string{".pkg.tar.zst", ".pkg.tar.xz", ".pkg.tar.gz"}
 
 // addPlace reads the database of an archive, from the first of the URLs that has one.
-func (a *PacmanArchives) addPlace(ctx context.Context, archive policy.Archive, snapshot string, urls []string) error {
+func (a *Pacman) addPlace(ctx context.Context, archive policy.Archive, snapshot string, urls []string) error {
 	place := pacmanPlace{index: buildenv.Index{Archive: archive.Name, Snapshot: snapshot}, urls: urls}
 	err := a.client.Get(ctx, fetch.URLs(urls, archive.Release+".db"), repoindex.MaxDatabase, func(_ string, database io.Reader) error {
 		packages := map[string]repoindex.Entry{}
@@ -64,7 +64,7 @@ func (a *PacmanArchives) addPlace(ctx context.Context, archive policy.Archive, s
 }
 
 // addSnapshots adds the archives as they were at a time.
-func (a *PacmanArchives) addSnapshots(ctx context.Context, at time.Time) error {
+func (a *Pacman) addSnapshots(ctx context.Context, at time.Time) error {
 	for _, archive := range a.config.Archives {
 		if archive.Snapshots == "" {
 			continue
@@ -86,7 +86,7 @@ type pacmanCandidate struct {
 
 // candidates returns where to look for a package: first where a database lists it. A package
 // without architecture may be for any, or for this machine's.
-func (a *PacmanArchives) candidates(wanted packaging.InstalledPackage) []pacmanCandidate {
+func (a *Pacman) candidates(wanted packaging.InstalledPackage) []pacmanCandidate {
 	if wanted.Architecture == "" {
 		forAny, forThis := wanted, wanted
 		forAny.Architecture, forThis.Architecture = "any", cmp.Or(pacmanArchitectures[runtime.GOARCH], runtime.GOARCH)
@@ -108,7 +108,7 @@ func (a *PacmanArchives) candidates(wanted packaging.InstalledPackage) []pacmanC
 var pacmanArchitectures = map[string]string{"amd64": "x86_64", "arm64": "aarch64"}
 
 // find returns a package and its signature. Its Index is the number of the place.
-func (a *PacmanArchives) find(ctx context.Context, wanted packaging.InstalledPackage) (buildenv.Package, error) {
+func (a *Pacman) find(ctx context.Context, wanted packaging.InstalledPackage) (buildenv.Package, error) {
 	var fault error // of a mirror that may have it
 	for _, c := range a.candidates(wanted) {
 		p, err := a.locate(ctx, c)
@@ -131,7 +131,7 @@ func (a *PacmanArchives) find(ctx context.Context, wanted packaging.InstalledPac
 var errNoPackage = errors.New("no archive of the suite has it; add the URL of a directory that has it to the policy")
 
 // locate completes a candidate with the first of its paths that has a signature.
-func (a *PacmanArchives) locate(ctx context.Context, c pacmanCandidate) (buildenv.Package, error) {
+func (a *Pacman) locate(ctx context.Context, c pacmanCandidate) (buildenv.Package, error) {
 	var urls []string
 	pathOf := map[string]string{}
 	for _, mirror := range a.places[c.Index].urls {
@@ -164,11 +164,11 @@ func pacmanPaths(p packaging.InstalledPackage) []string {
 }
 
 // shared is the directory for packages that many plans need.
-func (a *PacmanArchives) shared() string { return filepath.Join(a.config.Cache, "packages") }
+func (a *Pacman) shared() string { return filepath.Join(a.config.Cache, "packages") }
 
 // download saves a package in a directory unless it is there, and returns its path. It verifies
 // the signature either way.
-func (a *PacmanArchives) download(ctx context.Context, p buildenv.Package, dir string) (string, error) {
+func (a *Pacman) download(ctx context.Context, p buildenv.Package, dir string) (string, error) {
 	name := path.Base(p.Path)
 	err := a.save(ctx, fetch.URLs(a.places[p.Index].urls, p.Path), dir, name, func(f *os.File) error {
 		return a.keys.VerifyFile(p.Signature, func() (io.Reader, error) {
@@ -184,7 +184,7 @@ func (a *PacmanArchives) download(ctx context.Context, p buildenv.Package, dir s
 
 // save makes sure that a directory has a file of this name that check accepts. If it has none,
 // the file is downloaded.
-func (a *PacmanArchives) save(ctx context.Context, urls []string, dir, name string, check func(*os.File) error) error {
+func (a *Pacman) save(ctx context.Context, urls []string, dir, name string, check func(*os.File) error) error {
 	if err := attest.CheckArtifactName(name); err != nil {
 		return err
 	}
@@ -200,7 +200,7 @@ func (a *PacmanArchives) save(ctx context.Context, urls []string, dir, name stri
 
 // Environment finds the packages that were installed at a time. It downloads only those that
 // no database lists any more.
-func (a *PacmanArchives) Environment(ctx context.Context, architecture string, installed []packaging.InstalledPackage, at time.Time) (buildenv.List, error) {
+func (a *Pacman) Environment(ctx context.Context, architecture string, installed []packaging.InstalledPackage, at time.Time) (buildenv.List, error) {
 	then := a.clone()
 	if err := then.addSnapshots(ctx, at); err != nil {
 		return buildenv.List{}, err
@@ -209,13 +209,13 @@ func (a *PacmanArchives) Environment(ctx context.Context, architecture string, i
 }
 
 // clone returns a copy to which snapshots can be added.
-func (a *PacmanArchives) clone() *PacmanArchives {
+func (a *Pacman) clone() *Pacman {
 	c := *a
 	c.places = slices.Clone(a.places)
 	return &c
 }
 
-func (a *PacmanArchives) environment(ctx context.Context, architecture string, installed []packaging.InstalledPackage) (buildenv.List, error) {
+func (a *Pacman) environment(ctx context.Context, architecture string, installed []packaging.InstalledPackage) (buildenv.List, error) {
 	list := buildenv.List{Architecture: architecture, Format: policy.IndexPacman, Packages: make([]buildenv.Package, len(installed))}
 	group, groupCtx := errgroup.WithContext(ctx)
 	group.SetLimit(pacmanRequests)

@@ -103,7 +103,7 @@ func (p *pacmanPlanner) addConfig(ctx context.Context, plan *Plan, build packagi
 
 // devtoolsConfig returns the makepkg.conf for an architecture from the package devtools. The
 // version is that of a .BUILDINFO, such as 1:1.3.2-1-any.
-func (a *PacmanArchives) devtoolsConfig(ctx context.Context, version, architecture string) ([]byte, error) {
+func (a *Pacman) devtoolsConfig(ctx context.Context, version, architecture string) ([]byte, error) {
 	version, ok := strings.CutSuffix(version, "-any")
 	if !ok {
 		return nil, fmt.Errorf("its .BUILDINFO has the version %q of devtools, expected the form VERSION-any", version)

@@ -20,7 +20,7 @@ import (
 
 // Plan implements [Catalog]. It returns one plan for all packages of a PKGBUILD, and ignores the
 // target's Build.
-func (a *PacmanArchives) Plan(ctx context.Context, t Target) ([]Plan, error) {
+func (a *Pacman) Plan(ctx context.Context, t Target) ([]Plan, error) {
 	var plan Plan
 	var err error
 	if t.Directory != "" {
@@ -35,7 +35,7 @@ func (a *PacmanArchives) Plan(ctx context.Context, t Target) ([]Plan, error) {
 }
 
 // planPublished plans to rebuild a published package. The name may be that of its PKGBUILD.
-func (a *PacmanArchives) planPublished(ctx context.Context, wanted packaging.InstalledPackage) (Plan, error) {
+func (a *Pacman) planPublished(ctx context.Context, wanted packaging.InstalledPackage) (Plan, error) {
 	if wanted.Name == "" || strings.Contains(wanted.String(), "/") {
 		return Plan{}, fmt.Errorf("%q is not the name of a package", wanted)
 	}
@@ -51,7 +51,7 @@ func (a *PacmanArchives) planPublished(ctx context.Context, wanted packaging.Ins
 }
 
 // planBuilt plans to rebuild the packages that makepkg made in a directory with a PKGBUILD.
-func (a *PacmanArchives) planBuilt(ctx context.Context, dir string) (Plan, error) {
+func (a *Pacman) planBuilt(ctx context.Context, dir string) (Plan, error) {
 	info, err := readSrcInfo(dir, "")
 	if err != nil {
 		return Plan{}, err
@@ -67,15 +67,15 @@ func (a *PacmanArchives) planBuilt(ctx context.Context, dir string) (Plan, error
 
 // pacmanPlanner makes one plan. It has a copy of the archives, since it adds their snapshots.
 type pacmanPlanner struct {
-	*PacmanArchives
+	*Pacman
 
 	scratch string
 }
 
 // plans is the directory that holds the scratch directory of each plan.
-func (a *PacmanArchives) plans() string { return filepath.Join(a.config.Cache, "plans") }
+func (a *Pacman) plans() string { return filepath.Join(a.config.Cache, "plans") }
 
-func (a *PacmanArchives) forSource(name, version string) *pacmanPlanner {
+func (a *Pacman) forSource(name, version string) *pacmanPlanner {
 	return &pacmanPlanner{a.clone(), filepath.Join(a.plans(), url.PathEscape(name+"@"+version))}
 }
 

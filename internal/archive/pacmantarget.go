@@ -20,7 +20,7 @@ func completeForPacman(t *Target, arg string) error {
 	if t.Build != (Build{}) {
 		return failure.Usagef("--build and --build-options are for Debian packages, not for %s", arg)
 	}
-	if !IsPackageURL(arg) {
+	if !isPackageURL(arg) {
 		t.Directory = arg
 	}
 	return nil

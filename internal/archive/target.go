@@ -30,7 +30,7 @@ type Target struct {
 // a directory with a PKGBUILD.
 func IsTarget(arg string) bool {
 	_, local := localFormat(arg)
-	return local || IsPackageURL(arg)
+	return local || isPackageURL(arg)
 }
 
 func localFormat(path string) (policy.IndexFormat, bool) {
@@ -46,7 +46,7 @@ func localFormat(path string) (policy.IndexFormat, bool) {
 func ParseTarget(arg, machine string, b Build) (Target, error) {
 	var t Target
 	var err error
-	if IsPackageURL(arg) {
+	if isPackageURL(arg) {
 		t, err = ParsePackageURL(arg)
 	} else if name, ok := localFormat(arg); ok {
 		t.Format = name
@@ -65,8 +65,8 @@ func ParseTarget(arg, machine string, b Build) (Target, error) {
 	return t, err
 }
 
-// IsPackageURL reports whether an argument is meant as a package URL.
-func IsPackageURL(arg string) bool { return strings.HasPrefix(arg, "pkg:") }
+// isPackageURL reports whether an argument is meant as a package URL.
+func isPackageURL(arg string) bool { return strings.HasPrefix(arg, "pkg:") }
 
 // ParsePackageURL reads the name of a distribution's package, such as
 // pkg:deb/debian/hello@2.10-5?arch=amd64 (https://github.com/package-url). It sets Format, Name,
