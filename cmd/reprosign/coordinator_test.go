@@ -51,7 +51,7 @@ type scene struct {
 	evidence []byte
 	source   string // lies about the source name if set
 	reason   string
-	older    bool // does not know requests with the member task
+	older    bool // knows neither requests with the member task nor claims about some files
 	swapped  bool // hands back the request of another release
 }
 
@@ -292,6 +292,9 @@ func (c *coordinator) Submit(_ context.Context, _ string, q bus.SubmitRequest) b
 	}
 	if err != nil {
 		return bus.SubmitReply{Error: bus.Errorf(bus.KindDenied, "%v", err)}
+	}
+	if s, _ := c.now(); s.older && q.Claim != nil && q.Claim.Files != nil {
+		return bus.SubmitReply{Error: bus.Errorf(bus.KindInvalid, `message is malformed: unknown object member name "files"`)}
 	}
 	if q.Claim != nil && !q.Claim.Matches(r.Claim) {
 		return bus.SubmitReply{Error: bus.Errorf(bus.KindInvalid, "the claim does not open the salted digest")}

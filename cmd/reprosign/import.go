@@ -37,7 +37,8 @@ The command remembers in a file what it has requested. If you run it again, it c
 requests what the archives have published since. With --changed it requests only that: the first run then
 remembers what is there, and requests nothing. Run it with a timer, since archives remove old versions.
 
-Each run also tries Debian packages in another way whose releases ended in conflict, as submit --wait does.`,
+If the release of a Debian package ended in conflict, each run retries it with other build settings, as
+submit --wait does.`,
 		Example: `  reprosign import debian-security debian:main --suite stable --first linux --first 'gcc*'
   reprosign import debian debian-security --suite stable --changed
   cut -f1 packages.txt | reprosign import - --suite stable`,

@@ -201,3 +201,14 @@ func TestImportWaitsForTheReleasesOfEarlierRuns(t *testing.T) {
 		t.Errorf("after the release ended, %q was requested\n%s", got, printed)
 	}
 }
+
+func TestAnOlderCoordinatorGetsAClaimAboutAllFiles(t *testing.T) {
+	t.Parallel()
+	p := newArchiveUser(t)
+	if err := p.coordinator.set(t, "older"); err != nil {
+		t.Fatal(err)
+	}
+	if got, printed := p.imports(t, "pkg:deb/debian/foo?arch=all", "-"); len(got) != 1 || !strings.Contains(printed, "only claims about all files") {
+		t.Errorf("requested %q\n%s", got, printed)
+	}
+}
