@@ -50,7 +50,7 @@ to name several.`,
 			if err != nil {
 				return failure.New(failure.Usage, err)
 			}
-			line := a.newProgress(1)
+			line := a.progressLine()
 			defer line.clear()
 			c.Connect, c.Tell = a.connect, func(kind logkey.Kind, what string) { a.tellSwitch(line, kind, what, output) }
 			err = logkey.Switch(ctx, log, c)

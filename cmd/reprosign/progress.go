@@ -21,8 +21,6 @@ type progress struct {
 	width int
 }
 
-func (a *app) newProgress(int) *progress { return a.progressLine() }
-
 func (a *app) progressLine() *progress {
 	p := &progress{}
 	if f, ok := a.stderr.(*os.File); ok && isTerminal(f) {
