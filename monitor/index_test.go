@@ -160,5 +160,5 @@ func TestAnIndexDecisionThatCameSecondIsNoAlarmUntilItIsSignedOn(t *testing.T) {
 	unknown.Decision.Previous = attest.Digest{1}
 	unknown.Sign(t)
 	s.Publish(t)
-	s.wants(t, "does not follow on the newest one", monitor.ForeignEntry)
+	s.wants(t, "does not follow the newest one", monitor.ForeignEntry)
 }
