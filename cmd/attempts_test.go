@@ -37,7 +37,7 @@ func TestWhoTriesAgainIsWaitedForAndDecidesInTheSameAttempt(t *testing.T) {
 		}
 		return strings.Contains(s.Reason, "; waiting for operator-1 until ")
 	})
-	if want := "operator-1 could not build: something to build with is not installed (for the operator to do: install libfoo-dev; it tries again from "; !strings.Contains(s.Reason, want) {
+	if want := "operator-1 could not build: a build dependency is not installed (fix: install libfoo-dev; it tries again from "; !strings.Contains(s.Reason, want) {
 		t.Errorf("reason %q does not say %q", s.Reason, want)
 	}
 	h.publish(t, "rebuilder-1", h.statement(t, release, h.Rebuilders[0], b))

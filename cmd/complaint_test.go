@@ -208,7 +208,7 @@ func TestAComplaintThatIsNotJustifiedIsRefusedWithTheReason(t *testing.T) {
 		},
 		"another statement": {
 			key.Name(), func(_ *attest.Complaint, q *bus.ComplainRequest) { q.Statement = votes[other.Name()].Envelope },
-			bus.KindDenied, "with it came",
+			bus.KindDenied, "is attached",
 		},
 		"no complaint at all": {key.Name(), func(_ *attest.Complaint, q *bus.ComplainRequest) { q.Complaint = q.Receipt }, bus.KindInvalid, "parsing complaint"},
 	} {
