@@ -96,3 +96,11 @@ func TestAnIndexOfAnUnknownFormatIsNotSigned(t *testing.T) {
 	defer func() { format.Name = policy.IndexApt }()
 	wantDenied(t, b.signer.SignIndex(t.Context(), request, decision.Digest()), "unknown index format")
 }
+
+// Its decision would count, although InRelease could never be made.
+func TestAnIndexThatCannotBeSignedAsTextIsNotDecided(t *testing.T) {
+	b := newIndexBench(t, attest.IndexReport)
+	text := strings.TrimSuffix(b.archive.release(b.clock, hello1), "\n")
+	b.archive.put(text)
+	b.wantBothDenied(t, text, "does not end in a line feed")
+}

@@ -43,7 +43,7 @@ class Key:
         self.vkey, self.name = vkey, parts[0]
         raw = unbase64(parts[2], "verifier key", 2)
         self.kind, self.raw = raw[0], raw[1:]
-        need(self.kind in kinds, f"key of {self.name}: type {self.kind}, want {' or '.join(map(str, kinds))}")
+        need(self.kind in kinds, f"key of {self.name}: type {self.kind}, expected {' or '.join(map(str, kinds))}")
         if self.kind == ECDSA:
             need(self.raw.startswith(P256_PREFIX) and len(self.raw) == 91, "verifier key: not P-256")
             try:
