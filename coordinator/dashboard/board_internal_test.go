@@ -17,6 +17,7 @@ func (largeBodies) Body(context.Context, attest.Digest) ([]byte, error) {
 }
 
 func TestLargeFilesInMemoryAreBounded(t *testing.T) {
+	t.Parallel()
 	b, err := New(Config{Reader: largeBodies{}})
 	if err != nil {
 		t.Fatal(err)

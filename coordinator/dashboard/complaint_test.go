@@ -45,6 +45,7 @@ func (h *house) complain(release attest.Digest, i int, decision attest.Digest, b
 }
 
 func TestPageOfAReleaseShowsWhoComplainsAndTheProof(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t)
 	b := build(t, "content", "hello_1.0_amd64.deb")
 	n := h.signed("1.0", b, nil)

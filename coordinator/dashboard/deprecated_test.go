@@ -10,6 +10,7 @@ import (
 )
 
 func TestABoardWhoseReaderKnowsNoIndexesShowsNone(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t)
 	h.exempt("firmware", time.Hour)
 	server := serve(t, struct{ dashboard.Reader }{h.reader}, io.Discard)

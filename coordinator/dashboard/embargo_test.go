@@ -85,6 +85,7 @@ func holding(pages map[string]string, texts []string) []string {
 }
 
 func TestNothingServedTellsWhatAnUndecidedReleaseHolds(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t)
 	agreed, other := build(t, "agreed", "planted-one.deb", "planted-two.deb"), build(t, "other", "planted-one.deb")
 	n := h.open("hello", "1.0")
@@ -151,6 +152,7 @@ func TestNothingServedTellsWhatAnUndecidedReleaseHolds(t *testing.T) {
 }
 
 func TestEndedAttemptStaysSilentWhileAnotherIsOpen(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t)
 	n := h.open("hello", "1.0")
 	b := build(t, "x", "planted.deb")

@@ -94,6 +94,7 @@ func (h *house) explain(release attest.Digest) {
 }
 
 func TestThePageSaysWhoBuiltWhatAndWhyBuildsDiffer(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t)
 	n := differing(t, h)
 	at, last := "/releases/"+n.ID.String(), h.world.Rebuilders[threshold].Name()
@@ -123,6 +124,7 @@ func TestThePageSaysWhoBuiltWhatAndWhyBuildsDiffer(t *testing.T) {
 }
 
 func TestLogsAndComparisonsArePlainTextOfWhichAPartCanBeRead(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t)
 	n := differing(t, h)
 	h.decide()

@@ -33,6 +33,7 @@ func lines(t testing.TB, body string) []dashboard.Package {
 }
 
 func TestTheExportHasEveryPackageOfASuite(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t)
 	if a := h.get("/api/v1/export"); a.status != 200 || a.body != "" {
 		t.Errorf("without packages: status %d, %q", a.status, a.body)
@@ -79,6 +80,7 @@ func (c *counting) Packages(ctx context.Context, f coordinator.PackageFilter, li
 }
 
 func TestAnUnchangedExportIsNotReadAgain(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t)
 	reader := &counting{Reader: h.reader}
 	server := serve(t, reader, h.logged)
@@ -104,6 +106,7 @@ func TestAnUnchangedExportIsNotReadAgain(t *testing.T) {
 }
 
 func TestAnExportThatBreaksOffDoesNotLookComplete(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t)
 	h.signed("1.0", build(t, "x", "hello_1.0_amd64.deb"), nil)
 	h.catalogue()
@@ -122,6 +125,7 @@ func TestAnExportThatBreaksOffDoesNotLookComplete(t *testing.T) {
 }
 
 func TestReproducibleJSONHasTheStatusOfEachPackage(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t)
 	h.signed("1.0", build(t, "x", "hello_1.0_amd64.deb"), nil)
 	h.differing("world")
@@ -179,6 +183,7 @@ func (s stalled) Packages(ctx context.Context, _ coordinator.PackageFilter, _ in
 }
 
 func TestOnlySoManyExportsAreSentAtATime(t *testing.T) {
+	t.Parallel()
 	reader := stalled{asked: make(chan struct{}), released: make(chan struct{})}
 	server := serve(t, reader, io.Discard)
 	export := func(want int) {

@@ -66,6 +66,7 @@ func (h *house) feed(path string) map[string]string {
 }
 
 func TestFeedsTellWhatBecameOfReleasesAndBuilds(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t)
 	other := build(t, "other", "hello_1.0_amd64.deb")
 	h.signed("1.0", build(t, "x", "hello_1.0_amd64.deb", "hello-doc_1.0_all.deb"), func(r attest.Digest) { h.vote(r, 3, other) })
@@ -110,6 +111,7 @@ func TestFeedsTellWhatBecameOfReleasesAndBuilds(t *testing.T) {
 }
 
 func TestFeedsTellNothingUnderEmbargo(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t)
 	n := h.open("hello", "1.0")
 	for i := range 3 {

@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"github.com/go-json-experiment/json"
-	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
@@ -47,6 +47,7 @@ type house struct {
 	world     *evidencetest.World
 	writer    *store.Writer
 	reader    *store.Reader
+	owner     *pgxpool.Pool // may do what no program does
 	sequencer *sequencer.Sequencer
 	server    *httptest.Server
 	logged    *lockedBuffer
@@ -100,6 +101,9 @@ func newHouseWith(t testing.TB, witnesses int) *house {
 	h.reader, err = store.OpenReader(t.Context(), dsn)
 	must(t, err)
 	t.Cleanup(h.reader.Close)
+	h.owner, err = pgxpool.New(t.Context(), dsn)
+	must(t, err)
+	t.Cleanup(h.owner.Close)
 	h.sequencer, err = sequencer.New(h.writer, h.world.Log.Key, nil)
 	must(t, err)
 	must(t, h.writer.AddPolicy(t.Context(), 1, h.world.Version.Digest, h.world.Envelope, h.record(h.world.Envelope)))
@@ -280,10 +284,7 @@ func (h *house) reword() {
 // sooner makes work due that waits for others to be done with it.
 func (h *house) sooner(column string) {
 	h.t.Helper()
-	conn, err := pgx.Connect(h.t.Context(), h.dsn)
-	must(h.t, err)
-	defer conn.Close(context.WithoutCancel(h.t.Context())) //nolint:errcheck // nothing is lost with it
-	_, err = conn.Exec(h.t.Context(), "UPDATE reprosign.releases SET "+column+" = now() WHERE "+column+" IS NOT NULL")
+	_, err := h.owner.Exec(h.t.Context(), "UPDATE reprosign.releases SET "+column+" = now() WHERE "+column+" IS NOT NULL")
 	must(h.t, err)
 }
 

@@ -20,6 +20,7 @@ import (
 )
 
 func TestEveryAnswerIsLockedDown(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t)
 	n := h.signed("1.0", build(t, "x", "hello.deb"), nil)
 	const policy = "default-src 'none'; style-src 'self'; img-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'"
@@ -47,6 +48,7 @@ func TestEveryAnswerIsLockedDown(t *testing.T) {
 }
 
 func TestUnchangedAnswersAreNotSentAgain(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t)
 	n := h.open("hello", "1.0")
 	signed := h.signed("0.9", build(t, "x", "hello.deb"), nil) // the page of an open release counts seconds
@@ -66,6 +68,7 @@ func TestUnchangedAnswersAreNotSentAgain(t *testing.T) {
 }
 
 func TestLogIsServedAsTiles(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t)
 	for i := range 300 {
 		h.open("hello", fmt.Sprint(i))
@@ -152,6 +155,7 @@ func rootOf(t testing.TB, leaves [][]byte) tlog.Hash {
 }
 
 func TestTilesEndWhereTheCheckpointEnds(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t)
 	h.open("hello", "1")
 	h.publish() // two entries: the policy and the opening
@@ -184,6 +188,7 @@ func (s strict) Body(context.Context, attest.Digest) ([]byte, error) {
 }
 
 func TestMalformedPathsNeverReachTheDatabase(t *testing.T) {
+	t.Parallel()
 	server := serve(t, strict{t: t}, io.Discard)
 	for _, path := range []string{
 		"/tile/0/0", "/tile/0/0000", "/tile/0/x000/001", "/tile/0/000.p/0", "/tile/0/000.p/256", "/tile/0/000.p/01", "/tile/64/000",
@@ -198,6 +203,7 @@ func TestMalformedPathsNeverReachTheDatabase(t *testing.T) {
 }
 
 func TestNothingButReadingIsAnswered(t *testing.T) {
+	t.Parallel()
 	server := serve(t, strict{t: t}, io.Discard)
 	for _, method := range []string{"POST", "PUT", "PATCH", "DELETE", "OPTIONS"} {
 		for _, path := range []string{"/", "/api/v1/releases", "/checkpoint"} {
@@ -222,6 +228,7 @@ func (b broken) View(context.Context, attest.Digest) (*coordinator.View, error) 
 }
 
 func TestErrorsTellClientsNothingOfTheInside(t *testing.T) {
+	t.Parallel()
 	const inside = "password authentication failed for user reprosign at 10.0.0.7"
 	for name, test := range map[string]struct {
 		err    error
@@ -258,6 +265,7 @@ func TestErrorsTellClientsNothingOfTheInside(t *testing.T) {
 }
 
 func TestHeadAnswersLikeGetWithoutABody(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t)
 	for _, path := range []string{"/", "/nowhere", "/api/v1/releases"} {
 		get, head := h.get(path), ask(t, h.server, http.MethodHead, path)
@@ -268,6 +276,7 @@ func TestHeadAnswersLikeGetWithoutABody(t *testing.T) {
 }
 
 func TestLogWithoutACheckpointIsNotFound(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t)
 	for _, path := range []string{"/checkpoint", "/tile/0/000.p/1", "/log", "/log/0"} {
 		if a := h.get(path); a.status != 404 {

@@ -20,6 +20,7 @@ func (h *house) exempt(content string, lasts time.Duration) {
 }
 
 func TestEveryPageSaysWhatIsExemptAndWhatSoonEnds(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t)
 	release := h.open("hello", "1.0")
 	h.publish()

@@ -16,6 +16,7 @@ import (
 )
 
 func TestListGoesThroughAllReleasesOnce(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t)
 	const releases = 120
 	var want []string
@@ -45,6 +46,7 @@ func TestListGoesThroughAllReleasesOnce(t *testing.T) {
 }
 
 func TestListIsNarrowedByItsQuery(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t)
 	h.signed("1.0", build(t, "x", "hello.deb"), nil)
 	h.open("hello", "2.0")
@@ -89,17 +91,19 @@ func TestListIsNarrowedByItsQuery(t *testing.T) {
 }
 
 func TestOnlyProgramsAreToldOfParametersThatDoNotExist(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t)
 	h.open("hello", "1.0")
 	a := h.get("/api/v1/releases?sute=stable&arch=amd64")
 	if a.status != 400 {
 		t.Errorf("status %d, want 400", a.status)
 	}
-	wantText(t, a.body, `Unknown parameter \"arch\", \"sute\". Known here: architecture, before, limit,`)
+	wantText(t, a.body, `Unknown parameter \"arch\", \"sute\". Valid parameters: architecture, before, limit,`)
 	wantText(t, h.page("/releases?sute=none&utm_source=x"), "hello")
 }
 
 func TestPartsOfAListKeepItsFilters(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t)
 	for i := range 5 {
 		h.open("hello", fmt.Sprint(i))
@@ -120,6 +124,7 @@ func TestPartsOfAListKeepItsFilters(t *testing.T) {
 }
 
 func TestAListHasTheVotesOnRequest(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t)
 	n := h.open("hello", "1.0")
 	h.vote(n.ID, 0, build(t, "x", "hello.deb"))

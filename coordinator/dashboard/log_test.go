@@ -15,6 +15,7 @@ import (
 )
 
 func TestEveryPublishedSizeStaysServedInFull(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t)
 	var published []translog.Checkpoint
 	for _, size := range []int{2, 3, 255, 256, 257, 300} {
@@ -62,6 +63,7 @@ func (h *house) size() int {
 }
 
 func TestWhatCompressesIsCompressedForWhoeverAccepts(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t)
 	n := h.signed("1.0", build(t, "x", "hello.deb"), nil)
 	for path, compresses := range map[string]bool{
@@ -96,6 +98,7 @@ func TestWhatCompressesIsCompressedForWhoeverAccepts(t *testing.T) {
 }
 
 func TestTheLogAnswersHeadAndSaysWhatItHasNot(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t)
 	n := h.open("hello", "1")
 	h.publish()
@@ -123,6 +126,7 @@ func TestTheLogAnswersHeadAndSaysWhatItHasNot(t *testing.T) {
 }
 
 func TestBodiesInTheLogStayWhenTheirRequestIsOpenedAnew(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t)
 	n := h.open("hello", "1.0")
 	h.vote(n.ID, 0, build(t, "x", "planted.deb"))

@@ -24,6 +24,7 @@ type described struct {
 }
 
 func TestTheDescriptionOfTheAPIFitsEveryAnswer(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t)
 	other := build(t, "other", "hello_1.0_amd64.deb")
 	n := h.signed("1.0", build(t, "x", "hello_1.0_amd64.deb"), func(r attest.Digest) { h.vote(r, 3, other) })

@@ -24,6 +24,7 @@ func (h *house) signedAndConflict(signed, conflict attest.Digest, same, differs 
 }
 
 func TestASignedPartOfASourceDoesNotHideAConflictOfTheOther(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t)
 	part := func(version, build string) attest.Digest {
 		return h.claim("hello", version, nil, func(r *attest.Request) {
@@ -46,6 +47,7 @@ func TestASignedPartOfASourceDoesNotHideAConflictOfTheOther(t *testing.T) {
 }
 
 func TestThePageOfABinaryPackageWithALongHistoryShowsItsEnd(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t)
 	h.signed("0.9", build(t, "x", "libhello_0.9_i386.deb"), nil)
 	h.catalogue()

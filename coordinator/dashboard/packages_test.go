@@ -25,6 +25,7 @@ func (h *house) differing(source string) coordinator.NewRelease {
 }
 
 func TestPackagesAreListedWithWhatIsKnownOfThem(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t)
 	b := build(t, "x", "hello_1.0_amd64.deb", "hello-doc_1.0_all.deb")
 	n := h.signed("1.0", b, nil)
@@ -66,6 +67,7 @@ func TestPackagesAreListedWithWhatIsKnownOfThem(t *testing.T) {
 }
 
 func TestBadgesSayWhatIsKnownOfTheNewestVersion(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t)
 	h.signed("1.2-3<&", build(t, "x", "hello.deb"), nil)
 	h.differing("world")
@@ -96,6 +98,7 @@ func TestBadgesSayWhatIsKnownOfTheNewestVersion(t *testing.T) {
 }
 
 func TestABadgeDoesNotHideAnArchitectureThatDiffers(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t)
 	first := h.open("hello", "1.0")
 	later := h.open("hello-cross", "1.0")

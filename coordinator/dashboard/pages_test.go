@@ -25,6 +25,7 @@ func (h *house) leads(path string) string {
 }
 
 func TestSearchLeadsToWhatATextNames(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t)
 	b, other := build(t, "content", "hello_1.0_amd64.deb", "libhello1_1.0_amd64.deb"), build(t, "other", "hello_1.0_amd64.deb")
 	signed := h.signed("1.0", b, func(id attest.Digest) { h.vote(id, 3, other) })
@@ -57,6 +58,7 @@ func TestSearchLeadsToWhatATextNames(t *testing.T) {
 }
 
 func TestAFileThatIsNotTheAgreedOneIsMarkedSo(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t)
 	other := build(t, "other", "hello_1.0_amd64.deb")
 	b := build(t, "content", "hello_1.0_amd64.deb")
@@ -70,6 +72,7 @@ func TestAFileThatIsNotTheAgreedOneIsMarkedSo(t *testing.T) {
 }
 
 func TestThePageOfAPackageNamesWhoRebuiltIt(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t)
 	h.signed("1.0", build(t, "content", "hello_1.0_amd64.deb", "libhello1_1.0_amd64.deb"), nil)
 	open := h.open("age", "1.1")
@@ -83,6 +86,7 @@ func TestThePageOfAPackageNamesWhoRebuiltIt(t *testing.T) {
 }
 
 func TestThePageOfAPackageIsFollowedUntilNothingMoreComes(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t)
 	n, tried := h.open("hello", "1.0"), h.open("tried", "1.0")
 	const follows = `<meta name="topic" content="suite/stable">`
@@ -103,6 +107,7 @@ func TestThePageOfAPackageIsFollowedUntilNothingMoreComes(t *testing.T) {
 }
 
 func TestAnOldVersionThatIsSubmittedLaterIsNotTheNewest(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t)
 	for _, version := range []string{"1.10", "1.9"} {
 		h.open("hello", version)
@@ -114,6 +119,7 @@ func TestAnOldVersionThatIsSubmittedLaterIsNotTheNewest(t *testing.T) {
 }
 
 func TestADecidedReleaseIsNotCountedAsSigned(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t)
 	n := h.open("hello", "1.0")
 	for i := range threshold {
@@ -127,6 +133,7 @@ func TestADecidedReleaseIsNotCountedAsSigned(t *testing.T) {
 }
 
 func TestEqualBuildsHaveTheSameLetter(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t)
 	signed := h.signed("1.0", build(t, "content", "hello_1.0_amd64.deb"), func(id attest.Digest) {
 		h.vote(id, 3, build(t, "other", "hello_1.0_amd64.deb"))
@@ -142,6 +149,7 @@ func TestEqualBuildsHaveTheSameLetter(t *testing.T) {
 }
 
 func TestRebuildersAreComparedOnceReleasesAreDecided(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t)
 	h.signed("1.0", build(t, "content", "hello_1.0_amd64.deb"), func(id attest.Digest) {
 		h.vote(id, 3, build(t, "other", "hello_1.0_amd64.deb"))
@@ -163,6 +171,7 @@ func TestRebuildersAreComparedOnceReleasesAreDecided(t *testing.T) {
 }
 
 func TestTheFirstPageShowsWhatNeedsAttention(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t)
 	split := h.open("hello", "1.0")
 	for i := range rebuilders {
@@ -181,6 +190,7 @@ func TestTheFirstPageShowsWhatNeedsAttention(t *testing.T) {
 }
 
 func TestDissentOnASignedReleaseNeedsAttention(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t)
 	other := build(t, "other", "hello.deb")
 	h.signed("0.9", build(t, "x", "old.deb"), func(id attest.Digest) { h.report(id, 3, attest.BuildFailed) })
@@ -191,6 +201,7 @@ func TestDissentOnASignedReleaseNeedsAttention(t *testing.T) {
 }
 
 func TestEntriesOfTheLogSayWhatTheyAreAbout(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t)
 	signed := h.signed("1.0", build(t, "content", "hello_1.0_amd64.deb"), nil)
 	log := decode[dashboard.Log](h, "/api/v1/log")
@@ -211,6 +222,7 @@ func TestEntriesOfTheLogSayWhatTheyAreAbout(t *testing.T) {
 }
 
 func TestAnInstallationWithoutAPolicySaysSo(t *testing.T) {
+	t.Parallel()
 	reader, err := store.OpenReader(t.Context(), boxtest.Database(t, migrate))
 	must(t, err)
 	t.Cleanup(reader.Close)
@@ -227,6 +239,7 @@ func TestAnInstallationWithoutAPolicySaysSo(t *testing.T) {
 }
 
 func TestChartsHaveAScaleAndLabels(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t)
 	h.differing("hello")
 	h.differing("world")

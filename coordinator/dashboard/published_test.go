@@ -24,6 +24,7 @@ func (h *house) contradicted(source string, public bool) (attest.Digest, built) 
 }
 
 func TestWhoeverHasAPublishedFileThatNobodyRebuiltIsTold(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t)
 	release, published := h.contradicted("hello", true)
 	h.evaluate()
@@ -40,6 +41,7 @@ func TestWhoeverHasAPublishedFileThatNobodyRebuiltIsTold(t *testing.T) {
 }
 
 func TestClaimedFilesAreSecretIfBlindOrUnderEmbargo(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t)
 	blind, secret := h.contradicted("blind", false)
 	h.evaluate()
@@ -64,6 +66,7 @@ func TestClaimedFilesAreSecretIfBlindOrUnderEmbargo(t *testing.T) {
 }
 
 func TestThePageSaysWhyAClaimedFileIsNotCompared(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t)
 	public, published := h.contradicted("hello", true)
 	blind, secret := h.contradicted("blind", false)

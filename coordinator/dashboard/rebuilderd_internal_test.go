@@ -10,6 +10,7 @@ import (
 )
 
 func TestQuestionsAboutNothingTakeNoMemory(t *testing.T) {
+	t.Parallel()
 	in := newInventory([]coordinator.Rebuild{{ID: 1, Build: 1, Suite: "stable", Kind: "deb", Name: "hello"}}, time.Unix(1, 0))
 	r := httptest.NewRequestWithContext(t.Context(), "GET", "/api/v0/pkgs/list", nil)
 	for _, suite := range []string{"stable", "stable", "other-1", "other-2"} {

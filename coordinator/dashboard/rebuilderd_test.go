@@ -59,6 +59,7 @@ func brief(t testing.TB, body string, members ...string) string {
 }
 
 func TestPackagesAreListedAsRebuilderdDoes(t *testing.T) {
+	t.Parallel()
 	h, signed, split, _ := archive(t)
 	const all = "age 2.0-1 BAD archlinux stable x86_64\nhello 1:1.0-1 GOOD debian stable amd64\nhello-doc 1:1.0-1 GOOD debian stable all\n"
 	lines := strings.SplitAfter(all, "\n")
@@ -88,6 +89,7 @@ func TestPackagesAreListedAsRebuilderdDoes(t *testing.T) {
 }
 
 func TestTheListOfPackagesIsSentOnlyWhenItChanged(t *testing.T) {
+	t.Parallel()
 	h, _, _, _ := archive(t)
 	const path = "/api/v0/pkgs/list"
 	first := h.get(path, "Accept-Encoding", "gzip")
@@ -111,6 +113,7 @@ func TestTheListOfPackagesIsSentOnlyWhenItChanged(t *testing.T) {
 }
 
 func TestWhatIsWithdrawnIsNoLongerGood(t *testing.T) {
+	t.Parallel()
 	h, signed, _, _ := archive(t)
 	w := attest.Withdrawal{Role: attest.RolePublisher, By: h.world.Publisher.Name(), Release: signed.ID, Reason: "leaks keys", At: attest.At(time.Now())}
 	e, err := w.Seal(h.world.Publisher)
@@ -123,6 +126,7 @@ func TestWhatIsWithdrawnIsNoLongerGood(t *testing.T) {
 }
 
 func TestRecordsOfRebuilderdComeInPages(t *testing.T) {
+	t.Parallel()
 	h, _, _, _ := archive(t)
 	type page struct {
 		Total   int `json:"total"`
@@ -171,6 +175,7 @@ func TestRecordsOfRebuilderdComeInPages(t *testing.T) {
 
 // The members, and which of them can be null, are those that rebuilderd's own clients demand.
 func TestEveryRecordHasWhatClientsOfRebuilderdNeed(t *testing.T) {
+	t.Parallel()
 	h, _, _, _ := archive(t)
 	type records struct {
 		Records []map[string]any `json:"records"`
@@ -230,6 +235,7 @@ func TestEveryRecordHasWhatClientsOfRebuilderdNeed(t *testing.T) {
 }
 
 func TestTheQueueOfRebuilderdIsReadOnly(t *testing.T) {
+	t.Parallel()
 	h, _, _, open := archive(t)
 	post := func(path, body string) answer {
 		t.Helper()
@@ -288,6 +294,7 @@ func (d *distribution) Rebuilds(context.Context) ([]coordinator.Rebuild, error) 
 }
 
 func TestAllPackagesOfDebianAreReadOnceForEachChange(t *testing.T) {
+	t.Parallel()
 	d := &distribution{}
 	server := serve(t, d, io.Discard)
 	for change := range 2 {

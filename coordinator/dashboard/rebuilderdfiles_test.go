@@ -76,6 +76,7 @@ func (h *house) wantNothing(paths ...string) {
 }
 
 func TestEachPackageHasItsOwnComparisonWhileThatIsKept(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t)
 	n := h.open("hello", "1.0")
 	for i := range rebuilders {
@@ -108,6 +109,7 @@ func TestEachPackageHasItsOwnComparisonWhileThatIsKept(t *testing.T) {
 }
 
 func TestAComparisonIsHiddenFromRebuilderdWhenTheEmbargoBeginsAgain(t *testing.T) {
+	t.Parallel()
 	h, _, split, _ := archive(t)
 	h.compare(split.ID, ageFile)
 	paths := h.pathsOf("age", "diffoscope")
@@ -133,6 +135,7 @@ func (*linked) Link(_ context.Context, id int32) ([]byte, error) {
 }
 
 func TestEachGoodPackageHasItsOwnAttestation(t *testing.T) {
+	t.Parallel()
 	h := &house{t: t, server: serve(t, &linked{}, io.Discard)}
 	if got := brief(t, h.page("/api/v0/pkgs/list"), "has_attestation"); got != "true\nfalse\ntrue\nfalse\n" {
 		t.Errorf("has_attestation: %q", got)
@@ -147,6 +150,7 @@ func TestEachGoodPackageHasItsOwnAttestation(t *testing.T) {
 }
 
 func TestAComparisonDoesNotHideTheAttestationOfAnotherSuite(t *testing.T) {
+	t.Parallel()
 	h := &house{t: t, server: serve(t, &linked{}, io.Discard)}
 	for id, want := range map[int]int{1: 1, 2: 0, 4: 4} {
 		if got := decode[packageIDs](h, fmt.Sprintf("/api/v1/packages/binary/%d", id)).Artifact; got != want {

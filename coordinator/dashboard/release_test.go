@@ -14,6 +14,7 @@ import (
 )
 
 func TestPageOfASignedReleaseSaysSoFirst(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t)
 	b := build(t, "content", "hello_1.0_amd64.deb", "libhello_1.0_amd64.deb")
 	n := h.signed("1.0", b, func(id attest.Digest) { h.vote(id, 3, build(t, "else", "hello_1.0_amd64.deb")) })
@@ -66,6 +67,7 @@ func TestPageOfASignedReleaseSaysSoFirst(t *testing.T) {
 }
 
 func TestPageOfAWaitingReleaseSaysWhatItWaitsFor(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t)
 	n := h.open("hello", "1.0")
 	path := "/releases/" + n.ID.String()
@@ -81,6 +83,7 @@ func TestPageOfAWaitingReleaseSaysWhatItWaitsFor(t *testing.T) {
 }
 
 func TestFailingToBuildIsNeverShownAsADifference(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t)
 	b := build(t, "content", "hello.deb")
 	for _, outcome := range []attest.Outcome{attest.BuildFailed, attest.TimedOut, attest.FetchFailed, attest.InfraError} {
@@ -101,6 +104,7 @@ func TestFailingToBuildIsNeverShownAsADifference(t *testing.T) {
 }
 
 func TestConflictShowsWhereBuildsDiffer(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t)
 	n := h.open("hello", "1.0")
 	one, two := build(t, "one", "a.deb", "b.deb"), build(t, "two", "a.deb")
@@ -151,6 +155,7 @@ func (h *house) viewsOf(release attest.Digest) []policy.View {
 }
 
 func TestIdenticalBuildsThatAreNotWhatThePublisherClaimsAreShownToDiffer(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t)
 	b := build(t, "content", "a.deb", "b.deb")
 	n := h.claim("hello", "1.0", &attest.Claim{Salt: attest.SHA256([]byte("salt")), Set: build(t, "claimed", "a.deb", "b.deb").set})
@@ -169,6 +174,7 @@ func TestIdenticalBuildsThatAreNotWhatThePublisherClaimsAreShownToDiffer(t *test
 }
 
 func TestAnAnswerThatCameLateIsInTheWordsAsItIsInTheTable(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t)
 	n := h.open("hello", "1.0")
 	for i := range threshold {
@@ -189,6 +195,7 @@ func TestAnAnswerThatCameLateIsInTheWordsAsItIsInTheTable(t *testing.T) {
 }
 
 func TestAContradictionOfTheRequestNamesBothValues(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t)
 	n := h.open("hello", "1.0")
 	for i := range 2 {
@@ -203,6 +210,7 @@ func TestAContradictionOfTheRequestNamesBothValues(t *testing.T) {
 }
 
 func TestAFileThatOnlyItsPublisherNamesIsShownAsSuch(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t)
 	for _, kind := range []string{"deb", "executable"} {
 		b := build(t, "content", "hello-"+kind)
@@ -218,6 +226,7 @@ func TestAFileThatOnlyItsPublisherNamesIsShownAsSuch(t *testing.T) {
 }
 
 func TestNamesCannotWriteThePageNorTheCommands(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t)
 	b := build(t, "x", "a$(reboot)&<b>'.deb")
 	n := h.signed("1.0", b, nil)
@@ -231,6 +240,7 @@ func TestNamesCannotWriteThePageNorTheCommands(t *testing.T) {
 }
 
 func TestWithdrawnReleaseSaysWhy(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t)
 	n := h.open("hello", "1.0")
 	h.withdraw(n)
@@ -239,6 +249,7 @@ func TestWithdrawnReleaseSaysWhy(t *testing.T) {
 
 // A later version may refuse what an earlier one has opened.
 func TestAReleaseThatItsPolicyDoesNotAdmitEndsAndSaysWhy(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t)
 	n := h.claim("hello", "1.0", nil, func(r *attest.Request) { r.Recipe.Backend = "unknown" })
 	h.vote(n.ID, 0, build(t, "content", "hello.deb"))

@@ -10,6 +10,7 @@ import (
 )
 
 func TestPagesShowTheOldNumbersWhileNewOnesAreMade(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		r := remembered[int]{fresh: 5 * time.Second, usable: time.Minute}
 		n := 0
@@ -45,6 +46,7 @@ func TestPagesShowTheOldNumbersWhileNewOnesAreMade(t *testing.T) {
 }
 
 func TestNobodyWaitsForAPageLongerThanItsRequestMayTake(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		var r remembered[int]
 		hangs := func(ctx context.Context) (*int, error) { // as a database that is away

@@ -8,6 +8,7 @@ import (
 )
 
 func TestAClientThatWasAwayGetsAllUpdatesInSmallParts(t *testing.T) {
+	t.Parallel()
 	s := newStream(withoutLists{})
 	var all []event
 	for i := range int64(3*mostSent + 1) {

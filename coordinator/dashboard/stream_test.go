@@ -252,6 +252,7 @@ func withClients(t *testing.T, test func(t *testing.T, r *told, client *http.Cli
 const wired = "http://wire"
 
 func TestAThousandOpenPagesCostOneQueryForEachChange(t *testing.T) {
+	t.Parallel()
 	withClients(t, func(t *testing.T, r *told, client *http.Client) {
 		const pages = 1000
 		var open []*follower
@@ -293,6 +294,7 @@ func TestAThousandOpenPagesCostOneQueryForEachChange(t *testing.T) {
 }
 
 func TestWhoeverReadsTooSlowlyIsLeftOutAndCanGoOn(t *testing.T) {
+	t.Parallel()
 	withClients(t, func(t *testing.T, r *told, client *http.Client) {
 		slow, other := follow(t, client, wired+"/events?topic=all", ""), follow(t, client, wired+"/events?topic=all", "")
 		const updates = 2000 // more than the buffers between the two hold
@@ -334,6 +336,7 @@ func TestWhoeverReadsTooSlowlyIsLeftOutAndCanGoOn(t *testing.T) {
 }
 
 func TestQuietStreamsStayAliveAndTellHowFarTheyAre(t *testing.T) {
+	t.Parallel()
 	withClients(t, func(t *testing.T, r *told, client *http.Client) {
 		f := follow(t, client, wired+"/events?topic=suite/none", "")
 		r.happen("elsewhere")
@@ -350,6 +353,7 @@ func TestQuietStreamsStayAliveAndTellHowFarTheyAre(t *testing.T) {
 }
 
 func TestStreamsAreBounded(t *testing.T) {
+	t.Parallel()
 	withClients(t, func(t *testing.T, _ *told, client *http.Client) {
 		var open []*follower
 		for range 4096 {

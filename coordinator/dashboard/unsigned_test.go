@@ -10,6 +10,7 @@ import (
 )
 
 func TestEvidenceOfAReleaseThatIsNotSignedIsNotTakenForMore(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t)
 	logged, withdrawn := h.open("hello", "1.0"), h.open("hello", "2.0")
 	for _, n := range []coordinator.NewRelease{logged, withdrawn} {

@@ -21,6 +21,7 @@ func (h *house) updates(after int64) ([]coordinator.Update, int64) {
 }
 
 func TestEachAnswerOfARebuilderIsAnUpdate(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t)
 	r := h.open("hello", "1.0")
 	h.evaluate()
@@ -48,6 +49,7 @@ func TestEachAnswerOfARebuilderIsAnUpdate(t *testing.T) {
 }
 
 func TestUnderTheEmbargoNoUpdateTellsWhetherBuildsAreEqual(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t)
 	r := h.open("hello", "1.0")
 	h.vote(r.ID, 0, build(t, "one", "hello_1.0_amd64.deb"))

@@ -10,6 +10,7 @@ import (
 )
 
 func TestEveryVoteOfAConflictCanBeChecked(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t)
 	n := h.open("hello", "1.0")
 	path := "/api/v1/releases/" + n.ID.String() + "/votes"

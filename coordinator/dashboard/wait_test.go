@@ -95,6 +95,7 @@ func (q *queue) want(w *waiter, status int, took time.Duration) {
 }
 
 func TestAChangedAnswerComesAtOnce(t *testing.T) {
+	t.Parallel()
 	for _, method := range []string{http.MethodGet, http.MethodHead} {
 		inQueue(t, func(t *testing.T, q *queue) {
 			w := q.ask(method, list, "If-None-Match", "W/"+q.tag(), "Prefer", "respond-async, Wait = 30")
@@ -112,6 +113,7 @@ func TestAChangedAnswerComesAtOnce(t *testing.T) {
 }
 
 func TestAnUnchangedAnswerIsConfirmedWhenTheTimeIsOver(t *testing.T) {
+	t.Parallel()
 	inQueue(t, func(t *testing.T, q *queue) {
 		tag := q.tag()
 		for prefer, took := range map[string]time.Duration{"wait=7": 7 * time.Second, `wait="7"; x=1`: 7 * time.Second, "wait=3600": 50 * time.Second} {
@@ -130,6 +132,7 @@ func TestAnUnchangedAnswerIsConfirmedWhenTheTimeIsOver(t *testing.T) {
 }
 
 func TestWhoeverDoesNotAskToWaitDoesNotWait(t *testing.T) {
+	t.Parallel()
 	inQueue(t, func(_ *testing.T, q *queue) {
 		tag := q.tag()
 		for _, prefer := range []string{"", "wait", "wait=", "wait=0", "wait=-1", "wait=x", "wait=99999999999", "waiting=5", "x=wait"} {
@@ -145,6 +148,7 @@ func TestWhoeverDoesNotAskToWaitDoesNotWait(t *testing.T) {
 }
 
 func TestWaitersAreBounded(t *testing.T) {
+	t.Parallel()
 	inQueue(t, func(t *testing.T, q *queue) {
 		tag := q.tag()
 		wait := func() *waiter { return q.ask(http.MethodGet, list, "If-None-Match", tag, "Prefer", "wait=20") }
@@ -166,6 +170,7 @@ func TestWaitersAreBounded(t *testing.T) {
 }
 
 func TestStoppingAnswersThoseWhoWait(t *testing.T) {
+	t.Parallel()
 	inQueue(t, func(_ *testing.T, q *queue) {
 		tag := q.tag()
 		w := q.ask(http.MethodGet, list, "If-None-Match", tag, "Prefer", "wait=20")

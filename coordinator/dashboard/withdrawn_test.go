@@ -9,6 +9,7 @@ import (
 )
 
 func TestAWithdrawnFileIsShownAsSuchAndNotAsExempt(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t)
 	h.exempt("firmware", time.Hour)
 	file := attest.SHA256([]byte("firmware"))

@@ -9,6 +9,7 @@ import (
 )
 
 func TestAReleaseThatIsBuiltIsToldFromOneInAQueue(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t)
 	n := h.open("hello", "1.0")
 	h.vote(n.ID, 0, build(t, "x", "hello_1.0_amd64.deb"))

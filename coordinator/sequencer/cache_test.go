@@ -13,6 +13,7 @@ import (
 )
 
 func TestTilesThatAreKeptAreNotReadAgain(t *testing.T) {
+	t.Parallel()
 	const published = 4*translog.TileWidth + 5
 	var c tileCache
 	var asked []tlog.Tile

@@ -40,6 +40,7 @@ func rollBack(t *testing.T, dsn string, size, grown int) {
 }
 
 func TestAfterARestoreNothingIsSignedThatTheWitnessesKnowBetter(t *testing.T) {
+	t.Parallel()
 	for _, test := range []struct {
 		name  string
 		grown int // entries after the restore: below, and beyond, what was signed
@@ -52,6 +53,7 @@ func TestAfterARestoreNothingIsSignedThatTheWitnessesKnowBetter(t *testing.T) {
 		{"grown beyond, witnesses show nothing", 20, true, "does not continue what it cosigned"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
+			t.Parallel()
 			w := newWatched(t, 3)
 			c := connect(t, w.dsn)
 			before := openWriter(t, w.dsn)
@@ -136,6 +138,7 @@ func (o *observed) size(t *testing.T, w *watched) int64 {
 }
 
 func TestNothingIsSignedBeforeEnoughWitnessesVouch(t *testing.T) {
+	t.Parallel()
 	w := newWatched(t, 3)
 	c := connect(t, w.dsn)
 	add(t, c, "first history", 3)
@@ -158,6 +161,7 @@ func TestNothingIsSignedBeforeEnoughWitnessesVouch(t *testing.T) {
 }
 
 func TestAnotherCopyOfTheDatabaseBehindTheSameAddressIsFoundOut(t *testing.T) {
+	t.Parallel()
 	w := newWatched(t, 2)
 	c := connect(t, w.dsn)
 	f := &faulty{Writer: openWriter(t, w.dsn)}
@@ -221,6 +225,7 @@ func (r refusals) Handle(ctx context.Context, record slog.Record) error {
 // A witness answers after the quorum, and after our look at the database, with
 // the size that another replica has just had cosigned.
 func TestAReplicaThatIsAheadIsNoFork(t *testing.T) {
+	t.Parallel()
 	w := newWatched(t, 3)
 	c := connect(t, w.dsn)
 	s := &ahead{faulty: &faulty{Writer: openWriter(t, w.dsn)}}
@@ -280,6 +285,7 @@ func TestAReplicaThatIsAheadIsNoFork(t *testing.T) {
 // A real dump of a real database is put back, as somebody would at night, and
 // the coordinator is started over it; then the newest copy comes back.
 func TestARestoredBackupIsNotSignedUntilTheNewestCopyIsBack(t *testing.T) {
+	t.Parallel()
 	w := newWatched(t, 2)
 	c := connect(t, w.dsn)
 	q := w.open(t, openWriter(t, w.dsn))
@@ -318,6 +324,7 @@ func run(t *testing.T, program string, args ...string) {
 }
 
 func TestRunOutlivesAForkAndEndsWithItsContext(t *testing.T) {
+	t.Parallel()
 	w := newWatched(t, 2)
 	c := connect(t, w.dsn)
 	q := w.open(t, openWriter(t, w.dsn))

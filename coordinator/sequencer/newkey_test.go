@@ -14,6 +14,7 @@ import (
 // replica published that policy's entry under the key before, they must not have
 // to wait for the next entry.
 func TestACheckpointOfTheKeyBeforeIsReplacedByOneOfTheNewKey(t *testing.T) {
+	t.Parallel()
 	next := evidencetest.Ed25519Key(t, "the next log key of", evidencetest.Origin)
 	w := newWatched(t, 0)
 	witness := evidencetest.WitnessKey(t, "late.example.net")

@@ -32,6 +32,7 @@ func (o older) Checkpoint(ctx context.Context) (coordinator.Tree, []byte, error)
 }
 
 func TestAnOldCheckpointIsCosignedAgainAndProofsKeepTheFirstTime(t *testing.T) {
+	t.Parallel()
 	w := newWatched(t, 2)
 	writer := openWriter(t, w.dsn)
 	add(t, connect(t, w.dsn), "writer", 3)
@@ -97,6 +98,7 @@ func (p *policies) Policies(_ context.Context, after uint64) ([]*attest.Envelope
 }
 
 func TestANewPolicyChangesTheLogsKeyItsOriginAndItsWitnesses(t *testing.T) {
+	t.Parallel()
 	for _, test := range []struct {
 		name, origin string
 		pinned       bool
@@ -171,6 +173,7 @@ func TestANewPolicyChangesTheLogsKeyItsOriginAndItsWitnesses(t *testing.T) {
 }
 
 func TestALogKeyThatThePolicyDoesNotNameSignsNothing(t *testing.T) {
+	t.Parallel()
 	w := newWatched(t, 0)
 	f := &faulty{Writer: openWriter(t, w.dsn)}
 	f.publish = func(context.Context, coordinator.Tree, []byte) error {
@@ -186,6 +189,7 @@ func TestALogKeyThatThePolicyDoesNotNameSignsNothing(t *testing.T) {
 }
 
 func TestAddressesOfWitnessesAreChecked(t *testing.T) {
+	t.Parallel()
 	for _, at := range []sequencer.Endpoint{
 		{Name: "w", URL: ""},
 		{Name: "w", URL: "witness.example.net"},

@@ -141,6 +141,7 @@ func (t tileReader) ReadTiles(tiles []tlog.Tile) ([][]byte, error) {
 func (t tileReader) SaveTiles([]tlog.Tile, [][]byte) {}
 
 func TestCompetingIntegratorsPlaceEveryLeafOnce(t *testing.T) {
+	t.Parallel()
 	const writers, each = 4, 400
 	dsn := boxtest.Database(t, migrate)
 	key := logKey(t)
@@ -184,6 +185,7 @@ func TestCompetingIntegratorsPlaceEveryLeafOnce(t *testing.T) {
 }
 
 func TestRunPublishesWhatIsAddedAndEndsWithItsContext(t *testing.T) {
+	t.Parallel()
 	dsn := boxtest.Database(t, migrate)
 	key := logKey(t)
 	w := openWriter(t, dsn)
@@ -248,6 +250,7 @@ var emptyRoot = tlog.Hash(attest.SHA256(nil))
 var errFault = errors.New("fault of the test")
 
 func TestRolledBackIntegrationIsNeverSigned(t *testing.T) {
+	t.Parallel()
 	dsn := boxtest.Database(t, migrate)
 	key := logKey(t)
 	f := &faulty{Writer: openWriter(t, dsn)}
@@ -296,6 +299,7 @@ func TestRolledBackIntegrationIsNeverSigned(t *testing.T) {
 }
 
 func TestCrashBetweenCommitAndPublicationIsMadeGood(t *testing.T) {
+	t.Parallel()
 	dsn := boxtest.Database(t, migrate)
 	key := logKey(t)
 	f := &faulty{Writer: openWriter(t, dsn)}
@@ -315,6 +319,7 @@ func TestCrashBetweenCommitAndPublicationIsMadeGood(t *testing.T) {
 }
 
 func TestForkedDatabaseIsNotSigned(t *testing.T) {
+	t.Parallel()
 	const putBack = `
 			DELETE FROM log_checkpoints WHERE size > 3;
 			DELETE FROM log_entries WHERE index >= 3;
@@ -358,6 +363,7 @@ func TestForkedDatabaseIsNotSigned(t *testing.T) {
 }
 
 func TestASequencerThatHangsIsNotAliveAndOneThatFailsIs(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		hangs, ended := make(chan struct{}), make(chan error)
 		q := newSequencer(t, &faulty{integrate: func(context.Context, int, coordinator.Grow) (int, error) {

@@ -18,7 +18,11 @@ import (
 	"github.com/reprosign/reprosign/coordinator/sequencer"
 )
 
+// retryPoll paces a test that adds entries until a witness that failed is asked again.
+const retryPoll = 25 * time.Millisecond
+
 func TestNothingIsPublicBeforeAQuorumHasCosigned(t *testing.T) {
+	t.Parallel()
 	w := newWatched(t, 3)
 	writer, c := openWriter(t, w.dsn), connect(t, w.dsn)
 	q := w.open(t, writer)
@@ -47,7 +51,8 @@ func TestNothingIsPublicBeforeAQuorumHasCosigned(t *testing.T) {
 	}
 	// The one that was away is told what it missed, from where it was.
 	w.servers[2].fault(nil)
-	for round := int64(0); ; round++ {
+	for round, tick := int64(0), time.Tick(retryPoll); ; round++ {
+		<-tick
 		add(t, c, "later", 1)
 		drain(t, q)
 		if size, by := w.seen(t, writer); size != 6+round {
@@ -60,6 +65,7 @@ func TestNothingIsPublicBeforeAQuorumHasCosigned(t *testing.T) {
 }
 
 func TestAFaultyWitnessDoesNoHarm(t *testing.T) {
+	t.Parallel()
 	stranger := evidencetest.WitnessKey(t, "stranger")
 	reply := func(status int, kind, body string) http.HandlerFunc {
 		return func(rw http.ResponseWriter, r *http.Request) {
@@ -92,6 +98,7 @@ func TestAFaultyWitnessDoesNoHarm(t *testing.T) {
 		"shows a forged checkpoint": forging(t),
 	} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			w := newWatched(t, 3)
 			bad := w.servers[1]
 			if fault == nil {
@@ -124,7 +131,7 @@ func TestAFaultyWitnessDoesNoHarm(t *testing.T) {
 			if name == "never answers" {
 				return // it has an hour left
 			}
-			for {
+			for tick := time.Tick(retryPoll); ; <-tick {
 				add(t, c, "later", 1)
 				must(t, q.Drain(t.Context()))
 				if _, by := w.seen(t, writer); len(by) == 3 {
@@ -174,6 +181,7 @@ func forging(t *testing.T) http.HandlerFunc {
 }
 
 func TestTwoReplicasPublishOneWitnessedHistory(t *testing.T) {
+	t.Parallel()
 	const rounds = 15
 	w := newWatched(t, 3)
 	c := connect(t, w.dsn)
@@ -215,6 +223,7 @@ func TestTwoReplicasPublishOneWitnessedHistory(t *testing.T) {
 // The witnesses have the signature, and then the process dies. Nobody else has
 // seen the checkpoint, and the next process asks for the same one again.
 func TestCrashBetweenCosigningAndPublicationIsMadeGood(t *testing.T) {
+	t.Parallel()
 	w := newWatched(t, 2)
 	c := connect(t, w.dsn)
 	f := &faulty{Writer: openWriter(t, w.dsn)}

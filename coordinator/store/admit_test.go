@@ -8,20 +8,15 @@ import (
 )
 
 func TestAnAdmittedReaderCanReadTheViewsAndNothingElse(t *testing.T) {
-	postgres := boxtest.Postgres(t)
-	if err := postgres.EnsureDatabase(t.Context(), "admit"); err != nil {
-		t.Fatal(err)
-	}
-	owner := postgres.DSN("admit", "postgres")
-	if err := store.Migrate(t.Context(), owner); err != nil {
-		t.Fatal(err)
-	}
-	for range 2 { // the second time it is there already
+	t.Parallel()
+	owner := boxtest.Database(t, migrate)
+	face := owner + " user=face" // of two values, the last counts
+	for range 2 {                // the second time it is there already
 		if err := store.AdmitReader(t.Context(), owner, "face"); err != nil {
 			t.Fatal(err)
 		}
 	}
-	reader, err := store.OpenReader(t.Context(), postgres.DSN("admit", "face"))
+	reader, err := store.OpenReader(t.Context(), face)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -29,7 +24,7 @@ func TestAnAdmittedReaderCanReadTheViewsAndNothingElse(t *testing.T) {
 	if _, err := reader.Counts(t.Context()); err != nil {
 		t.Errorf("reading the public views: %v", err)
 	}
-	writer, err := store.OpenWriter(t.Context(), postgres.DSN("admit", "face"), nil)
+	writer, err := store.OpenWriter(t.Context(), face, nil)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -30,6 +30,7 @@ func (w *world) unanchored(lease time.Duration) []coordinator.Unanchored {
 }
 
 func TestDecisionsAreAnchoredOnceTheLogShowsThem(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	if u := w.unanchored(time.Minute); len(u) != 0 {
 		t.Fatalf("an empty log has %d decisions to anchor", len(u))
@@ -78,6 +79,7 @@ func TestDecisionsAreAnchoredOnceTheLogShowsThem(t *testing.T) {
 }
 
 func TestAnchoringThatBeginsLateFindsEarlierDecisions(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	want := map[attest.Digest]bool{}
 	for _, version := range []string{"1.0", "1.1", "1.2"} {
@@ -93,6 +95,7 @@ func TestAnchoringThatBeginsLateFindsEarlierDecisions(t *testing.T) {
 }
 
 func TestDecisionsThatLedToNothingAreNotAnchored(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	release := w.decided("1.0")
 	x := attest.Withdrawal{Role: attest.RoleAdmin, By: "admin", Release: release, Reason: "wrong source", At: attest.At(w.now())}

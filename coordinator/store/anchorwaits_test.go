@@ -6,6 +6,7 @@ import (
 )
 
 func TestDecisionsThatALogRefusedAreAnchoredAtOnceWhenItIsAnotherOne(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	release := w.decided("1.0")
 	w.publish()

@@ -8,7 +8,6 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
-	"github.com/jackc/pgx/v5"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/coordinator"
@@ -18,9 +17,6 @@ import (
 func (w *world) checkLists() {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
-	conn, err := pgx.Connect(ctx, w.dsn)
-	must(w.t, err)
-	defer func() { _ = conn.Close(ctx) }()
 	for what, sql := range map[string]string{
 		"releases": `
 			SELECT count(*) FROM (
@@ -44,7 +40,7 @@ func (w *world) checkLists() {
 			 WHERE f.n IS DISTINCT FROM c.n`,
 	} {
 		var wrong int
-		if err := conn.QueryRow(ctx, sql).Scan(&wrong); err != nil || wrong != 0 {
+		if err := w.owner.QueryRow(ctx, sql).Scan(&wrong); err != nil || wrong != 0 {
 			w.t.Errorf("%d %s in the lists differ from the full query: %v", wrong, what, err)
 		}
 	}
@@ -66,6 +62,7 @@ func (w *world) packages(f coordinator.PackageFilter) []coordinator.PackageView 
 }
 
 func TestFilesAreKnownByNameOnceTheirReleaseIsInTheLog(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	r := w.open("hello", "1:1.0", rules{invited: operators("alpha", "beta", "gamma"), threshold: 2})
 	agreed, other := build(t, "agreed", "hello_1.0_amd64.deb"), build(t, "other", "hello_1.0_amd64.deb")
@@ -100,6 +97,7 @@ func TestFilesAreKnownByNameOnceTheirReleaseIsInTheLog(t *testing.T) {
 }
 
 func TestABuildThatComesLateIsFoundByItsDigest(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	r := w.open("hello", "1.0", rules{invited: operators("alpha", "beta", "gamma"), threshold: 2})
 	agreed, late := build(t, "agreed", "hello_1.0_amd64.deb"), build(t, "late", "hello_1.0_amd64.deb")
@@ -115,6 +113,7 @@ func TestABuildThatComesLateIsFoundByItsDigest(t *testing.T) {
 }
 
 func TestANewerVersionTakesThePlaceOfTheNewestPackage(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	for _, version := range []string{"1.0", "1.1", "1.2"} {
 		r := w.open("hello", version, rules{invited: operators("alpha", "beta"), threshold: 2})
@@ -135,6 +134,7 @@ func TestANewerVersionTakesThePlaceOfTheNewestPackage(t *testing.T) {
 }
 
 func TestTheDatabaseListsNoFileUnderEmbargo(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	w.decide(w.closed("publisher-1", "0.9", build(t, "known", "hello_0.9_amd64.deb")))
 	w.publish()
@@ -155,6 +155,7 @@ func TestTheDatabaseListsNoFileUnderEmbargo(t *testing.T) {
 }
 
 func TestChangesAreReadInOrderAfterTheyWerePublished(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	w.many(5, rules{invited: operators("alpha", "beta"), threshold: 2})
 	if changes, err := w.reader.UpdatesAfter(t.Context(), 0, 10); err != nil || len(changes) != 0 {
@@ -176,6 +177,7 @@ func TestChangesAreReadInOrderAfterTheyWerePublished(t *testing.T) {
 }
 
 func TestPackagesOfWithdrawnFilesAreListedAsWithdrawn(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	b := build(t, "content", "hello_1.7_amd64.deb")
 	first := w.closed("publisher-1", "1.7", b)
@@ -211,6 +213,7 @@ func TestPackagesOfWithdrawnFilesAreListedAsWithdrawn(t *testing.T) {
 }
 
 func TestTheNumberOfTheNewestChangeNeverFalls(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	w.closed("publisher-1", "1.7", build(t, "content", "hello_1.7_amd64.deb"))
 	events, err := w.writer.UnpublishedEvents(t.Context(), 10)
@@ -228,6 +231,7 @@ func TestTheNumberOfTheNewestChangeNeverFalls(t *testing.T) {
 }
 
 func TestFilesOfAnEndedReleaseAreHiddenWhileItIsAttemptedAgain(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	first := w.open("hello", "1.0", pair).ID
 	built := build(t, "one", "hello_1.0_amd64.deb")
@@ -266,6 +270,7 @@ func TestFilesOfAnEndedReleaseAreHiddenWhileItIsAttemptedAgain(t *testing.T) {
 }
 
 func TestTheNewestPackageHasTheHighestVersion(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	for _, version := range []string{"1.9", "1.10", "1.10~rc1", "1.2"} {
 		w.decide(w.closed("publisher-1", version, build(t, version, "hello_"+version+"_amd64.deb")))
@@ -278,6 +283,7 @@ func TestTheNewestPackageHasTheHighestVersion(t *testing.T) {
 }
 
 func TestABuildThatComesWhileItsReleaseIsListedIsNotForgotten(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	late := build(t, "late", "hello_1.0_amd64.deb")
 	w.ingest(w.vote(w.open("other", "1.0", pair).ID, "alpha", late)) // which stores the set
@@ -299,6 +305,7 @@ func TestABuildThatComesWhileItsReleaseIsListedIsNotForgotten(t *testing.T) {
 }
 
 func TestWhatAPublisherClaimsInSecretIsNotListed(t *testing.T) {
+	t.Parallel()
 	for name, public := range map[string]bool{"secret": false, "public": true} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t)

@@ -10,6 +10,7 @@ import (
 // Both ways work with the public face's role: by a notification, and where there
 // are none by what the database says of its transactions.
 func TestReadersHearOfChanges(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	for name, way := range map[string]func(*store.Reader, context.Context, func()){"notified": store.Listen, "looked-up": store.Compare} {
 		t.Run(name, func(t *testing.T) {

@@ -13,6 +13,7 @@ import (
 )
 
 func TestAClaimIsFoundForItsPublisherAndReleaseAlone(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	claim := attest.Claim{Salt: attest.SHA256([]byte("salt")), Set: attest.SHA256([]byte("set"))}
 	s := w.submission("hello", "1.0", &claim)
@@ -40,6 +41,7 @@ func TestAClaimIsFoundForItsPublisherAndReleaseAlone(t *testing.T) {
 }
 
 func TestAClaimAboutSomeFilesIsKeptWithTheListsThatItIsComparedWith(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	b, late := build(t, "content", "a.deb", "b.deb"), build(t, "other", "a.deb", "b.deb")
 	claim := evidencetest.PartialClaim(t, b.artifacts[:1])
@@ -68,7 +70,7 @@ func TestAClaimAboutSomeFilesIsKeptWithTheListsThatItIsComparedWith(t *testing.T
 	closed := w.claim(time.Minute)
 	same("on the way to the signer", closed[0].Claim)
 	w.ingest(w.vote(r.ID, "gamma", late))
-	_, err = w.connect("").Exec(t.Context(), `UPDATE releases SET reword_at = now()`) // as if time had passed
+	_, err = w.owner.Exec(t.Context(), `UPDATE releases SET reword_at = now()`) // as if time had passed
 	must(t, err)
 	_, err = w.writer.Reword(t.Context(), 10, func(c coordinator.Case, _ attest.Time) coordinator.Transition {
 		same("when late votes are told", c.Claim)

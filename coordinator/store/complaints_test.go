@@ -32,6 +32,7 @@ func (w *world) complaint(d *coordinator.Disputed, statement coordinator.Incomin
 }
 
 func TestAComplaintIsStoredOnceAndShownWhenTheLogShowsIt(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	r := w.open("hello", "1.0", rules{invited: operators("alpha", "beta", "gamma"), threshold: 2})
 	b := build(t, "content", "hello.deb")
@@ -116,6 +117,7 @@ func TestAComplaintIsStoredOnceAndShownWhenTheLogShowsIt(t *testing.T) {
 
 // A decision may stand in the log though its release came to another end.
 func TestADecisionThatLedToNothingCanBeDisputedToo(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	r := w.open("hello", "1.0", rules{invited: operators("alpha", "beta", "gamma"), threshold: 2})
 	b := build(t, "content", "hello.deb")
@@ -144,6 +146,7 @@ func TestADecisionThatLedToNothingCanBeDisputedToo(t *testing.T) {
 // A decision that witnesses saw too late leads to another attempt. Until that
 // has ended, what a rebuilder built stays with the coordinator.
 func TestADisputeWaitsForTheEndOfTheEmbargo(t *testing.T) {
+	t.Parallel()
 	w, key := newWorld(t), ed(t, "log.example.org")
 	for retries, disputable := range map[int]bool{0: true, 1: false} {
 		r := w.open("hello", fmt.Sprint(retries), rules{invited: operators("alpha", "beta", "gamma"), threshold: 2, retries: retries})

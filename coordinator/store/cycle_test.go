@@ -14,6 +14,7 @@ import (
 )
 
 func TestReleaseGoesThroughTheWholeCycle(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	r := w.open("hello", "1.0", rules{invited: operators("alpha", "beta", "gamma"), threshold: 2})
 
@@ -125,6 +126,7 @@ func assertEvents(t *testing.T, w *world, release attest.Digest, want ...coordin
 }
 
 func TestSubmittingAgainAnswersWithTheSameRelease(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	set := attest.SHA256([]byte("set"))
 	s := w.submission("hello", "1.0", &attest.Claim{Salt: attest.SHA256([]byte("salt")), Set: set})
@@ -157,6 +159,7 @@ func TestSubmittingAgainAnswersWithTheSameRelease(t *testing.T) {
 }
 
 func TestExpiredReleaseIsRetriedAsOftenAsItsSuiteAllows(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	s := w.submission("hello", "1.0", nil)
 	_, _, err := w.writer.Submit(t.Context(), s, 10)
@@ -182,6 +185,7 @@ func TestExpiredReleaseIsRetriedAsOftenAsItsSuiteAllows(t *testing.T) {
 }
 
 func TestNewPolicyMakesOpenReleasesDue(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	w.open("hello", "1.0", rules{invited: operators("alpha", "beta"), threshold: 2})
 	if n := w.evaluate(); n != 0 {
@@ -198,6 +202,7 @@ func TestNewPolicyMakesOpenReleasesDue(t *testing.T) {
 }
 
 func TestNothingIsOpenedUnderASupersededPolicy(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	s := w.submission("hello", "1.0", nil)
 	_, _, err := w.writer.Submit(t.Context(), s, 1)
@@ -210,11 +215,12 @@ func TestNothingIsOpenedUnderASupersededPolicy(t *testing.T) {
 }
 
 func TestMigrationEndsTheWaitOfReleasesOpenedBesideAPolicy(t *testing.T) {
+	t.Parallel()
 	const missed = 47 // what a released coordinator could leave is made due
 	w := newWorld(t)
 	w.open("hello", "1.0", rules{invited: operators("alpha"), threshold: 1})
 	w.addPolicy(2)
-	_, err := w.connect("").Exec(t.Context(), `UPDATE releases SET due_at = now() + interval '1 hour'`)
+	_, err := w.owner.Exec(t.Context(), `UPDATE releases SET due_at = now() + interval '1 hour'`)
 	must(t, err)
 	must(t, store.Unmigrate(t.Context(), w.dsn, missed-1))
 	must(t, store.Migrate(t.Context(), w.dsn))
@@ -224,6 +230,7 @@ func TestMigrationEndsTheWaitOfReleasesOpenedBesideAPolicy(t *testing.T) {
 }
 
 func TestAbandonedRequestEndsAndMayBeAskedForAgain(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	s := w.submission("hello", "1.0", nil)
 	_, _, err := w.writer.Submit(t.Context(), s, 1)

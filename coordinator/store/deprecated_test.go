@@ -6,6 +6,7 @@ import (
 )
 
 func TestEvaluateLeasesWhatCloses(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	r := w.open("hello", "1.0", rules{invited: operators("alpha", "beta"), threshold: 2})
 	b := build(t, "content", "file.deb")

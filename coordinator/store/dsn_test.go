@@ -72,6 +72,7 @@ func FuzzAConnectionStringIsShownInNoError(f *testing.F) {
 
 // A mistake may put the password where a name belongs. The server quotes names.
 func TestAFailedConnectionShowsNothingButTheServersAddress(t *testing.T) {
+	t.Parallel()
 	dsn := boxtest.Database(t, migrate)
 	name := regexp.MustCompile(`dbname=\S+`)
 	user := regexp.MustCompile(`user=\S+`)

@@ -35,6 +35,7 @@ func (w *world) wantExempt(want map[attest.Digest]attest.Time) {
 }
 
 func TestOnlyTheNewestExemptionOfAFileIsTakenAndShown(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	now := attest.At(w.now())
 	one, other := attest.Digest{1}, attest.Digest{2}

@@ -24,7 +24,7 @@ func (w *world) ended(version string, again bool) attest.Digest {
 
 func (w *world) end(release attest.Digest, again bool) {
 	w.t.Helper()
-	_, err := w.connect("").Exec(w.t.Context(), `UPDATE releases SET due_at = now() WHERE id = $1`, release[:])
+	_, err := w.owner.Exec(w.t.Context(), `UPDATE releases SET due_at = now() WHERE id = $1`, release[:])
 	must(w.t, err)
 	_, err = w.writer.EvaluateDue(w.t.Context(), 10, func(coordinator.Case, attest.Time) coordinator.Transition {
 		return coordinator.Transition{State: coordinator.Expired, Reason: "they differ", Retry: again}
@@ -67,6 +67,7 @@ func (w *world) brings(rebuilder string, f coordinator.WantedFile, content strin
 }
 
 func TestFilesOfBuildsTakeNoMoreRoomThanTheyMay(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	first, second := w.ended("1.0", false), w.ended("2.0", false)
 	a, b, c := version(first, "aaaa", "alpha"), version(first, "bbbb", "alpha"), version(first, "cccc", "alpha")
@@ -91,6 +92,7 @@ func TestFilesOfBuildsTakeNoMoreRoomThanTheyMay(t *testing.T) {
 }
 
 func TestAComparisonIsHandedOutThreeTimesAtMost(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	release := w.ended("1.0", false)
 	a, b := version(release, "aaaa", "alpha"), version(release, "bbbb", "beta")
@@ -121,6 +123,7 @@ func TestAComparisonIsHandedOutThreeTimesAtMost(t *testing.T) {
 }
 
 func TestAnotherRebuilderIsAskedForAFileThatDidNotCome(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	release := w.ended("1.0", false)
 	a := version(release, "aaaa", "alpha", "beta")
@@ -131,7 +134,7 @@ func TestAnotherRebuilderIsAskedForAFileThatDidNotCome(t *testing.T) {
 	if got := w.wantedFrom("beta", release); len(got) != 0 {
 		t.Errorf("wanted from beta, while alpha was asked: %v", got)
 	}
-	_, err := w.connect("").Exec(t.Context(), `UPDATE build_files SET asked_at = asked_at - interval '2 hours'`)
+	_, err := w.owner.Exec(t.Context(), `UPDATE build_files SET asked_at = asked_at - interval '2 hours'`)
 	must(t, err)
 	if got := w.wantedFrom("beta", release); len(got) != 1 {
 		t.Errorf("wanted from beta two hours later: %v", got)
@@ -142,6 +145,7 @@ func TestAnotherRebuilderIsAskedForAFileThatDidNotCome(t *testing.T) {
 }
 
 func TestNoFileOfABuildIsWantedOrShownWhileAnotherAttemptFollows(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	over, waits := w.ended("1.0", false), w.ended("2.0", true)
 	found, err := w.writer.Unexplained(t.Context(), []attest.Digest{over, waits})
@@ -166,6 +170,7 @@ func TestNoFileOfABuildIsWantedOrShownWhileAnotherAttemptFollows(t *testing.T) {
 }
 
 func TestWhatExplainsBuildsIsHiddenAgainWhenAnotherAttemptFollows(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	release := w.ended("1.0", false)
 	a, b := version(release, "aaaa", "alpha"), version(release, "bbbb", "alpha")
@@ -183,7 +188,7 @@ func TestWhatExplainsBuildsIsHiddenAgainWhenAnotherAttemptFollows(t *testing.T) 
 		another bool // attempt is wanted
 		want    int
 	}{{false, 4}, {true, 0}} { // two statements, a log and a comparison
-		_, err := w.connect("").Exec(t.Context(), `UPDATE request_progress SET open = $1, wanted = $1`, step.another)
+		_, err := w.owner.Exec(t.Context(), `UPDATE request_progress SET open = $1, wanted = $1`, step.another)
 		must(t, err)
 		var rows int
 		must(t, public.QueryRow(t.Context(), `
@@ -199,6 +204,7 @@ func TestWhatExplainsBuildsIsHiddenAgainWhenAnotherAttemptFollows(t *testing.T) 
 }
 
 func TestARebuilderCannotMakeUpAgentsWithoutEnd(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	for i := range 100 {
 		must(t, w.writer.NoteWork(t.Context(), "alpha", bus.Working{Agent: fmt.Sprint("agent-", i)}))

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
@@ -38,6 +39,7 @@ type world struct {
 	dsn         string
 	writer      *store.Writer
 	reader      *store.Reader
+	owner       *pgxpool.Pool // for single statements: a new connection costs more than most tests
 	coordinator attest.SigningKey
 	signer      attest.SigningKey
 	agents      map[string]attest.SigningKey
@@ -58,8 +60,11 @@ func worldOn(t testing.TB, dsn string) *world {
 		coordinator: p256(t, "coordinator-1"), signer: p256(t, "signer-1"),
 	}
 	w.writer, w.reader = openWriter(t, dsn), openReader(t, dsn)
-	w.policy = w.addPolicy(1)
 	var err error
+	w.owner, err = pgxpool.New(t.Context(), dsn+" search_path=reprosign,pg_temp")
+	must(t, err)
+	t.Cleanup(w.owner.Close)
+	w.policy = w.addPolicy(1)
 	w.sequencer, err = sequencer.New(w.writer, ed(t, "log.example.org"), nil)
 	must(t, err)
 	return w
@@ -420,6 +425,6 @@ func (w *world) connect(role string) *pgx.Conn {
 func (w *world) count(sql string) int {
 	w.t.Helper()
 	var n int
-	must(w.t, w.connect("").QueryRow(w.t.Context(), sql).Scan(&n))
+	must(w.t, w.owner.QueryRow(w.t.Context(), sql).Scan(&n))
 	return n
 }

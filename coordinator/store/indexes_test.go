@@ -65,6 +65,7 @@ func namedFiles(files []file) []bus.RepositoryFile {
 }
 
 func TestAFileIsThereWhenAllItsPiecesAre(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	f, other := randomFile(2*bus.MaxPiece+7), randomFile(10)
 	for _, n := range []int{2, 0, 0} {
@@ -93,6 +94,7 @@ func TestAFileIsThereWhenAllItsPiecesAre(t *testing.T) {
 }
 
 func TestAWrongPieceBlocksNobody(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	f := randomFile(2 * bus.MaxPiece)
 	forged := f.piece(0)
@@ -115,6 +117,7 @@ func TestAWrongPieceBlocksNobody(t *testing.T) {
 }
 
 func TestFilesThatNobodyRequestsAreBoundedAndGoAfterADay(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	f := randomFile(10)
 	w.bring(f)
@@ -132,7 +135,7 @@ func TestFilesThatNobodyRequestsAreBoundedAndGoAfterADay(t *testing.T) {
 	if missing := w.missing(f, more); missing != nil {
 		t.Errorf("%v went at once", missing)
 	}
-	_, err = w.connect("").Exec(t.Context(), `UPDATE index_files SET stored_at = stored_at - interval '25 hours' WHERE publisher = 'publisher-1'`)
+	_, err = w.owner.Exec(t.Context(), `UPDATE index_files SET stored_at = stored_at - interval '25 hours' WHERE publisher = 'publisher-1'`)
 	must(t, err)
 	must(t, w.writer.DropFiles(t.Context()))
 	if diff := cmp.Diff([]attest.Digest{f.named().SHA256}, w.missing(f, more)); diff != "" {
@@ -143,6 +146,7 @@ func TestFilesThatNobodyRequestsAreBoundedAndGoAfterADay(t *testing.T) {
 
 // Requests wait while the signer is away, and each keeps its files.
 func TestFilesOfWaitingRequestsAreBoundedToo(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	begin := func(name string, size int64) error {
 		_, err := w.writer.StorePiece(t.Context(), "publisher-1", bus.Piece{
@@ -152,7 +156,7 @@ func TestFilesOfWaitingRequestsAreBoundedToo(t *testing.T) {
 	}
 	for i := range coordinator.MaxFiles / coordinator.MaxUnnamedFiles {
 		must(t, begin(fmt.Sprint(i), coordinator.MaxUnnamedFiles))
-		_, err := w.connect("").Exec(t.Context(), `UPDATE index_files SET named = true`)
+		_, err := w.owner.Exec(t.Context(), `UPDATE index_files SET named = true`)
 		must(t, err)
 	}
 	if err := begin("more", 2*bus.MaxPiece); !errors.Is(err, coordinator.ErrQuota) {
@@ -205,7 +209,7 @@ var verdict = bus.IndexVerdict{Rule: attest.IndexReport, Packages: 3, Covered: 2
 func (w *world) indexDecision(n coordinator.NewIndex) coordinator.IndexDecision {
 	w.t.Helper()
 	var previous []byte
-	must(w.t, w.connect("").QueryRow(w.t.Context(), `SELECT (SELECT digest FROM index_decisions ORDER BY leaf DESC LIMIT 1)`).Scan(&previous))
+	must(w.t, w.owner.QueryRow(w.t.Context(), `SELECT (SELECT digest FROM index_decisions ORDER BY leaf DESC LIMIT 1)`).Scan(&previous))
 	d := attest.IndexDecision{
 		Signer: w.signer.Name(), Request: n.Digest, Policy: w.policy, PolicySerial: 1, Suite: suite, Index: n.Request.Index, File: n.Request.File,
 		Rule: verdict.Rule, Decided: attest.At(w.now()), Counts: attest.Counts{Packages: verdict.Packages, Covered: verdict.Covered},
@@ -252,6 +256,7 @@ func (w *world) index(n coordinator.NewIndex) *bus.IndexStatus {
 }
 
 func TestAnIndexIsDecidedThenLoggedThenSigned(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	index, list := randomFile(10), randomFile(20)
 	n := w.newIndex(index, list)
@@ -316,6 +321,7 @@ func TestAnIndexIsDecidedThenLoggedThenSigned(t *testing.T) {
 }
 
 func TestAnIndexIsReadyToBeSignedWhenACheckpointCoversItsDecision(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	n := w.request(randomFile(10))
 	w.decideIndex(n)
@@ -334,6 +340,7 @@ func TestAnIndexIsReadyToBeSignedWhenACheckpointCoversItsDecision(t *testing.T) 
 }
 
 func TestOfAnIndexOneRequestAtATimeIsInHandTheOldestFirst(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	first := w.request(randomFile(10))
 	second := w.request(randomFile(10))
@@ -357,6 +364,7 @@ func TestOfAnIndexOneRequestAtATimeIsInHandTheOldestFirst(t *testing.T) {
 }
 
 func TestADecisionFollowsOnTheNewestOne(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	index := randomFile(10)
 	behind := w.indexDecision(w.newIndex(index))
@@ -375,6 +383,7 @@ func TestADecisionFollowsOnTheNewestOne(t *testing.T) {
 }
 
 func TestOnlyTheNewestSignedIndexCanBeRequestedAgain(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	old := w.request(randomFile(10))
 	w.signIndex(old)
@@ -387,6 +396,7 @@ func TestOnlyTheNewestSignedIndexCanBeRequestedAgain(t *testing.T) {
 }
 
 func TestTheSignerCanReadTheIndexBeforeThisOne(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	oldest, before, now, next := randomFile(10), randomFile(11), randomFile(12), randomFile(13)
 	shared, refused := randomFile(20), randomFile(14)
@@ -419,6 +429,7 @@ func TestTheSignerCanReadTheIndexBeforeThisOne(t *testing.T) {
 }
 
 func TestThePublicFaceShowsIndexesThatTheLogShows(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	n := w.request(randomFile(10))
 	face := w.connect("reprosign_dashboard")
@@ -448,6 +459,7 @@ func TestThePublicFaceShowsIndexesThatTheLogShows(t *testing.T) {
 }
 
 func TestExemptionsAreLoggedOnceAndUnderTheNewestPolicy(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	now := attest.At(w.now())
 	a := attest.Approval{

@@ -59,6 +59,7 @@ func parallel(t testing.TB, workers, n int, do func(int) error) {
 // The trap of reference/ingest.md: with seven writers, one per rebuilder, and a
 // threshold of seven, the last two voters must see each other.
 func TestNoQuorumIsLostWhenLastVotesCommitAtTheSameTime(t *testing.T) {
+	t.Parallel()
 	voteAtTheSameTime(t, 300, 30)
 }
 
@@ -97,6 +98,7 @@ func voteAtTheSameTime(t *testing.T, releases, batch int) {
 }
 
 func TestStormOfRepeatedAndContradictingStatementsIsStoredExactly(t *testing.T) {
+	t.Parallel()
 	const releases, repeats, writers = 100, 8, 8
 	w := newWorld(t)
 	names := []string{"alpha", "beta", "gamma", "delta"}
@@ -141,6 +143,7 @@ func TestStormOfRepeatedAndContradictingStatementsIsStoredExactly(t *testing.T) 
 }
 
 func TestStatementsGetTheirDispositions(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	invited := append(operators("alpha", "beta", "gamma"), coordinator.Invited{Rebuilder: "alpha-2", Operator: "op-alpha"})
 	open := w.open("hello", "1.0", rules{invited: invited, threshold: 3})
@@ -192,6 +195,7 @@ func TestStatementsGetTheirDispositions(t *testing.T) {
 }
 
 func TestVoteAfterTheSetIsClosedIsLateAndNeverCounted(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	r := w.open("hello", "1.0", rules{invited: operators("alpha", "beta", "gamma"), threshold: 2})
 	b := build(t, "content", "file.deb")
@@ -211,6 +215,7 @@ func TestVoteAfterTheSetIsClosedIsLateAndNeverCounted(t *testing.T) {
 }
 
 func TestOneRebuilderCannotFillTheStore(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	r := w.open("hello", "1.0", rules{invited: operators("alpha", "beta"), threshold: 2})
 	counted := 0
@@ -241,6 +246,7 @@ const (
 )
 
 func TestReleaseFallsDueExactlyWhenItMayBeDecided(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	r := w.open("hello", "1.0", rules{invited: append(operators("alpha", "beta", "gamma"), coordinator.Invited{Rebuilder: "alpha-2", Operator: "op-alpha"}), threshold: 2})
 	b := build(t, "content", "file.deb")
@@ -260,6 +266,7 @@ func TestReleaseFallsDueExactlyWhenItMayBeDecided(t *testing.T) {
 }
 
 func TestReportsOfBuildsThatTheDeadlineEndedAreCountedAndLaterOnesKept(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	b := build(t, "content", "file.deb")
 	for _, test := range []struct {
@@ -310,6 +317,7 @@ func durable(b testing.TB) string {
 }
 
 func TestEachReleaseOfABatchHasItsOwnElectorate(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	var releases []coordinator.NewRelease
 	for i, invited := range [][]string{{"alpha", "beta"}, {"alpha", "beta"}, {"beta", "gamma"}, {"alpha", "beta"}} {

@@ -14,14 +14,22 @@ import (
 	"github.com/reprosign/reprosign/coordinator/store"
 )
 
+// agreeOn has alpha and beta vote for the same file of each release, in one batch.
+func (w *world) agreeOn(ids []attest.Digest) {
+	w.t.Helper()
+	var votes []coordinator.Incoming
+	for i, id := range ids {
+		b := build(w.t, fmt.Sprint(i), fmt.Sprintf("file-%d.deb", i))
+		votes = append(votes, w.vote(id, "alpha", b), w.vote(id, "beta", b))
+	}
+	w.ingest(votes...)
+}
+
 // logged brings n releases with one artifact each into the log.
 func (w *world) logged(n int, certificates ...string) []attest.Digest {
 	w.t.Helper()
 	ids := w.many(n, rules{invited: operators("alpha", "beta"), threshold: 2})
-	for i, id := range ids {
-		b := build(w.t, fmt.Sprint(i), fmt.Sprintf("file-%d.deb", i))
-		w.ingest(w.vote(id, "alpha", b), w.vote(id, "beta", b))
-	}
+	w.agreeOn(ids)
 	w.evaluate()
 	for {
 		var decisions []coordinator.Decision
@@ -42,6 +50,7 @@ func (w *world) logged(n int, certificates ...string) []attest.Digest {
 }
 
 func TestReplicasNeverClaimTheSameJob(t *testing.T) {
+	t.Parallel()
 	const releases, workers = 150, 6
 	w := newWorld(t)
 	w.logged(releases, fingerprint)
@@ -76,6 +85,7 @@ func TestReplicasNeverClaimTheSameJob(t *testing.T) {
 }
 
 func TestResultOfALostLeaseIsRefused(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	r := w.open("hello", "1.0", rules{invited: operators("alpha", "beta"), threshold: 2})
 	b := build(t, "content", "hello.deb")
@@ -122,6 +132,7 @@ func TestResultOfALostLeaseIsRefused(t *testing.T) {
 
 // A signer that does not know of the first signature answers with another one.
 func TestAnotherSignatureOfTheSameBytesIsRefused(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	b := build(t, "content", "hello.deb")
 	for i, version := range []string{"1.0-amd64", "1.0-arm64"} {
@@ -152,6 +163,7 @@ func TestAnotherSignatureOfTheSameBytesIsRefused(t *testing.T) {
 // Two releases with the same bytes: the earliest decision in the log is signed
 // on, the other reuses its signature.
 func TestSameBytesAreSignedOnce(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	rule := rules{invited: operators("alpha", "beta"), threshold: 2}
 	b := build(t, "content", "hello_all.deb")
@@ -200,13 +212,11 @@ func TestSameBytesAreSignedOnce(t *testing.T) {
 }
 
 func TestReplicasNeverClaimTheSameUndecidedRelease(t *testing.T) {
+	t.Parallel()
 	const releases = 200
 	w := newWorld(t)
 	ids := w.many(releases, rules{invited: operators("alpha", "beta"), threshold: 2})
-	for i, id := range ids {
-		b := build(t, fmt.Sprint(i), fmt.Sprintf("file-%d.deb", i))
-		w.ingest(w.vote(id, "alpha", b), w.vote(id, "beta", b))
-	}
+	w.agreeOn(ids)
 	var claimed sync.Map
 	parallel(t, 4, 4, func(int) error {
 		for {

@@ -10,6 +10,7 @@ import (
 
 // A planner to which nothing costs anything runs a subquery as often as it can.
 func TestNobodyClaimsMoreThanAskedForWhateverThePlan(t *testing.T) {
+	t.Parallel()
 	const limit, rows = 3, 12
 	w := newWorld(t)
 	for i, id := range w.many(2*rows, rules{invited: operators("alpha", "beta"), threshold: 2}) {
@@ -37,7 +38,7 @@ func TestNobodyClaimsMoreThanAskedForWhateverThePlan(t *testing.T) {
 		_, err = w.writer.RequestIndex(t.Context(), n)
 		must(t, err)
 	}
-	_, err = w.connect("").Exec(t.Context(), `
+	_, err = w.owner.Exec(t.Context(), `
 		DO $$ DECLARE setting text; BEGIN
 			FOREACH setting IN ARRAY ARRAY['enable_material = off', 'enable_memoize = off', 'seq_page_cost = 0', 'random_page_cost = 0',
 				'cpu_tuple_cost = 0', 'cpu_index_tuple_cost = 0', 'cpu_operator_cost = 0']

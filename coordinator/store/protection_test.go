@@ -53,6 +53,7 @@ const (
 )
 
 func TestWhatIsSignedCanOnlyBeAddedTo(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	owner, role := w.connect(""), w.connect("reprosign_coordinator")
 	for _, table := range appendOnly {
@@ -73,6 +74,7 @@ func TestWhatIsSignedCanOnlyBeAddedTo(t *testing.T) {
 }
 
 func TestPublicFaceReachesNothingButItsViews(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	role := w.connect("reprosign_dashboard")
 	for _, table := range append(appendOnly, "releases", "names", "embargoes", "request_progress", "request_files", "log_pending", "evidence_wanted", "evidence_progress", "schema_version", "explained_releases", "build_files", "build_pieces", "comparisons") {
@@ -87,6 +89,7 @@ func TestPublicFaceReachesNothingButItsViews(t *testing.T) {
 }
 
 func TestNoDigestOfAnUndecidedReleaseIsVisible(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	b, other := build(t, "content", "hello.deb"), build(t, "other", "hello.deb")
 	claim := &attest.Claim{Salt: attest.SHA256([]byte("salt")), Set: b.set}
@@ -179,6 +182,7 @@ func dump(t *testing.T, w *world) string {
 }
 
 func TestStatesMoveOnlyForward(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	r := w.open("hello", "1.0", rules{invited: operators("alpha", "beta"), threshold: 2})
 	owner := w.connect("")
@@ -193,6 +197,7 @@ func TestStatesMoveOnlyForward(t *testing.T) {
 }
 
 func TestDecidedFileNameKeepsItsContentAndSource(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	r := w.open("hello", "1.0", rules{invited: operators("alpha", "beta"), threshold: 2})
 	b := build(t, "content", "hello.deb")
@@ -239,6 +244,7 @@ func TestDecidedFileNameKeepsItsContentAndSource(t *testing.T) {
 }
 
 func TestReservedNameWaitsAndIsFreedWhenItsReleaseEnds(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	rule := rules{invited: operators("alpha", "beta"), threshold: 2}
 	first, next := w.open("hello", "1.0", rule), w.open("hello", "1.1", rule)
@@ -254,12 +260,13 @@ func TestReservedNameWaitsAndIsFreedWhenItsReleaseEnds(t *testing.T) {
 	}
 	u := w.claim(time.Minute)
 	must(t, w.writer.Undecide(t.Context(), first.ID, u[0].Fence, "expired", time.Now(), true, false))
-	_, err := w.connect("").Exec(t.Context(), `UPDATE releases SET due_at = now() WHERE id = $1`, next.ID[:])
+	_, err := w.owner.Exec(t.Context(), `UPDATE releases SET due_at = now() WHERE id = $1`, next.ID[:])
 	must(t, err)
 	w.decide(next.ID)
 }
 
 func TestLogAndJobsReferOnlyToWhatIsThere(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	r := w.open("hello", "1.0", rules{invited: operators("alpha", "beta"), threshold: 2})
 	b := build(t, "content", "hello.deb")
@@ -280,6 +287,7 @@ func TestLogAndJobsReferOnlyToWhatIsThere(t *testing.T) {
 }
 
 func TestWithdrawnReleaseTakesNoDecisionAndNoSignature(t *testing.T) {
+	t.Parallel()
 	for _, late := range []bool{false, true} {
 		w := newWorld(t)
 		r := w.open("hello", "1.0", rules{invited: operators("alpha", "beta"), threshold: 2, retries: 3})
@@ -345,6 +353,7 @@ func TestWithdrawnReleaseTakesNoDecisionAndNoSignature(t *testing.T) {
 }
 
 func TestMigrationsGoUpDownAndUpAgain(t *testing.T) {
+	t.Parallel()
 	dsn := boxtest.Database(t, nil)
 	for range 2 {
 		must(t, store.Migrate(t.Context(), dsn))
@@ -356,9 +365,10 @@ func TestMigrationsGoUpDownAndUpAgain(t *testing.T) {
 }
 
 func TestAMigrationThatLosesADeadlockIsRepeated(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	must(t, store.Unmigrate(t.Context(), w.dsn, 60))
-	_, err := w.connect("").Exec(t.Context(), `
+	_, err := w.owner.Exec(t.Context(), `
 		CREATE SEQUENCE public.commands; -- it counts also what is rolled back
 		CREATE FUNCTION public.lose() RETURNS event_trigger LANGUAGE plpgsql AS $$
 		BEGIN IF nextval('public.commands') = 1 THEN RAISE deadlock_detected; END IF; END $$;
@@ -366,7 +376,7 @@ func TestAMigrationThatLosesADeadlockIsRepeated(t *testing.T) {
 	must(t, err)
 	must(t, store.Migrate(t.Context(), w.dsn))
 	var commands int
-	must(t, w.connect("").QueryRow(t.Context(), `SELECT last_value FROM public.commands`).Scan(&commands))
+	must(t, w.owner.QueryRow(t.Context(), `SELECT last_value FROM public.commands`).Scan(&commands))
 	if commands < 2 {
 		t.Error("the migration met no deadlock")
 	}
@@ -374,6 +384,7 @@ func TestAMigrationThatLosesADeadlockIsRepeated(t *testing.T) {
 
 // Whichever of two tables a transaction takes first, in this order or the other.
 func TestMigrationOfReferencesWaitsForARunningCoordinatorWithoutDeadlock(t *testing.T) {
+	t.Parallel()
 	const references = 45
 	w := newWorld(t)
 	onlooker := w.connect("")
@@ -401,6 +412,7 @@ func TestMigrationOfReferencesWaitsForARunningCoordinatorWithoutDeadlock(t *test
 }
 
 func TestMigrationsOverADecidedReleaseKeepWhatItHolds(t *testing.T) {
+	t.Parallel()
 	const once = 19 // decisions have no envelope of their own since
 	w := newWorld(t)
 	r := w.open("hello", "1.0", rules{invited: operators("alpha", "beta"), threshold: 2})
@@ -415,7 +427,7 @@ func TestMigrationsOverADecidedReleaseKeepWhatItHolds(t *testing.T) {
 	encoded, err := decision.Envelope.Encode()
 	must(t, err)
 	var stored []byte
-	must(t, w.connect("").QueryRow(t.Context(), `SELECT envelope FROM decisions`).Scan(&stored))
+	must(t, w.owner.QueryRow(t.Context(), `SELECT envelope FROM decisions`).Scan(&stored))
 	if !bytes.Equal(stored, encoded) {
 		t.Errorf("decision of the older schema: %s\nwant %s", stored, encoded)
 	}

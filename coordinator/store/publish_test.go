@@ -37,6 +37,7 @@ func (w *world) publishSeen(key attest.SigningKey, at attest.Time, confirm func(
 }
 
 func TestOfTheDecisionsThatWitnessesSawThoseInTimeAreLogged(t *testing.T) {
+	t.Parallel()
 	w, key := newWorld(t), ed(t, "log.example.org")
 	opened := attest.At(time.Now())
 	must(t, w.publishSeen(key, opened, nil)) // nothing is decided yet, so nothing is judged
@@ -106,6 +107,7 @@ func TestOfTheDecisionsThatWitnessesSawThoseInTimeAreLogged(t *testing.T) {
 }
 
 func TestWhatDecisionsWaitForIsShownUntilTheyAreLogged(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	release := w.open("hello", "1.0", rules{invited: operators("alpha", "beta"), threshold: 2})
 	b := build(t, "content", "hello_1.0_amd64.deb")
@@ -128,6 +130,7 @@ func TestWhatDecisionsWaitForIsShownUntilTheyAreLogged(t *testing.T) {
 }
 
 func TestRenewedCheckpointIsTheNewestAndNeverAnOlderOne(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	w.publish()
 	tree, first, err := w.writer.Checkpoint(t.Context())

@@ -8,6 +8,7 @@ import (
 )
 
 func TestTheListOfPackagesHasATimeForEachChange(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	before, err := w.reader.PackagesChanged(t.Context())
 	must(t, err)
@@ -37,6 +38,7 @@ func TestTheListOfPackagesHasATimeForEachChange(t *testing.T) {
 }
 
 func TestAWithdrawalOfAFileChangesTheListForOtherProgramsAtOnce(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	b := build(t, "content", "hello_1.7_amd64.deb")
 	first := w.closed("publisher-1", "1.7", b)

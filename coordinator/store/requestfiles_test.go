@@ -42,12 +42,13 @@ func (w *world) openWith(s coordinator.Submission, filesUntil time.Time) {
 // endOverdue ends all releases whose deadline is over.
 func (w *world) endOverdue() {
 	w.t.Helper()
-	_, err := w.connect("").Exec(w.t.Context(), `UPDATE releases SET due_at = now() WHERE due_at IS NOT NULL`)
+	_, err := w.owner.Exec(w.t.Context(), `UPDATE releases SET due_at = now() WHERE due_at IS NOT NULL`)
 	must(w.t, err)
 	w.evaluate()
 }
 
 func TestARequestIsStoredOnlyWithAllItsFiles(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	there, missing := randomFile(10), randomFile(20)
 	w.bring(there)
@@ -67,6 +68,7 @@ func TestARequestIsStoredOnlyWithAllItsFiles(t *testing.T) {
 }
 
 func TestFilesOfAReleaseStayWhileItIsOpenAndForAWhileAfter(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	shared, own, kept := randomFile(10), randomFile(20), randomFile(30)
 	w.bring(shared, own, kept)
@@ -87,7 +89,7 @@ func TestFilesOfAReleaseStayWhileItIsOpenAndForAWhileAfter(t *testing.T) {
 	w.openWith(w.submissionWith("2.0", shared, kept), later)
 	w.endOverdue()
 	there("after both ended", own.named().SHA256)
-	_, err = w.connect("").Exec(t.Context(), `UPDATE request_files SET until = now()`)
+	_, err = w.owner.Exec(t.Context(), `UPDATE request_files SET until = now()`)
 	must(t, err)
 	there("when their time is over", shared.named().SHA256, own.named().SHA256, kept.named().SHA256)
 
@@ -100,6 +102,7 @@ func TestFilesOfAReleaseStayWhileItIsOpenAndForAWhileAfter(t *testing.T) {
 }
 
 func TestARequestAnewHasTheFilesOfTheEarlierOne(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	list, index, other := randomFile(10), randomFile(20), randomFile(30)
 	w.bring(list, index, other)

@@ -23,6 +23,7 @@ func migrated(t testing.TB, p *box.Postgres) string {
 }
 
 func TestCrashOfTheDatabaseIsSurvived(t *testing.T) {
+	t.Parallel()
 	p := newPostgres(t)
 	w := worldOn(t, migrated(t, p))
 	r := w.open("hello", "1.0", rules{invited: operators("alpha", "beta"), threshold: 2})

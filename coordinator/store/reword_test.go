@@ -44,6 +44,7 @@ func (w *world) reword(verdict coordinator.Transition) int {
 }
 
 func TestALateStatementChangesTheWordsOfASignedReleaseAndNotItsState(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	r := w.open("hello", "1.0", rules{invited: operators("alpha", "beta", "gamma"), threshold: 2})
 	b := build(t, "content", "file.deb")
@@ -58,7 +59,7 @@ func TestALateStatementChangesTheWordsOfASignedReleaseAndNotItsState(t *testing.
 	if due, err := w.writer.NextDue(t.Context(), coordinator.TopicReword); err != nil || due.IsZero() {
 		t.Fatalf("a late vote is to be told at %v, %v", due, err)
 	}
-	_, err := w.connect("").Exec(t.Context(), `UPDATE releases SET reword_at = now() WHERE reword_at IS NOT NULL`) // as if time had passed
+	_, err := w.owner.Exec(t.Context(), `UPDATE releases SET reword_at = now() WHERE reword_at IS NOT NULL`) // as if time had passed
 	must(t, err)
 	if n := w.reword(coordinator.Transition{Close: true}); n != 1 {
 		t.Fatalf("%d releases told anew, want 1", n)
@@ -72,6 +73,7 @@ func TestALateStatementChangesTheWordsOfASignedReleaseAndNotItsState(t *testing.
 }
 
 func TestReleasesFromBeforeAreToldAnewAndKeepReasonsThatNoVoteExplains(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	b := build(t, "content", "file.deb")
 	var releases []attest.Digest
@@ -104,12 +106,13 @@ func TestReleasesFromBeforeAreToldAnewAndKeepReasonsThatNoVoteExplains(t *testin
 }
 
 func TestWhatACoordinatorWithoutWordsClosesIsToldByOneThatHasThem(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	r := w.open("hello", "1.0", rules{invited: operators("alpha", "beta", "gamma"), threshold: 2})
 	b := build(t, "content", "file.deb")
 	w.ingest(w.vote(r.ID, "alpha", b), w.vote(r.ID, "beta", b))
 	// As 39ce7ac writes it, which may go on for a while after the schema was brought up to date.
-	_, err := w.connect("").Exec(t.Context(), `
+	_, err := w.owner.Exec(t.Context(), `
 		UPDATE releases SET reason = 'agreed', due_at = NULL, closed_at = now(), agreed_set = $2, claimable_at = now(), fence = fence + 1
 		 WHERE id = $1`, r.ID[:], b.set[:])
 	must(t, err)
@@ -122,6 +125,7 @@ func TestWhatACoordinatorWithoutWordsClosesIsToldByOneThatHasThem(t *testing.T) 
 }
 
 func TestTheNextAttemptWaitsForItsTime(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	r := w.open("hello", "1.0", rules{invited: operators("alpha", "beta", "gamma"), threshold: 2, retries: 1})
 	w.ingest(w.report(r.ID, "alpha", attest.InfraError), w.report(r.ID, "beta", attest.InfraError))

@@ -11,6 +11,7 @@ import (
 // With the roles of deploy/postgresql, nobody is a superuser: the owner
 // migrates, the coordinator writes, the public face reads.
 func TestRolesForRealClustersSuffice(t *testing.T) {
+	t.Parallel()
 	p := newPostgres(t)
 	script, err := os.ReadFile("../../deploy/postgresql/roles.sql")
 	must(t, err)

@@ -9,6 +9,7 @@ import (
 )
 
 func TestSchemaThatIsTooOldIsNamed(t *testing.T) {
+	t.Parallel()
 	dsn := boxtest.Database(t, migrate)
 	w, owner := openWriter(t, dsn), worldOn(t, dsn).connect("")
 	current := func(want bool) {
@@ -37,6 +38,7 @@ func TestSchemaThatIsTooOldIsNamed(t *testing.T) {
 }
 
 func TestPublicViewsThatAreTooOldAreNamed(t *testing.T) {
+	t.Parallel()
 	dsn := boxtest.Database(t, migrate)
 	r := openReader(t, dsn)
 	must(t, r.Check(t.Context()))

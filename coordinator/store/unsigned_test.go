@@ -32,6 +32,7 @@ func (w *world) evidence(release attest.Digest) string {
 }
 
 func TestALoggedDecisionWithoutEvidenceIsFoundOnceItIsOldEnough(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	signed, waits := w.decided("1.0"), w.decided("2.0")
 	if u := w.unsigned(0, time.Minute); len(u) != 0 {
@@ -68,6 +69,7 @@ func TestALoggedDecisionWithoutEvidenceIsFoundOnceItIsOldEnough(t *testing.T) {
 }
 
 func TestALeaseThatEndsWithoutEvidenceIsGivenAgain(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	release := w.decided("1.0")
 	w.publish()
@@ -79,6 +81,7 @@ func TestALeaseThatEndsWithoutEvidenceIsGivenAgain(t *testing.T) {
 }
 
 func TestDecisionsThatDoNotCountAreShownToo(t *testing.T) {
+	t.Parallel()
 	w, key := newWorld(t), ed(t, "log.example.org")
 	withdrawn, late := w.decided("1.0"), w.decided("2.0")
 	x := attest.Withdrawal{Role: attest.RoleAdmin, By: "admin", Release: withdrawn, Reason: "wrong source", At: attest.At(w.now())}
@@ -105,6 +108,7 @@ func TestDecisionsThatDoNotCountAreShownToo(t *testing.T) {
 }
 
 func TestEvidenceWithSignaturesReplacesThatWithoutAndNeverTheOtherWayRound(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	release := w.decided("1.0")
 	w.publish()
@@ -123,6 +127,7 @@ func TestEvidenceWithSignaturesReplacesThatWithoutAndNeverTheOtherWayRound(t *te
 }
 
 func TestReplicasShareTheDecisionsToShow(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	want := map[attest.Digest]int{}
 	for i := range 20 {

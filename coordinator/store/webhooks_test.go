@@ -144,6 +144,7 @@ func (w *world) expire(sources ...string) {
 }
 
 func TestWebhooksTellOfEachStateInOrderAndKeepTheEmbargo(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	h, other := newHook(t, nil), newHook(t, nil)
 	w.tell(h.receiver(suite), other.receiver("another"))
@@ -184,11 +185,12 @@ func TestWebhooksTellOfEachStateInOrderAndKeepTheEmbargo(t *testing.T) {
 
 // While another attempt is to come, nobody may know who built the same.
 func TestTheReasonThatIsToldIsThePublicOne(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	h := newHook(t, nil)
 	w.tell(h.receiver())
 	r := w.open("hello", "1.0", rules{invited: operators("alpha", "beta"), threshold: 2, deadline: -time.Hour, retries: 1})
-	_, err := w.connect("").Exec(t.Context(), `UPDATE releases SET due_at = now()`)
+	_, err := w.owner.Exec(t.Context(), `UPDATE releases SET due_at = now()`)
 	must(t, err)
 	w.evaluate()
 	if n := <-h.got; n.State != "expired" || !strings.Contains(n.Reason, "attempt 2 follows") || strings.Contains(n.text, "alpha") || n.Reason != w.view(r.ID).Reason {
@@ -197,6 +199,7 @@ func TestTheReasonThatIsToldIsThePublicOne(t *testing.T) {
 }
 
 func TestANoticeIsSentUntilItIsTaken(t *testing.T) {
+	t.Parallel()
 	elsewhere := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { t.Error("a redirect was followed") }))
 	t.Cleanup(elsewhere.Close)
 	for name, answer := range map[string]func(http.ResponseWriter, *http.Request){
@@ -231,6 +234,7 @@ func TestANoticeIsSentUntilItIsTaken(t *testing.T) {
 
 // Also if the first notice of a release is not taken at once.
 func TestTheStatesOfAReleaseAreToldInTheirOrder(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	var refused sync.Map
 	h := newHook(t, func(w http.ResponseWriter, _ *http.Request, n notice) bool {
@@ -242,7 +246,7 @@ func TestTheStatesOfAReleaseAreToldInTheirOrder(t *testing.T) {
 	})
 	w.tell(h.receiver())()
 	w.expire("a", "b", "c")
-	_, err := w.connect("").Exec(t.Context(), `UPDATE releases SET state = 'withdrawn'`)
+	_, err := w.owner.Exec(t.Context(), `UPDATE releases SET state = 'withdrawn'`)
 	must(t, err)
 	w.tell(h.receiver())
 	told := map[string][]string{}
@@ -258,6 +262,7 @@ func TestTheStatesOfAReleaseAreToldInTheirOrder(t *testing.T) {
 }
 
 func TestAReceiverMayComeLater(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	h := newHook(t, nil)
 	receiver, address := h.receiver(), h.server.Listener.Addr().String()
@@ -282,15 +287,15 @@ func (w *world) await(sql string, want int) {
 	w.t.Helper()
 	ctx, cancel := context.WithTimeout(w.t.Context(), 30*time.Second)
 	defer cancel()
-	conn, got := w.connect(""), -1
-	for ; got != want; <-time.After(10 * time.Millisecond) {
-		if err := conn.QueryRow(ctx, sql).Scan(&got); err != nil {
+	for got := -1; got != want; <-time.After(10 * time.Millisecond) {
+		if err := w.owner.QueryRow(ctx, sql).Scan(&got); err != nil {
 			w.t.Fatalf("%s: %d, want %d: %v", sql, got, want, err)
 		}
 	}
 }
 
 func TestNothingIsLostOverARestart(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	asked, restarted := make(chan struct{}, 1), make(chan struct{})
 	h := newHook(t, func(_ http.ResponseWriter, r *http.Request, n notice) bool {
@@ -324,6 +329,7 @@ func TestNothingIsLostOverARestart(t *testing.T) {
 }
 
 func TestADeadReceiverDelaysNobodyElse(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	hanging := make(chan struct{})
 	dead := newHook(t, func(http.ResponseWriter, *http.Request, notice) bool { <-hanging; return true })
@@ -338,6 +344,7 @@ func TestADeadReceiverDelaysNobodyElse(t *testing.T) {
 
 // What a receiver does not take of one release, it is told of others meanwhile.
 func TestANoticeThatIsNeverTakenDelaysNoOtherRelease(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	h := newHook(t, func(w http.ResponseWriter, _ *http.Request, n notice) bool {
 		if n.Source == "bad" {
@@ -353,6 +360,7 @@ func TestANoticeThatIsNeverTakenDelaysNoOtherRelease(t *testing.T) {
 }
 
 func TestOfSeveralCoordinatorsOneTells(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	h := newHook(t, nil)
 	for range 3 {
@@ -370,6 +378,7 @@ func TestOfSeveralCoordinatorsOneTells(t *testing.T) {
 }
 
 func TestWithoutReceiversNothingIsWritten(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	w.expire("a")
 	if n := w.count(`SELECT count(*) FROM webhook_notices`); n != 0 {
@@ -379,7 +388,7 @@ func TestWithoutReceiversNothingIsWritten(t *testing.T) {
 	must(t, err)
 	w.expire("b")
 	for _, sql := range []string{`UPDATE webhook_notices SET at = at - interval '4 days'`, `UPDATE webhooks SET wanted_at = wanted_at - interval '4 days'`} {
-		_, err := w.connect("").Exec(t.Context(), sql)
+		_, err := w.owner.Exec(t.Context(), sql)
 		must(t, err)
 	}
 	w.expire("c")
@@ -392,6 +401,7 @@ func TestWithoutReceiversNothingIsWritten(t *testing.T) {
 }
 
 func TestWebhooksArePrivate(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	for _, table := range []string{"webhooks", "webhook_notices", "next_notices"} {
 		refusedWith(t, w.connect("reprosign_dashboard"), insufficientPrivilege, "SELECT * FROM reprosign."+table)
@@ -402,6 +412,7 @@ func TestWebhooksArePrivate(t *testing.T) {
 }
 
 func TestWebhooksThatCannotBeAreRefused(t *testing.T) {
+	t.Parallel()
 	key := ed(t, "webhook")
 	for url, fits := range map[string]bool{
 		"https://repo.example.org/hook?x=1": true, "http://127.0.0.1:8000": true, "http://[::1]/": true, "http://localhost/": true,

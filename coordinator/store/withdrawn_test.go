@@ -52,6 +52,7 @@ func (w *world) lift(policy uint64, withdrawals ...attest.Digest) error {
 }
 
 func TestAReleaseWithAWithdrawnFileEndsInConflict(t *testing.T) {
+	t.Parallel()
 	own, other := "publisher-1", "publisher-2"
 	for name, test := range map[string]struct {
 		withdrawal attest.Withdrawal
@@ -98,6 +99,7 @@ func TestAReleaseWithAWithdrawnFileEndsInConflict(t *testing.T) {
 
 // A withdrawal may come between any two steps of another release.
 func TestAWithdrawalStopsAReleaseThatHasClosed(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	b := build(t, "content", "hello.deb")
 	first := w.closed("publisher-1", "1.7", b)
@@ -148,6 +150,7 @@ func TestAWithdrawalStopsAReleaseThatHasClosed(t *testing.T) {
 }
 
 func TestALiftFindsASigningJobThatIsBeingTakenBack(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	b := build(t, "content", "hello.deb")
 	first := w.closed("publisher-1", "1.7", b)
@@ -170,7 +173,7 @@ func TestALiftFindsASigningJobThatIsBeingTakenBack(t *testing.T) {
 	lifted := make(chan error, 1)
 	go func() { lifted <- w.lift(1, withdrawal) }()
 	for waits := false; !waits && len(lifted) == 0; {
-		must(t, tx.QueryRow(t.Context(), `SELECT EXISTS (SELECT FROM pg_locks WHERE NOT granted)`).Scan(&waits))
+		must(t, tx.QueryRow(t.Context(), `SELECT EXISTS (SELECT FROM pg_locks WHERE NOT granted AND pg_backend_pid() = ANY (pg_blocking_pids(pid)))`).Scan(&waits))
 	}
 	must(t, tx.Commit(t.Context()))
 	must(t, <-lifted)
@@ -180,6 +183,7 @@ func TestALiftFindsASigningJobThatIsBeingTakenBack(t *testing.T) {
 }
 
 func TestAFileIsShownAsWithdrawnIfAllReleasesWithItAre(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	b := build(t, "content", "hello.deb")
 	sign := func(release attest.Digest) {
@@ -244,6 +248,7 @@ func TestAFileIsShownAsWithdrawnIfAllReleasesWithItAre(t *testing.T) {
 }
 
 func TestAWithdrawalIsStoredIfItStopsMore(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	release := w.closed("publisher-1", "1.7", build(t, "content", "hello.deb"))
 	w.decide(release)
@@ -290,6 +295,7 @@ func TestAWithdrawalIsStoredIfItStopsMore(t *testing.T) {
 }
 
 func TestWithdrawalsOfTheSchemaBeforeCoverTheirFiles(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	b := build(t, "content", "hello.deb")
 	first := w.closed("publisher-1", "1.7", b)
@@ -316,6 +322,7 @@ func (w *world) withdrawFile(file attest.Digest, at attest.Time) (attest.Digest,
 }
 
 func TestAFileThatWasWithdrawnWithoutAReleaseEndsReleasesUntilItIsLifted(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	b := build(t, "content", "hello.deb")
 	file, now := b.artifacts[0].SHA256, attest.At(w.now())
