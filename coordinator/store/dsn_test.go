@@ -54,7 +54,7 @@ func TestAConnectionStringThatIsNotUnderstoodIsNotShown(t *testing.T) {
 			t.Errorf("%q was taken", dsn)
 			continue
 		}
-		if said := err.Error(); strings.Contains(said, secret) || !strings.Contains(said, "of the form `host=HOST dbname=NAME user=USER") {
+		if said := err.Error(); strings.Contains(said, secret) || !strings.Contains(said, "must have the form `host=HOST dbname=NAME user=USER") {
 			t.Errorf("%q: %s", dsn, said)
 		}
 	}
