@@ -163,7 +163,7 @@ func TestIdenticalBuildsThatAreNotWhatThePublisherClaimsAreShownToDiffer(t *test
 		h.vote(n.ID, i, b)
 	}
 	h.evaluate()
-	const want = "3 of 4 operators agree with one another, but not with the publisher's claim; operator-1, operator-2, operator-3 differ from the claim; no answer from operator-4"
+	const want = "a rebuilt file differs from the published one (3 of 4 operators built the same); operator-1, operator-2, operator-3 differ from the claim; no answer from operator-4"
 	if got := h.says(n.ID); got != want {
 		t.Errorf("says %q, want %q", got, want)
 	}

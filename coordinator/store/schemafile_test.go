@@ -46,7 +46,7 @@ func TestSchemaFileIsCurrent(t *testing.T) {
 	if string(committed) == today {
 		return
 	}
-	if diff := cmp.Diff(got, reloadSchema(t, today)); diff != "" {
+	if diff := cmp.Diff(strings.Split(got, "\n"), strings.Split(reloadSchema(t, today), "\n")); diff != "" {
 		t.Errorf("migrations/schema.sql is out of date; run go generate ./migrations (-file +migrations):\n%s", diff)
 	}
 }
