@@ -109,7 +109,7 @@ func TestFilesOfARequestAreCheckedBeforeItIsStored(t *testing.T) {
 	h.refused(t, bus.KindInvalid, "0 bytes", h.requestWith(t, "", "hello.dsc", list, list, bus.RepositoryFile{SHA256: other.SHA256}))
 	h.refused(t, bus.KindInvalid, "1024 MiB", h.requestWith(t, "", "hello.dsc", list, list, bus.RepositoryFile{SHA256: other.SHA256, Size: coordinator.MaxRequestFiles}))
 	h.refused(t, bus.KindInvalid, "4096", h.requestWith(t, "", "hello.dsc", list, make([]bus.RepositoryFile, bus.MaxRepositoryFiles+1)...))
-	h.refused(t, bus.KindInvalid, "one thing", bus.SubmitRequest{Files: []bus.RepositoryFile{list}, Piece: &bus.Piece{}})
+	h.refused(t, bus.KindInvalid, "exactly one of", bus.SubmitRequest{Files: []bus.RepositoryFile{list}, Piece: &bus.Piece{}})
 }
 
 func TestOnlyWhoMayUseFilesBringsThem(t *testing.T) {
