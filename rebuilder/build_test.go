@@ -3,6 +3,7 @@ package rebuilder_test
 import (
 	"context"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -16,6 +17,7 @@ import (
 	"github.com/reprosign/reprosign/internal/config"
 	"github.com/reprosign/reprosign/rebuilder"
 	"github.com/reprosign/reprosign/rebuilder/backend"
+	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
 
 // workshop is an agent with the command back-end, whose executables are the
@@ -59,6 +61,21 @@ func (w *workshop) script(t *testing.T, name, script string, changes ...func(*or
 	return w.house.order(t, append([]func(*order){recipe}, changes...)...)
 }
 
+// hurried is a command back-end at which an hour of one command's timeout passes in a second.
+// The other commands have time, however slow the machine is.
+type hurried struct {
+	backend.Backend
+
+	command string
+}
+
+func (h hurried) Build(ctx context.Context, job backend.Job, site *backend.Site, log io.Writer) (sandbox.Result, error) {
+	if job.Recipe.Parameters["command"] == h.command && site.Timeout == time.Hour {
+		site.Timeout = time.Second
+	}
+	return h.Backend.Build(ctx, job, site, log)
+}
+
 func TestEveryEndOfABuildIsRecordedAndSignedBesideOthers(t *testing.T) {
 	t.Parallel()
 	h := newHouse(t, nil)
@@ -93,7 +110,8 @@ func TestEveryEndOfABuildIsRecordedAndSignedBesideOthers(t *testing.T) {
 		"names of a spool": {w.script(t, "names-of-a-spool", `cd $REPROSIGN_OUT; for f in evidence inputs.json task.json vote.json log out; do echo x > $f; done`), attest.Built},
 		"other executable": {w.script(t, "not-pinned", `true`, func(o *order) { o.request.Recipe.Parameters["sha256"] = strings.Repeat("0", 64) }), attest.InfraError},
 	}
-	w.Slots, w.Timeout = 3, 5*time.Second
+	w.Slots, w.Timeout = 3, time.Hour
+	w.Backends[1] = hurried{w.Backends[1], "never-ends"}
 	w.start(t)
 	for _, o := range orders {
 		h.send(t, o.order)
