@@ -56,7 +56,7 @@ func TestAPacmanPackageWithAnUnsafeLinkIsNamed(t *testing.T) {
 func TestPacmansPackagesAreInstalledByTheirOwnPacman(t *testing.T) {
 	t.Parallel()
 	repository := pacmantest.New(t, t.TempDir())
-	installed := repository.System()
+	installed := repository.System("bash", "coreutils", "dash", "findutils", "pacman-package-manager", "util-linux")
 	a := servePacman(t, repository, installed)
 	box, list := newSandbox(t), a.list
 	t.Run("unless they are too large", func(t *testing.T) {
