@@ -166,7 +166,7 @@ func reach(ctx context.Context, url string) error {
 	}
 	defer response.Body.Close()
 	if response.StatusCode != http.StatusOK {
-		return fmt.Errorf("%s answered %s", url, response.Status)
+		return fmt.Errorf("%s: HTTP status %s", url, response.Status)
 	}
 	return nil
 }
