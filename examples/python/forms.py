@@ -67,12 +67,12 @@ def shape(value: JSON, what: str, required: Sequence[str], optional: Sequence[st
 
 
 def items(value: JSON, what: str, least: int, most: int) -> list[JSON]:
-    need(isinstance(value, list) and least <= len(value) <= most, f"{what}: want a list of {least} to {most}")
+    need(isinstance(value, list) and least <= len(value) <= most, f"{what}: expected a list of {least} to {most}")
     return cast(list[JSON], value)
 
 
 def number(value: JSON, what: str, least: int = 0, most: int = MAX_INTEGER) -> int:
-    need(type(value) is int and least <= value <= most, f"{what}: want a number from {least} to {most}")
+    need(type(value) is int and least <= value <= most, f"{what}: expected a number from {least} to {most}")
     return cast(int, value)
 
 

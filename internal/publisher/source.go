@@ -55,6 +55,9 @@ func (c *Client) Prepare(s Source) (*Prepared, error) {
 	p := &Prepared{source: s}
 	var err error
 	if archive.IsTarget(s.Name) {
+		if s.Inputs != "" { // no error: released versions accept the flag
+			c.Progress.Warnf("--inputs is ignored for %s; it is for a .dsc or a recipe", s.Name)
+		}
 		p.published, err = s.target()
 	} else {
 		p.request, err = c.localRequest(s)
