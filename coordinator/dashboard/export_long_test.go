@@ -10,23 +10,19 @@ import (
 	"testing"
 
 	"github.com/go-json-experiment/json"
-	"github.com/jackc/pgx/v5"
 
 	"github.com/reprosign/reprosign/coordinator/dashboard"
 )
 
 func TestLongReadersOfAWholeDistributionHoldNoConnection(t *testing.T) {
-	h := newHouse(t)
+	h := newLargeHouse(t)
 	const packages = 65_000
 	n := h.signed("1.0", build(t, "x", "hello_1.0_amd64.deb"), nil)
-	conn, err := pgx.Connect(t.Context(), h.dsn)
-	must(t, err)
-	_, err = conn.Exec(t.Context(), `
+	_, err := h.owner.Exec(t.Context(), `
 		INSERT INTO reprosign.packages (release, suite, source, file, kind, package, version, architecture, result, sha256, opened_at, newest)
 		SELECT $1, 'stable', 'p' || i, 'p' || i || '_1.0-1_amd64.deb', 'deb', 'p' || i, '1.0-1', 'amd64', 'equal', sha256(i::text::bytea), now(), true
 		  FROM generate_series(1, $2::int) i`, n.ID[:], packages)
 	must(t, err)
-	must(t, conn.Close(t.Context()))
 	// More than there are connections to the database.
 	for range 10 {
 		request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, h.server.URL+"/api/v1/export", nil)

@@ -16,7 +16,6 @@ import (
 	"time"
 
 	"github.com/go-json-experiment/json"
-	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
@@ -26,12 +25,7 @@ import (
 	"github.com/reprosign/reprosign/coordinator/dashboard"
 	"github.com/reprosign/reprosign/coordinator/sequencer"
 	"github.com/reprosign/reprosign/coordinator/store"
-	"github.com/reprosign/reprosign/internal/box/boxtest"
 )
-
-func TestMain(m *testing.M) { boxtest.Main(m) }
-
-func migrate(dsn string) error { return store.Migrate(context.Background(), dsn) }
 
 // threshold and rebuilders of every world.
 const (
@@ -42,12 +36,10 @@ const (
 // house is a real database with a policy in it, written as the coordinator
 // writes it, and the dashboard over the read-only role.
 type house struct {
+	database
+
 	t         testing.TB
-	dsn       string
 	world     *evidencetest.World
-	writer    *store.Writer
-	reader    *store.Reader
-	owner     *pgxpool.Pool // may do what no program does
 	sequencer *sequencer.Sequencer
 	server    *httptest.Server
 	logged    *lockedBuffer
@@ -82,10 +74,16 @@ func newHouse(t testing.TB) *house { return newHouseWith(t, 0) }
 
 // newHouseWith is a house whose policy names witnesses.
 func newHouseWith(t testing.TB, witnesses int) *house {
-	dsn := boxtest.Database(t, migrate)
+	return houseOn(t, borrowDatabase(t), witnesses)
+}
+
+// newLargeHouse is a house for so many releases that its database is of no use to other tests.
+func newLargeHouse(t testing.TB) *house { return houseOn(t, openDatabase(t), 0) }
+
+func houseOn(t testing.TB, db database, witnesses int) *house {
 	now := attest.At(time.Now())
 	h := &house{
-		t: t, dsn: dsn, logged: &lockedBuffer{},
+		t: t, database: db, logged: &lockedBuffer{},
 		world: evidencetest.New(t, evidencetest.Options{Rebuilders: rebuilders, Threshold: threshold, Witnesses: witnesses, Change: func(p *policy.Policy) {
 			p.Issued, p.Expires = now-3600, now+30*24*3600
 			p.Suites[0].MaxDissent, p.Suites[0].Settle = 1, 1800
@@ -95,15 +93,6 @@ func newHouseWith(t testing.TB, witnesses int) *house {
 		}}),
 	}
 	var err error
-	h.writer, err = store.OpenWriter(t.Context(), dsn, nil)
-	must(t, err)
-	t.Cleanup(h.writer.Close)
-	h.reader, err = store.OpenReader(t.Context(), dsn)
-	must(t, err)
-	t.Cleanup(h.reader.Close)
-	h.owner, err = pgxpool.New(t.Context(), dsn)
-	must(t, err)
-	t.Cleanup(h.owner.Close)
 	h.sequencer, err = sequencer.New(h.writer, h.world.Log.Key, nil)
 	must(t, err)
 	must(t, h.writer.AddPolicy(t.Context(), 1, h.world.Version.Digest, h.world.Envelope, h.record(h.world.Envelope)))

@@ -25,7 +25,7 @@ const sources = 40_000
 func (h *house) fill(n int) {
 	h.t.Helper()
 	ctx := h.t.Context()
-	conn, err := pgx.Connect(ctx, h.dsn)
+	conn, err := pgx.ConnectConfig(ctx, h.owner.Config().ConnConfig)
 	must(h.t, err)
 	defer func() { _ = conn.Close(context.WithoutCancel(ctx)) }()
 	for _, sql := range []string{

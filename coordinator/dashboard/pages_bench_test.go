@@ -27,7 +27,7 @@ func TestBenchPages(t *testing.T) {
 		n, err = strconv.Atoi(text)
 		must(t, err)
 	}
-	h := newHouse(t)
+	h := newLargeHouse(t)
 	h.publish()
 	h.fill(n)
 	t.Logf("| Page | Median (ms) | 99 of 100 (ms) |")

@@ -11,7 +11,6 @@ import (
 	"github.com/chromedp/cdproto/page"
 	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
-	"github.com/jackc/pgx/v5"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/bus"
@@ -182,11 +181,8 @@ func TestLongAnOperatorSeesWhatTheOwnRebuilderDoes(t *testing.T) {
 			h.vote(next.ID, i, build(t, "4.0", "builds-next_4.0_amd64.deb"))
 		}
 	}
-	conn, err := pgx.Connect(t.Context(), h.dsn)
+	_, err := h.owner.Exec(t.Context(), "UPDATE reprosign.agents SET seen_at = now() - interval '3 hours' WHERE rebuilder = 'rebuilder-4'")
 	must(t, err)
-	_, err = conn.Exec(t.Context(), "UPDATE reprosign.agents SET seen_at = now() - interval '3 hours' WHERE rebuilder = 'rebuilder-4'")
-	must(t, err)
-	must(t, conn.Close(t.Context()))
 
 	w := startBrowser(t)
 	everyLook(func(look string, width int, scheme string) {
