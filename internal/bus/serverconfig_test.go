@@ -59,7 +59,7 @@ func TestUnusableParticipantsAreRefused(t *testing.T) {
 		"have the same nkey":     {Coordinators: []policy.Party{party("one", same)}, Signers: []policy.Party{party("hsm", same)}},
 		"in the policy twice":    {Coordinators: []policy.Party{party("one", nkey(t)), party("one", nkey(t))}},
 		"cannot be named":        {Rebuilders: []policy.Rebuilder{{Key: verifierKey(t, "all"), NATS: nkey(t)}}},
-		"other characters":       {Signers: []policy.Party{party("Hsm.>", nkey(t))}},
+		"characters other than":  {Signers: []policy.Party{party("Hsm.>", nkey(t))}},
 	} {
 		if _, err := bus.ServerConfig(&p, bus.ServerOptions{}); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %q in it", err, want)
