@@ -33,6 +33,8 @@ type Config struct {
 	// Progress is called while a file is downloaded, with sizes in bytes. It may be nil, and is
 	// called from several goroutines.
 	Progress func(url string, done, size int64)
+	// Waiting is as in [fetch.Client], and is called from several goroutines too.
+	Waiting func(reason string)
 	// Warn is called with a message for the user if part of an archive is skipped. It may be nil.
 	Warn func(message string)
 }
@@ -48,7 +50,7 @@ func (c Config) only(format policy.IndexFormat) (Config, error) {
 
 // client may read any file, since an archive of the policy may be a directory on this machine.
 func (c Config) client() fetch.Client {
-	return fetch.Client{HTTP: c.HTTP, OpenFile: os.Open, Progress: c.Progress}
+	return fetch.Client{HTTP: c.HTTP, OpenFile: os.Open, Progress: c.Progress, Waiting: c.Waiting}
 }
 
 func (c Config) warn(format string, args ...any) {

@@ -415,6 +415,31 @@ func TestASignatureAndAnOldPackageComeFromTheNextMirrorAfterA503(t *testing.T) {
 	})
 }
 
+func TestAFaultOfAMirrorDoesNotMoveAPackageToASnapshot(t *testing.T) {
+	t.Parallel()
+	s := newShop(t)
+	synctest.Test(t, func(t *testing.T) {
+		var reasons []string
+		s.Waiting = func(reason string) { reasons = append(reasons, reason) }
+		s.Archives[0].URLs, s.Archives[0].Snapshots = []string{"http://mirror.test"}, "http://snapshots.test"
+		s.HTTP = fetchtest.Serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if r.Host == "mirror.test" && strings.HasSuffix(r.URL.Path, ".zst.sig") {
+				w.WriteHeader(http.StatusServiceUnavailable)
+				return
+			}
+			http.ServeFile(w, r, filepath.Join(s.Dir, filepath.Base(r.URL.Path)))
+		}))
+		installed := []packaging.InstalledPackage{{Name: "gcc", Version: "15.1-1", Architecture: "x86_64"}}
+		list, err := s.open(t).Environment(t.Context(), "x86_64", installed, time.Unix(1_700_000_000, 0))
+		if err == nil || !strings.Contains(err.Error(), "503") {
+			t.Errorf("got %+v, %v", list.Indexes, err)
+		}
+		if len(reasons) == 0 || !strings.Contains(reasons[0], "mirror.test") {
+			t.Errorf("reasons for the pauses: %q", reasons)
+		}
+	})
+}
+
 func TestAllPackagesOfAPKGBUILDAreClaimedInEveryArchive(t *testing.T) {
 	t.Parallel()
 	s, extra := newShop(t), pacmantest.New(t, t.TempDir())

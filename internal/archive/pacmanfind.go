@@ -108,8 +108,10 @@ func (a *Pacman) candidates(wanted packaging.InstalledPackage) []pacmanCandidate
 var pacmanArchitectures = map[string]string{"amd64": "x86_64", "arm64": "aarch64"}
 
 // find returns a package and its signature. Its Index is the number of the place.
+//
+// The place is part of the request. So a place whose mirrors fail is not skipped: the same
+// command would then open another release.
 func (a *Pacman) find(ctx context.Context, wanted packaging.InstalledPackage) (buildenv.Package, error) {
-	var fault error // of a mirror that may have it
 	for _, c := range a.candidates(wanted) {
 		p, err := a.locate(ctx, c)
 		switch {
@@ -119,13 +121,13 @@ func (a *Pacman) find(ctx context.Context, wanted packaging.InstalledPackage) (b
 				p.File, err = describe(file)
 			}
 			return p, err
-		case err == nil || ctx.Err() != nil:
-			return p, err
-		case fault == nil && !fetch.All(err, fetch.ErrNotFound):
-			fault = err
+		case err == nil:
+			return p, nil
+		case !fetch.All(err, fetch.ErrNotFound):
+			return p, fmt.Errorf("package %s: %w", wanted, err)
 		}
 	}
-	return buildenv.Package{}, fmt.Errorf("package %s: %w", wanted, cmp.Or(fault, errNoPackage))
+	return buildenv.Package{}, fmt.Errorf("package %s: %w", wanted, errNoPackage)
 }
 
 var errNoPackage = errors.New("no archive of the suite has it; add the URL of a directory that has it to the policy")

@@ -102,9 +102,10 @@ func (c Client) openWeb(ctx context.Context, u *url.URL) (io.ReadCloser, error) 
 	escaped := *u
 	escaped.RawPath = strings.ReplaceAll(u.EscapedPath(), "+", "%2B")
 	stream, err := c.request(ctx, &escaped)
-	if errors.Is(err, ErrNotFound) && escaped.RawPath != u.EscapedPath() {
-		if stream, again := c.request(ctx, u); again == nil {
-			return stream, nil
+	if err != nil && !isTemporary(err) && escaped.RawPath != u.EscapedPath() {
+		// After a temporary fault nobody knows yet whether the file is missing.
+		if stream, again := c.request(ctx, u); again == nil || isTemporary(again) {
+			return stream, again
 		}
 	}
 	return stream, err

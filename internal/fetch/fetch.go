@@ -48,6 +48,8 @@ type Client struct {
 	OpenFile func(path string) (*os.File, error)
 	// Progress is called after each MiB that [Client.Save] receives, with sizes in bytes. It may be nil.
 	Progress func(url string, done, size int64)
+	// Waiting is called with the reason before each pause between attempts. It may be nil.
+	Waiting func(reason string)
 }
 
 // Close closes the connections that are kept for further downloads. The client remains usable.
@@ -69,24 +71,32 @@ func (c Client) Get(ctx context.Context, urls []string, limit int64, use func(ur
 	errs := make([]error, len(urls))
 	for attempt := 1; ; attempt++ {
 		var pause time.Duration
+		busy := map[string]error{} // hosts that asked for a pause get no further request before it
 		for i, from := range urls {
 			if attempt > 1 && !isTemporary(errs[i]) {
 				continue
 			}
-			err := c.attempt(ctx, from, limit, use)
+			err := busy[hostOf(from)]
+			if err == nil {
+				err = c.attempt(ctx, from, limit, use)
+			}
 			if err == nil {
 				return nil
 			}
 			if ctx.Err() != nil {
 				return context.Cause(ctx)
 			}
-			if t, ok := errors.AsType[*temporary](err); ok {
-				pause = max(pause, t.retryAfter)
+			if t, ok := errors.AsType[*temporary](err); ok && t.retryAfter > 0 {
+				pause, busy[hostOf(from)] = max(pause, t.retryAfter), err
 			}
 			errs[i] = fmt.Errorf("%s: %w", Redacted(from), err)
 		}
-		if attempt == maxAttempts || !slices.ContainsFunc(errs, isTemporary) {
+		next := slices.IndexFunc(errs, isTemporary)
+		if attempt == maxAttempts || next < 0 {
 			return &failed{errs}
+		}
+		if c.Waiting != nil {
+			c.Waiting(fmt.Sprintf("a download from %s failed, retrying: %v", hostOf(urls[next]), errors.Unwrap(errs[next])))
 		}
 		if retry.Sleep(ctx, max(pause, pauses.Next())) != nil {
 			return context.Cause(ctx)
@@ -139,6 +149,14 @@ func Redacted(from string) string {
 	}
 	u.User, u.RawQuery = nil, ""
 	return u.String()
+}
+
+func hostOf(from string) string {
+	u, err := url.Parse(from)
+	if err != nil {
+		return ""
+	}
+	return u.Host
 }
 
 // failed holds the error of each URL of a download.

@@ -123,6 +123,44 @@ func TestFileURLsAreRefusedUnlessAllowed(t *testing.T) {
 	}
 }
 
+func TestAFileIsNotMissingWhileItsURLWithALiteralPlusMayWork(t *testing.T) {
+	t.Parallel()
+	for _, refusal := range []int{http.StatusBadRequest, http.StatusNotFound} {
+		literal := 0
+		simulated(t, func(w http.ResponseWriter, r *http.Request) {
+			if r.RequestURI != "/g++" {
+				w.WriteHeader(refusal)
+			} else if literal++; literal == 1 {
+				w.WriteHeader(http.StatusServiceUnavailable)
+			}
+		}, func(t *testing.T, c fetch.Client) {
+			t.Helper()
+			if err := c.Get(t.Context(), []string{"http://mirror.test/g++"}, 1, discard); err != nil {
+				t.Errorf("status %d for %%2B: %v", refusal, err)
+			}
+		})
+	}
+}
+
+func TestAHostThatAsksForAPauseGetsNoRequestUntilItEnds(t *testing.T) {
+	t.Parallel()
+	var events []string
+	simulated(t, func(w http.ResponseWriter, r *http.Request) {
+		if events = append(events, r.URL.Path); len(events) == 1 {
+			w.Header().Set("Retry-After", "30")
+			w.WriteHeader(http.StatusTooManyRequests)
+		}
+	}, func(t *testing.T, c fetch.Client) {
+		t.Helper()
+		c.Waiting = func(reason string) { events = append(events, reason) }
+		err := c.Get(t.Context(), []string{"http://user:secret@mirror.test/a", "http://mirror.test/b"}, 1, discard)
+		want := []string{"/a", "a download from mirror.test failed, retrying: HTTP status 429 Too Many Requests", "/a"}
+		if err != nil || !slices.Equal(events, want) {
+			t.Errorf("got %q, %v", events, err)
+		}
+	})
+}
+
 func TestAServerMayRequireALiteralPlus(t *testing.T) {
 	t.Parallel()
 	simulated(t, func(w http.ResponseWriter, r *http.Request) {

@@ -50,7 +50,8 @@ func (c *Client) ArchiveConfig(r attest.Request, o ArchiveOptions) (archive.Conf
 		Progress: func(url string, done, size int64) {
 			c.Progress.Activityf("downloading %s: %d of %d MB", path.Base(url), done>>20, size>>20)
 		},
-		Warn: func(message string) { c.Progress.Warnf("%s", message) },
+		Waiting: c.Progress.Wait,
+		Warn:    func(message string) { c.Progress.Warnf("%s", message) },
 	}, nil
 }
 

@@ -18,6 +18,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/buildenv"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/fetch"
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
 
@@ -102,9 +103,6 @@ func Open(ctx context.Context, cfg Config) (*Store, error) {
 	if cfg.Log == nil {
 		cfg.Log = slog.New(slog.DiscardHandler)
 	}
-	if cfg.Client == nil {
-		cfg.Client = &http.Client{Transport: &http.Transport{Proxy: http.ProxyFromEnvironment, IdleConnTimeout: time.Minute}}
-	}
 	boot, err := os.ReadFile(bootIDFile)
 	if err != nil {
 		return nil, err
@@ -126,7 +124,7 @@ func Open(ctx context.Context, cfg Config) (*Store, error) {
 
 // Close lets another process open the directory. No root may be in use.
 func (s *Store) Close() error {
-	s.cfg.Client.CloseIdleConnections()
+	fetch.Client{HTTP: s.cfg.Client}.Close()
 	// A process that is being started shares the descriptor for a moment, and would keep the lock.
 	return errors.Join(unix.Flock(int(s.lock.Fd()), unix.LOCK_UN), s.lock.Close())
 }
