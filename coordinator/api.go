@@ -16,6 +16,8 @@ func (c *Coordinator) API() bus.Coordinator { return api{c} }
 
 // api has the methods that other parties call, so that they need not be exported. What they
 // return travels, so each passes its error through [answer].
+//
+// Its methods hide the deprecated ones of the same names, which call them.
 type api struct{ *Coordinator }
 
 // Status answers what may be known of a release, waiting for a state if asked to.

@@ -26,6 +26,9 @@ const maxParallel = 8
 // depends only on decision, artifact and certificate, and which decision it names is
 // stored before (package promise). So the same request gives the same bytes again.
 func (s *Signer) Sign(ctx context.Context, req bus.SignRequest) bus.SignReply {
+	if req.Index != nil { // released versions took indexes here; the bus calls their own methods
+		return req.Dispatch(ctx, s)
+	}
 	w, err := s.warrant(ctx, req)
 	if err == nil {
 		err = s.promise(w)

@@ -8,12 +8,14 @@ package admin
 
 import (
 	"context"
+	"crypto"
 	"errors"
 	"fmt"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/config"
 	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/internal/setup/policyedit"
 )
@@ -30,6 +32,15 @@ type Client struct {
 
 // loadKey reads the key of an admin or a publisher, and gives it the name that it has in a policy.
 func loadKey(file string, p *policy.Version, role attest.Role) (attest.SigningKey, error) {
+	private, err := config.LoadPrivateKey(file)
+	if err != nil {
+		return attest.SigningKey{}, err
+	}
+	return nameKey(file, private, p, role)
+}
+
+// nameKey is loadKey for a key that was read from the file already.
+func nameKey(file string, private crypto.Signer, p *policy.Version, role attest.Role) (attest.SigningKey, error) {
 	owners := p.Admins.Keys
 	if role == attest.RolePublisher {
 		owners = nil
@@ -37,7 +48,7 @@ func loadKey(file string, p *policy.Version, role attest.Role) (attest.SigningKe
 			owners = append(owners, p.Publishers[i].Key)
 		}
 	}
-	key, err := policyedit.LoadKeyOf(file, owners)
+	key, err := policyedit.KeyOf(file, private, owners)
 	if errors.Is(err, policyedit.ErrUnknownKey) {
 		err = fmt.Errorf("the key in %s belongs to no %s of policy %d", file, role, p.Serial)
 	}

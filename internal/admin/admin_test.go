@@ -1,6 +1,9 @@
 package admin
 
 import (
+	"context"
+	"errors"
+	"io/fs"
 	"path/filepath"
 	"testing"
 	"time"
@@ -47,6 +50,14 @@ func TestAPublisherWithdrawsOnlyItsOwnReleaseOfAFile(t *testing.T) {
 		if got, err := holderOf(holders, lookup.Target{}, c.withdrawal); got.Release != c.want || (err != nil) != c.want.IsZero() {
 			t.Errorf("%s: got %v, %v; want %v", name, got.Release, err, c.want)
 		}
+	}
+}
+
+func TestAWithdrawalReportsAMissingKeyWithoutWaitingForTheBus(t *testing.T) {
+	t.Parallel()
+	c := Client{Connect: func(context.Context) (*bus.Conn, error) { return nil, errors.New("connecting") }}
+	if _, err := c.Withdraw(t.Context(), Withdrawal{Key: filepath.Join(t.TempDir(), "missing.pem")}); !errors.Is(err, fs.ErrNotExist) {
+		t.Errorf("got %v", err)
 	}
 }
 

@@ -3,7 +3,6 @@ package admin
 import (
 	"cmp"
 	"context"
-	"errors"
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
@@ -94,7 +93,7 @@ func (c Client) exemption(what []string, until, reason string) (*Approval, map[a
 func newExemption(files []string, until, reason string, now attest.Time) (*Approval, map[attest.Digest]string, error) {
 	targets, err := lookup.ParseTargets(files)
 	if err != nil { // its own advice is about releases
-		return nil, nil, failure.Advise(errors.Unwrap(err), "name package files or their SHA-256, or the approval that another admin has signed")
+		return nil, nil, failure.Advise(failure.Usagef("%v", err), "name package files or their SHA-256, or the approval that another admin has signed")
 	}
 	end, err := time.Parse(time.DateOnly, until)
 	if err != nil {

@@ -2,6 +2,7 @@ package admin
 
 import (
 	"context"
+	"crypto"
 	"fmt"
 	"slices"
 	"strings"
@@ -36,12 +37,17 @@ func (c Client) Withdraw(ctx context.Context, q Withdrawal) (attest.Withdrawal, 
 	if q.Key == "" {
 		return attest.Withdrawal{}, failure.Usagef("no key; give the author's with --key FILE")
 	}
+	// Before connecting, which can wait: whoever withdraws is in a hurry.
+	private, err := config.LoadPrivateKey(q.Key)
+	if err != nil {
+		return attest.Withdrawal{}, err
+	}
 	conn, err := c.Connect(ctx)
 	if err != nil {
 		return attest.Withdrawal{}, err
 	}
 	defer conn.Close()
-	key, err := c.author(ctx, conn, q)
+	key, err := c.author(ctx, conn, q, private)
 	if err != nil {
 		return attest.Withdrawal{}, err
 	}
@@ -57,15 +63,15 @@ func (c Client) Withdraw(ctx context.Context, q Withdrawal) (attest.Withdrawal, 
 }
 
 // author returns the author's key with its name.
-func (c Client) author(ctx context.Context, conn *bus.Conn, q Withdrawal) (attest.SigningKey, error) {
+func (c Client) author(ctx context.Context, conn *bus.Conn, q Withdrawal, private crypto.Signer) (attest.SigningKey, error) {
 	if q.By != "" {
-		return config.LoadKey(q.Key, q.By)
+		return attest.NewSigningKey(q.By, private)
 	}
 	newest, err := c.Newest(ctx, conn)
 	if err != nil {
 		return attest.SigningKey{}, err
 	}
-	return loadKey(q.Key, newest, q.Role)
+	return nameKey(q.Key, private, newest, q.Role)
 }
 
 // withdrawing is a withdrawal whose release or file is still to be found.

@@ -35,7 +35,7 @@ func (c *Conn) ServeSigner(ctx context.Context, signer Signer) error {
 			func(ctx context.Context, _ string, q DecideRequest) DecideReply { return decide(ctx, signer, q) },
 			func(DecideReply) *Error { return nil })),
 		serve("sign", subjectSign, respond(MaxMessage,
-			func(ctx context.Context, _ string, q SignRequest) SignReply { return sign(ctx, signer, q) },
+			func(ctx context.Context, _ string, q SignRequest) SignReply { return q.Dispatch(ctx, signer) },
 			func(r SignReply) *Error { return r.Error })),
 	})
 }
@@ -47,7 +47,8 @@ func decide(ctx context.Context, signer Signer, q DecideRequest) DecideReply {
 	return signer.Decide(ctx, q)
 }
 
-func sign(ctx context.Context, signer Signer, q SignRequest) SignReply {
+// Dispatch calls the method of the signer that the request is for.
+func (q SignRequest) Dispatch(ctx context.Context, signer Signer) SignReply {
 	switch task := q.Index; {
 	case task == nil:
 		return signer.Sign(ctx, q)

@@ -23,6 +23,7 @@ var apt = Format{
 		{detached, besideRelease("Release.gpg"), func(_, packet []byte) ([]byte, error) { return openpgp.Armor(packet), nil }},
 	},
 	FilePrefix: releaseFile,
+	IsFileName: func(name string) bool { return name == releaseFile },
 	ClientPath: func(name string) string { return "dists/" + name + "/InRelease" },
 
 	PackageKind:     packaging.Deb,

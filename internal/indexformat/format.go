@@ -46,6 +46,8 @@ type Format struct {
 	// FilePrefix is how the name of an index file must begin, so that the names of its
 	// signatures follow from it. It is empty if any name will do.
 	FilePrefix string
+	// IsFileName reports whether a file with this name is an index and not a package.
+	IsFileName func(name string) bool
 	// ClientPath returns the file that clients download first, below the URL of a repository.
 	// name is the one that the index is published as.
 	ClientPath func(name string) string

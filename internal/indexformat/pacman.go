@@ -3,6 +3,7 @@ package indexformat
 import (
 	"bytes"
 	"io"
+	"strings"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/packaging"
@@ -22,6 +23,7 @@ var pacman = Format{
 	Signatures: []Signature{
 		{detached, func(index string) string { return index + ".sig" }, func(_, packet []byte) ([]byte, error) { return packet, nil }},
 	},
+	IsFileName: func(name string) bool { return strings.Contains(name, ".db") },
 	ClientPath: func(name string) string { return name + ".db" },
 
 	PackageKind:           packaging.Pacman,

@@ -152,6 +152,10 @@ func (s *change) pause(deadline context.Context, waiting error) error {
 	if !errors.Is(deadline.Err(), context.DeadlineExceeded) {
 		return waiting
 	}
-	return failure.Advise(failure.Newf(failure.Timeout, "timeout after %v: %w", s.Timeout, waiting),
+	status := failure.Timeout
+	if errors.Is(waiting, monitor.ErrUnreachable) {
+		status = failure.Unavailable
+	}
+	return failure.Advise(failure.Newf(status, "timeout after %v: %w", s.Timeout, waiting),
 		"%s; run the command again to continue", s.soFar)
 }

@@ -6,7 +6,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/packaging"
@@ -78,9 +77,7 @@ func targetsBelow(dir string) ([]lookup.Target, error) {
 
 // isIndexName tells the index of a repository from a package or a program.
 func isIndexName(name string) bool {
-	return slices.ContainsFunc(indexformat.All(), func(f *indexformat.Format) bool {
-		return name == f.FilePrefix || f.FilesDatabase && strings.Contains(name, packagesKind)
-	})
+	return slices.ContainsFunc(indexformat.All(), func(f *indexformat.Format) bool { return f.IsFileName(name) })
 }
 
 // listedIn returns the packages of a repository index, by their digests.

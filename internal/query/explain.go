@@ -80,7 +80,7 @@ func (x *Explanation) find(ctx context.Context, conn *bus.Conn, t lookup.Target)
 	status, err := t.Find(ctx, conn)
 	switch {
 	case errors.Is(err, lookup.ErrWithdrawn):
-		x.notef("%s: these bytes are withdrawn, so no index may list it and no release with it is signed", t.Given)
+		x.notef("%s: this file is withdrawn, so no index may list it and no release with it is signed", t.Given)
 		return nil, nil
 	case errors.Is(err, lookup.ErrUnknown):
 		x.notef("%s: no decision covers this file, so an index may list it only if its rule or the admins permit that", t.Given)

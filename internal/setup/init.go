@@ -44,6 +44,9 @@ func (i Installer) Init(ctx context.Context, o InitOptions) (in Installation, ou
 
 // install creates the files that are missing. The HSM is prepared only if a certificate is among them.
 func (i Installer) install(ctx context.Context, in Installation, key KeyImport) error {
+	if err := checkInstalled(in.Place, in.Plan()); err != nil {
+		return err
+	}
 	if err := box.CheckPostgres(ctx, in.databaseDir()); err != nil {
 		return err
 	}
@@ -71,5 +74,5 @@ func (i Installer) install(ctx context.Context, in Installation, key KeyImport) 
 		}
 		return i.provide(ctx, hsm, k, old)
 	}
-	return i.create(ctx, in.Place, in.Plan(), "reprosign init")
+	return i.create(ctx, in.Plan(), "reprosign init")
 }

@@ -40,21 +40,23 @@ type Outcome struct {
 // processes may run as other users.
 const umask = 0o022
 
-// create creates the missing files of a plan, after checking that its processes could run here.
-// Command is the one that continues after an error.
-func (i Installer) create(ctx context.Context, place Place, plan Plan, command string) error {
+// create creates the missing files of a plan. Command is the one that continues after an error.
+func (i Installer) create(ctx context.Context, plan Plan, command string) error {
+	defer syscall.Umask(syscall.Umask(umask))
+	created, err := plan.Make(ctx)
+	i.Created(created)
+	return failure.Advise(err, "nothing is lost: run %s again, and it continues", command)
+}
+
+// checkInstalled returns an error if the machine lacks a program or a unit of the plan.
+func checkInstalled(place Place, plan Plan) error {
 	for _, s := range plan.Services {
 		if _, err := process.Beside("reprosign-" + s.Name); err != nil {
 			return err
 		}
 	}
 	if place.System() {
-		if err := checkUnits(plan); err != nil {
-			return err
-		}
+		return checkUnits(plan)
 	}
-	defer syscall.Umask(syscall.Umask(umask))
-	created, err := plan.Make(ctx)
-	i.Created(created)
-	return failure.Advise(err, "nothing is lost: run %s again, and it continues", command)
+	return nil
 }

@@ -47,7 +47,10 @@ func (i Installer) Join(ctx context.Context, o JoinOptions) (Joined, error) {
 				"choose another name; if you lost its keys, ask an admin for --replace-key")
 		}
 	}
-	if err := i.create(ctx, j.Place, plan, "reprosign join"); err != nil {
+	if err := checkInstalled(j.Place, plan); err != nil {
+		return j, err
+	}
+	if err := i.create(ctx, plan, "reprosign join"); err != nil {
 		return j, err
 	}
 	if j.System() {

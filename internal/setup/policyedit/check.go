@@ -117,7 +117,7 @@ func warnings(p policy.Policy, now attest.Time) []string {
 	case p.Witnesses.IsZero():
 		add("the log has no witnesses: every verdict will say unwitnessed")
 	case !p.Witnessed():
-		add("a quorum of %d witnesses may include at most one operator other than %s: every verdict will say unwitnessed", p.Witnesses.Quorum, p.Log.Operator)
+		add("a quorum of %d witnesses is possible with fewer than two operators other than %s: every verdict will say unwitnessed", p.Witnesses.Quorum, p.Log.Operator)
 	case p.Witnesses.Quorum == len(p.Witnesses.Keys):
 		add("all %d witnesses must cosign: if one is unavailable, no release is signed", p.Witnesses.Quorum)
 	}

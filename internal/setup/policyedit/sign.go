@@ -1,6 +1,7 @@
 package policyedit
 
 import (
+	"crypto"
 	"errors"
 	"fmt"
 	"slices"
@@ -54,6 +55,11 @@ func LoadKeyOf(file string, owners []attest.VerifierKey) (attest.SigningKey, err
 	if err != nil {
 		return attest.SigningKey{}, err
 	}
+	return KeyOf(file, private, owners)
+}
+
+// KeyOf is [LoadKeyOf] for a key that was read from the file already.
+func KeyOf(file string, private crypto.Signer, owners []attest.VerifierKey) (attest.SigningKey, error) {
 	unnamed, err := attest.NewSigningKey("owner", private)
 	if err != nil {
 		return attest.SigningKey{}, fmt.Errorf("%s: %w", file, err)
