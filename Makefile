@@ -12,6 +12,9 @@ ARGS     ?=
 RACE     ?=
 # This test waits for ten minutes, so the fuzzing runs beside it.
 OUTAGE   := TestLongSigningGoesOnAfterANeighbourWasAwayForTenMinutes
+# Many tests wait for a server or a deadline, so more of them run at once than there are cores.
+# Under the race detector the cores are busy without that.
+OVERLAP   = -p $$(($$(nproc) + 1)) -parallel 4
 
 .PHONY: help
 help: ## Show this list
@@ -50,7 +53,8 @@ check: ## Check formatting, lint, and look for dead code and changed exported na
 .PHONY: test
 test: ## Run the tests, in random order; RACE=1 adds the race detector
 	@.ci/setup test
-	$(GO) test $(if $(RACE),-race) -shuffle=on -timeout 10m ./...
+	@# make check runs vet. Fewer garbage collections save time in the linker.
+	GOGC=400 $(GO) test $(if $(RACE),-race,$(OVERLAP)) -vet=off -shuffle=on -timeout 10m ./...
 
 .PHONY: test-long
 test-long: ## Run the long tests (build tag long), then every fuzz target for FUZZTIME

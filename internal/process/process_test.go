@@ -71,7 +71,7 @@ func TestProcessesEndInTheReverseOrder(t *testing.T) {
 
 func TestAProcessThatEndsIsStartedAgain(t *testing.T) {
 	mark := filepath.Join(t.TempDir(), "mark")
-	script := fmt.Sprintf("if [ -e %[1]s ]; then echo again; sleep 600; else touch %[1]s; printf 'no line break'; exit 3; fi", mark)
+	script := fmt.Sprintf("if [ -e %[1]s ]; then echo again; exec sleep 600; else touch %[1]s; printf 'no line break'; exit 3; fi", mark)
 	said, _ := keep(t, []Kept{{Name: "a", Program: "/bin/sh", Args: []string{"-c", script}}}, func() {})
 	lines := next(t, said, 3)
 	if lines[0] != "a | no line break" || !strings.HasPrefix(lines[1], "a | exited: exit status 3; restarting in ") || lines[2] != "a | again" {
