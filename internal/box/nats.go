@@ -17,6 +17,10 @@ import (
 // reading its streams back from disk.
 const natsPatience = time.Minute
 
+// listenerPatience bounds the wait for listeners that the server opens in the background after
+// its start, such as that for the routes of a cluster.
+const listenerPatience = 2 * time.Second
+
 // NATSOptions are the settings of a NATS server that depend on the machine. They replace those
 // of the configuration text, which holds everything else, such as users and permissions.
 type NATSOptions struct {
@@ -69,7 +73,7 @@ func StartNATS(ctx context.Context, config string, opts NATSOptions) (*NATS, err
 		n.Shutdown()
 		return nil, fmt.Errorf("starting the NATS server: %w; its last lines:\n%s", ctx.Err(), n.log.last())
 	}
-	if !n.server.ReadyForConnections(pollInterval) {
+	if !n.server.ReadyForConnections(listenerPatience) {
 		n.Shutdown()
 		return nil, fmt.Errorf("starting the NATS server in %s; its last lines:\n%s", opts.Dir, n.log.last())
 	}
