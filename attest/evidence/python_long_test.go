@@ -3,9 +3,12 @@
 package evidence_test
 
 import (
+	"bytes"
+	"slices"
 	"strings"
 	"testing"
 
+	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/policy"
@@ -46,4 +49,113 @@ func TestLongIndependentVerifierCountsWitnessesWithMLDSA44(t *testing.T) {
 			t.Errorf("%s: %v:\n%s", python, err, out)
 		}
 	}
+}
+
+// Every value in every document is changed a little, and signed again where it
+// is a policy: both readers must agree on what is still well-formed and valid.
+func TestLongIndependentReaderAgreesOnEveryChangedValue(t *testing.T) {
+	t.Parallel()
+	p := startPython(t)
+	w := evidencetest.New(t, evidencetest.Options{Witnesses: 3, MLDSA44: true, Change: func(p *policy.Policy) {
+		p.SLSAProperties, p.LinkKey = true, evidencetest.Ed25519Key(t, "link", "quorum").VerifierKey
+		p.Archives = []policy.Archive{
+			{
+				Name: "trixie", Format: policy.IndexApt, Release: "trixie/updates", Components: []string{"main"},
+				Keys: []string{strings.Repeat("A1", 20)}, URLs: []string{"https://deb.example.org/debian"}, Snapshots: "file:///srv/old",
+			},
+			{Name: "core", Format: policy.IndexPacman, Release: "core", Keys: []string{strings.Repeat("B2", 20)}, URLs: []string{"http://example.org"}, With: []string{"trixie"}},
+		}
+		p.Suites[0].Archives, p.Suites[0].KeepPackages = []string{"core"}, 86400
+		p.Suites[0].Recipes = []attest.Digest{attest.SHA256([]byte("build"))}
+		p.Suites[0].MaxCheckpointAge, p.Suites[0].MaxDissent, p.Insecure = 600, 1, true
+		p.Serial, p.Previous = 2, attest.SHA256([]byte("policy 1"))
+	}})
+	r := w.Release(t, 1)
+	artifacts, err := r.Artifacts.Encode()
+	if err != nil {
+		t.Fatal(err)
+	}
+	trust := encodeTrust(t, evidence.Trust{Policy: w.Envelope, Witnesses: evidencetest.WitnessesOf(evidencetest.WitnessKey(t, "mine"), w.Witnesses[0])})
+	agreed, both := 0, 0
+	for _, c := range []struct {
+		what string
+		data []byte
+		read func(data []byte) error
+	}{
+		{"policy", w.Envelope.Payload, func(data []byte) error { _, err := policy.Parse(data); return err }},
+		{"trust", trust, func(data []byte) error { _, err := evidence.ParseTrust(data); return err }},
+		{"request", r.Request.Payload, func(data []byte) error { _, err := attest.ParseRequest(data); return err }},
+		{"opening", r.Opening.Payload, func(data []byte) error { _, err := attest.ParseOpening(data); return err }},
+		{"rebuild", r.Votes[0].Payload, func(data []byte) error { _, err := attest.ParseRebuild(data); return err }},
+		{"rebuild", r.Report(t, w.Rebuilders[0], attest.TimedOut).Payload, func(data []byte) error { _, err := attest.ParseRebuild(data); return err }},
+		{"decision", r.Decision.Payload, func(data []byte) error { _, err := attest.ParseDecision(data); return err }},
+		{"artifacts", artifacts, func(data []byte) error { _, err := attest.ParseArtifacts(data); return err }},
+	} {
+		for _, changed := range append(changes(t, c.data, 1), c.data) {
+			want, got := c.read(changed), p.ask(t, question{What: c.what, Data: changed})
+			if (want == nil) != (got == nil) {
+				t.Errorf("%s: %v, but independently %v:\n%s", c.what, want, got, changed)
+			}
+			both++
+			if want == nil {
+				agreed++
+			}
+		}
+	}
+	if agreed < 8 || both < 1000 {
+		t.Errorf("%d of %d changed documents are well-formed: too few to compare", agreed, both)
+	}
+}
+
+func TestLongIndependentReaderAgreesOnEveryChangedValueOfAnIndex(t *testing.T) {
+	t.Parallel()
+	p := startPython(t)
+	x := evidencetest.New(t, everyIndexMember(policy.IndexApt)).NewIndex()
+	x.Decision.Previous = attest.Digest{1}
+	x.Decision.Removed, x.Decision.Barred = []attest.Removed{{Package: attest.Key{1}}, {Package: attest.Key{2}}}, []attest.Key{{3}, {4}}
+	x.Sign(t)
+	for _, c := range []struct {
+		what string
+		data []byte
+		read func(data []byte) error
+	}{
+		{"policy", x.World.Envelope.Payload, func(data []byte) error { _, err := policy.Parse(data); return err }},
+		{"policy", evidencetest.New(t, everyIndexMember(policy.IndexPacman)).Envelope.Payload, func(data []byte) error { _, err := policy.Parse(data); return err }},
+		{"index request", x.SealedRequest.Payload, func(data []byte) error { _, err := attest.ParseIndexRequest(data); return err }},
+		{"index decision", x.SealedDecision.Payload, func(data []byte) error { _, err := attest.ParseIndexDecision(data); return err }},
+	} {
+		agreed := 0
+		for _, changed := range append(changes(t, c.data, 1), c.data) {
+			want, got := c.read(changed), p.ask(t, question{What: c.what, Data: changed})
+			if (want == nil) != (got == nil) {
+				t.Errorf("%s: %v, but independently %v:\n%s", c.what, want, got, changed)
+			}
+			if want == nil {
+				agreed++
+			}
+		}
+		if agreed < 2 {
+			t.Errorf("%d changed documents of kind %s are well-formed: too few to compare", agreed, c.what)
+		}
+	}
+	for _, pattern := range []string{"[]", "[^]", "[^^]", "[[]", "[]a]", "[-a]", "[a-]", "[a-b-c]", "[a", "a]", `a\`, `[\]]`, `[a\]`, "[*]", "**", "?[^a-z]"} {
+		next := x.World.Policy
+		next.Suites = slices.Clone(next.Suites)
+		next.Suites[0].Indexes = slices.Clone(next.Suites[0].Indexes)
+		next.Suites[0].Indexes[0].Unchecked = []string{pattern}
+		_, want := next.Encode()
+		quoted, err := attest.MarshalCanonical([]string{pattern})
+		if err != nil {
+			t.Fatal(err)
+		}
+		own, err := attest.MarshalCanonical(x.World.Policy.Suites[0].Indexes[0].Unchecked)
+		if err != nil {
+			t.Fatal(err)
+		}
+		got := p.ask(t, question{What: "policy", Data: bytes.Replace(x.World.Envelope.Payload, own, quoted, 1)})
+		if (want == nil) != (got == nil) {
+			t.Errorf("pattern %q: %v, but independently %v", pattern, want, got)
+		}
+	}
+	agreeOnChangedIndexEvidence(t, p, x, 16) // the long tests try more
 }

@@ -21,7 +21,6 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/openpgp"
-	"github.com/reprosign/reprosign/attest/policy"
 )
 
 // pythonDriver runs what examples/python verifies, one question a line.
@@ -176,62 +175,6 @@ func TestIndependentVerifierReachesTheSameVerdicts(t *testing.T) {
 		if err := p.ask(t, q); err == nil {
 			t.Errorf("%s: the independent verifier accepts another name", c.Name)
 		}
-	}
-}
-
-// Every value in every document is changed a little, and signed again where it
-// is a policy: both readers must agree on what is still well-formed and valid.
-func TestIndependentReaderAgreesOnEveryChangedValue(t *testing.T) {
-	t.Parallel()
-	p := startPython(t)
-	w := evidencetest.New(t, evidencetest.Options{Witnesses: 3, MLDSA44: true, Change: func(p *policy.Policy) {
-		p.SLSAProperties, p.LinkKey = true, evidencetest.Ed25519Key(t, "link", "quorum").VerifierKey
-		p.Archives = []policy.Archive{
-			{
-				Name: "trixie", Format: policy.IndexApt, Release: "trixie/updates", Components: []string{"main"},
-				Keys: []string{strings.Repeat("A1", 20)}, URLs: []string{"https://deb.example.org/debian"}, Snapshots: "file:///srv/old",
-			},
-			{Name: "core", Format: policy.IndexPacman, Release: "core", Keys: []string{strings.Repeat("B2", 20)}, URLs: []string{"http://example.org"}, With: []string{"trixie"}},
-		}
-		p.Suites[0].Archives, p.Suites[0].KeepPackages = []string{"core"}, 86400
-		p.Suites[0].Recipes = []attest.Digest{attest.SHA256([]byte("build"))}
-		p.Suites[0].MaxCheckpointAge, p.Suites[0].MaxDissent, p.Insecure = 600, 1, true
-		p.Serial, p.Previous = 2, attest.SHA256([]byte("policy 1"))
-	}})
-	r := w.Release(t, 1)
-	artifacts, err := r.Artifacts.Encode()
-	if err != nil {
-		t.Fatal(err)
-	}
-	trust := encodeTrust(t, evidence.Trust{Policy: w.Envelope, Witnesses: evidencetest.WitnessesOf(evidencetest.WitnessKey(t, "mine"), w.Witnesses[0])})
-	agreed, both := 0, 0
-	for _, c := range []struct {
-		what string
-		data []byte
-		read func(data []byte) error
-	}{
-		{"policy", w.Envelope.Payload, func(data []byte) error { _, err := policy.Parse(data); return err }},
-		{"trust", trust, func(data []byte) error { _, err := evidence.ParseTrust(data); return err }},
-		{"request", r.Request.Payload, func(data []byte) error { _, err := attest.ParseRequest(data); return err }},
-		{"opening", r.Opening.Payload, func(data []byte) error { _, err := attest.ParseOpening(data); return err }},
-		{"rebuild", r.Votes[0].Payload, func(data []byte) error { _, err := attest.ParseRebuild(data); return err }},
-		{"rebuild", r.Report(t, w.Rebuilders[0], attest.TimedOut).Payload, func(data []byte) error { _, err := attest.ParseRebuild(data); return err }},
-		{"decision", r.Decision.Payload, func(data []byte) error { _, err := attest.ParseDecision(data); return err }},
-		{"artifacts", artifacts, func(data []byte) error { _, err := attest.ParseArtifacts(data); return err }},
-	} {
-		for _, changed := range append(changes(t, c.data, 1), c.data) {
-			want, got := c.read(changed), p.ask(t, question{What: c.what, Data: changed})
-			if (want == nil) != (got == nil) {
-				t.Errorf("%s: %v, but independently %v:\n%s", c.what, want, got, changed)
-			}
-			both++
-			if want == nil {
-				agreed++
-			}
-		}
-	}
-	if agreed < 8 || both < 1000 {
-		t.Errorf("%d of %d changed documents are well-formed: too few to compare", agreed, both)
 	}
 }
 

@@ -1,7 +1,6 @@
 package evidence_test
 
 import (
-	"bytes"
 	"encoding/json"
 	"errors"
 	"slices"
@@ -102,59 +101,6 @@ func TestIndependentVerifierReachesTheSameVerdictsOnIndexes(t *testing.T) {
 			t.Errorf("%s: the independent verifier accepts another index", o.Index)
 		}
 	}
-}
-
-func TestIndependentReaderAgreesOnEveryChangedValueOfAnIndex(t *testing.T) {
-	t.Parallel()
-	p := startPython(t)
-	x := evidencetest.New(t, everyIndexMember(policy.IndexApt)).NewIndex()
-	x.Decision.Previous = attest.Digest{1}
-	x.Decision.Removed, x.Decision.Barred = []attest.Removed{{Package: attest.Key{1}}, {Package: attest.Key{2}}}, []attest.Key{{3}, {4}}
-	x.Sign(t)
-	for _, c := range []struct {
-		what string
-		data []byte
-		read func(data []byte) error
-	}{
-		{"policy", x.World.Envelope.Payload, func(data []byte) error { _, err := policy.Parse(data); return err }},
-		{"policy", evidencetest.New(t, everyIndexMember(policy.IndexPacman)).Envelope.Payload, func(data []byte) error { _, err := policy.Parse(data); return err }},
-		{"index request", x.SealedRequest.Payload, func(data []byte) error { _, err := attest.ParseIndexRequest(data); return err }},
-		{"index decision", x.SealedDecision.Payload, func(data []byte) error { _, err := attest.ParseIndexDecision(data); return err }},
-	} {
-		agreed := 0
-		for _, changed := range append(changes(t, c.data, 1), c.data) {
-			want, got := c.read(changed), p.ask(t, question{What: c.what, Data: changed})
-			if (want == nil) != (got == nil) {
-				t.Errorf("%s: %v, but independently %v:\n%s", c.what, want, got, changed)
-			}
-			if want == nil {
-				agreed++
-			}
-		}
-		if agreed < 2 {
-			t.Errorf("%d changed documents of kind %s are well-formed: too few to compare", agreed, c.what)
-		}
-	}
-	for _, pattern := range []string{"[]", "[^]", "[^^]", "[[]", "[]a]", "[-a]", "[a-]", "[a-b-c]", "[a", "a]", `a\`, `[\]]`, `[a\]`, "[*]", "**", "?[^a-z]"} {
-		next := x.World.Policy
-		next.Suites = slices.Clone(next.Suites)
-		next.Suites[0].Indexes = slices.Clone(next.Suites[0].Indexes)
-		next.Suites[0].Indexes[0].Unchecked = []string{pattern}
-		_, want := next.Encode()
-		quoted, err := attest.MarshalCanonical([]string{pattern})
-		if err != nil {
-			t.Fatal(err)
-		}
-		own, err := attest.MarshalCanonical(x.World.Policy.Suites[0].Indexes[0].Unchecked)
-		if err != nil {
-			t.Fatal(err)
-		}
-		got := p.ask(t, question{What: "policy", Data: bytes.Replace(x.World.Envelope.Payload, own, quoted, 1)})
-		if (want == nil) != (got == nil) {
-			t.Errorf("pattern %q: %v, but independently %v", pattern, want, got)
-		}
-	}
-	agreeOnChangedIndexEvidence(t, p, x, 16) // the long tests try more
 }
 
 // agreeOnChangedIndexEvidence compares verdicts on every stride-th change of the evidence of an index.

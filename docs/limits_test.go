@@ -1,6 +1,4 @@
-// Package limitscheck tests that docs/spec/limits.md has the values of the constants that it
-// names. It reads the source, since many of them are not exported.
-package limitscheck
+package docs_test
 
 import (
 	"go/ast"
@@ -18,7 +16,7 @@ import (
 	"time"
 )
 
-const root = "../.."
+const root = ".."
 
 var (
 	quantity = regexp.MustCompile(`(\d+(?:,\d{3})*)(?: (KiB|MiB|GiB|second|minute|hour|day))?`)
@@ -31,6 +29,7 @@ var (
 )
 
 // In each row, the numbers between the first and the last cell are the constants in the last.
+// The test reads the source, since many of them are not exported.
 func TestThePageOfLimitsAgreesWithTheCode(t *testing.T) {
 	t.Parallel()
 	page, err := os.ReadFile(filepath.Join(root, "docs/spec/limits.md"))
