@@ -22,7 +22,7 @@ The file processes.toml in the directory lists the processes. Name some of them 
   reprosign run ./reprosign coordinator dashboard`,
 		Args: cobra.MinimumNArgs(1),
 		RunE: a.do(func(ctx context.Context, args []string) error {
-			programs, err := setup.Programs(args[0], args[1:])
+			programs, err := setup.Programs(ctx, args[0], args[1:])
 			if err != nil {
 				return err
 			}

@@ -2,12 +2,15 @@ package setup
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
+	"net"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/pelletier/go-toml/v2"
 
@@ -93,8 +96,9 @@ func ReadProcesses(dir string) ([]Process, error) {
 }
 
 // Programs returns the processes of the installation in a directory, for [process.Keep]: those
-// with these names in the order of their start, or all if there are no names.
-func Programs(dir string, names []string) ([]process.Kept, error) {
+// with these names in the order of their start, or all if there are no names. It fails if one
+// of them seems to be running.
+func Programs(ctx context.Context, dir string, names []string) ([]process.Kept, error) {
 	dir, err := filepath.Abs(dir)
 	if err != nil {
 		return nil, err
@@ -117,6 +121,9 @@ func Programs(dir string, names []string) ([]process.Kept, error) {
 		if len(names) > 0 && !slices.Contains(names, p.Name) {
 			continue
 		}
+		if err := p.checkStopped(ctx); err != nil {
+			return nil, err
+		}
 		path, err := process.Beside(p.Program)
 		if err != nil {
 			return nil, err
@@ -124,4 +131,16 @@ func Programs(dir string, names []string) ([]process.Kept, error) {
 		programs = append(programs, process.Kept{Name: p.Name, Program: path, Args: p.Args, Health: p.Health})
 	}
 	return programs, nil
+}
+
+// checkStopped fails if a server listens at the address of the process. A second process could
+// not start, and the health checks of the first would report it as ready.
+func (p Process) checkStopped(ctx context.Context) error {
+	dialer := net.Dialer{Timeout: time.Second}
+	if conn, err := dialer.DialContext(ctx, "tcp", p.Health); err == nil {
+		_ = conn.Close()
+		return failure.Advise(fmt.Errorf("starting %s: %s: address already in use", p.Name, p.Health),
+			"this installation, or another one with the same ports, is already running; nothing was started")
+	}
+	return nil
 }
