@@ -145,7 +145,7 @@ func (v *indexVerifier) rule() (string, error) {
 	if allowed != c.Packages {
 		return "", fmt.Errorf("%d of %d packages may not be listed by rule %s", c.Packages-allowed, c.Packages, d.Rule)
 	}
-	return fmt.Sprintf("%s: %d packages, of which %d are reproduced, %d exempt and %d kept", d.Rule, c.Packages, c.Covered, c.Exempt, c.Kept), nil
+	return fmt.Sprintf("%s: %d of %d reproduced, %d exempt, %d kept", d.Rule, c.Covered, c.Packages, c.Exempt, c.Kept), nil
 }
 
 // dates holds what the index says of its own time against the decision and the policy.
@@ -157,7 +157,7 @@ func (v *indexVerifier) dates() (string, error) {
 	case d.Date.IsZero():
 		return "none: clients cannot tell how old the index is", nil
 	case d.ValidUntil.IsZero():
-		return fmt.Sprintf("dated %v, without an end", d.Date), nil
+		return fmt.Sprintf("dated %v, no expiry date", d.Date), nil
 	}
 	return fmt.Sprintf("dated %v, valid until %v", d.Date, d.ValidUntil), nil
 }
@@ -207,5 +207,5 @@ func (v *indexVerifier) signatures() (string, error) {
 		}
 	}
 	r.signatures = v.bundle.Signatures
-	return fmt.Sprintf("%d, and name this decision", len(r.signatures)), nil
+	return fmt.Sprintf("%d, each names this decision", len(r.signatures)), nil
 }

@@ -294,7 +294,7 @@ func list(names []string) string {
 
 // counted says of some of all operators what they do: "3 operators agree".
 func counted(all, some int, one, many string) string {
-	if some == 1 {
+	if some == 1 || all == 1 {
 		many = one
 	}
 	return plural(all, "operator", "operators") + " " + many

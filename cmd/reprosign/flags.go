@@ -2,25 +2,25 @@ package main
 
 import (
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/failure"
+	"github.com/reprosign/reprosign/internal/words"
 )
 
 // complete offers the words of a flag to the shell.
-func complete(cmd *cobra.Command, flag string, words ...string) {
-	if err := cmd.RegisterFlagCompletionFunc(flag, cobra.FixedCompletions(words, cobra.ShellCompDirectiveNoFileComp)); err != nil {
+func complete(cmd *cobra.Command, flag string, choices ...string) {
+	if err := cmd.RegisterFlagCompletionFunc(flag, cobra.FixedCompletions(choices, cobra.ShellCompDirectiveNoFileComp)); err != nil {
 		panic(err) // there is no such flag, or it has completions already
 	}
 }
 
 // outputFlag defines -o; the first form is the default.
 func outputFlag(cmd *cobra.Command, output *string, forms ...string) {
-	cmd.Flags().StringVarP(output, "output", "o", forms[0], "output format: "+strings.Join(forms, " or "))
+	cmd.Flags().StringVarP(output, "output", "o", forms[0], "output format: "+words.Or(forms))
 	complete(cmd, "output", forms...)
 }
 
@@ -29,7 +29,7 @@ func oneOf(flag, value string, allowed ...string) error {
 	if slices.Contains(allowed, value) {
 		return nil
 	}
-	return failure.Usagef("--%s is %q, must be %s", flag, value, strings.Join(allowed, " or "))
+	return failure.Usagef("--%s is %q, must be %s", flag, value, words.Or(allowed))
 }
 
 // durationFlag defines a flag for a duration, which may be in days.

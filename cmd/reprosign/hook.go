@@ -21,7 +21,7 @@ func (a *app) hookRepreproCommand() *cobra.Command {
 	return a.runsHook(&cobra.Command{
 		Use:   "reprepro RELEASE [INRELEASE [RELEASE.GPG]]",
 		Short: "Sign for reprepro; the script reprepro-sign runs this",
-		Long: `Have the Release file signed that reprepro is about to publish. It gets a new Date first. reprepro runs this
+		Long: `Sign the Release file that reprepro is about to publish. It gets a new Date first. reprepro runs this
 command if conf/distributions says:
 
   SignWith: ! /usr/lib/reprosign/reprepro-sign
@@ -38,7 +38,7 @@ func (a *app) hookAptlyCommand() *cobra.Command {
 	return a.runsHook(&cobra.Command{
 		Use:   "aptly STAGING PUBLISHED DISTRIBUTION",
 		Short: "Sign and publish what aptly wrote; the script aptly-sign runs this",
-		Long: `Have a distribution signed that aptly published in STAGING, a directory that clients do not read. Then copy
+		Long: `Sign the distribution that aptly published in STAGING, a directory that clients do not read. Then copy
 its packages to PUBLISHED, and replace the index there in one step. Both directories contain dists and pool.
 
 If the index is refused, PUBLISHED stays as it is. If the command is interrupted, the next one finishes it.`,

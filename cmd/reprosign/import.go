@@ -31,7 +31,7 @@ func (a *app) importCommand() *cobra.Command {
 		Short: "Request that whole package archives are rebuilt",
 		Long: `Request a release for every source of a package archive, as reprosign submit does for one package URL. Name the
 archives as in the policy, optionally with a component (debian:main); without a name all archives of
-the suite are meant. With - the package URLs are read from standard input, one a line.
+the suite are meant. With - the package URLs are read from standard input, one per line.
 
 The command remembers in a file what it has requested. If you run it again, it continues where it was, and
 requests what the archives have published since. With --changed it requests only that: the first run then

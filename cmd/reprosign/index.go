@@ -29,7 +29,7 @@ func (s *indexSigning) flags(cmd *cobra.Command) {
 
 func (s *indexSigning) nameFlags(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&s.name.Suite, "suite", "", "suite of the policy that the index belongs to")
-	cmd.Flags().StringVar(&s.name.Index, "index", "", "name of the index in the policy (both default to the one that fits the file)")
+	cmd.Flags().StringVar(&s.name.Index, "index", "", "name of the index in the policy (default: found from the file)")
 }
 
 // indexClient connects, and returns a client with the newest policy. The time of --timeout

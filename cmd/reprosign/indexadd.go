@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	ruleHelp        = "which packages need a decision: none (report), those that are new, or all (default report)"
+	ruleHelp        = "which packages must be rebuilt: report (none; the default), new or all"
 	publishedAsHelp = "name that clients know: the Codename or Suite for apt, the database's name for pacman"
 )
 

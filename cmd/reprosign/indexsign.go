@@ -15,7 +15,7 @@ func (a *app) indexSignCommand() *cobra.Command {
 		Use:   "sign FILE",
 		Short: "Request signatures for an index, and write them",
 		Long: `Have a repository index signed. FILE is a Release file or a pacman database. The lists that a Release file
-names must be there too. The signer signs the index only if its packages meet the suite's rule.
+names must be there too. The signer signs the index only if its packages meet the rule of the index.
 
 For a Release file, the command writes InRelease, Release.gpg and InRelease.evidence.json into the same
 directory. For a database it writes files with the same name and the endings .sig and .evidence.json. It first

@@ -38,9 +38,9 @@ func (a *app) logEndCommand() *cobra.Command {
 		Long: `Write the policy that ends a log and starts the next one. FILE is the newest signed policy, URL the address of its log,
 and KEY the verifier key of the next log, with a new name. The result is the next policy, which the admins have to sign.
 
-The next log takes over all entries of the old one. It has its own name and key, and for witnesses it is a new log. Use
-this command if the name of the log has to change, if its key was stolen, or if its database was lost. If you only want
-to replace the key, use log rotate. Nothing changes until log switch submits the policy.`,
+The next log keeps the entries that the database still has. It has its own name and key, and for witnesses it is
+a new log. Use this command if the name of the log has to change, if its key was stolen, or if entries were lost. To
+replace only the key, use log rotate. Nothing changes until log switch submits the policy.`,
 		Example: `  NEXT=$(reprosign keygen --role log --name log2.example.org --out next.pem)
   reprosign log end https://log.example.org --policy policy.json --key "$NEXT" --out policy-2.yaml`,
 	})

@@ -26,7 +26,7 @@ func (a *app) proposalFlags(cmd *cobra.Command, p *proposalFlags) {
 	f.StringVar(&p.current, "policy", "", "file with the signed policy in force (default: ask the coordinator)")
 	f.StringArrayVar(&p.keys, "key", nil, "file with an admin's key; may be given several times")
 	f.StringVar(&p.out, "out", "", "file for the result (default policy-SERIAL.json)")
-	f.BoolVar(&p.yes, "yes", false, "sign without asking")
+	f.BoolVar(&p.yes, "yes", false, "sign without asking; without a terminal, the command never asks")
 	outputFlag(cmd, &p.output, "text", "json")
 	a.takes(cmd, append(connection, "trust")...)
 }

@@ -15,7 +15,7 @@ func (a *app) publishCommand() *cobra.Command {
 	var output string
 	cmd := &cobra.Command{
 		Use:   "publish DIR [FILE…]",
-		Short: "Publish signed packages in a small apt or pacman repository",
+		Short: "Publish packages in a small apt or pacman repository with a signed index",
 		Long: `Add packages (.deb or .pkg.tar.zst) and their signatures (FILE.sig) to the repository in DIR, and have its index
 signed, as reprosign index sign does. Clients see the new index only when it is signed, and all of it at once.
 

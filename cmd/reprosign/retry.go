@@ -15,7 +15,7 @@ func (a *app) retryCommand() *cobra.Command {
 	var w afterwards
 	cmd := &cobra.Command{
 		Use:   "retry RELEASE",
-		Short: "Request a release again that was not signed",
+		Short: "Retry a release that was not signed",
 		Long: `Request a release again that expired or ended in conflict, and print the new id. First fix the
 cause. The new request has the same content as the old one, claim included. If you run the command again, it
 opens no further release, but prints the state of this one.

@@ -15,7 +15,7 @@ func (a *app) submitCommand() *cobra.Command {
 	var policyFile string
 	var after afterwards
 	cmd := &cobra.Command{
-		Use:   "submit (PACKAGE-URL | DSC | BUILDINFO | RECIPE | --policy FILE) --suite SUITE",
+		Use:   "submit ((PACKAGE-URL | DSC | BUILDINFO | DIRECTORY | RECIPE) --suite SUITE | --policy FILE)",
 		Short: "Request a release, or submit a signed policy",
 		Long: `Request that a release is rebuilt and signed, and print its id. The same request submitted twice is one
 release: it is safe to submit again after an error, and the command then prints the state of the release.
@@ -29,9 +29,11 @@ build has used. Without one, --wait tries other ways after a conflict: without o
 the package's tests.
 
 Name a source package that is not published by its .dsc file. It is built with the newest packages of these
-archives, if there are any. Everything else needs a recipe, in JSON or YAML. If you do not give --source,
---version or --arch, they are taken from the .dsc, or from the Go module in the recipe. The .dsc of a recipe is
-read if it is in the same directory.
+archives, if there are any. For pacman, name a directory with the PKGBUILD and its built packages.
+
+Everything else needs a recipe, in JSON or YAML. If you do not give --source, --version or --arch, they are
+taken from the .dsc, or from the Go module in the recipe. The .dsc of a recipe is read if it is in the same
+directory.
 
 --claim names the files of your own build. Then the release is signed only if the rebuilders get the same
 bytes. The coordinator keeps your claim secret until the release is decided. Add --claim-public if the files

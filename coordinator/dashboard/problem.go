@@ -27,7 +27,7 @@ type failed struct {
 func (p *problem) Error() string { return p.Title + ": " + p.Text }
 
 var (
-	errNoPage = &problem{http.StatusNotFound, "No such page", "There is nothing at this address. Releases are listed on the first page."}
+	errNoPage = &problem{http.StatusNotFound, "No such page", "There is nothing at this address. Releases are listed at /releases."}
 	// One answer for what does not exist and for what may not be shown yet.
 	errNotFound = &problem{
 		http.StatusNotFound, "Not found",

@@ -55,7 +55,7 @@ class IndexEvidence(Bundle):
         need("previous" in d or c["kept"] == 0, "packages are kept from an index before, but it is the first one")
         allowed = {"report": c["packages"], "new": c["covered"] + c["exempt"] + c["kept"], "all": c["covered"] + c["exempt"]}[d["rule"]]
         need(allowed == c["packages"], f"{c['packages'] - allowed} packages may not be listed by rule {d['rule']}")
-        self.step("rule", "{packages} packages, of which {covered} are reproduced, {exempt} exempt and {kept} kept".format(**c))
+        self.step("rule", "{covered} of {packages} reproduced, {exempt} exempt, {kept} kept".format(**c))
 
         if self.format.dated:
             need(d["date"], "the index has no date")
@@ -77,7 +77,7 @@ class IndexEvidence(Bundle):
             Signature(unbase64(s["signature"], "signature"), keys[fingerprint], fingerprint, index, [self.decision], KINDS[s["kind"]])
             for s in self.b["signatures"]
         ]
-        self.step("signatures", f"{len(kinds)}, and name this decision")
+        self.step("signatures", f"{len(kinds)}, each names this decision")
 
     def check_file(self, file_name: str, file: bytes) -> None:
         """Verifies an index file. An InRelease file must contain the signature in the evidence."""

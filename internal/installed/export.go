@@ -41,7 +41,7 @@ func LoadExport(ctx context.Context, file, dashboard, suite string) (Export, err
 	}
 	data, err := d.Export(ctx, suite)
 	if errors.Is(err, monitor.ErrUnreachable) {
-		err = failure.Advise(err, "if your connection is slow, download /api/v1/export with another program, and give the file with --export")
+		err = failure.Advise(err, "check the URL and that the dashboard is running; on a slow connection, download /api/v1/export with another program, and give the file with --export")
 	}
 	return Export{d.String(), data}, err
 }

@@ -41,6 +41,9 @@ func freePorts(ctx context.Context, address string) (Ports, error) {
 				}
 				break
 			}
+			if errors.Is(err, syscall.EADDRNOTAVAIL) {
+				return p, fmt.Errorf("%s is not an address of this machine; give one of its own with --address", address)
+			}
 			if !errors.Is(err, syscall.EADDRINUSE) {
 				return p, fmt.Errorf("looking for a free port: %w", err)
 			}

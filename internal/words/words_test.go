@@ -10,3 +10,11 @@ func ExampleCount() {
 	fmt.Println(words.Count(0, "file"), words.Count(1, "file"), words.Count(2, "witness"))
 	// Output: 0 files 1 file 2 witnesses
 }
+
+func ExampleOr() {
+	fmt.Println(words.Or([]string{"text"}))
+	fmt.Println(words.Or([]string{"text", "json", "github"}))
+	// Output:
+	// text
+	// text, json or github
+}
