@@ -91,7 +91,8 @@ func Open(c Config) (*Ledger, error) {
 	if l.broken = checkForked(c.Directory); l.broken != nil {
 		l.halt(l.broken)
 	} else if err := l.restore(begun); err != nil {
-		return nil, errors.Join(fmt.Errorf("reading the signer's ledger %s: %w; remove it to read the log again from its first entry", path, err), l.Close())
+		return nil, errors.Join(fmt.Errorf("reading the signer's ledger %s: %w; if the pinned policy was replaced, put the earlier one back; "+
+			"otherwise remove the ledger, and the signer reads the log again from its first entry", path, err), l.Close())
 	}
 	return l, nil
 }

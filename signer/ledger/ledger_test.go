@@ -288,7 +288,7 @@ func TestADamagedFileIsRefusedWithAWayOut(t *testing.T) {
 			t.Fatal(err)
 		}
 		_, err := open(t, damaged, test.pinned, s)
-		if err == nil || !strings.Contains(err.Error(), "remove it") {
+		if err == nil || !strings.Contains(err.Error(), "remove the ledger") {
 			t.Errorf("%s: got %v", name, err)
 		}
 	}
