@@ -37,6 +37,11 @@ func (f *fakeAPI) Status(ctx context.Context, q bus.StatusRequest) bus.StatusRep
 	return f.status(ctx, q)
 }
 
+func (f *fakeAPI) IndexStatus(ctx context.Context, request attest.Digest, waitSeconds int) (*bus.IndexStatus, *bus.Error) {
+	r := f.Status(ctx, bus.StatusRequest{Index: request, WaitSeconds: waitSeconds})
+	return r.Index, r.Error
+}
+
 func (f *fakeAPI) Policies(_ context.Context, q bus.PolicyRequest) bus.PolicyReply {
 	if f.policies == nil {
 		return bus.PolicyReply{Policies: []*attest.Envelope{}}
