@@ -205,7 +205,7 @@ func (v *verifier) votes() (string, error) {
 			return "", fmt.Errorf("the statement of %s is about another release", r.Rebuilder)
 		}
 		v.c.Votes = append(v.c.Votes, policy.Vote{Rebuild: r, Statement: e.Digest()})
-		names = append(names, r.Rebuilder+" "+string(r.Outcome))
+		names = append(names, r.Rebuilder+" ("+string(r.Outcome)+")")
 	}
 	slices.Sort(names)
 	return "signed by " + strings.Join(names, ", "), nil
