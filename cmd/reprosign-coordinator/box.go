@@ -137,8 +137,7 @@ func (b *single) openBus(ctx context.Context, s settings, p *policy.Version, log
 // admit lets the parties of a newer policy onto the bus that was started here,
 // and nobody else. If they have changed, the server is started anew: a reload
 // compares accounts while their clients change them (nats-server 2.15.2).
-// streams then makes those again that were only in its memory.
-func (b *single) admit(ctx context.Context, p *policy.Version, streams func(context.Context) error) error {
+func (b *single) admit(ctx context.Context, p *policy.Version) error {
 	if b.nats == nil {
 		return nil // its operator runs reprosign nats-config
 	}
@@ -155,16 +154,12 @@ func (b *single) admit(ctx context.Context, p *policy.Version, streams func(cont
 		return fmt.Errorf("address of the bus: %w", err)
 	}
 	b.nats.Shutdown()
-	b.admitted = policy.Policy{} // until all steps have succeeded
+	b.admitted = policy.Policy{} // until it runs again
 	nats, err := box.StartNATS(ctx, text, box.NATSOptions{Dir: b.options.StoreDir, Listen: address.Host, Logger: b.log})
 	if err != nil {
 		return err
 	}
-	b.nats = nats
-	if err := streams(ctx); err != nil {
-		return err
-	}
-	b.admitted = p.Policy
+	b.nats, b.admitted = nats, p.Policy
 	return nil
 }
 

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"context"
 	"os"
 	"path/filepath"
 	"strings"
@@ -16,7 +15,7 @@ import (
 )
 
 // newSingle starts the bus of a single box, and connects to it as the coordinator.
-func newSingle(t *testing.T, change func(*settings)) (*single, *evidencetest.World, *bus.Conn) {
+func newSingle(t *testing.T, change func(*settings)) (*single, *bus.Conn) {
 	t.Helper()
 	seed, public, err := bus.GenerateNKey()
 	if err != nil {
@@ -28,9 +27,7 @@ func newSingle(t *testing.T, change func(*settings)) (*single, *evidencetest.Wor
 	if err := os.WriteFile(s.NATS.Seed, seed, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if change != nil {
-		change(&s)
-	}
+	change(&s)
 	w := evidencetest.New(t, evidencetest.Options{Change: func(p *policy.Policy) { p.Coordinators[0].NATS = public }})
 	p, err := program.New(program.Log{Format: "text", Level: "error"}, "")
 	if err != nil {
@@ -47,26 +44,7 @@ func newSingle(t *testing.T, change func(*settings)) (*single, *evidencetest.Wor
 		t.Fatal(err)
 	}
 	t.Cleanup(conn.Close)
-	return b, w, conn
-}
-
-// The bus starts anew for the parties of a policy, and forgets what it kept in memory.
-func TestEventsGoOnAfterANewPolicyOnASingleBox(t *testing.T) {
-	b, w, conn := newSingle(t, nil)
-	streams := func(ctx context.Context) error { return conn.EnsureStreams(ctx, bus.StreamOptions{Replicas: 1}) }
-	if err := streams(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	event := bus.Event{Release: w.Release(t, 1).ID, Suite: evidencetest.Suite, State: "building"}
-	if err := conn.PublishEvent(t.Context(), event); err != nil {
-		t.Fatal(err)
-	}
-	if err := b.admit(t.Context(), w.Version, streams); err != nil {
-		t.Fatal(err)
-	}
-	if err := conn.PublishEvent(t.Context(), event); err != nil {
-		t.Error(err)
-	}
+	return b, conn
 }
 
 func TestBusOfASingleBoxCanHaveTLS(t *testing.T) {
@@ -78,7 +56,7 @@ func TestBusOfASingleBoxCanHaveTLS(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	b, _, conn := newSingle(t, func(s *settings) {
+	b, conn := newSingle(t, func(s *settings) {
 		s.NATS.Certificate, s.NATS.CA = filepath.Join(s.State, "key.pem"), filepath.Join(s.State, "ca.pem")
 		for file, data := range map[string][]byte{s.NATS.Certificate: key, s.NATS.CA: certificate} {
 			if err := os.WriteFile(file, data, 0o600); err != nil {

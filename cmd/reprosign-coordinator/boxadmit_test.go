@@ -1,7 +1,6 @@
 package main
 
 import (
-	"context"
 	"log/slog"
 	"slices"
 	"testing"
@@ -38,7 +37,7 @@ func TestTheBusIsRestartedOnlyForOtherParties(t *testing.T) {
 		restarted bool
 	}{{same, false}, {other, true}, {other, false}} {
 		before := b.nats
-		err := b.admit(t.Context(), &policy.Version{Policy: c.next}, func(context.Context) error { return nil })
+		err := b.admit(t.Context(), &policy.Version{Policy: c.next})
 		if err != nil || (b.nats != before) != c.restarted {
 			t.Errorf("policy %d: %v, restarted: %v", c.next.Serial, err, b.nats != before)
 		}

@@ -135,17 +135,12 @@ func work(ctx context.Context, p *program.Program, s settings, trust *policy.Cha
 		return err
 	}
 	defer r.Close()
-	streams := func(ctx context.Context) error {
-		return conn.EnsureStreams(ctx, bus.StreamOptions{
-			Replicas: s.NATS.Replicas, MaxAge: time.Duration(s.NATS.MaxAge), MaxUnread: s.NATS.MaxUnread,
-		})
-	}
-	if err := streams(ctx); err != nil {
+	err = conn.EnsureStreams(ctx, bus.StreamOptions{Replicas: s.NATS.Replicas, MaxAge: time.Duration(s.NATS.MaxAge), MaxUnread: s.NATS.MaxUnread})
+	if err != nil {
 		return err
 	}
 	domain, err := coordinator.New(coordinator.Config{
-		Store: w, Reader: r, Bus: conn, Prover: seq, Trust: trust, Key: openingKey, Log: p.Log,
-		OnPolicy: func(ctx context.Context, v *policy.Version) error { return box.admit(ctx, v, streams) },
+		Store: w, Reader: r, Bus: conn, Prover: seq, Trust: trust, Key: openingKey, Log: p.Log, OnPolicy: box.admit,
 	})
 	if err != nil {
 		return err

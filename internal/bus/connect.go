@@ -10,6 +10,7 @@ import (
 	"net/url"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/nats-io/nats.go"
@@ -62,6 +63,7 @@ type Conn struct {
 	metrics *metrics
 	closed  chan struct{}
 	once    sync.Once
+	events  atomic.Pointer[jetstream.StreamConfig] // as EnsureStreams has made it
 }
 
 // Connect connects and proves the identity by its nkey. While the server is

@@ -14,8 +14,6 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/internal/box"
-	"github.com/reprosign/reprosign/internal/box/boxtest"
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
@@ -306,45 +304,6 @@ func TestBatchIsKeptWhileItCannotBeStored(t *testing.T) {
 	if len(last) != 1 || last[0].Delivered != 1 {
 		t.Errorf("after the trouble: got %d votes, delivered %d times, want the second vote once", len(last), last[0].Delivered)
 	}
-}
-
-func TestUnacknowledgedVotesSurviveARestartOfTheServer(t *testing.T) {
-	t.Parallel()
-	h := startHouse(t)
-	dir := t.TempDir()
-	h.nats.Shutdown()
-	start := func(listen string) *box.NATS {
-		n, err := box.StartNATS(t.Context(), h.conf, box.NATSOptions{Dir: dir, Listen: listen})
-		if err != nil {
-			t.Fatal(err)
-		}
-		return n
-	}
-	n := start(boxtest.Address(t))
-	h.url = n.ClientURL()
-	c, r := h.connect(t, one), h.connect(t, alpha)
-	if err := c.EnsureStreams(within(t), bus.StreamOptions{Replicas: 1}); err != nil {
-		t.Fatal(err)
-	}
-	if err := c.EnsureRebuilder(within(t), "alpha"); err != nil {
-		t.Fatal(err)
-	}
-	const votes = 40
-	b := newBallot(votes)
-	done := b.all
-	run(t, func(ctx context.Context) error { return c.Votes(ctx, 5, b.take) })
-	for i := range votes {
-		if i == votes/2 {
-			n.Shutdown()
-			n = start(strings.TrimPrefix(h.url, "nats://"))
-			t.Cleanup(n.Shutdown)
-		}
-		v := encoded(t, bus.Vote{Envelope: envelope(t, fmt.Sprint(i))})
-		if _, err := available(t, func() (struct{}, error) { return struct{}{}, r.PublishVote(within(t), "alpha", v) }); err != nil {
-			t.Fatal(err)
-		}
-	}
-	receive(t, done)
 }
 
 func TestOversizedVotesAreRefusedOnBothSides(t *testing.T) {

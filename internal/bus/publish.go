@@ -56,7 +56,8 @@ func (c *Conn) PublishReceipt(ctx context.Context, rebuilder string, envelopes .
 	return c.publish(ctx, receiptSubject(rebuilder), messages)
 }
 
-// PublishEvent sends events to whoever listens.
+// PublishEvent sends events to whoever listens. A server loses their stream when it restarts,
+// since that is in memory. If this connection called [Conn.EnsureStreams], it creates it again.
 func (c *Conn) PublishEvent(ctx context.Context, events ...Event) error {
 	messages := make([]*nats.Msg, len(events))
 	for i, e := range events {
@@ -65,6 +66,11 @@ func (c *Conn) PublishEvent(ctx context.Context, events ...Event) error {
 			return fmt.Errorf("publishing an event of suite %s: %w", e.Suite, err)
 		}
 		messages[i] = m
+	}
+	err := c.publish(ctx, "event.", messages)
+	stream := c.events.Load()
+	if KindOf(err) != KindUnavailable || stream == nil || c.ensureStream(ctx, *stream) != nil {
+		return err
 	}
 	return c.publish(ctx, "event.", messages)
 }

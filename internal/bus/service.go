@@ -47,6 +47,12 @@ type service struct {
 	running sync.WaitGroup
 }
 
+// request says where a request came from.
+type request struct {
+	subject, reply string
+	reconnects     uint64 // of the connection, when it was received
+}
+
 // begin runs do beside others, unless the service has ended.
 func (s *service) begin(do func()) bool {
 	s.mu.Lock()
@@ -74,11 +80,12 @@ func (s *service) receiver(e endpoint) func(subject, reply string, data []byte) 
 		if !e.answerable(reply) {
 			return
 		}
+		r := request{subject, reply, s.conn.nc.Stats().Reconnects}
 		slots := house
 		if e.guests > 0 && fromOutside(reply) {
 			slots = guests
 			if len(guests) == e.guests { // nobody else fills it
-				s.refuse(subject, reply, "too many requests; try again")
+				s.refuse(r, "too many requests; try again")
 				return
 			}
 		}
@@ -87,15 +94,15 @@ func (s *service) receiver(e endpoint) func(subject, reply string, data []byte) 
 		case <-s.ctx.Done():
 		}
 		if s.ctx.Err() != nil {
-			s.refuse(subject, reply, stopping)
+			s.refuse(r, stopping)
 			return
 		}
 		begun := s.begin(func() {
 			defer func() { <-slots }()
-			s.answer(e, subject, reply, data)
+			s.answer(e, r, data)
 		})
 		if !begun {
-			s.refuse(subject, reply, stopping)
+			s.refuse(r, stopping)
 		}
 	}
 }
@@ -104,10 +111,10 @@ const stopping = "service is stopping; try again"
 
 // refuse answers what cannot be handled now: the other side asks again, and
 // does not wait for its time-out first.
-func (s *service) refuse(subject, reply, why string) {
+func (s *service) refuse(r request, why string) {
 	problem := Errorf(KindUnavailable, "%s", why)
 	data, _ := encode(problemReply{problem}, MaxMessage) // cannot be too large
-	s.send(subject, &nats.Msg{Subject: reply, Data: data}, problem)
+	s.send(r, data, problem)
 }
 
 // answerable admits the replies of other accounts and inboxes, where the house
@@ -126,10 +133,10 @@ func (e *endpoint) answerable(reply string) bool {
 // its own subject in the place of the sender's.
 func fromOutside(reply string) bool { return strings.HasPrefix(reply, "_R_.") }
 
-func (s *service) answer(e endpoint, subject, reply string, data []byte) {
+func (s *service) answer(e endpoint, r request, data []byte) {
 	ctx, cancel := context.WithTimeout(s.ctx, e.time)
 	defer cancel()
-	value, problem := s.protect(ctx, e, subject, data)
+	value, problem := s.protect(ctx, e, r.subject, data)
 	answer, err := encode(value, MaxMessage)
 	if err != nil {
 		problem = Errorf(KindInternal, "internal error in the service; see its log")
@@ -139,10 +146,16 @@ func (s *service) answer(e endpoint, subject, reply string, data []byte) {
 		s.conn.log.ErrorContext(ctx, "encoding an answer failed", slog.String("endpoint", e.name), slog.Any("error", err))
 		answer, _ = encode(problemReply{problem}, MaxMessage) // cannot be too large
 	}
-	s.send(subject, &nats.Msg{Subject: reply, Data: answer}, problem)
+	s.send(r, answer, problem)
 }
 
-func (s *service) send(subject string, m *nats.Msg, problem *Error) {
+func (s *service) send(r request, answer []byte, problem *Error) {
+	// The server permits an answer only on the connection that got the request. On another
+	// one it would report a permission violation, for which operators have an alarm.
+	if nc := s.conn.nc; nc.IsReconnecting() || nc.Stats().Reconnects != r.reconnects {
+		return
+	}
+	m := &nats.Msg{Subject: r.reply, Data: answer}
 	if problem != nil {
 		m.Header = nats.Header{
 			micro.ErrorCodeHeader: {string(problem.Kind)},
@@ -150,10 +163,10 @@ func (s *service) send(subject string, m *nats.Msg, problem *Error) {
 		}
 	}
 	if err := s.conn.nc.PublishMsg(m); err != nil {
-		s.conn.log.Warn("sending a nats answer failed", slog.String("subject", subject), slog.Any("error", err))
+		s.conn.log.Warn("sending a nats answer failed", slog.String("subject", r.subject), slog.Any("error", err))
 		return
 	}
-	s.conn.metrics.count(sent, subject, len(m.Data))
+	s.conn.metrics.count(sent, r.subject, len(m.Data))
 }
 
 // protect calls the handler and turns a panic into an error: one request must

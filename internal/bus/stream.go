@@ -89,19 +89,21 @@ func (c *Conn) EnsureStreams(ctx context.Context, o StreamOptions) error {
 	events.Name, events.Subjects = StreamEvents, []string{"event.*.*"}
 	events.Storage, events.MaxMsgs = jetstream.MemoryStorage, maxEvents
 	for _, s := range []jetstream.StreamConfig{tasks, votes, receipts, events} {
-		err := c.awaitJetStream(ctx, func(ctx context.Context) error {
-			guarded, done := c.guard(ctx, publishing, c.id.api())
-			defer done()
-			_, err := c.js.CreateOrUpdateStream(guarded, s)
-			return c.explain(guarded, err, "creating stream %s", s.Name)
-		})
-		if err != nil {
+		if err := c.awaitJetStream(ctx, func(ctx context.Context) error { return c.ensureStream(ctx, s) }); err != nil {
 			return err
 		}
 	}
+	c.events.Store(&events)
 	return c.awaitJetStream(ctx, func(ctx context.Context) error {
 		return c.ensureConsumer(ctx, StreamVotes, jetstream.ConsumerConfig{Durable: votesConsumer, MaxAckPending: maxPending})
 	})
+}
+
+func (c *Conn) ensureStream(ctx context.Context, cfg jetstream.StreamConfig) error {
+	guarded, done := c.guard(ctx, publishing, c.id.api())
+	defer done()
+	_, err := c.js.CreateOrUpdateStream(guarded, cfg)
+	return c.explain(guarded, err, "creating stream %s", cfg.Name)
 }
 
 // awaitJetStream repeats do until JetStream is able to do it. The servers of a
