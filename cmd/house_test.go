@@ -74,7 +74,8 @@ type house struct {
 
 	publisher *bus.Conn
 	agents    map[string]*bus.Conn
-	admitted  chan uint64 // serials of policies whose parties the bus has learned
+	admitted  chan uint64   // serials of policies whose parties the bus has learned
+	busSerial atomic.Uint64 // the last of them
 
 	faulty          func(coordinator.Store) coordinator.Store
 	unsignedAfter   time.Duration
@@ -332,8 +333,11 @@ func (h *house) newCoordinator(t *testing.T) (*coordinator.Coordinator, *sequenc
 	c, err := coordinator.New(coordinator.Config{
 		Store: h.faulty(writer), Reader: h.reader, Bus: h.tap, Prover: seq, Trust: trust, Key: h.Coordinator, UnsignedAfter: h.unsignedAfter, RetryAfter: h.retryAfter, Log: logger(t),
 		OnPolicy: func(_ context.Context, v *policy.Version) error {
-			h.restartNATS(t, &v.Policy)
-			h.admitted <- v.Serial
+			// The coordinator calls again if the restart cost it a request.
+			if h.busSerial.Swap(v.Serial) != v.Serial {
+				h.restartNATS(t, &v.Policy)
+				h.admitted <- v.Serial
+			}
 			return nil
 		},
 	})

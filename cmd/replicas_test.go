@@ -110,14 +110,11 @@ func TestNothingIsLostWhenTheBusRestarts(t *testing.T) {
 	h.restartNATS(t, &h.Policy)
 	for i, release := range releases {
 		for _, key := range h.Rebuilders[1:] {
-			v := encoded(t, h.statement(t, release, key, builds[i]))
-			h.eventually(t, "vote published", func() bool {
-				return h.agents[key.Name()].PublishVote(t.Context(), key.Name(), v) == nil
-			})
+			h.publish(t, key.Name(), h.statement(t, release, key, builds[i]))
 		}
 	}
 	h.wantAllSigned(t, releases, builds)
-	for range releases { // the stream of events, which is in memory, is there again
+	for range releases {
 		select {
 		case <-signed:
 		case <-time.After(patience):

@@ -133,11 +133,16 @@ func (h *house) publish(t *testing.T, rebuilder string, v bus.Vote) {
 	h.send(t, rebuilder, encoded(t, v))
 }
 
+// send publishes a vote, and like an agent again while the bus is unavailable.
 func (h *house) send(t *testing.T, rebuilder string, v bus.EncodedVote) {
 	t.Helper()
-	if err := h.agents[rebuilder].PublishVote(t.Context(), rebuilder, v); err != nil {
-		t.Fatalf("publishing a vote of %s: %v", rebuilder, err)
-	}
+	h.eventually(t, "vote of "+rebuilder+" published", func() bool {
+		err := h.agents[rebuilder].PublishVote(t.Context(), rebuilder, v)
+		if err != nil && bus.KindOf(err) != bus.KindUnavailable {
+			t.Fatalf("publishing a vote of %s: %v", rebuilder, err)
+		}
+		return err == nil
+	})
 }
 
 // voteAll has every rebuilder vote for what the build gave.

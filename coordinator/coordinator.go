@@ -57,7 +57,8 @@ type Config struct {
 	Batch int
 	// OnPolicy, if not nil, is called with every policy newer than Trust's newest
 	// before the bus is prepared for its rebuilders: the single box's own
-	// NATS server must know them first. It is repeated until it succeeds.
+	// NATS server must know them first. It is called again with the same policy
+	// until it has succeeded and the bus is prepared.
 	OnPolicy func(ctx context.Context, v *policy.Version) error
 	// UnsignedAfter and RetryAfter are for tests; zero means [UnsignedAfter] and [RetryAfter].
 	UnsignedAfter, RetryAfter time.Duration
