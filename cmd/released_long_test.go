@@ -7,7 +7,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -23,7 +22,7 @@ func TestLongAnInstallationOfAReleasedVersionGoesOn(t *testing.T) {
 	buildPrograms(t, today)
 	eachReleased(t, func(t *testing.T, then released) {
 		u := upgrade(t, then, today)
-		u.renew(t, attest.IndexNew) // only this rule tells an exemption that has ended from none
+		u.renew(t, then, attest.IndexNew) // only this rule tells an exemption that has ended from none
 		n := u.submitNext(t, 1)
 		u.wantSigned(t, n)
 		if !then.first() {
@@ -78,22 +77,24 @@ func (u *upgraded) wantBegunAgain(t *testing.T, release attest.Digest) {
 	first := u.await(t, release, "expired and tried again", func(s shownRelease) bool {
 		return s.State == string(coordinator.Expired) && s.Newest != release
 	})
-	answered := func(s shownRelease) bool {
+	u.await(t, first.Newest, "answered by all rebuilders, with a reason", func(s shownRelease) bool {
 		return len(s.Votes) == 3 && !slices.Contains(s.votes(), "pending") && s.Reason != ""
-	}
-	second := u.await(t, first.Newest, "answered by all rebuilders, or superseded", func(s shownRelease) bool {
-		return answered(s) || strings.Contains(s.Reason, "was superseded by policy")
 	})
-	if answered(second) {
+}
+
+// awaitCutOffBuilds lets the attempts end that follow builds which were cut off. The next
+// policy would supersede them, and agents that learn of it first would not answer. If the
+// stored policy has expired, these attempts begin only under the next one.
+func (u *upgraded) awaitCutOffBuilds(t *testing.T, then released) {
+	t.Helper()
+	if _, p := u.policyIn(t, "policy-2.json"); p.InForce(attest.At(time.Now())) != nil {
 		return
 	}
-	// The attempt was opened under the old policy, and the next policy came before the
-	// answers. If it was the last attempt, only the publisher can go on.
-	third, err := attest.ParseDigest(u.reprosign(t, "retry", first.Newest.String()))
-	if err != nil {
-		t.Fatal(err)
+	for _, r := range then.releases {
+		if r.state == string(coordinator.Building) {
+			u.wantBegunAgain(t, r.id)
+		}
 	}
-	u.await(t, third, "answered by all rebuilders, with a reason", answered)
 }
 
 // wantVerified checks a signed release as those do who kept its files and its
@@ -115,8 +116,9 @@ func (u *upgraded) wantVerified(t *testing.T, release attest.Digest, kept []byte
 
 // renew has the admins sign the next policy, with a new key and its certificate:
 // one day those of then will have expired. Its indexes have this rule.
-func (u *upgraded) renew(t *testing.T, rule attest.IndexRule) {
+func (u *upgraded) renew(t *testing.T, then released, rule attest.IndexRule) {
 	t.Helper()
+	u.awaitCutOffBuilds(t, then)
 	u.makeKey(t, "next")
 	fingerprint := u.types(t, "reprosign-signer", "certify", "--config", "signer/certify.toml",
 		"--key", "next", "--user-id", "stable <stable@example.org>", "--out", "signer/next.asc")
@@ -131,18 +133,25 @@ func (u *upgraded) renew(t *testing.T, rule attest.IndexRule) {
 	u.submitPolicy(t, p, "--previous", "policy-2.json", "--key", "ada/admin.pem", "--key", "grace/admin.pem")
 }
 
+// policyIn returns the signed policy in a file, and what it says.
+func (u *upgraded) policyIn(t *testing.T, file string) (*attest.Envelope, policy.Policy) {
+	t.Helper()
+	e, err := attest.ParseEnvelope(bytes.TrimSpace(u.read(t, file)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	p, err := policy.Parse(e.Payload)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return e, p
+}
+
 // nextPolicy returns the policy that follows the one in a file. It is in force from
 // now on, with the first suite alone, whose files another certificate signs.
 func (u *upgraded) nextPolicy(t *testing.T, file, fingerprint string) policy.Policy {
 	t.Helper()
-	previous, err := attest.ParseEnvelope(bytes.TrimSpace(u.read(t, file)))
-	if err != nil {
-		t.Fatal(err)
-	}
-	p, err := policy.Parse(previous.Payload)
-	if err != nil {
-		t.Fatal(err)
-	}
+	previous, p := u.policyIn(t, file)
 	now := attest.At(time.Now())
 	p.Serial, p.Previous, p.Issued, p.Expires = p.Serial+1, previous.Digest(), now, now.Add(60*24*time.Hour)
 	for i := range p.Rebuilders {

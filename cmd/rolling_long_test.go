@@ -41,7 +41,7 @@ func TestLongAnInstallationIsUpgradedOneProcessAfterTheOther(t *testing.T) {
 			t.Run(name, func(t *testing.T) {
 				t.Parallel()
 				r := startReleased(t, then, before, today)
-				r.renew(t, attest.IndexAll)
+				r.renew(t, then, attest.IndexAll)
 				r.upgrade(t, then, order)
 			})
 		}
