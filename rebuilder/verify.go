@@ -145,6 +145,9 @@ func (a *Agent) refresh(ctx context.Context) error {
 			a.halt(err)
 			return &notYet{err}
 		}
+		if err != nil && a.Trust.Check(e) == nil {
+			return &notYet{err} // the policy is valid, and the fault is this machine's
+		}
 		if err != nil {
 			return fmt.Errorf("policies after %d: %w", known, err)
 		}

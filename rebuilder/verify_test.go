@@ -1,6 +1,8 @@
 package rebuilder_test
 
 import (
+	"os"
+	"path/filepath"
 	"sync"
 	"testing"
 	"time"
@@ -118,6 +120,25 @@ func TestAnUnknownPolicyIsAskedForUntilItIsKnownAndThenTheOnlyOne(t *testing.T) 
 	if p.quick.count(before) != 0 {
 		t.Error("a release under a superseded policy was built")
 	}
+}
+
+func TestATaskWaitsWhileItsPolicyCannotBeStored(t *testing.T) {
+	t.Parallel()
+	h := newHouse(t, nil)
+	p := h.party(t).start(t)
+	// A directory in the place of the file stands for a full disk.
+	file := filepath.Join(p.spool, "policies", "2.json")
+	if err := os.Mkdir(file, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	successor := h.successor(t, nil)
+	h.serve(successor)
+	o := h.sent(t, func(o *order) { o.opening.Policy, o.opening.PolicySerial = successor.Digest(), 2 })
+	eventually(t, "the postponed task", func() bool { return p.log.has("task postponed", o.release.String(), "storing policy") })
+	if err := os.Remove(file); err != nil {
+		t.Fatal(err)
+	}
+	h.wantOutcome(t, o, attest.Built)
 }
 
 func TestAnAgentRefusesWhatItsOwnKeyCannotVoteOn(t *testing.T) {
