@@ -1,6 +1,8 @@
 package logkey
 
 import (
+	"context"
+	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -164,5 +166,17 @@ func TestAPolicyThatHasExpiredIsRenewedBeforeTheLogChanges(t *testing.T) {
 	}
 	if _, err := withKey(chain, key, false, w.Policy.Expires); err == nil || !strings.Contains(err.Error(), "policy 1 expired at") {
 		t.Errorf("too late: %v", err)
+	}
+}
+
+func TestATimeoutHasAnotherStatusIfTheLogIsUnavailable(t *testing.T) {
+	t.Parallel()
+	over, cancel := context.WithTimeout(t.Context(), 0)
+	defer cancel()
+	if err := new(change).pause(over, errors.New("1 release is not signed")); failure.StatusOf(err) != failure.Timeout {
+		t.Errorf("while a release is waited for: status %d", failure.StatusOf(err))
+	}
+	if err := new(change).pause(over, monitor.ErrUnreachable); failure.StatusOf(err) != failure.Unavailable {
+		t.Errorf("while the log is unavailable: status %d", failure.StatusOf(err))
 	}
 }
