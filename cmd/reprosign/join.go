@@ -6,6 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/reprosign/reprosign/internal/setup"
+	"github.com/reprosign/reprosign/internal/words"
 )
 
 func (a *app) joinCommand() *cobra.Command {
@@ -52,7 +53,7 @@ Run it again to see the request again.`,
 // explainJoined says what the operator has to do next.
 func (a *app) explainJoined(j setup.Joined) {
 	a.print("")
-	a.print("You trust policy %d of the admins %s, with digest %v.", j.Trusted.Serial, keyNames(j.Trusted.Admins.Keys), j.Trusted.Digest)
+	a.print("You trust policy %d of the admins %s, with digest %v.", j.Trusted.Serial, words.Names(j.Trusted.Admins.Keys), j.Trusted.Digest)
 	a.print("")
 	a.print("Send %s to an admin. It is this line:", shellWord(j.RequestFile()))
 	a.print("%s", j.Request)

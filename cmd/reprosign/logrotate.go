@@ -14,6 +14,7 @@ import (
 	"github.com/reprosign/reprosign/internal/logkey"
 	"github.com/reprosign/reprosign/internal/program"
 	"github.com/reprosign/reprosign/internal/setup/policyedit"
+	"github.com/reprosign/reprosign/internal/words"
 	"github.com/reprosign/reprosign/monitor"
 )
 
@@ -108,7 +109,7 @@ func (a *app) tellSteps(url, newest, out string, next policy.Policy) {
 		steps = append(steps, fmt.Sprintf("witnesses: add %s to logs, keep the old key there, and restart; at least %d of them must do so: %s", next.Log.Key, next.Witnesses.Quorum, strings.Join(next.Witnesses.Names(), ", ")))
 	}
 	steps = append(steps,
-		fmt.Sprintf("admins, %d of %s: reprosign policy sign %s --previous %s --key ADMIN.pem --out %s", next.Admins.Threshold, keyNames(next.Admins.Keys), typed, newest, signed),
+		fmt.Sprintf("admins, %d of %s: reprosign policy sign %s --previous %s --key ADMIN.pem --out %s", next.Admins.Threshold, words.Names(next.Admins.Keys), typed, newest, signed),
 		fmt.Sprintf("ask publishers to submit nothing, and then: reprosign log switch %s --policy %s --next %s --dir DIR --wait", url, newest, signed))
 	for i, step := range steps {
 		a.hint("%d. %s", i+1, step)

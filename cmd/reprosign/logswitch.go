@@ -11,6 +11,7 @@ import (
 	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/internal/logkey"
 	"github.com/reprosign/reprosign/internal/program"
+	"github.com/reprosign/reprosign/internal/words"
 	"github.com/reprosign/reprosign/monitor"
 )
 
@@ -115,6 +116,6 @@ func (a *app) tellSwitched(c logkey.Change, file string) {
 		for i, w := range next.Witnesses.Keys {
 			keys[i] = w.Key
 		}
-		a.hint("witnesses %s: remove %s from logs, and keep the state directory", keyNames(keys), c.Policies.Oldest().Log.Key)
+		a.hint("witnesses %s: remove %s from logs, and keep the state directory", words.Names(keys), c.Policies.Oldest().Log.Key)
 	}
 }

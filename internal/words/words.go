@@ -4,6 +4,8 @@ package words
 import (
 	"fmt"
 	"strings"
+
+	"github.com/reprosign/reprosign/attest"
 )
 
 // Count returns a number with its noun in the singular or plural: "1 file", "2 witnesses". The
@@ -25,4 +27,13 @@ func Or(choices []string) string {
 		return strings.Join(choices, "")
 	}
 	return strings.Join(choices[:last], ", ") + " or " + choices[last]
+}
+
+// Names lists the names of keys: "ada, grace".
+func Names(keys []attest.VerifierKey) string {
+	names := make([]string, len(keys))
+	for i, k := range keys {
+		names[i] = k.Name()
+	}
+	return strings.Join(names, ", ")
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/reprosign/reprosign/internal/config"
 	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/internal/joining"
+	"github.com/reprosign/reprosign/internal/words"
 )
 
 // Operators is a change of who rebuilds and who administers.
@@ -127,7 +128,7 @@ func (o Operators) replaceKey(p *policy.Policy, file string) error {
 	}
 	i := indexOf(rebuilderKeys(p), r.Key.Name())
 	if i < 0 {
-		return failure.Advise(failure.Usagef("the policy has no rebuilder %s; it has %s", r.Key.Name(), keyNames(rebuilderKeys(p))), "to add it, use --add")
+		return failure.Advise(failure.Usagef("the policy has no rebuilder %s; it has %s", r.Key.Name(), words.Names(rebuilderKeys(p))), "to add it, use --add")
 	}
 	old := &p.Rebuilders[i]
 	old.Key, old.NATS, old.ValidFrom, old.ValidUntil = r.Key, r.NATS, p.Issued, p.Expires
@@ -142,7 +143,7 @@ func (o Operators) replaceKey(p *policy.Policy, file string) error {
 func removeRebuilder(p *policy.Policy, name string) error {
 	i := indexOf(rebuilderKeys(p), name)
 	if i < 0 {
-		return failure.Usagef("--remove-rebuilder: the policy has no rebuilder %q; it has %s", name, keyNames(rebuilderKeys(p)))
+		return failure.Usagef("--remove-rebuilder: the policy has no rebuilder %q; it has %s", name, words.Names(rebuilderKeys(p)))
 	}
 	p.Rebuilders = slices.Delete(p.Rebuilders, i, i+1)
 	for i := range p.Suites {
@@ -154,7 +155,7 @@ func removeRebuilder(p *policy.Policy, name string) error {
 func removeAdmin(p *policy.Policy, name string) error {
 	i := indexOf(p.Admins.Keys, name)
 	if i < 0 {
-		return failure.Usagef("--remove-admin: the policy has no admin %q; it has %s", name, keyNames(p.Admins.Keys))
+		return failure.Usagef("--remove-admin: the policy has no admin %q; it has %s", name, words.Names(p.Admins.Keys))
 	}
 	p.Admins.Keys = slices.Delete(p.Admins.Keys, i, i+1)
 	return nil

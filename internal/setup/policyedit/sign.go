@@ -78,7 +78,7 @@ func (d *Draft) Sign(files []string, before *Draft, again func(admin string)) er
 	admins := d.Admins.Keys
 	advice := "an admin of the previous policy signs with --previous"
 	if before != nil {
-		admins, advice = slices.Concat(admins, before.Admins.Keys), "give --key the key of an admin: "+keyNames(d.Admins.Keys)
+		admins, advice = slices.Concat(admins, before.Admins.Keys), "give --key the key of an admin: "+words.Names(d.Admins.Keys)
 	}
 	for _, file := range files {
 		key, err := LoadKeyOf(file, admins)
@@ -111,12 +111,4 @@ func (d Draft) verify(before *Draft) error {
 		return fmt.Errorf("--previous: %w", err)
 	}
 	return chain.Add(d.Envelope)
-}
-
-func keyNames(keys []attest.VerifierKey) string {
-	names := make([]string, len(keys))
-	for i, k := range keys {
-		names[i] = k.Name()
-	}
-	return strings.Join(names, ", ")
 }
