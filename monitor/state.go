@@ -113,7 +113,7 @@ type raised struct {
 // memory is the directory of one log.
 type memory struct {
 	dir   string
-	lock  *os.File
+	lock  *durable.Locked
 	facts *os.File
 }
 
@@ -304,10 +304,11 @@ func forgetOldest(alarms []raised) []raised {
 // close lets another process have the memory.
 func (m *memory) close() error {
 	var errs []error
-	for _, f := range []*os.File{m.facts, m.lock} {
-		if f != nil {
-			errs = append(errs, f.Close())
-		}
+	if m.facts != nil {
+		errs = append(errs, m.facts.Close())
+	}
+	if m.lock != nil {
+		errs = append(errs, m.lock.Close())
 	}
 	return errors.Join(errs...)
 }

@@ -40,7 +40,7 @@ import (
 // the directory.
 type Spool struct {
 	dir  string
-	lock *os.File
+	lock *durable.Locked
 
 	learning sync.Mutex // of policies, one at a time
 	stating  sync.Mutex // changes of a release's statement or its receipt, which belong together
@@ -99,10 +99,7 @@ func makePrivate(dir string) error {
 }
 
 // Close releases the spool for other processes.
-func (s *Spool) Close() error {
-	// A process that is being started shares the descriptor for a moment, and would keep the lock.
-	return errors.Join(unix.Flock(int(s.lock.Fd()), unix.LOCK_UN), s.lock.Close())
-}
+func (s *Spool) Close() error { return s.lock.Close() }
 
 // load reads what a release still owes.
 func (s *Spool) load(release attest.Digest) error {

@@ -50,7 +50,7 @@ func Create(dir string, key attest.VerifierKey) error {
 type memory struct {
 	dir  string
 	key  attest.VerifierKey
-	lock *os.File
+	lock *durable.Locked
 
 	mu       sync.Mutex
 	cosigned []string // origins, as cosignedFile has them

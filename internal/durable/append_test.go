@@ -4,6 +4,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"syscall"
 	"testing"
 
 	"github.com/reprosign/reprosign/internal/durable"
@@ -36,4 +37,24 @@ func TestOpenAppendIsForOneAtATimeAndAddsToTheEnd(t *testing.T) {
 	if _, err := durable.OpenAppend(link, 0o600); err == nil {
 		t.Error("a link was followed")
 	}
+}
+
+func TestAClosedFileIsFreeThoughAChildHasItsDescriptor(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "file")
+	f, err := durable.OpenAppend(path, 0o600)
+	if err != nil {
+		t.Fatal(err)
+	}
+	inherited, err := syscall.Dup(int(f.Fd()))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer syscall.Close(inherited)
+	if err := f.Close(); err != nil {
+		t.Fatal(err)
+	}
+	if f, err = durable.OpenAppend(path, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	defer f.Close()
 }

@@ -20,7 +20,6 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
@@ -52,7 +51,7 @@ type Repository struct {
 	indexes string // directory of the written indexes, each in one with a number for a name
 	format  *indexformat.Format
 	writer  writer
-	lock    *os.File
+	lock    *durable.Locked
 
 	packages   []listed
 	date       time.Time // of the current index; zero if there is none
@@ -248,8 +247,7 @@ func (r *Repository) Close() error {
 	if !r.kept {
 		err = r.removeDraft()
 	}
-	// A program that is being started at this moment still has the file, and with it the lock.
-	return errors.Join(err, syscall.Flock(int(r.lock.Fd()), syscall.LOCK_UN), r.lock.Close())
+	return errors.Join(err, r.lock.Close())
 }
 
 // Found is an index that this package has written.

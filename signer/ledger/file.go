@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"hash"
 	"io"
-	"os"
 
 	"github.com/go-json-experiment/json"
 
@@ -51,7 +50,7 @@ type proof struct {
 
 // file is the ledger's file, held by one process.
 type file struct {
-	f   *os.File
+	f   *durable.Locked
 	w   *bufio.Writer
 	sum hash.Hash // of all bytes so far
 }

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/durable"
@@ -19,7 +18,7 @@ const (
 
 // file is the book's file, held by one process.
 type file struct {
-	f    *os.File
+	f    *durable.Locked
 	last attest.Digest // the sum of the last line
 }
 

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/durable"
 )
 
 func FuzzLineIsReadAsWrittenOrRefused(f *testing.F) {
@@ -96,7 +97,7 @@ func TestAPromiseIsNotGivenUnlessItIsOnDisk(t *testing.T) {
 	defer end.Close()
 	defer pipe.Close()
 	disk := b.file.f
-	b.file.f = pipe
+	b.file.f = &durable.Locked{File: pipe}
 	d := Decision{Release: attest.SHA256([]byte{1}), Statement: attest.SHA256([]byte{2})}
 	if err := b.Give("d8e8", []Promise{{sha512.Sum512(nil), d}}); !errors.Is(err, ErrBroken) {
 		t.Errorf("promised: %v", err)

@@ -20,7 +20,7 @@ import (
 // version with that of a binary-only rebuild, and any, all or (for pacman) binary. A line without
 // the last word, as earlier versions wrote it, stands for both builds.
 type memory struct {
-	file *os.File
+	file *durable.Locked
 	seen map[string]bool
 }
 
