@@ -10,6 +10,7 @@ import (
 	"path"
 	"path/filepath"
 	"strings"
+	"syscall"
 
 	"golang.org/x/sys/unix"
 
@@ -146,6 +147,10 @@ func (e Executable) Check() error {
 
 // installPinned copies an executable and checks the copy's digest, so that what was checked is what runs.
 func installPinned(exe Executable, to string) (int64, error) {
+	// A process that another slot starts meanwhile would inherit the open file. Running the copy
+	// could then fail with "text file busy", which would be reported as a failed build.
+	syscall.ForkLock.RLock()
+	defer syscall.ForkLock.RUnlock()
 	dst, err := os.OpenFile(to, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o755)
 	if err != nil {
 		return 0, err
