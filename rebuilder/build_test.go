@@ -286,10 +286,13 @@ func TestABuildIsCutOffBeforeItsReleasesDeadline(t *testing.T) {
 	t.Parallel()
 	h := newHouse(t, nil)
 	p := h.party(t)
-	begun, _ := p.quick.gate()
+	begun, open := p.quick.gate()
 	p.start(t)
-	o := h.sent(t, func(o *order) { o.opening.Deadline = o.opening.Opened + 3 })
+	first := h.sent(t) // so that the agent's start does not use up the time
 	<-begun
+	open <- struct{}{}
+	h.wantOutcome(t, first, attest.Built)
+	o := h.sent(t, func(o *order) { o.opening.Deadline = o.opening.Opened + 6 })
 	h.wantOutcome(t, o, attest.TimedOut)
 	if !p.log.has("build ended", "deadline is near") {
 		t.Error("the operator does not learn why")

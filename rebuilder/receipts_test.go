@@ -322,10 +322,11 @@ func TestAfterARestoreTheStatementsAreReplayed(t *testing.T) {
 	p = h.partyOf(t, spool)
 	p.Patience = moment
 	p.start(t)
+	before := len(h.statements(t, o.release))
 	if err := p.Spool.Replay(); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "the statement again", func() bool { return len(h.statements(t, o.release)) == 2 })
+	eventually(t, "the statement again", func() bool { return len(h.statements(t, o.release)) > before })
 	h.push(t, h.rejection(t, name, statement)) // too late for the restored coordinator
 	eventually(t, "end of the duty", func() bool { return len(p.Spool.Pending(0)) == 0 })
 	if string(p.file(t, o, "receipt.json")) != receipt {

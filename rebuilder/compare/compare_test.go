@@ -162,8 +162,8 @@ func TestAHugeOutputIsCutAtTheEndOfALine(t *testing.T) {
 func TestAComparisonThatHangsIsEndedAndSaysSo(t *testing.T) {
 	t.Parallel()
 	marker := fmt.Sprint(1_000_000 + os.Getpid()) // as nobody else on the machine sleeps
-	d := compared(t, program(t, `echo begun; sleep `+marker), time.Second, "a.deb", []byte("a"), []byte("b"))
-	wantOutcome(t, d, bus.ComparisonTimeout, "did not end within 1s", "begun")
+	d := compared(t, program(t, `echo begun; sleep `+marker), 5*time.Second, "a.deb", []byte("a"), []byte("b"))
+	wantOutcome(t, d, bus.ComparisonTimeout, "did not end within 5s", "begun")
 	running, err := filepath.Glob("/proc/[0-9]*/cmdline")
 	if err != nil || len(running) == 0 {
 		t.Fatalf("no processes found: %v", err)

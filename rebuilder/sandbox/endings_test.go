@@ -48,16 +48,20 @@ func TestATimeoutEndsEveryProcess(t *testing.T) {
 	t.Parallel()
 	for _, level := range allLevels() {
 		t.Run(string(level), func(t *testing.T) {
-			s := newSite(t, level)
-			spec := s.spec(escape("echo x > late; exec sleep 1000")+`; trap 'echo asked; exit 3' TERM; while :; do sleep 0.05; done`,
-				s.slot.Path([]sandbox.Mount{{Host: s.out, Inside: "/out"}}, "/out"))
-			spec.Timeout = time.Second
-			result := s.run(t.Context(), spec)
-			if !result.TimedOut || result.OK() {
-				t.Errorf("got %+v, want timed out", result)
+			var log string
+			// On a busy machine the time can be over before the script is ready for the signal.
+			for timeout := time.Second; !strings.Contains(log, "ready") && timeout < time.Minute; timeout *= 2 {
+				s := newSite(t, level)
+				spec := s.spec(escape("echo x > late; exec sleep 1000")+`; trap 'echo asked; exit 3' TERM; echo ready; while :; do sleep 0.05; done`,
+					s.slot.Path([]sandbox.Mount{{Host: s.out, Inside: "/out"}}, "/out"))
+				spec.Timeout = timeout
+				if result := s.run(t.Context(), spec); !result.TimedOut || result.OK() {
+					t.Errorf("got %+v, want timed out", result)
+				}
+				log = s.log.String()
 			}
-			if !strings.Contains(s.log.String(), "asked") {
-				t.Errorf("no SIGTERM before the end: %q", s.log.String())
+			if !strings.Contains(log, "asked") {
+				t.Errorf("no SIGTERM before the end: %q", log)
 			}
 		})
 	}

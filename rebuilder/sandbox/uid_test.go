@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -139,12 +140,23 @@ func TestAgentsOfOneHostWithDefaultSettingsLeaveEachOthersBuildsAlone(t *testing
 	}
 }
 
+// running returns the pids of the living processes of a uid.
+func running(t *testing.T, uid string) []string {
+	t.Helper()
+	out, _ := exec.CommandContext(t.Context(), "/usr/bin/pgrep", "--runstates", "D,R,S,T", "-u", uid).Output() // it fails if there is none
+	return strings.Fields(string(out))
+}
+
 func TestAnAgentEndsWhatItsPredecessorLeftRunningAndNothingElse(t *testing.T) {
 	if os.Geteuid() != 0 {
 		t.Skip("requires root: an ordinary user's builds have no uid of their own")
 	}
 	work, locks := publicDir(t), publicDir(t)
 	dead := startAgent(t, attest.IsolationUID, work, locks)
+	build := running(t, dead.uid) // afterwards another test's build may get this uid
+	if len(build) == 0 {
+		t.Fatal("the build has no process")
+	}
 	stranger := exec.CommandContext(t.Context(), "/bin/sleep", "1000")
 	stranger.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: 300_001, Gid: 300_001}}
 	if err := stranger.Start(); err != nil {
@@ -159,8 +171,8 @@ func TestAnAgentEndsWhatItsPredecessorLeftRunningAndNothingElse(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if out, err := exec.CommandContext(t.Context(), "/usr/bin/pgrep", "--runstates", "D,R,S,T", "-u", dead.uid).Output(); err == nil {
-		t.Errorf("processes of the dead agent's build run on: %s", out)
+	if left := running(t, dead.uid); slices.ContainsFunc(build, func(pid string) bool { return slices.Contains(left, pid) }) {
+		t.Errorf("of the dead agent's processes %q, some are among the running %q", build, left)
 	}
 	slot, err := box.Acquire(t.Context())
 	if err != nil {
