@@ -47,7 +47,7 @@ func startBrowser(t testing.TB) *browser {
 		t.Fatal("Chromium is missing; Debian and Ubuntu have it in the package chromium, and fonts in fonts-dejavu-core")
 	}
 	options := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.ExecPath(program), chromedp.DisableGPU,
-		chromedp.Flag("disable-quic", true), chromedp.Flag("disable-component-update", true))
+		chromedp.Flag("disable-quic", true), chromedp.Flag("disable-component-update", true), chromedp.WSURLReadTimeout(browserTimeout))
 	// The test's own context ends before the browser can be asked to close.
 	allocator, remove := chromedp.NewExecAllocator(context.WithoutCancel(t.Context()), options...)
 	t.Cleanup(remove)

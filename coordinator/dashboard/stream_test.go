@@ -82,16 +82,29 @@ func (f *follower) next() dashboard.Update {
 	return u
 }
 
+// withoutTimeToWrite acts for some requests like a server whose WriteTimeout is over, so their
+// handler must set its own deadline. A short timeout for all would fail on a busy machine.
+func withoutTimeToWrite(t testing.TB, next http.Handler, some func(*http.Request) bool) http.Handler {
+	t.Helper()
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if some(r) {
+			if err := http.NewResponseController(w).SetWriteDeadline(time.Now()); err != nil {
+				t.Error(err)
+			}
+		}
+		next.ServeHTTP(w, r)
+	})
+}
+
 // live serves a house's board that hears of changes.
 func (h *house) live() *httptest.Server {
 	h.t.Helper()
 	board, err := dashboard.New(dashboard.Config{Reader: h.reader, Changes: h.reader.Changes(h.t.Context())})
 	must(h.t, err)
 	go board.Run(h.t.Context())
-	server := httptest.NewUnstartedServer(board.Handler())
-	// Shorter than any stream lasts.
-	server.Config.ReadTimeout, server.Config.WriteTimeout = 500*time.Millisecond, 500*time.Millisecond
-	server.Start()
+	server := httptest.NewServer(withoutTimeToWrite(h.t, board.Handler(), func(r *http.Request) bool {
+		return r.Method == http.MethodGet && strings.HasSuffix(r.URL.Path, "/events")
+	}))
 	h.t.Cleanup(server.Close)
 	for ask(h.t, server, http.MethodHead, "/api/v1/events").status == http.StatusServiceUnavailable {
 		<-time.After(10 * time.Millisecond) // it has not read the newest number yet

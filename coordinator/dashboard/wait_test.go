@@ -188,9 +188,7 @@ func TestReleasesCanBeWaitedFor(t *testing.T) {
 	board, err := dashboard.New(dashboard.Config{Reader: h.reader, Changes: h.reader.Changes(t.Context())})
 	must(t, err)
 	go board.Run(t.Context())
-	server := httptest.NewUnstartedServer(board.Handler())
-	server.Config.WriteTimeout = 500 * time.Millisecond
-	server.Start()
+	server := httptest.NewServer(withoutTimeToWrite(t, board.Handler(), func(r *http.Request) bool { return r.Header.Get("Prefer") == "wait=1" }))
 	t.Cleanup(server.Close)
 
 	n := h.open("hello", "1.0")
