@@ -214,6 +214,11 @@ func newHouse(t *testing.T, o houseOptions) *house {
 	for _, key := range h.Rebuilders {
 		h.agents[key.Name()] = h.connect(t, bus.Identity{Role: bus.RoleRebuilder, Name: key.Name()})
 	}
+	h.eventually(t, "the coordinator's start", func() bool { // it subscribes to this subject last
+		name := h.Rebuilders[0].Name()
+		_, err := h.agents[name].Explain(t.Context(), name, bus.ExplainRequest{})
+		return bus.KindOf(err) == bus.KindInvalid
+	})
 	return h
 }
 

@@ -276,7 +276,7 @@ func (c *crashes) around(step string, do func() error) error {
 }
 
 func (s crashing) ClaimIndexes(ctx context.Context, limit int, _ time.Duration) (jobs []coordinator.IndexJob, err error) {
-	const soon = 500 * time.Millisecond // others take over
+	const soon = time.Second // others take over
 	err = s.left.around("claiming", func() error {
 		jobs, err = s.Store.ClaimIndexes(ctx, limit, soon)
 		if len(jobs) == 0 {
@@ -307,9 +307,11 @@ func TestAnIndexIsSignedOnceWhereverCoordinatorsCrash(t *testing.T) {
 	a := newArchive(t, attest.IndexReport, houseOptions{coordinators: 2, store: func(s coordinator.Store) coordinator.Store { return crashing{s, left} }})
 	x := written(0, packageNamed("hello"))
 	a.wantSigned(t, x, a.awaitIndex(t, a.requestIndex(t, x), bus.IndexSigned))
-	if len(left.done) != 8 {
-		t.Errorf("crashed at %v, want 8 points", left.done)
-	}
+	a.eventually(t, "crashes at 8 points", func() bool { // the last one comes after the index is stored
+		left.mu.Lock()
+		defer left.mu.Unlock()
+		return len(left.done) == 8
+	})
 	if made := a.device.made.Load(); made != 2 {
 		t.Errorf("the device made %d signatures, want 2", made)
 	}

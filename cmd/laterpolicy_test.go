@@ -1,7 +1,6 @@
 package cmd_test
 
 import (
-	"context"
 	"errors"
 	"strings"
 	"testing"
@@ -72,9 +71,7 @@ func TestACoordinatorEndsWhenALaterOneStoresAPolicyThatItCannotRead(t *testing.T
 func TestWhoeverSubmitsAPolicyLearnsThatTheCoordinatorCannotReadIt(t *testing.T) {
 	t.Parallel()
 	h := newHouse(t, houseOptions{})
-	ctx, cancel := context.WithTimeout(t.Context(), answerPatience)
-	defer cancel()
-	_, err := h.publisher.Submit(ctx, h.Publisher.Name(), bus.SubmitRequest{Policy: h.later(t)})
+	_, err := h.publisher.Submit(t.Context(), h.Publisher.Name(), bus.SubmitRequest{Policy: h.later(t)})
 	if bus.KindOf(err) != bus.KindDenied || !strings.Contains(err.Error(), "nothing has changed; upgrade the coordinators before the policy") {
 		t.Errorf("got %v", err)
 	}

@@ -178,7 +178,9 @@ func (l *life) runInterrupted(e edit, signal syscall.Signal) bool {
 	var err error
 	select {
 	case <-h.entered:
-		l.must(syscall.Kill(-cmd.Process.Pid, signal))
+		if signal != noSignal {
+			l.must(syscall.Kill(-cmd.Process.Pid, signal))
+		}
 		err = <-ended
 	case err = <-ended:
 	}

@@ -47,6 +47,7 @@ func (h *house) newTerminal(t *testing.T) *terminal {
 	o.environ = []string{
 		"HOME=" + dir, "REPROSIGN_NATS_URL=" + h.url, "REPROSIGN_NAME=" + h.Publisher.Name(),
 		"REPROSIGN_NATS_SEED=" + h.seeds[bus.Identity{Role: bus.RolePublisher, Name: h.Publisher.Name()}],
+		"REPROSIGN_NATS_PATIENCE=" + patience.String(), // the bus restarts after a policy
 	}
 	for _, admin := range h.Admins {
 		if err := config.WriteKey(filepath.Join(dir, admin.Name()+".pem"), evidencetest.Ed25519("admin "+admin.Name())); err != nil {

@@ -44,6 +44,7 @@ func TestLongALogWhoseNewestEntriesAreLostIsEndedInPublicAndTheNextOneSigns(t *t
 	h.signed(t, "1.0")
 	replaceDatabase(t, postgres, "CREATE DATABASE backup TEMPLATE house")
 	h.signed(t, "2.0")
+	awaitCheckpoint(t, postgres, "house") // so that two witnesses have the same last one
 
 	h.stopSigner()
 	h.stopCoordinator()

@@ -108,6 +108,7 @@ func TestNothingIsLostWhenTheBusRestarts(t *testing.T) {
 		})
 	})
 	h.restartNATS(t, &h.Policy)
+	h.awaitState(t, releases[0], coordinator.Building) // the publisher misses events until it is connected again
 	for i, release := range releases {
 		for _, key := range h.Rebuilders[1:] {
 			h.publish(t, key.Name(), h.statement(t, release, key, builds[i]))

@@ -202,6 +202,7 @@ func (r *rolling) awaitReady(t *testing.T, name string) {
 // monitor that remembers what it saw.
 func (r *rolling) wantNoAlarm(t *testing.T) {
 	t.Helper()
+	awaitCheckpoint(t, r.postgres, thenDatabase) // the monitor gets no time to wait for the signatures
 	r.types(t, "reprosign", "log", "monitor", "--once", "--state", "monitor", "--trust", "policy.json",
 		"--hsm-count", "http://"+r.ready["reprosign-signer"], "--patience-hsm", "1ms", r.url)
 }

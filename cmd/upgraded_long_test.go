@@ -127,7 +127,8 @@ func (u *upgraded) place(t *testing.T) (now func(then string) string) {
 		return addresses[then]
 	}
 	for _, name := range u.find(t, "*.toml", "*/*.toml") {
-		text := strings.NewReplacer("@DIR@", u.dir, "@GO@", goCommand).Replace(string(u.read(t, name)))
+		// An agent of the first version gives up a build that its drain time cuts off.
+		text := strings.NewReplacer("@DIR@", u.dir, "@GO@", goCommand, `drain = "2s"`, `drain = "60s"`).Replace(string(u.read(t, name)))
 		u.write(t, name, []byte(regexp.MustCompile(`127\.0\.0\.1:\d+`).ReplaceAllStringFunc(text, now)))
 	}
 	return now
@@ -176,6 +177,21 @@ func again(t *testing.T, step func() error) {
 		}
 		<-time.After(50 * time.Millisecond)
 	}
+}
+
+// awaitCheckpoint waits until a checkpoint covers all entries. That of a release's signatures
+// is logged only after the release is shown as signed.
+func awaitCheckpoint(t *testing.T, postgres *box.Postgres, database string) {
+	t.Helper()
+	again(t, func() error {
+		covered, err := postgres.Query(t.Context(), database, `
+			SELECT NOT EXISTS (SELECT FROM reprosign.log_pending)
+			   AND EXISTS (SELECT FROM reprosign.log_checkpoints JOIN reprosign.log_state USING (size))`)
+		if err == nil && strings.TrimSpace(covered) != "t" {
+			err = errors.New("no checkpoint covers the newest entries")
+		}
+		return err
+	})
 }
 
 // From reprosign help exit-codes.

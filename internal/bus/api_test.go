@@ -335,7 +335,7 @@ func TestSignersAnswerCoordinators(t *testing.T) {
 	if diff := cmp.Diff(want, d); err != nil || diff != "" {
 		t.Errorf("decide: %v (-want +got):\n%s", err, diff)
 	}
-	r, err := c.Sign(within(t), bus.SignRequest{Certificate: "A1"})
+	r, err := available(t, func() (bus.SignReply, error) { return c.Sign(within(t), bus.SignRequest{Certificate: "A1"}) })
 	if err != nil || len(r.Signatures) != 1 || string(r.Signatures[0]) != "A1" {
 		t.Errorf("sign: got %v, %v", r, err)
 	}

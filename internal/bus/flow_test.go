@@ -418,8 +418,11 @@ func TestEventsReachPublishers(t *testing.T) {
 	t.Parallel()
 	h := startHouse(t)
 	c, p := h.connect(t, one), h.connect(t, press)
-	got := make(chan bus.Event, 16)
-	run(t, func(ctx context.Context) error { return p.Events(ctx, func(e bus.Event) { got <- e }) })
+	got := make(chan bus.Event, 1)
+	var first sync.Once
+	run(t, func(ctx context.Context) error {
+		return p.Events(ctx, func(e bus.Event) { first.Do(func() { got <- e }) })
+	})
 	want := bus.Event{Release: digestOf("r"), Suite: "stable", State: "signed", At: 1_700_000_000}
 	for { // an event may come before the subscription has
 		if err := c.PublishEvent(within(t), want); err != nil {
