@@ -49,7 +49,7 @@ func TestAClosedFileIsFreeThoughAChildHasItsDescriptor(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer syscall.Close(inherited)
+	defer os.NewFile(uintptr(inherited), path).Close()
 	if err := f.Close(); err != nil {
 		t.Fatal(err)
 	}
