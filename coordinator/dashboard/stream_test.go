@@ -34,6 +34,7 @@ func follow(t testing.TB, client *http.Client, url, last string) *follower {
 	t.Helper()
 	r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, url, http.NoBody)
 	must(t, err)
+	r.Header.Set("Accept", "text/event-stream") // as a browser does
 	if last != "" {
 		r.Header.Set("Last-Event-ID", last)
 	}
@@ -103,7 +104,7 @@ func (h *house) live() *httptest.Server {
 	must(h.t, err)
 	go board.Run(h.t.Context())
 	server := httptest.NewServer(withoutTimeToWrite(h.t, board.Handler(), func(r *http.Request) bool {
-		return r.Method == http.MethodGet && strings.HasSuffix(r.URL.Path, "/events")
+		return r.Header.Get("Accept") == "text/event-stream"
 	}))
 	h.t.Cleanup(server.Close)
 	for ask(h.t, server, http.MethodHead, "/api/v1/events").status == http.StatusServiceUnavailable {
