@@ -29,6 +29,7 @@ type Certificate struct {
 	signing   publicKey // the subkey, or the primary
 	userIDs   []string
 	validFrom time.Time
+	renewed   time.Time // of the newest self-signature
 	expires   time.Time // zero: never
 }
 
@@ -39,8 +40,8 @@ type Certificate struct {
 //   - Ed25519 (algorithm 22), and RSA with 2048, 3072 or 4096 bits;
 //   - a primary key, and at most one subkey, which must be able to sign.
 //
-// Secret keys, revocations, signatures by other people and trailing data are errors. Use
-// `gpg --export-options export-minimal --export` to leave out signatures by other people.
+// Secret keys, revocations, signatures by other people and trailing data are errors.
+// [ParsePublished] reads a certificate with revocations and such signatures.
 //
 // Errors wrap [ErrMalformed], or [ErrBadSignature] for a bad self-signature. An expired
 // certificate is no error here: [Verify] checks that the certificate was valid when a
@@ -88,6 +89,9 @@ func (c *Certificate) KeyCreated() time.Time { return moment(c.signing.created) 
 
 // Expires returns when the certificate expires, in UTC, or false if it never does.
 func (c *Certificate) Expires() (time.Time, bool) { return c.expires, !c.expires.IsZero() }
+
+// Renewed returns the time of the newest self-signature, in UTC.
+func (c *Certificate) Renewed() time.Time { return c.renewed }
 
 // UserIDs returns the user ids in the order of the certificate, at least one.
 func (c *Certificate) UserIDs() []string { return slices.Clone(c.userIDs) }

@@ -52,31 +52,55 @@ func certify(n NewCertificate, key crypto.Signer) (*Certificate, error) {
 		return nil, malformed("RSA key of %d bits; a new one has %d", 8*primary.width, RSABits)
 	}
 
-	b := body{algorithm: primary.algorithm, kind: typeCertify, hash: hashSHA512}
-	b.hashed = appendIdentity(nil, created, primary.fingerprint)
-	b.hashed = appendSubpacket(b.hashed, subKeyFlags, []byte{flagCertify | flagSign})
+	subpackets := appendSubpacket(nil, subKeyFlags, []byte{flagCertify | flagSign})
 	if n.Lifetime > 0 {
 		lifetime := uint32(n.Lifetime / time.Second)
-		b.hashed = appendSubpacket(b.hashed, subKeyLifetime, binary.BigEndian.AppendUint32(nil, lifetime))
+		subpackets = appendSubpacket(subpackets, subKeyLifetime, binary.BigEndian.AppendUint32(nil, lifetime))
 	}
-	b.hashed = appendSubpacket(b.hashed, subPrimaryUserID, []byte{1})
-
-	h := sha512.New()
-	h.Write(primary.hashPrefix())
-	h.Write(binary.BigEndian.AppendUint32([]byte{0xB4}, uint32(len(n.UserID))))
-	h.Write([]byte(n.UserID))
-	if err := b.sign(primary, key, h); err != nil {
+	subpackets = appendSubpacket(subpackets, subPrimaryUserID, []byte{1})
+	signature, err := primary.signAbout(key, typeCertify, n.Created, subpackets, userIDPrefix(primary, []byte(n.UserID)))
+	if err != nil {
 		return nil, err
 	}
 
 	raw := appendPacket(nil, tagPublicKey, primary.body)
 	raw = appendPacket(raw, tagUserID, []byte(n.UserID))
-	raw = appendPacket(raw, tagSignature, b.encode())
-	c, err := ParseCertificate(raw)
-	if err != nil {
-		return nil, fmt.Errorf("checking the signature that the key returned: %w", err)
+	return parseCertificate(append(raw, signature.raw...))
+}
+
+// signAbout returns a verified signature about keys or a user id. subpackets follow time and
+// issuer, and about is what enters the hash first.
+func (p publicKey) signAbout(key crypto.Signer, kind byte, at time.Time, subpackets, about []byte) (packet, error) {
+	if !p.belongsTo(key) {
+		return packet{}, ErrOtherKey
 	}
-	return c, nil
+	created, err := seconds(at)
+	if err != nil {
+		return packet{}, err
+	}
+	if created < p.created {
+		return packet{}, fmt.Errorf("%w: the key is from %s; check the clock", ErrNotValidThen, moment(p.created).Format(time.RFC3339))
+	}
+	b := body{algorithm: p.algorithm, kind: kind, hash: hashSHA512}
+	b.hashed = append(appendIdentity(nil, created, p.fingerprint), subpackets...)
+	h := sha512.New()
+	h.Write(about)
+	if err := b.sign(p, key, h); err != nil {
+		return packet{}, err
+	}
+	raw := appendPacket(nil, tagSignature, b.encode())
+	h.Reset()
+	h.Write(about)
+	if err := secondOpinion(p, raw, h); err != nil {
+		return packet{}, fmt.Errorf("checking the signature that the key returned: %w: %w", ErrBadSignature, err)
+	}
+	signature, _, err := readPacket(raw)
+	return signature, err
+}
+
+// userIDPrefix is how a key and its user id enter a hash (RFC 9580 §5.2.4).
+func userIDPrefix(key publicKey, id []byte) []byte {
+	return append(binary.BigEndian.AppendUint32(append(key.hashPrefix(), 0xB4), uint32(len(id))), id...)
 }
 
 func checkUserID(id string) error {

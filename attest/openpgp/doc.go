@@ -63,6 +63,10 @@
 // certificate with a critical key expiration, primary user id, embedded
 // signature or issuer fingerprint.
 //
+// [ParsePublished] reads a certificate as its users get it, with revocations and with
+// certifications by others. [Published.Extend], [Published.Merge] and [Revoke] only add
+// signatures, so that earlier ones stay valid.
+//
 // [ParseSecretKeys] reads a secret key that gpg exported, to import it into an HSM. Its
 // certificate stays the same.
 //

@@ -119,8 +119,11 @@ func checkUse(key string, got, want byte) error {
 	return nil
 }
 
-// expireWith narrows the validity to the lifetime that last gives to key.
+// expireWith narrows the validity to the lifetime that last gives to key, and notes its time.
 func (c *Certificate) expireWith(key publicKey, last *selfSignature) {
+	if at := moment(last.created); at.After(c.renewed) {
+		c.renewed = at
+	}
 	if last.lifetime == 0 {
 		return
 	}

@@ -18,7 +18,7 @@ type selfSignature struct {
 // about the validity of a signing key: preferences, features, notations.
 var harmlessSubpackets = [...]byte{11, subNotation, 21, 22, 23, subPrimaryUserID, 30, 34, 39}
 
-var errForeign = malformed("certification by another key; give a minimal export (gpg --export-options export-minimal --export)")
+var errForeign = malformed("certification by another key, which only a published certificate may have")
 
 // parseSelfSignature reads a self-signature and refuses every subpacket it does
 // not know: some limit what the key may do.

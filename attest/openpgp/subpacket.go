@@ -15,6 +15,7 @@ const (
 	subNotation          = 20
 	subPrimaryUserID     = 25
 	subKeyFlags          = 27
+	subRevocationReason  = 29
 	subEmbedded          = 32
 	subIssuerFingerprint = 33
 

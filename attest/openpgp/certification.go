@@ -1,0 +1,100 @@
+package openpgp
+
+import (
+	"bytes"
+	"crypto"
+	"fmt"
+	"slices"
+	"time"
+
+	pgp "github.com/ProtonMail/go-crypto/openpgp/packet"
+)
+
+// AddCertification returns the certificate with a certification of each user id by the primary
+// key of another one, as gpg --sign-key makes it. It calls the key once for each user id. The
+// error wraps [ErrOtherKey] if key is not the primary key of certifier.
+func (p *Published) AddCertification(certifier *Certificate, key crypto.Signer, created time.Time) (*Published, error) {
+	c := p.certificate
+	added := whole{primary: part{packet: p.primary.packet}}
+	for _, id := range p.userIDs {
+		if !slices.Contains(c.userIDs, string(id.body)) {
+			continue
+		}
+		s, err := certifier.primary.signAbout(key, typeCertify, created, nil, userIDPrefix(c.primary, id.body))
+		if err != nil {
+			return nil, fmt.Errorf("certifying %s with %s: %w", c.PrimaryFingerprint(), certifier.PrimaryFingerprint(), err)
+		}
+		added.userIDs = append(added.userIDs, part{packet: id.packet, signatures: []packet{s}})
+	}
+	return p.Merge(added.encode())
+}
+
+// Certifier is the certificate of a person, in any form that go-crypto reads.
+type Certifier struct {
+	Fingerprint string // of the primary key
+	UserID      string // the primary one; it may contain any characters
+	Valid       bool   // neither expired nor revoked
+
+	key *pgp.PublicKey
+}
+
+// ReadCertifiers reads one or more certificates, binary or armored, and judges them at a time.
+// Errors wrap [ErrMalformed].
+func ReadCertifiers(data []byte, now time.Time) ([]Certifier, error) {
+	certificates, err := SplitKeyring(data)
+	if err != nil {
+		return nil, err
+	}
+	var list []Certifier
+	for _, certificate := range certificates {
+		entities, err := readKeyring(certificate)
+		if err != nil {
+			return nil, err
+		}
+		for _, e := range entities {
+			c := Certifier{Fingerprint: fingerprintOf(e.PrimaryKey), key: e.PrimaryKey}
+			if id := e.PrimaryIdentity(); id != nil && id.SelfSignature != nil {
+				c.UserID = id.Name
+				c.Valid = !e.Revoked(now) && !id.Revoked(now) && !e.PrimaryKey.KeyExpired(id.SelfSignature, now) && !id.SelfSignature.SigExpired(now)
+			}
+			list = append(list, c)
+		}
+	}
+	if len(list) == 0 {
+		return nil, fmt.Errorf("reading keyring: %w", malformed("no certificate"))
+	}
+	return list, nil
+}
+
+// CertifiedBy reports whether the primary key of a valid certifier vouches for a user id of the
+// certificate at a time. Its newest signature on that user id decides. It must use SHA-2, must
+// not have expired, and must be neither a revocation nor a certification without any check
+// (type 0x11). A certificate does not vouch for itself.
+func (p *Published) CertifiedBy(certifier Certifier, now time.Time) bool {
+	subject, err := p.certificate.primary.secondReader()
+	if err != nil || !certifier.Valid || certifier.key == nil || bytes.Equal(certifier.key.Fingerprint, subject.Fingerprint) {
+		return false
+	}
+	return slices.ContainsFunc(p.userIDs, func(id part) bool {
+		s := newestBy(certifier.key, subject, id, now)
+		return slices.Contains(p.certificate.userIDs, string(id.body)) && s != nil && !s.SigExpired(now) &&
+			slices.Contains([]pgp.SignatureType{pgp.SigTypeGenericCert, pgp.SigTypeCasualCert, pgp.SigTypePositiveCert}, s.SigType) &&
+			slices.Contains([]crypto.Hash{crypto.SHA224, crypto.SHA256, crypto.SHA384, crypto.SHA512}, s.Hash)
+	})
+}
+
+// newestBy returns the newest signature on a user id that verifies with a key, or nil. In the
+// same second, a revocation is the newer one.
+func newestBy(key, subject *pgp.PublicKey, id part, now time.Time) (newest *pgp.Signature) {
+	for _, p := range id.signatures {
+		s, err := read[*pgp.Signature](p.raw)
+		if err != nil || s.CreationTime.After(now) || key.VerifyUserIdSignature(string(id.body), subject, s) != nil {
+			continue
+		}
+		if newest == nil || s.CreationTime.After(newest.CreationTime) ||
+			s.CreationTime.Equal(newest.CreationTime) && s.SigType == pgp.SigTypeCertificationRevocation {
+			newest = s
+		}
+	}
+	return newest
+}

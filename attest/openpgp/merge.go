@@ -1,0 +1,131 @@
+package openpgp
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+)
+
+// ErrInvalidates says that a certificate cannot replace an earlier version of itself, because
+// signatures would no longer verify, or a revocation would be lost.
+var ErrInvalidates = errors.New("it cannot replace the earlier version of the certificate")
+
+// Merge returns the certificate with the user ids and signatures that a file adds to it. Nothing
+// is removed. The file is binary or armored, and contains another version of the certificate or
+// a revocation certificate. Other certificates and other subkeys in it are ignored.
+//
+// The error wraps [ErrOtherKey] if nothing in the file is about this certificate. Other errors
+// are those of [ParsePublished].
+func (p *Published) Merge(file []byte) (*Published, error) {
+	merged, err := p.merge(file)
+	if err != nil {
+		return nil, fmt.Errorf("merging into certificate %s: %w", p.certificate.PrimaryFingerprint(), err)
+	}
+	return merged, nil
+}
+
+func (p *Published) merge(file []byte) (*Published, error) {
+	certificates, err := SplitKeyring(file)
+	if err != nil {
+		return nil, err
+	}
+	w := whole{primary: p.primary, userIDs: slices.Clone(p.userIDs), subkeys: slices.Clone(p.subkeys)}
+	found := false
+	for _, data := range certificates {
+		other, err := cutWhole(data)
+		if err != nil {
+			return nil, err
+		}
+		byPrimary := func(s packet) bool { return issuedBy(s, p.certificate.primary.fingerprint) }
+		if bytes.Equal(other.primary.body, w.primary.body) || other.primary.raw == nil && slices.ContainsFunc(other.primary.signatures, byPrimary) {
+			w.take(other)
+			found = true
+		}
+	}
+	if !found {
+		return nil, fmt.Errorf("the file is about another key: %w", ErrOtherKey)
+	}
+	return w.evaluate()
+}
+
+// take adds what another version of the certificate has.
+func (w *whole) take(other whole) {
+	w.primary.take(other.primary)
+	for _, id := range other.userIDs {
+		i := indexOf(w.userIDs, id)
+		if i < 0 {
+			i, w.userIDs = len(w.userIDs), append(w.userIDs, part{packet: id.packet})
+		}
+		w.userIDs[i].take(id)
+	}
+	for _, subkey := range other.subkeys {
+		if i := indexOf(w.subkeys, subkey); i >= 0 {
+			w.subkeys[i].take(subkey)
+		}
+	}
+}
+
+func indexOf(list []part, wanted part) int {
+	return slices.IndexFunc(list, func(p part) bool { return bytes.Equal(p.body, wanted.body) })
+}
+
+// take adds signatures, and orders all by their time, so that the order of merges does not matter.
+func (p *part) take(other part) {
+	p.signatures = slices.Clone(p.signatures)
+	for _, s := range other.signatures {
+		if !p.has(s) {
+			p.signatures = append(p.signatures, s)
+		}
+	}
+	slices.SortStableFunc(p.signatures, func(a, b packet) int {
+		return cmp.Or(bytes.Compare(claimed(a, subCreationTime), claimed(b, subCreationTime)), bytes.Compare(a.body, b.body))
+	})
+}
+
+// has reports whether a part has a signature. Programs frame the same signature in different
+// ways, and add unhashed subpackets to it.
+func (p *part) has(signature packet) bool {
+	signed, _, value, ok := signatureAreas(signature)
+	return slices.ContainsFunc(p.signatures, func(s packet) bool {
+		if !ok {
+			return bytes.Equal(s.body, signature.body)
+		}
+		return bytes.HasPrefix(s.body, signed) && bytes.HasSuffix(s.body, value)
+	})
+}
+
+// CheckReplaces returns an error unless every signature that verifies with an earlier version of
+// the certificate also verifies with this one, or is revoked on purpose. The error wraps
+// [ErrOtherKey] or [ErrInvalidates].
+//
+// sqv judges a signature by the self-signature that was the newest when it was made. So none may
+// be missing.
+func (p *Published) CheckReplaces(earlier *Published) error {
+	c, was := p.certificate, earlier.certificate
+	if c.primary.fingerprint != was.primary.fingerprint || c.signing.fingerprint != was.signing.fingerprint {
+		return fmt.Errorf("key %s is %w %s", c.Fingerprint(), ErrOtherKey, was.Fingerprint())
+	}
+	all := slices.Concat([]part{p.primary}, p.userIDs, p.subkeys)
+	for _, old := range slices.Concat([]part{earlier.primary}, earlier.userIDs, earlier.subkeys) {
+		i := indexOf(all, old)
+		for _, s := range old.signatures {
+			switch {
+			case !issuedBy(s, was.primary.fingerprint) || i >= 0 && all[i].has(s):
+			case ofType(typeKeyRevocation)(s) || ofType(typeSubRevocation)(s):
+				return fmt.Errorf("%w: it lacks the revocation", ErrInvalidates)
+			default:
+				return fmt.Errorf("%w: it lacks a self-signature, without which earlier signatures are invalid", ErrInvalidates)
+			}
+		}
+	}
+	if c.validFrom.After(was.validFrom) {
+		return fmt.Errorf("%w: signatures before %s would be invalid", ErrInvalidates, c.validFrom.Format(time.RFC3339))
+	}
+	if !c.expires.IsZero() && (was.expires.IsZero() || c.expires.Before(was.expires)) {
+		return fmt.Errorf("%w: it shortens the validity to %s", ErrInvalidates, c.expires.Format(time.RFC3339))
+	}
+	return nil
+}

@@ -1,0 +1,217 @@
+package openpgp
+
+import (
+	"bytes"
+	"encoding/binary"
+	"fmt"
+	"slices"
+)
+
+// Limits of published certificates.
+const (
+	// MaxPublished is the size limit of a published certificate in bytes, without armor.
+	MaxPublished = 256 << 10
+	// MaxPublishedFile is the size limit in bytes with armor.
+	MaxPublishedFile = 2 * MaxPublished
+)
+
+// Published is a certificate as its users get it: a [Certificate] with its revocations and
+// with certifications by other keys. It never changes.
+type Published struct {
+	whole
+	certificate *Certificate
+	revocation  *Revocation
+}
+
+// whole is a certificate cut at its keys and user ids, with all signatures on each.
+type whole struct {
+	primary part
+	userIDs []part
+	subkeys []part
+}
+
+// ParsePublished reads one certificate, binary or armored, as gpg --export writes it. It verifies
+// self-signatures and revocations; [Published.CertifiedBy] verifies certifications by others.
+// Pictures and subkeys that cannot sign are left out. Several signing subkeys are an error.
+//
+// What remains must meet the rules of [ParseCertificate], whose errors it returns. An expired or
+// revoked certificate is no error.
+func ParsePublished(data []byte) (*Published, error) {
+	p, err := parsePublished(data)
+	if err != nil {
+		return nil, fmt.Errorf("parsing OpenPGP certificate: %w", err)
+	}
+	return p, nil
+}
+
+func parsePublished(data []byte) (*Published, error) {
+	if len(data) > 0 && data[0]&0x80 == 0 {
+		decoded, err := decodeArmor(blockCertificate, data, MaxPublished)
+		if err != nil {
+			return nil, err
+		}
+		data = decoded
+	}
+	w, err := cutWhole(bytes.Clone(data))
+	if err != nil {
+		return nil, err
+	}
+	if w.primary.raw == nil {
+		return nil, malformed("no primary key; a revocation certificate must be merged with its certificate")
+	}
+	w.subkeys = slices.DeleteFunc(w.subkeys, func(s part) bool { return !slices.ContainsFunc(s.signatures, permitsSigning) })
+	if len(w.subkeys) > 1 {
+		return nil, malformed("%d signing subkeys; export one of them (gpg --export 'SUBKEY!')", len(w.subkeys))
+	}
+	return w.evaluate()
+}
+
+// cutWhole cuts a certificate. In a revocation certificate, which is a signature alone, the
+// primary part has no key.
+func cutWhole(data []byte) (whole, error) {
+	if len(data) > MaxPublished {
+		return whole{}, malformed("more than the %d bytes allowed", MaxPublished)
+	}
+	var w whole
+	current := &w.primary
+	for place := 0; len(data) > 0; place++ {
+		p, rest, err := readPacket(data)
+		if err != nil {
+			return whole{}, err
+		}
+		data = rest
+		switch {
+		case p.tag == tagSecretKey || p.tag == tagSecretSubkey:
+			return whole{}, errSecretKey
+		case p.tag == tagSignature:
+			current.signatures = append(current.signatures, p)
+		case p.tag == tagPublicKey && place == 0:
+			w.primary.packet = p
+		case p.tag == tagPublicKey:
+			return whole{}, malformed("several certificates; export one, by its fingerprint")
+		case p.tag == tagUserID:
+			w.userIDs = append(w.userIDs, part{packet: p})
+			current = &w.userIDs[len(w.userIDs)-1]
+		case p.tag == tagPublicSubkey:
+			w.subkeys = append(w.subkeys, part{packet: p})
+			current = &w.subkeys[len(w.subkeys)-1]
+		case p.tag == tagUserAttribute:
+			current = new(part)
+		default:
+			return whole{}, malformed("packet of type %d at place %d does not belong in a certificate", p.tag, place)
+		}
+	}
+	return w, nil
+}
+
+// evaluate verifies what the primary key says, and derives the certificate that signs.
+func (w whole) evaluate() (*Published, error) {
+	if len(w.encode()) > MaxPublished {
+		return nil, malformed("more than the %d bytes allowed", MaxPublished)
+	}
+	primary, err := parsePublicKey(w.primary.body)
+	if err != nil {
+		return nil, err
+	}
+	own := whole{primary: part{packet: w.primary.packet}}
+	for _, id := range w.userIDs {
+		id.signatures = slices.DeleteFunc(slices.Clone(id.signatures), func(s packet) bool { return !issuedBy(s, primary.fingerprint) })
+		revoked, err := isUserIDRevoked(primary, id)
+		if err != nil {
+			return nil, err
+		}
+		if !revoked {
+			own.userIDs = append(own.userIDs, id)
+		}
+	}
+	for _, subkey := range w.subkeys {
+		subkey.signatures = slices.DeleteFunc(slices.Clone(subkey.signatures), ofType(typeSubRevocation))
+		own.subkeys = append(own.subkeys, subkey)
+	}
+	p := &Published{whole: w}
+	if p.certificate, err = parseCertificate(own.encode()); err != nil {
+		return nil, err
+	}
+	if p.revocation, err = w.revocation(p.certificate); err != nil {
+		return nil, err
+	}
+	return p, nil
+}
+
+func (w whole) encode() []byte {
+	var raw []byte
+	for _, p := range slices.Concat([]part{w.primary}, w.userIDs, w.subkeys) {
+		raw = append(raw, p.raw...)
+		for _, s := range p.signatures {
+			raw = append(raw, s.raw...)
+		}
+	}
+	return raw
+}
+
+// Certificate returns the form that a signer uses and that evidence contains: without
+// revocations, revoked user ids and certifications by others. Check [Published.Revocation]
+// before you sign with it or trust it.
+func (p *Published) Certificate() *Certificate { return p.certificate }
+
+// Revocation returns the revocation of the primary key or of the signing subkey, or false if
+// there is none. Of several it returns the one that invalidates the most signatures.
+func (p *Published) Revocation() (Revocation, bool) {
+	if p.revocation == nil {
+		return Revocation{}, false
+	}
+	return *p.revocation, true
+}
+
+// Binary returns the certificate with its revocations and certifications, without armor.
+func (p *Published) Binary() []byte { return p.encode() }
+
+// Armor returns [Published.Binary] in armored form. The result is always the same.
+func (p *Published) Armor() []byte { return encodeArmor(blockCertificate, p.encode()) }
+
+// ofType returns a test for the type of a signature packet of version 4.
+func ofType(kind byte) func(packet) bool {
+	return func(p packet) bool { return len(p.body) > 1 && p.body[0] == version4 && p.body[1] == kind }
+}
+
+// signatureHead is the size of version, type, algorithm, hash, and the length of the hashed subpackets.
+const signatureHead = 6
+
+// signatureAreas cuts a signature packet of version 4, of any algorithm, into the part that is
+// signed, the unhashed subpackets and the value.
+func signatureAreas(p packet) (signed, unhashed, value []byte, ok bool) {
+	if len(p.body) < signatureHead || p.body[0] != version4 {
+		return nil, nil, nil, false
+	}
+	signed, rest, err := split(p.body, signatureHead+uint64(binary.BigEndian.Uint16(p.body[signatureHead-2:])))
+	if err != nil || len(rest) < 2 {
+		return nil, nil, nil, false
+	}
+	unhashed, value, err = split(rest[2:], uint64(binary.BigEndian.Uint16(rest)))
+	return signed, unhashed, value, err == nil
+}
+
+// claimed returns the content of the first subpacket of a kind in a signature, hashed or not, or
+// nil. Nothing is verified.
+func claimed(p packet, kind byte) []byte {
+	signed, unhashed, _, ok := signatureAreas(p)
+	if !ok {
+		return nil
+	}
+	list, _ := readSubpackets(slices.Concat(signed[signatureHead:], unhashed)) // a damaged one claims nothing
+	if i := slices.IndexFunc(list, func(s subpacket) bool { return s.kind == kind }); i >= 0 {
+		return list[i].content
+	}
+	return nil
+}
+
+// issuedBy reports whether a signature claims to be by a key.
+func issuedBy(p packet, issuer fingerprint) bool {
+	return bytes.Equal(claimed(p, subIssuer), issuer.keyID()) || bytes.HasSuffix(claimed(p, subIssuerFingerprint), issuer[:])
+}
+
+// permitsSigning reports whether a signature claims that its subkey signs.
+func permitsSigning(p packet) bool {
+	flags := claimed(p, subKeyFlags)
+	return len(flags) > 0 && flags[0]&flagSign != 0
+}

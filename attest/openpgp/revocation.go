@@ -1,0 +1,122 @@
+package openpgp
+
+import (
+	"crypto"
+	"fmt"
+	"slices"
+	"time"
+
+	pgp "github.com/ProtonMail/go-crypto/openpgp/packet"
+)
+
+// Reason says why a key is revoked (RFC 9580 §5.2.3.31).
+type Reason byte
+
+// The reasons for the revocation of a key.
+const (
+	Unspecified Reason = 0
+	Superseded  Reason = 1
+	Compromised Reason = 2
+	Retired     Reason = 3
+)
+
+// String returns the name of the constant in lower case. An unknown reason is "unspecified".
+func (r Reason) String() string {
+	switch r {
+	case Superseded:
+		return "superseded"
+	case Compromised:
+		return "compromised"
+	case Retired:
+		return "retired"
+	default:
+		return "unspecified"
+	}
+}
+
+// KeepsEarlier reports whether signatures from before the revocation stay valid.
+func (r Reason) KeepsEarlier() bool { return r == Superseded || r == Retired }
+
+// Revocation says that a key must no longer be used.
+type Revocation struct {
+	Created time.Time // whole seconds
+	Reason  Reason
+}
+
+// Revoke returns an armored revocation certificate, for gpg --import and [Published.Merge]. It
+// calls the key for one signature. The error wraps [ErrOtherKey] if key is not the primary key.
+func Revoke(c *Certificate, key crypto.Signer, r Revocation) ([]byte, error) {
+	reason := appendSubpacket(nil, subRevocationReason, []byte{byte(r.Reason)})
+	signature, err := c.primary.signAbout(key, typeKeyRevocation, r.Created, reason, c.primary.hashPrefix())
+	if err != nil {
+		return nil, fmt.Errorf("revoking certificate %s: %w", c.PrimaryFingerprint(), err)
+	}
+	return encodeArmor(blockCertificate, signature.raw), nil
+}
+
+// revocation verifies the revocations of both keys, and returns the one that invalidates the
+// most signatures, or nil.
+func (w whole) revocation(c *Certificate) (*Revocation, error) {
+	signatures := slices.Clone(w.primary.signatures)
+	if i := slices.IndexFunc(signatures, func(s packet) bool { return !ofType(typeKeyRevocation)(s) }); i >= 0 {
+		return nil, unwanted(signatures[i])
+	}
+	for _, subkey := range w.subkeys {
+		for _, s := range subkey.signatures {
+			if ofType(typeSubRevocation)(s) {
+				signatures = append(signatures, s)
+			}
+		}
+	}
+	var worst *Revocation
+	for _, s := range signatures {
+		r, err := c.verifyRevocation(s)
+		if err != nil {
+			return nil, err
+		}
+		if worst == nil || worst.Reason.KeepsEarlier() && (!r.Reason.KeepsEarlier() || r.Created.Before(worst.Created)) {
+			worst = &r
+		}
+	}
+	return worst, nil
+}
+
+func (c *Certificate) verifyRevocation(p packet) (Revocation, error) {
+	primary, s, err := secondReader(c.primary, p.raw)
+	if err != nil {
+		return Revocation{}, err
+	}
+	signing, err := c.signing.secondReader()
+	if err != nil {
+		return Revocation{}, err
+	}
+	if s.SigType == pgp.SigTypeKeyRevocation {
+		err = primary.VerifyRevocationSignature(s)
+	} else {
+		err = primary.VerifySubkeyRevocationSignature(s, signing)
+	}
+	if err != nil {
+		return Revocation{}, fmt.Errorf("revocation: %w: %w", ErrBadSignature, err)
+	}
+	r := Revocation{Created: s.CreationTime.UTC()}
+	if s.RevocationReason != nil {
+		r.Reason = Reason(*s.RevocationReason)
+	}
+	return r, nil
+}
+
+// isUserIDRevoked verifies the revocation among the self-signatures of a user id, if there is one.
+func isUserIDRevoked(primary publicKey, id part) (bool, error) {
+	i := slices.IndexFunc(id.signatures, ofType(typeUserRevocation))
+	if i < 0 {
+		return false, nil
+	}
+	key, s, err := secondReader(primary, id.signatures[i].raw)
+	if err != nil {
+		return false, err
+	}
+	if err := key.VerifyUserIdSignature(string(id.body), key, s); err != nil {
+		return false, fmt.Errorf("revocation of a user id: %w: %w", ErrBadSignature, err)
+	}
+	return true, nil
+}
