@@ -20,8 +20,11 @@ var later = []func(*Policy) bool{
 	func(p *Policy) bool {
 		return p.usesIndexes() || p.usesMLDSA() || p.SLSAProperties || p.usesArchives() || !p.LinkKey.IsZero()
 	},
-	// 3: the name and the architecture that tie a file to an index; shared certificates for artifacts.
-	func(p *Policy) bool { return p.tiesIndexes() || p.sharesArtifacts() },
+	// 3: the name and the architecture that tie a file to an index; shared certificates for artifacts;
+	// two certificates for an index; stolen keys; addresses of witnesses.
+	func(p *Policy) bool {
+		return p.tiesIndexes() || p.sharesArtifacts() || p.signsAnIndexTwice() || p.Stolen != nil || p.locatesWitnesses()
+	},
 }
 
 // KnownFormat returns the newest format of policies that this program reads.

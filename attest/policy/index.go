@@ -79,6 +79,13 @@ func (p *Policy) tiesIndexes() bool {
 	})
 }
 
+// signsAnIndexTwice reports whether an index has more than one certificate.
+func (p *Policy) signsAnIndexTwice() bool {
+	return slices.ContainsFunc(p.Suites, func(s Suite) bool {
+		return slices.ContainsFunc(s.Indexes, func(x Index) bool { return len(s.IndexCertificates(x.Name)) > 1 })
+	})
+}
+
 // checkIndexes checks the indexes of a suite with their certificates.
 func (p Policy) checkIndexes(s *Suite) error {
 	if s.Indexes != nil {
@@ -86,32 +93,31 @@ func (p Policy) checkIndexes(s *Suite) error {
 			return err
 		}
 	}
-	names := map[string]int{} // and how many certificates sign it
+	names := map[string]bool{}
 	for i := range s.Indexes {
 		x := &s.Indexes[i]
 		if err := attest.CheckName(x.Name); err != nil {
 			return fmt.Errorf("index: %w", err)
 		}
-		if _, twice := names[x.Name]; twice {
+		if names[x.Name] {
 			return malformed("two indexes are named %q", x.Name)
 		}
-		names[x.Name] = 0
+		names[x.Name] = true
 		if err := p.checkIndex(s, x); err != nil {
 			return fmt.Errorf("index %q: %w", x.Name, err)
 		}
 	}
 	for _, c := range s.Certificates {
-		if c.Use != UseIndex {
-			continue
-		}
-		if _, known := names[c.Index]; !known {
+		if c.Use == UseIndex && !names[c.Index] {
 			return malformed("certificate %s: index %q is not one of the suite", c.Fingerprint, clip(c.Index))
 		}
-		names[c.Index]++
 	}
-	for name, n := range names {
-		if n != 1 {
-			return malformed("index %q is signed by %d certificates, must be one", name, n)
+	for _, x := range s.Indexes {
+		switch signing := s.IndexCertificates(x.Name); {
+		case len(signing) < 1 || len(signing) > MaxIndexCertificates:
+			return malformed("index %q is signed by %d certificates, must be one, or two while its key is replaced", x.Name, len(signing))
+		case len(signing) > 1 && signing[0].Fingerprint == signing[1].Fingerprint:
+			return malformed("certificate %s is listed twice for index %q", signing[0].Fingerprint, x.Name)
 		}
 	}
 	return nil
@@ -198,12 +204,22 @@ func (s *Suite) Index(name string) (*Index, error) {
 	return nil, fmt.Errorf("suite %s: %w", s.Name, unknown("index", name))
 }
 
-// IndexCertificate returns the certificate that signs one of the suite's indexes.
-func (s *Suite) IndexCertificate(index string) (Certificate, error) {
+// IndexCertificates returns the certificates that sign one of the suite's indexes, in the
+// policy's order: one or two, and none if the suite has no such index.
+func (s *Suite) IndexCertificates(index string) []Certificate {
+	var signing []Certificate
 	for _, c := range s.Certificates {
 		if c.Use == UseIndex && c.Index == index {
-			return c, nil
+			signing = append(signing, c)
 		}
+	}
+	return signing
+}
+
+// IndexCertificate returns the first of [Suite.IndexCertificates].
+func (s *Suite) IndexCertificate(index string) (Certificate, error) {
+	if signing := s.IndexCertificates(index); len(signing) > 0 {
+		return signing[0], nil
 	}
 	return Certificate{}, fmt.Errorf("suite %s: certificate of %w", s.Name, unknown("index", index))
 }

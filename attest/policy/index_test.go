@@ -29,7 +29,8 @@ func TestInvalidIndexesAreRefused(t *testing.T) {
 		"apt with an architecture":    {func(s *policy.Suite) { s.Indexes[0].Architecture = "amd64" }, "has no architecture"},
 		"a published name with blank": {func(s *policy.Suite) { s.Indexes[0].PublishedAs = "old stable" }, "published_as"},
 		"no certificate":              {func(s *policy.Suite) { s.Certificates = s.Certificates[:2] }, `index "core" is signed by 0 certificates`},
-		"two certificates":            {func(s *policy.Suite) { s.Certificates[2].Index = "main" }, "certificates, must be one"},
+		"a certificate twice":         {func(s *policy.Suite) { s.Certificates[2].Index = "main" }, `listed twice for index "main"`},
+		"three certificates":          {func(s *policy.Suite) { s.Certificates = append(s.Certificates, forMain("A"), forMain("B")) }, "signed by 3 certificates"},
 		"a certificate without index": {func(s *policy.Suite) { s.Certificates[2].Index = "" }, "not one of the suite"},
 		"one certificate for both":    {func(s *policy.Suite) { s.Certificates[2].Shared = false }, "serves another suite or use already"},
 		"artifacts' certificate too":  {func(s *policy.Suite) { s.Certificates[1].Fingerprint = s.Certificates[0].Fingerprint }, "serves another suite or use already"},
@@ -46,6 +47,26 @@ func TestInvalidIndexesAreRefused(t *testing.T) {
 		if err := p.Check(); !errors.Is(err, attest.ErrMalformed) || !strings.Contains(err.Error(), test.want) {
 			t.Errorf("%s: got %v, want %q", name, err, test.want)
 		}
+	}
+}
+
+func forMain(digit string) policy.Certificate {
+	return policy.Certificate{Fingerprint: strings.Repeat(digit, 40), Use: policy.UseIndex, Index: "main"}
+}
+
+func TestASecondCertificateOfAnIndexNeedsFormat3(t *testing.T) {
+	t.Parallel()
+	p := goldenIndexes()
+	s := &p.Suites[0]
+	if p.Format() != 2 {
+		t.Fatalf("format %d with one certificate", p.Format())
+	}
+	s.Certificates = append(s.Certificates, forMain("A"))
+	if err := p.Check(); err != nil || p.Format() != 3 {
+		t.Errorf("format %d, %v", p.Format(), err)
+	}
+	if got := s.IndexCertificates("main"); len(got) != 2 || got[0] != s.Certificates[1] || got[1] != forMain("A") {
+		t.Errorf("certificates of the index: %v", got)
 	}
 }
 

@@ -22,6 +22,11 @@ const (
 	MaxEntries = 1024
 	// MaxCertificates bounds the certificates of a suite, old and new ones together.
 	MaxCertificates = 8
+	// MaxIndexCertificates bounds the certificates of an index: the old and the new one
+	// while its key is replaced.
+	MaxIndexCertificates = 2
+	// MaxStolen bounds the keys that a policy declares stolen.
+	MaxStolen = 1024
 	// MaxWitnesses bounds the witnesses: with the log's own, the signatures under a
 	// checkpoint stay within the 16 that every C2SP reader must take.
 	MaxWitnesses = 15

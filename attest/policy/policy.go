@@ -39,6 +39,7 @@ type Policy struct {
 	Signers      []Party            `json:"signers"` // statement keys, ECDSA P-256
 	// SLSAProperties has decisions name verified properties of SLSA 1.2 where they apply.
 	SLSAProperties bool      `json:"slsaProperties,omitzero"`
+	Stolen         []Stolen  `json:"stolen,omitzero"` // keys of earlier policies
 	Suites         []Suite   `json:"suites"`
 	Witnesses      Witnesses `json:"witnesses,omitzero"` // absent: the log is unwitnessed
 }

@@ -17,6 +17,11 @@ func (p *Policy) Sentences() []string {
 	say("Programs must support policy format %d to use it.", p.Format())
 	say("A change takes %d of %s: %s.", p.Admins.Threshold, number(len(p.Admins.Keys), "admin", "admins"), keyNames(p.Admins.Keys))
 	say("Decisions are logged at %s%s.", p.Log.Origin, p.witnesses())
+	for _, w := range p.Witnesses.Keys {
+		if w.URL != "" {
+			say("Witness %s is reached at %s.", w.Key.Name(), w.URL)
+		}
+	}
 	say("Releases are opened by %s and decided by %s.", partyNames(p.Coordinators), partyNames(p.Signers))
 	if !p.LinkKey.IsZero() {
 		say("Signed files get attestations for repro-threshold, by key %v.", p.LinkKey)
@@ -35,6 +40,9 @@ func (p *Policy) Sentences() []string {
 		r := &p.Rebuilders[i]
 		say("Rebuilder %s of operator %s builds %s; its key is valid from %v until %v.",
 			r.Key.Name(), r.Operator, strings.Join(r.Architectures, ", "), r.ValidFrom, r.ValidUntil)
+	}
+	for _, s := range p.Stolen {
+		say("Key %v is stolen: it does not count in decisions from log entry %d on.", s.Key, s.Since)
 	}
 	for i := range p.Suites {
 		s := &p.Suites[i]

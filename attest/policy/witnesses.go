@@ -13,7 +13,14 @@ import (
 type Witness struct {
 	Key      attest.VerifierKey `json:"key"`
 	Operator string             `json:"operator"`
+	// URL is its submission prefix (C2SP tlog-witness), where coordinators reach it unless
+	// their settings name another address. No verdict depends on it.
+	URL string `json:"url,omitzero"`
 }
+
+// CheckWitnessURL reports why a text cannot be the submission prefix of a witness: an
+// address that [attest.CheckURL] admits, without a slash at its end.
+func CheckWitnessURL(s string) error { return checkDirectoryURL(s) }
 
 // Witnesses are those whose cosignatures count, and how many of them it takes
 // for a checkpoint to be witnessed. The zero value means that there are none.
@@ -47,6 +54,11 @@ func (w Witnesses) Check() error {
 		if err := attest.CheckName(k.Operator); err != nil {
 			return fmt.Errorf("%s: operator: %w", who, err)
 		}
+		if k.URL != "" {
+			if err := CheckWitnessURL(k.URL); err != nil {
+				return fmt.Errorf("%s: %w", who, err)
+			}
+		}
 		if names[k.Key.Name()] || keys[k.Key.Fingerprint()] {
 			return malformed("%s: its name or its key is listed twice", who)
 		}
@@ -58,6 +70,11 @@ func (w Witnesses) Check() error {
 // usesMLDSA reports whether a witness has a key that only readers of format 2 know.
 func (p *Policy) usesMLDSA() bool {
 	return slices.ContainsFunc(p.Witnesses.Keys, func(w Witness) bool { return w.Key.Algorithm() == attest.CosignatureMLDSA44 })
+}
+
+// locatesWitnesses reports whether the policy has the address of a witness.
+func (p *Policy) locatesWitnesses() bool {
+	return slices.ContainsFunc(p.Witnesses.Keys, func(w Witness) bool { return w.URL != "" })
 }
 
 // Independent reports whether every quorum of the witnesses, whoever makes it
@@ -83,13 +100,17 @@ func (w Witnesses) Independent(logOperators ...string) bool {
 func (p *Policy) Witnessed() bool { return p.Witnesses.Independent(p.Log.Operator) }
 
 // CheckWitnesses reports why others than the policy's own witnesses cannot
-// witness its log: they are not valid, or hold a key of the policy in another role.
+// witness its log: they are not valid, or hold a key that the policy has in another role
+// or declares stolen.
 func (p Policy) CheckWitnesses(w Witnesses) error {
 	if err := w.Check(); err != nil {
 		return err
 	}
 	p.Witnesses = w
-	return p.checkKeys()
+	if err := p.checkKeys(); err != nil {
+		return err
+	}
+	return p.checkStolen()
 }
 
 func (p Policy) checkWitnesses() error {

@@ -84,3 +84,18 @@ func TestASuiteWithoutAgeOfCheckpointsHasTheDefault(t *testing.T) {
 		t.Errorf("%v, want 10m", got)
 	}
 }
+
+func TestTheAddressOfAWitnessIsAPlainURLAndNeedsFormat3(t *testing.T) {
+	t.Parallel()
+	for url, valid := range map[string]bool{
+		"https://w.example.org": true, "http://[::1]:7380/witness": true,
+		"https://w.example.org/": false, "w.example.org": false, "https://me@w.example.org": false, "https://w.example.org?a": false, "https://w.example.org#a": false,
+	} {
+		p, w := newPolicy(2, 0, "a", "b", "c"), witness("w", "w")
+		w.URL = url
+		p.Log.Operator, p.Witnesses = "log", policy.Witnesses{Keys: []policy.Witness{w}, Quorum: 1}
+		if err := p.Check(); (err == nil) != valid || p.Format() != 3 {
+			t.Errorf("%s: format %d, %v", url, p.Format(), err)
+		}
+	}
+}

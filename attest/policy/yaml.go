@@ -29,6 +29,7 @@ type document struct {
 	LinkKey      attest.VerifierKey  `json:"link_key,omitzero"`
 	Publishers   []Publisher         `json:"publishers"`
 	Rebuilders   []rebuilderDocument `json:"rebuilders"`
+	Stolen       []stolenDocument    `json:"stolen,omitzero"`
 	Archives     []Archive           `json:"archives,omitzero"`
 	SLSA         bool                `json:"slsa_properties,omitzero"`
 	Suites       []suiteDocument     `json:"suites"`
@@ -41,6 +42,11 @@ type rebuilderDocument struct {
 	Architectures []string           `json:"architectures"`
 	ValidFrom     attest.Time        `json:"valid_from"`
 	ValidUntil    attest.Time        `json:"valid_until"`
+}
+
+type stolenDocument struct {
+	Key   attest.VerifierKey `json:"key"`
+	Since *int64             `json:"since"` // required: 0 would discard all that the key ever signed
 }
 
 type suiteDocument struct {
@@ -155,6 +161,13 @@ func ParseYAML(data []byte) (Policy, error) {
 			ValidFrom: r.ValidFrom, ValidUntil: r.ValidUntil,
 		})
 	}
+	for _, s := range d.Stolen {
+		if s.Since == nil {
+			return Policy{}, fmt.Errorf("reading policy: stolen key %q: %w", clip(s.Key.Name()),
+				malformed("since is missing: the first entry of the log at which the thief may have had the key, 0 if that is unknown"))
+		}
+		p.Stolen = append(p.Stolen, Stolen{Key: s.Key, Since: *s.Since})
+	}
 	for _, s := range d.Suites {
 		if s.Settle == nil {
 			return Policy{}, fmt.Errorf("reading policy: suite %q: %w", clip(s.Name),
@@ -195,6 +208,9 @@ func (p Policy) YAML() ([]byte, error) {
 			Operator: r.Operator, Key: r.Key, NATS: r.NATS, Architectures: r.Architectures,
 			ValidFrom: r.ValidFrom, ValidUntil: r.ValidUntil,
 		})
+	}
+	for _, s := range p.Stolen {
+		d.Stolen = append(d.Stolen, stolenDocument{Key: s.Key, Since: &s.Since})
 	}
 	for _, s := range p.Suites {
 		settle, age := duration(s.Settle), duration(s.MaxCheckpointAge)

@@ -1,0 +1,53 @@
+package policy
+
+import (
+	"slices"
+
+	"github.com/reprosign/reprosign/attest"
+)
+
+// Stolen is a key of an earlier policy that somebody else may have had from some entry of
+// the log on. It is an entry and not a time, because a thief can sign any time.
+type Stolen struct {
+	Key attest.VerifierKey `json:"key"`
+	// Since is the index of the first entry at which the key no longer counts. With 0 it never did.
+	Since int64 `json:"since"`
+}
+
+// StolenAt returns the declaration by which a key, under any name, does not count in a
+// decision at an entry of the log.
+func (p *Policy) StolenAt(key attest.VerifierKey, entry int64) (Stolen, bool) {
+	i := slices.IndexFunc(p.Stolen, func(s Stolen) bool { return s.Since <= entry && s.Key.Fingerprint() == key.Fingerprint() })
+	if i < 0 {
+		return Stolen{}, false
+	}
+	return p.Stolen[i], true
+}
+
+// checkStolen wants every stolen key listed once, and in no role of the policy.
+func (p Policy) checkStolen() error {
+	if p.Stolen == nil {
+		return nil
+	}
+	if err := checkCount("stolen", len(p.Stolen), 1, MaxStolen); err != nil {
+		return err
+	}
+	stolen := make(map[attest.Digest]bool, len(p.Stolen))
+	for _, s := range p.Stolen {
+		switch name := clip(s.Key.Name()); {
+		case s.Key.IsZero():
+			return malformed("stolen: key is missing")
+		case s.Since < 0 || s.Since > maxSerial:
+			return malformed("stolen key %q: since entry %d, 0 to %d allowed", name, s.Since, int64(maxSerial))
+		case stolen[s.Key.Fingerprint()]:
+			return malformed("stolen key %q is listed twice", name)
+		}
+		stolen[s.Key.Fingerprint()] = true
+	}
+	for _, h := range p.holders() {
+		if stolen[h.key.Fingerprint()] {
+			return malformed("the key of %s %q is declared stolen; replace it, or remove the %s", h.role, clip(h.key.Name()), h.role)
+		}
+	}
+	return nil
+}
