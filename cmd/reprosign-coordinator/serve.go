@@ -29,7 +29,8 @@ type settings struct {
 	Listen     string      `toml:"listen" help:"address for metrics and health"`
 	Log        program.Log `toml:"log"`
 	Database   struct {
-		DSN string `toml:"dsn" secret:"true"`
+		DSN          string `toml:"dsn" secret:"true"`
+		ReaderSocket string `toml:"reader_socket" help:"directory for a second socket of the private database, for a dashboard that runs as another user"`
 	} `toml:"database"`
 	NATS struct {
 		program.Bus                 // without a URL one is started
