@@ -85,7 +85,7 @@ func ReadProcesses(dir string) ([]Process, error) {
 		return nil, fmt.Errorf("reading %s: %w", file, err)
 	}
 	for _, p := range d.Processes {
-		if p.Name == "" || !strings.HasPrefix(p.Program, "reprosign-") || strings.Contains(p.Program, "/") {
+		if p.Name == "" || !strings.HasPrefix(p.Program+"-", "reprosign-") || strings.Contains(p.Program, "/") {
 			return nil, fmt.Errorf("reading %s: process %q runs %q; only the programs of reprosign can be run", file, p.Name, p.Program)
 		}
 	}
@@ -95,17 +95,12 @@ func ReadProcesses(dir string) ([]Process, error) {
 	return d.Processes, nil
 }
 
-// Programs returns the processes of the installation in a directory, for [process.Keep]: those
-// with these names in the order of their start, or all if there are no names. It fails if one
-// of them seems to be running.
-func Programs(ctx context.Context, dir string, names []string) ([]process.Kept, error) {
-	dir, err := filepath.Abs(dir)
-	if err != nil {
-		return nil, err
-	}
+// selectProcesses returns the processes with these names in the order of their start, or all if
+// there are no names.
+func selectProcesses(dir string, names []string) ([]Process, error) {
 	list, err := ReadProcesses(dir)
-	if err != nil {
-		return nil, err
+	if err != nil || len(names) == 0 {
+		return list, err
 	}
 	known := make([]string, len(list))
 	for i, p := range list {
@@ -116,11 +111,19 @@ func Programs(ctx context.Context, dir string, names []string) ([]process.Kept, 
 			return nil, failure.Usagef("unknown process %s, expected one of %s", name, strings.Join(known, ", "))
 		}
 	}
+	return slices.DeleteFunc(list, func(p Process) bool { return !slices.Contains(names, p.Name) }), nil
+}
+
+// Programs returns the processes of the installation in a directory, for [process.Keep]: those
+// with these names, or all if there are no names. It fails if one of their ports is in use.
+// Call [LockRun] first.
+func Programs(ctx context.Context, dir string, names []string) ([]process.Kept, error) {
+	list, err := selectProcesses(dir, names)
+	if err != nil {
+		return nil, err
+	}
 	var programs []process.Kept
 	for _, p := range list {
-		if len(names) > 0 && !slices.Contains(names, p.Name) {
-			continue
-		}
 		if err := p.checkStopped(ctx); err != nil {
 			return nil, err
 		}
@@ -140,7 +143,7 @@ func (p Process) checkStopped(ctx context.Context) error {
 	if conn, err := dialer.DialContext(ctx, "tcp", p.Health); err == nil {
 		_ = conn.Close()
 		return failure.Advise(fmt.Errorf("starting %s: %s: address already in use", p.Name, p.Health),
-			"this installation, or another one with the same ports, is already running; nothing was started")
+			"another installation or program has the port, ss -ltnp shows which; nothing was started")
 	}
 	return nil
 }

@@ -1,6 +1,7 @@
 package setup_test
 
 import (
+	"errors"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -9,10 +10,11 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/reprosign/reprosign/internal/durable"
 	"github.com/reprosign/reprosign/internal/setup"
 )
 
-func TestAnInstallationThatRunsIsNotStartedAgain(t *testing.T) {
+func TestAnInstallationWhosePortIsInUseIsNotStarted(t *testing.T) {
 	t.Parallel()
 	running, dir := httptest.NewServer(http.NotFoundHandler()), t.TempDir()
 	defer running.Close()
@@ -23,4 +25,28 @@ func TestAnInstallationThatRunsIsNotStartedAgain(t *testing.T) {
 	if _, err := setup.Programs(t.Context(), dir, nil); err == nil || !strings.Contains(err.Error(), "address already in use") {
 		t.Errorf("got %v", err)
 	}
+}
+
+func TestASecondRunOfTheSameProcessesIsRefused(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	list := "[[process]]\nname = 'softhsm'\nprogram = 'reprosign-softhsm'\n[[process]]\nname = 'signer'\nprogram = 'reprosign-signer'\n"
+	if err := os.WriteFile(filepath.Join(dir, setup.ProcessesFile), []byte(list), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	lock := func(expected error, names ...string) (release func()) {
+		t.Helper()
+		release, err := setup.LockRun(dir, names)
+		if !errors.Is(err, expected) {
+			t.Fatalf("running %v: %v, expected %v", names, err, expected)
+		}
+		return release
+	}
+	stopSigner := lock(nil, "signer")
+	lock(durable.ErrInUse, "signer")
+	lock(durable.ErrInUse)
+	stopHSM := lock(nil, "softhsm") // the refused run has kept no lock
+	stopSigner()
+	stopHSM()
+	lock(nil)()
 }
