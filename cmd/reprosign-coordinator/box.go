@@ -39,7 +39,7 @@ func openDatabase(ctx context.Context, s settings, log *slog.Logger) (*single, e
 	if b.dsn != "" {
 		return b, nil
 	}
-	if err := b.startPostgres(ctx, s.State, log); err != nil {
+	if err := b.startPostgres(ctx, s, log); err != nil {
 		return nil, err
 	}
 	err := migrate(ctx, b.dsn, log)
@@ -93,9 +93,12 @@ func (b *single) keepPostgres(ctx context.Context, log *slog.Logger) error {
 	}
 }
 
-func (b *single) startPostgres(ctx context.Context, state string, log *slog.Logger) error {
+func (b *single) startPostgres(ctx context.Context, s settings, log *slog.Logger) error {
 	var err error
-	b.postgres, err = box.StartPostgres(ctx, box.PostgresOptions{Dir: filepath.Join(state, "postgresql"), Durable: true, Logger: log})
+	b.postgres, err = box.StartPostgres(ctx, box.PostgresOptions{
+		Dir: filepath.Join(s.State, "postgresql"), Durable: true, Logger: log,
+		Reader: box.Reader{Dir: s.Database.ReaderSocket, Database: databaseName, Login: dashboardLogin},
+	})
 	if err != nil {
 		return err
 	}

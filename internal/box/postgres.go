@@ -46,6 +46,9 @@ type PostgresOptions struct {
 	// PostgreSQL is faster, but a crash can lose data: use that only for tests.
 	Durable bool
 
+	// Reader is for a process that runs as another user.
+	Reader Reader
+
 	// Logger receives the server's output at debug level, and messages about start and stop. If
 	// it is nil, they are discarded.
 	Logger *slog.Logger
@@ -57,6 +60,7 @@ type Postgres struct {
 	dir       string
 	temporary bool
 	durable   bool
+	reader    Reader
 	as        account
 	programs  programs
 	lock      *os.File
@@ -86,6 +90,7 @@ func StartPostgres(ctx context.Context, opts PostgresOptions) (*Postgres, error)
 	p := &Postgres{
 		durable:   opts.Durable,
 		temporary: opts.Dir == "",
+		reader:    opts.Reader,
 		as:        as,
 		logger:    logger,
 		output:    &output{logger: logger, server: "postgres"},
@@ -214,13 +219,11 @@ func (p *Postgres) run(ctx context.Context) error {
 	if err := clearStalePid(p.data()); err != nil {
 		return fmt.Errorf("starting PostgreSQL: %w", err)
 	}
-	args := []string{
-		"-D", p.data(),
-		"-c", "listen_addresses=",
-		"-c", "unix_socket_directories=" + p.dir,
-		"-c", "unix_socket_permissions=0700",
-		"-c", "max_connections=" + strconv.Itoa(maxConnections),
+	args, err := p.access()
+	if err != nil {
+		return fmt.Errorf("starting PostgreSQL: %w", err)
 	}
+	args = append(args, "-D", p.data(), "-c", "listen_addresses=", "-c", "max_connections="+strconv.Itoa(maxConnections))
 	if p.durable {
 		args = append(args, roomy...)
 	} else {

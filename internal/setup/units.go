@@ -34,12 +34,6 @@ SystemCallFilter=@resources
 KillMode=mixed
 `
 
-const dashboardDropIn = `# Only the coordinator's user can reach its PostgreSQL. Remove this file when the database has a server of its own.
-[Service]
-User=reprosign-coordinator
-LoadCredential=
-`
-
 // softHSMText is the unit of the software HSM; the package has none, because nobody should need it for long.
 const softHSMText = `# A simulated HSM. It protects nothing: its keys are in a file.
 [Unit]
@@ -82,7 +76,8 @@ func (in Installation) units() []File {
 	}
 	files := []File{
 		{filepath.Join(unitPath, "reprosign-coordinator.service.d", dropIn), "systemd drop-in", public, text(coordinator + coordinatorPostgres)},
-		{filepath.Join(unitPath, "reprosign-dashboard.service.d", dropIn), "systemd drop-in", public, text(dashboardDropIn)},
+		{readerDropInFile, "systemd drop-in", public, text(readerDropIn)},
+		{dashboardDropInFile, "systemd drop-in", public, text(dashboardDropIn)},
 	}
 	if in.HSM == SoftwareHSM {
 		unit := fmt.Sprintf(softHSMText, softHSMProgram, strings.Join(in.softHSMArgs(), " "))
