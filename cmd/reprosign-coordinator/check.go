@@ -62,12 +62,15 @@ func check(ctx context.Context, c *program.Checkup, s settings) {
 // checkWitnesses finds witnesses that the policy names and the coordinator could not ask.
 func checkWitnesses(c *program.Checkup, s settings, version *policy.Version) {
 	for _, k := range version.Witnesses.Keys {
-		i := slices.IndexFunc(s.Witnesses, func(at witnessSettings) bool { return at.Name == k.Key.Name() })
-		if i < 0 {
-			c.Report("witness "+k.Key.Name(), "", fmt.Errorf("its address is missing from the settings; add it as a table [[witnesses]]"))
-			continue
+		url := k.URL
+		if i := slices.IndexFunc(s.Witnesses, func(at witnessSettings) bool { return at.Name == k.Key.Name() }); i >= 0 {
+			url = s.Witnesses[i].URL
 		}
-		c.Report("witness "+k.Key.Name(), s.Witnesses[i].URL, nil)
+		var err error
+		if url == "" {
+			err = fmt.Errorf("its address is missing from the settings; add it as a table [[witnesses]], or as its url in the policy")
+		}
+		c.Report("witness "+k.Key.Name(), url, err)
 	}
 }
 

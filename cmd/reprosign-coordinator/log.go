@@ -14,7 +14,7 @@ import (
 	"github.com/reprosign/reprosign/internal/config"
 )
 
-// witnessSettings say where a witness of the policy can be reached.
+// witnessSettings say where a witness of the policy can be reached, instead of its url there.
 type witnessSettings struct {
 	Name string `toml:"name"`
 	URL  string `toml:"url"`
@@ -34,7 +34,7 @@ func openLog(ctx context.Context, s settings, trust *policy.Chain, w *store.Writ
 		c.Witnesses = append(c.Witnesses, sequencer.Endpoint{Name: at.Name, URL: at.URL})
 	}
 	for _, k := range trust.Newest().Witnesses.Keys {
-		if !slices.ContainsFunc(s.Witnesses, func(at witnessSettings) bool { return at.Name == k.Key.Name() }) {
+		if k.URL == "" && !slices.ContainsFunc(s.Witnesses, func(at witnessSettings) bool { return at.Name == k.Key.Name() }) {
 			log.WarnContext(ctx, "address of a witness is missing from the settings", slog.String("witness", k.Key.Name()))
 		}
 	}

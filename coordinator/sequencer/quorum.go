@@ -38,9 +38,9 @@ func (s *Sequencer) of(r rule) []*witness {
 	out := make([]*witness, len(r.set.Keys))
 	for i, k := range r.set.Keys {
 		w := s.witnesses[k.String()]
-		if w == nil {
+		if w == nil || w.url != r.urls[k.Name()] {
 			w = &witness{
-				key: k, url: s.endpoints[k.Name()], http: s.http, turn: make(chan struct{}, 1),
+				key: k, url: r.urls[k.Name()], http: s.http, turn: make(chan struct{}, 1),
 				pauses: retry.Pauses{First: firstBackOff, Longest: longBackOff},
 			}
 			s.witnesses[k.String()] = w

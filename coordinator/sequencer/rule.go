@@ -1,6 +1,7 @@
 package sequencer
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
@@ -13,8 +14,9 @@ import (
 // rule is what the newest policy says of the log: who signs checkpoints, and
 // who must have cosigned them before anybody sees them.
 type rule struct {
-	key attest.SigningKey
-	set translog.Witnesses
+	key  attest.SigningKey
+	set  translog.Witnesses
+	urls map[string]string // of the witnesses, by name; empty if one has no address
 }
 
 func (r rule) witnessed() bool { return r.set.Quorum > 0 }
@@ -53,7 +55,11 @@ func (s *Sequencer) rule(ctx context.Context) (rule, error) {
 		}
 		s.key, s.checked = key, false // its witnesses may know more than we do
 	}
-	return rule{key: s.key, set: translog.WitnessesOf(newest.Witnesses)}, nil
+	r := rule{key: s.key, set: translog.WitnessesOf(newest.Witnesses), urls: map[string]string{}}
+	for _, w := range newest.Witnesses.Keys {
+		r.urls[w.Key.Name()] = cmp.Or(s.endpoints[w.Key.Name()], w.URL)
+	}
+	return r, nil
 }
 
 // openStored opens a stored checkpoint, which may be of an earlier policy's
@@ -87,8 +93,21 @@ func (s *Sequencer) openStored(ctx context.Context, note []byte) (translog.Check
 	return translog.Checkpoint{}, unknown
 }
 
-// confirm judges a decision by the witnesses' time (coordinator.Seen).
-func (s *Sequencer) confirm(c coordinator.Case, d attest.Decision, seen policy.Seen) error {
+// seen returns what judges the decisions that a cosigned checkpoint is the first to cover.
+func (s *Sequencer) seen(note []byte, at attest.Time) coordinator.Seen {
+	// The signatures of the checkpoint are verified once for each policy, not for each decision.
+	verified := map[attest.Digest]bool{}
+	cosigned := func(v *policy.Version) bool {
+		verified[v.Digest] = verified[v.Digest] || accepted(note, v)
+		return verified[v.Digest]
+	}
+	return coordinator.Seen{At: at, Confirm: func(c coordinator.Case, d attest.Decision, seen policy.Seen) error {
+		return s.confirm(c, d, seen, cosigned)
+	}}
+}
+
+// confirm judges a decision by the witnesses' time.
+func (s *Sequencer) confirm(c coordinator.Case, d attest.Decision, seen policy.Seen, cosigned func(*policy.Version) bool) error {
 	version, known := s.trust.ByDigest(c.Opening.Policy)
 	if !known {
 		// Older than the one pinned here: the next attempt is under a newer one.
@@ -96,6 +115,10 @@ func (s *Sequencer) confirm(c coordinator.Case, d attest.Decision, seen policy.S
 	}
 	if version.Witnesses.IsZero() {
 		return nil
+	}
+	if !cosigned(version) {
+		// The signer would refuse it for ever. The next attempt is under the new policy.
+		return fmt.Errorf("%w: the witnesses or the log key of policy %d were replaced before the decision was cosigned", policy.ErrTooLate, version.Serial)
 	}
 	c.Policy = version
 	return policy.Confirm(c.Case, d, seen)

@@ -300,7 +300,7 @@ func (s *Sequencer) publishLocked(ctx context.Context) error {
 		s.signed = tree
 		var at attest.Time
 		if note, at, err = s.cosigned(ctx, r, tree, note); err == nil {
-			err = s.store.PublishSeen(ctx, tree, note, coordinator.Seen{At: at, Confirm: s.confirm})
+			err = s.store.PublishSeen(ctx, tree, note, s.seen(note, at))
 		}
 	}
 	if err != nil {
