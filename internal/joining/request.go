@@ -16,12 +16,17 @@ import (
 type Request struct {
 	// Admin is the operator's key for signing policies, if there is one.
 	Admin         *attest.VerifierKey `json:"admin,omitzero"`
-	Architectures []string            `json:"architectures"`
-	Key           attest.VerifierKey  `json:"key"` // of the rebuilder, with its name
-	NATS          string              `json:"nats"`
+	Architectures []string            `json:"architectures,omitzero"`
+	Key           attest.VerifierKey  `json:"key"` // of the rebuilder or witness, with its name
+	NATS          string              `json:"nats,omitzero"`
 	Operator      string              `json:"operator"`
 	Schema        string              `json:"schema"`
+	// URL is where coordinators reach a witness, which has no admin, architectures or nkey.
+	URL string `json:"url,omitzero"`
 }
+
+// Witness reports whether the request is for a witness rather than a rebuilder.
+func (r Request) Witness() bool { return r.Key.Algorithm().Cosigns() }
 
 const (
 	requestSchema = "reprosign/join/v1"
@@ -42,6 +47,10 @@ func ParseRequest(data []byte) (Request, error) {
 	err := attest.UnmarshalStrict(bytes.TrimSpace(data), MaxRequest, &r)
 	if err == nil && r.Schema != requestSchema {
 		err = fmt.Errorf("schema %.40q, expected %s", r.Schema, requestSchema)
+	}
+	ofRebuilder := r.Admin != nil || r.Architectures != nil || r.NATS != ""
+	if err == nil && (r.Witness() == ofRebuilder || r.Witness() != (r.URL != "")) {
+		err = errors.New("its members are neither those of a rebuilder nor those of a witness")
 	}
 	if err != nil {
 		return r, errors.Join(errors.New("not a request to join; expected the file request.txt that reprosign join writes"), err)

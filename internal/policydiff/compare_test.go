@@ -104,16 +104,16 @@ func lines(changes []Change) (all []string) {
 func directions() map[string][2]bool {
 	all := map[string][2]bool{}
 	for direction, paths := range map[[2]bool]string{
-		{false, false}: `Serial Previous Issued Expires SLSAProperties Suites[].KeepPackages`,
-		{false, true}: `Admins.Threshold Witnesses.Quorum Rebuilders[].ValidFrom
+		{false, false}: `Serial Previous Issued Expires SLSAProperties Suites[].KeepPackages Witnesses.Keys[].URL`,
+		{false, true}: `Admins.Threshold Stolen Witnesses.Quorum Rebuilders[].ValidFrom
 			Suites[].Threshold Suites[].Settle Suites[].MinIsolation Suites[].Indexes[].Rule`,
-		{true, false}: `Insecure Admins.Keys Coordinators Signers Witnesses.Keys
+		{true, false}: `Insecure Stolen[].Since Admins.Keys Coordinators Signers Witnesses.Keys
 			Archives Archives[].Components Archives[].Keys Archives[].URLs Archives[].With
 			Publishers Publishers[].Quota Publishers[].Sources Publishers[].Suites Rebuilders Rebuilders[].Architectures Rebuilders[].ValidUntil
 			Suites Suites[].Archives Suites[].Backends Suites[].Deadline Suites[].Kinds Suites[].MaxCheckpointAge Suites[].MaxDissent
 			Suites[].Rebuilders Suites[].Recipes Suites[].Retries Suites[].Certificates Suites[].Certificates[].Shared Suites[].Indexes
 			Suites[].Indexes[].Also Suites[].Indexes[].Publishers Suites[].Indexes[].Unchecked Suites[].Indexes[].Validity`,
-		{true, true}: `LinkKey Log.Key Log.Operator Log.Origin Admins.Keys[] Witnesses.Keys[].Key Witnesses.Keys[].Operator
+		{true, true}: `LinkKey Stolen[].Key Log.Key Log.Operator Log.Origin Admins.Keys[] Witnesses.Keys[].Key Witnesses.Keys[].Operator
 			Coordinators[].Key Coordinators[].NATS Signers[].Key Signers[].NATS Publishers[].Key Publishers[].NATS
 			Rebuilders[].Key Rebuilders[].NATS Rebuilders[].Operator Archives[].Format Archives[].Name Archives[].Release Archives[].Snapshots
 			Suites[].Mode Suites[].Name Suites[].Certificates[].Fingerprint Suites[].Certificates[].Index Suites[].Certificates[].Use

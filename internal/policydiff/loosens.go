@@ -42,11 +42,11 @@ func (e edit) fromTo() string {
 func (e edit) loosens() bool {
 	switch e.member.id {
 	case "Policy.Serial", "Policy.Previous", "Policy.Issued", "Policy.Expires", // they change with every policy
-		"Policy.SLSAProperties", "Suite.KeepPackages":
+		"Policy.SLSAProperties", "Suite.KeepPackages", "Witness.URL":
 		return false
 	case "Admins.Threshold", "Witnesses.Quorum", "Suite.Threshold", "Suite.Settle", "Rebuilder.ValidFrom":
 		return e.after.Int() < e.before.Int()
-	case "Publisher.Quota", "Suite.Deadline", "Suite.MaxDissent", "Suite.Retries":
+	case "Publisher.Quota", "Suite.Deadline", "Suite.MaxDissent", "Suite.Retries", "Stolen.Since":
 		return e.after.Int() > e.before.Int()
 	case "Rebuilder.ValidUntil": // a key that was to last as long as the policy is renewed with it
 		return e.after.Int() > e.before.Int() && attest.Time(e.before.Int()) < e.earlier.Expires
@@ -70,6 +70,8 @@ func (e edit) loosens() bool {
 		"Suite.Archives", "Suite.Backends", "Suite.Certificates", "Suite.Indexes", "Suite.Kinds", "Suite.Rebuilders",
 		"Index.Also", "Index.Publishers", "Index.Unchecked":
 		return e.kind == added || e.kind == replaced
+	case "Policy.Stolen":
+		return e.kind == removed
 	case "Witnesses.Keys": // the first witnesses are a new condition, later ones a new way to meet it
 		return e.kind == added && e.before.Len() > 0
 	case "Suite.Recipes": // without a list all are allowed

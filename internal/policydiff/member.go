@@ -45,8 +45,11 @@ func (m member) name() string {
 
 // item returns the word for one item of the member's list.
 func (m member) item() string {
-	if m.Name == "Indexes" {
+	switch m.Name {
+	case "Indexes":
 		return "index"
+	case "Stolen":
+		return "stolen key"
 	}
 	return strings.TrimSuffix(m.name(), "s")
 }
