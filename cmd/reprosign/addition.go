@@ -51,7 +51,7 @@ func (a *app) withAddition(ctx context.Context, f additionFlags, add func(setup.
 		if err != nil {
 			return nil, err
 		}
-		doc := a.reportProposed(addition.Proposal.Current, added.Result)
+		doc := a.reportProposed(f.proposal, addition.Proposal, added.Result)
 		if added.Certificate.File != "" {
 			explain(added)
 		}

@@ -100,12 +100,12 @@ func (a *app) explainInstallation(in setup.Installation, o setup.Outcome) error 
 	}
 	a.print("See releases and their evidence at %s.", in.PagesURL())
 	a.print("")
-	a.print("A quorum needs more operators. Give each of them %s, and have them run:", in.InvitationFile())
+	a.print("A quorum needs more operators. Give each of them %s, and have them run:", shellWord(in.InvitationFile()))
 	a.print("  reprosign join invitation.json --name NAME --admin")
 	a.print("Then add what they send you:")
 	a.print("  %s policy edit --add request.txt --key %s", command, shellWord(in.AdminKey()))
 	if in.Local() {
-		a.hint("others cannot reach this installation at %s; docs/start/add-operators.md says how to make it reachable", in.Address)
+		a.hint("others cannot reach this installation at %s; first give it an address of this machine: %s address IP", in.Address, command)
 	}
 	return nil
 }

@@ -15,7 +15,7 @@ func (a *app) inviteCommand() *cobra.Command {
 		Long: `Print an invitation for another operator, who uses it with reprosign join: the newest policy, and the address and
 certificate of the message bus as in your own settings. Send it over a channel that nobody else can tamper with.
 
-reprosign init has written the first one. Write a new one when the bus has another address.`,
+reprosign init and reprosign address write one too. Write a new one when the bus has moved to a server of its own.`,
 		Example: `  reprosign invite >invitation.json`,
 		Args:    cobra.NoArgs,
 		RunE: a.do(func(ctx context.Context, _ []string) error {

@@ -9,54 +9,114 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/internal/process"
+	"github.com/reprosign/reprosign/internal/setup"
 	"github.com/reprosign/reprosign/internal/setup/policyedit"
 )
 
-func (a *app) policyEditCommand() *cobra.Command {
-	var p proposalFlags
-	operators := policyedit.Operators{Show: func(operator, checksum string) {
-		a.print("Request of %s, checksum %s. Confirm the checksum with %[1]s over another channel, such as a phone call.", operator, checksum)
-	}}
-	cmd := &cobra.Command{
-		Use:   "edit [FILE]",
-		Short: "Change the policy: create the next one, sign it, and submit it when enough admins have signed",
-		Long: `Create the next policy from the one in force, which comes from the coordinator or from --policy. Flags change it.
-Without such flags, $EDITOR opens it. Serial, dates and the digest of the previous policy are filled in.
+// editFlags are the changes that policy edit makes without an editor.
+type editFlags struct {
+	renew     bool
+	operators policyedit.Operators
+	theft     policyedit.Theft
+	rotation  setup.Rotation
+}
+
+func (e editFlags) isZero() bool {
+	return !e.renew && e.operators.IsZero() && e.theft.Keys == nil && e.rotation.IsZero()
+}
+
+const policyEditHelp = `Create the next policy from the one in force, which comes from the coordinator or from --policy. Flags change it.
+Without such flags, $EDITOR opens it. Serial, dates and the digest of the previous policy are filled in: every new policy
+lasts a year from now, and so do the keys of rebuilders, unless they were to end before their policy. --renew changes
+nothing else, and also works after the policy has expired.
 
 The command shows every member that changes. Changes that permit more come first, marked LOOSER. Then it signs with the
 keys of --key, and writes the result to a file. When enough admins have signed, it submits the policy. Otherwise it says
 whose signatures are missing. Send them the file: with FILE the command shows what changes, adds a signature, and continues.
+If there are no settings, those of the directory in which reprosign init or reprosign join created the key are used.
 
-When operators are added or removed, more than half of them must agree from then on. A policy stays marked as insecure
-only as long as its rules require it.`,
-		Example: `  reprosign policy edit --add request.txt --key alice.pem
+When operators or witnesses are added or removed, more than half of them must agree from then on. A policy stays marked as
+insecure only as long as its rules require it.
+
+--stolen declares that a key of this or an earlier policy does not count from an entry of the log on. A rebuilder, admin or
+witness who still has that key is removed, unless --replace-key gives a new one.`
+
+// sinceAdvice says how to choose the entry from which a key counts as stolen.
+const sinceAdvice = "take the last release from before the theft can have happened, and add 1 to its log entry: " +
+	"reprosign list shows the dates, reprosign status RELEASE the entry; with --since 0 the key never counted"
+
+func (a *app) policyEditCommand() *cobra.Command {
+	var p proposalFlags
+	var e editFlags
+	cmd := &cobra.Command{
+		Use:   "edit [FILE]",
+		Short: "Change the policy: create the next one, sign it, and submit it when enough admins have signed",
+		Long:  policyEditHelp,
+		Example: `  reprosign policy edit --renew --key alice.pem
+  reprosign policy edit --add request.txt --key alice.pem
   reprosign policy edit policy-2.json --key bob.pem
+  reprosign policy edit --add request.txt --remove-witness witness.example.net --key alice.pem
+  reprosign policy edit --stolen gamma --since 1200 --replace-key request.txt --key alice.pem
+  reprosign policy edit --add-certificate stable-2.asc --beside stable.asc --key alice.pem
   reprosign policy edit --remove-rebuilder gamma --policy policy.json --key alice.pem
   reprosign policy edit`,
 		Args: cobra.MaximumNArgs(1),
-		RunE: a.do(func(ctx context.Context, args []string) error {
-			if len(args) == 1 && !operators.IsZero() {
-				return failure.Usagef("%s is signed, so it cannot be changed; omit the file to create another policy", args[0])
-			}
-			return a.withProposal(ctx, p, func(next policyedit.Proposal) (policyedit.Result, error) {
-				switch {
-				case len(args) == 1:
-					return next.Continue(ctx, args[0])
-				case operators.IsZero():
-					return next.Edit(ctx, func(p *policy.Policy) error { return a.editor(ctx).Edit(ctx, p) })
-				}
-				return next.Edit(ctx, operators.Apply)
-			})
-		}),
 	}
-	f := cmd.Flags()
-	f.StringArrayVar(&operators.Add, "add", nil, "request of an operator who joins, as reprosign join writes it; may be given several times")
-	f.StringArrayVar(&operators.ReplaceKey, "replace-key", nil, "request with new keys of a rebuilder that is in the policy; may be given several times")
-	f.StringArrayVar(&operators.RemoveRebuilders, "remove-rebuilder", nil, "name of a rebuilder to remove; may be given several times")
-	f.StringArrayVar(&operators.RemoveAdmins, "remove-admin", nil, "name of an admin to remove; may be given several times")
-	f.IntVar(&operators.Threshold, "threshold", 0, "operators that must agree, in every suite (default more than half, when operators change)")
+	cmd.RunE = a.do(func(ctx context.Context, args []string) error {
+		if len(args) == 1 && !e.isZero() {
+			return failure.Usagef("%s is signed, so it cannot be changed; omit the file to create another policy", args[0])
+		}
+		if cmd.Flags().Changed("since") != (e.theft.Keys != nil) || e.theft.Since < 0 {
+			return failure.Advise(failure.Usagef("--stolen NAME and --since ENTRY belong together, and entries count from 0"), sinceAdvice)
+		}
+		p.continued, p.history = len(args) == 1, e.theft.Keys != nil
+		return a.withProposal(ctx, p, func(next policyedit.Proposal) (policyedit.Result, error) {
+			if p.continued {
+				return next.Continue(ctx, args[0])
+			}
+			change, err := a.changeOf(ctx, e, next)
+			if err != nil {
+				return policyedit.Result{}, err
+			}
+			return next.Edit(ctx, change)
+		})
+	})
+	e.define(cmd)
 	a.proposalFlags(cmd, &p)
 	return cmd
+}
+
+func (e *editFlags) define(cmd *cobra.Command) {
+	const several = "; may be given several times"
+	f, o := cmd.Flags(), &e.operators
+	f.BoolVar(&e.renew, "renew", false, "change only the dates")
+	f.StringArrayVar(&o.Add, "add", nil, "request of a rebuilder or witness that joins, as reprosign join writes it"+several)
+	f.StringArrayVar(&o.ReplaceKey, "replace-key", nil, "request with new keys of a rebuilder or witness that is in the policy"+several)
+	f.StringArrayVar(&o.RemoveRebuilders, "remove-rebuilder", nil, "name of a rebuilder to remove"+several)
+	f.StringArrayVar(&o.RemoveAdmins, "remove-admin", nil, "name of an admin to remove"+several)
+	f.StringArrayVar(&o.RemoveWitnesses, "remove-witness", nil, "name of a witness to remove"+several)
+	f.IntVar(&o.Threshold, "threshold", 0, "operators that must agree, in every suite (default more than half, when operators change)")
+	f.IntVar(&o.WitnessQuorum, "witness-quorum", 0, "witnesses that must cosign the log (default more than half, when witnesses change)")
+	f.StringVar(&o.LogOperator, "log-operator", "", "who runs the log; that operator's witnesses are not independent (default as it is, or example for log.example.org)")
+	f.StringArrayVar(&e.theft.Keys, "stolen", nil, "key that was stolen: NAME, ROLE:NAME or its verifier key"+several)
+	f.Int64Var(&e.theft.Since, "since", 0, "first entry of the log at which the stolen keys do not count")
+	f.StringVar(&e.rotation.Add, "add-certificate", "", "file with a new OpenPGP certificate, which gets all uses of the one in --beside")
+	f.StringVar(&e.rotation.Beside, "beside", "", "file or fingerprint of a certificate in the policy")
+	f.StringArrayVar(&e.rotation.Remove, "remove-certificate", nil, "file or fingerprint of a certificate that is to sign no more"+several)
+	cmd.MarkFlagsRequiredTogether("add-certificate", "beside")
+}
+
+// changeOf returns the change that the flags describe, or that the person makes in an editor.
+func (a *app) changeOf(ctx context.Context, e editFlags, next policyedit.Proposal) (policyedit.Change, error) {
+	if e.isZero() {
+		return func(p *policy.Policy) error { return a.editor(ctx).Edit(ctx, p) }, nil
+	}
+	e.operators.Show = func(operator, checksum string) {
+		a.print("Request of %s, checksum %s. Confirm the checksum with %[1]s over another channel, such as a phone call.", operator, checksum)
+	}
+	e.rotation.Signer, e.rotation.Warn = a.signerFile(signerFlags{}), a.warn
+	known, err := next.Known()
+	return policyedit.All(e.theft.Change(e.operators, known), e.rotation.Apply), err
 }
 
 // editor returns the person's text editor.

@@ -1,14 +1,19 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"path/filepath"
+	"slices"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/failure"
+	"github.com/reprosign/reprosign/internal/setup"
 	"github.com/reprosign/reprosign/internal/setup/policyedit"
 )
 
@@ -19,6 +24,9 @@ type proposalFlags struct {
 	out     string
 	yes     bool
 	output  string
+
+	continued bool // the next policy is in a file already
+	history   bool // the change needs the earlier policies
 }
 
 func (a *app) proposalFlags(cmd *cobra.Command, p *proposalFlags) {
@@ -50,7 +58,7 @@ func (a *app) withProposal(ctx context.Context, f proposalFlags, propose func(po
 		if err != nil {
 			return nil, err
 		}
-		return a.reportProposed(p.Current, r), nil
+		return a.reportProposed(f, p, r), nil
 	})
 }
 
@@ -65,25 +73,56 @@ func (a *app) proposal(ctx context.Context, f proposalFlags) (p policyedit.Propo
 			return confirm(ctx, fmt.Sprintf("Sign policy %d?", serial), "no")
 		}
 	}
-	if f.current == "" || a.settings.NATS.URL != "" {
-		p.Submit = func(ctx context.Context, file string) error { return a.submitPolicy(ctx, file, "text") }
-	}
 	if f.current != "" {
 		p.Current, err = policyedit.ReadSigned(f.current, "--policy")
-		return p, err
+	} else if err = a.adoptSettings(f.keys); err == nil {
+		err = a.askCoordinator(ctx, f, &p)
 	}
+	// The bus lets only publishers submit.
+	if a.settings.NATS.URL != "" && a.settings.Role == string(bus.RolePublisher) {
+		p.Submit = func(ctx context.Context, file string) error { return a.submitPolicy(ctx, file, "text") }
+	}
+	return p, err
+}
+
+// adoptSettings gives an admin who has no settings those beside the key. So the command that one
+// admin sends to the others needs to know nothing about their machines.
+func (a *app) adoptSettings(keys []string) error {
+	if a.settings.NATS.URL != "" || a.config != "" || len(keys) == 0 {
+		return nil
+	}
+	if a.config = setup.SettingsOfKey(keys[0]); a.config == "" {
+		return nil
+	}
+	return a.loadSettings()
+}
+
+// askCoordinator gives a proposal the policy in force.
+func (a *app) askCoordinator(ctx context.Context, f proposalFlags, p *policyedit.Proposal) error {
 	conn, err := a.connect(ctx)
+	if bus.KindOf(err) == bus.KindDenied && f.continued && a.settings.Role == string(bus.RoleRebuilder) {
+		// The policy that admits a new admin to the bus may need that admin's signature.
+		if p.Current, err = policyedit.ReadSigned(a.settings.Trust, "trust"); err == nil {
+			a.hint("the bus does not admit %s yet, so the changes are shown from policy %d, which you trust", a.settings.Name, p.Current.Serial)
+		}
+		return err
+	}
 	if err != nil {
-		return p, failure.Advise(err, "without a coordinator, name the policy in force with --policy")
+		return failure.Advise(err, "without a coordinator, name the policy in force with --policy")
 	}
 	defer conn.Close()
-	p.Current, err = a.newestPolicy(ctx, conn)
-	return p, err
+	if p.Current, err = a.newestPolicy(ctx, conn); err != nil || !f.history {
+		return err
+	}
+	all, err := conn.Policies(ctx, bus.PolicyRequest{})
+	p.Earlier = all.Policies
+	return err
 }
 
 // reportProposed says what to do next with the policy after the current one, and returns the
 // result for programs.
-func (a *app) reportProposed(current *policy.Version, r policyedit.Result) editDocument {
+func (a *app) reportProposed(f proposalFlags, p policyedit.Proposal, r policyedit.Result) editDocument {
+	file := shellWord(r.File)
 	switch {
 	case r.Present != "":
 		a.print("Nothing to do: policy %d has %s.", r.Serial, r.Present)
@@ -92,25 +131,73 @@ func (a *app) reportProposed(current *policy.Version, r policyedit.Result) editD
 		if r.Unchanged {
 			state = "has this change and is not signed"
 		}
-		a.hint("%s %s; an admin continues with reprosign policy edit %[1]s --out %[3]s --key KEY", r.File, state, r.Out)
+		a.hint("%s %s; an admin continues with %s --out %s --key %s", file, state, a.continueCommand(f, r.File), shellWord(r.Out), a.adminKey(f))
 	case r.State == policyedit.PartlySigned:
-		for _, line := range missingSignatures(r.Draft, &policyedit.Draft{Policy: current.Policy}) {
+		for _, line := range missingSignatures(r.Draft, &policyedit.Draft{Policy: p.Current.Policy}) {
 			a.print("Policy %d needs %s.", r.Serial, line)
 		}
-		a.print("Send them %s. Each runs: reprosign policy edit %[1]s --key KEY", r.File)
+		a.print("Send them %s. Each runs: reprosign policy edit %s --key KEY", file, shellWord(filepath.Base(r.File)))
+		a.print("KEY is the file with that admin's key: private/admin/NAME.pem in the directory of reprosign init or join.")
+		if p.Submit != nil {
+			a.print("When you have the file back with their signatures, submit it:")
+			a.print("  %s", a.continueCommand(f, r.File))
+		}
 	case r.State == policyedit.Signed:
-		a.hint("%s has enough signatures; a publisher submits it with reprosign submit --policy %[1]s", r.File)
+		a.hint("%s has enough signatures; only a publisher can submit it, so send it to one, who runs reprosign submit --policy %s", file, shellWord(filepath.Base(r.File)))
 	case r.Unchanged:
 		a.print("Policy %d is in force.", r.Serial)
 	default:
-		path := r.File
-		if absolute, err := filepath.Abs(path); err == nil {
-			path = absolute
+		a.hint("policy %d is in %s; write the new trust files for your users with %s trust export --dir trust", r.Serial, file, a.self())
+		if p.Current.Insecure && !r.Insecure {
+			a.hint("results stay marked as insecure for those who trust an earlier policy; distribute %s, and replace your own trust file with it", file)
 		}
-		a.hint("policy %d is in %s; keep it: it is the newest trust file, for example for reprosign trust export --trust", r.Serial, shellQuoted(path))
-		if current.Insecure && !r.Insecure {
-			a.hint("results stay marked as insecure for those who trust an earlier policy; distribute %s, and replace your own trust file with it", r.File)
-		}
+		a.hintConsequences(f, p.Current.Policy, r)
 	}
 	return editDocument{"reprosign/policy-edit/v1", r.Serial, r.File, r.State}
+}
+
+// hintConsequences says what else is to be done under a policy that has come into force.
+func (a *app) hintConsequences(f proposalFlags, before policy.Policy, r policyedit.Result) {
+	if policyedit.IndexKeysDiffer(before, r.Policy) {
+		a.hint("the certificates of an index have changed; run reprosign publish, or your hook, once for each repository")
+	}
+	if slices.EqualFunc(before.Stolen, r.Stolen, func(x, y policy.Stolen) bool { return x.Since == y.Since && x.Key.String() == y.Key.String() }) {
+		return
+	}
+	a.hint("releases that were decided from that entry on are affected if their decision needs the stolen key; list the candidates with %s list --state signed --limit 0", a.self())
+	a.hint("to check a file of one: %s verify FILE --trust %s", a.self(), shellWord(r.File))
+	a.hint("to keep an affected release out of all indexes: %s withdraw RELEASE --reason 'stolen key' --as admin --key %s", a.self(), a.adminKey(f))
+}
+
+// self returns how this program is called with the settings file that it has now.
+func (a *app) self() string {
+	if a.config == "" {
+		return "reprosign"
+	}
+	return "reprosign --config " + shellWord(a.config)
+}
+
+// continueCommand returns the command that continues with the policy in a file, on this machine.
+func (a *app) continueCommand(f proposalFlags, file string) string {
+	command := a.self() + " policy edit " + shellWord(file)
+	if f.current != "" {
+		command += " --policy " + shellWord(f.current)
+	}
+	a.settingFlags.VisitAll(func(flag *pflag.Flag) {
+		if flag.Changed {
+			command += " " + shellQuoted("--"+flag.Name+"="+flag.Value.String())
+		}
+	})
+	return command
+}
+
+// adminKey returns the file with the person's admin key for a command line, or KEY if it is not known.
+func (a *app) adminKey(f proposalFlags) string {
+	if len(f.keys) > 0 {
+		return shellWord(f.keys[0])
+	}
+	if settings, _ := a.configFile(); settings != "" {
+		return shellWord(cmp.Or(setup.KeyOfSettings(settings), "KEY"))
+	}
+	return "KEY"
 }

@@ -25,6 +25,9 @@ func (a *app) explainChanges(w io.Writer, before, after policy.Policy) {
 			fmt.Fprintf(w, "      %s\n", words.Plain(detail))
 		}
 	}
+	for _, warning := range policyedit.ChangeWarnings(before, after) {
+		a.warn("%s", warning)
+	}
 	switch {
 	case before.Insecure && after.Insecure:
 		a.warn("the policy stays insecure: %s", policyedit.WhyInsecure(after))

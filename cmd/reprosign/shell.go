@@ -12,6 +12,9 @@ func shellWord(path string) string {
 			path = rest
 		}
 	}
+	if strings.HasPrefix(path, "-") { // it would be a flag
+		path = "./" + path
+	}
 	return shellQuoted(path)
 }
 

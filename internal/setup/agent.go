@@ -28,15 +28,18 @@ func (p Place) agentDirectories() []Directory {
 	return []Directory{{p.state(rebuilderName), passableDir}, {p.agentState("work"), passableDir}, {p.agentState("cache"), passableDir}}
 }
 
-func (a agent) part() part {
-	file := a.Public("rebuilder.toml")
-	if a.System() {
-		file = a.Public("rebuilder-1.toml")
+func (p Place) agentSettings() string {
+	if p.System() {
+		return p.Public("rebuilder-1.toml")
 	}
+	return p.Public("rebuilder.toml")
+}
+
+func (a agent) part() part {
 	return part{
-		name: rebuilderName, program: "reprosign-rebuilder", file: file, example: "rebuilder.toml", health: a.health,
+		name: rebuilderName, program: "reprosign-rebuilder", file: a.agentSettings(), example: "rebuilder.toml", health: a.health,
 		settings: table{
-			"name": a.name, "policy": a.Public("policy.json"), "listen": a.health,
+			"name": a.name, "policy": a.Public(policyFile), "listen": a.health,
 			"key":   a.secret(rebuilderName, "attestation.pem", "attestation"),
 			"spool": a.agentState("spool"),
 			"nats":  table{"url": a.bus, "seed": a.secret(rebuilderName, seedFile, "nats"), "ca": a.ca},

@@ -13,6 +13,7 @@ import (
 	"github.com/pelletier/go-toml/v2"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/setup/policyedit"
 )
 
 // SoftwareHSM is the value of [Answers].HSM for an imitation in software, which protects nothing.
@@ -70,10 +71,7 @@ func (a Answers) Check() error {
 }
 
 // Operator returns the name of the organisation in the policy: example for log.example.org.
-func (a Answers) Operator() string {
-	labels := strings.Split(a.Name, ".")
-	return labels[max(0, len(labels)-2)]
-}
+func (a Answers) Operator() string { return policyedit.OperatorOf(a.Name) }
 
 // Local reports whether only this machine can reach the installation.
 func (a Answers) Local() bool {
@@ -114,7 +112,7 @@ func (a Answers) HSMURL() string {
 const answersFile = "init.toml"
 
 const answersHeader = `# The answers given to "reprosign init". It reads this file when it runs again. To change the
-# installation, edit the settings of its processes instead.
+# installation, edit the settings of its processes instead, or use "reprosign address".
 `
 
 // Encode writes the answers as TOML.

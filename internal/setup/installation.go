@@ -16,8 +16,14 @@ const (
 	dashboardName   = "dashboard"
 	rebuilderName   = "rebuilder"
 	publisherName   = "publisher"
+)
 
-	seedFile = "nats.seed"
+// Names of files.
+const (
+	seedFile        = "nats.seed"
+	policyFile      = "policy.json"
+	requestFile     = "request.txt"
+	commandSettings = "config.toml"
 )
 
 // Installation is an installation with all processes on one machine, by one operator.
@@ -34,10 +40,10 @@ type Installation struct {
 func (in Installation) AdminKey() string { return in.Private("admin", in.Operator()+".pem") }
 
 // PolicyFile returns the file with the signed policy.
-func (in Installation) PolicyFile() string { return in.Public("policy.json") }
+func (in Installation) PolicyFile() string { return in.Public(policyFile) }
 
 // PublisherSettings returns the settings of the command reprosign.
-func (in Installation) PublisherSettings() string { return in.Public("config.toml") }
+func (in Installation) PublisherSettings() string { return in.Public(commandSettings) }
 
 // InvitationFile returns the file that other operators join with.
 func (in Installation) InvitationFile() string { return in.Public("invitation.json") }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/config"
 )
 
 // Invitation is what an operator needs to join: one file, which an admin hands over. It holds no
@@ -27,20 +28,16 @@ const (
 )
 
 func (in Installation) invitation(context.Context) ([]byte, error) {
-	data, err := os.ReadFile(in.PolicyFile())
+	pinned, err := config.LoadPolicy(in.PolicyFile())
 	if err != nil {
 		return nil, err
 	}
-	e, err := attest.ParseEnvelope(bytes.TrimSpace(data))
-	if err != nil {
-		return nil, err
-	}
-	return Invite(e, in.BusURL(), in.busCertificate())
+	return Invite(pinned.Newest().Envelope, in.BusURL(), in.busCertificate())
 }
 
 // Invite writes an invitation. The file ca holds the certificate of the bus; it may be empty.
 func Invite(p *attest.Envelope, bus, ca string) ([]byte, error) {
-	i := Invitation{Schema: invitationSchema, Bus: bus, Policy: p}
+	i := Invitation{Bus: bus, Policy: p}
 	if ca != "" {
 		certificate, err := os.ReadFile(ca)
 		if err != nil {
@@ -48,8 +45,33 @@ func Invite(p *attest.Envelope, bus, ca string) ([]byte, error) {
 		}
 		i.CA = string(certificate)
 	}
+	return i.encode()
+}
+
+func (i Invitation) encode() ([]byte, error) {
+	i.Schema = invitationSchema
 	out, err := attest.MarshalCanonical(i)
 	return append(out, '\n'), err
+}
+
+// encodePolicy returns the content of a file with a signed policy.
+func encodePolicy(e *attest.Envelope) ([]byte, error) {
+	data, err := e.Encode()
+	return append(data, '\n'), err
+}
+
+var errNoInvitation = errors.New("not an invitation; expected the file invitation.json that reprosign init writes")
+
+func readInvitation(file string) (Invitation, *policy.Version, error) {
+	data, err := config.ReadFile(file, maxInvitation)
+	if err != nil {
+		return Invitation{}, nil, err
+	}
+	i, trusted, err := parseInvitation(data)
+	if err != nil {
+		return i, nil, fmt.Errorf("%s: %w", file, err)
+	}
+	return i, trusted, nil
 }
 
 // parseInvitation reads an invitation. Its policy is signed by enough of its own admins; whether
@@ -57,7 +79,7 @@ func Invite(p *attest.Envelope, bus, ca string) ([]byte, error) {
 func parseInvitation(data []byte) (Invitation, *policy.Version, error) {
 	var i Invitation
 	if err := attest.UnmarshalStrict(bytes.TrimSpace(data), maxInvitation, &i); err != nil || i.Schema != invitationSchema || i.Policy == nil || i.Bus == "" {
-		return i, nil, errors.Join(errors.New("not an invitation; expected the file invitation.json that reprosign init writes"), err)
+		return i, nil, errors.Join(errNoInvitation, err)
 	}
 	chain, err := policy.Pin(i.Policy)
 	if err != nil {

@@ -1,8 +1,11 @@
 package setup
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"strings"
 
@@ -13,98 +16,160 @@ import (
 	"github.com/reprosign/reprosign/internal/joining"
 )
 
-// JoinOptions are what a person says about a new [Operator].
+// JoinOptions are what a person says about a new rebuilder or witness.
 type JoinOptions struct {
-	Invitation string // file
-	Name       string
+	// Invitation is a file. For a witness it may also be a signed policy or a trust file.
+	Invitation string
+	Name       string // may be empty if the party has joined already
 	Admin      bool
 	Dir        string // as in [InitOptions]
 	DryRun     bool
+
+	Witness bool
+	// Listen is the witness's address, HOST:PORT. URL is where coordinators reach it, if that is
+	// a proxy. Operator is who runs it. All have defaults.
+	Listen, URL, Operator string
 }
 
 // Joined is the result of [Installer.Join].
 type Joined struct {
-	Operator
+	Place
 	Outcome Outcome
 
 	Trusted *policy.Version // the policy of the invitation
-	// Request is the line that the admins need, and Checksum is for confirming it over another
-	// channel. Both are empty after a dry run.
-	Request, Checksum string
+	// The rest is empty after a dry run.
+
+	RequestFile string
+	Request     joining.Request
+	// Line is the request as the admins need it, and Checksum is for confirming it over another channel.
+	Line, Checksum string
+	// AdminKey and Settings are the files that an admin gives to the commands. Others have none.
+	AdminKey, Settings string
+	// Changed are the files that a newer invitation or policy has changed. The process must be restarted.
+	Changed []string
 }
 
-// Join creates an installation with one rebuilder, or completes one that was interrupted. Under
-// systemd it also starts the service.
+// Join creates an installation with one rebuilder or one witness, or completes one that was
+// interrupted. Under systemd it also starts the service.
+//
+// If the party has joined already, a rebuilder takes over the address of the bus from the
+// invitation, and a witness the key of the log.
 func (i Installer) Join(ctx context.Context, o JoinOptions) (Joined, error) {
-	j, err := planJoin(ctx, o)
+	place, err := placeOf(o.Dir)
+	if err != nil {
+		return Joined{}, err
+	}
+	if o.Witness || o.Name == "" && place.hasOnlyWitness() {
+		return i.joinWitness(ctx, place, o)
+	}
+	if o.Listen+o.URL+o.Operator != "" {
+		return Joined{}, failure.Usagef("--listen, --url and --operator require --witness")
+	}
+	return i.joinRebuilder(ctx, place, o)
+}
+
+func (i Installer) joinRebuilder(ctx context.Context, place Place, o JoinOptions) (Joined, error) {
+	op, j, err := planRebuilder(ctx, place, o)
 	if err != nil || o.DryRun {
 		return j, err
 	}
-	plan := j.Outcome.Plan
-	if len(j.Outcome.Missing) == len(plan.Files) {
-		if _, err := j.Trusted.Rebuilder(o.Name); err == nil {
-			return j, failure.Advise(failure.Usagef("the policy has a rebuilder %s already", o.Name),
-				"choose another name; if you lost its keys, ask an admin for --replace-key")
+	if len(j.Outcome.Missing) == len(j.Outcome.Files) {
+		if _, err := j.Trusted.Rebuilder(op.Name); err == nil {
+			return j, failure.Advise(failure.Usagef("the policy has a rebuilder %s already", op.Name),
+				"choose another name; if you lost its keys, use an invitation from before you joined, and ask an admin for --replace-key")
 		}
 	}
-	if err := checkInstalled(j.Place, plan); err != nil {
+	if err := checkInstalled(place, j.Outcome.Plan); err != nil {
 		return j, err
 	}
-	if err := i.create(ctx, plan, "reprosign join"); err != nil {
+	if err := i.complete(ctx, &j, op.RequestFile()); err != nil {
 		return j, err
 	}
-	if j.System() {
-		if err := i.startServices(ctx, plan); err != nil {
-			return j, err
-		}
-	}
-	line, err := config.ReadFile(j.RequestFile(), joining.MaxRequest)
-	if err != nil {
+	if j.Changed, err = op.follow(j.Trusted, j.Request.Key); err != nil || j.Request.Admin == nil {
 		return j, err
 	}
-	request, err := joining.ParseRequest(line)
-	if err != nil {
-		return j, fmt.Errorf("%s: %w", j.RequestFile(), err)
-	}
-	if name := request.Key.Name(); name != o.Name {
-		return j, failure.Advise(fmt.Errorf("this rebuilder is called %s, not %s", name, o.Name), "use the same --name, or another --dir")
-	}
-	j.Request = strings.TrimSpace(string(line))
-	j.Checksum, err = request.Checksum()
-	return j, err
+	// Earlier versions wrote no settings for an admin.
+	j.AdminKey, j.Settings = op.AdminKey(), op.Public(commandSettings)
+	return j, i.create(ctx, Plan{Files: []File{op.adminSettings()}}, "reprosign join")
 }
 
-// planJoin checks the options and looks at this machine. It creates nothing.
-func planJoin(ctx context.Context, o JoinOptions) (Joined, error) {
-	j := Joined{Operator: Operator{Name: o.Name, Admin: o.Admin}}
-	if o.Name == "" {
-		return j, failure.Usagef("--name is required: it is your name in the policy")
+// planRebuilder checks the options and looks at this machine. It creates nothing.
+func planRebuilder(ctx context.Context, place Place, o JoinOptions) (op Operator, j Joined, err error) {
+	op, j = Operator{Place: place, Admin: o.Admin}, Joined{Place: place}
+	if _, err := os.Lstat(place.Public(answersFile)); err == nil {
+		return op, j, failure.Advise(failure.Usagef("%s contains a full installation, which has a rebuilder", place.Public("")), "choose another directory with --dir")
 	}
-	if err := attest.CheckName(o.Name); err != nil {
-		return j, failure.Usagef("--name: %w", err)
+	if !place.System() && place.hasOnlyWitness() {
+		return op, j, failure.Advise(failure.Usagef("%s contains a witness", place.Dir), "give --witness, or choose another directory with --dir")
 	}
-	data, err := config.ReadFile(o.Invitation, maxInvitation)
+	earlier, err := earlierRequest(op.RequestFile(), o)
 	if err != nil {
-		return j, err
+		return op, j, err
 	}
-	if j.Invitation, j.Trusted, err = parseInvitation(data); err != nil {
-		return j, fmt.Errorf("%s: %w", o.Invitation, err)
+	op.Name, op.Admin = cmp.Or(o.Name, earlier.Key.Name()), o.Admin || earlier.Admin != nil
+	if err := attest.CheckName(op.Name); err != nil {
+		return op, j, failure.Usagef("--name: %w", err)
 	}
-	if j.Place, err = placeOf(o.Dir); err != nil {
-		return j, err
+	if op.Invitation, j.Trusted, err = readInvitation(o.Invitation); err != nil {
+		return op, j, err
 	}
-	if _, err := os.Lstat(j.Public(answersFile)); err == nil {
-		return j, failure.Advise(failure.Usagef("%s contains a full installation, which has a rebuilder", j.Public("")), "choose another directory with --dir")
+	if op.Tools, err = findTools(); err != nil {
+		return op, j, err
 	}
-	if j.Tools, err = findTools(); err != nil {
-		return j, err
+	if op.Port, err = freePort(ctx, loopback, DefaultPorts.Rebuilder); err != nil {
+		return op, j, err
 	}
-	ports, err := freePorts(ctx, loopback)
-	if err != nil {
-		return j, err
-	}
-	j.Port = ports.Rebuilder
-	j.Outcome.Plan = j.Plan()
+	j.Outcome.Plan = op.Plan()
 	j.Outcome.Missing, err = j.Outcome.Plan.Missing()
-	return j, err
+	return op, j, err
+}
+
+// earlierRequest returns the request of an earlier call, which is empty if there was none. It
+// refuses options that contradict it.
+func earlierRequest(file string, o JoinOptions) (joining.Request, error) {
+	r, _, err := readRequest(file)
+	switch {
+	case errors.Is(err, fs.ErrNotExist) && o.Name == "":
+		return r, failure.Advise(failure.Usagef("--name is required: it is your name in the policy"), "if you have joined already, name your directory with --dir")
+	case errors.Is(err, fs.ErrNotExist):
+		return r, nil
+	case err != nil:
+		return r, err
+	case o.Name != "" && o.Name != r.Key.Name():
+		return r, failure.Advise(fmt.Errorf("you have joined as %s, not as %s", r.Key.Name(), o.Name), "use the same --name, or another --dir")
+	case o.Admin && r.Admin == nil:
+		return r, failure.Advise(failure.Usagef("you have joined without --admin"),
+			"create a key with reprosign keygen --role admin, and ask an admin to add it with reprosign policy edit")
+	}
+	return r, nil
+}
+
+func readRequest(file string) (joining.Request, string, error) {
+	line, err := config.ReadFile(file, joining.MaxRequest)
+	if err != nil {
+		return joining.Request{}, "", err
+	}
+	r, err := joining.ParseRequest(line)
+	if err != nil {
+		return r, "", fmt.Errorf("%s: %w", file, err)
+	}
+	return r, strings.TrimSpace(string(line)), nil
+}
+
+// complete creates what is missing, starts the service under systemd, and reads the request.
+func (i Installer) complete(ctx context.Context, j *Joined, request string) (err error) {
+	if err := i.create(ctx, j.Outcome.Plan, "reprosign join"); err != nil {
+		return err
+	}
+	if j.System() {
+		if err := i.startServices(ctx, j.Outcome.Plan); err != nil {
+			return err
+		}
+	}
+	j.RequestFile = request
+	if j.Request, j.Line, err = readRequest(request); err != nil {
+		return err
+	}
+	j.Checksum, err = j.Request.Checksum()
+	return err
 }

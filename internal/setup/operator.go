@@ -4,9 +4,14 @@ import (
 	"context"
 	"io/fs"
 	"net"
+	"os"
+	"slices"
 	"strconv"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/config"
+	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/internal/joining"
 )
 
@@ -25,7 +30,7 @@ type Operator struct {
 func (o Operator) AdminKey() string { return o.Private("admin", o.Name+".pem") }
 
 // RequestFile returns the file that the admins need.
-func (o Operator) RequestFile() string { return o.Public("request.txt") }
+func (o Operator) RequestFile() string { return o.Public(requestFile) }
 
 func (o Operator) caFile() string {
 	if o.Invitation.CA == "" {
@@ -49,10 +54,7 @@ func (o Operator) Plan() Plan {
 		directories = append(directories, Directory{o.Private("admin", ""), privateDir})
 		add(o.AdminKey(), "your admin key, which signs policies", private, newKey(attest.Ed25519))
 	}
-	add(o.Public("policy.json"), "policy that you trust", public, func(context.Context) ([]byte, error) {
-		data, err := o.Invitation.Policy.Encode()
-		return append(data, '\n'), err
-	})
+	add(o.Public(policyFile), "policy that you trust", public, func(context.Context) ([]byte, error) { return encodePolicy(o.Invitation.Policy) })
 	if file := o.caFile(); file != "" {
 		add(file, "TLS certificate of the bus", public, func(context.Context) ([]byte, error) { return []byte(o.Invitation.CA), nil })
 	}
@@ -62,11 +64,87 @@ func (o Operator) Plan() Plan {
 		directories = append(directories, Directory{o.state(""), passableDir})
 		add(o.Public(ProcessesFile), "processes that reprosign run starts", public, func(context.Context) ([]byte, error) { return encodeProcesses([]Process{p.process()}) })
 	}
+	if o.Admin {
+		files = append(files, o.adminSettings())
+	}
 	add(o.RequestFile(), "your request to the admins", public, o.request)
 	return Plan{
 		Directories: append(directories, o.agentDirectories()...), Files: files,
 		Services: []Service{{rebuilderName, "reprosign-rebuilder@1.service", []string{p.health}}},
 	}
+}
+
+// adminSettings are those of the command reprosign, which connects as the rebuilder.
+func (o Operator) adminSettings() File {
+	p := part{
+		program: "reprosign", example: "cli.toml",
+		settings: table{
+			"role": rebuilderName, "name": o.Name, "trust": o.Public(policyFile),
+			"nats": table{"url": o.Invitation.Bus, "seed": o.Private(rebuilderName, seedFile), "ca": o.caFile(), "patience": busPatience},
+		},
+	}
+	return File{o.Public(commandSettings), "your settings for the reprosign command", public, p.encode}
+}
+
+// follow takes over the bus of the invitation in all settings that have the rebuilder's bus. It
+// returns the files that have changed. The pinned policy stays: newer ones come over the bus.
+func (o Operator) follow(invited *policy.Version, own attest.VerifierKey) ([]string, error) {
+	agent, err := readSettings(o.agentSettings())
+	if err != nil {
+		return nil, err
+	}
+	former := agent.get("nats.url")
+	if ca, _ := os.ReadFile(agent.get("nats.ca")); former == o.Invitation.Bus && string(ca) == o.Invitation.CA {
+		return nil, nil
+	}
+	if err := o.checkSameInstallation(invited, own); err != nil {
+		return nil, err
+	}
+	// The agent's own settings come last: until then they tell the former address.
+	others := slices.DeleteFunc(o.busClients(), func(name string) bool { return o.Public(name) == agent.path })
+	clients, err := o.readExisting(others)
+	if err != nil {
+		return nil, err
+	}
+	var files []content
+	if o.caFile() != "" {
+		files = append(files, content{Path: o.caFile(), Data: []byte(o.Invitation.CA), Mode: public})
+	}
+	for _, f := range append(clients, agent) {
+		if f.get("nats.url") != former {
+			continue
+		}
+		f.set("nats.url", o.Invitation.Bus)
+		if f.set("nats.ca", o.caFile()); f.err != nil {
+			return nil, f.err
+		}
+		files = append(files, f.content())
+	}
+	return rewrite(files...)
+}
+
+// checkSameInstallation guards against a mistaken file. No signature covers the address in an
+// invitation, so only the channel that it came over can vouch for it.
+func (o Operator) checkSameInstallation(invited *policy.Version, own attest.VerifierKey) error {
+	pinned, err := config.LoadPolicy(o.Public(policyFile))
+	if err != nil {
+		return err
+	}
+	keys := func(p *policy.Version) (all []string) {
+		for _, c := range p.Coordinators {
+			all = append(all, c.Key.String())
+		}
+		for _, r := range p.Rebuilders {
+			all = append(all, r.Key.String())
+		}
+		return all
+	}
+	known := append(keys(pinned.Newest()), own.String())
+	if slices.ContainsFunc(keys(invited), func(key string) bool { return slices.Contains(known, key) }) {
+		return nil
+	}
+	return failure.Advise(failure.Usagef("the invitation is of another installation than the one that you joined"),
+		"nothing was changed; to join that one too, choose a new directory with --dir")
 }
 
 func (o Operator) request(context.Context) ([]byte, error) {

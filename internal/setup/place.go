@@ -79,3 +79,33 @@ func placeOf(dir string) (Place, error) {
 	}
 	return Place{Dir: dir}, nil
 }
+
+// SettingsOfKey returns the settings of the command reprosign in the installation that has an
+// admin's key. It returns "" if the key is not where init or join put it.
+func SettingsOfKey(key string) string {
+	dir, err := filepath.Abs(filepath.Dir(key))
+	p := Place{Dir: filepath.Dir(filepath.Dir(dir))}
+	if err != nil || dir != p.Private("admin", "") || !exists(p.Public(commandSettings)) {
+		return ""
+	}
+	return p.Public(commandSettings)
+}
+
+// KeyOfSettings is the reverse of [SettingsOfKey]. It returns "" unless there is exactly one key.
+func KeyOfSettings(settings string) string {
+	dir := Place{Dir: filepath.Dir(settings)}.Private("admin", "")
+	if keys, _ := fs.Glob(os.DirFS(dir), "*.pem"); len(keys) == 1 {
+		return filepath.Join(dir, keys[0])
+	}
+	return ""
+}
+
+// DirOfSettings returns the directory of the installation that has these settings of the command
+// reprosign, as [InitOptions] takes it. It is empty unless init created them in a directory.
+func DirOfSettings(settings string) string {
+	dir := filepath.Dir(settings)
+	if settings == "" || dir == SystemSettings || !exists(filepath.Join(dir, answersFile)) {
+		return ""
+	}
+	return dir
+}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"strconv"
 	"syscall"
 )
@@ -26,29 +27,40 @@ type Ports struct {
 var DefaultPorts = Ports{Bus: 4222, Dashboard: 8080, Coordinator: 9464, Signer: 9465, Rebuilder: 9466, Pages: 9467, HSM: 8443}
 
 // freePorts returns the usual ports, or for those that are in use the next free ones.
-func freePorts(ctx context.Context, address string) (Ports, error) {
-	p := DefaultPorts
-	taken := map[int]bool{}
+func freePorts(ctx context.Context, address string) (p Ports, err error) {
+	p = DefaultPorts
+	var taken []int
 	for _, port := range []*int{&p.Bus, &p.Dashboard, &p.Coordinator, &p.Signer, &p.Rebuilder, &p.Pages, &p.HSM} {
-		for ; ; *port++ {
-			if taken[*port] {
-				continue
-			}
-			l, err := new(net.ListenConfig).Listen(ctx, "tcp", net.JoinHostPort(address, strconv.Itoa(*port)))
-			if err == nil {
-				if err := l.Close(); err != nil {
-					return p, err
-				}
-				break
-			}
-			if errors.Is(err, syscall.EADDRNOTAVAIL) {
-				return p, fmt.Errorf("%s is not an address of this machine; give one of its own with --address", address)
-			}
-			if !errors.Is(err, syscall.EADDRINUSE) {
-				return p, fmt.Errorf("looking for a free port: %w", err)
-			}
+		if *port, err = freePort(ctx, address, *port, taken...); err != nil {
+			return p, err
 		}
-		taken[*port] = true
+		taken = append(taken, *port)
 	}
 	return p, nil
+}
+
+// freePort returns the first port from the usual one on that is neither in use nor taken.
+func freePort(ctx context.Context, address string, usual int, taken ...int) (int, error) {
+	for port := usual; ; port++ {
+		if slices.Contains(taken, port) {
+			continue
+		}
+		switch err := tryListen(ctx, net.JoinHostPort(address, strconv.Itoa(port))); {
+		case err == nil:
+			return port, nil
+		case errors.Is(err, syscall.EADDRNOTAVAIL):
+			return 0, fmt.Errorf("%s is not an address of this machine; give one of its own with --address", address)
+		case !errors.Is(err, syscall.EADDRINUSE):
+			return 0, fmt.Errorf("looking for a free port: %w", err)
+		}
+	}
+}
+
+// tryListen reports why no server could listen at an address.
+func tryListen(ctx context.Context, address string) error {
+	l, err := new(net.ListenConfig).Listen(ctx, "tcp", address)
+	if err != nil {
+		return err
+	}
+	return l.Close()
 }

@@ -56,13 +56,15 @@ func (i Installer) answers(ctx context.Context, place Place, o *InitOptions) (An
 
 // checkFlags refuses flags that contradict the answers of an installation that exists.
 func (a Answers) checkFlags(given Answers) error {
+	if given.Address != "" && given.Address != a.Address {
+		return failure.Advise(failure.Usagef("--address is %q, but this installation has %q", given.Address, a.Address), "reprosign address changes it")
+	}
 	for _, f := range []struct{ flag, stored, given string }{
 		{"name", a.Name, given.Name},
 		{"user-id", a.UserID, given.UserID},
 		{"hsm", a.HSM, given.HSM},
 		{"hsm-trust", a.HSMTrust, given.HSMTrust},
 		{"suite", a.Suite, given.Suite},
-		{"address", a.Address, given.Address},
 	} {
 		if f.given != "" && f.given != f.stored {
 			return failure.Advise(failure.Usagef("--%s is %q, but this installation was created with %q", f.flag, f.given, f.stored),

@@ -59,7 +59,7 @@ func (i Installer) startServices(ctx context.Context, plan Plan) error {
 		err = systemctl(ctx, append([]string{"start", "--no-block"}, units...)...)
 	}
 	if err != nil {
-		return failure.Advise(err, "everything is installed; start the services manually, or run reprosign init again")
+		return failure.Advise(err, "everything is installed; start the services manually, or run this command again")
 	}
 	i.Hint("waiting until the services are ready")
 	waiting, stop := context.WithTimeout(ctx, servicesTimeout)

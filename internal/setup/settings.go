@@ -8,6 +8,10 @@ import (
 	"github.com/pelletier/go-toml/v2"
 )
 
+// busPatience is how long commands wait for the bus, which in a small installation starts again
+// when the parties change.
+const busPatience = "30s"
+
 // table is a table of a settings file.
 type table map[string]any
 
@@ -79,7 +83,7 @@ func (in Installation) dashboard() part {
 		name: dashboardName, program: "reprosign-dashboard", file: in.Public("dashboard.toml"), example: "dashboard.toml", health: health,
 		settings: table{
 			"listen": in.at(in.Ports.Dashboard), "metrics": health,
-			"database": table{"dsn_file": in.state(coordinatorName, "dashboard.dsn")},
+			"database": in.dashboardDatabase(),
 		},
 	}
 }
@@ -97,8 +101,7 @@ func (in Installation) publisher() part {
 		program: "reprosign", example: "cli.toml",
 		settings: table{
 			"name": publisherName, "key": in.Private(publisherName, "publisher.pem"), "trust": in.PolicyFile(),
-			// The bus of a small installation starts again with each policy.
-			"nats": table{"url": in.BusURL(), "seed": in.Private(publisherName, seedFile), "ca": in.busCertificate(), "patience": "30s"},
+			"nats": table{"url": in.BusURL(), "seed": in.Private(publisherName, seedFile), "ca": in.busCertificate(), "patience": busPatience},
 		},
 	}
 }

@@ -3,6 +3,7 @@ package policyedit
 import (
 	"errors"
 	"fmt"
+	"reflect"
 	"slices"
 	"strings"
 	"time"
@@ -11,6 +12,7 @@ import (
 	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/failure"
+	"github.com/reprosign/reprosign/internal/words"
 )
 
 // renewal is how long before a policy expires its admins are reminded.
@@ -107,28 +109,17 @@ func warnings(p policy.Policy, now attest.Time) []string {
 	}
 	switch {
 	case now >= p.Expires:
-		add("the policy has expired; nothing is signed under it")
+		add("the policy has expired; nothing is signed under it until reprosign policy edit --renew creates the next one")
 	case now.Add(renewal) >= p.Expires:
-		add("the policy expires in %d days; sign the next one before then", (p.Expires-now)/(24*60*60))
+		add("the policy expires in %d days; sign the next one before then, with reprosign policy edit --renew", (p.Expires-now)/(24*60*60))
 	case now < p.Issued:
 		add("the policy is not in force before %v", p.Issued)
 	}
-	switch {
-	case p.Witnesses.IsZero():
-		add("the log has no witnesses: every verdict will say unwitnessed")
-	case !p.Witnessed():
-		add("a quorum of %d witnesses is possible with fewer than two operators other than %s: every verdict will say unwitnessed", p.Witnesses.Quorum, p.Log.Operator)
-	case p.Witnesses.Quorum == len(p.Witnesses.Keys):
-		add("all %d witnesses must cosign: if one is unavailable, no release is signed", p.Witnesses.Quorum)
-	}
+	w = append(w, witnessWarnings(p)...)
 	if len(p.Admins.Keys) == p.Admins.Threshold {
 		add("all admins must sign: if one key is lost, the policy cannot be renewed")
 	}
-	for i := range p.Rebuilders {
-		if r := &p.Rebuilders[i]; r.ValidUntil < p.Expires {
-			add("the key of rebuilder %s expires at %v, before the policy does", r.Key.Name(), r.ValidUntil)
-		}
-	}
+	w = append(w, endingKeys(p)...)
 	for i := range p.Suites {
 		s := &p.Suites[i]
 		if m := p.Operators(s); m == s.Threshold {
@@ -136,6 +127,42 @@ func warnings(p policy.Policy, now attest.Time) []string {
 		}
 	}
 	return w
+}
+
+// ChangeWarnings returns what may surprise the admins who sign the later of two policies.
+func ChangeWarnings(before, after policy.Policy) []string {
+	all := endingKeys(after)
+	if reflect.DeepEqual(before.Witnesses, after.Witnesses) {
+		return all
+	}
+	if !after.Witnesses.IsZero() {
+		all = append(all, fmt.Sprintf("nothing is signed unless %d of %s cosign; make sure that the coordinator can reach them",
+			after.Witnesses.Quorum, words.Names(witnessKeys(&after))))
+	}
+	return append(all, witnessWarnings(after)...)
+}
+
+// witnessWarnings returns what is weak about a policy's witnesses.
+func witnessWarnings(p policy.Policy) []string {
+	switch {
+	case p.Witnesses.IsZero():
+		return []string{"the log has no witnesses: every verdict will say unwitnessed"}
+	case !p.Witnessed():
+		return []string{fmt.Sprintf("a quorum of %d witnesses is possible with fewer than two operators other than %s: every verdict will say unwitnessed", p.Witnesses.Quorum, p.Log.Operator)}
+	case p.Witnesses.Quorum == len(p.Witnesses.Keys):
+		return []string{fmt.Sprintf("all %d witnesses must cosign: if one is unavailable, no release is signed", p.Witnesses.Quorum)}
+	}
+	return nil
+}
+
+// endingKeys returns a warning for each rebuilder whose key expires before the policy.
+func endingKeys(p policy.Policy) (warnings []string) {
+	for i := range p.Rebuilders {
+		if r := &p.Rebuilders[i]; r.ValidUntil < p.Expires {
+			warnings = append(warnings, fmt.Sprintf("the key of rebuilder %s expires at %v, before the policy does", r.Key.Name(), r.ValidUntil))
+		}
+	}
+	return warnings
 }
 
 // WhyInsecure says which rule a policy that is marked as insecure breaks.

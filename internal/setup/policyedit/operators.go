@@ -12,13 +12,16 @@ import (
 	"github.com/reprosign/reprosign/internal/words"
 )
 
-// Operators is a change of who rebuilds and who administers.
+// Operators is a change of who rebuilds, who witnesses and who administers.
 type Operators struct {
-	Add, ReplaceKey                []string // files with requests, as reprosign join writes them
-	RemoveRebuilders, RemoveAdmins []string // names
+	Add, ReplaceKey                                 []string // files with requests, as reprosign join writes them
+	RemoveRebuilders, RemoveAdmins, RemoveWitnesses []string // names
 	// Threshold is the number of operators that must agree, in every suite. If it is 0, a suite
-	// that required a simple majority still does.
-	Threshold int
+	// that required a simple majority still does. WitnessQuorum is the same for the witnesses.
+	Threshold, WitnessQuorum int
+	// LogOperator is who runs the log. If it is empty and the first witness needs one, it follows
+	// from the log's name.
+	LogOperator string
 
 	// Show gets each request that is read, so that a person can confirm its checksum.
 	Show func(operator, checksum string)
@@ -26,20 +29,31 @@ type Operators struct {
 
 // IsZero reports whether nothing is to be changed.
 func (o Operators) IsZero() bool {
-	return len(o.Add)+len(o.ReplaceKey)+len(o.RemoveRebuilders)+len(o.RemoveAdmins) == 0 && o.Threshold == 0
+	names := slices.Concat(o.Add, o.ReplaceKey, o.RemoveRebuilders, o.RemoveAdmins, o.RemoveWitnesses)
+	return len(names) == 0 && o.Threshold == 0 && o.WitnessQuorum == 0 && o.LogOperator == ""
 }
 
 // Apply is a [Change]. It also adjusts the thresholds, and removes the mark insecure if the
 // policy no longer needs it.
 func (o Operators) Apply(p *policy.Policy) error {
+	if o.IsZero() {
+		return nil
+	}
 	majorities := make([]bool, len(p.Suites)) // suites that required a simple majority
 	for i := range p.Suites {
 		majorities[i] = p.Suites[i].Threshold == majority(p.Operators(&p.Suites[i]))
 	}
+	witnessMajority := p.Witnesses.IsZero() || p.Witnesses.Quorum == majority(len(p.Witnesses.Keys))
 	for _, step := range []struct {
 		args  []string
 		apply func(*policy.Policy, string) error
-	}{{o.RemoveRebuilders, removeRebuilder}, {o.RemoveAdmins, removeAdmin}, {o.ReplaceKey, o.replaceKey}, {o.Add, o.addRebuilder}} {
+	}{
+		{o.RemoveRebuilders, removeRebuilder},
+		{o.RemoveAdmins, removeAdmin},
+		{o.RemoveWitnesses, removeWitness},
+		{o.ReplaceKey, o.replaceKey},
+		{o.Add, o.add},
+	} {
 		for _, arg := range step.args {
 			if err := step.apply(p, arg); err != nil {
 				return err
@@ -57,6 +71,7 @@ func (o Operators) Apply(p *policy.Policy) error {
 		}
 		s.MaxDissent = max(0, min(s.MaxDissent, m-s.Threshold, s.Threshold-1))
 	}
+	o.setQuorum(p, witnessMajority)
 	tighten(p)
 	return nil
 }
@@ -96,12 +111,15 @@ func (o Operators) request(file string) (joining.Request, error) {
 	return r, nil
 }
 
-// addRebuilder adds the rebuilder of a request to all suites, and its operator to the admins if
-// the request says so.
-func (o Operators) addRebuilder(p *policy.Policy, file string) error {
+// add adds the witness of a request. Or it adds its rebuilder to all suites, and its operator to
+// the admins if the request says so.
+func (o Operators) add(p *policy.Policy, file string) error {
 	r, err := o.request(file)
 	if err != nil {
 		return err
+	}
+	if r.Witness() {
+		return addWitness(p, r)
 	}
 	name := r.Key.Name()
 	if indexOf(rebuilderKeys(p), name) >= 0 {
@@ -120,11 +138,14 @@ func (o Operators) addRebuilder(p *policy.Policy, file string) error {
 	return nil
 }
 
-// replaceKey gives a rebuilder the keys of a request. Its votes under the old key no longer count.
+// replaceKey gives a rebuilder or a witness the keys of a request. The old key no longer counts.
 func (o Operators) replaceKey(p *policy.Policy, file string) error {
 	r, err := o.request(file)
 	if err != nil {
 		return err
+	}
+	if r.Witness() {
+		return replaceWitness(p, r)
 	}
 	i := indexOf(rebuilderKeys(p), r.Key.Name())
 	if i < 0 {

@@ -22,6 +22,18 @@ const Validity = 365 * 24 * time.Hour
 // Change changes the next policy, which shares no memory with the one in force.
 type Change func(*policy.Policy) error
 
+// All returns a change that makes these in their order. Without any, only the dates change.
+func All(changes ...Change) Change {
+	return func(p *policy.Policy) error {
+		for _, change := range changes {
+			if err := change(p); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+}
+
 // State says how far the next policy has come. Programs read these words.
 type State string
 
@@ -49,8 +61,9 @@ type Result struct {
 // Proposal creates the policy that follows the one in force, signs it, and submits it.
 type Proposal struct {
 	Current *policy.Version
-	Keys    []string // files with admins' keys; without any, the result is YAML for others to sign
-	Out     string   // file for the result; empty means policy-SERIAL.json
+	Earlier []*attest.Envelope // policies before Current, oldest first and not verified; see [Proposal.Known]
+	Keys    []string           // files with admins' keys; without any, the result is YAML for others to sign
+	Out     string             // file for the result; empty means policy-SERIAL.json
 
 	// Review shows what changes. It is called before anything is signed or written.
 	Review func(before, after policy.Policy)
@@ -135,8 +148,9 @@ func (p Proposal) successor(at attest.Time, change Change) (policy.Policy, error
 	}
 	next.Serial, next.Previous, next.Issued, next.Expires = p.Current.Serial+1, p.Current.Digest, at, at.Add(Validity)
 	for i := range next.Rebuilders {
-		if r := &next.Rebuilders[i]; r.ValidUntil == p.Current.Expires {
-			r.ValidUntil = next.Expires
+		// A key that ends before its policy was limited on purpose.
+		if r := &next.Rebuilders[i]; r.ValidUntil >= p.Current.Expires {
+			r.ValidUntil = max(r.ValidUntil, next.Expires)
 		}
 	}
 	err = change(&next)

@@ -1,0 +1,86 @@
+package main
+
+import (
+	"context"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/reprosign/reprosign/internal/setup"
+)
+
+func (a *app) addressCommand() *cobra.Command {
+	var o setup.AddressOptions
+	cmd := &cobra.Command{
+		Use:   "address IP",
+		Short: "Change the address of an installation that reprosign init created",
+		Long: `Change the IP address at which message bus and dashboard listen, for example to open a trial to other operators, or
+after a restore on another machine. The bus uses TLS unless the address is a loopback address.
+
+The command changes the address in the settings of all processes, and leaves their other lines as they are. It creates
+the TLS certificate of the bus, or renews one that ends within 90 days, and writes a new invitation. It restarts nothing,
+but says what to restart and what to tell other operators.
+
+Run it again after an interruption: it continues.`,
+		Example: `  reprosign address 192.0.2.1 --dir ./reprosign
+  reprosign address 127.0.0.1`,
+		Args: cobra.ExactArgs(1),
+		RunE: a.do(func(ctx context.Context, args []string) error {
+			o.Address, o.Dir = args[0], a.installationDir(o.Dir)
+			m, err := a.installer(hsmFlags{}).ChangeAddress(ctx, o)
+			if err != nil {
+				return err
+			}
+			a.explainMoved(m)
+			return nil
+		}),
+	}
+	cmd.Flags().StringVar(&o.Dir, "dir", "", "directory of the installation (default that of --config, or as for reprosign init)")
+	return cmd
+}
+
+// installationDir returns the directory that was named, or that of the settings if they are not
+// the system's.
+func (a *app) installationDir(named string) string {
+	if file, err := a.configFile(); err == nil && named == "" {
+		return setup.DirOfSettings(file)
+	}
+	return named
+}
+
+func (a *app) explainMoved(m setup.Moved) {
+	if len(m.Changed) == 0 {
+		a.print("Nothing to change: the settings have the address %s.", m.Address)
+	}
+	a.printChanged(m.Changed)
+	if m.Bus != "" {
+		a.print("The bus is at %s.", m.Bus)
+	}
+	if m.Dashboard != "" {
+		a.print("The dashboard is at %s.", m.Dashboard)
+	}
+	a.print("")
+	if m.System() {
+		a.print("Restart the services:")
+		a.print("  systemctl daemon-reload && systemctl try-restart %s", strings.Join(m.Units, " "))
+	} else {
+		a.print("Stop the processes if they run, and start them again:")
+		a.print("  reprosign run %s", shellWord(m.Dir))
+	}
+	switch {
+	case m.Local():
+		a.hint("other machines cannot reach this address, so their rebuilders cannot vote")
+	case m.Bus != "":
+		a.print("")
+		a.print("Send %s to new operators, and to those who have joined. These run the following, with the", shellWord(m.InvitationFile()))
+		a.print("--dir that they joined with, and restart their rebuilder:")
+		a.print("  reprosign join invitation.json")
+		a.hint("a signer or publisher on another machine needs nats.url = %q, and a copy of %s as nats.ca; witnesses need nothing", m.Bus, m.CA)
+	}
+}
+
+func (a *app) printChanged(files []string) {
+	for _, file := range files {
+		a.print("Changed %s.", file)
+	}
+}

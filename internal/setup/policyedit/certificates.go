@@ -1,0 +1,99 @@
+package policyedit
+
+import (
+	"slices"
+
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/failure"
+)
+
+// AddCertificate gives a certificate all uses of an old one. Both are fingerprints of signing keys.
+// The new one is listed after the old one, because the first is the one that all clients have.
+func AddCertificate(p *policy.Policy, added, old string) error {
+	suites, indexes := p.Uses(old)
+	if suites+indexes == 0 {
+		return unknownCertificate(p, "--beside", old)
+	}
+	if s, x := p.Uses(added); s+x > 0 {
+		return failure.Advise(failure.Usagef("--add-certificate: the policy has certificate %s already", added),
+			"a certificate that was extended keeps its fingerprint, and needs no new policy")
+	}
+	for i := range p.Suites {
+		var list []policy.Certificate
+		for _, c := range p.Suites[i].Certificates {
+			list = append(list, c)
+			if c.Fingerprint == old {
+				c.Fingerprint, c.Shared = added, suites+indexes > 1
+				list = append(list, c)
+			}
+		}
+		p.Suites[i].Certificates = list
+	}
+	return nil
+}
+
+// RemoveCertificate takes all uses from the certificate with this fingerprint. For each use
+// another certificate must remain, for which canSign returns nil.
+func RemoveCertificate(p *policy.Policy, old string, canSign func(fingerprint string) error) error {
+	if suites, indexes := p.Uses(old); suites+indexes == 0 {
+		return unknownCertificate(p, "--remove-certificate", old)
+	}
+	isOld := func(c policy.Certificate) bool { return c.Fingerprint == old }
+	for i := range p.Suites {
+		s := &p.Suites[i]
+		for _, c := range s.Certificates {
+			if !isOld(c) {
+				continue
+			}
+			if err := checkSuccessor(s, c, canSign); err != nil {
+				return err
+			}
+		}
+		s.Certificates = slices.DeleteFunc(s.Certificates, isOld)
+	}
+	return nil
+}
+
+// checkSuccessor reports why no other certificate of a suite can take over a use.
+func checkSuccessor(s *policy.Suite, old policy.Certificate, canSign func(string) error) error {
+	what := "the files of suite " + s.Name
+	if old.Use == policy.UseIndex {
+		what = "index " + old.Index + " of suite " + s.Name
+	}
+	err := failure.Advise(failure.Usagef("--remove-certificate: %s is the only certificate for %s", old.Fingerprint, what),
+		"first add its successor: --add-certificate NEW.asc --beside %s", old.Fingerprint)
+	for _, c := range s.Certificates {
+		if c.Use != old.Use || c.Index != old.Index || c.Fingerprint == old.Fingerprint {
+			continue
+		}
+		if err = canSign(c.Fingerprint); err == nil {
+			return nil
+		}
+		err = failure.Usagef("--remove-certificate: nothing could sign %s any more: %w", what, err)
+	}
+	return err
+}
+
+func unknownCertificate(p *policy.Policy, flag, fingerprint string) error {
+	err := failure.Usagef("%s: the policy has no certificate %s", flag, fingerprint)
+	for _, s := range p.Suites {
+		for _, c := range s.Certificates {
+			use := "its files"
+			if c.Use == policy.UseIndex {
+				use = "index " + c.Index
+			}
+			err = failure.Advise(err, "suite %s has %s for %s", s.Name, c.Fingerprint, use)
+		}
+	}
+	return err
+}
+
+// IndexKeysDiffer reports whether an index of both policies has other certificates in the later one.
+func IndexKeysDiffer(before, after policy.Policy) bool {
+	return slices.ContainsFunc(before.Suites, func(was policy.Suite) bool {
+		is, err := after.Suite(was.Name)
+		return err == nil && slices.ContainsFunc(was.Indexes, func(x policy.Index) bool {
+			return !slices.Equal(was.IndexCertificates(x.Name), is.IndexCertificates(x.Name))
+		})
+	})
+}

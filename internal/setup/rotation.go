@@ -1,0 +1,138 @@
+package setup
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"strings"
+	"time"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/openpgp"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/config"
+	"github.com/reprosign/reprosign/internal/failure"
+	"github.com/reprosign/reprosign/internal/setup/policyedit"
+)
+
+// Rotation is a change of the certificates in a policy. An old certificate is named by its file
+// or by the fingerprint of its signing key.
+type Rotation struct {
+	Add    string // file with a new certificate
+	Beside string // the old certificate whose uses Add gets
+	Remove []string
+
+	// Signer is the file with the signer's settings. If the signer is on this machine, it must
+	// have the certificates that are to sign. Otherwise Warn says that this was not checked.
+	Signer string
+	Warn   func(format string, args ...any)
+}
+
+// IsZero reports whether nothing is to be changed.
+func (r Rotation) IsZero() bool { return r.Add == "" && len(r.Remove) == 0 }
+
+// Apply is a [policyedit.Change]. It adds before it removes, so one policy can do both.
+func (r Rotation) Apply(p *policy.Policy) error {
+	canSign := func(fingerprint string) error { return r.checkSigner(fingerprint, p.Issued) }
+	if r.Add != "" {
+		if err := r.add(p); err != nil {
+			return err
+		}
+	}
+	for _, name := range r.Remove {
+		old, err := fingerprintOf(name)
+		if err != nil {
+			return err
+		}
+		if err := policyedit.RemoveCertificate(p, old, canSign); err != nil {
+			return err
+		}
+		r.Warn("clients that trust only %s will refuse the repository; make sure that they have its successor", old)
+	}
+	return nil
+}
+
+func (r Rotation) add(p *policy.Policy) error {
+	old, err := fingerprintOf(r.Beside)
+	if err != nil {
+		return err
+	}
+	c, err := readPublished(r.Add)
+	if err != nil {
+		return failure.Advise(err, "give --add-certificate the file that reprosign signer add-key wrote")
+	}
+	if err := c.checkValid(p.Issued); err != nil {
+		return err
+	}
+	if err := policyedit.AddCertificate(p, c.fingerprint(), old); err != nil {
+		return err
+	}
+	return r.checkSigner(c.fingerprint(), p.Issued)
+}
+
+// checkSigner reports why the signer could not sign with a certificate at a time.
+func (r Rotation) checkSigner(fingerprint string, at attest.Time) error {
+	here := false
+	s, err := ReadSigner(r.Signer)
+	if err == nil {
+		here, err = s.here()
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, fs.ErrPermission) {
+		return err
+	}
+	if !here {
+		r.Warn("the signer's keys cannot be checked from here; before you sign, make sure that it has %s, and that this certificate is valid", fingerprint)
+		return nil
+	}
+	for _, held := range s.Certificates {
+		if c, err := readPublished(held.File); err == nil && c.fingerprint() == fingerprint {
+			return c.checkValid(at)
+		}
+	}
+	return failure.Advise(failure.Usagef("the signer does not have certificate %s: it is in no table [[certificate]] of %s", fingerprint, r.Signer),
+		"reprosign signer add-key gives the signer a key and its certificate")
+}
+
+// published is a certificate's file, which may also have its revocation.
+type published struct {
+	*openpgp.Published
+
+	file string
+}
+
+func readPublished(file string) (published, error) {
+	data, err := config.ReadFile(file, openpgp.MaxPublishedFile)
+	if err != nil {
+		return published{}, fmt.Errorf("reading a certificate: %w", err)
+	}
+	c, err := openpgp.ParsePublished(data)
+	if err != nil {
+		return published{}, fmt.Errorf("certificate %s: %w", file, err)
+	}
+	return published{c, file}, nil
+}
+
+func (c published) fingerprint() string { return c.Certificate().Fingerprint() }
+
+// checkValid reports why the certificate cannot sign at a time.
+func (c published) checkValid(at attest.Time) error {
+	if r, revoked := c.Revocation(); revoked {
+		return failure.Advise(failure.Usagef("certificate %s was revoked on %s", c.file, r.Created.Format(time.DateOnly)), "reprosign signer add-key creates a new key")
+	}
+	if end, ends := c.Certificate().Expires(); ends && !at.Time().Before(end) {
+		return failure.Advise(failure.Usagef("certificate %s expired on %s", c.file, end.Format(time.DateOnly)), "reprosign-signer key extend extends it")
+	}
+	return nil
+}
+
+// fingerprintOf returns the fingerprint that a person names directly, or by a certificate's file.
+func fingerprintOf(name string) (string, error) {
+	if plain := strings.ToUpper(strings.ReplaceAll(name, " ", "")); attest.CheckFingerprint(plain) == nil { // gpg shows it in groups
+		return plain, nil
+	}
+	c, err := readPublished(name)
+	if err != nil {
+		return "", failure.Advise(err, "an old certificate can also be named by its fingerprint, which reprosign policy show prints")
+	}
+	return c.fingerprint(), nil
+}
