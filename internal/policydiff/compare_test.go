@@ -223,7 +223,8 @@ func TestChangesAreJudgedByWhatTheyPermit(t *testing.T) {
 			[]string{"archive word1: urls now has the order b, a"},
 		},
 		"an earlier format": {
-			nil, func(p *policy.Policy) { p.Suites[0].Indexes = nil },
+			func(p *policy.Policy) { p.Stolen, p.Witnesses = nil, policy.Witnesses{} },
+			func(p *policy.Policy) { p.Stolen, p.Witnesses, p.Suites[0].Indexes = nil, policy.Witnesses{}, nil },
 			[]string{"suite word1: index word1 is removed", "format changes from 3 to 2, which all programs must support"},
 		},
 	} {
