@@ -94,7 +94,10 @@ func (b *single) keepPostgres(ctx context.Context, log *slog.Logger) error {
 }
 
 func (b *single) startPostgres(ctx context.Context, s settings, log *slog.Logger) error {
-	var err error
+	err := box.CheckBlocked(s.State)
+	if err != nil {
+		return err
+	}
 	b.postgres, err = box.StartPostgres(ctx, box.PostgresOptions{
 		Dir: filepath.Join(s.State, "postgresql"), Durable: true, Logger: log,
 		Reader: box.Reader{Dir: s.Database.ReaderSocket, Database: databaseName, Login: dashboardLogin},

@@ -14,6 +14,7 @@ import (
 
 	"github.com/pelletier/go-toml/v2"
 
+	"github.com/reprosign/reprosign/internal/box"
 	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/internal/process"
 )
@@ -120,6 +121,9 @@ func selectProcesses(dir string, names []string) ([]Process, error) {
 func Programs(ctx context.Context, dir string, names []string) ([]process.Kept, error) {
 	list, err := selectProcesses(dir, names)
 	if err != nil {
+		return nil, err
+	}
+	if err := box.CheckBlocked(Place{Dir: dir}.state(coordinatorName)); err != nil {
 		return nil, err
 	}
 	var programs []process.Kept
