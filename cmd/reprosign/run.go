@@ -77,6 +77,7 @@ setting url in the table [nats], for example, is the variable REPROSIGN_NATS_URL
 		a.verifyCommand(), a.evidenceCommand(), a.trustCommand(),
 		a.policyCommand(), a.keygenCommand(), a.natsConfigCommand(), a.recipeCommand(),
 		a.logCommand(), a.witnessCommand(),
+		a.addressCommand(),
 		a.versionCommand(), exitCodesTopic(),
 	)
 	return root, nil
