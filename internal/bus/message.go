@@ -41,6 +41,8 @@ type DecideRequest struct {
 	// FileWithdrawals, without cases, asks whether the signer knows withdrawals of files.
 	// One that does not refuses the member.
 	FileWithdrawals bool `json:"fileWithdrawals,omitzero"`
+	// Health, without cases, asks what is wrong with the signer. Older ones refuse the member.
+	Health bool `json:"health,omitzero"`
 }
 
 // DecideCase is one release as the coordinator closed it.
@@ -55,6 +57,7 @@ type DecideCase struct {
 // DecideReply answers each case in order: a decision or an error.
 type DecideReply struct {
 	Results []DecideResult `json:"results"`
+	Health  *Health        `json:"health,omitzero"` // if it was asked for
 }
 
 // DecideResult is a sealed decision or the reason why there is none.
@@ -103,7 +106,15 @@ type SignReply struct {
 	Made        *attest.Envelope `json:"made,omitzero"`
 	Certificate []byte           `json:"certificate,omitzero"`
 	Index       *IndexAnswer     `json:"index,omitzero"`
+	Second      *IndexSignatures `json:"second,omitzero"` // if two certificates have signed an index
 	Error       *Error           `json:"error,omitzero"`
+}
+
+// IndexSignatures is what one certificate has made on a decision about an index.
+type IndexSignatures struct {
+	Signatures  [][]byte         `json:"signatures"` // by kind
+	Made        *attest.Envelope `json:"made"`       // the statement about them
+	Certificate []byte           `json:"certificate"`
 }
 
 // SubmitRequest submits a release request or, alone, a signed policy, a repository
@@ -143,6 +154,8 @@ type StatusRequest struct {
 	Index    attest.Digest `json:"index,omitzero"`
 	// List asks for many releases instead, without their votes and artifacts.
 	List *ListRequest `json:"list,omitzero"`
+	// Health asks about the installation instead. Older coordinators refuse it, as [KindInvalid].
+	Health *HealthRequest `json:"health,omitzero"`
 	// Evidence asks for the bundle too, if there is one.
 	Evidence bool `json:"evidence,omitzero"`
 	// Task asks for the envelopes that the release was opened with. Older
@@ -183,6 +196,7 @@ type StatusReply struct {
 	Differences *Differences     `json:"differences,omitzero"` // if it was asked for
 	Index       *IndexStatus     `json:"index,omitzero"`       // if it was asked for
 	List        []*ReleaseStatus `json:"list,omitzero"`        // if it was asked for
+	Health      *Health          `json:"health,omitzero"`      // if it was asked for
 	Error       *Error           `json:"error,omitzero"`
 }
 

@@ -40,16 +40,16 @@ var kinds = []kind{
 	kindOf[bus.Task](),
 	kindOf[bus.Vote](),
 	kindOf[bus.Event](),
-	kindOf[bus.DecideRequest]("cases[].claim.files", "fileWithdrawals"),
+	kindOf[bus.DecideRequest]("cases[].claim.files", "fileWithdrawals", "health"),
 	kindLike(bus.DecideReply{Results: []bus.DecideResult{ // each is a decision or an error
 		{Decision: wiretest.Full[*attest.Envelope]()}, {Error: wiretest.Full[*bus.Error]()},
 	}}),
 	kindOf[bus.SignRequest]("index", "claim.files"),
-	kindOf[bus.SignReply]("index", "links"), // links only under a policy of format 2
+	kindOf[bus.SignReply]("index", "links", "second"), // links only under a policy of format 2, second of format 3
 	kindOf[bus.SubmitRequest]("files", "index", "piece", "claim.files"),
 	kindOf[bus.SubmitReply]("index", "missing"),
-	kindOf[bus.StatusRequest]("source", "index", "task", "list", "differences"),
-	kindOf[bus.StatusReply]("task", "index", "list", "differences"),
+	kindOf[bus.StatusRequest]("source", "index", "task", "list", "differences", "health"),
+	kindOf[bus.StatusReply]("task", "index", "list", "differences", "health"),
 	kindOf[bus.PolicyRequest](),
 	kindOf[bus.PolicyReply](),
 	kindOf[bus.ReceiptsRequest](),

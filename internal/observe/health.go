@@ -9,8 +9,12 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/go-json-experiment/json"
+	"github.com/go-json-experiment/json/jsontext"
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
+
+	"github.com/reprosign/reprosign/internal/health"
 )
 
 // checkTimeout bounds one health check. Probes commonly give up after a few seconds.
@@ -34,32 +38,37 @@ const (
 
 func (p phase) String() string { return [...]string{"starting", "running", "stopping"}[p] }
 
-// health answers what state the process is in.
-type health struct {
-	phase atomic.Int32
-	live  []Check
-	ready []Check
+// checks answers what state the process is in.
+type checks struct {
+	phase    atomic.Int32
+	live     []Check
+	ready    []Check
+	findings func(context.Context) []health.Finding // may be nil
 }
 
-func (h *health) enter(p phase)  { h.phase.Store(int32(p)) }
-func (h *health) current() phase { return phase(h.phase.Load()) }
+func (h *checks) enter(p phase)  { h.phase.Store(int32(p)) }
+func (h *checks) current() phase { return phase(h.phase.Load()) }
 
 // handler serves the metrics of the registry at /metrics.
-func (h *health) handler(registry *prometheus.Registry) http.Handler {
+func (h *checks) handler(registry *prometheus.Registry) http.Handler {
 	mux := http.NewServeMux()
 	if registry != nil {
+		if h.findings != nil {
+			registry.MustRegister(findingsCollector(h.findings))
+		}
 		mux.Handle("GET /metrics", promhttp.HandlerFor(registry, promhttp.HandlerOpts{EnableOpenMetrics: true}))
 	}
 	mux.HandleFunc("GET /livez", func(w http.ResponseWriter, r *http.Request) {
-		reply(w, r, examine(r.Context(), h.live))
+		reply(w, r, examine(r.Context(), h.live), nil)
 	})
 	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, r *http.Request) {
-		results := examine(r.Context(), h.ready)
+		results, findings := h.readiness(r.Context())
 		if p := h.current(); p != running {
 			results = append(results, result{"process", fmt.Errorf("%v", p)})
 		}
-		reply(w, r, results)
+		reply(w, r, results, findings)
 	})
+	mux.HandleFunc("GET /health", h.serveState)
 	return mux
 }
 
@@ -81,31 +90,63 @@ func examine(ctx context.Context, checks []Check) []result {
 	return results
 }
 
-// reply answers 200 if all is well, else 503. The names and reasons are for
-// those who ask with ?verbose.
-func reply(w http.ResponseWriter, r *http.Request, results []result) {
-	var text strings.Builder
-	status := http.StatusOK
+// readiness runs the readiness checks and collects the findings, side by side.
+func (h *checks) readiness(ctx context.Context) (results []result, findings []health.Finding) {
+	var all sync.WaitGroup
+	all.Go(func() { results = examine(ctx, h.ready) })
+	if h.findings != nil {
+		findings = h.findings(ctx)
+	}
+	all.Wait()
+	return results, findings
+}
+
+func (h *checks) serveState(w http.ResponseWriter, r *http.Request) {
+	s := State{Started: h.current() == running}
+	var results []result
+	results, s.Findings = h.readiness(r.Context())
 	for _, c := range results {
-		if c.err == nil {
+		if c.err != nil {
+			s.Failing = append(s.Failing, fmt.Sprintf("%s: %v", c.name, c.err))
+		}
+	}
+	w.Header().Set("Content-Type", "application/json")
+	w.Header().Set("Cache-Control", "no-store")
+	_ = json.MarshalWrite(w, s, jsontext.AllowInvalidUTF8(true)) // fails only if the client has gone
+}
+
+// reply answers 200 if all is well, else 503 with the reasons. Those who ask with ?verbose
+// also get the checks that pass, and the findings that stop nothing.
+func reply(w http.ResponseWriter, r *http.Request, results []result, findings []health.Finding) {
+	var text strings.Builder
+	status, verbose := http.StatusOK, r.URL.Query().Has("verbose")
+	for _, c := range results {
+		if c.err != nil {
+			status = http.StatusServiceUnavailable
+			fmt.Fprintf(&text, "%s: %v\n", c.name, c.err)
+		} else if verbose {
 			fmt.Fprintf(&text, "%s: ok\n", c.name)
+		}
+	}
+	for _, f := range findings {
+		if f.Level == health.Stopped {
+			status = http.StatusServiceUnavailable
+		} else if !verbose || !f.Level.AtLeast(health.Warning) {
 			continue
 		}
-		status = http.StatusServiceUnavailable
-		fmt.Fprintf(&text, "%s: %v\n", c.name, c.err)
+		fmt.Fprintf(&text, "%s: %s\n", f.Level, f.Summary())
+		if f.Advice != "" {
+			fmt.Fprintf(&text, "hint: %s\n", f.Advice)
+		}
 	}
 	if status == http.StatusOK {
 		text.WriteString("ok\n")
 	} else {
 		text.WriteString("not ok\n")
 	}
-	body := text.String()
-	if !r.URL.Query().Has("verbose") {
-		body = body[strings.LastIndexByte(strings.TrimSuffix(body, "\n"), '\n')+1:]
-	}
 	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
 	w.Header().Set("Cache-Control", "no-store")
 	w.Header().Set("X-Content-Type-Options", "nosniff")
 	w.WriteHeader(status)
-	w.Write([]byte(body)) //nolint:gosec // G705: plain text, and the type says so
+	w.Write([]byte(text.String())) //nolint:gosec // G705: plain text, and the type says so
 }

@@ -124,7 +124,7 @@ func TestFailedChecksAreNamedToWhoeverAsks(t *testing.T) {
 	})
 	close(p.ready)
 	<-p.isReady
-	wantAnswer(t, p, "/readyz", 503, "not ok\n")
+	wantAnswer(t, p, "/readyz", 503, "database: connection refused\nnot ok\n")
 	wantAnswer(t, p, "/readyz?verbose", 503, "nats: ok\ndatabase: connection refused\nnot ok\n")
 	wantAnswer(t, p, "/livez?verbose", 503, "log: two histories\nnot ok\n")
 	if err := p.end(nil); err != nil {

@@ -12,6 +12,8 @@ import (
 
 	"github.com/coreos/go-systemd/v22/daemon"
 	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/reprosign/reprosign/internal/health"
 )
 
 const (
@@ -35,7 +37,11 @@ type Options struct {
 	// Live are checks for faults that only a restart can fix: while one fails, systemd's
 	// watchdog gets no signal. Ready are checks for whether the process can do its work.
 	Live, Ready []Check
-	Logger      *slog.Logger // nil discards
+	// Findings, if set, says what is wrong with the installation or ends soon, within two
+	// seconds. While one has the level [health.Stopped], /readyz is not ok. systemd is told that
+	// the process is ready nevertheless: it must run, so that the fault can be repaired.
+	Findings func(context.Context) []health.Finding
+	Logger   *slog.Logger // nil discards
 }
 
 // Run calls work and returns its error. Meanwhile it serves metrics and health checks,
@@ -48,7 +54,7 @@ func Run(ctx context.Context, o Options, work func(ctx context.Context, ready fu
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
-	h := &health{live: o.Live, ready: o.Ready}
+	h := &checks{live: o.Live, ready: o.Ready, findings: o.Findings}
 	stopHTTP, err := serve(ctx, o, h)
 	if err != nil {
 		return err
@@ -77,7 +83,7 @@ func Run(ctx context.Context, o Options, work func(ctx context.Context, ready fu
 }
 
 // serve starts the HTTP server and returns what stops it.
-func serve(ctx context.Context, o Options, h *health) (stop func() error, err error) {
+func serve(ctx context.Context, o Options, h *checks) (stop func() error, err error) {
 	if o.Listen == "" {
 		return func() error { return nil }, nil
 	}
@@ -110,7 +116,7 @@ func serve(ctx context.Context, o Options, h *health) (stop func() error, err er
 
 // feed keeps systemd's watchdog quiet while the process is alive. Once it is
 // stopping, systemd counts TimeoutStopSec instead.
-func feed(ctx context.Context, o Options, h *health) {
+func feed(ctx context.Context, o Options, h *checks) {
 	interval, err := daemon.SdWatchdogEnabled(false)
 	if err != nil {
 		o.Logger.WarnContext(ctx, "invalid systemd watchdog interval", slog.Any("error", err))

@@ -2,23 +2,23 @@ package process
 
 import (
 	"context"
-	"net/http"
 	"time"
+
+	"github.com/reprosign/reprosign/internal/observe"
 )
 
-const (
-	pollPause    = 50 * time.Millisecond
-	probeTimeout = 2 * time.Second
-)
+const pollPause = 50 * time.Millisecond
 
-// AwaitReady returns nil when the program that serves health checks at address is ready. It
-// returns early if ctx or the process ends, with an error only if ctx did.
+// AwaitReady returns nil when the program that serves health checks at address has started and
+// reaches what it needs. Unlike /readyz, it does not wait until the whole installation can sign.
+// It returns early if ctx or the process ends, with an error only if ctx did.
 func (p *Process) AwaitReady(ctx context.Context, address string) error {
-	client := &http.Client{Timeout: probeTimeout}
-	defer client.CloseIdleConnections()
 	ticker := time.NewTicker(pollPause)
 	defer ticker.Stop()
-	for !isReady(ctx, client, "http://"+address+"/readyz") {
+	for {
+		if s, err := observe.Ask(ctx, address); err == nil && s.Started && len(s.Failing) == 0 {
+			return nil
+		}
 		select {
 		case <-ticker.C:
 		case <-p.exited:
@@ -27,18 +27,4 @@ func (p *Process) AwaitReady(ctx context.Context, address string) error {
 			return context.Cause(ctx)
 		}
 	}
-	return nil
-}
-
-func isReady(ctx context.Context, client *http.Client, url string) bool {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, http.NoBody)
-	if err != nil {
-		return false
-	}
-	resp, err := client.Do(req)
-	if err != nil {
-		return false
-	}
-	defer resp.Body.Close()
-	return resp.StatusCode == http.StatusOK
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/health"
 	"github.com/reprosign/reprosign/internal/observe"
 )
 
@@ -31,8 +32,8 @@ type Bus struct {
 	CA   string `toml:"ca" help:"file with the certificate authority of the bus"`
 }
 
-// Program is a long-running program. Call Expect and Bus before Run; Measure and Live
-// may also be called while it runs.
+// Program is a long-running program. Call Expect and Bus before Run; Measure, Live and
+// Diagnose may also be called while it runs.
 type Program struct {
 	// Log is the program's own log.
 	Log *slog.Logger
@@ -40,6 +41,7 @@ type Program struct {
 	listen   string
 	registry *prometheus.Registry
 	ready    []observe.Check
+	diagnose atomic.Pointer[func(context.Context) []health.Finding]
 
 	mu   sync.Mutex
 	live []observe.Check
@@ -75,6 +77,18 @@ func (p *Program) Live(name string, check func(context.Context) error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.live = append(p.live, observe.Check{Name: name, Run: check})
+}
+
+// Diagnose sets the source of the program's findings, see [observe.Options].Findings.
+func (p *Program) Diagnose(findings func(context.Context) []health.Finding) {
+	p.diagnose.Store(&findings)
+}
+
+func (p *Program) findings(ctx context.Context) []health.Finding {
+	if findings := p.diagnose.Load(); findings != nil {
+		return (*findings)(ctx)
+	}
+	return nil
 }
 
 // alive runs the checks that there are by now.
@@ -129,7 +143,7 @@ func (p *Program) Measure(parts ...Measured) {
 // context.Canceled because ctx has ended, Run returns nil.
 func (p *Program) Run(ctx context.Context, work func(ctx context.Context, ready func()) error) error {
 	p.Log.InfoContext(ctx, "program started", slog.String("version", Version()))
-	o := observe.Options{Listen: p.listen, Registry: p.registry, Live: []observe.Check{{Name: "work", Run: p.alive}}, Ready: p.ready, Logger: p.Log}
+	o := observe.Options{Listen: p.listen, Registry: p.registry, Live: []observe.Check{{Name: "work", Run: p.alive}}, Ready: p.ready, Findings: p.findings, Logger: p.Log}
 	return observe.Run(ctx, o, func(within context.Context, ready func()) error {
 		err := work(within, ready)
 		if ctx.Err() != nil && errors.Is(err, context.Canceled) {

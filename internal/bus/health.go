@@ -1,0 +1,94 @@
+package bus
+
+import (
+	"context"
+	"crypto/x509"
+	"time"
+
+	"github.com/reprosign/reprosign/attest/translog"
+	"github.com/reprosign/reprosign/internal/health"
+)
+
+// healthTimeout bounds a question about health. It is never repeated: nothing depends on it.
+const healthTimeout = 5 * time.Second
+
+// HealthRequest asks a coordinator what is wrong with the installation or ends soon.
+type HealthRequest struct {
+	// Checkpoint is the newest one that the asker has seen, if any. The coordinator learns from
+	// it whether its database is an old copy.
+	Checkpoint []byte `json:"checkpoint,omitzero"`
+}
+
+// Health is what a coordinator or a signer says of itself. Nothing in it is signed but the
+// checkpoint.
+type Health struct {
+	Findings []health.Finding `json:"findings"`
+	// Checkpoint is the newest one that the signer has verified.
+	Checkpoint []byte `json:"checkpoint,omitzero"`
+}
+
+// HealthAPI is what a [StatusAPI] implements to answer [Conn.Health].
+type HealthAPI interface {
+	Health(ctx context.Context, q HealthRequest) Health
+}
+
+func (q HealthRequest) dispatch(ctx context.Context, api StatusAPI) (*Health, *Error) {
+	answering, ok := api.(HealthAPI)
+	switch {
+	case !ok:
+		return nil, Errorf(KindInvalid, "this coordinator does not report its health")
+	case len(q.Checkpoint) > translog.MaxCheckpoint:
+		return nil, Errorf(KindInvalid, "checkpoint of %d bytes, at most %d allowed", len(q.Checkpoint), translog.MaxCheckpoint)
+	}
+	h := answering.Health(ctx, q)
+	return &h, nil
+}
+
+// Health asks a coordinator once. Older ones refuse with [KindInvalid].
+func (c *Conn) Health(ctx context.Context, q HealthRequest) (Health, error) {
+	r, err := askOnce[StatusReply](ctx, c, subjectStatus, healthTimeout, StatusRequest{Health: &q})
+	return healthOf(r.Health, orProblem(err, r.Error))
+}
+
+// SignerHealth asks a signer once. Older ones refuse with [KindInvalid].
+func (c *Conn) SignerHealth(ctx context.Context) (Health, error) {
+	r, err := askOnce[DecideReply](ctx, c, subjectDecide, healthTimeout, DecideRequest{Health: true})
+	return healthOf(r.Health, err)
+}
+
+func healthOf(h *Health, err error) (Health, error) {
+	switch {
+	case err != nil:
+		return Health{}, err
+	case h == nil:
+		return Health{}, Errorf(KindInvalid, "the answer says nothing about health")
+	}
+	return *h, nil
+}
+
+// WithHealth returns a signer that also answers [Conn.SignerHealth], with what report returns.
+func WithHealth(s Signer, report func(context.Context) Health) Signer { return reporting{s, report} }
+
+type reporting struct {
+	Signer
+
+	report func(context.Context) Health
+}
+
+// Decide implements [Signer].
+func (r reporting) Decide(ctx context.Context, q DecideRequest) DecideReply {
+	if !q.Health || len(q.Cases) > 0 {
+		return r.Signer.Decide(ctx, q)
+	}
+	h := r.report(ctx)
+	return DecideReply{Health: &h}
+}
+
+// ServerCertificate returns the TLS certificate of the server; nil without a connection or TLS.
+func (c *Conn) ServerCertificate() *x509.Certificate {
+	state, err := c.nc.TLSConnectionState()
+	if err != nil || len(state.PeerCertificates) == 0 {
+		return nil
+	}
+	return state.PeerCertificates[0]
+}

@@ -1,0 +1,140 @@
+// Package health says what is wrong with an installation or ends soon, and what to do about it.
+//
+// The rules for the ends of policies and certificates, and for disk space, are only here. Each
+// process applies them to what it knows, and gets a list of [Finding]. The same findings are in
+// /readyz, in the metrics, on the dashboard, in the warnings of commands and in reprosign doctor.
+//
+// Findings only inform. No decision and no signature depends on them.
+package health
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/reprosign/reprosign/attest"
+)
+
+// Level says how bad a finding is.
+type Level string
+
+// The levels, from the best to the worst.
+const (
+	OK      Level = "ok"
+	Note    Level = "note"    // a weakness that somebody chose
+	Warning Level = "warning" // all works now, but will not without somebody's action
+	Problem Level = "problem" // a part does not work
+	Stopped Level = "stopped" // nothing can be signed
+)
+
+var levels = []Level{OK, Note, Warning, Problem, Stopped}
+
+// Compare returns a positive number if l is worse than other, and a negative one if it is better.
+func (l Level) Compare(other Level) int { return slices.Index(levels, l) - slices.Index(levels, other) }
+
+// AtLeast reports whether l is as bad as other, or worse.
+func (l Level) AtLeast(other Level) bool {
+	return l.Compare(other) >= 0
+}
+
+// Topic says what a finding is about.
+type Topic string
+
+// The topics.
+const (
+	Process        Topic = "process"
+	Policy         Topic = "policy"
+	Certificate    Topic = "certificate"
+	RebuilderKey   Topic = "rebuilder-key"
+	BusCertificate Topic = "bus-certificate"
+	Log            Topic = "log"
+	Witness        Topic = "witness"
+	Disk           Topic = "disk"
+	Signer         Topic = "signer"
+	Device         Topic = "device"
+	Rebuilders     Topic = "rebuilders"
+	Releases       Topic = "releases"
+	Backup         Topic = "backup"
+	Security       Topic = "security"
+)
+
+// topics are in the order of [Merge].
+var topics = []Topic{Process, Log, Witness, Policy, Certificate, RebuilderKey, BusCertificate, Signer, Device, Disk, Rebuilders, Releases, Backup, Security}
+
+// Finding is the result of one check. It contains no secret.
+type Finding struct {
+	Level Level `json:"level"`
+	Topic Topic `json:"topic"`
+	// Name tells findings of one topic apart, such as the fingerprint of a certificate.
+	Name string `json:"name,omitzero"`
+	// Text says what was found and Advice what to do. Both may be shown to everybody.
+	Text   string `json:"text"`
+	Advice string `json:"advice,omitzero"`
+	// Detail may name paths and addresses, and is only for the machine's operator.
+	Detail string `json:"detail,omitzero"`
+	// Ends is when the thing expires, if it does.
+	Ends attest.Time `json:"ends,omitzero"`
+}
+
+// Summary returns the text with its detail.
+func (f Finding) Summary() string {
+	if f.Detail == "" {
+		return f.Text
+	}
+	return f.Text + " (" + f.Detail + ")"
+}
+
+// ForEverybody reports whether publishers and the dashboard's visitors are told of the finding:
+// it stops all signing, or is about the end or the loss of a policy or a key.
+func (f Finding) ForEverybody() bool {
+	switch f.Topic {
+	case Process: // passes, or shows as an unavailable server
+		return false
+	case Policy, Certificate, RebuilderKey, BusCertificate:
+		return f.Level.AtLeast(Warning)
+	default:
+		return f.Level == Stopped
+	}
+}
+
+// WithoutDetails returns a copy of findings that may leave the machine.
+func WithoutDetails(findings []Finding) []Finding {
+	public := slices.Clone(findings)
+	for i := range public {
+		public[i].Detail = ""
+	}
+	return public
+}
+
+// Merge joins lists into a new one, sorted by topic and name. Of findings with the same topic and
+// name it keeps the worst, and of equally bad ones the first.
+func Merge(lists ...[]Finding) []Finding {
+	all := slices.Concat(lists...)
+	slices.SortStableFunc(all, func(a, b Finding) int {
+		return cmp.Or(
+			cmp.Compare(slices.Index(topics, a.Topic), slices.Index(topics, b.Topic)),
+			cmp.Compare(a.Name, b.Name),
+			b.Level.Compare(a.Level),
+		)
+	})
+	return slices.CompactFunc(all, func(a, b Finding) bool { return a.Topic == b.Topic && a.Name == b.Name })
+}
+
+// Worst returns the worst level of the findings, [OK] if there are none.
+func Worst(findings []Finding) Level {
+	worst := OK
+	for _, f := range findings {
+		if f.Level.AtLeast(worst) {
+			worst = f.Level
+		}
+	}
+	return worst
+}
+
+// Forked is the finding that the database does not continue the log that somebody else has seen.
+// why says who.
+func Forked(why string) Finding {
+	return Finding{
+		Level: Stopped, Topic: Log, Text: "log forked: " + why,
+		Advice: "put the newest copy of the database back; if it is lost, stop the installation and run `reprosign restore --in-place` (docs/operate/backup.md)",
+	}
+}
