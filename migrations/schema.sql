@@ -990,6 +990,20 @@ CREATE VIEW public_face.file_withdrawals WITH (security_barrier='true') AS
            FROM reprosign.log_checkpoints)));
 GRANT SELECT ON TABLE public_face.file_withdrawals TO reprosign_dashboard;
 
+CREATE TABLE reprosign.findings (
+    id integer NOT NULL,
+    list jsonb NOT NULL,
+    CONSTRAINT findings_id_check CHECK ((id = 1))
+);
+ALTER TABLE ONLY reprosign.findings
+    ADD CONSTRAINT findings_pkey PRIMARY KEY (id);
+GRANT SELECT,UPDATE ON TABLE reprosign.findings TO reprosign_coordinator;
+
+CREATE VIEW public_face.findings AS
+ SELECT findings.list
+   FROM reprosign.findings;
+GRANT SELECT ON TABLE public_face.findings TO reprosign_dashboard;
+
 CREATE TABLE reprosign.exemption_times (
     approval reprosign.sha256_digest NOT NULL,
     signed_at timestamp with time zone NOT NULL

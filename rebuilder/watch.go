@@ -39,11 +39,13 @@ type reading struct {
 	kept  place
 	tree  translog.Range      // of all entries up to the last one read
 	next  translog.Checkpoint // that the tree is compared with; of size zero if there is none
+	noted translog.Checkpoint // that the spool got last
 }
 
 // watch reads the log from where the agent left it, the first time from the
 // newest entry on, until something fails.
 func (a *Agent) watch(ctx context.Context) error {
+	defer a.showCheckpoint(ctx)()
 	err := func() error {
 		r, err := a.resume(ctx)
 		for err == nil {
@@ -156,7 +158,11 @@ func (r *reading) take(ctx context.Context, reply bus.LogReply) error {
 			return err
 		}
 	}
-	return nil
+	if r.kept.Size != newest.Size || r.noted == newest {
+		return nil
+	}
+	r.noted = newest
+	return r.agent.Spool.putCheckpoint(reply.Checkpoint)
 }
 
 // open verifies a checkpoint under the newest policy, which may be newer than

@@ -17,14 +17,19 @@ import (
 // to time, so that people see that the agent is there. Nothing depends on it.
 func (a *Agent) sendHeartbeats(ctx context.Context) error {
 	name := rand.Text()
+	pauses := retry.Pauses{First: time.Second, Longest: bus.WorkingPause}
 	for {
-		if err := a.explainClient().Heartbeat(ctx, bus.Working{Agent: name, Releases: a.inWork()}); err != nil && ctx.Err() == nil {
+		pause := retry.Jitter(bus.WorkingPause)
+		if err := a.explainClient().Heartbeat(ctx, bus.Working{Agent: name, Releases: a.inWork()}); err == nil {
+			pauses.Reset()
+		} else if ctx.Err() == nil {
+			pause = pauses.Next() // the coordinator may be starting
 			a.Log.DebugContext(ctx, "sending the heartbeat failed; older coordinators do not accept it", slog.Any("reason", err))
 		}
 		if err := retry.Sleep(ctx, time.Second); err != nil {
 			return err
 		}
-		timer := time.NewTimer(retry.Jitter(bus.WorkingPause))
+		timer := time.NewTimer(pause)
 		select {
 		case <-ctx.Done():
 			return ctx.Err()

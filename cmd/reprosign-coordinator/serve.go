@@ -140,8 +140,13 @@ func work(ctx context.Context, p *program.Program, s settings, trust *policy.Cha
 	if err != nil {
 		return err
 	}
+	notePolicy(ctx, s.State, trust.Newest(), p.Log)
+	onPolicy := func(ctx context.Context, v *policy.Version) error {
+		notePolicy(ctx, s.State, v, p.Log)
+		return box.admit(ctx, v)
+	}
 	domain, err := coordinator.New(coordinator.Config{
-		Store: w, Reader: r, Bus: conn, Prover: seq, Trust: trust, Key: openingKey, Log: p.Log, OnPolicy: box.admit,
+		Store: w, Reader: r, Bus: conn, Prover: seq, Trust: trust, Key: openingKey, Log: p.Log, OnPolicy: onPolicy,
 	})
 	if err != nil {
 		return err
@@ -149,6 +154,10 @@ func work(ctx context.Context, p *program.Program, s settings, trust *policy.Cha
 	if err := domain.Prepare(ctx); err != nil {
 		return err
 	}
+	examiner := coordinator.NewExaminer(coordinator.ExaminerConfig{
+		Trust: trust, Sequencer: seq, Bus: conn, Reader: r, Store: w, Directories: s.directories(), Log: p.Log,
+	})
+	p.Diagnose(examiner.Findings)
 	p.Measure(domain, seq)
 	p.Live("log", seq.Alive)
 	anchoring, err := s.Anchor.open(w, p)
@@ -163,9 +172,10 @@ func work(ctx context.Context, p *program.Program, s settings, trust *policy.Cha
 	group.Go(func() error { return box.keepPostgres(ctx, p.Log) })
 	group.Go(func() error { return seq.Run(ctx) })
 	group.Go(func() error { return domain.Run(ctx) })
+	group.Go(func() error { return examiner.Run(ctx) })
 	group.Go(func() error { return anchoring(ctx) })
 	group.Go(func() error { return telling(ctx) })
-	group.Go(func() error { return conn.ServeAPI(ctx, domain.API()) })
+	group.Go(func() error { return conn.ServeAPI(ctx, examiner.Answering(domain.API())) })
 	group.Go(func() error { return conn.ServeLog(ctx, domain.API()) })
 	p.Log.InfoContext(ctx, "coordinator ready", slog.Any("coordinator", s.Name), slog.Any("policy", trust.Newest().Serial))
 	ready()

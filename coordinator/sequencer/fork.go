@@ -2,18 +2,29 @@ package sequencer
 
 import (
 	"context"
+	"errors"
 	"fmt"
-	"log/slog"
 
 	"golang.org/x/mod/sumdb/tlog"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/translog"
 	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/health"
 )
 
-// whatToDo ends every message about a fork.
-const whatToDo = "nothing is signed any more: connect the newest copy of the database, or, if it is lost, end this log and open the next one (docs/operate/backup.md, \"After a restore\")"
+// fork says how it is known that the database does not continue what was signed. It wraps
+// [coordinator.ErrForked].
+type fork struct {
+	why  string
+	note []byte // the checkpoint that proves it, if there is one
+}
+
+func (f *fork) Error() string {
+	return fmt.Sprintf("%v: %s; nothing is signed any more: %s", coordinator.ErrForked, f.why, health.Forked(f.why).Advice)
+}
+
+func (f *fork) Unwrap() error { return coordinator.ErrForked }
 
 // vouched asks the witnesses how large the log was that they cosigned, before
 // this process signs for the first time, and again after every fault of the
@@ -85,8 +96,8 @@ func (s *Sequencer) undisputed(ctx context.Context, r rule, all []*witness) erro
 			continue
 		}
 		disputing++
-		last = fmt.Errorf("%w: witness %s %s; %s", coordinator.ErrForked, w.key.Name(), c.why, whatToDo)
-		if err := s.disproved(ctx, r, tree, w, c.note); err != nil {
+		last = &fork{why: "witness " + w.key.Name() + " " + c.why}
+		if err := s.disproved(ctx, r.key.VerifierKey, "witness "+w.key.Name(), c.note); err != nil {
 			return err
 		}
 	}
@@ -96,20 +107,62 @@ func (s *Sequencer) undisputed(ctx context.Context, r rule, all []*witness) erro
 	return nil
 }
 
-// disproved returns an error if what a witness shows is a checkpoint that this
+// disproved returns an error if what somebody shows is a checkpoint that this
 // log signed and that the database does not continue.
-func (s *Sequencer) disproved(ctx context.Context, r rule, tree coordinator.Tree, w *witness, note []byte) error {
-	c, err := translog.OpenCheckpoint(note, r.key.VerifierKey)
+func (s *Sequencer) disproved(ctx context.Context, key attest.VerifierKey, who string, note []byte) error {
+	c, err := translog.OpenCheckpoint(note, key)
 	if err != nil {
 		return nil //nolint:nilerr // it shows nothing, or nothing that this log signed
 	}
+	// Read now: a tree is committed before any replica signs it.
+	tree, _, err := s.store.Committed(ctx)
+	if err != nil {
+		return err
+	}
 	if c.Size <= tree.Size {
 		root, err := tlog.TreeHash(c.Size, s.hashes(ctx))
-		if err != nil || root == c.Root {
+		if err != nil || root == c.Root || c.Size == 0 {
 			return err
 		}
 	}
-	s.log.ErrorContext(ctx, "checkpoint of another history", slog.String("witness", w.key.Name()), slog.String("checkpoint", string(note)))
-	return fmt.Errorf("%w: witness %s shows a checkpoint of size %d with the log's signature that the database, of size %d, does not continue; %s",
-		coordinator.ErrForked, w.key.Name(), c.Size, tree.Size, whatToDo)
+	return &fork{
+		why:  fmt.Sprintf("%s shows a checkpoint of size %d with the log's signature that the database, of size %d, does not continue", who, c.Size, tree.Size),
+		note: note,
+	}
+}
+
+// disproof is a checkpoint that [Sequencer.Compare] found to contradict the database.
+type disproof struct {
+	who string
+	*fork
+}
+
+// Compare compares the database with a checkpoint that somebody has seen; who names that party in
+// messages. If the checkpoint has the signature of the log's present key and the database does
+// not continue it, the log is forked, and nothing is signed until that changes. Any other note
+// is ignored, so the party need not be trusted. An error says that the database cannot be read.
+func (s *Sequencer) Compare(ctx context.Context, who string, note []byte) error {
+	if s.trust == nil || s.disproof.Load() != nil {
+		return nil
+	}
+	err := s.disproved(ctx, s.trust.Newest().Log.Key, who, note)
+	if f, forked := errors.AsType[*fork](err); forked {
+		s.disproof.CompareAndSwap(nil, &disproof{who, f})
+		return nil
+	}
+	return err
+}
+
+// stillDisproved repeats the comparison that failed: the newest database may have been connected
+// since, or the next log begun.
+func (s *Sequencer) stillDisproved(ctx context.Context, r rule) error {
+	d := s.disproof.Load()
+	if d == nil {
+		return nil
+	}
+	if err := s.disproved(ctx, r.key.VerifierKey, d.who, d.note); err != nil {
+		return err
+	}
+	s.disproof.Store(nil)
+	return nil
 }

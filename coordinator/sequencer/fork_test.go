@@ -91,7 +91,7 @@ func TestAfterARestoreNothingIsSignedThatTheWitnessesKnowBetter(t *testing.T) {
 				}
 				said = err.Error()
 			}
-			for _, part := range []string{test.want, "nothing is signed any more", "end this log and open the next one"} {
+			for _, part := range []string{test.want, "nothing is signed any more", "reprosign restore"} {
 				if !strings.Contains(said, part) {
 					t.Errorf("message does not say %q: %s", part, said)
 				}

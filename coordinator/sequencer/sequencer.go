@@ -19,6 +19,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/translog"
 	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/health"
 	"github.com/reprosign/reprosign/internal/observe"
 	"github.com/reprosign/reprosign/internal/retry"
 )
@@ -84,7 +85,9 @@ type Sequencer struct {
 	rounds    observe.Rounds
 	asking    sync.WaitGroup // exchanges with witnesses
 	proofs    tileCache
-	delay     atomic.Value // string, see Delay
+	delay     atomic.Value                     // string, see Delay
+	findings  atomic.Pointer[[]health.Finding] // of the last round
+	disproof  atomic.Pointer[disproof]         // see Compare
 
 	mu        sync.Mutex // held over reading the committed tree, signing and storing
 	key       attest.SigningKey
@@ -188,6 +191,9 @@ func (s *Sequencer) Run(ctx context.Context) error {
 
 // report logs why a round ended early.
 func (s *Sequencer) report(ctx context.Context, err error, pause time.Duration) {
+	if f, ok := errors.AsType[*fork](err); ok && f.note != nil {
+		s.log.ErrorContext(ctx, "checkpoint of another history", slog.String("checkpoint", string(f.note)))
+	}
 	var lacks *missing
 	switch {
 	case errors.Is(err, coordinator.ErrForked):
@@ -208,6 +214,7 @@ func (s *Sequencer) Drain(ctx context.Context) error {
 			err = s.publish(ctx)
 		}
 		s.metrics.drained(err)
+		s.examine(err)
 		// What came since there were fewer than a batch is notified.
 		if err != nil || n < batch {
 			return err
@@ -258,7 +265,7 @@ func (s *Sequencer) publish(ctx context.Context) error {
 		s.delay.Store(lacks.what)
 		return cmp.Or(s.store.Await(ctx, "decided, "+lacks.what), err)
 	case errors.Is(err, coordinator.ErrForked):
-		const halted = "halted: the database does not continue what was signed"
+		const halted = "halted: log forked, the database does not continue what was signed"
 		s.delay.Store(halted)
 		err = errors.Join(err, s.store.Await(ctx, "decided, but the log is "+halted))
 	}
@@ -282,12 +289,18 @@ func (s *Sequencer) publishLocked(ctx context.Context) error {
 	if err := s.extends(ctx, tree); err != nil {
 		return err
 	}
+	if err := s.stillDisproved(ctx, r); err != nil {
+		return err
+	}
 	if published {
 		s.signed = tree
-		return s.renew(ctx, r, tree)
 	}
+	// Also if there is nothing to sign: an old copy of the database should not look ready.
 	if err := s.vouched(ctx, r); err != nil {
 		return err
+	}
+	if published {
+		return s.renew(ctx, r, tree)
 	}
 	note, err := translog.Checkpoint{Origin: r.key.Name(), Size: tree.Size, Root: tree.Root}.Sign(r.key)
 	if err != nil {
@@ -342,7 +355,7 @@ func (s *Sequencer) extends(ctx context.Context, tree coordinator.Tree) error {
 	old := s.signed
 	switch {
 	case tree.Size < old.Size:
-		return fmt.Errorf("%w: size %d was signed, the database has %d; %s", coordinator.ErrForked, old.Size, tree.Size, whatToDo)
+		return &fork{why: fmt.Sprintf("size %d was signed, the database has %d", old.Size, tree.Size)}
 	case tree.Size == old.Size && tree.Root == old.Root, old.Size == 0:
 		return nil
 	}

@@ -1,0 +1,193 @@
+package coordinator
+
+import (
+	"context"
+	"crypto/x509"
+	"fmt"
+	"log/slog"
+	"slices"
+	"time"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/health"
+	"github.com/reprosign/reprosign/internal/retry"
+)
+
+const (
+	// examinePause is the time between two examinations while nobody asks.
+	examinePause = 5 * time.Second
+	// signerGrace is how long no signer may answer until the coordinator is not ready. Signers
+	// are restarted, and scripts start them when the coordinator is ready.
+	signerGrace = time.Minute
+)
+
+// ExaminerConfig is what an [Examiner] needs.
+type ExaminerConfig struct {
+	// Trust is the chain that the [Coordinator] extends.
+	Trust     *policy.Chain
+	Sequencer interface {
+		Findings() []health.Finding
+		// Compare halts the log if a checkpoint proves that the database is an old copy.
+		Compare(ctx context.Context, who string, note []byte) error
+	}
+	Bus interface {
+		SignerHealth(ctx context.Context) (bus.Health, error)
+		ServerCertificate() *x509.Certificate
+	}
+	Reader interface {
+		Work(ctx context.Context) (map[string]WorkView, error)
+		Counts(ctx context.Context) (map[string]map[State]int, error)
+	}
+	Store interface {
+		// PublishFindings replaces those that the dashboard shows.
+		PublishFindings(ctx context.Context, findings []health.Finding) error
+	}
+	// Directories are those whose disks must not be full, by what is stored there.
+	Directories map[string]string
+	Log         *slog.Logger // nil discards
+}
+
+// Examiner collects what is wrong with the whole installation or ends soon. It is safe for
+// concurrent use.
+type Examiner struct {
+	config  ExaminerConfig
+	others  *health.Recent
+	started time.Time
+
+	// Only the checks of others use these.
+	answered time.Time        // when a signer did last, or the examiner was made
+	signer   []health.Finding // its last answer
+}
+
+// NewExaminer returns an examiner. Call [Examiner.Run] for the dashboard's sake.
+func NewExaminer(c ExaminerConfig) *Examiner {
+	if c.Log == nil {
+		c.Log = slog.New(slog.DiscardHandler)
+	}
+	e := &Examiner{config: c, started: time.Now(), answered: time.Now()}
+	e.others = health.NewRecent(func(ctx context.Context) []health.Finding {
+		return slices.Concat(e.examineSigner(ctx), e.examineWork(ctx))
+	})
+	return e
+}
+
+// Findings returns the findings of coordinator and signer, within two seconds.
+func (e *Examiner) Findings(ctx context.Context) []health.Finding {
+	others := e.others.Findings(ctx) // first, since the signer's checkpoint can halt the log
+	now := time.Now()
+	own := health.OfPolicy(&e.config.Trust.Newest().Policy, now)
+	for what, dir := range e.config.Directories {
+		own = append(own, health.OfDisk(what, dir))
+	}
+	if c := e.config.Bus.ServerCertificate(); c != nil {
+		own = append(own, health.OfBusCertificate(c, now))
+	}
+	return health.Merge(own, e.config.Sequencer.Findings(), others)
+}
+
+func (e *Examiner) examineSigner(ctx context.Context) []health.Finding {
+	h, err := e.config.Bus.SignerHealth(ctx)
+	switch {
+	case bus.KindOf(err) == bus.KindInvalid:
+		e.answered, e.signer = time.Now(), nil
+		return []health.Finding{{
+			Level: health.Warning, Topic: health.Signer, Text: "the signer is an older version, which does not report when its certificates expire", Advice: "upgrade it",
+		}}
+	case err != nil:
+		away := health.Finding{
+			Level: health.Problem, Topic: health.Signer, Text: "no signer answers", Detail: err.Error(),
+			Advice: "start the signer; if it runs, its /readyz says what it waits for",
+		}
+		if time.Since(e.answered) > signerGrace {
+			away.Level = health.Stopped
+		}
+		// Certificates end whether or not their signer answers.
+		return append(slices.DeleteFunc(slices.Clone(e.signer), func(f health.Finding) bool { return f.Ends.IsZero() }), away)
+	}
+	e.compare(ctx, "the signer", h.Checkpoint)
+	// The coordinator has a new policy first, and judges it itself.
+	e.answered, e.signer = time.Now(), slices.DeleteFunc(h.Findings, func(f health.Finding) bool {
+		return f.Topic == health.Policy || f.Topic == health.RebuilderKey
+	})
+	return e.signer
+}
+
+func (e *Examiner) compare(ctx context.Context, who string, checkpoint []byte) {
+	if len(checkpoint) == 0 {
+		return
+	}
+	if err := e.config.Sequencer.Compare(ctx, who, checkpoint); err != nil {
+		e.config.Log.DebugContext(ctx, "comparing a checkpoint with the database failed", slog.Any("reason", err))
+	}
+}
+
+// examineWork reports on rebuilders and open releases.
+func (e *Examiner) examineWork(ctx context.Context) []health.Finding {
+	work, err := e.config.Reader.Work(ctx)
+	var counts map[string]map[State]int
+	if err == nil {
+		counts, err = e.config.Reader.Counts(ctx)
+	}
+	if err != nil {
+		return []health.Finding{{Level: health.Problem, Topic: health.Releases, Text: "releases and rebuilders cannot be read from the database", Detail: err.Error()}}
+	}
+	now := attest.At(time.Now())
+	online := func(rebuilder string) bool { return work[rebuilder].Seen.Add(3*bus.WorkingPause) > now }
+	findings := health.OfRebuilders(&e.config.Trust.Newest().Policy, online, now.Time())
+	for i := range findings {
+		if f := &findings[i]; f.Level == health.Problem && time.Since(e.started) < bus.WorkingPause {
+			f.Level, f.Advice = health.Note, "the coordinator has just started, and may not have heard from them yet"
+		}
+	}
+	return append(findings, waitingReleases(counts))
+}
+
+func waitingReleases(counts map[string]map[State]int) health.Finding {
+	var building, held, agreed int
+	for _, of := range counts {
+		building, held, agreed = building+of[Building], held+of[Held], agreed+of[Agreed]
+	}
+	f := health.Finding{Level: health.OK, Topic: health.Releases, Text: "no release waits"}
+	if building+held+agreed > 0 {
+		f.Level, f.Advice = health.Note, "`reprosign list` shows them, and `reprosign explain RELEASE` what each waits for"
+		f.Text = fmt.Sprintf("open releases: %d wait for rebuilders, %d are held by dissent, %d wait for the signer or the log", building, held, agreed)
+	}
+	return f
+}
+
+// Run keeps the dashboard's findings up to date, and logs those that change, until ctx ends.
+func (e *Examiner) Run(ctx context.Context) error {
+	var before []health.Finding
+	for {
+		public := slices.DeleteFunc(health.WithoutDetails(e.Findings(ctx)), func(f health.Finding) bool { return !f.ForEverybody() })
+		for _, f := range public {
+			if !slices.Contains(before, f) {
+				e.config.Log.WarnContext(ctx, "the installation needs attention", slog.String("finding", f.Text), slog.String("advice", f.Advice))
+			}
+		}
+		before = public
+		if err := e.config.Store.PublishFindings(ctx, public); err != nil && ctx.Err() == nil {
+			e.config.Log.DebugContext(ctx, "storing the findings for the dashboard failed", slog.Any("reason", err))
+		}
+		if err := retry.Sleep(ctx, examinePause); err != nil {
+			return err
+		}
+	}
+}
+
+// Answering returns api with the answer to [bus.Conn.Health].
+func (e *Examiner) Answering(api bus.Coordinator) bus.Coordinator { return examined{api, e} }
+
+type examined struct {
+	bus.Coordinator
+
+	examiner *Examiner
+}
+
+// Health implements [bus.HealthAPI].
+func (x examined) Health(ctx context.Context, q bus.HealthRequest) bus.Health {
+	x.examiner.compare(ctx, "a rebuilder", q.Checkpoint)
+	return bus.Health{Findings: health.WithoutDetails(x.examiner.Findings(ctx))}
+}

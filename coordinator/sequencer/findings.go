@@ -1,0 +1,99 @@
+package sequencer
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/reprosign/reprosign/attest/translog"
+	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/health"
+	"github.com/reprosign/reprosign/internal/words"
+)
+
+const addressAdvice = "give the witness a url with `reprosign policy edit`, or add a table [[witnesses]] to the coordinator's settings and restart it"
+
+// Findings reports on the log and its witnesses, as of the last round. It does not wait. The
+// caller must not change the result.
+func (s *Sequencer) Findings() []health.Finding {
+	findings := []health.Finding{health.Checking}
+	if last := s.findings.Load(); last != nil {
+		findings = *last
+	}
+	if d := s.disproof.Load(); d != nil {
+		return health.Merge([]health.Finding{health.Forked(d.why)}, findings)
+	}
+	return findings
+}
+
+// examine notes how a round ended.
+func (s *Sequencer) examine(err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	findings := append(s.examineWitnesses(), s.examineLog(err))
+	s.findings.Store(&findings)
+}
+
+func (s *Sequencer) examineLog(err error) health.Finding {
+	if f, ok := errors.AsType[*fork](err); ok {
+		return health.Forked(f.why)
+	}
+	f := health.Finding{Level: health.Stopped, Topic: health.Log}
+	var lacks *missing
+	switch {
+	case err == nil:
+		f.Level, f.Text = health.OK, fmt.Sprintf("log %s has size %d", s.key.Name(), s.signed.Size)
+	case errors.Is(err, coordinator.ErrForked):
+		f = health.Forked("the database does not continue what was signed")
+		f.Detail = err.Error()
+	case errors.As(err, &lacks):
+		f.Text, f.Advice = "the log is "+lacks.what, "start or repair these witnesses; signing then continues by itself"
+	default:
+		f.Text, f.Detail = "the log cannot be written", err.Error()
+		f.Advice = "check the database and its disk; the coordinator's log has the cause"
+	}
+	return f
+}
+
+// examineWitnesses reports on the witnesses of the newest policy. Those without an address stop
+// the log if the others are too few to cosign, or to vouch for its size at the next start.
+func (s *Sequencer) examineWitnesses() []health.Finding {
+	if s.trust == nil {
+		return nil
+	}
+	r := rule{set: translog.WitnessesOf(s.trust.Newest().Witnesses)}
+	all := s.of(r)
+	reachable := 0
+	for _, w := range all {
+		if w.url != "" {
+			reachable++
+		}
+	}
+	findings := make([]health.Finding, len(all))
+	for i, w := range all {
+		findings[i] = w.finding()
+		if needed := max(r.set.Quorum, r.vouchers()); w.url == "" && reachable < needed {
+			findings[i].Level = health.Stopped
+			findings[i].Text += ", and the log requires " + words.Count(needed, "witness")
+		}
+	}
+	return findings
+}
+
+func (w *witness) finding() health.Finding {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	name := w.key.Name()
+	f := health.Finding{Level: health.Problem, Topic: health.Witness, Name: name}
+	var c *contradiction
+	switch {
+	case w.url == "":
+		f.Text, f.Advice = "witness "+name+" has no address", addressAdvice
+	case errors.As(w.fault, &c):
+		f.Text, f.Advice = "witness "+name+" "+c.why, "either the witness is wrong or the database is an old copy; ask its operator"
+	case w.fault != nil:
+		f.Text, f.Advice = "witness "+name+" did not cosign: "+w.fault.Error(), "ask its operator to check it"
+	default:
+		f.Level, f.Text = health.OK, "witness "+name+" answers"
+	}
+	return f
+}
