@@ -1,0 +1,24 @@
+package ledger
+
+import (
+	"context"
+
+	"github.com/reprosign/reprosign/attest/policy"
+)
+
+// Verified returns the newest checkpoint that the ledger has verified, nil if there is none, and
+// the newest policy that it knows. It answers also while the ledger has halted, and fails only
+// if ctx ends before it is its turn.
+func (l *Ledger) Verified(ctx context.Context) (checkpoint []byte, newest *policy.Version, err error) {
+	select {
+	case l.turn <- struct{}{}:
+	case <-ctx.Done():
+		return nil, nil, ctx.Err()
+	}
+	defer l.unlock()
+	checkpoint = l.note
+	if l.awaited.reached.Size > l.follower.Confirmed().Size {
+		checkpoint = l.awaited.Checkpoint
+	}
+	return checkpoint, l.follower.Chain().Newest(), nil
+}
