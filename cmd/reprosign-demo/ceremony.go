@@ -21,7 +21,7 @@ const hsmNamespace = "demo"
 
 const (
 	passphraseFile  = "hsm.passphrase"
-	certificateLife = 7 * 24 * time.Hour
+	certificateLife = 365 * 24 * time.Hour
 )
 
 // hsm is the device of the demo, set up: as reachable by its operator.

@@ -37,7 +37,7 @@ const (
 	threshold  = 3 // of the four operators
 	deadline   = policy.Seconds(30 * 60)
 	settleTime = policy.Seconds(10 * 60)
-	policyLife = 7 * 24 * time.Hour
+	policyLife = 365 * 24 * time.Hour
 	quota      = 10
 )
 

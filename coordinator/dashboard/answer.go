@@ -77,6 +77,9 @@ func (b *Board) render(ctx context.Context, name string, value any) (file, error
 			framed.EndSoon++
 		}
 	}
+	if _, home := value.(Home); !home { // it lists all findings
+		framed.Stopped = stopped(b.findings(ctx))
+	}
 	if open, ok := value.(followed); ok {
 		framed.Topic = open.topic()
 		_, framed.Live = b.updates.newest()

@@ -11,6 +11,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/sync/semaphore"
+
+	"github.com/reprosign/reprosign/internal/health"
 )
 
 // requestTime bounds the work on one request, beside what the client wants to
@@ -35,19 +37,21 @@ type Config struct {
 
 // Board serves the pages, the JSON and the log over HTTP. It is safe for concurrent use.
 type Board struct {
-	reader      ListReader
-	withdrawals WithdrawalReader
-	waiting     *waiting
-	updates     *stream
-	kept        kept
-	inventories *inventories
-	log         *slog.Logger
-	looks       *looks
-	policies    policies
-	recent      remembered[overview]
-	queued      remembered[[]queuedJob]
-	sending     *semaphore.Weighted // bytes of large files
-	seconds     *prometheus.HistogramVec
+	reader       ListReader
+	withdrawals  WithdrawalReader
+	waiting      *waiting
+	updates      *stream
+	kept         kept
+	inventories  *inventories
+	log          *slog.Logger
+	looks        *looks
+	policies     policies
+	recent       remembered[overview]
+	queued       remembered[[]queuedJob]
+	found        remembered[[]health.Finding]
+	readFindings func(context.Context) ([]health.Finding, error)
+	sending      *semaphore.Weighted // bytes of large files
+	seconds      *prometheus.HistogramVec
 }
 
 // New returns a board. It fails if c has no Reader.
@@ -78,6 +82,7 @@ func New(c Config) (*Board, error) {
 		reader: reader, withdrawals: withdrawals, waiting: newWaiting(c.Changes), updates: newStream(reader), inventories: newInventories(reader), log: c.Logger, looks: looks,
 		policies: policies{read: c.Reader.Policies}, recent: remembered[overview]{fresh: overviewFresh, usable: overviewUsable},
 		queued: remembered[[]queuedJob]{fresh: queueFresh, usable: 2 * queueFresh}, sending: semaphore.NewWeighted(maxSending),
+		found: remembered[[]health.Finding]{fresh: findingsFresh, usable: 2 * findingsFresh}, readFindings: findingsOf(c.Reader),
 		seconds: prometheus.NewHistogramVec(prometheus.HistogramOpts{
 			Name: "reprosign_dashboard_request_seconds", Help: "Time to answer a request, by route and status.",
 			Buckets: []float64{.001, .003, .01, .03, .1, .3, 1, 3, 10},

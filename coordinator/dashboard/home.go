@@ -11,6 +11,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/health"
 )
 
 const (
@@ -22,8 +23,6 @@ const (
 	newestReleases = 10
 	// noticesLast is how long something is worth a notice after it happened.
 	noticesLast = 7 * 24 * time.Hour
-	// policyNotice is how long before the end of a policy its renewal is pointed out.
-	policyNotice = 30 * 24 * time.Hour
 )
 
 // Home holds the contents of the first page.
@@ -40,6 +39,8 @@ type Notice struct {
 	What string `json:"what"`
 	Text string `json:"text"`
 	Link string `json:"link"` // URL with the details
+	// Advice says what the operators have to do. Commands are in backquotes.
+	Advice string `json:"advice,omitzero"`
 }
 
 // SuiteShare is how many of the finished releases of a suite were signed, of those that were
@@ -74,7 +75,7 @@ func (b *Board) home(r *http.Request) (any, error) {
 		return nil, err
 	}
 	h := Home{
-		Schema: "reprosign.home.v1", Attention: attention(o, attest.At(time.Now())), Suites: sharesOf(o.counts),
+		Schema: "reprosign.home.v1", Attention: attention(o, b.findings(r.Context()), attest.At(time.Now())), Suites: sharesOf(o.counts),
 		Charts: []Chart{}, Newest: []Summary{},
 	}
 	for _, s := range h.Suites[:min(mostCharts, len(h.Suites))] {
@@ -108,16 +109,19 @@ func sharesOf(counts []coordinator.DayCount) []SuiteShare {
 }
 
 // attention collects what somebody should look at, the most urgent first.
-func attention(o *overview, now attest.Time) []Notice {
+func attention(o *overview, findings []health.Finding, now attest.Time) []Notice {
 	notices := []Notice{}
 	add := func(what, link, format string, args ...any) {
-		notices = append(notices, Notice{what, fmt.Sprintf(format, args...), link})
+		notices = append(notices, Notice{What: what, Text: fmt.Sprintf(format, args...), Link: link})
 	}
 	if o.policy.Serial == 0 {
 		add("Policy", "/log", "%s", errNoPolicyYet.Text)
-	} else if now.Add(policyNotice) > o.policy.Expires {
-		add("Policy", fmt.Sprintf("/policies/%d", o.policy.Serial), "Policy %d expires on %s. Nothing is signed afterwards, unless its admins sign the next one.",
-			o.policy.Serial, o.policy.Expires.Time().Format(time.DateOnly))
+	} else {
+		for _, f := range health.Merge(health.OfPolicy(o.policy, now.Time()), findings) {
+			if f.ForEverybody() {
+				notices = append(notices, noticeOf(f, o.policy.Serial))
+			}
+		}
 	}
 	for _, c := range o.complaints {
 		if c.At.Add(noticesLast) > now {
@@ -170,7 +174,7 @@ func dissent(o *overview, now attest.Time) []Notice {
 		}
 		if len(others) > 0 && len(notices) < mostNotices {
 			text := fmt.Sprintf("%s %s (%s) was agreed on, but %s built other files.", r.Source, r.Version, r.Architecture, strings.Join(others, ", "))
-			notices = append(notices, Notice{"Dissent", text, "/releases/" + r.Release.String()})
+			notices = append(notices, Notice{What: "Dissent", Text: text, Link: "/releases/" + r.Release.String()})
 		}
 	}
 	return notices

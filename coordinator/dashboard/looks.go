@@ -94,8 +94,9 @@ type frame struct {
 	// Exempt is how many files are exempt from the rules of indexes now, and
 	// EndSoon for how many of them that ends within two weeks.
 	Exempt, EndSoon int
-	Topic           string // see [followed]
-	Live            bool   // whether updates are told
+	Stopped         []Notice // why nothing can be signed
+	Topic           string   // see [followed]
+	Live            bool     // whether updates are told
 }
 
 // render makes a page as a whole, so that an error in the middle shows nothing
@@ -115,26 +116,27 @@ func (l *looks) render(name string, value frame) ([]byte, error) {
 // functions are what templates call.
 func (l *looks) functions() template.FuncMap {
 	return template.FuncMap{
-		"asset":   func(name string) string { return l.paths[name] },
-		"state":   lookOfState,
-		"view":    lookOfView,
-		"answer":  lookOfAnswer,
-		"signing": lookOfIndex,
-		"short":   func(d attest.Digest) string { return d.Short() },
-		"tint":    func(d attest.Digest) string { return fmt.Sprintf("tint-%d", d[0]%tints) },
-		"minute":  func(t attest.Time) string { return t.Time().Format("2006-01-02 15:04 UTC") },
-		"since":   func(t, from attest.Time) string { return "+" + policy.Seconds(t-from).String() },
-		"bytes":   size,
-		"quote":   quote,
-		"plural":  plural,
-		"groups":  groups,
-		"took":    took,
-		"now":     func() attest.Time { return attest.At(time.Now()) },
-		"package": packageURL,
-		"segment": url.PathEscape,
-		"member":  rebuilderURL,
-		"join":    func(words []string) string { return strings.Join(words, ", ") },
-		"one":     func(words []string) bool { return len(words) == 1 },
+		"asset":    func(name string) string { return l.paths[name] },
+		"state":    lookOfState,
+		"view":     lookOfView,
+		"answer":   lookOfAnswer,
+		"signing":  lookOfIndex,
+		"short":    func(d attest.Digest) string { return d.Short() },
+		"tint":     func(d attest.Digest) string { return fmt.Sprintf("tint-%d", d[0]%tints) },
+		"minute":   func(t attest.Time) string { return t.Time().Format("2006-01-02 15:04 UTC") },
+		"since":    func(t, from attest.Time) string { return "+" + policy.Seconds(t-from).String() },
+		"bytes":    size,
+		"quote":    quote,
+		"commands": commands,
+		"plural":   plural,
+		"groups":   groups,
+		"took":     took,
+		"now":      func() attest.Time { return attest.At(time.Now()) },
+		"package":  packageURL,
+		"segment":  url.PathEscape,
+		"member":   rebuilderURL,
+		"join":     func(words []string) string { return strings.Join(words, ", ") },
+		"one":      func(words []string) bool { return len(words) == 1 },
 	}
 }
 

@@ -1,0 +1,83 @@
+package dashboard
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/reprosign/reprosign/internal/health"
+)
+
+// findingsFresh is how long the coordinators' findings are used before they are read again.
+const findingsFresh = 2 * time.Second
+
+// findingsOf returns what reads the coordinators' findings. Not every [Reader] can.
+func findingsOf(r Reader) func(context.Context) ([]health.Finding, error) {
+	if reader, ok := r.(interface {
+		Findings(ctx context.Context) ([]health.Finding, error)
+	}); ok {
+		return reader.Findings
+	}
+	return func(context.Context) ([]health.Finding, error) { return nil, nil }
+}
+
+// findings returns those that the coordinators have stored. Pages do without them if they must.
+func (b *Board) findings(ctx context.Context) []health.Finding {
+	found, err := b.found.get(ctx, func(ctx context.Context) (*[]health.Finding, error) {
+		findings, err := b.readFindings(ctx)
+		return &findings, err
+	})
+	if err != nil {
+		b.log.DebugContext(ctx, "reading the coordinators' findings failed", slog.Any("reason", err))
+		return nil
+	}
+	return *found
+}
+
+// stopped returns the notices that every page shows.
+func stopped(findings []health.Finding) []Notice {
+	var notices []Notice
+	for _, f := range findings {
+		if f.Level == health.Stopped {
+			notice := noticeOf(f, 0)
+			notice.What, notice.Link = "Nothing can be signed", "/"
+			notices = append(notices, notice)
+		}
+	}
+	return notices
+}
+
+// noticeOf returns a finding as a notice. serial is that of the newest policy.
+func noticeOf(f health.Finding, serial uint64) Notice {
+	n := Notice{What: capital(strings.ReplaceAll(string(f.Topic), "-", " ")), Text: capital(f.Text) + ".", Link: "/log"}
+	if f.Advice != "" {
+		n.Advice = capital(f.Advice) + "."
+	}
+	if f.Topic != health.Log && f.Topic != health.Witness {
+		n.Link = fmt.Sprintf("/policies/%d", serial)
+	}
+	return n
+}
+
+// capital makes the first letter upper case. Findings begin with an English word.
+func capital(text string) string {
+	first := min(1, len(text))
+	return strings.ToUpper(text[:first]) + text[first:]
+}
+
+// phrase is a text and the command that follows it, if any.
+type phrase struct{ Text, Command string }
+
+// commands splits a text at the commands in backquotes.
+func commands(text string) []phrase {
+	var phrases []phrase
+	for pair := range slices.Chunk(append(strings.Split(text, "`"), ""), 2) {
+		if len(pair) == 2 {
+			phrases = append(phrases, phrase{pair[0], pair[1]})
+		}
+	}
+	return phrases
+}
