@@ -62,7 +62,7 @@ func exitCodesTopic() *cobra.Command {
   4    denied: your keys, the policy or a quota do not permit it
   5    the coordinator or the log is unavailable
   6    evidence or log does not verify
-  7    log monitor --once: there is a new alarm, or an old one that is still active
+  7    log monitor --once: there is a new alarm, or an old one that is still active; doctor: there are only warnings
   124  timeout, still pending
   130  interrupted, for example by Ctrl-C
 

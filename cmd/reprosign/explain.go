@@ -74,6 +74,7 @@ func (a *app) explain(ctx context.Context, t lookup.Target) (query.Explanation, 
 		return query.Explanation{}, err
 	}
 	defer conn.Close()
+	defer a.watchHealth(ctx, conn)()
 	return query.Explain(ctx, conn, t)
 }
 

@@ -84,13 +84,22 @@ If the database is refused, every file stays as it is. If the command is interru
 func (a *app) runsHook(cmd *cobra.Command, call func(context.Context, *repohook.Hook, []string) error) *cobra.Command {
 	var s indexSigning
 	cmd.RunE = a.do(func(ctx context.Context, args []string) error {
+		stopWatching := func() {}
+		connect := func(within context.Context) (*publisher.Client, error) {
+			c, err := a.hookClient(within, s)
+			if err == nil {
+				stopWatching = a.watchHealth(ctx, c.Conn)
+			}
+			return c, err
+		}
 		signer := &repohook.PublisherSigner{
-			Connect: func(ctx context.Context) (*publisher.Client, error) { return a.hookClient(ctx, s) },
+			Connect: connect,
 			Trust:   a.trust,
 			Report:  func(r *publisher.IndexResult) error { return a.printIndex(r, "text") },
 			Name:    s.name,
 		}
 		defer signer.Close()
+		defer func() { stopWatching() }()
 		return call(ctx, &repohook.Hook{Signer: signer, Timeout: s.timeout, Stdout: a.stdout, Stderr: a.stderr, Warn: a.warn}, args)
 	})
 	s.flags(cmd)

@@ -78,6 +78,7 @@ func (a *app) importArchives(ctx context.Context, o importer.Options, args []str
 		return err
 	}
 	defer c.Conn.Close()
+	defer a.watchHealth(ctx, c.Conn)()
 	result, err := importer.Run(ctx, c, o)
 	return errors.Join(a.printImport(result, output), err)
 }

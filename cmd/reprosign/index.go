@@ -67,6 +67,7 @@ func (a *app) withIndex(ctx context.Context, file string, s indexSigning, output
 		return err
 	}
 	defer c.Conn.Close()
+	defer a.watchHealth(ctx, c.Conn)()
 	target, err := c.ChooseIndex(x, s.name)
 	if err != nil {
 		return err

@@ -25,6 +25,10 @@ are complete.
 A files database beside the database (NAME.files) is signed too. It must list the same packages. If NAME.db or
 NAME.files is a link to the signed file, its signature is also written under the name that pacman asks for.
 
+If the file was signed before, and the policy has other certificates for it now or its evidence would not verify
+with the newest trust file, the command replaces the file by one with the same packages and other bytes, and has
+that signed.
+
 If the command is interrupted or times out, the index may still be signed. Run it again on the same file.
 
 If packages are not decided yet, the command fails with exit status 3. With --wait it waits for them.`,

@@ -24,8 +24,9 @@ an index: for the signer, a new repository replaces the one before it.
 
 The index lists one version of each package. A new version replaces the old one; the old file stays, for clients
 that still have the old index. --remove removes a package from the index and deletes its file. Use it for
-packages that were withdrawn. If nothing is new, nothing changes, unless half of the index's validity is over, or
-the policy has another validity or certificate. A lower version is refused unless the admins exempt it.
+packages that were withdrawn. If nothing is new, nothing changes, unless half of the index's validity is over,
+the policy has another validity or other certificates, or the evidence would not verify with the newest trust
+file. A lower version is refused unless the admins exempt it.
 
 If the command is interrupted or times out, the next run first publishes that index, or discards it if it is
 refused.
@@ -46,6 +47,7 @@ If the policy gives the index the member published_as, that replaces SUITE or IN
 				return err
 			}
 			defer c.Conn.Close()
+			defer a.watchHealth(ctx, c.Conn)()
 			result, err := c.Publish(ctx, publisher.Publication{Dir: args[0], Add: args[1:], Remove: remove, Name: s.name})
 			if result == nil && err == nil {
 				a.hint("%s lists these packages already", args[0])

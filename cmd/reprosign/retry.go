@@ -36,6 +36,7 @@ Only the publisher who made the old request can do this, with the same key. A wi
 				return err
 			}
 			defer c.Conn.Close()
+			defer a.watchHealth(ctx, c.Conn)()
 			s, err := c.Retry(ctx, release)
 			if err != nil {
 				return err

@@ -95,6 +95,7 @@ func (a *app) submit(ctx context.Context, s publisher.Source, after afterwards) 
 		return err
 	}
 	defer c.Conn.Close()
+	defer a.watchHealth(ctx, c.Conn)()
 	batch, err := c.SubmitSource(ctx, prepared)
 	if err != nil {
 		return err

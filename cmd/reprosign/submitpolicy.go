@@ -1,6 +1,11 @@
 package main
 
-import "context"
+import (
+	"context"
+	"time"
+
+	"github.com/reprosign/reprosign/internal/health"
+)
 
 func (a *app) submitPolicy(ctx context.Context, file, output string) error {
 	if err := oneOf("output", output, "text", "json"); err != nil {
@@ -9,6 +14,12 @@ func (a *app) submitPolicy(ctx context.Context, file, output string) error {
 	p, err := a.admin().SubmitPolicy(ctx, file, a.settings.Name)
 	if err != nil {
 		return err
+	}
+	// Not the coordinator's findings: they may still be those of the policy before.
+	for _, f := range health.OfPolicy(&p.Policy, time.Now()) {
+		if f.ForEverybody() {
+			a.warnOf(f)
+		}
 	}
 	if output == "json" {
 		return a.printJSON(submitDocument{Schema: schemaSubmit, Policy: p.Digest})

@@ -15,7 +15,7 @@ import (
 )
 
 // colors of the words that begin a line; without color the words stay.
-var colors = map[string]string{"error": "31", "warning": "33", "hint": "36", "ok": "32", "LOOSER": "1;33"}
+var colors = map[string]string{"error": "31", "warning": "33", "hint": "36", "ok": "32", "problem": "31", "stopped": "1;31", "LOOSER": "1;33"}
 
 // say writes one line for a person to standard error.
 func (a *app) say(word, text string) {

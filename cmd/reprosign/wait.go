@@ -56,6 +56,7 @@ $GITHUB_STEP_SUMMARY. For the exit status see reprosign help exit-codes.`,
 				return err
 			}
 			defer c.Conn.Close()
+			defer a.watchHealth(ctx, c.Conn)()
 			return a.printResults(w, c.Wait(ctx, targets, w.WaitOptions))
 		}),
 	}

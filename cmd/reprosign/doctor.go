@@ -1,0 +1,103 @@
+package main
+
+import (
+	"context"
+	"path/filepath"
+
+	"github.com/spf13/cobra"
+
+	"github.com/reprosign/reprosign/internal/doctor"
+	"github.com/reprosign/reprosign/internal/failure"
+	"github.com/reprosign/reprosign/internal/health"
+	"github.com/reprosign/reprosign/internal/setup"
+)
+
+type doctorDocument struct {
+	Schema   string           `json:"schema"`
+	OK       bool             `json:"ok"`
+	Findings []health.Finding `json:"findings"`
+}
+
+func (a *app) doctorCommand() *cobra.Command {
+	var output string
+	cmd := &cobra.Command{
+		Use:   "doctor [DIRECTORY]",
+		Short: "Say what is wrong or ends soon, and what to do",
+		Long: `Say what is wrong with an installation or ends within 90 days, and what to do. The command checks processes,
+policy, certificates, log, witnesses, disks, the signing device, rebuilders and the last backup. It changes nothing.
+
+Without DIRECTORY it examines the installation that your settings file belongs to, or else that in /etc/reprosign or
+./reprosign. With systemd, run it as root. If processes are down, it reads their files. On the machine of a
+publisher or of another operator, it asks the coordinator over the bus.
+
+The exit status is 0 if nothing is wrong, 7 if there are only warnings, and 1 if something does not work.
+Notes, such as the one about a software HSM, do not count.`,
+		Example: `  reprosign doctor
+  reprosign doctor ./reprosign -o json`,
+		Args: cobra.MaximumNArgs(1),
+		RunE: a.do(func(ctx context.Context, args []string) error {
+			if err := oneOf("output", output, "text", "json"); err != nil {
+				return err
+			}
+			o := a.doctorOptions(args)
+			o.Run = "reprosign run " + shellWord(o.Dir)
+			findings, err := doctor.Examine(ctx, o)
+			if err != nil {
+				return err
+			}
+			return a.printFindings(findings, output)
+		}),
+	}
+	outputFlag(cmd, &output, "text", "json")
+	a.takes(cmd, append(connection, "trust")...)
+	return cmd
+}
+
+func (a *app) doctorOptions(args []string) doctor.Options {
+	if len(args) > 0 {
+		return doctor.Options{Dir: args[0]}
+	}
+	o := doctor.Options{Trust: a.settings.Trust}
+	var places []string
+	if file, _ := a.configFile(); file != "" { // its error has ended the command before
+		places = append(places, filepath.Dir(file))
+	}
+	if a.settings.NATS.URL != "" {
+		o.Connect, a.settings.NATS.Patience = a.connect, 0
+	} else { // settings for a bus may be those of another installation than this machine's
+		places = append(places, setup.SystemSettings, ".", "reprosign")
+	}
+	for _, dir := range places {
+		if o.Dir == "" && doctor.IsInstallation(dir) {
+			o.Dir = dir
+		}
+	}
+	return o
+}
+
+// printFindings returns an error with the exit status, unless all is well.
+func (a *app) printFindings(findings []health.Finding, output string) error {
+	worst := health.Worst(findings)
+	if output == "json" {
+		if err := a.printJSON(doctorDocument{"reprosign/doctor/v1", !worst.AtLeast(health.Warning), findings}); err != nil {
+			return err
+		}
+	} else {
+		for _, f := range doctor.Brief(findings) {
+			a.printStep(string(f.Level), f.Summary())
+			if f.Advice != "" {
+				a.print("  %s", f.Advice)
+			}
+		}
+	}
+	switch worst {
+	case health.Stopped:
+		return failure.Newf(failure.Failed, "nothing can be signed")
+	case health.Problem:
+		return failure.Newf(failure.Failed, "a part of the installation does not work")
+	case health.Warning:
+		return failure.Newf(failure.Alarm, "the installation needs attention soon")
+	default:
+		return nil
+	}
+}

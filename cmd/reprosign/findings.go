@@ -1,0 +1,48 @@
+package main
+
+import (
+	"context"
+
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/doctor"
+	"github.com/reprosign/reprosign/internal/health"
+	"github.com/reprosign/reprosign/internal/process"
+	"github.com/reprosign/reprosign/internal/query"
+)
+
+// watchHealth warns of what stops signing or ends soon, now and until stop is called.
+func (a *app) watchHealth(ctx context.Context, conn *bus.Conn) (stop func()) {
+	return query.WatchHealth(ctx, conn, a.warnOf)
+}
+
+// warnOf tells of a finding on standard error.
+func (a *app) warnOf(f health.Finding) { a.tellOf("warning", f) }
+
+func (a *app) tellOf(word string, f health.Finding) {
+	a.reasons.mu.Lock()
+	defer a.reasons.mu.Unlock()
+	if a.reasons.line != nil {
+		a.reasons.line.clear()
+	}
+	text := f.Summary()
+	if f.Level == health.Stopped && f.Topic != health.Process {
+		text += "; nothing can be signed"
+	}
+	a.say(word, text)
+	if f.Advice != "" {
+		a.say("hint", f.Advice)
+	}
+}
+
+// keep runs programs until ctx ends. It says when all are ready, and what is wrong if they are not.
+func (a *app) keep(ctx context.Context, programs []process.Kept) error {
+	ready := func() { a.printStep("ok", "all processes are ready") }
+	defer doctor.Watch(ctx, programs, ready, func(f health.Finding) {
+		if f.Level == health.Stopped || f.Topic == health.Process {
+			a.tellOf("error", f)
+		} else {
+			a.warnOf(f)
+		}
+	})()
+	return process.Keep(ctx, a.stdout, programs, func() {})
+}
