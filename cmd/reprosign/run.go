@@ -78,6 +78,7 @@ setting url in the table [nats], for example, is the variable REPROSIGN_NATS_URL
 		a.policyCommand(), a.keygenCommand(), a.natsConfigCommand(), a.recipeCommand(),
 		a.logCommand(), a.witnessCommand(),
 		a.addressCommand(),
+		a.doctorCommand(),
 		a.versionCommand(), exitCodesTopic(),
 	)
 	return root, nil
