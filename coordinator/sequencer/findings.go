@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/reprosign/reprosign/attest/translog"
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/health"
 	"github.com/reprosign/reprosign/internal/words"
@@ -54,13 +53,10 @@ func (s *Sequencer) examineLog(err error) health.Finding {
 	return f
 }
 
-// examineWitnesses reports on the witnesses of the newest policy. Those without an address stop
+// examineWitnesses reports on the witnesses of the last round. Those without an address stop
 // the log if the others are too few to cosign, or to vouch for its size at the next start.
 func (s *Sequencer) examineWitnesses() []health.Finding {
-	if s.trust == nil {
-		return nil
-	}
-	r := rule{set: translog.WitnessesOf(s.trust.Newest().Witnesses)}
+	r := s.lastRule
 	all := s.of(r)
 	reachable := 0
 	for _, w := range all {

@@ -91,6 +91,7 @@ type Sequencer struct {
 
 	mu        sync.Mutex // held over reading the committed tree, signing and storing
 	key       attest.SigningKey
+	lastRule  rule
 	signed    coordinator.Tree
 	loaded    bool                // signed holds the last tree that was signed, by whomever
 	checked   bool                // witnesses vouch for the size of the database
@@ -279,6 +280,7 @@ func (s *Sequencer) publishLocked(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	s.lastRule = r
 	if err := s.load(ctx); err != nil {
 		return err
 	}

@@ -1,0 +1,81 @@
+package sequencer_test
+
+import (
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/reprosign/reprosign/attest/translog"
+	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/coordinator/sequencer"
+	"github.com/reprosign/reprosign/internal/health"
+)
+
+func wantFinding(t *testing.T, q *sequencer.Sequencer, level health.Level, text string) {
+	t.Helper()
+	found := q.Findings()
+	if health.Worst(found) != level || !slices.ContainsFunc(found, func(f health.Finding) bool { return f.Level == level && strings.Contains(f.Text, text) }) {
+		t.Errorf("findings %+v, want %s: %s", found, level, text)
+	}
+}
+
+func TestAnOldCopyIsFoundByTheWitnessesBeforeThereIsAnythingToSign(t *testing.T) {
+	t.Parallel()
+	w := newWatched(t, 3)
+	q := w.open(t, openWriter(t, w.dsn))
+	wantFinding(t, q, health.Stopped, health.Checking.Text)
+	for range 2 {
+		add(t, connect(t, w.dsn), "first history", 3)
+		drain(t, q)
+	}
+	rollBack(t, w.dsn, 3, 0)
+	next := w.open(t, openWriter(t, w.dsn))
+	if err := next.Drain(t.Context()); !errors.Is(err, coordinator.ErrForked) {
+		t.Errorf("drain: %v, want ErrForked", err)
+	}
+	wantFinding(t, next, health.Stopped, "log forked: witness")
+}
+
+func TestOnlyACheckpointWithTheLogsSignatureThatDoesNotFitHaltsTheLog(t *testing.T) {
+	t.Parallel()
+	w := newWatched(t, 0)
+	store := openWriter(t, w.dsn)
+	q := w.open(t, store)
+	var notes [][]byte
+	for range 2 {
+		add(t, connect(t, w.dsn), "first history", 3)
+		drain(t, q)
+		_, note, err := store.Checkpoint(t.Context())
+		must(t, err)
+		notes = append(notes, note)
+	}
+	rollBack(t, w.dsn, 3, 0)
+	next := w.open(t, store)
+	foreign, err := translog.Checkpoint{Origin: logKey(t).Name(), Size: 9, Root: emptyRoot}.Sign(logKey(t))
+	must(t, err)
+	for _, harmless := range [][]byte{notes[0], foreign, notes[1][:len(notes[1])-9], nil} {
+		must(t, next.Compare(t.Context(), "a rebuilder", harmless))
+	}
+	drain(t, next)
+	wantFinding(t, next, health.OK, "has size 3")
+
+	must(t, next.Compare(t.Context(), "the signer", notes[1]))
+	wantFinding(t, next, health.Stopped, "log forked: the signer shows a checkpoint of size 6")
+	add(t, connect(t, w.dsn), "another history", 4)
+	if err := next.Drain(t.Context()); !errors.Is(err, coordinator.ErrForked) {
+		t.Errorf("drain: %v, want ErrForked", err)
+	}
+	unpublished(t, store, 3)
+}
+
+func TestWitnessesWithoutAnAddressStopTheLogIfTheOthersAreTooFew(t *testing.T) {
+	t.Parallel()
+	w := newWatched(t, 3)
+	for _, level := range []health.Level{health.Problem, health.Stopped} {
+		w.endpoints = w.endpoints[1:]
+		q := w.open(t, openWriter(t, w.dsn))
+		_ = q.Drain(t.Context()) // the findings say how it ended
+		wantFinding(t, q, level, "witness witness-1 has no address")
+	}
+}
