@@ -77,3 +77,33 @@ func FuzzVerifyStateNeverPanics(f *testing.F) {
 		}
 	})
 }
+
+func FuzzAPublishedCertificateIsReadAgainAndMergesWithItself(f *testing.F) {
+	key := ed25519Key(f)
+	p := extendedAndCertified(f, key, 2)
+	revocation, err := openpgp.Revoke(p.Certificate(), key, openpgp.Revocation{Created: p.Certificate().Renewed()})
+	if err != nil {
+		f.Fatal(err)
+	}
+	f.Add(p.Binary())
+	f.Add(p.Armor())
+	f.Add(revocation)
+	f.Fuzz(func(t *testing.T, data []byte) {
+		if merged, err := p.Merge(data); err == nil {
+			if err := merged.CheckReplaces(p); err != nil {
+				t.Fatal(err)
+			}
+		}
+		read, err := openpgp.ParsePublished(data)
+		if err != nil {
+			return
+		}
+		again, err := openpgp.ParsePublished(read.Armor())
+		if err != nil || !bytes.Equal(again.Binary(), read.Binary()) {
+			t.Fatalf("accepted certificate is not accepted again: %v", err)
+		}
+		if merged, err := read.Merge(read.Binary()); err != nil || len(merged.Binary()) != len(read.Binary()) {
+			t.Fatalf("merging it with itself changes it: %v", err)
+		}
+	})
+}

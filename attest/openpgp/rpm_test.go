@@ -5,8 +5,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-
-	"github.com/reprosign/reprosign/attest/openpgp"
 )
 
 // rpmHouse is a directory with a package, an empty key ring, and in the place of
@@ -72,21 +70,28 @@ func TestRPMImportsTheCertificateAndAcceptsItsSignatures(t *testing.T) {
 			if out, err := h.run(t, "rpmsign", "--addsign", h.pkg); err != nil {
 				t.Fatalf("rpmsign: %v\n%s", err, out)
 			}
-			trust := func(c *openpgp.Certificate) {
+			importKey := func(armored []byte) {
 				t.Helper()
-				if out, err := h.run(t, "rpmkeys", "--import", write(t, h.path("cert.asc"), c.Armor())); err != nil {
+				if out, err := h.run(t, "rpmkeys", "--import", write(t, h.path("cert.asc"), armored)); err != nil {
 					t.Fatalf("rpmkeys --import: %v\n%s", err, out)
 				}
 			}
-			trust(certify(t, keyKinds[1-i].key(t)))
+			importKey(certify(t, keyKinds[1-i].key(t)).Armor())
 			if out, err := h.check(t, h.pkg); err == nil || !strings.Contains(out, "NOKEY") {
 				t.Errorf("with another's certificate: %v\n%s", err, out)
 			}
-			trust(c)
+			importKey(c.Armor())
 			keyID := strings.ToLower(c.Fingerprint()[len(c.Fingerprint())-8:])
 			out, err := h.check(t, h.pkg)
 			if err != nil || !strings.Contains(out, "Signature, key ID "+keyID+": OK") {
 				t.Errorf("rpmkeys --checksig: %v\n%s", err, out)
+			}
+			if out, err := h.run(t, "rpm", "--erase", "gpg-pubkey-"+keyID); err != nil {
+				t.Fatalf("rpm --erase: %v\n%s", err, out)
+			}
+			importKey(extendedAndCertified(t, key, 12).Armor())
+			if out, err := h.check(t, h.pkg); err != nil {
+				t.Errorf("after extensions: %v\n%s", err, out)
 			}
 			data, err := os.ReadFile(h.pkg)
 			if err != nil {
