@@ -24,20 +24,26 @@ const (
 	deviceRequests = "reprosign_hsm_requests_total"
 	// deviceRepeated counts signatures that a signer which was killed may have had made before.
 	deviceRepeated = "reprosign_signer_signatures_repeated_total"
+	// deviceRecorded counts signatures that are in no log by design, such as the extension of a
+	// certificate, by key. The signer's commands record them before they ask the device.
+	deviceRecorded = "reprosign_hsm_recorded_signatures"
 	// maxMetrics bounds the signer's answer, in bytes.
 	maxMetrics = 4 << 20
 )
 
 // counts is what the signer's metrics say of its devices.
 type counts struct {
-	made   map[string]int64  // signatures by certificate
-	keys   map[string]string // ids in the device, by certificate
-	unseen int64             // signatures that the device may count though the signer never saw them
+	made     map[string]int64  // signatures by certificate
+	keys     map[string]string // ids in the device, by certificate
+	recorded map[string]int64  // signatures by id in the device
+	unseen   int64             // signatures that the device may count though the signer never saw them
 }
 
 // logged adds up the signatures of all certificates that have the same key as this one,
-// because a device counts by key.
-func (c counts) logged(certificate string, signed map[string]int64) (n int64) {
+// because a device counts by key. Recorded signatures count as logged: one that the device
+// never made then stops explaining others, like a logged one that the device forgot.
+func (c counts) logged(certificate string, signed map[string]int64) int64 {
+	n := c.recorded[c.keys[certificate]]
 	for other, key := range c.keys {
 		if key == c.keys[certificate] {
 			n += signed[other]
@@ -55,14 +61,14 @@ func readCounts(ctx context.Context, source Source) (counts, error) {
 	return parseCounts(data)
 }
 
-// parseCounts reads the two metrics in the Prometheus text format.
+// parseCounts reads these metrics in the Prometheus text format.
 func parseCounts(data []byte) (counts, error) {
 	parser := expfmt.NewTextParser(model.UTF8Validation)
 	families, err := parser.TextToMetricFamilies(bytes.NewReader(data))
 	if err != nil {
 		return counts{}, fmt.Errorf("parsing the signer's metrics: %w", err)
 	}
-	c := counts{made: map[string]int64{}, keys: map[string]string{}}
+	c := counts{made: map[string]int64{}, keys: map[string]string{}, recorded: map[string]int64{}}
 	for _, m := range families[deviceCount].GetMetric() {
 		certificate := label(m, "certificate")
 		if err := attest.CheckFingerprint(certificate); err != nil {
@@ -70,6 +76,11 @@ func parseCounts(data []byte) (counts, error) {
 		}
 		c.keys[certificate] = cmp.Or(label(m, "key"), certificate) // earlier signers do not name the key
 		if c.made[certificate], err = whole(m); err != nil {
+			return counts{}, err
+		}
+	}
+	for _, m := range families[deviceRecorded].GetMetric() {
+		if c.recorded[label(m, "key")], err = whole(m); err != nil {
 			return counts{}, err
 		}
 	}
@@ -131,8 +142,8 @@ const unwritten = 2 * time.Hour
 // signature would pass for one of those; so what was not needed for as long as
 // [unwritten] explains nothing any more.
 type deviceRecord struct {
-	// Explained is what the device counts beyond the log for known reasons: the
-	// certificate's own signatures and whatever stood there at the first look, and since
+	// Explained is what the device counts beyond the log for known reasons:
+	// whatever stood there at the first look, and since
 	// then signatures that the signer asked for and never saw.
 	Explained int64 `json:"explained"`
 	Count     int64 `json:"count"`   // at the last look

@@ -17,6 +17,7 @@ type metered struct {
 	made, lost   atomic.Int64 // signatures, and requests for them without an answer
 	repeated     atomic.Int64 // signatures that a signer which was killed may have had made
 	asked        atomic.Int64 // looks at the count
+	recorded     atomic.Int64 // signatures that commands have recorded
 	away, absent atomic.Bool
 }
 
@@ -33,7 +34,8 @@ func (m *metered) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	fmt.Fprintf(w, "# TYPE reprosign_signer_signatures_repeated_total counter\nreprosign_signer_signatures_repeated_total %d\n", m.repeated.Load())
 	if !m.absent.Load() {
-		fmt.Fprintf(w, "# TYPE reprosign_hsm_signatures gauge\nreprosign_hsm_signatures{certificate=%q} %d\n", m.certificate, m.made.Load())
+		fmt.Fprintf(w, "# TYPE reprosign_hsm_signatures gauge\nreprosign_hsm_signatures{certificate=%q,key=\"stable\"} %d\n", m.certificate, m.made.Load())
+		fmt.Fprintf(w, "reprosign_hsm_recorded_signatures{key=\"stable\"} %d\nreprosign_hsm_recorded_signatures{key=\"other\"} %d\n", m.recorded.Load(), m.made.Load())
 	}
 }
 
@@ -69,6 +71,21 @@ func TestWhatTheLogExplainsOfADevicesCountIsNoAlarm(t *testing.T) {
 	s.quiet(t)
 	s.restart(t)
 	s.quiet(t)
+}
+
+func TestRecordedSignaturesExplainTheCountOfTheirKeyAndNoMore(t *testing.T) {
+	t.Parallel()
+	s, m := counted(t)
+	s.quiet(t)
+	m.recorded.Add(2)
+	m.made.Add(2)
+	s.quiet(t)
+	s.now += 3600
+	s.quiet(t)
+	m.made.Add(1)
+	s.quiet(t)
+	s.now += 3600
+	s.wants(t, "1 are unexplained", monitor.DeviceCount)
 }
 
 func TestCertificatesOfOneKeyExplainItsCountTogether(t *testing.T) {
