@@ -3,25 +3,58 @@ package signer
 import (
 	"crypto"
 	"fmt"
+
+	"github.com/reprosign/reprosign/internal/bus"
 )
 
 // Hold adds a certificate to those that the signer signs for, also while it runs. It returns
-// an error if the device's key is not the one in the certificate. Only the policy decides what
-// a certificate signs.
+// an error if the device's key is not the one in the certificate, or if the signer holds the
+// certificate already. Only the policy decides what a certificate signs.
 func (s *Signer) Hold(c Certificate) error {
-	fingerprint := c.Certificate.Fingerprint()
-	held, ok := c.Key.Public().(interface{ Equal(x crypto.PublicKey) bool })
-	if !ok || !held.Equal(c.Certificate.SigningKey()) {
-		return fmt.Errorf("certificate %s: the key in the device is not the key of this certificate", fingerprint)
+	if err := c.check(); err != nil {
+		return err
 	}
-	if _, twice := s.certificates.LoadOrStore(fingerprint, c); twice {
-		return fmt.Errorf("certificate %s: named twice", fingerprint)
+	if _, twice := s.certificates.LoadOrStore(c.Certificate.Fingerprint(), c); twice {
+		return fmt.Errorf("certificate %s: named twice", c.Certificate.Fingerprint())
 	}
 	return nil
 }
 
+// Replace is [Signer.Hold] for a certificate of which the signer may hold an earlier version. The
+// caller must have checked that signatures which verify with that one also verify with this one.
+func (s *Signer) Replace(c Certificate) error {
+	if err := c.check(); err != nil {
+		return err
+	}
+	s.certificates.Store(c.Certificate.Fingerprint(), c)
+	return nil
+}
+
+func (c Certificate) check() error {
+	if c.Revoked {
+		return nil
+	}
+	held, ok := c.Key.Public().(interface{ Equal(x crypto.PublicKey) bool })
+	if !ok || !held.Equal(c.Certificate.SigningKey()) {
+		return fmt.Errorf("certificate %s: the key in the device is not the key of this certificate", c.Certificate.Fingerprint())
+	}
+	return nil
+}
+
+// certificate returns a certificate that is held and not revoked.
 func (s *Signer) certificate(fingerprint string) (Certificate, bool) {
 	found, _ := s.certificates.Load(fingerprint)
 	c, held := found.(Certificate)
-	return c, held
+	if !held || c.Revoked {
+		return Certificate{}, false
+	}
+	return c, true
+}
+
+// unheld says why [Signer.certificate] does not return a certificate.
+func (s *Signer) unheld(fingerprint string) error {
+	if _, revoked := s.certificates.Load(fingerprint); revoked {
+		return refusal(bus.KindUnavailable, "certificate %s is revoked; the admins must replace it in the policy: reprosign policy edit --remove-certificate %[1]s", fingerprint)
+	}
+	return refusal(bus.KindUnavailable, "certificate %s is not held by this signer; its operator must add it to the signer's settings", fingerprint)
 }

@@ -121,7 +121,7 @@ func (s *Signer) warrant(ctx context.Context, req bus.SignRequest) (*warrant, er
 	}
 	var ok bool
 	if w.certificate, ok = s.certificate(req.Certificate); !ok {
-		return nil, refusal(bus.KindUnavailable, "certificate %s is not held by this signer", req.Certificate)
+		return nil, s.unheld(req.Certificate)
 	}
 	return w, w.choose(req, named)
 }

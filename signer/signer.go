@@ -38,6 +38,8 @@ const MaxCases = 256
 type Certificate struct {
 	Certificate *openpgp.Certificate
 	Key         key.Key
+	// Revoked says that the certificate signs nothing more. Key may then be nil.
+	Revoked bool
 }
 
 // Config is what a signer needs.

@@ -1,22 +1,18 @@
 package main
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"io"
-	"log/slog"
-	"os"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
-	"github.com/reprosign/reprosign/attest/openpgp"
-	"github.com/reprosign/reprosign/internal/config"
 	"github.com/reprosign/reprosign/internal/program"
-	"github.com/reprosign/reprosign/signer/key"
+	"github.com/reprosign/reprosign/internal/signingkey"
 )
 
 const (
@@ -28,9 +24,10 @@ const (
 
 // certification is what the operator decides about a certificate.
 type certification struct {
-	file          string // of the signer's settings
-	key, userID   string
-	lifetime, out string
+	file            string // of the signer's settings
+	key, userID     string
+	lifetime        string
+	out, revocation string
 }
 
 func certifyCommand(environ []string) *cobra.Command {
@@ -38,8 +35,9 @@ func certifyCommand(environ []string) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "certify --config FILE --key ID --user-id TEXT --out FILE",
 		Short: "Create the OpenPGP certificate of a key in the HSM",
-		Long: `Create the OpenPGP certificate of a key in the HSM that the settings name. The HSM makes one signature for this, which
-is in its own count of signatures but not in the log.
+		Long: `Create the OpenPGP certificate of a key in the HSM that the settings name.
+The HSM makes two signatures: one for the certificate, and one for a revocation certificate. Keep that private, and
+store a copy elsewhere: it revokes the key even if the HSM is lost.
 
 The certificate is written to a new file, armored. Its fingerprint is printed on standard output; add it to the
 policy. Time and user id cannot be changed later. Keep the file, and give it to everybody who verifies signatures.`,
@@ -53,6 +51,7 @@ policy. Time and user id cannot be changed later. Keep the file, and give it to 
 	cmd.Flags().StringVar(&c.userID, "user-id", "", "owner of the key, usually written as Name <address>")
 	cmd.Flags().StringVar(&c.lifetime, "lifetime", "2y", "days or years until it expires, such as 90d or 2y, or none")
 	cmd.Flags().StringVar(&c.out, "out", "", "new file for the certificate")
+	cmd.Flags().StringVar(&c.revocation, "revocation", "", "new file for the revocation certificate (default that of --out, with the ending .rev)")
 	program.Require(cmd, "config", "key", "user-id", "out")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		return c.hold(cmd.Context(), environ, cmd.OutOrStdout(), cmd.ErrOrStderr())
@@ -60,51 +59,25 @@ policy. Time and user id cannot be changed later. Keep the file, and give it to 
 	return cmd
 }
 
-// hold has the device certify its key. The file is made before the device is
-// asked: a certificate that could not be written would be a signature for nothing.
-func (c certification) hold(ctx context.Context, environ []string, stdout, stderr io.Writer) (err error) {
+// hold has the device certify its key.
+func (c certification) hold(ctx context.Context, environ []string, stdout, stderr io.Writer) error {
 	lifetime, err := parseLifetime(c.lifetime)
 	if err != nil {
 		return &program.UsageError{Err: err}
 	}
-	s, err := config.Load(config.Source{File: c.file, Environ: environ}, defaults())
-	if err != nil {
-		return &program.UsageError{Err: err}
-	}
-	device, err := openDevice(s, slog.New(slog.NewTextHandler(stderr, nil)))
+	m, err := openMachine(c.file, environ, stderr)
 	if err != nil {
 		return err
 	}
-	defer device.Close()
-	k, err := device.Open(ctx, c.key)
+	defer m.close()
+	fingerprint, err := m.ceremony(stdout).Certify(ctx, signingkey.Certifying{
+		ID: c.key, UserID: c.userID, Lifetime: lifetime, Out: c.out,
+		Revocation: cmp.Or(c.revocation, strings.TrimSuffix(c.out, ".asc")+".rev"),
+	})
 	if err != nil {
 		return err
 	}
-	const mode = 0o644
-	f, err := os.OpenFile(c.out, os.O_WRONLY|os.O_CREATE|os.O_EXCL, mode)
-	if errors.Is(err, os.ErrExist) {
-		return fmt.Errorf("writing the certificate: %s exists already and is not replaced; signatures may depend on it", c.out)
-	}
-	if err != nil {
-		return fmt.Errorf("writing the certificate: %w", err)
-	}
-	defer func() {
-		if err != nil {
-			err = errors.Join(err, os.Remove(c.out))
-		}
-	}()
-	certificate, err := openpgp.Certify(openpgp.NewCertificate{
-		UserID: c.userID, Created: time.Now().Truncate(time.Second), Lifetime: lifetime,
-	}, key.Signer(ctx, k))
-	if err != nil {
-		return errors.Join(err, f.Close())
-	}
-	_, err = f.Write(certificate.Armor())
-	if err = errors.Join(err, f.Sync(), f.Close()); err != nil {
-		return fmt.Errorf("writing the certificate: %w", err)
-	}
-	fmt.Fprintf(stderr, "%s contains the certificate; add the fingerprint on standard output to the policy\n", c.out)
-	_, err = fmt.Fprintln(stdout, certificate.Fingerprint())
+	_, err = fmt.Fprintln(stdout, fingerprint)
 	return err
 }
 

@@ -74,7 +74,7 @@ func signatures(device *nethsmtest.Server) (n uint64) {
 	return n
 }
 
-func TestTheDeviceCertifiesItsKeyWithOneSignature(t *testing.T) {
+func TestTheDeviceCertifiesItsKeyAndWritesItsRevocation(t *testing.T) {
 	device, settings := hsm(t)
 	out := filepath.Join(t.TempDir(), "stable.asc")
 	before := time.Now().Truncate(time.Second)
@@ -103,8 +103,15 @@ func TestTheDeviceCertifiesItsKeyWithOneSignature(t *testing.T) {
 	if expires, _ := c.Expires(); !expires.Equal(c.KeyCreated().Add(90 * day)) {
 		t.Errorf("expires: got %v, want 90 days after %v", expires, c.KeyCreated())
 	}
-	if n := signatures(device); n != 1 {
-		t.Errorf("the device signed %d times, want once", n)
+	if n := signatures(device); n != 2 {
+		t.Errorf("the device signed %d times, want twice", n)
+	}
+	revocation := strings.TrimSuffix(out, ".asc") + ".rev"
+	wantMode(t, revocation, 0o600)
+	home := gpgHome(t)
+	gpg(t, home, "--no-autostart", "--import", out, revocation)
+	if listed := gpg(t, home, "--no-autostart", "--with-colons", "--list-keys"); !strings.Contains(listed, "pub:r:") {
+		t.Errorf("gpg does not see the revocation:\n%s", listed)
 	}
 }
 

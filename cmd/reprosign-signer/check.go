@@ -15,6 +15,7 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/config"
 	"github.com/reprosign/reprosign/internal/program"
+	"github.com/reprosign/reprosign/internal/signingkey"
 	"github.com/reprosign/reprosign/signer/key"
 )
 
@@ -57,7 +58,7 @@ func check(ctx context.Context, c *program.Checkup, s settings) {
 	if c.Report("device", s.deviceLocation(), err) {
 		defer device.Close()
 		for _, configured := range s.Certificates {
-			found, err := checkCertificate(ctx, device, configured, newest)
+			found, err := checkCertificate(ctx, device, configured, signingkey.State(s.State), newest)
 			c.Report("certificate "+configured.File, found, err)
 		}
 	}
@@ -78,8 +79,8 @@ func checkLinkKey(s settings, version *policy.Version) error {
 
 // checkCertificate checks that the device has the key of a certificate, and that the policy
 // has the certificate.
-func checkCertificate(ctx context.Context, device key.Device, configured certificate, version *policy.Version) (string, error) {
-	c, err := readCertificate(configured.File)
+func checkCertificate(ctx context.Context, device key.Device, configured certificate, state signingkey.State, version *policy.Version) (string, error) {
+	c, err := readCertificate(configured.File, state)
 	if err != nil {
 		return "", err
 	}
@@ -93,7 +94,7 @@ func checkCertificate(ctx context.Context, device key.Device, configured certifi
 		return "", fmt.Errorf("key %q in the device is not the key of this certificate", configured.Key)
 	}
 	if version != nil && !slices.ContainsFunc(version.Suites, func(s policy.Suite) bool { return names(s, c) }) {
-		return "", fmt.Errorf("no suite of policy %d names its signing key %s; ask the admins to add it", version.Serial, c.Fingerprint())
+		return "", fmt.Errorf("no suite of policy %d names its signing key %s; ask the admins to add it, or remove its table if it is retired", version.Serial, c.Fingerprint())
 	}
 	if version == nil {
 		return "", errors.New("not compared with the policy, which cannot be read")

@@ -1,58 +1,38 @@
 package main
 
 import (
-	"log/slog"
-	"os"
-	"path/filepath"
+	"maps"
 	"testing"
 
 	"github.com/prometheus/client_golang/prometheus"
-
-	"github.com/reprosign/reprosign/internal/config"
 )
 
-func TestTheDevicesOwnCountIsAMetricOfEachCertificate(t *testing.T) {
-	_, file := hsm(t)
-	out := filepath.Join(t.TempDir(), "stable.asc")
-	fingerprint, err := command(t, "certify", "--config", file, "--key", "artifacts", "--user-id", "stable <stable@example.org>", "--out", out)
-	if err != nil {
-		t.Fatal(err)
-	}
-	s, err := config.Load(config.Source{File: file, Environ: os.Environ()}, defaults())
-	if err != nil {
-		t.Fatal(err)
-	}
-	s.Certificates = []certificate{{File: out, Key: "artifacts"}}
-	device, err := openDevice(s, slog.New(slog.DiscardHandler))
-	if err != nil {
-		t.Fatal(err)
-	}
-	opened, err := openCertificates(t.Context(), device, s.Certificates, slog.New(slog.DiscardHandler))
-	if err != nil {
-		t.Fatal(err)
-	}
+func TestTheDevicesOwnCountAndTheRecordedSignaturesAreMetrics(t *testing.T) {
+	t.Parallel()
+	in := install(t)
 	registry := prometheus.NewRegistry()
-	registry.MustRegister(newDeviceCounts(t.Context(), device, opened, s.Certificates, slog.New(slog.DiscardHandler)).Collectors()...)
-	count := func() (found map[string]float64) {
+	registry.MustRegister(in.start(t).counts.Collectors()...)
+	want := func(want map[string]float64) {
+		t.Helper()
 		families, err := registry.Gather()
 		if err != nil {
 			t.Fatal(err)
 		}
-		found = map[string]float64{}
+		got := map[string]float64{}
 		for _, f := range families {
 			for _, m := range f.GetMetric() {
-				found[f.GetName()+" "+m.GetLabel()[0].GetValue()] = m.GetGauge().GetValue()
+				got[f.GetName()+" "+m.GetLabel()[0].GetValue()] = m.GetGauge().GetValue()
 			}
 		}
-		return found
+		if !maps.Equal(got, want) {
+			t.Errorf("got %v, want %v", got, want)
+		}
 	}
-	if got := count(); len(got) != 1 || got["reprosign_hsm_signatures "+fingerprint[:40]] != 1 { // the certificate's own signature
-		t.Errorf("got %v, want one signature by %s", got, fingerprint)
-	}
-	if err := device.Close(); err != nil {
-		t.Fatal(err)
-	}
-	if got := count(); len(got) != 0 {
-		t.Errorf("a device that does not answer: got %v", got)
-	}
+	stable, lapsed := "reprosign_hsm_signatures "+published(t, in.stable).Fingerprint(), "reprosign_hsm_signatures "+published(t, in.lapsed).Fingerprint()
+	want(map[string]float64{stable: 2, lapsed: 2})
+	write(t, in.path("state/key-signatures.jsonl"), `{"time":"20`) // a crash cut it short
+	keyRun(t, "extend", in.stable, "--until", inYears(5))
+	want(map[string]float64{stable: 3, lapsed: 2, "reprosign_hsm_recorded_signatures stable": 1})
+	in.machine.close()
+	want(map[string]float64{"reprosign_hsm_recorded_signatures stable": 1})
 }

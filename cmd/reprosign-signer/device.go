@@ -9,9 +9,8 @@ import (
 	"time"
 
 	"github.com/reprosign/reprosign/attest/openpgp"
-	"github.com/reprosign/reprosign/internal/config"
 	"github.com/reprosign/reprosign/internal/retry"
-	"github.com/reprosign/reprosign/signer"
+	"github.com/reprosign/reprosign/internal/signingkey"
 	"github.com/reprosign/reprosign/signer/key"
 )
 
@@ -57,72 +56,57 @@ func openDevice(s settings, log *slog.Logger) (key.Device, error) {
 	}
 }
 
-// checkDevice returns what is wrong with the device or the way to it.
+// checkDevice returns what is wrong with the device or the way to it. One key is enough to tell:
+// the others may be retired and deleted.
 func checkDevice(device key.Device, list []certificate) func(context.Context) error {
-	return func(ctx context.Context) error {
+	return func(ctx context.Context) (err error) {
 		for _, c := range list {
-			_, err := device.Signatures(ctx, c.Key)
-			if errors.Is(err, context.DeadlineExceeded) {
-				return fmt.Errorf("timeout: the device is busy or unreachable: %w", err)
-			}
-			if err != nil {
-				return err
+			if _, err = device.Signatures(ctx, c.Key); !errors.Is(err, key.ErrMisconfigured) {
+				break
 			}
 		}
-		return nil
+		if errors.Is(err, context.DeadlineExceeded) {
+			return fmt.Errorf("timeout: the device is busy or unreachable: %w", err)
+		}
+		return err
 	}
 }
 
 // devicePause is the longest time between two attempts to open a key.
 const devicePause = 3 * time.Second
 
-// openKey waits for a device that is away, not operational or refuses the credentials: that passes, or a person mends it.
-func openKey(ctx context.Context, device key.Device, id string, log *slog.Logger) (key.Key, error) {
+// awaitDevice waits for a device that is away, not operational or refuses the credentials: that
+// passes, or a person fixes it. It asks for a key, which need not exist. Its error is that of ctx.
+func awaitDevice(ctx context.Context, device key.Device, id string, log *slog.Logger) error {
 	told := ""
 	pauses := retry.Pauses{First: devicePause, Longest: devicePause}
 	for {
-		k, err := device.Open(ctx, id)
+		_, err := device.Open(ctx, id)
 		if !errors.Is(err, key.ErrUnavailable) && !errors.Is(err, key.ErrLocked) && !errors.Is(err, key.ErrThrottled) && !errors.Is(err, key.ErrUnauthorized) {
-			return k, err
+			return ctx.Err()
 		}
 		if reason := err.Error(); reason != told {
 			log.WarnContext(ctx, "waiting for the device", slog.Any("reason", err))
 			told = reason
 		}
 		if err := pauses.Wait(ctx); err != nil {
-			return nil, err
+			return err
 		}
 	}
 }
 
-func openCertificates(ctx context.Context, device key.Device, list []certificate, log *slog.Logger) ([]signer.Certificate, error) {
-	if len(list) == 0 {
-		return nil, errors.New("no certificate is configured: the signer could sign nothing")
-	}
-	out := make([]signer.Certificate, 0, len(list))
-	for _, c := range list {
-		parsed, err := readCertificate(c.File)
-		if err != nil {
-			return nil, err
-		}
-		k, err := openKey(ctx, device, c.Key, log)
-		if err != nil {
-			return nil, err
-		}
-		out = append(out, signer.Certificate{Certificate: parsed, Key: k})
-	}
-	return out, nil
-}
-
-func readCertificate(file string) (*openpgp.Certificate, error) {
-	const most = 2 * openpgp.MaxCertificate // it may be armored
-	data, err := config.ReadFile(file, most)
+// readCertificate reads a certificate that the signer can sign with, unless it has expired.
+func readCertificate(file string, state signingkey.State) (*openpgp.Certificate, error) {
+	c, err := signingkey.Read(file)
 	if err != nil {
-		return nil, fmt.Errorf("reading certificate: %w", err)
+		return nil, err
 	}
-	parsed, err := openpgp.ParseCertificate(data)
+	c, refusal, err := state.Choose(c)
 	if err != nil {
-		return nil, fmt.Errorf("certificate %s: %w", file, err)
+		return nil, err
 	}
-	return parsed, nil
+	if refusal != "" {
+		return nil, errors.New(refusal)
+	}
+	return c.Certificate(), c.CheckNotRevoked()
 }

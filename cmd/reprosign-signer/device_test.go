@@ -3,7 +3,6 @@ package main
 import (
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"path/filepath"
@@ -52,14 +51,14 @@ func TestASignerThatStartsWaitsForItsDeviceAndSaysWhy(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var log bytes.Buffer
 		d := &troubled{device, []error{key.ErrUnavailable, key.ErrLocked, key.ErrLocked, key.ErrUnauthorized, key.ErrThrottled}}
-		if _, err := openKey(t.Context(), d, "artifacts", slog.New(slog.NewTextHandler(&log, nil))); err != nil {
+		if err := awaitDevice(t.Context(), d, "artifacts", slog.New(slog.NewTextHandler(&log, nil))); err != nil {
 			t.Errorf("after the device's troubles: %v", err)
 		}
 		if n := strings.Count(log.String(), "waiting for the device"); n != 4 {
 			t.Errorf("%d reasons in the log, want each of four once:\n%s", n, &log)
 		}
-		if _, err := openKey(t.Context(), d, "another", slog.New(slog.DiscardHandler)); !errors.Is(err, key.ErrMisconfigured) {
-			t.Errorf("a key that is not there: got %v, want ErrMisconfigured at once", err)
+		if err := awaitDevice(t.Context(), d, "another", slog.New(slog.DiscardHandler)); err != nil {
+			t.Errorf("a key that is not there: got %v, want no wait", err)
 		}
 	})
 }
@@ -75,7 +74,7 @@ func TestReadinessSaysWhatIsWrongWithTheDevice(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer device.Close()
-	check := checkDevice(device, []certificate{{Key: "artifacts"}})
+	check := checkDevice(device, []certificate{{Key: "deleted"}, {Key: "artifacts"}})
 	if err := check(t.Context()); err != nil {
 		t.Error(err)
 	}

@@ -38,8 +38,8 @@ func importCommand(environ []string) *cobra.Command {
 gpg --export-secret-keys. Use /dev/stdin to read it from a pipe, so that there is no other copy of it. The certificate
 does not change, so users have nothing to do.
 
-The HSM signs a test text once. This signature is in its own count but not in the log. The certificate is written to a
-file, armored. The fingerprint of its signing key is printed on standard output; add it to the policy. If the command
+The HSM signs a test text once. The certificate is written to a file, armored.
+The fingerprint of its signing key is printed on standard output; add it to the policy. If the command
 is interrupted, run it again: it continues where it stopped.
 
 The command asks for passphrases on the terminal, unless you name files with mode 0600. The key is protected only when all
@@ -65,10 +65,11 @@ other copies of it are destroyed; docs/operate/hsm.md lists where they can be.`,
 }
 
 func (m move) run(ctx context.Context, environ []string, stdout, stderr io.Writer) error {
-	s, err := config.Load(config.Source{File: m.file, Environ: environ}, defaults())
+	here, err := openMachine(m.file, environ, stderr)
 	if err != nil {
-		return &program.UsageError{Err: err}
+		return err
 	}
+	s := here.settings
 	if s.NetHSM.URL == "" {
 		return errors.New("no NetHSM is configured: set nethsm.url; a software key would be one more copy")
 	}
@@ -88,7 +89,7 @@ func (m move) run(ctx context.Context, environ []string, stdout, stderr io.Write
 		return err
 	}
 	old.Describe(stderr)
-	held, err := ceremony.Enter(ceremony.Users{Operator: c, Admin: m.admin, AdminPassphrase: func() (string, error) {
+	held, err := ceremony.Enter(ceremony.Users{Operator: c, Admin: m.admin, Record: here.ceremony(stdout).Record, AdminPassphrase: func() (string, error) {
 		text, err := readPassphrase(ctx, m.adminPassphrase, "Passphrase of "+m.admin+" on the device")
 		return string(text), err
 	}})

@@ -83,11 +83,11 @@ func (i *importing) sign(t *testing.T, data []byte) []byte {
 		t.Fatal(err)
 	}
 	defer device.Close()
-	opened, err := openCertificates(t.Context(), device, []certificate{{File: i.out, Key: "old"}}, slog.New(slog.DiscardHandler))
+	k, err := device.Open(t.Context(), "old")
 	if err != nil {
 		t.Fatal(err)
 	}
-	signature, err := openpgp.SignBytes(opened[0].Certificate, key.Signer(t.Context(), opened[0].Key), data, openpgp.Options{Created: time.Now().Truncate(time.Second)})
+	signature, err := openpgp.SignBytes(published(t, i.out).Certificate(), key.Signer(t.Context(), k), data, openpgp.Options{Created: time.Now().Truncate(time.Second)})
 	if err != nil {
 		t.Fatal(err)
 	}

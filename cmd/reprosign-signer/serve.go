@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"log/slog"
-	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -13,6 +12,7 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/config"
 	"github.com/reprosign/reprosign/internal/program"
+	"github.com/reprosign/reprosign/internal/signingkey"
 	"github.com/reprosign/reprosign/signer"
 	"github.com/reprosign/reprosign/signer/ledger"
 	"github.com/reprosign/reprosign/signer/promise"
@@ -56,7 +56,7 @@ func newCommand(environ []string) *cobra.Command {
 		return serve(ctx, s, config.Source{File: cmd.Flag("config").Value.String()})
 	}
 	cmd = program.Command(environ, "reprosign-signer", "Decide which releases may be signed, and have the HSM sign them", defaults(), run)
-	cmd.AddCommand(checkCommand(environ), certifyCommand(environ), importCommand(environ))
+	cmd.AddCommand(checkCommand(environ), certifyCommand(environ), importCommand(environ), keyCommand(environ))
 	return cmd
 }
 
@@ -93,8 +93,7 @@ func serve(ctx context.Context, s settings, from config.Source) error {
 			p.Measure(counted)
 		}
 		signing(checkDevice(device, s.Certificates))
-		certificates, err := openCertificates(ctx, device, s.Certificates, p.Log)
-		if err != nil {
+		if err := awaitDevice(ctx, device, s.Certificates[0].Key, p.Log); err != nil {
 			return err
 		}
 		conn, err := connect(ctx, s.NATS)
@@ -118,21 +117,23 @@ func serve(ctx context.Context, s settings, from config.Source) error {
 		defer memory.Close()
 		following(memory.Ready)
 		service, err := signer.New(signer.Config{
-			Trust: trust, Ledger: memory, Promises: book, Files: conn, Key: statementKey, LinkKey: linkKey, Certificates: certificates, Now: time.Now, Log: p.Log,
+			Trust: trust, Ledger: memory, Promises: book, Files: conn, Key: statementKey, LinkKey: linkKey, Now: time.Now, Log: p.Log,
 		})
 		if err != nil {
 			return err
 		}
-		counts := newDeviceCounts(ctx, device, certificates, s.Certificates, p.Log)
+		state := signingkey.State(s.State)
+		counts := newDeviceCounts(ctx, device, state, p.Log)
 		p.Measure(service, memory, book, counts)
-		added := additions{from: from, known: slices.Clone(s.Certificates), device: device, hold: service.Hold, counts: counts, log: p.Log}
-		p.Log.InfoContext(ctx, "signer ready", slog.Uint64("policy", trust.Newest().Serial), slog.Int("certificates", len(certificates)))
+		certificates := loader{from: from, state: state, device: device, replace: service.Replace, counts: counts, log: p.Log}
+		certificates.report(ctx, certificates.loadAll(ctx, s.Certificates))
+		p.Log.InfoContext(ctx, "signer ready", slog.Uint64("policy", trust.Newest().Serial), slog.Int("certificates", len(certificates.loaded)))
 		ready()
 		group, ctx := errgroup.WithContext(ctx)
 		group.Go(func() error { return memory.Run(ctx) })
 		group.Go(func() error { return book.Watch(ctx) })
 		group.Go(func() error { return conn.ServeSigner(ctx, service) })
-		group.Go(func() error { return added.watch(ctx) })
+		group.Go(func() error { return certificates.watch(ctx) })
 		return group.Wait()
 	})
 }

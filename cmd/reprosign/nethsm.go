@@ -7,12 +7,14 @@ import (
 	"io/fs"
 	"os"
 	"sync"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/internal/oldkey"
 	"github.com/reprosign/reprosign/internal/setup"
+	"github.com/reprosign/reprosign/internal/signingkey"
 	"github.com/reprosign/reprosign/signer/key"
 	"github.com/reprosign/reprosign/signer/nethsm"
 	"github.com/reprosign/reprosign/signer/nethsm/ceremony"
@@ -67,7 +69,7 @@ func (n netHSM) Prepare(ctx context.Context, in setup.Installation) (setup.HSM, 
 		return nil, err
 	}
 	d := ceremony.Device{
-		URL: in.HSMURL(), Trust: trust, Namespace: in.HSMNamespace(), Step: n.step,
+		URL: in.HSMURL(), Trust: trust, Namespace: in.HSMNamespace(), Step: n.step, Record: record(in.SignerState()),
 		NamespaceAdmin: nethsm.PassphraseFile(in.HSMNamespaceAdmin()), Operator: nethsm.PassphraseFile(in.HSMOperator()),
 	}
 	d.Unlock, d.Administrator = n.devicePassphrases(ctx)
@@ -115,6 +117,17 @@ func (n netHSM) prepareFor(ctx context.Context, settings string) error {
 
 func (n netHSM) step(what string) { n.say("HSM", what) }
 
+// record returns the function that records the signatures of a new key. Without a state directory
+// the signer has never run, and a monitor's first look at the count explains them.
+func record(state signingkey.State) func(id, purpose string) error {
+	return func(id, purpose string) error {
+		if err := state.Record(id, purpose, time.Now()); !errors.Is(err, signingkey.ErrNoState) {
+			return err
+		}
+		return nil
+	}
+}
+
 // devicePassphrases returns functions that read the files, or ask at the terminal, once each.
 func (n netHSM) devicePassphrases(ctx context.Context) (unlock, admin ceremony.Passphrase) {
 	isNew := false // only a new device needs the unlock passphrase, and it needs that one first
@@ -153,7 +166,7 @@ func (n netHSM) users(ctx context.Context, s *setup.Signer, isNew bool) (ceremon
 			text, err := readPassphrase(ctx, cmp.Or(n.files.namespace, s.AdminPassphrase()), "--namespace-passphrase", question, isNew)
 			return string(text), err
 		}),
-		Step: n.step,
+		Step: n.step, Record: record(s.State),
 	}, nil
 }
 

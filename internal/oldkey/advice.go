@@ -32,14 +32,19 @@ func (k *Key) Describe(w io.Writer) {
 // Advise lists what the operator has to do after the move, because the device cannot.
 func (k *Key) Advise(w io.Writer) {
 	c := k.Certificate()
-	end := "It does not expire"
+	end := "The certificate does not expire"
 	if expires, ever := c.Expires(); ever {
-		end = "It expires on " + expires.Format("2006-01-02")
+		end = "The certificate expires on " + expires.Format("2006-01-02")
 	}
-	fmt.Fprintf(w, `- Only gpg with the primary key %s can extend or revoke the certificate. %s. If that is too soon, extend it now. Also create a revocation certificate.
+	how := "reprosign-signer key extend and key revoke work with the HSM alone"
+	if c.Fingerprint() != c.PrimaryFingerprint() {
+		how = "Keep the primary key " + c.PrimaryFingerprint() + " offline: only it can extend or revoke the certificate"
+	}
+	fmt.Fprintf(w, `- %s. %s. Never replace the certificate by an export of gpg, which invalidates earlier signatures; use reprosign-signer key merge.
+- Store a revocation certificate in a safe place (gpg --gen-revoke %s).
 - Make a backup of the device, and test that it can be restored. Without a backup, the key is lost when the device breaks.
 - When the signer makes all signatures with this key, destroy every other copy of it. Until then, anybody who has a copy can sign anything, and neither the log nor the device shows it.
   Copies can be in the file that was imported, the server's GNUPGHOME, backups and snapshots, CI secrets, and on the machines of other admins.
 For details see docs/operate/hsm.md, "A key that users trust already".
-`, c.PrimaryFingerprint(), end)
+`, end, how, c.PrimaryFingerprint())
 }

@@ -3,6 +3,7 @@ package setup
 import (
 	"bytes"
 	"context"
+	"crypto"
 	"fmt"
 	"sync"
 	"time"
@@ -11,6 +12,7 @@ import (
 	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/internal/oldkey"
 	"github.com/reprosign/reprosign/internal/process"
+	"github.com/reprosign/reprosign/internal/signingkey"
 )
 
 // Driver is what an [Installer] needs of one kind of signing device. The command supplies it,
@@ -35,6 +37,8 @@ type HSM interface {
 	Certify(ctx context.Context, id, userID string, lifetime time.Duration) (*openpgp.Certificate, error)
 	// Import stores a key under an id, unless it is there already, and tests that it signs.
 	Import(ctx context.Context, id string, key *oldkey.Key) error
+	// Signer returns a key for one signature, which is recorded with its purpose.
+	Signer(ctx context.Context, id, purpose string) (crypto.Signer, error)
 	Close()
 }
 
@@ -81,8 +85,24 @@ func (i Installer) provide(ctx context.Context, hsm HSM, k SigningKey, old *oldk
 	return old.Certificate().Armor(), nil
 }
 
-// prepareHSM prepares the HSM of a new installation. The software HSM runs until it is closed.
+// prepareHSM prepares the HSM of a new installation.
 func (i Installer) prepareHSM(ctx context.Context, in Installation) (HSM, error) {
+	// It gets the record of signatures. systemd later gives it to the signer's user.
+	if err := makeDirectory(Directory{string(in.SignerState()), privateDir}); err != nil {
+		return nil, err
+	}
+	hsm, err := i.startHSM(ctx, in)
+	if err != nil {
+		return nil, err
+	}
+	return revocable{hsm, in.Place, i.Hint}, nil
+}
+
+// SignerState returns the state directory of the installation's signer.
+func (in Installation) SignerState() signingkey.State { return signingkey.State(in.state(signerName)) }
+
+// startHSM has the driver prepare the HSM. The software HSM runs until it is closed.
+func (i Installer) startHSM(ctx context.Context, in Installation) (HSM, error) {
 	if in.HSM != SoftwareHSM {
 		return i.Driver.Prepare(ctx, in)
 	}

@@ -14,8 +14,8 @@ import (
 	"github.com/pelletier/go-toml/v2"
 
 	"github.com/reprosign/reprosign/attest/openpgp"
-	"github.com/reprosign/reprosign/internal/config"
 	"github.com/reprosign/reprosign/internal/durable"
+	"github.com/reprosign/reprosign/internal/signingkey"
 )
 
 // SignerFile is the name of the file with the signer's settings.
@@ -23,7 +23,8 @@ const SignerFile = "signer.toml"
 
 // Signer is the part of a signer's settings that new keys need.
 type Signer struct {
-	Listen string `toml:"listen"`
+	Listen string           `toml:"listen"`
+	State  signingkey.State `toml:"state"`
 	NetHSM struct {
 		URL        string `toml:"url"`
 		Trust      string `toml:"trust"`
@@ -102,17 +103,16 @@ type Certificate struct {
 	File string
 }
 
-// readCertificate reads the file of a certificate, armored or binary.
+// readCertificate reads the file of a certificate, armored or binary. A revoked one is an error.
 func readCertificate(file string) (Certificate, error) {
-	data, err := config.ReadFile(file, 2*openpgp.MaxCertificate) // it may be armored
-	if err != nil {
-		return Certificate{}, fmt.Errorf("reading a certificate: %w", err)
+	c, err := signingkey.Read(file)
+	if err == nil {
+		err = c.CheckNotRevoked()
 	}
-	c, err := openpgp.ParseCertificate(data)
 	if err != nil {
-		return Certificate{}, fmt.Errorf("certificate %s: %w", file, err)
+		return Certificate{}, err
 	}
-	return Certificate{c, file}, nil
+	return Certificate{c.Certificate(), file}, nil
 }
 
 // find returns the certificate with this fingerprint if the settings name it.

@@ -41,6 +41,8 @@ type Device struct {
 
 	// Step is told what was done, and what was there already. It may be nil.
 	Step func(what string)
+	// Record is that of [Users].
+	Record func(id, purpose string) error
 }
 
 // OperatorName returns the user that the signer logs in as.
@@ -67,7 +69,7 @@ func Hold(ctx context.Context, d Device) (*Held, error) {
 	if err := d.addNamespace(ctx, outside); err != nil {
 		return nil, fmt.Errorf("adding namespace %s to the HSM: %w", d.Namespace, err)
 	}
-	held, err := Enter(Users{Operator: config(d.OperatorName(), d.Operator), AdminPassphrase: d.NamespaceAdmin, Step: d.Step})
+	held, err := Enter(Users{Operator: config(d.OperatorName(), d.Operator), AdminPassphrase: d.NamespaceAdmin, Step: d.Step, Record: d.Record})
 	if err != nil {
 		return nil, err
 	}

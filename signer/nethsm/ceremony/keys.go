@@ -27,6 +27,9 @@ type Users struct {
 
 	// Step is told what was done, and what was there already. It may be nil.
 	Step func(what string)
+	// Record is called before a key makes a signature, which the device counts though it is in no
+	// log. If it fails, the device is not asked. It may be nil.
+	Record func(id, purpose string) error
 }
 
 // Held is a device that is ready. Close it after use.
@@ -41,6 +44,9 @@ type Held struct {
 func Enter(u Users) (*Held, error) {
 	if u.Step == nil {
 		u.Step = func(string) {}
+	}
+	if u.Record == nil {
+		u.Record = func(string, string) error { return nil }
 	}
 	if u.Admin == "" {
 		u.Admin = strings.TrimPrefix(Namespace(u.Operator.User)+"~"+administrator, "~")
@@ -118,11 +124,11 @@ func (h *Held) Certify(ctx context.Context, id, userID string, lifetime time.Dur
 	} else if !errors.Is(err, key.ErrMisconfigured) { // which says that there is none
 		return nil, err
 	}
-	k, err := h.operator.Open(ctx, id)
+	k, err := h.Signer(ctx, id, "certificate")
 	if err != nil {
 		return nil, err
 	}
-	certificate, err := openpgp.Certify(openpgp.NewCertificate{UserID: userID, Created: time.Now().Truncate(time.Second), Lifetime: lifetime}, key.Signer(ctx, k))
+	certificate, err := openpgp.Certify(openpgp.NewCertificate{UserID: userID, Created: time.Now().Truncate(time.Second), Lifetime: lifetime}, k)
 	if err != nil {
 		return nil, fmt.Errorf("certifying key %s: %w", id, err)
 	}
@@ -131,6 +137,18 @@ func (h *Held) Certify(ctx context.Context, id, userID string, lifetime time.Dur
 	}
 	h.users.Step("key " + id + " signed its certificate, which the HSM counts as a signature")
 	return certificate, nil
+}
+
+// Signer records one signature by a key, see [Users], and returns the key to make it.
+func (h *Held) Signer(ctx context.Context, id, purpose string) (crypto.Signer, error) {
+	k, err := h.operator.Open(ctx, id)
+	if err != nil {
+		return nil, err
+	}
+	if err := h.users.Record(id, purpose); err != nil {
+		return nil, err
+	}
+	return key.Signer(ctx, k), nil
 }
 
 // OldKey is a key that was made elsewhere.
@@ -177,6 +195,9 @@ func (h *Held) Import(ctx context.Context, id string, old OldKey, tried bool) er
 		if err := h.inside.PutCertificate(ctx, id, c.Binary()); err != nil {
 			return err
 		}
+	}
+	if err := h.users.Record(id, "test signature"); err != nil {
+		return err
 	}
 	// No signature leaves package openpgp that the certificate does not verify.
 	if _, err := openpgp.SignBytes(c, key.Signer(ctx, k), []byte(testText), openpgp.Options{Created: time.Now().Truncate(time.Second)}); err != nil {

@@ -1,0 +1,125 @@
+package main
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"log/slog"
+	"time"
+
+	"github.com/reprosign/reprosign/attest/openpgp"
+	"github.com/reprosign/reprosign/internal/config"
+	"github.com/reprosign/reprosign/internal/retry"
+	"github.com/reprosign/reprosign/internal/signingkey"
+	"github.com/reprosign/reprosign/signer"
+	"github.com/reprosign/reprosign/signer/key"
+)
+
+// settingsPause is the time between two looks at the settings.
+const settingsPause = time.Second
+
+// loader gives the signer the certificates of its settings, also those that are added, extended
+// or revoked while it runs. Other changes of the settings need a restart.
+//
+// A certificate that cannot be loaded stops nothing else. It may be a retired one whose file or
+// key was deleted.
+type loader struct {
+	from    config.Source
+	state   signingkey.State
+	device  key.Device
+	replace func(signer.Certificate) error
+	counts  *deviceCounts
+	log     *slog.Logger
+
+	loaded map[certificate][sha256.Size]byte // digests of the files
+	told   string                            // the last error
+}
+
+// watch returns when ctx ends.
+func (l *loader) watch(ctx context.Context) error {
+	pauses := retry.Pauses{First: settingsPause, Longest: devicePause}
+	for {
+		if err := pauses.Wait(ctx); err != nil {
+			return err
+		}
+		s, err := config.Load(l.from, defaults())
+		if err == nil {
+			err = l.loadAll(ctx, s.Certificates)
+		}
+		if l.report(ctx, err); err == nil {
+			pauses.Reset()
+		}
+	}
+}
+
+// report logs an error once.
+func (l *loader) report(ctx context.Context, err error) {
+	if err == nil {
+		l.told = ""
+	} else if reason := err.Error(); reason != l.told && ctx.Err() == nil {
+		l.log.WarnContext(ctx, "loading certificates failed", slog.Any("reason", err))
+		l.told = reason
+	}
+}
+
+// loadAll loads the files that have changed since the last call.
+func (l *loader) loadAll(ctx context.Context, list []certificate) error {
+	if l.loaded == nil {
+		l.loaded = map[certificate][sha256.Size]byte{}
+	}
+	var errs []error
+	for _, entry := range list {
+		data, err := config.ReadFile(entry.File, openpgp.MaxPublishedFile)
+		if digest := sha256.Sum256(data); err == nil && digest != l.loaded[entry] {
+			if err = l.load(ctx, entry, data); err == nil {
+				l.loaded[entry] = digest
+			}
+		}
+		errs = append(errs, err)
+	}
+	return errors.Join(errs...)
+}
+
+func (l *loader) load(ctx context.Context, entry certificate, data []byte) error {
+	c, err := signingkey.Parse(entry.File, data)
+	if err != nil {
+		return err
+	}
+	if id := l.counts.keyOf(c.Fingerprint()); id != "" && id != entry.Key {
+		return fmt.Errorf("certificate %s is named twice, for keys %q and %q; remove one table and restart the signer", c.Fingerprint(), id, entry.Key)
+	}
+	c, refusal, err := l.state.Choose(c)
+	if err != nil {
+		return err
+	}
+	if refusal != "" {
+		l.log.ErrorContext(ctx, "certificate refused, using its earlier version", slog.String("reason", refusal))
+	}
+	// Stored first, so that no restart goes back behind a version that has signed.
+	stored := l.state.Use(c)
+	return errors.Join(stored, l.hold(ctx, c, entry.Key))
+}
+
+func (l *loader) hold(ctx context.Context, c signingkey.Certificate, id string) error {
+	held := signer.Certificate{Certificate: c.Certificate()}
+	if _, held.Revoked = c.Revocation(); held.Revoked { // at once, even if the device is unavailable
+		if err := l.replace(held); err != nil {
+			return err
+		}
+	}
+	k, err := l.device.Open(ctx, id)
+	if held.Revoked && errors.Is(err, key.ErrMisconfigured) { // its key was deleted
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	held.Key = k
+	if err := l.replace(held); err != nil {
+		return err
+	}
+	l.counts.add(c.Fingerprint(), id)
+	l.log.InfoContext(ctx, "certificate loaded", slog.String("certificate", c.Fingerprint()), slog.String("key", id), slog.String("validity", c.Validity()))
+	return nil
+}

@@ -1,0 +1,128 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"crypto"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/reprosign/reprosign/attest/translog"
+	"github.com/reprosign/reprosign/internal/config"
+	"github.com/reprosign/reprosign/internal/program"
+	"github.com/reprosign/reprosign/internal/signingkey"
+	"github.com/reprosign/reprosign/signer/key"
+	"github.com/reprosign/reprosign/signer/ledger"
+)
+
+// machine is the signer on this machine, for a command that a person runs beside it.
+type machine struct {
+	file     string // of the settings; empty if there is no signer here
+	settings settings
+	stderr   io.Writer
+	device   key.Device // nil until a key is needed
+}
+
+// openMachine reads the signer's settings. Call close after use.
+func openMachine(file string, environ []string, stderr io.Writer) (*machine, error) {
+	s, err := config.Load(config.Source{File: file, Environ: environ}, defaults())
+	if err != nil {
+		return nil, &program.UsageError{Err: err}
+	}
+	// Only the unit gets its credentials. A person reads the file that the unit loads.
+	if _, err := config.SecretFile(s.NetHSM.Passphrase); err != nil {
+		s.NetHSM.Passphrase = filepath.Join(filepath.Dir(file), "private", "signer", "passphrase")
+	}
+	return &machine{file: file, settings: s, stderr: stderr}, nil
+}
+
+// findMachine is openMachine for the settings that list the certificate in a file, or else for the
+// first that exist. It looks where reprosign init puts them.
+func findMachine(certificate string, environ []string, stderr io.Writer) (*machine, error) {
+	c, err := signingkey.Read(certificate)
+	if err != nil {
+		return nil, err
+	}
+	dirs := []string{filepath.Join(filepath.Dir(certificate), ".."), filepath.Dir(certificate), ".", "reprosign"}
+	if i := slices.IndexFunc(environ, func(v string) bool { return strings.HasPrefix(v, config.FileVariable+"=") }); i >= 0 {
+		dirs = append(dirs, filepath.Dir(strings.TrimPrefix(environ[i], config.FileVariable+"=")))
+	}
+	var first *machine
+	for _, dir := range append(dirs, "/etc/reprosign") {
+		file := filepath.Join(dir, "signer.toml")
+		if !isTrusted(file) {
+			continue
+		}
+		m, err := openMachine(file, environ, stderr)
+		if err != nil {
+			return nil, err
+		}
+		if _, _, listed := signingkey.Find(m.keys(), c.Fingerprint()); listed {
+			return m, nil
+		}
+		first = cmp.Or(first, m)
+	}
+	return cmp.Or(first, &machine{stderr: stderr}), nil
+}
+
+// isTrusted reports whether settings that nobody named exist and may be used. They say where a
+// passphrase is sent, so a file that another user left in a directory such as /tmp must not count.
+func isTrusted(file string) bool {
+	info, err := os.Stat(file)
+	if err != nil {
+		return false
+	}
+	owner, ok := info.Sys().(*syscall.Stat_t)
+	return ok && (owner.Uid == 0 || int(owner.Uid) == os.Geteuid())
+}
+
+func (m *machine) keys() []signingkey.Key {
+	var keys []signingkey.Key
+	for _, c := range m.settings.Certificates {
+		keys = append(keys, signingkey.Key{File: c.File, ID: c.Key})
+	}
+	return keys
+}
+
+func (m *machine) ceremony(stdout io.Writer) signingkey.Ceremony {
+	return signingkey.Ceremony{
+		Settings: m.file, Keys: m.keys(), State: signingkey.State(m.settings.State), Open: m.openKey, Facts: m.facts,
+		Now: time.Now().Truncate(time.Second), Out: stdout, Notes: m.stderr,
+	}
+}
+
+func (m *machine) openKey(ctx context.Context, id string) (crypto.Signer, error) {
+	if m.device == nil {
+		device, err := openDevice(m.settings, slog.New(slog.NewTextHandler(m.stderr, nil)))
+		if err != nil {
+			return nil, err
+		}
+		m.device = device
+	}
+	k, err := m.device.Open(ctx, id)
+	if errors.Is(err, key.ErrUnavailable) {
+		return nil, fmt.Errorf("%w; start the HSM and retry: a software HSM runs only while its installation does", err)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return key.Signer(ctx, k), nil
+}
+
+func (m *machine) facts(take func(translog.Fact) error) error {
+	return ledger.ReadFacts(m.settings.State, take)
+}
+
+func (m *machine) close() {
+	if m.device != nil {
+		_ = m.device.Close() // it only gives up connections
+	}
+}

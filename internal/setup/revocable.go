@@ -1,0 +1,46 @@
+package setup
+
+import (
+	"context"
+	"path/filepath"
+	"time"
+
+	"github.com/reprosign/reprosign/attest/openpgp"
+	"github.com/reprosign/reprosign/internal/signingkey"
+)
+
+// revocable is an HSM whose new keys get a revocation certificate.
+type revocable struct {
+	HSM
+
+	place Place
+	hint  func(format string, args ...any)
+}
+
+// Certify implements [HSM]. The caller writes the certificate afterwards, so that no interruption
+// leaves a certificate without its revocation.
+func (r revocable) Certify(ctx context.Context, id, userID string, lifetime time.Duration) (*openpgp.Certificate, error) {
+	c, err := r.HSM.Certify(ctx, id, userID, lifetime)
+	if err != nil {
+		return nil, err
+	}
+	file := r.place.Private("revocations", id+".asc")
+	plan := Plan{
+		Directories: []Directory{{r.place.Public("private"), privateDir}, {filepath.Dir(file), privateDir}},
+		Files: []File{{file, "revocation certificate", private, func(ctx context.Context) ([]byte, error) {
+			key, err := r.Signer(ctx, id, "revocation")
+			if err != nil {
+				return nil, err
+			}
+			return signingkey.RevocationCertificate(c, key)
+		}}},
+	}
+	if _, err := plan.Make(ctx); err != nil {
+		return nil, err
+	}
+	if err := signingkey.CheckRevocationCertificate(c, file); err != nil {
+		return nil, err
+	}
+	r.hint("%s revokes key %s if it is stolen or lost; keep it private, and store a copy elsewhere", file, id)
+	return c, nil
+}

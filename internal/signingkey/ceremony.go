@@ -1,0 +1,171 @@
+package signingkey
+
+import (
+	"context"
+	"crypto"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"time"
+
+	"github.com/reprosign/reprosign/attest/openpgp"
+	"github.com/reprosign/reprosign/attest/translog"
+)
+
+// Key is a table [[certificate]] of the signer's settings.
+type Key struct {
+	File string // of the certificate
+	ID   string // in the device
+}
+
+// Ceremony changes the certificates of one signer.
+type Ceremony struct {
+	// Settings is the file with the signer's settings, and Keys and State are from it. All are
+	// empty if the signer is not on this machine.
+	Settings string
+	Keys     []Key
+	State    State
+	// KeyID is the key in the device for a certificate that the settings do not list, or empty.
+	KeyID string
+	// Open opens a key in the signer's device. It is called only if there are settings.
+	Open func(ctx context.Context, id string) (crypto.Signer, error)
+	// Facts hands each entry in the signer's copy of the log to take, oldest first.
+	Facts func(take func(translog.Fact) error) error
+
+	Now   time.Time // whole seconds
+	Out   io.Writer // gets lists
+	Notes io.Writer // gets results, warnings and next steps
+}
+
+func (y Ceremony) notef(format string, args ...any) { fmt.Fprintf(y.Notes, format+"\n", args...) }
+
+// Find returns the table that has a certificate with this fingerprint, and the version in its file.
+func Find(keys []Key, fingerprint string) (Key, Certificate, bool) {
+	for _, k := range keys {
+		if c, err := Read(k.File); err == nil && c.Fingerprint() == fingerprint {
+			return k, c, true
+		}
+	}
+	return Key{}, Certificate{}, false
+}
+
+// versions returns the versions of a certificate that the signer has.
+func (y Ceremony) versions(c Certificate) ([]Certificate, error) {
+	var list []Certificate
+	if _, listed, ok := Find(y.Keys, c.Fingerprint()); ok {
+		list = append(list, listed)
+	}
+	used, ok, err := y.State.Used(c.Fingerprint())
+	if ok {
+		list = append(list, used)
+	}
+	return list, err
+}
+
+// current reads a certificate and adds what the signer's versions have, because the file may be an
+// old copy from before an extension or a revocation.
+func (y Ceremony) current(file string) (Certificate, error) {
+	c, err := Read(file)
+	if err != nil {
+		return Certificate{}, err
+	}
+	versions, err := y.versions(c)
+	if err != nil {
+		return Certificate{}, err
+	}
+	for _, v := range versions {
+		if c, err = c.merge(v.File); err != nil {
+			return Certificate{}, err
+		}
+	}
+	return c, nil
+}
+
+// deviceKey is a key in the device.
+type deviceKey struct {
+	crypto.Signer
+
+	id string
+}
+
+// key opens the signing key of a certificate.
+func (y Ceremony) key(ctx context.Context, c Certificate) (deviceKey, error) {
+	k, _, found := Find(y.Keys, c.Fingerprint())
+	if y.KeyID != "" {
+		k.ID, found = y.KeyID, true
+	}
+	switch {
+	case y.Settings == "":
+		return deviceKey{}, errors.New("the signer's settings were not found; run this on the signer's machine, or name them with --config")
+	case !found:
+		return deviceKey{}, fmt.Errorf("certificate %s (%s) is not in %s; name the settings of its signer with --config, or its key in the HSM with --key",
+			c.File, c.Fingerprint(), y.Settings)
+	}
+	signer, err := y.Open(ctx, k.ID)
+	if err != nil {
+		return deviceKey{}, err
+	}
+	if public, ok := signer.Public().(interface{ Equal(crypto.PublicKey) bool }); !ok || !public.Equal(c.Certificate().SigningKey()) {
+		return deviceKey{}, fmt.Errorf("key %q in the device is %w %s; check its id", k.ID, openpgp.ErrOtherKey, c.File)
+	}
+	return deviceKey{signer, k.ID}, nil
+}
+
+// Record is [State.Record], with a warning in place of [ErrNoState]: the signer has never run, or
+// runs elsewhere.
+func (y Ceremony) Record(id, purpose string) error {
+	err := y.State.Record(id, purpose, y.Now)
+	if errors.Is(err, ErrNoState) {
+		y.notef("warning: the %s is not recorded, because %v; a monitor that watches key %s already will report one unexplained signature", purpose, err, id)
+		return nil
+	}
+	return err
+}
+
+// use returns a key that records each signature before it makes it.
+func (y Ceremony) use(k deviceKey, purpose string) crypto.Signer {
+	return recording{k, func() error { return y.Record(k.id, purpose) }}
+}
+
+type recording struct {
+	crypto.Signer
+
+	record func() error
+}
+
+// Sign implements [crypto.Signer].
+func (r recording) Sign(random io.Reader, digest []byte, opts crypto.SignerOpts) ([]byte, error) {
+	if err := r.record(); err != nil {
+		return nil, err
+	}
+	return r.Signer.Sign(random, digest, opts)
+}
+
+// install returns the command that gives the signer a version of a certificate, or "" if the
+// file is the signer's already.
+func (y Ceremony) install(c Certificate) string {
+	k, _, found := Find(y.Keys, c.Fingerprint())
+	if !found {
+		return fmt.Sprintf("cp %s FILE    # on the signer's machine; FILE is the certificate in its settings", quote(c.File))
+	}
+	own, ownErr := os.Stat(k.File)
+	given, givenErr := os.Stat(c.File)
+	if ownErr == nil && givenErr == nil && os.SameFile(own, given) {
+		return ""
+	}
+	return fmt.Sprintf("cp %s %s", quote(c.File), quote(k.File))
+}
+
+// exportCommand writes the certificates for users.
+const exportCommand = "reprosign trust export --dir trust"
+
+// advisePublishing prints how a new version of a certificate reaches the signer and its users.
+func (y Ceremony) advisePublishing(c Certificate) {
+	if command := y.install(c); command != "" {
+		y.notef("Give it to the signer, which loads it within seconds:\n  %s", command)
+	} else {
+		y.notef("The signer loads it within seconds.")
+	}
+	y.notef("Then publish it to your users (docs/operate/trust-files.md):\n  %s", exportCommand)
+}

@@ -1,0 +1,94 @@
+package signingkey
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/reprosign/reprosign/attest/openpgp"
+	"github.com/reprosign/reprosign/internal/config"
+)
+
+// Certificate is a published certificate and the file that it is from.
+type Certificate struct {
+	*openpgp.Published
+
+	File string
+}
+
+// Read reads the file of a certificate, armored or binary. It may be expired or revoked.
+func Read(file string) (Certificate, error) {
+	data, err := config.ReadFile(file, openpgp.MaxPublishedFile)
+	if err != nil {
+		return Certificate{}, fmt.Errorf("reading certificate: %w", err)
+	}
+	return Parse(file, data)
+}
+
+// Parse is [Read] for the content of a file.
+func Parse(file string, data []byte) (Certificate, error) {
+	p, err := openpgp.ParsePublished(data)
+	if err != nil {
+		return Certificate{}, fmt.Errorf("certificate %s: %w; use an intact copy, such as the one that you published", file, err)
+	}
+	return Certificate{p, file}, nil
+}
+
+// Fingerprint returns that of the signing key, which the policy names.
+func (c Certificate) Fingerprint() string { return c.Certificate().Fingerprint() }
+
+// CheckNotRevoked returns an error that says what to do if the certificate is revoked.
+func (c Certificate) CheckNotRevoked() error {
+	r, revoked := c.Revocation()
+	if !revoked {
+		return nil
+	}
+	return fmt.Errorf("certificate %s is revoked (%v, %s) and signs nothing more; create a new key with reprosign signer add-key",
+		c.File, r.Reason, date(r.Created))
+}
+
+func (c Certificate) checkValid(now time.Time) error {
+	if err := c.CheckNotRevoked(); err != nil {
+		return err
+	}
+	if end, expired := c.expired(now); expired {
+		return fmt.Errorf("certificate %s expired on %s; extend it first: reprosign-signer key extend %s --until DATE", c.File, date(end), quote(c.File))
+	}
+	return nil
+}
+
+func (c Certificate) expired(now time.Time) (end time.Time, expired bool) {
+	end, ever := c.Certificate().Expires()
+	return end, ever && !now.Before(end)
+}
+
+// primary returns the fingerprint by which gpg knows the certificate.
+func (c Certificate) primary() string { return c.Certificate().PrimaryFingerprint() }
+
+// offline reports whether the device has only a subkey of the certificate.
+func (c Certificate) offline() bool { return c.Fingerprint() != c.primary() }
+
+// merge adds what a file says about the certificate.
+func (c Certificate) merge(file string) (Certificate, error) {
+	data, err := config.ReadFile(file, openpgp.MaxKeyring)
+	if err != nil {
+		return Certificate{}, fmt.Errorf("reading certificate: %w", err)
+	}
+	merged, err := c.Merge(data)
+	if err != nil {
+		return Certificate{}, fmt.Errorf("%s: %w; expected what gpg --export %s writes, or a revocation certificate with no text before its BEGIN line", file, err, c.primary())
+	}
+	return Certificate{merged, c.File}, nil
+}
+
+// Validity says for how long the certificate is valid.
+func (c Certificate) Validity() string {
+	if r, revoked := c.Revocation(); revoked {
+		return fmt.Sprintf("revoked (%v, %s)", r.Reason, date(r.Created))
+	}
+	if end, ever := c.Certificate().Expires(); ever {
+		return "valid until " + date(end)
+	}
+	return "valid without end"
+}
+
+func date(t time.Time) string { return t.UTC().Format(time.DateOnly) }

@@ -1,0 +1,8 @@
+// Package signingkey extends, merges, revokes and rotates the OpenPGP certificates of a signer.
+//
+// A [Ceremony] does this for a person. It checks all input before the device signs, writes files,
+// and prints the next steps.
+//
+// The signer's [State] holds what makes these steps safe: a record of the signatures that are not
+// in the log, and the version of each certificate that the signer used last.
+package signingkey

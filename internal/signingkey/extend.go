@@ -1,0 +1,59 @@
+package signingkey
+
+import (
+	"context"
+	"fmt"
+	"time"
+)
+
+// Extend has the device extend the certificate in a file, also one that has expired. It writes the
+// result to the new file out, or replaces the file if out is empty.
+func (y Ceremony) Extend(ctx context.Context, file string, until time.Time, out string) error {
+	if !until.After(y.Now) {
+		return fmt.Errorf("--until %s is in the past; choose a date after today", date(until))
+	}
+	c, err := y.current(file)
+	if err != nil {
+		return err
+	}
+	if err := c.CheckNotRevoked(); err != nil {
+		return err
+	}
+	if c.offline() {
+		return y.extendOffline(c, until)
+	}
+	if err := c.Certificate().CheckExtend(until); err != nil {
+		return fmt.Errorf("certificate %s: %w", file, err)
+	}
+	if out, err = target(c, out); err != nil {
+		return err
+	}
+	k, err := y.key(ctx, c)
+	if err != nil {
+		return err
+	}
+	extended := Certificate{File: out}
+	if extended.Published, err = c.Extend(y.use(k, "extension"), y.Now, until); err != nil {
+		return err
+	}
+	if err := write(extended.asFile(public)); err != nil {
+		return err
+	}
+	y.notef("%s: certificate %s is %s. Earlier signatures stay valid.", out, c.Fingerprint(), extended.Validity())
+	y.advisePublishing(extended)
+	return nil
+}
+
+// extendOffline returns the error that says how gpg extends a certificate.
+func (y Ceremony) extendOffline(c Certificate, until time.Time) error {
+	gpg := "gpg"
+	if end, expired := c.expired(y.Now); expired { // see [openpgp.Published.Extend]
+		gpg += fmt.Sprintf(" --faked-system-time '%d!'", end.Unix()-1)
+	}
+	return fmt.Errorf(`certificate %[1]s can be extended only by its primary key, which is not in the HSM. Where that key is, run:
+  %[2]s --quick-set-expire %[3]s %[5]s
+  %[2]s --quick-set-expire %[3]s %[5]s %[4]s
+  gpg --armor --export %[3]s >extended.asc
+Then, here:
+  reprosign-signer key merge %[1]s extended.asc`, quote(c.File), gpg, c.primary(), c.Fingerprint(), date(until))
+}

@@ -1,0 +1,84 @@
+package signingkey
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/translog"
+	"github.com/reprosign/reprosign/internal/words"
+)
+
+// ListSigned lists the files and indexes that the key of a certificate signed, by the log: one
+// line for each, with the time of the decision, the suite, the SHA-256 and the name.
+func (y Ceremony) ListSigned(file string) error {
+	c, err := Read(file)
+	if err != nil {
+		return err
+	}
+	return y.listSigned(c)
+}
+
+func (y Ceremony) listSigned(c Certificate) error {
+	if y.State == "" {
+		return errors.New("listing what the key signed: the signer's state was not found; run this on the signer's machine, or name its settings with --config")
+	}
+	// A decision precedes its signatures. Two passes keep only those of this key in memory.
+	l := listing{Ceremony: y, certificate: c.Fingerprint(), suites: map[attest.Digest]string{}}
+	err := y.Facts(l.collect)
+	if err == nil {
+		err = y.Facts(l.print)
+	}
+	if err != nil {
+		return fmt.Errorf("listing what the key signed: %w", err)
+	}
+	y.notef("By the signer's copy of the log, key %s signed %s and %s.", l.certificate, words.Count(l.files, "file"), words.Count(l.indexes, "index file"))
+	return nil
+}
+
+// listing is the list of what one certificate signed.
+type listing struct {
+	Ceremony
+
+	certificate    string
+	suites         map[attest.Digest]string // by signed release or decision about an index
+	files, indexes int
+}
+
+func (l *listing) collect(f translog.Fact) error {
+	switch {
+	case f.Signatures != nil && f.Signatures.Certificate == l.certificate:
+		l.suites[f.Signatures.Release] = ""
+	case f.Kind == translog.KindIndexSigned && f.Index != nil:
+		signed, err := attest.ParseIndexSigned(f.Index.Payload)
+		if err != nil {
+			return err
+		}
+		if signed.Certificate == l.certificate {
+			l.suites[signed.Decision] = ""
+		}
+	}
+	return nil
+}
+
+func (l *listing) print(f translog.Fact) error {
+	_, signed := l.suites[f.Statement]
+	switch {
+	case f.Problem != "":
+	case signed && f.Opening != nil:
+		l.suites[f.Statement] = f.Opening.Suite
+	case signed && f.Index != nil:
+		d, err := attest.ParseIndexDecision(f.Index.Payload)
+		if err != nil {
+			return err
+		}
+		l.indexes++
+		fmt.Fprintf(l.Out, "%v  %s  %v  index %s\n", d.Decided, d.Suite, d.File.SHA256, d.Index)
+	case f.Decision != nil && l.suites[f.Decision.Release] != "":
+		for _, a := range f.Decision.Artifacts {
+			l.files++
+			fmt.Fprintf(l.Out, "%v  %s  %v  %s\n", f.Decision.Decided, l.suites[f.Decision.Release], a.SHA256, words.Plain(a.Name))
+		}
+	}
+	return nil
+}

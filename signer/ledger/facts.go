@@ -1,0 +1,43 @@
+package ledger
+
+import (
+	"bufio"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+
+	"github.com/go-json-experiment/json"
+
+	"github.com/reprosign/reprosign/attest/translog"
+	"github.com/reprosign/reprosign/internal/durable"
+)
+
+// ReadFacts hands the facts of the ledger in a directory to take, oldest first, and stops at its
+// first error. It works while a signer holds the ledger. It verifies nothing, so use it only for
+// reports.
+func ReadFacts(directory string, take func(translog.Fact) error) error {
+	f, err := os.Open(filepath.Join(directory, logName))
+	if err != nil {
+		return fmt.Errorf("reading the signer's copy of the log: %w", err)
+	}
+	defer f.Close()
+	lines := bufio.NewReader(f)
+	for n := 1; ; n++ {
+		data, err := durable.ReadLine(lines, maxLine)
+		if errors.Is(err, io.EOF) || errors.Is(err, durable.ErrTorn) {
+			return nil
+		}
+		var l line
+		if err == nil {
+			err = json.Unmarshal(data, &l)
+		}
+		if err == nil && l.Fact != nil {
+			err = take(*l.Fact)
+		}
+		if err != nil {
+			return fmt.Errorf("reading %s, line %d: %w", f.Name(), n, err)
+		}
+	}
+}
