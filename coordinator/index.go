@@ -67,6 +67,9 @@ type SignedIndex struct {
 	Envelope    *attest.Envelope
 	Entry       Entry
 	Evidence    []byte
+	// Second is what another certificate has signed, with the same Kinds; nil if only one has.
+	// It has neither Evidence nor a Second of its own.
+	Second *SignedIndex
 }
 
 // IndexStore is the memory of repository indexes. It is part of a [Store].

@@ -13,6 +13,7 @@ import (
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/indexformat"
 	"github.com/reprosign/reprosign/internal/retry"
 )
 
@@ -106,7 +107,7 @@ func (c *Coordinator) indexJob(ctx context.Context, j IndexJob) error {
 	if j.Decision == nil {
 		err = c.decideIndex(held, j, request)
 	} else {
-		err = c.finishIndex(held, j, request)
+		err = c.finishIndex(held, j)
 	}
 	lost := errors.Is(context.Cause(held), ErrFenced)
 	release()
@@ -243,12 +244,15 @@ func (c *Coordinator) readIndexDecision(ctx context.Context, e *attest.Envelope)
 
 // finishIndex gets the signatures on a logged decision, and stores them with their
 // evidence. While the database is away it keeps them: see [Coordinator.untilStored].
-func (c *Coordinator) finishIndex(ctx context.Context, j IndexJob, request attest.IndexRequest) error {
-	d, version, err := c.readIndexDecision(ctx, j.Decision)
+func (c *Coordinator) finishIndex(ctx context.Context, j IndexJob) error {
+	_, version, err := c.readIndexDecision(ctx, j.Decision)
 	if err != nil {
 		return err
 	}
 	proof, err := c.prover.Proof(ctx, j.LogIndex, version)
+	if errors.Is(err, ErrNotFound) && version.Digest != c.trust.Newest().Digest { // no such checkpoint may ever come
+		return bus.Errorf(bus.KindDenied, "the witnesses or the log key of policy %d were replaced before the decision was cosigned; %s", version.Serial, indexformat.LaterDate)
+	}
 	if errors.Is(err, ErrNotFound) {
 		return bus.Errorf(bus.KindNotReady, "no checkpoint over entry %d, the decision, is witnessed as policy %d requires", j.LogIndex, version.Serial)
 	}
@@ -261,51 +265,74 @@ func (c *Coordinator) finishIndex(ctx context.Context, j IndexJob, request attes
 	if err != nil {
 		return err
 	}
-	signed, err := readSignedIndex(reply, j, d, version)
+	signed, err := readSignedIndex(bus.IndexSignatures{Signatures: reply.Signatures, Made: reply.Made, Certificate: reply.Certificate}, j, version)
 	if err != nil {
 		return err
 	}
-	parts := evidence.IndexParts{
+	if reply.Second != nil {
+		second, err := readSignedIndex(*reply.Second, j, version)
+		if err != nil {
+			return err
+		}
+		signed.Second = &second
+	}
+	signed.Evidence, err = indexEvidence(signed, evidence.IndexParts{
 		Request: j.Envelope, Policies: c.trust.To(version.Digest), Decision: evidence.Logged{Envelope: j.Decision, Proof: proof},
-	}
-	if parts.Certificate, err = openpgp.ParseCertificate(reply.Certificate); err != nil {
-		return fmt.Errorf("certificate of index %s: %w", request.Index, err)
-	}
-	for i, kind := range signed.Kinds {
-		parts.Signatures = append(parts.Signatures, evidence.IndexSignature{Kind: kind, Signature: signed.Signatures[i]})
-	}
-	bundle, err := evidence.BuildIndex(parts)
+	})
 	if err != nil {
-		return err
-	}
-	if signed.Evidence, err = bundle.Encode(); err != nil {
 		return err
 	}
 	return c.untilStored(ctx, func() error { return c.store.FinishIndex(ctx, j, signed) })
 }
 
+// indexEvidence adds certificates and signatures to the other parts, and returns the encoded bundle.
+// Building it verifies that the policy names these certificates.
+func indexEvidence(s SignedIndex, parts evidence.IndexParts) (data []byte, err error) {
+	if parts.Certificate, parts.Signatures, err = s.parts(); err != nil {
+		return nil, err
+	}
+	if s.Second != nil {
+		if parts.SecondCertificate, parts.SecondSignatures, err = s.Second.parts(); err != nil {
+			return nil, err
+		}
+	}
+	bundle, err := evidence.BuildIndex(parts)
+	if err != nil {
+		return nil, err
+	}
+	return bundle.Encode()
+}
+
+// parts returns the certificate and its signatures for the evidence.
+func (s *SignedIndex) parts() (*openpgp.Certificate, []evidence.IndexSignature, error) {
+	certificate, err := openpgp.ParseCertificate(s.Certificate)
+	if err != nil {
+		return nil, nil, fmt.Errorf("certificate of the index: %w", err)
+	}
+	if certificate.Fingerprint() != s.Fingerprint {
+		return nil, nil, fmt.Errorf("signer's statement is about certificate %s, but it sent %s", s.Fingerprint, certificate.Fingerprint())
+	}
+	signatures := make([]evidence.IndexSignature, len(s.Kinds))
+	for i, kind := range s.Kinds {
+		signatures[i] = evidence.IndexSignature{Kind: kind, Signature: s.Signatures[i]}
+	}
+	return certificate, signatures, nil
+}
+
 // readSignedIndex checks that the signer's statement is about the decision that was
 // asked about, and names exactly the signatures beside it.
-func readSignedIndex(reply bus.SignReply, j IndexJob, d attest.IndexDecision, version *policy.Version) (SignedIndex, error) {
+func readSignedIndex(reply bus.IndexSignatures, j IndexJob, version *policy.Version) (SignedIndex, error) {
 	s, err := attest.OpenIndexSigned(reply.Made, version.SignerKey)
 	if err != nil {
 		return SignedIndex{}, err
 	}
-	suite, err := version.Suite(d.Suite)
-	if err != nil {
-		return SignedIndex{}, err
-	}
-	certificate, err := suite.IndexCertificate(d.Index)
-	if err != nil {
-		return SignedIndex{}, err
-	}
-	if s.Decision != j.Decision.Digest() || s.LogIndex != j.LogIndex || s.Certificate != certificate.Fingerprint || len(s.Signatures) != len(reply.Signatures) {
-		return SignedIndex{}, fmt.Errorf("signer's statement is not about the decision on index %s at log entry %d and certificate %s", d.Index, j.LogIndex, certificate.Fingerprint)
+	if s.Decision != j.Decision.Digest() || s.LogIndex != j.LogIndex || len(s.Signatures) != len(reply.Signatures) {
+		return SignedIndex{}, fmt.Errorf("signer's statement is not about the decision on the index at log entry %d", j.LogIndex)
 	}
 	out := SignedIndex{Fingerprint: s.Certificate, Certificate: reply.Certificate, Signatures: reply.Signatures, Envelope: reply.Made}
 	for i, g := range s.Signatures {
 		if g.Signature != attest.SHA256(reply.Signatures[i]) {
-			return SignedIndex{}, fmt.Errorf("signer's statement names another %s signature of index %s", g.Kind, d.Index)
+			return SignedIndex{}, fmt.Errorf("signer's statement names another %s signature of the index", g.Kind)
 		}
 		out.Kinds = append(out.Kinds, g.Kind)
 	}

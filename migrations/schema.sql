@@ -1116,12 +1116,18 @@ CREATE TABLE reprosign.index_signed (
     leaf bigint NOT NULL,
     evidence bytea NOT NULL,
     stored_at timestamp with time zone DEFAULT now() NOT NULL,
-    CONSTRAINT index_signed_check CHECK (((cardinality(signatures) = cardinality(kinds)) AND (cardinality(kinds) > 0)))
+    second_certificate text,
+    second_signatures bytea[],
+    second_leaf bigint,
+    CONSTRAINT index_signed_check CHECK (((cardinality(signatures) = cardinality(kinds)) AND (cardinality(kinds) > 0))),
+    CONSTRAINT second_is_whole CHECK (((num_nulls(second_certificate, second_signatures, second_leaf) = ANY (ARRAY[0, 3])) AND (second_certificate <> certificate) AND (cardinality(second_signatures) = cardinality(kinds))))
 );
 ALTER TABLE ONLY reprosign.index_signed
     ADD CONSTRAINT index_signed_leaf_key UNIQUE (leaf);
 ALTER TABLE ONLY reprosign.index_signed
     ADD CONSTRAINT index_signed_pkey PRIMARY KEY (decision);
+ALTER TABLE ONLY reprosign.index_signed
+    ADD CONSTRAINT index_signed_second_leaf_key UNIQUE (second_leaf);
 CREATE TRIGGER append_only BEFORE DELETE OR UPDATE OR TRUNCATE ON reprosign.index_signed FOR EACH STATEMENT EXECUTE FUNCTION reprosign.refuse_change();
 GRANT SELECT,INSERT ON TABLE reprosign.index_signed TO reprosign_coordinator;
 
@@ -2249,6 +2255,12 @@ ALTER TABLE ONLY reprosign.index_signed
 
 ALTER TABLE ONLY reprosign.index_signed
     ADD CONSTRAINT index_signed_leaf_fkey FOREIGN KEY (leaf) REFERENCES reprosign.log_leaves(id);
+
+ALTER TABLE ONLY reprosign.index_signed
+    ADD CONSTRAINT index_signed_second_certificate_fkey FOREIGN KEY (second_certificate) REFERENCES reprosign.certificates(fingerprint);
+
+ALTER TABLE ONLY reprosign.index_signed
+    ADD CONSTRAINT index_signed_second_leaf_fkey FOREIGN KEY (second_leaf) REFERENCES reprosign.log_leaves(id);
 
 ALTER TABLE ONLY reprosign.invitations
     ADD CONSTRAINT invitations_release_fkey FOREIGN KEY (release) REFERENCES reprosign.releases(id);

@@ -12,6 +12,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/translog"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/indexformat"
 	"github.com/reprosign/reprosign/signer/ledger"
 )
 
@@ -217,7 +218,7 @@ func (s *Signer) decideIndex(ctx context.Context, request *attest.Envelope, chec
 	if result.Refused > 0 {
 		return out, nil
 	}
-	if err := s.canSign(c); err != nil {
+	if err := s.canSign(c, now.index.Format); err != nil {
 		return nil, err
 	}
 	if checkOnly {
@@ -264,23 +265,10 @@ func (c *indexCase) unsigned(v ledger.View, e earlier, check bool) error {
 }
 
 // canSign reports why this signer cannot sign the index. A decision would be of no use then.
-func (s *Signer) canSign(c *indexCase) error {
+func (s *Signer) canSign(c *indexCase, format *indexformat.Format) error {
 	if key, err := c.version.SignerKey(s.key.Name()); err != nil || key.Fingerprint() != s.key.Fingerprint() {
 		return refusal(bus.KindUnavailable, "statement key %q of this signer is not in policy %d", s.key.Name(), c.version.Serial)
 	}
-	_, err := s.indexCertificate(c)
+	_, err := s.indexCertificates(format, c.suite.IndexCertificates(c.rules.Name), c.at)
 	return err
-}
-
-// indexCertificate returns the certificate that the newest policy names for the index.
-func (s *Signer) indexCertificate(c *indexCase) (Certificate, error) {
-	named, err := c.suite.IndexCertificate(c.rules.Name)
-	if err != nil {
-		return Certificate{}, refusal(bus.KindDenied, "%w", err)
-	}
-	certificate, held := s.certificate(named.Fingerprint)
-	if !held {
-		return certificate, refusal(bus.KindUnavailable, "certificate %s is not held by this signer; its operator must add it to the signer's settings", named.Fingerprint)
-	}
-	return certificate, nil
 }

@@ -20,10 +20,10 @@ import (
 // indexWarrant is the permission to sign one repository index. Nothing about an
 // index reaches the device without one, and [Signer.indexWarrant] is the way to it.
 type indexWarrant struct {
-	decision    translog.IndexState
-	origin      string // of the log
-	certificate Certificate
-	index       *indexformat.Index
+	decision     translog.IndexState
+	origin       string        // of the log
+	certificates []Certificate // one or two
+	index        *indexformat.Index
 }
 
 func (s *Signer) signIndex(ctx context.Context, request *attest.Envelope, decision attest.Digest) (bus.SignReply, error) {
@@ -31,49 +31,76 @@ func (s *Signer) signIndex(ctx context.Context, request *attest.Envelope, decisi
 	if err != nil {
 		return bus.SignReply{}, err
 	}
-	d, certificate := w.decision.Decision, w.certificate.Certificate
-	err = s.promises.Give(certificate.Fingerprint(), []promise.Promise{{
-		SHA512: d.File.SHA512, Decision: promise.Decision{Release: d.Request, Statement: w.decision.Statement},
-	}})
-	switch {
-	case errors.Is(err, promise.ErrOther):
-		return bus.SignReply{}, refusal(bus.KindDenied, "%w: %w", errSignedBefore, err)
-	case err != nil:
-		return bus.SignReply{}, refusal(bus.KindUnavailable, "%w", err)
-	}
-	reply := bus.SignReply{Certificate: certificate.Binary()}
-	made := attest.IndexSigned{
-		Signer: s.key.Name(), Decision: w.decision.Statement, LogIndex: w.decision.Index, Certificate: certificate.Fingerprint(),
-	}
-	for _, wanted := range w.index.Format.Signatures {
-		kind := wanted.Kind()
-		subject := subjectOf(certificate.Fingerprint(), d.File.SHA512, w.decision.Statement) + string(kind)
-		signature, err := s.made.signature(ctx, subject, func() ([]byte, error) { return s.askIndex(ctx, w, wanted) })
-		if err != nil {
-			s.metrics.failed.Inc()
+	// All promises come first: a signature is of no use if the other one cannot be made.
+	for _, c := range w.certificates {
+		if err := s.promiseIndex(w, c); err != nil {
 			return bus.SignReply{}, err
 		}
-		reply.Signatures = append(reply.Signatures, signature)
-		made.Signatures = append(made.Signatures, attest.IndexSignature{Kind: kind, Signature: attest.SHA256(signature)})
 	}
-	if reply.Made, err = made.Seal(s.key); err != nil {
+	first, err := s.signIndexWith(ctx, w, w.certificates[0])
+	if err != nil {
 		return bus.SignReply{}, err
 	}
-	s.ledger.Own(translog.OwnLeaf(reply.Made, s.key.VerifierKey))
+	reply := bus.SignReply{Signatures: first.Signatures, Made: first.Made, Certificate: first.Certificate}
+	if len(w.certificates) > 1 {
+		if reply.Second, err = s.signIndexWith(ctx, w, w.certificates[1]); err != nil {
+			return bus.SignReply{}, err
+		}
+	}
+	d := w.decision.Decision
 	s.signedIndexes.Store([2]string{d.Suite, d.Index}, w.decision.Statement)
 	s.log.InfoContext(ctx, "index signed", slog.String("suite", d.Suite), slog.String("index", d.Index), slog.Any("decision", w.decision.Statement))
 	return reply, nil
 }
 
+// promiseIndex makes durable which decision the signatures of a certificate will name.
+func (s *Signer) promiseIndex(w *indexWarrant, c Certificate) error {
+	d := w.decision.Decision
+	err := s.promises.Give(c.Certificate.Fingerprint(), []promise.Promise{{
+		SHA512: d.File.SHA512, Decision: promise.Decision{Release: d.Request, Statement: w.decision.Statement},
+	}})
+	switch {
+	case errors.Is(err, promise.ErrOther):
+		return refusal(bus.KindDenied, "%w: %w", errSignedBefore, err)
+	case err != nil:
+		return refusal(bus.KindUnavailable, "%w", err)
+	}
+	return nil
+}
+
+// signIndexWith returns the signatures of one certificate, and the statement about them.
+func (s *Signer) signIndexWith(ctx context.Context, w *indexWarrant, c Certificate) (*bus.IndexSignatures, error) {
+	fingerprint := c.Certificate.Fingerprint()
+	out := &bus.IndexSignatures{Certificate: c.Certificate.Binary()}
+	made := attest.IndexSigned{Signer: s.key.Name(), Decision: w.decision.Statement, LogIndex: w.decision.Index, Certificate: fingerprint}
+	for _, wanted := range w.index.Format.Signatures {
+		kind := wanted.Kind()
+		subject := subjectOf(fingerprint, w.decision.Decision.File.SHA512, w.decision.Statement) + string(kind)
+		signature, err := s.made.signature(ctx, subject, func() ([]byte, error) { return s.askIndex(ctx, w, c, wanted) })
+		if err != nil {
+			s.metrics.failed.Inc()
+			return nil, err
+		}
+		out.Signatures = append(out.Signatures, signature)
+		made.Signatures = append(made.Signatures, attest.IndexSignature{Kind: kind, Signature: attest.SHA256(signature)})
+	}
+	var err error
+	if out.Made, err = made.Seal(s.key); err != nil {
+		return nil, err
+	}
+	s.ledger.Own(translog.OwnLeaf(out.Made, s.key.VerifierKey))
+	return out, nil
+}
+
 // askIndex has the device make one signature over an index.
-func (s *Signer) askIndex(ctx context.Context, w *indexWarrant, wanted indexformat.Signature) ([]byte, error) {
+func (s *Signer) askIndex(ctx context.Context, w *indexWarrant, c Certificate, wanted indexformat.Signature) ([]byte, error) {
 	d := w.decision.Decision
 	s.metrics.asked.Inc()
-	signature, err := wanted.Sign(w.certificate.Certificate, key.Signer(ctx, w.certificate.Key), w.index.Content, openpgp.Options{
+	signature, err := wanted.Sign(c.Certificate, key.Signer(ctx, c.Key), w.index.Content, openpgp.Options{
 		Created: d.Decided.Time(), Notations: evidence.Notations(w.origin, w.decision.Statement, attest.GroundCoverage, d.File.SHA512),
 	})
 	if err == nil {
-		s.counted(w.certificate.Certificate.Fingerprint(), d.File.SHA512)
+		s.counted(c.Certificate.Fingerprint(), d.File.SHA512)
 	}
 	return signature, err
 }
@@ -84,6 +111,7 @@ func (s *Signer) askIndex(ctx context.Context, w *indexWarrant, wanted indexform
 func (s *Signer) indexWarrant(ctx context.Context, request *attest.Envelope, decision attest.Digest) (*indexWarrant, error) {
 	logged := func(v ledger.View) bool { _, there := v.IndexDecision(decision); return there }
 	w := &indexWarrant{}
+	var named []policy.Certificate
 	look := func(c *indexCase, v ledger.View) error {
 		var there bool
 		if w.decision, there = v.IndexDecision(decision); !there {
@@ -102,9 +130,11 @@ func (s *Signer) indexWarrant(ctx context.Context, request *attest.Envelope, dec
 			return err
 		}
 		under, err := c.stillValid(v, w.decision.Decision)
-		if err == nil {
-			w.origin = under.Log.Origin
+		if err != nil {
+			return err
 		}
+		w.origin = under.Log.Origin
+		named, err = c.stillNamed(under)
 		return err
 	}
 	c, err := s.indexCase(ctx, request, logged, look)
@@ -116,15 +146,16 @@ func (s *Signer) indexWarrant(ctx context.Context, request *attest.Envelope, dec
 		return nil, err
 	}
 	w.index = now.index
-	if w.certificate, err = s.indexCertificate(c); err != nil {
-		return nil, err
-	}
 	_, err = s.indexCase(ctx, request, logged, func(c *indexCase, v ledger.View) error {
 		if err := look(c, v); err != nil {
 			return err
 		}
 		return c.confirm(v, now, before)
 	})
+	if err != nil {
+		return nil, err
+	}
+	w.certificates, err = s.indexCertificates(now.index.Format, named, w.decision.Decision.Decided)
 	return w, err
 }
 
@@ -155,7 +186,7 @@ func (c *indexCase) confirm(v ledger.View, now *repository, e earlier) error {
 		"treat statement key %q as stolen", c.rules.Name, c.suite.Name, wrong, d.Signer)
 }
 
-// stillValid refuses a decision whose policy has ended, or whose statement key or certificate the
+// stillValid refuses a decision whose policy has ended, or whose statement key or certificates the
 // newest policy has replaced. It returns the decision's policy.
 func (c *indexCase) stillValid(v ledger.View, d attest.IndexDecision) (*policy.Version, error) {
 	under, known := v.Chain().ByDigest(d.Policy)
@@ -170,15 +201,11 @@ func (c *indexCase) stillValid(v ledger.View, d attest.IndexDecision) (*policy.V
 	if err := under.InForce(c.at); err != nil {
 		return nil, refusal(bus.KindDenied, "%w; %s", err, again)
 	}
-	suite, err := under.Suite(d.Suite)
+	named, err := c.stillNamed(under)
 	if err != nil {
 		return nil, err
 	}
-	before, err := suite.IndexCertificate(d.Index)
-	if err != nil {
-		return nil, err
-	}
-	if after, err := c.suite.IndexCertificate(d.Index); err != nil || after.Fingerprint != before.Fingerprint {
+	if len(named) == 0 {
 		return nil, refusal(bus.KindDenied, "policy %d names another certificate for it than policy %d, under which it was decided; %s", c.version.Serial, under.Serial, again)
 	}
 	return under, nil

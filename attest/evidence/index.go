@@ -22,7 +22,47 @@ type IndexBundle struct {
 	MediaType   string             `json:"mediaType"`   // always [IndexMediaType]
 	Policies    []*attest.Envelope `json:"policies"`    // oldest first; the last is the decision's
 	Request     *attest.Envelope   `json:"request"`
-	Signatures  []IndexSignature   `json:"signatures"` // by kind
+	Second      *IndexSigner       `json:"second,omitzero"` // nil unless two certificates have signed
+	Signatures  []IndexSignature   `json:"signatures"`      // by kind
+}
+
+// IndexSigner is a certificate with its signatures over an index.
+type IndexSigner struct {
+	Certificate []byte           `json:"certificate"` // OpenPGP, binary
+	Signatures  []IndexSignature `json:"signatures"`  // by kind
+}
+
+// signers returns the one or two certificates with their signatures, in the order of the policy.
+func (b *IndexBundle) signers() []IndexSigner {
+	all := []IndexSigner{{b.Certificate, b.Signatures}}
+	if b.Second != nil {
+		all = append(all, *b.Second)
+	}
+	return all
+}
+
+// Certificates returns the one or two certificates that have signed, binary, in the order of the
+// policy.
+func (b *IndexBundle) Certificates() [][]byte {
+	var all [][]byte
+	for _, s := range b.signers() {
+		all = append(all, s.Certificate)
+	}
+	return all
+}
+
+// Packets returns the signatures of a kind as clients get them: one binary packet of each
+// certificate, one after the other. It returns nil if there is none.
+func (b *IndexBundle) Packets(kind attest.SignatureKind) []byte {
+	var packets []byte
+	for _, by := range b.signers() {
+		for _, s := range by.Signatures {
+			if s.Kind == kind {
+				packets = append(packets, s.Signature...)
+			}
+		}
+	}
+	return packets
 }
 
 // IndexSignature is one OpenPGP signature over the index.
@@ -39,6 +79,9 @@ type IndexParts struct {
 	Certificate *openpgp.Certificate
 	// Signatures are of both kinds for apt, and detached alone for pacman, in any order.
 	Signatures []IndexSignature
+	// SecondCertificate and SecondSignatures are set if two certificates have signed.
+	SecondCertificate *openpgp.Certificate
+	SecondSignatures  []IndexSignature
 }
 
 // BuildIndex puts an index bundle together and verifies it, as [Build] does for a
@@ -70,6 +113,9 @@ func buildIndex(p IndexParts) (*IndexBundle, error) {
 	b := &IndexBundle{
 		Certificate: p.Certificate.Binary(), MediaType: IndexMediaType, Policies: p.Policies, Request: p.Request,
 		Signatures: slices.SortedFunc(slices.Values(p.Signatures), compareIndexSignatures),
+	}
+	if p.SecondCertificate != nil {
+		b.Second = &IndexSigner{p.SecondCertificate.Binary(), slices.SortedFunc(slices.Values(p.SecondSignatures), compareIndexSignatures)}
 	}
 	if b.Decision, err = rules.prove(p.Decision, d.Policy, d.Signer); err != nil {
 		return nil, fmt.Errorf("decision: %w", err)
@@ -124,17 +170,26 @@ func (b *IndexBundle) check() error {
 	if n := len(b.Policies); n < 1 || n > MaxPolicies {
 		return malformed("%d policies, 1 to %d allowed", n, MaxPolicies)
 	}
-	if n := len(b.Certificate); n < 1 || n > openpgp.MaxCertificate {
+	for _, s := range b.signers() {
+		if err := s.check(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (by IndexSigner) check() error {
+	if n := len(by.Certificate); n < 1 || n > openpgp.MaxCertificate {
 		return malformed("certificate of %d bytes, 1 to %d allowed", n, openpgp.MaxCertificate)
 	}
-	if len(b.Signatures) == 0 {
+	if len(by.Signatures) == 0 {
 		return malformed("no signature")
 	}
-	for i, s := range b.Signatures {
+	for i, s := range by.Signatures {
 		if s.Kind != attest.Cleartext && s.Kind != attest.DetachedBinary {
 			return malformed("signature of kind %.40q, expected %q or %q", s.Kind, attest.Cleartext, attest.DetachedBinary)
 		}
-		if i > 0 && b.Signatures[i-1].Kind >= s.Kind {
+		if i > 0 && by.Signatures[i-1].Kind >= s.Kind {
 			return malformed("signature of kind %s is out of order or listed twice", s.Kind)
 		}
 		if n := len(s.Signature); n < 1 || n > openpgp.MaxSignature {

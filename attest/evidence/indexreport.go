@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -33,16 +32,33 @@ type IndexReport struct {
 
 	Unwitnessed bool // as in [Report]
 	Insecure    bool // as in [Report]
-	// Shared says that the certificate signs other indexes too, or files: clients cannot
+	// Shared says that a certificate signs other indexes too, or files: clients cannot
 	// tell by the key which of them a signature is for.
 	Shared bool
 
 	otherIndexes, files bool // what a shared certificate signs too
 
-	format      *indexformat.Format
-	unchecked   []string
+	format    *indexformat.Format
+	unchecked []string
+	signers   []indexSigner
+
+	cleartext, detached []byte // see [IndexBundle.Packets]
+}
+
+// indexSigner is an [IndexSigner] whose certificate the policy names.
+type indexSigner struct {
 	certificate *openpgp.Certificate
 	signatures  []IndexSignature // of the format's kinds, in its order
+}
+
+// Fingerprints returns those of the one or two certificates that have signed, in the order of the
+// policy.
+func (r *IndexReport) Fingerprints() []string {
+	all := make([]string, len(r.signers))
+	for i, by := range r.signers {
+		all[i] = by.certificate.Fingerprint()
+	}
+	return all
 }
 
 // IndexSummary returns what was decided about an index, as the end of a sentence.
@@ -98,8 +114,8 @@ func (r *IndexReport) Caveats() []string {
 }
 
 // CheckFile reads an index file and reports the signatures over it. It takes a
-// pacman database, a Release file, or an InRelease file, whose own signature must be
-// the one in the evidence. The name is for messages only. If the file is not the
+// pacman database, a Release file, or an InRelease file, whose own signatures must be
+// those in the evidence. The name is for messages only. If the file is not the
 // decided one, the error wraps [ErrNotVerified].
 func (r *IndexReport) CheckFile(name string, file io.Reader) ([]FileSignature, error) {
 	if r.format == nil {
@@ -113,7 +129,7 @@ func (r *IndexReport) CheckFile(name string, file io.Reader) ([]FileSignature, e
 	if err != nil {
 		return nil, notVerified("file", err)
 	}
-	if inside != nil && !r.has(attest.Cleartext, inside) {
+	if inside != nil && !bytes.Equal(inside, r.cleartext) {
 		return nil, notVerified("file", fmt.Errorf("the signature in %q is not the one in the evidence", name))
 	}
 	decided := r.Decision.File
@@ -123,19 +139,16 @@ func (r *IndexReport) CheckFile(name string, file io.Reader) ([]FileSignature, e
 			name, found.Size, found.SHA256, decided.Size, decided.SHA256))
 	}
 	var valid []FileSignature
-	for i, s := range r.signatures {
-		signature, err := r.format.Signatures[i].Verify(r.certificate, s.Signature, content)
-		if err != nil {
-			return nil, notVerified("signature", err)
+	for _, by := range r.signers {
+		for i, s := range by.signatures {
+			signature, err := r.format.Signatures[i].Verify(by.certificate, s.Signature, content)
+			if err != nil {
+				return nil, notVerified("signature", err)
+			}
+			valid = append(valid, FileSignature{Certificate: by.certificate.Fingerprint(), UserID: by.certificate.UserIDs()[0], Created: signature.Created})
 		}
-		valid = append(valid, FileSignature{Certificate: r.certificate.Fingerprint(), UserID: r.certificate.UserIDs()[0], Created: signature.Created})
 	}
 	return valid, nil
-}
-
-// has reports whether the evidence has this signature.
-func (r *IndexReport) has(kind attest.SignatureKind, signature []byte) bool {
-	return slices.ContainsFunc(r.signatures, func(s IndexSignature) bool { return s.Kind == kind && bytes.Equal(s.Signature, signature) })
 }
 
 // CheckDetached reports why a detached signature, binary or armored, is not the
@@ -147,8 +160,8 @@ func (r *IndexReport) CheckDetached(signature []byte) error {
 			return notVerified("detached signature", err)
 		}
 	}
-	if !r.has(attest.DetachedBinary, signature) {
-		return notVerified("detached signature", errors.New("it is not the one in the evidence, by "+r.certificate.Fingerprint()))
+	if r.format == nil || !bytes.Equal(signature, r.detached) {
+		return notVerified("detached signature", errors.New("it is not the one in the evidence, by "+strings.Join(r.Fingerprints(), " and ")))
 	}
 	return nil
 }

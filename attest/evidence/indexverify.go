@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/openpgp"
@@ -43,7 +44,7 @@ func (v *indexVerifier) verify() (*IndexReport, error) {
 		{"policy in force", v.inForce},
 		{"rule", v.rule},
 		{"dates", v.dates},
-		{"certificate", v.certificate},
+		{"certificate", v.certificates},
 		{"signatures", v.signatures},
 	})
 	if err != nil {
@@ -162,50 +163,87 @@ func (v *indexVerifier) dates() (string, error) {
 	return fmt.Sprintf("dated %v, valid until %v", d.Date, d.ValidUntil), nil
 }
 
-func (v *indexVerifier) certificate() (string, error) {
-	c, err := openpgp.ParseCertificate(v.bundle.Certificate)
-	if err != nil {
-		return "", err
+// certificates checks that the signers are among those of the policy, in its order. One of two may
+// be missing: it may have expired, or clients may accept only one signature.
+func (v *indexVerifier) certificates() (string, error) {
+	r := v.report
+	if v.bundle.Second != nil && !r.format.SeveralSigners {
+		return "", malformed("an index for %s is signed by one certificate", v.rules.Format)
 	}
-	if !bytes.Equal(c.Binary(), v.bundle.Certificate) {
-		return "", malformed("certificate %s is armored", c.Fingerprint())
+	named := v.suite.IndexCertificates(v.rules.Name)
+	var found []string
+	previous := -1
+	for _, s := range v.bundle.signers() {
+		c, err := openpgp.ParseCertificate(s.Certificate)
+		if err != nil {
+			return "", err
+		}
+		if !bytes.Equal(c.Binary(), s.Certificate) {
+			return "", malformed("certificate %s is armored", c.Fingerprint())
+		}
+		i := slices.IndexFunc(named, func(n policy.Certificate) bool { return n.Fingerprint == c.Fingerprint() })
+		if i < 0 {
+			return "", fmt.Errorf("index %s of suite %s is signed by certificate %s, not by %s", v.rules.Name, v.suite.Name, eitherOf(named), c.Fingerprint())
+		}
+		if i <= previous {
+			return "", malformed("certificate %s is out of order or listed twice", c.Fingerprint())
+		}
+		previous, found = i, append(found, c.Fingerprint())
+		r.signers = append(r.signers, indexSigner{c, s.Signatures})
+		r.noteSharing(named[i])
 	}
-	named, err := v.suite.IndexCertificate(v.rules.Name)
-	if err != nil {
-		return "", err
+	return strings.Join(found, " and ") + ", which the policy names for this index", nil
+}
+
+func eitherOf(certificates []policy.Certificate) string {
+	fingerprints := make([]string, len(certificates))
+	for i, c := range certificates {
+		fingerprints[i] = c.Fingerprint
 	}
-	if named.Fingerprint != c.Fingerprint() {
-		return "", fmt.Errorf("index %s of suite %s is signed by certificate %s, not by %s", v.rules.Name, v.suite.Name, named.Fingerprint, c.Fingerprint())
-	}
-	v.report.certificate, v.report.Shared = c, named.Shared
+	return strings.Join(fingerprints, " or ")
+}
+
+// noteSharing records what else a certificate of the index signs.
+func (r *IndexReport) noteSharing(c policy.Certificate) {
+	suites, indexes := r.Policy.Uses(c.Fingerprint)
+	r.Shared = r.Shared || c.Shared
+	r.files = r.files || suites > 0
 	// Without another use in the policy, it is shared with indexes that are signed elsewhere.
-	suites, indexes := v.report.Policy.Uses(named.Fingerprint)
-	v.report.files, v.report.otherIndexes = suites > 0, named.Shared && (indexes > 1 || suites == 0)
-	return fmt.Sprintf("%s, which the policy names for this index", c.Fingerprint()), nil
+	r.otherIndexes = r.otherIndexes || c.Shared && (indexes > 1 || suites == 0)
 }
 
 // signatures checks what the signatures say. Whether they are over the file is for
 // [IndexReport.CheckFile], which has the file.
 func (v *indexVerifier) signatures() (string, error) {
 	r := v.report
-	kinds := r.format.Kinds()
-	if !slices.EqualFunc(v.bundle.Signatures, kinds, func(s IndexSignature, kind attest.SignatureKind) bool { return s.Kind == kind }) {
-		return "", malformed("an index for %s has signatures of kind %v, no others", v.rules.Format, kinds)
-	}
-	said := Notations(r.Origin, v.bundle.Decision.Envelope.Digest(), attest.GroundCoverage, r.Decision.File.SHA512)
-	for i, s := range v.bundle.Signatures {
-		parsed, err := r.format.Signatures[i].Parse(s.Signature)
-		if err != nil {
+	for _, by := range r.signers {
+		if err := v.signaturesOf(by); err != nil {
 			return "", err
 		}
-		if parsed.IssuerFingerprint != r.certificate.Fingerprint() {
-			return "", fmt.Errorf("%w: signature of kind %s is by %s", openpgp.ErrOtherKey, s.Kind, parsed.IssuerFingerprint)
+	}
+	r.cleartext, r.detached = v.bundle.Packets(attest.Cleartext), v.bundle.Packets(attest.DetachedBinary)
+	return fmt.Sprintf("%d, each names this decision", len(r.signers)*len(r.format.Signatures)), nil
+}
+
+func (v *indexVerifier) signaturesOf(by indexSigner) error {
+	r := v.report
+	kinds := r.format.Kinds()
+	if !slices.EqualFunc(by.signatures, kinds, func(s IndexSignature, kind attest.SignatureKind) bool { return s.Kind == kind }) {
+		return malformed("an index for %s has signatures of kind %v, no others", v.rules.Format, kinds)
+	}
+	said := Notations(r.Origin, v.bundle.Decision.Envelope.Digest(), attest.GroundCoverage, r.Decision.File.SHA512)
+	for i, s := range by.signatures {
+		parsed, err := r.format.Signatures[i].Parse(s.Signature)
+		if err != nil {
+			return err
+		}
+		if parsed.IssuerFingerprint != by.certificate.Fingerprint() {
+			return fmt.Errorf("%w: signature of kind %s is by %s", openpgp.ErrOtherKey, s.Kind, parsed.IssuerFingerprint)
 		}
 		if attest.At(parsed.Created) != r.Decision.Decided || !slices.Equal(parsed.Notations, said) {
-			return "", fmt.Errorf("time and notations of the signature of kind %s do not name this decision; it says %v, created %v",
+			return fmt.Errorf("time and notations of the signature of kind %s do not name this decision; it says %v, created %v",
 				s.Kind, parsed.Notations, attest.At(parsed.Created))
 		}
 	}
-	r.signatures = v.bundle.Signatures
-	return fmt.Sprintf("%d, each names this decision", len(r.signatures)), nil
+	return nil
 }

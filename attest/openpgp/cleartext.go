@@ -58,13 +58,20 @@ func VerifyText(cert *Certificate, signature, text []byte) (*Signature, error) {
 }
 
 // EncodeCleartext returns text and binary signature as one cleartext signed message. From a
-// Release file it makes the InRelease file. It does not verify the signature.
+// Release file it makes the InRelease file. signature may be several packets, one
+// after the other. They are not verified.
 func EncodeCleartext(text, signature []byte) ([]byte, error) {
 	if err := checkText(text); err != nil {
 		return nil, fmt.Errorf("writing cleartext signed message: %w", err)
 	}
-	if _, err := parseKind(Cleartext, signature); err != nil {
+	packets, err := SplitSignatures(signature)
+	if err != nil {
 		return nil, fmt.Errorf("writing cleartext signed message: %w", err)
+	}
+	for _, p := range packets {
+		if _, err := parseKind(Cleartext, p); err != nil {
+			return nil, fmt.Errorf("writing cleartext signed message: %w", err)
+		}
 	}
 	message := bytes.Clone(cleartextHead)
 	for line := range bytes.Lines(text) {
@@ -78,7 +85,7 @@ func EncodeCleartext(text, signature []byte) ([]byte, error) {
 
 // DecodeCleartext returns the text and the binary signature in a cleartext signed message.
 // It accepts exactly what [EncodeCleartext] writes, and keeps the ends of lines as they are. It
-// does not verify the signature; [VerifyText] does.
+// does not verify the signature; [VerifyText] does, after [SplitSignatures] if there may be several.
 func DecodeCleartext(message []byte) (text, signature []byte, err error) {
 	text, signature, err = decodeCleartext(message)
 	if err != nil {

@@ -24,3 +24,13 @@ func Unpack(name string, r io.Reader) (io.ReadCloser, error) {
 	}
 	return io.NopCloser(plain), nil
 }
+
+// UnpackDatabase returns the tar archive of a pacman database, which may be packed. Its size is
+// not limited; [ReadPacman] checks that.
+func UnpackDatabase(database io.Reader) (io.Reader, error) {
+	plain, err := decompress.ByContent(database)
+	if err != nil {
+		return nil, malformed("unpacking: %w", err)
+	}
+	return plain, nil
+}

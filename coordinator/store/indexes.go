@@ -180,15 +180,19 @@ func (w *Writer) FinishIndex(ctx context.Context, j coordinator.IndexJob, s coor
 			}
 			return err
 		}
-		leaf, err := appendEntry(ctx, tx, s.Entry, attest.Digest{})
+		b := &pgx.Batch{}
+		first, err := logSigner(ctx, tx, b, &s)
 		if err != nil {
 			return err
 		}
-		b := &pgx.Batch{}
-		keepCertificate(b, s.Fingerprint, s.Certificate)
+		second, err := logSigner(ctx, tx, b, s.Second)
+		if err != nil {
+			return err
+		}
 		exec(b, `
-			INSERT INTO index_signed (decision, certificate, kinds, signatures, leaf, evidence) VALUES ($1::bytea, $2, $3, $4, $5, $6)`,
-			decision[:], s.Fingerprint, s.Kinds, s.Signatures, leaf, s.Evidence)
+			INSERT INTO index_signed (decision, kinds, evidence, certificate, signatures, leaf, second_certificate, second_signatures, second_leaf)
+			VALUES ($1::bytea, $2, $3, $4, $5, $6, $7, $8, $9)`,
+			decision[:], s.Kinds, s.Evidence, first.certificate, first.signatures, first.leaf, second.certificate, second.signatures, second.leaf)
 		exec(b, `UPDATE index_progress SET state = 'signed', reason = 'signed', claimable_at = NULL WHERE request = $1`, j.Request[:])
 		// The signer reads this index before it decides about the next one, and no older one.
 		exec(b, `
@@ -201,6 +205,27 @@ func (w *Writer) FinishIndex(ctx context.Context, j coordinator.IndexJob, s coor
 		}
 		return notify(ctx, tx, coordinator.TopicOutbox, coordinator.TopicIndex)
 	})
+}
+
+// indexSigner holds the columns of index_signed that each certificate has. Zero means NULL.
+type indexSigner struct {
+	certificate *string
+	signatures  [][]byte
+	leaf        *int64
+}
+
+// logSigner logs the statement about the signatures of one certificate, and keeps the certificate.
+// s may be nil.
+func logSigner(ctx context.Context, tx pgx.Tx, b *pgx.Batch, s *coordinator.SignedIndex) (indexSigner, error) {
+	if s == nil {
+		return indexSigner{}, nil
+	}
+	leaf, err := appendEntry(ctx, tx, s.Entry, attest.Digest{})
+	if err != nil {
+		return indexSigner{}, err
+	}
+	keepCertificate(b, s.Fingerprint, s.Certificate)
+	return indexSigner{&s.Fingerprint, s.Signatures, &leaf}, nil
 }
 
 // RetryIndex has the signer asked again at a time; with anew for another decision.
@@ -244,29 +269,31 @@ func (w *Writer) RefuseIndex(ctx context.Context, j coordinator.IndexJob, reason
 func (w *Writer) Index(ctx context.Context, request attest.Digest) (*bus.IndexStatus, error) {
 	s := &bus.IndexStatus{Request: request}
 	var requested time.Time
-	var certificate *string
 	var kinds []string
-	var signatures [][]byte
+	var first, second indexSigner
 	err := w.pool.QueryRow(ctx, `
 		SELECT q.publisher, q.suite, q.index, q.sha256, p.state,
 		       COALESCE((SELECT 'waiting for an earlier request for this index, which is ' || first.reason FROM index_progress first
 		                  WHERE p.state = 'waiting' AND first.state = 'waiting' AND first.suite = p.suite AND first.index = p.index
 		                    AND (first.waits_since, first.request) < (p.waits_since, p.request)
 		                  ORDER BY first.waits_since, first.request LIMIT 1), p.reason),
-		       p.verdict, q.stored_at, i.index, s.certificate, s.kinds, s.signatures
+		       p.verdict, q.stored_at, i.index, s.kinds, s.certificate, s.signatures, s.second_certificate, s.second_signatures
 		  FROM index_requests q
 		  JOIN index_progress p ON p.request = q.digest
 		  LEFT JOIN index_decisions d ON d.digest = p.decision
 		  LEFT JOIN log_entries i ON i.leaf = d.leaf
 		  LEFT JOIN index_signed s ON s.decision = p.decision
 		 WHERE q.digest = $1`, request[:]).
-		Scan(&s.Publisher, &s.Suite, &s.Index, digest{&s.SHA256}, &s.State, &s.Reason, &s.Verdict, &requested, &s.LogIndex, &certificate, &kinds, &signatures)
+		Scan(&s.Publisher, &s.Suite, &s.Index, digest{&s.SHA256}, &s.State, &s.Reason, &s.Verdict, &requested, &s.LogIndex,
+			&kinds, &first.certificate, &first.signatures, &second.certificate, &second.signatures)
 	if err != nil {
 		return nil, wrap("reading the index of request "+request.Short(), err)
 	}
 	s.Requested = attest.At(requested)
-	for i, kind := range kinds {
-		s.Signatures = append(s.Signatures, bus.SignatureStatus{Certificate: *certificate, Kind: kind, Signature: signatures[i]})
+	for _, by := range []indexSigner{first, second} {
+		for i, signature := range by.signatures {
+			s.Signatures = append(s.Signatures, bus.SignatureStatus{Certificate: *by.certificate, Kind: kinds[i], Signature: signature})
+		}
 	}
 	return s, nil
 }

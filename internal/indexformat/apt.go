@@ -22,9 +22,10 @@ var apt = Format{
 		{cleartext, besideRelease("InRelease"), openpgp.EncodeCleartext},
 		{detached, besideRelease("Release.gpg"), func(_, packet []byte) ([]byte, error) { return openpgp.Armor(packet), nil }},
 	},
-	FilePrefix: releaseFile,
-	IsFileName: func(name string) bool { return name == releaseFile },
-	ClientPath: func(name string) string { return "dists/" + name + "/InRelease" },
+	SeveralSigners: true,
+	FilePrefix:     releaseFile,
+	IsFileName:     func(name string) bool { return name == releaseFile },
+	ClientPath:     func(name string) string { return "dists/" + name + "/InRelease" },
 
 	PackageKind:     packaging.Deb,
 	PackageEnding:   ".deb",
@@ -35,6 +36,7 @@ var apt = Format{
 
 	recognizes: isText,
 	parse:      parseRelease,
+	renew:      renewRelease,
 	evidenceOf: func(index string) string {
 		dir, _ := path.Split(index)
 		return dir + "InRelease"

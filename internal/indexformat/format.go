@@ -41,8 +41,11 @@ type Format struct {
 	// the same packages with their files, and is signed after it.
 	FilesDatabase bool
 
-	// Signatures are all signatures over an index, sorted by kind.
+	// Signatures are all signatures of one certificate over an index, sorted by kind.
 	Signatures []Signature
+	// SeveralSigners says that clients accept an index if they trust one of its signers. Others
+	// require the key of every signature, so only one certificate may sign for them.
+	SeveralSigners bool
 	// FilePrefix is how the name of an index file must begin, so that the names of its
 	// signatures follow from it. It is empty if any name will do.
 	FilePrefix string
@@ -73,6 +76,8 @@ type Format struct {
 	recognizes func(content []byte) bool
 	// parse reads an index file. [Format.Parse] sets the members Format and Content.
 	parse func(content []byte) (*Index, error)
+	// renew returns the content for [Index.Renewed].
+	renew func(x *Index) ([]byte, error)
 	// evidenceOf returns the path of the file that the evidence of an index is named after.
 	evidenceOf func(index string) string
 }

@@ -38,6 +38,7 @@ var pacman = Format{
 
 	recognizes: func(content []byte) bool { return !isText(content) },
 	parse:      parseDatabase,
+	renew:      renewDatabase,
 	evidenceOf: func(index string) string { return index },
 }
 

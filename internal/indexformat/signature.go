@@ -16,7 +16,7 @@ type Signature struct {
 
 	// Path returns where the signature of the index file at a path is stored.
 	Path func(index string) string
-	// Encode returns the content of that file.
+	// Encode returns the content of that file. The packets of several signers follow one another.
 	Encode func(content, packet []byte) ([]byte, error)
 }
 

@@ -25,6 +25,16 @@ func (w *World) addIndex(tb testing.TB) {
 	s.Certificates = append(s.Certificates, policy.Certificate{Fingerprint: Certify(tb, IndexName).Fingerprint(), Index: IndexName, Use: policy.UseIndex})
 }
 
+// NextHolder is the holder of the second certificate in a world in which [AddNext] has changed the policy.
+const NextHolder = "next"
+
+// AddNext gives the index of a world a second certificate. It is for [Options].Change.
+func AddNext(tb testing.TB) func(*policy.Policy) {
+	tb.Helper()
+	next := policy.Certificate{Fingerprint: Certify(tb, NextHolder).Fingerprint(), Index: IndexName, Use: policy.UseIndex}
+	return func(p *policy.Policy) { p.Suites[0].Certificates = append(p.Suites[0].Certificates, next) }
+}
+
 // Index is a repository index that was signed, with everything that was said about
 // it. Change a part, and Sign makes all that follows from it.
 type Index struct {
@@ -33,12 +43,13 @@ type Index struct {
 
 	Publisher, Signer attest.SigningKey
 	Holder            string // of the certificate
+	SecondHolder      string // empty if only one certificate signs
 	Request           attest.IndexRequest
 	Decision          attest.IndexDecision // its request follows, unless it is set
 
 	SealedRequest, SealedDecision *attest.Envelope
 	LogIndex                      int64 // of the decision
-	Signatures                    []evidence.IndexSignature
+	Signatures, SecondSignatures  []evidence.IndexSignature
 }
 
 // NewIndex returns the world's index, requested and decided about, but not signed yet.
@@ -75,34 +86,46 @@ func (x *Index) Sign(tb testing.TB) *Index {
 	if x.World.Log.Now == 0 {
 		x.World.Log.Now = x.Decision.Decided + 1
 	}
+	x.Signatures = x.signedBy(tb, x.Holder)
+	if x.SecondHolder != "" {
+		x.SecondSignatures = x.signedBy(tb, x.SecondHolder)
+	}
+	return x
+}
+
+func (x *Index) signedBy(tb testing.TB, holder string) (signatures []evidence.IndexSignature) {
+	tb.Helper()
 	o := openpgp.Options{
 		Created:   x.Decision.Decided.Time(),
 		Notations: evidence.Notations(x.World.Policy.Log.Origin, x.SealedDecision.Digest(), attest.GroundCoverage, x.Decision.File.SHA512),
 	}
-	x.Signatures = nil
 	add := func(kind attest.SignatureKind, signature []byte, err error) {
 		if err != nil {
 			tb.Fatal(err)
 		}
-		x.Signatures = append(x.Signatures, evidence.IndexSignature{Kind: kind, Signature: signature})
+		signatures = append(signatures, evidence.IndexSignature{Kind: kind, Signature: signature})
 	}
-	certificate, key := Certify(tb, x.Holder), Ed25519("openpgp "+x.Holder)
+	certificate, key := Certify(tb, holder), Ed25519("openpgp "+holder)
 	if x.World.Options.Index == policy.IndexApt {
 		signature, err := openpgp.SignText(certificate, key, x.Content, o)
 		add(attest.Cleartext, signature, err)
 	}
 	signature, err := openpgp.SignBytes(certificate, key, x.Content, o)
 	add(attest.DetachedBinary, signature, err)
-	return x
+	return signatures
 }
 
 // Parts returns what the bundle of the index is built of.
 func (x *Index) Parts(tb testing.TB) evidence.IndexParts {
 	tb.Helper()
-	return evidence.IndexParts{
+	p := evidence.IndexParts{
 		Request: x.SealedRequest, Policies: []*attest.Envelope{x.World.Envelope}, Certificate: Certify(tb, x.Holder), Signatures: x.Signatures,
 		Decision: evidence.Logged{Envelope: x.SealedDecision, Proof: x.World.Log.Prove(tb, x.LogIndex)},
 	}
+	if x.SecondHolder != "" {
+		p.SecondCertificate, p.SecondSignatures = Certify(tb, x.SecondHolder), x.SecondSignatures
+	}
+	return p
 }
 
 // Bundle returns the bundle as it is, valid or not.
@@ -113,19 +136,31 @@ func (x *Index) Bundle(tb testing.TB) *evidence.IndexBundle {
 	if err != nil {
 		tb.Fatal(err)
 	}
-	return &evidence.IndexBundle{
+	b := &evidence.IndexBundle{
 		Certificate: p.Certificate.Binary(), Decision: decision, MediaType: evidence.IndexMediaType, Policies: p.Policies,
 		Request: p.Request, Signatures: p.Signatures,
 	}
+	if p.SecondCertificate != nil {
+		b.Second = &evidence.IndexSigner{Certificate: p.SecondCertificate.Binary(), Signatures: p.SecondSignatures}
+	}
+	return b
 }
 
-// Made logs that the index was signed.
+// Made logs that the index was signed, once for each certificate.
 func (x *Index) Made(tb testing.TB) {
 	tb.Helper()
-	m := attest.IndexSigned{
-		Signer: x.Signer.Name(), Decision: x.SealedDecision.Digest(), LogIndex: x.LogIndex, Certificate: Certify(tb, x.Holder).Fingerprint(),
+	x.madeBy(tb, x.Holder, x.Signatures)
+	if x.SecondHolder != "" {
+		x.madeBy(tb, x.SecondHolder, x.SecondSignatures)
 	}
-	for _, s := range x.Signatures {
+}
+
+func (x *Index) madeBy(tb testing.TB, holder string, signatures []evidence.IndexSignature) {
+	tb.Helper()
+	m := attest.IndexSigned{
+		Signer: x.Signer.Name(), Decision: x.SealedDecision.Digest(), LogIndex: x.LogIndex, Certificate: Certify(tb, holder).Fingerprint(),
+	}
+	for _, s := range signatures {
 		m.Signatures = append(m.Signatures, attest.IndexSignature{Kind: s.Kind, Signature: attest.SHA256(s.Signature)})
 	}
 	x.World.Log.Append(tb, seal(tb, x.Signer, m), x.Signer.VerifierKey)

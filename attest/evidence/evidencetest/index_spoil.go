@@ -19,6 +19,8 @@ type IndexSpoil struct {
 	After func(tb testing.TB, x *Index, b *evidence.IndexBundle)
 	Step  string // of the verification that must refuse it
 	Why   string // in the error
+
+	holders [2]string // if set, the policy has two certificates for the index, and these sign
 }
 
 // Make returns the spoiled bundle and the trust that it is verified with.
@@ -27,7 +29,13 @@ func (s IndexSpoil) Make(tb testing.TB) (*evidence.IndexBundle, evidence.Trust) 
 	if s.World.Index == "" {
 		s.World.Index = policy.IndexApt
 	}
+	if s.holders[0] != "" {
+		s.World.Change = AddNext(tb)
+	}
 	x := New(tb, s.World).NewIndex()
+	if s.holders[0] != "" {
+		x.Holder, x.SecondHolder = s.holders[0], s.holders[1]
+	}
 	trust := evidence.Trust{Policy: x.World.Envelope}
 	if s.Before != nil {
 		s.Before(tb, x)
@@ -51,6 +59,7 @@ func decided(change func(d *attest.IndexDecision)) func(testing.TB, *Index) {
 // IndexSpoils returns everything that a verifier must refuse, whoever wrote it.
 func IndexSpoils() []IndexSpoil {
 	week := Options{Change: func(p *policy.Policy) { p.Suites[0].Indexes[0].Validity = 7 * day }}
+	both := [2]string{IndexName, NextHolder}
 	return []IndexSpoil{
 		{Name: "no signature", Step: "bundle", Why: "no signature", After: func(_ testing.TB, _ *Index, b *evidence.IndexBundle) { b.Signatures = nil }},
 		{Name: "one signature twice", Step: "bundle", Why: "listed twice", After: func(_ testing.TB, _ *Index, b *evidence.IndexBundle) {
@@ -141,6 +150,16 @@ func IndexSpoils() []IndexSpoil {
 			other.Decision.Counts.Covered++
 			other.Sign(tb)
 			b.Signatures[0] = other.Signatures[0]
+		}},
+		{Name: "second certificate that the policy does not name", Step: "certificate", Why: "not by", Before: func(_ testing.TB, x *Index) { x.SecondHolder = NextHolder }},
+		{Name: "one certificate twice", holders: [2]string{IndexName, IndexName}, Step: "certificate", Why: "listed twice"},
+		{Name: "certificates in another order", holders: [2]string{NextHolder, IndexName}, Step: "certificate", Why: "out of order"},
+		{Name: "two certificates for pacman", World: Options{Index: policy.IndexPacman}, holders: both, Step: "certificate", Why: "by one certificate"},
+		{Name: "second certificate with the signatures of the first", holders: both, Step: "signatures", Why: "is by", After: func(_ testing.TB, _ *Index, b *evidence.IndexBundle) {
+			b.Second.Signatures = b.Signatures
+		}},
+		{Name: "second certificate without InRelease", holders: both, Step: "signatures", Why: "index for apt", After: func(_ testing.TB, _ *Index, b *evidence.IndexBundle) {
+			b.Second.Signatures = b.Second.Signatures[1:]
 		}},
 		{Name: "spoiled proof", Step: "decision in the log", Why: "checkpoint", After: func(_ testing.TB, _ *Index, b *evidence.IndexBundle) {
 			note := &b.Decision.Material.Entries[0].InclusionProof.Checkpoint.Envelope
