@@ -162,7 +162,7 @@ func (c *Client) addEnvironment(ctx context.Context, s Source, r *Request) error
 func uploadsOf(files []archive.File) []File {
 	uploads := make([]File, len(files))
 	for i, f := range files {
-		uploads[i] = File{bus.RepositoryFile{SHA256: f.SHA256, Size: f.Size}, f.Path}
+		uploads[i] = File{RepositoryFile: bus.RepositoryFile{SHA256: f.SHA256, Size: f.Size}, Path: f.Path}
 	}
 	return uploads
 }

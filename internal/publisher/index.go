@@ -30,6 +30,11 @@ type Index struct {
 	parsed  *indexformat.Index
 	files   []File            // the index first
 	listing *coverage.Listing // once it was read
+
+	// stored is the file at path. It is another one than the first of files if that is to replace
+	// it, for the reason in renewedBecause.
+	stored         bus.RepositoryFile
+	renewedBecause string
 }
 
 // ReadIndex reads an index file of any known format, and finds the lists that it names.
@@ -38,7 +43,8 @@ func ReadIndex(path string) (*Index, error) {
 	if err != nil {
 		return nil, err
 	}
-	x := &Index{path: path, files: []File{{bus.RepositoryFile{SHA256: attest.SHA256(data), Size: int64(len(data))}, path}}}
+	stored := repositoryFile(data)
+	x := &Index{path: path, stored: stored, files: []File{{RepositoryFile: stored, Path: path}}}
 	if x.format, err = indexformat.Detect(data); err == nil {
 		x.parsed, err = x.format.Parse(data)
 	}
@@ -60,7 +66,7 @@ func (x *Index) findLists() error {
 			continue
 		}
 		known[f.SHA256] = true
-		x.files = append(x.files, File{bus.RepositoryFile{SHA256: f.SHA256, Size: f.Size}, path})
+		x.files = append(x.files, File{RepositoryFile: bus.RepositoryFile{SHA256: f.SHA256, Size: f.Size}, Path: path})
 	}
 	if n := len(x.files); n > bus.MaxRepositoryFiles {
 		return fmt.Errorf("%s names %d lists of packages, at most %d allowed", x.path, n, bus.MaxRepositoryFiles)

@@ -80,9 +80,12 @@ func (x *Index) filesBeside() (*filesDatabase, error) {
 	return f, nil
 }
 
-// paths returns all paths under which a database is stored in its directory. pacman asks for
+// paths returns all paths under which an index is stored in its directory. pacman asks for
 // NAME.db.sig, and repo-add writes NAME.db.tar.gz, with NAME.db as a link to it or a copy.
 func (x *Index) paths(kind string) []string {
+	if !x.format.FilesDatabase {
+		return []string{x.path}
+	}
 	dir, name, _ := splitName(x.path, kind)
 	var others []string
 	if kind != packagesKind || !inCopyOfOldHook(x.path) {
@@ -93,7 +96,7 @@ func (x *Index) paths(kind string) []string {
 	}
 	paths := []string{x.path}
 	for _, other := range others {
-		if same, err := holds(other, x.files[0].RepositoryFile); err == nil && same && !slices.Contains(paths, other) {
+		if same, err := holds(other, x.stored); err == nil && same && !slices.Contains(paths, other) {
 			paths = append(paths, other)
 		}
 	}

@@ -3,6 +3,7 @@ package publisher
 import (
 	"context"
 	"errors"
+	"path/filepath"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/bus"
@@ -48,27 +49,25 @@ func (c *Client) CheckIndex(ctx context.Context, x *Index, t IndexTarget) (*Inde
 // that one is only a warning. There is a result whenever a server has signed or refused the
 // index, also with an error.
 //
+// If the file was signed before, by other certificates than the policy names now or with evidence
+// that the newest policy does not accept, SignIndex replaces it by one with the same packages.
+//
 // SignIndex can be called again for the same files, wherever it was interrupted.
 func (c *Client) SignIndex(ctx context.Context, x *Index, t IndexTarget) (*IndexResult, error) {
-	q, err := c.newIndexRequest(x, t.Name())
+	q, result, err := c.requestFor(ctx, x, t)
 	if err != nil {
-		return nil, err
+		return result, err
 	}
-	return q.sign(ctx, func(files *filesDatabase) (*bus.IndexStatus, error) {
-		status, err := q.decide(ctx, c.AwaitPackages)
-		if status == nil && errors.Is(err, ErrRefused) && files != nil && files.index != nil {
-			return q.beforeItsFiles(ctx, files.index, err)
-		}
-		return status, err
-	})
+	return q.signOrFind(ctx)
 }
 
 // CheckAndSignIndex is [Client.SignIndex] with the verdict of [Client.CheckIndex]: it refuses an index that was
-// signed before and would not be signed today, for example because a package was withdrawn.
+// signed before and would not be signed today, for example because a package was withdrawn. It also
+// does [Client.UpdatePackageSignatures] for the packages beside the index.
 func (c *Client) CheckAndSignIndex(ctx context.Context, x *Index, t IndexTarget) (*IndexResult, error) {
-	q, err := c.newIndexRequest(x, t.Name())
+	q, result, err := c.requestFor(ctx, x, t)
 	if err != nil {
-		return nil, err
+		return result, err
 	}
 	status, err := q.status(ctx)
 	if err != nil {
@@ -79,7 +78,39 @@ func (c *Client) CheckAndSignIndex(ctx context.Context, x *Index, t IndexTarget)
 			return q.result(verdict), err
 		}
 	}
-	return c.SignIndex(ctx, x, t)
+	if result, err = q.signOrFind(ctx); err != nil {
+		return result, err
+	}
+	return result, c.UpdatePackageSignatures(ctx, x, func(file string) string { return filepath.Join(filepath.Dir(x.path), file) })
+}
+
+// requestFor returns the request for an index, or for the file that must replace it. A refusal comes
+// with a result.
+func (c *Client) requestFor(ctx context.Context, x *Index, t IndexTarget) (*indexRequest, *IndexResult, error) {
+	q, err := c.newIndexRequest(x, t.Name())
+	if err != nil {
+		return nil, nil, err
+	}
+	c.warnIfLost(ctx, x.format.EvidencePath(x.path))
+	next, err := q.upToDate(ctx)
+	if err == nil && next != q {
+		err = q.checkRenewable(ctx, next)
+	}
+	if errors.Is(err, ErrRefused) {
+		return nil, q.result(nil), err
+	}
+	return next, nil, err
+}
+
+// signOrFind has the index signed, or finds the signature that it has.
+func (q *indexRequest) signOrFind(ctx context.Context) (*IndexResult, error) {
+	return q.sign(ctx, func(files *filesDatabase) (*bus.IndexStatus, error) {
+		status, err := q.decide(ctx, q.AwaitPackages)
+		if status == nil && errors.Is(err, ErrRefused) && files != nil && files.index != nil {
+			return q.beforeItsFiles(ctx, files.index, err)
+		}
+		return status, err
+	})
 }
 
 // sign does all that comes before and after the decision about the index itself.
@@ -113,7 +144,7 @@ func (q *indexRequest) sign(ctx context.Context, decide func(*filesDatabase) (*b
 // beforeItsFiles returns the status of a database that the coordinators refuse as old, if only
 // its own files database was signed after it. Otherwise it returns the refusal.
 func (q *indexRequest) beforeItsFiles(ctx context.Context, files *Index, refused error) (*bus.IndexStatus, error) {
-	next, err := q.newIndexRequest(files, q.as)
+	next, err := q.filesRequest(ctx, files)
 	if err != nil {
 		return nil, err
 	}
@@ -132,11 +163,20 @@ func (q *indexRequest) beforeItsFiles(ctx context.Context, files *Index, refused
 	return status, nil
 }
 
+// filesRequest returns the request for the files database, or for the file that must replace it.
+func (q *indexRequest) filesRequest(ctx context.Context, files *Index) (*indexRequest, error) {
+	next, err := q.newIndexRequest(files, q.as)
+	if err != nil {
+		return nil, err
+	}
+	return next.upToDate(ctx)
+}
+
 // signFiles has the files database signed after the database of the request.
 func (q *indexRequest) signFiles(ctx context.Context, files *filesDatabase) ([]string, error) {
 	refused := files.unreadable
 	if files.index != nil {
-		next, err := q.newIndexRequest(files.index, q.as)
+		next, err := q.filesRequest(ctx, files.index)
 		if err != nil {
 			return nil, err
 		}

@@ -14,7 +14,6 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence"
-	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/config"
 	"github.com/reprosign/reprosign/internal/durable"
 	"github.com/reprosign/reprosign/internal/failure"
@@ -31,22 +30,24 @@ func (x *Index) checkName() error {
 }
 
 // write downloads the evidence of the signed index, verifies it here, and writes the signatures
-// and the evidence beside the index. It returns the names of the files. kind is for databases.
+// and the evidence beside the index, and the index itself if it was renewed. It returns the names
+// of the signatures and the evidence. kind is for databases.
 func (q *indexRequest) write(ctx context.Context, kind string) ([]string, error) {
 	x := q.index
 	data, err := q.Conn.IndexEvidence(ctx, q.digest)
 	if err != nil {
 		return nil, adviseRetry(err)
 	}
-	bundle, err := q.verify(data)
+	bundle, report, err := q.verify(data)
 	if err != nil {
 		return nil, err
 	}
-	files, err := x.signatureFiles(bundle.Signatures, kind)
+	paths := x.paths(kind)
+	files, err := x.signatureFiles(bundle, paths)
 	if err != nil {
 		return nil, err
 	}
-	if same, err := holds(x.path, x.files[0].RepositoryFile); err != nil || !same {
+	if same, err := holds(x.path, x.stored); err != nil || !same {
 		return nil, errors.Join(err, failure.Advise(fmt.Errorf("%s changed while it was being signed; nothing was written", x.path), "run the command again"))
 	}
 	files = append(files, durable.File{Path: x.format.EvidencePath(x.path), Data: data, Mode: userfile.Mode})
@@ -54,32 +55,43 @@ func (q *indexRequest) write(ctx context.Context, kind string) ([]string, error)
 	for _, f := range files {
 		names = append(names, f.Path)
 	}
+	renewed, err := x.renewedFiles(paths)
+	if err != nil {
+		return nil, err
+	}
+	files = append(files, renewed...)
 	slices.Reverse(files) // what clients read first is replaced last
 	// A file that is right may be a link, which the repository's tool needs to stay one.
 	files = slices.DeleteFunc(files, func(f durable.File) bool {
-		same, err := holds(f.Path, bus.RepositoryFile{SHA256: attest.SHA256(f.Data), Size: int64(len(f.Data))})
+		same, err := holds(f.Path, repositoryFile(f.Data))
 		return err == nil && same
 	})
 	if err := durable.ReplaceAll(files...); err != nil {
 		return nil, fmt.Errorf("writing the signatures: %w", err)
 	}
+	if renewed != nil {
+		q.Progress.Warnf("%s was written again with the same packages, because %s", x.path, x.renewedBecause)
+	}
+	if kind == packagesKind {
+		q.warnOfMissingSigners(report)
+	}
 	return names, nil
 }
 
 // verify verifies that evidence is about this file as this index.
-func (q *indexRequest) verify(data []byte) (*evidence.IndexBundle, error) {
+func (q *indexRequest) verify(data []byte) (*evidence.IndexBundle, *evidence.IndexReport, error) {
 	bundle, report, err := verifyIndex(data, q.Trust, q.index.path, bytes.NewReader(q.index.parsed.Content))
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	if about := nameOf(report.Request); about != q.as {
-		return nil, fmt.Errorf("%w: the evidence is about %v", evidence.ErrNotVerified, about)
+		return nil, nil, fmt.Errorf("%w: the evidence is about %v", evidence.ErrNotVerified, about)
 	}
 	sameKind := func(s evidence.IndexSignature, kind attest.SignatureKind) bool { return s.Kind == kind }
 	if format := q.index.format; !slices.EqualFunc(bundle.Signatures, format.Kinds(), sameKind) {
-		return nil, fmt.Errorf("%w: its signatures are not those of an index for %s", evidence.ErrNotVerified, format.Name)
+		return nil, nil, fmt.Errorf("%w: its signatures are not those of an index for %s", evidence.ErrNotVerified, format.Name)
 	}
-	return bundle, nil
+	return bundle, report, nil
 }
 
 // VerifyDatabase verifies a pacman database against the evidence that [Client.SignIndex] has
@@ -115,14 +127,10 @@ func verifyIndex(data []byte, trust evidence.Trust, name string, file io.Reader)
 }
 
 // signatureFiles returns the files with signatures, beginning with the one that clients read first.
-func (x *Index) signatureFiles(signatures []evidence.IndexSignature, kind string) ([]durable.File, error) {
-	paths := []string{x.path}
-	if x.format.FilesDatabase {
-		paths = x.paths(kind)
-	}
+func (x *Index) signatureFiles(bundle *evidence.IndexBundle, paths []string) ([]durable.File, error) {
 	var files []durable.File
-	for i, s := range x.format.Signatures { // [indexRequest.verify] has checked their kinds
-		data, err := s.Encode(x.parsed.Content, signatures[i].Signature)
+	for _, s := range x.format.Signatures { // [indexRequest.verify] has checked their kinds
+		data, err := s.Encode(x.parsed.Content, bundle.Packets(s.Kind()))
 		if err != nil {
 			return nil, err
 		}

@@ -30,7 +30,7 @@ func TestEvidenceForAnotherFormatGivesNoSignatures(t *testing.T) {
 		if format.Name != policy.IndexApt {
 			want = evidence.ErrNotVerified
 		}
-		if _, err := q.verify(data); !errors.Is(err, want) {
+		if _, _, err := q.verify(data); !errors.Is(err, want) {
 			t.Errorf("as an index for %s: got %v, want %v", format.Name, err, want)
 		}
 	}

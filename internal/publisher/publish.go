@@ -1,6 +1,7 @@
 package publisher
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,7 +12,6 @@ import (
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/failure"
@@ -61,6 +61,7 @@ func (c *Client) Publish(ctx context.Context, p Publication) (result *IndexResul
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, r.Close()) }()
+	c.warnIfLost(ctx, format.EvidencePath(r.Current()))
 	for again := false; ; again = true {
 		path, err := c.change(ctx, r, p, t, format)
 		if err != nil {
@@ -126,35 +127,39 @@ func (c *Client) change(ctx context.Context, r *repository.Repository, p Publica
 			return "", err
 		}
 	}
-	if !signedAsNamed(r.Current(), t, format) {
+	if c.needsSignature(r.Current(), t, format) {
 		r.Renew()
 	}
 	date, err := c.nextDate(ctx, r, format)
 	if err != nil {
 		return "", err
 	}
-	return r.Write(date, t.Index.Validity.Duration())
+	path, err := r.Write(date, t.Index.Validity.Duration())
+	if err != nil || !format.ClientsVerifyPackages {
+		return path, err
+	}
+	x, err := ReadIndex(cmp.Or(path, r.Current()))
+	if err != nil {
+		return "", err
+	}
+	return path, c.UpdatePackageSignatures(ctx, x, r.Path)
 }
 
-// signedAsNamed reports whether a published index, and for pacman its files database, is signed
-// with the certificate that the policy names now.
-func signedAsNamed(path string, t IndexTarget, format *indexformat.Format) bool {
+// needsSignature reports whether the signature or the evidence of a published index, or for pacman
+// of its files database, is missing or outdated.
+func (c *Client) needsSignature(path string, t IndexTarget, format *indexformat.Format) bool {
+	paths := []string{path}
 	if format.FilesDatabase {
 		dir, name, _ := splitName(path, packagesKind)
-		if _, err := os.Stat(dir + name + filesKind + ".sig"); err != nil {
-			return false
+		paths = append(paths, dir+name+filesKind)
+	}
+	return slices.ContainsFunc(paths, func(path string) bool {
+		if _, err := os.Stat(format.Signatures[0].Path(path)); err != nil {
+			return true
 		}
-	}
-	bundle, request, err := readEvidence(format.EvidencePath(path))
-	if err != nil || nameOf(request) != t.Name() {
-		return false
-	}
-	used, err := openpgp.ParseCertificate(bundle.Certificate)
-	if err != nil {
-		return false
-	}
-	named, err := t.Suite.IndexCertificate(t.Index.Name)
-	return err == nil && named.Fingerprint == used.Fingerprint()
+		bundle, request, err := readEvidence(format.EvidencePath(path))
+		return err != nil || nameOf(request) != t.Name() || c.outdated(bundle, t.Name(), format) != ""
+	})
 }
 
 // nextDate returns a date after that of the published index, as soon as clients accept it.

@@ -1,6 +1,7 @@
 package publisher
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -26,6 +27,12 @@ type File struct {
 	bus.RepositoryFile
 
 	Path string
+
+	content []byte // if it is not stored at its path yet
+}
+
+func repositoryFile(content []byte) bus.RepositoryFile {
+	return bus.RepositoryFile{SHA256: attest.SHA256(content), Size: int64(len(content))}
 }
 
 func filesOf(files []File) (named []bus.RepositoryFile) {
@@ -85,11 +92,15 @@ func (c *Client) upload(ctx context.Context, files []File) error {
 
 // piece reads a piece of the file.
 func (f File) piece(number int) (*bus.Piece, error) {
-	file, err := os.Open(f.Path)
-	if err != nil {
-		return nil, err
+	var file io.ReaderAt = bytes.NewReader(f.content)
+	if f.content == nil {
+		stored, err := os.Open(f.Path)
+		if err != nil {
+			return nil, err
+		}
+		defer stored.Close()
+		file = stored
 	}
-	defer file.Close()
 	at := int64(number) * bus.MaxPiece
 	data := make([]byte, min(bus.MaxPiece, f.Size-at))
 	if _, err := file.ReadAt(data, at); err != nil {

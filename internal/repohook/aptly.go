@@ -67,6 +67,10 @@ func (h *Hook) Aptly(ctx context.Context, staging, published, distribution strin
 		if err := touch(date, filepath.Join(dir, "Release")); err != nil {
 			return err
 		}
+		// The old evidence shows whether the log still has the served index, until the new one replaces it.
+		if err := unlessMissing(copyFile(filepath.Join(a.served, releaseEvidence), filepath.Join(dir, releaseEvidence))); err != nil {
+			return err
+		}
 		return h.await(ctx, date)
 	})
 }

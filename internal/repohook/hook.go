@@ -32,6 +32,9 @@ type Signer interface {
 	Sign(ctx context.Context, index string) error
 	// Resume is Sign for an index that was requested before. It never waits for packages.
 	Resume(ctx context.Context, index string) error
+	// UpdatePackages updates the signatures beside the packages in dir that a database lists, see
+	// [publisher.Client.UpdatePackageSignatures].
+	UpdatePackages(ctx context.Context, database, dir string) error
 	// Verify checks a database against the evidence beside it.
 	Verify(database string) error
 }

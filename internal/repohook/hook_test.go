@@ -44,6 +44,8 @@ func signature(data []byte) []byte { return fmt.Appendf(nil, "%x", sha256.Sum256
 
 func (s *signer) Find(context.Context, string) (time.Duration, error) { return s.validity, s.lost }
 
+func (s *signer) UpdatePackages(context.Context, string, string) error { return nil }
+
 func (s *signer) Verify(database string) error {
 	if !bytes.Equal(read(s.t, database+".sig"), signature(read(s.t, database))) {
 		return errors.New("not verified")

@@ -68,6 +68,9 @@ func (h *Hook) Pacman(ctx context.Context, command []string) (err error) {
 		if _, err := h.Signer.Find(ctx, filepath.Join(dir, p.index)); err != nil {
 			return err
 		}
+		if err := h.Signer.UpdatePackages(ctx, filepath.Join(dir, p.index), r.dir); err != nil {
+			return err
+		}
 		return h.await(ctx, date)
 	})
 }

@@ -3,6 +3,7 @@ package repohook
 import (
 	"context"
 	"errors"
+	"path/filepath"
 	"time"
 
 	"github.com/reprosign/reprosign/attest/evidence"
@@ -79,6 +80,15 @@ func (s *PublisherSigner) sign(ctx context.Context, index string, mayAwaitPackag
 	}
 	result.Written = nil // clients get these files under other names
 	return errors.Join(s.Report(result), err)
+}
+
+// UpdatePackages implements [Signer].
+func (s *PublisherSigner) UpdatePackages(ctx context.Context, database, dir string) error {
+	x, _, err := s.choose(ctx, database)
+	if err != nil {
+		return err
+	}
+	return s.client.UpdatePackageSignatures(ctx, x, func(file string) string { return filepath.Join(dir, file) })
 }
 
 // Verify implements [Signer].

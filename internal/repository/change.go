@@ -27,7 +27,7 @@ const (
 type change struct {
 	Number  int       `json:"number"` // of the index; 0 if none was written
 	Date    time.Time `json:"date"`
-	Added   []string  `json:"added"`   // files that were not in the repository before
+	Added   []string  `json:"added"`   // packages that were not in the repository before, and signatures
 	Removed []string  `json:"removed"` // packages whose files are deleted
 	Note    []byte    `json:"note"`
 }

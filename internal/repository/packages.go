@@ -88,7 +88,7 @@ func (r *Repository) add(from string, p listed) error {
 	if err := r.take(from, p.file); err != nil {
 		return err
 	}
-	if err := r.take(from+".sig", p.file+".sig"); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err := r.takeSignature(from+".sig", p.file+".sig"); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	r.given = append(r.given, p.file)
@@ -109,39 +109,56 @@ func (r *Repository) add(from string, p listed) error {
 	return nil
 }
 
-// find returns where a file of the repository is: in the draft if it is new, else in its place.
-func (r *Repository) find(file string) string {
+// Path returns where a file of the repository is until [Repository.Keep]: in the draft if it is new, else in its place.
+func (r *Repository) Path(file string) string {
 	if slices.Contains(r.change.Added, file) {
 		return r.in(draft, addedFiles, path.Base(file))
 	}
 	return filepath.Join(r.dir, filepath.FromSlash(file))
 }
 
-// take copies a file into the draft. A name in the repository stands for the same bytes for ever.
+// take copies a package into the draft. Its name in the repository stands for the same bytes for ever.
 func (r *Repository) take(from, name string) error {
 	data, err := os.Open(from)
 	if err != nil {
 		return err
 	}
 	defer data.Close()
-	old, err := os.Open(r.find(name))
-	if err == nil {
-		defer old.Close()
-		if !equal(data, old) {
-			return fmt.Errorf("%s is in the repository with other content; build the new content with a new version", name)
-		}
-		return nil
+	old, err := os.Open(r.Path(name))
+	if errors.Is(err, fs.ErrNotExist) {
+		return r.copyIn(data, name)
 	}
-	if !errors.Is(err, fs.ErrNotExist) {
+	if err != nil {
 		return err
 	}
+	defer old.Close()
+	if !equal(data, old) {
+		return fmt.Errorf("%s is in the repository with other content; build the new content with a new version", name)
+	}
+	return nil
+}
+
+// takeSignature copies a signature into the draft. It replaces the one that is there: a package
+// outlives the key that signed it first.
+func (r *Repository) takeSignature(from, name string) error {
+	data, err := os.Open(from)
+	if err != nil {
+		return err
+	}
+	defer data.Close()
+	return r.copyIn(data, name)
+}
+
+func (r *Repository) copyIn(data io.Reader, name string) error {
 	if err := os.MkdirAll(r.in(draft, addedFiles), directoryMode); err != nil {
 		return err
 	}
 	if err := durable.Copy(r.in(draft, addedFiles, path.Base(name)), data, fileMode); err != nil {
 		return err
 	}
-	r.change.Added = append(r.change.Added, name)
+	if !slices.Contains(r.change.Added, name) {
+		r.change.Added = append(r.change.Added, name)
+	}
 	return nil
 }
 

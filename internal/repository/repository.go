@@ -223,7 +223,7 @@ func (r *Repository) Write(date time.Time, validity time.Duration) (string, erro
 		err = os.MkdirAll(dir, directoryMode)
 	}
 	if err == nil {
-		err = r.writer.write(dir, r.packages, date, until, r.find)
+		err = r.writer.write(dir, r.packages, date, until, r.Path)
 	}
 	if err != nil {
 		return "", fmt.Errorf("writing the index of %s: %w", r.dir, err)

@@ -1,0 +1,171 @@
+package publisher
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/attest/openpgp"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/durable"
+	"github.com/reprosign/reprosign/internal/indexformat"
+)
+
+// signersOf returns the fingerprints of the certificates that sign an index under the newest
+// policy, unless one has expired or the signer lacks it.
+func (c *Client) signersOf(n IndexName, format *indexformat.Format) []string {
+	suite, err := c.Policy.Suite(n.Suite)
+	if err != nil {
+		return nil
+	}
+	var all []string
+	for i, named := range suite.IndexCertificates(n.Index) {
+		if i == 0 || format.SeveralSigners {
+			all = append(all, named.Fingerprint)
+		}
+	}
+	return all
+}
+
+// outdated returns why the index of some evidence must be signed again, or "".
+func (c *Client) outdated(bundle *evidence.IndexBundle, n IndexName, format *indexformat.Format) string {
+	var signers []string
+	for _, data := range bundle.Certificates() {
+		certificate, err := openpgp.ParseCertificate(data)
+		if err != nil {
+			return "its evidence is damaged"
+		}
+		// If it was extended since, the next evidence shows that.
+		if end, ends := certificate.Expires(); ends && !time.Now().Before(end) {
+			return fmt.Sprintf("certificate %s in its evidence has expired", certificate.Fingerprint())
+		}
+		signers = append(signers, certificate.Fingerprint())
+	}
+	if !slices.Equal(signers, c.signersOf(n, format)) {
+		return fmt.Sprintf("it is not signed by the certificates that policy %d names", c.Policy.Serial)
+	}
+	if _, err := evidence.VerifyIndex(bundle, evidence.Trust{Policy: c.Policy.Envelope}); err != nil {
+		return fmt.Sprintf("its evidence does not verify with policy %d", c.Policy.Serial)
+	}
+	return ""
+}
+
+// warnOfMissingSigners tells of the certificates that the signer has left out.
+func (q *indexRequest) warnOfMissingSigners(r *evidence.IndexReport) {
+	if r.Policy.Digest != q.Policy.Digest {
+		return
+	}
+	for _, fingerprint := range q.signersOf(q.as, q.index.format) {
+		if !slices.Contains(r.Fingerprints(), fingerprint) {
+			q.Progress.Warnf("%v is not signed by certificate %s, so clients that have no other one refuse it. The certificate has expired "+
+				"(reprosign-signer key extend), is revoked (reprosign policy edit --remove-certificate), or is missing in the signer's settings; "+
+				"fix that, and run this command again", q.as, fingerprint)
+		}
+	}
+}
+
+// warnIfLost tells if the coordinators do not know the published index, whose evidence is at a
+// path. The verdict on the next one then names the packages whose decisions were lost too.
+func (c *Client) warnIfLost(ctx context.Context, path string) {
+	bundle, request, err := readEvidence(path)
+	if err != nil || bundle.Policies[len(bundle.Policies)-1].Digest() == c.Policy.Digest { // a restore brings a new policy
+		return
+	}
+	if _, err := c.Conn.IndexStatus(ctx, bundle.Request.Digest(), 0); bus.KindOf(err) == bus.KindNotFound {
+		c.Progress.Warnf("the log does not have the published %v; if the installation was restored from a backup, later decisions are lost: "+
+			"submit the sources of the packages again that are reported as refused or uncovered", nameOf(request))
+	}
+}
+
+// evidenceSoFar returns the evidence of an earlier signature on the file, nil if there is none. The
+// coordinators may not know it after a restore, or know it by the request of another publisher.
+func (q *indexRequest) evidenceSoFar(ctx context.Context) (*evidence.IndexBundle, error) {
+	data, err := q.Conn.IndexEvidence(ctx, q.digest)
+	if err != nil && bus.KindOf(err) != bus.KindNotFound {
+		return nil, adviseRetry(err)
+	}
+	if len(data) > 0 {
+		bundle, err := evidence.ParseIndex(data)
+		if err != nil {
+			return nil, fmt.Errorf("%w: %w", evidence.ErrNotVerified, err)
+		}
+		return bundle, nil
+	}
+	bundle, request, err := readEvidence(q.index.format.EvidencePath(q.index.path))
+	if err != nil || request.File.SHA256 != q.index.files[0].SHA256 || nameOf(request) != q.as {
+		return nil, nil //nolint:nilerr // there is none, or that of another file
+	}
+	return bundle, nil
+}
+
+// upToDate returns the request itself or, if the file has an outdated signature, the request for
+// the file that replaces it.
+func (q *indexRequest) upToDate(ctx context.Context) (*indexRequest, error) {
+	bundle, err := q.evidenceSoFar(ctx)
+	if err != nil || bundle == nil {
+		return q, err
+	}
+	why := q.outdated(bundle, q.as, q.index.format)
+	if why == "" {
+		return q, nil
+	}
+	x := *q.index
+	if x.parsed, err = x.parsed.Renewed(); err != nil {
+		return nil, refusedf("%s must be signed again, because %s: %w", x.path, why, err)
+	}
+	x.renewedBecause, x.files = why, slices.Clone(x.files)
+	x.files[0] = File{RepositoryFile: repositoryFile(x.parsed.Content), Path: x.path, content: x.parsed.Content}
+	return q.newIndexRequest(&x, q.as)
+}
+
+// checkRenewable refuses to go on with next if others were signed after the file that it replaces:
+// an old index must not come back with other bytes.
+func (q *indexRequest) checkRenewable(ctx context.Context, next *indexRequest) error {
+	status, err := next.status(ctx)
+	if err != nil || status != nil && status.State != bus.IndexRefused { // an interrupted run has checked it
+		return err
+	}
+	verdict, err := q.check(ctx)
+	if verdict != nil && errors.Is(err, ErrRefused) {
+		return nil // the request gets the same verdict on the packages, and may wait for them
+	}
+	return err
+}
+
+// renewedFiles returns what must be written to replace a renewed index at its paths. Links stay.
+func (x *Index) renewedFiles(paths []string) ([]durable.File, error) {
+	if x.renewedBecause == "" {
+		return nil, nil
+	}
+	var files []durable.File
+	for _, path := range paths {
+		f, err := replacing(path, x.parsed.Content)
+		if err != nil {
+			return nil, err
+		}
+		if !slices.ContainsFunc(files, func(other durable.File) bool { return other.Path == f.Path }) {
+			files = append(files, f)
+		}
+	}
+	return files, nil
+}
+
+// replacing returns the file that a path leads to, with its mode and other content.
+func replacing(path string, data []byte) (f durable.File, err error) {
+	if path, err = filepath.Abs(path); err != nil {
+		return f, err
+	}
+	if path, err = filepath.EvalSymlinks(path); err != nil {
+		return f, err
+	}
+	info, err := os.Stat(path)
+	if err != nil {
+		return f, err
+	}
+	return durable.File{Path: path, Data: data, Mode: info.Mode().Perm()}, nil
+}
