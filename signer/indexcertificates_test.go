@@ -70,6 +70,7 @@ func TestWhichOfTwoCertificatesSignAnIndex(t *testing.T) {
 		"second not held":           {policy.IndexApt, all{old}, all{old}},
 		"second expired":            {policy.IndexApt, all{old, expired(t, evidencetest.NextHolder)}, all{old}},
 		"first expired":             {policy.IndexApt, all{expired(t, indexHolder), next}, all{next}},
+		"first revoked":             {policy.IndexApt, all{{Certificate: old.Certificate, Revoked: true}, next}, all{next}},
 		"first expired, for pacman": {policy.IndexPacman, all{expired(t, indexHolder), next}, all{next}},
 	} {
 		t.Run(name, func(t *testing.T) {
