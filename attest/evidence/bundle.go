@@ -40,6 +40,7 @@ type Bundle struct {
 	Opening      *attest.Envelope   `json:"opening"`         // its digest is the release id
 	OpeningProof string             `json:"openingLogProof"` // C2SP tlog-proof of the opening's leaf
 	Policies     []*attest.Envelope `json:"policies"`        // oldest first; the last is the release's
+	Proof        *Proof             `json:"proof,omitzero"`  // for verifiers that pinned a later policy
 	Request      *attest.Envelope   `json:"request"`
 	Signatures   []Signature        `json:"signatures"` // by artifact, then certificate
 	Votes        []*attest.Envelope `json:"votes"`      // votes and reports, by digest
@@ -127,7 +128,7 @@ func (b *Bundle) check() error {
 			return malformed("signature of %d bytes, 1 to %d allowed", len(s.Signature), openpgp.MaxSignature)
 		}
 	}
-	return nil
+	return b.Proof.check()
 }
 
 func compareSignatures(a, b Signature) int {

@@ -39,15 +39,15 @@ func (v *verifier) decision() (string, error) {
 	if v.report.Seen.Decision, v.report.Witnesses, err = v.witnessed(proof.Checkpoint); err != nil {
 		return "", err
 	}
-	v.own = decided{Decision: d, digest: v.bundle.Decision.Envelope.Digest(), index: proof.Index, origin: v.report.Origin}
-	v.report.Decision, v.report.decision, v.report.LogIndex = d, v.own.digest, proof.Index
+	v.decided = decided{Decision: d, digest: v.bundle.Decision.Envelope.Digest(), index: proof.Index, origin: v.report.Origin}
+	v.report.Decision, v.report.decision, v.report.LogIndex = d, v.decided.digest, proof.Index
 	v.report.TreeSize = v.bundle.Decision.Material.Entries[0].InclusionProof.TreeSize
 	return fmt.Sprintf("signer %s decided at %v: entry %d of %s, in a tree of %d%s",
 		d.Signer, d.Decided, proof.Index, v.report.Origin, v.report.TreeSize, cosigners(v.report.Witnesses)), nil
 }
 
 func (v *verifier) inForce() (string, error) {
-	if err := v.c.Policy.InForce(v.own.Decided); err != nil {
+	if err := v.c.Policy.InForce(v.decided.Decided); err != nil {
 		return "", err
 	}
 	return fmt.Sprintf("policy %d was in force when it was decided", v.c.Policy.Serial), nil
@@ -56,7 +56,7 @@ func (v *verifier) inForce() (string, error) {
 // agreement judges the case again, as the signer did. That the decision says
 // otherwise is for the next step to tell.
 func (v *verifier) agreement() (string, error) {
-	verdict, err := policy.Follows(v.c, v.own.Decision)
+	verdict, err := policy.Follows(v.c, v.decided.Decision)
 	if verdict.Outcome != policy.Agreed {
 		return "", err
 	}
@@ -66,7 +66,7 @@ func (v *verifier) agreement() (string, error) {
 
 // verdict compares what the signer decided with what it had to decide.
 func (v *verifier) verdict() (string, error) {
-	d := v.own.Decision
+	d := v.decided.Decision
 	if len(v.bundle.Votes) != len(d.Votes) {
 		return "", fmt.Errorf("the decision lists %d votes and reports, the bundle contains %d", len(d.Votes), len(v.bundle.Votes))
 	}
@@ -102,8 +102,8 @@ func (v *verifier) earlierDecisions() (string, error) {
 		if err != nil {
 			return "", err
 		}
-		if proof.Index >= v.own.index {
-			return "", fmt.Errorf("entry %d of the log is not earlier than the release's own decision, entry %d", proof.Index, v.own.index)
+		if proof.Index >= v.decided.index {
+			return "", fmt.Errorf("entry %d of the log is not earlier than the release's own decision, entry %d", proof.Index, v.decided.index)
 		}
 		if _, _, err := v.witnessed(proof.Checkpoint); err != nil {
 			return "", err

@@ -9,6 +9,9 @@
 // Call [ParseTrust], [Parse] and [Verify], then [Report.CheckFile] for each file. For a
 // repository index the functions are [ParseIndex], [VerifyIndex] and [IndexReport.CheckFile].
 //
+// The trusted policy may be later than the bundle's. The bundle must then satisfy its keys and
+// rules too, or have a [Proof] that it was decided before its own policy ended.
+//
 // # What it proves
 //
 //   - The operators that the policy names built identical artifacts for the request.

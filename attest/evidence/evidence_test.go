@@ -290,8 +290,9 @@ func TestChainLeadsFromThePinnedPolicy(t *testing.T) {
 	}
 	later := next
 	later.Serial, later.Previous = 3, secondPolicy.Digest()
+	later.Signers = []policy.Party{{Key: evidencetest.P256Key(t, "next signer", "signer").VerifierKey, NATS: later.Signers[0].NATS}}
 	if _, err := evidence.Verify(b, evidence.Trust{Policy: w.Seal(t, later)}); !errors.Is(err, evidence.ErrNotVerified) || !errors.Is(err, policy.ErrStale) {
-		t.Errorf("later policy pinned: %v", err)
+		t.Errorf("later policy with another signer pinned: %v", err)
 	}
 }
 

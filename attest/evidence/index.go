@@ -17,10 +17,11 @@ const IndexMediaType = "application/vnd.reprosign.index-evidence.v1+json"
 // the order and spelling of docs/spec/index-evidence.md, so that the same evidence
 // always has the same bytes.
 type IndexBundle struct {
-	Certificate []byte             `json:"certificate"` // OpenPGP, binary
-	Decision    *Sigstore          `json:"decision"`    // with its log entry
-	MediaType   string             `json:"mediaType"`   // always [IndexMediaType]
-	Policies    []*attest.Envelope `json:"policies"`    // oldest first; the last is the decision's
+	Certificate []byte             `json:"certificate"`    // OpenPGP, binary
+	Decision    *Sigstore          `json:"decision"`       // with its log entry
+	MediaType   string             `json:"mediaType"`      // always [IndexMediaType]
+	Policies    []*attest.Envelope `json:"policies"`       // oldest first; the last is the decision's
+	Proof       *Proof             `json:"proof,omitzero"` // for verifiers that pinned a later policy
 	Request     *attest.Envelope   `json:"request"`
 	Second      *IndexSigner       `json:"second,omitzero"` // nil unless two certificates have signed
 	Signatures  []IndexSignature   `json:"signatures"`      // by kind
@@ -175,7 +176,7 @@ func (b *IndexBundle) check() error {
 			return err
 		}
 	}
-	return nil
+	return b.Proof.check()
 }
 
 func (by IndexSigner) check() error {

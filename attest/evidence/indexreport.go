@@ -22,6 +22,7 @@ type IndexReport struct {
 	Steps    []Step // what was checked, in order
 	Request  attest.IndexRequest
 	Policy   *policy.Version // that the index was decided under
+	Pinned   *policy.Version // as in [Report]
 	Decision attest.IndexDecision
 	Origin   string // of the log
 	LogIndex int64  // of the decision

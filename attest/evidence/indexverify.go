@@ -16,7 +16,7 @@ import (
 // VerifyIndex is [Verify] for a repository index. Call [IndexReport.CheckFile] next.
 // Errors wrap [ErrNotVerified].
 func VerifyIndex(b *IndexBundle, t Trust) (*IndexReport, error) {
-	v := &indexVerifier{path: path{trust: t}, bundle: b, report: &IndexReport{}}
+	v := &indexVerifier{path: path{trust: t, proof: b.Proof}, bundle: b, report: &IndexReport{}}
 	return v.verify()
 }
 
@@ -50,6 +50,11 @@ func (v *indexVerifier) verify() (*IndexReport, error) {
 	if err != nil {
 		return nil, err
 	}
+	more, err := v.againstPinned(v)
+	if err != nil {
+		return nil, err
+	}
+	v.report.Steps = append(v.report.Steps, more...)
 	return v.report, nil
 }
 
@@ -63,7 +68,7 @@ func (v *indexVerifier) extend() (string, error) {
 		return "", err
 	}
 	r := v.report
-	r.Policy, r.Origin, r.Unwitnessed, r.Insecure = version, version.Log.Origin, v.unwitnessed, v.insecure
+	r.Policy, r.Pinned, r.Origin, r.Unwitnessed, r.Insecure = version, v.pinned, version.Log.Origin, v.unwitnessed, v.insecure
 	return detail, nil
 }
 

@@ -10,16 +10,22 @@ import (
 	"github.com/reprosign/reprosign/attest/translog"
 )
 
+// ErrOtherInstallation says that the policies of evidence and of trust file have nothing to
+// do with one another.
+var ErrOtherInstallation = errors.New("the trust file is of another installation than the evidence")
+
 // path leads from the pinned policy to the one that a release or an index belongs to.
 type path struct {
 	trust Trust
+	proof *Proof // of the evidence; may be nil
 	// ownWitnesses has the witnesses of the last policy count, as the signer did, not
 	// those of the pinned one.
 	ownWitnesses bool
 
-	pinned    *policy.Version
-	chain     *policy.Chain
-	witnesses policy.Witnesses // that count
+	pinned, own *policy.Version
+	chain       *policy.Chain
+	trusted     policy.Witnesses // those of the trust file, or of its policy
+	witnesses   policy.Witnesses // that must have cosigned the checkpoints of the evidence
 
 	unwitnessed, insecure bool // see [Report]
 }
@@ -41,92 +47,156 @@ func (p *path) pin() (string, error) {
 	if p.trust.Policy == nil {
 		return "", errors.New("no policy is pinned; name a trust file")
 	}
-	chain, err := p.trust.chain()
+	chain, err := p.trust.pin()
 	if err != nil {
 		return "", err
 	}
 	p.pinned, p.chain = chain.Newest(), chain
 	whose := ""
-	if p.witnesses = p.trust.Witnesses; !p.witnesses.IsZero() {
-		whose = fmt.Sprintf("; %d of the verifier's own %d witnesses must have seen the log", p.witnesses.Quorum, len(p.witnesses.Keys))
-	} else if p.witnesses = p.pinned.Witnesses; !p.witnesses.IsZero() {
-		whose = fmt.Sprintf("; %d of its %d witnesses must have seen the log", p.witnesses.Quorum, len(p.witnesses.Keys))
+	if p.trusted = p.trust.Witnesses; !p.trusted.IsZero() {
+		whose = fmt.Sprintf("; %d of the verifier's own %d witnesses must have seen the log", p.trusted.Quorum, len(p.trusted.Keys))
+	} else if p.trusted = p.pinned.Witnesses; !p.trusted.IsZero() {
+		whose = fmt.Sprintf("; %d of its %d witnesses must have seen the log", p.trusted.Quorum, len(p.trusted.Keys))
 	}
 	return fmt.Sprintf("policy %d is pinned and signed by its admins%s", p.pinned.Serial, whose), nil
 }
 
-// follow walks from the pinned policy to the last one, which must be the one that is
-// claimed, and back to those before the pinned one.
+// ended reports whether the evidence is from under a policy before the pinned one. It then
+// counts only after [path.againstPinned].
+func (p *path) ended() bool { return p.own.Serial < p.pinned.Serial }
+
+// follow finds the policy that is claimed, which must be the last one: forwards from the
+// pinned policy by the admins' signatures, or backwards by digests.
 func (p *path) follow(policies []*attest.Envelope, claimed under) (*policy.Version, string, error) {
-	var before uint64
-	var older []*attest.Envelope
-	for _, e := range policies {
-		if e.PayloadType != attest.PolicyType {
-			return nil, "", malformed("the envelope does not contain a policy")
-		}
-		if err := e.Check(); err != nil {
-			return nil, "", err
-		}
-		next, err := policy.Parse(e.Payload)
-		if err != nil {
-			if unread := p.chain.Check(e); errors.Is(unread, policy.ErrUnreadable) {
-				return nil, "", unread // no fault of the evidence
-			}
-			return nil, "", err
-		}
-		if next.Serial <= before {
-			return nil, "", malformed("policy %d is out of order", next.Serial)
-		}
-		before = next.Serial
-		if next.Serial < p.pinned.Serial {
-			older = append(older, e)
-			continue
-		}
-		if err := p.chain.Add(e); err != nil {
-			return nil, "", err
-		}
+	err := p.forwards(policies)
+	if err != nil && !errors.Is(err, policy.ErrNotSigned) {
+		return nil, "", err
+	}
+	// Only now: the admins of earlier policies have no say in what follows the pinned one.
+	known := slices.Concat(p.trust.History, policies)
+	if p.proof != nil {
+		known = append(known, p.proof.Policies...)
+	}
+	precede(p.chain, known)
+	if err != nil {
+		return nil, "", p.unrelated(policies, err)
 	}
 	if policies[len(policies)-1].Digest() != claimed.policy {
 		return nil, "", fmt.Errorf("the chain does not end with policy %d, which the %s was %s under", claimed.serial, claimed.what, claimed.done)
 	}
-	version, known := p.chain.ByDigest(claimed.policy)
-	if !known {
-		return nil, "", fmt.Errorf("%w: the %s was %s under policy %d, but policy %d is pinned",
-			policy.ErrStale, claimed.what, claimed.done, claimed.serial, p.pinned.Serial)
+	var found bool
+	if p.own, found = p.chain.ByDigest(claimed.policy); !found {
+		return nil, "", p.unlinked(policies, claimed)
 	}
-	p.precede(older)
+	p.mark()
+	switch {
+	case p.own == p.pinned:
+		return p.own, fmt.Sprintf("the pinned policy is the %s's own", claimed.what), nil
+	case p.ended():
+		return p.own, fmt.Sprintf("leads back from policy %d to policy %d, each naming the digest of the one before", p.pinned.Serial, p.own.Serial), nil
+	}
+	return p.own, fmt.Sprintf("leads from policy %d to policy %d, each step signed by the admins before and after it", p.pinned.Serial, p.own.Serial), nil
+}
+
+// forwards checks the form and the order of the policies, and adds those from the pinned one on
+// to the chain.
+func (p *path) forwards(policies []*attest.Envelope) error {
+	var before uint64
+	for _, e := range policies {
+		if e.PayloadType != attest.PolicyType {
+			return malformed("the envelope does not contain a policy")
+		}
+		if err := e.Check(); err != nil {
+			return err
+		}
+		next, err := policy.Parse(e.Payload)
+		if err != nil {
+			if unread := p.chain.Check(e); errors.Is(unread, policy.ErrUnreadable) {
+				return unread // no fault of the evidence
+			}
+			return err
+		}
+		if next.Serial <= before {
+			return malformed("policy %d is out of order", next.Serial)
+		}
+		if before = next.Serial; next.Serial < p.pinned.Serial {
+			continue
+		}
+		if err := p.chain.Add(e); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// mark settles whose cosignatures the evidence needs, and what the verdict must say about it.
+func (p *path) mark() {
 	if p.ownWitnesses {
-		p.witnesses = version.Witnesses
+		p.trusted = p.own.Witnesses
 	}
-	p.unwitnessed = !p.witnesses.Independent(p.pinned.Log.Operator, version.Log.Operator)
-	p.insecure = p.pinned.Insecure
+	p.witnesses = p.trusted
+	p.unwitnessed = !p.trusted.Independent(p.pinned.Log.Operator, p.own.Log.Operator)
+	p.insecure = p.pinned.Insecure || p.own.Insecure
 	for _, v := range p.chain.Since(p.pinned.Serial) {
 		p.insecure = p.insecure || v.Insecure
 	}
-	if version == p.pinned {
-		return version, fmt.Sprintf("the pinned policy is the %s's own", claimed.what), nil
+	if p.ended() {
+		// Later witnesses cannot tell what was shown to whom before they began.
+		p.witnesses, p.unwitnessed = p.own.Witnesses, p.unwitnessed || !p.own.Witnessed()
 	}
-	return version, fmt.Sprintf("leads from policy %d to policy %d, each step signed by the admins before and after it", p.pinned.Serial, version.Serial), nil
 }
 
-// precede goes back from the pinned policy, as far as each names the one before it by
-// digest. What is left proves nothing to this verifier and is passed over. The
-// release's own policy was found before: whoever pins a policy has given up the
-// keys that it no longer lists, and they open no release. They may only explain
-// when and why a signature was made that serves a release of today.
-func (p *path) precede(older []*attest.Envelope) {
-	for _, e := range slices.Backward(older) {
-		if p.chain.Precede(e) != nil {
-			return
+// unlinked says why the pinned policy does not lead back to the claimed one.
+func (p *path) unlinked(policies []*attest.Envelope, claimed under) error {
+	oldest := p.chain.Oldest()
+	if oldest.Serial <= claimed.serial+1 {
+		return p.unrelated(policies, fmt.Errorf("%w: the %s was %s under a policy %d from which the pinned policy %d does not follow",
+			policy.ErrStale, claimed.what, claimed.done, claimed.serial, p.pinned.Serial))
+	}
+	hint := ""
+	if !p.related(policies) {
+		hint = "; they have no admin and no log key in common, so the trust file may be of another installation"
+	}
+	return needsProof("the %s was %s under policy %d, policy %d is pinned, and neither the evidence nor the trust file has the policy before policy %d%s",
+		claimed.what, claimed.done, claimed.serial, p.pinned.Serial, oldest.Serial, hint)
+}
+
+// unrelated returns the error about policies that the pinned one does not lead to, in plain
+// words if the cause is a mix-up of installations.
+func (p *path) unrelated(policies []*attest.Envelope, cause error) error {
+	if p.related(policies) {
+		return cause
+	}
+	return fmt.Errorf("%w: their policies have no admin and no log key in common (%w)", ErrOtherInstallation, cause)
+}
+
+// related reports whether one of the policies has the key of an admin or of the log in common
+// with a trusted one. It only chooses the words of an error.
+func (p *path) related(policies []*attest.Envelope) bool {
+	keys := func(p *policy.Policy) []attest.VerifierKey { return append(slices.Clone(p.Admins.Keys), p.Log.Key) }
+	trusted := map[attest.Digest]bool{}
+	for _, v := range p.chain.Since(0) {
+		for _, k := range keys(&v.Policy) {
+			trusted[k.Fingerprint()] = true
 		}
 	}
+	return slices.ContainsFunc(policies, func(e *attest.Envelope) bool {
+		other, err := policy.Parse(e.Payload)
+		return err == nil && slices.ContainsFunc(keys(&other), func(k attest.VerifierKey) bool { return trusted[k.Fingerprint()] })
+	})
 }
 
-// witnessed returns when the witnesses that count saw a checkpoint, and who
-// they are. Enough must have, as soon as there are any.
+// witnessed returns when the witnesses that count saw a checkpoint of the evidence, and who
+// they are.
 func (p *path) witnessed(checkpoint []byte) (attest.Time, []translog.Cosignature, error) {
-	if p.witnesses.IsZero() {
+	return seen(p.witnesses, checkpoint)
+}
+
+// seen returns when witnesses saw a checkpoint, and who they are. Enough must have, as soon as
+// there are any.
+func seen(witnesses policy.Witnesses, checkpoint []byte) (attest.Time, []translog.Cosignature, error) {
+	if witnesses.IsZero() {
 		return 0, nil, nil
 	}
-	return translog.WitnessesOf(p.witnesses).Time(checkpoint)
+	return translog.WitnessesOf(witnesses).Time(checkpoint)
 }

@@ -24,6 +24,8 @@ func TestLongIndependentVerifierAgreesOnChangedEvidence(t *testing.T) {
 	agreeOnChangedEvidence(t, p, "signed", r.Bundle(t), own, 4)
 	agreeOnChangedEvidence(t, p, "unsigned", r.UnsignedBundle(t), own, 16)
 	agreeOnChangedIndexEvidence(t, p, evidencetest.New(t, everyIndexMember(policy.IndexApt)).NewIndex().Sign(t), 4)
+	aged := agedCase(t, "two inclusions, the newest policy pinned")
+	agreeOnChangedEvidence(t, p, aged.Name, aged.Bundle, aged.Trust, 8)
 	found := 0
 	for _, s := range evidencetest.Sounds() {
 		switch s.Name {
@@ -68,6 +70,8 @@ func TestLongIndependentReaderAgreesOnEveryChangedValue(t *testing.T) {
 		p.Suites[0].Archives, p.Suites[0].KeepPackages = []string{"core"}, 86400
 		p.Suites[0].Recipes = []attest.Digest{attest.SHA256([]byte("build"))}
 		p.Suites[0].MaxCheckpointAge, p.Suites[0].MaxDissent, p.Insecure = 600, 1, true
+		p.Stolen = []policy.Stolen{{Key: evidencetest.Ed25519Key(t, "rebuilder", "gone").VerifierKey, Since: 17}}
+		p.Witnesses.Keys[0].URL = "https://witness.example.org/log"
 		p.Serial, p.Previous = 2, attest.SHA256([]byte("policy 1"))
 	}})
 	r := w.Release(t, 1)

@@ -23,6 +23,7 @@ type Report struct {
 	Release  attest.Digest
 	Request  attest.Request
 	Policy   *policy.Version // that the release was opened and decided under
+	Pinned   *policy.Version // that of the trust file: an earlier or a later one, or the same
 	Decision attest.Decision
 	Verdict  policy.Verdict
 	Origin   string // of the log
@@ -37,7 +38,8 @@ type Report struct {
 	// Unwitnessed says that the log's operator, alone or with one other operator, could
 	// have made log and times: there are no witnesses, or too few independent ones.
 	Unwitnessed bool
-	// Insecure says that a policy on the way from the pinned one is marked insecure.
+	// Insecure says that the release's policy, the pinned one, or one on the way from the
+	// pinned one to a later one is marked insecure.
 	Insecure bool
 	// TooLate says why the decision does not hold by the witnesses' time: nobody may
 	// rely on it. Only [Reevaluate] returns such a report; it wraps [policy.ErrTooLate].

@@ -91,7 +91,7 @@ func (v *verifier) openSignature(s Signature) (signature, error) {
 	}
 	v.certificates[c].used = true
 	opened := signature{Signature: s, certificate: v.certificates[c].Certificate}
-	if v.own.explains(parsed, v.bundle.Artifacts[i]) {
+	if v.decided.explains(parsed, v.bundle.Artifacts[i]) {
 		return opened, nil
 	}
 	for j := range v.earlier {

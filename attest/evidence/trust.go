@@ -3,37 +3,49 @@ package evidence
 import (
 	"bytes"
 	"fmt"
+	"slices"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// TrustMediaType is the media type of trust files with witnesses of their own.
+// TrustMediaType is the media type of trust files that have more than one policy's envelope.
 const TrustMediaType = "application/vnd.reprosign.trust.v1+json"
 
-// MaxTrust bounds a trust file, in bytes: a policy's envelope and its witnesses.
-const MaxTrust = attest.MaxEnvelope + 64<<10
+// Limits of trust files.
+const (
+	// MaxTrust bounds a trust file, in bytes.
+	MaxTrust = 64 << 20
+	// MaxHistory bounds the earlier policies in a trust file, and the later ones in a [Proof]:
+	// one for each day of eleven years.
+	MaxHistory = 4096
+)
 
-// Trust is all that a verifier believes before it reads a bundle: one signed
-// policy, which the admins handed out, and the witnesses of the log. The policy must be
-// as old as the oldest release to be verified, or older; the bundle leads on from there.
+// Trust is all that a verifier believes before it reads a bundle: one signed policy, which
+// the admins handed out, and the witnesses of the log. A bundle leads on from there to a later
+// policy. One from under an earlier policy must satisfy the pinned one too, or have a [Proof].
 type Trust struct {
 	Policy *attest.Envelope
 	// Witnesses replace those of the policy. The zero value leaves it at those
 	// of the policy that is pinned; those of later ones never count.
 	Witnesses policy.Witnesses
+	// History are policies before the pinned one, oldest first. Each is named by digest in
+	// the next, the last in Policy, so they add nothing that must be believed. It need not
+	// reach back to the first policy.
+	History []*attest.Envelope
 }
 
-// trustFile is a trust file with witnesses of its own.
+// trustFile is a trust file with earlier policies, or with witnesses of its own.
 type trustFile struct {
-	MediaType string           `json:"mediaType"`
-	Policy    *attest.Envelope `json:"policy"`
-	Witnesses policy.Witnesses `json:"witnesses"`
+	MediaType string             `json:"mediaType"`
+	Policy    *attest.Envelope   `json:"policy"`
+	Previous  []*attest.Envelope `json:"previous,omitempty"`
+	Witnesses policy.Witnesses   `json:"witnesses,omitzero"`
 }
 
-// ParseTrust reads a trust file (docs/spec/evidence-bundle.md, "Trust"): one
-// signed policy envelope alone, or an object of it and of witnesses. A line end
-// behind it, which editors leave, is no part of it.
+// ParseTrust reads a trust file (docs/spec/evidence-bundle.md, "Trust"): one signed policy
+// envelope alone, or an object of it, earlier policies and witnesses. A line end behind it,
+// which editors leave, is no part of it.
 func ParseTrust(data []byte) (Trust, error) {
 	t, err := parseTrust(bytes.TrimSuffix(data, []byte("\n")))
 	if err != nil {
@@ -49,7 +61,7 @@ func parseTrust(data []byte) (Trust, error) {
 			return Trust{}, err
 		}
 		t := Trust{Policy: e}
-		_, err = t.chain()
+		_, err = t.Chain()
 		return t, err
 	}
 	var f trustFile
@@ -61,23 +73,26 @@ func parseTrust(data []byte) (Trust, error) {
 		return Trust{}, malformed("media type %.80q, expected %q", f.MediaType, TrustMediaType)
 	case f.Policy == nil:
 		return Trust{}, malformed("policy missing")
-	case f.Witnesses.IsZero():
-		return Trust{}, malformed("witnesses missing; without them the file is the policy's envelope alone")
+	case f.Witnesses.IsZero() && len(f.Previous) == 0:
+		return Trust{}, malformed("witnesses missing, and there are no earlier policies; then the file is the policy's envelope alone")
 	}
-	t := Trust{f.Policy, f.Witnesses}
-	_, err := t.chain()
+	t := Trust{Policy: f.Policy, Witnesses: f.Witnesses, History: f.Previous}
+	_, err := t.Chain()
 	return t, err
 }
 
 // Encode returns the trust file.
 func (t Trust) Encode() ([]byte, error) {
-	if _, err := t.chain(); err != nil {
+	if _, err := t.Chain(); err != nil {
 		return nil, fmt.Errorf("encoding trust file: %w", err)
 	}
-	if t.Witnesses.IsZero() {
+	if t.Witnesses.IsZero() && len(t.History) == 0 {
 		return t.Policy.Encode()
 	}
-	data, err := attest.MarshalCanonical(trustFile{TrustMediaType, t.Policy, t.Witnesses})
+	data, err := attest.MarshalCanonical(trustFile{TrustMediaType, t.Policy, t.History, t.Witnesses})
+	if err == nil && len(data) > MaxTrust {
+		err = malformed("%d bytes, at most %d allowed", len(data), MaxTrust)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("encoding trust file: %w", err)
 	}
@@ -86,7 +101,7 @@ func (t Trust) Encode() ([]byte, error) {
 
 // Pinned returns the policy that is pinned and the witnesses that count.
 func (t Trust) Pinned() (*policy.Version, policy.Witnesses, error) {
-	chain, err := t.chain()
+	chain, err := t.pin()
 	if err != nil {
 		return nil, policy.Witnesses{}, err
 	}
@@ -97,8 +112,58 @@ func (t Trust) Pinned() (*policy.Version, policy.Witnesses, error) {
 	return pinned, t.Witnesses, nil
 }
 
-// chain checks the trust by itself, and begins a chain with its policy.
-func (t Trust) chain() (*policy.Chain, error) {
+// WithHistory returns the trust with as many earlier policies as its own history and known lead
+// back to, at most [MaxHistory]. known may be in any order, and come from anywhere: what the
+// pinned policy does not vouch for is left out.
+func (t Trust) WithHistory(known []*attest.Envelope) (Trust, error) {
+	chain, err := t.pin()
+	if err != nil {
+		return Trust{}, err
+	}
+	precede(chain, slices.Concat(t.History, known))
+	versions := chain.Since(0)
+	t.History = nil
+	for _, v := range versions[max(0, len(versions)-1-MaxHistory) : len(versions)-1] {
+		t.History = append(t.History, v.Envelope)
+	}
+	return t, nil
+}
+
+// Chain checks the trust, and returns a new chain of its policies. The newest is the pinned one.
+func (t Trust) Chain() (*policy.Chain, error) {
+	chain, err := t.pin()
+	if err != nil {
+		return nil, err
+	}
+	if len(t.History) > MaxHistory {
+		return nil, malformed("%d earlier policies, at most %d allowed", len(t.History), MaxHistory)
+	}
+	for _, e := range slices.Backward(t.History) {
+		if err := chain.Precede(e); err != nil {
+			return nil, err
+		}
+	}
+	return chain, nil
+}
+
+// precede leads a chain back, as far as each policy names one of known as the one before it.
+// The others prove nothing and are passed over.
+func precede(chain *policy.Chain, known []*attest.Envelope) {
+	byDigest := make(map[attest.Digest][]*attest.Envelope, len(known))
+	for _, e := range known {
+		if e != nil {
+			d := e.Digest()
+			byDigest[d] = append(byDigest[d], e)
+		}
+	}
+	for found := true; found; {
+		// The digest is that of the payload, so a damaged envelope must not hide a sound one.
+		found = slices.ContainsFunc(byDigest[chain.Oldest().Previous], func(e *attest.Envelope) bool { return chain.Precede(e) == nil })
+	}
+}
+
+// pin checks the policy and the witnesses, and begins a chain with the policy.
+func (t Trust) pin() (*policy.Chain, error) {
 	chain, err := policy.Pin(t.Policy)
 	if err != nil {
 		return nil, err

@@ -176,6 +176,11 @@ func FuzzTrustParseEncodeIsIdentityOrRefused(f *testing.F) {
 		f.Fatal(err)
 	}
 	f.Add(bare)
+	history, err := agedCase(f, renewedThrice).Trust.Encode()
+	if err != nil {
+		f.Fatal(err)
+	}
+	f.Add(history)
 	f.Fuzz(func(t *testing.T, data []byte) {
 		trust, err := evidence.ParseTrust(data)
 		if err != nil {

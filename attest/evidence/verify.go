@@ -39,9 +39,10 @@ func walk(steps []step) ([]Step, error) {
 }
 
 // Verify checks a bundle, starting from the policy in the trust. Call [Report.CheckFile]
-// next, to check a file. Errors wrap [ErrNotVerified].
+// next, to check a file. Errors wrap [ErrNotVerified]; [ErrOtherInstallation], [ErrStolen] and
+// [ErrNeedsProof] tell some causes apart.
 func Verify(b *Bundle, t Trust) (*Report, error) {
-	v := &verifier{path: path{trust: t}, bundle: b, report: &Report{set: b.Artifacts}}
+	v := &verifier{path: path{trust: t, proof: b.Proof}, bundle: b, report: &Report{set: b.Artifacts}}
 	return v.verify()
 }
 
@@ -71,6 +72,11 @@ func (v *verifier) verify() (*Report, error) {
 	if err != nil {
 		return nil, err
 	}
+	more, err := v.againstPinned(v)
+	if err != nil {
+		return nil, err
+	}
+	v.report.Steps = append(v.report.Steps, more...)
 	return v.report, nil
 }
 
@@ -79,7 +85,7 @@ func (v *verifier) verify() (*Report, error) {
 // log's witnesses may have seen the decision too late. [Report.TooLate] then says so. The
 // signer could not know that when it decided, but it must not sign afterwards.
 func Reevaluate(b *Bundle, t Trust) (*Report, error) {
-	v := &verifier{path: path{trust: t}, bundle: b, orTooLate: true, report: &Report{set: b.Artifacts}}
+	v := &verifier{path: path{trust: t, proof: b.Proof}, bundle: b, orTooLate: true, report: &Report{set: b.Artifacts}}
 	return v.verify()
 }
 
@@ -97,7 +103,7 @@ type verifier struct {
 	c     policy.Case // as it grows
 
 	openingIndex  int64
-	own           decided
+	decided       decided
 	contradiction error // between decision and votes that agree
 	earlier       []decided
 	certificates  []certificate
@@ -114,7 +120,7 @@ func (v *verifier) extend() (string, error) {
 		return "", err
 	}
 	v.c.Policy, v.report.Policy, v.report.Origin = version, version, version.Log.Origin
-	v.report.Unwitnessed, v.report.Insecure = v.unwitnessed, v.insecure
+	v.report.Pinned, v.report.Unwitnessed, v.report.Insecure = v.pinned, v.unwitnessed, v.insecure
 	return detail, nil
 }
 
@@ -164,11 +170,11 @@ func (v *verifier) openingLogged() (string, error) {
 	if err != nil {
 		return "", err
 	}
-	seen, by, err := v.witnessed(proof.Checkpoint)
+	at, by, err := v.witnessed(proof.Checkpoint)
 	if err != nil {
 		return "", err
 	}
-	v.openingIndex, v.report.Seen.Opening, v.report.OpeningLeaf = proof.Index, seen, leaf
+	v.openingIndex, v.report.Seen.Opening, v.report.OpeningLeaf = proof.Index, at, leaf
 	return fmt.Sprintf("entry %d of %s, in a tree of %d%s", proof.Index, checkpoint.Origin, checkpoint.Size, cosigners(by)), nil
 }
 

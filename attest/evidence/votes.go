@@ -75,30 +75,29 @@ func (v *Votes) check() error {
 }
 
 // Verify checks that each statement is signed by the rebuilder that it names, with a key that
-// the release's policy names. That policy must follow from the trusted one. Verify does not
-// judge the release, and does not prove that all statements are there.
+// the release's policy names. That policy must follow from the trusted one. Or it is an earlier
+// one, and the trusted one still has the keys: nothing here shows when they signed. Verify does
+// not judge the release, and does not prove that all statements are there.
 func (v *Votes) Verify(t Trust) ([]Vote, error) {
 	if err := v.check(); err != nil {
 		return nil, err
 	}
-	chain, err := t.chain()
-	if err != nil {
+	p := path{trust: t}
+	if _, err := p.pin(); err != nil {
 		return nil, err
-	}
-	for _, e := range v.Policies {
-		if err := chain.Add(e); err != nil && !errors.Is(err, policy.ErrStale) { // from before the trusted one
-			return nil, fmt.Errorf("policy %s: %w", e.Digest().Short(), err)
-		}
 	}
 	claimed, err := attest.ParseOpening(v.Opening.Payload)
 	if err != nil {
 		return nil, err
 	}
-	version, ok := chain.ByDigest(claimed.Policy)
-	if !ok {
-		return nil, fmt.Errorf("policy %d of this release does not follow from the trusted policy %d", claimed.PolicySerial, chain.Oldest().Serial)
+	version, _, err := p.follow(v.Policies, under{claimed.Policy, claimed.PolicySerial, "release", "opened"})
+	if errors.Is(err, ErrNeedsProof) { // there is none for votes
+		return nil, fmt.Errorf("the trusted policy %d does not lead back to policy %d of this release; use a trust file with the earlier policies", p.pinned.Serial, claimed.PolicySerial)
 	}
-	if _, err := attest.OpenOpening(v.Opening, version.CoordinatorKey); err != nil {
+	if err != nil {
+		return nil, fmt.Errorf("policy %d of this release does not follow from the trusted policy %d: %w", claimed.PolicySerial, p.pinned.Serial, err)
+	}
+	if _, err := attest.OpenOpening(v.Opening, p.stillValid("coordinator", (*policy.Policy).CoordinatorKey)); err != nil {
 		return nil, fmt.Errorf("opening: %w", err)
 	}
 	sets := map[attest.Digest]attest.Artifacts{}
@@ -111,7 +110,7 @@ func (v *Votes) Verify(t Trust) ([]Vote, error) {
 	}
 	votes := make([]Vote, len(v.Statements))
 	for i, e := range v.Statements {
-		r, err := attest.OpenRebuild(e, version.RebuilderKey)
+		r, err := attest.OpenRebuild(e, p.stillValid("rebuilder", (*policy.Policy).RebuilderKey))
 		if err != nil {
 			return nil, fmt.Errorf("statement %s: %w", e.Digest().Short(), err)
 		}
@@ -129,4 +128,17 @@ func (v *Votes) Verify(t Trust) ([]Vote, error) {
 		}
 	}
 	return votes, nil
+}
+
+// stillValid returns the keys of a role in the release's policy, without those that the pinned
+// policy has given up.
+func (p *path) stillValid(role string, key func(*policy.Policy, string) (attest.VerifierKey, error)) attest.Keys {
+	return func(name string) (attest.VerifierKey, error) {
+		k, err := key(&p.own.Policy, name)
+		if err == nil && p.ended() && !p.kept(author{role, name, key}) {
+			return k, fmt.Errorf("the key of %s %s is no longer valid in the trusted policy %d; to trust it again, use policy %d as the trust file",
+				role, name, p.pinned.Serial, p.own.Serial)
+		}
+		return k, err
+	}
 }

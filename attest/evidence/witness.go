@@ -26,7 +26,7 @@ func (v *verifier) witnessTime() (string, error) {
 	if v.witnesses.IsZero() {
 		return "there are no witnesses: only coordinator and signer vouch for the time", nil
 	}
-	err := policy.Confirm(v.c, v.own.Decision, v.report.Seen)
+	err := policy.Confirm(v.c, v.decided.Decision, v.report.Seen)
 	if v.orTooLate && len(v.bundle.Signatures) == 0 && errors.Is(err, policy.ErrTooLate) {
 		v.report.TooLate = err
 		return fmt.Sprintf("the decision permits no signature, and the bundle has none: %v", err), nil

@@ -3,6 +3,7 @@ package policy
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
@@ -18,9 +19,14 @@ type Witness struct {
 	URL string `json:"url,omitzero"`
 }
 
-// CheckWitnessURL reports why a text cannot be the submission prefix of a witness: an
-// address that [attest.CheckURL] admits, without a slash at its end.
-func CheckWitnessURL(s string) error { return checkDirectoryURL(s) }
+// CheckWitnessURL reports why a text cannot be the submission prefix of a witness: an https
+// or http URL that [attest.CheckURL] admits, without a query and without a slash at its end.
+func CheckWitnessURL(s string) error {
+	if !strings.HasPrefix(s, "http") || strings.Contains(s, "?") {
+		return malformed("%q is not an https or http URL without a query", clip(s))
+	}
+	return checkDirectoryURL(s)
+}
 
 // Witnesses are those whose cosignatures count, and how many of them it takes
 // for a checkpoint to be witnessed. The zero value means that there are none.

@@ -89,7 +89,7 @@ func TestTheAddressOfAWitnessIsAPlainURLAndNeedsFormat3(t *testing.T) {
 	t.Parallel()
 	for url, valid := range map[string]bool{
 		"https://w.example.org": true, "http://[::1]:7380/witness": true,
-		"https://w.example.org/": false, "w.example.org": false, "https://me@w.example.org": false, "https://w.example.org?a": false, "https://w.example.org#a": false,
+		"https://w.example.org/": false, "w.example.org": false, "https://me@w.example.org": false, "https://w.example.org/a?b": false, "file:///w": false, "https://w.example.org#a": false,
 	} {
 		p, w := newPolicy(2, 0, "a", "b", "c"), witness("w", "w")
 		w.URL = url

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import copy
 from typing import TypedDict
 
 from forms import Object, canonical, need, sha256, stamp
@@ -26,6 +27,18 @@ def claimed_sets(claim: Object | None, artifacts: list[Object]) -> set[str] | No
     built = {a["name"]: a for a in artifacts}
     partial = "files" in claim and all(built.get(f["name"]) == f for f in claim["files"])
     return {claim["set"], sha256(canonical(artifacts))} if partial else {claim["set"]}
+
+
+def backdated(rules: Policy, own: Policy, suite: str) -> Policy:
+    """Returns the keys and rules of a policy with the times of a release's own. Nobody is waited for."""
+    then, times = copy.copy(rules), own.suites[suite]
+    then.issued, then.expires = own.issued, own.expires
+    then.suites = {suite: {**rules.suites[suite], "deadline": times["deadline"], "retries": times["retries"], "settle": 0}}
+    then.rebuilders = {who: dict(r) for who, r in rules.rebuilders.items()}
+    for who in then.rebuilders.keys() & own.rebuilders.keys():
+        r, was = then.rebuilders[who], own.rebuilders[who]
+        r["validFrom"], r["validUntil"] = was["validFrom"], min(was["validUntil"], r["validUntil"])
+    return then
 
 
 def evaluate(

@@ -1,32 +1,57 @@
 """The trust file, and the chain of policies, which all kinds of evidence contain
 (docs/spec/evidence-bundle.md, "Trust" and "Verification")."""
 
+import contextlib
 from collections.abc import Sequence
-from typing import Optional
+from typing import NamedTuple, Optional
 
-from forms import items, need, parse, shape
-from keys import Envelope
+from forms import JSON, Refused, items, need, parse, shape
+from keys import POLICY, STATEMENT, Envelope
 from policy import Policy, Witnesses
 
 
-Trust = tuple[Policy, Optional[Witnesses]]
+MAX_HISTORY = 4096
+UPDATE = "proof is required that it was decided before its policy ended: `reprosign evidence update` adds it"
+
+
+class Trust(NamedTuple):
+    """All that a verifier believes before it reads evidence."""
+
+    pinned: Policy
+    witnesses: Optional[Witnesses]
+    history: list[Policy]  # before the pinned policy, oldest first
 
 
 def read_trust(data: bytes) -> Trust:
-    """Reads a trust file: a signed policy, and the witnesses that are trusted."""
+    """Reads a trust file: a signed policy, those before it, and the witnesses that are trusted."""
     data = data[:-1] if data.endswith(b"\n") else data
-    value = parse(data, (655360 // 3 * 4 + (64 << 10)) + (64 << 10))
-    own = None
+    value = parse(data, 64 << 20)
+    own, history = None, []
     if isinstance(value, dict) and "mediaType" in value:
-        shape(value, "trust file", ["mediaType", "policy", "witnesses"])
+        shape(value, "trust file", ["mediaType", "policy"], ["previous", "witnesses"])
         need(value["mediaType"] == "application/vnd.reprosign.trust.v1+json", "trust file: media type")
-        own, value = Witnesses(value["witnesses"]), value["policy"]
+        need(len(value) > 2, "trust file: neither witnesses nor earlier policies")
+        own = Witnesses(value["witnesses"]) if "witnesses" in value else None
+        history = [Policy(Envelope(e, "policy")) for e in items(value.get("previous", []), "trust file: previous", 0, MAX_HISTORY)]
+        value = value["policy"]
     pinned = Policy(Envelope(value, "policy"))
     pinned.signed_by(pinned.admins, pinned.k)
+    for before, after in zip(history, [*history[1:], pinned]):
+        need(after.follows(before), f"trust file: policy {after.serial} does not name policy {before.serial} as the one before it")
     if own:
-        held = {raw for raw, (role, _) in pinned.keys.items() if role != "witness"}
-        need(not held & {w.raw for w in own.keys}, "trust file: a witness has a key of another role")
-    return pinned, own or pinned.witnesses
+        held = {raw for raw, (role, _) in pinned.keys.items() if role != "witness"} | set(pinned.stolen)
+        need(not held & {w.raw for w in own.keys}, "trust file: a witness has a key of another role, or a stolen one")
+    return Trust(pinned, own or pinned.witnesses, history)
+
+
+def check_proof(value: JSON) -> None:
+    """Checks the form of a proof. What it says matters only to those who need it."""
+    shape(value, "proof", ["inclusions", "policies", "record"])
+    for inclusion in items(value["inclusions"], "proof: inclusions", 1, 32):
+        need(all(isinstance(text, str) for text in shape(inclusion, "proof: inclusion", ["decision", "end"]).values()), "proof: inclusion")
+    for e in items(value["policies"], "proof: policies", 1, MAX_HISTORY):
+        need(Envelope(e, "proof: policy").type == POLICY, "proof: policy: payload type")
+    need(Envelope(value["record"], "proof: record").type == STATEMENT, "proof: record: payload type")
 
 
 FILES_AND_INDEXES = ("one key for files and indexes: clients cannot tell by the key what a signature is for, "
@@ -38,50 +63,74 @@ class Bundle:
 
     def __init__(self, data: bytes, trust: Trust, media_type: str, members: Sequence[str], optional: Sequence[str] = ()) -> None:
         self.steps: list[tuple[str, str]] = []
-        self.pinned, self.witnesses = trust
+        self.pinned, self.trusted, self.history = trust
         data = data[:-1] if data.endswith(b"\n") else data
-        self.b = shape(parse(data, 64 << 20), "bundle", members, optional)
+        self.b = shape(parse(data, 64 << 20), "bundle", members, [*optional, "proof"])
         need(self.b["mediaType"] == media_type, "bundle: media type")
         items(self.b["policies"], "bundle: policies", 1, 256)
+        if "proof" in self.b:
+            check_proof(self.b["proof"])
         self.step("pinned policy", f"policy {self.pinned.serial}, signed by its admins")
 
     def step(self, what: str, detail: str) -> None:
         self.steps.append((what, detail))
 
     def chain(self, claimed: str) -> None:
-        """Verifies the policies from the trusted one to the one that the evidence names. Also
-        reads the policies before the trusted one, since earlier decisions can refer to them."""
-        known, newest, serial, last = {self.pinned.digest: self.pinned}, self.pinned, 0, None
-        older = []
-        for value in self.b["policies"]:
-            p = last = Policy(Envelope(value, "policy"))
-            need(p.serial > serial, f"policies are not sorted by serial: {p.serial}")
-            serial = p.serial
-            if p.serial < self.pinned.serial:
-                older.append(p)
-            if p.serial < self.pinned.serial or p.digest in known:
+        """Finds the policy that the evidence names: forwards from the pinned one by the admins'
+        signatures, or backwards by digests."""
+        policies = [Policy(Envelope(value, "policy")) for value in self.b["policies"]]
+        need(all(a.serial < b.serial for a, b in zip(policies, policies[1:])), "policies are not sorted by serial")
+        need(policies[-1].digest == claimed, "the chain does not end with the policy that the evidence names")
+        self.known = {self.pinned.digest: self.pinned}
+        oldest = self.backwards(policies)
+        need(claimed in self.known or oldest.serial <= policies[-1].serial + 1,
+             f"neither the evidence nor the trust file has the policy before policy {oldest.serial}; {UPDATE}")
+        try:
+            later = self.forwards([p for p in policies if p.serial >= self.pinned.serial])
+            need(claimed in self.known, f"the pinned policy does not follow from policy {policies[-1].serial} of the evidence")
+        except Refused:
+            ours, theirs = ({k.raw for p in some for k in [*p.admins, p.log]} for some in (self.known.values(), policies))
+            need(ours & theirs, "the trust file is of another installation than the evidence")
+            raise
+        self.policy = self.known[claimed]
+        self.ended = self.policy.serial < self.pinned.serial
+        self.witnesses = self.policy.witnesses if self.ended else self.trusted  # of the evidence's own checkpoints
+        self.unwitnessed = not (self.trusted and self.trusted.independent({self.pinned.log_operator, self.policy.log_operator}))
+        if self.ended and not (self.witnesses and self.witnesses.independent({self.policy.log_operator})):
+            self.unwitnessed = True
+        self.insecure = any(p.insecure for p in [self.pinned, self.policy, *later])
+        self.step("policy chain", f"leads to policy {self.policy.serial}")
+
+    def forwards(self, policies: list[Policy]) -> list[Policy]:
+        """Verifies the policies from the pinned one on, and returns them."""
+        newest = self.pinned
+        for p in policies:
+            if p.digest == self.pinned.digest:
                 continue
             need(p.serial > newest.serial, f"two policies with serial {p.serial}")
             p.signed_by(newest.admins, newest.k)
             p.signed_by(p.admins, p.k)
             need(p.serial != newest.serial + 1 or p.previous == newest.digest, f"policy {p.serial} does not name the previous one")
-            known[p.digest] = newest = p
-        assert last is not None  # the constructor refuses a bundle without policies
-        need(last.digest == claimed, "the chain does not end with the policy that the evidence names")
-        need(last.digest in known, "the evidence names an older policy than the trusted one")
-        self.known, self.policy = known, known[last.digest]
-        self.older, oldest = {}, self.pinned  # policies before the trusted one, linked to it by their digests
-        for p in reversed(older):
-            if p.digest != oldest.previous:
-                break
-            self.older[p.digest] = oldest = p
-        self.unwitnessed = not (self.witnesses and self.witnesses.independent({self.pinned.log_operator, self.policy.log_operator}))
-        self.insecure = any(p.insecure for p in known.values())
-        self.step("policy chain", f"leads to policy {self.policy.serial}")
+            self.known[p.digest] = newest = p
+        return policies
+
+    def backwards(self, policies: list[Policy]) -> Policy:
+        """Goes back from the pinned policy as far as each names the one before it, and returns
+        the oldest. Other policies prove nothing."""
+        offered = {p.digest: p for p in [*self.history, *policies]}
+        for value in self.b["proof"]["policies"] if "proof" in self.b else []:
+            with contextlib.suppress(Refused):  # it may be of a later format
+                p = Policy(Envelope(value, "policy"))
+                offered[p.digest] = p
+        oldest = self.pinned
+        while oldest.previous in offered and oldest.follows(offered[oldest.previous]):
+            oldest = offered[oldest.previous]
+            self.known[oldest.digest] = oldest
+        return oldest
 
     def standing(self) -> list[str]:
         """Adds warnings about the log and the policy that a reader must know."""
-        found = self.witnesses.unchecked() if self.witnesses else []
+        found = self.trusted.unchecked() if self.trusted else []
         if self.unwitnessed:
             found.append("unwitnessed: no witnesses of two other operators than the log's own vouch for log and time")
         if self.insecure:

@@ -1,39 +1,44 @@
 """Verifies the evidence of a repository index (docs/spec/index-evidence.md)."""
 
+from __future__ import annotations
+
 import hashlib
 import re
+from collections.abc import Callable
 
-from bundle import FILES_AND_INDEXES, Bundle, Trust
-from forms import b64, items, need, sha256, shape, stamp, string, unbase64
-from keys import Envelope
-from log import Decision
+from bundle import FILES_AND_INDEXES, Trust
+from forms import Object, b64, items, need, sha256, shape, stamp, string, unbase64
+from keys import Envelope, Key
+from log import Decision, seen_at
 from openpgp import Signature, signing_keys
-from policy import index_format
-from statements import read_index_decision, read_index_request
+from pinned import Decided
+from policy import Policy, Witnesses, index_format
+from statements import RULES, read_index_decision, read_index_request
 
 
 MEDIA_TYPE = "application/vnd.reprosign.index-evidence.v1+json"
 KINDS = {"cleartext": 1, "detached-binary": 0}  # kinds of signatures, and their types in OpenPGP
 
 
-class IndexEvidence(Bundle):
+class IndexEvidence(Decided):
     """The evidence bundle of a repository index. The constructor verifies it."""
 
     def __init__(self, data: bytes, trust: Trust) -> None:
-        super().__init__(data, trust, MEDIA_TYPE, ["certificate", "decision", "mediaType", "policies", "request", "signatures"])
+        super().__init__(data, trust, MEDIA_TYPE, ["certificate", "decision", "mediaType", "policies", "request", "signatures"], ["second"])
         value = shape(self.b["decision"], "decision", ["dsseEnvelope", "mediaType", "verificationMaterial"])
         self.chain(read_index_decision(Envelope(value["dsseEnvelope"], "decision"))["policy"])
         self.decide()
         self.judge()
         self.sign()
+        self.against_pinned()
 
     def decide(self) -> None:
         """Verifies the request, and that the decision is in the log."""
         p = self.policy
         envelope = Envelope(self.b["request"], "index request")
-        request = read_index_request(envelope)
-        envelope.signed_by(p.find(p.publishers, request["publisher"], "publisher"))
-        self.rules, self.certificate = p.admit_index(request)
+        self.request = request = read_index_request(envelope)
+        envelope.signed_by(p.party("publisher", request["publisher"]))
+        self.rules, self.certificates = p.admit_index(request)
         self.format = index_format(self.rules["format"])
         self.step("request", "{publisher} asked for index {index} of {suite}".format(**request))
 
@@ -56,7 +61,10 @@ class IndexEvidence(Bundle):
         allowed = {"report": c["packages"], "new": c["covered"] + c["exempt"] + c["kept"], "all": c["covered"] + c["exempt"]}[d["rule"]]
         need(allowed == c["packages"], f"{c['packages'] - allowed} packages may not be listed by rule {d['rule']}")
         self.step("rule", "{covered} of {packages} reproduced, {exempt} exempt, {kept} kept".format(**c))
+        self.dates(rules)
 
+    def dates(self, rules: Object) -> None:
+        d = self.decision.value
         if self.format.dated:
             need(d["date"], "the index has no date")
             need(d["date"] <= d["decided"] + 300, "the index is of the future")
@@ -66,28 +74,57 @@ class IndexEvidence(Bundle):
             need(not d["date"] and not d["validUntil"], "a database has no dates")
 
     def sign(self) -> None:
-        """Verifies certificate and signatures, as far as possible without the file."""
-        d, fingerprint = self.decision.value, self.certificate["fingerprint"]
-        keys = signing_keys(unbase64(self.b["certificate"], "OpenPGP certificate", 1, 32 << 10))
-        need(fingerprint in keys, "the OpenPGP certificate is not the one that the policy names for this index")
-        kinds = [shape(s, "signature", ["kind", "signature"])["kind"] for s in items(self.b["signatures"], "signatures", 1, 2)]
+        """Verifies certificates and signatures, as far as possible without the file."""
+        self.signers: list[Object] = []  # certificates of the policy
+        self.signatures: list[tuple[str, Signature]] = []  # with their kinds
+        self.cleartext = b""  # the packets in InRelease
+        self.signed_by(self.b, self.certificates)
+        if "second" in self.b:
+            need(self.format.several_signers, "an index of this format is signed by one certificate")
+            later = self.certificates[self.certificates.index(self.signers[0]) + 1:]
+            self.signed_by(shape(self.b["second"], "second", ["certificate", "signatures"]), later)
+        self.step("signatures", f"{len(self.signatures)}, each names this decision")
+
+    def signed_by(self, signer: Object, allowed: list[Object]) -> None:
+        """Verifies one certificate, which must be among those allowed, and its signatures."""
+        d = self.decision.value
+        keys = signing_keys(unbase64(signer["certificate"], "OpenPGP certificate", 1, 32 << 10))
+        named = [c for c in allowed if c["fingerprint"] in keys]
+        need(named, "the OpenPGP certificate is not one that the policy names for this index, or is out of order")
+        self.signers.append(named[0])
+        fingerprint = named[0]["fingerprint"]
+        kinds = [shape(s, "signature", ["kind", "signature"])["kind"] for s in items(signer["signatures"], "signatures", 1, 2)]
         need(kinds == self.format.signatures, "signatures of other kinds than the index has")
         index = {"name": "the index", "sha256": d["file"][1], "sha512": d["file"][2]}
-        self.signatures = [
-            Signature(unbase64(s["signature"], "signature"), keys[fingerprint], fingerprint, index, [self.decision], KINDS[s["kind"]])
-            for s in self.b["signatures"]
-        ]
-        self.step("signatures", f"{len(kinds)}, each names this decision")
+        for s in signer["signatures"]:
+            packet = unbase64(s["signature"], "signature")
+            self.signatures.append((s["kind"], Signature(packet, keys[fingerprint], fingerprint, index, [self.decision], KINDS[s["kind"]])))
+            if s["kind"] == "cleartext":
+                self.cleartext += packet
+
+    def authors(self) -> list[tuple[str, str]]:
+        return [("publisher", self.request["publisher"]), ("signer", self.decision.value["signer"])]
+
+    def holds(self, rules: Policy, witnesses: Witnesses | None, counts: Callable[[Key], bool]) -> None:
+        now, certificates = rules.admit_index(self.request)
+        then = self.rules
+        need(all(now.get(member) == then.get(member) for member in ("architecture", "format", "publishedAs"))
+             and all(set(then.get(member, [])) <= set(now.get(member, [])) for member in ("also", "unchecked"))
+             and RULES.index(now["rule"]) <= RULES.index(then["rule"]), "the index has other rules")
+        self.dates(now)
+        need({c["fingerprint"] for c in self.signers} <= {c["fingerprint"] for c in certificates}, "an OpenPGP certificate no longer signs the index")
+        if witnesses:
+            need(self.policy.in_force(seen_at(self.decision.checkpoint, witnesses)), "the policy was not in force when the witnesses saw the decision")
 
     def check_file(self, file_name: str, file: bytes) -> None:
         """Verifies an index file. An InRelease file must contain the signature in the evidence."""
         text = file
         if "cleartext" in self.format.signatures and file.startswith(b"-----BEGIN PGP SIGNED MESSAGE-----"):
             text, packet = read_cleartext(file)
-            need(b64(packet) == self.b["signatures"][0]["signature"], f"the signature in {file_name} is not the one in the evidence")
+            need(packet == self.cleartext, f"the signature in {file_name} is not the one in the evidence")
         need((len(text), sha256(text), hashlib.sha512(text).hexdigest()) == self.decision.value["file"], f"{file_name} is not the index that was decided")
-        for kind, signature in zip(self.b["signatures"], self.signatures):
-            signature.verify(signed_text(text) if kind["kind"] == "cleartext" else text)
+        for kind, signature in self.signatures:
+            signature.verify(signed_text(text) if kind == "cleartext" else text)
         self.step("file", f"{file_name} is what was decided, with {len(self.signatures)} OpenPGP signature(s) over it")
 
     def summary(self) -> str:
@@ -98,10 +135,10 @@ class IndexEvidence(Bundle):
 
     def caveats(self) -> list[str]:
         c, found = self.decision.value["counts"], self.standing()
-        suites, indexes = (self.policy.uses(self.certificate["fingerprint"], use) for use in ("artifacts", "index"))
-        if "shared" in self.certificate and (indexes > 1 or not suites):
+        uses = [("shared" in s, *(self.policy.uses(s["fingerprint"], use) for use in ("artifacts", "index"))) for s in self.signers]
+        if any(shared and (indexes > 1 or not suites) for shared, suites, indexes in uses):
             found.append("shared certificate: it signs other indexes too, and clients cannot tell these indexes apart")
-        if suites:
+        if any(suites for _, suites, _ in uses):
             found.append(FILES_AND_INDEXES)
         for what, n in (("exempted by the admins, not reproduced", c["exempt"]), ("kept from the index before, not reproduced", c["kept"]),
                         ("new and not reproduced, as the rule permits", c["packages"] - c["covered"] - c["exempt"] - c["kept"])):

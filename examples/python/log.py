@@ -119,6 +119,11 @@ def cosigners(note: Note, witnesses: Witnesses | None) -> list[tuple[int, str]]:
     return sorted(found)[:witnesses.quorum]
 
 
+def seen_at(checkpoint: bytes, witnesses: Witnesses) -> int:
+    """Returns when enough witnesses had seen a checkpoint."""
+    return cosigners(Note(checkpoint), witnesses)[-1][0]
+
+
 def read_tlog_proof(value: JSON) -> tuple[int, list[bytes], bytes]:
     """Reads a proof in the text form of C2SP tlog-proof."""
     need(isinstance(value, str) and "\n\n" in value, "no tlog-proof")
@@ -138,7 +143,7 @@ class Decision:
         shape(value, "Sigstore bundle", ["dsseEnvelope", "mediaType", "verificationMaterial"])
         envelope = Envelope(value["dsseEnvelope"], "decision")
         self.value = read(envelope)
-        signer = policy.find(policy.signers, self.value["signer"], "signer")
+        signer = policy.party("signer", self.value["signer"])
         envelope.signed_by(signer)
         material = shape(value["verificationMaterial"], "Sigstore bundle", ["publicKey", "tlogEntries"])
         entry = items(material["tlogEntries"], "Sigstore bundle: log entries", 1, 1)[0]
@@ -149,8 +154,8 @@ class Decision:
         path = [unbase64(h, "inclusion proof", 32, 32) for h in items(proof.get("hashes"), "inclusion proof", 0, 53)]
         note = shape(proof.get("checkpoint"), "Sigstore bundle: checkpoint", ["envelope"])["envelope"]
         need(isinstance(note, str), "Sigstore bundle: checkpoint")
-        leaf = leaf_of(envelope, signer)
-        size, root, self.seen = logged(leaf, self.index, path, note.encode(), log, witnesses)
+        self.leaf, self.checkpoint = leaf_of(envelope, signer), note.encode()
+        size, root, self.seen = logged(self.leaf, self.index, path, self.checkpoint, log, witnesses)
         # Many members repeat others. So make the whole bundle again, and compare.
         same(value, {
             "dsseEnvelope": value["dsseEnvelope"],
@@ -158,7 +163,7 @@ class Decision:
             "verificationMaterial": {
                 "publicKey": {"hint": b64(hashlib.sha256(signer.raw).digest())},
                 "tlogEntries": [{
-                    "canonicalizedBody": b64(leaf),
+                    "canonicalizedBody": b64(self.leaf),
                     "inclusionProof": {
                         "checkpoint": {"envelope": note}, "hashes": [b64(h) for h in path],
                         "logIndex": str(self.index), "rootHash": b64(root), "treeSize": str(size),

@@ -23,12 +23,13 @@ class IndexFormat(NamedTuple):
 
     dated: bool
     signatures: list[str]  # their kinds
+    several_signers: bool  # two certificates may sign one index
     members: set[str]  # of an index or archive in the policy, which only some formats have
 
 
 FORMATS = {
-    "apt": IndexFormat(True, ["cleartext", "detached-binary"], {"components", "unchecked", "validity"}),
-    "pacman": IndexFormat(False, ["detached-binary"], {"architecture"}),
+    "apt": IndexFormat(True, ["cleartext", "detached-binary"], True, {"components", "unchecked", "validity"}),
+    "pacman": IndexFormat(False, ["detached-binary"], False, {"architecture"}),
 }
 
 
@@ -50,7 +51,7 @@ class Policy:
              f"install the version of it that comes with a reprosign that reads policy format {later}, CHANGELOG.md says which")
         v = shape(v, "policy", [
             "admins", "coordinators", "expires", "issued", "log", "publishers", "rebuilders", "serial", "signers", "suites",
-        ], ["archives", "format", "insecure", "linkKey", "previous", "slsaProperties", "witnesses"])
+        ], ["archives", "format", "insecure", "linkKey", "previous", "slsaProperties", "stolen", "witnesses"])
         self.serial = number(v["serial"], "policy: serial", 1)
         self.previous = digest(v["previous"]) if "previous" in v else None
         need((self.serial == 1) == (self.previous is None), "policy: only policy 1 has none before it")
@@ -88,6 +89,8 @@ class Policy:
             words(r["architectures"], "architectures", text)
             r["validFrom"], r["validUntil"] = moment(r["validFrom"]), moment(r["validUntil"])
             need(r["validFrom"] < r["validUntil"], "rebuilder: valid from and until")
+        self.stolen = stolen(v["stolen"]) if "stolen" in v else {}
+        need(not any(raw in self.stolen and not role.startswith("nats") for raw, (role, _) in self.keys.items()), "policy: a stolen key is in use")
         self.archives = archives(v["archives"]) if "archives" in v else []
         self.suites: dict[str, Object] = {}
         fingerprints: dict[str, bool] = {}
@@ -106,6 +109,10 @@ class Policy:
         if any({"architecture", "publishedAs"} & set(x) for s in suites for x in s.get("indexes", [])):
             return 3
         if any(c["use"] == "artifacts" and "shared" in c for s in suites for c in s["certificates"]):
+            return 3
+        if any(len([c for c in s["certificates"] if c["use"] == "index"]) > len(s.get("indexes", [])) for s in suites):
+            return 3
+        if self.stolen or self.witnesses and any("url" in w for w in v["witnesses"]["keys"]):
             return 3
         later = any({"archives", "indexes", "keepPackages"} & set(s) for s in suites) or self.witnesses and any(w.kind == COSIGNATURE_MLDSA44 for w in self.witnesses.keys)
         return 2 if later or self.slsa_properties or "archives" in v or "linkKey" in v else 1
@@ -140,20 +147,21 @@ class Policy:
         words(s["backends"], "backends", name)
         words(s["kinds"], "kinds", text)
         words(s.get("recipes", ["0" * 63 + "1"]), "recipes", digest)
-        signed = []  # indexes, by the certificates
-        for c in items(s["certificates"], "certificates", 1, 8 + 32):
+        signed = []  # indexes, with their certificates
+        for c in items(s["certificates"], "certificates", 1, 8 + 2 * 32):
             shape(c, "certificate", ["fingerprint", "use"], ["index", "shared"])
             f, shared = string(c["fingerprint"], r"[0-9A-F]{40}", "fingerprint"), c.get("shared", False)
             need(type(shared) is bool and c["use"] in ("artifacts", "index"), "certificate: shared or use")
             need(fingerprints.get(f) is None or shared and fingerprints[f], "suite: certificates")
             fingerprints[f] = shared
             if c["use"] == "index":
-                signed.append(c.get("index"))
+                signed.append((name(c.get("index"), "certificate: index"), f))
             else:
                 need("index" not in c and s["certificates"].count(c) == 1, "certificate: it signs artifacts")
         need(1 <= len(s["certificates"]) - len(signed) <= 8, "suite: certificates")
         indexes = [self.index(x) for x in items(s.get("indexes", []), "indexes", 0, 32)]
-        need(len(set(indexes)) == len(indexes) and sorted(indexes) == sorted(map(str, signed)), "suite: indexes and their certificates")
+        need(sorted(indexes) == sorted({x for x, _ in signed}) and len(set(signed)) == len(signed), "suite: indexes and their certificates")
+        need(all([x for x, _ in signed].count(index) <= 2 for index in indexes), "suite: an index has more than two certificates")
         if "archives" in s:
             need(set(words(s["archives"], "suite: archives", name)) <= set(self.archives), "suite: unknown archive")
         number(s.get("keepPackages", 1), "keepPackages", 1, 366 * 86400)
@@ -183,9 +191,20 @@ class Policy:
             text(x[member], "index: " + member)
         return name(x["name"], "index")
 
-    def find(self, parties: dict[str, Object], who: str, what: str) -> Key:
-        need(who in parties, f"{what} {who} is not in the policy")
-        return cast(Key, parties[who]["key"])
+    def role(self, role: str) -> dict[str, Object]:
+        return {"coordinator": self.coordinators, "publisher": self.publishers, "rebuilder": self.rebuilders, "signer": self.signers}[role]
+
+    def party(self, role: str, who: str) -> Key:
+        need(who in self.role(role), f"{role} {who} is not in the policy")
+        return cast(Key, self.role(role)[who]["key"])
+
+    def has(self, role: str, key: Key) -> bool:
+        """Returns whether the policy has a key in this role, under the same name."""
+        return key.name in self.role(role) and self.party(role, key.name).vkey == key.vkey
+
+    def follows(self, before: "Policy") -> bool:
+        """Returns whether the policy names another as the one before it."""
+        return self.previous == before.digest and before.serial < self.serial
 
     def signed_by(self, admins: list[Key], k: int) -> None:
         n = sum(any(a.verifies(self.envelope.pae, s) for s in self.envelope.signatures) for a in admins)
@@ -194,13 +213,13 @@ class Policy:
     def in_force(self, at: int) -> bool:
         return at < self.expires and at + GRACE >= self.issued
 
-    def admit_index(self, request: Object) -> tuple[Object, Object]:
-        """Returns an index of a suite and its certificate, if this publisher may request it."""
+    def admit_index(self, request: Object) -> tuple[Object, list[Object]]:
+        """Returns an index of a suite and its certificates, if this publisher may request it."""
         s = self.suites.get(request["suite"], {})
         found = [x for x in s.get("indexes", []) if x["name"] == request["index"]]
         need(found, f"index {request['index']} of suite {request['suite']} is not in the policy")
         need(request["publisher"] in found[0]["publishers"], f"publisher {request['publisher']} may not request the index")
-        return found[0], next(c for c in s["certificates"] if c.get("index") == request["index"])
+        return found[0], [c for c in s["certificates"] if c.get("index") == request["index"]]
 
     def uses(self, fingerprint: str, use: str) -> int:
         """Returns how many entries give a certificate this use."""
@@ -232,7 +251,9 @@ class Witnesses:
         shape(value, "witnesses", ["keys", "quorum"])
         self.keys, self.operators = [], []
         for w in items(value["keys"], "witnesses", 1, 15):
-            shape(w, "witness", ["key", "operator"])
+            shape(w, "witness", ["key", "operator"], ["url"])
+            if "url" in w:
+                directory(string(w["url"], r"http[^?]*", "witness: url"), "witness: url")
             self.keys.append(Key(w["key"], COSIGNATURE, COSIGNATURE_MLDSA44))
             self.operators.append(name(w["operator"], "witness: operator"))
         self.quorum = number(value["quorum"], "witnesses: quorum", 1, len(self.keys))
@@ -248,6 +269,16 @@ class Witnesses:
         others = [o for o in self.operators if o not in log_operators]
         most = max((others.count(o) for o in others), default=0)
         return self.quorum > len(self.operators) - len(others) + most
+
+
+def stolen(value: JSON) -> dict[bytes, int]:
+    """Returns the raw keys that are stolen, each with the first entry at which it does not count."""
+    found = {}
+    for s in items(value, "stolen", 1, 1024):
+        shape(s, "stolen", ["key", "since"])
+        found[Key(s["key"], ED25519, ECDSA, COSIGNATURE, COSIGNATURE_MLDSA44).raw] = number(s["since"], "stolen: since")
+    need(len(found) == len(value), "a stolen key is listed twice")
+    return found
 
 
 def archives(value: JSON) -> list[str]:

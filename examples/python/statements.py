@@ -65,6 +65,16 @@ def read_opening(envelope: Envelope) -> Object:
     return {**p, "opened": opened, "deadline": deadline}
 
 
+def read_record(envelope: Envelope) -> Object:
+    p, subjects = envelope.statement(SPEC + "record/v1")
+    shape(p, "record", ["bodies", "coordinator", "envelopes", "kind"])
+    name(p["coordinator"], "record: coordinator")
+    for member in ("bodies", "envelopes"):
+        need(len({digest(d, "record") for d in items(p[member], f"record: {member}", 1, 8)}) == len(p[member]) == len(p["bodies"]), f"record: {member}")
+    same(subjects, subject("bodies", sha256(canonical(p["bodies"]))), "record")
+    return cast(Object, p)
+
+
 RULES = ["report", "new", "all"]  # of repository indexes, from the weakest to the strictest
 ISOLATION = ["none", "uid", "userns", "bwrap"]
 

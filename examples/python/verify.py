@@ -22,21 +22,24 @@ import argparse
 import hashlib
 import os
 import sys
+from collections.abc import Callable
 
-from agreement import claimed_sets, evaluate
-from bundle import FILES_AND_INDEXES, Bundle, Trust, read_trust
+from agreement import backdated, claimed_sets, evaluate
+from bundle import FILES_AND_INDEXES, Trust, read_trust
 from forms import Object, Refused, items, need, sha256, shape, stamp, string, unbase64
 from index import MEDIA_TYPE, IndexEvidence
-from keys import Envelope
-from log import Decision, leaf_of, logged, read_tlog_proof
+from keys import Envelope, Key
+from log import Decision, leaf_of, logged, read_tlog_proof, seen_at
 from openpgp import Signature, signing_keys
+from pinned import Decided
+from policy import Policy, Witnesses
 from statements import read_artifacts, read_decision, read_opening, read_rebuild, read_request
 
 
 MEMBERS = ["artifacts", "certificates", "decision", "earlier", "mediaType", "opening", "openingLogProof", "policies", "request", "signatures", "votes"]
 
 
-class Evidence(Bundle):
+class Evidence(Decided):
     """The evidence bundle of a release. The constructor verifies it."""
 
     def __init__(self, data: bytes, trust: Trust) -> None:
@@ -49,12 +52,13 @@ class Evidence(Bundle):
         self.statements()
         self.agreement()
         self.certificates()
+        self.against_pinned()
 
     def statements(self) -> None:
         b, p = self.b, self.policy
         envelope = Envelope(b["request"], "request")
         self.request = read_request(envelope)
-        envelope.signed_by(p.find(p.publishers, self.request["publisher"], "publisher"))
+        envelope.signed_by(p.party("publisher", self.request["publisher"]))
         self.suite = p.admit(self.request)
         operators = {r["operator"] for r in p.invited(self.suite, self.request["architecture"])}
         need(len(operators) >= self.suite["threshold"], "too few operators rebuild the architecture")
@@ -62,7 +66,7 @@ class Evidence(Bundle):
         self.step("request", "{publisher} asked for {source} {version} ({architecture}) in {suite}".format(**self.request))
 
         self.opening = read_opening(self.opening_envelope)
-        key = p.find(p.coordinators, self.opening["coordinator"], "coordinator")
+        key = p.party("coordinator", self.opening["coordinator"])
         self.opening_envelope.signed_by(key)
         need(self.opening["request"] == self.request_digest, "the opening is of another request")
         need(self.opening["policySerial"] == p.serial, "the opening names another serial than its policy's")
@@ -88,7 +92,7 @@ class Evidence(Bundle):
         for value in b["votes"]:
             vote = Envelope(value, "vote")
             r = read_rebuild(vote)
-            vote.signed_by(p.find(p.rebuilders, r["rebuilder"], "rebuilder"))
+            vote.signed_by(p.party("rebuilder", r["rebuilder"]))
             need(r["release"] == self.release, f"the vote of {r['rebuilder']} is about another release")
             need(not self.votes or self.votes[-1]["statement"] < r["statement"], "votes not sorted, or listed twice")
             self.votes.append(r)
@@ -129,7 +133,7 @@ class Evidence(Bundle):
         for value in b["earlier"]:
             need(isinstance(value, dict), "earlier decision: no object")
             claimed = read_decision(Envelope(value.get("dsseEnvelope"), "earlier decision"))
-            own = {**self.older, **self.known}.get(claimed["policy"], p)
+            own = self.known.get(claimed["policy"], p)
             e = Decision(value, own, p.log, self.witnesses)
             self.insecure |= own.insecure
             need(e.index < self.decision.index and (not self.earlier or self.earlier[-1].index < e.index), "earlier decisions not sorted")
@@ -161,6 +165,23 @@ class Evidence(Bundle):
         need({c for _, c in place} == set(keys), "an OpenPGP certificate signs nothing")
         need({s.decision for s in self.signatures} >= set(self.earlier), "an earlier decision is named by no signature")
         self.step("signatures", f"{len(self.signatures)} name a decision of this evidence")
+
+    def authors(self) -> list[tuple[str, str]]:
+        return [("publisher", self.request["publisher"]), ("coordinator", self.opening["coordinator"]), ("signer", self.decision.value["signer"])]
+
+    def holds(self, rules: Policy, witnesses: Witnesses | None, counts: Callable[[Key], bool]) -> None:
+        b, d, suite = self.b, self.decision.value, rules.admit(self.request)
+        need({a["kind"] for a in b["artifacts"]} <= set(suite["kinds"]), "the suite does not allow the kind of an artifact")
+        allowed = {c["fingerprint"] for c in suite["certificates"] if c["use"] == "artifacts"}
+        need({s["certificate"] for s in b["signatures"]} <= allowed, "an OpenPGP certificate is not one of the suite's")
+        votes = [v for v in self.votes if counts(self.policy.party("rebuilder", v["rebuilder"]))]
+        case = (backdated(rules, self.policy, suite["name"]), self.request, self.opening, self.release, claimed_sets(self.claim, b["artifacts"]), votes)
+        times = [(d["decided"], self.opening["opened"])]
+        if witnesses:
+            opened, decided = seen_at(read_tlog_proof(b["openingLogProof"])[2], witnesses), seen_at(self.decision.checkpoint, witnesses)
+            times.append((max(d["decided"], decided), min(self.opening["opened"], opened, decided)))  # rule 14
+        for at, since in times:
+            need(evaluate(*case, at, since)[0] == d["artifactSet"], "the votes agree on another set")
 
     def check_file(self, file_name: str, file: bytes) -> None:
         """Verifies a file: its name, its size, both digests and every signature."""
@@ -228,6 +249,8 @@ def main(arguments: list[str]) -> int:
         print("the decision follows from its votes; nothing is signed, and no file verifies against it")
         return 0
     about = ": " + evidence.summary() if isinstance(evidence, IndexEvidence) else ""
+    if evidence.ended:
+        about += f"; decided under policy {evidence.policy.serial}"
     print("verified" + (", unwitnessed" if evidence.unwitnessed else "") + about + ("" if args.file else "; no file was given"))
     return 0
 

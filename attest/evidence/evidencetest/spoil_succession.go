@@ -14,18 +14,10 @@ func spoiledSuccessions() []Spoil {
 	seen := Options{Witnesses: 3}
 	moved := reused(renew, endLog) // policies 1 to 3; the signatures are from under policy 1
 	return []Spoil{
-		// The keys of a policy that was replaced may have been stolen.
+		// The keys of a policy that was replaced may have been stolen. See [Ageds] for more.
 		{
-			Name: "release under an older policy than the pinned one", World: seen, Sound: succeeded(renew), Trust: newest,
-			Step: "policy chain", Why: "opened under policy 1, but policy 2 is pinned", Spoil: func(tb testing.TB, r *Release, b *evidence.Bundle) {
-				parts := r.Parts()
-				parts.Policies = b.Policies[:1]
-				*b = *build(tb, parts)
-			},
-		},
-		{
-			Name: "the same before the log had another origin", World: seen, Sound: succeeded(endLog), Trust: newest,
-			Step: "policy chain", Why: "opened under policy 1, but policy 2 is pinned", Spoil: func(tb testing.TB, r *Release, b *evidence.Bundle) {
+			Name: "release from before the log had another origin, without a proof", World: seen, Sound: succeeded(endLog), Trust: newest,
+			Step: "ended policy", Why: "decided under policy 1, and by the pinned policy 2", Spoil: func(tb testing.TB, r *Release, b *evidence.Bundle) {
 				parts := r.Parts()
 				parts.Policies = b.Policies[:1]
 				*b = *build(tb, parts)

@@ -1,0 +1,184 @@
+package evidence_test
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
+	"github.com/reprosign/reprosign/attest/policy"
+)
+
+func encodeAged(tb testing.TB, c evidencetest.Aged) []byte {
+	tb.Helper()
+	var b any = c.Bundle
+	if c.Index != nil {
+		b = c.Index
+	}
+	data, err := attest.MarshalCanonical(b)
+	if err != nil {
+		tb.Fatal(err)
+	}
+	return data
+}
+
+// verdictOn verifies evidence of either kind. It returns the policy that the verdict names, and its caveats.
+func verdictOn(c evidencetest.Aged) (*policy.Version, []string, error) {
+	if c.Index != nil {
+		r, err := evidence.VerifyIndex(c.Index, c.Trust)
+		if err != nil {
+			return nil, nil, err
+		}
+		return r.Policy, r.Caveats(), nil
+	}
+	r, err := evidence.Verify(c.Bundle, c.Trust)
+	if err != nil {
+		return nil, nil, err
+	}
+	return r.Policy, r.Caveats(), nil
+}
+
+func checkMarks(t *testing.T, c evidencetest.Aged, caveats []string) {
+	t.Helper()
+	for mark, want := range map[string]bool{"insecure": c.Insecure, "unwitnessed": c.Unwitnessed} {
+		if slices.ContainsFunc(caveats, func(s string) bool { return strings.HasPrefix(s, mark) }) != want {
+			t.Errorf("%s: want %s %t: %q", c.Name, mark, want, caveats)
+		}
+	}
+}
+
+func TestALaterTrustFileVerifiesWhatWasDecidedInTimeAndNothingElse(t *testing.T) {
+	t.Parallel()
+	for _, c := range evidencetest.Ageds(t) {
+		under, caveats, err := verdictOn(c)
+		switch {
+		case c.Refused != nil:
+			if !errors.Is(err, evidence.ErrNotVerified) || !errors.Is(err, c.Refused) || !strings.Contains(err.Error(), c.Why) {
+				t.Errorf("%s: got %v, want %v and %q", c.Name, err, c.Refused, c.Why)
+			}
+			if errors.Is(err, evidence.ErrNeedsProof) != errors.Is(c.Refused, evidence.ErrNeedsProof) {
+				t.Errorf("%s: asks for a proof that cannot help: %v", c.Name, err)
+			}
+		case err != nil:
+			t.Errorf("%s: %v", c.Name, err)
+		case c.Bundle != nil && under.Digest != c.Bundle.Policies[len(c.Bundle.Policies)-1].Digest(), c.Index != nil && under.Serial != 1:
+			t.Errorf("%s: the verdict names policy %d", c.Name, under.Serial)
+		default:
+			checkMarks(t, c, caveats)
+		}
+	}
+}
+
+func TestIndependentVerifierReachesTheSameVerdictsOnOldEvidence(t *testing.T) {
+	t.Parallel()
+	p := startPython(t)
+	for _, c := range evidencetest.Ageds(t) {
+		answer, err := p.verdict(t, question{What: "evidence", Data: encodeAged(t, c), Trust: encodeTrust(t, c.Trust)})
+		if (err == nil) != (c.Refused == nil) {
+			t.Errorf("%s: want %v, but independently %v", c.Name, c.Refused, err)
+			continue
+		}
+		if err != nil {
+			if strings.Contains(err.Error(), "evidence update") != errors.Is(c.Refused, evidence.ErrNeedsProof) {
+				t.Errorf("%s: want %v, but independently %v", c.Name, c.Refused, err)
+			}
+			continue
+		}
+		var verdict struct{ Caveats []string }
+		if err := json.Unmarshal(answer, &verdict); err != nil {
+			t.Fatal(err)
+		}
+		checkMarks(t, c, verdict.Caveats)
+	}
+}
+
+func agedCase(tb testing.TB, name string) evidencetest.Aged {
+	tb.Helper()
+	all := evidencetest.Ageds(tb)
+	i := slices.IndexFunc(all, func(c evidencetest.Aged) bool { return c.Name == name })
+	if i < 0 {
+		tb.Fatalf("no case %q", name)
+	}
+	return all[i]
+}
+
+const renewedThrice = "three renewals, one of which skips serials"
+
+func TestTheHistoryOfATrustFileIsWhatItsPolicyVouchesFor(t *testing.T) {
+	t.Parallel()
+	want := agedCase(t, renewedThrice).Trust
+	one, two, three := want.History[0], want.History[1], want.History[2]
+	foreign := agedCase(t, "policy 2 of another installation").Trust.Policy
+	unsigned := &attest.Envelope{Payload: two.Payload, PayloadType: two.PayloadType}
+	got, err := evidence.Trust{Policy: want.Policy, History: want.History[2:]}.WithHistory([]*attest.Envelope{unsigned, one, foreign, nil, want.Policy, two})
+	if err != nil || !bytes.Equal(encodeTrust(t, got), encodeTrust(t, want)) {
+		t.Errorf("%d earlier policies, %v", len(got.History), err)
+	}
+	if got, err := (evidence.Trust{Policy: want.Policy}).WithHistory([]*attest.Envelope{one, three}); err != nil || len(got.History) != 1 {
+		t.Errorf("with a gap: %d earlier policies, %v", len(got.History), err)
+	}
+
+	p := startPython(t)
+	for name, c := range map[string]struct {
+		history []*attest.Envelope
+		valid   bool
+	}{
+		"all":                     {want.History, true},
+		"the last":                {want.History[2:], true},
+		"none":                    {[]*attest.Envelope{}, false},
+		"a gap":                   {[]*attest.Envelope{one, three}, false},
+		"the wrong order":         {[]*attest.Envelope{three, two, one}, false},
+		"one twice":               {[]*attest.Envelope{two, three, three}, false},
+		"of another installation": {[]*attest.Envelope{foreign, three}, false},
+	} {
+		data, err := attest.MarshalCanonical(map[string]any{"mediaType": evidence.TrustMediaType, "policy": want.Policy, "previous": c.history})
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, err = evidence.ParseTrust(data)
+		if independently := p.ask(t, question{What: "trust", Data: data}); (err == nil) != c.valid || (independently == nil) != c.valid {
+			t.Errorf("%s: %v, and independently %v", name, err, independently)
+		}
+	}
+}
+
+func TestVotesOfAnEarlierPolicyVerifyWhileTheirKeysAreValid(t *testing.T) {
+	t.Parallel()
+	for name, why := range map[string]string{renewedThrice: "", "a spare rebuilder's key": "no longer valid", "the coordinator's key": "no longer valid"} {
+		c := agedCase(t, name)
+		v := evidence.Votes{
+			MediaType: evidence.VotesMediaType, Opening: c.Bundle.Opening, Policies: c.Bundle.Policies,
+			Sets: []attest.Artifacts{c.Bundle.Artifacts}, Statements: c.Bundle.Votes,
+		}
+		if _, err := v.Verify(c.Trust); (err == nil) != (why == "") || err != nil && !strings.Contains(err.Error(), why) {
+			t.Errorf("%s: got %v, want %q", name, err, why)
+		}
+	}
+}
+
+// No change of its proof makes forged evidence verify.
+func FuzzForgedEvidenceIsRefusedWithAnyProof(f *testing.F) {
+	forged := agedCase(f, "forged after the end")
+	for _, name := range []string{forged.Name, "forged, with a later policy as the end", "forged, with the proof of another decision"} {
+		seed, err := attest.MarshalCanonical(agedCase(f, name).Bundle.Proof)
+		if err != nil {
+			f.Fatal(err)
+		}
+		f.Add(seed)
+	}
+	f.Fuzz(func(t *testing.T, data []byte) {
+		b := *forged.Bundle
+		b.Proof = &evidence.Proof{}
+		if attest.UnmarshalStrict(data, evidence.MaxBundle, b.Proof) != nil {
+			return
+		}
+		if _, err := evidence.Verify(&b, forged.Trust); !errors.Is(err, evidence.ErrNotVerified) {
+			t.Errorf("got %v, want ErrNotVerified", err)
+		}
+	})
+}

@@ -1,0 +1,193 @@
+package evidencetest
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/attest/policy"
+)
+
+// nextYear changes only dates, to some after the policy has expired.
+func nextYear(tb testing.TB, w *World) {
+	tb.Helper()
+	rules(func(p *policy.Policy, _ *policy.Suite) {
+		p.Issued, p.Expires = p.Expires+day, p.Expires+300*day
+		for i := range p.Rebuilders {
+			p.Rebuilders[i].ValidFrom, p.Rebuilders[i].ValidUntil = p.Issued, p.Expires
+		}
+	})(tb, w)
+}
+
+// replacement gives a role other keys, and returns the old ones.
+type replacement func(tb testing.TB, w *World, p *policy.Policy) []attest.VerifierKey
+
+func publisherKey(tb testing.TB, w *World, p *policy.Policy) []attest.VerifierKey {
+	old := w.Publisher
+	w.Publisher = Ed25519Key(tb, "next publisher", old.Name())
+	p.Publishers[0].Key = w.Publisher.VerifierKey
+	return []attest.VerifierKey{old.VerifierKey}
+}
+
+func coordinatorKey(tb testing.TB, w *World, p *policy.Policy) []attest.VerifierKey {
+	old := w.Coordinator
+	w.Coordinator = P256Key(tb, "next coordinator", old.Name())
+	p.Coordinators[0].Key = w.Coordinator.VerifierKey
+	return []attest.VerifierKey{old.VerifierKey}
+}
+
+func signerKey(tb testing.TB, w *World, p *policy.Policy) []attest.VerifierKey {
+	old := w.Signer
+	w.Signer = P256Key(tb, "next signer", old.Name())
+	p.Signers[0].Key = w.Signer.VerifierKey
+	return []attest.VerifierKey{old.VerifierKey}
+}
+
+func logKey(tb testing.TB, w *World, p *policy.Policy) []attest.VerifierKey {
+	old := w.Log.Key
+	w.Log.Key = Ed25519Key(tb, "next log", "next.example.org")
+	p.Log.Key, p.Log.Origin = w.Log.Key.VerifierKey, w.Log.Key.Name()
+	return []attest.VerifierKey{old.VerifierKey}
+}
+
+func rebuilderKeys(n int) replacement {
+	return func(tb testing.TB, w *World, p *policy.Policy) (old []attest.VerifierKey) {
+		w.Rebuilders = slices.Clone(w.Rebuilders)
+		for i, k := range w.Rebuilders[:n] {
+			w.Rebuilders[i] = Ed25519Key(tb, "next rebuilder", k.Name())
+			old, p.Rebuilders[i].Key = append(old, k.VerifierKey), w.Rebuilders[i].VerifierKey
+		}
+		return old
+	}
+}
+
+func witnessKeys(n int) replacement {
+	return func(tb testing.TB, w *World, p *policy.Policy) (old []attest.VerifierKey) {
+		w.Witnesses = slices.Clone(w.Witnesses)
+		for i, k := range w.Witnesses[:n] {
+			old, w.Witnesses[i] = append(old, k.VerifierKey), WitnessKey(tb, fmt.Sprintf("next-witness-%d", i+1))
+		}
+		w.Log.Witnesses, p.Witnesses = w.Witnesses, WitnessesOf(w.Witnesses...)
+		return old
+	}
+}
+
+func replace(r replacement) step {
+	return edit(func(tb testing.TB, w *World, p *policy.Policy) { r(tb, w, p) })
+}
+
+// steal replaces keys, and declares them stolen since an entry.
+func steal(r replacement, since int64) step {
+	return edit(func(tb testing.TB, w *World, p *policy.Policy) {
+		for _, key := range r(tb, w, p) {
+			p.Stolen = append(p.Stolen, policy.Stolen{Key: key, Since: since})
+		}
+	})
+}
+
+func replaceCertificates(tb testing.TB, _ *World, p *policy.Policy) {
+	for i := range p.Suites[0].Certificates {
+		p.Suites[0].Certificates[i].Fingerprint = Certify(tb, fmt.Sprint("next-", i)).Fingerprint()
+	}
+}
+
+func addRebuilder(tb testing.TB, _ *World, p *policy.Policy) {
+	r, s := p.Rebuilders[0], &p.Suites[0]
+	r.Key, r.NATS, r.Operator = Ed25519Key(tb, "rebuilder", "newcomer").VerifierKey, NATSUser("newcomer"), "newcomer"
+	p.Rebuilders, s.Rebuilders = append(p.Rebuilders, r), append(s.Rebuilders, "newcomer")
+	s.Threshold, s.Settle = 3, hour
+}
+
+// change is one of policy, and what it means for earlier evidence.
+type change struct {
+	name   string
+	world  Options
+	step   step
+	proof  string // why a proof is needed, if one is
+	stolen string // why the evidence is refused, if it is
+
+	insecure, unwitnessed bool
+}
+
+func releaseChanges() []change {
+	two := Options{Votes: func(tb testing.TB, r *Release) []*attest.Envelope {
+		return []*attest.Envelope{r.Vote(tb, r.World.Rebuilders[0], r.Artifacts), r.Vote(tb, r.World.Rebuilders[1], r.Artifacts)}
+	}}
+	dissent := Options{Change: tolerant, Votes: func(tb testing.TB, r *Release) []*attest.Envelope {
+		return append(two.Votes(tb, r), changed(tb, r, r.World.Rebuilders[2]))
+	}}
+	const few = "too few operators agree"
+	return []change{
+		{name: "dates", step: nextYear},
+		{name: "a rebuilder added", step: edit(addRebuilder)},
+		{name: "a shorter deadline", step: rules(func(_ *policy.Policy, s *policy.Suite) { s.Deadline, s.Retries = 60, 0 })},
+		{name: "a spare rebuilder's key", step: replace(rebuilderKeys(1))},
+		{name: "a spare witness", step: replace(witnessKeys(1))},
+		{name: "no longer insecure", insecure: true, world: Options{Change: func(p *policy.Policy) { p.Insecure = true }}, step: rules(func(p *policy.Policy, _ *policy.Suite) {
+			p.Insecure = false
+		})},
+		{name: "the publisher's key", step: replace(publisherKey), proof: "key of publisher"},
+		{name: "the coordinator's key", step: replace(coordinatorKey), proof: "key of coordinator"},
+		{name: "the signer's key", step: replace(signerKey), proof: "key of signer"},
+		{name: "the log", step: replace(logKey), proof: "the log has another key"},
+		{name: "two rebuilders' keys", step: replace(rebuilderKeys(2)), proof: few},
+		{name: "two witnesses", step: replace(witnessKeys(2)), proof: "not cosigned by enough"},
+		{name: "the first witnesses", unwitnessed: true, world: Options{Change: func(p *policy.Policy) { p.Witnesses = policy.Witnesses{} }}, step: replace(witnessKeys(3)), proof: "not cosigned by enough"},
+		{name: "the certificate", step: edit(replaceCertificates), proof: "certificate"},
+		{name: "a higher threshold", world: two, step: rules(func(_ *policy.Policy, s *policy.Suite) { s.Threshold = 3 }), proof: few},
+		{name: "less dissent", world: dissent, step: rules(func(_ *policy.Policy, s *policy.Suite) { s.MaxDissent = 0 }), proof: "dissent"},
+		{name: "two operators merged", world: two, step: rules(func(p *policy.Policy, _ *policy.Suite) { p.Rebuilders[1].Operator = p.Rebuilders[0].Operator }), proof: few},
+		{name: "a key's validity cut short", world: two, step: rules(func(p *policy.Policy, _ *policy.Suite) { p.Rebuilders[0].ValidUntil = Opened }), proof: few},
+		{name: "other kinds", step: rules(func(_ *policy.Policy, s *policy.Suite) { s.Kinds = []string{"rpm"} }), proof: "kind"},
+		{name: "other sources", step: rules(func(p *policy.Policy, _ *policy.Suite) { p.Publishers[0].Sources = []string{"other"} }), proof: "may not request"},
+		{name: "a spare rebuilder stolen before", step: steal(rebuilderKeys(1), decidedAt)},
+		{name: "a spare witness stolen before", step: steal(witnessKeys(1), 0)},
+		{name: "two rebuilders stolen afterwards", step: steal(rebuilderKeys(2), decidedAt+1), proof: few},
+		{name: "the signer stolen afterwards", step: steal(signerKey, decidedAt+1), proof: "key of signer"},
+		{name: "the log stolen afterwards", step: steal(logKey, decidedAt+1), proof: "the log has another key"},
+		{name: "two rebuilders stolen before", step: steal(rebuilderKeys(2), decidedAt), stolen: few},
+		{name: "two witnesses stolen before", step: steal(witnessKeys(2), decidedAt), stolen: "too few witnesses"},
+		{name: "the publisher stolen before", step: steal(publisherKey, decidedAt), stolen: "its publisher"},
+		{name: "the coordinator stolen before", step: steal(coordinatorKey, decidedAt), stolen: "its coordinator"},
+		{name: "the signer stolen before", step: steal(signerKey, decidedAt), stolen: "its signer"},
+		{name: "the log stolen before", step: steal(logKey, decidedAt), stolen: "its log"},
+	}
+}
+
+func indexChanges() []change {
+	all := []change{
+		{name: "dates", step: nextYear},
+		{name: "all rebuilders stolen before", step: steal(rebuilderKeys(3), 0)},
+		{name: "the signer's key", step: replace(signerKey), proof: "key of signer"},
+		{name: "two witnesses", step: replace(witnessKeys(2)), proof: "not cosigned by enough"},
+		{name: "the certificate", step: edit(replaceCertificates), proof: "no longer signs"},
+		{name: "a stricter rule", step: rules(func(_ *policy.Policy, s *policy.Suite) { s.Indexes[0].Rule = attest.IndexAll }), proof: "other rules"},
+		{name: "a shorter validity", step: rules(func(_ *policy.Policy, s *policy.Suite) { s.Indexes[0].Validity = day }), proof: "the policy allows"},
+		{name: "the publisher stolen before", step: steal(publisherKey, decidedAt), stolen: "its publisher"},
+	}
+	for i := range all {
+		all[i].world.Index = policy.IndexApt
+	}
+	return all
+}
+
+// agedByChanges has for each change the evidence as it is, and where that matters with a proof.
+func agedByChanges(tb testing.TB) (all []Aged) {
+	tb.Helper()
+	for _, c := range slices.Concat(releaseChanges(), indexChanges()) {
+		p := newPast(tb, c.world, c.step)
+		plain, proven := p.aged(c.name, nil, p.exported()), p.aged(c.name+", with a proof", p.prove(tb, 1), p.bare())
+		plain.Insecure, proven.Unwitnessed = c.insecure, c.unwitnessed
+		switch {
+		case c.stolen != "":
+			all = append(all, plain.refused(evidence.ErrStolen, c.stolen), proven.refused(evidence.ErrStolen, c.stolen))
+		case c.proof != "":
+			all = append(all, plain.refused(evidence.ErrNeedsProof, c.proof), proven)
+		default:
+			all = append(all, plain)
+		}
+	}
+	return all
+}

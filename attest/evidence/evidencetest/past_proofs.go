@@ -1,0 +1,135 @@
+package evidencetest
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/attest/policy"
+)
+
+// agedProofs is what a thief of all keys of the first policy can try.
+func agedProofs(tb testing.TB) (all []Aged) {
+	tb.Helper()
+	const stale = "proof is not signed by the log key and the witnesses"
+	for _, o := range []Options{{}, {Index: policy.IndexPacman}} {
+		p := newPast(tb, o, replace(signerKey))
+		genuine := p.prove(tb, 1)
+		p.forge(tb)
+		p.then(tb, nextYear)
+		all = append(all,
+			p.aged("forged after the end", p.prove(tb, 1), p.exported()).refused(evidence.ErrEnded, "policy 2 replaced policy 1 at entry 3"),
+			p.aged("forged, with a later policy as the end", p.prove(tb, 2), p.exported()).refused(evidence.ErrNotVerified, "not that of policy 2"),
+			p.aged("forged, with the proof of another decision", genuine, p.exported()).refused(evidence.ErrNotVerified, "the proof is about entry 2"))
+	}
+
+	// In a log of the thief's own, the decision comes before the end.
+	for name, r := range map[string]replacement{"witnesses": witnessKeys(2), "log": logKey} {
+		p, fork := newPast(tb, Options{}, replace(r)), newPast(tb, Options{})
+		fork.forge(tb)
+		fork.Use(tb, p.Envelope)
+		fork.record(tb, fork.Coordinator)
+		all = append(all, fork.aged("forged in a second history, after the change of the "+name, fork.prove(tb, 1), p.exported()).refused(evidence.ErrNeedsProof, stale))
+	}
+
+	// Only the admins' word about the entry helps against a log that repeats a policy.
+	p := newPast(tb, Options{}, steal(signerKey, decidedAt+1))
+	p.forge(tb)
+	p.record(tb, p.Coordinator)
+	all = append(all, p.aged("forged with a stolen key, and the end logged again", p.prove(tb, 2), p.bare()).refused(evidence.ErrStolen, "its signer"))
+
+	return append(all, damagedProofs(tb)...)
+}
+
+func damagedProofs(tb testing.TB) (all []Aged) {
+	tb.Helper()
+	p := newPast(tb, Options{}, replace(signerKey))
+	early := p.prove(tb, 1)
+	mallory := P256Key(tb, "mallory", "coordinator")
+	foreign := p.Log.Record(tb, attest.RecordPolicy, mallory, p.Envelope)
+	withdrawal := p.Log.Record(tb, attest.RecordWithdrawal, p.Coordinator, p.Envelope)
+	end := func(index int64) func(*evidence.Proof) {
+		return func(proof *evidence.Proof) {
+			proof.Record, proof.Inclusions[0].End = p.Log.Entries[index].Envelope, string(p.Log.Prove(tb, index).MarshalTLogProof())
+		}
+	}
+	for _, c := range []struct {
+		name, why string
+		damage    func(*evidence.Proof)
+	}{
+		{"two checkpoints", "two checkpoints", func(proof *evidence.Proof) { proof.Inclusions[0].End = early.Inclusions[0].End }},
+		{"a record by nobody's key", "not one that a coordinator", end(foreign)},
+		{"a record of another kind", "not that of policy 2", end(withdrawal)},
+		{"the place of another entry as the end", "record of policy 2: verifying inclusion", func(proof *evidence.Proof) {
+			proof.Inclusions[0].End = string(p.Log.Prove(tb, foreign).MarshalTLogProof())
+		}},
+		{"a wrong path to the decision", "decision: verifying inclusion", func(proof *evidence.Proof) {
+			path := p.Log.Prove(tb, decidedAt)
+			path.Hashes[0][0] ^= 1
+			proof.Inclusions[0].Decision = string(path.MarshalTLogProof())
+		}},
+		{"no inclusion", "0 inclusions", func(proof *evidence.Proof) { proof.Inclusions = nil }},
+	} {
+		proof := p.prove(tb, 1)
+		c.damage(proof)
+		all = append(all, p.aged("proof with "+c.name, proof, p.bare()).refused(evidence.ErrNotVerified, c.why))
+	}
+	return all
+}
+
+// agedChains is about which policy is pinned, and how it leads back.
+func agedChains(tb testing.TB) []Aged {
+	tb.Helper()
+	skip := rules(func(p *policy.Policy, _ *policy.Suite) { p.Serial += 1000 })
+	p := newPast(tb, Options{}, nextYear)
+	all := []Aged{p.aged("the bare next policy", nil, p.bare())}
+	p.then(tb, skip, nextYear)
+	short := p.exported()
+	short.History = short.History[1:]
+	all = append(all,
+		p.aged("three renewals, one of which skips serials", nil, p.exported()),
+		p.aged("a history that the bundle completes", nil, short),
+		p.aged("policies between are missing", nil, p.bare()).refused(evidence.ErrNeedsProof, "has the policy before policy 1004"),
+		p.aged("policies between are in the proof", p.prove(tb, 1), p.bare()))
+
+	p = newPast(tb, Options{}, replace(signerKey))
+	first, between, earlier := evidence.Trust{Policy: p.policies[0]}, p.bare(), p.prove(tb, 1)
+	p.then(tb, replace(witnessKeys(3)), replace(logKey))
+	newer, both := p.prove(tb, 1), p.prove(tb, 1)
+	both.Inclusions = slices.Concat(newer.Inclusions, earlier.Inclusions)
+	own := p.exported()
+	own.Witnesses = WitnessesOf(WitnessKey(tb, "mine"), WitnessKey(tb, "mine-too"))
+	all = append(all,
+		p.aged("a proof, and the evidence's own policy pinned", newer, first),
+		p.aged("a proof from before the witnesses changed", earlier, p.exported()).refused(evidence.ErrNeedsProof, "not signed by"),
+		p.aged("a proof from after the pinned witnesses", newer, between).refused(evidence.ErrNeedsProof, "not signed by"),
+		p.aged("a proof that the verifier's own witnesses did not see", newer, own).refused(evidence.ErrNeedsProof, "not signed by"),
+		p.aged("two inclusions, the newest policy pinned", both, p.bare()),
+		p.aged("two inclusions, a policy between pinned", both, between))
+
+	rival := newPast(tb, Options{Threshold: 3})
+	all = append(all, rival.aged("a second policy 1 of the same admins", nil, p.exported()).refused(policy.ErrStale, "does not follow"))
+
+	other := New(tb, Options{})
+	other.Admins = []attest.SigningKey{Ed25519Key(tb, "other", "admin-1"), Ed25519Key(tb, "other", "admin-2")}
+	other.Log.Key = Ed25519Key(tb, "other", Origin)
+	other.Use(tb, other.Seal(tb, other.policy()))
+	for _, name := range []string{"policy 1 of another installation", "policy 2 of another installation"} {
+		all = append(all, p.aged(name, nil, newest(tb, other)).refused(evidence.ErrOtherInstallation, "another installation"))
+		renew(tb, other)
+	}
+	return append(all, agedReuse(tb)...)
+}
+
+// agedReuse is about a release under policy 2 whose signatures were made under policy 1.
+func agedReuse(tb testing.TB) []Aged {
+	tb.Helper()
+	w := New(tb, Options{Witnesses: 3, Artifacts: 1})
+	p := &past{World: w, bundle: reused(replace(witnessKeys(2)))(tb, w)}
+	p.record(tb, w.Coordinator)
+	p.then(tb, nextYear)
+	renewed := p.aged("reused signatures, then a renewal", nil, p.bare())
+	p.then(tb, steal(signerKey, p.entry()+1), replace(logKey))
+	return []Aged{renewed, p.aged("reused signatures, then other keys", p.prove(tb, 1), p.bare())}
+}

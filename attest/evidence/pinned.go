@@ -1,0 +1,149 @@
+package evidence
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
+)
+
+// ErrStolen says that a decision depends on a key that the pinned policy declares stolen at
+// the decision's entry of the log. No proof changes that.
+var ErrStolen = errors.New("the decision depends on a stolen key")
+
+// decidedCase is a release or an index that was verified under its own policy. What is
+// left is to hold it against the pinned one.
+type decidedCase interface {
+	footing() footing
+	// holds reports why the decision does not follow from the rules of a policy, by the
+	// time of some witnesses, and with only the keys of rebuilders that count. The dates
+	// of the policy do not matter.
+	holds(rules *policy.Policy, witnesses policy.Witnesses, counts func(attest.VerifierKey) bool) error
+}
+
+// footing is the entry of a decision, and those without whose signatures there is none.
+type footing struct {
+	decision *Sigstore
+	entry    int64
+	authors  []author
+}
+
+// author is a party, with the way to its key in a policy.
+type author struct {
+	role, name string
+	key        func(p *policy.Policy, name string) (attest.VerifierKey, error)
+}
+
+// againstPinned takes the steps that follow those under a decision's own policy.
+func (p *path) againstPinned(c decidedCase) ([]Step, error) {
+	var steps []step
+	if p.pinned.Stolen != nil {
+		// First, so that nobody is sent for a proof that cannot help.
+		steps = append(steps, step{"stolen keys", func() (string, error) { return p.notStolen(c) }})
+	}
+	if p.ended() {
+		steps = append(steps, step{"ended policy", func() (string, error) { return p.stillCounts(c) }})
+	}
+	return walk(steps)
+}
+
+// notStolen verifies that the decision holds without the keys that were stolen at its entry.
+// That the entry is where the evidence says is for [path.stillCounts].
+func (p *path) notStolen(c decidedCase) (string, error) {
+	f := c.footing()
+	entry := f.entry
+	if !p.ended() {
+		entry = math.MaxInt64 // it comes after the declaration, whatever its log says
+	}
+	var found []policy.Stolen
+	counts := func(key attest.VerifierKey) bool {
+		s, stolen := p.pinned.StolenAt(key, entry)
+		if stolen {
+			found = append(found, s)
+		}
+		return !stolen
+	}
+	refuse := func(why string) (string, error) {
+		return "", fmt.Errorf("%w: it is entry %d, and policy %d declares the key of %s stolen since entry %d; %s",
+			ErrStolen, f.entry, p.pinned.Serial, found[0].Key.Name(), found[0].Since, why)
+	}
+	for _, a := range f.authors {
+		key, err := a.key(&p.own.Policy, a.name)
+		if err != nil {
+			return "", err
+		}
+		if !counts(key) {
+			return refuse("that is its " + a.role)
+		}
+	}
+	if !counts(p.own.Log.Key) {
+		return refuse("that is its log")
+	}
+	witnesses := p.witnesses
+	witnesses.Keys = slices.DeleteFunc(slices.Clone(witnesses.Keys), func(w policy.Witness) bool { return !counts(w.Key) })
+	if err := c.holds(&p.own.Policy, witnesses, counts); err != nil {
+		if len(found) == 0 {
+			return "", err
+		}
+		return refuse("without it, " + err.Error())
+	}
+	return fmt.Sprintf("the decision depends on no key that policy %d declares stolen at entry %d", p.pinned.Serial, f.entry), nil
+}
+
+// stillCounts verifies that a decision under an ended policy was not made afterwards, with
+// keys that the pinned policy has given up.
+func (p *path) stillCounts(c decidedCase) (string, error) {
+	if why := p.satisfiesPinned(c); why != nil {
+		return p.proven(c.footing(), why)
+	}
+	return fmt.Sprintf("the decision under policy %d satisfies the keys and rules of the pinned policy %d too", p.own.Serial, p.pinned.Serial), nil
+}
+
+// satisfiesPinned reports why the decision could not have been made under the pinned policy.
+// If it could, its age does not matter: whoever can forge it can forge one of today.
+func (p *path) satisfiesPinned(c decidedCase) error {
+	for _, a := range c.footing().authors {
+		if !p.kept(a) {
+			return fmt.Errorf("the key of %s %s is no longer valid", a.role, a.name)
+		}
+	}
+	if !sameKey(p.own.Log.Key, p.pinned.Log.Key) {
+		return errors.New("the log has another key")
+	}
+	return c.holds(&p.pinned.Policy, p.trusted, func(key attest.VerifierKey) bool {
+		return p.kept(author{name: key.Name(), key: (*policy.Policy).RebuilderKey})
+	})
+}
+
+// kept reports whether a party has the same key in its own and in the pinned policy.
+func (p *path) kept(a author) bool {
+	then, err := a.key(&p.own.Policy, a.name)
+	now, gone := a.key(&p.pinned.Policy, a.name)
+	return err == nil && gone == nil && sameKey(then, now)
+}
+
+func sameKey(a, b attest.VerifierKey) bool { return a.String() == b.String() }
+
+// seenBy returns when witnesses saw the checkpoint of a decision.
+func seenBy(witnesses policy.Witnesses, decision *Sigstore) (attest.Time, error) {
+	proof, err := decision.proof()
+	if err != nil {
+		return 0, err
+	}
+	return seenAt(witnesses, proof.Checkpoint)
+}
+
+// seenAt is [seen] for witnesses that may have become too few for their quorum.
+func seenAt(witnesses policy.Witnesses, checkpoint []byte) (attest.Time, error) {
+	if len(witnesses.Keys) < witnesses.Quorum {
+		return 0, fmt.Errorf("too few witnesses are left: %d of %d", len(witnesses.Keys), witnesses.Quorum)
+	}
+	at, _, err := seen(witnesses, checkpoint)
+	if err != nil {
+		return 0, fmt.Errorf("its checkpoint is %w", err)
+	}
+	return at, nil
+}

@@ -1,0 +1,59 @@
+package evidence
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/indexformat"
+)
+
+func (v *indexVerifier) footing() footing {
+	r := v.report
+	return footing{decision: v.bundle.Decision, entry: r.LogIndex, authors: []author{
+		{"publisher", r.Request.Publisher, (*policy.Policy).PublisherKey},
+		{"signer", r.Decision.Signer, (*policy.Policy).SignerKey},
+	}}
+}
+
+// holds asks nothing about rebuilders: the evidence of an index has no votes.
+func (v *indexVerifier) holds(rules *policy.Policy, witnesses policy.Witnesses, _ func(attest.VerifierKey) bool) error {
+	r := v.report
+	suite, index, err := rules.AdmitIndex(r.Request.Publisher, r.Request.Suite, r.Request.Index)
+	if err != nil {
+		return err
+	}
+	if !permits(index, v.rules) {
+		return fmt.Errorf("index %s has other rules", index.Name)
+	}
+	if err := r.format.CheckDates(indexformat.DatesOf(r.Decision), index, r.Decision.Decided); err != nil {
+		return err
+	}
+	named := suite.IndexCertificates(index.Name)
+	for _, fingerprint := range r.Fingerprints() {
+		if !slices.ContainsFunc(named, func(c policy.Certificate) bool { return c.Fingerprint == fingerprint }) {
+			return fmt.Errorf("certificate %s no longer signs index %s", fingerprint, index.Name)
+		}
+	}
+	if witnesses.IsZero() {
+		return nil
+	}
+	at, err := seenBy(witnesses, v.bundle.Decision)
+	if err != nil {
+		return err
+	}
+	return v.own.InForce(at)
+}
+
+// permits reports whether every index that the rules of then permit is permitted now, its
+// dates aside. The evidence does not say enough to judge the index itself again.
+func permits(now, then *policy.Index) bool {
+	strictness := []attest.IndexRule{attest.IndexReport, attest.IndexNew, attest.IndexAll}
+	within := func(some, all []string) bool {
+		return !slices.ContainsFunc(some, func(s string) bool { return !slices.Contains(all, s) })
+	}
+	return now.Format == then.Format && now.PublishedAs == then.PublishedAs && now.Architecture == then.Architecture &&
+		slices.Index(strictness, now.Rule) <= slices.Index(strictness, then.Rule) &&
+		within(then.Also, now.Also) && within(then.Unchecked, now.Unchecked)
+}

@@ -1,0 +1,94 @@
+package evidence
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/attest/translog"
+)
+
+func (v *verifier) footing() footing {
+	return footing{decision: v.bundle.Decision, entry: v.decided.index, authors: []author{
+		{"publisher", v.c.Request.Publisher, (*policy.Policy).PublisherKey},
+		{"coordinator", v.c.Opening.Coordinator, (*policy.Policy).CoordinatorKey},
+		{"signer", v.decided.Signer, (*policy.Policy).SignerKey},
+	}}
+}
+
+func (v *verifier) holds(rules *policy.Policy, witnesses policy.Witnesses, counts func(attest.VerifierKey) bool) error {
+	suite, err := rules.Suite(v.suite.Name)
+	if err != nil {
+		return err
+	}
+	if err := suite.CheckArtifacts(v.bundle.Artifacts); err != nil {
+		return err
+	}
+	for _, c := range v.certificates {
+		if err := suite.MaySign(c.Fingerprint()); err != nil {
+			return err
+		}
+	}
+	c := v.c
+	c.Policy = v.backdated(rules, *suite)
+	c.Votes = slices.DeleteFunc(slices.Clone(c.Votes), func(vote policy.Vote) bool {
+		key, err := v.own.RebuilderKey(vote.Rebuilder)
+		return err != nil || !counts(key)
+	})
+	if err := agreed(policy.Evaluate(c, v.decided.Decided), v.decided.Set); err != nil {
+		return err
+	}
+	if witnesses.IsZero() {
+		return nil
+	}
+	times, err := v.seenBy(witnesses)
+	if err != nil || v.report.TooLate != nil {
+		return err
+	}
+	return policy.Confirm(c, v.decided.Decision, times)
+}
+
+// agreed reports why a verdict is not for a set. Its explanation would speak of waiting.
+func agreed(v policy.Verdict, set attest.Digest) error {
+	switch {
+	case v.Threshold == 0: // the request is not admitted
+		return errors.New(v.Explanation)
+	case len(v.Agree) < v.Threshold:
+		return fmt.Errorf("too few operators agree: %d of the %d needed", len(v.Agree), v.Threshold)
+	case v.Outcome != policy.Agreed || v.Set != set:
+		return errors.New("too many operators dissent")
+	}
+	return nil
+}
+
+// backdated returns the keys and rules of a policy with the name and the times of the release's
+// own. Nobody is waited for: the release did wait for those that were invited then.
+func (v *verifier) backdated(rules *policy.Policy, suite policy.Suite) *policy.Version {
+	then := &policy.Version{Policy: *rules, Digest: v.own.Digest}
+	then.Serial, then.Issued, then.Expires = v.own.Serial, v.own.Issued, v.own.Expires
+	suite.Deadline, suite.Retries, suite.Settle = v.suite.Deadline, v.suite.Retries, 0
+	then.Suites, then.Rebuilders = []policy.Suite{suite}, slices.Clone(rules.Rebuilders)
+	for i := range then.Rebuilders {
+		r := &then.Rebuilders[i]
+		if own, err := v.own.Rebuilder(r.Key.Name()); err == nil {
+			// Admins may have ended a key by moving the end of its validity back.
+			r.ValidFrom, r.ValidUntil = own.ValidFrom, min(own.ValidUntil, r.ValidUntil)
+		}
+	}
+	return then
+}
+
+// seenBy returns when witnesses saw the opening and the decision.
+func (v *verifier) seenBy(witnesses policy.Witnesses) (times policy.Seen, err error) {
+	opening, err := translog.ParseTLogProof([]byte(v.bundle.OpeningProof))
+	if err != nil {
+		return times, err
+	}
+	if times.Opening, err = seenAt(witnesses, opening.Checkpoint); err != nil {
+		return times, err
+	}
+	times.Decision, err = seenBy(witnesses, v.bundle.Decision)
+	return times, err
+}
