@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/internal/bus"
@@ -49,7 +50,12 @@ func (c *Client) outdated(bundle *evidence.IndexBundle, n IndexName, format *ind
 	if !slices.Equal(signers, c.signersOf(n, format)) {
 		return fmt.Sprintf("it is not signed by the certificates that policy %d names", c.Policy.Serial)
 	}
-	if _, err := evidence.VerifyIndex(bundle, evidence.Trust{Policy: c.Policy.Envelope}); err != nil {
+	known := slices.Concat(c.Trust.History, []*attest.Envelope{c.Trust.Policy}, bundle.Policies)
+	newest, err := evidence.Trust{Policy: c.Policy.Envelope}.WithHistory(known)
+	if err == nil {
+		_, err = evidence.VerifyIndex(bundle, newest)
+	}
+	if err != nil {
 		return fmt.Sprintf("its evidence does not verify with policy %d", c.Policy.Serial)
 	}
 	return ""
