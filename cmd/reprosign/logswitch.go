@@ -34,7 +34,7 @@ publish this directory. If the command is interrupted, run it again: it continue
 
 If the database was lost, it does not have the last checkpoint any more. Then name with --last a file that contains it, from
 a mirror or from the newest evidence, or the address of a witness. Each witness has only its own cosignature, so you may have
-to name several.`,
+to name several. The last checkpoint is the largest one that enough of them have cosigned.`,
 		Example: `  reprosign log switch https://log.example.org --policy policy.json --next policy-2.json --dir log-2027 --wait
   reprosign log switch https://log2.example.org --policy policy.json --next policy-2.json --dir ended --at-once \
     --last https://witness.example.net --last https://witness.example.edu`,

@@ -180,3 +180,35 @@ func TestATimeoutHasAnotherStatusIfTheLogIsUnavailable(t *testing.T) {
 		t.Errorf("while the log is unavailable: status %d", failure.StatusOf(err))
 	}
 }
+
+// The coordinator was lost while it collected the cosignatures for its next checkpoint.
+func TestTheLastCheckpointIsTheLargestThatAQuorumCosigned(t *testing.T) {
+	t.Parallel()
+	w := evidencetest.New(t, evidencetest.Options{Witnesses: 3})
+	shown := func(note []byte, witness int) string {
+		lines := strings.SplitAfter(string(note), "\n") // text, empty line, the log's signature, cosignatures
+		name := filepath.Join(t.TempDir(), "checkpoint")
+		if err := os.WriteFile(name, []byte(strings.Join(lines[:5], "")+lines[5+witness]), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		return name
+	}
+	w.Release(t, 1)
+	published := w.Log.Checkpoint(t)
+	w.Release(t, 2)
+	ahead := shown(w.Log.Checkpoint(t), 0)
+	for name, test := range map[string]struct {
+		from  []string
+		own   []byte
+		found bool
+	}{
+		"two others have the one before":  {[]string{ahead, shown(published, 1), shown(published, 2)}, nil, true},
+		"one other, and the log has it":   {[]string{ahead, shown(published, 1)}, published, true},
+		"one other, and the log lacks it": {[]string{ahead, shown(published, 1)}, nil, false},
+	} {
+		note, _, err := lastSeen(t.Context(), versionOf(t, w), test.from, test.own)
+		if (err == nil) != test.found || test.found && string(note[:50]) != string(published[:50]) {
+			t.Errorf("%s: got %s, %v", name, note, err)
+		}
+	}
+}

@@ -15,6 +15,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/translog"
 	"github.com/reprosign/reprosign/internal/durable"
+	"github.com/reprosign/reprosign/internal/failure"
 )
 
 //go:embed readme.tmpl
@@ -29,6 +30,8 @@ type record struct {
 	LastBy, FirstBy string
 	// Continues says that the tree of First begins with that of Last.
 	Continues bool
+	// Unconfirmed are later ones than Last that it does not continue, and that lack a quorum.
+	Unconfirmed []translog.Checkpoint
 
 	proof []tlog.Hash
 	first []byte
@@ -56,8 +59,17 @@ func (s *change) compare(ctx context.Context, first []byte) (*record, error) {
 	if r.Continues = root == r.Last.Root; !r.Continues {
 		return r, nil
 	}
-	if err := continuesAll(ctx, tree, s.seen); err != nil {
+	others, err := dropped(ctx, tree, r.First.Size, s.seen)
+	if err != nil {
 		return nil, err
+	}
+	for _, c := range others {
+		if c.Size <= r.Last.Size {
+			return nil, failure.Advise(failure.Newf(failure.Unverified, "%s: the newer checkpoint does not continue this tree of %d entries, root %v", c.where, c.Size, c.Root),
+				twoHistories)
+		}
+		s.tell(Lost, "%s has a later checkpoint of %d entries, which the log does not continue; too few of the named witnesses show it", c.where, c.Size)
+		r.Unconfirmed = append(r.Unconfirmed, c.Checkpoint)
 	}
 	r.proof, err = tree.Consistency(ctx, r.Last.Size)
 	return r, err

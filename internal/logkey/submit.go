@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"os"
 	"path/filepath"
 
 	"github.com/reprosign/reprosign/attest"
@@ -84,7 +85,8 @@ func (s *change) lastCheckpoint(ctx context.Context) ([]byte, error) {
 	if len(s.LastSeen) == 0 {
 		return s.checkpoint(ctx, s.before)
 	}
-	note, all, err := lastSeen(ctx, s.before, s.LastSeen)
+	own, _ := s.Checkpoint(ctx) // it may have the line of a witness that has gone on since
+	note, all, err := lastSeen(ctx, s.before, s.LastSeen, own)
 	s.seen = all
 	return note, err
 }
@@ -95,8 +97,9 @@ func (s *change) recall(ctx context.Context) error {
 	if len(from) == 0 {
 		from = []string{filepath.Join(s.Dir, fileLast)}
 	}
+	written, _ := os.ReadFile(filepath.Join(s.Dir, fileLast)) // it may have lines that the sources lack
 	var err error
-	s.last, s.seen, err = lastSeen(ctx, s.before, from)
+	s.last, s.seen, err = lastSeen(ctx, s.before, from, written)
 	if errors.Is(err, fs.ErrNotExist) {
 		return failure.Advise(err,
 			"give the same --dir as when the policy was submitted, or use --last to name a file or witness with the last checkpoint of the old key")
