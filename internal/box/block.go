@@ -1,12 +1,14 @@
 package box
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 
 	"github.com/reprosign/reprosign/internal/durable"
 )
@@ -18,7 +20,13 @@ const blockName = "blocked.txt"
 // Block makes [CheckBlocked] fail for a coordinator's state directory. The reason is for a person,
 // and says what to do.
 func Block(state, reason string) error {
-	if err := durable.Replace(filepath.Join(state, blockName), []byte(reason+"\n"), 0o644); err != nil {
+	// Root writes here into a directory of the coordinator's user.
+	file, err := os.OpenFile(filepath.Join(state, blockName), os.O_WRONLY|os.O_CREATE|os.O_TRUNC|syscall.O_NOFOLLOW, 0o644) //nolint:gosec // G302: the coordinator's user reads it
+	if err == nil {
+		_, err = file.WriteString(reason + "\n")
+		err = errors.Join(err, file.Sync(), file.Close(), durable.SyncDirectory(state))
+	}
+	if err != nil {
 		return fmt.Errorf("blocking the coordinator: %w", err)
 	}
 	return nil
@@ -41,5 +49,5 @@ func CheckBlocked(state string) error {
 	if err != nil {
 		return fmt.Errorf("checking the coordinator's state: %w", err)
 	}
-	return errors.New(strings.TrimSpace(string(reason)))
+	return errors.New(cmp.Or(strings.TrimSpace(string(reason)), "a move or a restore was interrupted; run reprosign restore --in-place"))
 }

@@ -1,0 +1,81 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"github.com/spf13/cobra"
+
+	"github.com/reprosign/reprosign/internal/backup"
+	"github.com/reprosign/reprosign/internal/setup"
+)
+
+func (a *app) backupCommand() *cobra.Command {
+	o := backup.Options{Warn: a.warn}
+	var output string
+	cmd := &cobra.Command{
+		Use:   "backup FILE",
+		Short: "Write an encrypted backup of the installation on this machine",
+		Long: `Write a backup of an installation that reprosign init created: database, settings, keys, the signer's promises and
+the agent's statements. The installation may be running. Caches, build outputs, the published repository and the keys in
+a real HSM are not included.
+
+The file is encrypted with age. Create an identity on another machine with age-keygen, and name its public key here or in
+` + backup.RecipientsFile + ` beside the settings. If FILE is a directory, the backup gets a name with the time.
+
+To move an installation without starting a next log, run reprosign restore --prepare on the new machine. It prints
+the value for --move-to. The installation here must be stopped, and does not start again.`,
+		Example: `  reprosign backup /mnt/backups/reprosign.age --recipient "$(cat identity.pub)"
+  reprosign backup /mnt/backups --keep 14 --dir ./reprosign`,
+		Args: cobra.ExactArgs(1),
+		RunE: a.do(func(ctx context.Context, args []string) error {
+			return a.withResult(output, func() (any, error) {
+				o.File, o.Dir = args[0], cmp.Or(o.Dir, a.settingsInstallation())
+				w, err := backup.Write(ctx, o)
+				if err == nil {
+					a.explainBackup(w, o.MoveTo != "")
+				}
+				return backupDocument{"reprosign/backup-written/v1", w}, err
+			})
+		}),
+	}
+	flags := cmd.Flags()
+	flags.StringArrayVarP(&o.Recipients, "recipient", "r", nil, "age public key that can decrypt the backup; may be given several times")
+	flags.StringArrayVarP(&o.RecipientFiles, "recipients-file", "R", nil, "file with one age public key on each line; may be given several times")
+	flags.IntVar(&o.Keep, "keep", 0, "if FILE is a directory, delete all but this many backups there (default: keep all)")
+	flags.StringVar(&o.MoveTo, "move-to", "", "ticket that reprosign restore --prepare printed on the new machine")
+	flags.StringVar(&o.Dir, "dir", "", "directory of the installation (default: that of the settings file, or as for init)")
+	outputFlag(cmd, &output, "text", "json")
+	return cmd
+}
+
+// backupDocument is a finished backup, for programs.
+type backupDocument struct {
+	Schema string `json:"schema"`
+	backup.Written
+}
+
+// settingsInstallation returns the directory of the settings file if it is an installation, or "".
+func (a *app) settingsInstallation() string {
+	file, err := a.configFile()
+	if err != nil || file == "" {
+		return ""
+	}
+	if _, err := os.Stat(filepath.Join(filepath.Dir(file), setup.AnswersFile)); err != nil {
+		return ""
+	}
+	return filepath.Dir(file)
+}
+
+func (a *app) explainBackup(w backup.Written, moved bool) {
+	a.printStep("ok", fmt.Sprintf("wrote %s: %d bytes, log %s with %d entries", w.File, w.Bytes, w.Log, w.Entries))
+	if w.Device != "" {
+		a.hint("the signing keys stay in the HSM at %s, which needs its own backup", w.Device)
+	}
+	if moved {
+		a.hint("this installation does not start again; copy the file to the new machine, and run reprosign restore there")
+	}
+}

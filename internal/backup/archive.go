@@ -1,0 +1,227 @@
+package backup
+
+import (
+	"archive/tar"
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/go-json-experiment/json"
+
+	"github.com/reprosign/reprosign/attest"
+)
+
+// The top directories of an archive.
+const (
+	databaseArea = "database"
+	settingsArea = "settings"
+	hsmArea      = "softhsm"
+	signerArea   = "signer"
+	spoolArea    = "spool"
+)
+
+const (
+	manifestName = "backup.json"
+	schema       = "reprosign/backup/v1"
+
+	// maxManifest is the largest size of the manifest, in bytes. Most of it is policies.
+	maxManifest = 64 << 20
+	// maxName is the longest name in an archive, in bytes.
+	maxName = 1024
+	// pieceSize is how many bytes of the database are held in memory. tar requires the size of
+	// a file first, and a temporary file would not be encrypted.
+	pieceSize = 4 << 20
+)
+
+// errDamaged is wrapped by errors about the content of a backup.
+var errDamaged = errors.New("the backup is truncated or damaged")
+
+// manifest says what a backup is. It is the last file of the archive.
+type manifest struct {
+	Schema string    `json:"schema"`
+	Time   time.Time `json:"time"`         // when the backup began
+	Dir    string    `json:"dir,omitzero"` // of the installation; empty under systemd
+	// Postgres is the major version that wrote the dump; zero if the coordinator had never run.
+	Postgres int                `json:"postgres,omitzero"`
+	Entries  int64              `json:"entries"`         // the log has at least so many
+	Policies []*attest.Envelope `json:"policies"`        // oldest first
+	MoveTo   string             `json:"moveTo,omitzero"` // the ticket, as an age recipient
+}
+
+// archiveWriter writes the files of a backup.
+type archiveWriter struct {
+	tar *tar.Writer
+	now time.Time
+}
+
+func (w archiveWriter) file(name string, mode fs.FileMode, changed time.Time, size int64, content io.Reader) error {
+	// A backup that cannot be restored must fail now.
+	if _, _, err := splitName(name); err != nil {
+		return err
+	}
+	err := w.tar.WriteHeader(&tar.Header{Typeflag: tar.TypeReg, Name: name, Mode: int64(mode.Perm()), ModTime: changed, Size: size})
+	if err == nil {
+		_, err = io.CopyN(w.tar, content, size)
+	}
+	return err
+}
+
+// pieces writes a stream of unknown length as files. Call flush at its end.
+type pieces struct {
+	archiveWriter
+
+	held    []byte
+	written int
+}
+
+// Write implements [io.Writer].
+func (p *pieces) Write(data []byte) (int, error) {
+	if p.held = append(p.held, data...); len(p.held) >= pieceSize {
+		return len(data), p.flush()
+	}
+	return len(data), nil
+}
+
+func (p *pieces) flush() error {
+	err := p.file(pieceName(p.written), private, p.now, int64(len(p.held)), bytes.NewReader(p.held))
+	p.held, p.written = p.held[:0], p.written+1
+	return err
+}
+
+func pieceName(n int) string { return fmt.Sprintf("%s/%08d", databaseArea, n) }
+
+// finish writes the manifest and the end of the archive.
+func (w archiveWriter) finish(m manifest) error {
+	data, err := json.Marshal(m)
+	if err != nil {
+		return err
+	}
+	if err := w.file(manifestName, private, w.now, int64(len(data)), bytes.NewReader(data)); err != nil {
+		return err
+	}
+	return w.tar.Close()
+}
+
+// entry is a file of an archive, other than the database and the manifest.
+type entry struct {
+	area, path string // path is local to the area's directory
+	mode       fs.FileMode
+	changed    time.Time
+	content    io.Reader
+}
+
+// splitName refuses names that would leave the directory of their area, or reach what only
+// this machine may write.
+func splitName(name string) (area, path string, err error) {
+	if name == manifestName {
+		return "", name, nil
+	}
+	area, path, _ = strings.Cut(name, "/")
+	if len(name) > maxName || !fs.ValidPath(path) || path == "." || strings.ContainsRune(path, 0) ||
+		!slices.Contains([]string{databaseArea, settingsArea, hsmArea, signerArea, spoolArea}, area) ||
+		area == settingsArea && omittedSetting(path) {
+		return "", "", fmt.Errorf("file name %.200q is not allowed in a backup", name)
+	}
+	return area, path, nil
+}
+
+// archiveReader reads an archive that anybody may have written: age does not say who encrypted
+// a file. It yields no links, and no more bytes than the archive has.
+type archiveReader struct {
+	source io.Reader
+	tar    *tar.Reader
+	header *tar.Header // of the current file
+	pieces int
+}
+
+// readArchive passes the dump, if there is one, and each other file to a function, which need not
+// read it. The archive is complete only if the error is nil.
+func readArchive(source io.Reader, database func(dump io.Reader) error, file func(entry) error) (manifest, error) {
+	r := &archiveReader{source: source, tar: tar.NewReader(source)}
+	if err := r.next(); err != nil {
+		return manifest{}, err
+	}
+	if r.header.Name == pieceName(0) {
+		if err := database(r); err != nil {
+			return manifest{}, err
+		}
+		if _, err := io.Copy(io.Discard, r); err != nil {
+			return manifest{}, err
+		}
+	}
+	for r.header.Name != manifestName {
+		area, path, err := splitName(r.header.Name)
+		if err != nil || area == databaseArea {
+			return manifest{}, fmt.Errorf("%w: unexpected file %.200q", errDamaged, r.header.Name)
+		}
+		if err := file(entry{area, path, fs.FileMode(r.header.Mode).Perm(), r.header.ModTime, r.tar}); err != nil {
+			return manifest{}, err
+		}
+		if err := r.next(); err != nil {
+			return manifest{}, err
+		}
+	}
+	return r.manifest()
+}
+
+func (r *archiveReader) next() (err error) {
+	if r.header, err = r.tar.Next(); err != nil {
+		return fmt.Errorf("%w: %w", errDamaged, err)
+	}
+	sparse := false
+	for key := range r.header.PAXRecords {
+		sparse = sparse || strings.HasPrefix(key, "GNU.sparse.")
+	}
+	if sparse || r.header.Typeflag != tar.TypeReg {
+		return fmt.Errorf("%w: %.200q is not a regular file", errDamaged, r.header.Name)
+	}
+	return nil
+}
+
+// Read returns the dump. It ends at the first file that is not the next piece.
+func (r *archiveReader) Read(data []byte) (int, error) {
+	for r.header != nil && r.header.Name == pieceName(r.pieces) {
+		n, err := r.tar.Read(data)
+		switch {
+		case n > 0 || err == nil:
+			return n, nil
+		case !errors.Is(err, io.EOF):
+			return 0, fmt.Errorf("%w: %w", errDamaged, err)
+		}
+		r.pieces++
+		if err := r.next(); err != nil {
+			r.header = nil
+			return 0, err
+		}
+	}
+	if r.header == nil {
+		return 0, errDamaged
+	}
+	return 0, io.EOF
+}
+
+func (r *archiveReader) manifest() (m manifest, err error) {
+	if err := json.UnmarshalRead(io.LimitReader(r.tar, maxManifest), &m); err != nil {
+		return m, fmt.Errorf("%w: %s: %w", errDamaged, manifestName, err)
+	}
+	if m.Schema != schema {
+		return m, fmt.Errorf("the backup has format %.50q, expected %s; install the version of reprosign that wrote it, or a newer one", m.Schema, schema)
+	}
+	if (m.Postgres > 0) != (r.pieces > 0) || m.Dir != "" && !filepath.IsAbs(m.Dir) {
+		return m, fmt.Errorf("%w: %s does not match its content", errDamaged, manifestName)
+	}
+	if _, err := r.tar.Next(); !errors.Is(err, io.EOF) {
+		return m, fmt.Errorf("%w: it does not end after %s", errDamaged, manifestName)
+	}
+	// age verifies the end of the file only when that is read.
+	if _, err := io.Copy(io.Discard, r.source); err != nil {
+		return m, fmt.Errorf("%w: %w", errDamaged, err)
+	}
+	return m, nil
+}

@@ -1,0 +1,32 @@
+// Package backup writes an installation of reprosign init to one encrypted file, and restores it.
+//
+// [Write] makes a backup, [Restore] an installation of it, and [RestoreInPlace] repairs one
+// whose directory was replaced by an old copy. docs/operate/backup.md describes the commands.
+//
+// # One history
+//
+// A backup may be older than the log, and may be restored twice. So a restored installation
+// never signs with the old log key (docs/design/invariants.md, 9). It gets a policy with a new
+// key and origin before its coordinator can start. The time is in the origin and in the serial,
+// so that neither repeats one that was lost.
+//
+// Witnesses cannot prove that nothing was lost: a lost policy may have replaced them. Only a move
+// continues the log. [Prepare] stores a ticket at the new place. [Write] blocks the old
+// installation and names the ticket in the backup. [Restore] deletes the ticket before the new
+// installation can start. So one backup continues the log, once.
+//
+// # The file
+//
+// It is a tar archive in age encryption, with only regular files:
+//
+//	database/N    pieces of the output of pg_dump --format=custom
+//	settings/…    settings, keys, certificates and policies
+//	softhsm/…     keys of the software HSM
+//	signer/…      the signer's promises; for a move also its copy of the log
+//	spool/…       the agent's tasks and statements, without outputs
+//	backup.json   what the backup is
+//
+// They are read in this order. Keys, promises and statements are stored before the database
+// refers to them, and keys before the settings do. So the later parts have everything that the
+// earlier ones need, although the installation keeps running.
+package backup

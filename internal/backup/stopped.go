@@ -1,0 +1,42 @@
+package backup
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+
+	"github.com/reprosign/reprosign/internal/failure"
+	"github.com/reprosign/reprosign/internal/setup"
+)
+
+// checkStopped fails if coordinator, signer or agent runs. Each holds a lock on its data.
+func checkStopped(in setup.Existing, db database) error {
+	if (db.cluster == nil || !db.cluster.Shared) && !locked(filepath.Join(in.Data.Signer, "promises.jsonl")) && !locked(filepath.Join(in.Data.Spool, "lock")) {
+		return nil
+	}
+	how := "press Ctrl-C in reprosign run"
+	if in.System() {
+		how = "systemctl stop 'reprosign-*'"
+	}
+	return failure.Advise(fmt.Errorf("the installation in %s is running", in.Public("")), "stop it first: %s; nothing was changed", how)
+}
+
+func locked(path string) bool {
+	file, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK, 0)
+	if err != nil {
+		return false
+	}
+	defer file.Close()
+	return errors.Is(syscall.Flock(int(file.Fd()), syscall.LOCK_SH|syscall.LOCK_NB), syscall.EWOULDBLOCK)
+}
+
+// inPlaceCommand returns the command for [RestoreInPlace], for a shell.
+func inPlaceCommand(p setup.Place) string {
+	if p.System() {
+		return "reprosign restore --in-place"
+	}
+	return "reprosign restore --in-place --dir '" + strings.ReplaceAll(p.Dir, "'", `'\''`) + "'"
+}

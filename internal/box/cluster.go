@@ -1,0 +1,137 @@
+package box
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"log/slog"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"syscall"
+)
+
+// ErrNoCluster says that a directory has no PostgreSQL cluster yet.
+var ErrNoCluster = errors.New("no PostgreSQL cluster")
+
+// Cluster is a private cluster that a maintenance command uses, whether its server runs or not.
+// Root runs PostgreSQL's programs as the owner of the cluster.
+type Cluster struct {
+	p *Postgres
+	// Shared says that another process runs the server. Otherwise nobody else can until Close.
+	Shared bool
+}
+
+// OpenCluster opens the cluster in a directory, and starts its server if necessary. It neither
+// creates nor upgrades a cluster: if there is none, the error is [ErrNoCluster].
+func OpenCluster(ctx context.Context, dir string) (*Cluster, error) {
+	logger := slog.New(slog.DiscardHandler)
+	p := &Postgres{dir: dir, durable: true, logger: logger, output: &output{logger: logger, server: "postgres"}}
+	major, err := dataMajor(p.data())
+	if err != nil {
+		return nil, err
+	}
+	if major == 0 {
+		return nil, ErrNoCluster
+	}
+	if p.as, err = ownerOf(dir); err != nil {
+		return nil, err
+	}
+	if p.programs, _, err = findPrograms(ctx, major); err != nil {
+		return nil, err
+	}
+	if p.lock, err = lockDir(dir); errors.Is(err, errLocked) {
+		return &Cluster{p: p, Shared: true}, nil
+	} else if err != nil {
+		return nil, fmt.Errorf("locking %s: %w", dir, err)
+	}
+	if err := p.run(ctx); err != nil {
+		return nil, errors.Join(err, p.Stop())
+	}
+	return &Cluster{p: p}, nil
+}
+
+// CreateCluster starts an empty cluster in a directory. It deletes an earlier one there, unless
+// that is in use.
+func CreateCluster(ctx context.Context, dir string) (*Cluster, error) {
+	if lock, err := awaitLock(ctx, dir); err == nil {
+		if err := errors.Join(os.RemoveAll(filepath.Join(dir, "data")), lock.Close()); err != nil {
+			return nil, fmt.Errorf("deleting the cluster in %s: %w", dir, err)
+		}
+	} else if !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
+	}
+	p, err := StartPostgres(ctx, PostgresOptions{Dir: dir, Durable: true})
+	if err != nil {
+		return nil, err
+	}
+	return &Cluster{p: p}, nil
+}
+
+// NewestMajor returns the major version of PostgreSQL that a new cluster gets.
+func NewestMajor(ctx context.Context) (int, error) {
+	p, _, err := findPrograms(ctx, 0)
+	return p.major, err
+}
+
+// ownerOf returns the account for an existing cluster.
+func ownerOf(dir string) (account, error) {
+	var stat syscall.Stat_t
+	if err := syscall.Stat(dir, &stat); err != nil {
+		return account{}, fmt.Errorf("reading the owner of %s: %w", dir, err)
+	}
+	a := account{name: "uid " + strconv.Itoa(int(stat.Uid)), uid: stat.Uid, gid: stat.Gid}
+	if os.Geteuid() == 0 {
+		a.credential = &syscall.Credential{Uid: a.uid, Gid: a.gid, Groups: []uint32{}}
+	}
+	return a, nil
+}
+
+// Major returns the major version of the server.
+func (c *Cluster) Major() int { return c.p.programs.major }
+
+// Close stops the server, unless it is shared.
+func (c *Cluster) Close() error {
+	if c.Shared {
+		return nil
+	}
+	return c.p.Stop()
+}
+
+// Query is [Postgres.Query].
+func (c *Cluster) Query(ctx context.Context, db, script string) (string, error) {
+	var out strings.Builder
+	err := c.client(ctx, db, strings.NewReader(script), &out, "psql", "-X", "-q", "-A", "-t", "-v", "ON_ERROR_STOP=1")
+	return strings.TrimSuffix(out.String(), "\n"), err
+}
+
+// Dump writes one snapshot of a database, in the custom format of pg_dump. Others can use the
+// database meanwhile.
+func (c *Cluster) Dump(ctx context.Context, db string, w io.Writer) error {
+	return c.client(ctx, db, nil, w, "pg_dump", "--format=custom")
+}
+
+// Load fills an empty database from what [Cluster.Dump] wrote with this version of PostgreSQL or
+// an older one. The roles that it names must exist. The statements in it run as superuser.
+func (c *Cluster) Load(ctx context.Context, db string, dump io.Reader) error {
+	return c.client(ctx, db, dump, nil, "pg_restore", "--single-transaction", "--no-owner")
+}
+
+func (c *Cluster) client(ctx context.Context, db string, in io.Reader, out io.Writer, program string, args ...string) error {
+	path := filepath.Join(filepath.Dir(c.p.programs.psql), program)
+	cmd := exec.CommandContext(ctx, path, append(args, "--dbname", c.p.DSN(db, superuser))...)
+	cmd.Dir = c.p.dir
+	cmd.Env = []string{childPath, "LC_ALL=C", "PGCLIENTENCODING=UTF8", "PGTZ=UTC"}
+	cmd.SysProcAttr = &syscall.SysProcAttr{Credential: c.p.as.credential}
+	var stderr bytes.Buffer
+	cmd.Stdin, cmd.Stdout, cmd.Stderr = in, out, &stderr
+	if err := cmd.Run(); err != nil {
+		return fmt.Errorf("%s: %w: %s", program, err, bytes.TrimSpace(stderr.Bytes()))
+	}
+	return nil
+}
