@@ -13,8 +13,10 @@ import (
 )
 
 // exposed is the worst verdict that systemd-analyze security may give, times
-// ten: 0 is closed, 100 open. The agent's builds need namespaces of their own.
+// ten: 0 is closed, 100 open. The agent's builds need namespaces of their own,
+// and a backup reads the files of several users.
 var exposed = map[string]string{
+	backingUp:                       "25",
 	"reprosign-coordinator.service": "15",
 	"reprosign-dashboard.service":   "15",
 	"reprosign-monitor.service":     "15",
@@ -28,10 +30,11 @@ var exposed = map[string]string{
 // commands are the units whose program is a command of another one.
 var commands = map[string]string{"reprosign-monitor": "reprosign log monitor", "reprosign-witness": "reprosign witness"}
 
-// Units that are no daemons: they end by themselves. Somebody starts the first, a timer the second.
+// Units that are no daemons: they end by themselves. Somebody starts the first, timers the others.
 const (
 	migration = "reprosign-migrate.service"
 	importing = "reprosign-import@.service"
+	backingUp = "reprosign-backup.service"
 )
 
 // unit is the settings of a unit file in order, by section and name.
@@ -79,7 +82,7 @@ func TestSystemdAcceptsEveryUnit(t *testing.T) {
 		// What is commented out, for addresses to be filled in.
 		filter := regexp.MustCompile(`(?m)^#(IPAddress\w+=)`)
 		text := read(t, dir, name)
-		if !filter.MatchString(text) {
+		if !filter.MatchString(text) && !strings.Contains(text, "\nPrivateNetwork=yes\n") {
 			t.Errorf("%s offers no filter of addresses", name)
 		}
 		write(t, path, filter.ReplaceAllString(text, "$1"))
@@ -114,6 +117,20 @@ func TestNewPackagesAreLookedForByATimer(t *testing.T) {
 	}
 }
 
+func TestATimerMakesBackupsWithoutANetwork(t *testing.T) {
+	dir := t.TempDir()
+	write(t, filepath.Join(dir, backingUp), strings.Replace(read(t, "systemd", backingUp), "/usr/bin/reprosign", "/bin/true", 1))
+	timer := filepath.Join(dir, "reprosign-backup.timer")
+	write(t, timer, read(t, "systemd", "reprosign-backup.timer"))
+	if said := analyze(t, "verify", "--man=no", "--recursive-errors=no", timer); said != "" {
+		t.Errorf("systemd-analyze verify:\n%s", said)
+	}
+	u := parseUnit(t, read(t, "systemd", backingUp))
+	if !slices.Equal(u["Service.PrivateNetwork"], []string{"yes"}) || !slices.Equal(u["Service.ProtectSystem"], []string{"strict"}) {
+		t.Errorf("%s reads all keys, and can reach the network or change the system", backingUp)
+	}
+}
+
 // analyze runs systemd-analyze, whose mistakes in a file are lines, not a status.
 func analyze(t *testing.T, arguments ...string) string {
 	t.Helper()
@@ -128,7 +145,7 @@ func TestEveryDaemonHasAUnitOfItsOwnThatFitsIt(t *testing.T) {
 	users := declaredUsers(t)
 	taken := map[string]string{}
 	for name := range exposed {
-		if name == migration || name == importing {
+		if name == migration || name == importing || name == backingUp {
 			continue
 		}
 		u := parseUnit(t, read(t, "systemd", name))

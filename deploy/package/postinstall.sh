@@ -5,6 +5,7 @@
 set -e
 systemd-sysusers reprosign.conf
 systemd-tmpfiles --create reprosign.conf
+reprosign upgrade || true # it says what to do, and the services keep working
 if [ -d /run/systemd/system ]; then
 	systemctl daemon-reload
 	systemctl --no-block try-restart 'reprosign-*.service'

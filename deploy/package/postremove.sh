@@ -1,7 +1,8 @@
 #!/bin/sh
 # Runs after the files are removed. Settings, keys, state and users stay, so that reprosign continues
 # when it is installed again. Only dpkg --purge removes what the package and its programs made. What
-# people put into /etc/reprosign stays even then, because nobody else may have a copy of the keys.
+# people put into /etc/reprosign stays even then, because nobody else may have a copy of the keys. So do
+# the backups in /var/lib/reprosign-backup.
 set -e
 if [ -d /run/systemd/system ]; then
 	systemctl daemon-reload

@@ -6,7 +6,7 @@ case ${1-} in
 upgrade | failed-upgrade | 1) ;;
 *)
 	if [ -d /run/systemd/system ]; then
-		systemctl stop 'reprosign-*.service'
+		systemctl stop 'reprosign-*.timer' 'reprosign-*.service'
 	fi
 	;;
 esac
