@@ -79,6 +79,8 @@ setting url in the table [nats], for example, is the variable REPROSIGN_NATS_URL
 		a.logCommand(), a.witnessCommand(),
 		a.addressCommand(),
 		a.doctorCommand(),
+		a.backupCommand(),
+		a.restoreCommand(),
 		a.versionCommand(), exitCodesTopic(),
 	)
 	return root, nil
