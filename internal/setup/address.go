@@ -53,15 +53,16 @@ const busDropIn = "tls.conf"
 //
 // It restarts nothing. After an interruption it can be called again, with any address.
 func (i Installer) ChangeAddress(ctx context.Context, o AddressOptions) (Moved, error) {
-	m, err := beginMove(ctx, o)
+	m, err := beginMove(o)
 	if err != nil {
 		return Moved{}, err
 	}
+	if err := tryListen(ctx, m.at(0)); err != nil {
+		return Moved{}, failure.Advise(failure.Usagef("%s is not an address of this machine: %w", m.Address, err), "ip address lists them; nothing was changed")
+	}
 	m.warn = i.Warn
-	for _, step := range []func() error{m.moveBus, m.moveOthers, m.invite, m.record} {
-		if err := step(); err != nil {
-			return Moved{}, failure.Advise(err, "nothing was changed")
-		}
+	if err := m.plan(); err != nil {
+		return Moved{}, failure.Advise(err, "nothing was changed")
 	}
 	if err := m.checkPorts(ctx); err != nil {
 		return Moved{}, err
@@ -76,7 +77,7 @@ func (i Installer) ChangeAddress(ctx context.Context, o AddressOptions) (Moved, 
 	return m.Moved, failure.Advise(err, "run this command again, and it continues")
 }
 
-// move is a change of the address. Its steps only collect what is to be written.
+// move is a change of the address.
 type move struct {
 	Moved
 
@@ -90,7 +91,7 @@ type move struct {
 	files       []content
 }
 
-func beginMove(ctx context.Context, o AddressOptions) (m *move, err error) {
+func beginMove(o AddressOptions) (m *move, err error) {
 	address, err := netip.ParseAddr(o.Address)
 	if err != nil || address.IsUnspecified() || address.IsMulticast() || address.Zone() != "" {
 		return nil, failure.Advise(failure.Usagef("%q is not a specific IP address", o.Address), "give one of this machine, without a port; ip address lists them")
@@ -123,10 +124,17 @@ func beginMove(ctx context.Context, o AddressOptions) (m *move, err error) {
 		m.Units = slices.DeleteFunc(m.Units, func(unit string) bool { return unit == softHSMUnit })
 	}
 	m.Address = address.Unmap().String()
-	if err := tryListen(ctx, m.at(0)); err != nil {
-		return nil, failure.Advise(failure.Usagef("%s is not an address of this machine: %w", m.Address, err), "ip address lists them; nothing was changed")
-	}
 	return m, nil
+}
+
+// plan collects the files in the order in which they must be written.
+func (m *move) plan() error {
+	for _, step := range []func() error{m.moveBus, m.moveOthers, m.invite, m.record} {
+		if err := step(); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (m *move) coordinatorSettings() string { return m.Public("coordinator.toml") }

@@ -73,11 +73,8 @@ func (i Installer) joinRebuilder(ctx context.Context, place Place, o JoinOptions
 	if err != nil || o.DryRun {
 		return j, err
 	}
-	if len(j.Outcome.Missing) == len(j.Outcome.Files) {
-		if _, err := j.Trusted.Rebuilder(op.Name); err == nil {
-			return j, failure.Advise(failure.Usagef("the policy has a rebuilder %s already", op.Name),
-				"choose another name; if you lost its keys, use an invitation from before you joined, and ask an admin for --replace-key")
-		}
+	if _, err := j.Trusted.Rebuilder(op.Name); err == nil && len(j.Outcome.Missing) == len(j.Outcome.Files) {
+		i.Warn("the policy has a rebuilder %s already; if its keys were lost or stolen, ask an admin for --replace-key, otherwise join under another name", op.Name)
 	}
 	if err := checkInstalled(place, j.Outcome.Plan); err != nil {
 		return j, err

@@ -2,17 +2,15 @@ package setup
 
 import (
 	"errors"
-	"fmt"
 	"io/fs"
 	"strings"
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/internal/config"
 	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/internal/setup/policyedit"
+	"github.com/reprosign/reprosign/internal/signingkey"
 )
 
 // Rotation is a change of the certificates in a policy. An old certificate is named by its file
@@ -57,17 +55,17 @@ func (r Rotation) add(p *policy.Policy) error {
 	if err != nil {
 		return err
 	}
-	c, err := readPublished(r.Add)
+	c, err := signingkey.Read(r.Add)
 	if err != nil {
 		return failure.Advise(err, "give --add-certificate the file that reprosign signer add-key wrote")
 	}
-	if err := c.checkValid(p.Issued); err != nil {
+	if err := checkValid(c, p.Issued); err != nil {
 		return err
 	}
-	if err := policyedit.AddCertificate(p, c.fingerprint(), old); err != nil {
+	if err := policyedit.AddCertificate(p, c.Fingerprint(), old); err != nil {
 		return err
 	}
-	return r.checkSigner(c.fingerprint(), p.Issued)
+	return r.checkSigner(c.Fingerprint(), p.Issued)
 }
 
 // checkSigner reports why the signer could not sign with a certificate at a time.
@@ -85,42 +83,21 @@ func (r Rotation) checkSigner(fingerprint string, at attest.Time) error {
 		return nil
 	}
 	for _, held := range s.Certificates {
-		if c, err := readPublished(held.File); err == nil && c.fingerprint() == fingerprint {
-			return c.checkValid(at)
+		if c, err := signingkey.Read(held.File); err == nil && c.Fingerprint() == fingerprint {
+			return checkValid(c, at)
 		}
 	}
 	return failure.Advise(failure.Usagef("the signer does not have certificate %s: it is in no table [[certificate]] of %s", fingerprint, r.Signer),
 		"reprosign signer add-key gives the signer a key and its certificate")
 }
 
-// published is a certificate's file, which may also have its revocation.
-type published struct {
-	*openpgp.Published
-
-	file string
-}
-
-func readPublished(file string) (published, error) {
-	data, err := config.ReadFile(file, openpgp.MaxPublishedFile)
-	if err != nil {
-		return published{}, fmt.Errorf("reading a certificate: %w", err)
-	}
-	c, err := openpgp.ParsePublished(data)
-	if err != nil {
-		return published{}, fmt.Errorf("certificate %s: %w", file, err)
-	}
-	return published{c, file}, nil
-}
-
-func (c published) fingerprint() string { return c.Certificate().Fingerprint() }
-
-// checkValid reports why the certificate cannot sign at a time.
-func (c published) checkValid(at attest.Time) error {
-	if r, revoked := c.Revocation(); revoked {
-		return failure.Advise(failure.Usagef("certificate %s was revoked on %s", c.file, r.Created.Format(time.DateOnly)), "reprosign signer add-key creates a new key")
+// checkValid reports why a certificate cannot sign at a time.
+func checkValid(c signingkey.Certificate, at attest.Time) error {
+	if err := c.CheckNotRevoked(); err != nil {
+		return err
 	}
 	if end, ends := c.Certificate().Expires(); ends && !at.Time().Before(end) {
-		return failure.Advise(failure.Usagef("certificate %s expired on %s", c.file, end.Format(time.DateOnly)), "reprosign-signer key extend extends it")
+		return failure.Advise(failure.Usagef("certificate %s expired on %s", c.File, end.Format(time.DateOnly)), "reprosign-signer key extend extends it")
 	}
 	return nil
 }
@@ -130,9 +107,9 @@ func fingerprintOf(name string) (string, error) {
 	if plain := strings.ToUpper(strings.ReplaceAll(name, " ", "")); attest.CheckFingerprint(plain) == nil { // gpg shows it in groups
 		return plain, nil
 	}
-	c, err := readPublished(name)
+	c, err := signingkey.Read(name)
 	if err != nil {
 		return "", failure.Advise(err, "an old certificate can also be named by its fingerprint, which reprosign policy show prints")
 	}
-	return c.fingerprint(), nil
+	return c.Fingerprint(), nil
 }

@@ -1,0 +1,73 @@
+package setup
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/pelletier/go-toml/v2"
+)
+
+func settingsOf(text string) *settingsFile {
+	f := &settingsFile{path: "settings.toml"}
+	f.parse([]byte(text))
+	return f
+}
+
+func TestASettingIsChangedInEveryFormThatTOMLHas(t *testing.T) {
+	for before, want := range map[string]string{
+		"url = 'top'\n[nats] # bus\n# where\nurl = \"a\" # old\n\n[log]\n": "url = 'top'\n[nats] # bus\n# where\nurl = 'b' # old\nca = 'c'\n\n[log]\n",
+		"[nats]\nca = ''\n\"url\" = \"\"\"a\"\"\"":                         "[nats]\nca = 'c'\n\"url\" = 'b'",
+		"nats . url = 'a'\r\nname = 'n'\r\n":                               "nats . url = 'b'\nnats . ca = 'c'\r\nname = 'n'\r\n",
+		"nats = { url = 'a', replicas = 1 }\n":                             "nats = { url = 'b', ca = 'c', replicas = 1 }\n",
+	} {
+		f := settingsOf(before)
+		f.set("nats.url", "b")
+		f.set("nats.ca", "c")
+		if got := string(f.text); got != want || f.err != nil {
+			t.Errorf("%q becomes %q, %v; want %q", before, got, f.err, want)
+		}
+	}
+}
+
+func TestAListGetsAnItemOnce(t *testing.T) {
+	f := settingsOf("logs = [\n  'a', # ours\n]\n")
+	f.include("logs", "b")
+	f.include("logs", "b")
+	if want := "logs = [\n  'a', 'b', # ours\n]\n"; string(f.text) != want || f.err != nil {
+		t.Errorf("got %q, %v", f.text, f.err)
+	}
+}
+
+func TestARewrittenFileKeepsItsModeAndItsLink(t *testing.T) {
+	dir := t.TempDir()
+	file, link := filepath.Join(dir, "file"), filepath.Join(dir, "link")
+	must(t, os.WriteFile(file, nil, 0o600))
+	must(t, os.Symlink(file, link))
+	_, err := rewrite(content{Path: link, Data: []byte("new"), Mode: public})
+	must(t, err)
+	if info, err := os.Lstat(file); err != nil || info.Mode() != 0o600 || info.Size() != 3 {
+		t.Errorf("got %v, %v", info, err)
+	}
+}
+
+func FuzzAnEditedSettingIsReadBack(f *testing.F) {
+	f.Add("[nats]\nurl = 'a'\n", "it's")
+	f.Add("nats = { seed = 'a' }\n[[certificate]]\nfile = ['b']", "\n")
+	f.Fuzz(func(t *testing.T, text, value string) {
+		s := settingsOf(text)
+		if s.set("nats.ca", value); s.err != nil {
+			return
+		}
+		if err := toml.Unmarshal(s.text, &table{}); err != nil || s.get("nats.ca") != string([]rune(value)) {
+			t.Errorf("%q: %v", s.text, err)
+		}
+	})
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
