@@ -256,7 +256,7 @@ func TestLongFirstPackageIsInstalledWithLessThanTenCommandsAndVerifies(t *testin
 for p in coordinator signer dashboard rebuilder; do reprosign-$p --config reprosign/$p.toml --print-config; done`)
 
 	// A user has the package and the policy, but no settings.
-	one.run(t, `mkdir /srv/user && cp reprosign/policy.json $(find apt/pool -name '*.deb') /srv/user`)
+	one.run(t, `mkdir /srv/user && cp reprosign/policy.json /srv/user/trust.json && cp reprosign/policy.json $(find apt/pool -name '*.deb') /srv/user`)
 	one.env = []string{"HOME=/srv/user", "file=reprosign-sample_1.0_all.deb", "dashboard=http://127.0.0.1:8080", "repository=file:///home/apt"}
 	g.machines = map[string]*machine{"user": one}
 	_, printed = g.follow(t, "start/verify.md", func(*machine, string) {})
@@ -266,6 +266,8 @@ for p in coordinator signer dashboard rebuilder; do reprosign-$p --config repros
 
 func TestLongAnOperatorJoinsAsThePageSays(t *testing.T) {
 	g := newGuide(t, "one", "gamma")
-	g.follow(t, "start/add-operators.md", func(*machine, string) {})
-	g.machines["gamma"].ready(t) // the bus has accepted the new agent
+	g.machines["one"].run(t, "reprosign init --name log.example.org --user-id Example --hsm software --dir ./reprosign")
+	// Before the last command the bus has accepted the new agent.
+	_, printed := g.follow(t, "start/add-operators.md", func(*machine, string) {})
+	expect(t, printed, "Policy 2 is in force.")
 }
