@@ -39,6 +39,14 @@ for u in coordinator signer dashboard; do runuser -u reprosign-$u -- reprosign-$
 runuser -u reprosign-rebuilder-1 -- reprosign-rebuilder --config /etc/reprosign/rebuilder-1.toml --print-config >/dev/null
 echo AGAIN
 reprosign init
+ip addr add 192.0.2.1/32 dev lo
+reprosign address 192.0.2.1
+reprosign join /etc/reprosign/invitation.json --witness --name witness.example.net
+test -e /etc/systemd/system/multi-user.target.wants/reprosign-witness.service
+systemd-analyze verify --man=no --recursive-errors=no reprosign-coordinator.service
+cat /etc/systemd/system/reprosign-coordinator.service.d/*.conf | tail -n 1
+runuser -u reprosign-coordinator -- reprosign-coordinator --config /etc/reprosign/coordinator.toml --print-config
+reprosign witness check --config /etc/reprosign/witness.toml --key /etc/reprosign/private/witness/witness.pem
 `
 
 func TestLongInitMakesServicesWhereSystemdRuns(t *testing.T) {
@@ -67,4 +75,6 @@ func TestLongInitMakesServicesWhereSystemdRuns(t *testing.T) {
 	if !strings.Contains(again, "Nothing to do: everything is installed in /etc/reprosign.") {
 		t.Errorf("the second time: %s", again)
 	}
+	expect(t, again, "systemctl try-restart reprosign-coordinator.service", "LoadCredential=bus:/etc/reprosign/private/coordinator/bus.pem\n",
+		"credential:bus", "Send etc/reprosign/witness-request.txt", `"url":"http://192.0.2.1:8081"`)
 }

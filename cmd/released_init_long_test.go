@@ -59,6 +59,12 @@ func TestLongWhatInitOfAReleasedVersionInstalledGoesOn(t *testing.T) {
 			t.Fatalf("making the next source: %v\n%s", err, out)
 		}
 		u.reprosign(t, "submit", "sample/reprosign-sample_1.1.dsc", "--suite", "stable", "--wait", "--timeout", faultPatience.String())
-		u.reprosign(t, "log", "verify", "http://"+u.now("127.0.0.1:8080"))
+
+		u.types(t, "reprosign", "address", "127.0.0.24", "--dir", u.dir)
+		run.restart(t)
+		u.reprosign(t, "wait", "sample/reprosign-sample_1.0_all.deb", "--timeout", faultPatience.String())
+		dashboard := "http://" + strings.Replace(u.now("127.0.0.1:8080"), "127.0.0.1", "127.0.0.24", 1)
+		u.fetch(t, dashboard+"/log")
+		u.reprosign(t, "log", "verify", dashboard)
 	})
 }

@@ -74,7 +74,7 @@ func (a *app) proposal(ctx context.Context, f proposalFlags) (p policyedit.Propo
 		}
 	}
 	if f.current != "" {
-		p.Current, err = policyedit.ReadSigned(f.current, "--policy")
+		err = p.ReadCurrent(f.current, "--policy")
 	} else if err = a.adoptSettings(f.keys); err == nil {
 		err = a.askCoordinator(ctx, f, &p)
 	}
@@ -102,7 +102,7 @@ func (a *app) askCoordinator(ctx context.Context, f proposalFlags, p *policyedit
 	conn, err := a.connect(ctx)
 	if bus.KindOf(err) == bus.KindDenied && f.continued && a.settings.Role == string(bus.RoleRebuilder) {
 		// The policy that admits a new admin to the bus may need that admin's signature.
-		if p.Current, err = policyedit.ReadSigned(a.settings.Trust, "trust"); err == nil {
+		if err = p.ReadCurrent(a.settings.Trust, "trust"); err == nil {
 			a.hint("the bus does not admit %s yet, so the changes are shown from policy %d, which you trust", a.settings.Name, p.Current.Serial)
 		}
 		return err

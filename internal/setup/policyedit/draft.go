@@ -11,6 +11,7 @@ import (
 	"fmt"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/config"
 	"github.com/reprosign/reprosign/internal/failure"
@@ -21,13 +22,14 @@ import (
 type Draft struct {
 	policy.Policy
 
-	Envelope *attest.Envelope // nil while it is YAML
+	Envelope *attest.Envelope   // nil while it is YAML
+	History  []*attest.Envelope // the policies before it, oldest first, if the file is a trust file
 }
 
-// Read reads a policy in either form. It verifies no signature.
+// Read reads a policy in either form, whose signatures it does not verify, or the newest policy
+// of a trust file.
 func Read(path string) (Draft, error) {
-	const limit = 2 * attest.MaxEnvelope // it may be indented
-	data, err := config.ReadText(path, limit)
+	data, err := config.ReadText(path, evidence.MaxTrust)
 	if err != nil {
 		return Draft{}, err
 	}
@@ -47,32 +49,45 @@ func parse(data []byte) (Draft, error) {
 	if err != nil {
 		return Draft{}, err
 	}
-	e, err := attest.ParseEnvelope(data)
+	var t evidence.Trust
+	if bytes.HasPrefix(data, []byte(`{"mediaType":`)) {
+		t, err = evidence.ParseTrust(data)
+	} else {
+		t.Policy, err = attest.ParseEnvelope(data)
+	}
 	if err != nil {
 		return Draft{}, err
 	}
-	if e.PayloadType != attest.PolicyType {
+	if t.Policy.PayloadType != attest.PolicyType {
 		return Draft{}, errors.New("the envelope does not contain a policy")
 	}
-	p, err := policy.Parse(e.Payload)
-	return Draft{p, e}, err
+	p, err := policy.Parse(t.Policy.Payload)
+	return Draft{p, t.Policy, t.History}, err
 }
 
 // ReadSigned reads a policy that enough of its own admins have signed. Flag is the flag that
 // named the file, for errors.
 func ReadSigned(path, flag string) (*policy.Version, error) {
+	var p Proposal
+	err := p.ReadCurrent(path, flag)
+	return p.Current, err
+}
+
+// ReadCurrent is [ReadSigned] for the policy in force. A trust file also has the earlier ones.
+func (p *Proposal) ReadCurrent(path, flag string) error {
 	d, err := Read(path)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	if d.Envelope == nil {
-		return nil, failure.Advise(failure.Usagef("%s: %s is not signed", flag, path), "use reprosign policy sign")
+		return failure.Advise(failure.Usagef("%s: %s is not signed", flag, path), "use reprosign policy sign")
 	}
 	chain, err := policy.Pin(d.Envelope)
 	if err != nil {
-		return nil, failure.Advise(fmt.Errorf("%s: %w", path, err), "reprosign policy check %s shows whose signatures are missing", path)
+		return failure.Advise(fmt.Errorf("%s: %w", path, err), "reprosign policy check %s shows whose signatures are missing", path)
 	}
-	return chain.Newest(), nil
+	p.Current, p.Earlier = chain.Newest(), d.History
+	return nil
 }
 
 // readPrevious reads the signed policy that d follows. It returns nil if path is empty.

@@ -61,7 +61,7 @@ type Result struct {
 // Proposal creates the policy that follows the one in force, signs it, and submits it.
 type Proposal struct {
 	Current *policy.Version
-	Earlier []*attest.Envelope // policies before Current, oldest first and not verified; see [Proposal.Known]
+	Earlier []*attest.Envelope // policies before Current, not verified; see [Proposal.Known]
 	Keys    []string           // files with admins' keys; without any, the result is YAML for others to sign
 	Out     string             // file for the result; empty means policy-SERIAL.json
 
@@ -132,7 +132,9 @@ func (p Proposal) InForce(change string) Result {
 	return Result{Draft: p.current(), State: Submitted, Unchanged: true, Present: change}
 }
 
-func (p Proposal) current() Draft { return Draft{p.Current.Policy, p.Current.Envelope} }
+func (p Proposal) current() Draft {
+	return Draft{Policy: p.Current.Policy, Envelope: p.Current.Envelope}
+}
 
 func (p Proposal) out(serial uint64) string {
 	return cmp.Or(p.Out, fmt.Sprintf("policy-%d.json", serial))

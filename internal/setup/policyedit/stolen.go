@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/failure"
 )
@@ -149,17 +150,13 @@ func unknownHolder(name string, known []*policy.Version) error {
 
 // Known returns the policy in force after those that it leads back to, oldest first.
 func (p Proposal) Known() ([]*policy.Version, error) {
-	chain, err := policy.Pin(p.Current.Envelope)
+	trust, err := evidence.Trust{Policy: p.Current.Envelope}.WithHistory(p.Earlier)
 	if err != nil {
 		return nil, err
 	}
-	for _, e := range slices.Backward(p.Earlier) {
-		if e.Digest() != chain.Oldest().Previous {
-			continue
-		}
-		if err := chain.Precede(e); err != nil {
-			return nil, err
-		}
+	chain, err := trust.Chain()
+	if err != nil {
+		return nil, err
 	}
 	return chain.Since(0), nil
 }
