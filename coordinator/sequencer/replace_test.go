@@ -27,7 +27,7 @@ func (j *judging) PublishSeen(ctx context.Context, tree coordinator.Tree, note [
 
 func TestAReplacedWitnessBlocksNeitherTheLogNorWhatWasDecidedUnderIt(t *testing.T) {
 	t.Parallel()
-	w := newWatched(t, 1)
+	w := newWatched(t, 2)
 	s := &judging{policies: policies{Store: openWriter(t, w.dsn), all: []*attest.Envelope{w.Envelope}}}
 	q := w.open(t, s)
 	w.servers[0].fault(goneAway)
@@ -41,7 +41,7 @@ func TestAReplacedWitnessBlocksNeitherTheLogNorWhatWasDecidedUnderIt(t *testing.
 	w.serve(t, key)
 	first, second := w.trust.Newest(), w.Policy
 	second.Serial, second.Previous = 2, first.Digest
-	second.Witnesses = policy.Witnesses{Quorum: 1, Keys: []policy.Witness{{Key: key.VerifierKey, Operator: "next", URL: urlOf(w.endpoints[1])}}}
+	second.Witnesses = policy.Witnesses{Quorum: 1, Keys: []policy.Witness{{Key: key.VerifierKey, Operator: "next", URL: urlOf(w.endpoints[2])}}}
 	s.all = append(s.all, w.Seal(t, second))
 	drain(t, q)
 
