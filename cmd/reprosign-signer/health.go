@@ -10,6 +10,7 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/config"
 	"github.com/reprosign/reprosign/internal/health"
+	"github.com/reprosign/reprosign/internal/signingkey"
 	"github.com/reprosign/reprosign/signer"
 	"github.com/reprosign/reprosign/signer/key"
 	"github.com/reprosign/reprosign/signer/ledger"
@@ -45,7 +46,11 @@ func (e *examiner) report(ctx context.Context) bus.Health {
 
 func (e *examiner) examine(ctx context.Context) []health.Finding {
 	findings := []health.Finding{e.examineLog(ctx), health.OfDisk(health.SignerDisk, e.settings.State)}
-	held, keys, unreadable := e.certificates()
+	configured := e.settings.Certificates
+	if s, err := config.Load(e.from, defaults()); err == nil { // else the signer has logged why
+		configured = s.Certificates
+	}
+	held, unusable := e.certificates(ctx, configured)
 	// A signer that has halted, or is still reading the log, may not know the newest policy.
 	checkpoint, newest, err := e.memory.Verified(ctx)
 	if err == nil {
@@ -54,7 +59,7 @@ func (e *examiner) examine(ctx context.Context) []health.Finding {
 	if now := time.Now(); err == nil && findings[0].Level == health.OK {
 		findings = slices.Concat(findings, health.OfPolicy(&newest.Policy, now), health.OfCertificates(&newest.Policy, held, now))
 	}
-	return health.Merge(findings, unreadable, []health.Finding{e.examineDevice(ctx, keys)})
+	return health.Merge(findings, unusable, []health.Finding{e.examineDevice(ctx, configured)})
 }
 
 // examineLog reads the log now. An idle ledger would notice an old database only when its
@@ -85,34 +90,40 @@ func (e *examiner) examineLog(ctx context.Context) health.Finding {
 	return f
 }
 
-// certificates returns those that the signer holds or knows to be revoked, the settings of the
-// former, and findings about files that cannot be read.
-func (e *examiner) certificates() (held []health.Held, keys []certificate, unreadable []health.Finding) {
-	configured := e.settings.Certificates
-	if s, err := config.Load(e.from, defaults()); err == nil { // else the signer has logged why
-		configured = s.Certificates
-	}
+// certificates returns those that the signer can sign with or knows to be revoked, and findings
+// about configured files that it does not use.
+func (e *examiner) certificates(ctx context.Context, configured []certificate) (held []health.Held, unusable []health.Finding) {
 	for _, c := range e.service.Held() {
 		held = append(held, health.Held{Certificate: c})
 	}
 	for _, c := range configured {
-		read, problems := health.ReadCertificates([]string{c.File})
-		unreadable = append(unreadable, problems...)
-		for _, file := range read {
-			i := slices.IndexFunc(held, func(h health.Held) bool { return h.Fingerprint() == file.Fingerprint() })
-			switch {
-			case i >= 0:
-				held[i].File, keys = c.File, append(keys, c)
-			case file.Revoked:
+		file, err := health.ReadCertificate(c.File)
+		if err != nil {
+			unusable = append(unusable, health.Unusable(c.File, err))
+			continue
+		}
+		i := slices.IndexFunc(held, func(h health.Held) bool { return h.Fingerprint() == file.Fingerprint() })
+		if i >= 0 {
+			held[i].File = c.File
+		}
+		if file.Revoked {
+			if i < 0 {
 				held = append(held, file)
 			}
+			continue
+		}
+		if _, err := readCertificate(c.File, signingkey.State(e.settings.State)); err != nil {
+			unusable = append(unusable, health.Unusable(c.File, err)) // an earlier version may still sign
+		}
+		if _, err := e.device.Signatures(ctx, c.Key); i >= 0 && errors.Is(err, key.ErrMisconfigured) {
+			held = slices.Delete(held, i, i+1) // its key was deleted from the device
 		}
 	}
-	return held, keys, unreadable
+	return held, unusable
 }
 
-func (e *examiner) examineDevice(ctx context.Context, keys []certificate) health.Finding {
-	if err := checkDevice(e.device, keys)(ctx); err != nil {
+func (e *examiner) examineDevice(ctx context.Context, configured []certificate) health.Finding {
+	if err := checkDevice(e.device, configured)(ctx); err != nil {
 		return health.Finding{
 			Level: health.Stopped, Topic: health.Device, Text: "the signing device is unavailable", Detail: err.Error(),
 			Advice: "docs/operate/troubleshooting.md, \"The HSM does not sign\", says what to do; signing then continues by itself",

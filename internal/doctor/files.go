@@ -36,12 +36,15 @@ func (in installation) examineFiles(known []health.Finding, now time.Time) []hea
 		dated = health.OfPolicy(newest, now)
 	}
 	if p, here := in.find(signer); here && !reports(known, health.Certificate) {
-		var files []string
+		var held []health.Held
 		for _, c := range p.settings.Certificates {
-			files = append(files, c.File)
+			if h, err := health.ReadCertificate(c.File); err != nil {
+				problems = append(problems, health.Unusable(c.File, err))
+			} else {
+				held = append(held, h)
+			}
 		}
-		held, unreadable := health.ReadCertificates(files)
-		dated, problems = append(dated, health.OfCertificates(newest, held, now)...), append(problems, unreadable...)
+		dated = append(dated, health.OfCertificates(newest, held, now)...)
 	}
 	if pinned != "" {
 		dated = perhapsOutdated(pinned, dated)

@@ -22,27 +22,27 @@ type Held struct {
 	Revoked bool
 }
 
-// ReadCertificates reads the files that a signer's settings name. It returns a finding for each
-// that cannot be read.
-func ReadCertificates(files []string) (held []Held, unreadable []Finding) {
-	for _, file := range files {
-		data, err := config.ReadFile(file, openpgp.MaxPublishedFile)
-		var published *openpgp.Published
-		if err == nil {
-			published, err = openpgp.ParsePublished(data)
-		}
-		if err != nil {
-			name := filepath.Base(file)
-			unreadable = append(unreadable, Finding{
-				Level: Problem, Topic: Certificate, Name: name, Text: "the signer's certificate file " + name + " is missing or damaged", Detail: err.Error(),
-				Advice: "put the file back, or remove its table [[certificate]] from the signer's settings",
-			})
-			continue
-		}
-		_, revoked := published.Revocation()
-		held = append(held, Held{published.Certificate(), file, revoked})
+// ReadCertificate reads a file that a signer's settings name.
+func ReadCertificate(file string) (Held, error) {
+	data, err := config.ReadFile(file, openpgp.MaxPublishedFile)
+	if err != nil {
+		return Held{}, err
 	}
-	return held, unreadable
+	published, err := openpgp.ParsePublished(data)
+	if err != nil {
+		return Held{}, fmt.Errorf("certificate %s: %w", file, err)
+	}
+	_, revoked := published.Revocation()
+	return Held{published.Certificate(), file, revoked}, nil
+}
+
+// Unusable is the finding that the signer cannot use a certificate file that its settings name.
+func Unusable(file string, why error) Finding {
+	name := filepath.Base(file)
+	return Finding{
+		Level: Problem, Topic: Certificate, Name: name, Text: "the signer cannot use the certificate file " + name, Detail: why.Error(),
+		Advice: "put a valid file there, or remove its table [[certificate]] from the signer's settings",
+	}
 }
 
 // OfCertificates reports on each certificate that a policy names: when it ends, or that it is
@@ -99,7 +99,7 @@ func (h Held) at(fingerprint, users string, now time.Time) Finding {
 	remove := "`reprosign policy edit --remove-certificate " + fingerprint + "`"
 	if h.Certificate == nil {
 		f.Text = fmt.Sprintf("the signer lacks certificate %s of %s", fingerprint, users)
-		f.Advice = "add it to the signer's settings as a table [[certificate]], or have an admin run " + remove
+		f.Advice = "it needs a table [[certificate]] in the signer's settings, and its key in the device; or have an admin run " + remove
 		return f
 	}
 	file := filepath.Base(cmp.Or(h.File, fingerprint+".asc"))
@@ -116,8 +116,8 @@ func (h Held) at(fingerprint, users string, now time.Time) Finding {
 	until := max(attest.At(ends), attest.At(now)).Time().UTC().AddDate(2, 0, 0).Format(time.DateOnly)
 	f = ending{
 		topic: Certificate, name: fingerprint, what: what, ends: attest.At(ends), notice: Notice, after: Problem,
-		advice: fmt.Sprintf("in the directory of the signer's certificates run `reprosign-signer key extend %[1]s --until %[2]s --out %[2]s-%[1]s`; "+
-			"copy the result over %[1]s, and publish it for clients", file, until),
+		advice: fmt.Sprintf("in the directory of the signer's certificates run `reprosign-signer key extend %s --until %s`, "+
+			"and give clients the result (docs/operate/signing-key.md)", file, until),
 	}.at(now)
 	if f.Level != OK {
 		f.Detail = h.File

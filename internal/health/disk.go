@@ -24,6 +24,13 @@ const (
 	SpoolDisk    = "the rebuilder's spool"
 )
 
+const diskAdvice = "free space there or enlarge the disk, but delete nothing in the installation's state"
+
+// FullDisk is the finding that there is no space left for what is stored in a place.
+func FullDisk(what, place string) Finding {
+	return Finding{Level: Stopped, Topic: Disk, Name: what, Text: "the disk of " + what + " is full", Detail: place, Advice: diskAdvice}
+}
+
 // OfDisk reports the space that is left in a directory for users other than root. what says what
 // is stored there.
 func OfDisk(what, dir string) Finding {
@@ -41,17 +48,16 @@ func OfDisk(what, dir string) Finding {
 }
 
 func ofDisk(what, dir string, s unix.Statfs_t) Finding {
-	free := s.Bavail * uint64(s.Bsize)
-	f := Finding{Level: Stopped, Topic: Disk, Name: what, Detail: dir, Advice: "free space there or enlarge the disk, but delete nothing in the installation's state"}
-	switch {
+	f := Finding{Level: OK, Topic: Disk, Name: what}
+	switch free := s.Bavail * uint64(s.Bsize); {
 	case s.Blocks == 0: // some file systems do not tell
-		f.Level, f.Text, f.Detail, f.Advice = OK, "the disk of "+what+" reports no size", "", ""
+		f.Text = "the disk of " + what + " reports no size"
 	case free < fullDisk, s.Files > 0 && s.Ffree == 0:
-		f.Text = "the disk of " + what + " is full"
+		return FullDisk(what, dir)
 	case free < lowDisk:
-		f.Level, f.Text = Warning, fmt.Sprintf("only %d MiB are free for %s", free>>20, what)
+		f.Level, f.Text, f.Detail, f.Advice = Warning, fmt.Sprintf("only %d MiB are free for %s", free>>20, what), dir, diskAdvice
 	default:
-		f.Level, f.Text, f.Detail, f.Advice = OK, fmt.Sprintf("%d GiB are free for %s", free>>30, what), "", ""
+		f.Text = fmt.Sprintf("%d GiB are free for %s", free>>30, what)
 	}
 	return f
 }

@@ -48,6 +48,7 @@ const (
 	BusCertificate Topic = "bus-certificate"
 	Log            Topic = "log"
 	Witness        Topic = "witness"
+	Bus            Topic = "bus"
 	Disk           Topic = "disk"
 	Signer         Topic = "signer"
 	Device         Topic = "device"
@@ -58,7 +59,7 @@ const (
 )
 
 // topics are in the order of [Merge].
-var topics = []Topic{Process, Log, Witness, Policy, Certificate, RebuilderKey, BusCertificate, Signer, Device, Disk, Rebuilders, Releases, Backup, Security}
+var topics = []Topic{Process, Log, Witness, Policy, Certificate, RebuilderKey, BusCertificate, Signer, Device, Bus, Disk, Rebuilders, Releases, Backup, Security}
 
 // Finding is the result of one check. It contains no secret.
 type Finding struct {

@@ -1,0 +1,21 @@
+package dashboard_test
+
+import (
+	"testing"
+
+	"github.com/reprosign/reprosign/internal/health"
+)
+
+func TestTheFirstPageShowsWarningsAndEveryPageWhatStopsSigning(t *testing.T) {
+	t.Parallel()
+	h := newHouse(t)
+	must(t, h.writer.PublishFindings(t.Context(), []health.Finding{
+		{Level: health.Warning, Topic: health.Certificate, Text: "certificate <b>.asc expires", Advice: "run `key extend <b>.asc` soon"},
+		health.Forked("the signer is ahead"),
+	}))
+	wantText(t, h.page("/"), "Certificate <b>.asc expires.", "Run <code>key extend <b>.asc</code> soon.", "Log forked: the signer is ahead.")
+	refuseText(t, h.page("/"), "<b>.asc")
+	other := h.page("/releases")
+	wantText(t, other, "Nothing can be signed", "Log forked: the signer is ahead.", "<code>reprosign restore --in-place</code>")
+	refuseText(t, other, "key extend")
+}
