@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
@@ -21,6 +22,8 @@ const (
 	// signerGrace is how long no signer may answer until the coordinator is not ready. Signers
 	// are restarted, and scripts start them when the coordinator is ready.
 	signerGrace = time.Minute
+	// busGrace is the same for the bus, which may be restarted for a new policy.
+	busGrace = 15 * time.Second
 )
 
 // ExaminerConfig is what an [Examiner] needs.
@@ -34,6 +37,7 @@ type ExaminerConfig struct {
 	}
 	Bus interface {
 		SignerHealth(ctx context.Context) (bus.Health, error)
+		CheckStreams(ctx context.Context) error
 		ServerCertificate() *x509.Certificate
 	}
 	Reader interface {
@@ -43,6 +47,7 @@ type ExaminerConfig struct {
 	Store interface {
 		// PublishFindings replaces those that the dashboard shows.
 		PublishFindings(ctx context.Context, findings []health.Finding) error
+		DiskFull() bool
 	}
 	// Directories are those whose disks must not be full, by what is stored there.
 	Directories map[string]string
@@ -59,6 +64,7 @@ type Examiner struct {
 	// Only the checks of others use these.
 	answered time.Time        // when a signer did last, or the examiner was made
 	signer   []health.Finding // its last answer
+	stored   time.Time        // when the bus had its streams last, or the examiner was made
 }
 
 // NewExaminer returns an examiner. Call [Examiner.Run] for the dashboard's sake.
@@ -66,9 +72,17 @@ func NewExaminer(c ExaminerConfig) *Examiner {
 	if c.Log == nil {
 		c.Log = slog.New(slog.DiscardHandler)
 	}
-	e := &Examiner{config: c, started: time.Now(), answered: time.Now()}
+	now := time.Now()
+	e := &Examiner{config: c, started: now, answered: now, stored: now}
 	e.others = health.NewRecent(func(ctx context.Context) []health.Finding {
-		return slices.Concat(e.examineSigner(ctx), e.examineWork(ctx))
+		// Side by side, so that one that hangs does not make the others fail.
+		var signer, streams, work []health.Finding
+		var all sync.WaitGroup
+		all.Go(func() { signer = e.examineSigner(ctx) })
+		all.Go(func() { streams = e.examineStreams(ctx) })
+		all.Go(func() { work = e.examineWork(ctx) })
+		all.Wait()
+		return slices.Concat(signer, streams, work)
 	})
 	return e
 }
@@ -80,6 +94,9 @@ func (e *Examiner) Findings(ctx context.Context) []health.Finding {
 	own := health.OfPolicy(&e.config.Trust.Newest().Policy, now)
 	for what, dir := range e.config.Directories {
 		own = append(own, health.OfDisk(what, dir))
+	}
+	if e.config.Store.DiskFull() {
+		own = append(own, health.FullDisk(health.DatabaseDisk, "PostgreSQL says so"))
 	}
 	if c := e.config.Bus.ServerCertificate(); c != nil {
 		own = append(own, health.OfBusCertificate(c, now))
@@ -121,6 +138,20 @@ func (e *Examiner) compare(ctx context.Context, who string, checkpoint []byte) {
 	if err := e.config.Sequencer.Compare(ctx, who, checkpoint); err != nil {
 		e.config.Log.DebugContext(ctx, "comparing a checkpoint with the database failed", slog.Any("reason", err))
 	}
+}
+
+func (e *Examiner) examineStreams(ctx context.Context) []health.Finding {
+	err := e.config.Bus.CheckStreams(ctx)
+	if err == nil {
+		e.stored = time.Now()
+	}
+	if err == nil || time.Since(e.stored) < busGrace {
+		return nil
+	}
+	return []health.Finding{{
+		Level: health.Stopped, Topic: health.Bus, Text: "the bus cannot store tasks and votes", Detail: err.Error(),
+		Advice: "check the NATS server and its disk, then restart it and the coordinator",
+	}}
 }
 
 // examineWork reports on rebuilders and open releases.

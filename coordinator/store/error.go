@@ -21,6 +21,7 @@ const (
 	codeSerialization    = "40001"
 	codeDeadlock         = "40P01"
 	codeReadOnly         = "25006" // connected to a standby: a failover is under way
+	codeDiskFull         = "53100"
 	codeLockNotAvailable = "55P03"
 	codeQueryCanceled    = "57014" // by statement_timeout
 

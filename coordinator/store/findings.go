@@ -2,8 +2,11 @@ package store
 
 import (
 	"context"
+	"errors"
+	"time"
 
 	"github.com/go-json-experiment/json"
+	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/reprosign/reprosign/internal/health"
 )
@@ -29,3 +32,13 @@ func (r *Reader) Findings(ctx context.Context) ([]health.Finding, error) {
 	err = json.Unmarshal(data, &findings)
 	return findings, wrap(doing, err)
 }
+
+func (w *Writer) noteFullDisk(err error) {
+	if refused, ok := errors.AsType[*pgconn.PgError](err); ok && refused.Code == codeDiskFull {
+		w.diskFull.Store(time.Now().Unix())
+	}
+}
+
+// DiskFull reports whether a transaction has failed for lack of space within the last minute.
+// PostgreSQL does not tell how much is left, and small transactions may succeed on a full disk.
+func (w *Writer) DiskFull() bool { return time.Since(time.Unix(w.diskFull.Load(), 0)) < time.Minute }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
@@ -49,6 +50,7 @@ type Writer struct {
 	log  *slog.Logger
 
 	patience patience
+	diskFull atomic.Int64 // when a transaction last failed for that reason, Unix time
 }
 
 var (

@@ -44,6 +44,7 @@ func (w *Writer) begin(ctx context.Context, what string, o pgx.TxOptions, do fun
 			break
 		}
 	}
+	w.noteFullDisk(err)
 	return wrap(what, err)
 }
 

@@ -92,3 +92,19 @@ func (c *Conn) ServerCertificate() *x509.Certificate {
 	}
 	return state.PeerCertificates[0]
 }
+
+// CheckStreams reports why the server cannot store tasks or votes: it has lost the streams or
+// its cluster's majority, or has turned JetStream off, as it does when its disk is full. Only
+// coordinators may ask.
+func (c *Conn) CheckStreams(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, healthTimeout)
+	defer cancel()
+	ctx, done := c.guard(ctx, publishing, c.id.api())
+	defer done()
+	for _, name := range []string{StreamTasks, StreamVotes} {
+		if _, err := c.js.Stream(ctx, name); err != nil {
+			return c.explain(ctx, err, "reading stream %s", name)
+		}
+	}
+	return nil
+}
