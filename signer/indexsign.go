@@ -197,16 +197,15 @@ func (c *indexCase) stillValid(v ledger.View, d attest.IndexDecision) (*policy.V
 		return nil, err
 	}
 	// Evidence is judged by the decision's own policy.
-	again := "write index " + c.rules.Name + " of " + c.suite.Name + " again, with a later Date"
 	if err := under.InForce(c.at); err != nil {
-		return nil, refusal(bus.KindDenied, "%w; %s", err, again)
+		return nil, refusal(bus.KindDenied, "%w; %s", err, indexformat.LaterDate)
 	}
 	named, err := c.stillNamed(under)
 	if err != nil {
 		return nil, err
 	}
 	if len(named) == 0 {
-		return nil, refusal(bus.KindDenied, "policy %d names another certificate for it than policy %d, under which it was decided; %s", c.version.Serial, under.Serial, again)
+		return nil, refusal(bus.KindDenied, "policy %d names another certificate for it than policy %d, under which it was decided; %s", c.version.Serial, under.Serial, indexformat.LaterDate)
 	}
 	return under, nil
 }

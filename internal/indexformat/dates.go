@@ -12,7 +12,8 @@ import (
 // maxAhead is how much later than its decision an index may be dated.
 const maxAhead = 5 * time.Minute
 
-// LaterDate ends the refusal of a Date that is not later than that of the previous index.
+// LaterDate ends a refusal that the same packages in a later file avoid: of a Date that is not
+// later than that of the previous index, or of a decision that a change of the policy has outdated.
 // Publishers of all versions recognise the refusal by this text, so it must not change.
 const LaterDate = "write the index again, with a later Date"
 

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
@@ -90,12 +91,12 @@ func (c *Client) warnIfLost(ctx context.Context, path string) {
 
 // evidenceSoFar returns the evidence of an earlier signature on the file, nil if there is none. The
 // coordinators may not know it after a restore, or know it by the request of another publisher.
-func (q *indexRequest) evidenceSoFar(ctx context.Context) (*evidence.IndexBundle, error) {
-	data, err := q.Conn.IndexEvidence(ctx, q.digest)
-	if err != nil && bus.KindOf(err) != bus.KindNotFound {
-		return nil, adviseRetry(err)
-	}
-	if len(data) > 0 {
+func (q *indexRequest) evidenceSoFar(ctx context.Context, status *bus.IndexStatus) (*evidence.IndexBundle, error) {
+	if status != nil && status.State == bus.IndexSigned {
+		data, err := q.Conn.IndexEvidence(ctx, q.digest)
+		if err != nil {
+			return nil, adviseRetry(err)
+		}
 		bundle, err := evidence.ParseIndex(data)
 		if err != nil {
 			return nil, fmt.Errorf("%w: %w", evidence.ErrNotVerified, err)
@@ -109,16 +110,31 @@ func (q *indexRequest) evidenceSoFar(ctx context.Context) (*evidence.IndexBundle
 	return bundle, nil
 }
 
-// upToDate returns the request itself or, if the file has an outdated signature, the request for
-// the file that replaces it.
-func (q *indexRequest) upToDate(ctx context.Context) (*indexRequest, error) {
-	bundle, err := q.evidenceSoFar(ctx)
-	if err != nil || bundle == nil {
-		return q, err
+// neverSigned is the reason to renew a file that keeps a decision on which nothing is signed any more.
+const neverSigned = "the policy changed between its decision and its signature"
+
+// needsRenewal returns why the file must be replaced to get a current signature, or "".
+func (q *indexRequest) needsRenewal(ctx context.Context) (string, error) {
+	status, err := q.status(ctx)
+	if err != nil {
+		return "", err
 	}
-	why := q.outdated(bundle, q.as, q.index.format)
-	if why == "" {
-		return q, nil
+	if status != nil && status.State == bus.IndexRefused && status.LogIndex != nil && strings.HasSuffix(status.Reason, indexformat.LaterDate) {
+		return neverSigned, nil
+	}
+	bundle, err := q.evidenceSoFar(ctx, status)
+	if err != nil || bundle == nil {
+		return "", err
+	}
+	return q.outdated(bundle, q.as, q.index.format), nil
+}
+
+// upToDate returns the request itself or, if the file needs renewal, the request for the file that
+// replaces it.
+func (q *indexRequest) upToDate(ctx context.Context) (*indexRequest, error) {
+	why, err := q.needsRenewal(ctx)
+	if err != nil || why == "" {
+		return q, err
 	}
 	x := *q.index
 	if x.parsed, err = x.parsed.Renewed(); err != nil {
@@ -132,6 +148,9 @@ func (q *indexRequest) upToDate(ctx context.Context) (*indexRequest, error) {
 // checkRenewable refuses to go on with next if others were signed after the file that it replaces:
 // an old index must not come back with other bytes.
 func (q *indexRequest) checkRenewable(ctx context.Context, next *indexRequest) error {
+	if next.index.renewedBecause == neverSigned {
+		return nil
+	}
 	status, err := next.status(ctx)
 	if err != nil || status != nil && status.State != bus.IndexRefused { // an interrupted run has checked it
 		return err

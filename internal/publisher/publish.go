@@ -80,7 +80,7 @@ func (c *Client) Publish(ctx context.Context, p Publication) (result *IndexResul
 		}
 		// The status of a request has only its text to tell this refusal from others. finish has
 		// waited for the next second.
-		c.Progress.Warnf("another run or directory has published %v with this Date or a later one; retrying", t.Name())
+		c.Progress.Warnf("another run or directory has published %v with this Date or a later one, or the policy has changed; retrying", t.Name())
 	}
 }
 
