@@ -76,5 +76,5 @@ func TestLongInitMakesServicesWhereSystemdRuns(t *testing.T) {
 		t.Errorf("the second time: %s", again)
 	}
 	expect(t, again, "systemctl try-restart reprosign-coordinator.service", "LoadCredential=bus:/etc/reprosign/private/coordinator/bus.pem\n",
-		"credential:bus", "Send etc/reprosign/witness-request.txt", `"url":"http://192.0.2.1:8081"`)
+		"credential:bus", "Send /etc/reprosign/witness-request.txt", `"url":"http://192.0.2.1:8081"`)
 }
