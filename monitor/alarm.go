@@ -16,6 +16,8 @@ const (
 	Fork Kind = "fork"
 	// Shrunk: the log serves fewer entries than before. It ends when it serves them again.
 	Shrunk Kind = "shrunk-log"
+	// NextLog: the admins ended the log, and the next one lacks entries of it. The monitor follows the next one.
+	NextLog Kind = "next-log"
 	// Damaged: files do not fit the signed checkpoint, or are not there. It ends when they do.
 	Damaged Kind = "damaged-log"
 	// Unsigned: the checkpoint does not carry the log's signature. It ends when it does.
@@ -32,6 +34,10 @@ const (
 	// OldPolicy: entries are under a policy older than the pinned one, which the
 	// log does not serve. Nothing behind them is read until a policy is pinned that is old enough.
 	OldPolicy Kind = "old-policy"
+	// OtherChain: a policy in the log contradicts the pinned one. Nothing behind it is read until another one is pinned.
+	OtherChain Kind = "other-chain"
+	// PinMissing: the log has not reached the pinned policy. It ends when it does.
+	PinMissing Kind = "pinned-policy-missing"
 	// UnreadablePolicy: the admins signed a policy that this program cannot read. It
 	// ends with a newer program; until then no entry after it is read.
 	UnreadablePolicy Kind = "unreadable-policy"
@@ -41,6 +47,9 @@ const (
 	LoneSignature Kind = "signature-without-decision"
 	// LoneDecision: a decision that does not follow from its votes.
 	LoneDecision Kind = "decision-without-votes"
+	// LateDecision: a decision was logged after its policy had ended. Released coordinators could do
+	// that by accident, so it does not count as a violation; no signer signs on it.
+	LateDecision Kind = "late-decision"
 	// NameTwice: a file name was decided again, with other content or for another source.
 	NameTwice Kind = "name-decided-twice"
 	// MissingEvidence: the evidence of a logged decision is not served, or lacks
@@ -85,7 +94,7 @@ const (
 // others are announcements, or about conditions that end.
 func (k Kind) Breaks() bool {
 	switch k {
-	case Fork, Damaged, Unsigned, Unwitnessed, MissingBody, OldPolicy, ForeignEntry, LoneSignature, LoneDecision, NameTwice, MissingEvidence, TwoPolicies:
+	case Fork, Damaged, Unsigned, Unwitnessed, MissingBody, OldPolicy, OtherChain, ForeignEntry, LoneSignature, LoneDecision, NameTwice, MissingEvidence, TwoPolicies:
 		return true
 	default:
 		return false
@@ -102,10 +111,12 @@ func (k Kind) Next() string {
 		return "publish both checkpoints as proof, and do not trust the log until its operator has explained them"
 	case Shrunk:
 		return "ask the operator whether a stale copy of the log is served; if its database was restored, the log must be ended with reprosign log end"
+	case NextLog:
+		return "ask the admins whether they restored a backup, and to repeat lost withdrawals"
 	case Damaged:
 		return "read the log from its operator or another mirror; if it is damaged there too, report it to the operator"
 	case Unsigned:
-		return "check the address; if the log's key was changed, pin the policy that names the new one"
+		return "check the address; if the log's key was changed, pin the policy that names the new one, but not before it is in force"
 	case Unwitnessed:
 		return "ask the operator and the witnesses; do not trust timestamps in the log until they cosign again"
 	case Stale:
@@ -115,7 +126,11 @@ func (k Kind) Next() string {
 	case MissingBody:
 		return "ask the operator to serve it; the signers stop at the same entry"
 	case OldPolicy:
-		return "pin the first policy of the log"
+		return "pin the trust.json that reprosign trust export writes, or the first policy of the log"
+	case OtherChain:
+		return "pin a policy that is in this log; if the admins signed both, ask them why; use another state directory only for another installation"
+	case PinMissing:
+		return "ask the admins whether they have submitted it; if so, the log is held back or belongs to another installation"
 	case UnreadablePolicy:
 		return "upgrade reprosign; until then, entries after this policy are not checked"
 	case ForeignEntry:
@@ -124,6 +139,8 @@ func (k Kind) Next() string {
 		return "assume that the signing key was used without a decision: stop the signer and check the HSM's audit log"
 	case LoneDecision:
 		return "do not install its artifacts, stop the signer, and ask the admins to withdraw the release"
+	case LateDecision:
+		return "ask the operator whether an older coordinator logged it while the policy changed; if not, ask the admins to withdraw its files"
 	case NameTwice:
 		return "do not install the later file, and ask the admins to withdraw the release"
 	case MissingEvidence:

@@ -51,12 +51,19 @@ func (a *auditor) learn(fact translog.Fact) error {
 	if err := a.follower.Learn(fact); err != nil {
 		return err
 	}
-	if s := fact.Signatures; s != nil {
-		a.signed[s.Certificate] += int64(s.Count)
+	if certificate, made := signaturesOf(&fact); made > 0 {
+		a.signed[certificate] += made
 	}
-	a.learnIndex(&fact)
 	a.learnExemption(&fact)
 	return nil
+}
+
+// signaturesOf returns how many signatures a fact says were made, over files or an index.
+func signaturesOf(fact *translog.Fact) (certificate string, made int64) {
+	if s := fact.Signatures; s != nil {
+		return s.Certificate, int64(s.Count)
+	}
+	return indexSignatures(fact)
 }
 
 // halted says, as an alarm, why no entry behind the next one is read; ok is
@@ -69,6 +76,8 @@ func (a *auditor) halted(err error) (Alarm, bool) {
 		return alarm(MissingBody, cause, "%v", err).at(at, attest.Digest{}), true
 	case errors.Is(err, translog.ErrOldPolicy):
 		return alarm(OldPolicy, cause, "%v", err).at(at, attest.Digest{}), true
+	case errors.Is(err, policy.ErrOtherChain):
+		return alarm(OtherChain, cause, "%v", err).at(at, attest.Digest{}), true
 	case errors.Is(err, policy.ErrUnreadable):
 		return alarm(UnreadablePolicy, cause, "%v", err).at(at, attest.Digest{}), true
 	}
@@ -107,16 +116,27 @@ func (a *auditor) examine(index int64, fact *translog.Fact) []Alarm {
 // announce says what is worth telling of a lawful entry.
 func (a *auditor) announce(fact *translog.Fact, about func(Kind, attest.Digest, string, ...any) []Alarm) []Alarm {
 	switch fact.Kind {
+	case translog.KindDecision, translog.KindIndexDecision:
+		if fact.Late == "" {
+			return nil
+		}
+		if d := fact.Decision; d != nil {
+			return about(LateDecision, d.Release, "the decision about %s was logged after %s", a.name(d.Release), fact.Late)
+		}
+		return about(LateDecision, attest.Digest{}, "the decision about an index at log entry %d was logged after %s", a.follower.Size(), fact.Late)
 	case translog.KindEquivocation:
 		r := fact.Record
 		return about(Equivocation, r.Release, "the operator of rebuilder %s voted for two artifact sets in %s", r.By, a.name(r.Release))
 	case translog.KindPolicy:
 		p, err := policy.Parse(fact.Record.Policy.Payload)
-		if _, known := a.follower.Chain().ByDigest(fact.Record.Policy.Digest()); known || err != nil {
-			return nil // the pinned one, or an older one
+		if err != nil || a.follower.Size() == 0 {
+			return nil // the first one changes nothing
 		}
-		alarms := about(NewPolicy, attest.Digest{}, "policy %d, %s, is in force", p.Serial, fact.Record.Policy.Digest())
-		if ways := looser(a.follower.Chain().Since(0), &p); len(ways) > 0 {
+		var alarms []Alarm
+		if p.Serial > a.follower.Chain().Newest().Serial { // who pinned it, or a later one, needs no news of it
+			alarms = about(NewPolicy, attest.Digest{}, "policy %d, %s, is in force", p.Serial, fact.Record.Policy.Digest())
+		}
+		if ways := looser(a.follower.Policies(), &p); len(ways) > 0 {
 			alarms = append(alarms, about(LooserIndex, attest.Digest{}, "policy %d permits more: %s", p.Serial, strings.Join(ways, "; "))...)
 		}
 		return alarms

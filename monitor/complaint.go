@@ -37,7 +37,7 @@ func (a *auditor) complaintOf(e *translog.Entry, fact *translog.Fact) {
 	}
 	a.complaints = append(a.complaints, complaint{
 		Entry: e.Index, Release: fact.Record.Release, By: fact.Record.By,
-		Bodies: record.Bodies, Envelopes: record.Envelopes, Newest: a.follower.Chain().Newest().Digest,
+		Bodies: record.Bodies, Envelopes: record.Envelopes, Newest: a.follower.InForce().Digest,
 	})
 }
 

@@ -79,9 +79,8 @@ func looserIndex(suite, nextSuite *policy.Suite, x, next policy.Index) (ways []s
 			ways = append(ways, c.Text)
 		}
 	}
-	// Each index of a valid policy has its certificate.
-	was, _ := suite.IndexCertificate(x.Name)
-	if is, _ := nextSuite.IndexCertificate(x.Name); is.Shared && !was.Shared {
+	shared := func(c policy.Certificate) bool { return c.Shared }
+	if slices.ContainsFunc(nextSuite.IndexCertificates(x.Name), shared) && !slices.ContainsFunc(suite.IndexCertificates(x.Name), shared) {
 		ways = append(ways, "its certificate becomes shared")
 	}
 	return ways
@@ -98,13 +97,6 @@ func (a *auditor) overtaken(fact *translog.Fact) bool {
 	newest, decided := a.follower.Newest(d.Suite, d.Index)
 	before, known := a.follower.IndexDecision(d.Previous)
 	return decided && d.Previous != newest.Statement && (d.Previous.IsZero() || known && before.Decision.Suite == d.Suite && before.Decision.Index == d.Index)
-}
-
-// learnIndex takes what a fact says of repository indexes.
-func (a *auditor) learnIndex(fact *translog.Fact) {
-	if certificate, made := indexSignatures(fact); made > 0 {
-		a.signed[certificate] += made
-	}
 }
 
 // indexSignatures returns how many signatures a fact says were made over an index.

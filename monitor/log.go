@@ -73,19 +73,21 @@ func (l *Log) Chain(ctx context.Context, pinned *attest.Envelope) (*policy.Chain
 	if err != nil {
 		return nil, err
 	}
-	for !chain.Oldest().Previous.IsZero() {
-		e, err := l.Body(ctx, chain.Oldest().Previous)
-		if errors.Is(err, ErrMissing) {
-			return chain, nil
-		}
-		if err != nil {
-			return nil, err
-		}
-		if err := chain.Precede(e); err != nil {
-			return nil, err
-		}
+	if err := l.trace(ctx, chain); err != nil {
+		return nil, err
 	}
 	return chain, nil
+}
+
+// trace adds to a chain the predecessors of its policies that the log serves.
+func (l *Log) trace(ctx context.Context, chain *policy.Chain) error {
+	return chain.Trace(func(digest attest.Digest) (*attest.Envelope, error) {
+		e, err := l.Body(ctx, digest)
+		if errors.Is(err, ErrMissing) {
+			return nil, nil
+		}
+		return e, err
+	})
 }
 
 // Tree is a log as one checkpoint fixes it.

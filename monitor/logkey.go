@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
@@ -25,19 +26,31 @@ func (l *Log) open(ctx context.Context, chain *policy.Chain, from int64, signed 
 		return c, nil
 	}
 	claimed, err := translog.ReadForeign(signed)
-	if err != nil || claimed.Size <= from {
+	if err != nil {
 		return c, unsigned
 	}
-	if err := l.searchPolicies(ctx, chain.Newest(), claimed, from, func(later *policy.Chain) bool {
-		c, err = openUnder(later, signed)
-		return err == nil
-	}); err != nil {
-		return translog.Checkpoint{}, err
+	starts := []int64{from}
+	if from > 0 && !slices.ContainsFunc(chain.Since(0), func(v *policy.Version) bool { return v.Log.Origin == claimed.Origin }) {
+		// A next log that lacks entries has its policy among those that were read.
+		starts = append(starts, max(0, min(from, claimed.Size)-maxScan+translog.TileWidth))
 	}
-	if err != nil || c.Origin == "" {
-		return translog.Checkpoint{}, unsigned
+	for _, start := range starts {
+		if start >= claimed.Size {
+			continue
+		}
+		found := false
+		if err := l.searchPolicies(ctx, chain.Newest(), claimed, start, func(later *policy.Chain) bool {
+			c, err = openUnder(later, signed)
+			found = err == nil
+			return found
+		}); err != nil {
+			return translog.Checkpoint{}, err
+		}
+		if found {
+			return c, nil
+		}
 	}
-	return c, nil
+	return translog.Checkpoint{}, unsigned
 }
 
 func openUnder(chain *policy.Chain, signed []byte) (translog.Checkpoint, error) {
@@ -49,11 +62,7 @@ func openUnder(chain *policy.Chain, signed []byte) (translog.Checkpoint, error) 
 // of a claimed tree lead to, until it returns true. Errors wrap [ErrUnreachable] or
 // [policy.ErrUnreadable]: whatever else stops the search, nothing was found.
 func (l *Log) searchPolicies(ctx context.Context, newest *policy.Version, claimed translog.Checkpoint, from int64, found func(*policy.Chain) bool) error {
-	chain, err := policy.Pin(newest.Envelope)
-	if err != nil {
-		return err
-	}
-	tree := l.Tree(claimed)
+	chain, tree := policy.ChainOf(newest), l.Tree(claimed)
 	for n := from / translog.TileWidth; tree.Width(n) > 0 && n*translog.TileWidth < from+maxScan; n++ {
 		leaves, err := tree.Leaves(ctx, n)
 		if err != nil {

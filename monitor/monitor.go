@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"path/filepath"
 	"sync"
 	"time"
 
@@ -132,7 +131,7 @@ func (m *Monitor) open(l Watched) (*watch, error) {
 		Watched: l, hook: m.hook, log: NewLog(l.Source), origin: pinned.Log.Origin,
 		patience: m.config.Patience, now: m.config.Now, logger: m.config.Logger.With(slog.String("log", l.Source.String())), metrics: m.metrics,
 	}
-	return w, w.open(filepath.Join(m.config.Dir, pinned.Log.Origin+"-"+place.Short()))
+	return w, w.open(memoryDir(m.config.Dir, pinned.Log.Origin, place))
 }
 
 // Close releases the directory for other processes.

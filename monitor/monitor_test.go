@@ -594,7 +594,7 @@ func TestAWebhookIsToldOfEveryAlarmOnce(t *testing.T) {
 	}
 }
 
-func TestMemoryIsOfOneProcessAndOnePolicy(t *testing.T) {
+func TestMemoryIsOfOneProcessAndOneChain(t *testing.T) {
 	t.Parallel()
 	s := newScene(t, lawful(t, evidencetest.Options{}), nil)
 	s.quiet(t)

@@ -204,11 +204,7 @@ func (w *watch) recount(entry int64, rules *policy.Index, now, before *coverage.
 
 // before returns what the log said before an entry, and what the entry says.
 func (w *watch) before(entry int64) (then *translog.Follower, fact translog.Fact, err error) {
-	chain, err := w.state.chain(w.Trust.Policy)
-	if err != nil {
-		return nil, fact, err
-	}
-	then = translog.NewFollower(chain)
+	then = translog.NewFollower(policy.ChainOf(w.auditor.follower.Policies()...))
 	err = w.memory.eachOf(entry+1, func(f translog.Fact) error {
 		if then.Size() == entry {
 			fact = f

@@ -11,11 +11,12 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
+	"time"
 
 	"golang.org/x/mod/sumdb/tlog"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/translog"
 	"github.com/reprosign/reprosign/internal/durable"
 )
@@ -41,17 +42,20 @@ const (
 
 // stateSchema names the form of the state file and of the facts. It changes with
 // what facts hold or with what entries mean; after one of [earlierSchemas] the log is read anew.
-const stateSchema = "reprosign/monitor-state/v5"
+const stateSchema = "reprosign/monitor-state/v6"
 
-var earlierSchemas = []string{"reprosign/monitor-state/v1", "reprosign/monitor-state/v2", "reprosign/monitor-state/v3", "reprosign/monitor-state/v4"}
+var earlierSchemas = []string{
+	"reprosign/monitor-state/v1", "reprosign/monitor-state/v2", "reprosign/monitor-state/v3", "reprosign/monitor-state/v4",
+	"reprosign/monitor-state/v5",
+}
 
 // state is what a monitor remembers of a log beside the meaning of its entries.
 // Writing it is what makes a pass happen.
 type state struct {
 	Schema string        `json:"schema"`
-	Trust  attest.Digest `json:"trust"` // of the pinned policy, from which the facts follow
-	// Older are the policies before the pinned one, the newest first.
-	Older []*attest.Envelope `json:"older"`
+	Trust  attest.Digest `json:"trust"` // of the policy that was pinned when the facts were begun
+	// Older is only in earlier schemas.
+	Older []*attest.Envelope `json:"older,omitzero"`
 	// Seen is the newest checkpoint that continues all before it, a signed note;
 	// First is when it was first seen, and Answered when the log answered last.
 	Seen     []byte      `json:"seen,omitzero"`
@@ -68,31 +72,8 @@ type state struct {
 	Device     map[string]deviceRecord `json:"device,omitzero"` // by certificate
 }
 
-// chain begins the chain of policies again as it was begun.
-func (s *state) chain(pinned *attest.Envelope) (*policy.Chain, error) {
-	chain, err := policy.Pin(pinned)
-	if err != nil {
-		return nil, err
-	}
-	for _, e := range s.Older {
-		if err := chain.Precede(e); err != nil {
-			return nil, err
-		}
-	}
-	return chain, nil
-}
-
-// olderThan returns what a chain holds before the pinned policy, the newest first.
-func olderThan(chain *policy.Chain, pinned *attest.Envelope) []*attest.Envelope {
-	var older []*attest.Envelope
-	for _, v := range chain.Since(0) {
-		if v.Digest == pinned.Digest() {
-			break
-		}
-		older = append([]*attest.Envelope{v.Envelope}, older...)
-	}
-	return older
-}
+// forgetEntries has the log read again. What was seen and told stays.
+func (s *state) forgetEntries() { s.Facts, s.Entries, s.Pending, s.Complaints = 0, 0, nil, nil }
 
 // pending is a decided release whose decision was not evaluated again yet.
 type pending struct {
@@ -117,12 +98,9 @@ type memory struct {
 	facts *os.File
 }
 
-// learner takes the facts of a memory, in their order, after its state.
-type learner func(*state) (each func(translog.Fact) error, err error)
-
 // openMemory opens or makes the memory of a log, which stays locked until it is
 // closed, and has the facts that it holds learned.
-func openMemory(dir string, trust attest.Digest, learn learner) (*memory, *state, error) {
+func openMemory(dir string, trust attest.Digest, learn func(translog.Fact) error) (*memory, *state, error) {
 	m := &memory{dir: dir}
 	s, err := m.open(trust, learn)
 	if err != nil {
@@ -131,7 +109,7 @@ func openMemory(dir string, trust attest.Digest, learn learner) (*memory, *state
 	return m, s, nil
 }
 
-func (m *memory) open(trust attest.Digest, learn learner) (*state, error) {
+func (m *memory) open(trust attest.Digest, learn func(translog.Fact) error) (*state, error) {
 	if err := os.MkdirAll(m.dir, dirMode); err != nil {
 		return nil, err
 	}
@@ -146,11 +124,7 @@ func (m *memory) open(trust attest.Digest, learn learner) (*state, error) {
 	if m.facts, err = os.OpenFile(m.path(factsFile), os.O_RDWR|os.O_CREATE, fileMode); err != nil {
 		return nil, err
 	}
-	each, err := learn(s)
-	if err != nil {
-		return nil, err
-	}
-	return s, m.replay(s, each)
+	return s, m.replay(s, learn)
 }
 
 func (m *memory) path(file string) string { return filepath.Join(m.dir, file) }
@@ -166,10 +140,6 @@ func (m *memory) load(trust attest.Digest) (*state, error) {
 	s, err := parseState(data)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", stateFile, err)
-	}
-	if s.Trust != trust {
-		return nil, fmt.Errorf("it was created with policy %s, but policy %s is pinned: use another state directory, or rename this one to read the log from the start",
-			s.Trust.Short(), trust.Short())
 	}
 	return s, nil
 }
@@ -299,6 +269,42 @@ func forgetOldest(alarms []raised) []raised {
 		kept = append(kept, a)
 	}
 	return kept
+}
+
+// keepCopy copies the state and the facts into a directory beside them, and returns its path.
+func (m *memory) keepCopy(name string) (string, error) {
+	dir := m.path(name)
+	if err := os.MkdirAll(dir, dirMode); err != nil {
+		return "", err
+	}
+	for _, file := range []string{stateFile, factsFile} {
+		f, err := os.Open(m.path(file))
+		if err != nil {
+			return "", err
+		}
+		if err := errors.Join(durable.Copy(filepath.Join(dir, file), f, fileMode), f.Close()); err != nil {
+			return "", err
+		}
+	}
+	return dir, nil
+}
+
+// memoryDir returns the directory of the log that is read at a place. Its name begins with the
+// origin that was pinned when it was made, which a later policy may have changed.
+func memoryDir(parent, origin string, place attest.Digest) string {
+	suffix := "-" + place.Short()
+	dir := filepath.Join(parent, origin+suffix)
+	if _, err := os.Stat(dir); err == nil {
+		return dir
+	}
+	others, _ := os.ReadDir(parent) // opening the directory says what is wrong
+	var newest time.Time
+	for _, e := range others {
+		if info, err := e.Info(); err == nil && strings.HasSuffix(e.Name(), suffix) && info.ModTime().After(newest) {
+			dir, newest = filepath.Join(parent, e.Name()), info.ModTime()
+		}
+	}
+	return dir
 }
 
 // close lets another process have the memory.

@@ -138,7 +138,10 @@ func (v *verification) pin(ctx context.Context) (string, error) {
 	if v.pinned, _, err = v.trust.Pinned(); err != nil {
 		return "", err
 	}
-	chain, err := v.log.Chain(ctx, v.trust.Policy)
+	chain, err := v.trust.Chain()
+	if err == nil {
+		err = v.log.trace(ctx, chain)
+	}
 	if err != nil {
 		return "", err
 	}
@@ -232,7 +235,10 @@ func (v *verification) entries(ctx context.Context) (string, error) {
 		}
 	}
 	v.foundOf(ForeignEntry, TwoPolicies, NewPolicy, LooserIndex, Equivocation)
-	v.report.Policy = v.auditor.follower.Chain().Newest().Serial
+	if err := v.auditor.follower.Pending(); err != nil {
+		v.found(alarm(PinMissing, "pin", "%v", err))
+	}
+	v.report.Policy = v.auditor.follower.InForce().Serial
 	var counts []string
 	for kind, n := range v.kinds {
 		counts = append(counts, fmt.Sprintf("%d %s", n, kind))
@@ -273,7 +279,7 @@ func (v *verification) read(ctx context.Context, first int64, leaves [][]byte) e
 // decisions evaluates every decision again. Of one that was made a moment ago,
 // and that nothing is signed on, the evidence may be missing.
 func (v *verification) decisions(ctx context.Context) (string, error) {
-	v.foundOf(LoneDecision, NameTwice)
+	v.foundOf(LoneDecision, LateDecision, NameTwice)
 	v.report.Decisions = len(v.decided)
 	if v.options.WithoutEvidence {
 		for _, c := range v.auditor.takeComplaints() {

@@ -39,21 +39,32 @@ type watch struct {
 	deaf  bool // the webhook did not take an alarm
 }
 
-// open opens the memory of the log.
+// open opens the memory of the log. It may have been written with another policy of the chain pinned.
 func (w *watch) open(dir string) error {
-	var err error
-	w.memory, w.state, err = openMemory(dir, w.Trust.Policy.Digest(), func(s *state) (func(translog.Fact) error, error) {
-		if s.Entries == 0 {
-			return nil, nil // the chain may begin with older policies, which the log has
-		}
-		chain, err := s.chain(w.Trust.Policy)
-		if err != nil {
-			return nil, err
-		}
-		w.auditor = newAuditor(w.log, w.Trust, chain)
-		return w.auditor.learn, nil
+	chain, err := w.Trust.Chain()
+	if err != nil {
+		return err
+	}
+	pinned, a, rejected := w.Trust.Policy.Digest(), newAuditor(w.log, w.Trust, chain), false
+	w.memory, w.state, err = openMemory(dir, pinned, func(f translog.Fact) error {
+		rejected = rejected || f.MayBePolicy()
+		return a.learn(f)
 	})
-	return err
+	if errors.Is(err, policy.ErrOtherChain) {
+		return fmt.Errorf("%w; %s", err, OtherChain.Next())
+	}
+	if err != nil {
+		return err
+	}
+	if rejected && w.state.Trust != pinned && a.follower.Pending() != nil {
+		w.state.forgetEntries()
+	}
+	if w.state.Entries > 0 {
+		w.auditor = a
+	} else {
+		w.state.Trust = pinned
+	}
+	return nil
 }
 
 // pass takes one look at the log. Errors are of the memory, or of the context.
@@ -83,34 +94,53 @@ func (w *watch) pass(ctx context.Context) (Pass, error) {
 
 // follow reads what is new in the log.
 func (w *watch) follow(ctx context.Context) error {
-	if w.auditor == nil && !w.begin(ctx) {
+	if !w.begin(ctx) {
 		return nil
+	}
+	if seen, err := w.seen(); err == nil && seen.Size > w.state.Entries+maxScan/2 {
+		// The policy that names the key of the newest checkpoint may be too far ahead to search for.
+		if err := w.read(ctx); err != nil {
+			return err
+		}
 	}
 	signed, c, ok := w.checkpoint(ctx)
 	if !ok {
 		return nil
 	}
-	if !w.continues(ctx, signed, c) {
-		return nil
+	if ok, err := w.continues(ctx, signed, c); !ok {
+		return err
 	}
 	w.witnesses()
 	return w.read(ctx)
 }
 
-// begin starts with the first entry.
+// begin gets the policies before the pinned one, unless the log has reached it. They show that
+// the log's first entries belong to its chain.
 func (w *watch) begin(ctx context.Context) bool {
-	chain, err := w.log.Chain(ctx, w.Trust.Policy)
-	if errors.Is(err, policy.ErrUnreadable) {
+	a := w.auditor
+	if a != nil && a.follower.Size() > 0 && a.follower.Pending() == nil {
+		return true
+	}
+	if a == nil {
+		chain, err := w.Trust.Chain()
+		if err != nil {
+			w.away(err)
+			return false
+		}
+		a = newAuditor(w.log, w.Trust, chain)
+	}
+	switch err := w.log.trace(ctx, a.follower.Chain()); {
+	case errors.Is(err, policy.ErrUnreadable):
 		w.stands(alarm(UnreadablePolicy, "history", "%v", err))
-		return false
-	}
-	if err != nil {
+	case errors.Is(err, policy.ErrOtherChain):
+		w.stands(alarm(OtherChain, "history", "%v", err))
+	case err != nil:
 		w.away(err)
-		return false
+	default:
+		w.auditor = a
+		return true
 	}
-	w.auditor = newAuditor(w.log, w.Trust, chain)
-	w.state.Older = olderThan(chain, w.Trust.Policy)
-	return true
+	return false
 }
 
 // time is the clock's, to the second.
@@ -236,41 +266,44 @@ func (w *watch) seen() (translog.Checkpoint, error) {
 }
 
 // continues reports whether a checkpoint continues the one seen last, and takes
-// its place then.
-func (w *watch) continues(ctx context.Context, signed []byte, c translog.Checkpoint) bool {
+// its place then. Errors are of the memory.
+func (w *watch) continues(ctx context.Context, signed []byte, c translog.Checkpoint) (bool, error) {
 	seen, err := w.seen()
 	if err != nil {
 		w.stands(alarm(Damaged, "memory", "the stored checkpoint: %v", err))
-		return false
+		return false, nil
 	}
 	older, newer := seen, c
 	if c.Size < seen.Size {
 		older, newer = c, seen
 	}
 	root, err := w.root(ctx, newer, older.Size)
+	forked := err == nil && root != older.Root
 	switch {
-	case err == nil && root != older.Root:
+	case (forked || c.Size < seen.Size) && w.isNext(seen, c):
+		return w.changeLog(ctx, signed, seen, c)
+	case forked:
 		w.state.Rival = signed
 		w.stands(alarm(Fork, "checkpoint",
 			"the key of %s signed two histories: the tree of %d entries with root %v does not continue that of %d entries with root %v; both checkpoints are stored in the state file",
 			w.origin, newer.Size, newer.Root, older.Size, older.Root))
-		return false
+		return false, nil
 	case c.Size < seen.Size:
 		w.stands(alarm(Shrunk, "checkpoint", "%s serves a checkpoint of %d entries, and served one of %d before", w.origin, c.Size, seen.Size))
-		return false
+		return false, nil
 	case errors.Is(err, ErrUnreachable), ctx.Err() != nil:
 		w.away(err)
-		return false
+		return false, nil
 	case err != nil:
 		w.stands(alarm(Damaged, "tree", "%s: cannot check whether the tree of %d entries continues that of %d: %v", w.origin, c.Size, seen.Size, err))
-		return false
+		return false, nil
 	}
 	w.over(Shrunk)
 	if c != seen || w.state.First.IsZero() {
 		w.state.First = w.time()
 	}
 	w.state.Seen = signed
-	return true
+	return true, nil
 }
 
 // root returns the root that the log had at a size: by the entries that were
@@ -337,8 +370,13 @@ func (w *watch) read(ctx context.Context) error {
 			return err
 		}
 	}
-	for _, kind := range []Kind{MissingBody, OldPolicy, UnreadablePolicy, Damaged} {
+	for _, kind := range []Kind{MissingBody, OldPolicy, OtherChain, UnreadablePolicy, Damaged} {
 		w.over(kind)
+	}
+	if err := follower.Pending(); err != nil {
+		w.standsAs(alarm(PinMissing, "pin", "%v", err))
+	} else {
+		w.over(PinMissing)
 	}
 	if err := follower.Advance(seen); err != nil {
 		// Each entry was compared with the tree, so this is a fault here.
@@ -367,13 +405,13 @@ func (w *watch) readBundle(ctx context.Context, tree Tree) (done bool, err error
 		w.stands(alarm(Damaged, fmt.Sprintf("bundle %d", n), "%s: entries from %d on cannot be read: %v", w.origin, follower.Size(), err))
 		return false, nil
 	}
-	serial := follower.Chain().Newest().Serial
+	serial := follower.InForce().Serial
 	facts, alarms, err := w.auditor.read(entries)
 	for _, a := range alarms {
 		w.raise(a)
 	}
-	for _, v := range follower.Chain().Since(max(serial, w.MaxSerial)) {
-		if w.MaxSerial > 0 {
+	for _, v := range follower.Policies() {
+		if w.MaxSerial > 0 && v.Serial > max(serial, w.MaxSerial) {
 			w.raise(alarm(UnexpectedPolicy, fmt.Sprint(v.Serial), "policy %d, %v, is in force; the highest expected serial is %d", v.Serial, v.Digest, w.MaxSerial))
 		}
 	}

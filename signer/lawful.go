@@ -23,11 +23,14 @@ func (m *recollection) mayDecide(own attest.SigningKey) error {
 }
 
 // maySign refuses signatures that the newest policy no longer allows. A
-// decision made lawfully under an older policy stays good as long as its
+// decision logged before its policy ended stays good as long as its
 // statement key, its log and its certificate are still trusted: otherwise a
 // harmless new policy would strand every release between decision and signature.
 func (m *recollection) maySign(d attest.Decision, certificate string) error {
 	under, newest := m.Policy, m.newest
+	if m.Decision.Late {
+		return refusal(bus.KindDenied, "the decision was logged after its policy %d had ended; request the release again", under.Serial)
+	}
 	if err := stillTrusted(d.Signer, under, newest); err != nil {
 		return err
 	}

@@ -49,6 +49,7 @@ type Decided struct {
 	At        attest.Time
 	Ground    attest.Ground
 	Origin    string // name of the log in the decision's policy
+	Late      bool   // its policy had ended, see [Fact].Late
 }
 
 // Release returns what the log contains about a release. It returns false if the log has no
@@ -94,9 +95,9 @@ func (f *Follower) CheckName(suite, source, name string, sha256 attest.Digest) e
 	return fmt.Errorf("file name %s %w (log entry %d); publish it under another name or version", name, why, x.releases[o.release].decided)
 }
 
-// counts reports whether the decision about a release still does: if it was opened
-// again, its witnesses saw it too late, unless the log says that it was signed.
-func (x *index) counts(r *entryRelease) bool { return !x.isReopened(r) || r.signed }
+// counts reports whether the decision about a release still does. It came too late if its
+// policy had ended, or if the release was opened again, unless the log says that it was signed.
+func (x *index) counts(r *entryRelease) bool { return !r.late && !x.isReopened(r) || r.signed }
 
 func (x *index) isReopened(r *entryRelease) bool { return x.reopened[r.request] > int(r.attempt) }
 
@@ -105,8 +106,8 @@ func (x *index) isReopened(r *entryRelease) bool { return x.reopened[r.request] 
 // decision, so that there is only one signature for each file and certificate.
 //
 // A decision counts even if its release was withdrawn later, since it may have been signed
-// before. If the release was opened again, the decision counts only if the log has signatures
-// on it.
+// before. If the release was opened again, or its policy had ended, the decision counts only if
+// the log has signatures on it.
 func (f *Follower) FirstDecision(sha512 attest.Digest512, certificate string) (Decided, bool) {
 	x := &f.index
 	for _, i := range x.deciding(sha512) {

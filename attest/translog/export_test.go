@@ -8,14 +8,14 @@ import (
 
 // Differ returns what two followers know differently.
 func Differ(a, b *Follower) string {
+	same := cmp.Comparer(func(v, w *policy.Version) bool { return v.Digest == w.Digest })
 	if d := cmp.Diff(a.edge.Edges(), b.edge.Edges()); d != "" {
 		return d
 	}
-	if d := cmp.Diff(a.chain.To(a.chain.Newest().Digest), b.chain.To(b.chain.Newest().Digest)); d != "" {
+	if d := cmp.Diff(a.Policies(), b.Policies(), same); d != "" {
 		return d
 	}
-	return cmp.Diff(a.index, b.index, cmp.AllowUnexported(index{}, entryRelease{}, owner{}, withdrawal{}, history{}, removal{}, indexed{}),
-		cmp.Comparer(func(v, w *policy.Version) bool { return v.Digest == w.Digest }))
+	return cmp.Diff(a.index, b.index, cmp.AllowUnexported(index{}, entryRelease{}, owner{}, withdrawal{}, history{}, removal{}, indexed{}), same)
 }
 
 // OpenLeaf and MakeLeaf read and write leaves without looking at signatures.

@@ -32,8 +32,8 @@ const (
 )
 
 // Fact is what a [Follower] remembers of an entry. Store the facts to build the same follower
-// again without the entries, see [Follower.Learn]. A fact depends only on the entry, on those
-// before it, and on the policy that the follower started with.
+// again without the entries, see [Follower.Learn]. A fact depends only on the entry and on those
+// before it, so it stays valid when another policy of the chain is pinned.
 type Fact struct {
 	Leaf      attest.Digest `json:"leaf"` // hash of the leaf
 	Kind      Kind          `json:"kind"`
@@ -41,6 +41,10 @@ type Fact struct {
 	// Problem says which rule the entry breaks, "" if none. Such an entry has no effect. An
 	// honest coordinator and an honest signer never log one.
 	Problem string `json:"problem,omitzero"`
+	// Late says of a decision about a release or an index that its policy had ended, and how.
+	// Sign nothing on it. Released coordinators could log one by accident, so it keeps its file
+	// names and its place among the decisions about an index (docs/spec/log.md, "Late decisions").
+	Late string `json:"late,omitzero"`
 
 	Opening    *OpeningFact    `json:"opening,omitzero"`
 	Decision   *DecisionFact   `json:"decision,omitzero"`
@@ -112,6 +116,13 @@ type RecordFact struct {
 	Policy  *attest.Envelope `json:"policy,omitzero"`
 	// Contradicts says that the admins signed two different policies with this serial number.
 	Contradicts bool `json:"contradicts,omitzero"`
+}
+
+// MayBePolicy reports whether the entry was rejected, and may be a policy that only its own
+// admins signed. That is the one kind of entry that another pin can make valid: read the log
+// again if the pin has changed, and [Follower.Pending] says that it is not in the log.
+func (f *Fact) MayBePolicy() bool {
+	return f.Problem != "" && (f.Kind == KindPolicy || f.Kind == KindForeign)
 }
 
 // Encode returns the fact in canonical JSON, which has no line breaks.

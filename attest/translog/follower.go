@@ -11,17 +11,18 @@ import (
 
 // Follower reads a log from its first entry on, and answers questions about what it has read:
 // which releases were opened, decided and withdrawn, which file names are taken, and which
-// policies are in force. It verifies each entry by the policies. An entry that breaks a rule
-// has no effect; its [Fact].Problem says why.
+// policies are in force. It verifies each entry by the policy in force at its place in the log.
+// An entry that breaks a rule has no effect; its [Fact].Problem says why.
 //
 // Call [Follower.Append] with new entries, then [Follower.Advance] with a checkpoint, which
 // verifies that the log signed these entries. Ask no questions between the two calls.
 //
-// Followers that start with the same policy and read the same entries give the same answers.
+// Followers that read the same entries give the same answers, whichever policy of the chain
+// is pinned.
 // Several goroutines may ask a follower at the same time, but not while it reads.
 type Follower struct {
-	chain *policy.Chain
-	known func(leaf attest.Digest) bool
+	policies policies
+	known    func(leaf attest.Digest) bool
 
 	edge      Range
 	confirmed Checkpoint
@@ -30,10 +31,13 @@ type Follower struct {
 }
 
 // NewFollower returns a follower that has read no entries. chain holds the policy that the
-// caller trusts, and older ones if they are known. The follower adds newer policies that it
-// finds in the log. Do not change chain afterwards.
+// caller trusts, and older ones if they are known. The follower adds the policies that it
+// finds in the log. Afterwards add only older ones, with [policy.Chain.Trace].
 func NewFollower(chain *policy.Chain) *Follower {
-	return &Follower{chain: chain, confirmed: Checkpoint{Root: emptyRoot}, index: newIndex()}
+	return &Follower{
+		policies:  policies{known: chain, pinned: chain.Newest(), entries: map[attest.Digest]int64{}},
+		confirmed: Checkpoint{Root: emptyRoot}, index: newIndex(),
+	}
 }
 
 // Trust makes reading faster for a party that signed entries itself: the follower does not
@@ -49,12 +53,13 @@ func (f *Follower) Root() tlog.Hash { return f.edge.Root() }
 // Confirmed returns the checkpoint of the last successful [Follower.Advance].
 func (f *Follower) Confirmed() Checkpoint { return f.confirmed }
 
-// Chain returns the policies that are known so far.
-func (f *Follower) Chain() *policy.Chain { return f.chain }
+// Chain returns the policies that are known so far. The newest is [Follower.InForce], unless
+// [Follower.Pending] says that the pinned one is still to come.
+func (f *Follower) Chain() *policy.Chain { return f.policies.known }
 
 // Append reads the next entries of the log and returns a fact for each. After an error the
 // facts are those of the entries before the faulty one, which the follower has read. Errors
-// can wrap [ErrMissingBody], [ErrOldPolicy] or [policy.ErrUnreadable].
+// can wrap [ErrMissingBody], [ErrOldPolicy], [policy.ErrOtherChain] or [policy.ErrUnreadable].
 func (f *Follower) Append(entries []Entry) ([]Fact, error) {
 	facts := make([]Fact, 0, len(entries))
 	for _, e := range entries {
@@ -72,10 +77,10 @@ func (f *Follower) Append(entries []Entry) ([]Fact, error) {
 
 // Learn does the same as [Follower.Append] for one entry, but from a stored fact instead of
 // the entry. It verifies no signatures. It is an error if the fact does not fit those before
-// it.
+// it, or the pinned policy ([policy.ErrOtherChain]).
 func (f *Follower) Learn(fact Fact) error {
 	index := f.Size()
-	if err := f.index.learn(f.chain, index, &fact); err != nil {
+	if err := f.index.learn(&f.policies, index, &fact); err != nil {
 		return fmt.Errorf("learning of log entry %d: %w", index, err)
 	}
 	return f.edge.Append(tlog.Hash(fact.Leaf))

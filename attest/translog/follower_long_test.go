@@ -8,3 +8,8 @@ func TestLongFollowersOfOneLogKnowTheSameWhateverTheBatches(t *testing.T) {
 	t.Parallel()
 	followInBatches(t, 16)
 }
+
+func TestLongEveryPinGivesTheSameVerdicts(t *testing.T) {
+	t.Parallel()
+	followWithEveryPin(t, 16)
+}

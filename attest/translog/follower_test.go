@@ -238,7 +238,7 @@ func TestEntriesUnderPoliciesBeforeThePinnedOneAreReadOrHalt(t *testing.T) {
 	w.Log.Record(t, attest.RecordPolicy, w.Coordinator, second)
 
 	blind := newFollower(t, second)
-	if facts, err := blind.Append(w.Log.Entries); !errors.Is(err, translog.ErrOldPolicy) || len(facts) != 1 {
+	if facts, err := blind.Append(w.Log.Entries); !errors.Is(err, translog.ErrOldPolicy) || len(facts) != 0 {
 		t.Errorf("without the older policy: read %d entries, %v", len(facts), err)
 	}
 	chain, err := policy.Pin(second)

@@ -56,7 +56,7 @@ type entryRelease struct {
 	before                   uint32 // the release that was opened before for the same request; itself if there is none
 	attempt                  int32
 	artifacts                uint16 // decided
-	signed                   bool
+	signed, late             bool
 }
 
 // signedKey is a release, by its number, and a certificate.
@@ -91,7 +91,7 @@ func keyOfBytes(d attest.Digest512) bytesKey { return bytesKey(d[:len(bytesKey{}
 
 var errFact = errors.New("fact does not follow from those before it")
 
-func (x *index) learn(chain *policy.Chain, at int64, fact *Fact) error {
+func (x *index) learn(p *policies, at int64, fact *Fact) error {
 	if fact.Problem != "" {
 		if d := fact.Decision; d != nil {
 			x.refused[d.Release] = fmt.Sprintf("decision at log entry %d: %s", at, fact.Problem)
@@ -103,7 +103,7 @@ func (x *index) learn(chain *policy.Chain, at int64, fact *Fact) error {
 	}
 	switch fact.Kind {
 	case KindOpening:
-		return x.opened(chain, at, fact)
+		return x.opened(p, at, fact)
 	case KindDecision:
 		return x.decided(at, fact)
 	case KindSignatures:
@@ -119,7 +119,7 @@ func (x *index) learn(chain *policy.Chain, at int64, fact *Fact) error {
 	if fact.Record == nil || len(fact.Record.Bodies) == 0 {
 		return errFact
 	}
-	return x.recorded(chain, at, fact.Kind, fact.Record)
+	return x.recorded(p, at, fact.Kind, fact.Record)
 }
 
 func (x *index) signed(at int64, s *SignaturesFact) error {
@@ -135,7 +135,7 @@ func (x *index) signed(at int64, s *SignaturesFact) error {
 	return nil
 }
 
-func (x *index) recorded(chain *policy.Chain, at int64, kind Kind, record *RecordFact) error {
+func (x *index) recorded(p *policies, at int64, kind Kind, record *RecordFact) error {
 	if kind == KindApproval {
 		x.exempted(record)
 		return x.lift(record.Lifts)
@@ -148,14 +148,11 @@ func (x *index) recorded(chain *policy.Chain, at int64, kind Kind, record *Recor
 		if record.Policy == nil {
 			return errFact
 		}
-		before := chain.Newest()
-		if err := chain.Add(record.Policy); err != nil {
-			return err
-		}
-		if chain.Newest() != before {
+		changed, err := p.learn(at, record.Policy)
+		if changed {
 			x.contradicted = "" // the admins have explained themselves
 		}
-		return nil
+		return err
 	}
 	i, known := x.byID[record.Release]
 	if !known {
@@ -173,13 +170,16 @@ func (x *index) recorded(chain *policy.Chain, at int64, kind Kind, record *Recor
 	return nil
 }
 
-func (x *index) opened(chain *policy.Chain, at int64, fact *Fact) error {
+func (x *index) opened(p *policies, at int64, fact *Fact) error {
 	o := fact.Opening
 	if o == nil || len(x.releases) > maxReleases {
 		return errFact
 	}
-	version, known := chain.ByDigest(o.Policy)
-	if _, twice := x.byID[fact.Statement]; !known || twice {
+	version, known := p.known.ByDigest(o.Policy)
+	if !known {
+		return fmt.Errorf("%w: an opening is under policy %s, which is not known", policy.ErrOtherChain, o.Policy.Short())
+	}
+	if _, twice := x.byID[fact.Statement]; twice {
 		return errFact
 	}
 	v := slices.Index(x.versions, version)
@@ -243,6 +243,7 @@ func (x *index) decided(at int64, fact *Fact) error {
 	r := &x.releases[i]
 	r.decision, r.decided, r.at, r.ground = fact.Statement, at, d.Decided, x.word(string(d.Ground))
 	r.artifacts, r.files = uint16(len(d.Artifacts)), uint32(len(x.files))
+	r.late = fact.Late != ""
 	suite := x.words[r.suite]
 	for _, a := range d.Artifacts {
 		x.files = append(x.files, a.SHA256)
@@ -267,6 +268,6 @@ func (x *index) decisionOf(r *entryRelease) *Decided {
 	}
 	return &Decided{
 		Index: r.decided, Statement: r.decision, Release: r.id, At: r.at, Ground: attest.Ground(x.words[r.ground]),
-		Origin: x.versions[r.version].Log.Origin,
+		Origin: x.versions[r.version].Log.Origin, Late: r.late,
 	}
 }

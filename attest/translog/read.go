@@ -35,7 +35,7 @@ func problemf(format string, args ...any) error {
 
 // Read returns the fact for the next entry without changing the follower. If the entry breaks
 // a rule there is no error, but [Fact].Problem says why. Errors wrap [ErrMissingBody],
-// [ErrOldPolicy] or [policy.ErrUnreadable].
+// [ErrOldPolicy], [policy.ErrOtherChain] or [policy.ErrUnreadable].
 func (f *Follower) Read(e Entry) (Fact, error) {
 	if e.Index != f.Size() {
 		return Fact{}, fmt.Errorf("log entry %d where entry %d is next", e.Index, f.Size())
@@ -112,11 +112,12 @@ func (r *reader) by(kind Kind, author string, key func(*policy.Policy, string) (
 
 // under returns the policy that a statement names.
 func (r *reader) under(what string, digest attest.Digest, serial uint64) (*policy.Version, error) {
-	version, known := r.f.chain.ByDigest(digest)
-	if oldest := r.f.chain.Oldest(); !known && serial < oldest.Serial && !oldest.Previous.IsZero() {
+	p := &r.f.policies
+	version, _ := p.find(digest)
+	if oldest := p.known.Oldest(); version == nil && len(p.logged) == 0 && serial < oldest.Serial && !oldest.Previous.IsZero() {
 		return nil, fmt.Errorf("%w: policy %d, but the oldest known policy is %d", ErrOldPolicy, serial, oldest.Serial)
 	}
-	if !known || version.Serial != serial {
+	if version == nil || version.Serial != serial {
 		return nil, problemf("%s under policy %d, which is not in the log before it", what, serial)
 	}
 	return version, nil
@@ -185,7 +186,30 @@ func (r *reader) decision() error {
 			return problemf("%w", err)
 		}
 	}
+	return r.timely(d, release)
+}
+
+// timely judges a decision by the end of its policy. Released coordinators could store one
+// that the signer made just before it learned of the next policy. No other late decision was
+// ever signed, so no other needs to be kept.
+func (r *reader) timely(d attest.Decision, release Release) error {
+	p := &r.f.policies
+	late := p.ended(release.Policy, d.Decided)
+	if late == "" {
+		return nil
+	}
+	_, next := p.find(release.Policy.Digest)
+	if next == nil || p.entries[next.Digest] < release.Index || !r.signerInForce(d.Signer) {
+		return problemf("decision about release %s: %s", d.Release.Short(), late)
+	}
+	r.fact.Late = late
 	return nil
+}
+
+// signerInForce reports whether the policy in force gives the leaf's key to a signer.
+func (r *reader) signerInForce(name string) bool {
+	k, err := r.f.InForce().SignerKey(name)
+	return err == nil && bytes.Equal(k.SPKI(), r.spki)
 }
 
 func (r *reader) signatures() error {
@@ -212,7 +236,7 @@ func (r *reader) signatures() error {
 // anyPolicy returns all policies so far, the newest first.
 func (r *reader) anyPolicy() []*policy.Policy {
 	var all []*policy.Policy
-	for _, v := range r.f.chain.Since(0) {
+	for _, v := range r.f.policies.soFar() {
 		all = append(all, &v.Policy)
 	}
 	slices.Reverse(all)

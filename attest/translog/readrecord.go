@@ -24,10 +24,16 @@ func (r *reader) record() error {
 		}
 	}
 	policies := r.anyPolicy()
+	var follows error // of a policy
 	if record.Kind == attest.RecordPolicy && bodies[0] != nil {
-		follows := r.f.chain.Check(bodies[0])
+		follows = r.f.policies.follows(r.entry.Index, bodies[0])
 		if errors.Is(follows, policy.ErrUnreadable) {
 			return follows // whoever can read it knows another log from here on
+		}
+		if follows != nil && r.entry.Index == 0 {
+			if err := r.f.policies.begins(bodies[0]); err != nil {
+				return err
+			}
 		}
 		// A new coordinator may be the one that logs the policy it comes with.
 		if p, err := policy.Parse(bodies[0].Payload); err == nil && follows == nil {
@@ -50,7 +56,7 @@ func (r *reader) record() error {
 	r.fact.Record = &RecordFact{Bodies: record.Bodies}
 	switch record.Kind {
 	case attest.RecordPolicy:
-		return r.policy(bodies)
+		return r.policy(bodies, follows)
 	case attest.RecordWithdrawal:
 		return r.withdrawal(bodies)
 	case attest.RecordEquivocation:
@@ -63,19 +69,19 @@ func (r *reader) record() error {
 	return problemf("record of a kind that this follower does not know: %s", record.Kind)
 }
 
-func (r *reader) policy(bodies []*attest.Envelope) error {
+func (r *reader) policy(bodies []*attest.Envelope, follows error) error {
 	if len(bodies) != 1 {
 		return problemf("record of %d policies", len(bodies))
 	}
-	if err := r.f.chain.Check(bodies[0]); err != nil {
-		r.fact.Record.Contradicts = errors.Is(err, policy.ErrTwoPolicies)
-		return problemf("%w", err)
+	if follows != nil {
+		r.fact.Record.Contradicts = errors.Is(follows, policy.ErrTwoPolicies)
+		return problemf("%w", follows)
 	}
 	r.fact.Record.Policy = bodies[0]
-	return nil
+	return r.f.policies.fits(bodies[0])
 }
 
-// withdrawal reads a withdrawal. Its author must be in the newest policy, or in
+// withdrawal reads a withdrawal. Its author must be in the policy in force, or in
 // the release's: the one in force when the coordinator took it may have been
 // followed by another one before the withdrawal reached the log.
 func (r *reader) withdrawal(bodies []*attest.Envelope) error {
@@ -93,7 +99,7 @@ func (r *reader) withdrawal(bodies []*attest.Envelope) error {
 	if !known {
 		return problemf("withdrawal of release %s, whose opening is not in the log before it", w.Release.Short())
 	}
-	_, err = attest.OpenWithdrawal(bodies[0], r.f.chain.Newest().AuthorKey)
+	_, err = attest.OpenWithdrawal(bodies[0], r.f.InForce().AuthorKey)
 	if err != nil {
 		_, err = attest.OpenWithdrawal(bodies[0], release.Policy.AuthorKey)
 	}
@@ -109,7 +115,7 @@ func (r *reader) withdrawal(bodies []*attest.Envelope) error {
 }
 
 // fileWithdrawal reads the withdrawal of a file. Its author must be an admin in any policy
-// so far: it must still count for a reader who pinned a policy from after the author left.
+// so far: released coordinators could log it after the policy that removed the author.
 func (r *reader) fileWithdrawal(body *attest.Envelope) error {
 	var first error
 	for _, p := range r.anyPolicy() {
@@ -123,11 +129,11 @@ func (r *reader) fileWithdrawal(body *attest.Envelope) error {
 	return problemf("%w", first)
 }
 
-// approval reads what the admins approve. Only those of the newest policy can: one
+// approval reads what the admins approve. Only those of the policy in force can: one
 // that a policy overtook on its way into the log is signed again.
 func (r *reader) approval(body *attest.Envelope) error {
-	newest := r.f.chain.Newest()
-	a, err := attest.OpenApproval(body, newest.Admins.Keys, newest.Admins.Threshold)
+	admins := r.f.InForce().Admins
+	a, err := attest.OpenApproval(body, admins.Keys, admins.Threshold)
 	if err != nil {
 		return problemf("%w", err)
 	}
@@ -155,7 +161,7 @@ func (r *reader) complaint(body *attest.Envelope) error {
 	if !known {
 		return problemf("complaint about release %s, whose opening is not in the log before it", c.Release.Short())
 	}
-	_, err = attest.OpenComplaint(body, r.f.chain.Newest().RebuilderKey)
+	_, err = attest.OpenComplaint(body, r.f.InForce().RebuilderKey)
 	if err != nil {
 		_, err = attest.OpenComplaint(body, release.Policy.RebuilderKey)
 	}

@@ -15,9 +15,10 @@ type indexed struct {
 	at       int64 // entry in the log
 	decision attest.IndexDecision
 	history  *history
-	number   int // among the decisions about its index, from 1
-	signed   bool
+	number   int      // among the decisions about its index, from 1
+	signers  []string // fingerprints of the certificates that have signed on it
 	repeats  bool
+	late     bool
 }
 
 // IndexState is a decision about a repository index.
@@ -29,6 +30,7 @@ type IndexState struct {
 	// Repeats says that the index lists the same files as the one before it, as pacman's
 	// database with file lists does.
 	Repeats bool
+	Late    bool // its policy had ended, see [Fact].Late
 }
 
 // Newest returns the newest decision about an index of a suite, or false if there is none.
@@ -47,7 +49,7 @@ func (f *Follower) IndexDecision(statement attest.Digest) (s IndexState, ok bool
 	if !known {
 		return s, false
 	}
-	return IndexState{d.at, statement, d.decision, d.signed, d.repeats}, true
+	return IndexState{d.at, statement, d.decision, len(d.signers) > 0, d.repeats, d.late}, true
 }
 
 // indexDecision reads a decision about a repository index. Of two that follow on
@@ -84,6 +86,7 @@ func (r *reader) indexDecision() error {
 	case there && (d.Decided < newest.Decision.Decided || !d.Date.IsZero() && d.Date <= newest.Decision.Date):
 		return problemf("index %s of %s is older than the one before it, or as old", d.Index, d.Suite)
 	}
+	r.fact.Late = r.f.policies.ended(version, d.Decided)
 	return nil
 }
 
@@ -101,10 +104,29 @@ func (r *reader) indexSigned() error {
 	switch {
 	case !known || d.at != s.LogIndex:
 		return problemf("signatures on a decision about an index that is not at log entry %d", s.LogIndex)
-	case d.signed:
+	case d.late && !r.signerInForce(s.Signer):
+		return problemf("signatures on the late decision at log entry %d, by a key that is not in force", d.at)
+	case len(d.signers) > 0 && !r.signsBeside(d, s.Certificate):
 		return problemf("signatures on index %s of %s, decided at entry %d, are in the log already", d.decision.Index, d.decision.Suite, d.at)
 	}
 	return nil
+}
+
+// signsBeside reports whether a certificate is the second one to sign on a decision, and its policy
+// names both. A device that signed in secret could hide behind any other statement.
+func (r *reader) signsBeside(d *indexed, certificate string) bool {
+	version, known := r.f.Chain().ByDigest(d.decision.Policy)
+	if !known {
+		return false
+	}
+	suite, err := version.Suite(d.decision.Suite)
+	if err != nil {
+		return false
+	}
+	signers := append(slices.Clone(d.signers), certificate)
+	return slices.EqualFunc(suite.IndexCertificates(d.decision.Index), signers, func(c policy.Certificate, fingerprint string) bool {
+		return c.Fingerprint == fingerprint
+	})
 }
 
 // IndexDecision returns the decision in a fact of [KindIndexDecision].
@@ -144,7 +166,7 @@ func (x *index) decidedIndex(at int64, fact *Fact) error {
 	repeats := before != nil && len(d.Removed)+len(d.Barred) == 0 && d.Counts.Packages == before.decision.Counts.Packages
 	h.add(fact.Statement, d.Removed, d.Barred)
 	d.Removed, d.Barred = nil, nil // they are in the history
-	x.listed[fact.Statement] = &indexed{at: at, decision: d, history: h, number: h.decisions, repeats: repeats}
+	x.listed[fact.Statement] = &indexed{at: at, decision: d, history: h, number: h.decisions, repeats: repeats, late: fact.Late != ""}
 	return nil
 }
 
@@ -157,8 +179,9 @@ func (x *index) signedIndex(fact *Fact) error {
 	if !known {
 		return errFact
 	}
-	d.signed = true
-	d.history.signed[d.decision.File] = append(d.history.signed[d.decision.File], s.Decision)
+	if d.signers = append(d.signers, s.Certificate); len(d.signers) == 1 {
+		d.history.signed[d.decision.File] = append(d.history.signed[d.decision.File], s.Decision)
+	}
 	return nil
 }
 

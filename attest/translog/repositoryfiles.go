@@ -8,7 +8,7 @@ import (
 )
 
 // DecidedFile returns the SHA-256 that the log has decided for a file name in a suite, or
-// false if there is no decision. Decisions that the witnesses saw too late do not count.
+// false if there is no decision. Decisions that came too late and are not signed do not count.
 func (f *Follower) DecidedFile(suite, name string) (sha256 attest.Digest, ok bool) {
 	x := &f.index
 	o, known := x.names[keyOfName(suite, name)]

@@ -1,6 +1,7 @@
 package ledger
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -28,6 +29,8 @@ type awaited struct {
 	// Policy is one that the admins signed and this program, or the one before it,
 	// could not read.
 	Policy *attest.Envelope `json:"policy,omitzero"`
+	// Serial is that of the policy with which a next log began.
+	Serial uint64 `json:"serial,omitzero"`
 
 	reached translog.Checkpoint // the one in Checkpoint
 }
@@ -78,16 +81,19 @@ func (l *Ledger) forget() error {
 // shown reports what the log, read up to its newest checkpoint, has not shown again.
 func (l *Ledger) shown() error {
 	a := l.awaited
-	if a.Checkpoint == nil && a.Policy == nil {
-		return nil
+	if a.Checkpoint == nil && a.Policy == nil && a.Serial == 0 {
+		return l.follower.Pending()
 	}
 	if err := l.policyShown(a.Policy); err != nil {
 		return err
 	}
+	if l.follower.InForce().Serial < a.Serial {
+		return fmt.Errorf("%w: it does not show policy %d, with which the next log began", ErrShrunk, a.Serial)
+	}
 	if l.follower.Confirmed().Size < a.reached.Size {
 		return fmt.Errorf("%w: %d entries are read again, %d were verified before", ErrShrunk, l.follower.Confirmed().Size, a.reached.Size)
 	}
-	return l.breakOn(l.forget())
+	return cmp.Or(l.breakOn(l.forget()), l.follower.Pending())
 }
 
 // policyShown reports that a policy which could not be read still cannot, or that
@@ -104,7 +110,7 @@ func (l *Ledger) policyShown(e *attest.Envelope) error {
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrUnreadablePolicy, err)
 	}
-	chain := l.follower.Chain()
+	chain := policy.ChainOf(l.follower.Policies()...)
 	if _, known := chain.ByDigest(e.Digest()); known {
 		return nil
 	}

@@ -19,6 +19,9 @@
 // and gives no answer until the log is at least as long as it was before. A second file
 // records that length.
 //
+// What an entry means does not depend on the pinned policy, so the file stays when another
+// policy of the chain is pinned. [Open] refuses a policy that contradicts those in the file.
+//
 // Whoever can write to the file controls what the signer knows. Protect it like the keys.
 //
 // # When it halts
@@ -27,7 +30,10 @@
 //     file, and the ledger halts until a person has removed that file.
 //   - The admins signed a policy that this program cannot read ([ErrUnreadablePolicy]). The
 //     ledger halts until a newer program runs.
-//   - An envelope is not served ([ErrMissingBody]), the log has become shorter ([ErrShrunk]),
-//     or too few witnesses cosigned the checkpoint ([ErrUnwitnessed]). The ledger gives no
-//     answers until this ends, and continues by itself.
+//   - The admins began a next log that lacks verified entries ([ErrNextLog]). The ledger halts
+//     until its operator names that log.
+//   - An envelope is not served ([ErrMissingBody]), the log has become shorter ([ErrShrunk]) or
+//     has not reached the pinned policy ([translog.ErrPinNotLogged]), or too few witnesses
+//     cosigned the checkpoint ([ErrUnwitnessed]). The ledger gives no answers until this ends,
+//     and continues by itself.
 package ledger

@@ -18,12 +18,12 @@ import (
 
 const (
 	fileMode = 0o600
-	// maxLine bounds a line of the file, in bytes. The longest is the head, with all
-	// policies before the pinned one, as many as the bus hands over.
+	// maxLine bounds a line of the file, in bytes. The longest is the head of an
+	// earlier form, with all policies before the pinned one.
 	maxLine = 64 << 20
 	// fileForm is the form of the file. It changes with what facts hold or with
 	// what entries mean: a file of an earlier form is read anew from the log.
-	fileForm = 4
+	fileForm = 5
 )
 
 // line is one line of the file: exactly one of its members is there.
@@ -33,12 +33,10 @@ type line struct {
 	Proof *proof         `json:"proof,omitzero"`
 }
 
-// head is the first line: what the rest depends on.
+// head is the first line.
 type head struct {
 	Form   int           `json:"form"`
-	Pinned attest.Digest `json:"pinned"` // the policy
-	// History are the policies before the pinned one, the newest first.
-	History []*attest.Envelope `json:"history,omitzero"`
+	Pinned attest.Digest `json:"pinned"` // the policy when the file was begun
 }
 
 // proof ends a stretch of facts: the checkpoint that they were verified under,

@@ -25,6 +25,9 @@ var (
 	ErrMissingBody = translog.ErrMissingBody
 	// ErrOldPolicy says that entries are under policies older than any known.
 	ErrOldPolicy = translog.ErrOldPolicy
+	// ErrNextLog says that the admins began a next log, which lacks entries that were verified
+	// before. It holds until [Config].NextLog names that log.
+	ErrNextLog = errors.New("the log has ended")
 	// ErrUnreadablePolicy says that the admins signed a policy that this program
 	// cannot read. It holds until a later one is installed.
 	ErrUnreadablePolicy = policy.ErrUnreadable
@@ -39,6 +42,19 @@ const (
 	logName    = "log.jsonl"
 	forkedName = "forked.txt"
 )
+
+// advised adds what to do to the errors that are about the pinned policy.
+func advised(err error) error {
+	switch {
+	case errors.Is(err, policy.ErrOtherChain):
+		return fmt.Errorf("the pinned policy does not fit the log: %w; pin a policy of this installation that is in its log, and keep the signer's state", err)
+	case errors.Is(err, translog.ErrPinNotLogged):
+		return fmt.Errorf("%w; have the admins submit it and those before it, or pin a policy of this installation that is in its log", err)
+	case errors.Is(err, ErrOldPolicy):
+		return fmt.Errorf("%w; pin the trust.json that reprosign trust export writes, or the log's first policy", err)
+	}
+	return err
+}
 
 // forked halts the ledger for good: what shows the fork is kept beside the file.
 func (l *Ledger) forked(cause error, note []byte) error {

@@ -33,16 +33,20 @@ const (
 type Config struct {
 	// Directory is where the ledger keeps its file; it is made if it is not there.
 	Directory string
-	// Trust is the chain that starts with the pinned policy. The ledger extends
-	// it from the log; nobody else may.
-	Trust  *policy.Chain
-	Reader Reader
-	Log    *slog.Logger // nil discards
+	// Trust is the chain whose newest policy is the pinned one. The ledger extends
+	// it from the log; nobody else may. It can be another policy of the chain at each start.
+	Trust *policy.Chain
+	// NextLog is the origin of a next log that is followed although it lacks entries which
+	// were verified before, see [ErrNextLog]. It can be empty.
+	NextLog string
+	Reader  Reader
+	Log     *slog.Logger // nil discards
 }
 
 // Ledger is a verified copy of what the log says. It is safe for concurrent use.
 type Ledger struct {
 	directory string
+	consent   string // [Config].NextLog
 	reader    Reader
 	log       *slog.Logger
 	metrics   *metrics
@@ -51,8 +55,7 @@ type Ledger struct {
 	turn     chan struct{}
 	broken   error // the log is forked, or the file cannot be written any more
 	pinned   *policy.Version
-	prepared bool // the policies before the pinned one were asked for
-	head     head
+	head     head // zero until it is written
 	follower *translog.Follower
 	file     *file
 	note     []byte      // the newest verified checkpoint
@@ -73,7 +76,7 @@ func Open(c Config) (*Ledger, error) {
 		c.Log = slog.New(slog.DiscardHandler)
 	}
 	l := &Ledger{
-		directory: c.Directory, reader: c.Reader, log: c.Log, metrics: newMetrics(), turn: make(chan struct{}, 1),
+		directory: c.Directory, consent: c.NextLog, reader: c.Reader, log: c.Log, metrics: newMetrics(), turn: make(chan struct{}, 1),
 		pinned: c.Trust.Newest(), own: map[attest.Digest]struct{}{},
 	}
 	l.begin(c.Trust)
@@ -91,8 +94,12 @@ func Open(c Config) (*Ledger, error) {
 	if l.broken = checkForked(c.Directory); l.broken != nil {
 		l.halt(l.broken)
 	} else if err := l.restore(begun); err != nil {
-		return nil, errors.Join(fmt.Errorf("reading the signer's ledger %s: %w; if the pinned policy was replaced, put the earlier one back; "+
-			"otherwise remove the ledger, and the signer reads the log again from its first entry", path, err), l.Close())
+		if errors.Is(err, policy.ErrOtherChain) {
+			err = advised(err)
+		} else {
+			err = fmt.Errorf("%w; remove the ledger, and the signer reads the log again from its first entry", err)
+		}
+		return nil, errors.Join(fmt.Errorf("reading the signer's ledger %s: %w", path, err), l.Close())
 	}
 	return l, nil
 }
@@ -127,17 +134,16 @@ func (l *Ledger) restore(begun bool) error {
 }
 
 func (l *Ledger) load() error {
-	began := time.Now()
+	began, rejected := time.Now(), false
 	cut, err := l.file.load(func(n line) error {
 		switch {
 		case n.Head != nil:
-			if n.Head.Form != fileForm || n.Head.Pinned != l.pinned.Digest {
-				return fmt.Errorf("it is of form %d and begins with policy %s, expected form %d and the pinned policy %s",
-					n.Head.Form, n.Head.Pinned.Short(), fileForm, l.pinned.Digest.Short())
+			if l.head = *n.Head; l.head.Form != fileForm {
+				return fmt.Errorf("it is of form %d, expected form %d", l.head.Form, fileForm)
 			}
-			l.head, l.prepared = *n.Head, true
-			return l.precede()
+			return nil
 		case n.Fact != nil:
+			rejected = rejected || n.Fact.MayBePolicy()
 			return l.follower.Learn(*n.Fact)
 		case n.Proof != nil:
 			return l.proven(n.Proof.Checkpoint)
@@ -146,6 +152,12 @@ func (l *Ledger) load() error {
 	})
 	if err != nil {
 		return err
+	}
+	if rejected && l.head.Pinned != l.pinned.Digest && l.follower.Pending() != nil {
+		if err := l.awaitAgain(l.note); err != nil {
+			return err
+		}
+		return l.restart()
 	}
 	c := l.follower.Confirmed()
 	l.metrics.size.Set(float64(c.Size))
@@ -156,7 +168,7 @@ func (l *Ledger) load() error {
 
 // proven takes a checkpoint that was verified before it was written.
 func (l *Ledger) proven(note []byte) error {
-	c, err := l.open(note)
+	c, err := translog.ReadForeign(note)
 	if err != nil {
 		return err
 	}
@@ -164,17 +176,7 @@ func (l *Ledger) proven(note []byte) error {
 		return err
 	}
 	l.note = note
-	l.seen, _ = l.witnessed(note, l.follower.Chain().Newest())
-	return nil
-}
-
-// precede puts the policies of the head before the pinned one.
-func (l *Ledger) precede() error {
-	for _, e := range l.head.History {
-		if err := l.follower.Chain().Precede(e); err != nil {
-			return err
-		}
-	}
+	l.seen, _ = l.witnessed(note, l.follower.InForce())
 	return nil
 }
 
@@ -189,7 +191,7 @@ func (l *Ledger) Run(ctx context.Context) error {
 		case ctx.Err() != nil:
 		case err == nil:
 			pauses.Reset()
-		case errors.Is(err, ErrForked), errors.Is(err, ErrUnreadablePolicy):
+		case errors.Is(err, ErrForked), errors.Is(err, ErrNextLog), errors.Is(err, ErrUnreadablePolicy):
 			l.log.ErrorContext(ctx, "halted until an operator has investigated", slog.Any("reason", err))
 			<-ctx.Done()
 		case l.isBroken() != nil:

@@ -272,14 +272,12 @@ func TestADamagedFileIsRefusedWithAWayOut(t *testing.T) {
 	wantSize(t, l, 6)
 	l.Close()
 	whole := read(t, fileOf(dir))
-	other := evidencetest.New(t, evidencetest.Options{Rebuilders: 5})
 	for name, test := range map[string]struct {
 		data   []byte
 		pinned *attest.Envelope
 	}{
 		"a changed word":  {bytes.Replace(whole, []byte("other.deb"), []byte("ather.deb"), 1), w.Envelope},
 		"a line less":     {slices.Concat(whole[:bytes.IndexByte(whole, '\n')+1], whole[bytes.IndexByte(whole[500:], '\n')+501:]), w.Envelope},
-		"another pin":     {whole, other.Envelope},
 		"an unknown line": {slices.Concat([]byte("{\"hello\":1}\n"), whole), w.Envelope},
 		"an empty line":   {slices.Concat([]byte("{}\n"), whole), w.Envelope},
 	} {

@@ -4,6 +4,9 @@ import (
 	"errors"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/attest/translog"
 )
 
 // metrics are what an operator of the signer alarms on.
@@ -42,6 +45,7 @@ func newMetrics() *metrics {
 var reasons = map[string]error{
 	"forked": ErrForked, "shrunk": ErrShrunk, "missing-body": ErrMissingBody, "old-policy": ErrOldPolicy,
 	"unwitnessed": ErrUnwitnessed, "bad-checkpoint": ErrBadCheckpoint, "unreadable-policy": ErrUnreadablePolicy,
+	"next-log": ErrNextLog, "other-chain": policy.ErrOtherChain, "pinned-policy-missing": translog.ErrPinNotLogged,
 }
 
 // halt shows why the ledger stands still, or with nil that it does not.

@@ -40,12 +40,18 @@ func (l *Ledger) awaitProof(data []byte) error {
 	if err := json.Unmarshal(data, &n); err != nil {
 		return err
 	}
-	note := n.Proof.Checkpoint
+	return l.awaitAgain(n.Proof.Checkpoint)
+}
+
+// awaitAgain has the log come at least to a checkpoint.
+func (l *Ledger) awaitAgain(note []byte) error {
 	reached, err := translog.ReadForeign(note)
 	if err != nil || reached.Size <= l.awaited.reached.Size { // an earlier renewal was not at its end
 		return err
 	}
-	return l.await(awaited{Checkpoint: note, Policy: l.awaited.Policy, reached: reached})
+	next := l.awaited
+	next.Checkpoint, next.reached = note, reached
+	return l.await(next)
 }
 
 // form returns the form that the first line names, zero if it names none.

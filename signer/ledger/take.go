@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
@@ -12,60 +13,34 @@ import (
 	"github.com/reprosign/reprosign/attest/translog"
 )
 
-// prepare writes the head of a new file. The policies before the pinned one
-// belong to it; how many of them are to be had decides which entries can be read.
+// prepare writes the head of a new file, and gets the policies before the pinned one while
+// the log has not reached it: they show that the log's first entries belong to its chain.
 func (l *Ledger) prepare(ctx context.Context) error {
-	if l.prepared {
+	if l.head.Form == 0 {
+		l.head = head{Form: fileForm, Pinned: l.pinned.Digest}
+		if err := l.breakOn(l.file.write(line{Head: &l.head})); err != nil {
+			return err
+		}
+	}
+	if l.pinned.Previous.IsZero() || l.follower.Size() > 0 && l.follower.Pending() == nil {
 		return nil
 	}
-	l.head = head{Form: fileForm, Pinned: l.pinned.Digest}
-	if !l.pinned.Previous.IsZero() {
-		all, err := l.reader.Policies(ctx)
-		if err != nil {
-			return fmt.Errorf("asking for the policies before the pinned one: %w", err)
-		}
-		if l.head.History, err = before(l.pinned, all); err != nil {
-			l.log.ErrorContext(ctx, "no entry under a policy before the pinned one can be read, unless it is newer than this", slog.Any("reason", err))
-		}
-	}
-	if err := l.precede(); err != nil {
-		return err
-	}
-	l.prepared = true
-	return l.breakOn(l.file.write(line{Head: &l.head}))
-}
-
-// restart begins with the first entry again, before anything is proven: entries
-// that were read with too few old policies may mean something else with all of them.
-func (l *Ledger) restart() error {
-	chain, err := policy.Pin(l.pinned.Envelope)
+	all, err := l.reader.Policies(ctx)
 	if err != nil {
-		return err
+		return fmt.Errorf("asking for the policies before the pinned one: %w", err)
 	}
-	l.begin(chain)
-	l.prepared = false
-	return l.breakOn(l.file.empty())
+	if err = l.follower.Chain().Trace(policy.Among(all)); err != nil {
+		err = advised(err)
+		l.halt(err)
+	}
+	return err
 }
 
-// before returns the policies that lead to the pinned one, the newest first, as
-// far as they are among those given. The error says which one cannot be read.
-func before(pinned *policy.Version, all []*attest.Envelope) (history []*attest.Envelope, err error) {
-	for wanted := pinned.Previous; !wanted.IsZero(); {
-		next := attest.Digest{}
-		for _, e := range all {
-			if e == nil || e.Digest() != wanted {
-				continue
-			}
-			p, err := policy.Parse(e.Payload)
-			if err != nil {
-				return history, fmt.Errorf("policy %s: %w", wanted.Short(), err)
-			}
-			history, next = append(history, e), p.Previous
-			break
-		}
-		wanted = next
-	}
-	return history, nil
+// restart begins with the first entry again. The policies stay known.
+func (l *Ledger) restart() error {
+	l.begin(l.follower.Chain())
+	l.head, l.note, l.seen = head{}, nil, 0
+	return l.breakOn(l.file.empty())
 }
 
 // served is one answer of the reader.
@@ -110,6 +85,15 @@ func (l *Ledger) advance(ctx context.Context, s *served) error {
 // its checkpoint covers.
 func (l *Ledger) take(ctx context.Context, s *served) (done bool, err error) {
 	done, err = l.verify(ctx, s)
+	if errors.Is(err, ErrForked) || errors.Is(err, ErrShrunk) {
+		if next, unknown := l.nextLog(ctx, s.note); unknown != nil {
+			err = unknown
+		} else if next != nil {
+			if err = l.changeLog(ctx, next); err == nil {
+				return true, l.advance(ctx, nil)
+			}
+		}
+	}
 	if errors.Is(err, ErrForked) {
 		err = l.forked(err, s.note)
 		l.broken = err
@@ -122,16 +106,14 @@ func (l *Ledger) take(ctx context.Context, s *served) (done bool, err error) {
 			return false, err
 		}
 	}
-	if errors.Is(err, ErrOldPolicy) && l.note == nil {
-		err = errors.Join(err, l.restart()) // the policies are asked for once more
-	}
+	err = advised(err)
 	l.halt(err)
 	return done, err
 }
 
 func (l *Ledger) verify(ctx context.Context, s *served) (done bool, err error) {
 	known := l.follower.Confirmed()
-	reached := max(known.Size, l.awaited.reached.Size)
+	reached := l.verified().Size
 	if s.note == nil {
 		if reached > 0 {
 			return false, fmt.Errorf("%w: no checkpoint is published, one of size %d was", ErrShrunk, reached)
@@ -155,6 +137,10 @@ func (l *Ledger) verify(ctx context.Context, s *served) (done bool, err error) {
 	}
 	if l.follower.Size() != c.Size {
 		return false, nil
+	}
+	if known.Size > 0 && c.Origin != known.Origin && c.Root != l.follower.Root() {
+		// The entry of its policy may stand where another one was read.
+		return false, fmt.Errorf("%w: log %s does not continue log %s", ErrForked, c.Origin, known.Origin)
 	}
 	if err := l.confirm(c, s.note, before); err != nil {
 		return true, err
@@ -181,6 +167,9 @@ func (l *Ledger) read(ctx context.Context, size int64, entries []translog.Entry)
 			l.metrics.problems.WithLabelValues(string(f.Kind)).Inc()
 			l.log.WarnContext(ctx, "log entry is invalid and changes nothing", slog.Int64("index", first+int64(i)), slog.Any("kind", f.Kind), slog.String("reason", f.Problem))
 		}
+		if f.Late != "" {
+			l.log.WarnContext(ctx, "decision was logged after its policy ended, nothing is signed on it", slog.Int64("index", first+int64(i)), slog.String("reason", f.Late))
+		}
 		if err := l.breakOn(l.file.write(line{Fact: f})); err != nil {
 			return err
 		}
@@ -194,7 +183,7 @@ func (l *Ledger) read(ctx context.Context, size int64, entries []translog.Entry)
 
 // confirm compares what was read with a checkpoint and stores both.
 func (l *Ledger) confirm(c translog.Checkpoint, note []byte, before *policy.Version) error {
-	seen, err := l.accepted(note, l.follower.Chain().Newest())
+	seen, err := l.accepted(note, l.follower.InForce())
 	if err != nil {
 		// Who published a checkpoint over a new policy may not have known it yet.
 		var again error
@@ -250,12 +239,8 @@ func (l *Ledger) witnessed(note []byte, v *policy.Version) (attest.Time, error) 
 	return at, nil
 }
 
-// open verifies a checkpoint under the log key of any policy that is known.
+// openUnder verifies a checkpoint under the log key of any policy of a chain.
 // Whether the key is the one that counts is known once the tree is read.
-func (l *Ledger) open(note []byte) (translog.Checkpoint, error) {
-	return openUnder(l.follower.Chain(), note)
-}
-
 func openUnder(chain *policy.Chain, note []byte) (translog.Checkpoint, error) {
 	versions := chain.Since(0)
 	var first error
@@ -271,32 +256,37 @@ func openUnder(chain *policy.Chain, note []byte) (translog.Checkpoint, error) {
 	return translog.Checkpoint{}, fmt.Errorf("%w: %w", ErrBadCheckpoint, first)
 }
 
-// openNewest is open also for a log key that only a policy brings which is
-// among the entries still to be read.
+// openNewest verifies a checkpoint under the log key of a known policy, or of one
+// that is among the entries still to be read.
 func (l *Ledger) openNewest(ctx context.Context, note []byte) (translog.Checkpoint, error) {
-	c, err := l.open(note)
+	c, err := openUnder(l.follower.Chain(), note)
 	if err == nil {
 		return c, nil
 	}
-	all, readErr := l.reader.Policies(ctx)
-	if readErr != nil {
-		return c, err
-	}
-	known := l.follower.Chain().Newest()
-	ahead, pinErr := policy.Pin(known.Envelope)
-	if pinErr != nil {
-		return c, err
-	}
-	for _, e := range all {
-		if e == nil {
-			continue
-		}
-		if added := ahead.Add(e); errors.Is(added, ErrUnreadablePolicy) {
-			err = added // it may be the one that brings the key
+	chains, cause := l.ahead(ctx)
+	for _, chain := range chains {
+		if c, err := openUnder(chain, note); err == nil {
+			return c, nil
 		}
 	}
-	if c, newErr := openUnder(ahead, note); newErr == nil {
-		return c, nil
+	if errors.Is(cause, ErrUnreadablePolicy) {
+		return c, cause // it may be the one that brings the key
 	}
 	return c, err
+}
+
+// ahead returns the reader's policies that follow from the one in force, and those that follow
+// from the pinned one, if that is later. The error says why there may be more.
+func (l *Ledger) ahead(ctx context.Context) (chains []*policy.Chain, err error) {
+	all, err := l.reader.Policies(ctx)
+	for _, from := range slices.Compact([]*policy.Version{l.follower.InForce(), l.follower.Chain().Newest()}) {
+		chain := policy.ChainOf(from)
+		for _, e := range all {
+			if added := chain.Add(e); errors.Is(added, ErrUnreadablePolicy) {
+				err = added
+			}
+		}
+		chains = append(chains, chain)
+	}
+	return chains, err
 }

@@ -1,0 +1,103 @@
+package monitor
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/translog"
+)
+
+// isNext reports whether a verified checkpoint is of a log that the admins began after the
+// one that was seen.
+func (w *watch) isNext(seen, c translog.Checkpoint) bool {
+	after := false
+	for _, v := range slices.Backward(w.auditor.follower.Chain().Since(0)) {
+		after = after || v.Log.Origin == seen.Origin
+		if after && v.Log.Origin == c.Origin {
+			return false
+		}
+	}
+	return after
+}
+
+// loss is what a next log lacks of the entries that were read.
+type loss struct {
+	from       int64 // the first entry that differs
+	kinds      map[translog.Kind]int
+	signatures map[string]int64 // by certificate
+}
+
+// String counts the entries by kind.
+func (l loss) String() string {
+	var counts []string
+	for _, kind := range slices.Sorted(maps.Keys(l.kinds)) {
+		counts = append(counts, fmt.Sprintf("%d %s", l.kinds[kind], kind))
+	}
+	if len(counts) == 0 {
+		return "none of them was read"
+	}
+	return strings.Join(counts, ", ")
+}
+
+// compare finds the entries that were read and that a tree lacks.
+func (w *watch) compare(ctx context.Context, next translog.Checkpoint) (loss, error) {
+	l := loss{kinds: map[translog.Kind]int{}, signatures: map[string]int64{}}
+	var leaves [][]byte
+	err := w.memory.eachOf(w.state.Entries, func(f translog.Fact) (err error) {
+		if len(l.kinds) == 0 && l.from < next.Size {
+			if l.from%translog.TileWidth == 0 {
+				if leaves, err = w.log.Tree(next).Leaves(ctx, l.from/translog.TileWidth); err != nil {
+					return err
+				}
+			}
+			if attest.Digest(translog.LeafHash(leaves[l.from%translog.TileWidth])) == f.Leaf {
+				l.from++
+				return nil
+			}
+		}
+		l.kinds[f.Kind]++
+		certificate, made := signaturesOf(&f)
+		l.signatures[certificate] += made
+		return nil
+	})
+	return l, err
+}
+
+// changeLog begins again with a next log that does not continue the one that was seen, and
+// reports whether it could. A monitor permits nothing, so it needs nobody's consent. It tells
+// what was lost, and keeps its files about the ended log.
+func (w *watch) changeLog(ctx context.Context, signed []byte, seen, next translog.Checkpoint) (bool, error) {
+	lost, err := w.compare(ctx, next)
+	if err != nil {
+		w.away(err)
+		return false, nil
+	}
+	kept, err := w.memory.keepCopy("ended-" + seen.Origin)
+	if err != nil {
+		return false, errors.Join(errors.New("keeping the state of the ended log"), err)
+	}
+	for i := range w.state.Alarms {
+		// The next log has other entries under these numbers.
+		if a := &w.state.Alarms[i]; a.Entry != nil && *a.Entry >= lost.from {
+			a.Cause, a.Stands = seen.Origin+" "+a.Cause, false
+		}
+	}
+	for certificate, record := range w.state.Device {
+		record.Explained += lost.signatures[certificate]
+		w.state.Device[certificate] = record
+	}
+	w.over(Shrunk)
+	w.raise(alarm(NextLog, next.Origin, "log %s has ended; the next log %s lacks its entries %d to %d (%v); they are described in %s",
+		seen.Origin, next.Origin, lost.from, seen.Size-1, lost, kept))
+	w.state.Seen, w.state.First, w.auditor = signed, w.time(), nil
+	w.state.forgetEntries()
+	if err := w.memory.save(w.state, nil); err != nil {
+		return false, err
+	}
+	return w.begin(ctx), nil
+}

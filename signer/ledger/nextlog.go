@@ -1,0 +1,73 @@
+package ledger
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/attest/translog"
+	"github.com/reprosign/reprosign/internal/durable"
+)
+
+// verified returns the largest checkpoint that was ever verified, zero if there is none.
+func (l *Ledger) verified() translog.Checkpoint {
+	if known := l.follower.Confirmed(); known.Size >= l.awaited.reached.Size {
+		return known
+	}
+	return l.awaited.reached
+}
+
+// nextLog returns the newest policy that the admins signed, if it names another log than the
+// one that was verified, and that log signed a checkpoint. Otherwise it returns nil.
+// Errors say why it cannot tell yet.
+func (l *Ledger) nextLog(ctx context.Context, note []byte) (*policy.Version, error) {
+	ended := l.verified()
+	if ended.Size == 0 || note == nil || translog.Origin(note) == ended.Origin {
+		return nil, nil
+	}
+	chains, unknown := l.ahead(ctx)
+	for _, chain := range chains {
+		next := chain.Newest()
+		if _, err := translog.OpenCheckpoint(note, next.Log.Key); err == nil && next.Serial > l.follower.InForce().Serial {
+			return next, nil
+		}
+	}
+	return nil, unknown
+}
+
+// changeLog begins again with a next log that lacks verified entries, if the operator has
+// named it. The admins' signatures are not enough: a policy does not say which entries may be
+// lost, so a coordinator could drop withdrawals whenever the log changes.
+func (l *Ledger) changeLog(ctx context.Context, next *policy.Version) error {
+	ended := l.verified()
+	if next.Log.Origin != l.consent {
+		l.broken = fmt.Errorf("%w: policy %d replaces log %s by %s, which does not continue the %d entries verified here; "+
+			"ask the admins whether they restored a backup, and to repeat lost withdrawals; then set next_log = %q in the signer's settings and restart it",
+			ErrNextLog, next.Serial, ended.Origin, next.Log.Origin, ended.Size, next.Log.Origin)
+		return l.broken
+	}
+	kept := filepath.Join(l.directory, "ended-"+ended.Origin+".jsonl")
+	if err := l.breakOn(l.keepCopy(kept)); err != nil {
+		return err
+	}
+	// From now on no log counts that lacks this policy, the ended one included.
+	if err := l.breakOn(l.await(awaited{Policy: l.awaited.Policy, Serial: next.Serial})); err != nil {
+		return err
+	}
+	l.log.WarnContext(ctx, "continuing in the next log, which lacks entries of the ended one",
+		slog.String("ended", ended.Origin), slog.Int64("size", ended.Size), slog.String("log", next.Log.Origin), slog.String("copy", kept))
+	return l.restart()
+}
+
+// keepCopy copies the ledger's file: it may be the only record of the lost entries.
+func (l *Ledger) keepCopy(path string) error {
+	f, err := os.Open(filepath.Join(l.directory, logName))
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	return durable.Copy(path, f, fileMode)
+}
