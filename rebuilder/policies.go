@@ -23,23 +23,34 @@ const policiesDir = "policies"
 // the one before it, could not read.
 const unreadableFile = "unreadable.json"
 
-// Recall adds to a chain that begins with the pinned policy those that the
-// agent learned before it was restarted, so that nobody can bring it back to an
-// earlier one by telling it less. It refuses a pinned policy from which they do
-// not follow. The newest is durable when it returns.
+// Recall adds to a chain that ends with the pinned policy those that the agent
+// learned before it was restarted, so that nobody can bring it back to an earlier one
+// by telling it less. Any policy of their chain may be pinned; it refuses one that
+// contradicts them.
 //
 // If it had learned of one that it cannot read, and cannot now, that is
 // [policy.ErrUnreadable]: nothing may be done under the others.
 func (s *Spool) Recall(trust *policy.Chain) error {
+	pinned := trust.Newest().Serial
+	if err := RecallPolicies(s.dir, trust); err != nil {
+		return err
+	}
+	if err := s.recallUnreadable(trust, pinned); err != nil {
+		return err
+	}
+	return s.keepKnown(trust)
+}
+
+// RecallPolicies adds the policies in a spool's directory to a chain that ends with the pinned
+// one. It changes no file, and may be called while an agent uses the spool.
+func RecallPolicies(dir string, trust *policy.Chain) error {
+	s := &Spool{dir: dir}
 	serials, err := s.policies()
 	if err != nil {
 		return err
 	}
 	pinned := trust.Newest().Serial
 	for _, serial := range serials {
-		if serial < pinned {
-			continue // the pinned one supersedes it, whatever led there
-		}
 		path := s.policyPath(serial)
 		data, err := os.ReadFile(path)
 		if err != nil {
@@ -49,15 +60,59 @@ func (s *Spool) Recall(trust *policy.Chain) error {
 		if err != nil {
 			return fmt.Errorf("%s, which the agent wrote, is damaged: %w; ask an admin for policy %d or a newer one, pin that and remove the file", path, err, serial)
 		}
-		if err := trust.Add(e); err != nil {
-			return fmt.Errorf("policy %d, which the agent learned earlier, does not follow from the pinned policy %d: %w; pin a policy that the admins confirm, and remove %s if they do not recognize it",
+		if serial >= pinned {
+			err = trust.Add(e)
+		}
+		if serial < pinned || errors.Is(err, policy.ErrNotSigned) { // it may have been pinned itself
+			_, err = trust.Adopt(e)
+		}
+		if err != nil {
+			return fmt.Errorf("policy %d, which the agent learned earlier, does not fit the pinned policy %d: %w; pin the newest trust.json of this installation, and remove %s only if the admins do not recognize it",
 				serial, pinned, err, path)
 		}
 	}
-	if err := s.recallUnreadable(trust, pinned); err != nil {
+	return nil
+}
+
+// trace adds the missing predecessors of the known policies from a list that is not trusted.
+func (s *Spool) trace(trust *policy.Chain, all []*attest.Envelope) error {
+	s.learning.Lock()
+	defer s.learning.Unlock()
+	if err := trust.Trace(policy.Among(all)); err != nil {
 		return err
 	}
-	return s.keepPolicy(trust.Newest())
+	return s.keepKnown(trust)
+}
+
+// keepKnown makes the known policies durable, so that an earlier one can be pinned again. It
+// stops at a gap before a newer one: that may be of another installation, and pinned by mistake.
+func (s *Spool) keepKnown(trust *policy.Chain) error {
+	serials, err := s.policies()
+	if err != nil {
+		return err
+	}
+	known := trust.Since(0)
+	for i, v := range known {
+		at, kept := slices.BinarySearch(serials, v.Serial)
+		if kept {
+			continue
+		}
+		if at == len(serials) && i > 0 && !v.Succeeds(known[i-1]) {
+			return nil
+		}
+		if err := s.keepPolicy(v); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// complete reports whether a chain has the predecessor of each of its policies.
+func complete(trust *policy.Chain) bool {
+	return !slices.ContainsFunc(trust.Since(0), func(v *policy.Version) bool {
+		_, known := trust.ByDigest(v.Previous)
+		return !known && !v.Previous.IsZero()
+	})
 }
 
 // recallUnreadable adds the policy that could not be read, if it can be now and

@@ -123,7 +123,7 @@ func (a *Agent) policyOf(ctx context.Context, digest attest.Digest) (*policy.Ver
 	}
 	v, ok := a.Trust.ByDigest(digest)
 	if !ok {
-		return nil, fmt.Errorf("policy %s does not follow from the pinned one", digest.Short())
+		return nil, fmt.Errorf("policy %s does not follow from the pinned one; check that the setting policy names a policy of this installation", digest.Short())
 	}
 	if newest := a.Trust.Newest(); newest.Digest != digest {
 		return nil, fmt.Errorf("policy %d of the opening is superseded by policy %d", v.Serial, newest.Serial)
@@ -135,6 +135,15 @@ func (a *Agent) policyOf(ctx context.Context, digest attest.Digest) (*policy.Ver
 // known here. If the admins signed one that this program cannot read, the agent halts.
 func (a *Agent) refresh(ctx context.Context) error {
 	known := a.Trust.Newest().Serial
+	if !complete(a.Trust) {
+		reply, err := a.Bus.Policies(ctx, bus.PolicyRequest{})
+		if err == nil {
+			err = a.Spool.trace(a.Trust, reply.Policies)
+		}
+		if err != nil { // the newer ones matter more
+			a.Log.WarnContext(ctx, "getting the policies before the pinned one failed", slog.Any("reason", err))
+		}
+	}
 	reply, err := a.Bus.Policies(ctx, bus.PolicyRequest{After: known})
 	if err != nil {
 		return &notYet{fmt.Errorf("asking for the policies after %d: %w", known, err)}

@@ -20,6 +20,7 @@ import (
 	"github.com/reprosign/reprosign/internal/config"
 	"github.com/reprosign/reprosign/internal/indexformat"
 	"github.com/reprosign/reprosign/internal/program"
+	"github.com/reprosign/reprosign/rebuilder"
 	"github.com/reprosign/reprosign/rebuilder/compare"
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
@@ -36,7 +37,7 @@ func check(ctx context.Context, c *program.Checkup, s settings) {
 	if !c.Report("settings", "complete", s.check()) {
 		return
 	}
-	trust := c.Policy(s.Policy)
+	trust := c.Policy(s.Policy, func(trust *policy.Chain) error { return rebuilder.RecallPolicies(s.Spool, trust) })
 	if trust != nil {
 		party(c, s, trust.Newest())
 	}

@@ -3,14 +3,15 @@ package config
 import (
 	"fmt"
 
-	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// LoadPolicy reads the policy that a process trusts from the start, the pinned policy.
-// The file is one that `reprosign policy sign` wrote.
+// LoadPolicy reads the policy that a process trusts from the start, the pinned policy. It is
+// the newest of the chain. The file is a signed policy, or a trust file, which may have the
+// policies before it. A process uses the witnesses of its policies, not those of a trust file.
 func LoadPolicy(path string) (*policy.Chain, error) {
-	data, err := ReadText(path, attest.MaxEnvelope+maxSpaces)
+	data, err := ReadText(path, evidence.MaxTrust+maxSpaces)
 	if err != nil {
 		return nil, fmt.Errorf("reading the pinned policy: %w", err)
 	}
@@ -20,11 +21,11 @@ func LoadPolicy(path string) (*policy.Chain, error) {
 	if data, err = CanonicalJSON(data); err != nil {
 		return nil, fmt.Errorf("pinned policy %s: %w", path, err)
 	}
-	e, err := attest.ParseEnvelope(data)
+	trust, err := evidence.ParseTrust(data)
 	if err != nil {
 		return nil, fmt.Errorf("pinned policy %s: %w", path, err)
 	}
-	chain, err := policy.Pin(e)
+	chain, err := trust.Chain()
 	if err != nil {
 		return nil, fmt.Errorf("pinned policy %s: %w", path, err)
 	}

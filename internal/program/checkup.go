@@ -55,11 +55,16 @@ func (c *Checkup) Report(what, found string, err error) bool {
 	return err == nil
 }
 
-// Policy checks the pinned policy, and returns nil if it cannot be read.
-func (c *Checkup) Policy(file string) *policy.Chain {
+// Policy checks the pinned policy, and returns nil if it cannot be read. Each of recall adds
+// the policies that the program has stored, so that it is judged by the newest that it knows.
+func (c *Checkup) Policy(file string, recall ...func(*policy.Chain) error) *policy.Chain {
 	trust, err := config.LoadPolicy(file)
 	if !c.Report("policy", file, err) {
 		return nil
+	}
+	for _, add := range recall {
+		err := add(trust)
+		c.Report("stored policies", fmt.Sprintf("policy %d is the newest", trust.Newest().Serial), err)
 	}
 	newest := trust.Newest()
 	if now := attest.At(time.Now()); now >= newest.Expires {

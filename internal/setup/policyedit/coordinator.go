@@ -2,10 +2,13 @@ package policyedit
 
 import (
 	"context"
+	"errors"
+	"fmt"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/failure"
 )
 
 // Newest returns the newest policy that the coordinator has. It verifies each step from the
@@ -15,12 +18,18 @@ func Newest(ctx context.Context, conn *bus.Conn, pinned *attest.Envelope) (*poli
 	if err != nil {
 		return nil, err
 	}
-	reply, err := conn.Policies(ctx, bus.PolicyRequest{After: chain.Newest().Serial})
+	serial := chain.Newest().Serial
+	reply, err := conn.Policies(ctx, bus.PolicyRequest{After: serial - 1}) // with its own, which shows another chain
 	if err != nil {
 		return nil, err
 	}
 	for _, e := range reply.Policies {
-		if err := chain.Add(e); err != nil {
+		err := chain.Add(e)
+		if errors.Is(err, policy.ErrNotSigned) || errors.Is(err, policy.ErrTwoPolicies) || errors.Is(err, policy.ErrBroken) {
+			err = failure.Advise(fmt.Errorf("the coordinator's policies do not follow from the trusted policy %d: %w", serial, err),
+				"check that the setting trust names a policy of this installation; the admins have its newest trust.json")
+		}
+		if err != nil {
 			return nil, err
 		}
 	}
