@@ -83,7 +83,6 @@ type Coordinator struct {
 	// before its evidence is shown without.
 	unsignedAfter time.Duration
 	retryAfter    time.Duration // the first pause after an attempt that machines failed
-	former        map[attest.Digest]*policy.Version
 	jobs          jobs
 	indexes       indexes
 	checks        *semaphore.Weighted // indexes that are to be checked
@@ -119,12 +118,9 @@ func New(c Config) (*Coordinator, error) {
 }
 
 // Prepare stores the pinned policy if the store does not know it and loads the
-// newer ones. It comes before everything else: an opening names a stored policy.
+// others. It comes before everything else: an opening names a stored policy.
 func (c *Coordinator) Prepare(ctx context.Context) error {
 	if err := c.retrying(ctx, "policies", c.storePinned); err != nil {
-		return err
-	}
-	if err := c.retrying(ctx, "policies", c.loadFormer); err != nil {
 		return err
 	}
 	return c.retrying(ctx, "policies", c.loadPolicies)

@@ -168,7 +168,7 @@ func (c *Coordinator) conclude(ctx context.Context, cases []Undecided, results [
 	}
 	c.metrics.decided.Add(float64(len(decided) - len(left)))
 	for _, release := range left {
-		c.log.WarnContext(ctx, "decision not stored: lease lost, or withdrawn meanwhile", slog.Any("release", release))
+		c.log.WarnContext(ctx, "decision not stored: lease lost, withdrawn, or its policy ended meanwhile", slog.Any("release", release))
 	}
 	return nil
 }
@@ -223,7 +223,7 @@ func (c *Coordinator) accept(u Undecided, r bus.DecideResult) (Decision, error) 
 	if err != nil {
 		return Decision{}, err
 	}
-	out := Decision{Release: u.Release, Fence: u.Fence, Envelope: r.Decision, Decision: d, Entry: logged}
+	out := Decision{Release: u.Release, Fence: u.Fence, Envelope: r.Decision, Decision: d, Entry: logged, Expires: version.Expires}
 	for _, cert := range suite.Certificates {
 		if cert.Use == policy.UseArtifacts {
 			out.Certificates = append(out.Certificates, cert.Fingerprint)

@@ -36,8 +36,9 @@ func (c *Coordinator) judge(k Case, at attest.Time) Transition {
 	}
 	t := Judge(version, k, at)
 	if newest := c.trust.Newest(); newest.Digest != version.Digest {
-		return Transition{State: Expired, Retry: true, Reason: superseded(version, newest), Views: t.Views}
+		return Transition{State: Expired, Retry: true, PolicyEnded: true, Reason: superseded(version, newest), Views: t.Views}
 	}
+	t.PolicyEnded = at >= version.Expires
 	if t.Close {
 		if err := c.acceptable(version, k, t.Set); err != nil {
 			return Transition{State: Conflict, Reason: err.Error(), Views: t.Views}

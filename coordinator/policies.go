@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"sync"
 	"time"
 
@@ -50,8 +51,77 @@ func (c *Coordinator) record(kind attest.RecordKind, envelopes ...*attest.Envelo
 	return out, nil
 }
 
+// RecallPolicies adds the stored policies, oldest first, to a chain that ends with the pinned
+// one. Any policy of their chain may be pinned. One that is not stored must follow directly on
+// the newest that is, or the chain must have those between: evidence of earlier releases
+// verifies only while each policy names the one that it ended.
+func RecallPolicies(trust *policy.Chain, stored []*attest.Envelope) error {
+	pinned := trust.Newest()
+	for _, e := range stored {
+		var err error
+		if head, unread := policy.ReadHead(e.Payload); unread != nil || head.Serial >= pinned.Serial {
+			err = trust.Add(e)
+		} else if _, misfit := trust.Adopt(e); errors.Is(misfit, policy.ErrOtherChain) {
+			err = misfit // an old one that cannot be read concerns old releases only
+		}
+		if errors.Is(err, policy.ErrUnreadable) {
+			return fmt.Errorf("stored policy %s: %w", e.Digest().Short(), err)
+		}
+		if err != nil {
+			return fmt.Errorf("stored policy %s does not fit the pinned policy %d: %w; pin the newest trust.json of this installation, or check database.dsn",
+				e.Digest().Short(), pinned.Serial, err)
+		}
+	}
+	if missing := unstored(trust, stored); len(missing) > 0 && len(stored) > 0 {
+		if newest := stored[len(stored)-1].Digest(); missing[0].Previous != newest {
+			return fmt.Errorf("pinned policy %d does not lead back to the newest stored policy, %s: it is of another installation, or policies between them are missing; "+
+				"pin a trust.json that has them, or pin the earlier policy again and submit them in order", pinned.Serial, newest.Short())
+		}
+	}
+	return nil
+}
+
+// unstored returns the policies of a chain that are newer than all stored ones.
+func unstored(trust *policy.Chain, stored []*attest.Envelope) []*policy.Version {
+	if len(stored) == 0 {
+		return trust.Since(0)
+	}
+	head, err := policy.ReadHead(stored[len(stored)-1].Payload)
+	if err != nil {
+		return nil // refused by [RecallPolicies]
+	}
+	return trust.Since(head.Serial)
+}
+
+// storePinned stores and logs, in their order, the policies of the pinned file that the store lacks.
 func (c *Coordinator) storePinned(ctx context.Context) error {
-	return c.storePolicy(ctx, c.trust.Newest())
+	stored, err := c.store.Policies(ctx, 0)
+	if err != nil {
+		return err
+	}
+	if err := RecallPolicies(c.trust, stored); err != nil {
+		return err
+	}
+	for _, v := range unstored(c.trust, stored) {
+		switch {
+		case c.mayLog(v):
+			if err := c.storePolicy(ctx, v); err != nil {
+				return err
+			}
+		case len(stored) > 0: // an empty log begins with a later one
+			return fmt.Errorf("policy %d is not in the log, and does not name the opening key of this coordinator; "+
+				"submit it to a coordinator with the earlier key, or check the setting opening_key", v.Serial)
+		}
+	}
+	return nil
+}
+
+// mayLog reports whether readers of the log accept this coordinator's record of a policy.
+func (c *Coordinator) mayLog(v *policy.Version) bool {
+	return slices.ContainsFunc(c.trust.Since(0), func(p *policy.Version) bool {
+		key, err := p.CoordinatorKey(c.key.Name())
+		return p.Serial <= v.Serial && err == nil && key.Fingerprint() == c.key.Fingerprint()
+	})
 }
 
 func (c *Coordinator) storePolicy(ctx context.Context, v *policy.Version) error {
@@ -144,11 +214,9 @@ func (c *Coordinator) submitPolicy(ctx context.Context, e *attest.Envelope) (att
 	if v, known := c.trust.ByDigest(e.Digest()); known {
 		return v.Digest, nil
 	}
-	trial, err := c.trial()
-	if err != nil {
-		return attest.Digest{}, err
-	}
-	err = trial.Add(e)
+	trial := policy.ChainOf(c.trust.Since(0)...)
+	newest := trial.Newest()
+	err := trial.Add(e)
 	if errors.Is(err, policy.ErrUnreadable) {
 		err = fmt.Errorf("nothing has changed; upgrade the coordinators before the policy: %w", err)
 	}
@@ -156,26 +224,16 @@ func (c *Coordinator) submitPolicy(ctx context.Context, e *attest.Envelope) (att
 		return attest.Digest{}, bus.Errorf(bus.KindDenied, "%v", err)
 	}
 	v := trial.Newest()
+	if v.Digest != newest.Digest && v.Previous != newest.Digest {
+		// Evidence under the newest policy could never be shown to be older than its end.
+		return attest.Digest{}, bus.Errorf(bus.KindDenied, "policy %d follows policy %s, but policy %d (%s) is in force; submit the policies between them first",
+			v.Serial, v.Previous.Short(), newest.Serial, newest.Digest.Short())
+	}
 	if err := c.storePolicy(ctx, v); err != nil {
 		return attest.Digest{}, err
 	}
 	// The bus learns of it from the loop that the store wakes, after the answer.
 	return v.Digest, c.refresh(ctx)
-}
-
-// trial returns a copy of the chain, to see whether a policy would follow.
-func (c *Coordinator) trial() (*policy.Chain, error) {
-	known := c.trust.Since(0)
-	chain, err := policy.Pin(known[0].Envelope)
-	if err != nil {
-		return nil, err
-	}
-	for _, v := range known[1:] {
-		if err := chain.Add(v.Envelope); err != nil {
-			return nil, err
-		}
-	}
-	return chain, nil
 }
 
 // superseded says why nothing is decided under an older policy any more.

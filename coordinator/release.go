@@ -58,12 +58,15 @@ type NewRelease struct {
 	Envelope  *attest.Envelope
 	Entry     Entry
 	Suite     string
-	Invited   []Invited   // who may vote
-	Operators int         // m
-	Threshold int         // n
-	Retries   int         // attempts that may follow the first
-	Reason    string      // what it waits for
-	Due       attest.Time // when to evaluate it if no statement comes
+	Invited   []Invited // who may vote
+	Operators int       // m
+	Threshold int       // n
+	Retries   int       // attempts that may follow the first
+	// Number counts the openings of the request, from 1; zero means the opening's attempt. It is
+	// higher than that if the last attempt is repeated, see [Transition].PolicyEnded.
+	Number int
+	Reason string      // what it waits for
+	Due    attest.Time // when to evaluate it if no statement comes
 	// FilesUntil is how long the files of the request stay after it has ended.
 	FilesUntil attest.Time
 
@@ -135,6 +138,9 @@ type Transition struct {
 	// Explanation takes the place of Reason after the embargo, if it is not empty.
 	Explanation string
 	Views       []policy.View // of the rebuilders, in the order in which they were invited
+	// PolicyEnded says that the release expires with its policy. With Retry it is then opened
+	// again, also after its last attempt.
+	PolicyEnded bool
 }
 
 // ReportTime is how long after the deadline reports are counted: those whose
@@ -164,6 +170,8 @@ type Decision struct {
 	Entry    Entry
 	// Certificates are the fingerprints that must sign once this is logged.
 	Certificates []string
+	// Expires is when the decision's policy expires; it is not stored from then on. Zero means never.
+	Expires attest.Time
 }
 
 // Job is the signing of one decided release by one certificate.

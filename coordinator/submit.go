@@ -139,7 +139,8 @@ func (c *Coordinator) newRelease(ctx context.Context, version *policy.Version, s
 	}
 	o := attest.Opening{
 		Coordinator: c.key.Name(), Request: s.Digest, Policy: version.Digest, PolicySerial: version.Serial,
-		Attempt: attempt, Opened: attest.At(now), Deadline: attest.At(now).Add(suite.Deadline.Duration()),
+		// Verifiers refuse an attempt beyond the retries, so the last one is repeated after a change of policy.
+		Attempt: min(attempt, suite.Retries+1), Opened: attest.At(now), Deadline: attest.At(now).Add(suite.Deadline.Duration()),
 	}
 	if _, err := rand.Read(o.Nonce[:]); err != nil {
 		return NewRelease{}, fmt.Errorf("nonce: %w", err)
@@ -158,7 +159,7 @@ func (c *Coordinator) newRelease(ctx context.Context, version *policy.Version, s
 	}
 	r := NewRelease{
 		ID: sealed.Digest(), Opening: o, Envelope: sealed, Entry: logged, Suite: suite.Name,
-		Threshold: suite.Threshold, Retries: suite.Retries, FilesUntil: filesUntil(suite, o.Deadline),
+		Threshold: suite.Threshold, Retries: suite.Retries, Number: attempt, FilesUntil: filesUntil(suite, o.Deadline),
 	}
 	waits := Judge(version, Case{Case: policy.Case{Request: s.Request, RequestDigest: s.Digest, Opening: o, Release: r.ID, Claim: s.Claim}}, o.Opened)
 	r.Reason, r.Due = waits.Reason, waits.Due

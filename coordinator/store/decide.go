@@ -50,12 +50,21 @@ type verdict struct {
 }
 
 // Decide stores decisions, their log entries and the intent to sign. A
-// decision that is stored already is left as it is and not refused.
+// decision that is stored already is left as it is and not refused. One whose
+// policy has ended is refused, and its release is opened again under the next policy.
 func (w *Writer) Decide(ctx context.Context, decisions []coordinator.Decision) ([]attest.Digest, error) {
 	var refused []attest.Digest
 	err := w.tx(ctx, "storing decisions", func(tx pgx.Tx) error {
 		refused = nil
+		held, err := holdPolicy(ctx, tx)
+		if err != nil {
+			return err
+		}
 		due, left, err := dueDecisions(ctx, tx, decisions)
+		if err != nil {
+			return err
+		}
+		due, ended, err := underPolicy(ctx, tx, held, due)
 		if err != nil {
 			return err
 		}
@@ -63,7 +72,7 @@ func (w *Writer) Decide(ctx context.Context, decisions []coordinator.Decision) (
 		if err != nil {
 			return err
 		}
-		refused = append(left, unnamed...)
+		refused = slices.Concat(left, ended, unnamed)
 		return storeDecisions(ctx, tx, due)
 	})
 	if err != nil {
@@ -122,6 +131,23 @@ func dueDecisions(ctx context.Context, tx pgx.Tx, decisions []coordinator.Decisi
 	}
 	refused, err = notStored(ctx, tx, late)
 	return due, refused, err
+}
+
+// underPolicy ends the releases whose policy has ended, and returns the other decisions.
+func underPolicy(ctx context.Context, tx pgx.Tx, held heldPolicy, due []verdict) (timely []verdict, refused []attest.Digest, err error) {
+	var ended transitions
+	for _, v := range due {
+		reason := held.ended(v.Decision.Decision.PolicySerial, v.Expires)
+		if reason == "" {
+			timely = append(timely, v)
+			continue
+		}
+		refused = append(refused, v.Release)
+		ended = append(ended, move{release: v.Release, Transition: coordinator.Transition{
+			State: coordinator.Expired, Reason: reason, Retry: true, PolicyEnded: true,
+		}})
+	}
+	return timely, refused, ended.apply(ctx, tx)
 }
 
 // notStored returns the releases of decisions that are not stored already.
@@ -244,9 +270,10 @@ func queueArtifacts(b *pgx.Batch, due []verdict) {
 func (w *Writer) Undecide(ctx context.Context, release attest.Digest, fence int64, reason string, again time.Time, expire, retry bool) error {
 	reason = attest.CleanReason(reason)
 	return w.mark(ctx, "ending the lease of release "+release.Short(), func(tx pgx.Tx) error {
-		var leased bool
+		var superseded bool
 		if err := tx.QueryRow(ctx, `
-			SELECT true FROM releases WHERE id = $1 AND fence = $2 AND claimable_at IS NOT NULL FOR NO KEY UPDATE`, release[:], fence).Scan(&leased); err != nil {
+			SELECT EXISTS (SELECT FROM openings o JOIN policies p ON p.serial > o.policy_serial WHERE o.id = $1)
+			  FROM releases WHERE id = $1 AND fence = $2 AND claimable_at IS NOT NULL FOR NO KEY UPDATE`, release[:], fence).Scan(&superseded); err != nil {
 			return fenced(err)
 		}
 		if !expire {
@@ -254,7 +281,7 @@ func (w *Writer) Undecide(ctx context.Context, release attest.Digest, fence int6
 			return err
 		}
 		end := transitions{{release: release, Transition: coordinator.Transition{
-			State: coordinator.Expired, Reason: reason, Retry: retry,
+			State: coordinator.Expired, Reason: reason, Retry: retry, PolicyEnded: superseded,
 		}}}
 		return end.apply(ctx, tx)
 	})

@@ -99,7 +99,7 @@ func (ts transitions) apply(ctx context.Context, tx pgx.Tx) error {
 	ids, sets := make([][]byte, len(ts)), make([][]byte, len(ts))
 	states, reasons, explanations := make([]string, len(ts)), make([]string, len(ts)), make([]string, len(ts))
 	due, next, views := make([]*time.Time, len(ts)), make([]*time.Time, len(ts)), make([]*string, len(ts))
-	ended, retry := make([]bool, len(ts)), make([]bool, len(ts))
+	ended, retry, excused := make([]bool, len(ts)), make([]bool, len(ts)), make([]bool, len(ts))
 	var topics topicSet
 	for i, t := range ts {
 		ids[i], states[i], reasons[i], views[i] = t.release[:], string(t.State), t.Reason, arrayOf(t.Views)
@@ -115,7 +115,7 @@ func (ts transitions) apply(ctx context.Context, tx pgx.Tx) error {
 			// again soon rather than never: a deadline must not be missed.
 			due[i] = timeOrNull(t.Due)
 		default:
-			ended[i], retry[i], next[i] = true, t.Retry, timeOrNull(t.Again)
+			ended[i], retry[i], excused[i], next[i] = true, t.Retry, t.PolicyEnded, timeOrNull(t.Again)
 			if retry[i] {
 				topics.add(coordinator.TopicRetry)
 			}
@@ -135,11 +135,11 @@ func (ts transitions) apply(ctx context.Context, tx pgx.Tx) error {
 		 WHERE r.id = u.id`, ids, states, reasons, due, sets, ended, explanations, views)
 	exec(b, `
 		UPDATE request_progress p SET wanted = u.again AND NOT p.withdrawn, open = u.again AND NOT p.withdrawn, next_at = u.next
-		  FROM (SELECT o.request, o.attempt, e.retry AND o.attempt <= o.retries AS again, e.next
-		          FROM unnest($1::bytea[], $2::boolean[], $3::boolean[], $4::timestamptz[]) AS e (id, ended, retry, next)
+		  FROM (SELECT o.request, o.attempt, e.retry AND (o.attempt <= o.retries OR e.excused AND o.attempt < $6) AS again, e.next
+		          FROM unnest($1::bytea[], $2::boolean[], $3::boolean[], $4::timestamptz[], $5::boolean[]) AS e (id, ended, retry, next, excused)
 		          JOIN openings o ON o.id = e.id
 		         WHERE e.ended) u
-		 WHERE p.request = u.request AND p.attempts = u.attempt`, ids, ended, retry, next)
+		 WHERE p.request = u.request AND p.attempts = u.attempt`, ids, ended, retry, next, excused, attest.MaxAttempts)
 	freeNames(b, endedOf(ids, ended))
 	if err := send(ctx, tx, b); err != nil {
 		return err

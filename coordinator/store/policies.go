@@ -3,6 +3,7 @@ package store
 import (
 	"context"
 	"fmt"
+	"time"
 
 	"github.com/jackc/pgx/v5"
 
@@ -55,6 +56,39 @@ func (w *Writer) AddPolicy(ctx context.Context, serial uint64, digest attest.Dig
 func newestPolicy(ctx context.Context, tx pgx.Tx) (serial uint64, err error) {
 	err = tx.QueryRow(ctx, `SELECT COALESCE(max(serial), 0) FROM policies`).Scan(&serial)
 	return serial, err
+}
+
+// heldPolicy is the newest policy, and the time from which it was held.
+type heldPolicy struct {
+	serial uint64
+	at     attest.Time
+}
+
+// holdPolicy keeps newer policies from being stored until the transaction ends. What the
+// transaction logs thus gets a lower leaf id than the next policy, and is committed before it:
+// it precedes that policy in the log. Call it before any row is locked, as AddPolicy does.
+func holdPolicy(ctx context.Context, tx pgx.Tx) (heldPolicy, error) {
+	var held heldPolicy
+	var now time.Time
+	b := &pgx.Batch{}
+	exec(b, `SELECT pg_advisory_xact_lock_shared(hashtextextended('policies', 0))`)
+	b.Queue(`SELECT COALESCE(max(serial), 0), clock_timestamp() FROM policies`).QueryRow(func(row pgx.Row) error {
+		return row.Scan(&held.serial, &now)
+	})
+	err := send(ctx, tx, b)
+	held.at = attest.At(now)
+	return held, err
+}
+
+// ended says how a policy has ended, "" if it has not. A zero time never expires.
+func (h heldPolicy) ended(serial uint64, expires attest.Time) string {
+	switch {
+	case h.serial > serial:
+		return fmt.Sprintf("policy %d was superseded by policy %d", serial, h.serial)
+	case !expires.IsZero() && h.at >= expires:
+		return fmt.Sprintf("policy %d expired at %v; the admins must sign its successor", serial, expires)
+	}
+	return ""
 }
 
 // Policies returns the policies with a serial above after, oldest first.

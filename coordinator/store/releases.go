@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -24,6 +25,7 @@ func (w *Writer) Open(ctx context.Context, r coordinator.NewRelease) error {
 		return err
 	}
 	o := r.Opening
+	o.Attempt = cmp.Or(r.Number, o.Attempt)
 	rebuilders, operators := make([]string, len(r.Invited)), make([]string, len(r.Invited))
 	for i, v := range r.Invited {
 		rebuilders[i], operators[i] = v.Rebuilder, v.Operator
@@ -31,12 +33,9 @@ func (w *Writer) Open(ctx context.Context, r coordinator.NewRelease) error {
 	return w.tx(ctx, "opening release "+r.ID.Short(), func(tx pgx.Tx) error {
 		// AddPolicy makes due what is open, and must not miss this one: agents refuse it,
 		// and it would wait for its deadline.
-		if _, err := tx.Exec(ctx, `SELECT pg_advisory_xact_lock_shared(hashtextextended('policies', 0))`); err != nil {
+		if held, err := holdPolicy(ctx, tx); err != nil {
 			return err
-		}
-		if newest, err := newestPolicy(ctx, tx); err != nil {
-			return err
-		} else if newest > o.PolicySerial {
+		} else if held.serial > o.PolicySerial {
 			return coordinator.ErrSuperseded
 		}
 		var attempts int

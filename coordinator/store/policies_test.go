@@ -1,0 +1,73 @@
+package store_test
+
+import (
+	"fmt"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/coordinator"
+)
+
+// decidable returns the decisions about releases that are in their last attempt.
+func (w *world) decidable(releases int) (decisions []coordinator.Decision) {
+	w.t.Helper()
+	for i := range releases {
+		source := fmt.Sprint("hello-", i)
+		r, b := w.open(source, "1.0", rules{invited: operators("alpha", "beta"), threshold: 2}), build(w.t, source, source+"_1.0_amd64.deb")
+		w.ingest(w.vote(r.ID, "alpha", b), w.vote(r.ID, "beta", b))
+	}
+	w.evaluate()
+	for _, u := range w.claim(time.Minute) {
+		decisions = append(decisions, w.decision(u, fingerprint))
+	}
+	return decisions
+}
+
+func (w *world) wantReopened(n int) {
+	w.t.Helper()
+	if waiting, _, err := w.writer.Unopened(w.t.Context(), 100, 0); err != nil || len(waiting) != n {
+		w.t.Errorf("%d requests are opened again, want %d; %v", len(waiting), n, err)
+	}
+}
+
+func TestNoDecisionIsStoredUnderAnEndedPolicy(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	d := w.decidable(3)
+	d[0].Expires = attest.At(w.now())
+	for i := range 2 { // by expiry, then by succession
+		if refused, err := w.writer.Decide(t.Context(), d[i:i+1]); err != nil || len(refused) != 1 || w.state(d[i].Release) != coordinator.Expired {
+			t.Fatalf("decision %d: refused %v, %v", i, refused, err)
+		}
+		w.addPolicy(uint64(2 + i))
+	}
+	must(t, w.writer.Undecide(t.Context(), d[2].Release, d[2].Fence, "superseded", time.Time{}, true, true))
+	w.wantReopened(3)
+}
+
+func TestDecisionsPrecedeAPolicyThatIsStoredAtTheSameTime(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	decisions := w.decidable(8)
+	var group sync.WaitGroup
+	for i, d := range decisions {
+		if i == len(decisions)/2 {
+			w.addPolicy(2)
+		}
+		group.Go(func() {
+			if _, err := w.writer.Decide(t.Context(), []coordinator.Decision{d}); err != nil {
+				t.Error(err)
+			}
+		})
+	}
+	group.Wait()
+	w.publish()
+	const late = `SELECT count(*) FROM reprosign.decisions d JOIN reprosign.log_entries e ON e.leaf = d.leaf
+		 WHERE e.index > (SELECT index FROM reprosign.policies JOIN reprosign.log_entries USING (leaf) WHERE serial = 2)`
+	if n := w.count(late); n > 0 {
+		t.Errorf("%d decisions are logged after the next policy", n)
+	}
+	w.wantReopened(len(decisions) - w.count(`SELECT count(*) FROM reprosign.decisions`))
+}
