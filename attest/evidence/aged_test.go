@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"errors"
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -105,6 +106,34 @@ func agedCase(tb testing.TB, name string) evidencetest.Aged {
 		tb.Fatalf("no case %q", name)
 	}
 	return all[i]
+}
+
+// The files were written once. Whoever changes a format must go on reading them.
+func TestAProofAndAHistoryFoundYearsLaterVerify(t *testing.T) {
+	t.Parallel()
+	read := func(name string) []byte {
+		data, err := os.ReadFile("testdata/" + name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return data
+	}
+	b, err := evidence.Parse(read("ended.json"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	trust, err := evidence.ParseTrust(read("ended-trust.json"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	report, err := evidence.Verify(b, trust)
+	if err != nil {
+		t.Fatal(err)
+	}
+	last := report.Steps[len(report.Steps)-1]
+	if report.Policy.Serial != 1 || report.Pinned.Serial != 2 || !strings.HasPrefix(last.Detail, "the decision is entry 2, before policy 2 replaced policy 1 at entry 3") {
+		t.Errorf("under policy %d with policy %d pinned: %q", report.Policy.Serial, report.Pinned.Serial, last)
+	}
 }
 
 const renewedThrice = "three renewals, one of which skips serials"

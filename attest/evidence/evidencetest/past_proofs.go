@@ -39,6 +39,16 @@ func agedProofs(tb testing.TB) (all []Aged) {
 	p.record(tb, p.Coordinator)
 	all = append(all, p.aged("forged with a stolen key, and the end logged again", p.prove(tb, 2), p.bare()).refused(evidence.ErrStolen, "its signer"))
 
+	// Whoever gives a stolen key its role back does not convince those who know of the theft.
+	p = newPast(tb, Options{}, steal(signerKey, 1000))
+	warned := p.exported()
+	p.then(tb, edit(func(_ testing.TB, w *World, next *policy.Policy) {
+		w.Signer = p.first.Signer
+		next.Signers[0].Key, next.Stolen = w.Signer.VerifierKey, nil
+	}))
+	p.decide(tb, p.World, 2)
+	all = append(all, p.aged("a stolen key in a later policy", nil, warned).refused(evidence.ErrStolen, "its signer"))
+
 	return append(all, damagedProofs(tb)...)
 }
 
