@@ -22,6 +22,9 @@ type api struct{ *Coordinator }
 
 // Status answers what may be known of a release, waiting for a state if asked to.
 func (c api) Status(ctx context.Context, r bus.StatusRequest) bus.StatusReply {
+	if r.Proof != nil {
+		return c.proofOf(ctx, *r.Proof)
+	}
 	if r.WaitFor != "" && !slices.Contains([]State{Agreed, Logged, Signed}, State(r.WaitFor)) {
 		return bus.StatusReply{Error: bus.Errorf(bus.KindInvalid, "invalid state to wait for, expected agreed, logged or signed")}
 	}

@@ -1004,6 +1004,67 @@ CREATE VIEW public_face.findings AS
    FROM reprosign.findings;
 GRANT SELECT ON TABLE public_face.findings TO reprosign_dashboard;
 
+CREATE TABLE reprosign.index_progress (
+    request reprosign.sha256_digest NOT NULL,
+    suite text NOT NULL,
+    index text NOT NULL,
+    state text DEFAULT 'waiting'::text NOT NULL,
+    reason text NOT NULL,
+    verdict jsonb,
+    decision reprosign.sha256_digest,
+    overtaken integer DEFAULT 0 NOT NULL,
+    reads boolean DEFAULT true NOT NULL,
+    waits_since timestamp with time zone DEFAULT now() NOT NULL,
+    claimable_at timestamp with time zone DEFAULT now(),
+    fence bigint DEFAULT 0 NOT NULL,
+    attempts integer DEFAULT 0 NOT NULL,
+    CONSTRAINT state_fits CHECK (
+CASE state
+    WHEN 'waiting'::text THEN (claimable_at IS NOT NULL)
+    WHEN 'signed'::text THEN ((claimable_at IS NULL) AND (decision IS NOT NULL))
+    WHEN 'refused'::text THEN (claimable_at IS NULL)
+    ELSE false
+END)
+)
+WITH (fillfactor='70');
+ALTER TABLE ONLY reprosign.index_progress
+    ADD CONSTRAINT index_progress_pkey PRIMARY KEY (request);
+CREATE INDEX index_progress_reads ON reprosign.index_progress USING btree (suite, index) WHERE reads;
+CREATE INDEX index_progress_waiting ON reprosign.index_progress USING btree (suite, index, waits_since, request) WHERE (state = 'waiting'::text);
+CREATE TRIGGER signed_stays BEFORE UPDATE ON reprosign.index_progress FOR EACH ROW WHEN (((old.state = 'signed'::text) AND ((new.state <> old.state) OR ((new.decision)::bytea IS DISTINCT FROM (old.decision)::bytea)))) EXECUTE FUNCTION reprosign.refuse_change();
+CREATE TRIGGER stays BEFORE DELETE OR TRUNCATE ON reprosign.index_progress FOR EACH STATEMENT EXECUTE FUNCTION reprosign.refuse_change();
+GRANT SELECT,INSERT,UPDATE ON TABLE reprosign.index_progress TO reprosign_coordinator;
+
+CREATE TABLE reprosign.index_signed (
+    decision reprosign.sha256_digest NOT NULL,
+    certificate text NOT NULL,
+    kinds text[] NOT NULL,
+    signatures bytea[] NOT NULL,
+    leaf bigint NOT NULL,
+    evidence bytea NOT NULL,
+    stored_at timestamp with time zone DEFAULT now() NOT NULL,
+    second_certificate text,
+    second_signatures bytea[],
+    second_leaf bigint,
+    CONSTRAINT index_signed_check CHECK (((cardinality(signatures) = cardinality(kinds)) AND (cardinality(kinds) > 0))),
+    CONSTRAINT second_is_whole CHECK (((num_nulls(second_certificate, second_signatures, second_leaf) = ANY (ARRAY[0, 3])) AND (second_certificate <> certificate) AND (cardinality(second_signatures) = cardinality(kinds))))
+);
+ALTER TABLE ONLY reprosign.index_signed
+    ADD CONSTRAINT index_signed_leaf_key UNIQUE (leaf);
+ALTER TABLE ONLY reprosign.index_signed
+    ADD CONSTRAINT index_signed_pkey PRIMARY KEY (decision);
+ALTER TABLE ONLY reprosign.index_signed
+    ADD CONSTRAINT index_signed_second_leaf_key UNIQUE (second_leaf);
+CREATE TRIGGER append_only BEFORE DELETE OR UPDATE OR TRUNCATE ON reprosign.index_signed FOR EACH STATEMENT EXECUTE FUNCTION reprosign.refuse_change();
+GRANT SELECT,INSERT ON TABLE reprosign.index_signed TO reprosign_coordinator;
+
+CREATE VIEW public_face.index_evidence WITH (security_barrier='true') AS
+ SELECT p.request,
+    s.evidence
+   FROM (reprosign.index_progress p
+     JOIN reprosign.index_signed s ON (((s.decision)::bytea = (p.decision)::bytea)));
+GRANT SELECT ON TABLE public_face.index_evidence TO reprosign_dashboard;
+
 CREATE TABLE reprosign.exemption_times (
     approval reprosign.sha256_digest NOT NULL,
     signed_at timestamp with time zone NOT NULL
@@ -1062,37 +1123,6 @@ CREATE INDEX index_decisions_newest ON reprosign.index_decisions USING btree (su
 CREATE TRIGGER append_only BEFORE DELETE OR UPDATE OR TRUNCATE ON reprosign.index_decisions FOR EACH STATEMENT EXECUTE FUNCTION reprosign.refuse_change();
 GRANT SELECT,INSERT ON TABLE reprosign.index_decisions TO reprosign_coordinator;
 
-CREATE TABLE reprosign.index_progress (
-    request reprosign.sha256_digest NOT NULL,
-    suite text NOT NULL,
-    index text NOT NULL,
-    state text DEFAULT 'waiting'::text NOT NULL,
-    reason text NOT NULL,
-    verdict jsonb,
-    decision reprosign.sha256_digest,
-    overtaken integer DEFAULT 0 NOT NULL,
-    reads boolean DEFAULT true NOT NULL,
-    waits_since timestamp with time zone DEFAULT now() NOT NULL,
-    claimable_at timestamp with time zone DEFAULT now(),
-    fence bigint DEFAULT 0 NOT NULL,
-    attempts integer DEFAULT 0 NOT NULL,
-    CONSTRAINT state_fits CHECK (
-CASE state
-    WHEN 'waiting'::text THEN (claimable_at IS NOT NULL)
-    WHEN 'signed'::text THEN ((claimable_at IS NULL) AND (decision IS NOT NULL))
-    WHEN 'refused'::text THEN (claimable_at IS NULL)
-    ELSE false
-END)
-)
-WITH (fillfactor='70');
-ALTER TABLE ONLY reprosign.index_progress
-    ADD CONSTRAINT index_progress_pkey PRIMARY KEY (request);
-CREATE INDEX index_progress_reads ON reprosign.index_progress USING btree (suite, index) WHERE reads;
-CREATE INDEX index_progress_waiting ON reprosign.index_progress USING btree (suite, index, waits_since, request) WHERE (state = 'waiting'::text);
-CREATE TRIGGER signed_stays BEFORE UPDATE ON reprosign.index_progress FOR EACH ROW WHEN (((old.state = 'signed'::text) AND ((new.state <> old.state) OR ((new.decision)::bytea IS DISTINCT FROM (old.decision)::bytea)))) EXECUTE FUNCTION reprosign.refuse_change();
-CREATE TRIGGER stays BEFORE DELETE OR TRUNCATE ON reprosign.index_progress FOR EACH STATEMENT EXECUTE FUNCTION reprosign.refuse_change();
-GRANT SELECT,INSERT,UPDATE ON TABLE reprosign.index_progress TO reprosign_coordinator;
-
 CREATE TABLE reprosign.index_requests (
     digest reprosign.sha256_digest NOT NULL,
     envelope bytea NOT NULL,
@@ -1107,29 +1137,6 @@ ALTER TABLE ONLY reprosign.index_requests
     ADD CONSTRAINT index_requests_pkey PRIMARY KEY (digest);
 CREATE TRIGGER append_only BEFORE DELETE OR UPDATE OR TRUNCATE ON reprosign.index_requests FOR EACH STATEMENT EXECUTE FUNCTION reprosign.refuse_change();
 GRANT SELECT,INSERT ON TABLE reprosign.index_requests TO reprosign_coordinator;
-
-CREATE TABLE reprosign.index_signed (
-    decision reprosign.sha256_digest NOT NULL,
-    certificate text NOT NULL,
-    kinds text[] NOT NULL,
-    signatures bytea[] NOT NULL,
-    leaf bigint NOT NULL,
-    evidence bytea NOT NULL,
-    stored_at timestamp with time zone DEFAULT now() NOT NULL,
-    second_certificate text,
-    second_signatures bytea[],
-    second_leaf bigint,
-    CONSTRAINT index_signed_check CHECK (((cardinality(signatures) = cardinality(kinds)) AND (cardinality(kinds) > 0))),
-    CONSTRAINT second_is_whole CHECK (((num_nulls(second_certificate, second_signatures, second_leaf) = ANY (ARRAY[0, 3])) AND (second_certificate <> certificate) AND (cardinality(second_signatures) = cardinality(kinds))))
-);
-ALTER TABLE ONLY reprosign.index_signed
-    ADD CONSTRAINT index_signed_leaf_key UNIQUE (leaf);
-ALTER TABLE ONLY reprosign.index_signed
-    ADD CONSTRAINT index_signed_pkey PRIMARY KEY (decision);
-ALTER TABLE ONLY reprosign.index_signed
-    ADD CONSTRAINT index_signed_second_leaf_key UNIQUE (second_leaf);
-CREATE TRIGGER append_only BEFORE DELETE OR UPDATE OR TRUNCATE ON reprosign.index_signed FOR EACH STATEMENT EXECUTE FUNCTION reprosign.refuse_change();
-GRANT SELECT,INSERT ON TABLE reprosign.index_signed TO reprosign_coordinator;
 
 CREATE VIEW public_face.indexes WITH (security_barrier='true') AS
  SELECT r.digest AS request,
@@ -1444,6 +1451,17 @@ CREATE VIEW public_face.policies WITH (security_barrier='true') AS
     policies.stored_at
    FROM reprosign.policies;
 GRANT SELECT ON TABLE public_face.policies TO reprosign_dashboard;
+
+CREATE VIEW public_face.policy_entries WITH (security_barrier='true') AS
+ SELECT p.envelope,
+    b.envelope AS record,
+    i.index AS log_index
+   FROM ((reprosign.policies p
+     JOIN reprosign.log_entries i ON ((i.leaf = p.leaf)))
+     JOIN reprosign.log_bodies b ON (((b.leaf = p.leaf) AND ((b.digest)::bytea <> (p.digest)::bytea))))
+  WHERE (i.index < ( SELECT max(log_checkpoints.size) AS max
+           FROM reprosign.log_checkpoints));
+GRANT SELECT ON TABLE public_face.policy_entries TO reprosign_dashboard;
 
 CREATE TABLE reprosign.claims (
     request reprosign.sha256_digest NOT NULL,

@@ -40,6 +40,7 @@ type file struct {
 	cache       string
 	encoding    string    // Content-Encoding; empty for none
 	varies      bool      // by Accept-Encoding
+	byAccept    bool      // it varies by Accept too
 	name        string    // to save it under; empty to show it
 	modified    time.Time // zero if that is not known
 	etag        string    // of a large file that is sent often; else it is computed
@@ -134,6 +135,9 @@ func download(w http.ResponseWriter, r *http.Request, value any) error {
 	h.Set("ETag", f.tag())
 	if f.varies {
 		h.Set("Vary", "Accept-Encoding")
+	}
+	if f.byAccept {
+		h.Add("Vary", "Accept")
 	}
 	if f.encoding != "" {
 		h.Set("Content-Encoding", f.encoding)

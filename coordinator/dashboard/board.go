@@ -39,6 +39,7 @@ type Config struct {
 type Board struct {
 	reader       ListReader
 	withdrawals  WithdrawalReader
+	proofs       EvidenceReader // nil if the reader is none
 	waiting      *waiting
 	updates      *stream
 	kept         kept
@@ -74,12 +75,14 @@ func New(c Config) (*Board, error) {
 	if !ok {
 		withdrawals = withoutWithdrawals{c.Reader}
 	}
+	proofs, _ := c.Reader.(EvidenceReader)
 	looks, err := loadLooks()
 	if err != nil {
 		return nil, fmt.Errorf("loading the dashboard's pages: %w", err)
 	}
 	return &Board{
-		reader: reader, withdrawals: withdrawals, waiting: newWaiting(c.Changes), updates: newStream(reader), inventories: newInventories(reader), log: c.Logger, looks: looks,
+		reader: reader, withdrawals: withdrawals, proofs: proofs,
+		waiting: newWaiting(c.Changes), updates: newStream(reader), inventories: newInventories(reader), log: c.Logger, looks: looks,
 		policies: policies{read: c.Reader.Policies}, recent: remembered[overview]{fresh: overviewFresh, usable: overviewUsable},
 		queued: remembered[[]queuedJob]{fresh: queueFresh, usable: 2 * queueFresh}, sending: semaphore.NewWeighted(maxSending),
 		found: remembered[[]health.Finding]{fresh: findingsFresh, usable: 2 * findingsFresh}, readFindings: findingsOf(c.Reader),
@@ -134,14 +137,17 @@ func (b *Board) Handler() http.Handler {
 	b.serve(mux, "/api/v1/rebuilders", asJSON, b.rebuilders)
 	b.serve(mux, "/api/v1/rebuilders/{rebuilder}", asJSON, b.rebuilder)
 	b.serve(mux, "/api/v1/suites/{suite}", asJSON, b.suite)
+	b.serve(mux, "/api/v1/policies", asJSON, b.allPolicies)
 	b.serve(mux, "/api/v1/policies/{serial}", asJSON, b.policy)
 	b.serve(mux, "/api/v1/packages", asJSON, b.packages)
 	b.serve(mux, "/api/v1/packages/{name}/{file}", download, b.badge)
 	b.serve(mux, "/api/v1/export", b.export, nothing)
 	b.serve(mux, "/api/v1/openapi.json", asJSON, b.description)
 	b.serve(mux, "/api/v1/indexes", asJSON, b.indexes)
+	b.serve(mux, "/api/v1/indexes/{request}/evidence", download, b.indexEvidence)
 	b.serve(mux, "/api/v1/log", asJSON, b.logPage)
 	b.serve(mux, "/api/v1/log/{index}", asJSON, b.entry)
+	b.serve(mux, "/api/v1/log/{index}/proof", download, b.proof)
 
 	b.serve(mux, "/events", b.events, follow)
 	b.serve(mux, "/api/v1/events", b.events, follow)

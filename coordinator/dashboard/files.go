@@ -83,26 +83,35 @@ func (b *Board) certificate(r *http.Request) (any, error) {
 	return file{data: c.Armor(), contentType: "application/pgp-keys", cache: cacheCheck, name: fingerprint + endArmored}, nil
 }
 
-// evidence serves a release's bundle. It grows when a certificate signs, so it is
-// not kept for ever.
+// evidence serves a release's bundle. It grows when a certificate signs and when its policy ends,
+// so it is not kept for ever.
+//
+// Monitors read this route. Those of earlier versions cannot read a proof, and none needs one.
+// They send no Accept header, unlike browsers, curl and wget.
 func (b *Board) evidence(r *http.Request) (any, error) {
 	id, err := digestIn(r, "id")
 	if err != nil {
 		return nil, err
 	}
-	return b.bundle(r, id)
+	usual := proofIfNeeded
+	if r.Header.Get("Accept") == "" {
+		usual = proofNever
+	}
+	f, err := b.bundle(r, id, usual)
+	f.byAccept = true
+	return f, err
 }
 
-func (b *Board) bundle(r *http.Request, id attest.Digest) (any, error) {
+func (b *Board) bundle(r *http.Request, id attest.Digest, usual proofChoice) (file, error) {
 	data, err := b.reader.Evidence(r.Context(), id)
 	if err != nil {
-		return nil, err
+		return file{}, err
 	}
 	v, err := b.reader.View(r.Context(), id)
 	if err != nil {
-		return nil, err
+		return file{}, err
 	}
-	return file{data: data, contentType: typeJSON, cache: cacheCheck, name: evidenceName(v)}.compressed(r)
+	return b.evidenceFile(r, data, evidenceName(v), usual)
 }
 
 // evidenceName is what a bundle is saved under. That of a release which is not
@@ -220,7 +229,7 @@ func (b *Board) artifactEvidence(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return b.bundle(r, id)
+	return b.bundle(r, id, proofIfNeeded)
 }
 
 // artifactPage leads from a file's SHA-256, in the path or sent by the form of the list, to

@@ -133,14 +133,23 @@ func (l Log) Entries() int { return int(l.Size) }
 // Last is the index of the newest entry.
 func (l Log) Last() int64 { return l.Size - 1 }
 
-func (b *Board) entry(r *http.Request) (any, error) {
+// logIndexIn reads the index of an entry from the path.
+func logIndexIn(r *http.Request) (int64, error) {
 	const decimal, bits = 10, 63
 	text := r.PathValue("index")
 	index, err := strconv.ParseUint(text, decimal, bits)
 	if err != nil || strconv.FormatUint(index, decimal) != text || index >= translog.MaxTreeSize {
-		return nil, badRequest("A log index is a whole number, without leading zeros.")
+		return 0, badRequest("A log index is a whole number, without leading zeros.")
 	}
-	n, width := int64(index>>translog.TileHeight), int(index%translog.TileWidth)+1
+	return int64(index), nil
+}
+
+func (b *Board) entry(r *http.Request) (any, error) {
+	index, err := logIndexIn(r)
+	if err != nil {
+		return nil, err
+	}
+	n, width := index>>translog.TileHeight, int(index%translog.TileWidth)+1
 	bundle, err := b.reader.Tile(r.Context(), tlog.Tile{H: translog.TileHeight, L: translog.EntriesLevel, N: n, W: width})
 	if err != nil {
 		return nil, err
@@ -160,7 +169,7 @@ func (b *Board) entry(r *http.Request) (any, error) {
 	}
 	return Entry{
 		What: line.What, Link: line.Link,
-		Schema: "reprosign.entry.v1", Index: int64(index), Hash: translog.LeafHash(leaf), Leaf: leaf, Statement: statement,
+		Schema: "reprosign.entry.v1", Index: index, Hash: translog.LeafHash(leaf), Leaf: leaf, Statement: statement,
 		Bundle: "/" + translog.EntriesPath(n, width),
 	}, nil
 }

@@ -45,10 +45,12 @@ func TestTheDescriptionOfTheAPIFitsEveryAnswer(t *testing.T) {
 	examples := map[string][]string{
 		"{id}": {n.ID.String(), failed.ID.String()}, "{sha256}": {build(t, "x", "hello_1.0_amd64.deb").artifacts[0].SHA256.String(), other.artifacts[0].SHA256.String()},
 		"{name}": {"hello"}, "{rebuilder}": {"rebuilder-4"}, "{suite}": {"stable"}, "{serial}": {"1"}, "{file}": {"badge.svg"}, "{index}": {"0", "1"},
+		"{request}": {n.ID.String()},
 	}
 	without := map[string]bool{ // releases without an anchor or a decision, and files that were not agreed on
 		"/api/v1/releases/" + n.ID.String() + "/anchor": true, "/api/v1/releases/" + failed.ID.String() + "/anchor": true,
 		"/api/v1/releases/" + failed.ID.String() + "/evidence": true, "/api/v1/artifacts/" + other.artifacts[0].SHA256.String() + "/evidence": true,
+		"/api/v1/indexes/" + n.ID.String() + "/evidence": true, "/api/v1/log/0/proof": true, "/api/v1/log/1/proof": true,
 	}
 	for path, operation := range api.Paths {
 		if path == "/api/v1/events" {

@@ -3,12 +3,38 @@ package dashboard
 import (
 	"context"
 	"fmt"
+	"net/http"
+	"slices"
 	"sync"
+
+	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator"
 )
+
+// Policies holds all policies with their admins' signatures.
+type Policies struct {
+	Schema   string           `json:"schema"`
+	Policies []jsontext.Value `json:"policies"` // envelopes, oldest first
+}
+
+func (b *Board) allPolicies(r *http.Request) (any, error) {
+	envelopes, err := b.reader.Policies(r.Context())
+	if err != nil {
+		return nil, err
+	}
+	all := Policies{Schema: "reprosign.policies.v1"}
+	for _, e := range slices.Backward(envelopes) {
+		data, err := e.Encode()
+		if err != nil {
+			return nil, err
+		}
+		all.Policies = append(all.Policies, data)
+	}
+	return all, nil
+}
 
 // policies remembers parsed policies by digest: they never change. Only
 // digests that the database names are asked for, so nobody can make it grow.

@@ -156,6 +156,9 @@ type StatusRequest struct {
 	List *ListRequest `json:"list,omitzero"`
 	// Health asks about the installation instead. Older coordinators refuse it, as [KindInvalid].
 	Health *HealthRequest `json:"health,omitzero"`
+	// Proof asks instead for the proof that the entry at this index of the log came before the next
+	// policy. The reply has it in Evidence. Older coordinators refuse it, as [KindInvalid].
+	Proof *int64 `json:"proof,omitzero"`
 	// Evidence asks for the bundle too, if there is one.
 	Evidence bool `json:"evidence,omitzero"`
 	// Task asks for the envelopes that the release was opened with. Older

@@ -48,7 +48,7 @@ var kinds = []kind{
 	kindOf[bus.SignReply]("index", "links", "second"), // links only under a policy of format 2, second of format 3
 	kindOf[bus.SubmitRequest]("files", "index", "piece", "claim.files"),
 	kindOf[bus.SubmitReply]("index", "missing"),
-	kindOf[bus.StatusRequest]("source", "index", "task", "list", "differences", "health"),
+	kindOf[bus.StatusRequest]("source", "index", "task", "list", "differences", "health", "proof"),
 	kindOf[bus.StatusReply]("task", "index", "list", "differences", "health"),
 	kindOf[bus.PolicyRequest](),
 	kindOf[bus.PolicyReply](),

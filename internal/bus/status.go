@@ -50,9 +50,9 @@ func (q StatusRequest) Dispatch(ctx context.Context, api StatusAPI) (r StatusRep
 
 // check reports why the request asks for nothing or for too much.
 func (q StatusRequest) check() *Error {
-	keys := countTrue(!q.Release.IsZero(), !q.Request.IsZero(), !q.Artifact.IsZero(), q.Source != "", !q.Index.IsZero(), q.List != nil, q.Health != nil)
+	keys := countTrue(!q.Release.IsZero(), !q.Request.IsZero(), !q.Artifact.IsZero(), q.Source != "", !q.Index.IsZero(), q.List != nil, q.Health != nil, q.Proof != nil)
 	if keys != 1 {
-		return Errorf(KindInvalid, "status request names %d of release, request, artifact, source, index, list and health, must name one", keys)
+		return Errorf(KindInvalid, "status request names %d of release, request, artifact, source, index, list, health and proof, must name one", keys)
 	}
 	if q.WaitSeconds < 0 || q.WaitSeconds > MaxWait {
 		return Errorf(KindInvalid, "status request waits %d seconds, at most %d allowed", q.WaitSeconds, MaxWait)

@@ -1,0 +1,147 @@
+package dashboard
+
+import (
+	"context"
+	"errors"
+	"net/http"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/evidencefile"
+)
+
+// EvidenceReader is a [Reader] that also reads proofs and the evidence of indexes. If the Reader of
+// a board does not implement it, the board serves neither.
+type EvidenceReader interface {
+	Reader
+	coordinator.ProofReader
+
+	// IndexEvidence returns the evidence of a signed index, by the digest of its request.
+	IndexEvidence(ctx context.Context, request attest.Digest) ([]byte, error)
+}
+
+var evidenceParameters = parameters{
+	"proof": "whether the evidence has the proof that it was logged before its policy ended: true, or false for verifiers that cannot read it; " +
+		"by default it has the proof if the newest policy requires it",
+}
+
+// proofChoice says when evidence whose policy has ended gets its proof.
+type proofChoice int
+
+const (
+	// proofIfNeeded keeps as much evidence as possible readable for earlier versions of reprosign,
+	// which refuse a bundle with a proof.
+	proofIfNeeded proofChoice = iota
+	proofAlways
+	proofNever
+)
+
+// choiceOf reads the parameter proof. It ignores others, as these routes always have.
+func choiceOf(r *http.Request, usual proofChoice) (proofChoice, error) {
+	switch r.URL.Query().Get("proof") {
+	case "":
+		return usual, nil
+	case "true":
+		return proofAlways, nil
+	case "false":
+		return proofNever, nil
+	}
+	return 0, badRequest("The parameter proof is true or false.")
+}
+
+// evidenceFile answers with stored evidence, and with its proof as the client chose.
+func (b *Board) evidenceFile(r *http.Request, stored []byte, name string, usual proofChoice) (file, error) {
+	choice, err := choiceOf(r, usual)
+	if err != nil {
+		return file{}, err
+	}
+	data, err := b.withProof(r.Context(), stored, choice)
+	if err != nil {
+		return file{}, err
+	}
+	return file{data: data, contentType: typeJSON, cache: cacheCheck, name: name}.compressed(r)
+}
+
+func (b *Board) withProof(ctx context.Context, stored []byte, choice proofChoice) ([]byte, error) {
+	if choice == proofNever || b.proofs == nil {
+		return stored, nil
+	}
+	policies, err := b.reader.Policies(ctx)
+	if err != nil {
+		return nil, err
+	}
+	f := toProve(stored, policies, choice)
+	if f == nil {
+		return stored, nil
+	}
+	proof, err := coordinator.ProveInTime(ctx, b.proofs, f.LogIndex)
+	if errors.Is(err, coordinator.ErrNotFound) { // the next policy is not published yet
+		return stored, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	return f.SetProof(proof)
+}
+
+// toProve returns evidence that gets a proof, or nil. policies are newest first. If a later
+// program wrote the evidence or the newest policy, the evidence is still served as it is stored.
+func toProve(stored []byte, policies []*attest.Envelope, choice proofChoice) *evidencefile.File {
+	if len(policies) < 2 {
+		return nil
+	}
+	f, err := evidencefile.Parse(stored)
+	if err != nil || f.Policy == policies[0].Digest() {
+		return nil
+	}
+	if choice == proofAlways {
+		return f
+	}
+	newest, err := evidence.Trust{Policy: policies[0]}.WithHistory(policies)
+	if err != nil || !errors.Is(f.Verify(newest), evidence.ErrNeedsProof) {
+		return nil
+	}
+	return f
+}
+
+// indexEvidence serves the evidence of a signed index.
+func (b *Board) indexEvidence(r *http.Request) (any, error) {
+	request, err := digestIn(r, "request")
+	if err != nil {
+		return nil, err
+	}
+	if b.proofs == nil {
+		return nil, errNotFound
+	}
+	stored, err := b.proofs.IndexEvidence(r.Context(), request)
+	if err != nil {
+		return nil, err
+	}
+	return b.evidenceFile(r, stored, "index-"+request.Short()+".evidence.json", proofIfNeeded)
+}
+
+var errNoProof = &problem{http.StatusNotFound, "No such proof", "The published log has no policy after this entry, so the policy of that time has not ended."}
+
+// proof serves the proof that an entry was logged before the next policy.
+func (b *Board) proof(r *http.Request) (any, error) {
+	index, err := logIndexIn(r)
+	if err != nil {
+		return nil, err
+	}
+	if b.proofs == nil {
+		return nil, errNotFound
+	}
+	proof, err := coordinator.ProveInTime(r.Context(), b.proofs, index)
+	if errors.Is(err, coordinator.ErrNotFound) {
+		return nil, errNoProof
+	}
+	if err != nil {
+		return nil, err
+	}
+	data, err := attest.MarshalCanonical(proof)
+	if err != nil {
+		return nil, err
+	}
+	return file{data: data, contentType: typeJSON, cache: cacheCheck}.compressed(r)
+}

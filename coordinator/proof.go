@@ -1,0 +1,140 @@
+package coordinator
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"golang.org/x/mod/sumdb/tlog"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/attest/translog"
+	"github.com/reprosign/reprosign/internal/bus"
+)
+
+// checkpointsTried bounds the search for the first checkpoint under a policy. A replica that does
+// not know the policy yet may publish a few under the one before.
+const checkpointsTried = 8
+
+// PolicyEntry is a policy in the published log.
+type PolicyEntry struct {
+	Policy   *attest.Envelope
+	Record   *attest.Envelope // the coordinator's statement that brought it into the log
+	LogIndex int64
+}
+
+// ProofReader reads what [ProveInTime] needs of the published log.
+type ProofReader interface {
+	// PoliciesAfter returns the policies that were logged after an entry, oldest first.
+	PoliciesAfter(ctx context.Context, index int64) ([]PolicyEntry, error)
+	// CheckpointsOver returns the first checkpoints that cover an entry, at most limit, and then
+	// the newest one.
+	CheckpointsOver(ctx context.Context, index int64, limit int) ([]CheckpointView, error)
+	// Tile returns a tile of hashes, with exactly this width.
+	Tile(ctx context.Context, t tlog.Tile) ([]byte, error)
+}
+
+// ProveInTime returns the proof that the entry at an index was logged before the next policy. It
+// has a checkpoint for the log key and the witnesses of each later policy, newest first, as far as
+// a proof has room. The result changes only when another policy is logged.
+//
+// The error wraps [ErrNotFound] if no published policy follows the entry.
+func ProveInTime(ctx context.Context, r ProofReader, index int64) (*evidence.Proof, error) {
+	later, err := r.PoliciesAfter(ctx, index)
+	if err != nil {
+		return nil, err
+	}
+	proof := &evidence.Proof{}
+	var notes [][]byte // of the inclusions
+	for _, entry := range slices.Backward(later) {
+		p, err := policy.Parse(entry.Policy.Payload)
+		if err != nil {
+			return nil, fmt.Errorf("policy in log entry %d: %w", entry.LogIndex, err)
+		}
+		proof.Policies, proof.Record = slices.Insert(proof.Policies, 0, entry.Policy), entry.Record
+		if len(notes) == evidence.MaxInclusions || slices.ContainsFunc(notes, func(note []byte) bool { return accepts(&p, note) }) {
+			continue
+		}
+		over, err := r.CheckpointsOver(ctx, entry.LogIndex, checkpointsTried)
+		if err != nil {
+			return nil, err
+		}
+		i := slices.IndexFunc(over, func(c CheckpointView) bool { return accepts(&p, c.Note) })
+		if i < 0 {
+			continue // the policy was replaced before a checkpoint was published under it
+		}
+		inclusion, err := include(tiles{ctx, r}, over[i].Note, index, later[0].LogIndex)
+		if err != nil {
+			return nil, err
+		}
+		proof.Inclusions, notes = append(proof.Inclusions, inclusion), append(notes, over[i].Note)
+	}
+	if len(proof.Inclusions) == 0 {
+		return nil, fmt.Errorf("published policy after log entry %d: %w", index, ErrNotFound)
+	}
+	return proof, nil
+}
+
+// accepts reports whether the log key and enough witnesses of a policy signed a checkpoint.
+func accepts(p *policy.Policy, note []byte) bool {
+	_, err := translog.OpenCheckpoint(note, p.Log.Key)
+	if err == nil && !p.Witnesses.IsZero() {
+		_, _, err = translog.WitnessesOf(p.Witnesses).Time(note)
+	}
+	return err == nil
+}
+
+// include proves two entries under one checkpoint.
+func include(from tiles, note []byte, decision, end int64) (evidence.Inclusion, error) {
+	c, err := translog.ReadForeign(note)
+	if err != nil {
+		return evidence.Inclusion{}, err
+	}
+	hashes := tlog.TileHashReader(tlog.Tree{N: c.Size, Hash: c.Root}, from)
+	proofs := []translog.Proof{{Index: decision, Checkpoint: note}, {Index: end, Checkpoint: note}}
+	for i, p := range proofs {
+		if proofs[i].Hashes, err = tlog.ProveRecord(c.Size, p.Index, hashes); err != nil {
+			return evidence.Inclusion{}, fmt.Errorf("proving entry %d in the log of size %d: %w", p.Index, c.Size, err)
+		}
+	}
+	return evidence.NewInclusion(proofs[0], proofs[1]), nil
+}
+
+// tiles is a tlog.TileReader during one call: its methods take no context.
+type tiles struct {
+	ctx    context.Context
+	reader ProofReader
+}
+
+// Height implements tlog.TileReader.
+func (tiles) Height() int { return translog.TileHeight }
+
+// ReadTiles implements tlog.TileReader.
+func (t tiles) ReadTiles(wanted []tlog.Tile) (data [][]byte, err error) {
+	data = make([][]byte, len(wanted))
+	for i, tile := range wanted {
+		if data[i], err = t.reader.Tile(t.ctx, tile); err != nil {
+			return nil, err
+		}
+	}
+	return data, nil
+}
+
+// SaveTiles implements tlog.TileReader.
+func (tiles) SaveTiles([]tlog.Tile, [][]byte) {}
+
+// proofOf answers a request for the proof of a decision whose policy has ended.
+func (c *Coordinator) proofOf(ctx context.Context, index int64) bus.StatusReply {
+	reader, ok := c.reader.(ProofReader)
+	if !ok {
+		return bus.StatusReply{Error: bus.Errorf(bus.KindNotFound, "this coordinator serves no proofs")}
+	}
+	proof, err := ProveInTime(ctx, reader, index)
+	if err != nil {
+		return bus.StatusReply{Error: answer(err)}
+	}
+	data, err := attest.MarshalCanonical(proof)
+	return bus.StatusReply{Evidence: data, Error: answer(err)}
+}
