@@ -11,7 +11,9 @@ import (
 )
 
 func (a *app) evidenceCommand() *cobra.Command {
-	return group("evidence", "Show, unpack and check evidence bundles", a.evidenceShowCommand(), a.evidenceExtractCommand(), a.evidenceAnchorCommand(), a.evidenceComplaintCommand(), a.evidenceVotesCommand())
+	return group("evidence", "Show, unpack, update and check evidence bundles",
+		a.evidenceShowCommand(), a.evidenceUpdateCommand(), a.evidenceExtractCommand(),
+		a.evidenceAnchorCommand(), a.evidenceComplaintCommand(), a.evidenceVotesCommand())
 }
 
 type evidenceDocument struct {
@@ -68,7 +70,7 @@ func (a *app) readBundle(path string) (*evidence.Bundle, *evidence.Report, error
 		return nil, nil, err
 	}
 	report, err := evidence.Verify(b, trust)
-	return b, report, err
+	return b, report, a.explainEvidence(err, path)
 }
 
 func (a *app) printBundle(d *verify.Contents, report *evidence.Report) {

@@ -36,7 +36,7 @@ except for the files.`,
 			}
 			at, err := verify.Anchor(args[0], args[1], trust, log)
 			if err != nil {
-				return err
+				return a.explainEvidence(err, args[1])
 			}
 			if output == "json" {
 				return a.printJSON(anchorDocument{"reprosign/anchor/v1", at})

@@ -33,7 +33,7 @@ fault that was, or that the decision would have been different.`,
 			}
 			c, err := verify.Complaint(args[0], args[1], trust)
 			if err != nil {
-				return err
+				return a.explainEvidence(err, args[1])
 			}
 			if output == "json" {
 				return a.printJSON(complaintDocument{"reprosign/complaint/v1", c})

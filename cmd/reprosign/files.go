@@ -35,6 +35,9 @@ type filesDocument struct {
 	Schema string   `json:"schema"`
 	Dir    string   `json:"dir"`
 	Files  []string `json:"files"` // relative to the directory
+	// Only for trust export:
+	Policy  uint64 `json:"policy_serial,omitzero"`
+	Version string `json:"keyring_version,omitzero"`
 }
 
 // writeExport writes files and prints their names.
@@ -42,7 +45,12 @@ func (a *app) writeExport(to exportFlags, files []export.File) error {
 	if err := export.Write(to.dir, files, to.force); err != nil {
 		return err
 	}
-	doc := filesDocument{Schema: "reprosign/files/v1", Dir: to.dir}
+	return a.printExported(to, filesDocument{}, files)
+}
+
+// printExported prints the names of files, for programs with the rest of a document.
+func (a *app) printExported(to exportFlags, doc filesDocument, files []export.File) error {
+	doc.Schema, doc.Dir = "reprosign/files/v1", to.dir
 	for _, f := range files {
 		doc.Files = append(doc.Files, f.Name)
 	}

@@ -22,8 +22,9 @@ func (a *app) trustNewCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "new POLICY --witness KEY,OPERATOR ... --witness-quorum N",
 		Short: "Print a trust file with witnesses of your own",
-		Long: `Print a trust file with a signed policy, which you got from its admins, and with witnesses of the log that you
-choose yourself. They replace the witnesses in the policy. Evidence is then accepted only if enough of your
+		Long: `Print a trust file with the signed policy or the trust.json that you got from the admins, and with witnesses of the
+log that you choose yourself.
+They replace the witnesses in the policy. Evidence is then accepted only if enough of your
 witnesses have cosigned the log, and their times are used.
 
 If you trust the witnesses in the policy, you do not need this: the signed policy is a trust file.`,
@@ -34,7 +35,7 @@ If you trust the witnesses in the policy, you do not need this: the signed polic
 			if err != nil {
 				return err
 			}
-			t := evidence.Trust{Policy: p.Envelope}
+			t := evidence.Trust{Policy: p.Envelope, History: p.History}
 			if t.Witnesses, err = policyedit.ParseWitnesses(witnesses, quorum); err != nil {
 				return err
 			}
@@ -62,7 +63,7 @@ If you trust the witnesses in the policy, you do not need this: the signed polic
 func (a *app) trust() (evidence.Trust, error) {
 	if a.settings.Trust == "" {
 		return evidence.Trust{}, failure.Advise(failure.Usagef("no trust file"),
-			"give --trust FILE: the signed policy that you got from the admins, not one that came with the evidence")
+			"give --trust FILE: the trust.json or the signed policy that you got from the admins, not one that came with the evidence")
 	}
 	return verify.ReadTrust(a.settings.Trust)
 }

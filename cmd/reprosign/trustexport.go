@@ -2,10 +2,15 @@ package main
 
 import (
 	"context"
+	"path/filepath"
+	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/export"
+	"github.com/reprosign/reprosign/internal/query"
 )
 
 func (a *app) trustExportCommand() *cobra.Command {
@@ -13,47 +18,88 @@ func (a *app) trustExportCommand() *cobra.Command {
 	var to exportFlags
 	cmd := &cobra.Command{
 		Use:   "export --trust FILE --dir DIR",
-		Short: "Write the keys that you trust to files for other tools",
-		Long: `Write the keys that you trust to files that other tools read, and print the names of the files:
+		Short: "Write the newest trust file, the keys, and keyring packages",
+		Long: `Write what users must trust to files, and print their names:
 
-  trust.json             for reprosign verify
+  trust.json             the newest policy with all earlier ones, for reprosign verify
+  SUITE.pgp              the OpenPGP certificates that sign the files of a suite, for gpg, sqv and pacman
+  SUITE.INDEX.pgp        those that sign an index, for apt and pacman
+  retired/               the same for keys that are no longer in use
+  keys/FINGERPRINT.txt   each key with its dates of use
+  openpgpkey/            a Web Key Directory
+  debian/, pacman/       the sources of keyring packages, with which clients get new and extended keys
   trusted_root.json      the log's key, for cosign
   statement-SIGNER.pub   a signer's key, for cosign
   tlog-policy            the log and its witnesses (C2SP tlog-policy), for tools that check tlog-proofs
-  SUITE.pgp              the OpenPGP certificates that sign the files of a suite, for gpg, sqv and pacman
-  SUITE.INDEX.pgp        the OpenPGP certificate that signs an index, for apt and pacman
   README                 what a check with each tool proves, and what it does not
 
-All of this comes from the trust file, except for the OpenPGP certificates: a policy contains only their
-fingerprints. Give them as files (--certificate), or as evidence of a release or an index (--bundle). The
-evidence is verified first, and the keys are then those of the newest policy in it.
+The newest policy that follows from the trust file is exported. The command asks the dashboard or the coordinator
+for it, if the settings name one. Earlier policies also come from files policy*.json in the current directory and
+beside the trust file.
+
+A policy contains only the fingerprints of certificates. The command finds them in certificates/ beside the trust
+file and on the dashboard. Give others as files (--certificate), or as evidence of a release or an index (--bundle).
+
+Export into the same directory after each change of a policy or certificate. The command keeps the policies and
+certificates that are there, and replaces its own files without --force.
 
 Distribute these files over a channel that people already trust, and never together with the evidence.`,
-		Example: `  reprosign trust export --trust policy.json --certificate stable.pgp --dir trust
-  reprosign trust export --trust policy.json --bundle hello.evidence.json --dir trust`,
+		Example: `  reprosign trust export --dir trust
+  reprosign trust export --trust policy.json --dashboard https://releases.example.org --dir trust
+  reprosign trust export --trust policy.json --certificate stable.pgp --dir trust`,
 		Args: cobra.NoArgs,
-		RunE: a.do(func(context.Context, []string) error {
-			if err := oneOf("output", to.output, "text", "json"); err != nil {
-				return err
-			}
-			trust, err := a.trust()
-			if err != nil {
-				return err
-			}
-			files, missing, err := export.Trust(trust, options)
-			if err != nil {
-				return err
-			}
-			for _, m := range missing {
-				a.warn("suite %s: the certificate with signing key %s is missing; give it with --certificate", m.Suite, m.Fingerprint)
-			}
-			return a.writeExport(to, files)
-		}),
 	}
+	cmd.RunE = a.do(func(ctx context.Context, _ []string) error {
+		if err := oneOf("output", to.output, "text", "json"); err != nil {
+			return err
+		}
+		options.Dir, options.Force, options.RequireServer = to.dir, to.force, cmd.Flags().Changed("dashboard")
+		r, err := a.exportTrust(ctx, options)
+		if err != nil {
+			return a.explainEvidence(err, options.Bundle)
+		}
+		if err := a.printExported(to, filesDocument{Policy: r.Policy.Serial, Version: r.Version}, r.Files); err != nil {
+			return err
+		}
+		a.hint("exported policy %d, which expires at %v", r.Policy.Serial, r.Policy.Expires)
+		if r.Version != "" {
+			a.hint("the keyring packages have version %s; if that is new, build and publish them", r.Version)
+		}
+		return nil
+	})
 	cmd.Flags().StringArrayVar(&options.Certificates, "certificate", nil, "file with an OpenPGP certificate; may be given several times")
 	cmd.Flags().StringVar(&options.Bundle, "bundle", "", "evidence to take the OpenPGP certificates from")
+	cmd.Flags().StringVar(&options.Keyring, "keyring", "", "start of the names of the keyring packages and their files (default as before, or the log's first name)")
 	cmd.Flags().StringVar(&options.LogURL, "log-url", "", "URL of the log, for the tlog-policy (default none)")
 	to.define(cmd)
-	a.takes(cmd, "trust")
+	a.takes(cmd, append(connection, "trust", "dashboard")...)
 	return cmd
+}
+
+// exportTrust exports with the trust file and the servers of the settings.
+func (a *app) exportTrust(ctx context.Context, o export.Options) (*export.Exported, error) {
+	trust, err := a.trust()
+	if err != nil {
+		return nil, err
+	}
+	o.Installation, o.Now, o.Warn = filepath.Dir(a.settings.Trust), time.Now(), a.warn
+	if a.settings.Dashboard != "" {
+		dashboard, err := query.OpenDashboard(a.settings.Dashboard)
+		if err != nil {
+			return nil, err
+		}
+		o.Dashboard = &dashboard
+	}
+	if a.settings.NATS.URL != "" {
+		o.Coordinator = func(ctx context.Context) ([]*attest.Envelope, error) {
+			conn, err := a.connect(ctx)
+			if err != nil {
+				return nil, err
+			}
+			defer conn.Close()
+			reply, err := conn.Policies(ctx, bus.PolicyRequest{})
+			return reply.Policies, err
+		}
+	}
+	return export.Trust(ctx, trust, o)
 }

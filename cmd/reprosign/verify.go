@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"errors"
+	"fmt"
 
 	"github.com/spf13/cobra"
 
@@ -27,7 +28,7 @@ func (a *app) verifyCommand() *cobra.Command {
 	var options verify.Options
 	var output string
 	cmd := &cobra.Command{
-		Use:   "verify FILE… BUNDLE --trust POLICY",
+		Use:   "verify FILE… BUNDLE --trust FILE",
 		Short: "Verify files and their evidence, offline",
 		Long: `Verify a file and its evidence, offline, and print each check: the pinned policy, the request, the opening, every
 vote, the decision, its entry in the log, and the OpenPGP signature over the file. Nothing in the bundle is trusted
@@ -41,11 +42,14 @@ With the evidence of a repository index, the file is an InRelease or Release fil
 last line then says how many of its packages were reproduced.
 
 If the trust file names witnesses of the log, enough of them must have cosigned it in time. The verdict is
-"unwitnessed" if these could all belong to the log's operator and one other.`,
-		Example: `  reprosign verify hello_2.10-3_amd64.deb hello.evidence.json --trust policy.json
-  reprosign verify hello_2.10-3_amd64.deb hello.evidence.json --trust policy.json --signature hello_2.10-3_amd64.deb.sig -o json
-  reprosign verify *.deb hello.evidence.json --trust policy.json
-  reprosign verify dists/stable/InRelease InRelease.evidence.json --trust policy.json`,
+"unwitnessed" if these could all belong to the log's operator and one other.
+
+The newest trust file verifies older evidence too, and the last line then names the policy of the decision. If keys or
+rules have changed since, the evidence needs a proof, which reprosign evidence update adds.`,
+		Example: `  reprosign verify hello_2.10-3_amd64.deb hello.evidence.json --trust trust.json
+  reprosign verify hello_2.10-3_amd64.deb hello.evidence.json --trust trust.json --signature hello_2.10-3_amd64.deb.sig -o json
+  reprosign verify *.deb hello.evidence.json --trust trust.json
+  reprosign verify dists/stable/InRelease InRelease.evidence.json --trust trust.json`,
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) < 2 {
 				return errors.New("name a file and its evidence; get the evidence with reprosign wait --evidence, or from the release's page")
@@ -68,7 +72,7 @@ If the trust file names witnesses of the log, enough of them must have cosigned 
 			if len(files) > 1 && options != (verify.Options{}) {
 				return failure.Usagef("--name and --signature are for one file; %d are given", len(files))
 			}
-			return a.printVerified(verify.Files(files, args[last], trust, options), len(files) > 1, output)
+			return a.printVerified(verify.Files(files, args[last], trust, options), args[last], len(files) > 1, output)
 		}),
 	}
 	cmd.Flags().StringVar(&options.Name, "name", "", "name under which the file is published (default its file name)")
@@ -79,13 +83,13 @@ If the trust file names witnesses of the log, enough of them must have cosigned 
 }
 
 // printVerified prints the results and all errors but the worst one, which it returns.
-func (a *app) printVerified(results []verify.Result, several bool, output string) error {
+func (a *app) printVerified(results []verify.Result, bundle string, several bool, output string) error {
 	doc := verifiedFiles{Schema: "reprosign/verify-files/v1"}
 	var failures []error
 	for _, r := range results {
 		doc.Files = append(doc.Files, verifyDocument{"reprosign/verify/v1", r})
 		if r.Err() != nil {
-			failures = append(failures, r.Err())
+			failures = append(failures, a.adviseUpdate(r.Err(), bundle))
 		}
 	}
 	doc.Verified = failures == nil
@@ -103,6 +107,11 @@ func (a *app) printVerified(results []verify.Result, several bool, output string
 	if err != nil {
 		return err
 	}
+	return a.reportAllButWorst(failures)
+}
+
+// reportAllButWorst prints all errors but the worst one, which it returns.
+func (a *app) reportAllButWorst(failures []error) error {
 	worst := worstOf(failures)
 	for _, err := range failures {
 		if err != worst { //nolint:errorlint // this very error is reported by run
@@ -125,12 +134,17 @@ func (a *app) printChecks(r *verify.Result, first bool) {
 	for _, c := range caveats {
 		a.printStep("note", c)
 	}
-	switch {
-	case !r.Verified:
-	case r.Index != nil:
-		a.print("%s: %s", verdict(r.Unwitnessed()), r.Index.Summary)
-	default:
-		a.print("%s: %s of %s %s %s (%s)", verdict(r.Unwitnessed()), r.Artifact.Name, r.Source, r.Version, r.Architecture, r.Suite)
+	if !r.Verified {
+		return
+	}
+	under := ""
+	if serial := r.DecidedUnder(); serial != r.TrustedSerial {
+		under = fmt.Sprintf("; decided under policy %d", serial)
+	}
+	if r.Index != nil {
+		a.print("%s: %s%s", verdict(r.Unwitnessed()), r.Index.Summary, under)
+	} else {
+		a.print("%s: %s of %s %s %s (%s)%s", verdict(r.Unwitnessed()), r.Artifact.Name, r.Source, r.Version, r.Architecture, r.Suite, under)
 	}
 }
 

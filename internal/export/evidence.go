@@ -4,10 +4,12 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/attest/openpgp"
+	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/failure"
 )
@@ -34,12 +36,13 @@ func (c *collection) addBundle(b *evidence.Bundle, report *evidence.Report) erro
 	c.encode("decision.sigstore.json", b.SigstoreBundle)
 	c.encode("decision.tlog-proof", b.Decision.TLogProof)
 	c.encode("decision.leaf", b.Decision.Leaf)
+	var last policy.Policy // the release's own
 	for _, e := range b.Policies {
-		p, err := policy.Parse(e.Payload)
-		if err != nil {
+		var err error
+		if last, err = policy.Parse(e.Payload); err != nil {
 			return err
 		}
-		c.encode(fmt.Sprintf("policies/%d.json", p.Serial), e.Encode)
+		c.encode(fmt.Sprintf("policies/%d.json", last.Serial), e.Encode)
 	}
 	for _, e := range b.Votes {
 		r, err := attest.ParseRebuild(e.Payload)
@@ -51,7 +54,7 @@ func (c *collection) addBundle(b *evidence.Bundle, report *evidence.Report) erro
 	if keyring := bytes.Join(b.Certificates, nil); len(keyring) > 0 {
 		c.add("certificate.pgp", keyring)
 	}
-	if err := c.addSignatures(b); err != nil {
+	if err := c.addSignatures(b, &last); err != nil {
 		return err
 	}
 	if report != nil {
@@ -62,28 +65,54 @@ func (c *collection) addBundle(b *evidence.Bundle, report *evidence.Report) erro
 }
 
 // addSignatures adds the signatures over each artifact. Those by several certificates are
-// concatenated, as gpg and sqv expect.
-func (c *collection) addSignatures(b *evidence.Bundle) error {
-	known := map[string]bool{}
-	for _, a := range b.Artifacts {
-		known[a.Name] = true
-	}
-	signatures := map[string][]byte{}
-	var order []string
+// concatenated, as gpg and sqv expect. But pacman requires the keys of all signatures in a .sig,
+// so its packages get only the one by the certificate that all clients have: the policy's first.
+func (c *collection) addSignatures(b *evidence.Bundle, p *policy.Policy) error {
+	byArtifact := map[string][]evidence.Signature{}
 	for _, s := range b.Signatures {
-		if !known[s.Artifact] {
-			return errors.New("a signature is not over one of the artifacts")
-		}
-		if signatures[s.Artifact] == nil {
-			order = append(order, s.Artifact)
-		}
-		signatures[s.Artifact] = append(signatures[s.Artifact], s.Signature...)
+		byArtifact[s.Artifact] = append(byArtifact[s.Artifact], s)
 	}
-	for _, name := range order {
-		c.add(name+".sig", signatures[name])
-		c.add(name+".asc", openpgp.Armor(signatures[name]))
+	place, err := placeOfCertificate(b.Request, p)
+	if err != nil {
+		return err
+	}
+	for _, a := range b.Artifacts {
+		signatures := byArtifact[a.Name]
+		delete(byArtifact, a.Name)
+		if signatures == nil {
+			continue
+		}
+		var all []byte
+		for _, s := range signatures {
+			all = append(all, s.Signature...)
+		}
+		if a.Kind == packaging.Pacman {
+			first := slices.MinFunc(signatures, func(s, t evidence.Signature) int { return place(s.Certificate) - place(t.Certificate) })
+			c.add(a.Name+".sig", first.Signature)
+		} else {
+			c.add(a.Name+".sig", all)
+		}
+		c.add(a.Name+".asc", openpgp.Armor(all))
+	}
+	if len(byArtifact) > 0 {
+		return errors.New("a signature is not over one of the artifacts")
 	}
 	return nil
+}
+
+// placeOfCertificate returns where the suite of a request lists a certificate for files.
+func placeOfCertificate(request *attest.Envelope, p *policy.Policy) (func(fingerprint string) int, error) {
+	q, err := attest.ParseRequest(request.Payload)
+	if err != nil {
+		return nil, err
+	}
+	suite, err := p.Suite(q.Suite)
+	if err != nil {
+		return nil, err
+	}
+	return func(fingerprint string) int {
+		return slices.IndexFunc(suite.Certificates, func(c policy.Certificate) bool { return c.Fingerprint == fingerprint && c.Use == policy.UseArtifacts })
+	}, nil
 }
 
 func (c *collection) addTrustedRoot(p *policy.Version) {

@@ -5,10 +5,13 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
+	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
+	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/export"
 	"github.com/reprosign/reprosign/internal/failure"
@@ -42,12 +45,13 @@ func TestTheCertificateOfAnIndexIsExportedApartFromThoseOfFiles(t *testing.T) {
 		"bundle":      {Bundle: write(t, bundle), Certificates: []string{ofFiles}},
 		"certificate": {Certificates: []string{write(t, ofIndex.Armor()), ofFiles}},
 	} {
-		files, missing, err := export.Trust(evidence.Trust{Policy: w.Envelope}, o)
-		if err != nil || len(missing) > 0 {
-			t.Fatalf("from a %s: %v, missing %v", from, err, missing)
+		o.Dir, o.Warn = t.TempDir(), t.Errorf
+		r, err := export.Trust(t.Context(), evidence.Trust{Policy: w.Envelope}, o)
+		if err != nil {
+			t.Fatalf("from a %s: %v", from, err)
 		}
 		for name, want := range map[string][]byte{"stable.pgp": w.Certificate.Binary(), "stable.main.pgp": ofIndex.Binary()} {
-			if !bytes.Equal(contentOf(files, name), want) {
+			if !bytes.Equal(contentOf(r.Files, name), want) {
 				t.Errorf("from a %s: %s is not exactly its certificate", from, name)
 			}
 		}
@@ -72,5 +76,22 @@ func TestWriteStaysInItsDirectory(t *testing.T) {
 	dir := t.TempDir()
 	if err := export.Write(filepath.Join(dir, "out"), []export.File{{Name: "../other"}}, true); err == nil {
 		t.Error("a file was written outside")
+	}
+}
+
+func TestAPackageForPacmanGetsOnlyTheSignatureOfTheFirstCertificate(t *testing.T) {
+	t.Parallel()
+	w := evidencetest.New(t, evidencetest.Options{Change: func(p *policy.Policy) {
+		p.Suites[0].Certificates = append(p.Suites[0].Certificates, policy.Certificate{Fingerprint: strings.Repeat("0", 40), Use: policy.UseArtifacts})
+	}})
+	b := evidencetest.New(t, evidencetest.Options{}).Release(t, 1).Bundle(t)
+	b.Policies, b.Artifacts = []*attest.Envelope{w.Envelope}, slices.Clone(b.Artifacts)
+	b.Artifacts[0].Kind = packaging.Pacman
+	first := b.Signatures[0]
+	second := evidence.Signature{Artifact: first.Artifact, Certificate: strings.Repeat("0", 40), Signature: []byte("second")}
+	b.Signatures = []evidence.Signature{second, first}
+	files, err := export.Evidence(b, nil)
+	if err != nil || !bytes.Equal(contentOf(files, first.Artifact+".sig"), first.Signature) {
+		t.Errorf("error %v, or the .sig is not exactly the first certificate's signature", err)
 	}
 }

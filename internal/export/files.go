@@ -10,6 +10,8 @@ import (
 	"github.com/reprosign/reprosign/internal/userfile"
 )
 
+const dirMode = 0o755
+
 // File is a public file. Its name is relative, with slashes.
 type File struct {
 	Name string
@@ -19,13 +21,9 @@ type File struct {
 // Write writes files below a directory, which it creates. A name cannot lead out of the
 // directory. Existing files are replaced only if force is set.
 func Write(dir string, files []File, force bool) error {
-	const dirMode = 0o755
-	if err := os.MkdirAll(dir, dirMode); err != nil {
-		return fmt.Errorf("creating the directory: %w", err)
-	}
-	root, err := os.OpenRoot(dir)
+	root, err := openDirectory(dir)
 	if err != nil {
-		return fmt.Errorf("opening the directory: %w", err)
+		return err
 	}
 	defer root.Close()
 	for _, f := range files {
@@ -39,6 +37,18 @@ func Write(dir string, files []File, force bool) error {
 	return nil
 }
 
+// openDirectory creates a directory if it does not exist.
+func openDirectory(dir string) (*os.Root, error) {
+	if err := os.MkdirAll(dir, dirMode); err != nil {
+		return nil, fmt.Errorf("creating the directory: %w", err)
+	}
+	root, err := os.OpenRoot(dir)
+	if err != nil {
+		return nil, fmt.Errorf("opening the directory: %w", err)
+	}
+	return root, nil
+}
+
 // collection collects files, and keeps the first error.
 type collection struct {
 	files []File
@@ -49,8 +59,15 @@ func (c *collection) add(name string, data []byte) { c.files = append(c.files, F
 
 func (c *collection) encode(name string, encode func() ([]byte, error)) {
 	data, err := encode()
-	if err != nil && c.err == nil {
-		c.err = fmt.Errorf("%s: %w", name, err)
+	if err != nil {
+		c.fail(fmt.Errorf("%s: %w", name, err))
 	}
 	c.add(name, data)
+}
+
+// fail records an error, which may be nil.
+func (c *collection) fail(err error) {
+	if c.err == nil {
+		c.err = err
+	}
 }

@@ -1,63 +1,178 @@
 package export
 
 import (
-	"bytes"
 	"cmp"
-	_ "embed" // the README
+	"context"
 	"encoding/pem"
-	"errors"
 	"fmt"
-	"text/template"
+	"path/filepath"
+	"slices"
+	"time"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence"
-	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/translog"
-	"github.com/reprosign/reprosign/internal/config"
 	"github.com/reprosign/reprosign/internal/failure"
+	"github.com/reprosign/reprosign/internal/query"
 	"github.com/reprosign/reprosign/internal/verify"
 )
 
-//go:embed readme.tmpl
-var readmeText string
+const trustFile = "trust.json"
 
-var readme = template.Must(template.New("README").Parse(readmeText))
-
-// Options supply what a trust file lacks: a policy has only the fingerprints of OpenPGP
-// certificates, and not the address of its log.
+// Options say where [Trust] writes, and where it finds what a trust file lacks: other policies,
+// and the OpenPGP certificates, of which a policy has only the fingerprints. No source is
+// trusted. All but Dir, Now and Warn may be empty.
 type Options struct {
-	// Bundle is a file with evidence, which must verify. Its certificates are exported, and
-	// its policy replaces the pinned one.
+	Dir   string
+	Force bool // replace files that no earlier export wrote
+
+	// Installation is the directory of the trust file. It may hold policy*.json and certificates/*.asc.
+	Installation string
+	// Bundle is a file with evidence, which must verify.
 	Bundle string
-	// Certificates are keyrings. Each must contain a certificate that the policy names.
+	// Certificates are keyrings. Each must contain a certificate that a policy names.
 	Certificates []string
+	// Dashboard is asked for policies and certificates.
+	Dashboard *query.Dashboard
+	// Coordinator returns all policies, oldest first. It is called if there is no dashboard.
+	Coordinator func(context.Context) ([]*attest.Envelope, error)
+	// RequireServer makes a failure of either an error. Otherwise it is a warning.
+	RequireServer bool
+
+	// Keyring begins the names of the keyring packages and their files. The default is that of the
+	// export before, or else the origin of the first policy's log.
+	Keyring string
 	// LogURL goes into the tlog-policy.
 	LogURL string
+
+	Now  time.Time // only for warnings; no file depends on it
+	Warn func(format string, args ...any)
 }
 
-// Missing is a certificate that the policy names, and that was not supplied.
-type Missing struct{ Suite, Fingerprint string }
+// Exported is the result of [Trust].
+type Exported struct {
+	Policy  *policy.Version // the newest one
+	Version string          // of the keyring packages; empty if there are none
+	Files   []File
+}
 
-// Trust converts trusted keys into files, and reports which certificates they lack.
-func Trust(trust evidence.Trust, o Options) ([]File, []Missing, error) {
-	pinned, witnesses, err := trust.Pinned()
+// Trust writes the newest policy that follows from a trust file, and the keys of all policies, to a
+// directory. It replaces the export that is there. If an input is refused, nothing is written.
+func Trust(ctx context.Context, trust evidence.Trust, o Options) (*Exported, error) {
+	if o.Keyring != "" && !packageName.MatchString(o.Keyring) {
+		return nil, failure.Usagef("--keyring is %q, must be lower-case letters, digits, and inner dots and hyphens", o.Keyring)
+	}
+	before, err := readManifest(o.Dir)
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
-	k := &keys{policy: pinned, witnesses: witnesses, found: map[string]*openpgp.Certificate{}}
-	if o.Bundle != "" {
-		if err := k.readBundle(o.Bundle, trust); err != nil {
-			return nil, nil, err
-		}
+	if name := before.Packages.Name; o.Keyring != "" && name != "" && name != o.Keyring && !o.Force {
+		return nil, failure.Advise(failure.Usagef("--keyring is %s, but the packages in %s have the name %s", o.Keyring, o.Dir, name),
+			"clients that installed them would get no further keys; if there are none yet, give --force")
 	}
-	for _, file := range o.Certificates {
-		if err := k.readKeyring(file); err != nil {
-			return nil, nil, err
-		}
+	k, err := collect(ctx, trust, o)
+	if err != nil {
+		return nil, err
+	}
+	if k.foreign {
+		before.Packages = edition{}
 	}
 	var c collection
-	c.encode("trust.json", trust.Encode)
+	k.addFiles(&c, o.LogURL)
+	result, now := &Exported{Policy: k.policy}, before.Packages
+	if p := k.packages(cmp.Or(o.Keyring, now.Name), o.Warn); p != nil {
+		now = p.add(&c, now)
+		result.Version = now.Version.String()
+	}
+	if c.err != nil {
+		return nil, failure.New(failure.Unverified, c.err)
+	}
+	result.Files = c.files
+	return result, update(o.Dir, c.files, now, before, o.Force)
+}
+
+// keys are the keys to export.
+type keys struct {
+	trust        evidence.Trust
+	policies     []*policy.Version // oldest first
+	policy       *policy.Version   // the last of them
+	witnesses    policy.Witnesses
+	history      history
+	certificates certificates
+	foreign      bool // the directory holds the export of another installation
+}
+
+// collect finds the policies and their certificates.
+func collect(ctx context.Context, trust evidence.Trust, o Options) (*keys, error) {
+	p := &policies{trust: trust}
+	var ofBundle [][]byte
+	if o.Bundle != "" {
+		e, err := verify.Open(o.Bundle, trust)
+		if err != nil {
+			return nil, err
+		}
+		if err := p.follow(e.Policies); err != nil {
+			return nil, err
+		}
+		ofBundle = e.Certificates
+	}
+	if err := p.askServer(ctx, o); err != nil {
+		if o.RequireServer || ctx.Err() != nil {
+			return nil, err
+		}
+		o.Warn("%v; there may be a newer policy than the exported one", err)
+		o.Dashboard = nil
+	}
+	k, err := settle(p, o)
+	if err != nil {
+		return nil, err
+	}
+	if err := k.readExported(o.Dir); err != nil {
+		return nil, err
+	}
+	if err := k.readGiven(o.Certificates, ofBundle); err != nil {
+		return nil, err
+	}
+	k.readInstalled(o.Installation, o.Warn)
+	if o.Dashboard != nil {
+		if err := k.download(ctx, o); err != nil {
+			return nil, err
+		}
+	}
+	k.review(o)
+	return k, nil
+}
+
+// settle adds the policies that are on disk, and returns keys without certificates.
+func settle(p *policies, o Options) (*keys, error) {
+	saved := p.readSaved(o.Installation, ".")
+	foreign := p.followExport(o.Dir)
+	if foreign != nil && !o.Force {
+		return nil, failure.Advise(failure.Newf(failure.Failed, "%s is not a trust file of this installation: %w", filepath.Join(o.Dir, trustFile), foreign),
+			"choose another directory, or give --force to replace it")
+	}
+	all, err := p.all()
+	if err != nil {
+		return nil, err
+	}
+	k := &keys{trust: p.trust, policies: all, policy: all[len(all)-1], history: historyOf(all), certificates: certificates{}, foreign: foreign != nil}
+	if saved.serial > k.policy.Serial {
+		o.Warn("%s holds policy %d, but policy %d is exported; if that policy is in force, give its file with --trust", saved.file, saved.serial, k.policy.Serial)
+	}
+	if !all[0].Previous.IsZero() {
+		o.Warn("the policies before policy %d were not found, so their keys are not exported; give --dashboard, or put their files policy-SERIAL.json into this directory", all[0].Serial)
+	}
+	_, k.witnesses, err = k.trust.Pinned()
+	return k, err
+}
+
+// addFiles adds all but the keyring packages.
+func (k *keys) addFiles(c *collection, logURL string) {
+	c.encode(trustFile, k.trust.Encode)
+	for _, v := range k.policies {
+		c.encode(fmt.Sprintf("policies/%d.json", v.Serial), v.Envelope.Encode)
+	}
 	c.addTrustedRoot(k.policy)
 	var signer string
 	for _, s := range k.policy.Signers {
@@ -65,95 +180,23 @@ func Trust(trust evidence.Trust, o Options) ([]File, []Missing, error) {
 		c.add(name, pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: s.Key.SPKI()}))
 		signer = cmp.Or(signer, name)
 	}
-	c.encode("tlog-policy", k.tlogPolicy(o.LogURL).Marshal)
-	keyring, missing := k.addKeyrings(&c)
-	c.encode("README", func() ([]byte, error) { return k.readme(signer, keyring) })
-	if c.err != nil {
-		return nil, nil, failure.New(failure.Unverified, c.err)
-	}
-	return c.files, missing, nil
+	c.encode("tlog-policy", k.tlogPolicy(logURL).Marshal)
+	k.addReadme(c, signer, k.addKeyrings(c))
+	k.addKeyFiles(c)
+	k.addWebKeyDirectory(c)
 }
 
-// keys are the keys to export.
-type keys struct {
-	policy    *policy.Version
-	witnesses policy.Witnesses
-	found     map[string]*openpgp.Certificate // by fingerprint of the signing key
-}
-
-func (k *keys) readBundle(path string, trust evidence.Trust) error {
-	e, err := verify.Open(path, trust)
-	if err != nil {
-		return err
-	}
-	k.policy = e.Policy
-	for _, raw := range e.Certificates {
-		c, err := openpgp.ParseCertificate(raw)
-		if err != nil {
-			return failure.Newf(failure.Unverified, "%s: %w", path, err)
-		}
-		k.found[c.Fingerprint()] = c
+// packages returns the keyring packages, or nil if they would break their clients.
+func (k *keys) packages(name string, warn func(string, ...any)) *packages {
+	switch first := k.policies[0]; {
+	case slices.ContainsFunc(k.history.inUse(), func(p period) bool { return k.certificates[p.Fingerprint] == nil }):
+		warn("no keyring package is written while a certificate of policy %d is missing", k.policy.Serial)
+	case name == "" && !first.Previous.IsZero():
+		warn("no keyring package is written, because its name comes from the first policy; give the name with --keyring")
+	default:
+		return &packages{k, cmp.Or(name, first.Log.Origin)}
 	}
 	return nil
-}
-
-// readKeyring takes the certificates that the policy names, and ignores others beside them.
-func (k *keys) readKeyring(path string) error {
-	data, err := config.ReadFile(path, openpgp.MaxKeyring)
-	if err != nil {
-		return err
-	}
-	keyring, err := openpgp.SplitKeyring(data)
-	if err != nil {
-		return fmt.Errorf("%s: %w", path, err)
-	}
-	var others []error
-	for _, raw := range keyring {
-		if err := k.take(raw); err != nil {
-			others = append(others, fmt.Errorf("%s: %w", path, err))
-		}
-	}
-	if len(others) < len(keyring) {
-		return nil
-	}
-	return failure.Advise(errors.Join(others...), "do not trust a certificate that the policy does not name; if it is newer than the policy, "+
-		"give the newer policy with --trust: the admin's command wrote it to policy-SERIAL.json in the directory where it ran")
-}
-
-func (k *keys) take(raw []byte) error {
-	c, err := openpgp.ParseCertificate(raw)
-	if err != nil {
-		return err
-	}
-	if suites, indexes := k.policy.Uses(c.Fingerprint()); suites+indexes == 0 {
-		return fmt.Errorf("signing key %s belongs to no suite of policy %d", c.Fingerprint(), k.policy.Serial)
-	}
-	k.found[c.Fingerprint()] = c
-	return nil
-}
-
-// addKeyrings adds a keyring for the files of each suite, and returns the name of the first.
-// Each index gets a keyring of its own, so that apt does not trust the key of the files.
-func (k *keys) addKeyrings(to *collection) (first string, missing []Missing) {
-	for i := range k.policy.Suites {
-		suite := &k.policy.Suites[i]
-		var keyring []byte
-		for _, c := range suite.Certificates {
-			switch found := k.found[c.Fingerprint]; {
-			case found == nil:
-				missing = append(missing, Missing{suite.Name, c.Fingerprint})
-			case c.Use == policy.UseIndex:
-				to.add(suite.Name+"."+c.Index+".pgp", found.Binary())
-			default:
-				keyring = append(keyring, found.Binary()...)
-			}
-		}
-		if len(keyring) > 0 {
-			to.add(suite.Name+".pgp", keyring)
-			first = cmp.Or(first, suite.Name+".pgp")
-		}
-	}
-	return first, missing
 }
 
 func (k *keys) tlogPolicy(logURL string) translog.TLogPolicy {
@@ -167,10 +210,9 @@ func (k *keys) tlogPolicy(logURL string) translog.TLogPolicy {
 	return p
 }
 
-// readme uses the names of a signer's file and of a keyring in its examples, if there are any.
-func (k *keys) readme(signer, keyring string) ([]byte, error) {
-	var out bytes.Buffer
-	err := readme.Execute(&out, struct {
+// addReadme uses the names of a signer's file and of a keyring in its examples, if there are any.
+func (k *keys) addReadme(to *collection, signer, keyring string) {
+	to.render("README", "README", struct {
 		Origin          string
 		Serial          uint64
 		Digest          attest.Digest
@@ -187,7 +229,6 @@ func (k *keys) readme(signer, keyring string) ([]byte, error) {
 		OneKey:      k.oneKey(),
 		Signer:      cmp.Or(signer, "statement-SIGNER.pub"), Keyring: cmp.Or(keyring, "SUITE.pgp"),
 	})
-	return out.Bytes(), err
 }
 
 // oneKey reports whether a certificate signs both files and an index.

@@ -38,7 +38,12 @@ func (q *indexRequest) write(ctx context.Context, kind string) ([]string, error)
 	if err != nil {
 		return nil, adviseRetry(err)
 	}
-	bundle, report, err := q.verify(data)
+	var bundle *evidence.IndexBundle
+	var report *evidence.IndexReport
+	data, err = q.withProof(ctx, data, func(data []byte) (err error) {
+		bundle, report, err = q.verify(data)
+		return err
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -95,18 +100,28 @@ func (q *indexRequest) verify(data []byte) (*evidence.IndexBundle, *evidence.Ind
 }
 
 // VerifyDatabase verifies a pacman database against the evidence that [Client.SignIndex] has
-// written beside it.
-func VerifyDatabase(path string, trust evidence.Trust) error {
+// written beside it. It calls connect only if the evidence needs a proof from the coordinator.
+func VerifyDatabase(ctx context.Context, path string, trust evidence.Trust, connect func(context.Context) (*Client, error)) error {
 	data, err := config.ReadFile(path+indexformat.EvidenceEnding, evidence.MaxBundle)
 	if err != nil {
 		return err
 	}
-	f, err := os.Open(path)
-	if err != nil {
+	check := func(data []byte) error {
+		f, err := os.Open(path)
+		if err != nil {
+			return err
+		}
+		defer f.Close()
+		_, _, err = verifyIndex(data, trust, path, f)
 		return err
 	}
-	defer f.Close()
-	_, _, err = verifyIndex(data, trust, path, f)
+	if err := check(data); !errors.Is(err, evidence.ErrNeedsProof) {
+		return err
+	}
+	c, err := connect(ctx)
+	if err == nil {
+		_, err = c.withProof(ctx, data, check)
+	}
 	return err
 }
 

@@ -1,6 +1,7 @@
 package publisher
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"os"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/evidencefile"
 	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/internal/lookup"
 	"github.com/reprosign/reprosign/internal/userfile"
@@ -97,7 +99,8 @@ func (r WaitResult) Caveats() []string {
 }
 
 // saveEvidence leaves a verified bundle in a directory. Several files of one
-// release share it, so the same bytes are written once.
+// release share it, so the same bytes are written once. A file that is there gets a newer proof,
+// and keeps its own if the bundle has none.
 func (r WaitResult) saveEvidence(dir string) error {
 	const dirMode = 0o755
 	if err := os.MkdirAll(dir, dirMode); err != nil {
@@ -109,8 +112,22 @@ func (r WaitResult) saveEvidence(dir string) error {
 	}
 	defer root.Close()
 	name := r.Report.Release.String() + ".evidence.json"
-	if old, err := root.ReadFile(name); err == nil && string(old) == string(r.bundle) {
+	old, err := root.ReadFile(name)
+	if err == nil && (bytes.Equal(old, r.bundle) || bytes.Equal(withoutProof(old), r.bundle)) {
 		return nil
 	}
-	return userfile.WriteIn(root, name, r.bundle, false)
+	return userfile.WriteIn(root, name, r.bundle, err == nil && bytes.Equal(withoutProof(old), withoutProof(r.bundle)))
+}
+
+// withoutProof returns evidence as the coordinator stores it, and other bytes as they are.
+func withoutProof(data []byte) []byte {
+	f, err := evidencefile.Parse(data)
+	if err != nil {
+		return data
+	}
+	stored, err := f.SetProof(nil)
+	if err != nil {
+		return data
+	}
+	return stored
 }

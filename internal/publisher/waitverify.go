@@ -23,11 +23,15 @@ func (c *Client) verifyRelease(ctx context.Context, t lookup.Target, status *bus
 	if len(reply.Evidence) == 0 {
 		return nil, nil, unverified("the coordinator reports the release as signed, but returned no evidence")
 	}
-	bundle, err := evidence.Parse(reply.Evidence)
-	if err != nil {
-		return nil, nil, failure.New(failure.Unverified, err)
-	}
-	report, err := evidence.Verify(bundle, c.Trust)
+	var bundle *evidence.Bundle
+	var report *evidence.Report
+	data, err := c.withProof(ctx, reply.Evidence, func(data []byte) (err error) {
+		if bundle, err = evidence.Parse(data); err != nil {
+			return failure.New(failure.Unverified, err)
+		}
+		report, err = evidence.Verify(bundle, c.Trust)
+		return err
+	})
 	if err != nil {
 		return nil, nil, err
 	}
@@ -36,7 +40,7 @@ func (c *Client) verifyRelease(ctx context.Context, t lookup.Target, status *bus
 			return nil, nil, check
 		}
 	}
-	return report, reply.Evidence, nil
+	return report, data, nil
 }
 
 func unverified(format string, args ...any) error {

@@ -36,7 +36,7 @@ type Signer interface {
 	// [publisher.Client.UpdatePackageSignatures].
 	UpdatePackages(ctx context.Context, database, dir string) error
 	// Verify checks a database against the evidence beside it.
-	Verify(database string) error
+	Verify(ctx context.Context, database string) error
 }
 
 // Hook is what the hooks of all tools need.

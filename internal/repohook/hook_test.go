@@ -46,7 +46,7 @@ func (s *signer) Find(context.Context, string) (time.Duration, error) { return s
 
 func (s *signer) UpdatePackages(context.Context, string, string) error { return nil }
 
-func (s *signer) Verify(database string) error {
+func (s *signer) Verify(_ context.Context, database string) error {
 	if !bytes.Equal(read(s.t, database+".sig"), signature(read(s.t, database))) {
 		return errors.New("not verified")
 	}

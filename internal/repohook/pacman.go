@@ -136,7 +136,7 @@ func (r *pacman) verifyServed(ctx context.Context) error {
 	case !r.verify || !exists(database):
 		return nil
 	case exists(database + evidenceEnding):
-		return r.Signer.Verify(database)
+		return r.Signer.Verify(ctx, database)
 	case exists(database + signatureEnding):
 		return r.run(ctx, "gpg", "--verify", database+signatureEnding, database)
 	default:

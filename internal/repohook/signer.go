@@ -34,12 +34,18 @@ func (s *PublisherSigner) Close() {
 	}
 }
 
+// connected returns the client, and makes it at the first call.
+func (s *PublisherSigner) connected(ctx context.Context) (c *publisher.Client, err error) {
+	if s.client == nil {
+		s.client, err = s.Connect(ctx)
+	}
+	return s.client, err
+}
+
 // choose reads an index and finds it in the policy.
 func (s *PublisherSigner) choose(ctx context.Context, index string) (x *publisher.Index, t publisher.IndexTarget, err error) {
-	if s.client == nil {
-		if s.client, err = s.Connect(ctx); err != nil {
-			return nil, t, err
-		}
+	if _, err := s.connected(ctx); err != nil {
+		return nil, t, err
 	}
 	if x, err = publisher.ReadIndex(index); err != nil {
 		return nil, t, err
@@ -92,10 +98,10 @@ func (s *PublisherSigner) UpdatePackages(ctx context.Context, database, dir stri
 }
 
 // Verify implements [Signer].
-func (s *PublisherSigner) Verify(database string) error {
+func (s *PublisherSigner) Verify(ctx context.Context, database string) error {
 	trust, err := s.Trust()
 	if err != nil {
 		return err
 	}
-	return publisher.VerifyDatabase(database, trust)
+	return publisher.VerifyDatabase(ctx, database, trust, s.connected)
 }

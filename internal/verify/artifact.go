@@ -27,12 +27,12 @@ func openRelease(path string, data []byte, trust evidence.Trust) (*Evidence, err
 	}
 	q, d := report.Request, report.Decision
 	return &Evidence{
-		Policy: report.Policy, Certificates: bundle.Certificates,
+		Policies: bundle.Policies, Certificates: bundle.Certificates,
 		result: Result{
 			Steps: StepsOf(report.Steps), Caveats: report.Caveats(), Release: report.Release,
 			Suite: q.Suite, Source: q.Source, Version: q.Version, Architecture: q.Architecture, Ground: string(d.Ground),
-			Policy: &Policy{report.Policy.Serial, report.Policy.Digest, d.Threshold, d.Operators},
-			Log:    &Entry{report.LogIndex, report.TreeSize}, Witnesses: WitnessesOf(report.Witnesses), unwitnessed: report.Unwitnessed,
+			Policy: &Policy{report.Policy.Serial, report.Policy.Digest, d.Threshold, d.Operators}, TrustedSerial: report.Pinned.Serial,
+			Log: &Entry{report.LogIndex, report.TreeSize}, Witnesses: WitnessesOf(report.Witnesses), unwitnessed: report.Unwitnessed,
 		},
 		check: func(r *Result, file string, o Options) error {
 			if err := r.checkArtifact(report, file, o.Name); err != nil {

@@ -1,17 +1,14 @@
 package verify
 
 import (
-	"errors"
 	"fmt"
 	"path/filepath"
 	"slices"
 
+	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/attest/openpgp"
-	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/attest/translog"
 	"github.com/reprosign/reprosign/internal/config"
-	"github.com/reprosign/reprosign/internal/failure"
 )
 
 // maxSignatureFile bounds a detached signature, in bytes. An armored one has a few thousand.
@@ -47,8 +44,8 @@ func Files(files []string, bundle string, trust evidence.Trust, o Options) []Res
 
 // Evidence is verified evidence of a release or of a repository index.
 type Evidence struct {
-	Policy       *policy.Version // of the decision
-	Certificates [][]byte        // OpenPGP certificates, binary
+	Policies     []*attest.Envelope // oldest first; those before the trusted one are not verified
+	Certificates [][]byte           // OpenPGP certificates, binary
 
 	result Result // what holds for all files
 	check  func(r *Result, file string, o Options) error
@@ -84,35 +81,4 @@ func (r *Result) checkDetached(path string, compare func(signature []byte) error
 	}
 	r.stepf("detached signature", "%s is the one in the evidence", filepath.Base(path))
 	return nil
-}
-
-// adviseOnEvidence adds what to do when the evidence does not verify. Nothing is known of the file then.
-func adviseOnEvidence(err error) error {
-	var advice string
-	switch {
-	case errors.Is(err, translog.ErrNotWitnessed):
-		advice = "if the log's witnesses were replaced since you got your trust file, ask the admins for the new one"
-	case errors.Is(err, policy.ErrUnreadable):
-		advice = "the evidence may be valid, but checking it requires a newer reprosign"
-	case errors.Is(err, policy.ErrStale):
-		advice = "if you accept the keys of that older policy, including those that were replaced since, verify with the trust file of that time"
-	case failure.StatusOf(err) == failure.Unverified:
-		advice = "download its evidence again"
-	default:
-		return err
-	}
-	return failure.Advise(err, "the file itself was not checked; %s", advice)
-}
-
-// adviseOnFile adds what to do when a file does not match valid evidence.
-func adviseOnFile(err error) error {
-	switch {
-	case len(failure.Advice(err)) > 0:
-		return err
-	case errors.Is(err, evidence.ErrUnsigned):
-		return failure.Advise(err, "do not use the file; if its release is signed by now, download the evidence again")
-	case failure.StatusOf(err) == failure.Unverified:
-		return failure.Advise(err, "do not use the file; if it came from a mirror, download file and evidence again")
-	}
-	return err
 }

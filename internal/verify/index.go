@@ -19,10 +19,11 @@ func openIndex(path string, data []byte, trust evidence.Trust) (*Evidence, error
 	}
 	d := report.Decision
 	return &Evidence{
-		Policy: report.Policy, Certificates: [][]byte{bundle.Certificate},
+		Policies: bundle.Policies, Certificates: bundle.Certificates(),
 		result: Result{
 			Steps: StepsOf(report.Steps), Caveats: report.Caveats(), Suite: d.Suite, Ground: string(attest.GroundCoverage),
 			Log: &Entry{report.LogIndex, report.TreeSize}, Witnesses: WitnessesOf(report.Witnesses), unwitnessed: report.Unwitnessed,
+			TrustedSerial: report.Pinned.Serial,
 			Index: &Index{
 				Name: d.Index, Summary: evidence.IndexSummary(d), PolicySerial: d.PolicySerial, Rule: d.Rule,
 				SHA256: d.File.SHA256, Date: d.Date, ValidUntil: d.ValidUntil, Shared: report.Shared,

@@ -10,12 +10,12 @@ import (
 	"github.com/reprosign/reprosign/internal/failure"
 )
 
-// ReadTrust reads a trust file: a signed policy, or the output of reprosign trust new.
+// ReadTrust reads a trust file: a signed policy, or what reprosign trust export or trust new writes.
 func ReadTrust(path string) (evidence.Trust, error) {
 	data, err := config.ReadJSON(path, evidence.MaxTrust)
 	if errors.Is(err, attest.ErrMalformed) {
 		return evidence.Trust{}, failure.Advise(fmt.Errorf("parsing trust file: %w", err),
-			"a trust file is the signed policy, as reprosign policy sign writes it, or the output of trust new")
+			"a trust file is the signed policy, as reprosign policy sign writes it, the trust.json of trust export, or the output of trust new")
 	}
 	if err != nil {
 		return evidence.Trust{}, err

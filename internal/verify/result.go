@@ -25,6 +25,7 @@ type Result struct {
 	Version       string           `json:"version,omitzero"`
 	Architecture  string           `json:"architecture,omitzero"`
 	Policy        *Policy          `json:"policy,omitzero"`
+	TrustedSerial uint64           `json:"trusted_policy_serial,omitzero"` // of the trust file
 	Ground        string           `json:"ground,omitzero"`
 	Log           *Entry           `json:"log,omitzero"`
 	Witnesses     []Witness        `json:"witnesses,omitzero"`
@@ -43,6 +44,14 @@ func (r *Result) Err() error { return r.err }
 
 // Unwitnessed reports whether the witnesses could all belong to the log's operator and one other.
 func (r *Result) Unwitnessed() bool { return r.unwitnessed }
+
+// DecidedUnder returns the serial of the policy under which the file was decided.
+func (r *Result) DecidedUnder() uint64 {
+	if r.Index != nil {
+		return r.Index.PolicySerial
+	}
+	return r.Policy.Serial
+}
 
 // OfFile returns the steps and caveats without those about the evidence itself.
 func (r *Result) OfFile() (steps []Step, caveats []string) {

@@ -31,7 +31,7 @@ func Votes(path string, trust evidence.Trust) (release attest.Digest, votes []Vo
 	}
 	valid, err := file.Verify(trust)
 	if err != nil {
-		return release, nil, invalid("votes not verified", err)
+		return release, nil, Explain(invalid("votes not verified", err))
 	}
 	for _, v := range valid {
 		votes = append(votes, Vote{words.Plain(v.Rebuilder), words.Plain(v.Operator), v.Outcome, v.Set, v.Artifacts})

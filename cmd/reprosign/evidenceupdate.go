@@ -1,0 +1,118 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+
+	"github.com/spf13/cobra"
+
+	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/internal/failure"
+	"github.com/reprosign/reprosign/internal/query"
+	"github.com/reprosign/reprosign/internal/userfile"
+	"github.com/reprosign/reprosign/internal/verify"
+	"github.com/reprosign/reprosign/internal/words"
+)
+
+type updateDocument struct {
+	Schema string        `json:"schema"`
+	Files  []updatedFile `json:"files"`
+}
+
+type updatedFile struct {
+	File    string `json:"file"`
+	Updated bool   `json:"updated"`
+	Error   string `json:"error,omitzero"`
+}
+
+func (a *app) evidenceUpdateCommand() *cobra.Command {
+	var output string
+	cmd := &cobra.Command{
+		Use:   "update BUNDLE… --dashboard URL --trust FILE",
+		Short: "Make old evidence verify with the newest trust file",
+		Long: `Add to the evidence of a release or an index the proof that its decision was logged before its policy ended.
+Evidence needs this proof after keys or rules have changed, because the old keys may have been stolen since. It needs
+a new one after the log's key or witnesses have changed.
+
+The dashboard is not trusted. A file is replaced only if it then verifies with your trust file, and with the newest
+policy that follows from it. A file that verifies already stays as it is.`,
+		Example: `  reprosign evidence update hello.evidence.json --dashboard https://releases.example.org --trust trust.json
+  reprosign evidence update archive/*.evidence.json --dashboard https://releases.example.org --trust trust.json`,
+		Args: cobra.MinimumNArgs(1),
+		RunE: a.do(func(ctx context.Context, args []string) error {
+			if err := oneOf("output", output, "text", "json"); err != nil {
+				return err
+			}
+			files, err := userfile.Expand(args)
+			if err != nil {
+				return err
+			}
+			updater, err := a.updater(ctx)
+			if err != nil {
+				return err
+			}
+			return a.updateFiles(ctx, updater, files, output)
+		}),
+	}
+	outputFlag(cmd, &output, "text", "json")
+	a.takes(cmd, "trust", "dashboard")
+	return cmd
+}
+
+func (a *app) updater(ctx context.Context) (*verify.Updater, error) {
+	if a.settings.Dashboard == "" {
+		return nil, failure.Usagef("setting dashboard is missing; give --dashboard URL")
+	}
+	trust, err := a.trust()
+	if err != nil {
+		return nil, err
+	}
+	dashboard, err := query.OpenDashboard(a.settings.Dashboard)
+	if err != nil {
+		return nil, err
+	}
+	return verify.NewUpdater(ctx, dashboard, trust)
+}
+
+// updateFiles continues after a file that fails, and returns the worst error.
+func (a *app) updateFiles(ctx context.Context, updater *verify.Updater, files []string, output string) error {
+	doc := updateDocument{Schema: "reprosign/evidence-update/v1"}
+	var failures []error
+	for _, file := range files {
+		updated, err := updater.Update(ctx, file)
+		result := updatedFile{File: file, Updated: updated}
+		switch {
+		case ctx.Err() != nil:
+			return ctx.Err()
+		case err != nil:
+			failures, result.Error = append(failures, err), words.Plain(err.Error())
+		case output == "json":
+		case updated:
+			a.print("updated: %s", file)
+		default:
+			a.print("up to date: %s", file)
+		}
+		doc.Files = append(doc.Files, result)
+	}
+	if output == "json" {
+		if err := a.printJSON(doc); err != nil {
+			return err
+		}
+	}
+	return a.reportAllButWorst(failures)
+}
+
+// explainEvidence adds what to do if the evidence in a file does not fit the trust file.
+func (a *app) explainEvidence(err error, bundle string) error {
+	return a.adviseUpdate(verify.Explain(err), bundle)
+}
+
+// adviseUpdate names the command that helps if the evidence in a file needs a proof.
+func (a *app) adviseUpdate(err error, bundle string) error {
+	if !errors.Is(err, evidence.ErrNeedsProof) {
+		return err
+	}
+	return failure.Advise(err, "add the proof with: reprosign evidence update %s --dashboard %s --trust %s",
+		shellQuoted(bundle), shellQuoted(cmp.Or(a.settings.Dashboard, "URL")), shellQuoted(a.settings.Trust))
+}

@@ -1,0 +1,181 @@
+package export
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/openpgp"
+	"github.com/reprosign/reprosign/internal/config"
+	"github.com/reprosign/reprosign/internal/failure"
+	"github.com/reprosign/reprosign/monitor"
+)
+
+// errNotNamed marks a certificate that is not exported.
+var errNotNamed = errors.New("belongs to no suite")
+
+// certificates are the certificates that were found, by the fingerprint of the signing key.
+type certificates map[string]*openpgp.Published
+
+// of returns those with the fingerprints, as far as they were found.
+func (all certificates) of(fingerprints []string) []*openpgp.Published {
+	var found []*openpgp.Published
+	for _, f := range fingerprints {
+		if c := all[f]; c != nil {
+			found = append(found, c)
+		}
+	}
+	return found
+}
+
+// join returns a binary keyring.
+func (all certificates) join(fingerprints []string) []byte {
+	var keyring []byte
+	for _, c := range all.of(fingerprints) {
+		keyring = append(keyring, c.Binary()...)
+	}
+	return keyring
+}
+
+func isRevoked(c *openpgp.Published) bool {
+	_, revoked := c.Revocation()
+	return revoked
+}
+
+// inUse returns the certificates of the newest policy, as far as they were found.
+func (k *keys) inUse() []*openpgp.Published {
+	return k.certificates.of(k.history.inUse().fingerprints())
+}
+
+// take adds a certificate that a policy names. All versions of it are merged, so that an outdated
+// file cannot undo an extension or a revocation.
+func (k *keys) take(raw []byte) error {
+	c, err := openpgp.ParsePublished(raw)
+	if err != nil {
+		return err
+	}
+	fingerprint := c.Certificate().Fingerprint()
+	if !slices.Contains(k.history.fingerprints(), fingerprint) {
+		return fmt.Errorf("signing key %s %w of policy %d", fingerprint, errNotNamed, k.policy.Serial)
+	}
+	if known := k.certificates[fingerprint]; known != nil {
+		if c, err = known.Merge(raw); err != nil {
+			return err
+		}
+	}
+	k.certificates[fingerprint] = c
+	return nil
+}
+
+// readKeyring takes the certificates in a file that a policy names, and ignores others beside them.
+func (k *keys) readKeyring(path string) error {
+	data, err := config.ReadFile(path, openpgp.MaxKeyring)
+	if err != nil {
+		return err
+	}
+	if bytes.HasPrefix(data, []byte("Signing key ")) { // a file of keys/
+		start := bytes.Index(data, []byte("\n-----BEGIN"))
+		if start < 0 {
+			return nil
+		}
+		data = data[start+1:]
+	}
+	keyring, err := openpgp.SplitKeyring(data)
+	if err != nil {
+		return fmt.Errorf("%s: %w", path, err)
+	}
+	var others []error
+	for _, raw := range keyring {
+		if err := k.take(raw); err != nil {
+			others = append(others, fmt.Errorf("%s: %w", path, err))
+		}
+	}
+	switch {
+	case len(keyring) == 0:
+		return fmt.Errorf("%s: it contains no certificate", path)
+	case len(others) < len(keyring):
+		return nil
+	}
+	return errors.Join(others...)
+}
+
+// readGiven takes the certificates that the user named.
+func (k *keys) readGiven(files []string, ofBundle [][]byte) error {
+	for _, file := range files {
+		err := k.readKeyring(file)
+		if errors.Is(err, errNotNamed) {
+			return failure.Advise(err, "do not trust a certificate that the policy does not name; if it is newer than the policy, "+
+				"give the newer policy with --trust: the admin's command wrote it to policy-SERIAL.json in the directory where it ran")
+		}
+		if err != nil {
+			return err
+		}
+	}
+	for _, raw := range ofBundle {
+		if err := k.take(raw); err != nil {
+			return failure.Newf(failure.Unverified, "certificate in the evidence: %w", err)
+		}
+	}
+	return nil
+}
+
+// readExported takes the certificates of the export before. A damaged file is an error, because
+// it may hold the only copy of a revocation.
+func (k *keys) readExported(dir string) error {
+	for _, file := range filesIn(filepath.Join(dir, "keys"), "", ".txt") {
+		if !slices.ContainsFunc(k.history.fingerprints(), func(f string) bool { return filepath.Join(dir, keyFile(f)) == file }) {
+			continue
+		}
+		if err := k.readKeyring(file); err != nil {
+			return failure.Advise(err, "restore the file from the published directory, or remove it and give the newest certificate with --certificate")
+		}
+	}
+	return nil
+}
+
+// readInstalled takes the certificates of an installation, which keeps them beside its policy.
+func (k *keys) readInstalled(dir string, warn func(string, ...any)) {
+	for _, file := range filesIn(filepath.Join(dir, "certificates"), "", ".asc") {
+		if err := k.readKeyring(file); err != nil && !errors.Is(err, errNotNamed) {
+			warn("%v; the file is ignored", err)
+		}
+	}
+}
+
+// download takes the certificates that a dashboard has: those that have signed.
+func (k *keys) download(ctx context.Context, o Options) error {
+	for _, fingerprint := range k.history.fingerprints() {
+		data, err := o.Dashboard.Certificate(ctx, fingerprint)
+		if err == nil {
+			err = k.take(data)
+		}
+		if err != nil && !errors.Is(err, monitor.ErrMissing) {
+			return fmt.Errorf("downloading certificate %s: %w", fingerprint, err)
+		}
+	}
+	return nil
+}
+
+// review warns of certificates that are missing, and of those in use that clients refuse.
+func (k *keys) review(o Options) {
+	for _, r := range k.history.keyrings() {
+		for _, fingerprint := range slices.Concat(r.current, r.retired) {
+			c := k.certificates[fingerprint]
+			if c == nil {
+				o.Warn("suite %s: the certificate with signing key %s is missing; give it with --certificate", r.suite, fingerprint)
+				continue
+			}
+			switch end, ends := c.Certificate().Expires(); {
+			case !slices.Contains(r.current, fingerprint):
+			case isRevoked(c):
+				o.Warn("key %s is revoked, but policy %d uses it for the %v; remove it with reprosign policy edit --remove-certificate", fingerprint, k.policy.Serial, r.purpose)
+			case ends && !o.Now.Before(end):
+				o.Warn("key %s for the %v expired at %v; extend it with reprosign-signer key extend, and export again", fingerprint, r.purpose, attest.At(end))
+			}
+		}
+	}
+}

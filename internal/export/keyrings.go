@@ -1,0 +1,163 @@
+package export
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/openpgp"
+	"github.com/reprosign/reprosign/attest/policy"
+)
+
+// purpose is what a key signs: one index of a suite, or the suite's files if index is empty.
+type purpose struct{ suite, index string }
+
+// name is unique, because the names of suites and indexes contain no dots.
+func (p purpose) name() string {
+	if p.index == "" {
+		return p.suite
+	}
+	return p.suite + "." + p.index
+}
+
+// String implements fmt.Stringer.
+func (p purpose) String() string {
+	if p.index == "" {
+		return "files of suite " + p.suite
+	}
+	return fmt.Sprintf("index %s of suite %s", p.index, p.suite)
+}
+
+// period is a time in which the policies gave a key one purpose.
+type period struct {
+	Fingerprint string
+	Purpose     purpose
+	From        *policy.Version // the first policy that names it
+	Until       *policy.Version // the first later one that does not; nil while the key is in use
+}
+
+// history is all periods, in the order of their beginnings.
+type history []period
+
+// historyOf reads the periods from policies, oldest first.
+func historyOf(policies []*policy.Version) history {
+	var h history
+	for _, v := range policies {
+		var named history
+		for i := range v.Suites {
+			for _, c := range v.Suites[i].Certificates {
+				named = append(named, period{Fingerprint: c.Fingerprint, Purpose: purpose{v.Suites[i].Name, c.Index}, From: v})
+			}
+		}
+		for i, p := range h {
+			if p.Until == nil && !named.uses(p.Fingerprint, p.Purpose) {
+				h[i].Until = v
+			}
+		}
+		for _, p := range named {
+			if !h.uses(p.Fingerprint, p.Purpose) {
+				h = append(h, p)
+			}
+		}
+	}
+	return h
+}
+
+// uses reports whether a key is still in use for a purpose.
+func (h history) uses(fingerprint string, of purpose) bool {
+	return slices.ContainsFunc(h, func(p period) bool { return p.Until == nil && p.Fingerprint == fingerprint && p.Purpose == of })
+}
+
+// fingerprints returns each key once.
+func (h history) fingerprints() []string {
+	var all []string
+	for _, p := range h {
+		all = appendOnce(all, p.Fingerprint)
+	}
+	return all
+}
+
+// inUse returns the periods that have not ended.
+func (h history) inUse() history {
+	return slices.DeleteFunc(slices.Clone(h), func(p period) bool { return p.Until != nil })
+}
+
+// keyring is the keys of one purpose, by fingerprint. Keys of different purposes are never in
+// one file: a client would accept each of them for everything.
+type keyring struct {
+	purpose
+	current, retired []string
+}
+
+func (h history) keyrings() []keyring {
+	var all []keyring
+	for _, p := range h {
+		i := slices.IndexFunc(all, func(r keyring) bool { return r.purpose == p.Purpose })
+		if i < 0 {
+			i, all = len(all), append(all, keyring{purpose: p.Purpose})
+		}
+		if r := &all[i]; h.uses(p.Fingerprint, p.Purpose) {
+			r.current = appendOnce(r.current, p.Fingerprint)
+		} else {
+			r.retired = appendOnce(r.retired, p.Fingerprint)
+		}
+	}
+	return all
+}
+
+func appendOnce(list []string, s string) []string {
+	if slices.Contains(list, s) {
+		return list
+	}
+	return append(list, s)
+}
+
+// addKeyrings adds the keys in use for each purpose, and the retired ones apart from them. It
+// returns the name of the first keyring for files, if there is one.
+func (k *keys) addKeyrings(to *collection) (first string) {
+	for _, r := range k.history.keyrings() {
+		if current := k.certificates.join(r.current); len(current) > 0 {
+			to.add(r.name()+".pgp", current)
+			if r.index == "" {
+				first = cmp.Or(first, r.name()+".pgp")
+			}
+		}
+		if retired := k.certificates.join(r.retired); len(retired) > 0 {
+			to.add("retired/"+r.name()+".pgp", retired)
+		}
+	}
+	return first
+}
+
+// addKeyFiles adds a file for each key, with its dates of use before its certificate.
+func (k *keys) addKeyFiles(to *collection) {
+	for _, fingerprint := range k.history.fingerprints() {
+		c := k.certificates[fingerprint]
+		to.render(keyFile(fingerprint), "key", struct {
+			Fingerprint, Validity string
+			Published             *openpgp.Published
+			Periods               history
+		}{
+			fingerprint, validity(c), c,
+			slices.DeleteFunc(slices.Clone(k.history), func(p period) bool { return p.Fingerprint != fingerprint }),
+		})
+	}
+}
+
+func keyFile(fingerprint string) string { return "keys/" + fingerprint + ".txt" }
+
+// validity describes a certificate, which may be missing.
+func validity(c *openpgp.Published) string {
+	if c == nil {
+		return ""
+	}
+	from := attest.At(c.Certificate().KeyCreated())
+	if r, revoked := c.Revocation(); revoked {
+		return fmt.Sprintf("from %v, revoked at %v: %v", from, attest.At(r.Created), r.Reason)
+	}
+	if end, ends := c.Certificate().Expires(); ends {
+		return fmt.Sprintf("from %v until %v", from, attest.At(end))
+	}
+	return fmt.Sprintf("from %v, does not expire", from)
+}

@@ -1,0 +1,89 @@
+package export
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"regexp"
+	"slices"
+	"time"
+
+	"github.com/reprosign/reprosign/attest"
+)
+
+// packageName matches the names that both dpkg and pacman accept, and that need no quotes.
+var packageName = regexp.MustCompile(`^[a-z0-9][a-z0-9.-]*$`)
+
+// packages are the keyring packages. Their names begin with name.
+type packages struct {
+	*keys
+	name string
+}
+
+// version is the version of the keyring packages. It follows from their content, so that exports on
+// different machines agree: a new policy, an extension, a revocation and a certification each raise it.
+type version struct {
+	Serial   int64       `json:"serial"`   // of the policy
+	Signed   attest.Time `json:"signed"`   // the newest signature of a key over its own certificate
+	Revision int64       `json:"revision"` // at least the size of the certificates, which only grow
+}
+
+// String implements fmt.Stringer.
+func (v version) String() string {
+	return fmt.Sprintf("%d.%s.%d", v.Serial, v.Signed.Time().UTC().Format("20060102150405"), v.Revision)
+}
+
+func (v version) after(other version) bool {
+	return slices.Compare([]int64{v.Serial, int64(v.Signed), v.Revision}, []int64{other.Serial, int64(other.Signed), other.Revision}) > 0
+}
+
+// edition is what the next export must know about the keyring packages of this one.
+type edition struct {
+	Name    string        `json:"name"`
+	Version version       `json:"version"`
+	Content attest.Digest `json:"content"` // of the sources without their version
+}
+
+// add adds the sources. Their version is higher than that of the edition before if anything in
+// them differs, for example because a later reprosign writes them differently.
+func (p *packages) add(to *collection, before edition) edition {
+	now := edition{p.name, p.leastVersion(), p.content()}
+	if !now.Version.after(before.Version) {
+		if now.Version = before.Version; now.Content != before.Content {
+			now.Version.Revision++
+		}
+	}
+	p.addSources(to, now.Version)
+	return now
+}
+
+func (p *packages) addSources(to *collection, v version) {
+	p.addDebian(to, v)
+	p.addPacman(to, v)
+}
+
+func (p *packages) leastVersion() version {
+	v := version{Serial: int64(p.policy.Serial)}
+	for _, c := range p.certificates {
+		v.Signed = max(v.Signed, attest.At(c.Certificate().Renewed()))
+		if r, revoked := c.Revocation(); revoked {
+			v.Signed = max(v.Signed, attest.At(r.Created))
+		}
+		v.Revision += int64(len(c.Binary()))
+	}
+	return v
+}
+
+func (p *packages) content() attest.Digest {
+	var c collection
+	p.addSources(&c, version{})
+	h := sha256.New()
+	for _, f := range c.files {
+		fmt.Fprintf(h, "%v %s\n", attest.SHA256(f.Data), f.Name)
+	}
+	return attest.Digest(h.Sum(nil))
+}
+
+// changed returns the date of the sources.
+func (p *packages) changed() time.Time {
+	return max(p.policy.Issued, p.leastVersion().Signed).Time().UTC()
+}

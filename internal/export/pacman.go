@@ -1,0 +1,99 @@
+package export
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest/openpgp"
+	"github.com/reprosign/reprosign/attest/packaging"
+	"github.com/reprosign/reprosign/attest/policy"
+)
+
+// neverIntroduces is the owner trust of a key in a -trusted file. pacman-key signs the key, so its
+// signatures count. But keys that it certifies must not become valid through it.
+const neverIntroduces = ":3:"
+
+// addPacman adds the sources of the keyring packages for pacman. pacman accepts each key that it
+// trusts for all repositories, so each purpose has a package of its own.
+func (p *packages) addPacman(to *collection, v version) {
+	for _, r := range p.history.keyrings() {
+		if !p.isForPacman(r.purpose) {
+			continue
+		}
+		name := p.name + "-" + r.name()
+		trusted, disabled := p.pacmanTrust(r)
+		data := struct {
+			Name, Origin string
+			Version      version
+			Purpose      purpose
+			Files        []File
+		}{name, p.policy.Log.Origin, v, r.purpose, []File{
+			{name + ".gpg", p.certificates.join(slices.Concat(r.current, r.retired))},
+			{name + "-trusted", lines(trusted, neverIntroduces)},
+			{name + "-revoked", lines(disabled, "")},
+		}}
+		dir := "pacman/" + name + "-keyring/"
+		to.render(dir+"PKGBUILD", "PKGBUILD", data)
+		to.render(dir+name+"-keyring.install", "install", data)
+		for _, f := range data.Files {
+			to.add(dir+f.Name, f.Data)
+		}
+	}
+}
+
+// isForPacman reports whether any policy had pacman's files signed for a purpose. If the purpose
+// has ended, its package is still needed to disable its keys.
+func (p *packages) isForPacman(of purpose) bool {
+	return slices.ContainsFunc(p.policies, func(v *policy.Version) bool {
+		suite, err := v.Suite(of.suite)
+		if err != nil {
+			return false
+		}
+		if of.index == "" {
+			return slices.Contains(suite.Kinds, packaging.Pacman)
+		}
+		return slices.ContainsFunc(suite.Indexes, func(x policy.Index) bool { return x.Name == of.index && x.Format == policy.IndexPacman })
+	})
+}
+
+// pacmanTrust returns the primary keys that pacman must trust, and those that it must disable.
+func (p *packages) pacmanTrust(r keyring) (trusted, disabled []string) {
+	for _, fingerprint := range slices.Concat(r.current, r.retired) {
+		c := p.certificates[fingerprint]
+		// A package keeps its signature for as long as it is in the repository. An index is signed again.
+		wanted := r.index == "" || slices.Contains(r.current, fingerprint)
+		switch {
+		case c == nil:
+			if !wanted && !p.subkeysInUse() {
+				disabled = appendOnce(disabled, fingerprint)
+			}
+		case wanted && !isRevoked(c):
+			trusted = appendOnce(trusted, primaryOf(c))
+		case !p.hasKeyInUse(primaryOf(c)):
+			disabled = appendOnce(disabled, primaryOf(c))
+		}
+	}
+	return trusted, disabled
+}
+
+// hasKeyInUse reports whether a key of the certificate with this primary key still signs for any
+// purpose. pacman can disable only whole certificates, and only for all repositories.
+func (p *packages) hasKeyInUse(primary string) bool {
+	return slices.ContainsFunc(p.inUse(), func(c *openpgp.Published) bool { return primaryOf(c) == primary && !isRevoked(c) })
+}
+
+// subkeysInUse reports whether a key whose certificate is missing could have the same primary
+// key as one that still signs.
+func (p *packages) subkeysInUse() bool {
+	return slices.ContainsFunc(p.inUse(), func(c *openpgp.Published) bool { return primaryOf(c) != c.Certificate().Fingerprint() })
+}
+
+func primaryOf(c *openpgp.Published) string { return c.Certificate().PrimaryFingerprint() }
+
+func lines(fingerprints []string, suffix string) []byte {
+	var b strings.Builder
+	for _, f := range fingerprints {
+		b.WriteString(f + suffix + "\n")
+	}
+	return []byte(b.String())
+}

@@ -1,0 +1,53 @@
+package export
+
+import (
+	"crypto/sha1" //nolint:gosec // G505: the Web Key Directory names its files by SHA-1
+	"encoding/base32"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+var zBase32 = base32.NewEncoding("ybndrfg8ejkmcpqxot1uwisza345h769").WithPadding(base32.NoPadding)
+
+// mailbox matches the address in a user id, as "Name <local@domain>" or alone. The domain becomes
+// the name of a directory, so it must be a host name.
+var mailbox = regexp.MustCompile(`(?:^|<)([^\s<>@]+)@((?:[A-Za-z0-9][A-Za-z0-9-]*\.)*[A-Za-z0-9][A-Za-z0-9-]*)(?:>|$)`)
+
+// addWebKeyDirectory adds all certificates under the addresses in their user ids, in the layout of
+// gpg-wks-client (draft-koch-openpgp-webkey-service). Retired ones stay, so that clients still
+// get their revocations.
+func (k *keys) addWebKeyDirectory(to *collection) {
+	var domains []string
+	files := map[string][]string{} // fingerprints by path
+	for _, c := range k.certificates.of(k.history.fingerprints()) {
+		for _, id := range c.Certificate().UserIDs() {
+			address := mailbox.FindStringSubmatch(id)
+			if address == nil {
+				continue
+			}
+			domain := "openpgpkey/" + strings.ToLower(address[2])
+			domains = appendOnce(domains, domain)
+			path := domain + "/hu/" + hashOfLocalPart(address[1])
+			files[path] = appendOnce(files[path], c.Certificate().Fingerprint())
+		}
+	}
+	for _, domain := range domains {
+		to.add(domain+"/policy", nil)
+	}
+	for _, path := range slices.Sorted(maps.Keys(files)) {
+		to.add(path, k.certificates.join(files[path]))
+	}
+}
+
+func hashOfLocalPart(local string) string {
+	lower := strings.Map(func(r rune) rune {
+		if r >= 'A' && r <= 'Z' { // other letters stay as they are
+			return r - 'A' + 'a'
+		}
+		return r
+	}, local)
+	sum := sha1.Sum([]byte(lower)) //nolint:gosec // G401: the same
+	return zBase32.EncodeToString(sum[:])
+}
