@@ -74,7 +74,7 @@ func (in installation) examineDisks() []health.Finding {
 // examineState reports on an installation with its own database, whose coordinator has this state
 // directory.
 func (in installation) examineState(state string, now time.Time) []health.Finding {
-	var findings []health.Finding
+	findings := []health.Finding{in.examineBackup(now)}
 	if err := box.CheckBlocked(state); err != nil && !errors.Is(err, fs.ErrPermission) {
 		findings = append(findings, health.Finding{Level: health.Stopped, Topic: health.Backup, Name: "restore", Text: err.Error()})
 	}
