@@ -3,6 +3,7 @@
 package cmd_test
 
 import (
+	"path/filepath"
 	"strings"
 	"testing"
 )
@@ -37,7 +38,12 @@ func TestLongASigningKeyLivesAsThePageSays(t *testing.T) {
 		m.run(t, keyring)
 		t.Cleanup(func() { m.run(t, "gpgconf --kill all") })
 	}
+	python, err := filepath.Abs("../examples/python/verify.py")
+	if err != nil {
+		t.Fatal(err)
+	}
 	one := g.machines["one"]
+	one.env = append(one.env, "VERIFY="+python)
 	g.machines["admin"].run(t, "gpg --quick-generate-key alpha@example.org ed25519\ngpg --armor --export >admins.asc")
 	_, printed := g.follow(t, "operate/signing-key.md", func(_ *machine, text string) {
 		switch {
@@ -51,7 +57,9 @@ gpg --import rotation/old.asc rotation/new.asc
 test $(gpg --status-fd 1 --verify rotation/announcement.asc | grep -c GOODSIG) = 2
 test $(gpg --with-colons --check-sigs | grep -c '^sig:!') = 6
 # The coordinator has the extension, and no certification by another key.
-test $(served archive.asc | gpg --list-packets | grep -c 'sigclass 0x1[03]') = 2`)
+test $(served archive.asc | gpg --list-packets | grep -c 'sigclass 0x1[03]') = 2
+reprosign verify apt/dists/stable/InRelease apt/dists/stable/*.evidence.json --trust trust/trust.json
+python3 -B "$VERIFY" --trust trust/trust.json apt/dists/stable/*.evidence.json apt/dists/stable/Release`)
 		case strings.Contains(text, "--reason compromised"):
 			one.run(t, aptUpdate+"update rotation/new.asc\nif update archive.asc; then exit 1; fi")
 		}

@@ -3,9 +3,14 @@ package openpgp
 import (
 	"crypto"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"time"
 )
+
+// ErrSubkey says that a certificate signs with a subkey. Its primary key is then elsewhere, and
+// only that one can extend it.
+var ErrSubkey = errors.New("a subkey cannot extend its certificate")
 
 // CheckExtend returns the error with which [Published.Extend] would refuse a date, without the key.
 func (c *Certificate) CheckExtend(until time.Time) error {
@@ -20,8 +25,7 @@ func (c *Certificate) CheckExtend(until time.Time) error {
 // before that: a signature has the time of its decision, which may lie in between, and sqv
 // would refuse it.
 //
-// The error wraps [ErrOtherKey] if key is not the primary key. A certificate with a subkey cannot
-// be extended here, because its primary key is elsewhere.
+// The error wraps [ErrOtherKey] if key is not the primary key, or [ErrSubkey].
 func (p *Published) Extend(key crypto.Signer, now, until time.Time) (*Published, error) {
 	extended, err := p.extend(key, now, until)
 	if err != nil {
@@ -67,12 +71,12 @@ func (c *Certificate) extension(until time.Time) ([]draft, error) {
 	switch {
 	case err != nil:
 		return nil, err
-	case c.signing.fingerprint != c.primary.fingerprint:
-		return nil, fmt.Errorf("only the primary key %s can extend it", c.PrimaryFingerprint())
 	case c.expires.IsZero():
 		return nil, fmt.Errorf("it never expires, and %s would shorten its validity", until.Format(time.DateOnly))
 	case !until.After(c.expires):
 		return nil, fmt.Errorf("it is valid until %s already; choose a later date", c.expires.Format(time.DateOnly))
+	case c.signing.fingerprint != c.primary.fingerprint:
+		return nil, ErrSubkey
 	}
 	p, err := readParts(c.raw)
 	if err != nil {

@@ -3,6 +3,7 @@ package main
 import (
 	"os"
 	"path/filepath"
+	"regexp"
 	"strconv"
 	"strings"
 	"testing"
@@ -234,5 +235,33 @@ func TestAMergeWarnsOfAGapAndRefusesAShorterValidity(t *testing.T) {
 	dir = renewal(t, "5y", "1d")
 	if _, err := command(t, "key", "merge", dir+"/before.asc", dir+"/renewed.asc"); err == nil || !strings.Contains(err.Error(), "shortens the validity") {
 		t.Errorf("got %v", err)
+	}
+}
+
+func TestThePrintedCommandsExtendAnExpiredCertificateWithAnOfflinePrimaryKey(t *testing.T) {
+	t.Parallel()
+	k := oldKey{home: gpgHome(t)}
+	in := &installation{dir: k.home}
+	then := []string{"--passphrase", "", "--faked-system-time", strconv.FormatInt(time.Now().Add(-year).Unix(), 10) + "!"}
+	gpg(t, k.home, append(then, "--quick-generate-key", "Old <old@example.org>", "ed25519", "cert", "60d")...)
+	k.find(t)
+	gpg(t, k.home, append(then, "--quick-add-key", k.fingerprints[0], "ed25519", "sign", "30d")...)
+	write(t, in.path("signed"), "a package")
+	gpg(t, k.home, append(then, "--detach-sign", in.path("signed"))...)
+	gpg(t, k.home, "--output", in.path("old.pgp"), "--export")
+
+	_, advice := command(t, "key", "extend", in.path("old.pgp"), "--until", inYears(5))
+	if advice == nil {
+		t.Fatal("got no error")
+	}
+	script := "cd \"$GNUPGHOME\"\n" + strings.Join(regexp.MustCompile(`(?m)^  gpg .*$`).FindAllString(advice.Error(), -1), "\n")
+	if out, err := tool(t, "dash", k.home, "sh", "-ec", script); err != nil {
+		t.Fatalf("%s: %v\n%s", script, err, out)
+	}
+	if printed := keyRun(t, "merge", in.path("old.pgp"), in.path("extended.asc")); !strings.Contains(printed, "valid until "+inYears(5)[:4]) || strings.Contains(printed, "warning") {
+		t.Errorf("the merge says:\n%s", printed)
+	}
+	if err := in.sqv(t, "signed", in.path("old.pgp")); err != nil {
+		t.Error(err)
 	}
 }

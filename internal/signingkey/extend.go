@@ -2,8 +2,11 @@ package signingkey
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
+
+	"github.com/reprosign/reprosign/attest/openpgp"
 )
 
 // Extend has the device extend the certificate in a file, also one that has expired. It writes the
@@ -19,10 +22,10 @@ func (y Ceremony) Extend(ctx context.Context, file string, until time.Time, out 
 	if err := c.CheckNotRevoked(); err != nil {
 		return err
 	}
-	if c.offline() {
+	switch err := c.Certificate().CheckExtend(until); {
+	case errors.Is(err, openpgp.ErrSubkey):
 		return y.extendOffline(c, until)
-	}
-	if err := c.Certificate().CheckExtend(until); err != nil {
+	case err != nil:
 		return fmt.Errorf("certificate %s: %w", file, err)
 	}
 	if out, err = target(c, out); err != nil {

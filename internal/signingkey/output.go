@@ -46,7 +46,7 @@ func checkNew(file string) error {
 func checkWritable(file string) error {
 	f, err := os.CreateTemp(filepath.Dir(file), ".reprosign-*")
 	if err != nil {
-		return fmt.Errorf("%s cannot be written: %w; choose another place with --out", file, errors.Unwrap(err))
+		return fmt.Errorf("%s cannot be written: %w; choose another place", file, errors.Unwrap(err))
 	}
 	return errors.Join(f.Close(), os.Remove(f.Name()))
 }
