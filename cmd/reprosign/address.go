@@ -68,14 +68,15 @@ func (a *app) explainMoved(m setup.Moved) {
 		a.print("  reprosign run %s", shellWord(m.Dir))
 	}
 	switch {
+	case m.Bus == "": // it has not moved
 	case m.Local():
 		a.hint("other machines cannot reach this address, so their rebuilders cannot vote")
-	case m.Bus != "":
+	default:
 		a.print("")
 		a.print("Send %s to new operators, and to those who have joined. These run the following, with the", shellWord(m.InvitationFile()))
 		a.print("--dir that they joined with, and restart their rebuilder:")
 		a.print("  reprosign join invitation.json")
-		a.hint("a signer or publisher on another machine needs nats.url = %q, and a copy of %s as nats.ca; witnesses need nothing", m.Bus, m.CA)
+		a.hint("a signer or publisher on another machine needs nats.url = %q, and nats.ca as here, with a copy of its file; witnesses need nothing", m.Bus)
 	}
 }
 

@@ -32,10 +32,8 @@ type AddressOptions struct {
 type Moved struct {
 	Installation // with the new address
 
-	Changed []string // files; none if an earlier call has done everything
-	// Bus is the URL of the message bus, or empty if that has a server of its own. CA is the file
-	// with its certificate, or empty.
-	Bus, CA   string
+	Changed   []string // files; none if an earlier call has done everything
+	Bus       string   // URL; empty if the bus has a server of its own
 	Dashboard string   // URL; empty if it does not listen at the address
 	Units     []string // of systemd, to restart
 }
@@ -87,7 +85,8 @@ type move struct {
 	// address in the coordinator's settings, which are therefore written before the others.
 	former      []string
 	listeners   []string // addresses at which no process of the installation listens yet
-	certificate []byte   // of the bus
+	ca          string   // file with the certificate of the bus; empty without TLS
+	certificate []byte   // its content, unless the operator provides it
 	files       []content
 }
 
@@ -160,31 +159,31 @@ func (m *move) moveBus() error {
 		return fmt.Errorf("%s: nats.listen is %q, expected HOST:PORT", c.path, c.get("nats.listen"))
 	}
 	m.Bus = "tls://" + listen
+	key, err := os.ReadFile(m.busKey())
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("reading the TLS key of the bus: %w", err)
+	}
 	ours := m.secret(coordinatorName, "bus.pem", "bus")
-	switch key := c.get("nats.certificate"); {
-	case key != "" && key != ours:
-		m.warn("the bus keeps your own TLS certificate, %s; it must be valid for %s", key, m.Address)
-		m.CA = c.get("nats.ca")
+	switch named := c.get("nats.certificate"); {
+	case named != "" && (named != ours || key != nil && madeForBus(key) == nil):
+		m.warn("the bus keeps your own TLS certificate, %s; it must be valid for %s", named, m.Address)
+		m.ca = c.get("nats.ca")
 	case m.Local():
 		m.Bus = "nats://" + listen
 		c.set("nats.certificate", "")
 	default:
-		if err := m.certify(); err != nil {
+		if err := m.certify(key); err != nil {
 			return err
 		}
 		c.set("nats.certificate", ours)
 	}
-	c.set("nats.ca", m.CA)
+	c.set("nats.ca", m.ca)
 	return m.keep(c)
 }
 
 // certify gives the bus a TLS key for the address. One that it has stays, because the operators
 // who have its certificate then need no new one.
-func (m *move) certify() error {
-	key, err := os.ReadFile(m.busKey())
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("reading the TLS key of the bus: %w", err)
-	}
+func (m *move) certify(key []byte) (err error) {
 	if !certifies(key, m.Address) {
 		if key, err = NewBusKey(m.Address); err != nil {
 			return err
@@ -193,8 +192,8 @@ func (m *move) certify() error {
 	if m.certificate, err = BusCertificate(key); err != nil {
 		return err
 	}
-	m.CA = m.busCertificate()
-	m.files = append(m.files, content{Path: m.busKey(), Data: key, Mode: private}, content{Path: m.CA, Data: m.certificate, Mode: public})
+	m.ca = m.busCertificate()
+	m.files = append(m.files, content{Path: m.busKey(), Data: key, Mode: private}, content{Path: m.ca, Data: m.certificate, Mode: public})
 	if m.System() {
 		text := "# The TLS key of the bus, for other machines.\n[Service]\nLoadCredential=bus:" + m.busKey() + "\n"
 		m.files = append(m.files, content{Path: filepath.Join(m.dropIns(), busDropIn), Data: []byte(text), Mode: public})
@@ -204,13 +203,21 @@ func (m *move) certify() error {
 
 // certifies reports whether what [NewBusKey] made is for an address, and does not end soon.
 func certifies(key []byte, address string) bool {
+	c := madeForBus(key)
+	return c != nil && c.VerifyHostname(address) == nil && time.Until(c.NotAfter) > busRenewal
+}
+
+// madeForBus returns the certificate in a file if [NewBusKey] made it, otherwise nil.
+func madeForBus(key []byte) *x509.Certificate {
 	text, err := BusCertificate(key)
 	if err != nil {
-		return false
+		return nil
 	}
 	block, _ := pem.Decode(text)
-	c, err := x509.ParseCertificate(block.Bytes)
-	return err == nil && c.VerifyHostname(address) == nil && time.Until(c.NotAfter) > busRenewal
+	if c, err := x509.ParseCertificate(block.Bytes); err == nil && c.Subject.CommonName == busSubject {
+		return c
+	}
+	return nil
 }
 
 // moveOthers changes the settings of the dashboard, and of all that connect to the bus.
@@ -227,7 +234,7 @@ func (m *move) moveOthers() error {
 		}
 		m.moveURL(f, "dashboard", "")
 		if scheme, _, _ := strings.Cut(m.Bus, "://"); m.ownBus() && m.moveURL(f, "nats.url", scheme) {
-			f.set("nats.ca", m.CA)
+			f.set("nats.ca", m.ca)
 		}
 		if err := m.keep(f); err != nil {
 			return err
@@ -294,7 +301,7 @@ func (m *move) invite() error {
 	}
 	var data []byte
 	if m.certificate == nil {
-		data, err = Invite(newest.Envelope, m.Bus, m.CA)
+		data, err = Invite(newest.Envelope, m.Bus, m.ca)
 	} else { // it is not written yet
 		data, err = Invitation{Bus: m.Bus, CA: string(m.certificate), Policy: newest.Envelope}.encode()
 	}

@@ -114,6 +114,18 @@ func TestAMoveLeavesWhatIsElsewhere(t *testing.T) {
 	}
 }
 
+func TestAMoveKeepsTheOperatorsOwnTLSKey(t *testing.T) {
+	t.Parallel()
+	in := installed(t)
+	moveTo(t, in, "192.0.2.1")
+	const own = "the key and certificate from an authority"
+	must(t, os.WriteFile(in.busKey(), []byte(own), 0o600))
+	moveTo(t, in, "192.0.2.2")
+	if key, err := os.ReadFile(in.busKey()); string(key) != own || settingOf(t, in.Place, "config.toml", "nats.url") != "tls://192.0.2.2:4222" {
+		t.Errorf("the key is %q, %v", key, err)
+	}
+}
+
 func TestABadAddressIsRefusedBeforeAnythingChanges(t *testing.T) {
 	t.Parallel()
 	in := installed(t)

@@ -57,7 +57,10 @@ func publicSeed(path string) (string, error) {
 // so a short life would protect nothing.
 const busLife = 20 * 365 * 24 * time.Hour
 
-const certificateBlock = "CERTIFICATE"
+const (
+	certificateBlock = "CERTIFICATE"
+	busSubject       = "message bus of reprosign"
+)
 
 // NewBusKey makes a TLS key for the message bus and its certificate for an IP address, in one
 // file. Clients get the certificate with the invitation, so no authority is needed.
@@ -72,7 +75,7 @@ func NewBusKey(address string) ([]byte, error) {
 	}
 	now := time.Now()
 	template := &x509.Certificate{
-		SerialNumber: serial, Subject: pkix.Name{CommonName: "message bus of reprosign"},
+		SerialNumber: serial, Subject: pkix.Name{CommonName: busSubject},
 		NotBefore: now.Add(-time.Hour), NotAfter: now.Add(busLife),
 		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},
 		IPAddresses: []net.IP{net.ParseIP(address)},

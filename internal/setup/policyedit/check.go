@@ -136,8 +136,8 @@ func ChangeWarnings(before, after policy.Policy) []string {
 		return all
 	}
 	if !after.Witnesses.IsZero() {
-		all = append(all, fmt.Sprintf("nothing is signed unless %d of %s cosign; make sure that the coordinator can reach them",
-			after.Witnesses.Quorum, words.Names(witnessKeys(&after))))
+		all = append(all, fmt.Sprintf("nothing is signed without %s from %s; make sure that the coordinator can reach each witness",
+			words.Count(after.Witnesses.Quorum, "cosignature"), words.Names(witnessKeys(&after))))
 	}
 	return append(all, witnessWarnings(after)...)
 }
