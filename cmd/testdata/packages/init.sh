@@ -15,3 +15,20 @@ reprosign init | grep 'Nothing to do'
 # Each process keeps what it has when the machine starts again.
 systemctl restart 'reprosign-*.service'
 reprosign list --state signed | grep 'reprosign-sample 1.0 amd64'
+
+# The timer's unit makes a backup, with the services running and stopped.
+age-keygen -o identity.txt
+age-keygen -y identity.txt >/etc/reprosign/backup-recipients.txt
+systemctl start reprosign-backup.service
+systemctl stop 'reprosign-*.service'
+systemctl start reprosign-backup.service
+# It is restored on a machine that has only the package, and whose users have other ids.
+systemctl disable reprosign-coordinator reprosign-signer reprosign-dashboard reprosign-softhsm reprosign-rebuilder@1
+mv /var/lib/reprosign-backup backups
+rm -r /etc/reprosign /etc/systemd/system/reprosign-* /var/lib/reprosign-* /var/lib/private/reprosign-*
+usermod --uid 701 reprosign-coordinator
+usermod --uid 702 reprosign-signer
+reprosign restore "$(find backups -name '*.age' | sort | head -n 1)" --identity identity.txt
+systemctl is-active reprosign-backup.timer
+reprosign list --state signed | grep 'reprosign-sample 1.0 amd64'
+reprosign log verify http://127.0.0.1:8080 --trust /etc/reprosign/policy.json
