@@ -56,6 +56,8 @@ type IndexDecision struct {
 	Decision attest.IndexDecision
 	Entry    Entry
 	Verdict  bus.IndexVerdict
+	// Expires is when the decision's policy expires; it is not stored from then on. Zero means never.
+	Expires attest.Time
 }
 
 // SignedIndex is what the signer made of a logged decision about an index.

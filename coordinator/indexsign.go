@@ -217,7 +217,10 @@ func (c *Coordinator) decideIndex(ctx context.Context, j IndexJob, request attes
 	if err != nil {
 		return err
 	}
-	err = c.store.DecideIndex(ctx, j, IndexDecision{sealed, d, logged, reply.Index.Verdict})
+	err = c.store.DecideIndex(ctx, j, IndexDecision{sealed, d, logged, reply.Index.Verdict, version.Expires})
+	if errors.Is(err, ErrSuperseded) { // the signer is asked again, and decides under the next policy
+		return bus.Errorf(bus.KindNotReady, "policy %d ended while index %s of %s was decided", version.Serial, d.Index, d.Suite)
+	}
 	if errors.Is(err, ErrTooLate) {
 		return bus.Errorf(bus.KindNotReady, "the signer has not yet read the newest decision about index %s of %s in the log", d.Index, d.Suite)
 	}

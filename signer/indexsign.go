@@ -197,6 +197,9 @@ func (c *indexCase) stillValid(v ledger.View, d attest.IndexDecision) (*policy.V
 		return nil, err
 	}
 	// Evidence is judged by the decision's own policy.
+	if c.newest.Late { // d is the newest decision
+		return nil, refusal(bus.KindDenied, "the decision was logged after its policy %d had ended; %s", under.Serial, indexformat.LaterDate)
+	}
 	if err := under.InForce(c.at); err != nil {
 		return nil, refusal(bus.KindDenied, "%w; %s", err, indexformat.LaterDate)
 	}

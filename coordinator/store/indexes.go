@@ -133,14 +133,21 @@ func lockIndex(ctx context.Context, tx pgx.Tx, j coordinator.IndexJob) error {
 }
 
 // DecideIndex stores a decision with its log entry. ErrTooLate if it does not follow on
-// the newest one about the index.
+// the newest one about the index, ErrSuperseded if its policy has ended.
 func (w *Writer) DecideIndex(ctx context.Context, j coordinator.IndexJob, d coordinator.IndexDecision) error {
 	return w.tx(ctx, "storing the decision about the index of request "+j.Request.Short(), func(tx pgx.Tx) error {
+		held, err := holdPolicy(ctx, tx)
+		if err != nil {
+			return err
+		}
+		if held.ended(d.Decision.PolicySerial, d.Expires) != "" {
+			return coordinator.ErrSuperseded
+		}
 		if err := lockIndex(ctx, tx, j); err != nil {
 			return err
 		}
 		var newest attest.Digest
-		err := tx.QueryRow(ctx, `SELECT digest FROM index_decisions WHERE suite = $1 AND index = $2 ORDER BY leaf DESC LIMIT 1`,
+		err = tx.QueryRow(ctx, `SELECT digest FROM index_decisions WHERE suite = $1 AND index = $2 ORDER BY leaf DESC LIMIT 1`,
 			d.Decision.Suite, d.Decision.Index).Scan(digest{&newest})
 		if err != nil && !errors.Is(err, pgx.ErrNoRows) {
 			return err
