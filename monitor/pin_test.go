@@ -128,3 +128,22 @@ func TestAMonitorFollowsANextLogAndTellsWhatWasLost(t *testing.T) {
 		}
 	}
 }
+
+func TestALogVerifiesWithAPinFromBeforeItsWitnessesWereReplaced(t *testing.T) {
+	t.Parallel()
+	l := monitortest.New(t, evidencetest.New(t, evidencetest.Options{Witnesses: 2}))
+	old := evidence.Trust{Policy: l.Envelope}
+	own := evidence.Trust{Policy: l.Envelope, Witnesses: l.Policy.Witnesses}
+	l.Record(t, attest.RecordPolicy, l.Envelope)
+	l.World.Log.Witnesses = []attest.SigningKey{evidencetest.WitnessKey(t, "witness-3"), evidencetest.WitnessKey(t, "witness-4")}
+	l.World.Log.Now = evidencetest.Opened
+	l.Record(t, attest.RecordPolicy, usePolicy(t, l.World, func(p *policy.Policy) { p.Witnesses = evidencetest.WitnessesOf(l.World.Log.Witnesses...) }))
+	l.Publish(t)
+	log := open(t, l.Serve(t))
+	if report, err := monitor.Verify(t.Context(), log, old, monitor.VerifyOptions{}); err != nil || report.Unwitnessed {
+		t.Errorf("%+v, %v", report, err)
+	}
+	if _, err := monitor.Verify(t.Context(), log, own, monitor.VerifyOptions{}); !errors.Is(err, monitor.ErrNotVerified) {
+		t.Errorf("with witnesses of the verifier's own choice: %v", err)
+	}
+}

@@ -1,6 +1,7 @@
 package monitor
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -103,12 +104,13 @@ type verification struct {
 	report  *Report
 	told    int // findings before the step
 
-	pinned   *policy.Version
-	auditor  *auditor
-	kinds    map[translog.Kind]int
-	decided  []attest.Digest        // releases
-	mustShow map[attest.Digest]bool // releases with signatures
-	raised   []Alarm                // by the entries, not reported yet
+	pinned    *policy.Version
+	cosigners policy.Witnesses // that count
+	auditor   *auditor
+	kinds     map[translog.Kind]int
+	decided   []attest.Digest        // releases
+	mustShow  map[attest.Digest]bool // releases with signatures
+	raised    []Alarm                // by the entries, not reported yet
 }
 
 func (v *verification) found(alarms ...Alarm) {
@@ -135,7 +137,7 @@ func (v *verification) foundOf(kinds ...Kind) {
 
 func (v *verification) pin(ctx context.Context) (string, error) {
 	var err error
-	if v.pinned, _, err = v.trust.Pinned(); err != nil {
+	if v.pinned, v.cosigners, err = v.trust.Pinned(); err != nil {
 		return "", err
 	}
 	chain, err := v.trust.Chain()
@@ -159,18 +161,31 @@ func (v *verification) checkpoint(ctx context.Context) (string, error) {
 		return "", err
 	}
 	v.report.Checkpoint = c
-	v.report.Witnesses, err = witnessed(signed, v.trust)
-	return fmt.Sprintf("the key of %s signed a tree of %d entries, root %v", c.Origin, c.Size, c.Root), err
+	return fmt.Sprintf("the key of %s signed a tree of %d entries, root %v", c.Origin, c.Size, c.Root), v.witnessed(ctx, signed)
 }
 
-// witnessed returns which of the trust's witnesses cosigned a checkpoint, as
-// many as must.
-func witnessed(signed []byte, trust evidence.Trust) ([]translog.Cosignature, error) {
-	_, w, err := trust.Pinned()
-	if err != nil || w.IsZero() {
-		return nil, err
+// witnessed finds the witnesses that cosigned the checkpoint: those of the trust, or, unless it
+// has its own, those of a later policy that replaced them.
+func (v *verification) witnessed(ctx context.Context, signed []byte) error {
+	if v.cosigners.IsZero() {
+		return nil
 	}
-	return cosigned(signed, w)
+	var lacking error
+	if v.report.Witnesses, lacking = cosigned(signed, v.cosigners); lacking == nil || !v.trust.Witnesses.IsZero() {
+		return lacking
+	}
+	err := v.log.searchPolicies(ctx, v.pinned, v.report.Checkpoint, 0, func(later *policy.Chain) bool {
+		set := later.Newest().Witnesses
+		if set.IsZero() {
+			return false
+		}
+		by, err := cosigned(signed, set)
+		if err == nil {
+			v.cosigners, v.report.Witnesses, lacking = set, by, nil
+		}
+		return err == nil
+	})
+	return cmp.Or(err, lacking)
 }
 
 // cosigned returns which witnesses cosigned a checkpoint, as many as must.
@@ -180,10 +195,7 @@ func cosigned(signed []byte, w policy.Witnesses) ([]translog.Cosignature, error)
 }
 
 func (v *verification) witnesses(context.Context) (string, error) {
-	_, w, err := v.trust.Pinned()
-	if err != nil {
-		return "", err
-	}
+	w := v.cosigners
 	v.report.Unwitnessed = !w.Independent(v.pinned.Log.Operator)
 	if w.IsZero() {
 		return "none are trusted: only the log's own key signed the checkpoint", nil
