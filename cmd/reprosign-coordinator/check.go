@@ -38,7 +38,7 @@ func check(ctx context.Context, c *program.Checkup, s settings) {
 	if !c.Report("settings", "complete", s.check()) {
 		return
 	}
-	trust := c.Policy(s.Policy)
+	trust := c.Policy(s.Policy, func(trust *policy.Chain) error { return s.knownPolicies(ctx, trust) })
 	if trust != nil {
 		newest := trust.Newest()
 		c.Key("opening key", s.OpeningKey, s.Name, newest.CoordinatorKey)

@@ -90,7 +90,7 @@ func serve(ctx context.Context, s settings) error {
 		if err := awaitSchema(ctx, w, p.Log); err != nil {
 			return err
 		}
-		if err := extend(ctx, trust, w); err != nil {
+		if err := recallPolicies(ctx, trust, w); err != nil {
 			return err
 		}
 		if err := box.openBus(ctx, s, trust.Newest(), p.Log); err != nil {
@@ -104,21 +104,6 @@ func serve(ctx context.Context, s settings) error {
 		defer conn.Close()
 		return work(ctx, p, s, trust, box, w, conn, ready)
 	})
-}
-
-// extend adds the policies that are in force since the pinned one. The bus has
-// to know their parties from the start, this coordinator among them.
-func extend(ctx context.Context, trust *policy.Chain, w *store.Writer) error {
-	stored, err := w.Policies(ctx, trust.Newest().Serial)
-	if err != nil {
-		return err
-	}
-	for _, e := range stored {
-		if err := trust.Add(e); err != nil {
-			return fmt.Errorf("stored policy %s: %w", e.Digest().Short(), err)
-		}
-	}
-	return nil
 }
 
 // work wires the domain to its adapters and runs it.
@@ -140,9 +125,9 @@ func work(ctx context.Context, p *program.Program, s settings, trust *policy.Cha
 	if err != nil {
 		return err
 	}
-	notePolicy(ctx, s.State, trust.Newest(), p.Log)
+	notePolicies(ctx, s.State, trust, p.Log)
 	onPolicy := func(ctx context.Context, v *policy.Version) error {
-		notePolicy(ctx, s.State, v, p.Log)
+		notePolicies(ctx, s.State, trust, p.Log)
 		return box.admit(ctx, v)
 	}
 	domain, err := coordinator.New(coordinator.Config{

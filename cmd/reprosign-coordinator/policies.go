@@ -1,0 +1,81 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"log/slog"
+	"path/filepath"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/coordinator/store"
+	"github.com/reprosign/reprosign/internal/config"
+	"github.com/reprosign/reprosign/internal/durable"
+	"github.com/reprosign/reprosign/internal/health"
+	"github.com/reprosign/reprosign/internal/program"
+)
+
+// recallPolicies adds the stored policies to the pinned one. The bus has to know the parties of
+// the newest from the start, this coordinator among them.
+func recallPolicies(ctx context.Context, trust *policy.Chain, w *store.Writer) error {
+	stored, err := w.Policies(ctx, 0)
+	if err != nil {
+		return err
+	}
+	return coordinator.RecallPolicies(trust, stored)
+}
+
+// notePolicies leaves the policies in the state directory, if there is one, as a trust file: for
+// reprosign doctor and the command check, when a private database does not run. A failure stops nothing.
+func notePolicies(ctx context.Context, state string, trust *policy.Chain, log *slog.Logger) {
+	if state == "" {
+		return
+	}
+	var data []byte
+	all, err := evidence.Trust{Policy: trust.Newest().Envelope}.WithHistory(envelopes(trust))
+	if err == nil {
+		data, err = all.Encode()
+	}
+	if err == nil {
+		err = durable.Replace(filepath.Join(state, health.PolicyFile), data, 0o600)
+	}
+	if err != nil {
+		log.WarnContext(ctx, "writing the newest policy to the state directory failed", slog.Any("reason", err))
+	}
+}
+
+// knownPolicies is [recallPolicies] for a coordinator that need not run. A database that cannot
+// be read adds nothing: its own check says why.
+func (s settings) knownPolicies(ctx context.Context, trust *policy.Chain) error {
+	if s.Database.DSN == "" {
+		noted, err := config.LoadPolicy(filepath.Join(s.State, health.PolicyFile))
+		if errors.Is(err, fs.ErrNotExist) {
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+		return coordinator.RecallPolicies(trust, envelopes(noted))
+	}
+	ctx, cancel := context.WithTimeout(ctx, program.CheckTime)
+	defer cancel()
+	w, err := store.OpenWriter(ctx, s.Database.DSN, slog.New(slog.DiscardHandler))
+	if err != nil {
+		return nil //nolint:nilerr // see above
+	}
+	defer w.Close()
+	if w.CheckSchema(ctx) != nil {
+		return nil //nolint:nilerr // see above
+	}
+	return recallPolicies(ctx, trust, w)
+}
+
+func envelopes(chain *policy.Chain) (all []*attest.Envelope) {
+	for _, v := range chain.Since(0) {
+		all = append(all, v.Envelope)
+	}
+	return all
+}
