@@ -44,5 +44,5 @@ func (a *app) keep(ctx context.Context, programs []process.Kept) error {
 			a.warnOf(f)
 		}
 	})()
-	return process.Keep(ctx, a.stdout, programs, func() {})
+	return process.Keep(ctx, a.stdout, programs)
 }

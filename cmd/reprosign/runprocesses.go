@@ -5,7 +5,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/reprosign/reprosign/internal/process"
 	"github.com/reprosign/reprosign/internal/setup"
 	"github.com/reprosign/reprosign/internal/words"
 )
@@ -16,6 +15,8 @@ func (a *app) runCommand() *cobra.Command {
 		Short: "Run the processes of an installation in a directory",
 		Long: `Run the processes of an installation that reprosign init or reprosign join created in a directory. The command
 restarts them if they exit, and writes their logs to standard output. Ctrl-C stops all of them in order.
+
+It says when all are ready, or else why nothing can be signed. It keeps running then, so that you can repair that.
 
 The file processes.toml in the directory lists the processes. Name some of them if the others run on another machine.`,
 		Example: `  reprosign run ./reprosign
@@ -32,7 +33,7 @@ The file processes.toml in the directory lists the processes. Name some of them 
 				return err
 			}
 			a.hint("starting %s; Ctrl-C stops all of them", words.Count(len(programs), "process"))
-			return process.Keep(ctx, a.stdout, programs, func() { a.printStep("ok", "all processes are ready") })
+			return a.keep(ctx, programs)
 		}),
 	}
 }

@@ -22,13 +22,13 @@ func daemon(t *testing.T, name string) Kept {
 }
 
 // keep runs Keep, and returns its lines and a function that ends it.
-func keep(t *testing.T, programs []Kept, ready func()) (said *bufio.Scanner, stop func()) {
+func keep(t *testing.T, programs []Kept) (said *bufio.Scanner, stop func()) {
 	t.Helper()
 	r, w := io.Pipe()
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
 	go func() {
-		ended <- Keep(ctx, w, programs, ready)
+		ended <- Keep(ctx, w, programs)
 		w.Close()
 	}()
 	t.Cleanup(func() {
@@ -55,14 +55,12 @@ func next(t *testing.T, said *bufio.Scanner, n int) []string {
 }
 
 func TestProcessesEndInTheReverseOrder(t *testing.T) {
-	ready := make(chan struct{})
-	said, stop := keep(t, []Kept{daemon(t, "first"), daemon(t, "second"), daemon(t, "third")}, func() { close(ready) })
+	said, stop := keep(t, []Kept{daemon(t, "first"), daemon(t, "second"), daemon(t, "third")})
 	started := next(t, said, 3)
 	slices.Sort(started)
 	if want := []string{"first  | running", "second | running", "third  | running"}; !slices.Equal(started, want) {
 		t.Errorf("got %q, want %q", started, want)
 	}
-	<-ready
 	stop()
 	if got, want := next(t, said, 3), []string{"third  | stopping", "second | stopping", "first  | stopping"}; !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
@@ -72,40 +70,24 @@ func TestProcessesEndInTheReverseOrder(t *testing.T) {
 func TestAProcessThatEndsIsStartedAgain(t *testing.T) {
 	mark := filepath.Join(t.TempDir(), "mark")
 	script := fmt.Sprintf("if [ -e %[1]s ]; then echo again; exec sleep 600; else touch %[1]s; printf 'no line break'; exit 3; fi", mark)
-	said, _ := keep(t, []Kept{{Name: "a", Program: "/bin/sh", Args: []string{"-c", script}}}, func() {})
+	said, _ := keep(t, []Kept{{Name: "a", Program: "/bin/sh", Args: []string{"-c", script}}})
 	lines := next(t, said, 3)
 	if lines[0] != "a | no line break" || !strings.HasPrefix(lines[1], "a | exited: exit status 3; restarting in ") || lines[2] != "a | again" {
 		t.Errorf("got %q", lines)
 	}
 }
 
-func TestReadyIsSaidWhenTheHealthChecksSaySo(t *testing.T) {
-	asked := make(chan struct{})
-	healthy := make(chan struct{})
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		select {
-		case <-healthy:
-		default:
-			w.WriteHeader(http.StatusServiceUnavailable)
-			select {
-			case asked <- struct{}{}:
-			default:
-			}
-		}
-	}))
+func TestAProcessIsReadyWhenItHasStartedAlthoughNothingCanBeSigned(t *testing.T) {
+	answers := make(chan string, 3)
+	answers <- `{"started":false}`
+	answers <- `{"started":true,"failing":["nats: not connected"]}`
+	answers <- `{"started":true,"findings":[{"level":"stopped","topic":"policy","text":"expired"}]}`
+	close(answers)
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, <-answers) }))
 	defer server.Close()
-	k := daemon(t, "a")
-	k.Health = strings.TrimPrefix(server.URL, "http://")
-	ready := make(chan struct{})
-	said, _ := keep(t, []Kept{k}, func() { close(ready) })
-	next(t, said, 1)
-	select {
-	case <-ready:
-		t.Fatal("it was called ready before it was")
-	case <-asked:
+	if err := new(Process).AwaitReady(t.Context(), server.Listener.Addr().String()); err != nil || len(answers) > 0 {
+		t.Errorf("ready with %d answers left: %v", len(answers), err)
 	}
-	close(healthy)
-	<-ready
 }
 
 func TestAProgramIsFoundBesideTheRunningOneOrNamed(t *testing.T) {
