@@ -30,6 +30,7 @@ const (
 type ExaminerConfig struct {
 	// Trust is the chain that the [Coordinator] extends.
 	Trust     *policy.Chain
+	Key       attest.VerifierKey // the opening key
 	Sequencer interface {
 		Findings() []health.Finding
 		// Compare halts the log if a checkpoint proves that the database is an old copy.
@@ -91,7 +92,8 @@ func NewExaminer(c ExaminerConfig) *Examiner {
 func (e *Examiner) Findings(ctx context.Context) []health.Finding {
 	others := e.others.Findings(ctx) // first, since the signer's checkpoint can halt the log
 	now := time.Now()
-	own := health.OfPolicy(&e.config.Trust.Newest().Policy, now)
+	newest := e.config.Trust.Newest()
+	own := slices.Concat(health.OfPolicy(&newest.Policy, now), health.OfOwnKey("coordinator", e.config.Key, newest.CoordinatorKey))
 	for what, dir := range e.config.Directories {
 		own = append(own, health.OfDisk(what, dir))
 	}
@@ -125,9 +127,7 @@ func (e *Examiner) examineSigner(ctx context.Context) []health.Finding {
 	}
 	e.compare(ctx, "the signer", h.Checkpoint)
 	// The coordinator has a new policy first, and judges it itself.
-	e.answered, e.signer = time.Now(), slices.DeleteFunc(h.Findings, func(f health.Finding) bool {
-		return f.Topic == health.Policy || f.Topic == health.RebuilderKey
-	})
+	e.answered, e.signer = time.Now(), slices.DeleteFunc(h.Findings, health.Finding.FromPolicy)
 	return e.signer
 }
 

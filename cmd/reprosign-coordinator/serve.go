@@ -140,7 +140,7 @@ func work(ctx context.Context, p *program.Program, s settings, trust *policy.Cha
 		return err
 	}
 	examiner := coordinator.NewExaminer(coordinator.ExaminerConfig{
-		Trust: trust, Sequencer: seq, Bus: conn, Reader: r, Store: w, Directories: s.directories(), Log: p.Log,
+		Trust: trust, Key: openingKey.VerifierKey, Sequencer: seq, Bus: conn, Reader: r, Store: w, Directories: s.directories(), Log: p.Log,
 	})
 	p.Diagnose(examiner.Findings)
 	p.Measure(domain, seq)

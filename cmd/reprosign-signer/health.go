@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/config"
 	"github.com/reprosign/reprosign/internal/health"
@@ -22,6 +23,7 @@ type examiner struct {
 
 	settings settings
 	from     config.Source
+	key      attest.VerifierKey // the statement key
 	device   key.Device
 	memory   *ledger.Ledger
 	service  *signer.Signer
@@ -29,8 +31,8 @@ type examiner struct {
 	checkpoint atomic.Pointer[[]byte] // the newest that the ledger has verified
 }
 
-func newExaminer(s settings, from config.Source, device key.Device, memory *ledger.Ledger, service *signer.Signer) *examiner {
-	e := &examiner{settings: s, from: from, device: device, memory: memory, service: service}
+func newExaminer(s settings, from config.Source, own attest.VerifierKey, device key.Device, memory *ledger.Ledger, service *signer.Signer) *examiner {
+	e := &examiner{settings: s, from: from, key: own, device: device, memory: memory, service: service}
 	e.Recent = health.NewRecent(e.examine)
 	return e
 }
@@ -57,7 +59,8 @@ func (e *examiner) examine(ctx context.Context) []health.Finding {
 		e.checkpoint.Store(&checkpoint)
 	}
 	if now := time.Now(); err == nil && findings[0].Level == health.OK {
-		findings = slices.Concat(findings, health.OfPolicy(&newest.Policy, now), health.OfCertificates(&newest.Policy, held, now))
+		findings = slices.Concat(findings, health.OfPolicy(&newest.Policy, now), health.OfCertificates(&newest.Policy, held, now),
+			health.OfOwnKey("signer", e.key, newest.SignerKey))
 	}
 	return health.Merge(findings, unusable, []health.Finding{e.examineDevice(ctx, configured)})
 }
@@ -80,7 +83,7 @@ func (e *examiner) examineLog(ctx context.Context) health.Finding {
 		f.Detail = halted.Error()
 	case halted != nil:
 		f.Text, f.Detail = "the signer has halted", halted.Error()
-		f.Advice = "its /readyz names the reason; docs/operate/troubleshooting.md, \"The signer has halted\", says what to do"
+		f.Advice = "`reprosign doctor` on its machine names the reason; docs/operate/troubleshooting.md, \"The signer has halted\", says what to do"
 	case err != nil:
 		// It passes by itself, or another finding has the cause.
 		f.Topic, f.Name, f.Text, f.Detail = health.Process, "signer", "the signer has not read the whole log", err.Error()

@@ -127,7 +127,7 @@ func serve(ctx context.Context, s settings, from config.Source) error {
 		p.Measure(service, memory, book, counts)
 		certificates := loader{from: from, state: state, device: device, replace: service.Replace, counts: counts, log: p.Log}
 		certificates.report(ctx, certificates.loadAll(ctx, s.Certificates))
-		examiner := newExaminer(s, from, device, memory, service)
+		examiner := newExaminer(s, from, statementKey.VerifierKey, device, memory, service)
 		p.Diagnose(examiner.Findings)
 		p.Log.InfoContext(ctx, "signer ready", slog.Uint64("policy", trust.Newest().Serial), slog.Int("certificates", len(certificates.loaded)))
 		ready()

@@ -67,6 +67,9 @@ func (a *app) explain(ctx context.Context, t lookup.Target) (query.Explanation, 
 		if err != nil {
 			return query.Explanation{}, err
 		}
+		for _, f := range dashboard.Findings(ctx) {
+			a.warnOf(f)
+		}
 		return dashboard.Explain(ctx, t)
 	}
 	conn, err := a.connect(ctx)

@@ -4,18 +4,31 @@ import (
 	"context"
 	"time"
 
+	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/health"
+	"github.com/reprosign/reprosign/internal/query"
 )
 
 func (a *app) submitPolicy(ctx context.Context, file, output string) error {
 	if err := oneOf("output", output, "text", "json"); err != nil {
 		return err
 	}
-	p, err := a.admin().SubmitPolicy(ctx, file, a.settings.Name)
+	client := a.admin()
+	client.Connect = func(ctx context.Context) (*bus.Conn, error) {
+		conn, err := a.connect(ctx)
+		if err == nil {
+			query.WatchHealth(ctx, conn, func(f health.Finding) {
+				if !f.FromPolicy() { // these are about the policy that is being replaced
+					a.warnOf(f)
+				}
+			})()
+		}
+		return conn, err
+	}
+	p, err := client.SubmitPolicy(ctx, file, a.settings.Name)
 	if err != nil {
 		return err
 	}
-	// Not the coordinator's findings: they may still be those of the policy before.
 	for _, f := range health.OfPolicy(&p.Policy, time.Now()) {
 		if f.ForEverybody() {
 			a.warnOf(f)

@@ -29,7 +29,7 @@ func TestAnOldCopyIsFoundByTheWitnessesBeforeThereIsAnythingToSign(t *testing.T)
 		add(t, connect(t, w.dsn), "first history", 3)
 		drain(t, q)
 	}
-	rollBack(t, w.dsn, 3, 0)
+	rollBack(t, w.dsn, 0)
 	next := w.open(t, openWriter(t, w.dsn))
 	if err := next.Drain(t.Context()); !errors.Is(err, coordinator.ErrForked) {
 		t.Errorf("drain: %v, want ErrForked", err)
@@ -50,7 +50,7 @@ func TestOnlyACheckpointWithTheLogsSignatureThatDoesNotFitHaltsTheLog(t *testing
 		must(t, err)
 		notes = append(notes, note)
 	}
-	rollBack(t, w.dsn, 3, 0)
+	rollBack(t, w.dsn, 0)
 	next := w.open(t, store)
 	foreign, err := translog.Checkpoint{Origin: logKey(t).Name(), Size: 9, Root: emptyRoot}.Sign(logKey(t))
 	must(t, err)

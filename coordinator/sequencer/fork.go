@@ -142,7 +142,7 @@ type disproof struct {
 // not continue it, the log is forked, and nothing is signed until that changes. Any other note
 // is ignored, so the party need not be trusted. An error says that the database cannot be read.
 func (s *Sequencer) Compare(ctx context.Context, who string, note []byte) error {
-	if s.trust == nil || s.disproof.Load() != nil {
+	if s.trust == nil {
 		return nil
 	}
 	err := s.disproved(ctx, s.trust.Newest().Log.Key, who, note)

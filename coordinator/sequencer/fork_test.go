@@ -24,10 +24,11 @@ import (
 	"github.com/reprosign/reprosign/witness"
 )
 
-// rollBack puts the database back to an earlier size, as a restore does, and
+// rollBack puts the database back to three entries, as a restore does, and
 // lets it grow differently from there.
-func rollBack(t *testing.T, dsn string, size, grown int) {
+func rollBack(t *testing.T, dsn string, grown int) {
 	t.Helper()
+	const size = 3
 	c := connect(t, dsn)
 	// session_replication_role takes the triggers off.
 	_, err := c.Exec(t.Context(), fmt.Sprintf(`SET session_replication_role = replica;
@@ -73,7 +74,7 @@ func TestAfterARestoreNothingIsSignedThatTheWitnessesKnowBetter(t *testing.T) {
 					})
 				}
 			}
-			rollBack(t, w.dsn, 3, test.grown)
+			rollBack(t, w.dsn, test.grown)
 			f := &faulty{Writer: openWriter(t, w.dsn)}
 			f.publishSeen = func(_ context.Context, tree coordinator.Tree, _ []byte, _ coordinator.Seen) error {
 				t.Errorf("a checkpoint of size %d became public", tree.Size)
@@ -171,7 +172,7 @@ func TestAnotherCopyOfTheDatabaseBehindTheSameAddressIsFoundOut(t *testing.T) {
 	// Another replica goes on, and this one knows nothing of it.
 	add(t, c, "first history", 3)
 	drain(t, w.open(t, openWriter(t, w.dsn)))
-	rollBack(t, w.dsn, 3, 1)
+	rollBack(t, w.dsn, 1)
 	// All that it notices of the fail-over is that its connection was lost.
 	f.integrate = func(context.Context, int, coordinator.Grow) (int, error) {
 		return 0, fmt.Errorf("integrating: %w", coordinator.ErrUnavailable)
@@ -332,7 +333,7 @@ func TestRunOutlivesAForkAndEndsWithItsContext(t *testing.T) {
 		add(t, c, "first history", 3)
 		drain(t, q)
 	}
-	rollBack(t, w.dsn, 3, 1)
+	rollBack(t, w.dsn, 1)
 	next := w.open(t, openWriter(t, w.dsn))
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error, 1)

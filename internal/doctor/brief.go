@@ -29,6 +29,11 @@ func Brief(findings []health.Finding) []health.Finding {
 		brief = append(brief, summarize(well[topic]))
 	}
 	slices.SortStableFunc(others, func(a, b health.Finding) int { return a.Level.Compare(b.Level) })
+	for i := 1; i < len(others); i++ {
+		if others[i-1].Advice == others[i].Advice { // once, after the last of them
+			others[i-1].Advice = ""
+		}
+	}
 	return append(brief, others...)
 }
 

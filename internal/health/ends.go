@@ -65,6 +65,9 @@ func OfPolicy(p *policy.Policy, now time.Time) []Finding {
 	return findings
 }
 
+// FromPolicy reports whether [OfPolicy] makes findings of this topic.
+func (f Finding) FromPolicy() bool { return f.Topic == Policy || f.Topic == RebuilderKey }
+
 // OfBusCertificate reports the end of the TLS certificate of the message bus. Certificates with a
 // short life are renewed by programs, so the warning begins no earlier than in its last quarter.
 func OfBusCertificate(c *x509.Certificate, now time.Time) Finding {

@@ -45,6 +45,7 @@ const (
 	Policy         Topic = "policy"
 	Certificate    Topic = "certificate"
 	RebuilderKey   Topic = "rebuilder-key"
+	OwnKey         Topic = "key"
 	BusCertificate Topic = "bus-certificate"
 	Log            Topic = "log"
 	Witness        Topic = "witness"
@@ -59,7 +60,7 @@ const (
 )
 
 // topics are in the order of [Merge].
-var topics = []Topic{Process, Log, Witness, Policy, Certificate, RebuilderKey, BusCertificate, Signer, Device, Bus, Disk, Rebuilders, Releases, Backup, Security}
+var topics = []Topic{Process, Log, Witness, Policy, Certificate, RebuilderKey, OwnKey, BusCertificate, Signer, Device, Bus, Disk, Rebuilders, Releases, Backup, Security}
 
 // Finding is the result of one check. It contains no secret.
 type Finding struct {
@@ -129,6 +130,18 @@ func Worst(findings []Finding) Level {
 		}
 	}
 	return worst
+}
+
+// OfOwnKey reports a process whose key the newest policy does not name, so that nobody accepts what
+// it signs. lookup is a method of that policy, such as SignerKey.
+func OfOwnKey(role string, own attest.VerifierKey, lookup func(name string) (attest.VerifierKey, error)) []Finding {
+	if named, err := lookup(own.Name()); err == nil && named.Fingerprint() == own.Fingerprint() {
+		return nil
+	}
+	return []Finding{{
+		Level: Stopped, Topic: OwnKey, Name: role, Text: "the " + role + " has a key that the newest policy does not name",
+		Advice: "restart it with the key that the policy names, or have an admin add its key with `reprosign policy edit`",
+	}}
 }
 
 // Forked is the finding that the database does not continue the log that somebody else has seen.

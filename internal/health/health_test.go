@@ -149,6 +149,21 @@ func TestRebuildersCountOncePerOperatorAndArchitecture(t *testing.T) {
 	}
 }
 
+func TestAProcessWhoseKeyWasReplacedOrRemovedStopsSigning(t *testing.T) {
+	t.Parallel()
+	own := rebuilder("signer", "", 0).Key
+	replaced, err := attest.NewSigningKey("signer", evidencetest.Ed25519("next"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for i, signers := range [][]policy.Party{{{Key: own}}, {{Key: replaced.VerifierKey}}, {}} {
+		p := &policy.Policy{Signers: signers}
+		if found := health.OfOwnKey("signer", own, p.SignerKey); (health.Worst(found) == health.Stopped) != (i > 0) {
+			t.Errorf("policy %d: %+v", i, found)
+		}
+	}
+}
+
 func TestMergeKeepsTheWorstFindingAboutEachThing(t *testing.T) {
 	t.Parallel()
 	forked, disk := health.Forked("why"), health.Finding{Level: health.OK, Topic: health.Disk}

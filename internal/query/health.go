@@ -2,6 +2,7 @@ package query
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
 
@@ -45,4 +46,16 @@ func WatchHealth(ctx context.Context, conn *bus.Conn, tell func(health.Finding))
 			ask(ctx)
 		}
 	}
+}
+
+// Findings returns what the dashboard's first page says of things that stop signing or end soon.
+// They have only Text and Advice. Older dashboards, and unavailable ones, have none.
+func (d Dashboard) Findings(ctx context.Context) []health.Finding {
+	var home struct {
+		Attention []health.Finding `json:"attention"`
+	}
+	if d.get(ctx, "api/v1/home", maxPage, &home) != nil {
+		return nil
+	}
+	return slices.DeleteFunc(home.Attention, func(f health.Finding) bool { return f.Advice == "" })
 }
