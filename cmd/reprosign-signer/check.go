@@ -17,6 +17,7 @@ import (
 	"github.com/reprosign/reprosign/internal/program"
 	"github.com/reprosign/reprosign/internal/signingkey"
 	"github.com/reprosign/reprosign/signer/key"
+	"github.com/reprosign/reprosign/signer/ledger"
 )
 
 // check reports the settings without which the signer cannot start.
@@ -46,7 +47,7 @@ func check(ctx context.Context, c *program.Checkup, s settings) {
 		return
 	}
 	var newest *policy.Version
-	if trust := c.Policy(s.Policy); trust != nil {
+	if trust := c.Policy(s.Policy, func(trust *policy.Chain) error { return ledger.RecallPolicies(s.State, trust) }); trust != nil {
 		newest = trust.Newest()
 		c.Key("statement key", s.Key, s.Name, newest.SignerKey)
 		if s.LinkKey != "" || !newest.LinkKey.IsZero() {

@@ -25,6 +25,7 @@ type settings struct {
 	Key     string      `toml:"key" help:"file with the statement key"`
 	LinkKey string      `toml:"link_key" help:"file with the key that signs attestations for repro-threshold"`
 	State   string      `toml:"state" help:"directory for the signer's state, with its copy of the log"`
+	NextLog string      `toml:"next_log" help:"origin of a next log to follow although it lacks verified entries"`
 	Listen  string      `toml:"listen" help:"address for metrics and health checks"`
 	Log     program.Log `toml:"log"`
 	NATS    program.Bus `toml:"nats"`
@@ -110,7 +111,7 @@ func serve(ctx context.Context, s settings, from config.Source) error {
 			return err
 		}
 		defer book.Close()
-		memory, err := ledger.Open(ledger.Config{Directory: s.State, Trust: trust, Reader: ledger.OverBus(conn), Log: p.Log})
+		memory, err := ledger.Open(ledger.Config{Directory: s.State, Trust: trust, NextLog: s.NextLog, Reader: ledger.OverBus(conn), Log: p.Log})
 		if err != nil {
 			return err
 		}
