@@ -7,7 +7,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-func TestTheDevicesOwnCountAndTheRecordedSignaturesAreMetrics(t *testing.T) {
+func TestTheDevicesOwnCountIsAMetricOfEachCertificate(t *testing.T) {
 	t.Parallel()
 	in := install(t)
 	registry := prometheus.NewRegistry()
