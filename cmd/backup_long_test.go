@@ -64,7 +64,7 @@ func TestLongAnInstallationIsRestoredMovedAndRepairedAsThePageSays(t *testing.T)
 		case strings.Contains(text, "--prepare"):
 			expect(t, restored.in(t, "/srv/restored", afterRestore+clientUpdates), "verified, unwitnessed: ")
 		case strings.Contains(text, "restore move.age"):
-			expect(t, restored.in(t, "/srv/restored", "refused timeout 60 reprosign-coordinator --config $D/coordinator.toml"), "has moved")
+			expect(t, restored.in(t, "/srv/restored", afterLastBackup), "has moved")
 		case strings.Contains(text, "--in-place"):
 			moved.run(t, "cp -a /srv/moved /srv/copy")
 			moved.start(t, "reprosign run /srv/moved")
@@ -98,11 +98,16 @@ reprosign verify packages/*_1.1_all.deb first.json --trust trust/trust.json
 curl -fsS --noproxy '*' http://127.0.0.1:8080/checkpoint | head -n 1 >origin
 `
 
+// afterLastBackup writes it again, so that it can also be opened without the ticket.
+const afterLastBackup = `reprosign backup again.age --move-to "$(cat ticket.txt)" --recipients-file identity.pub
+refused timeout 60 reprosign-coordinator --config $D/coordinator.toml
+`
+
 // afterMove also tries to continue the log a second time.
 const afterMove = `release 1.3
 curl -fsS --noproxy '*' http://127.0.0.1:8080/checkpoint | head -n 1 | cmp - origin
 test ! -e $D/private/restore
-refused reprosign restore move.age --dir /srv/twice
+reprosign restore again.age --identity identity.txt --dir /srv/twice --dry-run -o json | grep '"moved": false'
 `
 
 const withoutAdminKey = `mv $D/private/admin/example.pem admin.pem

@@ -32,9 +32,9 @@ type Lost struct {
 	Size   int64  `json:"size,omitzero"`
 	SeenBy string `json:"seen_by,omitzero"`
 	// Evidence are files whose decisions are not in the restored log.
-	Evidence []string `json:"evidence,omitzero"`
+	Evidence []string `json:"evidence,omitempty"`
 	// Unsigned are the ids of releases that were decided in the ended log, and now get no signature.
-	Unsigned []string `json:"unsigned,omitzero"`
+	Unsigned []string `json:"unsigned,omitempty"`
 }
 
 func (l *Lost) saw(c translog.Checkpoint, by string) {
