@@ -72,7 +72,7 @@ func (t target) write(fill func(io.Writer) error) (int64, error) {
 		w.CloseWithError(fill(w))
 	}()
 	err := durable.Copy(t.file, r, private)
-	r.CloseWithError(err)
+	_ = r.CloseWithError(err) // ends fill if the disk is full
 	if <-filled; err != nil {
 		return 0, err
 	}
