@@ -64,11 +64,11 @@ func (s settings) knownPolicies(ctx context.Context, trust *policy.Chain) error 
 	defer cancel()
 	w, err := store.OpenWriter(ctx, s.Database.DSN, slog.New(slog.DiscardHandler))
 	if err != nil {
-		return nil //nolint:nilerr // see above
+		return nil
 	}
 	defer w.Close()
 	if w.CheckSchema(ctx) != nil {
-		return nil //nolint:nilerr // see above
+		return nil
 	}
 	return recallPolicies(ctx, trust, w)
 }
