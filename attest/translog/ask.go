@@ -99,7 +99,9 @@ func (f *Follower) CheckName(suite, source, name string, sha256 attest.Digest) e
 // policy had ended, or if the release was opened again, unless the log says that it was signed.
 func (x *index) counts(r *entryRelease) bool { return !r.late && !x.isReopened(r) || r.signed }
 
-func (x *index) isReopened(r *entryRelease) bool { return x.reopened[r.request] > int(r.attempt) }
+func (x *index) isReopened(r *entryRelease) bool {
+	return x.reopened[r.request].after(turn{x.versions[r.version].Serial, int(r.attempt)})
+}
 
 // FirstDecision returns the first decision in the log about a file, given by its SHA-512, in
 // a suite that signs artifacts with the certificate. The signature of the file must name this

@@ -33,7 +33,7 @@ type index struct {
 	signatures      map[signedKey]int64            // the entry that says which were made
 	withdrawals     map[attest.Digest][]withdrawal // by request
 	fileWithdrawals map[attest.Digest][]withdrawal // by the SHA-256 that they name
-	reopened        map[attest.Digest]int          // by request: the last attempt, if not the first
+	reopened        map[attest.Digest]turn         // by request: the last attempt, if not the first
 	equivocators    map[attest.Digest][]string
 	complainants    map[attest.Digest][]string
 	refused         map[attest.Digest]string
@@ -59,6 +59,17 @@ type entryRelease struct {
 	signed, late             bool
 }
 
+// turn orders the attempts at a request. Under a later policy an attempt can have the same
+// number again, or a lower one if that policy allows fewer retries.
+type turn struct {
+	serial  uint64
+	attempt int
+}
+
+func (t turn) after(u turn) bool {
+	return t.serial > u.serial || t.serial == u.serial && t.attempt > u.attempt
+}
+
 // signedKey is a release, by its number, and a certificate.
 type signedKey struct{ release, certificate uint32 }
 
@@ -79,7 +90,7 @@ func newIndex() index {
 	return index{
 		wordOf: map[string]uint32{}, byID: map[attest.Digest]uint32{}, names: map[nameKey]owner{}, packages: map[attest.Key]uint32{},
 		first: map[bytesKey]uint32{}, more: map[bytesKey][]uint32{}, signatures: map[signedKey]int64{},
-		withdrawals: map[attest.Digest][]withdrawal{}, reopened: map[attest.Digest]int{}, equivocators: map[attest.Digest][]string{}, complainants: map[attest.Digest][]string{}, refused: map[attest.Digest]string{},
+		withdrawals: map[attest.Digest][]withdrawal{}, reopened: map[attest.Digest]turn{}, equivocators: map[attest.Digest][]string{}, complainants: map[attest.Digest][]string{}, refused: map[attest.Digest]string{},
 		indexes: map[indexName]*history{}, listed: map[attest.Digest]*indexed{}, exempt: map[attest.Digest]Exemption{},
 		shared: map[attest.Digest]attest.Digest512{}, attempts: map[attest.Digest]uint32{}, fileWithdrawals: map[attest.Digest][]withdrawal{},
 	}
@@ -187,13 +198,13 @@ func (x *index) opened(p *policies, at int64, fact *Fact) error {
 		v = len(x.versions)
 		x.versions = append(x.versions, version)
 	}
-	if o.Attempt > 1 {
-		x.reopened[o.Request] = max(o.Attempt, x.reopened[o.Request])
-	}
 	i := uint32(len(x.releases))
 	before, again := x.attempts[o.Request]
 	if !again {
 		before = i
+	}
+	if t := (turn{version.Serial, o.Attempt}); (again || o.Attempt > 1) && t.after(x.reopened[o.Request]) {
+		x.reopened[o.Request] = t
 	}
 	x.byID[fact.Statement], x.attempts[o.Request] = i, i
 	x.releases = append(x.releases, entryRelease{

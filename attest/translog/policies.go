@@ -89,7 +89,8 @@ func (p *policies) begins(e *attest.Envelope) error {
 	}
 	first, oldest := chain.Newest(), p.known.Oldest()
 	if first.Serial < oldest.Serial && !oldest.Previous.IsZero() {
-		return fmt.Errorf("%w: policy %d, but the oldest known policy is %d", ErrOldPolicy, first.Serial, oldest.Serial)
+		return fmt.Errorf("%w: policy %d, but the oldest known policy is %d, and the log does not serve %s, the one before it",
+			ErrOldPolicy, first.Serial, oldest.Serial, oldest.Previous.Short())
 	}
 	return fmt.Errorf("%w: the log begins with policy %d (%s), which does not follow from policy %d (%s)",
 		policy.ErrOtherChain, first.Serial, first.Digest.Short(), oldest.Serial, oldest.Digest.Short())

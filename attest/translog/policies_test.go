@@ -227,7 +227,7 @@ func TestEarlierAdminsCannotSkipThePinnedPolicy(t *testing.T) {
 	w.Log = &evidencetest.Log{Key: w.Log.Key}
 	succeed(t, w, replace(t, w, 0))
 	f := pinning(t, w.Envelope, thief.Envelope)
-	succeed(t, &thief, func(p *policy.Policy) { p.Serial = 9 })
+	succeed(t, &thief, func(p *policy.Policy) { p.Serial, p.Previous = 3, w.Envelope.Digest() })
 	if _, err := f.Append(thief.Log.Entries); !errors.Is(err, policy.ErrOtherChain) {
 		t.Errorf("got %v", err)
 	}
@@ -315,5 +315,39 @@ func TestWhatNoReleasedVersionLoggedAfterTheEndOfAPolicyChangesNothing(t *testin
 		if err != nil || invalid != len(facts)-1 || !strings.Contains(facts[invalid].Problem, test.want) {
 			t.Errorf("%s: entry %d is invalid, %+v, %v", name, invalid, facts[len(facts)-1], err)
 		}
+	}
+}
+
+func TestAnAttemptUnderALaterPolicyIsLaterWhateverItsNumber(t *testing.T) {
+	t.Parallel()
+	w := withIndex(t)
+	first := w.Envelope
+	w.Log.Record(t, attest.RecordPolicy, w.Coordinator, first)
+	old := w.Open(t, evidencetest.Suite, "hello", 2)
+	succeed(t, w, func(p *policy.Policy) { p.Suites[0].Retries = 0 })
+	again := w.Open(t, evidencetest.Suite, "hello", 1)
+	w.Withdraw(t, old.ID)
+	f := pinning(t, first)
+	if _, err := f.Append(w.Log.Entries); err != nil {
+		t.Fatal(err)
+	}
+	for o, reopened := range map[*evidencetest.Other]bool{old: true, again: false} {
+		if r, _ := f.Release(o.ID); r.Reopened != reopened || !r.Withdrawn {
+			t.Errorf("under policy %d: opened again %t, withdrawn %t", r.Policy.Serial, r.Reopened, r.Withdrawn)
+		}
+	}
+}
+
+func TestEvidenceBeginsWithAPolicyThatTheEarlierAdminsCouldNotSign(t *testing.T) {
+	t.Parallel()
+	w := withIndex(t)
+	first := w.Envelope
+	p := next(w, first, replace(t, w, 0))
+	w.Use(t, w.Seal(t, p))
+	second := w.Envelope
+	succeed(t, w, nil)
+	got := pinning(t, w.Envelope, first, second).Chain().To(w.Envelope.Digest())
+	if diff := cmp.Diff([]*attest.Envelope{second, w.Envelope}, got); diff != "" {
+		t.Errorf("(-want +got):\n%s", diff)
 	}
 }

@@ -79,6 +79,8 @@ func (r *reader) indexDecision() error {
 	switch {
 	case rules.Rule != d.Rule:
 		return problemf("index %s of %s is decided by rule %s, its policy says %s", d.Index, d.Suite, d.Rule, rules.Rule)
+	case d.Decided >= version.Expires:
+		return problemf("index %s of %s is decided after policy %d had expired", d.Index, d.Suite, version.Serial)
 	case d.Previous != newest.Statement:
 		return problemf("decision about index %s of %s does not follow the newest one", d.Index, d.Suite)
 	case there && version.Serial < newest.Decision.PolicySerial:

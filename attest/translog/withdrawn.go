@@ -11,7 +11,8 @@ type withdrawal struct {
 	Withdrawal
 
 	statement   attest.Digest
-	attempt     int32 // that the release is
+	attempt     int32  // that the release is
+	serial      uint64 // of its policy
 	onlyRelease bool
 	lifted      bool
 }
@@ -70,7 +71,7 @@ func (x *index) deciding(sha512 attest.Digest512) []uint32 {
 func (x *index) withdraw(at int64, r *entryRelease, record *RecordFact) {
 	x.withdrawals[r.request] = withOnce(x.withdrawals[r.request], withdrawal{
 		Withdrawal: Withdrawal{Index: at, Release: r.id, Role: record.Role, By: record.By},
-		statement:  record.Bodies[0], attempt: r.attempt, onlyRelease: record.OnlyRelease,
+		statement:  record.Bodies[0], attempt: r.attempt, serial: x.versions[r.version].Serial, onlyRelease: record.OnlyRelease,
 	})
 }
 
@@ -85,7 +86,9 @@ func withOnce(known []withdrawal, w withdrawal) []withdrawal {
 
 // isWithdrawn reports whether a release was withdrawn, or an earlier attempt at its request.
 func (x *index) isWithdrawn(r *entryRelease) bool {
-	return slices.ContainsFunc(x.withdrawals[r.request], func(w withdrawal) bool { return w.attempt <= r.attempt })
+	return slices.ContainsFunc(x.withdrawals[r.request], func(w withdrawal) bool {
+		return w.attempt <= r.attempt || w.serial < x.versions[r.version].Serial
+	})
 }
 
 // find returns a withdrawal by its statement, nil if the log has none. There are
