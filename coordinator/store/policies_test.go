@@ -1,6 +1,7 @@
 package store_test
 
 import (
+	"errors"
 	"fmt"
 	"sync"
 	"testing"
@@ -70,4 +71,20 @@ func TestDecisionsPrecedeAPolicyThatIsStoredAtTheSameTime(t *testing.T) {
 		t.Errorf("%d decisions are logged after the next policy", n)
 	}
 	w.wantReopened(len(decisions) - w.count(`SELECT count(*) FROM reprosign.decisions`))
+}
+
+func TestNoDecisionAboutAnIndexIsStoredUnderAnEndedPolicy(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	n := w.request(randomFile(10))
+	j, d := w.claimIndex(n), w.indexDecision(n)
+	expired := d
+	expired.Expires = attest.At(w.now())
+	if err := w.writer.DecideIndex(t.Context(), j, expired); !errors.Is(err, coordinator.ErrSuperseded) {
+		t.Errorf("after the expiry: %v", err)
+	}
+	w.addPolicy(2)
+	if err := w.writer.DecideIndex(t.Context(), j, d); !errors.Is(err, coordinator.ErrSuperseded) {
+		t.Errorf("after the next policy: %v", err)
+	}
 }
