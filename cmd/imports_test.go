@@ -22,6 +22,7 @@ const maxMainLines = 60
 // An entry stands for the packages below it too.
 var owners = map[string][]string{
 	"database/sql":                           {"coordinator/store", "migrations"},
+	"filippo.io/age":                         {"internal/backup"},
 	"filippo.io/mldsa":                       {"attest"},
 	"github.com/ProtonMail/go-crypto":        {"attest/openpgp"},
 	"github.com/jackc/pgx/v5":                {"coordinator/store"},

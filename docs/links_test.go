@@ -103,6 +103,7 @@ func TestMetricsInTheManualExist(t *testing.T) {
 	for _, file := range []string{
 		"coordinator/metrics.go", "coordinator/sequencer/*.go", "coordinator/webhook/metrics.go", "coordinator/dashboard/*.go",
 		"witness/metrics.go", "signer/metrics.go", "signer/ledger/metrics.go", "signer/promise/metrics.go", "signer/nethsm/metrics.go", "rebuilder/metrics.go", "monitor/metrics.go", "internal/bus/metrics.go",
+		"cmd/reprosign-signer/count.go",
 	} {
 		matches, err := fs.Glob(tree, file)
 		if err != nil || len(matches) == 0 {

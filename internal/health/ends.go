@@ -14,7 +14,7 @@ const (
 	day = 24 * time.Hour
 
 	// Notice is how long before the end of a policy or a certificate the warnings begin.
-	Notice = 90 * day
+	Notice = 90 * 24 * time.Hour
 )
 
 // PolicyFile is where a coordinator notes its newest policy, in its state directory. It is read
