@@ -234,6 +234,30 @@ func TestTheVersionGrowsWithEveryChangeAndNoOutdatedFileUndoesOne(t *testing.T) 
 	}
 }
 
+func TestARevocationReachesTheClientsAndStays(t *testing.T) {
+	t.Parallel()
+	a, _, next := rotated(t, policy.IndexPacman)
+	before := a.export().Version
+	revocation, err := openpgp.Revoke(next, evidencetest.Ed25519("openpgp Next"), openpgp.Revocation{Created: evidencetest.Expires.Time(), Reason: openpgp.Compromised})
+	must(t, err)
+	revoked, err := openpgp.ParsePublished(next.Binary())
+	must(t, err)
+	revoked, err = revoked.Merge(revocation)
+	must(t, err)
+	a.export(revoked.Armor())
+	if after := a.export(next.Armor()).Version; run(t, "vercmp", after, before) != "1\n" {
+		t.Errorf("version %s is not after %s", after, before)
+	}
+	const pacman = "pacman/log.example.org-stable.main-keyring/log.example.org-stable.main"
+	files := a.files()
+	if files["stable.main.pgp"] != string(revoked.Binary()) || files[pacman+"-trusted"] != "" || !strings.Contains(files[pacman+"-revoked"], next.Fingerprint()) {
+		t.Error("the revocation is lost, or pacman still trusts the key")
+	}
+	if !strings.Contains(a.warnings, "is revoked, but policy 3 uses it") {
+		t.Errorf("warnings: %s", a.warnings)
+	}
+}
+
 func TestNoPackageIsWrittenThatLacksAKeyInUse(t *testing.T) {
 	t.Parallel()
 	a := newAdmins(t, evidencetest.Options{Index: policy.IndexApt})
