@@ -113,6 +113,6 @@ func (a *app) adviseUpdate(err error, bundle string) error {
 	if !errors.Is(err, evidence.ErrNeedsProof) {
 		return err
 	}
-	return failure.Advise(err, "add the proof with: reprosign evidence update %s --dashboard %s --trust %s",
+	return failure.Advise(err, "the evidence may be valid; to find out, add the proof: reprosign evidence update %s --dashboard %s --trust %s",
 		shellQuoted(bundle), shellQuoted(cmp.Or(a.settings.Dashboard, "URL")), shellQuoted(a.settings.Trust))
 }

@@ -47,9 +47,7 @@ func adviseOnEvidence(err error) error {
 	switch advice := adviceOn(err); {
 	case advice != "":
 		return failure.Advise(err, "%s; %s", unchecked, advice)
-	case errors.Is(err, evidence.ErrNeedsProof):
-		return failure.Advise(err, "%s; the evidence may be valid, but the keys of its policy may also have been stolen since", unchecked)
-	case failure.StatusOf(err) == failure.Unverified:
+	case failure.StatusOf(err) == failure.Unverified && !errors.Is(err, evidence.ErrNeedsProof):
 		return failure.Advise(err, "%s; download its evidence again", unchecked)
 	}
 	return err

@@ -16,7 +16,6 @@ func TestOldEvidenceThatIsRefusedGetsAdviceForItsCause(t *testing.T) {
 	for cause, want := range map[error]string{
 		evidence.ErrOtherInstallation: "use the trust file of the installation that published the file",
 		evidence.ErrStolen:            "no proof changes that",
-		evidence.ErrNeedsProof:        "the evidence may be valid",
 		evidence.ErrEnded:             "tell the admins",
 	} {
 		found := false
