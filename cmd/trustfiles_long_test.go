@@ -5,7 +5,8 @@ package cmd_test
 import "testing"
 
 // stricter makes a policy under which neither the release nor the index could have been decided.
-const stricter = `cp apt/dists/stable/InRelease.evidence.json index.json
+const stricter = `cp apt/dists/stable/InRelease .
+cp apt/dists/stable/InRelease.evidence.json index.json
 deb=$(find apt/pool -name '*.deb')
 reprosign wait $deb --evidence saved
 cp saved/*.json release.json
@@ -19,7 +20,7 @@ const withTheNewestTrustFile = `export REPROSIGN_TRUST=trust/trust.json
 deb=$(find apt/pool -name '*.deb')
 dashboard=http://127.0.0.1:8080
 reprosign verify $deb release.json || echo "release: status $?"
-reprosign verify apt/dists/stable/InRelease index.json || echo "index: status $?"
+reprosign verify InRelease index.json || echo "index: status $?"
 
 reprosign wait $deb --evidence saved
 reprosign verify $deb saved/*.json
@@ -28,7 +29,7 @@ reprosign verify apt/dists/stable/InRelease apt/dists/stable/InRelease.evidence.
 
 reprosign evidence update release.json index.json --dashboard $dashboard
 reprosign verify $deb release.json
-reprosign verify apt/dists/stable/InRelease index.json
+reprosign verify InRelease index.json
 curl -fsS $dashboard/api/v1/artifacts/$(sha256sum <$deb | cut -c -64)/evidence | cmp - release.json
 curl -fsS $dashboard$(curl -fsS $dashboard/indexes | grep -o '/api/v1/indexes/[0-9a-f]*/evidence' | tail -n 1) | cmp - index.json
 
