@@ -115,10 +115,14 @@ func remove(root *os.Root, name string) error {
 	if err := root.Remove(name); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("removing a file of the previous export: %w", err)
 	}
-	for dir := path.Dir(name); dir != "."; dir = path.Dir(dir) {
-		if info, err := root.Lstat(dir); err != nil || !info.IsDir() || root.Remove(dir) != nil {
-			break
-		}
+	for dir := path.Dir(name); dir != "." && removeEmpty(root, dir); {
+		dir = path.Dir(dir)
 	}
 	return nil
+}
+
+// removeEmpty reports whether it has removed a directory. A link to one stays.
+func removeEmpty(root *os.Root, dir string) bool {
+	info, err := root.Lstat(dir)
+	return err == nil && info.IsDir() && root.Remove(dir) == nil
 }
