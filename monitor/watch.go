@@ -293,7 +293,7 @@ func (w *watch) continues(ctx context.Context, signed []byte, c translog.Checkpo
 		return false, nil
 	case errors.Is(err, ErrUnreachable), ctx.Err() != nil:
 		w.away(err)
-		return false, nil
+		return false, nil //nolint:nilerr // told as an alarm, when it lasts
 	case err != nil:
 		w.stands(alarm(Damaged, "tree", "%s: cannot check whether the tree of %d entries continues that of %d: %v", w.origin, c.Size, seen.Size, err))
 		return false, nil

@@ -34,10 +34,11 @@ type Follower struct {
 // caller trusts, and older ones if they are known. The follower adds the policies that it
 // finds in the log. Afterwards add only older ones, with [policy.Chain.Trace].
 func NewFollower(chain *policy.Chain) *Follower {
-	return &Follower{
-		policies:  policies{known: chain, pinned: chain.Newest(), entries: map[attest.Digest]int64{}},
-		confirmed: Checkpoint{Root: emptyRoot}, index: newIndex(),
+	f := &Follower{policies: policies{known: chain, entries: map[attest.Digest]int64{}}, confirmed: Checkpoint{Root: emptyRoot}, index: newIndex()}
+	if chain != nil && len(chain.Since(0)) > 0 { // a follower without policies stands for an empty log
+		f.policies.pinned = chain.Newest()
 	}
+	return f
 }
 
 // Trust makes reading faster for a party that signed entries itself: the follower does not
