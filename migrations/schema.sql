@@ -1977,6 +1977,16 @@ ALTER TABLE ONLY reprosign.index_request_files
 CREATE INDEX index_request_files_by_file ON reprosign.index_request_files USING btree (sha256, size);
 GRANT SELECT,INSERT,DELETE ON TABLE reprosign.index_request_files TO reprosign_coordinator;
 
+CREATE TABLE reprosign.log_disproof (
+    id integer NOT NULL,
+    shown_by text NOT NULL,
+    note bytea NOT NULL,
+    CONSTRAINT log_disproof_id_check CHECK ((id = 1))
+);
+ALTER TABLE ONLY reprosign.log_disproof
+    ADD CONSTRAINT log_disproof_pkey PRIMARY KEY (id);
+GRANT SELECT,INSERT,UPDATE ON TABLE reprosign.log_disproof TO reprosign_coordinator;
+
 CREATE TABLE reprosign.log_pending (
     leaf bigint NOT NULL,
     leaf_hash reprosign.sha256_digest NOT NULL

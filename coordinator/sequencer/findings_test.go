@@ -66,6 +66,9 @@ func TestOnlyACheckpointWithTheLogsSignatureThatDoesNotFitHaltsTheLog(t *testing
 	if err := next.Drain(t.Context()); !errors.Is(err, coordinator.ErrForked) {
 		t.Errorf("drain: %v, want ErrForked", err)
 	}
+	if err := w.open(t, store).Drain(t.Context()); !errors.Is(err, coordinator.ErrForked) {
+		t.Errorf("drain after a restart: %v, want ErrForked", err)
+	}
 	unpublished(t, store, 3)
 }
 

@@ -137,25 +137,52 @@ type disproof struct {
 	*fork
 }
 
+// disproofStore is a [Store] that remembers a disproof over restarts.
+type disproofStore interface {
+	KeepDisproof(ctx context.Context, who string, note []byte) error
+	Disproof(ctx context.Context) (who string, note []byte, err error)
+}
+
 // Compare compares the database with a checkpoint that somebody has seen; who names that party in
 // messages. If the checkpoint has the signature of the log's present key and the database does
 // not continue it, the log is forked, and nothing is signed until that changes. Any other note
-// is ignored, so the party need not be trusted. An error says that the database cannot be read.
+// is ignored, so the party need not be trusted. An error says that the database is unavailable.
 func (s *Sequencer) Compare(ctx context.Context, who string, note []byte) error {
 	if s.trust == nil {
 		return nil
 	}
 	err := s.disproved(ctx, s.trust.Newest().Log.Key, who, note)
-	if f, forked := errors.AsType[*fork](err); forked {
-		s.disproof.CompareAndSwap(nil, &disproof{who, f})
+	f, forked := errors.AsType[*fork](err)
+	if !forked {
+		return err
+	}
+	s.disproof.CompareAndSwap(nil, &disproof{who, f})
+	if store, ok := s.store.(disproofStore); ok {
+		return store.KeepDisproof(ctx, who, note)
+	}
+	return nil
+}
+
+// recallDisproof repeats, once, the comparison that failed before this process started.
+func (s *Sequencer) recallDisproof(ctx context.Context) error {
+	store, ok := s.store.(disproofStore)
+	if !ok || s.recalled {
 		return nil
 	}
+	who, note, err := store.Disproof(ctx)
+	if err == nil {
+		err = s.Compare(ctx, who, note)
+	}
+	s.recalled = err == nil
 	return err
 }
 
 // stillDisproved repeats the comparison that failed: the newest database may have been connected
 // since, or the next log begun.
 func (s *Sequencer) stillDisproved(ctx context.Context, r rule) error {
+	if err := s.recallDisproof(ctx); err != nil {
+		return err
+	}
 	d := s.disproof.Load()
 	if d == nil {
 		return nil

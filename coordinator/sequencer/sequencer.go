@@ -95,6 +95,7 @@ type Sequencer struct {
 	signed    coordinator.Tree
 	loaded    bool                // signed holds the last tree that was signed, by whomever
 	checked   bool                // witnesses vouch for the size of the database
+	recalled  bool                // a stored disproof was looked at
 	witnesses map[string]*witness // by verifier key
 }
 

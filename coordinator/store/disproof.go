@@ -1,0 +1,26 @@
+package store
+
+import (
+	"context"
+	"errors"
+
+	"github.com/jackc/pgx/v5"
+)
+
+// KeepDisproof stores a checkpoint that this database does not continue, and who showed it. It
+// replaces an earlier one.
+func (w *Writer) KeepDisproof(ctx context.Context, who string, note []byte) error {
+	_, err := w.pool.Exec(ctx, `
+		INSERT INTO log_disproof VALUES (1, $1, $2)
+		ON CONFLICT (id) DO UPDATE SET shown_by = $1, note = $2 WHERE log_disproof.note <> $2`, who, note)
+	return wrap("storing the checkpoint that proves a fork", err)
+}
+
+// Disproof returns what [Writer.KeepDisproof] stored last. The note is nil if there is none.
+func (w *Writer) Disproof(ctx context.Context) (who string, note []byte, err error) {
+	err = w.pool.QueryRow(ctx, `SELECT shown_by, note FROM log_disproof`).Scan(&who, &note)
+	if errors.Is(err, pgx.ErrNoRows) {
+		err = nil
+	}
+	return who, note, wrap("reading the checkpoint that proves a fork", err)
+}
