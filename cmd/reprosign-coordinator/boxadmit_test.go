@@ -7,6 +7,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/box/boxtest"
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
@@ -22,7 +23,7 @@ func TestTheBusIsRestartedOnlyForOtherParties(t *testing.T) {
 	first := evidencetest.New(t, evidencetest.Options{}).Policy
 	first.Coordinators[0].NATS, first.Signers[0].NATS, first.Publishers[0].NATS, first.Rebuilders = nkey(), nkey(), nkey(), nil
 	s := settings{State: t.TempDir()}
-	s.NATS.Listen = "127.0.0.1:0"
+	s.NATS.Listen = boxtest.Address(t)
 	b, log := &single{}, slog.New(slog.DiscardHandler)
 	if err := b.openBus(t.Context(), s, &policy.Version{Policy: first}, log); err != nil {
 		t.Fatal(err)

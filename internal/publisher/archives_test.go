@@ -28,7 +28,7 @@ func TestOnlySmallLocalSourcesAreUploaded(t *testing.T) {
 
 	recipe := attest.Recipe{Sources: []attest.Source{local, empty, remote}}
 	want := []File{{RepositoryFile: bus.RepositoryFile{SHA256: local.SHA256, Size: 1}, Path: filepath.Join(dir, "a")}}
-	if diff := cmp.Diff(want, localSources(&recipe)); diff != "" {
+	if diff := cmp.Diff(want, localSources(&recipe), cmp.AllowUnexported(File{})); diff != "" {
 		t.Errorf("sent (-want +got):\n%s", diff)
 	}
 	if s := recipe.Sources; s[0].URLs != nil || s[1].URLs != nil || s[2].URLs == nil {
