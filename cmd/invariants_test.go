@@ -50,7 +50,7 @@ func TestEveryTestNamedForAnInvariantExists(t *testing.T) {
 			}
 		}
 	}
-	if lines != 16 {
-		t.Errorf("%d invariants are listed, the design has 16", lines)
+	if lines != 17 {
+		t.Errorf("%d invariants are listed, the design has 17", lines)
 	}
 }
