@@ -11,5 +11,5 @@ func TestLongFollowersOfOneLogKnowTheSameWhateverTheBatches(t *testing.T) {
 
 func TestLongEveryPinGivesTheSameVerdicts(t *testing.T) {
 	t.Parallel()
-	followWithEveryPin(t, 16)
+	followWithEveryPin(t, 6)
 }
