@@ -13,6 +13,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"syscall"
 )
 
 // Unfinished ends the name of a file that is being written beside the one it
@@ -60,7 +61,9 @@ func ReplaceAll(files ...File) error {
 func (f File) write() error { return fill(f.Path+Unfinished, bytes.NewReader(f.Data), f.Mode) }
 
 func fill(path string, from io.Reader, mode os.FileMode) error {
-	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, mode)
+	// Another user may have left a link here, or a file that they can read.
+	_ = syscall.Unlink(path) // if something stays, creating the file fails
+	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, mode)
 	if err != nil {
 		return err
 	}

@@ -1,8 +1,10 @@
 package durable_test
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/reprosign/reprosign/internal/durable"
@@ -61,5 +63,21 @@ func TestReplaceAllReplacesNothingBeforeAllAreWritten(t *testing.T) {
 	}
 	if left, err := os.ReadDir(dir); err != nil || len(left) != 2 {
 		t.Errorf("left in the directory: %v, %v", left, err)
+	}
+}
+
+func TestALinkInThePlaceOfTheUnfinishedFileIsNotFollowed(t *testing.T) {
+	dir := t.TempDir()
+	path, other := filepath.Join(dir, "file"), filepath.Join(dir, "other")
+	if err := errors.Join(os.WriteFile(other, []byte("other"), 0o600), os.Symlink(other, path+durable.Unfinished)); err != nil {
+		t.Fatal(err)
+	}
+	if err := durable.Copy(path, strings.NewReader("new"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for file, want := range map[string]string{path: "new", other: "other"} {
+		if got, err := os.ReadFile(file); err != nil || string(got) != want {
+			t.Errorf("%s: %q, %v; want %q", file, got, err, want)
+		}
 	}
 }
