@@ -209,7 +209,7 @@ func omittedSetting(name string) bool {
 // addArea follows no links: root reads here what the users of the services wrote. Files may vanish
 // meanwhile, and a process that runs elsewhere has no directory.
 func (b *writer) addArea(ctx context.Context, archive archiveWriter, a area) error {
-	root, err := os.OpenRoot(a.dir)
+	root, err := box.OpenState(a.dir)
 	if err != nil {
 		return unlessMissing(err)
 	}

@@ -66,7 +66,7 @@ func (e entry) extract(dir string) error {
 	if err := os.MkdirAll(dir, dirMode); err != nil {
 		return err
 	}
-	root, err := os.OpenRoot(dir)
+	root, err := box.OpenState(dir)
 	if err != nil {
 		return err
 	}

@@ -21,7 +21,7 @@ const blockName = "blocked.txt"
 // and says what to do.
 func Block(state, reason string) error {
 	// Root writes here into a directory of the coordinator's user.
-	file, err := os.OpenFile(filepath.Join(state, blockName), os.O_WRONLY|os.O_CREATE|os.O_TRUNC|syscall.O_NOFOLLOW, 0o644) //nolint:gosec // G302: the coordinator's user reads it
+	file, err := os.OpenFile(filepath.Join(state, blockName), os.O_WRONLY|os.O_CREATE|os.O_TRUNC|syscall.O_NOFOLLOW|syscall.O_NONBLOCK, 0o644) //nolint:gosec // G302: the coordinator's user reads it
 	if err == nil {
 		_, err = file.WriteString(reason + "\n")
 		err = errors.Join(err, file.Sync(), file.Close(), durable.SyncDirectory(state))
@@ -42,7 +42,7 @@ func Unblock(state string) error {
 
 // CheckBlocked returns an error with the reason that [Block] got. A coordinator must not start then.
 func CheckBlocked(state string) error {
-	reason, err := os.ReadFile(filepath.Join(state, blockName))
+	reason, err := readSmall(filepath.Join(state, blockName))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}

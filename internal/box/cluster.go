@@ -81,11 +81,20 @@ func NewestMajor(ctx context.Context) (int, error) {
 
 // ownerOf returns the account for an existing cluster.
 func ownerOf(dir string) (account, error) {
-	var stat syscall.Stat_t
-	if err := syscall.Stat(dir, &stat); err != nil {
+	root, err := OpenState(dir)
+	if err != nil {
+		return account{}, err
+	}
+	defer root.Close()
+	info, err := root.Stat(".")
+	if err != nil {
 		return account{}, fmt.Errorf("reading the owner of %s: %w", dir, err)
 	}
-	a := account{name: "uid " + strconv.Itoa(int(stat.Uid)), uid: stat.Uid, gid: stat.Gid}
+	uid, gid := idsOf(info)
+	if uid == 0 {
+		return account{}, fmt.Errorf("%s belongs to root, and PostgreSQL never runs as root; give it to the user that runs the database", dir)
+	}
+	a := account{name: "uid " + strconv.Itoa(int(uid)), uid: uid, gid: gid}
 	if os.Geteuid() == 0 {
 		a.credential = &syscall.Credential{Uid: a.uid, Gid: a.gid, Groups: []uint32{}}
 	}

@@ -101,9 +101,9 @@ func awaitLock(ctx context.Context, dir string) (*os.File, error) {
 // refuses to start. The caller holds the directory's lock, so only a server
 // that somebody started by hand on the same data can still be alive: that one
 // works in the data directory.
-func clearStalePid(data string) error {
-	name := filepath.Join(data, "postmaster.pid")
-	text, err := os.ReadFile(name)
+func clearStalePid(data string, as account) error {
+	const name = "postmaster.pid"
+	text, err := readSmall(filepath.Join(data, name))
 	if errors.Is(err, os.ErrNotExist) {
 		return nil
 	}
@@ -117,7 +117,7 @@ func clearStalePid(data string) error {
 			return fmt.Errorf("process %s is a PostgreSQL server on %s that reprosign did not start; stop it first", pid, data)
 		}
 	}
-	if err := os.Remove(name); err != nil {
+	if err := as.remove(data, name); err != nil {
 		return fmt.Errorf("removing the stale server lock file: %w", err)
 	}
 	return nil

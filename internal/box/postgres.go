@@ -154,7 +154,7 @@ func (p *Postgres) data() string { return filepath.Join(p.dir, "data") }
 // dataMajor returns the version that made the data directory, or 0 if there is
 // none yet.
 func dataMajor(data string) (int, error) {
-	text, err := os.ReadFile(filepath.Join(data, "PG_VERSION"))
+	text, err := readSmall(filepath.Join(data, "PG_VERSION"))
 	if errors.Is(err, os.ErrNotExist) {
 		return 0, nil
 	}
@@ -162,8 +162,8 @@ func dataMajor(data string) (int, error) {
 		return 0, fmt.Errorf("reading the cluster's version: %w", err)
 	}
 	major, err := strconv.Atoi(strings.TrimSpace(string(text)))
-	if err != nil {
-		return 0, fmt.Errorf("reading the cluster's version: %w", err)
+	if err != nil { // its message would quote the file
+		return 0, fmt.Errorf("reading the cluster's version: PG_VERSION in %s contains no number", data)
 	}
 	return major, nil
 }
@@ -216,7 +216,7 @@ var roomy = []string{
 
 // run starts the server and waits until it is ready. The caller holds p.mu.
 func (p *Postgres) run(ctx context.Context) error {
-	if err := clearStalePid(p.data()); err != nil {
+	if err := clearStalePid(p.data(), p.as); err != nil {
 		return fmt.Errorf("starting PostgreSQL: %w", err)
 	}
 	args, err := p.access()
@@ -254,7 +254,7 @@ func (p *Postgres) awaitReady(ctx context.Context) error {
 	ticker := time.NewTicker(pollInterval)
 	defer ticker.Stop()
 	for {
-		text, err := os.ReadFile(filepath.Join(p.data(), "postmaster.pid"))
+		text, err := readSmall(filepath.Join(p.data(), "postmaster.pid"))
 		if err == nil {
 			lines := strings.Split(string(text), "\n")
 			if len(lines) > statusLine && lines[0] == pid && strings.TrimSpace(lines[statusLine]) == "ready" {
