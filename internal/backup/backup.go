@@ -32,6 +32,9 @@ const (
 	privateDir fs.FileMode = 0o700
 )
 
+// promisesName is the signer's file of promises.
+const promisesName = "promises.jsonl"
+
 // Options say what [Write] does.
 type Options struct {
 	Dir string // of the installation, as in [setup.InitOptions]
@@ -98,6 +101,7 @@ type writer struct {
 	database database
 	manifest manifest
 	policies *policy.Chain
+	promised int64 // size of the signer's promises before the dump, in bytes
 }
 
 // check refuses bad options before anything changes.
@@ -147,6 +151,11 @@ func (b *writer) encrypt(ctx context.Context, file io.Writer, recipients []age.R
 		return err
 	}
 	archive := archiveWriter{tar: tar.NewWriter(encrypted), now: b.manifest.Time}
+	if info, err := os.Lstat(filepath.Join(b.in.Data.Signer, promisesName)); err == nil {
+		b.promised = info.Size()
+	} else if !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
 	if err := b.addDatabase(ctx, archive); err != nil {
 		return err
 	}
@@ -236,7 +245,11 @@ func (b *writer) addArea(ctx context.Context, archive archiveWriter, a area) err
 			return err
 		}
 		// Files are replaced in one step, or grow by lines, of which readers drop an incomplete last one.
-		return archive.file(a.name+"/"+name, info.Mode(), info.ModTime(), info.Size(), file)
+		size := info.Size()
+		if a.name == signerArea && name == promisesName {
+			size = min(size, b.promised)
+		}
+		return archive.file(a.name+"/"+name, info.Mode(), info.ModTime(), size, file)
 	})
 }
 

@@ -202,3 +202,25 @@ func TestBadInputOfARestoreIsRefusedBeforeAnythingChanges(t *testing.T) {
 		}
 	}
 }
+
+func TestABackupHasNoPromiseThatIsNewerThanItsDatabase(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	// The warning about this link comes after the dump, and before the signer's files are copied.
+	if err := os.Symlink("nowhere", filepath.Join(f.Dir, "link")); err != nil {
+		t.Fatal(err)
+	}
+	promises := filepath.Join(f.Dir, "state/signer/promises.jsonl")
+	f.Warn = func(string, ...any) { put(t, promises, []byte("# secret\n# later\n")) }
+	data := must(os.ReadFile(must(Write(t.Context(), f.Options)).File))
+	var got []byte
+	err := skim(must(io.ReadAll(must(age.Decrypt(bytes.NewReader(data), f.identity)))), func(e entry) (err error) {
+		if e.path == "promises.jsonl" {
+			got, err = io.ReadAll(e.content)
+		}
+		return err
+	})
+	if now := must(os.ReadFile(promises)); err != nil || string(got) != "# secret\n" || bytes.Equal(got, now) {
+		t.Errorf("the backup has %q of %q: %v", got, now, err)
+	}
+}

@@ -26,7 +26,12 @@
 //	spool/…       the agent's tasks and statements, without outputs
 //	backup.json   what the backup is
 //
-// They are read in this order. Keys, promises and statements are stored before the database
+// They are read in this order. Keys and statements are stored before the database
 // refers to them, and keys before the settings do. So the later parts have everything that the
 // earlier ones need, although the installation keeps running.
+//
+// Promises refer to the database, so they are cut to their size before the dump. A promise whose
+// decision is not in the log would keep the signer from ever signing those bytes. Without a
+// promise the signer uses the log: a signature that is in the dump is repeated, and one that is
+// lost may be replaced, like every later one.
 package backup

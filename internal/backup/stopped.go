@@ -14,7 +14,7 @@ import (
 
 // checkStopped fails if coordinator, signer or agent runs. Each holds a lock on its data.
 func checkStopped(in setup.Existing, db database) error {
-	if (db.cluster == nil || !db.cluster.Shared) && !locked(filepath.Join(in.Data.Signer, "promises.jsonl")) && !locked(filepath.Join(in.Data.Spool, "lock")) {
+	if (db.cluster == nil || !db.cluster.Shared) && !locked(filepath.Join(in.Data.Signer, promisesName)) && !locked(filepath.Join(in.Data.Spool, "lock")) {
 		return nil
 	}
 	how := "press Ctrl-C in reprosign run"
