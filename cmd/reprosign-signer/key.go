@@ -29,7 +29,8 @@ installed it. The signer can keep running. The commands record each signature, s
 docs/operate/signing-key.md shows the whole life of a key.
 
 Without --config, they look for signer.toml above and beside the certificate, in the working directory, in ./reprosign,
-beside the file in REPROSIGN_CONFIG, and in /etc/reprosign. The file must belong to you or to root.`,
+beside the file in REPROSIGN_CONFIG, and in /etc/reprosign. The file and the directories above it must
+belong to you or to root, and others must not be able to replace it.`,
 		Args: program.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}

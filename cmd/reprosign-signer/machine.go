@@ -57,8 +57,12 @@ func findMachine(certificate string, environ []string, stderr io.Writer) (*machi
 	}
 	var first *machine
 	for _, dir := range append(dirs, "/etc/reprosign") {
-		file := filepath.Join(dir, "signer.toml")
-		if !isTrusted(file) {
+		file, err := settingsIn(dir)
+		if err != nil {
+			continue
+		}
+		if err := checkTrusted(file); err != nil {
+			fmt.Fprintf(stderr, "ignoring %s: %v; to use it, name it with --config\n", file, err)
 			continue
 		}
 		m, err := openMachine(file, environ, stderr)
@@ -73,15 +77,43 @@ func findMachine(certificate string, environ []string, stderr io.Writer) (*machi
 	return cmp.Or(first, &machine{stderr: stderr}), nil
 }
 
-// isTrusted reports whether settings that nobody named exist and may be used. They say where a
-// passphrase is sent, so a file that another user left in a directory such as /tmp must not count.
-func isTrusted(file string) bool {
-	info, err := os.Stat(file)
-	if err != nil {
-		return false
+// settingsIn returns the absolute path of the settings in a directory, if it has some. No directory
+// in the path is a link.
+func settingsIn(dir string) (file string, err error) {
+	if dir, err = filepath.Abs(dir); err != nil {
+		return "", err
 	}
-	owner, ok := info.Sys().(*syscall.Stat_t)
-	return ok && (owner.Uid == 0 || int(owner.Uid) == os.Geteuid())
+	if dir, err = filepath.EvalSymlinks(dir); err != nil {
+		return "", err
+	}
+	file = filepath.Join(dir, "signer.toml")
+	_, err = os.Lstat(file)
+	return file, err
+}
+
+// checkTrusted fails if another user can change what an absolute path names. Settings say where a
+// passphrase is sent, so a file that another user left in a directory such as /tmp must not count.
+// It checks from the top down, so that no part can be replaced after its check.
+func checkTrusted(path string) error {
+	if parent := filepath.Dir(path); parent != path {
+		if err := checkTrusted(parent); err != nil {
+			return err
+		}
+	}
+	info, err := os.Lstat(path)
+	if err != nil {
+		return err
+	}
+	sticky := info.IsDir() && info.Mode()&os.ModeSticky != 0 // others can replace only their own files
+	switch owner, ok := info.Sys().(*syscall.Stat_t); {
+	case info.Mode()&os.ModeSymlink != 0:
+		return fmt.Errorf("%s is a link", path)
+	case !ok || owner.Uid != 0 && int(owner.Uid) != os.Geteuid():
+		return fmt.Errorf("%s belongs to another user", path)
+	case info.Mode()&0o022 != 0 && !sticky:
+		return fmt.Errorf("other users can write to %s", path)
+	}
+	return nil
 }
 
 func (m *machine) keys() []signingkey.Key {
