@@ -92,6 +92,9 @@ func (o RestoreOptions) nextLog(ctx context.Context, in setup.Existing) (r Resto
 	if r.Entries, err = db.entries(ctx); err != nil || o.DryRun {
 		return r, err
 	}
+	if err := giveUpMove(in.Place); err != nil {
+		return r, err
+	}
 	if r.Lost, err = o.findLost(ctx, in, db, chain.Newest()); err != nil {
 		return r, err
 	}

@@ -54,7 +54,26 @@ type progress struct {
 	// Unpacked says that the files are complete. They are never written again, because the
 	// installation may have run since.
 	Unpacked bool `json:"unpacked"`
-	Moved    bool `json:"moved"` // the backup was made for the ticket
+	Moved    bool `json:"moved"` // the log continues; never set again once it is false
+}
+
+// allowsMove reports whether a backup may continue the log. The ticket counts only until the
+// restore has begun: a later call may lack the policy that showed that the move was given up.
+func (s progress) allowsMove(m manifest, ticket string) bool {
+	if s.Backup.IsZero() {
+		return ticket != "" && ticket == m.MoveTo
+	}
+	return s.Moved && s.Backup.Equal(m.Time)
+}
+
+// giveUpMove records that an unfinished move has become a restore into a next log.
+func giveUpMove(p setup.Place) error {
+	begun, err := readProgress(p)
+	if err != nil || !begun.Moved {
+		return err
+	}
+	begun.Moved = false
+	return begun.store(p)
 }
 
 func readProgress(p setup.Place) (read progress, err error) {

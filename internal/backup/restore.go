@@ -132,7 +132,7 @@ func (r *restore) check(ctx context.Context) error {
 	}
 	r.result = Restored{Made: m.Time, Before: r.policies.Newest(), Entries: m.Entries}
 	// A later policy shows that the move was given up, and the old installation went on.
-	r.result.Moved = (r.progress.Moved || ticket != "" && ticket == m.MoveTo) && r.result.Before == own
+	r.result.Moved = r.progress.allowsMove(m, ticket) && r.result.Before == own
 	if r.result.Installation, err = setup.Restorable(ctx, place, answers); err != nil {
 		return err
 	}
