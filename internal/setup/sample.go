@@ -57,7 +57,9 @@ func (in Installation) sampleDir() string {
 }
 
 // SampleFile returns the file that describes the sample.
-func (in Installation) SampleFile() string { return filepath.Join(in.sampleDir(), samplePackage.DSCName()) }
+func (in Installation) SampleFile() string {
+	return filepath.Join(in.sampleDir(), samplePackage.DSCName())
+}
 
 // sample returns the files of the sample.
 func (in Installation) sample() []File {
