@@ -23,7 +23,7 @@ func (in installation) examineBackup(now time.Time) health.Finding {
 	f.Text = "the last backup was made on " + last.Time.UTC().Format("2006-01-02 15:04 UTC")
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		f.Level, f.Text = health.Note, "no backup was made yet"
+		f.Level, f.Text = health.Note, "no backup was made since this installation was created or restored"
 	case err != nil:
 		f.Level, f.Text, f.Detail = health.Warning, "the time of the last backup is not known", err.Error()
 	case now.Sub(last.Time) > oldBackup:

@@ -76,13 +76,21 @@ func TestEachProcessIsReportedWhateverIsWrongWithTheOthers(t *testing.T) {
 	}
 }
 
+func TestWhatAnswersAtTheAddressOfAProcessThatWasNotStartedIsNotAsked(t *testing.T) {
+	t.Parallel()
+	want(t, examine(t, map[string]string{
+		"witness.toml":   fmt.Sprintf("metrics = %q", answering(t, 200, `{"started":true}`)),
+		"processes.toml": "[[process]]\nname = 'witness'\nprogram = 'reprosign'\nargs = ['witness', '--config', 'DIR/witness.toml']",
+	}), "problem: no process of the installation runs")
+}
+
 func TestABackupThatIsOlderThanAWeekIsAWarning(t *testing.T) {
 	t.Parallel()
 	made := func(ago time.Duration) string {
 		return fmt.Sprintf(`{"time":%q,"file":"b.age"}`, time.Now().Add(-ago).Format(time.RFC3339))
 	}
 	for record, text := range map[string]string{
-		"":                          "note: no backup was made yet",
+		"":                          "note: no backup was made since",
 		"{":                         "warning: the time of the last backup is not known",
 		made(oldBackup - time.Hour): "ok: the last backup was made on",
 		made(oldBackup + time.Hour): "warning: the last backup was made on",

@@ -107,10 +107,14 @@ func readInstallation(dir string) (installation, error) {
 		isStarted := func(p setup.Process) bool {
 			return slices.ContainsFunc(p.Args, func(arg string) bool { return filepath.Base(arg) == e.Name() })
 		}
-		switch {
+		switch i := slices.IndexFunc(started, isStarted); {
 		case !isSettings, !slices.Contains([]string{coordinator, signer, dashboard, rebuilder, witness, monitor}, kind):
-		case started == nil && (instance == "" || kind == rebuilder), slices.ContainsFunc(started, isStarted):
+		case started == nil && (instance == "" || kind == rebuilder):
 			in.parts = append(in.parts, in.readPart(name, kind, instance))
+		case i >= 0:
+			p := in.readPart(name, kind, instance)
+			p.absent = !in.System() && !started[i].MayRun(dir)
+			in.parts = append(in.parts, p)
 		}
 	}
 	return in, nil

@@ -17,6 +17,7 @@ type service struct {
 	name    string
 	address string // of its health checks
 	start   string // advice if it does not run
+	absent  bool   // it was not started, so an answer at its address would be another's
 }
 
 // vital reports whether nothing is signed without the service.
@@ -29,18 +30,17 @@ type answer struct {
 	err   error
 }
 
-// listens reports whether anything answered at the service's address.
-func (a answer) listens() bool { return !errors.Is(a.err, syscall.ECONNREFUSED) }
+// listens reports whether the service may be what answered at the service's address.
+func (a answer) listens() bool { return !a.absent && !errors.Is(a.err, syscall.ECONNREFUSED) }
 
 // askAll asks the services side by side.
 func askAll(ctx context.Context, services []service) []answer {
 	answers := make([]answer, len(services))
 	var all sync.WaitGroup
 	for i, s := range services {
-		all.Go(func() {
-			state, err := observe.Ask(ctx, s.address)
-			answers[i] = answer{s, state, err}
-		})
+		if answers[i].service = s; !s.absent {
+			all.Go(func() { answers[i].state, answers[i].err = observe.Ask(ctx, s.address) })
+		}
 	}
 	all.Wait()
 	return answers
@@ -54,6 +54,8 @@ func (a answer) findings() []health.Finding {
 	}
 	explained := slices.ContainsFunc(a.state.Findings, func(f health.Finding) bool { return f.Level == health.Stopped && f.Topic != health.Process })
 	switch {
+	case a.absent:
+		f.Text, f.Advice = "process "+a.name+" does not run", "start it with `reprosign run`"
 	case errors.Is(a.err, observe.ErrNoState):
 		f.Level = health.Problem
 		f.Text, f.Detail, f.Advice = "process "+a.name+" cannot be examined", a.err.Error(), "restart it if it was upgraded; otherwise see who listens at "+a.address

@@ -2,6 +2,7 @@ package setup
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -31,6 +32,19 @@ type Process struct {
 	Program string   `toml:"program"` // a program of reprosign
 	Args    []string `toml:"args"`
 	Health  string   `toml:"health,omitempty"` // address of its health checks
+}
+
+// settings returns the settings file in the arguments, or "".
+func (p Process) settings() string {
+	for i, arg := range p.Args {
+		if file, found := strings.CutPrefix(arg, "--config="); found {
+			return file
+		}
+		if arg == "--config" && i+1 < len(p.Args) {
+			return p.Args[i+1]
+		}
+	}
+	return ""
 }
 
 type processesDocument struct {
@@ -128,7 +142,7 @@ func Programs(ctx context.Context, dir string, names []string) ([]process.Kept, 
 	}
 	var programs []process.Kept
 	for _, p := range list {
-		if err := p.checkStopped(ctx); err != nil {
+		if err := p.checkStopped(ctx, dir); err != nil {
 			return nil, err
 		}
 		path, err := process.Beside(p.Program)
@@ -142,12 +156,13 @@ func Programs(ctx context.Context, dir string, names []string) ([]process.Kept, 
 
 // checkStopped fails if a server listens at the address of the process. A second process could
 // not start, and the health checks of the first would report it as ready.
-func (p Process) checkStopped(ctx context.Context) error {
+func (p Process) checkStopped(ctx context.Context, dir string) error {
 	dialer := net.Dialer{Timeout: time.Second}
 	if conn, err := dialer.DialContext(ctx, "tcp", p.Health); err == nil {
 		_ = conn.Close()
 		return failure.Advise(fmt.Errorf("starting %s: %s: address already in use", p.Name, p.Health),
-			"another installation or program has the port, ss -ltnp shows which; nothing was started")
+			"another installation or program has the port, ss -ltnp shows which; nothing was started; to use another port, replace %s in %s and in %s",
+			p.Health, cmp.Or(p.settings(), "its settings"), filepath.Join(dir, ProcessesFile))
 	}
 	return nil
 }

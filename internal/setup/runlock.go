@@ -3,9 +3,14 @@ package setup
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 	"net/url"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
 
 	"github.com/reprosign/reprosign/internal/durable"
 	"github.com/reprosign/reprosign/internal/failure"
@@ -22,8 +27,7 @@ func LockRun(dir string, names []string) (release func(), err error) {
 	if err != nil {
 		return nil, err
 	}
-	locks := Place{Dir: dir}.state("run")
-	if err := os.MkdirAll(locks, passableDir); err != nil {
+	if err := os.MkdirAll(lockDir(dir), passableDir); err != nil {
 		return nil, fmt.Errorf("locking the installation: %w", err)
 	}
 	var held []*durable.Locked
@@ -33,7 +37,7 @@ func LockRun(dir string, names []string) (release func(), err error) {
 		}
 	}
 	for _, p := range list {
-		lock, err := durable.OpenAppend(filepath.Join(locks, url.PathEscape(p.Name)+".lock"), private)
+		lock, err := takeLock(p.lockFile(dir))
 		if err != nil {
 			release()
 		}
@@ -47,4 +51,55 @@ func LockRun(dir string, names []string) (release func(), err error) {
 		held = append(held, lock)
 	}
 	return release, nil
+}
+
+func lockDir(dir string) string { return Place{Dir: dir}.state("run") }
+
+func (p Process) lockFile(dir string) string {
+	return filepath.Join(lockDir(dir), url.PathEscape(p.Name)+".lock")
+}
+
+// takeLock retries briefly, because [Process.MayRun] holds the lock for a moment.
+func takeLock(file string) (*durable.Locked, error) {
+	const tries, pause = 10, 25 * time.Millisecond
+	for try := 1; ; try++ {
+		lock, err := durable.OpenAppend(file, private)
+		if try == tries || !errors.Is(err, durable.ErrInUse) {
+			return lock, err
+		}
+		time.Sleep(pause)
+	}
+}
+
+// MayRun is false if reprosign run has not started the process of the installation in a directory,
+// and no process of this machine has its settings file as --config. Whatever answers at its
+// address is then something else.
+func (p Process) MayRun(dir string) bool {
+	lock, err := os.Open(p.lockFile(dir))
+	if err == nil {
+		err = errors.Join(syscall.Flock(int(lock.Fd()), syscall.LOCK_SH|syscall.LOCK_NB), lock.Close())
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return true // it is locked, or this user cannot tell
+	}
+	settings, err := os.Stat(p.settings())
+	if err != nil {
+		return true
+	}
+	all, _ := filepath.Glob("/proc/[0-9]*") // the pattern is valid
+	return slices.ContainsFunc(all, func(proc string) bool { return runsWith(proc, settings) })
+}
+
+// runsWith reports whether the process with a directory in /proc was given a settings file.
+func runsWith(proc string, settings fs.FileInfo) bool {
+	line, _ := os.ReadFile(filepath.Join(proc, "cmdline")) // it may have ended
+	file := Process{Args: strings.Split(string(line), "\x00")}.settings()
+	if file == "" {
+		return false
+	}
+	if !filepath.IsAbs(file) {
+		file = proc + "/cwd/" + file // filepath.Join would resolve ".." before the link
+	}
+	info, err := os.Stat(file)
+	return err == nil && os.SameFile(info, settings)
 }

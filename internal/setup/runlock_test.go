@@ -1,0 +1,41 @@
+package setup
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"testing"
+)
+
+func TestAProcessMayRunIfItIsLockedOrWasStartedWithItsSettings(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	p := Process{Name: witnessName, Program: "reprosign", Args: []string{"--config", filepath.Join(dir, witnessSettings)}}
+	list, err := encodeProcesses([]Process{p})
+	must(t, err)
+	must(t, os.WriteFile(filepath.Join(dir, ProcessesFile), list, public))
+	must(t, os.WriteFile(p.settings(), nil, public))
+	release, err := LockRun(dir, nil)
+	must(t, err)
+	if !p.MayRun(dir) {
+		t.Error("the lock is not seen")
+	}
+	if release(); p.MayRun(dir) {
+		t.Error("it may run although nothing started it")
+	}
+
+	byHand := exec.CommandContext(t.Context(), "sh", "-c", "echo; read line", "sh", "--config", witnessSettings)
+	byHand.Dir = dir
+	in, err := byHand.StdinPipe()
+	must(t, err)
+	out, err := byHand.StdoutPipe()
+	must(t, err)
+	must(t, byHand.Start())
+	_, err = out.Read(make([]byte, 1))
+	must(t, err)
+	if !p.MayRun(dir) {
+		t.Error("a process that was started by hand is not seen")
+	}
+	must(t, in.Close())
+	_ = byHand.Wait() // read fails at the end of its input
+}
