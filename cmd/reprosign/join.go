@@ -24,7 +24,8 @@ adds it to the policy with reprosign policy edit --add. Confirm its checksum ove
 A rebuilder can connect as soon as the new policy is in force; until then it keeps retrying. A witness must run before.
 
 Run it again to see the request again; then only --dir is needed. With a newer invitation, a rebuilder takes over the new
-address of the bus. With a newer signed policy or trust file, a witness also cosigns the log under its new key or name.`,
+address of the bus. With a newer signed policy or trust file, a witness also cosigns the log under its new key or name.
+After a restore it stops cosigning the log that has ended.`,
 		Example: `  reprosign join invitation.json --name gamma
   reprosign join invitation.json --name gamma --admin --dir ./reprosign
   reprosign join invitation.json --witness --name witness.example.net --url https://witness.example.net
@@ -97,7 +98,7 @@ func (a *app) explainJoined(j setup.Joined) {
 func (a *app) explainUpdated(j setup.Joined) {
 	a.printChanged(j.Changed)
 	if j.Request.Witness() {
-		a.print("The witness now also cosigns the log of policy %d, %v.", j.Trusted.Serial, j.Trusted.Log.Key)
+		a.print("After a restart the witness cosigns the log of policy %d, %v, and no log that a restore has ended.", j.Trusted.Serial, j.Trusted.Log.Key)
 	}
 	service := j.Outcome.Services[0]
 	if j.System() {

@@ -8,7 +8,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strconv"
 	"time"
@@ -33,9 +32,6 @@ const (
 
 // stampLayout writes the time of a restore into the serial and the origin of the next policy.
 const stampLayout = "20060102150405"
-
-// stamped matches what an earlier restore put before the origin.
-var stamped = regexp.MustCompile(`^\d{14}\.`)
 
 // ledgerFiles are the signer's copy of the log, which it can read again.
 var ledgerFiles = []string{"log.jsonl", "awaited.json", "forked.txt"}
@@ -208,7 +204,7 @@ func beginLog(next *policy.Policy, key crypto.PublicKey) error {
 		return err
 	}
 	next.Serial = max(next.Serial, stamp)
-	next.Log.Origin = fmt.Sprintf("%d.%s", next.Serial, stamped.ReplaceAllString(next.Log.Origin, ""))
+	next.Log.Origin = setup.RestoredOrigin(next.Serial, next.Log.Origin)
 	next.Log.Key, err = attest.NewVerifierKey(next.Log.Origin, key)
 	return err
 }

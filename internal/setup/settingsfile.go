@@ -158,6 +158,19 @@ func (f *settingsFile) include(name, value string) {
 	}
 }
 
+// exclude removes a string from a list, with the comma after it.
+func (f *settingsFile) exclude(name, value string) {
+	for _, s := range slices.Backward(f.values) {
+		if s.name == name && s.value == value {
+			rest := f.text[s.end:]
+			if before, after, found := bytes.Cut(rest, []byte(",")); found && len(bytes.TrimSpace(before)) == 0 {
+				rest = after
+			}
+			f.parse(slices.Concat(f.text[:s.start], bytes.TrimLeft(rest, " ")))
+		}
+	}
+}
+
 // splice replaces a part of the text by some syntax and a quoted value.
 func (f *settingsFile) splice(start, end int, syntax, value string) {
 	line, err := toml.Marshal(table{"v": value})

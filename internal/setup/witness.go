@@ -25,9 +25,10 @@ const (
 	witnessName     = "witness"
 	witnessSettings = "witness.toml"
 
-	// The ports of the annotated settings.
-	witnessPort        = 8081
-	witnessMetricsPort = 9468
+	witnessPort = 8081 // as in the annotated settings
+	// witnessMetricsPort is far from [DefaultPorts]. A rebuilder that has joined on this machine and
+	// does not run yet may have chosen one of the ports after those.
+	witnessMetricsPort = 9581
 )
 
 // cosigner is the installation of a witness that joins an [Installation].
@@ -262,7 +263,8 @@ func (w cosigner) request(context.Context) ([]byte, error) {
 }
 
 // follow verifies that the offered policies follow from the witness's own, and has it cosign the
-// log of the newest. The keys that it has stay, because that policy may not be in force yet.
+// log of the newest. The keys that it has stay, because that policy may not be in force yet,
+// except those of logs that a restore has ended.
 func (w cosigner) follow(offered *policy.Chain) (newest *policy.Version, changed []string, err error) {
 	own, err := config.LoadPolicy(w.witnessFile(policyFile))
 	if err != nil {
@@ -278,11 +280,17 @@ func (w cosigner) follow(offered *policy.Chain) (newest *policy.Version, changed
 	if newest = own.Newest(); newest.Digest == pinned.Digest {
 		return pinned, nil, nil
 	}
+	if err := w.checkDescent(pinned, offered); err != nil {
+		return nil, nil, err
+	}
 	f, err := readSettings(w.Public(witnessSettings))
 	if err != nil {
 		return nil, nil, err
 	}
 	f.include("logs", newest.Log.Key.String())
+	for _, key := range endedLogs(append(offered.Since(0), pinned)) {
+		f.exclude("logs", key.String())
+	}
 	pin, err := encodePolicy(newest.Envelope)
 	if err = cmp.Or(f.err, err); err == nil {
 		changed, err = rewrite(f.content())
