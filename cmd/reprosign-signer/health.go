@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/translog"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/config"
 	"github.com/reprosign/reprosign/internal/health"
@@ -81,6 +82,9 @@ func (e *examiner) examineLog(ctx context.Context) health.Finding {
 	case errors.Is(halted, ledger.ErrForked):
 		f = health.Forked("the signer has verified other entries than the database has")
 		f.Detail = halted.Error()
+	case errors.Is(halted, translog.ErrPinNotLogged):
+		f.Text, f.Detail = "the signer has halted until its pinned policy is in the log", halted.Error()
+		f.Advice = "if the log waits for witnesses, as after a restore, the signer continues when they cosign; otherwise submit that policy"
 	case halted != nil:
 		f.Text, f.Detail = "the signer has halted", halted.Error()
 		f.Advice = "`reprosign doctor` on its machine names the reason; docs/operate/troubleshooting.md, \"The signer has halted\", says what to do"

@@ -50,13 +50,15 @@ func (a *app) explainRestore(r backup.Restored, dryRun bool) error {
 	if next := r.Next; next.Missing != "" {
 		err := failure.Newf(failure.Denied, "the installation does not start yet: policy %d, which begins the next log, needs %s", next.Serial, next.Missing)
 		err = failure.Advise(err, "then, here: reprosign restore --in-place%s (add --key ADMIN.pem to sign on this machine)", dirFlag(r.Place))
-		return failure.Advise(err, "each admin in turn, with the file of the one before: reprosign policy sign %s --previous %s --key ADMIN.pem --out %s --force",
+		err = failure.Advise(err, "each admin in turn, with the file of the one before: reprosign policy sign %s --previous %s --key ADMIN.pem --out %s --force",
+			shellWord(next.File), shellWord(next.Previous), shellWord(next.Signed))
+		return failure.Advise(err, "an admin on another machine needs two files, %s and %s; store the file that comes back as %s",
 			shellWord(next.File), shellWord(next.Previous), shellWord(next.Signed))
 	}
 	a.printStep("ok", fmt.Sprintf("policy %d, in %s, ends that log and continues its entries in %s", r.Next.Serial, r.Next.File, r.Next.Log.Origin))
 	a.hint("never start the old installation again")
 	if witnesses := r.Next.Witnesses; !witnesses.IsZero() {
-		a.warn("nothing is signed until %d of the witnesses (%s) know the next log: send them %s; each runs reprosign join policy.json --dir DIR and restarts, or adds %s to logs",
+		a.warn("nothing is signed until %d of the witnesses (%s) know the next log: send them %s; each runs reprosign join policy.json --dir DIR and restarts, or replaces the old key in logs by %s",
 			witnesses.Quorum, strings.Join(witnesses.Names(), ", "), shellWord(r.PolicyFile()), r.Next.Log.Key)
 	}
 	a.hint("when it runs, export and publish new trust files (reprosign trust export), and make a backup")

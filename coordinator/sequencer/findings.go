@@ -11,6 +11,9 @@ import (
 
 const addressAdvice = "give the witness a url with `reprosign policy edit`, or add a table [[witnesses]] to the coordinator's settings and restart it"
 
+const unknownLogAdvice = "send its operator the newest policy, to run `reprosign join POLICY --dir DIR` and restart it; " +
+	"if a restore has ended this log, this installation is an old copy: stop it"
+
 // Findings reports on the log and its witnesses, as of the last round. It does not wait. The
 // caller must not change the result.
 func (s *Sequencer) Findings() []health.Finding {
@@ -86,6 +89,8 @@ func (w *witness) finding() health.Finding {
 		f.Text, f.Advice = "witness "+name+" has no address", addressAdvice
 	case errors.As(w.fault, &c):
 		f.Text, f.Advice = "witness "+name+" "+c.why, "either the witness is wrong or the database is an old copy; ask its operator"
+	case errors.Is(w.fault, errUnknownLog):
+		f.Text, f.Advice = "witness "+name+" did not cosign: "+w.fault.Error(), unknownLogAdvice
 	case w.fault != nil:
 		f.Text, f.Advice = "witness "+name+" did not cosign: "+w.fault.Error(), "ask its operator to check it"
 	default:

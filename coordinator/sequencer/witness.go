@@ -182,10 +182,20 @@ func (w *witness) cosign(ctx context.Context, c translog.Checkpoint, signed []by
 		case http.StatusUnprocessableEntity:
 			return nil, &contradiction{size: -1, why: "says that our log does not continue what it cosigned"}
 		default:
-			return nil, fmt.Errorf("refuses with status %d", status)
+			return nil, refusal(status)
 		}
 	}
 	return nil, errors.New("reports another size at every request")
+}
+
+// errUnknownLog is what the status 404 means in the protocol.
+var errUnknownLog = errors.New("refuses with status 404: it does not know this log")
+
+func refusal(status int) error {
+	if status == http.StatusNotFound {
+		return errUnknownLog
+	}
+	return fmt.Errorf("refuses with status %d", status)
 }
 
 // accept checks a cosignature and remembers what it covers.
@@ -219,7 +229,7 @@ func (w *witness) size(ctx context.Context, empty []byte) (int64, error) {
 			return 0, err
 		}
 	default:
-		return 0, fmt.Errorf("refuses with status %d", status)
+		return 0, refusal(status)
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()

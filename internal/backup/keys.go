@@ -63,6 +63,9 @@ func (o Options) recipients(place setup.Place) ([]age.Recipient, error) {
 }
 
 func readIdentities(file string) ([]age.Identity, error) {
+	if hasRecipients(file) {
+		return nil, failure.Advise(failure.Usagef("%s is a public key (age1…), which cannot decrypt", file), "give --identity the file that age-keygen wrote")
+	}
 	data, err := config.ReadSecretFile(file)
 	if err != nil {
 		return nil, failure.New(failure.Usage, err)
@@ -74,6 +77,19 @@ func readIdentities(file string) ([]age.Identity, error) {
 			"give the file that age-keygen wrote; if it is encrypted, use age -d FILE | reprosign restore --identity /dev/stdin …")
 	}
 	return identities, nil
+}
+
+// hasRecipients reports whether a file has public keys. It leaves a pipe unread.
+func hasRecipients(file string) bool {
+	if info, err := os.Stat(file); err != nil || !info.Mode().IsRegular() {
+		return false
+	}
+	data, err := config.ReadFile(file, maxRecipients)
+	defer clear(data)
+	if err == nil {
+		_, err = age.ParseRecipients(bytes.NewReader(data))
+	}
+	return err == nil
 }
 
 // decrypt returns the archive in a backup, from its beginning.

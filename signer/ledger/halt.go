@@ -49,7 +49,7 @@ func advised(err error) error {
 	case errors.Is(err, policy.ErrOtherChain):
 		return fmt.Errorf("the pinned policy does not fit the log: %w; pin a policy of this installation that is in its log, and keep the signer's state", err)
 	case errors.Is(err, translog.ErrPinNotLogged):
-		return fmt.Errorf("%w; have the admins submit it and those before it, or pin a policy of this installation that is in its log", err)
+		return fmt.Errorf("%w; after a restore, the signer only waits until the witnesses cosign the next log; otherwise have the admins submit it and those before it, or pin a policy that is in the log", err)
 	case errors.Is(err, ErrOldPolicy):
 		return fmt.Errorf("%w; pin the trust.json that reprosign trust export writes, or the log's first policy", err)
 	}

@@ -1,0 +1,21 @@
+package backup
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"filippo.io/age"
+)
+
+func TestAPublicKeyAsTheIdentityIsCalledThat(t *testing.T) {
+	t.Parallel()
+	file := filepath.Join(t.TempDir(), "identity.pub")
+	if err := os.WriteFile(file, []byte(must(age.GenerateX25519Identity()).Recipient().String()), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := readIdentities(file); err == nil || !strings.Contains(err.Error(), "is a public key") {
+		t.Errorf("got %v", err)
+	}
+}
