@@ -62,12 +62,14 @@ func (p Process) lockFile(dir string) string {
 // takeLock retries briefly, because [Process.MayRun] holds the lock for a moment.
 func takeLock(file string) (*durable.Locked, error) {
 	const tries, pause = 10, 25 * time.Millisecond
+	ticker := time.NewTicker(pause)
+	defer ticker.Stop()
 	for try := 1; ; try++ {
 		lock, err := durable.OpenAppend(file, private)
 		if try == tries || !errors.Is(err, durable.ErrInUse) {
 			return lock, err
 		}
-		time.Sleep(pause)
+		<-ticker.C
 	}
 }
 
