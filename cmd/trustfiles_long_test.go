@@ -42,8 +42,6 @@ func TestLongTheKeyringIsPublishedAsThePageSaysAndOldEvidenceGetsItsProof(t *tes
 	g := newGuide(t, "one")
 	m := g.machines["one"]
 	m.run(t, "reprosign init --name log.example.org --user-id 'Example <packages@example.org>' --hsm software --dir reprosign --repository apt")
-	// Without archives, submit does not upload the source.
-	m.run(t, `sed -i '/^file_roots/s|=.*|= ["/home/trust"]|' reprosign/rebuilder.toml`)
 	m.start(t, "reprosign run reprosign")
 	m.env = append(m.env, "REPROSIGN_CONFIG=/home/reprosign/config.toml")
 	_, printed := g.follow(t, "operate/trust-files.md", func(*machine, string) {})

@@ -52,8 +52,8 @@ func (k *keys) inUse() []*openpgp.Published {
 }
 
 // take adds a certificate that a policy names. All versions of it are merged, so that an outdated
-// file cannot undo an extension or a revocation.
-func (k *keys) take(raw []byte) error {
+// file cannot undo an extension or a revocation. Its fingerprint is added to source, unless that is nil.
+func (k *keys) take(raw []byte, source map[string]bool) error {
 	c, err := openpgp.ParsePublished(raw)
 	if err != nil {
 		return err
@@ -68,11 +68,14 @@ func (k *keys) take(raw []byte) error {
 		}
 	}
 	k.certificates[fingerprint] = c
+	if source != nil {
+		source[fingerprint] = true
+	}
 	return nil
 }
 
 // readKeyring takes the certificates in a file that a policy names, and ignores others beside them.
-func (k *keys) readKeyring(path string) error {
+func (k *keys) readKeyring(path string, source map[string]bool) error {
 	data, err := config.ReadFile(path, openpgp.MaxKeyring)
 	if err != nil {
 		return err
@@ -90,7 +93,7 @@ func (k *keys) readKeyring(path string) error {
 	}
 	var others []error
 	for _, raw := range keyring {
-		if err := k.take(raw); err != nil {
+		if err := k.take(raw, source); err != nil {
 			others = append(others, fmt.Errorf("%s: %w", path, err))
 		}
 	}
@@ -106,7 +109,7 @@ func (k *keys) readKeyring(path string) error {
 // readGiven takes the certificates that the user named.
 func (k *keys) readGiven(files []string, ofBundle [][]byte) error {
 	for _, file := range files {
-		err := k.readKeyring(file)
+		err := k.readKeyring(file, k.fromFile)
 		if errors.Is(err, errNotNamed) {
 			return failure.Advise(err, "do not trust a certificate that the policy does not name; if it is newer than the policy, "+
 				"give the newer policy with --trust: the admin's command wrote it to policy-SERIAL.json in the directory where it ran")
@@ -116,7 +119,7 @@ func (k *keys) readGiven(files []string, ofBundle [][]byte) error {
 		}
 	}
 	for _, raw := range ofBundle {
-		if err := k.take(raw); err != nil {
+		if err := k.take(raw, k.fromEvidence); err != nil {
 			return failure.Newf(failure.Unverified, "certificate in the evidence: %w", err)
 		}
 	}
@@ -130,7 +133,7 @@ func (k *keys) readExported(dir string) error {
 		if !slices.ContainsFunc(k.history.fingerprints(), func(f string) bool { return filepath.Join(dir, keyFile(f)) == file }) {
 			continue
 		}
-		if err := k.readKeyring(file); err != nil {
+		if err := k.readKeyring(file, nil); err != nil {
 			return failure.Advise(err, "restore the file from the published directory, or remove it and give the newest certificate with --certificate")
 		}
 	}
@@ -140,7 +143,7 @@ func (k *keys) readExported(dir string) error {
 // readInstalled takes the certificates of an installation, which keeps them beside its policy.
 func (k *keys) readInstalled(dir string, warn func(string, ...any)) {
 	for _, file := range filesIn(filepath.Join(dir, "certificates"), "", ".asc") {
-		if err := k.readKeyring(file); err != nil && !errors.Is(err, errNotNamed) {
+		if err := k.readKeyring(file, k.fromFile); err != nil && !errors.Is(err, errNotNamed) {
 			warn("%v; the file is ignored", err)
 		}
 	}
@@ -151,7 +154,7 @@ func (k *keys) download(ctx context.Context, o Options) error {
 	for _, fingerprint := range k.history.fingerprints() {
 		data, err := o.Dashboard.Certificate(ctx, fingerprint)
 		if err == nil {
-			err = k.take(data)
+			err = k.take(data, k.fromEvidence)
 		}
 		if err != nil && !errors.Is(err, monitor.ErrMissing) {
 			return fmt.Errorf("downloading certificate %s: %w", fingerprint, err)
@@ -160,17 +163,20 @@ func (k *keys) download(ctx context.Context, o Options) error {
 	return nil
 }
 
-// review warns of certificates that are missing, and of those in use that clients refuse.
+// review warns of certificates that are missing or may lack a revocation, and of those in use that clients refuse.
 func (k *keys) review(o Options) {
 	for _, r := range k.history.keyrings() {
 		for _, fingerprint := range slices.Concat(r.current, r.retired) {
 			c := k.certificates[fingerprint]
 			if c == nil {
-				o.Warn("suite %s: the certificate with signing key %s is missing; give it with --certificate", r.suite, fingerprint)
+				o.Warn("suite %s: the certificate with signing key %s is missing; give it with --certificate, or --dashboard URL if the key has signed", r.suite, fingerprint)
 				continue
 			}
 			switch end, ends := c.Certificate().Expires(); {
 			case !slices.Contains(r.current, fingerprint):
+				if k.fromEvidence[fingerprint] && !k.fromFile[fingerprint] && !isRevoked(c) {
+					o.Warn("retired key %s may be revoked: dashboard and evidence never show that; give the admins' certificate with --certificate", fingerprint)
+				}
 			case isRevoked(c):
 				o.Warn("key %s is revoked, but policy %d uses it for the %v; remove it with reprosign policy edit --remove-certificate", fingerprint, k.policy.Serial, r.purpose)
 			case ends && !o.Now.Before(end):

@@ -100,7 +100,10 @@ type keys struct {
 	witnesses    policy.Witnesses
 	history      history
 	certificates certificates
-	foreign      bool // the directory holds the export of another installation
+	// fromFile and fromEvidence say, by fingerprint, where certificates were found. A dashboard has
+	// those of its evidence. The previous export counts as neither.
+	fromFile, fromEvidence map[string]bool
+	foreign                bool // the directory holds the export of another installation
 }
 
 // collect finds the policies and their certificates.
@@ -149,14 +152,16 @@ func settle(p *policies, o Options) (*keys, error) {
 	saved := p.readSaved(o.Installation, ".")
 	foreign := p.followExport(o.Dir)
 	if foreign != nil && !o.Force {
-		return nil, failure.Advise(failure.Newf(failure.Failed, "%s is not a trust file of this installation: %w", filepath.Join(o.Dir, trustFile), foreign),
-			"choose another directory, or give --force to replace it")
+		return nil, failure.Advise(failure.Newf(failure.Failed, "%s and the trust file of --trust do not belong together: %w", filepath.Join(o.Dir, trustFile), foreign),
+			"check that --trust or the setting trust names a policy of the installation that you mean; "+
+				"export another installation into another directory, and use --force only if nobody relies on this one")
 	}
 	all, err := p.all()
 	if err != nil {
 		return nil, err
 	}
 	k := &keys{trust: p.trust, policies: all, policy: all[len(all)-1], history: historyOf(all), certificates: certificates{}, foreign: foreign != nil}
+	k.fromFile, k.fromEvidence = map[string]bool{}, map[string]bool{}
 	if saved.serial > k.policy.Serial {
 		o.Warn("%s holds policy %d, but policy %d is exported; if that policy is in force, give its file with --trust", saved.file, saved.serial, k.policy.Serial)
 	}

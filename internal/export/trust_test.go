@@ -143,6 +143,25 @@ func TestARetiredKeyStaysAvailableAndIsNoLongerTrusted(t *testing.T) {
 	}
 }
 
+func TestARetiredCertificateFromEvidenceMayLackItsRevocation(t *testing.T) {
+	t.Parallel()
+	a := newAdmins(t, evidencetest.Options{})
+	data, err := a.world.Release(t, 1).Bundle(t).Encode()
+	must(t, err)
+	p := a.world.Policy
+	p.Serial, p.Previous, p.Suites = p.Serial+1, a.world.Version.Digest, slices.Clone(p.Suites)
+	p.Suites[0].Certificates = slices.Clone(p.Suites[0].Certificates)
+	p.Suites[0].Certificates[0].Fingerprint = evidencetest.Certify(t, "Next").Fingerprint()
+	a.policies = append(a.policies, a.world.Seal(t, p))
+	for _, given := range [][][]byte{nil, {a.world.Certificate.Armor()}} {
+		_, err = a.try(export.Options{Coordinator: a.coordinator, Bundle: write(t, data)}, given...)
+		must(t, err)
+		if strings.Contains(a.warnings, "may be revoked") != (given == nil) {
+			t.Errorf("with %d certificates: %s", len(given), a.warnings)
+		}
+	}
+}
+
 func TestYearsOfExportsLeaveWhatOneExportWrites(t *testing.T) {
 	t.Parallel()
 	a, old, next := rotated(t, policy.IndexPacman)
