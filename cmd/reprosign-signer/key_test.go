@@ -73,7 +73,7 @@ func TestBadInputIsRefusedBeforeTheDeviceSignsOrAFileChanges(t *testing.T) {
 		{"is in the past", []string{"extend", in.lapsed, "--until", inYears(0)}},
 		{"choose a later date", []string{"extend", in.stable, "--until", time.Now().AddDate(0, 1, 0).Format(time.DateOnly)}},
 		{"expected YYYY-MM-DD", []string{"extend", in.stable, "--until", "2y"}},
-		{"between 1970 and 2106", []string{"extend", in.stable, "--until", "2200-01-01"}},
+		{"--until 2200-01-01 is too late", []string{"extend", in.stable, "--until", "2200-01-01"}},
 		{"exists already", []string{"extend", in.stable, "--until", inYears(5), "--out", in.lapsed}},
 		{"cannot be written", []string{"extend", in.stable, "--until", inYears(5), "--out", in.path("absent/out")}},
 		{"use an intact copy", []string{"extend", damaged, "--until", inYears(5), "--out", out}},

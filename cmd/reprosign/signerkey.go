@@ -108,6 +108,7 @@ after an interruption: it continues.`,
 			}
 			a.print("%s", c.Fingerprint())
 			a.hint("the certificate is in %s; give this file to reprosign suite add or reprosign index add with --certificate", c.File)
+			a.hint("if it is to replace a key: reprosign-signer key rotate OLD.asc %s", shellWord(c.File))
 			return nil
 		}),
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"time"
 
 	"github.com/reprosign/reprosign/attest/openpgp"
@@ -14,6 +15,9 @@ import (
 func (y Ceremony) Extend(ctx context.Context, file string, until time.Time, out string) error {
 	if !until.After(y.Now) {
 		return fmt.Errorf("--until %s is in the past; choose a date after today", date(until))
+	}
+	if until.Unix() > math.MaxUint32 {
+		return fmt.Errorf("--until %s is too late: OpenPGP has only dates between 1970 and 2106", date(until))
 	}
 	c, err := y.current(file)
 	if err != nil {

@@ -100,7 +100,7 @@ func prepareDirectory(dir string, files ...string) error {
 	}
 	for _, file := range files {
 		if err := checkNew(file); err != nil {
-			return err
+			return fmt.Errorf("%w for the directory, with --out", err)
 		}
 	}
 	return nil
@@ -144,14 +144,17 @@ Then, here:
 			y.notef("Key %s has certified key %s.", by.primary(), subject.primary())
 		}
 	}
-	y.notef(`Next steps (docs/operate/signing-key.md):
+	y.notef(`Next steps (docs/operate/signing-key.md). KEY is the file with an admin's key, and REPOSITORY is each
+repository whose index the old key signs.
 1. Store the certificates, and have both keys sign:
   %s
   %s
-  reprosign policy edit --add-certificate %s --beside %s
+  reprosign policy edit --add-certificate %s --beside %s --key KEY
+  reprosign publish REPOSITORY
 2. Publish both keys, the keyring package and %s:
   %s
 3. When your users have the new key, and before the old one expires:
-  reprosign policy edit --remove-certificate %[4]s`,
+  reprosign policy edit --remove-certificate %[4]s --key KEY
+  reprosign publish REPOSITORY`,
 		y.install(old), y.install(next), quote(next.File), quote(old.File), announcement, exportCommand)
 }
