@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"strconv"
 
 	"github.com/spf13/cobra"
 
@@ -18,11 +19,23 @@ type editFlags struct {
 	renew     bool
 	operators policyedit.Operators
 	theft     policyedit.Theft
+	since     string // as it was typed
 	rotation  setup.Rotation
 }
 
 func (e editFlags) isZero() bool {
 	return !e.renew && e.operators.IsZero() && e.theft.Keys == nil && e.rotation.IsZero()
+}
+
+// parseSince completes the theft.
+func (e *editFlags) parseSince() (err error) {
+	if (e.since == "") != (e.theft.Keys == nil) {
+		return failure.Usagef("--stolen NAME and --since ENTRY belong together")
+	}
+	if e.theft.Since, err = strconv.ParseInt(cmp.Or(e.since, "0"), 10, 64); err != nil || e.theft.Since < 0 {
+		return failure.Usagef("--since is %q, must be the number of an entry of the log, counted from 0", e.since)
+	}
+	return nil
 }
 
 const policyEditHelp = `Create the next policy from the one in force, which comes from the coordinator or from --policy. Flags change it.
@@ -66,10 +79,10 @@ func (a *app) policyEditCommand() *cobra.Command {
 		if len(args) == 1 && !e.isZero() {
 			return failure.Usagef("%s is signed, so it cannot be changed; omit the file to create another policy", args[0])
 		}
-		if cmd.Flags().Changed("since") != (e.theft.Keys != nil) || e.theft.Since < 0 {
-			return failure.Advise(failure.Usagef("--stolen NAME and --since ENTRY belong together, and entries count from 0"), sinceAdvice)
+		if err := e.parseSince(); err != nil {
+			return failure.Advise(err, sinceAdvice)
 		}
-		p.continued, p.history = len(args) == 1, e.theft.Keys != nil
+		p.continued, p.theft = len(args) == 1, e.theft
 		return a.withProposal(ctx, p, func(next policyedit.Proposal) (policyedit.Result, error) {
 			if p.continued {
 				return next.Continue(ctx, args[0])
@@ -99,7 +112,7 @@ func (e *editFlags) define(cmd *cobra.Command) {
 	f.IntVar(&o.WitnessQuorum, "witness-quorum", 0, "witnesses that must cosign the log (default more than half, when witnesses change)")
 	f.StringVar(&o.LogOperator, "log-operator", "", "who runs the log; that operator's witnesses are not independent (default as it is, or example for log.example.org)")
 	f.StringArrayVar(&e.theft.Keys, "stolen", nil, "key that was stolen: NAME, ROLE:NAME or its verifier key"+several)
-	f.Int64Var(&e.theft.Since, "since", 0, "first entry of the log at which the stolen keys do not count")
+	f.StringVar(&e.since, "since", "", "number of the first entry of the log at which the stolen keys do not count")
 	f.StringVar(&e.rotation.Add, "add-certificate", "", "file with a new OpenPGP certificate, which gets all uses of the one in --beside")
 	f.StringVar(&e.rotation.Beside, "beside", "", "file or fingerprint of a certificate in the policy")
 	f.StringArrayVar(&e.rotation.Remove, "remove-certificate", nil, "file or fingerprint of a certificate that is to sign no more"+several)
@@ -115,6 +128,9 @@ func (a *app) changeOf(ctx context.Context, e editFlags, next policyedit.Proposa
 		a.print("Request of %s, checksum %s. Confirm the checksum with %[1]s over another channel, such as a phone call.", operator, checksum)
 	}
 	e.rotation.Signer, e.rotation.Warn = a.signerFile(signerFlags{}), a.warn
+	if e.theft.Since > 0 {
+		a.print("A stolen key still counts for all entries of the log before entry %d, also for those that are not written yet.", e.theft.Since)
+	}
 	known, err := next.Known()
 	return policyedit.All(e.theft.Change(e.operators, known), e.rotation.Apply), err
 }

@@ -25,8 +25,8 @@ type proposalFlags struct {
 	yes     bool
 	output  string
 
-	continued bool // the next policy is in a file already
-	history   bool // the change needs the earlier policies
+	continued bool             // the next policy is in a file already
+	theft     policyedit.Theft // if it has keys, the change needs the earlier policies
 }
 
 func (a *app) proposalFlags(cmd *cobra.Command, p *proposalFlags) {
@@ -80,7 +80,7 @@ func (a *app) proposal(ctx context.Context, f proposalFlags) (p policyedit.Propo
 	}
 	// The bus lets only publishers submit.
 	if a.settings.NATS.URL != "" && a.settings.Role == string(bus.RolePublisher) {
-		p.Submit = func(ctx context.Context, file string) error { return a.submitPolicy(ctx, file, "text") }
+		p.Submit = func(ctx context.Context, file string) error { return a.sendPolicy(ctx, file, "text") }
 	}
 	return p, err
 }
@@ -111,9 +111,11 @@ func (a *app) askCoordinator(ctx context.Context, f proposalFlags, p *policyedit
 		return failure.Advise(err, "without a coordinator, name the policy in force with --policy")
 	}
 	defer conn.Close()
-	if p.Current, err = a.newestPolicy(ctx, conn); err != nil || !f.history {
+	if p.Current, err = a.newestPolicy(ctx, conn); err != nil || f.theft.Keys == nil {
 		return err
 	}
+	releases, _ := conn.ListReleases(ctx, bus.ListRequest{}) // only for a warning, so a failure must not stop the declaration
+	f.theft.Review(releases, a.warn)
 	all, err := conn.Policies(ctx, bus.PolicyRequest{})
 	p.Earlier = all.Policies
 	return err
@@ -158,6 +160,9 @@ func (a *app) reportProposed(f proposalFlags, p policyedit.Proposal, r policyedi
 
 // hintConsequences says what else is to be done under a policy that has come into force.
 func (a *app) hintConsequences(f proposalFlags, before policy.Policy, r policyedit.Result) {
+	if policyedit.PartiesDiffer(before, r.Policy) {
+		a.hintSeparateBus()
+	}
 	if policyedit.IndexKeysDiffer(before, r.Policy) {
 		a.hint("the certificates of an index have changed; run reprosign publish, or your hook, once for each repository")
 	}
@@ -165,8 +170,10 @@ func (a *app) hintConsequences(f proposalFlags, before policy.Policy, r policyed
 		return
 	}
 	a.hint("releases that were decided from that entry on are affected if their decision needs the stolen key; list the candidates with %s list --state signed --limit 0", a.self())
-	a.hint("to check a file of one: %s verify FILE --trust %s", a.self(), shellWord(r.File))
-	a.hint("to keep an affected release out of all indexes: %s withdraw RELEASE --reason 'stolen key' --as admin --key %s", a.self(), a.adminKey(f))
+	a.hint("after the export, this fails for an affected release: %s wait RELEASE --trust trust/trust.json", a.self())
+	a.hint("indexes may list its files until you withdraw it: %s withdraw RELEASE --reason 'stolen key' --as admin --key %s", a.self(), a.adminKey(f))
+	a.hint("then remove its files from each repository, as with publish --remove; to have the package signed again, submit it with a higher version")
+	a.hint("every publisher must replace the file of its setting trust with trust/trust.json; until then its commands accept affected releases")
 }
 
 // self returns how this program is called with the settings file that it has now.

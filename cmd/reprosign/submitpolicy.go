@@ -7,9 +7,26 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/health"
 	"github.com/reprosign/reprosign/internal/query"
+	"github.com/reprosign/reprosign/internal/setup"
 )
 
+// submitPolicy submits a policy without knowing what it changes.
 func (a *app) submitPolicy(ctx context.Context, file, output string) error {
+	err := a.sendPolicy(ctx, file, output)
+	if err == nil && output == "text" {
+		a.hintSeparateBus()
+	}
+	return err
+}
+
+// hintSeparateBus says nothing where the coordinator is known to run the bus itself.
+func (a *app) hintSeparateBus() {
+	if settings, _ := a.configFile(); setup.DirOfSettings(settings) == "" {
+		a.hint("if the bus is a separate server and parties changed, nats-config prints its new configuration")
+	}
+}
+
+func (a *app) sendPolicy(ctx context.Context, file, output string) error {
 	if err := oneOf("output", output, "text", "json"); err != nil {
 		return err
 	}
@@ -38,6 +55,6 @@ func (a *app) submitPolicy(ctx context.Context, file, output string) error {
 		return a.printJSON(submitDocument{Schema: schemaSubmit, Policy: p.Digest})
 	}
 	a.print("%v", p.Digest)
-	a.hint("policy %d is accepted; if parties changed, nats-config prints the new configuration of the bus", p.Serial)
+	a.hint("policy %d is accepted", p.Serial)
 	return nil
 }

@@ -92,7 +92,7 @@ func (a *app) printWithdrawn(w attest.Withdrawal) {
 		return
 	}
 	a.print("%v", w.Release)
-	a.hint("withdrawn by %s %s; it will not be signed, and there is no further attempt", w.Role, w.By)
+	a.hint("withdrawn by %s %s; it gets no further signature and no further attempt", w.Role, w.By)
 	switch {
 	case w.OnlyRelease:
 		a.hint("its files may be signed in other releases")
@@ -101,4 +101,5 @@ func (a *app) printWithdrawn(w attest.Withdrawal) {
 	default:
 		a.hint("its files will not be signed in any other release")
 	}
+	a.hint("if it is signed already, those signatures stay valid: remove its files from every repository, and publish again")
 }

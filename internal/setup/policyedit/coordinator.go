@@ -4,12 +4,32 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/failure"
 )
+
+// PartiesDiffer reports whether two policies admit different parties to the bus.
+func PartiesDiffer(a, b policy.Policy) bool { return !slices.Equal(parties(a), parties(b)) }
+
+func parties(p policy.Policy) (all [][2]string) {
+	for _, c := range p.Coordinators {
+		all = append(all, [2]string{c.Key.Name(), c.NATS})
+	}
+	for _, s := range p.Signers {
+		all = append(all, [2]string{s.Key.Name(), s.NATS})
+	}
+	for _, r := range p.Rebuilders {
+		all = append(all, [2]string{r.Key.Name(), r.NATS})
+	}
+	for _, b := range p.Publishers {
+		all = append(all, [2]string{b.Key.Name(), b.NATS})
+	}
+	return all
+}
 
 // Newest returns the newest policy that the coordinator has. It verifies each step from the
 // pinned policy to that one.

@@ -2,12 +2,14 @@ package policyedit
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/failure"
 )
 
@@ -17,6 +19,21 @@ type Theft struct {
 	// the verifier key itself.
 	Keys  []string
 	Since int64 // the first entry of the log at which they no longer count
+}
+
+// Review warns if Since is so late that it affects no release. A publisher cannot read the log, so
+// the last decision among the newest releases stands in for its size.
+func (t Theft) Review(releases []*bus.ReleaseStatus, warn func(string, ...any)) {
+	last := int64(-1)
+	for _, r := range releases {
+		if r.LogIndex != nil {
+			last = max(last, *r.LogIndex)
+		}
+	}
+	if last >= 0 && t.Since > last+1 {
+		warn("the last release was decided at entry %d of the log, so with --since %d all releases stay valid, also those of the thief; "+
+			"if you do not mean that, run the command with an earlier entry", last, t.Since)
+	}
 }
 
 // holder is a key in a role, with the last policy that has it.
@@ -72,7 +89,14 @@ func (t Theft) Change(o Operators, known []*policy.Version) Change {
 				return err
 			}
 		}
-		return removal.Apply(p)
+		if err := removal.Apply(p); err != nil {
+			return err
+		}
+		if removal.RemoveRebuilders != nil && len(p.Rebuilders) == 0 {
+			return failure.Advise(failure.Usagef("--stolen: the policy would have no rebuilder left"),
+				"create new keys with reprosign join in a new directory, and add --replace-key with its request.txt")
+		}
+		return nil
 	}
 }
 
@@ -124,18 +148,40 @@ func findHolder(name string, known []*policy.Version, next *policy.Policy) (hold
 	case len(found) == 0:
 		return holder{}, unknownHolder(name, known)
 	}
+	return holder{}, ambiguousHolder(name, found, current.Stolen)
+}
+
+// ambiguousHolder says how to name each of several keys. After a repeated command, one of them is
+// declared, and the other is its replacement.
+func ambiguousHolder(name string, found []holder, declared []policy.Stolen) error {
 	err := failure.Usagef("--stolen: %d keys have had the name %s; name each stolen one", len(found), name)
+	var advice []string
 	for _, h := range slices.Backward(found) {
 		flag := h.label()
 		if slices.ContainsFunc(found, func(other holder) bool { return other.label() == flag && !other.is(h) }) {
 			flag = h.key.String()
 		}
-		err = failure.Advise(err, "the key of %s %s in policy %d: --stolen %s", h.role, h.key.Name(), h.serial, flag)
+		key := fmt.Sprintf("the key of %s %s in policy %d", h.role, h.key.Name(), h.serial)
+		if i := slices.IndexFunc(declared, func(s policy.Stolen) bool { return h.is(holder{key: s.Key}) }); i >= 0 {
+			err = failure.Usagef("--stolen: %s is declared stolen already, since entry %d", key, declared[i].Since)
+			advice = append(advice, fmt.Sprintf("to change the entry for %s: --stolen %s", key, flag))
+		} else {
+			advice = append(advice, fmt.Sprintf("only if %s is stolen: --stolen %s", key, flag))
+		}
 	}
-	return holder{}, err
+	for _, line := range advice {
+		err = failure.Advise(err, "%s", line)
+	}
+	return err
 }
 
+var openPGPFingerprint = regexp.MustCompile(`^[[:xdigit:]]{40}$`)
+
 func unknownHolder(name string, known []*policy.Version) error {
+	if openPGPFingerprint.MatchString(name) {
+		return failure.Advise(failure.Usagef("--stolen does not take an OpenPGP key"),
+			"replace it with reprosign-signer key rotate, and revoke it with reprosign-signer key revoke (docs/operate/signing-key.md)")
+	}
 	oldest, current := known[0], known[len(known)-1]
 	var labels []string
 	for _, h := range holders(&current.Policy) {

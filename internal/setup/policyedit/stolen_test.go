@@ -9,6 +9,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/internal/joining"
 	"github.com/reprosign/reprosign/internal/setup/policyedit"
@@ -65,12 +66,15 @@ func TestAStolenKeyIsFoundInAnyPolicyAndStaysDeclared(t *testing.T) {
 	}
 	advance(t, &p, replace("second").Apply)
 	second := p.Current.Rebuilders[0].Key
-	for wrong, want := range map[string]string{name: "--stolen " + first.Key.String(), "nobody": "rebuilder:" + name, "log:" + evidencetest.Origin: "log end"} {
+	for wrong, want := range map[string]string{name: "--stolen " + first.Key.String(), "nobody": "rebuilder:" + name, "log:" + evidencetest.Origin: "log end", strings.Repeat("A", 40): "key revoke"} {
 		if err := p.Try(stolen(wrong, 5, policyedit.Operators{})); !strings.Contains(strings.Join(failure.Advice(err), "\n"), want) {
 			t.Errorf("%s: got %v with %q, want %q", wrong, err, failure.Advice(err), want)
 		}
 	}
 	advance(t, &p, stolen(name, 9, replace("third")))
+	if err := p.Try(stolen(name, 9, policyedit.Operators{})); err == nil || !strings.Contains(err.Error(), "declared stolen already, since entry 9") {
+		t.Errorf("the repeated command: %v", err)
+	}
 	advance(t, &p, stolen(first.Key.String(), 5, policyedit.Operators{}))
 	advance(t, &p, stolen(second.String(), 7, policyedit.Operators{}))
 	advance(t, &p, stolen("rebuilder-2", 0, policyedit.Operators{}))
@@ -81,6 +85,31 @@ func TestAStolenKeyIsFoundInAnyPolicyAndStaysDeclared(t *testing.T) {
 	}
 	if _, err := p.Current.Rebuilder("rebuilder-2"); err == nil || len(p.Current.Rebuilders) != 2 {
 		t.Errorf("the rebuilders are %v", p.Current.Suites[0].Rebuilders)
+	}
+}
+
+func TestTheLastRebuilderMustReplaceItsStolenKey(t *testing.T) {
+	t.Parallel()
+	p, _ := newProposal(t)
+	var all policyedit.Theft
+	for _, r := range p.Current.Rebuilders {
+		all.Keys = append(all.Keys, r.Key.String())
+	}
+	err := p.Try(all.Change(policyedit.Operators{}, []*policy.Version{p.Current}))
+	if !strings.Contains(strings.Join(failure.Advice(err), "\n"), "--replace-key") {
+		t.Errorf("got %v with %q", err, failure.Advice(err))
+	}
+}
+
+func TestAKeyThatIsStolenOnlyAfterAllDecisionsCausesAWarning(t *testing.T) {
+	t.Parallel()
+	releases := []*bus.ReleaseStatus{{}, {LogIndex: new(int64(20))}, {LogIndex: new(int64(27))}}
+	for since, want := range map[int64]bool{0: false, 28: false, 29: true} {
+		warned := false
+		policyedit.Theft{Since: since}.Review(releases, func(string, ...any) { warned = true })
+		if warned != want {
+			t.Errorf("since %d: warned is %v", since, warned)
+		}
 	}
 }
 
