@@ -11,7 +11,7 @@ FUZZTIME ?= 5000x
 ARGS     ?=
 RACE     ?=
 # This test waits for ten minutes, so the fuzzing runs beside it.
-OUTAGE   := TestLongSigningGoesOnAfterANeighbourWasAwayForTenMinutes
+WAITING  := 'TestLongSigningGoesOnAfterANeighbourWasAwayForTenMinutes|TestLongAnInstallationLastsTenYears'
 # Many tests wait for a server or a deadline, so more of them run at once than there are cores.
 # Under the race detector the cores are busy without that.
 OVERLAP   = -p $$(($$(nproc) + 1)) -parallel 4
@@ -59,9 +59,9 @@ test: ## Run the tests, in random order; RACE=1 adds the race detector
 .PHONY: test-long
 test-long: ## Run the long tests (build tag long), then every fuzz target for FUZZTIME
 	@.ci/setup long
-	$(GO) test -tags long -shuffle=on -timeout 75m -run '^TestLong' -skip $(OUTAGE) ./...
+	$(GO) test -tags long -shuffle=on -timeout 75m -run '^TestLong' -skip $(WAITING) ./...
 	GO="$(GO)" nice .ci/fuzz $(FUZZTIME) & \
-		status=0; $(GO) test -tags long -timeout 30m -run $(OUTAGE) ./cmd || status=$$?; wait $$! && exit $$status
+		status=0; $(GO) test -tags long -timeout 30m -parallel 2 -run $(WAITING) ./cmd || status=$$?; wait $$! && exit $$status
 
 .PHONY: bench
 bench: ## Measure: benchmarks, then the load tests (build tag bench)

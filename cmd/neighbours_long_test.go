@@ -203,6 +203,7 @@ func TestLongSigningGoesOnAfterANeighbourWasAwayForASecond(t *testing.T) {
 // TestLongSigningGoesOnAfterANeighbourWasAwayForTenMinutes has an estate for each
 // outage, so that all of them take place in the same ten minutes.
 func TestLongSigningGoesOnAfterANeighbourWasAwayForTenMinutes(t *testing.T) {
+	t.Parallel()
 	programs := t.TempDir()
 	buildPrograms(t, programs)
 	all := outages()

@@ -12,6 +12,7 @@ import (
 // step, an apt and a pacman client of the first year upgrade and get the newest package, and the
 // first file verifies with the newest trust file.
 func TestLongAnInstallationLastsTenYears(t *testing.T) {
+	t.Parallel()
 	d := newDecade(t)
 	d.install(t)
 	for _, year := range []struct {
