@@ -10,7 +10,7 @@ TOOL     := $(GO) tool -modfile=tools/check.mod
 FUZZTIME ?= 5000x
 ARGS     ?=
 RACE     ?=
-# This test waits for ten minutes, so the fuzzing runs beside it.
+# These tests wait for most of their time, so the fuzzing runs beside them.
 WAITING  := 'TestLongSigningGoesOnAfterANeighbourWasAwayForTenMinutes|TestLongAnInstallationLastsTenYears'
 # Many tests wait for a server or a deadline, so more of them run at once than there are cores.
 # Under the race detector the cores are busy without that.
