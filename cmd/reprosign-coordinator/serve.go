@@ -126,6 +126,7 @@ func work(ctx context.Context, p *program.Program, s settings, trust *policy.Cha
 		return err
 	}
 	notePolicies(ctx, s.State, trust, p.Log)
+	defer notePolicies(ctx, s.State, trust, p.Log) // onPolicy is called a moment after a change
 	onPolicy := func(ctx context.Context, v *policy.Version) error {
 		notePolicies(ctx, s.State, trust, p.Log)
 		return box.admit(ctx, v)
