@@ -163,7 +163,8 @@ func checkWitnessPlace(p Place) error {
 // chooseAddresses checks or chooses where a new witness listens. Without a proxy, the default
 // is the address from which this machine reaches the installation.
 func (w *cosigner) chooseAddresses(ctx context.Context, bus string) error {
-	if w.listen == "" {
+	given := w.listen != ""
+	if !given {
 		host := loopback
 		if w.url == "" {
 			if host = addressTowards(ctx, bus); host == "" {
@@ -183,7 +184,7 @@ func (w *cosigner) chooseAddresses(ctx context.Context, bus string) error {
 	if listen.Addr().IsUnspecified() && w.url == "" {
 		return failure.Usagef("--listen %s requires --url, where coordinators reach the witness", w.listen)
 	}
-	if err := tryListen(ctx, w.listen); err != nil {
+	if err := tryListen(ctx, w.listen); given && err != nil {
 		return failure.Usagef("--listen: %w", err)
 	}
 	// The ports keep their distance, so that two witnesses of a machine do not get the same one.
