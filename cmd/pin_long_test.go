@@ -140,7 +140,9 @@ func TestLongAnExpiredInstallationIsRenewedAndStartsWithEveryPin(t *testing.T) {
 		one.ready(t)
 	}
 	const submit = "reprosign submit reprosign/sample/reprosign-sample_1.0.dsc --suite stable --wait --timeout 3m "
-	restart("first.json")
+	one.run(t, "cp first.json reprosign/policy.json")
+	one.start(t, "reprosign run ./reprosign")
+	examined{one}.runSays(t, "policy 1 expired on")
 	expect(t, one.run(t, "! "+submit), "expired")
 	one.run(t, "reprosign policy edit --renew"+key)
 	expect(t, one.run(t, submit), "signed, verified")

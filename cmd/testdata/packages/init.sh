@@ -31,4 +31,5 @@ usermod --uid 702 reprosign-signer
 reprosign restore "$(find backups -name '*.age' | sort | head -n 1)" --identity identity.txt
 systemctl is-active reprosign-backup.timer
 reprosign list --state signed | grep 'reprosign-sample 1.0 amd64'
-reprosign log verify http://127.0.0.1:8080 --trust /etc/reprosign/policy.json
+# The first checkpoint of the next log comes a moment after the start.
+timeout 120 sh -c 'until reprosign log verify http://127.0.0.1:8080 --trust /etc/reprosign/policy.json; do :; done'
