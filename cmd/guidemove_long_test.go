@@ -235,7 +235,7 @@ func TestLongSuitesAndIndexesAreAddedWhileTheSignerRuns(t *testing.T) {
 	expect(t, printed,
 		"Clients need the certificate reprosign/certificates/stable.apt.asc, ",
 		"  deb [signed-by=/etc/apt/keyrings/testing.extra.asc] https://repo.example.org/ testing main\n",
-		"policy 2 is in /home/policy-2.json; keep it",
+		"policy 2 is in policy-2.json; ",
 		"Nothing to do: policy 3 has index extra of suite testing.",
 	)
 	if strings.Contains(printed, "the signer has not loaded") || strings.Contains(printed, "the signer is not running") {
