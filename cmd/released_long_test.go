@@ -29,13 +29,14 @@ func TestLongAnInstallationOfAReleasedVersionGoesOn(t *testing.T) {
 			u.wantRepositoriesContinued(t)
 			u.wantImportContinued(t)
 		}
-		u.wantFound(t, then, n)
+		u.wantFound(t, then, 2, n) // certify signs the certificate and its revocation
 	})
 }
 
 // wantFound checks that all is there that a released version stored and that came
-// after it, that it means what it meant, and that each file was signed once.
-func (u *upgraded) wantFound(t *testing.T, then released, later ...next) {
+// after it, that it means what it meant, and that each file was signed once. Certified is
+// how often the key next signed when it was made.
+func (u *upgraded) wantFound(t *testing.T, then released, certified int, later ...next) {
 	t.Helper()
 	signed := map[string]bool{} // the signatures of then: releases with the same bytes have the same
 	for _, r := range then.releases {
@@ -58,7 +59,7 @@ func (u *upgraded) wantFound(t *testing.T, then released, later ...next) {
 		})
 	}
 	u.wantSignatures(t, "stable", uint64(1+len(signed))) // one is the certificate's own
-	u.wantSignatures(t, "next", uint64(1+len(later)))
+	u.wantSignatures(t, "next", uint64(certified+len(later)))
 	path, entries := then.entries(t)
 	if !bytes.Equal(u.get(t, path), entries) {
 		t.Errorf("%s of the log is not what it was", path)

@@ -168,7 +168,7 @@ func (r *rolling) upgrade(t *testing.T, then released, order []string) {
 		r.wantNoAlarm(t)
 		all = append(all, n)
 	}
-	r.wantFound(t, then, all...)
+	r.wantFound(t, then, 1, all...) // the released version made no revocation certificate
 	wantKept(t, stored, rows(t, r.postgres, signedTables))
 	for name, u := range r.units {
 		if n := u.started() - starts[name]; n != 1 {
