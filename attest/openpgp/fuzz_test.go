@@ -70,6 +70,9 @@ func FuzzVerifyStateNeverPanics(f *testing.F) {
 	signature := sign(f, c, key, []byte("data"))
 	state, _, _ := stateOf(f, bytes.NewReader([]byte("data")))
 	f.Add(state)
+	overflowing := bytes.Clone(state)
+	overflowing[len(state)-8] |= 0x20 // 2^61 bytes more
+	f.Add(overflowing)
 	f.Fuzz(func(t *testing.T, changed []byte) {
 		_, err := openpgp.VerifyState(c, signature, changed)
 		if (err == nil) != bytes.Equal(changed, state) {

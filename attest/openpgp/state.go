@@ -18,6 +18,10 @@ const (
 	StateSize = 204
 
 	stateCount = StateSize - 8 // offset of the byte count
+
+	// maxStateCount is the largest byte count. Go's SHA-512 keeps 64 bits of the number of bits, so
+	// a state with a larger count would finish to the digest of a shorter file.
+	maxStateCount = 1<<61 - 1
 )
 
 // ErrBadState says that a SHA-512 state is damaged or belongs to another file.
@@ -50,6 +54,9 @@ func resume(state []byte, size uint64, digest [sha512.Size]byte) (hash.Hash, err
 func restore(state []byte) (hash.Hash, error) {
 	if len(state) != StateSize {
 		return nil, badState("%d bytes, %d expected", len(state), StateSize)
+	}
+	if counted := binary.BigEndian.Uint64(state[stateCount:]); counted > maxStateCount {
+		return nil, badState("it was made from %d bytes, more than a file can have", counted)
 	}
 	h := sha512.New()
 	u, ok := h.(encoding.BinaryUnmarshaler)
