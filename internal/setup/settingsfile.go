@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"syscall"
+	"unicode/utf8"
 
 	"github.com/pelletier/go-toml/v2"
 	"github.com/pelletier/go-toml/v2/unstable"
@@ -173,6 +174,10 @@ func (f *settingsFile) exclude(name, value string) {
 
 // splice replaces a part of the text by some syntax and a quoted value.
 func (f *settingsFile) splice(start, end int, syntax, value string) {
+	if !utf8.ValidString(value) { // the encoder would write another string
+		f.fail(fmt.Errorf("%q is not UTF-8, which TOML requires", value))
+		return
+	}
 	line, err := toml.Marshal(table{"v": value})
 	if err != nil {
 		f.fail(err)

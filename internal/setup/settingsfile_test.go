@@ -54,12 +54,13 @@ func TestARewrittenFileKeepsItsModeAndItsLink(t *testing.T) {
 func FuzzAnEditedSettingIsReadBack(f *testing.F) {
 	f.Add("[nats]\nurl = 'a'\n", "it's")
 	f.Add("nats = { seed = 'a' }\n[[certificate]]\nfile = ['b']", "\n")
+	f.Add("[nats]\nurl = 'a'\n", "\x93\n")
 	f.Fuzz(func(t *testing.T, text, value string) {
 		s := settingsOf(text)
 		if s.set("nats.ca", value); s.err != nil {
 			return
 		}
-		if err := toml.Unmarshal(s.text, &table{}); err != nil || s.get("nats.ca") != string([]rune(value)) {
+		if err := toml.Unmarshal(s.text, &table{}); err != nil || s.get("nats.ca") != value {
 			t.Errorf("%q: %v", s.text, err)
 		}
 	})
