@@ -21,6 +21,9 @@ type Apt struct {
 	config Config
 	keys   keyrings
 	cache  *cache
+	// bare says that no Debian source is built. Only the lists of packages are then read, and a
+	// build has no compilers unless it asks for them.
+	bare bool
 
 	current []*index // the archives in the order of the configuration, as they are now
 	pools   map[string]*pool
@@ -30,13 +33,15 @@ type Apt struct {
 
 // OpenApt reads the archives' present indexes. It refuses an index that has expired, or that
 // is older than one that was read before.
-func OpenApt(ctx context.Context, c Config) (*Apt, error) {
+func OpenApt(ctx context.Context, c Config) (*Apt, error) { return openApt(ctx, c, false) }
+
+func openApt(ctx context.Context, c Config, bare bool) (*Apt, error) {
 	c, err := c.only(policy.IndexApt)
 	if err != nil {
 		return nil, err
 	}
 	c.Architecture = packaging.Architecture(c.Architecture)
-	a := &Apt{config: c, pools: map[string]*pool{}, sources: map[string][]*source{}, built: map[string][]*binary{}}
+	a := &Apt{config: c, bare: bare, pools: map[string]*pool{}, sources: map[string][]*source{}, built: map[string][]*binary{}}
 	if a.cache, err = openCache(c); err != nil {
 		return nil, err
 	}
@@ -85,6 +90,9 @@ func (a *Apt) readWhole(ctx context.Context, archive policy.Archive) (*index, er
 		if err != nil {
 			return nil, err
 		}
+		if a.bare {
+			x.lists = slices.DeleteFunc(x.lists, func(l *list) bool { return l.contents != ofPackages })
+		}
 		lists, within := errgroup.WithContext(ctx)
 		for _, l := range x.lists {
 			lists.Go(func() error { return l.read(within, a.cache) })
@@ -131,7 +139,14 @@ func (a *Apt) poolFor(x *index, withoutUpdates bool) (*pool, error) {
 	}
 	key := strings.Join(names, " ")
 	if a.pools[key] == nil {
+		always := []string{"build-essential", "fakeroot"}
+		if a.bare {
+			always = nil
+		}
 		p, err := newPool(a.config.Architecture, lists)
+		if err == nil {
+			err = p.install(always)
+		}
 		if err != nil {
 			return nil, fmt.Errorf("archives %s: %w", strings.Join(names, ", "), err)
 		}

@@ -56,12 +56,11 @@ func newPool(architecture string, lists []*list) (*pool, error) {
 			p.providers[one[0].name] = append(p.providers[one[0].name], provider{b, one[0].version})
 		}
 	}
-	return p, p.install()
+	return p, nil
 }
 
-// install chooses what every build has: the essential packages and the compilers.
-func (p *pool) install() error {
-	names := []string{"build-essential", "fakeroot"}
+// install chooses what every build has: the essential packages and the named ones.
+func (p *pool) install(names []string) error {
 	for name, b := range p.packages {
 		if b.essential {
 			names = append(names, name)

@@ -6,6 +6,8 @@
 // [Catalog.Plan]. Each [Plan] is one build. Its recipe pins the files of the source and a list
 // of packages, see package buildenv.
 //
+// [PackageEnvironment] makes such a list from the names of packages, for builds of other sources.
+//
 // A package is used only if one of the keys in the policy has signed it, or its index.
 //
 // The files apt*.go and pacman*.go each implement [Catalog] for one format. The table in
