@@ -113,5 +113,5 @@ func (c *Coordinator) acceptable(version *policy.Version, k Case, set attest.Dig
 	if !ok {
 		return fmt.Errorf("the agreed artifact list is missing in the store")
 	}
-	return suite.CheckArtifacts(list)
+	return suite.CheckRelease(k.Request.Source, list)
 }

@@ -118,7 +118,7 @@ func (s *Signer) decide(c bus.DecideCase, log *recollection) (*attest.Envelope, 
 	if set != verdict.Set {
 		return nil, refusal(bus.KindDenied, "artifact list is not the set that the operators agree on")
 	}
-	if err := suite.CheckArtifacts(c.Artifacts); err != nil {
+	if err := suite.CheckRelease(k.Request.Source, c.Artifacts); err != nil {
 		return nil, err
 	}
 	if log.names != nil {

@@ -107,7 +107,7 @@ func (s *Signer) warrant(ctx context.Context, req bus.SignRequest) (*warrant, er
 	if err := log.follows(w.decision, req, k); err != nil {
 		return nil, err
 	}
-	if err := suite.CheckArtifacts(req.Artifacts); err != nil {
+	if err := suite.CheckRelease(k.Request.Source, req.Artifacts); err != nil {
 		return nil, err
 	}
 	if err := attest.CheckStates(req.Artifacts, req.States); err != nil {

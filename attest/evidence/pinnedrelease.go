@@ -23,8 +23,12 @@ func (v *verifier) holds(rules *policy.Policy, witnesses policy.Witnesses, count
 	if err != nil {
 		return err
 	}
-	if err := suite.CheckArtifacts(v.bundle.Artifacts); err != nil {
+	if err := suite.CheckRelease(v.c.Request.Source, v.bundle.Artifacts); err != nil {
 		return err
+	}
+	// The evidence does not say which key signed the tag, only that it was one of the own policy's.
+	if rule := suite.TagRule(v.c.Request.Source); rule != nil && !rule.HasAll(v.suite.TagKeys(v.c.Request.Source)) {
+		return errors.New("its tag may lack a signature by the keys that are now required")
 	}
 	for _, c := range v.certificates {
 		if err := suite.MaySign(c.Fingerprint()); err != nil {

@@ -218,7 +218,7 @@ func (v *verifier) votes() (string, error) {
 }
 
 func (v *verifier) artifacts() (string, error) {
-	if err := v.suite.CheckArtifacts(v.bundle.Artifacts); err != nil {
+	if err := v.suite.CheckRelease(v.c.Request.Source, v.bundle.Artifacts); err != nil {
 		return "", err
 	}
 	return fmt.Sprintf("%d, of kinds that the suite allows", len(v.bundle.Artifacts)), nil

@@ -73,6 +73,9 @@ func (p *Policy) admit(r *attest.Request) (*Suite, error) {
 	if !slices.Contains(suite.Backends, backend) {
 		return nil, fmt.Errorf("suite %q does not build with back-end %q; the policy lists its back-ends", suite.Name, clip(backend))
 	}
+	if err := suite.admitGit(r); err != nil {
+		return nil, err
+	}
 	if backend == commandBackend && suite.Recipes != nil {
 		executable, err := attest.ParseDigest(r.Recipe.Parameters[commandDigest])
 		if err != nil || !slices.Contains(suite.Recipes, executable) {

@@ -25,6 +25,16 @@ const (
 	// MaxIndexCertificates bounds the certificates of an index: the old and the new one
 	// while its key is replaced.
 	MaxIndexCertificates = 2
+	// MaxTagKeys bounds the keys of one tag rule.
+	MaxTagKeys = 64
+	// MaxTagKey bounds an OpenPGP key of a tag rule, in bytes. An RSA key of 4,096 bits
+	// with three subkeys has 6 KB.
+	MaxTagKey = 32 << 10
+	// maxSSHKey bounds an SSH key as text, in bytes. It admits RSA with 16,384 bits, which
+	// is the most that OpenSSH reads.
+	maxSSHKey = 3072
+	// MaxImageReference bounds the name and the digest of a container image, in bytes.
+	MaxImageReference = 384
 	// MaxStolen bounds the keys that a policy declares stolen.
 	MaxStolen = 1024
 	// MaxWitnesses bounds the witnesses: with the log's own, the signatures under a

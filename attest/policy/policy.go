@@ -107,6 +107,7 @@ type Suite struct {
 	Backends         []string         `json:"backends"`
 	Certificates     []Certificate    `json:"certificates"`
 	Deadline         Seconds          `json:"deadline"`
+	Images           []string         `json:"images,omitzero"`           // container images that the back-end git may build in, as NAME@sha256:DIGEST
 	Indexes          []Index          `json:"indexes,omitzero"`          // repository indexes that are signed too
 	KeepPackages     Seconds          `json:"keepPackages,omitzero"`     // how long agents keep the packages of build environments after the last use
 	Kinds            []string         `json:"kinds"`                     // artifact kinds allowed
@@ -119,7 +120,8 @@ type Suite struct {
 	Recipes          []attest.Digest  `json:"recipes,omitzero"` // if set, only these (SHA-256 of the executable of a command recipe)
 	Retries          int              `json:"retries"`          // further attempts after the first
 	Settle           Seconds          `json:"settle"`
-	Threshold        int              `json:"threshold"` // n: operators that must agree
+	Tags             []TagRule        `json:"tags,omitzero"` // whose signature the Git tags of a source need; see [Suite.TagRule]
+	Threshold        int              `json:"threshold"`     // n: operators that must agree
 }
 
 // Certificate names an OpenPGP certificate by the fingerprint of its signing key.

@@ -53,6 +53,15 @@ func (p *Policy) Sentences() []string {
 		if s.Archives != nil {
 			say("  Build environments are made from the archives %s.", strings.Join(s.Archives, ", "))
 		}
+		for _, image := range s.Images {
+			say("  Builds from Git may run in the image %s.", image)
+		}
+		for j := range s.Tags {
+			say("  %s", s.Tags[j].sentence())
+		}
+		if slices.Contains(s.Backends, attest.GitBackend) && !slices.ContainsFunc(s.Tags, func(r TagRule) bool { return r.Source == "*" }) {
+			say("  For a source without tag keys, the publisher chooses the commit.")
+		}
 		for j := range s.Indexes {
 			say("  %s", s.Indexes[j].sentence())
 		}

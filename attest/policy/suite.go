@@ -20,7 +20,7 @@ func (p Policy) checkSuites() error {
 			return malformed("two suites are named %q", s.Name)
 		}
 		names[s.Name] = true
-		for _, check := range []func() error{s.checkRules, s.checkTimes, func() error { return p.checkQuorum(s) }, func() error { return p.checkIndexes(s) }, func() error { return p.checkBuildsWith(s) }} {
+		for _, check := range []func() error{s.checkRules, s.checkGit, s.checkTimes, func() error { return p.checkQuorum(s) }, func() error { return p.checkIndexes(s) }, func() error { return p.checkBuildsWith(s) }} {
 			if err := check(); err != nil {
 				return fmt.Errorf("suite %q: %w", s.Name, err)
 			}
@@ -147,6 +147,20 @@ func (p Policy) checkQuorum(s *Suite) error {
 	}
 	if s.MinIsolation == attest.IsolationNone && !p.Insecure {
 		return malformed("minimum isolation %q needs an insecure policy", s.MinIsolation)
+	}
+	return nil
+}
+
+// CheckRelease is [Suite.CheckArtifacts] and [Suite.CheckFileName] for the files of a
+// release of a source.
+func (s *Suite) CheckRelease(source string, set attest.Artifacts) error {
+	if err := s.CheckArtifacts(set); err != nil {
+		return err
+	}
+	for _, a := range set {
+		if err := s.CheckFileName(source, a.Name); err != nil {
+			return err
+		}
 	}
 	return nil
 }

@@ -67,6 +67,36 @@ type suiteDocument struct {
 	Indexes          []indexDocument  `json:"indexes,omitzero"`
 	Archives         []string         `json:"archives,omitzero"`
 	KeepPackages     duration         `json:"keep_packages,omitzero"`
+	Images           []string         `json:"images,omitzero"`
+	Tags             []tagDocument    `json:"tags,omitzero"`
+}
+
+func (d *suiteDocument) suite() (Suite, error) {
+	if d.Settle == nil {
+		return Suite{}, malformed("settle is missing: how long to wait for the other operators once enough agree, 0s for no wait")
+	}
+	suite := Suite{
+		Archives: d.Archives, Backends: d.Backends, Certificates: d.Certificates, Deadline: Seconds(d.Deadline),
+		Images: d.Images, KeepPackages: Seconds(d.KeepPackages), Kinds: d.Kinds,
+		MaxDissent: d.MaxDissent, MinIsolation: d.MinIsolation, Mode: d.Mode, Name: d.Name, Rebuilders: d.Rebuilders,
+		Recipes: d.Recipes, Retries: d.Retries, Settle: Seconds(*d.Settle), Threshold: d.Threshold,
+	}
+	for _, x := range d.Indexes {
+		suite.Indexes = append(suite.Indexes, x.index())
+	}
+	for _, t := range d.Tags {
+		rule, err := t.rule()
+		if err != nil {
+			return Suite{}, err
+		}
+		suite.Tags = append(suite.Tags, rule)
+	}
+	if age := d.MaxCheckpointAge; age != nil {
+		if suite.MaxCheckpointAge = Seconds(*age); *age == 0 {
+			return Suite{}, malformed("max_checkpoint_age 0s; leave it out for %v", Seconds(DefaultMaxCheckpointAge/time.Second))
+		}
+	}
+	return suite, nil
 }
 
 type indexDocument struct {
@@ -169,24 +199,9 @@ func ParseYAML(data []byte) (Policy, error) {
 		p.Stolen = append(p.Stolen, Stolen{Key: s.Key, Since: *s.Since})
 	}
 	for _, s := range d.Suites {
-		if s.Settle == nil {
-			return Policy{}, fmt.Errorf("reading policy: suite %q: %w", clip(s.Name),
-				malformed("settle is missing: how long to wait for the other operators once enough agree, 0s for no wait"))
-		}
-		suite := Suite{
-			Archives: s.Archives, Backends: s.Backends, Certificates: s.Certificates, Deadline: Seconds(s.Deadline),
-			KeepPackages: Seconds(s.KeepPackages), Kinds: s.Kinds,
-			MaxDissent: s.MaxDissent, MinIsolation: s.MinIsolation, Mode: s.Mode, Name: s.Name, Rebuilders: s.Rebuilders,
-			Recipes: s.Recipes, Retries: s.Retries, Settle: Seconds(*s.Settle), Threshold: s.Threshold,
-		}
-		for _, x := range s.Indexes {
-			suite.Indexes = append(suite.Indexes, x.index())
-		}
-		if age := s.MaxCheckpointAge; age != nil {
-			if suite.MaxCheckpointAge = Seconds(*age); *age == 0 {
-				return Policy{}, fmt.Errorf("reading policy: suite %q: %w", clip(s.Name),
-					malformed("max_checkpoint_age 0s; leave it out for %v", Seconds(DefaultMaxCheckpointAge/time.Second)))
-			}
+		suite, err := s.suite()
+		if err != nil {
+			return Policy{}, fmt.Errorf("reading policy: suite %q: %w", clip(s.Name), err)
 		}
 		p.Suites = append(p.Suites, suite)
 	}
@@ -218,13 +233,16 @@ func (p Policy) YAML() ([]byte, error) {
 			Name: s.Name, Mode: s.Mode, Threshold: s.Threshold, Rebuilders: s.Rebuilders, MaxDissent: s.MaxDissent,
 			Settle: &settle, Deadline: duration(s.Deadline), Retries: s.Retries, MinIsolation: s.MinIsolation,
 			Backends: s.Backends, Recipes: s.Recipes, Kinds: s.Kinds, Certificates: s.Certificates,
-			Archives: s.Archives, KeepPackages: duration(s.KeepPackages),
+			Archives: s.Archives, KeepPackages: duration(s.KeepPackages), Images: s.Images,
 		}
 		if age != 0 {
 			suite.MaxCheckpointAge = &age
 		}
 		for _, x := range s.Indexes {
 			suite.Indexes = append(suite.Indexes, documentOf(x))
+		}
+		for _, rule := range s.Tags {
+			suite.Tags = append(suite.Tags, tagDocumentOf(rule))
 		}
 		d.Suites = append(d.Suites, suite)
 	}

@@ -1,0 +1,24 @@
+package attest
+
+// GitBackend is the back-end that builds a tagged commit of a Git repository.
+const GitBackend = "git"
+
+// GitSource is what a recipe of [GitBackend] says about its origin. Agents check the tag,
+// the commit and the image. Nobody checks the repository: it is the publisher's word, and
+// may be any text.
+type GitSource struct {
+	Repository string `json:"repository"`
+	Tag        string `json:"tag"`
+	Commit     string `json:"commit"`
+	Image      string `json:"image,omitzero"` // NAME@sha256:DIGEST, if the build runs in a container image
+}
+
+// Git returns the parameters that name the recipe's origin, unchecked. ok is false for a
+// recipe of another back-end.
+func (r Recipe) Git() (g GitSource, ok bool) {
+	if r.Backend != GitBackend {
+		return GitSource{}, false
+	}
+	p := r.Parameters
+	return GitSource{Repository: p["repository"], Tag: p["tag"], Commit: p["commit"], Image: p["image"]}, true
+}

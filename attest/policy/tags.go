@@ -1,0 +1,185 @@
+package policy
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest"
+)
+
+// TagRule says that some sources are released only from Git tags that one of its keys signed.
+type TagRule struct {
+	Keys []TagKey `json:"keys"`
+	// Source is a source name, or a prefix followed by *. It covers every spelling with the
+	// same [NormalName].
+	Source string `json:"source"`
+}
+
+var separators = regexp.MustCompile(`[-_.]+`)
+
+// NormalName returns a name as Python compares the names of projects (PEP 503): in lower
+// case, with one hyphen for each run of hyphens, underscores and dots.
+func NormalName(name string) string {
+	return separators.ReplaceAllString(strings.ToLower(name), "-")
+}
+
+// TagRule returns the one rule that counts for a source: that with its name, else that with
+// the longest prefix of its name. It returns nil if no rule covers the source.
+func (s *Suite) TagRule(source string) *TagRule {
+	var best *TagRule
+	name, longest := NormalName(source), 0
+	for i := range s.Tags {
+		pattern := NormalName(s.Tags[i].Source)
+		switch {
+		case !matches(pattern, name):
+		case !strings.HasSuffix(pattern, "*"):
+			return &s.Tags[i]
+		case len(pattern) > longest:
+			best, longest = &s.Tags[i], len(pattern)
+		}
+	}
+	return best
+}
+
+// TagKeys returns the keys of which one must have signed the tag of a source. If there are
+// none, the publisher chooses the commit.
+func (s *Suite) TagKeys(source string) []TagKey {
+	if rule := s.TagRule(source); rule != nil {
+		return rule.Keys
+	}
+	return nil
+}
+
+// admitGit reports why the suite's tag rules or images forbid a request.
+func (s *Suite) admitGit(r *attest.Request) error {
+	from, isGit := r.Recipe.Git()
+	if rule := s.TagRule(r.Source); rule != nil && !isGit {
+		return fmt.Errorf("suite %q releases source %q only from a signed Git tag (tag rule %q), not with back-end %q; submit git+URL@TAG",
+			s.Name, clip(r.Source), rule.Source, clip(r.Recipe.Backend))
+	}
+	if from.Image == "" || slices.Contains(s.Images, from.Image) {
+		return nil
+	}
+	if err := CheckImage(from.Image); err != nil {
+		return fmt.Errorf("suite %q does not allow the image of this recipe: %w", s.Name, err)
+	}
+	return fmt.Errorf("suite %q does not allow the image of this recipe; the admins add it with: reprosign policy edit --suite %s --image %s",
+		s.Name, s.Name, from.Image)
+}
+
+// CheckFileName reports why a release of a source may not have a file of this name. Those
+// who check a signature with gpg see only the name. So a tag rule also reserves the names
+// of its sources' files, for its sources and for those that need a subset of its keys.
+func (s *Suite) CheckFileName(source, file string) error {
+	if s.Tags == nil {
+		return nil
+	}
+	keys, source, name := s.TagKeys(source), NormalName(source), NormalName(file)
+	for i := range s.Tags {
+		rule := &s.Tags[i]
+		pattern := NormalName(rule.Source)
+		if reserves(pattern, name) && !matches(pattern, source) && !rule.HasAll(keys) {
+			return fmt.Errorf("suite %q: the file name %q is reserved for the sources of tag rule %q; give the file another name", s.Name, file, rule.Source)
+		}
+	}
+	return nil
+}
+
+var versionNext = regexp.MustCompile(`^(-v?[0-9]|$)`)
+
+// reserves reports whether a file is named for a source that the pattern matches. Both are
+// normal names. An exact pattern such as hello leaves hello-extras-1.0.tar.gz to its source.
+func reserves(pattern, file string) bool {
+	if strings.HasSuffix(pattern, "*") {
+		return matches(pattern, file)
+	}
+	rest, ok := strings.CutPrefix(file, pattern)
+	return ok && versionNext.MatchString(rest)
+}
+
+// HasAll reports whether there are keys, and each is one of the rule's. A tag that one of
+// them signed then satisfies the rule.
+func (r *TagRule) HasAll(keys []TagKey) bool {
+	return len(keys) > 0 && !slices.ContainsFunc(keys, func(k TagKey) bool { return !slices.ContainsFunc(r.Keys, k.Equal) })
+}
+
+var imageReference = regexp.MustCompile(`^[A-Za-z0-9\[][A-Za-z0-9._:/\[\]-]*@sha256:[0-9a-f]{64}$`)
+
+// CheckImage returns nil if reference names a container image as NAME@sha256:DIGEST in at
+// most [MaxImageReference] bytes, else an error that wraps [attest.ErrMalformed].
+func CheckImage(reference string) error {
+	if len(reference) > MaxImageReference || !imageReference.MatchString(reference) {
+		return malformed("image %q: expected NAME@sha256:DIGEST with the digest of one platform's manifest, because a tag can be moved", clip(reference))
+	}
+	return nil
+}
+
+// usesGit reports whether a suite has tag rules or images.
+func (p *Policy) usesGit() bool {
+	return slices.ContainsFunc(p.Suites, func(s Suite) bool { return s.Tags != nil || s.Images != nil })
+}
+
+// checkGit checks the members that only the back-end git uses.
+func (s *Suite) checkGit() error {
+	if (s.Tags != nil || s.Images != nil) && !slices.Contains(s.Backends, attest.GitBackend) {
+		return malformed("tags and images require the back-end %s", attest.GitBackend)
+	}
+	if s.Images != nil {
+		if err := checkList("image", s.Images, CheckImage); err != nil {
+			return err
+		}
+	}
+	if s.Tags == nil {
+		return nil
+	}
+	if err := checkCount("tags", len(s.Tags), 1, MaxEntries); err != nil {
+		return err
+	}
+	seen := map[string]string{}
+	for _, rule := range s.Tags {
+		if err := rule.check(); err != nil {
+			return fmt.Errorf("tag rule %q: %w", clip(rule.Source), err)
+		}
+		name := NormalName(rule.Source)
+		if other, taken := seen[name]; taken {
+			return malformed("tag rules %q and %q are for the same sources; list all keys in one of them", other, rule.Source)
+		}
+		seen[name] = rule.Source
+	}
+	return nil
+}
+
+func (r *TagRule) check() error {
+	if err := checkPattern(r.Source); err != nil {
+		return fmt.Errorf("source: %w", err)
+	}
+	if err := checkCount("keys", len(r.Keys), 1, MaxTagKeys); err != nil {
+		return err
+	}
+	for i, k := range r.Keys {
+		if err := k.check(); err != nil {
+			return fmt.Errorf("key %d: %w", i+1, err)
+		}
+		if slices.ContainsFunc(r.Keys[:i], k.Equal) {
+			return malformed("%v is listed twice", k)
+		}
+	}
+	return nil
+}
+
+func (r *TagRule) sentence() string {
+	sources := "Source " + r.Source
+	switch prefix, open := strings.CutSuffix(r.Source, "*"); {
+	case r.Source == "*":
+		sources = "Each source without a rule of its own"
+	case open:
+		sources = "Each source that begins with " + prefix + " and has no narrower rule"
+	}
+	keys := make([]string, len(r.Keys))
+	for i, k := range r.Keys {
+		keys[i] = k.String()
+	}
+	return fmt.Sprintf("%s is released only from a Git tag that is signed by %s.", sources, strings.Join(keys, " or "))
+}

@@ -1,0 +1,65 @@
+package policy
+
+import (
+	"encoding/base64"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// keyLine is how many bytes of an OpenPGP key one line of YAML holds: 76 characters of base64.
+const keyLine = 57
+
+type tagDocument struct {
+	Source string           `json:"source"`
+	Keys   []tagKeyDocument `json:"keys"`
+}
+
+// tagKeyDocument is a key as admins see it. The fingerprint is not signed. It tells them
+// which key the base64 is, so it must be the key's if it is there.
+type tagKeyDocument struct {
+	Fingerprint string   `json:"fingerprint,omitzero"`
+	SSH         string   `json:"ssh,omitzero"`
+	OpenPGP     []string `json:"openpgp,omitzero"` // lines of base64
+}
+
+func (d tagDocument) rule() (TagRule, error) {
+	rule := TagRule{Source: d.Source}
+	for i, typed := range d.Keys {
+		key, err := typed.key()
+		if err != nil {
+			return TagRule{}, fmt.Errorf("tag rule %q: key %d: %w", clip(d.Source), i+1, err)
+		}
+		rule.Keys = append(rule.Keys, key)
+	}
+	return rule, nil
+}
+
+func (d tagKeyDocument) key() (TagKey, error) {
+	key := TagKey{SSH: d.SSH}
+	if d.OpenPGP != nil {
+		var err error
+		if key.OpenPGP, err = base64.StdEncoding.DecodeString(strings.Join(d.OpenPGP, "")); err != nil {
+			return TagKey{}, malformed("openpgp is not base64; add the key with reprosign policy edit --tag-key")
+		}
+	}
+	if err := key.check(); err != nil {
+		return TagKey{}, err
+	}
+	if d.Fingerprint != "" && d.Fingerprint != key.Fingerprint() {
+		return TagKey{}, malformed("fingerprint %q is not that of this %v", clip(d.Fingerprint), key)
+	}
+	return key, nil
+}
+
+func tagDocumentOf(rule TagRule) tagDocument {
+	d := tagDocument{Source: rule.Source}
+	for _, key := range rule.Keys {
+		typed := tagKeyDocument{Fingerprint: key.Fingerprint(), SSH: key.SSH}
+		for line := range slices.Chunk(key.OpenPGP, keyLine) {
+			typed.OpenPGP = append(typed.OpenPGP, base64.StdEncoding.EncodeToString(line))
+		}
+		d.Keys = append(d.Keys, typed)
+	}
+	return d
+}
