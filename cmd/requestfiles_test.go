@@ -111,10 +111,3 @@ func TestFilesOfARequestAreCheckedBeforeItIsStored(t *testing.T) {
 	h.refused(t, bus.KindInvalid, "4096", h.requestWith(t, "", "hello.dsc", list, make([]bus.RepositoryFile, bus.MaxRepositoryFiles+1)...))
 	h.refused(t, bus.KindInvalid, "exactly one of", bus.SubmitRequest{Files: []bus.RepositoryFile{list}, Piece: &bus.Piece{}})
 }
-
-func TestOnlyWhoMayUseFilesBringsThem(t *testing.T) {
-	t.Parallel()
-	h := newHouse(t, houseOptions{})
-	h.submit(t, h.request(t, "1.0", nil))
-	h.refused(t, bus.KindDenied, "may not upload files", bus.SubmitRequest{Piece: &bus.Piece{PieceOf: bus.PieceOf{File: repositoryFile("a")}, Data: []byte("a")}})
-}

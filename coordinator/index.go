@@ -124,15 +124,14 @@ type IndexStore interface {
 	Exempt(ctx context.Context, digest attest.Digest, a attest.Approval, policy uint64, entry Entry) error
 }
 
-// UploadPiece takes a piece of a file from a publisher who may request some index, or
-// releases that are built with the packages of archives.
+// UploadPiece takes a piece of a file from a publisher, for a release request or an index.
 func (c api) UploadPiece(ctx context.Context, publisher string, p bus.Piece) *bus.Error {
 	return c.answerPublisher(ctx, publisher, c.storePiece(ctx, publisher, p))
 }
 
 func (c *Coordinator) storePiece(ctx context.Context, publisher string, p bus.Piece) error {
-	if !mayUpload(c.trust.Newest(), publisher) {
-		return bus.Errorf(bus.KindDenied, "publisher %q may not upload files: the policy lists it neither for a repository index nor for a suite with archives", publisher)
+	if _, err := c.trust.Newest().Publisher(publisher); err != nil {
+		return err
 	}
 	wrong, err := c.store.StorePiece(ctx, publisher, p)
 	if errors.Is(err, ErrQuota) {
@@ -144,14 +143,6 @@ func (c *Coordinator) storePiece(ctx context.Context, publisher string, p bus.Pi
 		return errWrongPieces
 	}
 	return err
-}
-
-func mayUpload(version *policy.Version, publisher string) bool {
-	p, err := version.Publisher(publisher)
-	return err == nil && slices.ContainsFunc(version.Suites, func(s policy.Suite) bool {
-		return s.Archives != nil && slices.Contains(p.Suites, s.Name) ||
-			slices.ContainsFunc(s.Indexes, func(x policy.Index) bool { return slices.Contains(x.Publishers, publisher) })
-	})
 }
 
 // SubmitIndex takes a request to sign a repository index.

@@ -45,7 +45,8 @@ func (c *Coordinator) requestFiles(ctx context.Context, r attest.Request, named 
 			return nil, err
 		}
 	}
-	if len(files) == 0 && !slices.ContainsFunc(without, func(s attest.Source) bool { return s.Name == buildenv.SourceName }) {
+	_, isGit := r.Recipe.Git()
+	if len(files) == 0 && !isGit && !slices.ContainsFunc(without, func(s attest.Source) bool { return s.Name == buildenv.SourceName }) {
 		return nil, nil // the back-end gets them elsewhere, as Go modules from a proxy
 	}
 	for _, s := range without {
