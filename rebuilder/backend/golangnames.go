@@ -2,13 +2,11 @@ package backend
 
 import (
 	"cmp"
-	"path"
 	"slices"
 	"strings"
 
-	"golang.org/x/mod/module"
-
 	"github.com/reprosign/reprosign/attest/packaging"
+	"github.com/reprosign/reprosign/internal/gomodules"
 )
 
 // otherArchitectures have no default for parameter goarch, but allow only one value. A default would make agents of
@@ -28,9 +26,9 @@ func checkGoSource(job Job) error {
 	contradiction := func(what, requested, found string) error {
 		return contradicted(&packaging.Contradiction{File: "module " + p["module"], What: what, Requested: requested, Found: found})
 	}
-	names := []string{p["module"], lastElement(p["module"])}
+	names := []string{p["module"], gomodules.ProgramName(p["module"])}
 	for program := range strings.SplitSeq(p["packages"], " ") {
-		names = append(names, lastElement(program))
+		names = append(names, gomodules.ProgramName(program))
 	}
 	if !slices.Contains(names, job.Source) {
 		return contradiction("source", job.Source, strings.Join(slices.Compact(names), " or "))
@@ -43,14 +41,6 @@ func checkGoSource(job Job) error {
 		return contradiction("architecture", job.Architecture, goarch(job))
 	}
 	return nil
-}
-
-// lastElement is what go calls the program of a package: without the /v2 of a later major version.
-func lastElement(importPath string) string {
-	if prefix, _, ok := module.SplitPathVersion(importPath); ok {
-		importPath = prefix
-	}
-	return path.Base(importPath)
 }
 
 // versionedNames is the value of parameter names by which every version and architecture of a program has a file name of

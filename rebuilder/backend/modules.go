@@ -2,7 +2,6 @@ package backend
 
 import (
 	"archive/zip"
-	"bytes"
 	"crypto/sha256"
 	"errors"
 	"fmt"
@@ -18,13 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/reprosign/reprosign/attest"
-)
-
-// Limits of what one job may fetch.
-const (
-	maxModuleFiles = 16_384
-	maxModuleBytes = 8 << 30
-	maxGoSum       = 16 << 20
+	"github.com/reprosign/reprosign/internal/gomodules"
 )
 
 // takeModules copies the modules of a go download cache to a directory that serves as GOPROXY, and checks every zip file
@@ -35,10 +28,7 @@ func takeModules(download, proxy string, job Job) (Inputs, error) {
 		return nil, err
 	}
 	p, source := job.Recipe.Parameters, job.Recipe.Sources[0]
-	main, err := zipName(p["module"], p["version"])
-	if err != nil {
-		return nil, refuse("%w", err)
-	}
+	main := gomodules.File{Module: module.Version{Path: p["module"], Version: p["version"]}, Zip: true}.Name()
 	found := false
 	for _, in := range inputs {
 		if in.Name != main {
@@ -115,20 +105,7 @@ func checkSums(inputs Inputs, main, proxy string, sums map[string]string) error 
 	return nil
 }
 
-// zipName is where proxies and caches keep a module's zip file.
-func zipName(mod, version string) (string, error) {
-	escMod, err := module.EscapePath(mod)
-	if err != nil {
-		return "", err
-	}
-	escVersion, err := module.EscapeVersion(version)
-	if err != nil {
-		return "", err
-	}
-	return escMod + "/@v/" + escVersion + ".zip", nil
-}
-
-// readGoSum returns the sums of zip and mod files by their names, as zipName gives them. A module without dependencies
+// readGoSum returns the sums of zip and mod files by their paths on a proxy. A module without dependencies
 // has no go.sum.
 func readGoSum(zipFile, member string) (map[string]string, error) {
 	z, err := zip.OpenReader(zipFile)
@@ -145,24 +122,12 @@ func readGoSum(zipFile, member string) (map[string]string, error) {
 		return nil, failure(attest.BuildFailed, "opening go.sum: %w", err)
 	}
 	defer f.Close()
-	data, err := io.ReadAll(io.LimitReader(f, maxGoSum+1))
-	if err != nil || len(data) > maxGoSum {
-		return nil, failure(attest.BuildFailed, "go.sum is unreadable or larger than %d bytes", maxGoSum)
+	data, err := io.ReadAll(io.LimitReader(f, gomodules.MaxFileSize+1))
+	if err != nil || len(data) > gomodules.MaxFileSize {
+		return nil, failure(attest.BuildFailed, "go.sum is unreadable or larger than %d bytes", gomodules.MaxFileSize)
 	}
-	for line := range bytes.Lines(data) {
-		w := strings.Fields(string(line))
-		if len(w) != 3 || !strings.HasPrefix(w[2], "h1:") {
-			continue
-		}
-		version, isMod := strings.CutSuffix(w[1], "/go.mod")
-		name, err := zipName(w[0], version)
-		if err != nil {
-			continue
-		}
-		if isMod {
-			name = strings.TrimSuffix(name, ".zip") + ".mod"
-		}
-		sums[name] = w[2]
+	for f := range gomodules.Sums(data) {
+		sums[f.Name()] = f.Sum
 	}
 	return sums, nil
 }
@@ -193,8 +158,8 @@ func copyModules(download, proxy string) (Inputs, error) {
 			return err
 		}
 		inputs = append(inputs, in)
-		if total += in.Size; total > maxModuleBytes || len(inputs) > maxModuleFiles {
-			return failure(attest.FetchFailed, "the modules exceed the limit of %d files or %d bytes", maxModuleFiles, int64(maxModuleBytes))
+		if total += in.Size; total > gomodules.MaxBytes || len(inputs) > gomodules.MaxFiles {
+			return failure(attest.FetchFailed, "the modules exceed the limit of %d files or %d bytes", gomodules.MaxFiles, int64(gomodules.MaxBytes))
 		}
 		return nil
 	})

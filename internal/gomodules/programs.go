@@ -1,0 +1,165 @@
+package gomodules
+
+import (
+	"errors"
+	"fmt"
+	"go/build"
+	"io"
+	"io/fs"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+
+	"golang.org/x/mod/modfile"
+	"golang.org/x/mod/module"
+)
+
+// maxPrograms bounds the programs of one module.
+const maxPrograms = 256
+
+// Program is a main package. Both members contain only characters that need no quoting.
+type Program struct {
+	Dir  string // relative to the top of the tree, which is "."
+	Name string // what go calls its executable
+}
+
+var plainPath = regexp.MustCompile(`^[A-Za-z0-9._~+/-]+$`)
+
+// unreleased are names of directories whose programs are for a project's developers.
+var unreleased = []string{
+	"bench", "benchmark", "benchmarks", "build", "ci", "contrib", "demo", "demos", "doc", "docs", "e2e", "example", "examples",
+	"gen", "hack", "integration", "internal", "misc", "node_modules", "sample", "samples", "script", "scripts",
+	"test", "testdata", "tests", "third_party", "tools", "vendor",
+}
+
+// unreleasedCommands are those of them that are skipped below cmd too. There the others are
+// names of programs.
+var unreleasedCommands = []string{"example", "examples", "internal", "testdata", "vendor"}
+
+// findPrograms returns the programs in dirs. Without dirs, it returns those that users expect.
+func findPrograms(tree fs.FS, dirs []string) ([]Program, error) {
+	goMod, err := readFile(tree, "go.mod")
+	if err != nil {
+		return nil, err
+	}
+	if len(dirs) == 0 {
+		if dirs, err = findMainPackages(tree); err != nil {
+			return nil, err
+		}
+	}
+	if len(dirs) > maxPrograms {
+		return nil, fmt.Errorf("the module has more than %d programs: %s", maxPrograms, listThem)
+	}
+	var programs []Program
+	for _, dir := range dirs {
+		dir = path.Clean(dir)
+		p := Program{Dir: dir, Name: ProgramName(path.Join(modfile.ModulePath(goMod), dir))}
+		twin := slices.IndexFunc(programs, func(other Program) bool { return other.Name == p.Name })
+		switch {
+		case !plainPath.MatchString(p.Dir) || !plainPath.MatchString(p.Name):
+			return nil, fmt.Errorf("program %q in %q has a name that go does not allow: %s", p.Name, p.Dir, listThem)
+		case twin >= 0:
+			return nil, fmt.Errorf("the programs in %s and %s are both called %s: %s", programs[twin].Dir, dir, p.Name, listThem)
+		case isMain(tree, dir, false):
+			programs = append(programs, p)
+		case isMain(tree, dir, true):
+			return nil, fmt.Errorf("program %s requires cgo, which the built-in rule turns off: "+
+				"give a command and the package gcc in .reprosign.yaml, or list other programs there as go.packages", p.Name)
+		default:
+			return nil, fmt.Errorf("go.packages: directory %s has no main package for Linux", dir)
+		}
+	}
+	slices.SortFunc(programs, func(a, b Program) int { return strings.Compare(a.Dir, b.Dir) })
+	return programs, nil
+}
+
+const listThem = "list those to release as go.packages in .reprosign.yaml"
+
+// ProgramName is what go calls the program of a package: without the /v2 of a later major version.
+func ProgramName(importPath string) string {
+	if prefix, _, ok := module.SplitPathVersion(importPath); ok {
+		importPath = prefix
+	}
+	return path.Base(importPath)
+}
+
+// findMainPackages returns the directories of the main packages at the top and below cmd. If
+// there are none, it returns all others.
+func findMainPackages(tree fs.FS) ([]string, error) {
+	var usual, others []string
+	err := fs.WalkDir(tree, ".", func(dir string, d fs.DirEntry, err error) error {
+		if err != nil || !d.IsDir() {
+			return err
+		}
+		found, skipped := &others, unreleased
+		if dir == "." || strings.HasPrefix(dir+"/", "cmd/") {
+			found, skipped = &usual, unreleasedCommands
+		}
+		if dir != "." && (slices.Contains(skipped, d.Name()) || ignoredByGo(tree, dir)) {
+			return fs.SkipDir
+		}
+		if isMain(tree, dir, false) || isMain(tree, dir, true) {
+			*found = append(*found, dir)
+		}
+		return nil
+	})
+	if len(usual) > 0 {
+		return usual, err
+	}
+	return others, err
+}
+
+// ignoredByGo reports whether the pattern ./... leaves out a directory: for its name, or
+// because it is another module.
+func ignoredByGo(tree fs.FS, dir string) bool {
+	_, err := fs.Stat(tree, path.Join(dir, "go.mod"))
+	return !errors.Is(err, fs.ErrNotExist) || strings.IndexAny(path.Base(dir), "._") == 0
+}
+
+// isMain reports whether a directory has a main package for Linux. It asks for a fixed
+// platform and version of Go, so that the answer is the same on all machines.
+func isMain(tree fs.FS, dir string, cgo bool) bool {
+	c := build.Context{
+		GOOS: "linux", GOARCH: "amd64", Compiler: "gc", CgoEnabled: cgo, ReleaseTags: releaseTags,
+		IsDir: func(dir string) bool {
+			info, err := fs.Stat(tree, dir)
+			return err == nil && info.IsDir()
+		},
+		ReadDir:  func(dir string) ([]fs.FileInfo, error) { return goFiles(tree, dir) },
+		OpenFile: func(name string) (io.ReadCloser, error) { return tree.Open(name) },
+	}
+	// A package with errors counts: the compiler explains them better.
+	p, _ := c.ImportDir(dir, 0)
+	return p.IsCommand() && len(p.GoFiles)+len(p.CgoFiles) > 0
+}
+
+// releaseTags satisfy constraints such as go1.21, also those of future versions.
+var releaseTags = func() (tags []string) {
+	for minor := range 100 {
+		tags = append(tags, fmt.Sprintf("go1.%d", minor))
+	}
+	return tags
+}()
+
+// goFiles lists the source files of a directory without its tests.
+func goFiles(tree fs.FS, dir string) ([]fs.FileInfo, error) {
+	entries, err := fs.ReadDir(tree, dir)
+	if err != nil {
+		return nil, err
+	}
+	var files []fs.FileInfo
+	for _, e := range entries {
+		if !strings.HasSuffix(e.Name(), ".go") || strings.HasSuffix(e.Name(), "_test.go") {
+			continue
+		}
+		info, err := e.Info()
+		if err != nil {
+			return nil, err
+		}
+		if info.Size() <= MaxFileSize { // larger ones are generated data
+			files = append(files, info)
+		}
+	}
+	return files, nil
+}

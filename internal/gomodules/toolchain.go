@@ -1,0 +1,80 @@
+package gomodules
+
+import (
+	"cmp"
+	"fmt"
+	"go/version"
+	"regexp"
+	"strings"
+)
+
+const (
+	// defaultToolchain is what a publisher pins for a source that names no toolchain. It may be
+	// raised at any time, since agents accept later ones.
+	defaultToolchain = "go1.27.5"
+	// oldestDefault is the oldest that a publisher may pin for such a source, so that it cannot
+	// choose one with old vulnerabilities. Raising it would refuse requests of older publishers.
+	oldestDefault = "go1.27.5"
+	// oldestToolchain is the first that was published as a module, and that builds the same
+	// bytes on every system.
+	oldestToolchain = "go1.21.0"
+)
+
+var releasePattern = regexp.MustCompile(`^go1\.[1-9][0-9]{0,3}(\.(0|[1-9][0-9]{0,3})|rc[1-9][0-9]?)$`)
+
+// checkRelease refuses a name under which no toolchain can be downloaded.
+func checkRelease(name string) error {
+	if !releasePattern.MatchString(name) || version.Compare(name, oldestToolchain) < 0 {
+		return fmt.Errorf("toolchain %q is not a release of Go from %s on, such as %s", name, oldestToolchain, defaultToolchain)
+	}
+	return nil
+}
+
+func (m *Module) setToolchain(w *workspace, o Options) error {
+	if w.goLine != nil {
+		m.least = "go" + w.goLine.Version
+		if m.least == version.Lang(m.least) {
+			m.least += ".0"
+		}
+	}
+	switch {
+	case o.Toolchain != "" && version.Compare(o.Toolchain, m.least) < 0:
+		return fmt.Errorf("go.toolchain is %s, but the module requires go %s", o.Toolchain, w.goLine.Version)
+	case o.Toolchain != "":
+		m.named = o.Toolchain
+	case w.toolchain == nil || w.toolchain.Name == "default":
+	case version.IsValid(w.toolchain.Name) && !atLeast(w.goLine, w.toolchain.Name):
+		m.named = w.toolchain.Name
+	default: // go too ignores a toolchain that is older than the go line
+		m.named = m.least
+	}
+	return checkRelease(m.Toolchain())
+}
+
+// Toolchain returns the release of Go that a new request pins, such as go1.27.5: the one that
+// the source names, or else a maintained one that satisfies its go line.
+func (m *Module) Toolchain() string { return cmp.Or(m.named, later(m.least, defaultToolchain)) }
+
+// CheckToolchain refuses a request's toolchain unless [Module.Toolchain] returns it, in this or
+// a later version of the program.
+func (m *Module) CheckToolchain(pinned string) error {
+	if err := checkRelease(pinned); err != nil {
+		return err
+	}
+	least := later(m.least, oldestDefault)
+	switch {
+	case pinned == m.Toolchain():
+	case m.named != "":
+		return fmt.Errorf("the request pins toolchain %s, but the source names %s", pinned, m.named)
+	case version.Compare(pinned, least) < 0 || strings.Contains(pinned, "rc"):
+		return fmt.Errorf("the request pins toolchain %s, expected %s or a later stable release", pinned, least)
+	}
+	return nil
+}
+
+func later(a, b string) string {
+	if version.Compare(a, b) > 0 {
+		return a
+	}
+	return b
+}

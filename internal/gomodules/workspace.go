@@ -1,0 +1,195 @@
+package gomodules
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"go/version"
+	"io"
+	"io/fs"
+	"maps"
+	"path"
+	"slices"
+
+	"golang.org/x/mod/modfile"
+	"golang.org/x/mod/module"
+)
+
+// workspace is what go.work lists, or the one module of a tree without that file.
+type workspace struct {
+	work      *modfile.WorkFile        // nil without go.work
+	modules   map[string]*modfile.File // by directory
+	goLine    *modfile.Go
+	toolchain *modfile.Toolchain
+}
+
+func readWorkspace(tree fs.FS) (*workspace, error) {
+	top, err := readGoMod(tree, ".")
+	if err != nil {
+		return nil, err
+	}
+	w := &workspace{modules: map[string]*modfile.File{".": top}, goLine: top.Go, toolchain: top.Toolchain}
+	data, err := readFile(tree, "go.work")
+	if errors.Is(err, fs.ErrNotExist) {
+		return w, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	if w.work, err = modfile.ParseWork("go.work", data, nil); err != nil {
+		return nil, err
+	}
+	w.goLine, w.toolchain = w.work.Go, w.work.Toolchain
+	for _, use := range w.work.Use {
+		dir := path.Clean(use.Path)
+		if !fs.ValidPath(dir) {
+			return nil, fmt.Errorf("go.work uses %q, which is outside the repository: remove that line, or do not commit go.work", use.Path)
+		}
+		if w.modules[dir] != nil {
+			continue
+		}
+		if w.modules[dir], err = readGoMod(tree, dir); err != nil {
+			return nil, fmt.Errorf("go.work uses %q: %w", use.Path, err)
+		}
+	}
+	return w, nil
+}
+
+func readGoMod(tree fs.FS, dir string) (*modfile.File, error) {
+	name := path.Join(dir, "go.mod")
+	data, err := readFile(tree, name)
+	if err != nil {
+		return nil, err
+	}
+	f, err := modfile.Parse(name, data, nil)
+	if err != nil {
+		return nil, err
+	}
+	if f.Module == nil {
+		return nil, fmt.Errorf("%s has no module line", name)
+	}
+	return f, nil
+}
+
+func readFile(tree fs.FS, name string) ([]byte, error) {
+	f, err := tree.Open(name)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	data, err := io.ReadAll(io.LimitReader(f, MaxFileSize+1))
+	if len(data) > MaxFileSize {
+		return nil, fmt.Errorf("%s is larger than %d MiB", name, MaxFileSize>>20)
+	}
+	return data, err
+}
+
+// atLeast reports whether a go line, which may be missing, names at least that version.
+func atLeast(line *modfile.Go, least string) bool {
+	return line != nil && version.Compare("go"+line.Version, least) >= 0
+}
+
+// vendored reports whether go takes all dependencies from the directory vendor.
+func (w *workspace) vendored(tree fs.FS) bool {
+	list, err := readFile(tree, "vendor/modules.txt")
+	return err == nil && atLeast(w.goLine, "go1.14") && bytes.HasPrefix(list, []byte("## workspace")) == (w.work != nil)
+}
+
+// dependencies lists the files to download: the go.mod files that the sums pin, and the zip
+// files of those modules that a build can use.
+func (w *workspace) dependencies(tree fs.FS) ([]File, error) {
+	sums, err := w.sums(tree)
+	if err != nil {
+		return nil, err
+	}
+	replacements, required, complete := w.replacements(), map[module.Version]bool{}, true
+	for _, dir := range w.dirs() {
+		// Since Go 1.17, go.mod lists every module that provides a package. go.sum also has
+		// those that only tests of dependencies import.
+		complete = complete && atLeast(w.modules[dir].Go, "go1.17")
+		for _, r := range w.modules[dir].Require {
+			used, err := resolve(replacements, r.Mod)
+			if err != nil {
+				return nil, err
+			}
+			required[used] = true
+			// In a workspace, another module may require a later version, which is then used.
+			if w.work == nil && !r.Indirect && used.Version != "" && sums[File{Module: used}]+sums[File{Module: used, Zip: true}] == "" {
+				return nil, fmt.Errorf("go.sum has no line for %q: run go mod tidy, and commit go.sum", used)
+			}
+		}
+	}
+	var files []File
+	for f, sum := range sums {
+		if !f.Zip || !complete || required[f.Module] {
+			files = append(files, File{Module: f.Module, Zip: f.Zip, Sum: sum})
+		}
+	}
+	if len(files) > MaxFiles {
+		return nil, fmt.Errorf("go.sum lists more than %d files: run go mod tidy", MaxFiles)
+	}
+	slices.SortFunc(files, func(a, b File) int { return cmp.Compare(a.Name(), b.Name()) })
+	return files, nil
+}
+
+func (w *workspace) dirs() []string { return slices.Sorted(maps.Keys(w.modules)) }
+
+// sums joins all files of sums. A module without dependencies has none.
+func (w *workspace) sums(tree fs.FS) (map[File]string, error) {
+	var names []string
+	for _, dir := range w.dirs() {
+		names = append(names, path.Join(dir, "go.sum"))
+	}
+	if w.work != nil {
+		names = append(names, "go.work.sum")
+	}
+	sums := map[File]string{}
+	for _, name := range names {
+		data, err := readFile(tree, name)
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return nil, err
+		}
+		for f := range Sums(data) {
+			key := File{Module: f.Module, Zip: f.Zip}
+			if other := sums[key]; other != "" && other != f.Sum {
+				return nil, fmt.Errorf("%s gives a second sum for %v: remove both lines, and run go mod tidy", name, f.Module)
+			}
+			sums[key] = f.Sum
+		}
+	}
+	return sums, nil
+}
+
+// replacement is the right side of a replace line, and the directory of the file that has it.
+type replacement struct {
+	by  module.Version // a directory has no version
+	dir string
+}
+
+// replacements returns the replace lines by their left side. Those of go.work take precedence.
+func (w *workspace) replacements() map[module.Version]replacement {
+	all := map[module.Version]replacement{}
+	add := func(dir string, lines []*modfile.Replace) {
+		for _, r := range lines {
+			all[r.Old] = replacement{r.New, dir}
+		}
+	}
+	for _, dir := range w.dirs() {
+		add(dir, w.modules[dir].Replace)
+	}
+	if w.work != nil {
+		add(".", w.work.Replace)
+	}
+	return all
+}
+
+// resolve returns the module that is used in place of a required one.
+func resolve(replacements map[module.Version]replacement, required module.Version) (module.Version, error) {
+	r := cmp.Or(replacements[required], replacements[module.Version{Path: required.Path}], replacement{by: required})
+	if r.by.Version == "" && (path.IsAbs(r.by.Path) || !fs.ValidPath(path.Join(r.dir, r.by.Path))) {
+		return module.Version{}, fmt.Errorf("module %q is replaced by %q, which is outside the repository: "+
+			"require a published version, or run go mod vendor and commit the directory vendor", required.Path, r.by.Path)
+	}
+	return r.by, nil
+}

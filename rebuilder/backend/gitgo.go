@@ -1,0 +1,108 @@
+package backend
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/packaging"
+	"github.com/reprosign/reprosign/internal/gomodules"
+)
+
+// Where the back-end git has Go, below the inputs and below the scratch directory. No source has a name that begins with a dot.
+const (
+	goRoot    = ".go/root"
+	goProxy   = ".go/proxy"
+	goScratch = ".go"
+)
+
+// GoDownloads says where the back-end git gets Go toolchains and modules.
+type GoDownloads struct {
+	// Proxy is GOPROXY. Version control systems are never asked, so "direct" has no effect.
+	Proxy string
+	// SumDB is GOSUMDB, which verifies toolchains. With "off", no Go module is built.
+	SumDB string
+	// Dir keeps up to 4 GiB of downloads for later builds. Empty keeps none.
+	Dir string
+	// Log is told what is downloaded. It may be nil.
+	Log *slog.Logger
+}
+
+// fetch brings a toolchain and the module's dependencies into site.In.
+func (d GoDownloads) fetch(ctx context.Context, site *Site, m *gomodules.Module, toolchain string) (Inputs, error) {
+	stored, err := gomodules.Downloader(d).Download(ctx, m, toolchain, filepath.Join(site.In, goRoot), filepath.Join(site.In, goProxy))
+	switch {
+	case errors.Is(err, gomodules.ErrSettings):
+		return nil, Fault(attest.CauseConfiguration, "set golang.proxy to a module proxy and golang.sumdb to a checksum database", err)
+	case errors.Is(err, gomodules.ErrDownload):
+		return nil, &Failure{Outcome: attest.FetchFailed, Err: err}
+	case err != nil:
+		return nil, err
+	}
+	inputs := make(Inputs, len(stored))
+	for i, s := range stored {
+		inputs[i] = Input{Name: s.Name(), SHA256: s.SHA256, Size: s.Size, Sum: s.Sum}
+	}
+	return inputs, nil
+}
+
+// goEnvironment returns the variables with which a command finds what fetch has brought. Other programs are in searchPath.
+// Each build compiles into a cache of its own, since the project's code may run in it.
+func goEnvironment(site *Site, searchPath string) map[string]string {
+	scratch := site.path(path.Join(site.scratch, goScratch))
+	return map[string]string{
+		"GOCACHE":     path.Join(scratch, "cache"),
+		"GOPATH":      scratch,
+		"GOPROXY":     "file://" + site.path(path.Join(inPath, goProxy)),
+		"GOSUMDB":     "off",                   // the proxy has only what go.sum pins
+		"GOTMPDIR":    site.path(site.scratch), // link steps outgrow /tmp, which is in memory
+		"GOTOOLCHAIN": "local",
+		"PATH":        site.path(path.Join(inPath, goRoot, "bin")) + ":" + searchPath,
+	}
+}
+
+// goPrograms builds each of $programs, given as NAME:DIRECTORY, for each of $platforms, given as GOOS/GOARCH.
+//
+// Without git, go would silently leave the commit out of a program. The default of GOARM depends on the machine that builds.
+const goPrograms = `set -e
+git --version
+go version
+export CGO_ENABLED=0 GOARM=7 GOOS GOARCH
+for platform in $platforms; do
+	GOOS=${platform%/*} GOARCH=${platform#*/}
+	end=$(go env GOEXE)
+	for program in $programs; do
+		echo "+ CGO_ENABLED=0 GOOS=$GOOS GOARCH=$GOARCH go build -trimpath ./${program#*:}"
+		go build -trimpath -buildvcs=true -o "$out/${program%:*}_${version}_${GOOS}_$GOARCH$end" "./${program#*:}" && continue
+		echo "The built-in rule for Go builds without cgo, and only with the modules that go.sum pins."
+		echo "If the program requires cgo or generated files, give a command in .reprosign.yaml."
+		exit 1
+	done
+done
+`
+
+// goProgramsScript returns the built-in rule for Go as a shell script. It must run in a clean checkout, because go writes
+// into each program whether files were changed.
+func goProgramsScript(job Job, site *Site, m *gomodules.Module) (string, error) {
+	arch := goArchitectures[packaging.Architecture(job.Architecture)]
+	if arch == "" {
+		return "", refuse("the source has Go programs, and the built-in rule does not build them for architecture %q", job.Architecture)
+	}
+	platforms := append([]string{"linux/" + arch}, m.Platforms...)
+	slices.Sort(platforms)
+	var programs []string
+	for _, p := range m.Programs {
+		programs = append(programs, p.Name+":"+p.Dir)
+	}
+	return fmt.Sprintf("out=%s version=%s platforms=%s programs=%s\n%s",
+		shellWord(site.path(outPath)), shellWord("v"+strings.TrimPrefix(job.Version, "v")),
+		shellWord(strings.Join(slices.Compact(platforms), " ")), shellWord(strings.Join(programs, " ")), goPrograms), nil
+}
+
+func shellWord(s string) string { return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'" }
