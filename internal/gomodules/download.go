@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"log/slog"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -44,8 +43,8 @@ type Downloader struct {
 	SumDB string
 	// Dir keeps downloads for later builds, and is created if necessary. Empty keeps none.
 	Dir string
-	// Log is told of each zip file that is downloaded. It may be nil.
-	Log *slog.Logger
+	// Downloading is called before a module is downloaded, from several goroutines. It may be nil.
+	Downloading func(module string)
 }
 
 // Stored is a file that was downloaded and verified.
@@ -178,8 +177,8 @@ func (d Downloader) store(ctx context.Context, f File, path string) (Stored, err
 			return stored, nil
 		}
 	}
-	if d.Log != nil && f.Zip {
-		d.Log.InfoContext(ctx, "downloading Go module", slog.String("module", f.Module.String()))
+	if d.Downloading != nil && f.Zip {
+		d.Downloading(f.Module.String())
 	}
 	if err := client.Get(ctx, fetch.URLs(d.proxies(), f.Name()), f.limit(), write); err != nil {
 		return Stored{}, fmt.Errorf("%w: Go module %v: %w", ErrDownload, f.Module, err)

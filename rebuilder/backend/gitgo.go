@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"path"
 	"path/filepath"
 	"slices"
@@ -30,8 +29,8 @@ type GoDownloads struct {
 	SumDB string
 	// Dir keeps up to 4 GiB of downloads for later builds. Empty keeps none.
 	Dir string
-	// Log is told what is downloaded. It may be nil.
-	Log *slog.Logger
+	// Downloading is called before a module is downloaded, from several goroutines. It may be nil.
+	Downloading func(module string)
 }
 
 // fetch brings a toolchain and the module's dependencies into site.In.

@@ -2,7 +2,7 @@
 // rebuilders built differently. The text that comes out helps people to find the reason. It
 // is no evidence, and the pages say which rebuilder made it.
 //
-// Call [New] first, then [Worker.Run].
+// Call [New] first, then [Worker.Run]. [Worker.Files] compares two files of this machine.
 //
 // The files come from other rebuilders and may attack diffoscope. So it runs in a sandbox
 // without network, within limits of time, memory and disk, and what it prints is cut and
@@ -121,7 +121,7 @@ func (w *Worker) next(ctx context.Context) (found bool, err error) {
 	if err != nil || c == nil {
 		return false, err
 	}
-	outcome, text, err := w.compare(ctx, *c)
+	outcome, text, err := w.compare(ctx, c.Name, w.download(ctx, c.First), w.download(ctx, c.Second))
 	if err != nil {
 		return true, fmt.Errorf("comparison %d of release %s: %w", c.Number, c.Release, err)
 	}
@@ -147,9 +147,30 @@ const (
 	workPath   = "/work"
 )
 
-// compare runs diffoscope on the two files of a comparison.
-func (w *Worker) compare(ctx context.Context, c bus.Comparison) (outcome string, text []byte, err error) {
-	if err := attest.CheckArtifactName(c.Name); err != nil { // it becomes a file's name here
+// Files returns diffoscope's report on two versions of an artifact, given by their paths. It is
+// cut and cleaned like one for the coordinators. Config.Bus is not used.
+func (w *Worker) Files(ctx context.Context, first, second string) ([]byte, error) {
+	local := func(name string) opener { return func() (io.ReadCloser, error) { return os.Open(name) } }
+	_, text, err := w.compare(ctx, filepath.Base(first), local(first), local(second))
+	return text, err
+}
+
+// opener opens one version of an artifact.
+type opener func() (io.ReadCloser, error)
+
+func (w *Worker) download(ctx context.Context, f bus.RepositoryFile) opener {
+	return func() (io.ReadCloser, error) {
+		file, err := w.Bus.OpenFile(ctx, f)
+		if err != nil {
+			return nil, fmt.Errorf("downloading a file: %w", err)
+		}
+		return file, nil
+	}
+}
+
+// compare runs diffoscope on two versions of the artifact with that name.
+func (w *Worker) compare(ctx context.Context, name string, first, second opener) (outcome string, text []byte, err error) {
+	if err := attest.CheckArtifactName(name); err != nil { // it becomes a file's name here
 		return "", nil, err
 	}
 	slot, err := w.Sandbox.Acquire(ctx)
@@ -158,12 +179,12 @@ func (w *Worker) compare(ctx context.Context, c bus.Comparison) (outcome string,
 	}
 	defer func() { err = errors.Join(err, slot.Close()) }()
 	var mounts []sandbox.Mount
-	for inside, f := range map[string]bus.RepositoryFile{firstPath: c.First, secondPath: c.Second} {
+	for inside, open := range map[string]opener{firstPath: first, secondPath: second} {
 		dir, err := slot.Dir(path.Base(inside), sandbox.AgentWrites)
 		if err != nil {
 			return "", nil, err
 		}
-		if err := w.fetch(ctx, f, filepath.Join(dir, c.Name)); err != nil {
+		if err := store(open, filepath.Join(dir, name)); err != nil {
 			return "", nil, err
 		}
 		mounts = append(mounts, sandbox.Mount{Host: dir, Inside: inside})
@@ -178,7 +199,7 @@ func (w *Worker) compare(ctx context.Context, c bus.Comparison) (outcome string,
 			w.Program, "--no-progress", "--text-color=never", "--text=-",
 			// When half of the time is over, it tells what it has found.
 			"--timeout=" + strconv.Itoa(int(w.Timeout/time.Second/2)),
-			path.Join(firstPath, c.Name), path.Join(secondPath, c.Name),
+			path.Join(firstPath, name), path.Join(secondPath, name),
 		},
 		Mounts: append(mounts, sandbox.Mount{Host: scratch, Inside: workPath, Writable: true}), Dir: workPath,
 		Env: map[string]string{"TMPDIR": workPath},
@@ -196,10 +217,10 @@ func (w *Worker) compare(ctx context.Context, c bus.Comparison) (outcome string,
 	return outcome, textOf(note, printed.Bytes(), result.LogTruncated), nil
 }
 
-func (w *Worker) fetch(ctx context.Context, f bus.RepositoryFile, name string) error {
-	from, err := w.Bus.OpenFile(ctx, f)
+func store(open opener, name string) error {
+	from, err := open()
 	if err != nil {
-		return fmt.Errorf("downloading a file: %w", err)
+		return err
 	}
 	defer from.Close()
 	to, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
