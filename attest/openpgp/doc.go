@@ -70,6 +70,11 @@
 // [ParseSecretKeys] reads a secret key that gpg exported, to import it into an HSM. Its
 // certificate stays the same.
 //
+// # Keys of people
+//
+// [ParsePersonalKey] reads the certificate of a person, with more algorithms and subkeys than
+// reprosign itself uses. [PersonalKey.Verify] verifies what that person signed, such as a Git tag.
+//
 // # No input or output
 //
 // The package does not read the clock and uses neither network nor files. It uses go-crypto

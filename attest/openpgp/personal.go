@@ -1,0 +1,219 @@
+package openpgp
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	gocrypto "github.com/ProtonMail/go-crypto/openpgp"
+	pgp "github.com/ProtonMail/go-crypto/openpgp/packet"
+)
+
+// minPersonalRSABits is the length of the shortest RSA key whose signatures count.
+const minPersonalRSABits = 2048
+
+// PersonalKey is the certificate of a person, as gpg or sq made it: with any number of
+// subkeys, and with any algorithm that go-crypto reads. It verifies what that person signs,
+// such as Git tags.
+type PersonalKey struct {
+	minimal []byte
+	signers []personalSigner
+}
+
+// personalSigner is a primary key or a subkey that is meant for signatures.
+type personalSigner struct {
+	key *pgp.PublicKey
+	// expires is zero for never. The newest self-signatures decide, so a renewal also covers
+	// the time before it.
+	expires     time.Time
+	revocations []*pgp.Signature // its own and those of the primary key
+}
+
+// ParsePersonalKey reads one binary certificate of at most [MaxKeyring] bytes, and verifies its
+// self-signatures. An expired or revoked certificate is no error. Errors wrap [ErrMalformed].
+func ParsePersonalKey(data []byte) (*PersonalKey, error) {
+	if len(data) > MaxKeyring {
+		return nil, malformed("%d bytes, at most %d allowed", len(data), MaxKeyring)
+	}
+	own, err := ownPackets(data)
+	if err != nil {
+		return nil, err
+	}
+	e, err := gocrypto.ReadEntity(pgp.NewReader(bytes.NewReader(own)))
+	if err != nil {
+		return nil, malformed("%w", err)
+	}
+
+	var minimal bytes.Buffer
+	var errs []error
+	keep := func(signatures ...*pgp.Signature) {
+		for _, s := range signatures {
+			errs = append(errs, s.Serialize(&minimal))
+		}
+	}
+	errs = append(errs, e.PrimaryKey.Serialize(&minimal))
+	keep(e.Revocations...)
+	self := e.SelfSignature // only version 6 has it
+	if self != nil {
+		keep(self)
+	}
+	for _, name := range slices.Sorted(maps.Keys(e.Identities)) {
+		id := e.Identities[name]
+		if id.SelfSignature == nil || slices.ContainsFunc(id.Revocations, func(r *pgp.Signature) bool {
+			return !r.CreationTime.Before(id.SelfSignature.CreationTime)
+		}) {
+			continue
+		}
+		errs = append(errs, id.UserId.Serialize(&minimal))
+		keep(id.SelfSignature)
+		if e.SelfSignature == nil && (self == nil || id.SelfSignature.CreationTime.After(self.CreationTime)) {
+			self = id.SelfSignature
+		}
+	}
+	if self == nil {
+		return nil, malformed("key %s has no valid user id", fingerprintOf(e.PrimaryKey))
+	}
+
+	var k PersonalKey
+	expires := expiryOf(e.PrimaryKey, self)
+	if self.FlagSign || !self.FlagsValid {
+		k.signers = append(k.signers, personalSigner{e.PrimaryKey, expires, e.Revocations})
+	}
+	for _, sub := range e.Subkeys {
+		// With this flag, go-crypto has also verified that the subkey agrees to the binding.
+		if !sub.Sig.FlagSign {
+			continue
+		}
+		errs = append(errs, sub.PublicKey.Serialize(&minimal))
+		keep(sub.Sig)
+		keep(sub.Revocations...)
+		k.signers = append(k.signers, personalSigner{
+			sub.PublicKey, firstEnd(expires, expiryOf(sub.PublicKey, sub.Sig)), slices.Concat(e.Revocations, sub.Revocations),
+		})
+	}
+	if err := errors.Join(errs...); err != nil {
+		return nil, malformed("%w", err)
+	}
+	k.minimal = minimal.Bytes()
+	return &k, nil
+}
+
+// ownPackets removes pictures and the subkeys that go-crypto cannot read, each with its
+// signatures. go-crypto would skip such a subkey, and then refuse its binding.
+func ownPackets(data []byte) ([]byte, error) {
+	var own []byte
+	skip := false
+	for len(data) > 0 {
+		p, rest, err := readPacket(data)
+		if err != nil {
+			return nil, err
+		}
+		data = rest
+		_, unreadable := pgp.Read(bytes.NewReader(p.raw))
+		switch p.tag {
+		case tagSecretKey, tagSecretSubkey:
+			return nil, errSecretKey
+		case tagPublicKey:
+			if own != nil {
+				return nil, malformed("more than one certificate")
+			}
+			if unreadable != nil {
+				return nil, malformed("primary key: %w", unreadable)
+			}
+		case tagUserID, tagPublicSubkey, tagUserAttribute:
+			skip = unreadable != nil || p.tag == tagUserAttribute
+		case tagSignature:
+			// go-crypto would skip it, and the key would seem valid.
+			if !skip && unreadable != nil && revokesKey(p.body) {
+				return nil, malformed("revocation: %w", unreadable)
+			}
+		default:
+			continue
+		}
+		if !skip {
+			own = append(own, p.raw...)
+		}
+	}
+	return own, nil
+}
+
+// revokesKey reads the type from the body of a signature of any version.
+func revokesKey(body []byte) bool {
+	at := 1
+	if len(body) > 0 && body[0] < 4 {
+		at = 2
+	}
+	return len(body) > at && (body[at] == typeKeyRevocation || body[at] == typeSubRevocation)
+}
+
+// expiryOf returns when a key or its self-signature expires, or zero for never.
+func expiryOf(key *pgp.PublicKey, self *pgp.Signature) time.Time {
+	after := func(start time.Time, seconds *uint32) time.Time {
+		if seconds == nil || *seconds == 0 {
+			return time.Time{}
+		}
+		return start.Add(time.Duration(*seconds) * time.Second).UTC()
+	}
+	return firstEnd(after(key.CreationTime, self.KeyLifetimeSecs), after(self.CreationTime, self.SigLifetimeSecs))
+}
+
+// firstEnd returns the earlier of two times, of which zero means never.
+func firstEnd(a, b time.Time) time.Time {
+	if a.IsZero() || !b.IsZero() && b.Before(a) {
+		return b
+	}
+	return a
+}
+
+// Binary returns the certificate with only what verifies signatures: the primary key, valid
+// user ids and signing subkeys with their newest self-signatures, and revocations of keys.
+func (k *PersonalKey) Binary() []byte { return bytes.Clone(k.minimal) }
+
+// End returns the time from which no key of the certificate can sign, because the last one has
+// expired or was retired. It is zero for never. It is an error if no signature can ever be
+// valid: all signing keys are weak or revoked, or there is none.
+func (k *PersonalKey) End() (time.Time, error) {
+	var last time.Time
+	why := errors.New("the certificate has no key for signatures")
+	for _, s := range k.signers {
+		end, err := s.end()
+		switch {
+		case err != nil:
+			why = err
+		case end.IsZero():
+			return end, nil
+		case end.After(last):
+			last = end
+		}
+	}
+	if last.IsZero() {
+		return last, why
+	}
+	return last, nil
+}
+
+// end is [PersonalKey.End] for one key.
+func (s personalSigner) end() (time.Time, error) {
+	name := fingerprintOf(s.key)
+	switch s.key.PubKeyAlgo {
+	case pgp.PubKeyAlgoDSA:
+		return time.Time{}, fmt.Errorf("key %s uses DSA, which is too weak", name)
+	case pgp.PubKeyAlgoRSA, pgp.PubKeyAlgoRSASignOnly:
+		if bits, _ := s.key.BitLength(); bits < minPersonalRSABits {
+			return time.Time{}, fmt.Errorf("RSA key %s has %d bits, at least %d required", name, bits, minPersonalRSABits)
+		}
+	default:
+	}
+	end := s.expires
+	for _, r := range s.revocations {
+		// Whoever has stolen a key can also give a signature an earlier date.
+		if r.RevocationReason == nil || !Reason(*r.RevocationReason).KeepsEarlier() {
+			return time.Time{}, fmt.Errorf("key %s is revoked", name)
+		}
+		end = firstEnd(end, r.CreationTime.UTC())
+	}
+	return end, nil
+}
