@@ -1,0 +1,81 @@
+package gitsource
+
+import (
+	"path"
+	"regexp"
+	"strings"
+)
+
+// address is where git finds a repository: a URL, or "user@host:path" for ssh. Package url
+// reads only the first form, and would change its spelling.
+type address struct {
+	scheme string // with "://", or empty
+	user   string // with the password and "@", or empty
+	host   string // in the second form with the colon
+	path   string
+}
+
+var (
+	urlAddress = regexp.MustCompile(`^([a-zA-Z][a-zA-Z0-9+.-]*://)([^/]*@)?([^/@]*)(/.*)$`)
+	sshAddress = regexp.MustCompile(`^()([^/:]*@)?([^/@:]+:)([^:].*)$`)
+	// credentials matches the user and password of URLs in a text, and their queries.
+	credentials = regexp.MustCompile(`(://)(?:[^/\s]*@|[^/\s:]*:[^/\s]*[^/\s\d][^/\s]*/[^\s@]*@)?([^\s?'"]*)(?:\?[^\s'"]*)?`)
+)
+
+// parseAddress returns false for a path on this machine.
+func parseAddress(text string) (address, bool) {
+	form := sshAddress
+	if strings.Contains(text, "://") {
+		form = urlAddress
+	}
+	m := form.FindStringSubmatch(text)
+	if m == nil {
+		return address{}, false
+	}
+	return address{m[1], m[2], m[3], m[4]}, true
+}
+
+func (a address) String() string { return a.scheme + a.user + a.host + a.path }
+
+// publicAddress returns an address without what could be secret or personal: the user, the
+// password and the query. Only the account "git" of ssh, which everybody shares, stays.
+// It returns false for a path, and for anything else that it cannot take apart.
+func publicAddress(text string) (string, bool) {
+	a, ok := parseAddress(text)
+	// A slash in a password makes the rest of it look like a path.
+	if !ok || a.scheme != "" && !validHost.MatchString(a.host) {
+		return "", false
+	}
+	if a.user != "git@" || a.scheme != "" && a.scheme != "ssh://" {
+		a.user = ""
+	}
+	if end := strings.IndexAny(a.path, "?#"); end >= 0 {
+		a.path = a.path[:end]
+	}
+	return strings.TrimRight(a.String(), "/"), true
+}
+
+var validHost = regexp.MustCompile(`^([^:]*|\[[^\]]*\])(:\d+)?$`)
+
+// withoutCredentials prepares a text with URLs for a message.
+func withoutCredentials(text string) string { return credentials.ReplaceAllString(text, "$1$2") }
+
+// resolveAddress returns the address of a submodule. One that begins with ./ or ../ is relative
+// to the address of its parent, which counts as a directory.
+func resolveAddress(parent, submodule string) string {
+	if !strings.HasPrefix(submodule, "./") && !strings.HasPrefix(submodule, "../") {
+		return submodule
+	}
+	a, ok := parseAddress(parent)
+	if !ok {
+		a.path = parent
+	}
+	a.path = path.Join(a.path, submodule)
+	return a.String()
+}
+
+// projectName returns the last element of a repository's name, without ".git".
+func projectName(repository string) string {
+	repository = strings.TrimSuffix(strings.TrimSuffix(repository, ".git"), "/")
+	return repository[strings.LastIndexAny(repository, "/:")+1:]
+}

@@ -1,0 +1,129 @@
+package gitsource
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// Checkout writes the files of the tree into dir, which must be empty or not exist. Modes are
+// 0644 and 0755 whatever the umask, and all times are [Tree.Time]. Files are written as they are
+// stored: .gitattributes changes nothing.
+//
+// The top directory and each submodule get a shallow .git directory with their commit, and the
+// top one with the tag. Git finds the checkout unmodified, also after `cp -a` by another user.
+func (t *Tree) Checkout(ctx context.Context, dir string) error {
+	if err := t.checkout(ctx, dir); err != nil {
+		return fmt.Errorf("checking out commit %s: %w", t.Commit, err)
+	}
+	return nil
+}
+
+func (t *Tree) checkout(ctx context.Context, dir string) error {
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return err
+	}
+	root, err := os.OpenRoot(dir)
+	if err != nil {
+		return err
+	}
+	defer root.Close()
+	if entries, err := fs.ReadDir(root.FS(), "."); err != nil {
+		return err
+	} else if len(entries) > 0 {
+		return fmt.Errorf("%s is not empty", dir)
+	}
+	w := writer{tree: t, buffer: make([]byte, 64<<10)}
+	return w.directory(ctx, root, t.top)
+}
+
+// writer writes a checkout.
+type writer struct {
+	tree     *Tree
+	inflater inflater
+	buffer   []byte
+}
+
+func (w *writer) directory(ctx context.Context, root *os.Root, dir *node) error {
+	for _, n := range dir.children {
+		if ctx.Err() != nil {
+			return context.Cause(ctx)
+		}
+		if err := w.entry(ctx, root, n); err != nil {
+			return err
+		}
+	}
+	if dir.repository != nil {
+		if err := w.gitDirectory(root, dir); err != nil {
+			return err
+		}
+	}
+	return settle(root, ".", modeDir, w.tree.Time)
+}
+
+func (w *writer) entry(ctx context.Context, root *os.Root, n *node) error {
+	switch n.mode {
+	case modeDir:
+		if err := root.Mkdir(n.name, 0o700); err != nil {
+			return err
+		}
+		below, err := root.OpenRoot(n.name)
+		if err != nil {
+			return err
+		}
+		defer below.Close()
+		return w.directory(ctx, below, n)
+	case modeLink:
+		return w.link(root, n)
+	default:
+		content, err := n.blob.open(&w.inflater)
+		if err != nil {
+			return err
+		}
+		return w.file(root, n.name, n.mode, content)
+	}
+}
+
+func (w *writer) file(root *os.Root, name string, mode fs.FileMode, content io.Reader) error {
+	f, err := root.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	if err != nil {
+		return err
+	}
+	// Given the file itself, CopyBuffer would allocate another buffer for each file.
+	_, err = io.CopyBuffer(struct{ io.Writer }{f}, content, w.buffer)
+	if err := errors.Join(err, f.Close()); err != nil {
+		return err
+	}
+	return settle(root, name, mode, w.tree.Time)
+}
+
+func (w *writer) link(root *os.Root, n *node) error {
+	if err := root.Symlink(string(n.blob.data), n.name); err != nil {
+		return err
+	}
+	dir, err := root.Open(".")
+	if err != nil {
+		return err
+	}
+	defer dir.Close()
+	// Root.Chtimes would change the target.
+	at, err := unix.TimeToTimespec(w.tree.Time)
+	if err != nil {
+		return err
+	}
+	return os.NewSyscallError("utimensat", unix.UtimesNanoAt(int(dir.Fd()), n.name, []unix.Timespec{at, at}, unix.AT_SYMLINK_NOFOLLOW))
+}
+
+// settle gives a finished file or directory its mode and its time.
+func settle(root *os.Root, name string, mode fs.FileMode, at time.Time) error {
+	if err := root.Chmod(name, mode.Perm()); err != nil {
+		return err
+	}
+	return root.Chtimes(name, at, at)
+}

@@ -1,0 +1,150 @@
+package gitsource
+
+import (
+	"bytes"
+	"encoding/binary"
+	"fmt"
+	"hash/crc32"
+	"io"
+	"io/fs"
+	"maps"
+	"os"
+	"path"
+	"slices"
+	"strings"
+	"time"
+)
+
+// gitConfig lets git compare only the sizes and times of files with the index. Their owners and
+// inodes differ once the checkout is copied into a sandbox.
+const gitConfig = `[core]
+	repositoryformatversion = %d
+	filemode = true
+	bare = false
+	checkstat = minimal
+	trustctime = false
+[submodule]
+	active = .
+`
+
+// gitDirectory writes the .git directory for the top directory of a repository.
+func (w *writer) gitDirectory(root *os.Root, top *node) error {
+	p, t := top.repository, w.tree
+	packIndex, err := p.index(w.buffer)
+	if err != nil {
+		return err
+	}
+	config := fmt.Sprintf(gitConfig, 0)
+	if formatOf(p.commit) == formatSHA256 {
+		config = fmt.Sprintf(gitConfig, 1) + "[extensions]\n\tobjectformat = sha256\n"
+	}
+	packPath := fmt.Sprintf("objects/pack/pack-%x", p.checksum)
+	files := map[string]io.Reader{
+		"HEAD":             strings.NewReader(p.commit + "\n"),
+		"shallow":          strings.NewReader(p.commit + "\n"),
+		"config":           strings.NewReader(config),
+		"index":            bytes.NewReader(fileIndex(top, t.Time)),
+		packPath + ".idx":  bytes.NewReader(packIndex),
+		packPath + ".pack": io.NewSectionReader(p.file, 0, p.size),
+	}
+	if top == t.top && t.Tag != "" {
+		id := t.Commit
+		if t.tagObject != nil {
+			id = t.tagObject.id
+		}
+		files["refs/tags/"+t.Tag] = strings.NewReader(id + "\n")
+	}
+
+	if err := root.MkdirAll(".git/refs/heads", 0o700); err != nil {
+		return err
+	}
+	for _, name := range slices.Sorted(maps.Keys(files)) {
+		if err := root.MkdirAll(path.Dir(".git/"+name), 0o700); err != nil {
+			return err
+		}
+		if err := w.file(root, ".git/"+name, modeFile, files[name]); err != nil {
+			return err
+		}
+	}
+	// Git trusts the index only for files that are older than it.
+	if err := settle(root, ".git/index", modeFile, t.Time.Add(time.Second)); err != nil {
+		return err
+	}
+	return fs.WalkDir(root.FS(), ".git", func(name string, d fs.DirEntry, err error) error {
+		if err != nil || !d.IsDir() {
+			return err
+		}
+		return settle(root, name, modeDir, t.Time)
+	})
+}
+
+// index returns the .idx file of the pack, in version 2; see gitformat-pack(5). [MaxBytes] keeps
+// all offsets within 31 bits.
+func (p *pack) index(buffer []byte) ([]byte, error) {
+	var ids, checksums, offsets []byte
+	var fanout [256]uint32
+	for _, id := range slices.Sorted(maps.Keys(p.byID)) {
+		o, raw := p.byID[id], rawID(id)
+		crc := crc32.NewIEEE()
+		if _, err := io.CopyBuffer(crc, io.NewSectionReader(p.file, o.offset, o.end-o.offset), buffer); err != nil {
+			return nil, err
+		}
+		fanout[raw[0]]++
+		ids = append(ids, raw...)
+		checksums = crc.Sum(checksums)
+		offsets = binary.BigEndian.AppendUint32(offsets, uint32(o.offset))
+	}
+	header := []byte("\xfftOc\x00\x00\x00\x02")
+	var total uint32
+	for _, count := range fanout {
+		total += count
+		header = binary.BigEndian.AppendUint32(header, total)
+	}
+	return withChecksum(p, slices.Concat(header, ids, checksums, offsets, p.checksum)), nil
+}
+
+// fileIndex returns .git/index for a repository, in version 2; see gitformat-index(5).
+func fileIndex(top *node, at time.Time) []byte {
+	entries := map[string]*node{}
+	collectEntries(entries, top, "")
+	out := binary.BigEndian.AppendUint32([]byte("DIRC\x00\x00\x00\x02"), uint32(len(entries)))
+	for _, name := range slices.Sorted(maps.Keys(entries)) {
+		n, start := entries[name], len(out)
+		var mode, size uint32
+		var id string
+		switch n.mode {
+		case modeDir:
+			mode, id = 0o160000, n.repository.commit
+		case modeLink:
+			mode, size, id = 0o120000, uint32(n.blob.size), n.blob.id
+		default:
+			mode, size, id = 0o100000|uint32(n.mode), uint32(n.blob.size), n.blob.id
+		}
+		// ctime and mtime with nanoseconds, device, inode, mode, user, group, size
+		for _, field := range [...]uint32{0, 0, uint32(at.Unix()), 0, 0, 0, mode, 0, 0, size} {
+			out = binary.BigEndian.AppendUint32(out, field)
+		}
+		out = append(out, rawID(id)...)
+		out = binary.BigEndian.AppendUint16(out, uint16(len(name)))
+		out = append(out, name...)
+		out = append(out, make([]byte, 8-(len(out)-start)%8)...)
+	}
+	return withChecksum(top.repository, out)
+}
+
+// collectEntries adds the files, links and submodules below dir, by their paths.
+func collectEntries(entries map[string]*node, dir *node, prefix string) {
+	for _, n := range dir.children {
+		if n.mode.IsDir() && n.repository == nil {
+			collectEntries(entries, n, prefix+n.name+"/")
+		} else {
+			entries[prefix+n.name] = n
+		}
+	}
+}
+
+func withChecksum(p *pack, data []byte) []byte {
+	h := formatOf(p.commit).hash()
+	h.Write(data)
+	return h.Sum(data)
+}

@@ -1,0 +1,57 @@
+package gitsource
+
+// Limits of a source. They count the repository and all its submodules together.
+const (
+	// MaxEntries limits the files, links and directories of the checkout. The Linux kernel has
+	// about 100,000.
+	MaxEntries = 250_000
+	// MaxBytes limits the size of the checkout, with the packs in its .git directories.
+	MaxBytes = 2 << 30
+	// MaxSubmodules limits the submodules, at any depth. Boost has about 170.
+	MaxSubmodules = 200
+
+	maxNesting = 8   // submodules within submodules
+	maxDepth   = 128 // directories within directories
+	maxName    = 255 // bytes, as in Linux file systems
+	maxPath    = 2048
+	maxTagName = 200 // bytes
+
+	// maxObjects leaves room for the commit, the top tree and the tag of each pack.
+	maxObjects = MaxEntries + 3*(MaxSubmodules+1)
+	// maxMetadata limits the bytes of commits, trees, tags, paths and link targets.
+	maxMetadata = 64 << 20
+
+	maxLinks     = 40  // links that one path passes, as in Linux
+	maxLinkSteps = 256 // path elements in the targets of these links
+)
+
+// budget counts one thing up to its limit.
+type budget struct {
+	what        string
+	used, limit int64
+}
+
+func (b *budget) spend(n int64) error {
+	if n > b.limit-b.used {
+		return malformed("the source has more than %d %s", b.limit, b.what)
+	}
+	b.used += n
+	return nil
+}
+
+// budgets are what reading one source may cost. Objects are counted before they are
+// decompressed, and entries while the trees are expanded, since a small pack can hold much of both.
+type budgets struct {
+	objects, inflated, metadata, entries, checkout, submodules budget
+}
+
+func newBudgets() *budgets {
+	return &budgets{
+		objects:    budget{what: "objects", limit: maxObjects},
+		inflated:   budget{what: "bytes in its objects", limit: MaxBytes},
+		metadata:   budget{what: "bytes of commits, trees, paths and links", limit: maxMetadata},
+		entries:    budget{what: "files and directories", limit: MaxEntries},
+		checkout:   budget{what: "bytes in its checkout", limit: MaxBytes},
+		submodules: budget{what: "submodules", limit: MaxSubmodules},
+	}
+}

@@ -1,0 +1,83 @@
+package gitsource
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+)
+
+// checkLinks refuses symbolic links that lead out of the tree or into a .git directory. A link
+// may lead to a file that does not exist: a build may make it.
+func checkLinks(top *node) error {
+	for n := range top.all() {
+		if n.mode != modeLink {
+			continue
+		}
+		r := resolver{at: n.parent}
+		if err := r.follow(n); err != nil {
+			return malformed("symbolic link %q to %.300q %w", n.path(), n.blob.data, err)
+		}
+	}
+	return nil
+}
+
+// resolver walks along a path as the kernel does. Where the tree has no directory, it assumes
+// an empty one.
+type resolver struct {
+	at *node
+	// missing counts the assumed directories below at. absent says that there ever was one.
+	missing      int
+	absent       bool
+	links, steps int
+}
+
+var errLeaves = errors.New("leaves the tree")
+
+// follow walks to the target of a link in the present directory.
+func (r *resolver) follow(link *node) error {
+	target := string(link.blob.data)
+	r.links++
+	r.steps += 1 + strings.Count(target, "/")
+	switch {
+	case r.links > maxLinks || r.steps > maxLinkSteps:
+		return fmt.Errorf("is a loop, or passes more than %d links or %d directories", maxLinks, maxLinkSteps)
+	case strings.HasPrefix(target, "/"):
+		return errLeaves
+	case strings.Contains(target, "\x00"):
+		return errors.New("has a zero byte")
+	}
+	for name := range strings.SplitSeq(target, "/") {
+		if err := r.step(name, true); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// step walks to one element of a path.
+func (r *resolver) step(name string, followLink bool) error {
+	r.absent = r.absent || !r.at.mode.IsDir()
+	switch {
+	case name == "" || name == ".":
+	case name == ".." && r.missing > 0:
+		r.missing--
+	case name == ".." && r.at.parent == nil:
+		return errLeaves
+	case name == "..":
+		r.at = r.at.parent
+	case spells(name, ".git", "git~1"):
+		return errors.New("leads to a .git path")
+	default:
+		next := r.at.child(name)
+		switch {
+		case r.missing > 0 || next == nil:
+			r.missing++
+			r.absent = true
+		case next.mode == modeLink && followLink:
+			return r.follow(next)
+		default:
+			r.at = next
+		}
+	}
+	return nil
+}

@@ -1,0 +1,263 @@
+package gitsource
+
+import (
+	"bytes"
+	"context"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"slices"
+	"strings"
+	"time"
+)
+
+// wanted is a commit whose pack is needed.
+type wanted struct {
+	commit string
+	// A submodule is at path in the tree of the commit parent. Both are empty for the top.
+	parent, path string
+}
+
+// finder returns the path of a pack. It is called once for each commit, parents first.
+type finder func(context.Context, wanted) (string, error)
+
+// loader expands the trees of packs to the nodes of a checkout.
+type loader struct {
+	*budgets
+	tree     *Tree
+	find     finder
+	inflater inflater
+}
+
+// place is where in the checkout the loader is.
+type place struct {
+	pack           *pack
+	root           string // path of the repository, empty or with a slash at the end
+	dir            string // the same for the directory
+	depth, nesting int
+}
+
+// load makes all checks of [Open] but the one for further packs.
+func load(ctx context.Context, commit, tag string, find finder) (*Tree, error) {
+	if !objectID.MatchString(commit) {
+		return nil, malformed("%.100q is not the full id of a commit", commit)
+	}
+	if tag != "" {
+		if err := checkTagName(tag); err != nil {
+			return nil, err
+		}
+	}
+	t := &Tree{Commit: commit, Tag: tag, top: &node{name: ".", mode: modeDir}, packs: map[string]*pack{}}
+	l := loader{budgets: newBudgets(), tree: t, find: find}
+	if err := l.load(ctx); err != nil {
+		return nil, errors.Join(err, t.Close())
+	}
+	return t, nil
+}
+
+func (l *loader) load(ctx context.Context) error {
+	t := l.tree
+	p, err := l.pack(ctx, wanted{commit: t.Commit})
+	if err != nil {
+		return err
+	}
+	if i := slices.IndexFunc(p.objects, func(o *object) bool { return o.kind == kindTag }); i >= 0 && t.Tag != "" {
+		t.tagObject, t.Annotated = p.objects[i], true
+		t.tagObject.used = true
+		if err := checkTagObject(t.tagObject.data, t.Tag, t.Commit); err != nil {
+			return err
+		}
+	}
+	if t.Time, err = l.repository(ctx, t.top, place{pack: p}); err != nil {
+		return err
+	}
+	if err := checkLinks(t.top); err != nil {
+		return err
+	}
+	return l.checkLFS(t.top, nil)
+}
+
+// pack reads the pack of a commit, unless another submodule has the same commit.
+func (l *loader) pack(ctx context.Context, want wanted) (*pack, error) {
+	p := l.tree.packs[want.commit]
+	if p == nil {
+		path, err := l.find(ctx, want)
+		if err != nil {
+			return nil, err
+		}
+		if p, err = readPack(ctx, path, want.commit, l.budgets); err != nil {
+			return nil, err
+		}
+		l.tree.packs[want.commit] = p
+	}
+	return p, l.checkout.spend(p.size)
+}
+
+// repository fills dir with the tree of a pack's commit, and returns the time of that commit.
+func (l *loader) repository(ctx context.Context, dir *node, at place) (time.Time, error) {
+	p := at.pack
+	dir.repository = p
+	commit, err := p.use(p.commit, kindCommit)
+	if err != nil {
+		return time.Time{}, err
+	}
+	tree, committed, err := parseCommit(commit.data)
+	if err != nil {
+		return time.Time{}, fmt.Errorf("reading commit %s: %w", p.commit, err)
+	}
+	if err := l.directory(ctx, dir, tree, at); err != nil {
+		return time.Time{}, err
+	}
+	if i := slices.IndexFunc(p.objects, func(o *object) bool { return !o.used }); i >= 0 {
+		other := p.objects[i]
+		return time.Time{}, contradiction("%s has other objects than those of its commit, such as %s %s", PackName(p.commit), other.kind, other.id)
+	}
+	return committed, nil
+}
+
+// directory fills dir with the entries of a tree.
+func (l *loader) directory(ctx context.Context, dir *node, id string, at place) error {
+	if ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	if at.depth > maxDepth {
+		return malformed("%.300q is more than %d directories deep", at.dir, maxDepth)
+	}
+	tree, err := at.pack.use(id, kindTree)
+	if err != nil {
+		return err
+	}
+	previous := ""
+	sorted := true
+	for data := tree.data; len(data) > 0; {
+		var e entry
+		if e, data, err = readEntry(data, len(id)/2); err != nil {
+			return malformed("tree %s of %q: %w", id, "./"+at.dir, err)
+		}
+		n := &node{name: e.name, mode: e.mode, parent: dir}
+		if err := l.entry(ctx, n, e, at); err != nil {
+			return err
+		}
+		dir.children = append(dir.children, n)
+		key := e.sortKey()
+		sorted, previous = sorted && previous < key, key
+	}
+	slices.SortFunc(dir.children, func(a, b *node) int { return strings.Compare(a.name, b.name) })
+	for i := 1; i < len(dir.children); i++ {
+		if name := dir.children[i].name; name == dir.children[i-1].name {
+			return malformed("path %q occurs twice", at.dir+name)
+		}
+	}
+	if !sorted {
+		return malformed("tree %s of %q is not sorted", id, "./"+at.dir)
+	}
+	// Git does not check out empty directories.
+	dir.children = slices.DeleteFunc(dir.children, func(n *node) bool {
+		return n.mode.IsDir() && n.repository == nil && len(n.children) == 0
+	})
+	return nil
+}
+
+// entry checks an entry of the directory at a place, and fills its node.
+func (l *loader) entry(ctx context.Context, n *node, e entry, at place) error {
+	path := at.dir + e.name
+	if err := checkName(e.name, path, e.mode == modeLink); err != nil {
+		return err
+	}
+	if err := errors.Join(l.entries.spend(1), l.metadata.spend(int64(len(path)))); err != nil {
+		return err
+	}
+	at.dir = path + "/"
+	at.depth++
+	switch {
+	case e.gitlink:
+		return l.submodule(ctx, n, e.id, path, at)
+	case e.mode.IsDir():
+		return l.directory(ctx, n, e.id, at)
+	}
+	var err error
+	if n.blob, err = at.pack.use(e.id, kindBlob); err != nil {
+		return fmt.Errorf("reading %q: %w", path, err)
+	}
+	if err := l.checkout.spend(n.blob.size); err != nil || e.mode != modeLink {
+		return err
+	}
+	if n.blob.size == 0 || n.blob.size > maxPath {
+		return malformed("the target of symbolic link %q has %d bytes, 1 to %d allowed", path, n.blob.size, maxPath)
+	}
+	return l.read(n.blob)
+}
+
+func (l *loader) submodule(ctx context.Context, dir *node, commit, path string, at place) error {
+	if at.nesting++; at.nesting > maxNesting {
+		return malformed("submodule %q is within more than %d repositories", path, maxNesting)
+	}
+	if err := l.submodules.spend(1); err != nil {
+		return err
+	}
+	p, err := l.pack(ctx, wanted{commit: commit, parent: at.pack.commit, path: strings.TrimPrefix(path, at.root)})
+	if err != nil {
+		return err
+	}
+	l.tree.Submodules = append(l.tree.Submodules, path)
+	at.pack, at.root = p, at.dir
+	_, err = l.repository(ctx, dir, at)
+	return err
+}
+
+// read keeps the content of a blob in memory.
+func (l *loader) read(blob *object) error {
+	if err := l.metadata.spend(blob.size); err != nil || blob.data != nil {
+		return err
+	}
+	content, err := blob.open(&l.inflater)
+	if err != nil {
+		return err
+	}
+	blob.data = make([]byte, blob.size)
+	_, err = io.ReadFull(content, blob.data)
+	return err
+}
+
+// entry is an entry of a tree object.
+type entry struct {
+	name, id string
+	mode     fs.FileMode
+	gitlink  bool // id is the commit of a submodule
+}
+
+// readEntry takes the first entry off a tree: a mode, a blank, a name, a zero byte and an id.
+func readEntry(data []byte, idSize int) (e entry, rest []byte, err error) {
+	head, rest, _ := bytes.Cut(data, []byte{0})
+	mode, name, ok := bytes.Cut(head, []byte(" "))
+	if !ok || len(rest) < idSize {
+		return e, nil, errors.New("an entry is truncated")
+	}
+	e = entry{name: string(name), id: hex.EncodeToString(rest[:idSize])}
+	// Old versions of git and of libraries wrote 100664 and 040000. They stay in a tree until it changes.
+	switch string(mode) {
+	case "100644", "100664":
+		e.mode = modeFile
+	case "100755":
+		e.mode = modeExecutable
+	case "120000":
+		e.mode = modeLink
+	case "40000", "040000":
+		e.mode = modeDir
+	case "160000":
+		e.mode, e.gitlink = modeDir, true
+	default:
+		return e, nil, fmt.Errorf("entry %.100q has the unknown mode %.20q", name, mode)
+	}
+	return e, rest[idSize:], nil
+}
+
+// sortKey returns the text by which git sorts the entries of a tree.
+func (e entry) sortKey() string {
+	if e.mode.IsDir() && !e.gitlink {
+		return e.name + "/"
+	}
+	return e.name
+}

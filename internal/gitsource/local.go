@@ -1,0 +1,101 @@
+package gitsource
+
+import (
+	"context"
+	"fmt"
+	"path/filepath"
+	"strings"
+
+	"github.com/reprosign/reprosign/internal/failure"
+)
+
+// openCheckout returns the repository of a checkout.
+func openCheckout(ctx context.Context, dir string) (*repository, error) {
+	r := &repository{dir: dir}
+	// Unlike git config, this fails if git cannot use the repository, and says why.
+	remotes, err := r.output(ctx, "remote")
+	if err != nil {
+		return nil, failure.Usagef("reading the checkout %q: %w", dir, err)
+	}
+	origin := "origin"
+	if names := strings.Fields(remotes); len(names) == 1 {
+		origin = names[0]
+	}
+	// git remote get-url would apply url.*.insteadOf, which adds tokens and private mirrors.
+	if r.url, err = r.output(ctx, "config", "--default=", "--get", "remote."+origin+".url"); err != nil {
+		return nil, err
+	}
+	if _, remote := parseAddress(r.url); !remote && !filepath.IsAbs(r.url) {
+		r.url = filepath.Join(dir, r.url)
+	}
+	return r, nil
+}
+
+// pin is a commit with its tag. tagObject is empty for a lightweight tag.
+type pin struct{ commit, tag, tagObject string }
+
+// resolve looks up a tag. For an empty one it takes the only tag of HEAD, or with untagged none.
+func (r *repository) resolve(ctx context.Context, tag string, untagged bool) (pin, error) {
+	filter := "refs/tags/" + tag
+	args := []string{"for-each-ref", "--format=%(refname:strip=2) %(objecttype) %(objectname)", filter}
+	var head string
+	if tag == "" {
+		var err error
+		if head, err = r.commitOf(ctx, "HEAD"); err != nil {
+			return pin{}, failure.Advise(failure.Usagef("the checkout %q has no commit: %w", r.dir, err), "Commit the files first.")
+		}
+		args = append(args, "--points-at="+head)
+	}
+	list, err := r.output(ctx, args...)
+	if err != nil {
+		return pin{}, err
+	}
+	var names []string
+	var objectKind, id string
+	for line := range strings.Lines(list) {
+		// The filter also matches the tags below TAG/.
+		if fields := strings.Fields(line); len(fields) == 3 && (tag == "" || fields[0] == tag) {
+			names, objectKind, id = append(names, fields[0]), fields[1], fields[2]
+		}
+	}
+	switch {
+	case len(names) > 1:
+		return pin{}, failure.Advise(failure.Usagef("HEAD of %q has several tags: %q", r.dir, names), "Name one of them, as in DIRECTORY@TAG.")
+	case len(names) == 0 && tag != "":
+		return pin{}, failure.Advise(failure.Usagef("the checkout %q has no tag %q", r.dir, tag), "git tag lists the tags, and git fetch --tags downloads them.")
+	case len(names) == 0 && untagged:
+		return pin{commit: head}, nil
+	case len(names) == 0:
+		return pin{}, failure.Advise(failure.Usagef("HEAD of %q has no tag", r.dir),
+			"Tag it with git tag -s, or name a tag as in DIRECTORY@TAG. In a CI job, run git fetch --force --tags first.")
+	}
+	p := pin{tag: names[0]}
+	if objectKind == kindTag.String() {
+		p.tagObject = id
+	}
+	if p.commit, err = r.commitOf(ctx, id); gitSaid(err, "dereferences to") {
+		return pin{}, contradiction("tag %q does not name a commit", p.tag)
+	} else if err != nil {
+		return pin{}, fmt.Errorf("reading tag %q: %w", p.tag, err)
+	}
+	return p, nil
+}
+
+// commitOf returns the id of the commit that HEAD or an object id leads to.
+func (r *repository) commitOf(ctx context.Context, name string) (string, error) {
+	return r.output(ctx, "rev-parse", "--verify", name+"^{commit}")
+}
+
+// dirty reports whether commit is the HEAD of a checkout whose files differ from it.
+func (r *repository) dirty(ctx context.Context, commit string) (bool, error) {
+	if r.temporary {
+		return false, nil
+	}
+	// HEAD has no commit if only a tag was fetched.
+	if head, _ := r.commitOf(ctx, "HEAD"); head != commit {
+		return false, nil
+	}
+	changes := &cappedBuffer{}
+	err := r.run(ctx, nil, changes, nil, "status", "--porcelain", "--untracked-files=normal")
+	return changes.overflow, err
+}

@@ -1,0 +1,255 @@
+package gitsource
+
+import (
+	"bufio"
+	"bytes"
+	"compress/zlib"
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"hash"
+	"io"
+	"os"
+	"strings"
+)
+
+// packMagic begins a pack of version 2. The number of objects follows; see gitformat-pack(5).
+const packMagic = "PACK\x00\x00\x00\x02"
+
+const packSuffix = ".pack"
+
+// PackName returns the file name of the pack that holds a commit.
+func PackName(commit string) string { return commit + packSuffix }
+
+// IsPackName reports whether [PackName] returns this name for some commit.
+func IsPackName(name string) bool {
+	commit, ok := strings.CutSuffix(name, packSuffix)
+	return ok && objectID.MatchString(commit)
+}
+
+// pack is an open pack file, of which every object id has been computed.
+type pack struct {
+	commit   string
+	file     *os.File
+	size     int64
+	checksum []byte
+	objects  []*object // in the order of the file
+	byID     map[string]*object
+}
+
+// object is an object of a pack.
+type object struct {
+	id   string
+	kind kind
+	size int64
+	// The header is at offset in the file, and the compressed content from start to end.
+	offset, start, end int64
+	pack               *pack
+	// data is the content. A blob has it only once it was needed for a check.
+	data       []byte
+	lfsPointer bool
+	used       bool // the commit refers to it
+}
+
+// readPack reads a whole pack once, and keeps the file open.
+func readPack(ctx context.Context, path, commit string, b *budgets) (*pack, error) {
+	file, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	p := &pack{commit: commit, file: file, byID: map[string]*object{}}
+	if err := p.scan(ctx, b); err != nil {
+		return nil, errors.Join(fmt.Errorf("reading %s: %w", PackName(commit), err), file.Close())
+	}
+	return p, nil
+}
+
+func (p *pack) scan(ctx context.Context, b *budgets) error {
+	info, err := p.file.Stat()
+	if err != nil {
+		return err
+	}
+	p.size = info.Size()
+	if p.size > MaxBytes {
+		return malformed("%d bytes, at most %d allowed", p.size, MaxBytes)
+	}
+	sum := formatOf(p.commit).hash()
+	body := p.size - int64(sum.Size())
+	if body < int64(len(packMagic)) {
+		return malformed("not a Git pack")
+	}
+	source := &packInput{ctx: ctx, r: io.TeeReader(io.NewSectionReader(p.file, 0, body), sum)}
+	s := scanner{source: source, in: bufio.NewReaderSize(source, 64<<10), hash: formatOf(p.commit).hash(), buffer: make([]byte, 32<<10)}
+	if err := p.scanObjects(&s, b); err != nil {
+		if source.fault != nil {
+			return source.fault
+		}
+		return malformed("%w", err)
+	}
+	if s.offset() != body {
+		return malformed("data after the last object")
+	}
+	p.checksum = make([]byte, sum.Size())
+	if _, err := p.file.ReadAt(p.checksum, body); err != nil {
+		return err
+	}
+	if !bytes.Equal(p.checksum, sum.Sum(nil)) {
+		return malformed("wrong checksum")
+	}
+	return nil
+}
+
+func (p *pack) scanObjects(s *scanner, b *budgets) error {
+	var header [len(packMagic) + 4]byte
+	if _, err := io.ReadFull(s.in, header[:]); err != nil || string(header[:len(packMagic)]) != packMagic {
+		return errors.New("not a Git pack of version 2")
+	}
+	count := binary.BigEndian.Uint32(header[len(packMagic):])
+	if err := b.objects.spend(int64(count)); err != nil {
+		return err
+	}
+	for i := range count {
+		o, err := s.next(b)
+		if err != nil {
+			return fmt.Errorf("object %d of %d: %w", i+1, count, err)
+		}
+		if p.byID[o.id] != nil {
+			return fmt.Errorf("object %s occurs twice", o.id)
+		}
+		o.pack = p
+		p.byID[o.id] = o
+		p.objects = append(p.objects, o)
+	}
+	return nil
+}
+
+// packInput counts what is read, and tells faults of the machine from those of the data.
+type packInput struct {
+	ctx   context.Context
+	r     io.Reader
+	count int64
+	fault error
+}
+
+// Read implements [io.Reader].
+func (in *packInput) Read(b []byte) (int, error) {
+	if in.ctx.Err() != nil {
+		in.fault = context.Cause(in.ctx)
+		return 0, in.fault
+	}
+	n, err := in.r.Read(b)
+	in.count += int64(n)
+	if err != nil && !errors.Is(err, io.EOF) {
+		in.fault = err
+	}
+	return n, err
+}
+
+// scanner reads the objects of a pack in order.
+type scanner struct {
+	source *packInput
+	// in is an [io.ByteReader], so zlib reads no further than the end of an object.
+	in       *bufio.Reader
+	inflater inflater
+	hash     hash.Hash
+	buffer   []byte
+}
+
+func (s *scanner) offset() int64 { return s.source.count - int64(s.in.Buffered()) }
+
+func (s *scanner) next(b *budgets) (*object, error) {
+	o := &object{offset: s.offset()}
+	var err error
+	if o.kind, o.size, err = readObjectHeader(s.in); err != nil {
+		return nil, err
+	}
+	if err := b.inflated.spend(o.size); err != nil {
+		return nil, err
+	}
+	if o.kind != kindBlob {
+		if err := b.metadata.spend(o.size); err != nil {
+			return nil, err
+		}
+	}
+	o.start = s.offset()
+	content, err := s.inflater.open(s.in)
+	if err != nil {
+		return nil, err
+	}
+	s.hash.Reset()
+	fmt.Fprintf(s.hash, "%s %d\x00", o.kind, o.size)
+	var kept bytes.Buffer
+	to := io.Writer(s.hash)
+	if o.kind != kindBlob || o.size < maxLFSPointer {
+		to = io.MultiWriter(s.hash, &kept)
+	}
+	n, err := io.CopyBuffer(to, io.LimitReader(content, o.size+1), s.buffer)
+	if err != nil {
+		return nil, err
+	}
+	if n != o.size {
+		return nil, fmt.Errorf("its content does not have the stated %d bytes", o.size)
+	}
+	o.end = s.offset()
+	if o.kind == kindBlob {
+		o.lfsPointer = isLFSPointer(kept.Bytes())
+	} else {
+		o.data = kept.Bytes()
+	}
+	o.id, err = sumID(s.hash)
+	return o, err
+}
+
+// readObjectHeader reads three bits of kind and four bits of size, and then further bits of
+// the size as a varint.
+func readObjectHeader(in io.ByteReader) (kind, int64, error) {
+	first, err := in.ReadByte()
+	if err != nil {
+		return 0, 0, io.ErrUnexpectedEOF
+	}
+	k := kind(first >> 4 & 7)
+	if k < kindCommit || k > kindTag {
+		return 0, 0, errors.New("it is a delta or of an unknown type; only whole objects are allowed")
+	}
+	var high uint64
+	if first&0x80 != 0 {
+		if high, err = binary.ReadUvarint(in); err != nil {
+			return 0, 0, err
+		}
+	}
+	// Any larger size is past the limit too, and could overflow.
+	return k, int64(min(high, MaxBytes)<<4) | int64(first&0x0F), nil
+}
+
+// inflater decompresses one object after the other. Making its tables takes longer than
+// reading a small object.
+type inflater struct{ zlib io.Reader }
+
+func (f *inflater) open(r io.Reader) (io.Reader, error) {
+	if again, ok := f.zlib.(zlib.Resetter); ok {
+		return f.zlib, again.Reset(r, nil)
+	}
+	var err error
+	f.zlib, err = zlib.NewReader(r)
+	return f.zlib, err
+}
+
+// open returns the content of the object. It is valid until f is used again.
+func (o *object) open(f *inflater) (io.Reader, error) {
+	content, err := f.open(io.NewSectionReader(o.pack.file, o.start, o.end-o.start))
+	if err != nil {
+		return nil, fmt.Errorf("reading %s again: %w", PackName(o.pack.commit), err)
+	}
+	return io.LimitReader(content, o.size), nil
+}
+
+// use returns an object that the commit refers to.
+func (p *pack) use(id string, k kind) (*object, error) {
+	o := p.byID[id]
+	if o == nil || o.kind != k {
+		return nil, contradiction("%s lacks %s %s", PackName(p.commit), k, id)
+	}
+	o.used = true
+	return o, nil
+}

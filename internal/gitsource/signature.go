@@ -1,0 +1,120 @@
+package gitsource
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"regexp"
+
+	"github.com/hiddeco/sshsig"
+	"golang.org/x/crypto/ssh"
+
+	"github.com/reprosign/reprosign/attest/openpgp"
+	"github.com/reprosign/reprosign/attest/policy"
+)
+
+// signatureStart matches the lines at which git takes the rest of a tag for its signature.
+var signatureStart = regexp.MustCompile(`(?m)^-----BEGIN (PGP SIGNATURE|PGP MESSAGE|SSH SIGNATURE|SIGNED MESSAGE)-----`)
+
+// sshNamespace keeps git's signatures apart from others by the same key.
+const sshNamespace = "git"
+
+// VerifyTag returns the one of keys that has signed the tag. All errors wrap [ErrUntrusted], also
+// if there are no keys. The result does not depend on the clock.
+func (t *Tree) VerifyTag(keys []policy.TagKey) (policy.TagKey, error) {
+	if t.tagObject == nil {
+		// actions/checkout does this: https://github.com/actions/checkout/issues/290
+		return policy.TagKey{}, untrusted("tag %q is not signed: it is a lightweight tag, and the policy requires a signed one (git tag -s); "+
+			"if the checkout of a CI job has replaced the signed tag, run git fetch --force --tags there", t.Tag)
+	}
+	key, err := verifyTagObject(t.tagObject.data, keys)
+	if err != nil {
+		return policy.TagKey{}, untrusted("tag %q %w", t.Tag, err)
+	}
+	return key, nil
+}
+
+// verifyTagObject returns errors that continue a sentence about the tag.
+func verifyTagObject(data []byte, keys []policy.TagKey) (policy.TagKey, error) {
+	starts := signatureStart.FindAllSubmatchIndex(data, 2)
+	if len(starts) == 0 {
+		return policy.TagKey{}, errors.New("is not signed, and the policy requires a signature (git tag -s)")
+	}
+	if len(starts) > 1 {
+		return policy.TagKey{}, errors.New("has more than one signature")
+	}
+	start := starts[0]
+	signed, signature, block := data[:start[0]], data[start[0]:], string(data[start[2]:start[3]])
+	_, after, ended := bytes.Cut(signature, []byte("-----END "+block+"-----"))
+	switch {
+	case !ended:
+		return policy.TagKey{}, errors.New("has a truncated signature")
+	case len(bytes.TrimSpace(after)) > 0:
+		return policy.TagKey{}, errors.New("has text after its signature, which nobody has signed")
+	case block == "SIGNED MESSAGE":
+		return policy.TagKey{}, errors.New("has an X.509 signature; only OpenPGP and SSH are supported")
+	case block == "SSH SIGNATURE":
+		return verifySSH(signed, signature, keys)
+	default:
+		return verifyOpenPGP(signed, signature, keys)
+	}
+}
+
+func verifyOpenPGP(signed, armored []byte, keys []policy.TagKey) (policy.TagKey, error) {
+	signature, err := openpgp.ParsePersonalSignature(armored)
+	if err != nil {
+		return policy.TagKey{}, fmt.Errorf("has an invalid signature: %w", err)
+	}
+	refusal := stranger("OpenPGP", signature.Issuer())
+	for _, k := range keys {
+		if k.SSH != "" {
+			continue
+		}
+		key, err := openpgp.ParsePersonalKey(k.OpenPGP)
+		if err != nil {
+			refusal = fmt.Errorf("%w; the policy's key %s cannot be read: %w", refusal, k.Fingerprint(), err)
+			continue
+		}
+		switch err := key.Verify(signature, signed); {
+		case err == nil:
+			return k, nil
+		case errors.Is(err, openpgp.ErrNotValidThen):
+			return policy.TagKey{}, fmt.Errorf("has a signature by OpenPGP key %s %w; if the key was renewed, put it into the policy again", k.Fingerprint(), err)
+		case !errors.Is(err, openpgp.ErrOtherKey):
+			return policy.TagKey{}, fmt.Errorf("has an invalid signature by OpenPGP key %s: %w", k.Fingerprint(), err)
+		}
+	}
+	return policy.TagKey{}, refusal
+}
+
+func verifySSH(signed, armored []byte, keys []policy.TagKey) (policy.TagKey, error) {
+	if len(armored) > 2*openpgp.MaxSignature {
+		return policy.TagKey{}, fmt.Errorf("has a signature of %d bytes, at most %d allowed", len(armored), 2*openpgp.MaxSignature)
+	}
+	signature, err := sshsig.Unarmor(armored)
+	if err != nil {
+		return policy.TagKey{}, fmt.Errorf("has an invalid SSH signature: %.200q", err)
+	}
+	if _, ok := signature.PublicKey.(*ssh.Certificate); ok {
+		return policy.TagKey{}, errors.New("is signed with an SSH certificate; sign it with the key itself")
+	}
+	fingerprint := ssh.FingerprintSHA256(signature.PublicKey)
+	for _, k := range keys {
+		key, err := parseSSHKey(k.SSH)
+		if err != nil || !bytes.Equal(key.Marshal(), signature.PublicKey.Marshal()) {
+			continue
+		}
+		if signature.Namespace != sshNamespace {
+			return policy.TagKey{}, fmt.Errorf("has an SSH signature for the namespace %.50q, not %q", signature.Namespace, sshNamespace)
+		}
+		if err := sshsig.Verify(bytes.NewReader(signed), signature, key, signature.HashAlgorithm, sshNamespace); err != nil {
+			return policy.TagKey{}, fmt.Errorf("has an invalid signature by SSH key %s: %.200q", fingerprint, err)
+		}
+		return k, nil
+	}
+	return policy.TagKey{}, stranger("SSH", fingerprint)
+}
+
+func stranger(scheme, fingerprint string) error {
+	return fmt.Errorf("is signed by %s key %s, which the policy does not name for this source", scheme, fingerprint)
+}

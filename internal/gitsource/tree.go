@@ -1,0 +1,70 @@
+package gitsource
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"path/filepath"
+	"slices"
+	"time"
+)
+
+// Tree is the checked content of a commit, with its submodules. It is an [io/fs.FS] that shows
+// what [Tree.Checkout] writes, without the .git directories. It may be read concurrently.
+type Tree struct {
+	// Commit is the full id. Tag is its name below refs/tags, or empty if it has none.
+	Commit, Tag string
+	// Time is the committer's time, in whole seconds.
+	Time time.Time
+	// Annotated says that the tag has an object. A lightweight tag has none.
+	Annotated bool
+	// Submodules are their paths, parents first.
+	Submodules []string
+
+	top       *node
+	tagObject *object
+	packs     map[string]*pack // by commit
+}
+
+// Open checks that packs hold exactly a commit, the commits of its submodules and at most the
+// object of its tag, and that the tree is safe to check out. packs are the paths of files with
+// the names that [PackName] gives. They must not change until [Tree.Close].
+//
+// Without a tag object, the tag counts as a lightweight one. tag may be empty for a commit that
+// has none. Errors about the source wrap [ErrMalformed] or [ErrContradiction].
+func Open(ctx context.Context, commit, tag string, packs []string) (*Tree, error) {
+	unread := make(map[string]string, len(packs))
+	for _, path := range packs {
+		unread[filepath.Base(path)] = path
+	}
+	t, err := load(ctx, commit, tag, func(_ context.Context, want wanted) (string, error) {
+		name := PackName(want.commit)
+		path, ok := unread[name]
+		switch {
+		case ok:
+			delete(unread, name)
+			return path, nil
+		case want.parent == "":
+			return "", contradiction("there is no pack for commit %s", want.commit)
+		default:
+			return "", contradiction("there is no pack for commit %s of submodule %q", want.commit, want.path)
+		}
+	})
+	if err != nil {
+		return nil, err
+	}
+	if len(unread) > 0 {
+		name := slices.Min(slices.Collect(maps.Keys(unread)))
+		return nil, errors.Join(contradiction("pack %q belongs neither to commit %s nor to one of its submodules", name, commit), t.Close())
+	}
+	return t, nil
+}
+
+// Close closes the packs. It does not remove them.
+func (t *Tree) Close() error {
+	var errs []error
+	for _, p := range t.packs {
+		errs = append(errs, p.file.Close())
+	}
+	return errors.Join(errs...)
+}
