@@ -123,7 +123,7 @@ func (r *Report) run(ctx context.Context, b Backend, job Job, slot *sandbox.Slot
 	if err := makeReadable(site.In); err != nil {
 		return fmt.Errorf("making inputs readable for the build: %w", err)
 	}
-	if _, pinned := environmentOf(job.Recipe.Sources); pinned {
+	if hasRoot(job.Recipe) {
 		tools, leave, err := site.enter(ctx, job, o.Roots, o.Log)
 		if err != nil {
 			return fmt.Errorf("installing the build environment: %w", err)

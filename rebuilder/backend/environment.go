@@ -20,9 +20,16 @@ import (
 // maxEnvironmentValue is the limit of package attest on one value.
 const maxEnvironmentValue = 256
 
+// Names in a statement's environment for a container image: as the recipe names it, and the digest of the manifest
+// that was chosen for this platform.
+const (
+	environmentImage    = "image"
+	environmentManifest = "manifest"
+)
+
 // environment describes what a build is made with. It explains differences and is not agreed on. Names: os, kernel,
 // machine, cpu, packages (the digest of the list of installed packages) and those of the back-end's toolchain. For a build
-// environment its digest stands for what the host has installed.
+// environment or an image, its digest stands for what the host has installed.
 func environment(ctx context.Context, b Backend, job Job) (map[string]string, error) {
 	env := map[string]string{"machine": runtime.GOARCH}
 	var uname unix.Utsname
@@ -34,6 +41,10 @@ func environment(ctx context.Context, b Backend, job Job) (map[string]string, er
 	env["os"] = printable(osRelease())
 	if pinned, ok := environmentOf(job.Recipe.Sources); ok {
 		env[attest.EnvironmentList] = pinned.SHA256.String()
+		return env, nil
+	}
+	if reference := imageOf(job.Recipe); reference != "" {
+		env[environmentImage] = printable(reference[max(0, len(reference)-maxEnvironmentValue):]) // the digest is at the end
 		return env, nil
 	}
 	packages, err := packageList(ctx)

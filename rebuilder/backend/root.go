@@ -11,6 +11,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/buildenv"
+	"github.com/reprosign/reprosign/internal/image"
 	"github.com/reprosign/reprosign/rebuilder/roots"
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
@@ -24,6 +25,18 @@ func environmentOf(sources []attest.Source) (attest.Source, bool) {
 	return sources[i], true
 }
 
+// imageOf returns the container image that a recipe builds in, or "". To other back-ends the parameter means something else.
+func imageOf(recipe attest.Recipe) string {
+	source, _ := recipe.Git()
+	return source.Image
+}
+
+// hasRoot reports whether a recipe pins its build environment, as a list of packages or as an image.
+func hasRoot(recipe attest.Recipe) bool {
+	_, listed := environmentOf(recipe.Sources)
+	return listed || imageOf(recipe) != ""
+}
+
 // enter has the site's commands see the root directory of the job's build environment, and returns what to say of it. The
 // directory stays until leave is called.
 func (s *Site) enter(ctx context.Context, job Job, store *roots.Store, log io.Writer) (tools map[string]string, leave func(), err error) {
@@ -31,11 +44,19 @@ func (s *Site) enter(ctx context.Context, job Job, store *roots.Store, log io.Wr
 		return nil, nil, Fault(attest.CauseConfiguration, "set packages.dir to a directory for the packages of build environments",
 			errors.New("the recipe requires a build environment, and this agent does not install them"))
 	}
+	if reference := imageOf(job.Recipe); reference != "" {
+		root, err := store.Image(ctx, reference, log)
+		if err != nil {
+			return nil, nil, classifyRoot(err)
+		}
+		s.Root, s.image = root.Dir, root.Image
+		return map[string]string{environmentManifest: "sha256:" + root.Digest.String()}, root.Release, nil
+	}
 	list, err := os.ReadFile(filepath.Join(s.In, buildenv.SourceName))
 	if err != nil {
 		return nil, nil, err
 	}
-	root, err := store.Root(ctx, roots.Wanted{List: list, Archives: job.Archives, Keep: job.KeepPackages}, log)
+	root, err := store.Root(ctx, roots.Wanted{List: list, Archives: job.Archives, Packages: s.packages, Keep: job.KeepPackages}, log)
 	if err != nil {
 		return nil, nil, classifyRoot(err)
 	}
@@ -54,9 +75,10 @@ func isTool(name string) bool {
 	return slices.Contains([]string{"dpkg-dev", "debhelper", "gcc", "binutils", "libc6", "glibc", "pacman"}, name)
 }
 
-// classifyRoot says whose fault it is that a build environment cannot be made.
+// classifyRoot says whose fault it is that a build environment cannot be made or entered.
 func classifyRoot(err error) error {
 	var machine *roots.MachineError
+	var registry *image.DownloadError
 	switch {
 	case errors.As(err, &machine):
 		return Fault(machine.Cause, machine.Remedy, err)
@@ -64,6 +86,11 @@ func classifyRoot(err error) error {
 		return Fault(attest.CauseConfiguration, "run the agent where it can use namespaces; reprosign-rebuilder check says what is missing", err)
 	case errors.Is(err, attest.ErrMalformed), errors.Is(err, buildenv.ErrUnvouched), errors.Is(err, roots.ErrInstall):
 		return &Failure{Outcome: attest.BuildFailed, Err: fmt.Errorf("recipe: %w", err)}
+	case errors.Is(err, sandbox.ErrNoShell):
+		return refuse("%w; name an image that has a shell", err)
+	case errors.As(err, &registry):
+		remedy := registry.Reason + ": check the image's name and digest, and that this agent can download it"
+		return &Failure{Outcome: attest.FetchFailed, Err: &explained{err, because(attest.CauseDownload, remedy)}}
 	case errors.Is(err, roots.ErrFetch):
 		return &Failure{Outcome: attest.FetchFailed, Err: err}
 	}

@@ -32,6 +32,12 @@ type Site struct {
 	LogLimit int64 // bytes of the build log
 	// Root is the root directory of the job's build environment; without one commands see the host's system.
 	Root string
+	// image is set if Root is a container image.
+	image *sandbox.Image
+	// packages are all that the source requires of its build environment. If it is nil, any list will do.
+	packages []string
+	// fetched is what a back-end's Fetch leaves for its Build.
+	fetched any
 	// scratch is where commands find Build.
 	scratch string
 }
@@ -80,12 +86,13 @@ var notFoundByMake = regexp.MustCompile(`(?m)^g?make(\[\d+\])?: \*\*\* \[.*\] Er
 // run runs a shell script with arguments in the build directory, with the site's directories mounted. It returns the result
 // with an error if the command ended as it did because of the machine.
 func (s *Site) run(ctx context.Context, log io.Writer, script string, args []string, adapt func(*sandbox.Spec)) (sandbox.Result, error) {
-	if s.Root == "" { // the build daemons of distributions have no home directory
+	if s.Root == "" || s.image != nil { // the build daemons of distributions have no home directory
 		script = "mkdir -p \"$HOME\"\n" + script
 	}
 	spec := sandbox.Spec{
 		Command: append([]string{"/bin/sh", "-c", script, "sh"}, args...),
 		Root:    s.Root,
+		Image:   s.image,
 		Dir:     s.scratch,
 		Mounts:  s.mounts(),
 		Log:     log, LogLimit: s.LogLimit,
@@ -101,12 +108,13 @@ func (s *Site) run(ctx context.Context, log io.Writer, script string, args []str
 	spec.Log = io.MultiWriter(spec.Log, said)
 	result, err := s.Slot.Run(ctx, spec)
 	switch {
-	case err != nil || result.TimedOut:
+	case err != nil:
+		err = classifyRoot(err)
+	case result.TimedOut:
 	case result.Fault.Cause != "":
 		err = Fault(result.Fault.Cause, result.Fault.Remedy, fmt.Errorf("command ended with status %d because of this machine: %s", result.ExitCode, result.Fault.Cause))
-	case result.ExitCode == notFound || result.ExitCode == notExecutable,
-		// The recipe chooses the programs of a build environment, so there the operator cannot add one.
-		s.Root == "" && failed(result) && notFoundByMake.Match(said.kept):
+	case s.Root != "": // the recipe chooses the programs of a build environment, so there the operator cannot add one
+	case result.ExitCode == notFound || result.ExitCode == notExecutable, failed(result) && notFoundByMake.Match(said.kept):
 		err = Fault(attest.CauseDependencies, "install the program that the end of the build log names",
 			fmt.Errorf("command ended with status %d: a program is not installed", result.ExitCode))
 	}
@@ -121,7 +129,7 @@ func makeReadable(dir string) error {
 	}
 	defer root.Close()
 	return fs.WalkDir(root.FS(), ".", func(p string, d fs.DirEntry, err error) error {
-		if err != nil {
+		if err != nil || d.Type()&fs.ModeSymlink != 0 { // a link has no mode, and Chmod would follow it
 			return err
 		}
 		info, err := d.Info()

@@ -1,13 +1,16 @@
 // Package roots makes the root directories that builds see, from the packages that a build
-// environment lists.
+// environment lists, or from a container image.
 //
-// Call [Open] first, then [Store.Root] before each build and [Root.Release] after it.
+// Call [Open] first, then [Store.Root] or [Store.Image] before each build, and
+// [Root.Release] after it.
 //
 // The first build with a list takes these steps. Later ones find the root directory ready.
 //
 //  1. The archives' signed indexes must vouch for every package ([buildenv.List.Vouch]).
 //  2. Each package is downloaded and kept by its digest, for other lists too.
 //  3. The packages are installed into a new directory, in a sandbox without a network.
+//
+// An image is downloaded and unpacked by the first build too. Its layers are not kept.
 //
 // What is kept has limits: packages by their size, root directories by their number. What was
 // not used for the longest time goes first.

@@ -18,8 +18,8 @@ import (
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
 
-// ErrInstall is wrapped by errors about packages that cannot be installed together. It is
-// the list's fault, and the log says more.
+// ErrInstall is wrapped by errors about packages that cannot be installed together or are not
+// those that the source requires, and about an image that is refused. It is no fault of the machine.
 var ErrInstall = errors.New("the packages cannot be installed together")
 
 // MachineError is a fault of this machine that its operator can fix.
@@ -70,6 +70,16 @@ type installation struct {
 	store    *Store
 	log      io.Writer
 	reserved int64 // bytes
+}
+
+// install installs the packages of a list into the empty directory dir.
+func (s *Store) install(ctx context.Context, format installer, list buildenv.List, dir string, log io.Writer) error {
+	slot, err := s.cfg.Sandbox.Acquire(ctx)
+	if err != nil {
+		return err
+	}
+	i := &installation{format: format, list: list, dir: dir, slot: slot, store: s, log: log}
+	return errors.Join(i.install(ctx), slot.Close())
 }
 
 func (i *installation) install(ctx context.Context) error {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -13,7 +12,6 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/attest/buildenv"
 	"github.com/reprosign/reprosign/internal/durable"
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
@@ -22,7 +20,7 @@ const (
 	rootsDir = "roots"
 	newRoot  = ".new-"
 	// vouchedEnd is the ending of a file beside a complete root directory. It holds the machine's
-	// boot id, and the digest of the archives that vouched for the list. Nobody waits for the
+	// boot id, and the digest of the rules that the list has passed. Nobody waits for the
 	// directory's files to reach the disk, so after a new boot they may be incomplete.
 	vouchedEnd = ".vouched"
 	bootIDFile = "/proc/sys/kernel/random/boot_id"
@@ -71,14 +69,16 @@ func (s *Store) findRoots(ctx context.Context) error {
 			if err != nil {
 				return err
 			}
-			s.roots[digest] = &root{ready: true, used: info.ModTime(), vouched: rules}
+			r := newRootEntry()
+			r.ready, r.used, r.vouched = true, info.ModTime(), rules
+			s.roots[digest] = r
 		}
 	}
 	return s.dropRoots(ctx)
 }
 
-// makeRoot installs the packages of a list into a new directory.
-func (s *Store) makeRoot(ctx context.Context, format installer, list buildenv.List, digest, rules attest.Digest, log io.Writer) error {
+// makeRoot has fill make a root directory, which then is ready, or else is gone. The caller holds r's lock.
+func (s *Store) makeRoot(ctx context.Context, r *root, digest, rules attest.Digest, fill func(dir string) error) error {
 	dir, err := os.MkdirTemp(filepath.Join(s.cfg.Dir, rootsDir), newRoot)
 	if err != nil {
 		return err
@@ -88,21 +88,19 @@ func (s *Store) makeRoot(ctx context.Context, format installer, list buildenv.Li
 	if err := os.Chmod(dir, 0o755); err != nil {
 		return errors.Join(err, os.Remove(dir))
 	}
-	slot, err := s.cfg.Sandbox.Acquire(ctx)
-	if err != nil {
-		return errors.Join(err, os.Remove(dir))
-	}
-	i := &installation{format: format, list: list, dir: dir, slot: slot, store: s, log: log}
-	err = errors.Join(i.install(ctx), slot.Close())
-	if err == nil {
+	if err = fill(dir); err == nil {
 		err = os.Rename(dir, s.rootDir(digest))
 	}
 	if err == nil {
+		dir = s.rootDir(digest) // without its mark it must go too, or it is in the way of the next attempt
 		err = durable.Replace(s.rootDir(digest)+vouchedEnd, []byte(s.boot+rules.String()), 0o644)
 	}
 	if err != nil {
 		return errors.Join(err, sandbox.RemoveRoot(context.WithoutCancel(ctx), dir))
 	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	r.ready = true
 	return nil
 }
 

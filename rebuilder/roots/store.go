@@ -13,11 +13,13 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/sync/semaphore"
 	"golang.org/x/sys/unix"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/buildenv"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/archive"
 	"github.com/reprosign/reprosign/internal/fetch"
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
@@ -47,7 +49,10 @@ type Config struct {
 	// Peers are URLs of other stores of the same operator, see [Store.ServeHTTP]. They are
 	// asked before the archives, and may have versions that the archives have not any more.
 	Peers []string
-	Log   *slog.Logger // nil discards
+	// RegistryCredentials returns the content of a file as skopeo login and docker login write it.
+	// It is called before each download of an image. If it is nil, downloads are anonymous.
+	RegistryCredentials func() ([]byte, error)
+	Log                 *slog.Logger // nil discards
 }
 
 // Store keeps packages and root directories. Several builds may use it at the same time.
@@ -62,15 +67,17 @@ type Store struct {
 	roots map[attest.Digest]*root
 }
 
-// root is the root directory of one list. Its lock is held while it is made.
+// root is the root directory of one list or image. Its lock is held while it is made.
 type root struct {
-	making sync.Mutex
+	making *semaphore.Weighted
 	users  int  // builds, and those that wait for it
 	ready  bool // changed only with this lock and the store's
 	used   time.Time
-	// vouched is the digest of the archives that vouched for the list: a policy may drop one.
+	// vouched is the digest of the rules that the list has passed: a policy may drop an archive.
 	vouched attest.Digest
 }
+
+func newRootEntry() *root { return &root{making: semaphore.NewWeighted(1)} }
 
 // Wanted is a build environment that a release needs.
 type Wanted struct {
@@ -78,15 +85,29 @@ type Wanted struct {
 	List []byte
 	// Archives are those that the release's policy permits.
 	Archives []policy.Archive
+	// Packages are all that the source requires, as relations of Debian without versions. The list
+	// must have them, and nothing that they and the essential packages do not depend on. If it is
+	// nil, any list will do.
+	Packages []string
 	// Keep is how long the packages stay after this use even if others are newer.
 	Keep time.Duration
+}
+
+// rules returns the digest of what the list is checked against.
+func (w Wanted) rules() (attest.Digest, error) {
+	permitted, err := attest.MarshalCanonical(w.Archives)
+	if w.Packages != nil {
+		permitted = fmt.Appendf(permitted, "%q", w.Packages)
+	}
+	return attest.SHA256(permitted), err
 }
 
 // Root is a root directory that stays until Release is called.
 type Root struct {
 	Dir      string
-	Digest   attest.Digest // of the list
+	Digest   attest.Digest // of the list, or of the image's manifest for this platform
 	Packages []buildenv.Package
+	Image    *sandbox.Image // nil for a list
 
 	release func()
 }
@@ -141,8 +162,8 @@ func (s *Store) Root(ctx context.Context, w Wanted, log io.Writer) (*Root, error
 		return nil, err
 	}
 	digest := attest.SHA256(w.List)
-	r := s.use(digest)
-	out := &Root{Dir: s.rootDir(digest), Digest: digest, Packages: list.Packages, release: sync.OnceFunc(func() { s.disuse(r) })}
+	r, release := s.use(digest)
+	out := &Root{Dir: s.rootDir(digest), Digest: digest, Packages: list.Packages, release: release}
 	if err := s.ensure(ctx, r, list, digest, w, log); err != nil {
 		out.Release()
 		return nil, fmt.Errorf("build environment %s: %w", digest.Short(), err)
@@ -150,17 +171,17 @@ func (s *Store) Root(ctx context.Context, w Wanted, log io.Writer) (*Root, error
 	return out, nil
 }
 
-func (s *Store) use(digest attest.Digest) *root {
+// use keeps a root directory, there or not, until release is called.
+func (s *Store) use(digest attest.Digest) (r *root, release func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	r := s.roots[digest]
-	if r == nil {
-		r = &root{}
+	if r = s.roots[digest]; r == nil {
+		r = newRootEntry()
 		s.roots[digest] = r
 	}
 	r.users++
 	r.used = time.Now()
-	return r
+	return r, sync.OnceFunc(func() { s.disuse(r) })
 }
 
 func (s *Store) disuse(r *root) {
@@ -176,13 +197,14 @@ func (s *Store) ensure(ctx context.Context, r *root, list buildenv.List, digest 
 	if err != nil {
 		return err
 	}
-	r.making.Lock()
-	defer r.making.Unlock()
-	permitted, err := attest.MarshalCanonical(w.Archives)
+	if err := r.making.Acquire(ctx, 1); err != nil {
+		return context.Cause(ctx)
+	}
+	defer r.making.Release(1)
+	rules, err := w.rules()
 	if err != nil {
 		return err
 	}
-	rules := attest.SHA256(permitted)
 	if !r.ready { // before packages are downloaded in vain
 		if err := s.cfg.Sandbox.CheckRoots(ctx); err != nil {
 			return err
@@ -196,8 +218,7 @@ func (s *Store) ensure(ctx context.Context, r *root, list buildenv.List, digest 
 		}
 	}
 	if !r.ready || r.vouched != rules {
-		open := func(f buildenv.File) (io.ReadCloser, error) { return s.open(ctx, f, list, w.Archives) }
-		if err := list.Vouch(w.Archives, open); err != nil {
+		if err := s.check(ctx, list, w); err != nil {
 			s.files.discard(list)
 			return err
 		}
@@ -212,14 +233,28 @@ func (s *Store) ensure(ctx context.Context, r *root, list buildenv.List, digest 
 		return err
 	}
 	fetched := time.Now()
-	if err := s.makeRoot(ctx, format, list, digest, rules, log); err != nil {
+	if err := s.makeRoot(ctx, r, digest, rules, func(dir string) error { return s.install(ctx, format, list, dir, log) }); err != nil {
 		return err
 	}
-	s.mu.Lock()
-	r.ready = true
-	s.mu.Unlock()
 	s.metrics.made.Observe(time.Since(began).Seconds())
 	s.cfg.Log.InfoContext(ctx, "build environment installed", slog.Any("environment", digest), slog.Int("packages", len(list.Packages)),
 		slog.Duration("download", fetched.Sub(began).Round(time.Millisecond)), slog.Duration("installation", time.Since(fetched).Round(time.Millisecond)))
 	return s.dropRoots(ctx)
+}
+
+// check refuses a list that the archives do not vouch for, or that is not what the source requires.
+func (s *Store) check(ctx context.Context, list buildenv.List, w Wanted) error {
+	var unopened error
+	open := func(f buildenv.File) (r io.ReadCloser, _ error) {
+		r, unopened = s.open(ctx, f, list, w.Archives)
+		return r, unopened
+	}
+	if err := list.Vouch(w.Archives, open); err != nil || w.Packages == nil {
+		return err
+	}
+	err := archive.CheckEnvironment(list, w.Packages, open)
+	if _, disk := errors.AsType[*os.PathError](err); err == nil || unopened != nil || disk {
+		return err
+	}
+	return &classified{err, ErrInstall}
 }

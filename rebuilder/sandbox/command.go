@@ -16,8 +16,9 @@ import (
 
 // Names of the fixed world inside (publishing reference §1: what must be equal for outputs to be equal).
 const (
-	hostName = "build"
-	userName = "build"
+	hostName  = "build"
+	userName  = "build"
+	hostsFile = "127.0.0.1 localhost " + hostName + "\n::1 localhost\n"
 	// Home is the home directory of a build. It exists when /build is a writable mount and the caller made it.
 	Home = "/build/home"
 	// unprivilegedUID is what a build sees itself as inside a user namespace unless Spec.RootInside is set.
@@ -73,6 +74,9 @@ func (s *Slot) argv(spec Spec) ([]string, error) {
 		if argv, err = s.inRoot(spec); err != nil {
 			return nil, err
 		}
+		if spec.Image != nil {
+			return slices.Concat(argv, s.enterImage(spec), []string{spec.Dir}, spec.Command), nil
+		}
 		tools = rootTools
 	case namespaces(s.box.level):
 		argv = s.bwrapArgs(spec)
@@ -86,18 +90,10 @@ func (s *Slot) argv(spec Spec) ([]string, error) {
 		return nil, fmt.Errorf("isolation level %v cannot run anything", s.box.level)
 	}
 
-	argv = append(argv, tools.prlimit, "--core=0",
-		"--nproc="+strconv.FormatUint(spec.Limits.Processes, 10),
-		"--fsize="+strconv.FormatUint(spec.Limits.FileBytes, 10))
-	if spec.Limits.CPU > 0 {
-		argv = append(argv, "--cpu="+strconv.FormatInt(int64((spec.Limits.CPU+time.Second-1)/time.Second), 10))
-	}
-	if spec.Limits.Memory > 0 {
-		argv = append(argv, "--as="+strconv.FormatUint(spec.Limits.Memory, 10))
-	}
+	argv = append(argv, limitArgs(tools, spec.Limits)...)
 
 	// The environment is set here and not earlier, so that none of it reaches a program that still has privileges.
-	argv = append(argv, "--", tools.env, "-i")
+	argv = append(argv, tools.env, "-i")
 	env := baseEnvironment()
 	env["HOME"] = s.Path(spec.Mounts, Home)
 	maps.Copy(env, spec.Env)
@@ -109,6 +105,22 @@ func (s *Slot) argv(spec Spec) ([]string, error) {
 	}
 	argv = append(argv, "/bin/sh", "-c", trampoline, "sh", s.Path(spec.Mounts, spec.Dir))
 	return append(argv, spec.Command...), nil
+}
+
+// limitArgs sets the limits that the kernel enforces.
+func limitArgs(tools tools, limits Limits) []string {
+	args := []string{
+		tools.prlimit, "--core=0",
+		"--nproc=" + strconv.FormatUint(limits.Processes, 10),
+		"--fsize=" + strconv.FormatUint(limits.FileBytes, 10),
+	}
+	if limits.CPU > 0 {
+		args = append(args, "--cpu="+strconv.FormatInt(int64((limits.CPU+time.Second-1)/time.Second), 10))
+	}
+	if limits.Memory > 0 {
+		args = append(args, "--as="+strconv.FormatUint(limits.Memory, 10))
+	}
+	return append(args, "--")
 }
 
 // dropArgs gives up root for a uid, for good.
@@ -143,22 +155,14 @@ func (s *Slot) bwrapArgs(spec Spec) []string {
 		args = append(args, "--unshare-user", "--disable-userns", "--unshare-cgroup-try", "--uid", id, "--gid", id)
 	}
 
-	args = append(args, "--ro-bind", "/usr", "/usr")
-	for _, dir := range []string{"/bin", "/lib", "/lib32", "/lib64", "/libx32", "/sbin"} {
-		// Merged-usr systems have symbolic links here, older ones directories.
-		if target, err := os.Readlink(dir); err == nil {
-			args = append(args, "--symlink", target, dir)
-		} else {
-			args = append(args, "--ro-bind-try", dir, dir)
-		}
-	}
+	args = append(args, systemArgs()...)
 	visible := slices.Concat(systemEtc, systemState, s.box.cfg.ReadOnly)
 	if spec.Network {
 		visible = append(visible, networkEtc...)
 	}
 	// Before anything that is mounted below it.
 	args = append(args, "--perms", "1777", "--size", strconv.Itoa(tmpBytes), "--tmpfs", "/tmp")
-	args = append(args, parentDirs(visible, spec.Mounts)...)
+	args = append(args, parentDirs("", visible, spec.Mounts)...)
 	for _, p := range visible {
 		// A link such as /etc/resolv.conf may lead outside of what is visible; its target is mounted in its place.
 		if target, err := filepath.EvalSymlinks(p); err == nil {
@@ -170,30 +174,47 @@ func (s *Slot) bwrapArgs(spec Spec) []string {
 		"--ro-bind", filepath.Join(s.etc, "group"), "/etc/group",
 		"--ro-bind", filepath.Join(s.etc, "hosts"), "/etc/hosts",
 	)
-	args = append(append(args, processArgs...), mountArgs(spec.Mounts)...)
+	args = append(append(args, processArgs("")...), mountArgs("", spec.Mounts)...)
 	return append(args, "--remount-ro", "/", "--chdir", "/", "--")
 }
 
-// processArgs mount /proc and /dev.
-var processArgs = []string{
-	"--proc", "/proc",
-	"--dev", "/dev", "--perms", "1777", "--size", strconv.Itoa(shmBytes), "--tmpfs", "/dev/shm", "--remount-ro", "/dev",
+// systemArgs show the host's programs and libraries.
+func systemArgs() []string {
+	args := []string{"--ro-bind", "/usr", "/usr"}
+	for _, dir := range []string{"/bin", "/lib", "/lib32", "/lib64", "/libx32", "/sbin"} {
+		// Merged-usr systems have symbolic links here, older ones directories.
+		if target, err := os.Readlink(dir); err == nil {
+			args = append(args, "--symlink", target, dir)
+		} else {
+			args = append(args, "--ro-bind-try", dir, dir)
+		}
+	}
+	return args
 }
 
-func mountArgs(mounts []Mount) []string {
+// processArgs mount /proc and /dev. Here and below, top is where bubblewrap puts what the command sees as its root
+// directory: imageDir for an image, and else empty.
+func processArgs(top string) []string {
+	return []string{
+		"--proc", top + "/proc",
+		"--dev", top + "/dev", "--perms", "1777", "--size", strconv.Itoa(shmBytes), "--tmpfs", top + "/dev/shm", "--remount-ro", top + "/dev",
+	}
+}
+
+func mountArgs(top string, mounts []Mount) []string {
 	var args []string
 	for _, m := range mounts {
 		bind := "--ro-bind"
 		if m.Writable {
 			bind = "--bind"
 		}
-		args = append(args, bind, m.Host, m.Inside)
+		args = append(args, bind, m.Host, top+m.Inside)
 	}
 	return args
 }
 
 // parentDirs makes the directories that mounts need. Left to itself, bubblewrap makes them for root alone.
-func parentDirs(visible []string, mounts []Mount) []string {
+func parentDirs(top string, visible []string, mounts []Mount) []string {
 	dirs := map[string]string{"/etc": ""}
 	add := func(p string) {
 		for dir := path.Dir(p); dir != "/" && dir != "/usr" && !strings.HasPrefix(dir, "/usr/"); dir = path.Dir(dir) {
@@ -208,7 +229,7 @@ func parentDirs(visible []string, mounts []Mount) []string {
 	}
 	var args []string
 	for _, dir := range sortedKeys(dirs) {
-		args = append(args, "--perms", "0755", "--dir", dir)
+		args = append(args, "--perms", "0755", "--dir", top+dir)
 	}
 	return args
 }

@@ -29,8 +29,9 @@ var ownDirs = []string{"dev", "proc", "run", "sys", "tmp"}
 // Capabilities of the first program in a root directory. A build gives them up before it begins; an installation needs them
 // to make files of other users. None of them reaches beyond the root directory.
 var (
-	becomeUser = []string{"CAP_SETUID", "CAP_SETGID", "CAP_SETPCAP"}
-	installing = append([]string{"CAP_CHOWN", "CAP_DAC_OVERRIDE", "CAP_FOWNER", "CAP_FSETID", "CAP_KILL", "CAP_SETFCAP", "CAP_SYS_CHROOT"}, becomeUser...)
+	becomeUser    = []string{"CAP_SETUID", "CAP_SETGID", "CAP_SETPCAP"}
+	enteringImage = append([]string{"CAP_SYS_CHROOT"}, becomeUser...)
+	installing    = append([]string{"CAP_CHOWN", "CAP_DAC_OVERRIDE", "CAP_FOWNER", "CAP_FSETID", "CAP_KILL", "CAP_SETFCAP", "CAP_SYS_CHROOT"}, becomeUser...)
 )
 
 // asRoot makes an ordinary user root of a new user namespace, in which the user's own files belong to the uid that builds
@@ -57,8 +58,11 @@ func (s *Slot) inRoot(spec Spec) ([]string, error) {
 	argv = append(argv, s.newNamespaces(spec)...)
 	argv = append(argv, "--cap-drop", "ALL")
 	capabilities := becomeUser
-	if spec.Install {
+	switch {
+	case spec.Install:
 		capabilities = installing
+	case spec.Image != nil:
+		capabilities = enteringImage
 	}
 	for _, c := range capabilities {
 		argv = append(argv, "--cap-add", c)
@@ -69,10 +73,14 @@ func (s *Slot) inRoot(spec Spec) ([]string, error) {
 		for _, dir := range append([]string{"/run"}, spec.InMemory...) {
 			argv = append(argv, "--perms", "0755", "--size", size, "--tmpfs", dir)
 		}
-		argv = append(append(argv, processArgs...), mountArgs(spec.Mounts)...)
+		argv = append(append(argv, processArgs("")...), mountArgs("", spec.Mounts)...)
 		return append(argv, "--chdir", "/", "--"), nil
 	}
-	system, err := s.rootArgs(spec)
+	if spec.Image != nil {
+		image, err := s.rootArgs(imageDir, spec)
+		return slices.Concat(argv, besideImage(), image, []string{"--remount-ro", imageDir, "--remount-ro", "/", "--chdir", "/", "--"}), err
+	}
+	system, err := s.rootArgs("", spec)
 	if err != nil {
 		return nil, err
 	}
@@ -81,7 +89,7 @@ func (s *Slot) inRoot(spec Spec) ([]string, error) {
 }
 
 // rootArgs shows the directories of a root directory read-only, below a new root: mounts may lie anywhere else.
-func (s *Slot) rootArgs(spec Spec) ([]string, error) {
+func (s *Slot) rootArgs(top string, spec Spec) ([]string, error) {
 	entries, err := os.ReadDir(spec.Root)
 	if err != nil {
 		return nil, fmt.Errorf("reading the root directory of a build environment: %w", err)
@@ -93,7 +101,7 @@ func (s *Slot) rootArgs(spec Spec) ([]string, error) {
 		switch {
 		case slices.Contains(ownDirs, e.Name()) || slices.ContainsFunc(spec.Mounts, mounted):
 		case e.IsDir():
-			args = append(args, "--ro-bind", host, inside)
+			args = append(args, "--ro-bind", host, top+inside)
 			if scratch, err = appendScratchDirs(scratch, host, inside); err != nil {
 				return nil, fmt.Errorf("reading the root directory of a build environment: %w", err)
 			}
@@ -102,17 +110,19 @@ func (s *Slot) rootArgs(spec Spec) ([]string, error) {
 			if err != nil {
 				return nil, fmt.Errorf("reading the root directory of a build environment: %w", err)
 			}
-			args = append(args, "--symlink", target, inside)
+			args = append(args, "--symlink", target, top+inside)
+		case e.Type().IsRegular() && spec.Image != nil:
+			args = append(args, "--ro-bind", host, top+inside)
 		}
 	}
 	for _, dir := range scratch {
-		args = append(args, "--perms", "1777", "--size", strconv.Itoa(scratchBytes), "--tmpfs", dir)
+		args = append(args, "--perms", "1777", "--size", strconv.Itoa(scratchBytes), "--tmpfs", top+dir)
 	}
 	for _, dir := range []string{"/tmp", "/var/tmp"} {
-		args = append(args, "--perms", "1777", "--size", strconv.Itoa(tmpBytes), "--tmpfs", dir)
+		args = append(args, "--perms", "1777", "--size", strconv.Itoa(tmpBytes), "--tmpfs", top+dir)
 	}
-	args = append(args, "--perms", "0755", "--tmpfs", "/run", "--perms", "1777", "--dir", "/run/lock")
-	args = append(args, parentDirs(nil, spec.Mounts)...)
+	args = append(args, "--perms", "0755", "--tmpfs", top+"/run", "--perms", "1777", "--dir", top+"/run/lock")
+	args = append(args, parentDirs(top, nil, spec.Mounts)...)
 	id := strconv.FormatUint(uint64(s.insideID()), 10)
 	for _, f := range []struct{ name, line string }{
 		{"passwd", userName + ":x:" + id + ":" + id + "::" + Home + ":/bin/sh\n"}, {"group", userName + ":x:" + id + ":\n"},
@@ -122,15 +132,19 @@ func (s *Slot) rootArgs(spec Spec) ([]string, error) {
 			return nil, fmt.Errorf("reading the users of a build environment: %w", err)
 		}
 		own := filepath.Join(s.etc, "root-"+f.name)
-		if err := writeFile(own, string(known)+f.line); err != nil {
+		content := string(known) + f.line
+		if spec.Image != nil { // many have a user with uid 1000, and the first line counts
+			content = f.line + string(known)
+		}
+		if err := writeFile(own, content); err != nil {
 			return nil, err
 		}
-		args = append(args, "--ro-bind", own, "/etc/"+f.name)
+		args = append(args, "--ro-bind", own, top+"/etc/"+f.name)
 	}
-	return append(append(args, processArgs...), mountArgs(spec.Mounts)...), nil
+	return append(append(args, processArgs(top)...), mountArgs(top, spec.Mounts)...), nil
 }
 
-// RemoveRoot removes a directory in which commands with Spec.Install made files. An ordinary user cannot do it otherwise:
+// RemoveRoot removes a directory in which commands with Spec.Install made files, or which holds an image. An ordinary user cannot do it otherwise:
 // some of them belong to subordinate uids.
 func RemoveRoot(ctx context.Context, dir string) error {
 	if os.Geteuid() == 0 {
@@ -149,7 +163,8 @@ func (b *Sandbox) CheckRoots(ctx context.Context) error {
 	if !namespaces(b.level) {
 		return errNoNamespaces
 	}
-	for program, pkg := range map[string]string{"tar": "tar", "xz": "xz-utils"} { // the first packages are unpacked with them
+	// The first packages are unpacked with tar and xz, and unshare enters an image.
+	for program, pkg := range map[string]string{"tar": "tar", "xz": "xz-utils", "unshare": "util-linux"} {
 		if !filepath.IsAbs(findTool(program)) {
 			return fmt.Errorf("%w: %s is not installed (package %s)", ErrNoRoots, program, pkg)
 		}

@@ -35,7 +35,7 @@ type child struct {
 
 // Run runs one command and returns when all its processes are dead, whether it ended, ran out of time or ctx ended. An
 // error means that the agent could not do its part (infra-error): the sandbox could not be set up, the log could not be
-// stored, ctx ended, or a process survived.
+// stored, ctx ended, or a process survived. Only [ErrNoShell] is no fault of the agent.
 func (s *Slot) Run(ctx context.Context, spec Spec) (Result, error) {
 	spec = spec.withDefaults()
 	if err := spec.validate(); err != nil {
@@ -91,7 +91,7 @@ func (s *Slot) Run(ctx context.Context, spec Spec) (Result, error) {
 		return result, fmt.Errorf("waiting for the build: %w", err)
 	}
 	if !<-begun && !result.TimedOut {
-		return result, fmt.Errorf("setting up the sandbox ended with status %d before the command started; see the build log", result.ExitCode)
+		return result, startFailure(spec, result.ExitCode)
 	}
 	if used, err := diskUse(spec.written()); err != nil {
 		return result, fmt.Errorf("measuring what the build wrote: %w", err)

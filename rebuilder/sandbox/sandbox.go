@@ -60,7 +60,7 @@ type Sandbox struct {
 }
 
 // tools are the system programs that set a sandbox up, by absolute path.
-type tools struct{ bwrap, setpriv, prlimit, env string }
+type tools struct{ bwrap, setpriv, prlimit, env, unshare string }
 
 // Open probes and returns a sandbox of the demanded or the strongest working level. The error is ErrInsecure when that
 // would be none without Insecure; it then lists the reason for every refused level.
@@ -104,7 +104,7 @@ func (b *Sandbox) Report() Report { return b.report }
 
 func newSandbox(cfg Config, level attest.Isolation) *Sandbox {
 	return &Sandbox{cfg: cfg, level: level, vmstat: "/proc/vmstat", diskInterval: diskInterval, tools: tools{
-		bwrap: findTool("bwrap"), setpriv: findTool("setpriv"), prlimit: findTool("prlimit"), env: findTool("env"),
+		bwrap: findTool("bwrap"), setpriv: findTool("setpriv"), prlimit: findTool("prlimit"), env: findTool("env"), unshare: findTool("unshare"),
 	}}
 }
 

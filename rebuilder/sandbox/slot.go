@@ -80,7 +80,7 @@ func (s *Slot) makeDirs() error {
 	files := map[string]string{
 		"passwd": "root:x:0:0:root:" + Home + ":/bin/sh\n" + userName + ":x:" + id + ":" + id + "::" + Home + ":/bin/sh\nnobody:x:65534:65534::/nonexistent:/bin/false\n",
 		"group":  "root:x:0:\n" + userName + ":x:" + id + ":\nnogroup:x:65534:\n",
-		"hosts":  "127.0.0.1 localhost " + hostName + "\n::1 localhost\n",
+		"hosts":  hostsFile,
 	}
 	for name, content := range files {
 		if err := writeFile(filepath.Join(s.etc, name), content); err != nil {

@@ -39,6 +39,8 @@ type Spec struct {
 	// host's, read-only, with the users and groups in it. Of empty directories that everybody may write to, it gets
 	// its own. Only levels with namespaces can do this.
 	Root string
+	// Image is set if Root is a container image. It excludes Install.
+	Image *Image
 	// Install runs the command as root of Root, which it may change. It gives no access to anything else: neither to the
 	// host nor to a network. It is for installing packages that an archive vouches for.
 	Install bool
@@ -146,6 +148,9 @@ func (s Spec) validate() error {
 	}
 	if s.Root != "" && !path.IsAbs(s.Root) || s.Install && (s.Root == "" || s.Network) {
 		return fmt.Errorf("root directory %q: it must be absolute; an installation requires a root directory and must not use the network", s.Root)
+	}
+	if s.Image != nil && (s.Root == "" || s.Install) {
+		return errors.New("an image requires a root directory, and nothing can be installed in it")
 	}
 	for name, value := range s.Env {
 		if name == "" || strings.ContainsAny(name, "=\x00") || strings.Contains(value, "\x00") {

@@ -1,0 +1,279 @@
+package image
+
+import (
+	"archive/tar"
+	"bytes"
+	"errors"
+	"io"
+	"io/fs"
+	"iter"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	archive "github.com/moby/go-archive"
+)
+
+const maxName = 255 // bytes of one name in a path, as in Linux's file systems
+
+// filter reads a layer, and is itself a tar file with only those entries and attributes that
+// may reach the disk. It reads an entry only when its own reader has used up the one before, so
+// it can judge each against the directory as it is then.
+type filter struct {
+	tree *tree
+	in   *tar.Reader
+	out  *tar.Writer
+	buf  bytes.Buffer // what out has written
+	left int64        // bytes of the current file that out still expects
+	err  error        // that ended the layer
+
+	written map[string]bool // directories and opaque whiteouts of this layer
+	removed map[string]bool // directories that this layer has removed, or replaced by something else
+}
+
+func newFilter(t *tree, layer io.Reader) *filter {
+	f := &filter{tree: t, in: tar.NewReader(layer), written: map[string]bool{}, removed: map[string]bool{}}
+	f.out = tar.NewWriter(&f.buf)
+	return f
+}
+
+// Read implements [io.Reader].
+func (f *filter) Read(p []byte) (int, error) {
+	for f.buf.Len() == 0 && f.err == nil {
+		f.err = f.advance(p)
+	}
+	if f.buf.Len() == 0 {
+		return 0, f.err
+	}
+	return f.buf.Read(p)
+}
+
+// advance writes some more of the current file, or the next entry. It may use scratch.
+func (f *filter) advance(scratch []byte) error {
+	if f.left > 0 {
+		n, err := io.ReadFull(f.in, scratch[:min(f.left, int64(len(scratch)))])
+		if err != nil {
+			return unreadable(err)
+		}
+		f.left -= int64(n)
+		_, err = f.out.Write(scratch[:n])
+		return err
+	}
+	h, err := f.in.Next()
+	switch {
+	case errors.Is(err, io.EOF):
+		if err := f.out.Close(); err != nil {
+			return err
+		}
+		return io.EOF
+	case err != nil:
+		return unreadable(err)
+	}
+	if f.tree.entries++; f.tree.entries > maxEntries {
+		return refuse("it has more than %d entries", maxEntries)
+	}
+	return f.pass(h)
+}
+
+// pass checks an entry, and writes what takes its place.
+func (f *filter) pass(h *tar.Header) error {
+	if h.Typeflag == tar.TypeXGlobalHeader || path.Clean(h.Name) == "." || h.Name == "/" { // kaniko writes the last
+		return nil
+	}
+	name, err := localPath(h.Name)
+	if err != nil {
+		return refuse("entry %.100q %w", h.Name, err)
+	}
+	if strings.HasPrefix(path.Base(name), archive.WhiteoutPrefix) {
+		return f.whiteout(name)
+	}
+	if err := f.writeParents(name); err != nil {
+		return err
+	}
+	plain := &tar.Header{Name: name, Typeflag: h.Typeflag, Mode: plainMode(h.FileInfo().Mode()), ModTime: h.ModTime.Truncate(time.Second)}
+	switch h.Typeflag {
+	case tar.TypeDir:
+		plain.Mode = dirMode(h.FileInfo().Mode())
+		return f.write(plain)
+	case tar.TypeReg, tar.TypeGNUSparse: // holes count, and are written
+		plain.Typeflag, plain.Size = tar.TypeReg, h.Size
+	case tar.TypeSymlink: // its target is only text here, and is never followed
+		if plain.Linkname = h.Linkname; h.Linkname == "" || len(h.Linkname) > maxPath {
+			return refuse("link %.100q: expected a target of 1 to %d bytes", name, maxPath)
+		}
+	case tar.TypeLink:
+		if err := f.hardLink(plain, h.Linkname); err != nil {
+			return err
+		}
+	case tar.TypeChar, tar.TypeBlock, tar.TypeFifo: // left out, but it still hides what was there
+		plain = &tar.Header{Name: path.Join(path.Dir(name), archive.WhiteoutPrefix+path.Base(name)), Typeflag: tar.TypeReg}
+	default:
+		return refuse("entry %.100q has the unknown type %q", name, h.Typeflag)
+	}
+	f.noteRemoval(name)
+	return f.write(plain)
+}
+
+// noteRemoval remembers if what is about to be removed or replaced is a directory.
+func (f *filter) noteRemoval(name string) {
+	if old, err := f.lstat(name); err == nil && old.IsDir() {
+		f.removed[name] = true
+	}
+}
+
+// localPath cleans the path of an entry. Its errors are the rest of a sentence.
+func localPath(name string) (string, error) {
+	names := strings.Split(path.Clean(name), "/")
+	switch {
+	case path.IsAbs(name):
+		return "", errors.New("has an absolute path")
+	case slices.Contains(strings.Split(name, "/"), ".."):
+		return "", errors.New(`has ".." in its path, which may leave the image`)
+	case len(names) > maxDepth:
+		return "", errors.New("is nested too deeply")
+	case len(name) > maxPath || slices.ContainsFunc(names, func(n string) bool { return len(n) > maxName }):
+		return "", errors.New("has too long a path")
+	case strings.Contains("/"+path.Dir(path.Clean(name)), "/"+archive.WhiteoutPrefix):
+		return "", errors.New("is below a whiteout")
+	}
+	return path.Clean(name), nil
+}
+
+// whiteout passes an entry that removes a file of a lower layer, or all in a directory.
+func (f *filter) whiteout(name string) error {
+	base := path.Base(name)
+	target := strings.TrimPrefix(base, archive.WhiteoutPrefix)
+	// The library would take the first three for the directory itself or its parent.
+	if target == "" || target == "." || target == ".." || strings.HasPrefix(base, archive.WhiteoutMetaPrefix) && base != archive.WhiteoutOpaqueDir {
+		return refuse("whiteout %.100q names no file in its directory", name)
+	}
+	if f.written[name] { // it changes nothing, and the library would search the directory again
+		return nil
+	}
+	for dir := range parents(name) {
+		if f.removed[dir] { // umoci also lists what was in a directory that is now a link
+			return nil
+		}
+	}
+	if err := f.writeParents(name); err != nil {
+		return err
+	}
+	if base == archive.WhiteoutOpaqueDir {
+		f.written[name] = true
+	} else {
+		f.noteRemoval(path.Join(path.Dir(name), target))
+	}
+	return f.write(&tar.Header{Name: name, Typeflag: tar.TypeReg})
+}
+
+// hardLink completes a hard link to a file that the image has.
+func (f *filter) hardLink(link *tar.Header, to string) error {
+	target, err := localPath(strings.TrimPrefix(to, "/")) // kaniko writes the slash
+	if err != nil {
+		return refuse("the target of hard link %.100q %w", link.Name, err)
+	}
+	for dir := range parents(target) {
+		if _, err := f.directory(dir, link.Name); err != nil {
+			return err
+		}
+	}
+	info, err := f.lstat(target)
+	switch {
+	case errors.Is(err, fs.ErrNotExist) || err == nil && (info.IsDir() || target == link.Name):
+		return refuse("hard link %.100q leads to %.100q, which is no other file of the image", link.Name, to)
+	case err != nil:
+		return err
+	}
+	link.Linkname, link.Mode, link.ModTime = target, plainMode(info.Mode()), info.ModTime()
+	return nil
+}
+
+// writeParents writes the directories above an entry that the layer has not listed. The library
+// would let the umask decide their mode, and would remove them at a later opaque whiteout.
+func (f *filter) writeParents(name string) error {
+	for dir := range parents(name) {
+		info, err := f.directory(dir, name)
+		switch {
+		case err != nil:
+		case info == nil:
+			err = f.write(&tar.Header{Name: dir, Typeflag: tar.TypeDir, Mode: dirMode(0)})
+		case !f.written[dir]:
+			err = f.write(&tar.Header{Name: dir, Typeflag: tar.TypeDir, Mode: dirMode(info.Mode())})
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// directory describes a directory on the path of an entry; nil if nothing is there. It refuses
+// a symbolic link wherever it leads, since container engines disagree on what that means.
+func (f *filter) directory(dir, entry string) (fs.FileInfo, error) {
+	info, err := f.lstat(dir)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return nil, nil //nolint:nilnil // layers need not list directories
+	case err != nil:
+		return nil, err
+	case info.Mode()&fs.ModeSymlink != 0:
+		return nil, refuse("entry %.100q leads through the symbolic link %.100q, which may leave the image", entry, dir)
+	case !info.IsDir():
+		return nil, refuse("entry %.100q leads through the file %.100q", entry, dir)
+	}
+	return info, nil
+}
+
+// lstat requires that [filter.directory] has accepted the parents of name.
+func (f *filter) lstat(name string) (fs.FileInfo, error) {
+	return os.Lstat(filepath.Join(f.tree.dir, name))
+}
+
+// write counts an entry before any of its content is written.
+func (f *filter) write(h *tar.Header) error {
+	for _, bytes := range []int64{entryBytes, h.Size} {
+		if err := f.tree.grow(&f.tree.unpacked, bytes); err != nil {
+			return err
+		}
+	}
+	if h.Typeflag == tar.TypeDir {
+		f.written[h.Name] = true
+		delete(f.removed, h.Name)
+	}
+	if err := f.out.WriteHeader(h); err != nil {
+		return refuse("entry %.100q is invalid", h.Name)
+	}
+	f.left = h.Size
+	return nil
+}
+
+// parents yields the directories above a clean path, the highest first.
+func parents(name string) iter.Seq[string] {
+	return func(yield func(string) bool) {
+		for i := range len(name) {
+			if name[i] == '/' && !yield(name[:i]) {
+				return
+			}
+		}
+	}
+}
+
+// plainMode lets everybody do what the owner may, except write. Builds are not the user that
+// the image was made for.
+func plainMode(m fs.FileMode) int64 {
+	if m&0o111 != 0 {
+		return 0o755
+	}
+	return 0o644
+}
+
+// dirMode keeps a directory open to everybody, so that the sandbox finds it.
+func dirMode(m fs.FileMode) int64 {
+	if m&0o002 != 0 {
+		return 0o1777
+	}
+	return 0o755
+}

@@ -1,0 +1,126 @@
+package image
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"errors"
+	"io"
+	"slices"
+	"syscall"
+
+	"github.com/klauspost/compress/gzip"
+	"github.com/klauspost/compress/zstd"
+	archive "github.com/moby/go-archive"
+)
+
+// Limits on what layers unpack to.
+const (
+	maxEntries = 1_000_000 // of all layers
+	maxDepth   = 64        // of a path, in names
+	maxPath    = 2048      // bytes of a path, or of a link's target
+	maxWindow  = 128 << 20 // bytes of memory for zstd; the limit of the program zstd too
+
+	// Layers may grow by freeGrowth bytes and the factor maxGrowth. Real images grow by about 3,
+	// so a decompression bomb is refused long before it reaches the limit on the size.
+	freeGrowth = 128 << 20
+	maxGrowth  = 100
+	entryBytes = 4 << 10 // what an entry counts in addition to its content
+)
+
+// tree is a directory to which layers are applied.
+type tree struct {
+	dir      string
+	maxBytes int64
+
+	compressed int64 // bytes of the layers so far
+	unpacked   int64 // bytes that their entries count
+	streamed   int64 // bytes after decompression; headers and padding are no entries
+	entries    int
+}
+
+func newTree(dir string, maxBytes int64) *tree { return &tree{dir: dir, maxBytes: maxBytes} }
+
+// grow adds bytes to one of the tree's counts, unless that exceeds a limit.
+func (t *tree) grow(count *int64, bytes int64) error {
+	switch {
+	case bytes > t.maxBytes-*count:
+		return refuse("it unpacks to more than %d bytes", t.maxBytes)
+	case bytes > freeGrowth+maxGrowth*t.compressed-*count:
+		return refuse("it unpacks to more than %d times its compressed size", maxGrowth)
+	}
+	*count += bytes
+	return nil
+}
+
+// apply applies a layer. The library does that as Docker does, and cannot leave the directory.
+// It has no limits and keeps privileges, so it gets only what a [filter] has passed.
+func (t *tree) apply(ctx context.Context, layer *io.SectionReader) error {
+	t.compressed += layer.Size()
+	stream, err := decompress(layer)
+	if err != nil {
+		return unreadable(err)
+	}
+	defer stream.Close()
+	entries := newFilter(t, reader(func(p []byte) (int, error) {
+		if ctx.Err() != nil {
+			return 0, context.Cause(ctx)
+		}
+		n, err := stream.Read(p)
+		if err := t.grow(&t.streamed, int64(n)); err != nil {
+			return 0, err
+		}
+		return n, err
+	}))
+	_, err = archive.UnpackLayer(t.dir, entries, &archive.TarOptions{NoLchown: true})
+	errno, fromSystem := errors.AsType[syscall.Errno](err)
+	switch {
+	case err == nil:
+		return nil
+	case ctx.Err() != nil:
+		return context.Cause(ctx)
+	case entries.err != nil && !errors.Is(entries.err, io.EOF):
+		return entries.err
+	case !fromSystem:
+		return refuse("its entries contradict one another: %.200q", err)
+	case slices.Contains(contradictions, errno):
+		return refuse("its entries contradict one another: %w", errno)
+	}
+	return err
+}
+
+// contradictions are the errors of the kernel that entries can cause on any machine.
+var contradictions = []syscall.Errno{syscall.ENOENT, syscall.ENOTDIR, syscall.ELOOP, syscall.EMLINK, syscall.ENAMETOOLONG}
+
+// unreadable blames the image for an error of decompression or of the tar format.
+func unreadable(err error) error {
+	if _, disk := errors.AsType[syscall.Errno](err); disk || errors.Is(err, ErrRefused) {
+		return err
+	}
+	return refuse("it is not a tar file, plain or with gzip or zstd: %w", err)
+}
+
+// decompress goes by the content, as container engines do: some tools write the wrong media type.
+func decompress(layer io.Reader) (io.ReadCloser, error) {
+	r := bufio.NewReaderSize(layer, 64<<10)
+	magic, err := r.Peek(4)
+	var header zstd.Header
+	switch {
+	case err != nil && !errors.Is(err, io.EOF):
+		return nil, err
+	case bytes.HasPrefix(magic, []byte{0x1f, 0x8b}):
+		return gzip.NewReader(r)
+	case len(magic) == 4 && !errors.Is(header.Decode(magic), zstd.ErrMagicMismatch):
+		decoder, err := zstd.NewReader(r, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(maxWindow))
+		if err != nil {
+			return nil, err
+		}
+		return decoder.IOReadCloser(), nil
+	}
+	return io.NopCloser(r), nil
+}
+
+// reader is an [io.Reader] as a function.
+type reader func([]byte) (int, error)
+
+func (r reader) Read(p []byte) (int, error) { return r(p) }

@@ -1,0 +1,136 @@
+package roots
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"runtime"
+	"time"
+
+	"github.com/go-json-experiment/json"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/image"
+	"github.com/reprosign/reprosign/rebuilder/sandbox"
+)
+
+// The directory of an image holds its files, and what its configuration says.
+const (
+	imageFiles       = "files"
+	imageDescription = "image.json"
+)
+
+// imageKey begins what is hashed to name an image's directory. Change it when the same image
+// would be unpacked differently, so that updated agents do not use what older ones have left.
+const imageKey = "image 1 " + runtime.GOARCH + " "
+
+// Image returns the root directory for the container image REGISTRY/NAME[:TAG]@sha256:DIGEST,
+// and downloads and unpacks it if need be. Progress goes to log. The caller must have checked
+// that the policy allows the image.
+//
+// Errors that wrap [attest.ErrMalformed] or [ErrInstall] are the image's fault, the same on every
+// machine of one architecture. Those that wrap [ErrFetch] are the registry's. All others are this
+// machine's.
+func (s *Store) Image(ctx context.Context, reference string, log io.Writer) (*Root, error) {
+	ref, err := image.ParseReference(reference)
+	if err != nil {
+		return nil, err
+	}
+	key := attest.SHA256([]byte(imageKey + ref.Digest.String()))
+	r, release := s.use(key)
+	unpacked, err := s.ensureImage(ctx, r, key, ref, log)
+	if err != nil {
+		release()
+		return nil, fmt.Errorf("image %s/%s: %w", ref.Registry, ref.Repository, err)
+	}
+	return &Root{
+		Dir: filepath.Join(s.rootDir(key), imageFiles), Digest: unpacked.Manifest,
+		Image: &sandbox.Image{Env: unpacked.Env}, release: release,
+	}, nil
+}
+
+// ensureImage unpacks an image unless it is there, and describes it.
+func (s *Store) ensureImage(ctx context.Context, r *root, key attest.Digest, ref image.Reference, log io.Writer) (image.Image, error) {
+	var unpacked image.Image
+	if err := r.making.Acquire(ctx, 1); err != nil {
+		return unpacked, context.Cause(ctx)
+	}
+	defer r.making.Release(1)
+	if !r.ready {
+		if err := s.cfg.Sandbox.CheckRoots(ctx); err != nil {
+			return unpacked, err
+		}
+		began := time.Now()
+		// No archive vouches for an image, so its key stands for the rules.
+		if err := s.makeRoot(ctx, r, key, key, func(dir string) error { return s.unpackImage(ctx, ref, dir, log) }); err != nil {
+			return unpacked, err
+		}
+		s.metrics.made.Observe(time.Since(began).Seconds())
+		s.cfg.Log.InfoContext(ctx, "image unpacked", slog.Any("image", ref.Digest), slog.Duration("installation", time.Since(began).Round(time.Millisecond)))
+		if err := s.dropRoots(ctx); err != nil {
+			return unpacked, err
+		}
+	}
+	data, err := os.ReadFile(filepath.Join(s.rootDir(key), imageDescription))
+	if err == nil {
+		err = json.Unmarshal(data, &unpacked)
+	}
+	return unpacked, err
+}
+
+// unpackImage fills the empty directory of an image.
+func (s *Store) unpackImage(ctx context.Context, ref image.Reference, dir string, log io.Writer) error {
+	files := filepath.Join(dir, imageFiles)
+	if err := errors.Join(os.Mkdir(files, 0o755), os.Chmod(files, 0o755)); err != nil {
+		return err
+	}
+	client := image.Client{Credentials: s.cfg.RegistryCredentials, Architecture: runtime.GOARCH, MaxBytes: s.cfg.RootBytes, Log: log}
+	if s.cfg.Client != nil {
+		client.Transport = s.cfg.Client.Transport
+	}
+	limited, cancel := context.WithTimeoutCause(ctx, installTime, &MachineError{
+		sandbox.Fault{Cause: attest.CauseOther, Remedy: "give the agent a faster connection to the registry, or put packages.dir on a faster disk"},
+		fmt.Errorf("downloading and unpacking took more than %v", installTime),
+	})
+	defer cancel()
+	unpacked, err := client.Unpack(limited, ref, files)
+	if err == nil {
+		err = s.cfg.Sandbox.PrepareImage(ctx, files)
+	}
+	if err != nil {
+		return classifyImage(err)
+	}
+	data, err := json.Marshal(unpacked)
+	if err != nil {
+		return err
+	}
+	return os.WriteFile(filepath.Join(dir, imageDescription), data, 0o644)
+}
+
+// classifyImage gives an error the class that [Store.Image] promises.
+func classifyImage(err error) error {
+	_, download := errors.AsType[*image.DownloadError](err)
+	switch {
+	case download:
+		return &classified{err, ErrFetch}
+	case errors.Is(err, image.ErrRefused), errors.Is(err, sandbox.ErrLayout):
+		return &classified{err, ErrInstall}
+	case errors.Is(err, image.ErrCredentials):
+		return &MachineError{sandbox.Fault{Cause: attest.CauseConfiguration, Remedy: "fix the file that packages.registry_credentials names"}, err}
+	}
+	return err
+}
+
+// classified is an error that also wraps a class, whose text is about packages and so is left out.
+type classified struct {
+	error
+
+	class error
+}
+
+// Unwrap implements errors.Unwrap.
+func (c *classified) Unwrap() []error { return []error{c.error, c.class} }

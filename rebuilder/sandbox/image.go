@@ -1,0 +1,166 @@
+package sandbox
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/reprosign/reprosign/attest"
+)
+
+// ErrNoShell means that a container image cannot run any command.
+var ErrNoShell = errors.New("the image has no /bin/sh that runs on this architecture")
+
+// Image says that the root directory of a command is a container image, which [PrepareImage] has prepared. Nobody vouches
+// for its programs, so none of them runs before all privileges are gone. It needs only /bin/sh.
+type Image struct {
+	// Env are the image's variables. The fixed environment, except PATH, and Spec.Env override them. Those whose name
+	// a shell does not accept are left out.
+	Env map[string]string
+}
+
+const (
+	// imageDir is where the host's programs find an image, before they make it the root directory.
+	imageDir = "/image"
+	// imagePath is the PATH of an image that sets none, as in container engines.
+	imagePath = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
+	// maxTopLevel bounds the entries in an image's top directory. Each is a mount.
+	maxTopLevel = 256
+)
+
+// exportVariables sets the variables among its arguments, up to "--". With "command", one that is read-only in this
+// shell, such as UID in bash, does not end it.
+const exportVariables = `while [ "$1" != -- ]; do command export "$1" 2>/dev/null; shift; done; shift; `
+
+var shellName = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_]*$`)
+
+// enterImage composes the command line from the end of bubblewrap's to the image's shell.
+//
+// The host's programs cannot run inside the image while they have privileges: its /etc/ld.so.preload and nsswitch.conf would
+// load its libraries into them. So they run beside it, and the last one, unshare, changes the root directory and then the
+// uid, which takes away all capabilities. Three stay in the bounding set, where they grant nothing: no_new_privs is set.
+// Only the image's shell sets variables, so none reaches these programs.
+func (s *Slot) enterImage(spec Spec) []string {
+	tools, id := s.box.tools, strconv.FormatUint(uint64(s.insideID()), 10)
+	argv := slices.Concat(
+		[]string{tools.setpriv, "--inh-caps=-all", "--bounding-set=-all,+setuid,+setgid,+sys_chroot", "--no-new-privs", "--"},
+		limitArgs(tools, spec.Limits),
+		[]string{tools.env, "-i", tools.unshare, "--root", imageDir, "--wd", "/", "--setgid", id, "--setuid", id, "--"},
+		[]string{"/bin/sh", "-c", exportVariables + trampoline, "sh"},
+	)
+	env, fixed := map[string]string{"PATH": imagePath}, baseEnvironment()
+	delete(fixed, "PATH")
+	maps.Copy(env, spec.Image.Env)
+	maps.Copy(env, fixed)
+	maps.Copy(env, spec.Env)
+	for _, name := range sortedKeys(env) {
+		if shellName.MatchString(name) {
+			argv = append(argv, name+"="+env[name])
+		}
+	}
+	return append(argv, "--")
+}
+
+// besideImage are the arguments of bubblewrap for what the host's programs need, and for an empty imageDir.
+func besideImage() []string {
+	return append(systemArgs(),
+		"--ro-bind-try", "/etc/ld.so.cache", "/etc/ld.so.cache",
+		"--symlink", imageDir+"/proc", "/proc",
+		"--perms", "0755", "--tmpfs", imageDir,
+	)
+}
+
+// PrepareImage makes an unpacked container image fit to be a root directory, the same for every agent. It adds what a container
+// engine would, and gives all files to root; so only [RemoveRoot] can remove them. The directory may have no special files.
+// An error that wraps [ErrLayout] is the image's fault.
+func (b *Sandbox) PrepareImage(ctx context.Context, dir string) error {
+	if err := completeImage(dir); err != nil {
+		return err
+	}
+	// Directories have the time at which they were last written to, which differs between agents.
+	err := filepath.WalkDir(dir, func(name string, d fs.DirEntry, err error) error {
+		if err != nil || !d.IsDir() {
+			return err
+		}
+		return os.Chtimes(name, imageTime, imageTime)
+	})
+	if err != nil || b.level == attest.IsolationBwrap {
+		return err
+	}
+	// In a user namespace the agent's files would seem to be the build's own.
+	argv := append(slices.Clone(asRoot), "/bin/chown", "-hR", "0:0", "--", dir)
+	if out, err := exec.CommandContext(ctx, argv[0], argv[1:]...).CombinedOutput(); err != nil {
+		return fmt.Errorf("changing the owner of %s: %w: %s", dir, err, out)
+	}
+	return nil
+}
+
+// imageTime is the time of an image's directories, and of the files that are added to it.
+var imageTime = time.Unix(0, 0)
+
+// completeImage adds the directories and files that the sandbox and builds expect, also in place of links.
+func completeImage(dir string) error {
+	root, err := os.OpenRoot(dir)
+	if err != nil {
+		return err
+	}
+	defer root.Close()
+	for _, name := range ownDirs {
+		if err := root.RemoveAll(name); err != nil {
+			return err
+		}
+	}
+	for _, name := range []string{"etc", "var", "var/tmp"} {
+		info, err := root.Lstat(name)
+		switch {
+		case err == nil && info.IsDir():
+			continue
+		case err == nil && name != "var/tmp": // builds get their own /var/tmp, so nothing is lost there
+			return &LayoutError{Path: "/" + name, Type: info.Mode().Type(), want: "directory"}
+		}
+		if err := errors.Join(root.RemoveAll(name), root.Mkdir(name, 0o755), root.Chmod(name, 0o755)); err != nil {
+			return err
+		}
+	}
+	for name, content := range map[string]string{"etc/passwd": "root:x:0:0:root:/root:/bin/sh\n", "etc/group": "root:x:0:\n", "etc/hosts": hostsFile} {
+		if info, err := root.Lstat(name); err == nil && info.Mode().IsRegular() && name != "etc/hosts" {
+			continue
+		}
+		err := errors.Join(root.RemoveAll(name), root.WriteFile(name, []byte(content), 0o644), root.Chmod(name, 0o644), root.Chtimes(name, imageTime, imageTime))
+		if err != nil {
+			return err
+		}
+	}
+	entries, err := os.ReadDir(dir)
+	if err != nil {
+		return err
+	}
+	if len(entries) > maxTopLevel {
+		return fmt.Errorf("%w: / has more than %d entries", ErrLayout, maxTopLevel)
+	}
+	return CheckLayout(dir)
+}
+
+// startFailure explains why a command did not start, from the status of the programs before it.
+func startFailure(spec Spec, status int) error {
+	const notExecutable, notFound = 126, 127
+	if spec.Image == nil || status != notExecutable && status != notFound {
+		return fmt.Errorf("setting up the sandbox ended with status %d before the command started; see the build log", status)
+	}
+	var disk unix.Statfs_t
+	if err := unix.Statfs(spec.Root, &disk); err == nil && disk.Flags&unix.ST_NOEXEC != 0 {
+		return fmt.Errorf("%w: %s is on a file system that is mounted with noexec", ErrNoRoots, spec.Root)
+	}
+	return ErrNoShell
+}
