@@ -26,9 +26,10 @@ type verifiedFiles struct {
 
 func (a *app) verifyCommand() *cobra.Command {
 	var options verify.Options
-	var output string
+	var want verify.Expected
+	var dir, output string
 	cmd := &cobra.Command{
-		Use:   "verify FILE… BUNDLE --trust FILE",
+		Use:   "verify (FILE… BUNDLE | --dir DIRECTORY) --trust FILE",
 		Short: "Verify files and their evidence, offline",
 		Long: `Verify a file and its evidence, offline, and print each check: the pinned policy, the request, the opening, every
 vote, the decision, its entry in the log, and the OpenPGP signature over the file. Nothing in the bundle is trusted
@@ -37,6 +38,11 @@ without a check, and no network is used.
 BUNDLE is the evidence of one release, and all files must be of that release. A file must have the name under which it
 was decided, or the name that apt gives it. If yours has another name, give the right one with --name.
 --signature compares a detached signature, binary or armored, with the one in the evidence.
+
+--dir is the gate before an upload. Every file in and below the directory must be an artifact with its signature
+NAME.asc beside it, such a signature, or the evidence *.evidence.json of these artifacts. Anything else fails, also
+a hidden file, a link or an empty directory. --suite, --source and --version keep the files of other releases from
+passing. If a file of a release is missing, that is a warning.
 
 With the evidence of a repository index, the file is an InRelease or Release file of apt, or a pacman database. The
 last line then says how many of its packages were reproduced.
@@ -49,9 +55,20 @@ rules have changed since, the evidence needs a proof, which reprosign evidence u
 		Example: `  reprosign verify hello_2.10-3_amd64.deb hello.evidence.json --trust trust.json
   reprosign verify hello_2.10-3_amd64.deb hello.evidence.json --trust trust.json --signature hello_2.10-3_amd64.deb.sig -o json
   reprosign verify *.deb hello.evidence.json --trust trust.json
+  reprosign verify --dir dist --trust policy.json --source hello --version 1.2
   reprosign verify dists/stable/InRelease InRelease.evidence.json --trust trust.json`,
-		Args: func(_ *cobra.Command, args []string) error {
-			if len(args) < 2 {
+		Args: func(cmd *cobra.Command, args []string) error {
+			for _, flag := range []string{"dir", "suite", "source", "version"} {
+				if f := cmd.Flags().Lookup(flag); f.Changed && f.Value.String() == "" { // a variable that is not set
+					return fmt.Errorf("--%s is empty", flag)
+				}
+			}
+			switch {
+			case dir != "" && (len(args) > 0 || options != verify.Options{}):
+				return errors.New("--dir verifies all files in the directory; give no file, --name or --signature with it")
+			case dir == "" && want != verify.Expected{}:
+				return errors.New("--suite, --source and --version are for --dir")
+			case dir == "" && len(args) < 2:
 				return errors.New("name a file and its evidence; get the evidence with reprosign wait --evidence, or from the release's page")
 			}
 			return nil
@@ -63,6 +80,13 @@ rules have changed since, the evidence needs a proof, which reprosign evidence u
 			trust, err := a.trust()
 			if err != nil {
 				return err
+			}
+			if dir != "" {
+				gate, err := verify.Directory(dir, trust, want)
+				if err != nil {
+					return err
+				}
+				return a.printGate(gate, dir, output)
 			}
 			last := len(args) - 1
 			files, err := userfile.Expand(args[:last])
@@ -77,6 +101,10 @@ rules have changed since, the evidence needs a proof, which reprosign evidence u
 	}
 	cmd.Flags().StringVar(&options.Name, "name", "", "name under which the file is published (default its file name)")
 	cmd.Flags().StringVar(&options.Signature, "signature", "", "detached signature to compare with the one in the evidence")
+	cmd.Flags().StringVar(&dir, "dir", "", "directory in which every file must have a valid signature and evidence")
+	cmd.Flags().StringVar(&want.Suite, "suite", "", "with --dir: the suite that every file must belong to")
+	cmd.Flags().StringVar(&want.Source, "source", "", "with --dir: the source that every file must be built from")
+	cmd.Flags().StringVar(&want.Version, "version", "", "with --dir: the version, or the Git tag, that every file must belong to")
 	outputFlag(cmd, &output, "text", "json")
 	a.takes(cmd, "trust")
 	return cmd
@@ -131,9 +159,7 @@ func (a *app) printChecks(r *verify.Result, first bool) {
 	for _, s := range steps {
 		a.printStep("ok", s.What+": "+s.Detail)
 	}
-	for _, c := range caveats {
-		a.printStep("note", c)
-	}
+	a.printNotes(caveats)
 	if !r.Verified {
 		return
 	}

@@ -1,0 +1,258 @@
+package verify
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/attest/openpgp"
+	"github.com/reprosign/reprosign/internal/config"
+	"github.com/reprosign/reprosign/internal/failure"
+	"github.com/reprosign/reprosign/internal/indexformat"
+	"github.com/reprosign/reprosign/internal/userfile"
+	"github.com/reprosign/reprosign/internal/words"
+)
+
+// Endings of detached signatures.
+const (
+	ArmoredEnding = ".asc"
+	BinaryEnding  = ".sig"
+)
+
+// Directory verifies every file in and below a directory. It passes only if there is at least one
+// artifact, and each file is one of these:
+//
+//   - an artifact, with the name and bytes of a signed release whose evidence is in the directory,
+//     and with NAME.asc beside it;
+//   - NAME.asc or NAME.sig beside such an artifact, with its signatures from the evidence;
+//   - valid evidence of an expected release, in a file *.evidence.json, of which there is an artifact.
+//
+// Each artifact is hashed once, in constant memory. The error says that the directory cannot be
+// listed; all other faults are in the result.
+func Directory(dir string, trust evidence.Trust, want Expected) (*Gate, error) {
+	d := &directory{path: dir, entries: map[string]*GateFile{}, gate: &Gate{Releases: []*GateRelease{}, Files: []*GateFile{}}}
+	if err := d.list(); err != nil {
+		return nil, err
+	}
+	// An artifact may have any name, also that of a signature or of evidence. So the evidence
+	// is read first, and then decides what each file is.
+	for _, f := range d.gate.Files {
+		if f.Kind == "" && strings.HasSuffix(f.Path, indexformat.EvidenceEnding) {
+			d.readEvidence(f, trust, want)
+		}
+	}
+	for _, f := range d.gate.Files {
+		if f.Kind != KindOther && len(d.naming(f)) > 0 {
+			f.Kind = KindArtifact
+		}
+	}
+	for _, f := range d.gate.Files {
+		if f.Kind == KindArtifact {
+			f.err = adviseOnFile(d.checkArtifact(f))
+		}
+	}
+	for _, f := range d.gate.Files {
+		if f.Kind == "" {
+			f.Kind, f.err = KindOther, d.whyUnknown(f)
+		}
+	}
+	for _, r := range d.gate.Releases {
+		d.takeStock(r)
+	}
+	d.gate.end(dir)
+	return d.gate, nil
+}
+
+// directory is one call of [Directory].
+type directory struct {
+	path    string
+	entries map[string]*GateFile // by their paths
+	gate    *Gate
+}
+
+func (d *directory) pathOf(f *GateFile) string { return filepath.Join(d.path, f.name) }
+
+func refusedf(format string, args ...any) error {
+	return failure.Newf(failure.Unverified, format, args...)
+}
+
+// list finds all files. It follows no link below the directory.
+func (d *directory) list() error {
+	if _, err := os.ReadDir(d.path); err != nil {
+		return fmt.Errorf("listing the files to verify: %w", err)
+	}
+	return filepath.WalkDir(d.path+string(filepath.Separator), func(at string, entry fs.DirEntry, unreadable error) error {
+		if unreadable == nil && entry.IsDir() {
+			return nil
+		}
+		name, err := filepath.Rel(d.path, at)
+		if err != nil {
+			return err
+		}
+		f := &GateFile{Path: words.Plain(name), name: name}
+		switch {
+		case unreadable != nil:
+			f.Kind, f.err = KindOther, unreadable
+		case entry.Type()&fs.ModeSymlink != 0:
+			f.Kind, f.err = KindOther, failure.Advise(refusedf("it is a symbolic link"), "remove it, or replace it by the file")
+		case !entry.Type().IsRegular():
+			f.Kind, f.err = KindOther, refusedf("it is not a regular file")
+		}
+		d.entries[name], d.gate.Files = f, append(d.gate.Files, f)
+		return nil
+	})
+}
+
+// readEvidence adds the release of a file of evidence, or the reason why it does not verify.
+func (d *directory) readEvidence(f *GateFile, trust evidence.Trust, want Expected) {
+	f.Kind = KindEvidence
+	bundle, err := ReadBundle(d.pathOf(f))
+	if err != nil {
+		f.err = err
+		return
+	}
+	report, err := evidence.Verify(bundle, trust)
+	if err != nil {
+		f.err = Explain(err)
+		return
+	}
+	r := releaseOf(report)
+	r.file, r.signatures, r.unexpected = f, bundle.Signatures, want.check(report.Request)
+	f.Release, f.err = r.Release, r.unexpected
+	d.gate.Releases = append(d.gate.Releases, r)
+}
+
+// naming returns the releases that have an artifact with the name of a file, the expected ones first.
+func (d *directory) naming(f *GateFile) []*GateRelease {
+	var expected, others []*GateRelease
+	for _, r := range d.gate.Releases {
+		switch {
+		case !hasArtifact(r.report, path.Base(f.name)):
+		case r.unexpected == nil:
+			expected = append(expected, r)
+		default:
+			others = append(others, r)
+		}
+	}
+	return append(expected, others...)
+}
+
+// checkArtifact verifies a file that a release names, and gives a verdict on the signatures beside it.
+func (d *directory) checkArtifact(f *GateFile) error {
+	name, releases := path.Base(f.name), d.naming(f)
+	// Several releases may have this name, with different bytes or signatures.
+	r, armored := d.checkSignature(f, ArmoredEnding, releases)
+	if r == nil {
+		r = releases[0]
+	}
+	d.checkSignature(f, BinaryEnding, []*GateRelease{r})
+	f.Release = r.Release
+	if r.unexpected != nil {
+		return r.unexpected
+	}
+	var result Result
+	if err := result.checkArtifact(r.report, d.pathOf(f), name); err != nil {
+		return err
+	}
+	f.Artifact, f.Signatures, f.Caveats = result.Artifact, result.Signatures, result.Caveats
+	if armored == nil {
+		return failure.Advise(refusedf("its signature %s is missing", name+ArmoredEnding), "reprosign fetch %v --out %s writes it", r.Release, filepath.Dir(d.pathOf(f)))
+	}
+	return nil
+}
+
+// checkSignature compares the detached signature beside an artifact with those in the evidence, which
+// are verified with the artifact. It returns the release that has it, and the file; each may be nil.
+func (d *directory) checkSignature(of *GateFile, ending string, releases []*GateRelease) (*GateRelease, *GateFile) {
+	f := d.entries[of.name+ending]
+	if f == nil || f.Kind != "" {
+		return nil, f
+	}
+	f.Kind = KindSignature
+	data, err := config.ReadFile(d.pathOf(f), maxSignatureFile)
+	if errors.Is(err, fs.ErrPermission) {
+		f.err = err
+		return nil, f
+	}
+	name := path.Base(of.name)
+	for _, r := range releases {
+		if err == nil && r.hasSignature(name, ending, data) {
+			f.Release = r.Release
+			return r, f
+		}
+	}
+	f.err = failure.Advise(refusedf("it is not the signature over %s that the evidence has", name),
+		"remove it; reprosign fetch %v --out %s writes the right one", releases[0].Release, filepath.Dir(d.pathOf(f)))
+	return nil, f
+}
+
+// hasSignature reports whether data is one signature over an artifact, or all of them, with nothing else.
+func (r *GateRelease) hasSignature(artifact, ending string, data []byte) bool {
+	var each [][]byte
+	for _, s := range r.signatures {
+		if s.Artifact == artifact {
+			each = append(each, s.Signature)
+		}
+	}
+	return each != nil && slices.ContainsFunc(append(each, bytes.Join(each, nil)), func(signature []byte) bool {
+		if ending == ArmoredEnding {
+			signature = openpgp.Armor(signature)
+		}
+		return bytes.Equal(signature, data)
+	})
+}
+
+// whyUnknown returns the error for a file that no release names.
+func (d *directory) whyUnknown(f *GateFile) error {
+	name := path.Base(f.name)
+	if ending := path.Ext(name); ending == ArmoredEnding || ending == BinaryEnding {
+		signed := strings.TrimSuffix(f.Path, ending)
+		if d.entries[strings.TrimSuffix(f.name, ending)] == nil {
+			return refusedf("it is named as a signature, but there is no file %s", signed)
+		}
+		return refusedf("it is named as the signature of %s, which is not verified", signed)
+	}
+	if strings.HasPrefix(name, ".reprosign-") {
+		return failure.Advise(refusedf("it is an unfinished download"), "run the command again that wrote the directory; it removes the file")
+	}
+	digest, err := userfile.Digest(d.pathOf(f))
+	if err != nil {
+		return err
+	}
+	for _, r := range d.gate.Releases {
+		artifacts := r.report.Decision.Artifacts
+		if at := slices.IndexFunc(artifacts, func(a attest.Agreed) bool { return a.SHA256 == digest }); at >= 0 {
+			return failure.Advise(refusedf("these bytes were decided under the name %q", artifacts[at].Name), "rename the file, or remove it")
+		}
+	}
+	return failure.Advise(refusedf("no valid evidence in the directory names it"),
+		"remove the files that are not to be published; for signed ones, reprosign wait %s --all --evidence %[1]s gets signatures and evidence", d.path)
+}
+
+// takeStock finds the artifacts of a release that the directory lacks. Evidence fails without any.
+func (d *directory) takeStock(r *GateRelease) {
+	present := map[string]bool{}
+	for _, f := range d.gate.Files {
+		// A file that is wrong has its own error.
+		if f.Kind == KindArtifact && (f.Artifact == nil || r.report.Covers(*f.Artifact) == nil) {
+			present[path.Base(f.name)] = true
+		}
+	}
+	for _, a := range r.report.Decision.Artifacts {
+		if !present[a.Name] {
+			r.Missing = append(r.Missing, a.Name)
+		}
+	}
+	if r.Present() == 0 && r.file.err == nil {
+		r.file.err = failure.Advise(refusedf("it is the evidence of %s, but no file of that release is in the directory", r.Title()),
+			"remove it, or get the files: reprosign fetch %v --out %s", r.Release, d.path)
+	}
+}
