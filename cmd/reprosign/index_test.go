@@ -393,7 +393,8 @@ func TestIndexSignWaitsForPackages(t *testing.T) {
 func TestWaitTakesTheListedPackagesOfAnIndex(t *testing.T) {
 	t.Parallel()
 	p := newPublisher(t, policy.IndexApt)
-	targets, err := publisher.ExpandTargets([]string{p.release(t, "")})
+	found, err := publisher.ExpandTargets([]string{p.release(t, "")}, false)
+	targets := found.List
 	if err != nil || len(targets) != 4000 || targets[7].Given != "pool/p7_1_amd64.deb" || targets[7].Digest != sha256.Sum256([]byte{7, 0}) {
 		t.Errorf("%d targets, %v", len(targets), err)
 	}

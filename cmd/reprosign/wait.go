@@ -22,14 +22,19 @@ type waiting struct {
 
 func (a *app) waitCommand() *cobra.Command {
 	var w waiting
+	var all bool
 	cmd := &cobra.Command{
 		Use:   "wait RELEASE|SHA256|FILE|DIRECTORY|INDEX…",
 		Short: "Wait until releases are signed, and verify the evidence",
 		Long: `Wait until releases are signed, and verify their evidence here, against the pinned policy of --trust. If a
 release expires, the command continues with its next attempt.
 
-A directory means all packages and programs in it. A Release file or a pacman database means all packages
-that it lists; reprosign index check shows which of them are covered by decisions.
+A directory means the packages and programs in it. The command names each other file that it skips, such as a
+tarball or an image; --all waits for these too. If --evidence names the same directory, each file also gets its
+signature NAME.asc, so that reprosign verify --dir can check the directory offline.
+
+A Release file or a pacman database means all packages that it lists; reprosign index check shows which of them
+are covered by decisions.
 
 With --for=agreed and --for=logged the command returns earlier. Before a release is signed there is no
 evidence to verify: the result is what the coordinator says, and a warning reminds you of that.
@@ -39,6 +44,7 @@ A file or digest that is unknown may belong to a release that is not decided yet
 $GITHUB_STEP_SUMMARY. For the exit status see reprosign help exit-codes.`,
 		Example: `  reprosign wait "$RELEASE" --trust policy.json
   reprosign wait dist/*.deb --trust policy.json --timeout=2h --evidence dist
+  reprosign wait dist --all --trust policy.json --evidence dist
   reprosign wait dists/bookworm/Release --trust policy.json --timeout=0
   reprosign wait "$RELEASE" --for=agreed --timeout=0 -o json`,
 		Args: cobra.MinimumNArgs(1),
@@ -48,19 +54,27 @@ $GITHUB_STEP_SUMMARY. For the exit status see reprosign help exit-codes.`,
 			if c.Trust, err = a.prepareWait(&w); err != nil {
 				return err
 			}
-			targets, err := publisher.ExpandTargets(args)
+			targets, err := publisher.ExpandTargets(args, all)
+			for _, path := range targets.Skipped {
+				a.warn("skipping %s: it is not a package or a program", path)
+			}
 			if err != nil {
 				return err
 			}
+			if len(targets.Skipped) > 0 {
+				a.hint("skipped files are not verified; --all waits for every file")
+			}
+			w.Directories = targets.Directories
 			if err := a.connectClient(ctx, c, false); err != nil {
 				return err
 			}
 			defer c.Conn.Close()
 			defer a.watchHealth(ctx, c.Conn)()
-			return a.printResults(w, c.Wait(ctx, targets, w.WaitOptions))
+			return a.printResults(w, c.Wait(ctx, targets.List, w.WaitOptions))
 		}),
 	}
 	w.flags(cmd)
+	cmd.Flags().BoolVar(&all, "all", false, "wait for every file in a directory, not only for packages and programs")
 	a.takes(cmd, append(connection, "trust")...)
 	return cmd
 }

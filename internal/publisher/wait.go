@@ -2,19 +2,24 @@ package publisher
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"os"
+	"path/filepath"
+	"slices"
 	"sync/atomic"
 
 	"golang.org/x/sync/errgroup"
 
 	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/evidencefile"
 	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/internal/lookup"
 	"github.com/reprosign/reprosign/internal/userfile"
+	"github.com/reprosign/reprosign/internal/verify"
 )
 
 // followedAtOnce bounds the releases that are followed at one time. A coordinator lets some 2,000
@@ -26,6 +31,9 @@ type WaitOptions struct {
 	Until string // the state: agreed, logged or signed
 	// EvidenceDir, if set, gets each verified bundle as RELEASE.evidence.json. It is created if needed.
 	EvidenceDir string
+	// Directories are those of [Targets]. If EvidenceDir is one of them, each verified file below it
+	// also gets its signature NAME.asc, as [verify.Directory] requires.
+	Directories []string
 }
 
 // WaitResult is what became of one target.
@@ -57,7 +65,7 @@ func (c *Client) Wait(ctx context.Context, targets []lookup.Target, o WaitOption
 	_ = all.Wait() // the errors are in the results
 	for i := range results {
 		if r := &results[i]; o.EvidenceDir != "" && r.Report != nil {
-			r.Err = r.saveEvidence(o.EvidenceDir)
+			r.Err = cmp.Or(r.saveSignature(o), r.saveEvidence(o.EvidenceDir))
 		}
 	}
 	return results
@@ -96,6 +104,41 @@ func (r WaitResult) Caveats() []string {
 		c = append(c, fmt.Sprintf("the coordinator reports this as the next attempt at release %v; that was not verified", t.Digest))
 	}
 	return c
+}
+
+// saveSignature writes the signatures of the target beside it, if the options ask for it. It keeps
+// a file that is there.
+func (r WaitResult) saveSignature(o WaitOptions) error {
+	if r.Target.File == "" || !slices.ContainsFunc(o.Directories, func(dir string) bool {
+		below, err := filepath.Rel(dir, r.Target.File)
+		return err == nil && filepath.IsLocal(below) && sameFile(dir, o.EvidenceDir)
+	}) {
+		return nil
+	}
+	path := r.Target.File + verify.ArmoredEnding
+	if _, err := os.Lstat(path); err == nil {
+		return nil
+	}
+	bundle, err := evidence.Parse(r.bundle)
+	if err != nil {
+		return err
+	}
+	var all []byte
+	for _, s := range bundle.Signatures {
+		if s.Artifact == filepath.Base(r.Target.File) {
+			all = append(all, s.Signature...)
+		}
+	}
+	if all == nil { // it has the name that apt gives it
+		return nil
+	}
+	return userfile.Write(path, openpgp.Armor(all), false)
+}
+
+func sameFile(a, b string) bool {
+	x, errX := os.Stat(a)
+	y, errY := os.Stat(b)
+	return errX == nil && errY == nil && os.SameFile(x, y)
 }
 
 // saveEvidence leaves a verified bundle in a directory. Several files of one

@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/packaging"
@@ -15,64 +16,109 @@ import (
 	"github.com/reprosign/reprosign/internal/indexformat"
 	"github.com/reprosign/reprosign/internal/lookup"
 	"github.com/reprosign/reprosign/internal/userfile"
+	"github.com/reprosign/reprosign/internal/verify"
 )
 
+// Targets is what the arguments of a command name.
+type Targets struct {
+	List []lookup.Target
+	// Directories are the arguments that name one.
+	Directories []string
+	// Skipped are the paths of the files in these that are not in List, except signatures and evidence.
+	Skipped []string
+}
+
 // ExpandTargets reads targets for [Client.Wait]. Besides what [lookup.ParseTarget] takes, an argument
-// may be a pattern for file names, a directory (the packages and programs below it), or a repository
-// index (the packages that it lists).
-func ExpandTargets(args []string) ([]lookup.Target, error) {
+// may be a pattern for file names, a repository index (the packages that it lists), or a directory:
+// the packages and programs below it, or with all, every file but their signatures and evidence.
+func ExpandTargets(args []string, all bool) (Targets, error) {
+	var t Targets
 	args, err := userfile.Expand(args)
 	if err != nil {
-		return nil, err
+		return t, err
 	}
-	var targets []lookup.Target
 	for _, arg := range args {
 		var more []lookup.Target
+		skipped := len(t.Skipped)
 		info, err := os.Stat(arg)
 		switch {
 		case err == nil && info.IsDir():
-			more, err = targetsBelow(arg)
+			more, err = t.below(arg, all)
 		case err == nil && isIndexName(filepath.Base(arg)):
 			more, err = listedIn(arg)
 		default:
 			more, err = lookup.ParseTargets([]string{arg})
 		}
 		if err != nil {
-			return nil, err
+			return t, err
 		}
 		if len(more) == 0 {
-			return nil, failure.Usagef("%s contains no packages or programs", arg)
+			err = failure.Usagef("%s contains no packages or programs", arg)
+			if len(t.Skipped) > skipped {
+				err = failure.Advise(err, "--all waits for its other files")
+			}
+			return t, err
 		}
-		targets = append(targets, more...)
+		t.List = append(t.List, more...)
 	}
-	return targets, nil
+	return t, nil
 }
 
-// targetsBelow finds the files in a directory that say themselves that they are
-// packages or programs; checksums, signatures and build logs are not waited for.
-func targetsBelow(dir string) ([]lookup.Target, error) {
+// below returns the files in a directory: all, or those that say themselves that they are packages
+// or programs. It records the others as skipped.
+func (t *Targets) below(dir string, all bool) ([]lookup.Target, error) {
+	t.Directories = append(t.Directories, dir)
 	var targets []lookup.Target
-	err := filepath.WalkDir(dir, func(path string, entry fs.DirEntry, err error) error {
-		if err != nil || !entry.Type().IsRegular() {
+	err := filepath.WalkDir(dir+string(filepath.Separator), func(path string, entry fs.DirEntry, err error) error {
+		if err != nil || entry.IsDir() || accompanies(path) {
 			return err
 		}
-		f, err := config.Open(path)
-		if err != nil {
-			return err
+		wanted := all
+		switch regular := entry.Type().IsRegular(); {
+		case all && !regular:
+			return failure.Advise(failure.Usagef("%s is not a regular file", path), "remove it, or replace it by a file")
+		case !all && regular:
+			if wanted, err = isPackageOrProgram(path); err != nil {
+				return err
+			}
 		}
-		defer f.Close()
-		info, err := f.Stat()
-		if err != nil || packaging.KindOf(f, info.Size()) == packaging.File {
-			return err
+		if !wanted {
+			t.Skipped = append(t.Skipped, path)
+			return nil
 		}
-		t, err := lookup.ParseTarget(path)
-		targets = append(targets, t)
+		digest, err := userfile.Digest(path)
+		targets = append(targets, lookup.Target{Given: path, File: path, Digest: digest})
 		return err
 	})
 	if err != nil {
 		return nil, fmt.Errorf("looking for packages: %w", err)
 	}
 	return targets, nil
+}
+
+func isPackageOrProgram(path string) (bool, error) {
+	f, err := config.Open(path)
+	if err != nil {
+		return false, err
+	}
+	defer f.Close()
+	info, err := f.Stat()
+	return err == nil && packaging.KindOf(f, info.Size()) != packaging.File, err
+}
+
+// accompanies reports whether a file is named as evidence that a command has written, or as the
+// signature of a file beside it.
+func accompanies(path string) bool {
+	if release, ok := strings.CutSuffix(filepath.Base(path), indexformat.EvidenceEnding); ok {
+		_, err := attest.ParseDigest(release)
+		return err == nil
+	}
+	ending := filepath.Ext(path)
+	if ending != verify.ArmoredEnding && ending != verify.BinaryEnding {
+		return false
+	}
+	_, err := os.Lstat(strings.TrimSuffix(path, ending))
+	return err == nil
 }
 
 // isIndexName tells the index of a repository from a package or a program.
