@@ -134,7 +134,7 @@ func TestALocalSourceIsBuiltWithTheArchivesOfItsSuite(t *testing.T) {
 		}
 	}
 	status, _, stderr = p.submit(t, dsc, "--no-environment")
-	if requests = p.requested(t); status != failure.OK || len(requests[0].Recipe.Sources) != 2 || !strings.Contains(stderr, "only rebuilders that can read") {
+	if requests = p.requested(t); status != failure.OK || len(requests[0].Recipe.Sources) != 2 || strings.Contains(stderr, "only rebuilders that can read") {
 		t.Errorf("status %d, requests %v\n%s", status, requests, stderr)
 	}
 }

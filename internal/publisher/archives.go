@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/url"
 	"os"
 	"path"
 	"slices"
@@ -19,7 +18,7 @@ import (
 	"github.com/reprosign/reprosign/internal/words"
 )
 
-// maxLocalSources bounds the local sources that are uploaded with one request, in bytes together.
+// maxLocalSources bounds the files of a .dsc that lose their file URLs, in bytes together.
 const maxLocalSources = 64 << 20
 
 // ErrNoArchives says that the policy names no package archives for a suite.
@@ -174,11 +173,8 @@ func localSources(r *attest.Recipe) []File {
 	var files []File
 	sources, left := slices.Clone(r.Sources), int64(maxLocalSources)
 	for i, s := range sources {
-		if len(s.URLs) != 1 {
-			continue
-		}
-		u, err := url.Parse(s.URLs[0])
-		if err != nil || u.Scheme != "file" {
+		file := localPath(s)
+		if file == "" {
 			continue
 		}
 		if left -= s.Size; left < 0 {
@@ -186,7 +182,7 @@ func localSources(r *attest.Recipe) []File {
 		}
 		sources[i].URLs = nil
 		if s.Size > 0 {
-			files = append(files, File{RepositoryFile: bus.RepositoryFile{SHA256: s.SHA256, Size: s.Size}, Path: u.Path})
+			files = append(files, File{RepositoryFile: bus.RepositoryFile{SHA256: s.SHA256, Size: s.Size}, Path: file})
 		}
 	}
 	r.Sources = sources

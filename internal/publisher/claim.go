@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -80,13 +81,44 @@ func saltOf(key attest.SigningKey, r attest.Request, set attest.Digest) (attest.
 	return attest.SHA256(signature), nil
 }
 
+// claimedPaths expands patterns and directories. Of a directory it takes the files directly in it,
+// except hidden ones, which no release has. Both leave out the signatures and evidence of an earlier run.
+func claimedPaths(patterns []string) ([]string, error) {
+	named, err := userfile.Expand(patterns)
+	if err != nil {
+		return nil, fmt.Errorf("claim: %w", err)
+	}
+	var paths []string
+	for _, path := range named {
+		if info, err := os.Stat(path); err != nil || !info.IsDir() {
+			if slices.Contains(patterns, path) || !accompanies(path) {
+				paths = append(paths, path)
+			}
+			continue
+		}
+		entries, err := os.ReadDir(path)
+		if err != nil {
+			return nil, fmt.Errorf("claim: %w", err)
+		}
+		before := len(paths)
+		for _, e := range entries {
+			if file := filepath.Join(path, e.Name()); !e.IsDir() && !strings.HasPrefix(e.Name(), ".") && !accompanies(file) {
+				paths = append(paths, file)
+			}
+		}
+		if len(paths) == before {
+			return nil, failure.Usagef("claim: the directory %s contains no files", path)
+		}
+	}
+	if len(named) > 0 && paths == nil {
+		return nil, failure.Usagef("claim: only signatures and evidence match %s", strings.Join(patterns, ", "))
+	}
+	return paths, nil
+}
+
 // claimedSet hashes the candidate's files, as rebuilders hash what they built.
 // Packages must say of themselves that they are what is requested.
 func claimedSet(files []string, r attest.Request) (attest.Artifacts, error) {
-	files, err := userfile.Expand(files)
-	if err != nil {
-		return nil, err
-	}
 	set := make(attest.Artifacts, 0, len(files))
 	for _, path := range files {
 		a, err := hashFile(path, r)

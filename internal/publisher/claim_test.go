@@ -55,7 +55,11 @@ func TestClaimedFilesAreFoundByPatternsAndAsAptNamesThem(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(dir, "sesame_1%3a2.3-1_all.deb"), deb, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	claimed, err := claimedSet([]string{filepath.Join(dir, "*.deb")}, attest.Request{Source: "sesame", Version: "1:2.3-1", Architecture: "amd64"})
+	files, err := claimedPaths([]string{filepath.Join(dir, "*.deb")})
+	if err != nil {
+		t.Fatal(err)
+	}
+	claimed, err := claimedSet(files, attest.Request{Source: "sesame", Version: "1:2.3-1", Architecture: "amd64"})
 	if err != nil || len(claimed) != 1 || claimed[0].Name != "sesame_2.3-1_all.deb" {
 		t.Errorf("got %v, %v", claimed, err)
 	}

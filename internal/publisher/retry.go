@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/bus"
@@ -34,7 +35,19 @@ func (c *Client) Retry(ctx context.Context, release attest.Digest) (Submitted, e
 	if err != nil {
 		return Submitted{}, err
 	}
-	return c.signAndSubmit(ctx, statement, nil, nil)
+	s, err := c.signAndSubmit(ctx, statement, nil, nil)
+	if bus.KindOf(err) == bus.KindInvalid && slices.ContainsFunc(statement.Recipe.Sources, func(s attest.Source) bool { return len(s.URLs) == 0 }) {
+		return s, failure.Advise(err, "retry uploads no files; %s", adviceOnUploads(statement.Recipe))
+	}
+	return s, err
+}
+
+// adviceOnUploads says how to request a failed release again together with its files.
+func adviceOnUploads(r attest.Recipe) string {
+	if r.Backend == "git" {
+		return "run the same reprosign submit command again, which makes a new request"
+	}
+	return "use reprosign submit again; for a recipe or a .dsc, add --inputs with any new file, which makes a new request"
 }
 
 // opened is a release with the request that it was opened for.

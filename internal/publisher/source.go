@@ -2,7 +2,6 @@ package publisher
 
 import (
 	"context"
-	"path/filepath"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/archive"
@@ -25,12 +24,15 @@ type Source struct {
 	NoEnvironment bool
 
 	Inputs   string   // file that describes the build inputs
-	Claim    []string // files of the publisher's own build, or patterns for them
+	Claim    []string // files of the publisher's own build, patterns for them, or their directories
 	ClaimSet string   // file with the complete set of artifacts, in place of Claim
 }
 
 // Prepared is a source whose local files were read and checked.
 type Prepared struct {
+	// Claimed are the paths of the files that the source claims.
+	Claimed []string
+
 	source    Source
 	published *archive.Target // nil for a recipe or a .dsc
 	request   Request         // for a recipe or a .dsc
@@ -59,7 +61,8 @@ func (c *Client) Prepare(s Source) (*Prepared, error) {
 			c.Progress.Warnf("--inputs is ignored for %s; it is for a .dsc or a recipe", s.Name)
 		}
 		p.published, err = s.target()
-	} else {
+	} else if p.Claimed, err = claimedPaths(s.Claim); err == nil {
+		s.Claim = p.Claimed
 		p.request, err = c.localRequest(s)
 	}
 	if err != nil {
@@ -104,7 +107,10 @@ func (c *Client) localRequest(s Source) (Request, error) {
 	if err != nil {
 		return r, err
 	}
-	_, err = c.statementOf(r)
+	if _, err = c.statementOf(r); err != nil {
+		return r, err
+	}
+	r.Files, err = sourcesBeside(s.Name, r.Statement.Recipe, s.Archives.Cache)
 	return r, err
 }
 
@@ -130,12 +136,9 @@ func (c *Client) SubmitSource(ctx context.Context, p *Prepared) (Batch, error) {
 			return Batch{}, err
 		}
 	}
-	submitted, err := c.Submit(ctx, r)
+	submitted, err := c.submitWithCopies(ctx, r)
 	if err != nil {
 		return Batch{}, err
-	}
-	if recipe.IsDSC(s.Name) && s.Debian.URLBase == "" && r.Files == nil {
-		c.Progress.Hintf("only rebuilders that can read %s can build it; for others, give a download URL with --url-base", filepath.Dir(s.Name))
 	}
 	return Batch{Releases: []Submitted{submitted}}, nil
 }

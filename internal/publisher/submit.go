@@ -3,8 +3,6 @@ package publisher
 import (
 	"context"
 	"errors"
-	"fmt"
-	"slices"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/archive"
@@ -66,25 +64,7 @@ func (c *Client) statementOf(r Request) (attest.Request, error) {
 	if r.Claim != nil {
 		statement.Claim = r.Claim.Digest()
 	}
-	err := r.checkSources()
-	if err == nil {
-		err = c.CheckRecipe(statement)
-	}
-	return statement, failure.New(failure.Usage, errors.Join(statement.Check(), err))
-}
-
-// checkSources reports a file of a Debian source package that has no URL and is not uploaded.
-func (r Request) checkSources() error {
-	if r.Statement.Recipe.Backend != "debian" { // other back-ends have their own ways to get sources
-		return nil
-	}
-	for _, s := range r.Statement.Recipe.Sources {
-		uploaded := slices.ContainsFunc(r.Files, func(f File) bool { return f.SHA256 == s.SHA256 })
-		if len(s.URLs) == 0 && !uploaded {
-			return fmt.Errorf("recipe: source %q has no URL for rebuilders to download it from", s.Name)
-		}
-	}
-	return nil
+	return statement, failure.New(failure.Usage, errors.Join(statement.Check(), c.CheckRecipe(statement)))
 }
 
 func (c *Client) signAndSubmit(ctx context.Context, statement attest.Request, claim *attest.Claim, files []File) (Submitted, error) {
@@ -92,6 +72,7 @@ func (c *Client) signAndSubmit(ctx context.Context, statement attest.Request, cl
 	if err != nil {
 		return Submitted{}, err
 	}
+	files = distinct(files)
 	var reply bus.SubmitReply
 	err = c.withFiles(ctx, files, func() (missing []attest.Digest, err error) {
 		reply, err = c.Conn.Submit(ctx, c.Name, bus.SubmitRequest{Request: sealed, Claim: claim, Files: filesOf(files)})

@@ -29,6 +29,7 @@ type File struct {
 	Path string
 
 	content []byte // if it is not stored at its path yet
+	absent  error  // if it is not on this machine, which only matters if it has to be uploaded
 }
 
 func repositoryFile(content []byte) bus.RepositoryFile {
@@ -40,6 +41,21 @@ func filesOf(files []File) (named []bus.RepositoryFile) {
 		named = append(named, f.RepositoryFile)
 	}
 	return named
+}
+
+// distinct leaves out repeated files, and empty ones, which agents create themselves.
+func distinct(files []File) []File {
+	var kept []File
+	for _, f := range files {
+		switch at := slices.IndexFunc(kept, func(k File) bool { return k.RepositoryFile == f.RepositoryFile }); {
+		case f.Size == 0:
+		case at < 0:
+			kept = append(kept, f)
+		case kept[at].absent != nil && f.absent == nil:
+			kept[at] = f
+		}
+	}
+	return kept
 }
 
 // withFiles asks the coordinators. If they answer that files are missing, it sends
@@ -64,6 +80,9 @@ func (c *Client) upload(ctx context.Context, files []File) error {
 	defer c.Progress.Idle()
 	pieces := 0
 	for _, f := range files {
+		if f.absent != nil {
+			return f.absent
+		}
 		pieces += f.Pieces()
 	}
 	var done atomic.Int64

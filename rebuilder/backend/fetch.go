@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"golang.org/x/sys/unix"
@@ -26,6 +27,7 @@ type Fetcher struct {
 	// would tell publishers which files it has.
 	FileRoots []string
 	// Open opens a source without URL, which the coordinators store. If it is nil, a recipe with such a source is refused.
+	// It is also tried for a source that has only file URLs, if these fail.
 	Open func(context.Context, attest.Source) (io.ReadCloser, error)
 }
 
@@ -73,11 +75,20 @@ func (f Fetcher) fromMirrors(ctx context.Context, s attest.Source, path string) 
 	if err == nil {
 		return nil
 	}
+	// A publisher also uploads a file that is only on its own machine, if the coordinators accept it.
+	if isLocal(s) && f.fromCoordinators(ctx, s, path) == nil {
+		return nil
+	}
 	err = fmt.Errorf("source %q: %w", s.Name, err)
 	if fetch.All(err, errNotAllowed) {
 		err = &explained{err, because(attest.CauseConfiguration, "add the directory of the source to sources.file_roots")}
 	}
 	return &Failure{Outcome: attest.FetchFailed, Err: err}
+}
+
+// isLocal reports whether a source has only file URLs.
+func isLocal(s attest.Source) bool {
+	return !slices.ContainsFunc(s.URLs, func(u string) bool { return !strings.HasPrefix(u, "file:") })
 }
 
 // errNotAllowed is why a file URL is not followed.

@@ -52,6 +52,20 @@ func TestSourcesWithoutURLComeFromTheCoordinators(t *testing.T) {
 	}
 }
 
+func TestAFileOfThePublishersMachineComesFromTheCoordinators(t *testing.T) {
+	t.Parallel()
+	content := []byte("a source")
+	source := attest.Source{Name: "a", SHA256: attest.SHA256(content), Size: int64(len(content)), URLs: []string{"file:///home/publisher/a"}}
+	for stored, want := range map[string]attest.Outcome{"a source": attest.Built, "A source": attest.FetchFailed} {
+		fetcher := backend.Fetcher{Open: func(context.Context, attest.Source) (io.ReadCloser, error) {
+			return io.NopCloser(bytes.NewReader([]byte(stored))), nil
+		}}
+		if _, err := fetcher.Sources(t.Context(), []attest.Source{source}, t.TempDir()); backend.OutcomeOf(err) != want {
+			t.Errorf("the coordinators have %q: got %v, want %s", stored, err, want)
+		}
+	}
+}
+
 func TestOnlyTheRecipesSourceIsStoredWhateverMirrorsDo(t *testing.T) {
 	t.Parallel()
 	const name = "libstdc++_1.tar"
