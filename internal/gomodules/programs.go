@@ -57,7 +57,7 @@ func findPrograms(tree fs.FS, dirs []string) ([]Program, error) {
 		p := Program{Dir: dir, Name: ProgramName(path.Join(modfile.ModulePath(goMod), dir))}
 		twin := slices.IndexFunc(programs, func(other Program) bool { return other.Name == p.Name })
 		switch {
-		case !plainPath.MatchString(p.Dir) || !plainPath.MatchString(p.Name):
+		case !plainPath.MatchString(p.Dir) || !plainPath.MatchString(p.Name) || strings.Trim(p.Name, "./") == "":
 			return nil, fmt.Errorf("program %q in %q has a name that go does not allow: %s", p.Name, p.Dir, listThem)
 		case twin >= 0:
 			return nil, fmt.Errorf("the programs in %s and %s are both called %s: %s", programs[twin].Dir, dir, p.Name, listThem)

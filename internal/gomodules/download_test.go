@@ -1,0 +1,180 @@
+package gomodules
+
+import (
+	"archive/zip"
+	"bytes"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"golang.org/x/mod/module"
+	"golang.org/x/mod/sumdb"
+	"golang.org/x/mod/sumdb/dirhash"
+	"golang.org/x/mod/sumdb/note"
+)
+
+var (
+	toolchainZip  = File{Module: module.Version{Path: "golang.org/toolchain", Version: "v0.0.1-go1.23.4.linux-" + runtime.GOARCH}, Zip: true}
+	dependencyZip = File{Module: module.Version{Path: "example.org/A", Version: "v1.0.0"}, Zip: true}
+	dependencyMod = File{Module: dependencyZip.Module}
+)
+
+// proxy serves a toolchain, a dependency of its module, and a checksum database.
+type proxy struct {
+	Downloader
+
+	server *httptest.Server
+	dir    string
+	module *Module
+}
+
+func newProxy(t *testing.T) *proxy {
+	t.Helper()
+	p := &proxy{dir: t.TempDir()}
+	toolchainSum := p.put(t, toolchainZip, files{"bin/go": "go", "pkg/tool/x/link": "link", "src/_go.mod": "module std"})
+	goSum := fmt.Sprintf("example.org/A v1.0.0 %s\nexample.org/A v1.0.0/go.mod %s\n",
+		p.put(t, dependencyZip, files{"a.go": "package a"}), p.put(t, dependencyMod, files{"go.mod": "module example.org/A"}))
+	var err error
+	p.module, err = ReadRequirements(treeOf(files{"go.mod": goMod + "require example.org/A v1.0.0", "go.sum": goSum}), Options{})
+	must(t, err)
+	signer, verifier, err := note.GenerateKey(rand.Reader, "sum.invalid")
+	must(t, err)
+	mux := http.NewServeMux()
+	mux.Handle("/", http.FileServer(http.Dir(p.dir)))
+	mux.HandleFunc("/sumdb/sum.invalid/supported", func(http.ResponseWriter, *http.Request) {})
+	mux.Handle("/sumdb/sum.invalid/", http.StripPrefix("/sumdb/sum.invalid", sumdb.NewServer(sumdb.NewTestServer(signer, func(path, version string) ([]byte, error) {
+		return fmt.Appendf(nil, "%s %s %s\n", path, version, toolchainSum), nil
+	}))))
+	p.server = httptest.NewServer(mux)
+	t.Cleanup(p.server.Close)
+	p.Downloader = Downloader{Proxy: "file://" + t.TempDir() + "," + p.server.URL + "/,direct", SumDB: verifier, Dir: filepath.Join(t.TempDir(), "go")}
+	return p
+}
+
+// put publishes a file, and returns its sum.
+func (p *proxy) put(t *testing.T, f File, content files) string {
+	t.Helper()
+	data, prefix := []byte(content["go.mod"]), ""
+	if f.Zip {
+		var b bytes.Buffer
+		z := zip.NewWriter(&b)
+		prefix = f.Module.String() + "/"
+		for name, text := range content {
+			w, err := z.Create(prefix + name)
+			must(t, err)
+			_, err = io.WriteString(w, text)
+			must(t, err)
+		}
+		must(t, z.Close())
+		data = b.Bytes()
+	}
+	path := filepath.Join(p.dir, f.Name())
+	must(t, os.MkdirAll(filepath.Dir(path), 0o755))
+	must(t, os.WriteFile(path, data, 0o644))
+	var names []string
+	for _, name := range slices.Sorted(maps.Keys(content)) {
+		names = append(names, prefix+name)
+	}
+	sum, err := dirhash.Hash1(names, func(name string) (io.ReadCloser, error) {
+		return io.NopCloser(strings.NewReader(content[strings.TrimPrefix(name, prefix)])), nil
+	})
+	must(t, err)
+	return sum
+}
+
+func (p *proxy) download(t *testing.T) (dir string, err error) {
+	t.Helper()
+	dir = t.TempDir()
+	_, err = p.Download(t.Context(), p.module, "go1.23.4", filepath.Join(dir, "root"), filepath.Join(dir, "proxy"))
+	return dir, err
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestSecondBuildDownloadsNothing(t *testing.T) {
+	p := newProxy(t)
+	_, err := p.download(t)
+	must(t, err)
+	p.server.Close()
+	dir, err := p.download(t)
+	must(t, err)
+	for name, executable := range map[string]bool{
+		"root/bin/go": true, "root/pkg/tool/x/link": true, "root/src/go.mod": false,
+		"proxy/" + dependencyZip.Name(): false, "proxy/" + dependencyMod.Name(): false,
+	} {
+		if info, err := os.Stat(filepath.Join(dir, name)); err != nil || (info.Mode()&0o100 != 0) != executable {
+			t.Errorf("%s: %v, want a file with executable = %v", name, err, executable)
+		}
+	}
+}
+
+func TestDamagedFileInTheCacheIsDownloadedAgain(t *testing.T) {
+	p := newProxy(t)
+	_, err := p.download(t)
+	must(t, err)
+	f := p.module.dependencies[0]
+	must(t, os.Truncate(cache(p.Dir).path(f.Name()+" "+f.Sum), 3))
+	dir, err := p.download(t)
+	must(t, err)
+	if got, err := os.ReadFile(filepath.Join(dir, "proxy", f.Name())); string(got) != "module example.org/A" {
+		t.Errorf("got %q, %v", got, err)
+	}
+}
+
+func TestProxyIsNotTrusted(t *testing.T) {
+	for name, c := range map[string]struct {
+		change func(*proxy)
+		want   error
+		text   string
+	}{
+		"another toolchain": {func(p *proxy) { p.put(t, toolchainZip, files{"bin/go": "other"}) }, ErrDownload, "it has sum"},
+		"another zip file":  {func(p *proxy) { p.put(t, dependencyZip, files{"a.go": "other"}) }, ErrDownload, "it has sum"},
+		"another go.mod":    {func(p *proxy) { p.put(t, dependencyMod, files{"go.mod": "other"}) }, ErrDownload, "it has sum"},
+		"a path that leaves": {
+			func(p *proxy) { p.put(t, toolchainZip, files{"../x": "other"}) }, ErrDownload, "malformed file path",
+		},
+		"a private module": {func(p *proxy) { must(t, os.Remove(filepath.Join(p.dir, dependencyZip.Name()))) }, ErrDownload, "go mod vendor"},
+		"another database": {func(p *proxy) { p.SumDB = newProxy(t).SumDB }, ErrDownload, "no verifiable signatures"},
+		"no database":      {func(p *proxy) { p.SumDB = "off" }, ErrSettings, "only a checksum database can verify"},
+		"no proxy but Git": {func(p *proxy) { p.Proxy = "direct" }, ErrSettings, "module proxy"},
+	} {
+		p := newProxy(t)
+		c.change(p)
+		if _, err := p.download(t); !errors.Is(err, c.want) || !strings.Contains(err.Error(), c.text) {
+			t.Errorf("%s: got %v, want %v with %q", name, err, c.want, c.text)
+		}
+	}
+}
+
+func TestCacheRemovesWhatWasUnusedForLongest(t *testing.T) {
+	c := cache(t.TempDir())
+	for i, key := range []string{"used", "old", "new"} {
+		must(t, c.put(key, bytes.NewReader(make([]byte, 5000))))
+		must(t, os.Chtimes(c.path(key), time.Time{}, time.Unix(int64(i+1), 0)))
+	}
+	f, err := c.open("used")
+	must(t, err)
+	f.Close()
+	must(t, c.trim(10_000))
+	for key, want := range map[string]bool{"used": true, "old": false, "new": true} {
+		if _, err := os.Stat(c.path(key)); (err == nil) != want {
+			t.Errorf("%s: %v, want kept = %v", key, err, want)
+		}
+	}
+}
