@@ -1,0 +1,101 @@
+package project
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"path"
+	"slices"
+	"strings"
+)
+
+func checkPattern(pattern string) error {
+	if _, err := path.Match(pattern, ""); err != nil {
+		return fmt.Errorf("%.100q: %w", pattern, err)
+	}
+	if !fs.ValidPath(path.Clean(pattern)) || slices.Contains(strings.Split(pattern, "/"), "..") {
+		return fmt.Errorf("%.100q leaves the checkout; expected a relative path without .. in it", pattern)
+	}
+	if strings.Contains(pattern, "**") {
+		return errors.New("** is not supported; write one * for each directory")
+	}
+	return nil
+}
+
+// HasOutputs reports whether the build file names outputs.
+func (p *Project) HasOutputs() bool { return p.outputs != nil }
+
+// FindOutputs returns the paths in the built checkout that the build file's outputs match, sorted.
+// Each is a regular file, or a link to one, and their last elements differ. built must refuse
+// links that leave it, as that of an [os.Root] does. Every error is the fault of the source.
+func (p *Project) FindOutputs(built fs.FS, name, version string) ([]string, error) {
+	variables := strings.NewReplacer("$REPROSIGN_NAME", name, "${REPROSIGN_NAME}", name, "$REPROSIGN_VERSION", version, "${REPROSIGN_VERSION}", version)
+	paths := map[string]string{} // by file name
+	var found []string
+	for _, pattern := range p.outputs {
+		matches, err := glob(built, path.Clean(variables.Replace(pattern)))
+		if err != nil {
+			return nil, err
+		}
+		if len(matches) == 0 {
+			return nil, fmt.Errorf("the output %.100q matches no file after the build; fix outputs or command in %s", pattern, FileName)
+		}
+		for _, match := range matches {
+			switch other := paths[path.Base(match)]; other {
+			case match:
+				continue
+			case "":
+			default:
+				return nil, fmt.Errorf("the outputs %.100q and %.100q have the same file name; rename one in the command", other, match)
+			}
+			if err := checkOutput(built, match); err != nil {
+				return nil, err
+			}
+			paths[path.Base(match)], found = match, append(found, match)
+		}
+	}
+	slices.Sort(found)
+	return found, nil
+}
+
+// maxMatches bounds the paths that one element of a pattern matches. Links to a parent directory
+// would multiply them with each element.
+const maxMatches = 1 << 16
+
+// glob matches as a shell does, so a wildcard passes over names that begin with a dot: tools leave
+// a .gitignore in their output directory.
+func glob(built fs.FS, pattern string) ([]string, error) {
+	matches := []string{"."}
+	for element := range strings.SplitSeq(pattern, "/") {
+		var next []string
+		for _, dir := range matches {
+			if info, err := fs.Stat(built, dir); err != nil || !info.IsDir() {
+				continue // also a link that leaves the checkout
+			}
+			entries, _ := fs.ReadDir(built, dir) // what cannot be read matches nothing
+			for _, e := range entries {
+				if ok, _ := path.Match(element, e.Name()); ok && (e.Name()[0] != '.' || element[0] == '.') {
+					next = append(next, path.Join(dir, e.Name()))
+				}
+			}
+			if len(next) > maxMatches {
+				return nil, fmt.Errorf("the output %.100q matches more than %d paths", pattern, maxMatches)
+			}
+		}
+		matches = next
+	}
+	return matches, nil
+}
+
+func checkOutput(built fs.FS, name string) error {
+	info, err := fs.Stat(built, name)
+	switch {
+	case err != nil:
+		return fmt.Errorf("the output %.100q is a link that leaves the checkout or leads to nothing; let the command copy the file", name)
+	case info.IsDir():
+		return fmt.Errorf("the output %.100q is a directory; name the files in it, or let the command make an archive", name)
+	case !info.Mode().IsRegular() || info.Mode()&0o400 == 0:
+		return fmt.Errorf("the output %.100q is not a readable regular file", name)
+	}
+	return nil
+}

@@ -1,0 +1,174 @@
+package project
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/pelletier/go-toml/v2"
+
+	"github.com/reprosign/reprosign/attest"
+)
+
+// Limits of pyproject.toml, setup.cfg and setup.py.
+const (
+	MaxMetadata = 256 << 10 // bytes of each
+	// maxTOMLMarks bounds the dots and opening brackets of pyproject.toml, and so the depth of its values.
+	maxTOMLMarks = 16 << 10
+)
+
+// python is what the files of a Python project say without being run.
+type python struct {
+	// name and version are empty if only the build can tell them. namedIn is the file that has them.
+	name, version, namedIn string
+	// likelyName is what setup.py seems to say. It is a program, so only the built files can contradict a request.
+	likelyName string
+	requires   []string // to build, as in PEP 508
+	compiles   bool
+}
+
+// pyproject is the part of pyproject.toml that decides on name and environment.
+type pyproject struct {
+	BuildSystem *struct {
+		Requires []string `toml:"requires"`
+	} `toml:"build-system"`
+	Project *struct {
+		Name    string `toml:"name"`
+		Version string `toml:"version"`
+	} `toml:"project"`
+	Tool struct {
+		Poetry struct {
+			Name        string `toml:"name"`
+			PackageMode *bool  `toml:"package-mode"`
+		} `toml:"poetry"`
+		Setuptools struct {
+			ExtModules []any `toml:"ext-modules"`
+		} `toml:"setuptools"`
+		UV struct {
+			Package *bool `toml:"package"`
+		} `toml:"uv"`
+	} `toml:"tool"`
+}
+
+// readPython returns nil for a tree that is no Python project. Many have pyproject.toml or
+// setup.cfg only to configure a linter.
+func readPython(tree fs.FS) (*python, error) {
+	files := map[string][]byte{}
+	for _, name := range []string{"pyproject.toml", "setup.cfg", "setup.py"} {
+		data, _, err := readFile(tree, name, MaxMetadata)
+		if err != nil {
+			return nil, err
+		}
+		files[name] = bytes.TrimPrefix(data, []byte("\ufeff"))
+	}
+	return parsePython(files["pyproject.toml"], string(files["setup.cfg"]), string(files["setup.py"]))
+}
+
+// What usual files setup.py contain.
+var (
+	setupImport    = regexp.MustCompile(`\b(setuptools|distutils|skbuild)\b`)
+	setupName      = regexp.MustCompile(`(?s)\bsetup\s*\(.*?\bname\s*=\s*["']([\w.-]+)["']`)
+	setupRequires  = regexp.MustCompile(`\bsetup_requires\s*=\s*[\[(]((?:\s|,|#.*|"[^"]*"|'[^']*')*)`)
+	quotedOrRemark = regexp.MustCompile(`#.*|"([^"]*)"|'([^']*)'`)
+	setupPBR       = regexp.MustCompile(`\bpbr\s*=\s*True\b`)
+	setupSCM       = regexp.MustCompile(`\buse_scm_version\s*=`)
+	setupExtension = regexp.MustCompile(`\b(ext_modules|cffi_modules)\b`)
+)
+
+func parsePython(pyprojectTOML []byte, setupCfg, setupPy string) (*python, error) {
+	t, err := parsePyproject(pyprojectTOML)
+	if err != nil {
+		return nil, fmt.Errorf("pyproject.toml: %w", err)
+	}
+	cfgName := strings.TrimSpace(iniValue(setupCfg, "metadata", "name"))
+	described := t.BuildSystem != nil || t.Project != nil || cfgName != "" || setupImport.MatchString(setupPy)
+	if !described || isOff(t.Tool.Poetry.PackageMode) || isOff(t.Tool.UV.Package) {
+		return nil, nil //nolint:nilnil // no Python project
+	}
+	p := &python{compiles: t.Tool.Setuptools.ExtModules != nil || setupExtension.MatchString(setupPy)}
+	switch {
+	case t.Project != nil && t.Project.Name != "":
+		p.name, p.version, p.namedIn = t.Project.Name, t.Project.Version, "pyproject.toml"
+	case t.Tool.Poetry.Name != "": // its version is often a placeholder that a plugin replaces
+		p.name, p.namedIn = t.Tool.Poetry.Name, "pyproject.toml"
+	case cfgName != "":
+		p.name, p.namedIn = cfgName, "setup.cfg"
+	}
+	if m := setupName.FindStringSubmatch(setupPy); m != nil {
+		p.likelyName = m[1]
+	}
+	p.requires = []string{"setuptools"} // as PEP 518 says
+	if t.BuildSystem != nil {
+		p.requires = t.BuildSystem.Requires
+	}
+	p.requires = slices.Concat(p.requires, requiredBySetup(setupCfg, setupPy))
+	return p, nil
+}
+
+func parsePyproject(data []byte) (pyproject, error) {
+	var t pyproject
+	if n := bytes.Count(data, []byte("[")) + bytes.Count(data, []byte("{")) + bytes.Count(data, []byte(".")); n > maxTOMLMarks {
+		return t, fmt.Errorf("%d dots and brackets, at most %d allowed", n, maxTOMLMarks)
+	}
+	err := toml.Unmarshal(data, &t)
+	if err == nil {
+		return t, nil
+	}
+	reason := attest.CleanReason(strings.TrimPrefix(err.Error(), "toml: "))
+	if syntax, ok := errors.AsType[*toml.DecodeError](err); ok {
+		line, _ := syntax.Position()
+		return t, fmt.Errorf("line %d: %s", line, reason)
+	}
+	return t, errors.New(reason)
+}
+
+// requiredBySetup returns what setuptools would download before it builds.
+func requiredBySetup(setupCfg, setupPy string) []string {
+	var requires []string
+	for line := range strings.Lines(iniValue(setupCfg, "options", "setup_requires")) {
+		requires = append(requires, line)
+	}
+	if m := setupRequires.FindStringSubmatch(setupPy); m != nil {
+		for _, quoted := range quotedOrRemark.FindAllStringSubmatch(m[1], -1) {
+			requires = append(requires, cmp.Or(quoted[1], quoted[2]))
+		}
+	}
+	if setupPBR.MatchString(setupPy) {
+		requires = append(requires, "pbr")
+	}
+	if setupSCM.MatchString(setupPy) {
+		requires = append(requires, "setuptools-scm")
+	}
+	return requires
+}
+
+// iniValue returns a value of a file for Python's configparser, with the indented lines that continue it.
+func iniValue(file, section, key string) string {
+	var value strings.Builder
+	inSection, inValue := false, false
+	for line := range strings.Lines(file) {
+		content := strings.TrimSpace(line)
+		switch {
+		case content == "" || content[0] == '#' || content[0] == ';':
+		case line[0] == ' ' || line[0] == '\t':
+			if inValue {
+				value.WriteString(content + "\n")
+			}
+		case content[0] == '[':
+			inSection, inValue = content == "["+section+"]", false
+		default:
+			end := strings.IndexAny(content, "=:")
+			if inValue = inSection && end > 0 && strings.TrimSpace(content[:end]) == key; inValue {
+				value.WriteString(content[end+1:] + "\n")
+			}
+		}
+	}
+	return value.String()
+}
+
+func isOff(setting *bool) bool { return setting != nil && !*setting }

@@ -1,0 +1,102 @@
+package project
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest/buildenv"
+	"github.com/reprosign/reprosign/attest/packaging"
+	"github.com/reprosign/reprosign/attest/policy"
+)
+
+// requirement is a Debian package that the build environment must have.
+type requirement struct {
+	name string
+	// least is the oldest upstream version that will do, or empty. asked is the text that it comes from.
+	least, asked string
+}
+
+// debianNames are the Python projects whose Debian package is not python3-NAME.
+var debianNames = map[string]string{
+	"beautifulsoup4": "python3-bs4",
+	"cmake":          "cmake",
+	"cython":         "cython3",
+	"flit":           "flit",
+	"flit-core":      "flit",
+	"gitpython":      "python3-git",
+	"meson":          "meson",
+	"meson-python":   "python3-mesonpy",
+	"ninja":          "ninja-build",
+	"pyyaml":         "python3-yaml",
+	"scikit-build":   "python3-skbuild",
+
+	"oldest-supported-numpy": "python3-numpy",
+}
+
+// compilerUsers are the Python projects that are only required to compile extensions.
+var compilerUsers = []string{"cffi", "cython", "meson-python", "nanobind", "pybind11", "scikit-build", "scikit-build-core"}
+
+var (
+	// pythonRequirement is a name, its extras and its versions. It does not match one with a marker
+	// or a URL: only the environment's Python can tell whether that applies, and the build does.
+	pythonRequirement = regexp.MustCompile(`\A\s*([A-Za-z0-9][\w.-]{0,80})\s*(?:\[[^\]]*\])?([\s\w.*+!~<=>,()-]*)(?:#.*\s*)?\z`)
+	// lowerBound finds the least version, without its trailing zeros, which Debian's order would count.
+	lowerBound = regexp.MustCompile(`(?:>=?|==|~=)\s*(\d+(?:\.\d+)*?)(?:\.0+)*(?:\.\*)?\s*(?:[,)]|\z)`)
+)
+
+// requirements returns the packages with which the built-in rule builds the project.
+func (p *python) requirements() []requirement {
+	// Older versions of setuptools ask for wheel only while they build.
+	all := []requirement{{name: "python3-build"}, {name: "python3-wheel"}}
+	compiles := p.compiles
+	for _, asked := range p.requires {
+		m := pythonRequirement.FindStringSubmatch(asked)
+		if m == nil {
+			continue
+		}
+		project := policy.NormalName(m[1])
+		r := requirement{name: debianNames[project], asked: strings.Join(strings.Fields(m[1]+m[2]), "")}
+		if r.name == "" {
+			r.name = "python3-" + strings.TrimPrefix(project, "python-")
+		}
+		if bound := lowerBound.FindStringSubmatch(m[2]); bound != nil {
+			r.least = bound[1]
+		}
+		all = append(all, r)
+		compiles = compiles || slices.Contains(compilerUsers, project)
+	}
+	if compiles {
+		all = append(all, requirement{name: "build-essential"}, requirement{name: "python3-dev"})
+	}
+	return all
+}
+
+// Packages returns the Debian packages that the build requires, sorted, in the syntax of
+// the build file. It returns none if the build runs in an image.
+func (p *Project) Packages() []string {
+	var names []string
+	for _, r := range p.requirements {
+		names = append(names, r.name)
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// CheckVersions returns an error that names the first package of the list that is older than the
+// project requires. The build would find that out too, but only after the environment is installed.
+func (p *Project) CheckVersions(list buildenv.List) error {
+	for _, r := range p.requirements {
+		at := slices.IndexFunc(list.Packages, func(have buildenv.Package) bool { return have.Name == r.name })
+		if at < 0 || r.least == "" {
+			continue
+		}
+		have := list.Packages[at].Version
+		if packaging.CompareVersions(have[strings.IndexByte(have, ':')+1:], r.least) < 0 {
+			return fmt.Errorf("the project requires %.60s, but %s %s of the build environment is too old; "+
+				"use a suite with a newer Debian release, or name an image in %s", r.asked, r.name, have, FileName)
+		}
+	}
+	return nil
+}

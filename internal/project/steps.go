@@ -1,0 +1,69 @@
+package project
+
+import (
+	_ "embed"
+	"strings"
+)
+
+// Rules is the version of the built-in rules, which every recipe names. It must change whenever
+// the same tree and environment would give other files: an agent with other rules then says so,
+// and does not vote for a different result.
+const Rules = "1"
+
+var (
+	//go:embed rules/tarball.sh
+	tarballScript string
+	//go:embed rules/python.sh
+	pythonScript string
+	//go:embed rules/normalize_sdist.py
+	normalizeSdist string
+)
+
+// Step is a script for sh -e, with its arguments. It starts in the checkout, whose parent
+// directory it may write to, and has the variables that docs/spec/git-backend.md lists.
+type Step struct {
+	Script string
+	Args   []string
+}
+
+// Steps returns what builds the project, in order, but for its Go programs. submodules are their
+// paths, parents first.
+func (p *Project) Steps(source, version string, submodules []string) []Step {
+	var steps []Step
+	if p.tarball {
+		name := source + "-" + version
+		if p.sdistName {
+			name += "-source"
+		}
+		steps = append(steps, Step{tarballScript, append([]string{name + ".tar.gz"}, submodules...)})
+	}
+	if p.python != nil {
+		steps = append(steps, Step{pythonScript, []string{normalizeSdist}})
+	}
+	if p.command != "" {
+		steps = append(steps, Step{Script: p.command})
+	}
+	return steps
+}
+
+// builds says what is built, for people.
+func (p *Project) builds() string {
+	var parts []string
+	if p.tarball {
+		parts = append(parts, "a source tarball")
+	}
+	if p.python != nil {
+		parts = append(parts, "an sdist", "a wheel")
+	}
+	if p.GoPrograms {
+		parts = append(parts, "Go programs")
+	}
+	if p.command != "" {
+		parts = append(parts, "the outputs of "+FileName)
+	}
+	last := len(parts) - 1
+	if last == 0 {
+		return parts[0]
+	}
+	return strings.Join(parts[:last], ", ") + " and " + parts[last]
+}
