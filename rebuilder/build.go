@@ -58,7 +58,8 @@ func (a *Agent) run(ctx context.Context, j *job) backend.Report {
 	}
 	kept := newBuildLog(logFile)
 	work := backend.JobOf(j.request)
-	work.Archives, work.KeepPackages = j.archives, j.keepPackages
+	work.Archives, work.KeepPackages = j.archives, j.suite.PackagesKept()
+	work.TagKeys, work.CheckFileName = j.suite.TagKeys(work.Source), j.suite.CheckFileName
 	report := backend.Run(ctx, b, work, slot, backend.Options{
 		Log: kept, LogLimit: math.MaxInt64, Keep: a.Spool.Outputs(j.id), KeepEvidence: a.Spool.Evidence(j.id), Timeout: a.Timeout, Roots: a.Roots,
 	})

@@ -19,9 +19,9 @@ type job struct {
 	request attest.Request
 	opening attest.Opening
 	source  attest.Digest
-	// What the policy says of build environments.
-	archives     []policy.Archive
-	keepPackages time.Duration
+	// What the policy says of build environments, tags and file names.
+	archives []policy.Archive
+	suite    *policy.Suite
 }
 
 // jobOf reads a task that was verified before, when its build began.
@@ -88,7 +88,7 @@ func (a *Agent) verify(ctx context.Context, t bus.Task) (*job, error) {
 	if !now.Before(j.opening.Deadline.Time()) {
 		return nil, fmt.Errorf("deadline %v has passed", j.opening.Deadline)
 	}
-	j.archives, j.keepPackages = p.SuiteArchives(suite), suite.PackagesKept()
+	j.suite, j.archives = suite, p.SuiteArchives(suite)
 	j.source, err = j.request.Recipe.SourceDigest()
 	return j, err
 }

@@ -39,6 +39,10 @@ type Job struct {
 	// KeepPackages after the build.
 	Archives     []policy.Archive
 	KeepPackages time.Duration
+	// TagKeys are those of which one must have signed a Git tag. Without any, the publisher chooses the commit.
+	TagKeys []policy.TagKey
+	// CheckFileName refuses the name of an output, as [policy.Suite.CheckFileName] does. It may be nil.
+	CheckFileName func(source, file string) error
 }
 
 // JobOf returns the job of a verified release request.
@@ -92,6 +96,9 @@ func Run(ctx context.Context, b Backend, job Job, slot *sandbox.Slot, o Options)
 	report.Outcome = attest.Built
 	if report.Err != nil {
 		report = report.Explain(report.Err)
+		if job.Recipe.Backend == attest.GitBackend {
+			report.stateReason()
+		}
 	}
 	report.Finished = time.Now()
 	return report
@@ -152,7 +159,10 @@ func (r *Report) run(ctx context.Context, b Backend, job Job, slot *sandbox.Slot
 }
 
 // lacksNetwork is how programs say that they cannot reach another machine.
-var lacksNetwork = regexp.MustCompile(`(?i)could not resolve host|temporary failure (in name resolution|resolving)|network is unreachable|name or service not known`)
+var lacksNetwork = regexp.MustCompile(`(?i)could not resolve host|temporary failure (in name resolution|resolving)|network is unreachable|name or service not known|` +
+	`unable to resolve host|couldn't resolve host|bad address '|EAI_AGAIN|` + // wget, cargo, BusyBox, npm
+	`failed to establish a new connection|no matching distribution found|` + // pip
+	`dial (tcp|udp)\b|module lookup disabled|reading file://\S*/` + regexp.QuoteMeta(goProxy)) // go
 
 // failed reports whether a command ended by itself, and without success.
 func failed(result sandbox.Result) bool { return result.ExitCode != 0 && !result.TimedOut }

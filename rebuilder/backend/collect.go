@@ -34,6 +34,11 @@ func Collect(dir, keep string) (attest.Artifacts, []attest.State, error) {
 // is a file whose signature would serve another purpose.
 func collectRequested(ctx context.Context, job Job, dir, keep string) (attest.Artifacts, []attest.State, error) {
 	return collectArtifacts(dir, keep, func(f *os.File, size int64, name, kind string) error {
+		if job.CheckFileName != nil {
+			if err := job.CheckFileName(job.Source, name); err != nil {
+				return &Failure{Outcome: attest.BuildFailed, Err: err}
+			}
+		}
 		file := whileLasts(ctx, f)
 		if err := job.checkOutput(file, size, name, kind); err != nil {
 			return err

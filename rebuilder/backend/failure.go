@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"strings"
 
 	"golang.org/x/sys/unix"
 
@@ -118,4 +119,18 @@ func (r Report) Explain(err error) Report {
 	}
 	r.Environment = environment
 	return r
+}
+
+// stateReason copies the error of a source that does not build into the statement, since a source that is refused has no
+// build log. What follows a semicolon is the next step.
+func (r *Report) stateReason() {
+	f, ok := errors.AsType[*Failure](r.Err)
+	if !ok || r.Environment[attest.EnvironmentCause] != string(attest.CauseSource) {
+		return
+	}
+	reason, remedy, _ := strings.Cut(strings.TrimPrefix(f.Error(), "recipe: "), "; ")
+	r.Environment[attest.EnvironmentFound] = printable(reason)
+	if remedy != "" {
+		r.Environment[attest.EnvironmentRemedy] = printable(remedy)
+	}
 }

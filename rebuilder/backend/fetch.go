@@ -16,6 +16,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/buildenv"
+	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/fetch"
 )
 
@@ -58,6 +59,15 @@ func (f Fetcher) fromCoordinators(ctx context.Context, s attest.Source, path str
 	ctx, cancel := context.WithTimeout(ctx, fetch.Timeout)
 	defer cancel()
 	body, err := f.Open(ctx, s)
+	if err != nil && bus.KindOf(err) == bus.KindNotFound {
+		// Files are uploaded before a release is opened, so it will not appear later.
+		const reason, remedy = "has no URL, and the coordinators do not have it", "submit the release again with a current reprosign, which uploads the file"
+		return &Failure{Outcome: attest.BuildFailed, Err: &explained{fmt.Errorf("source %q %s; %s", s.Name, reason, remedy), map[string]string{
+			attest.EnvironmentCause:  string(attest.CauseSource),
+			attest.EnvironmentFound:  "source " + s.Name + " " + reason,
+			attest.EnvironmentRemedy: remedy,
+		}}}
+	}
 	if err == nil {
 		err = errors.Join(fetch.Store(path, fetch.Verified(body, fileOf(s))), body.Close())
 	}

@@ -28,6 +28,10 @@ var all = []entry{
 	}, uncheckedByPublisher: true},
 	{build: func(a Agent) (backend.Backend, bool) { return backend.Debian(a.Fetcher), a.Debian.Enabled }},
 	{build: func(a Agent) (backend.Backend, bool) {
+		downloads := backend.GoDownloads{Proxy: a.Golang.Proxy, SumDB: a.Golang.SumDB, Dir: a.GoDir}
+		return backend.Git(backend.GitConfig{Fetcher: a.Fetcher, Go: downloads}), a.Environments
+	}},
+	{build: func(a Agent) (backend.Backend, bool) {
 		g := a.Golang
 		return backend.Golang(backend.GolangConfig{Go: g.Go, Proxy: g.Proxy, SumDB: g.SumDB, Cache: g.Cache}), g.Go != ""
 	}},
@@ -62,6 +66,8 @@ type Agent struct {
 	Fetcher backend.Fetcher
 	// Environments says that the agent installs build environments.
 	Environments bool
+	// GoDir stores Go toolchains and modules between builds from Git. Empty stores none.
+	GoDir string
 }
 
 // Enabled returns the back-ends that the agent builds with. It fails if there is none, or if

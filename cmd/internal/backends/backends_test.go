@@ -10,6 +10,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/cmd/internal/backends"
 	"github.com/reprosign/reprosign/internal/indexformat"
+	"github.com/reprosign/reprosign/rebuilder/backend"
 )
 
 func TestNamesAreSortedAndUnique(t *testing.T) {
@@ -42,6 +43,7 @@ func TestEachBackendIsEnabledByItsOwnSetting(t *testing.T) {
 		"archlinux": func(a *backends.Agent) { a.Environments = true },
 		"command":   func(a *backends.Agent) { a.Commands = []backends.Command{pinned(t, "build")} },
 		"debian":    func(a *backends.Agent) { a.Debian.Enabled = true },
+		"git":       func(a *backends.Agent) { a.Environments = true },
 		"golang":    func(a *backends.Agent) { a.Golang.Go = "/usr/bin/go" },
 	}
 	for _, name := range backends.Names() {
@@ -50,7 +52,12 @@ func TestEachBackendIsEnabledByItsOwnSetting(t *testing.T) {
 			t.Fatalf("this test does not know the setting that enables %s", name)
 		}
 		enable[name](&agent)
-		if got, err := agent.Enabled(); err != nil || len(got) != 1 || got[0].Name() != name {
+		want := []string{name}
+		if agent.Environments { // these need nothing else
+			want = []string{"archlinux", "git"}
+		}
+		got, err := agent.Enabled()
+		if err != nil || !slices.EqualFunc(got, want, func(b backend.Backend, name string) bool { return b.Name() == name }) {
 			t.Errorf("%s: got %v, %v", name, got, err)
 		}
 	}

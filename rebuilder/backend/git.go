@@ -1,0 +1,230 @@
+package backend
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/buildenv"
+	"github.com/reprosign/reprosign/attest/packaging"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/gitsource"
+	"github.com/reprosign/reprosign/internal/project"
+	"github.com/reprosign/reprosign/rebuilder/sandbox"
+)
+
+// gitParameters are the recipe's parameters; see docs/spec/git-backend.md.
+var gitParameters = map[string]parameter{
+	"repository":       {pattern: whole(`.+`), required: true},
+	"tag":              {pattern: whole(`.+`), required: true},
+	"commit":           {pattern: whole(`[0-9a-f]{40}|[0-9a-f]{64}`), required: true},
+	"image":            {pattern: whole(`.+`)},
+	project.ParamRules: {pattern: whole(`[1-9][0-9]{0,5}`), required: true},
+	project.ParamGo:    {pattern: whole(`go1[0-9a-z.]+`)},
+}
+
+// Directories of the back-end git, below the scratch directory and below the inputs.
+const (
+	checkoutDir = "source"
+	inputsDir   = "inputs"
+)
+
+// GitConfig is how an agent downloads for the back-end git.
+type GitConfig struct {
+	Fetcher Fetcher
+	Go      GoDownloads
+}
+
+type git struct{ cfg GitConfig }
+
+// Git returns the back-end for a tag of a Git repository. It reads how to build from the tree, and refuses a recipe that
+// differs from it. It runs no program outside the sandbox.
+func Git(cfg GitConfig) Backend { return git{cfg} }
+
+var _ Backend = git{}
+
+// checkout is what Fetch has learnt from the tree.
+type checkout struct {
+	*project.Project
+
+	committed  time.Time
+	submodules []string
+}
+
+func (git) Name() string { return attest.GitBackend }
+
+func (git) Check(job Job) error {
+	p := job.Recipe.Parameters
+	// First, since later rules may come with further parameters.
+	if rules := p[project.ParamRules]; rules != project.Rules && gitParameters[project.ParamRules].pattern.MatchString(rules) {
+		return Fault(attest.CauseConfiguration, "upgrade reprosign-rebuilder to the publisher's version",
+			fmt.Errorf("the recipe requires version %s of the built-in rules, and this program has version %s", rules, project.Rules))
+	}
+	if err := checkParameters(p, gitParameters); err != nil {
+		return err
+	}
+	if image := p["image"]; image != "" {
+		if err := policy.CheckImage(image); err != nil {
+			return refuse("%w", err)
+		}
+		if _, listed := environmentOf(job.Recipe.Sources); listed {
+			return refuse("it has both an image and a list of packages")
+		}
+	}
+	if !slices.ContainsFunc(job.Recipe.Sources, func(s attest.Source) bool { return s.Name == gitsource.PackName(p["commit"]) }) {
+		return refuse("no source is named %s", gitsource.PackName(p["commit"]))
+	}
+	return refuseSource(gitsource.CheckVersion(p["tag"], job.Version))
+}
+
+// Toolchain names nothing: the recipe pins Go, and the digest of the host's packages stands for the rest.
+func (git) Toolchain(context.Context, Job) (map[string]string, error) {
+	return map[string]string{}, nil
+}
+
+// Fetch checks the packs first, so that no other URL is followed unless the tree names it.
+func (g git) Fetch(ctx context.Context, job Job, site *Site) (Inputs, error) {
+	var packs, lists, further []attest.Source
+	for _, s := range job.Recipe.Sources {
+		switch {
+		case gitsource.IsPackName(s.Name):
+			packs = append(packs, s)
+		case s.Name == buildenv.SourceName:
+			lists = append(lists, s)
+		default:
+			further = append(further, s)
+		}
+	}
+	tree, inputs, err := g.openTree(ctx, job, site, packs)
+	if err != nil {
+		return nil, err
+	}
+	defer tree.Close()
+	p, err := readProject(job, tree, further)
+	if err != nil {
+		return nil, err
+	}
+	listed, err := g.fetchList(ctx, job, site, p, lists)
+	if err != nil {
+		return nil, err
+	}
+	dir := filepath.Join(site.In, inputsDir)
+	if err := os.Mkdir(dir, 0o755); err != nil {
+		return nil, err
+	}
+	named, err := g.cfg.Fetcher.Sources(ctx, further, dir)
+	if err != nil {
+		return nil, err
+	}
+	var modules Inputs
+	if p.Go != nil {
+		if modules, err = g.cfg.Go.fetch(ctx, site, p.Go, job.Recipe.Parameters[project.ParamGo]); err != nil {
+			return nil, err
+		}
+	}
+	site.fetched, site.packages = checkout{p, tree.Time, tree.Submodules}, p.Packages()
+	return slices.Concat(inputs, listed, named, modules).sorted(), checkOut(ctx, tree, site)
+}
+
+// openTree downloads the packs, and returns their tree if the tag names it and is signed as the policy requires.
+func (g git) openTree(ctx context.Context, job Job, site *Site, packs []attest.Source) (*gitsource.Tree, Inputs, error) {
+	dir, err := site.Slot.Dir("packs", sandbox.AgentWrites)
+	if err != nil {
+		return nil, nil, err
+	}
+	inputs, err := g.cfg.Fetcher.Sources(ctx, packs, dir)
+	if err != nil {
+		return nil, nil, err
+	}
+	var paths []string
+	for _, s := range packs {
+		paths = append(paths, filepath.Join(dir, s.Name))
+	}
+	from, _ := job.Recipe.Git()
+	tree, err := gitsource.Open(ctx, from.Commit, from.Tag, paths)
+	if err != nil {
+		return nil, nil, refuseSource(err)
+	}
+	if len(job.TagKeys) > 0 {
+		if _, err := tree.VerifyTag(job.TagKeys); err != nil {
+			return nil, nil, errors.Join(refuseSource(err), tree.Close())
+		}
+	}
+	return tree, inputs, nil
+}
+
+// refuseSource makes the failure for an error of package gitsource, unless that is the machine's.
+func refuseSource(err error) error {
+	if errors.Is(err, gitsource.ErrMalformed) || errors.Is(err, gitsource.ErrContradiction) || errors.Is(err, gitsource.ErrUntrusted) {
+		return &Failure{Outcome: attest.BuildFailed, Err: err}
+	}
+	return err
+}
+
+// readProject reads how the tree is built, and refuses a job that says otherwise.
+func readProject(job Job, tree fs.FS, inputs []attest.Source) (*project.Project, error) {
+	p, err := project.Read(tree)
+	if err == nil {
+		err = p.CheckRelease(job.Source, job.Version)
+	}
+	if err == nil {
+		err = p.CheckRecipe(job.Recipe.Parameters, inputs)
+	}
+	if _, ok := errors.AsType[*packaging.Contradiction](err); ok {
+		return nil, contradicted(err)
+	}
+	if err != nil {
+		return nil, &Failure{Outcome: attest.BuildFailed, Err: err}
+	}
+	return p, nil
+}
+
+// fetchList downloads the list of packages, if the recipe has one. Whether it has the required packages and no others shows
+// when the archives' indexes are read.
+func (g git) fetchList(ctx context.Context, job Job, site *Site, p *project.Project, lists []attest.Source) (Inputs, error) {
+	if lists == nil {
+		return nil, nil
+	}
+	if size := lists[0].Size; size > buildenv.MaxList {
+		return nil, refuse("%s has %d bytes, at most %d allowed", buildenv.SourceName, size, buildenv.MaxList)
+	}
+	inputs, err := g.cfg.Fetcher.Sources(ctx, lists, site.In)
+	if err != nil {
+		return nil, err
+	}
+	data, err := os.ReadFile(filepath.Join(site.In, buildenv.SourceName))
+	if err != nil {
+		return nil, err
+	}
+	list, err := buildenv.Parse(data)
+	if err == nil {
+		err = p.CheckVersions(list)
+	}
+	if err != nil {
+		return nil, refuse("%w", err)
+	}
+	if wanted := packaging.Architecture(job.Architecture); wanted != packaging.Independent && wanted != packaging.Architecture(list.Architecture) {
+		return nil, contradicted(&packaging.Contradiction{File: buildenv.SourceName, What: "architecture", Requested: job.Architecture, Found: list.Architecture})
+	}
+	return inputs, nil
+}
+
+// checkOut writes the tree into the scratch directory. It must belong to the build, or git would refuse to read it.
+func checkOut(ctx context.Context, tree *gitsource.Tree, site *Site) error {
+	dir := filepath.Join(site.Build, checkoutDir)
+	if err := tree.Checkout(ctx, dir); err != nil {
+		return refuseSource(err)
+	}
+	return filepath.WalkDir(dir, func(path string, _ fs.DirEntry, err error) error {
+		if err != nil {
+			return err
+		}
+		return site.Slot.Give(path)
+	})
+}

@@ -1,0 +1,184 @@
+package backend
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"maps"
+	"os"
+	"path"
+	"regexp"
+	"strconv"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/project"
+	"github.com/reprosign/reprosign/rebuilder/sandbox"
+)
+
+func (git) Build(ctx context.Context, job Job, site *Site, log io.Writer) (sandbox.Result, error) {
+	c, ok := site.fetched.(checkout)
+	if !ok {
+		return sandbox.Result{}, errors.New("the source was not checked out")
+	}
+	from, _ := job.Recipe.Git()
+	env := map[string]string{
+		"REPROSIGN_NAME":    job.Source,
+		"REPROSIGN_VERSION": job.Version,
+		"REPROSIGN_TAG":     from.Tag,
+		"REPROSIGN_COMMIT":  from.Commit,
+		"REPROSIGN_INPUTS":  site.path(path.Join(inPath, inputsDir)),
+		"REPROSIGN_OUT":     site.path(outPath),
+		"SOURCE_DATE_EPOCH": strconv.FormatInt(c.committed.Unix(), 10),
+		// Compiled modules would get into sdists, and the order of sets into generated files.
+		"PYTHONDONTWRITEBYTECODE": "1",
+		"PYTHONHASHSEED":          "0",
+	}
+	script := []string{"set -e", "cd " + checkoutDir}
+	if c.Go != nil {
+		maps.Copy(env, goEnvironment(site, ""))
+		// An image has a search path of its own, which only the shell knows.
+		script = append(script, "export PATH="+shellWord(env["PATH"])+`"$PATH"`)
+		delete(env, "PATH")
+	}
+	steps := c.Steps(job.Source, job.Version, c.submodules)
+	if c.GoPrograms {
+		programs, err := goProgramsScript(job, site, c.Go)
+		if err != nil {
+			return sandbox.Result{}, err
+		}
+		steps = append([]project.Step{{Script: programs}}, steps...) // while the checkout is clean
+	}
+	calls, args := callsOf(steps)
+	said := &ending{}
+	result, err := site.run(ctx, io.MultiWriter(log, said), strings.Join(append(script, calls...), "\n"), args, func(spec *sandbox.Spec) { spec.Env = env })
+	switch {
+	case failed(result) && result.Fault.Cause == "":
+		return result, cmp.Or(lacking(site, c.Project, said.kept, err != nil), err)
+	case err != nil || !result.OK():
+		return result, err
+	}
+	return result, takeOutputs(ctx, job, site, c.Project)
+}
+
+// callsOf returns a line of shell for each step, and the arguments that these lines refer to. So no text of the tree is
+// quoted, and a step cannot change the directory or the variables of the next.
+func callsOf(steps []project.Step) (lines, args []string) {
+	refer := func(arg string) string {
+		args = append(args, arg)
+		return ` "${` + strconv.Itoa(len(args)) + `}"`
+	}
+	for _, step := range steps {
+		var line strings.Builder
+		line.WriteString("/bin/sh -e -c --" + refer(step.Script) + " sh")
+		for _, arg := range step.Args {
+			line.WriteString(refer(arg))
+		}
+		lines = append(lines, line.String())
+	}
+	return lines, args
+}
+
+const aProgram = "the program"
+
+// How programs say what is not installed. Only names and versions are taken: people read them, and a source could print anything.
+var absences = []struct {
+	what    string
+	pattern *regexp.Regexp
+}{
+	{"the Python package", regexp.MustCompile(`(?m)ERROR.* (?:Missing|Unmet) dependencies.*:\n\t([\w.*~!<=>,\[\] -]{1,80})`)},
+	{"the Python module", regexp.MustCompile(`(?m)(?:No module named '?|Backend '|Cannot import ')([\w.:]{1,80})(?:'| is not available|$)`)},
+	{aProgram, regexp.MustCompile(`(?m)[ /]([\w.+-]{1,80}): (?:command )?not found$`)},
+	{aProgram, regexp.MustCompile(`(?m)^g?make(?:\[\d+\])?: ([\w.+-]{1,80}): No such file or directory\n.*Error 127$`)},
+	{aProgram, regexp.MustCompile(`(?m)^(?:error: command|(?:/usr/bin/)?env:) ['‘](?:[\w/]*/)?([\w.+-]{1,80})['’](?: failed)?: No such file or directory$`)},
+}
+
+// lacking returns the failure of a build whose log says that something is not installed, else nil. notRun says that its status
+// confirms that a program is missing.
+func lacking(site *Site, p *project.Project, said []byte, notRun bool) error {
+	if lacksNetwork.Match(said) {
+		return nil // it lacks what it could not download
+	}
+	// Builds look for optional programs too, so only the last lines count.
+	const lastBytes = 2 << 10
+	said = said[max(0, len(said)-lastBytes):]
+	for _, a := range absences {
+		all := a.pattern.FindAllSubmatch(said, -1)
+		// On a host the build would be retried, so there the log alone is not enough.
+		if all == nil || site.Root == "" && a.what == aProgram && !notRun {
+			continue
+		}
+		name := a.what + " " + strings.TrimSpace(string(all[len(all)-1][1]))
+		switch {
+		case site.Root == "":
+			return Fault(attest.CauseDependencies, "install "+name, fmt.Errorf("the build requires %s, which is not installed on this machine", name))
+		case p.Image != "":
+			return failure(attest.BuildFailed, "the build requires %s, which the image lacks; name another image in %s", name, project.FileName)
+		}
+		return failure(attest.BuildFailed, "the build requires %s, which the build environment lacks; add its Debian package to packages in %s", name, project.FileName)
+	}
+	return nil
+}
+
+// takeOutputs copies what the build file's outputs match to site.Out. The build's processes must be dead.
+func takeOutputs(ctx context.Context, job Job, site *Site, p *project.Project) error {
+	if !p.HasOutputs() {
+		return nil
+	}
+	scratch, err := os.OpenRoot(site.Build)
+	if err != nil {
+		return failure(attest.BuildFailed, "the build made its directory unreadable: %w", err)
+	}
+	defer scratch.Close()
+	built, err := scratch.OpenRoot(checkoutDir + "/.") // the dot keeps a named pipe from being opened
+	if err != nil {
+		return failure(attest.BuildFailed, "the build removed or replaced its checkout: %w", err)
+	}
+	defer built.Close()
+	paths, err := p.FindOutputs(built.FS(), job.Source, job.Version)
+	if err != nil {
+		return &Failure{Outcome: attest.BuildFailed, Err: err}
+	}
+	if len(paths) > attest.MaxArtifacts {
+		return failure(attest.BuildFailed, "more than %d output files", attest.MaxArtifacts)
+	}
+	left := int64(MaxOutputBytes)
+	for _, name := range paths {
+		size, err := copyOutput(ctx, built, name, site.Out, left)
+		if err != nil {
+			return err
+		}
+		left -= size
+	}
+	return nil
+}
+
+func copyOutput(ctx context.Context, built *os.Root, name, dir string, limit int64) (int64, error) {
+	from, err := built.Open(name)
+	if err != nil {
+		return 0, failure(attest.BuildFailed, "opening output: %w", err)
+	}
+	defer from.Close()
+	info, err := from.Stat()
+	if err != nil {
+		return 0, err
+	}
+	if info.Size() > limit {
+		return 0, failure(attest.BuildFailed, "outputs up to %q are larger than the limit", name)
+	}
+	// With O_EXCL, no link that the build has left there is followed.
+	to, err := os.OpenFile(path.Join(dir, path.Base(name)), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
+	switch {
+	case errors.Is(err, fs.ErrExist):
+		return 0, failure(attest.BuildFailed, "the output %q has the name of a file of the built-in rules; rename it in the command", name)
+	case errors.Is(err, fs.ErrPermission):
+		return 0, failure(attest.BuildFailed, "the build made its output directory read-only")
+	case err != nil:
+		return 0, fmt.Errorf("storing output: %w", err)
+	}
+	size, err := io.Copy(to, io.NewSectionReader(whileLasts(ctx, from), 0, info.Size()))
+	return size, errors.Join(err, to.Close())
+}
