@@ -14,11 +14,18 @@ func (a *app) submitCommand() *cobra.Command {
 	var s publisher.Source
 	var policyFile string
 	var after afterwards
-	cmd := &cobra.Command{
-		Use:   "submit ((PACKAGE-URL | DSC | BUILDINFO | DIRECTORY | RECIPE) --suite SUITE | --policy FILE)",
+	var cmd *cobra.Command
+	cmd = &cobra.Command{
+		Use:   "submit ((git+URL@TAG | PACKAGE-URL | DSC | BUILDINFO | DIRECTORY | RECIPE) --suite SUITE | --policy FILE)",
 		Short: "Request a release, or submit a signed policy",
 		Long: `Request that a release is rebuilt and signed, and print its id. The same request submitted twice is one
 release: it is safe to submit again after an error, and the command then prints the state of the release.
+
+A tag of a Git repository is named as git+https://example.org/hello.git@v1.2, as git+file:///PATH@TAG, or as
+DIRECTORY[@TAG] for a checkout, where the default is the tag at HEAD. The repository says what is built; try it
+with reprosign build. --source and --version must agree with it. With --commit, a tag that names another commit
+is refused. This requires --trust. If the commit has a release already, the command continues with that one; if
+that has failed, it requests a new one.
 
 A package that Debian has published is named by its package URL, with the name and version of the source or of
 the package. Everything else is taken from the archives that the policy names for the suite: the source, the
@@ -33,20 +40,23 @@ archives, if there are any. For pacman, name a directory with the PKGBUILD and i
 
 Everything else needs a recipe, in JSON or YAML. If you do not give --source, --version or --arch, they are
 taken from the .dsc, or from the Go module in the recipe. The .dsc of a recipe is read if it is in the same
-directory.
+directory. A source without URL is read from there too, and uploaded.
 
 --claim names the files of your own build. Then the release is signed only if the rebuilders get the same
 bytes. The coordinator keeps your claim secret until the release is decided. Add --claim-public if the files
 are public already: rebuilders could copy them instead of building, and the evidence will say so.
 
 --policy submits a policy that enough admins have signed. If it changes the log's key, use reprosign log switch.`,
-		Example: `  reprosign submit pkg:deb/debian/hello@2.10-5 --suite stable --wait
+		Example: `  reprosign submit git+https://example.org/hello.git@v1.2 --suite releases --wait --out dist
+  reprosign submit pkg:deb/debian/hello@2.10-5 --suite stable --wait
   reprosign submit hello_2.10-3.dsc --suite stable --url-base https://deb.example.org/pool/h/hello --wait
   reprosign submit hello.json --suite stable --source hello --version 2.10-3 --arch amd64 --claim hello_2.10-3_amd64.deb
   reprosign submit --policy policy-2.json`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: a.do(func(ctx context.Context, args []string) error {
 			switch {
+			case cmd.Flags().Changed("commit") && s.Commit == "": // a variable that is not set must not turn the check off
+				return failure.Usagef("--commit is empty")
 			case len(args) == 1 && s.Name+policyFile != "":
 				return failure.Usagef("%s and %s are both given; submit one", args[0], s.Name+policyFile)
 			case len(args) == 1:
@@ -54,7 +64,7 @@ are public already: rebuilders could copy them instead of building, and the evid
 			case policyFile != "":
 				return a.submitPolicy(ctx, policyFile, after.output)
 			case s.Name == "":
-				return failure.Usagef("nothing to submit: name a package URL, a .dsc, a .buildinfo or a recipe, or give --policy")
+				return failure.Usagef("nothing to submit: name a Git tag, a package URL, a .dsc, a .buildinfo or a recipe, or give --policy")
 			}
 			return a.submit(ctx, s, after)
 		}),
@@ -65,11 +75,12 @@ are public already: rebuilders could copy them instead of building, and the evid
 	f.StringVar(&s.Statement.Version, "version", "", "version")
 	f.StringVar(&s.Statement.Architecture, "arch", "", "architecture, named as in the policy")
 	f.StringVar(&s.Name, "recipe", "", "file with the recipe, JSON or YAML; - is standard input")
+	f.StringVar(&s.Commit, "commit", "", "full id of the commit that the Git tag must name")
 	debianFlags(cmd, &s.Debian, "default the directory of the .dsc")
 	archiveFlags(cmd, &s.Archives)
-	f.BoolVar(&s.NoEnvironment, "no-environment", false, "build a .dsc with what the rebuilders have installed")
+	f.BoolVar(&s.NoEnvironment, "no-environment", false, "build a tag or a .dsc with what the rebuilders have installed")
 	f.StringVar(&s.Inputs, "inputs", "", "file that describes the build inputs, for example a .buildinfo")
-	f.StringArrayVar(&s.Claim, "claim", nil, "file of your own build; may be given several times")
+	f.StringArrayVar(&s.Claim, "claim", nil, "file of your own build, a pattern for such files, or their directory; may be given several times")
 	f.StringVar(&s.ClaimSet, "claim-set", "", "file with the artifact set of your own build, in canonical JSON")
 	f.BoolVar(&s.Statement.ClaimPublic, "claim-public", false, "the files that you claim are public already")
 	f.StringVar(&policyFile, "policy", "", "signed policy to submit")
@@ -90,6 +101,11 @@ func (a *app) submit(ctx context.Context, s publisher.Source, after afterwards) 
 	prepared, err := c.Prepare(s)
 	if err != nil {
 		return err
+	}
+	if prepared.IsTag() && c.Trust.Policy == nil {
+		if c.Trust, err = a.trust(); err != nil {
+			return err
+		}
 	}
 	if err := a.connectClient(ctx, c, prepared.NeedsPolicy(a.settings.Trust != "")); err != nil {
 		return err

@@ -15,6 +15,9 @@ import (
 	"github.com/reprosign/reprosign/attest/repoindex"
 )
 
+// ErrNotInstallable is wrapped by errors about named packages that the archives lack, or that conflict.
+var ErrNotInstallable = errors.New("the required packages cannot be installed")
+
 // PackageEnvironment returns the environment with the essential packages, the named ones and all
 // that these depend on, each in the newest version of the archives for apt. Recommended packages
 // and build-essential are not installed unless they are named. [CheckPackages] has the syntax.
@@ -32,12 +35,12 @@ func PackageEnvironment(ctx context.Context, c Config, packages []string) (*Envi
 		return nil, err
 	}
 	wanted := askingFor(packages)
-	if err := p.lacks(wanted); err != nil {
-		return nil, fmt.Errorf("%s, for %s: %w", a, a.config.Architecture, err)
+	var chosen []*binary
+	if err = p.lacks(wanted); err == nil {
+		chosen, err = p.forSource(wanted)
 	}
-	chosen, err := p.forSource(wanted)
 	if err != nil {
-		return nil, fmt.Errorf("%s, for %s: %w", a, a.config.Architecture, err)
+		return nil, fmt.Errorf("%w from %s for %s: %w", ErrNotInstallable, a, a.config.Architecture, err)
 	}
 	return a.environmentOf(chosen)
 }

@@ -44,7 +44,7 @@ func (c *Client) Retry(ctx context.Context, release attest.Digest) (Submitted, e
 
 // adviceOnUploads says how to request a failed release again together with its files.
 func adviceOnUploads(r attest.Recipe) string {
-	if r.Backend == "git" {
+	if r.Backend == attest.GitBackend {
 		return "run the same reprosign submit command again, which makes a new request"
 	}
 	return "use reprosign submit again; for a recipe or a .dsc, add --inputs with any new file, which makes a new request"

@@ -2,24 +2,29 @@ package publisher
 
 import (
 	"context"
+	"os"
+	"strings"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/archive"
 	"github.com/reprosign/reprosign/internal/failure"
+	"github.com/reprosign/reprosign/internal/gitsource"
 	"github.com/reprosign/reprosign/internal/recipe"
 	"github.com/reprosign/reprosign/internal/userfile"
 )
 
 // Source says what is to be built, and what the publisher claims about it.
 type Source struct {
-	// Name is a recipe ("-" is standard input), a .dsc, or a published package as
-	// [archive.ParseTarget] takes it.
+	// Name is a recipe ("-" is standard input), a .dsc, a published package as
+	// [archive.ParseTarget] takes it, or a tag as [gitsource.ParseTarget] takes it.
 	Name string
+	// Commit, if set, is the id of the commit that the tag must name.
+	Commit string
 	// Statement has the suite. Its source, version and architecture may be empty if Name says them.
 	Statement attest.Request
 	Debian    recipe.DebianOptions
 	Archives  ArchiveOptions
-	// NoEnvironment has a .dsc built with what the rebuilders have installed, and not with
+	// NoEnvironment has a .dsc or a tag built with what the rebuilders have installed, and not with
 	// packages from the suite's archives.
 	NoEnvironment bool
 
@@ -34,15 +39,19 @@ type Prepared struct {
 	Claimed []string
 
 	source    Source
-	published *archive.Target // nil for a recipe or a .dsc
-	request   Request         // for a recipe or a .dsc
+	published *archive.Target   // if it is a published package
+	tag       *gitsource.Target // if it is a tag
+	request   Request           // for a recipe or a .dsc
 }
 
 // NeedsPolicy reports whether [Client.SubmitSource] needs Client.Policy, to find the suite's
-// archives. A published package always does. A .dsc uses them if the publisher has a trust file.
+// archives. A published package and a tag always do. A .dsc uses them if the publisher has a trust file.
 func (p *Prepared) NeedsPolicy(hasTrust bool) bool {
-	return p.published != nil || hasTrust && p.takesEnvironment()
+	return p.published != nil || p.tag != nil || hasTrust && p.takesEnvironment()
 }
+
+// IsTag reports whether the source is a Git tag. [Client.SubmitSource] then needs Client.Trust too.
+func (p *Prepared) IsTag() bool { return p.tag != nil }
 
 func (p *Prepared) takesEnvironment() bool {
 	return recipe.IsDSC(p.source.Name) && !p.source.NoEnvironment
@@ -55,15 +64,28 @@ func (c *Client) Prepare(s Source) (*Prepared, error) {
 	}
 	s.Statement.Publisher = c.Name
 	p := &Prepared{source: s}
+	// A directory with a PKGBUILD is often a checkout too.
+	published := archive.IsTarget(s.Name) && !strings.HasPrefix(s.Name, "git+")
+	tag := !published && gitsource.IsTarget(s.Name)
 	var err error
-	if archive.IsTarget(s.Name) {
+	if !published {
+		if p.Claimed, err = claimedPaths(s.Claim); err != nil {
+			return nil, err
+		}
+		p.source.Claim = p.Claimed
+	}
+	switch {
+	case tag:
+		p.tag, err = s.gitTarget()
+	case s.Commit != "":
+		err = failure.Usagef("--commit is for a Git tag; %s is not git+URL@TAG or a checkout", s.Name)
+	case published:
 		if s.Inputs != "" { // no error: released versions accept the flag
 			c.Progress.Warnf("--inputs is ignored for %s; it is for a .dsc or a recipe", s.Name)
 		}
 		p.published, err = s.target()
-	} else if p.Claimed, err = claimedPaths(s.Claim); err == nil {
-		s.Claim = p.Claimed
-		p.request, err = c.localRequest(s)
+	default:
+		p.request, err = c.localRequest(p.source)
 	}
 	if err != nil {
 		return nil, err
@@ -89,13 +111,28 @@ func (s Source) target() (*archive.Target, error) {
 // localRequest returns the request for a recipe or a .dsc.
 func (c *Client) localRequest(s Source) (Request, error) {
 	r := Request{Statement: s.Statement}
+	if info, err := os.Stat(s.Name); err == nil && info.IsDir() {
+		return r, failure.Usagef("%s is a directory, but not the top of a Git checkout, and has no PKGBUILD", s.Name)
+	}
+	if strings.Contains(s.Name, "://") {
+		return r, failure.Usagef("a URL cannot be submitted as it is; name a tag of a repository as git+https://example.org/hello.git@v1.2")
+	}
 	err := recipe.Load(&r.Statement, s.Name, s.Debian)
 	if err != nil {
 		return r, failure.New(failure.Usage, err)
 	}
+	if err := c.complete(&r, s); err != nil {
+		return r, err
+	}
+	r.Files, err = sourcesBeside(s.Name, r.Statement.Recipe, s.Archives.Cache)
+	return r, err
+}
+
+// complete adds the inputs and the claim of a source to its request, and checks the result.
+func (c *Client) complete(r *Request, s Source) (err error) {
 	if s.Inputs != "" {
 		if r.Statement.Inputs, err = userfile.Digest(s.Inputs); err != nil {
-			return r, err
+			return err
 		}
 	}
 	switch {
@@ -105,13 +142,10 @@ func (c *Client) localRequest(s Source) (Request, error) {
 		r.Claim, err = c.claimSet(r.Statement, s.ClaimSet)
 	}
 	if err != nil {
-		return r, err
+		return err
 	}
-	if _, err = c.statementOf(r); err != nil {
-		return r, err
-	}
-	r.Files, err = sourcesBeside(s.Name, r.Statement.Recipe, s.Archives.Cache)
-	return r, err
+	_, err = c.statementOf(*r)
+	return err
 }
 
 // Batch is the releases that were requested together.
@@ -129,6 +163,10 @@ func (c *Client) SubmitSource(ctx context.Context, p *Prepared) (Batch, error) {
 	defer c.Progress.Idle()
 	if p.published != nil {
 		return c.submitPublished(ctx, p.source, *p.published)
+	}
+	if p.tag != nil {
+		submitted, err := c.submitGit(ctx, p.source, *p.tag)
+		return Batch{Releases: []Submitted{submitted}}, err
 	}
 	s, r := p.source, p.request
 	if p.takesEnvironment() && c.Policy != nil {

@@ -1,5 +1,5 @@
 // Package recipe reads the recipes that people write, and makes recipes for Debian source
-// packages and Go modules.
+// packages, Go modules and Git tags.
 package recipe
 
 import (

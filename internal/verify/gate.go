@@ -18,7 +18,7 @@ type Expected struct {
 
 // check returns why a request is not an expected one.
 func (e Expected) check(q attest.Request) error {
-	if q.Recipe.Backend == "git" && e.Version == q.Recipe.Parameters["tag"] {
+	if g, ok := q.Recipe.Git(); ok && e.Version == g.Tag {
 		e.Version = q.Version
 	}
 	for _, c := range []struct{ what, found, want string }{{"suite", q.Suite, e.Suite}, {"source", q.Source, e.Source}, {"version", q.Version, e.Version}} {

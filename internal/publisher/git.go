@@ -1,0 +1,157 @@
+package publisher
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"runtime"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/packaging"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/failure"
+	"github.com/reprosign/reprosign/internal/fetch"
+	"github.com/reprosign/reprosign/internal/gitsource"
+	"github.com/reprosign/reprosign/internal/project"
+	"github.com/reprosign/reprosign/internal/recipe"
+	"github.com/reprosign/reprosign/internal/words"
+)
+
+// gitTarget returns the tag that the source names.
+func (s Source) gitTarget() (*gitsource.Target, error) {
+	if s.Debian != (recipe.DebianOptions{}) {
+		return nil, failure.Usagef("--url-base, --build and --build-options are for a .dsc; a repository says in %s how it is built", project.FileName)
+	}
+	t, err := gitsource.ParseTarget(s.Name)
+	return &t, failure.New(failure.Usage, err)
+}
+
+// submitGit requests the release of a tag, unless there is one already. First it makes the checks
+// that the agents will make, so that nothing is uploaded for a request that they would refuse.
+func (c *Client) submitGit(ctx context.Context, s Source, t gitsource.Target) (Submitted, error) {
+	suite, err := c.gitSuite(s.Statement.Suite)
+	if err != nil {
+		return Submitted{}, err
+	}
+	dir, err := os.MkdirTemp("", "reprosign-git-")
+	if err != nil {
+		return Submitted{}, fmt.Errorf("creating a directory for the packs: %w", err)
+	}
+	defer func() { _ = os.RemoveAll(dir) }()
+	g, err := recipe.FromGit(ctx, t, dir, c.gitOptions(s, suite))
+	if err != nil {
+		return Submitted{}, err
+	}
+	defer g.Close()
+
+	r := Request{Statement: s.Statement}
+	q := &r.Statement
+	q.Source, q.Version, q.Architecture, q.Recipe = g.Source, g.Version, g.Architecture, g.Recipe
+	if err := c.admitGit(*q, suite, g); err != nil {
+		return Submitted{}, err
+	}
+	if err := c.complete(&r, s); err != nil {
+		return Submitted{}, err
+	}
+	withPackages := g.Image == "" && !s.NoEnvironment
+	if existing, err := c.continueGit(ctx, &r, withPackages); existing != nil || err != nil {
+		return *cmp.Or(existing, &Submitted{}), err
+	}
+	if withPackages {
+		if err := c.addPackages(ctx, s, *q, g); err != nil {
+			return Submitted{}, err
+		}
+	}
+	q.Recipe, r.Files = g.Recipe, uploadsOf(g.Files)
+	c.Progress.Wait("for the coordinators to store the request and its files")
+	submitted, err := c.Submit(ctx, r)
+	if bus.KindOf(err) == bus.KindConflict { // this version was requested with another commit
+		err = failure.New(failure.Refused, err)
+	}
+	return submitted, err
+}
+
+// gitSuite returns a suite of the policy, if it builds from Git.
+func (c *Client) gitSuite(name string) (*policy.Suite, error) {
+	suite, err := c.Policy.Suite(name)
+	if err != nil {
+		return nil, failure.Advise(failure.New(failure.Denied, err), "the admins add it with: reprosign suite add %s --git", name)
+	}
+	if !slices.Contains(suite.Backends, attest.GitBackend) {
+		return nil, failure.Advise(failure.Newf(failure.Denied, "suite %s does not build with the back-end git", name),
+			"name another suite; the admins add one with: reprosign suite add NAME --git")
+	}
+	return suite, nil
+}
+
+func (c *Client) gitOptions(s Source, suite *policy.Suite) recipe.GitOptions {
+	q := s.Statement
+	// Files for all architectures are built on some machine too, and the request names that.
+	if q.Architecture == "" || packaging.Architecture(q.Architecture) == packaging.Independent {
+		q.Architecture = project.Architecture(&c.Policy.Policy, suite, packaging.Architecture(runtime.GOARCH))
+	}
+	return recipe.GitOptions{
+		Fetch: gitsource.Options{Commit: s.Commit, Progress: waitingLines(c.Progress)},
+		Plan:  project.Options{Source: q.Source, Version: q.Version, Architecture: q.Architecture, Fetch: fetch.Client{Waiting: c.Progress.Wait}},
+	}
+}
+
+// waitingLines reports each line that is written to it as a reason to wait.
+type waitingLines Progress
+
+// Write implements [io.Writer].
+func (w waitingLines) Write(text []byte) (int, error) {
+	for line := range strings.Lines(string(text)) {
+		Progress(w).Wait(strings.TrimSpace(line))
+	}
+	return len(text), nil
+}
+
+// admitGit says what will be built, and refuses it if the policy does.
+func (c *Client) admitGit(q attest.Request, suite *policy.Suite, g *recipe.Git) error {
+	source := g.Checked
+	c.Progress.Hintf("repository %s, tag %s, commit %s", source.Repository, source.Tag, source.Commit)
+	if source.Dirty {
+		c.Progress.Warnf("the checkout has changes that are not committed; they are not part of the release")
+	}
+	if err := c.Policy.Admit(q); err != nil {
+		return failure.Advise(failure.New(failure.Denied, err), "nothing was requested; only the admins can change the policy, with reprosign policy edit")
+	}
+	if keys := suite.TagKeys(q.Source); keys != nil {
+		key, err := source.VerifyTag(keys)
+		if err != nil {
+			return failure.Advise(failure.Newf(failure.Denied, "suite %s requires a signed tag for %s: %w", suite.Name, q.Source, err),
+				"sign the tag (git tag --sign) with %s; the admins can add another key to the policy", anyOf(keys))
+		}
+		c.Progress.Hintf("the tag is signed by %v", key)
+	}
+	c.Progress.Hintf("%s %s: rebuilders for %s build %s", q.Source, q.Version, q.Architecture, g.Builds)
+	return checkUploadSize(source.Packs)
+}
+
+func anyOf(keys []policy.TagKey) string {
+	names := make([]string, len(keys))
+	for i, k := range keys {
+		names[i] = k.String()
+	}
+	return words.Or(names)
+}
+
+// addPackages pins the build environment, from the archives of the suite.
+func (c *Client) addPackages(ctx context.Context, s Source, q attest.Request, g *recipe.Git) error {
+	conf, err := c.ArchiveConfig(q, s.Archives)
+	if errors.Is(err, ErrNoArchives) {
+		return failure.Advise(failure.New(failure.Denied, err),
+			"the admins list archives in the policy; without them, name an image in %s, or give --no-environment to build with what the rebuilders have installed", project.FileName)
+	}
+	if err != nil {
+		return err
+	}
+	c.Progress.Wait("for the package lists of the suite's archives")
+	return g.AddEnvironment(ctx, conf)
+}

@@ -1,0 +1,143 @@
+package publisher
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/buildenv"
+	"github.com/reprosign/reprosign/attest/packaging"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/failure"
+	"github.com/reprosign/reprosign/internal/lookup"
+)
+
+// earlier is a release of the same commit that was requested before.
+type earlier struct {
+	status  *bus.ReleaseStatus
+	request attest.Request
+}
+
+// continueGit returns the release that stands for a request already, or nil.
+//
+// The same command does not always make the same request: packs differ between machines, and the
+// archives change. A second release could get other bytes, and would then conflict with the first
+// over their names. If all earlier releases have failed, continueGit makes the request differ from
+// theirs, so that it opens a new one.
+func (c *Client) continueGit(ctx context.Context, r *Request, withPackages bool) (*Submitted, error) {
+	all, err := c.earlierReleases(ctx, r.Statement)
+	if err != nil {
+		return nil, fmt.Errorf("looking for an earlier release of this commit: %w", err)
+	}
+	var claim attest.Digest
+	if r.Claim != nil {
+		claim = r.Claim.Digest()
+	}
+	decided := func(e earlier) bool { return bus.Reached(e.status.State, "agreed") }
+	alike := func(e earlier) bool {
+		hasPackages := slices.ContainsFunc(e.request.Recipe.Sources, func(s attest.Source) bool { return s.Name == buildenv.SourceName })
+		return e.request.Publisher == c.Name && e.request.Claim == claim && hasPackages == withPackages
+	}
+	for _, stands := range []func(earlier) bool{
+		func(e earlier) bool { return decided(e) && (r.Claim == nil || e.request.Claim == claim) },
+		func(e earlier) bool { return e.status.State == "signed" }, // with another claim, which is compared below
+		func(e earlier) bool { return !e.status.Final && alike(e) },
+		// A job that is restarted must not undo a withdrawal.
+		func(e earlier) bool { return e.status.State == "withdrawn" && (alike(e) || e.status.LogIndex != nil) },
+	} {
+		if at := slices.IndexFunc(all, stands); at >= 0 {
+			e := all[at]
+			if r.Claim != nil && e.request.Claim != claim && e.status.State == "signed" {
+				err = c.confirm(ctx, e.status, r.Claim)
+			}
+			if err != nil {
+				return nil, err
+			}
+			c.Progress.Hintf("this commit was requested at %v; continuing with that release", e.status.Opened)
+			return &Submitted{Statement: e.request, Request: e.status.Request, Release: e.status.Release, Attempt: e.status.Attempt}, nil
+		}
+	}
+	return nil, c.followFailed(&r.Statement, all)
+}
+
+// earlierReleases returns the newest attempt at each request for the same release and commit, newest first.
+func (c *Client) earlierReleases(ctx context.Context, q attest.Request) ([]earlier, error) {
+	var all []earlier
+	for page := (bus.ListRequest{Suite: q.Suite, Source: q.Source}); ; {
+		listed, err := c.Conn.ListReleases(ctx, page)
+		if err != nil {
+			return nil, err
+		}
+		for _, s := range listed {
+			page.Opened, page.Release = s.Opened, s.Release
+			if s.Version != q.Version {
+				continue
+			}
+			o, err := askOpened(ctx, c.Conn, s.Release)
+			if err != nil {
+				return nil, err
+			}
+			e := earlier{status: o.status}
+			if e.request, err = attest.ParseRequest(o.request.Payload); err != nil {
+				return nil, err
+			}
+			e.status.Request = o.request.Digest() // what the evidence must be about
+			if o.status.Newest == s.Release && sameCommit(e.request, q) {
+				all = append(all, e)
+			}
+		}
+		if len(listed) < bus.MaxList {
+			return all, nil
+		}
+	}
+}
+
+// sameCommit reports whether two requests are for the same release of the same commit.
+func sameCommit(a, b attest.Request) bool {
+	x, ok := a.Recipe.Git()
+	y, _ := b.Recipe.Git()
+	return ok && x.Commit == y.Commit && a.Suite == b.Suite && a.Source == b.Source && a.Version == b.Version &&
+		packaging.Architecture(a.Architecture) == packaging.Architecture(b.Architecture)
+}
+
+// confirm compares a claim with the verified evidence of a release that was signed without it.
+func (c *Client) confirm(ctx context.Context, s *bus.ReleaseStatus, claim *attest.Claim) error {
+	report, _, err := c.verifyRelease(ctx, lookup.Submitted(s.Release, s.Request), s)
+	if err != nil {
+		return err
+	}
+	if claim.Files == nil {
+		if claim.Set != report.Verdict.Set {
+			err = fmt.Errorf("its artifact set is %v, not %v", report.Verdict.Set, claim.Set)
+		}
+	} else if at := slices.IndexFunc(*claim.Files, func(a attest.Artifact) bool { return report.Covers(a) != nil }); at >= 0 {
+		err = fmt.Errorf("your %s is not one of its files", (*claim.Files)[at].Name)
+	}
+	if err != nil {
+		return failure.Advise(failure.Newf(failure.Refused, "this commit is signed already, as release %v, and %w", s.Release, err),
+			"your build gave other files than the rebuilders; publish theirs (reprosign fetch %v), or tag a new version", s.Release)
+	}
+	return nil
+}
+
+// followFailed sets the inputs of a request to a description of the releases that have ended
+// unsigned, if there are any. It depends on nothing else, so two runs open one release.
+func (c *Client) followFailed(q *attest.Request, all []earlier) error {
+	all = slices.DeleteFunc(all, func(e earlier) bool { return !lookup.Describe(e.status).EndedUnsigned() })
+	if len(all) == 0 {
+		return nil
+	}
+	c.Progress.Hintf("release %v of this commit was not signed (%s); requesting a new one", all[0].status.Release, all[0].status.State)
+	var failed []string
+	for _, e := range all {
+		failed = append(failed, e.status.Request.String())
+	}
+	slices.Sort(failed)
+	description, err := attest.MarshalCanonical(struct {
+		Failed []string      `json:"failed"`
+		Inputs attest.Digest `json:"inputs,omitzero"`
+	}{failed, q.Inputs})
+	q.Inputs = attest.SHA256(description)
+	return err
+}
