@@ -109,6 +109,12 @@ linters:
           deny:
             - {pkg: github.com/ulikunitz/xz, desc: "attest/packaging, attest/repoindex and internal/lookalike bound the memory that it takes"}
 
+        image:
+          files: ["$all", "!${config-path}/internal/image/**"]
+          deny:
+            - {pkg: github.com/moby/go-archive, desc: "it has no limits and keeps privileges; internal/image filters what it gets"}
+            - {pkg: oras.land/oras-go, desc: "only internal/image talks to container registries"}
+
         bus:
           files: ["$all", "!${config-path}/internal/bus/**"]
           deny:

@@ -26,12 +26,14 @@ var owners = map[string][]string{
 	"filippo.io/mldsa":                       {"attest"},
 	"github.com/ProtonMail/go-crypto":        {"attest/openpgp"},
 	"github.com/jackc/pgx/v5":                {"coordinator/store"},
+	"github.com/moby/go-archive":             {"internal/image"},
 	"github.com/nats-io/nats-server/v2":      {"internal/box"},
 	"github.com/nats-io/nats.go":             {"internal/bus"},
 	"github.com/pressly/goose/v3":            {"coordinator/store", "migrations"},
 	"github.com/spf13/cobra":                 {"cmd", "internal/program"},
 	"github.com/spf13/pflag":                 {"cmd", "internal/config", "internal/program"},
 	"github.com/ulikunitz/xz":                {"attest/packaging", "attest/repoindex", "internal/lookalike"},
+	"oras.land/oras-go/v2":                   {"internal/image"},
 	"os/exec":                                {"cmd/reprosign-demo", "internal/box", "internal/process", "rebuilder/backend", "rebuilder/sandbox"},
 	module + "/internal/box/boxtest":         {}, // tests alone
 	module + "/monitor/monitortest":          {},
@@ -39,6 +41,7 @@ var owners = map[string][]string{
 	module + "/signer/nethsm/nethsmtest":     {"cmd/reprosign-demo", "cmd/reprosign-softhsm"},
 	module + "/internal/archive/archivetest": {}, // tests alone
 	module + "/internal/archive/pacmantest":  {},
+	module + "/internal/image/imagetest":     {},
 	module + "/internal/fetch/fetchtest":     {},
 }
 
