@@ -220,6 +220,10 @@ var causes = map[attest.Cause]string{
 	attest.CauseRestart:       "the agent was stopped during the build",
 }
 
+// lacksGit is the remedy that an agent names if it is too old for the back-end git, or has no
+// build environments. No setting has the back-end's name, so these words would not help.
+const lacksGit = "configure the back-end " + attest.GitBackend
+
 // failure says why a report gives no artifacts, who has to do what, and when
 // the agent tries again.
 func (t *tally) failure(report *Vote, all bool) string {
@@ -237,15 +241,24 @@ func (t *tally) failure(report *Vote, all bool) string {
 		}
 	case attest.Built:
 	}
+	requested, found := report.Environment[attest.EnvironmentRequested], report.Environment[attest.EnvironmentFound]
+	remedy := report.Environment[attest.EnvironmentRemedy]
+	if t.c.Request.Recipe.Backend == attest.GitBackend {
+		if cause == "" && requested == "" {
+			cause = found // what is wrong with the tag or the tree, which is no secret
+		}
+		if remedy == lacksGit {
+			remedy = "upgrade the agent to a version with the back-end git, and let it install build environments (packages.dir)"
+		}
+	}
 	if cause != "" {
 		said += ": " + cause
 	}
 	var more []string
-	requested, found := report.Environment[attest.EnvironmentRequested], report.Environment[attest.EnvironmentFound]
 	if all && requested != "" && found != "" {
 		more = append(more, "requested: "+requested, "found: "+found)
 	}
-	if remedy := report.Environment[attest.EnvironmentRemedy]; remedy != "" {
+	if remedy != "" {
 		more = append(more, "fix: "+remedy)
 	}
 	if again := report.Again(); !again.IsZero() {

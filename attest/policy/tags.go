@@ -105,13 +105,18 @@ func (r *TagRule) HasAll(keys []TagKey) bool {
 	return len(keys) > 0 && !slices.ContainsFunc(keys, func(k TagKey) bool { return !slices.ContainsFunc(r.Keys, k.Equal) })
 }
 
-var imageReference = regexp.MustCompile(`^[A-Za-z0-9\[][A-Za-z0-9._:/\[\]-]*@sha256:[0-9a-f]{64}$`)
+// A label of a host name, and a part of a repository's name in the OCI distribution specification.
+const hostLabel, namePart = `[a-z0-9]+(-+[a-z0-9]+)*`, `[a-z0-9]+((\.|_|__|-+)[a-z0-9]+)*`
 
-// CheckImage returns nil if reference names a container image as NAME@sha256:DIGEST in at
-// most [MaxImageReference] bytes, else an error that wraps [attest.ErrMalformed].
+var imageReference = regexp.MustCompile(`^(localhost|` + hostLabel + `(\.` + hostLabel + `)+|\[[0-9a-f:]+\])(:[0-9]{1,5})?` +
+	`(/` + namePart + `)+(:[A-Za-z0-9_][A-Za-z0-9_.-]{0,127})?@sha256:[0-9a-f]{64}$`)
+
+// CheckImage returns nil if reference names a container image as REGISTRY/NAME[:TAG]@sha256:DIGEST
+// in at most [MaxImageReference] bytes, else an error that wraps [attest.ErrMalformed].
 func CheckImage(reference string) error {
 	if len(reference) > MaxImageReference || !imageReference.MatchString(reference) {
-		return malformed("image %q: expected NAME@sha256:DIGEST with the digest of one platform's manifest, because a tag can be moved", clip(reference))
+		return malformed("image %q: expected REGISTRY/NAME@sha256:DIGEST, because a tag can be moved; "+
+			"skopeo inspect --format '{{.Name}}@{{.Digest}}' docker://NAME:TAG prints it", clip(reference))
 	}
 	return nil
 }

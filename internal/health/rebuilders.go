@@ -55,6 +55,9 @@ func ofRebuilders(p *policy.Policy, s *policy.Suite, online func(string) bool, n
 	}
 	if fewest < s.Threshold {
 		f.Level, f.Advice = Problem, "ask their operators to run `reprosign doctor`; releases wait until their deadline"
+		if format := p.Format(); format > 1 {
+			f.Advice += fmt.Sprintf("; an agent that is too old for policy format %d halts, and needs an upgrade", format)
+		}
 	}
 	return f
 }

@@ -5,6 +5,7 @@
 package policydiff
 
 import (
+	"cmp"
 	"fmt"
 	"reflect"
 	"slices"
@@ -168,6 +169,10 @@ func nameOf(item reflect.Value, at int) string {
 	switch v := item.Interface().(type) {
 	case attest.VerifierKey:
 		return v.Name()
+	case policy.TagRule:
+		return v.Source
+	case policy.TagKey:
+		return cmp.Or(v.Fingerprint(), v.String())
 	case policy.Certificate:
 		return strings.TrimSpace(fmt.Sprintf("%s for %s %s", v.Fingerprint, v.Use, v.Index))
 	}

@@ -29,6 +29,8 @@ func fill(t *testing.T, v reflect.Value, n int) {
 	switch p := v.Addr().Interface().(type) {
 	case *attest.VerifierKey:
 		*p = evidencetest.Ed25519Key(t, fmt.Sprint("role", n), "holder").VerifierKey
+	case *policy.TagKey:
+		*p = evidencetest.TagKey(fmt.Sprint(n))
 	case *attest.Digest:
 		*p = attest.Digest{byte(n)}
 	case *attest.IndexRule:
@@ -61,7 +63,7 @@ func fill(t *testing.T, v reflect.Value, n int) {
 // eachMember calls f for every member below v, lists included.
 func eachMember(v reflect.Value, path string, f func(path string, v reflect.Value)) {
 	switch {
-	case v.Kind() == reflect.Struct && v.Type() != reflect.TypeFor[attest.VerifierKey]():
+	case v.Kind() == reflect.Struct && v.Type() != reflect.TypeFor[attest.VerifierKey]() && v.Type() != reflect.TypeFor[policy.TagKey]():
 		for field, value := range v.Fields() {
 			eachMember(value, strings.TrimPrefix(path+"."+field.Name, "."), f)
 		}
@@ -106,16 +108,18 @@ func directions() map[string][2]bool {
 	for direction, paths := range map[[2]bool]string{
 		{false, false}: `Serial Previous Issued Expires SLSAProperties Suites[].KeepPackages Witnesses.Keys[].URL`,
 		{false, true}: `Admins.Threshold Stolen Witnesses.Quorum Rebuilders[].ValidFrom
-			Suites[].Threshold Suites[].Settle Suites[].MinIsolation Suites[].Indexes[].Rule`,
+			Suites[].Tags Suites[].Threshold Suites[].Settle Suites[].MinIsolation Suites[].Indexes[].Rule`,
 		{true, false}: `Insecure Stolen[].Since Admins.Keys Coordinators Signers Witnesses.Keys
 			Archives Archives[].Components Archives[].Keys Archives[].URLs Archives[].With
 			Publishers Publishers[].Quota Publishers[].Sources Publishers[].Suites Rebuilders Rebuilders[].Architectures Rebuilders[].ValidUntil
 			Suites Suites[].Archives Suites[].Backends Suites[].Deadline Suites[].Kinds Suites[].MaxCheckpointAge Suites[].MaxDissent
+			Suites[].Images Suites[].Tags[].Keys
 			Suites[].Rebuilders Suites[].Recipes Suites[].Retries Suites[].Certificates Suites[].Certificates[].Shared Suites[].Indexes
 			Suites[].Indexes[].Also Suites[].Indexes[].Publishers Suites[].Indexes[].Unchecked Suites[].Indexes[].Validity`,
 		{true, true}: `LinkKey Stolen[].Key Log.Key Log.Operator Log.Origin Admins.Keys[] Witnesses.Keys[].Key Witnesses.Keys[].Operator
 			Coordinators[].Key Coordinators[].NATS Signers[].Key Signers[].NATS Publishers[].Key Publishers[].NATS
 			Rebuilders[].Key Rebuilders[].NATS Rebuilders[].Operator Archives[].Format Archives[].Name Archives[].Release Archives[].Snapshots
+			Suites[].Tags[].Source Suites[].Tags[].Keys[]
 			Suites[].Mode Suites[].Name Suites[].Certificates[].Fingerprint Suites[].Certificates[].Index Suites[].Certificates[].Use
 			Suites[].Indexes[].Architecture Suites[].Indexes[].Format Suites[].Indexes[].Name Suites[].Indexes[].PublishedAs`,
 	} {
@@ -223,8 +227,12 @@ func TestChangesAreJudgedByWhatTheyPermit(t *testing.T) {
 			[]string{"archive word1: urls now has the order b, a"},
 		},
 		"an earlier format": {
-			func(p *policy.Policy) { p.Stolen, p.Witnesses = nil, policy.Witnesses{} },
-			func(p *policy.Policy) { p.Stolen, p.Witnesses, p.Suites[0].Indexes = nil, policy.Witnesses{}, nil },
+			func(p *policy.Policy) {
+				p.Stolen, p.Witnesses, p.Suites[0].Tags, p.Suites[0].Images = nil, policy.Witnesses{}, nil, nil
+			},
+			func(p *policy.Policy) {
+				p.Stolen, p.Witnesses, p.Suites[0].Tags, p.Suites[0].Images, p.Suites[0].Indexes = nil, policy.Witnesses{}, nil, nil, nil
+			},
 			[]string{"suite word1: index word1 is removed", "format changes from 3 to 2, which all programs must support"},
 		},
 	} {
@@ -237,6 +245,32 @@ func TestChangesAreJudgedByWhatTheyPermit(t *testing.T) {
 		}
 		if diff := cmp.Diff(test.want, lines(Compare(before, after))); diff != "" {
 			t.Errorf("%s (-want +got):\n%s", name, diff)
+		}
+	}
+}
+
+func TestTagKeysAreShownByFingerprintAndUserID(t *testing.T) {
+	t.Parallel()
+	ann := evidencetest.Certify(t, "ann")
+	with := func(rules ...policy.TagRule) *policy.Policy {
+		p := filled(t)
+		p.Suites[0].Tags = rules
+		return p
+	}
+	all, hello := evidencetest.TagRule("*", "bob"), policy.TagRule{Source: "hello", Keys: []policy.TagKey{{OpenPGP: ann.Binary()}}}
+	const trustPacket = "\xb0\x02\x00\x00" // other bytes, the same key
+	renewed := policy.TagRule{Source: "hello", Keys: []policy.TagKey{{OpenPGP: []byte(string(ann.Binary()) + trustPacket)}}}
+	for name, c := range map[string]struct {
+		before, after *policy.Policy
+		first         string
+	}{
+		"the first rule":  {with(), with(hello), "suite word1: tag rule hello is new"},
+		"a narrower rule": {with(all), with(all, hello), "! suite word1: tag rule hello is new"},
+		"a renewed key":   {with(hello), with(renewed), "! suite word1, tag rule hello: key " + ann.Fingerprint() + " changes from"},
+	} {
+		shown := strings.Join(lines(Compare(c.before, c.after)), "\n")
+		if !strings.HasPrefix(shown, c.first) || !strings.Contains(shown, ann.Fingerprint()+` ("ann <ann@example.org>")`) {
+			t.Errorf("%s:\n%s", name, shown)
 		}
 	}
 }

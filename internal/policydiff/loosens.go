@@ -67,7 +67,7 @@ func (e edit) loosens() bool {
 	case "Policy.Archives", "Policy.Coordinators", "Policy.Publishers", "Policy.Rebuilders", "Policy.Signers", "Policy.Suites",
 		"Admins.Keys", "Publisher.Suites", "Rebuilder.Architectures",
 		"Archive.Components", "Archive.Keys", "Archive.URLs", "Archive.With",
-		"Suite.Archives", "Suite.Backends", "Suite.Certificates", "Suite.Indexes", "Suite.Kinds", "Suite.Rebuilders",
+		"Suite.Archives", "Suite.Backends", "Suite.Certificates", "Suite.Images", "Suite.Indexes", "Suite.Kinds", "Suite.Rebuilders", "TagRule.Keys",
 		"Index.Also", "Index.Publishers", "Index.Unchecked":
 		return e.kind == added || e.kind == replaced
 	case "Policy.Stolen":
@@ -76,6 +76,9 @@ func (e edit) loosens() bool {
 		return e.kind == added && e.before.Len() > 0
 	case "Suite.Recipes": // without a list all are allowed
 		return e.kind == added && e.before.Len() > 0 || e.after.Len() == 0
+	case "Suite.Tags": // a new rule is a new condition, unless it takes its sources from a wider one
+		before := normal(names(e.before))
+		return e.kind == removed || e.kind == added && slices.ContainsFunc(without(normal(names(e.after)), before), func(s string) bool { return covered(s, before) })
 	case "Publisher.Sources":
 		return e.kind == added && slices.ContainsFunc(names(e.after), func(s string) bool { return !covered(s, names(e.before)) })
 	}
@@ -88,4 +91,11 @@ func covered(pattern string, by []string) bool {
 		prefix, open := strings.CutSuffix(old, "*")
 		return old == pattern || open && strings.HasPrefix(pattern, prefix)
 	})
+}
+
+func normal(patterns []string) []string {
+	for i, pattern := range patterns {
+		patterns[i] = policy.NormalName(pattern)
+	}
+	return patterns
 }

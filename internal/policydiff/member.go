@@ -50,6 +50,8 @@ func (m member) item() string {
 		return "index"
 	case "Stolen":
 		return "stolen key"
+	case "Tags":
+		return "tag rule"
 	}
 	return strings.TrimSuffix(m.name(), "s")
 }
@@ -86,8 +88,13 @@ func isGroup(t reflect.Type) bool {
 
 // text returns a value for people. Different values have different texts.
 func text(v reflect.Value) string {
-	if key, ok := v.Interface().(attest.VerifierKey); ok {
+	switch key := v.Interface().(type) {
+	case attest.VerifierKey:
 		return fmt.Sprintf("%s (checksum %s)", key.Name(), joining.KeyChecksum(key.String()))
+	case policy.TagKey:
+		if key.OpenPGP != nil { // a renewal keeps fingerprint and user ids
+			return fmt.Sprintf("%v, %d bytes with checksum %s", key, len(key.OpenPGP), joining.KeyChecksum(string(key.OpenPGP)))
+		}
 	}
 	switch v.Kind() {
 	case reflect.Slice:

@@ -75,14 +75,17 @@ func (r *Release) open(tb testing.TB, attempt int) {
 	if n := w.Options.Claimed; n > 0 {
 		r.Claim = PartialClaim(tb, r.Artifacts[:n:n])
 	}
-	r.Request = seal(tb, w.Publisher, attest.Request{
-		Publisher: w.Publisher.Name(), Suite: Suite, Source: Source, Version: Version, Architecture: Architecture,
-		Recipe: attest.Recipe{
+	recipe := w.Options.Recipe
+	if recipe.Backend == "" {
+		recipe = attest.Recipe{
 			Backend:    "command",
 			Parameters: map[string]string{"sha256": attest.SHA256([]byte("build")).String()},
 			Sources:    []attest.Source{{Name: "hello.tar.xz", SHA256: attest.SHA256([]byte("source")), Size: 6}},
-		},
-		Claim: r.Claim.Digest(),
+		}
+	}
+	r.Request = seal(tb, w.Publisher, attest.Request{
+		Publisher: w.Publisher.Name(), Suite: Suite, Source: Source, Version: Version, Architecture: Architecture,
+		Recipe: recipe, Claim: r.Claim.Digest(),
 	})
 	opened := Opened + attest.Time(attempt-1)*hour
 	r.opening = attest.Opening{

@@ -52,7 +52,7 @@ func changed(tb testing.TB, r *Release, key attest.SigningKey) *attest.Envelope 
 
 // Sounds returns evidence of all kinds.
 func Sounds() []Sound {
-	return append(soundSuccessions(), []Sound{
+	return slices.Concat(soundSuccessions(), soundGit(), []Sound{
 		{Name: "three rebuilders", Unwitnessed: true},
 		{Name: "seven rebuilders", World: Options{Rebuilders: 7, Threshold: 4, Artifacts: 5}, Unwitnessed: true},
 		{Name: "some of the files claimed", World: Options{Artifacts: 3, Claimed: 2}, Unwitnessed: true},
@@ -135,7 +135,7 @@ func Sounds() []Sound {
 			parts.Policies = []*attest.Envelope{first, w.Envelope}
 			return build(tb, parts)
 		}},
-	}...)
+	})
 }
 
 func build(tb testing.TB, parts evidence.Parts) *evidence.Bundle {

@@ -46,6 +46,8 @@ type Options struct {
 	MLDSA44 bool
 	// Index is the format of the suite's index [IndexName], if it has one.
 	Index policy.IndexFormat
+	// Recipe is that of each release; by default one of the back-end command.
+	Recipe attest.Recipe
 	// Change is called with the policy before it is signed.
 	Change func(p *policy.Policy)
 	// Votes returns the statements that the decision is made on; by default all

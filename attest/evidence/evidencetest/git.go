@@ -1,0 +1,101 @@
+package evidencetest
+
+import (
+	"encoding/base64"
+	"strings"
+	"testing"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/attest/policy"
+)
+
+// Git returns what a release from Git is built from.
+func Git() attest.GitSource {
+	return attest.GitSource{
+		Repository: "https://example.org/hello.git", Tag: "v" + Version, Commit: strings.Repeat("c0", 20),
+		Image: "example.org/builder@sha256:" + strings.Repeat("1a", 32),
+	}
+}
+
+// GitRecipe returns a recipe of the back-end git.
+func GitRecipe(from attest.GitSource) attest.Recipe {
+	r := attest.Recipe{
+		Backend:    attest.GitBackend,
+		Parameters: map[string]string{"repository": from.Repository, "tag": from.Tag, "commit": from.Commit},
+		Sources:    []attest.Source{{Name: from.Commit + ".pack", SHA256: attest.SHA256([]byte("source")), Size: 6}},
+	}
+	if from.Image != "" {
+		r.Parameters["image"] = from.Image
+	}
+	return r
+}
+
+// TagKey returns the public SSH key of a holder.
+func TagKey(holder string) policy.TagKey {
+	point := attest.SHA256([]byte("tags of " + holder))
+	blob := append([]byte("\x00\x00\x00\x0bssh-ed25519\x00\x00\x00\x20"), point[:]...)
+	return policy.TagKey{SSH: "ssh-ed25519 " + base64.StdEncoding.EncodeToString(blob)}
+}
+
+// TagRule returns a rule with the SSH keys of some holders.
+func TagRule(source string, holders ...string) policy.TagRule {
+	rule := policy.TagRule{Source: source}
+	for _, holder := range holders {
+		rule.Keys = append(rule.Keys, TagKey(holder))
+	}
+	return rule
+}
+
+// FromGit returns the options of a world that releases from Git, under some tag rules.
+func FromGit(rules ...policy.TagRule) Options {
+	return Options{Recipe: GitRecipe(Git()), Change: func(p *policy.Policy) {
+		s := &p.Suites[0]
+		s.Backends, s.Images, s.Tags = append(s.Backends, attest.GitBackend), []string{Git().Image}, rules
+	}}
+}
+
+func soundGit() []Sound {
+	return []Sound{
+		{Name: "from a commit that the publisher chose", World: FromGit(TagRule("other", "ann")), Unwitnessed: true},
+		{Name: "from a signed tag", World: FromGit(TagRule("*", "ann"), TagRule("Hello", "bob", "cem")), Unwitnessed: true},
+	}
+}
+
+func spoiledGit() []Spoil {
+	request := func(change func(*attest.Request)) func(testing.TB, *Release, *evidence.Bundle) {
+		return func(tb testing.TB, r *Release, b *evidence.Bundle) {
+			request, err := attest.ParseRequest(r.Request.Payload)
+			if err != nil {
+				tb.Fatal(err)
+			}
+			change(&request)
+			b.Request = seal(tb, r.World.Publisher, request)
+		}
+	}
+	return []Spoil{
+		{Name: "an image that the suite has not", World: FromGit(), Step: "request", Why: "--image", Spoil: request(func(r *attest.Request) {
+			r.Recipe.Parameters["image"] = "example.org/builder@sha256:" + strings.Repeat("2b", 32)
+		})},
+		{Name: "another back-end for a source with tag keys", World: FromGit(TagRule(Source, "ann")), Step: "request", Why: "signed Git tag", Spoil: request(func(r *attest.Request) {
+			r.Source, r.Recipe.Backend = strings.ToUpper(Source), "command"
+		})},
+		{Name: "the file name of another source", World: FromGit(TagRule("other", "ann")), Step: "artifacts", Why: "reserved", Spoil: func(_ testing.TB, _ *Release, b *evidence.Bundle) {
+			b.Artifacts[len(b.Artifacts)-1].Name = "other_1.0_amd64.deb"
+		}},
+	}
+}
+
+func gitChanges() []change {
+	tags := func(now ...policy.TagRule) step {
+		return rules(func(_ *policy.Policy, s *policy.Suite) { s.Tags = now })
+	}
+	const unsigned = "may lack a signature"
+	return []change{
+		{name: "one more tag key", world: FromGit(TagRule(Source, "ann")), step: tags(TagRule("*", "ann", "bob"))},
+		{name: "the first tag key", world: FromGit(), step: tags(TagRule(Source, "ann")), proof: unsigned},
+		{name: "a tag key removed", world: FromGit(TagRule(Source, "ann", "bob")), step: tags(TagRule(Source, "ann")), proof: unsigned},
+		{name: "a file name reserved", world: FromGit(), step: tags(TagRule(Source+"-0*", "ann")), proof: "reserved"},
+		{name: "an image removed", world: FromGit(), step: rules(func(_ *policy.Policy, s *policy.Suite) { s.Images = nil }), proof: "image"},
+	}
+}
