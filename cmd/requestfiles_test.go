@@ -101,10 +101,10 @@ func TestFilesTravelWithARequestToTheAgents(t *testing.T) {
 
 func TestFilesOfARequestAreCheckedBeforeItIsStored(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, houseOptions{change: addArchive})
-	h.submit(t, h.request(t, "2.0", nil)) // its back-end gets a source without URL elsewhere
+	h := newHouse(t, houseOptions{})
 	list, other := repositoryFile("a list"), repositoryFile("another file")
 	h.refused(t, bus.KindInvalid, buildenv.SourceName, h.requestWith(t, "", buildenv.SourceName, list))
+	h.refused(t, bus.KindInvalid, `"hello.dsc" has no URL`, h.requestWith(t, "", "hello.dsc", list))
 	h.refused(t, bus.KindInvalid, `"hello.dsc"`, h.requestWith(t, "", "hello.dsc", list, other))
 	h.refused(t, bus.KindInvalid, "0 bytes", h.requestWith(t, "", "hello.dsc", list, list, bus.RepositoryFile{SHA256: other.SHA256}))
 	h.refused(t, bus.KindInvalid, "1024 MiB", h.requestWith(t, "", "hello.dsc", list, list, bus.RepositoryFile{SHA256: other.SHA256, Size: coordinator.MaxRequestFiles}))

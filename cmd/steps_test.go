@@ -21,7 +21,7 @@ func (h *house) request(t *testing.T, version string, claimed attest.Artifacts) 
 		Publisher: h.Publisher.Name(), Suite: evidencetest.Suite, Source: evidencetest.Source, Version: version,
 		Architecture: evidencetest.Architecture, Recipe: attest.Recipe{
 			Backend: "command", Parameters: map[string]string{"executable": "build"},
-			Sources: []attest.Source{{Name: "hello.tar.xz", SHA256: attest.SHA256([]byte("source " + version)), Size: 6}},
+			Sources: []attest.Source{{Name: "hello.tar.xz", SHA256: attest.SHA256([]byte("source " + version)), Size: 6, URLs: []string{"file:///hello.tar.xz"}}},
 		},
 	}
 	out := bus.SubmitRequest{}

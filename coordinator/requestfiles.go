@@ -22,6 +22,9 @@ const (
 	RequestFilesStay = 30 * 24 * time.Hour
 )
 
+// needUploads are the back-ends that get a source without URL only from the coordinators.
+var needUploads = []string{"archlinux", "command", "debian", attest.GitBackend}
+
 // MissingFiles is the error about files that a request names and that are not there whole.
 type MissingFiles []attest.Digest
 
@@ -45,8 +48,7 @@ func (c *Coordinator) requestFiles(ctx context.Context, r attest.Request, named 
 			return nil, err
 		}
 	}
-	_, isGit := r.Recipe.Git()
-	if len(files) == 0 && !isGit && !slices.ContainsFunc(without, func(s attest.Source) bool { return s.Name == buildenv.SourceName }) {
+	if len(files) == 0 && !slices.Contains(needUploads, r.Recipe.Backend) && !slices.ContainsFunc(without, func(s attest.Source) bool { return s.Name == buildenv.SourceName }) {
 		return nil, nil // the back-end gets them elsewhere, as Go modules from a proxy
 	}
 	for _, s := range without {
