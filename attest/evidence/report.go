@@ -94,6 +94,9 @@ func (r *Report) Caveats() []string {
 	if !r.Decision.Blind {
 		c = append(c, "not blind: the artifacts were public before the votes, which could have been copied")
 	}
+	if git := r.Git(); git != nil && git.ChosenBy == ChosenByPublisher {
+		c = append(c, publisherChose)
+	}
 	if named := NamedByPublisher(r.Request.Recipe.Backend, r.set); named != "" {
 		c = append(c, named)
 	}
@@ -137,17 +140,24 @@ func standing(unwitnessed bool, by []translog.Cosignature, insecure bool) (c []s
 // NamedByPublisher returns a caveat if nobody but the publisher says of which
 // source and version some of the artifacts are, and an empty text otherwise. The
 // back-ends debian and golang compare the source with the request, and every agent
-// compares a package with it; a command may build what it likes.
+// compares a package with it; a command may build what it likes. The back-end git compares
+// the version with the tag, but a tree need not have a name. A package among its files shows
+// that it has the requested one.
 func NamedByPublisher(backend string, artifacts attest.Artifacts) string {
-	if backend == "debian" || backend == "golang" {
+	silent := slices.IndexFunc(artifacts, func(a attest.Artifact) bool { return !describesItself(a) })
+	switch {
+	case silent < 0, backend == "debian", backend == "golang":
+		return ""
+	case backend != attest.GitBackend:
+		return fmt.Sprintf("named by the publisher: only the request says of which source and version %s is, the file itself does not", artifacts[silent].Name)
+	case slices.ContainsFunc(artifacts, describesItself):
 		return ""
 	}
-	for _, a := range artifacts {
-		if !slices.Contains([]string{"deb", "pkg.tar.zst", "rpm", "srpm", "wheel", "sdist"}, a.Kind) {
-			return fmt.Sprintf("named by the publisher: only the request says of which source and version %s is, the file itself does not", a.Name)
-		}
-	}
-	return ""
+	return fmt.Sprintf("named by the publisher: the tag gives the version of %s, but unless the repository names its project, only the request says of which source it is", artifacts[silent].Name)
+}
+
+func describesItself(a attest.Artifact) bool {
+	return slices.Contains([]string{"deb", "pkg.tar.zst", "rpm", "srpm", "wheel", "sdist"}, a.Kind)
 }
 
 // Covers reports why the evidence is not about an artifact whose name, size

@@ -72,6 +72,9 @@ func (v *verifier) verify() (*Report, error) {
 	if err != nil {
 		return nil, err
 	}
+	if git := v.report.Git(); git != nil {
+		v.report.Steps = append(v.report.Steps, Step{"commit", git.checked()})
+	}
 	more, err := v.againstPinned(v)
 	if err != nil {
 		return nil, err

@@ -76,6 +76,7 @@ func (a *app) readBundle(path string) (*evidence.Bundle, *evidence.Report, error
 func (a *app) printBundle(d *verify.Contents, report *evidence.Report) {
 	a.print("%s %s %s (%s), requested by %s", d.Source, d.Version, d.Architecture, d.Suite, d.Publisher)
 	a.print("  release   %v, attempt %d", d.Release, d.Attempt)
+	a.printGit(d.Git)
 	a.print("  opened    %v by %s, under policy %d", d.Opened, d.Coordinator, d.Policy)
 	a.print("  decided   %v by %s: %s, %d of %d operators", d.Decided, d.Signer, d.Ground, d.N, d.M)
 	var witnesses []string

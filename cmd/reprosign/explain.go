@@ -108,6 +108,7 @@ func (a *app) printExplainedRelease(x query.Explanation) {
 	if d.Reason != "" {
 		a.print("  %s", d.Reason)
 	}
+	a.printGit(d.Git)
 	for _, group := range []struct {
 		what  string
 		views []policy.View
@@ -128,11 +129,14 @@ func (a *app) printExplainedRelease(x query.Explanation) {
 		a.print("  until %v; then the release expires", d.Deadline)
 	}
 	a.printWithdrawals(x.Withdrawals)
-	if d.State == "signed" {
+	switch {
+	case d.State != "signed":
+		a.hint("%s", d.Advice())
+	case d.Git != nil:
+		a.hint("reprosign fetch %v downloads its files", d.Release)
+	default:
 		a.hint("an index may list it; to add it, use reprosign publish or the repository's own tool")
-		return
 	}
-	a.hint("%s", d.Advice())
 }
 
 func (a *app) printWithdrawals(withdrawals []query.Withdrawal) {

@@ -6,8 +6,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/internal/lookup"
+	"github.com/reprosign/reprosign/internal/query"
 	"github.com/reprosign/reprosign/internal/words"
 )
 
@@ -43,7 +45,10 @@ This command prints what the coordinator answers. To verify the evidence, use re
 			if err != nil {
 				return err
 			}
-			d := lookup.Describe(r)
+			d, err := query.Describe(ctx, conn, r)
+			if err != nil {
+				return err
+			}
 			if output == "json" {
 				return a.printJSON(d)
 			}
@@ -62,6 +67,7 @@ func (a *app) printRelease(d *lookup.Release) {
 	if d.Newest != d.Release {
 		a.print("  newest    %v", d.Newest)
 	}
+	a.printGit(d.Git)
 	a.print("  policy    %d, %d of %d operators", d.Policy.Serial, d.Policy.N, d.Policy.M)
 	a.print("  reason    %s", d.Reason)
 	a.print("  opened    %v, deadline %v", d.Opened, d.Deadline)
@@ -75,4 +81,28 @@ func (a *app) printRelease(d *lookup.Release) {
 		a.print("  log       entry %d in a tree of %d", d.Log.Index, d.Log.Size)
 	}
 	a.hint("%s", d.Advice())
+}
+
+// printGit prints where a release from Git comes from, and nothing for nil. It may not be
+// decided, so the lines say what agents require and not what they found.
+func (a *app) printGit(g *evidence.Git) {
+	if g == nil {
+		return
+	}
+	a.print("  from      %s, as the publisher says", g.Repository)
+	a.print("  tag       %s", g.Tag)
+	for i, key := range g.TagKeys {
+		if i == 0 {
+			a.print("            agents vote only if it is signed by %s", key)
+		} else {
+			a.print("            or by %s", key)
+		}
+	}
+	a.print("  commit    %s", g.Commit)
+	if g.ChosenBy == evidence.ChosenByPublisher {
+		a.print("            the publisher chose it; the policy names no keys for the tags of this source")
+	}
+	if g.Image != "" {
+		a.print("  image     %s", g.Image)
+	}
 }

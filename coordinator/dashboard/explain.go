@@ -8,6 +8,7 @@ import (
 	"strconv"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/bus"
@@ -35,6 +36,7 @@ type Differences struct {
 	Architecture string            `json:"architecture"`
 	State        coordinator.State `json:"state"`
 	Reason       string            `json:"reason"`
+	Git          *evidence.Git     `json:"git,omitzero"`
 
 	bus.Differences
 }
@@ -102,9 +104,13 @@ func (b *Board) differences(r *http.Request) (any, error) {
 			}
 		}
 	}
+	git, err := b.gitOf(r.Context(), v)
+	if err != nil {
+		return nil, err
+	}
 	return Differences{
 		Schema: "reprosign.differences.v1", Release: id, Suite: v.Suite, Source: v.Source, Version: v.Version, Architecture: v.Architecture,
-		State: v.State, Reason: v.Reason, Differences: *found,
+		State: v.State, Reason: v.Reason, Git: git, Differences: *found,
 	}, nil
 }
 

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator"
@@ -35,11 +36,12 @@ type PackagePage struct {
 type Latest struct {
 	PackageBuild
 
-	Head     string   `json:"head"`     // the state in a few words, and the reason for it:
-	Sentence string   `json:"sentence"` // the same as on the page of the release
-	By       []string `json:"by"`       // rebuilders that got the same files
-	Final    bool     `json:"final"`
-	Differs  bool     `json:"-"` // whether there is a page that compares the builds
+	Head     string        `json:"head"`     // the state in a few words, and the reason for it:
+	Sentence string        `json:"sentence"` // the same as on the page of the release
+	By       []string      `json:"by"`       // rebuilders that got the same files
+	Final    bool          `json:"final"`
+	Git      *evidence.Git `json:"git,omitzero"`
+	Differs  bool          `json:"-"` // whether there is a page that compares the builds
 }
 
 // PackageBuild is a release of a package.
@@ -150,6 +152,9 @@ func (b *Board) latest(r *http.Request, p *PackagePage) error {
 	for _, v := range views {
 		l := &p.Latest[slices.Index(ids, v.Release)]
 		l.State, l.Final, l.Head, l.Sentence = v.State, v.Final, headOf(v), sentenceOf(v)
+		if l.Git, err = b.gitOf(r.Context(), v); err != nil {
+			return err
+		}
 		for _, vote := range votes[v.Release] {
 			switch vote.View {
 			case policy.ViewAgrees:

@@ -1,11 +1,8 @@
 package dashboard
 
 import (
-	"context"
-	"errors"
 	"fmt"
 	"net/http"
-	"strings"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence"
@@ -56,29 +53,30 @@ type Release struct {
 	Schema string `json:"schema"`
 	Summary
 
-	Head         string      `json:"head"`      // the state in a few words
-	Sentence     string      `json:"sentence"`  // the reason, to be shown after Head
-	Reason       string      `json:"reason"`    // the same as in the Summary, which programs should read
-	Disclosed    bool        `json:"disclosed"` // whether digests may be shown
-	Blind        bool        `json:"blind"`
-	Claimed      bool        `json:"claimed"`
-	Insecure     bool        `json:"insecure"`
-	Unwitnessed  bool        `json:"unwitnessed"`
-	Missing      []string    `json:"missing,omitzero"` // rebuilders that have not answered, while the release is open
-	Builds       []Build     `json:"builds,omitzero"`  // groups of equal builds, once that may be told
-	Asked        *AskedFile  `json:"askedFile,omitzero"`
-	Named        string      `json:"namedByPublisher,omitzero"` // file whose name and version only the request says
-	Ground       string      `json:"ground,omitzero"`
-	Votes        []Vote      `json:"votes"`
-	Artifacts    []Artifact  `json:"artifacts,omitzero"`
-	Decision     *DecisionOf `json:"decision,omitzero"`
-	Anchor       *AnchorOf   `json:"anchor,omitzero"`
-	Complaints   []Complaint `json:"complaints,omitzero"`
-	Evidence     string      `json:"evidence,omitzero"` // URL of the bundle
-	Attempted    []Summary   `json:"otherAttempts,omitzero"`
-	Columns      []string    `json:"-"` // artifacts in the vote matrix
-	More         int         `json:"-"` // artifacts that the matrix leaves out
-	EvidenceName string      `json:"-"` // file name of the bundle for downloads
+	Head         string        `json:"head"`      // the state in a few words
+	Sentence     string        `json:"sentence"`  // the reason, to be shown after Head
+	Reason       string        `json:"reason"`    // the same as in the Summary, which programs should read
+	Disclosed    bool          `json:"disclosed"` // whether digests may be shown
+	Blind        bool          `json:"blind"`
+	Claimed      bool          `json:"claimed"`
+	Insecure     bool          `json:"insecure"`
+	Unwitnessed  bool          `json:"unwitnessed"`
+	Missing      []string      `json:"missing,omitzero"` // rebuilders that have not answered, while the release is open
+	Builds       []Build       `json:"builds,omitzero"`  // groups of equal builds, once that may be told
+	Asked        *AskedFile    `json:"askedFile,omitzero"`
+	Named        string        `json:"namedByPublisher,omitzero"` // file whose name and version only the request says
+	Git          *evidence.Git `json:"git,omitzero"`
+	Ground       string        `json:"ground,omitzero"`
+	Votes        []Vote        `json:"votes"`
+	Artifacts    []Artifact    `json:"artifacts,omitzero"`
+	Decision     *DecisionOf   `json:"decision,omitzero"`
+	Anchor       *AnchorOf     `json:"anchor,omitzero"`
+	Complaints   []Complaint   `json:"complaints,omitzero"`
+	Evidence     string        `json:"evidence,omitzero"` // URL of the bundle
+	Attempted    []Summary     `json:"otherAttempts,omitzero"`
+	Columns      []string      `json:"-"` // artifacts in the vote matrix
+	More         int           `json:"-"` // artifacts that the matrix leaves out
+	EvidenceName string        `json:"-"` // file name of the bundle for downloads
 }
 
 // Vote is a rebuilder's row in the vote matrix.
@@ -143,9 +141,13 @@ func (b *Board) release(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	request, err := b.requestOf(r.Context(), v)
+	if err != nil {
+		return nil, err
+	}
 	out := Release{
 		Schema: "reprosign.release.v1", Summary: summarize(v), Head: headOf(v), Sentence: sentenceOf(v), Reason: v.Reason, Disclosed: v.Disclosed, Blind: v.Blind, Claimed: v.Claimed,
-		Insecure: rules.Insecure, Unwitnessed: !rules.Witnessed(),
+		Insecure: rules.Insecure, Unwitnessed: !rules.Witnessed(), Git: evidence.GitOf(rules, request),
 	}
 	var sets map[attest.Digest]attest.Artifacts
 	if v.Disclosed {
@@ -176,9 +178,7 @@ func (b *Board) release(r *http.Request) (any, error) {
 			Bundle: "/" + translog.EntriesPath(n, width),
 		}
 		out.Ground = string(attest.GroundQuorum)
-		if out.Named, err = b.namedByPublisher(r.Context(), v); err != nil {
-			return nil, err
-		}
+		out.Named = namedByPublisher(request, v)
 		if out.Anchor, err = b.anchorOf(r.Context(), id); err != nil {
 			return nil, err
 		}
@@ -202,32 +202,6 @@ func (b *Board) release(r *http.Request) (any, error) {
 		}
 	}
 	return out, nil
-}
-
-// namedByPublisher says of a decided release if its files do not tell themselves
-// what they are.
-func (b *Board) namedByPublisher(ctx context.Context, v *coordinator.View) (string, error) {
-	body, err := b.reader.Body(ctx, v.Request)
-	if errors.Is(err, coordinator.ErrNotFound) {
-		return "", nil // an old log need not hold requests
-	}
-	if err != nil {
-		return "", err
-	}
-	e, err := attest.ParseEnvelope(body)
-	if err != nil {
-		return "", err
-	}
-	request, err := attest.ParseRequest(e.Payload)
-	if err != nil {
-		return "", err
-	}
-	artifacts := make(attest.Artifacts, len(v.Artifacts))
-	for i, a := range v.Artifacts {
-		artifacts[i] = a.Artifact
-	}
-	_, why, _ := strings.Cut(evidence.NamedByPublisher(request.Recipe.Backend, artifacts), ": ")
-	return why, nil
 }
 
 // Step is an event of a release.

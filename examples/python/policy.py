@@ -6,6 +6,7 @@ import binascii
 from collections.abc import Callable, Sequence
 from typing import NamedTuple, cast
 
+import tags
 from forms import JSON, Object, digest, items, moment, name, need, number, parse, shape, string, text
 from keys import COSIGNATURE, COSIGNATURE_MLDSA44, ECDSA, ED25519, POLICY, Envelope, Key
 from statements import ISOLATION, RULES
@@ -102,7 +103,7 @@ class Policy:
         for p in self.publishers.values():
             number(p["quota"], "quota", 1, 1_000_000)
             need(set(words(p["suites"], "suites", name)) <= set(self.suites), "publisher: unknown suite")
-            words(p["sources"], "sources", lambda s, _: string(s, r"(?=[!-~]{1,128}$)[^*]*\*?", "source pattern"))
+            words(p["sources"], "sources", lambda s, _: string(s, tags.SOURCES, "source pattern"))
 
     def lowest_format(self, v: Object) -> int:
         suites = self.suites.values()
@@ -111,6 +112,8 @@ class Policy:
         if any(c["use"] == "artifacts" and "shared" in c for s in suites for c in s["certificates"]):
             return 3
         if any(len([c for c in s["certificates"] if c["use"] == "index"]) > len(s.get("indexes", [])) for s in suites):
+            return 3
+        if any({"images", "tags"} & set(s) for s in suites):
             return 3
         if self.stolen or self.witnesses and any("url" in w for w in v["witnesses"]["keys"]):
             return 3
@@ -141,12 +144,13 @@ class Policy:
     def suite(self, s: JSON, fingerprints: dict[str, bool]) -> None:
         shape(s, "suite", [
             "backends", "certificates", "deadline", "kinds", "maxDissent", "minIsolation", "mode", "name", "rebuilders", "retries", "settle", "threshold",
-        ], ["archives", "indexes", "keepPackages", "maxCheckpointAge", "recipes"])
+        ], ["archives", "images", "indexes", "keepPackages", "maxCheckpointAge", "recipes", "tags"])
         need(name(s["name"]) not in self.suites, "two suites of one name")
         need(s["mode"] == "enforce", "suite: mode")
         words(s["backends"], "backends", name)
         words(s["kinds"], "kinds", text)
         words(s.get("recipes", ["0" * 63 + "1"]), "recipes", digest)
+        tags.check(s)
         signed = []  # indexes, with their certificates
         for c in items(s["certificates"], "certificates", 1, 8 + 2 * 32):
             shape(c, "certificate", ["fingerprint", "use"], ["index", "shared"])
@@ -239,6 +243,7 @@ class Policy:
              "the publisher may not request releases of the source")
         recipe = request["recipe"]
         need(recipe["backend"] in s["backends"], "the suite does not build with the back-end")
+        tags.admit(s, request)
         if recipe["backend"] == "command" and "recipes" in s:
             need(recipe["parameters"].get("sha256") in s["recipes"], "the suite does not allow the executable")
         return s

@@ -24,6 +24,7 @@ import os
 import sys
 from collections.abc import Callable
 
+import tags
 from agreement import backdated, claimed_sets, evaluate
 from bundle import FILES_AND_INDEXES, Trust, read_trust
 from forms import Object, Refused, items, need, sha256, shape, stamp, string, unbase64
@@ -52,6 +53,8 @@ class Evidence(Decided):
         self.statements()
         self.agreement()
         self.certificates()
+        if self.request["recipe"]["backend"] == "git":
+            self.step("commit", tags.checked(self.suite, self.request))
         self.against_pinned()
 
     def statements(self) -> None:
@@ -101,6 +104,7 @@ class Evidence(Decided):
         self.set = read_artifacts(b["artifacts"])
         for a in b["artifacts"]:
             need(a["kind"] in self.suite["kinds"], f"artifact {a['name']} is of kind {a['kind']}")
+            tags.check_file_name(self.suite, self.request["source"], a["name"])
         self.step("artifacts", f"{len(b['artifacts'])}, of kinds that the suite allows")
 
     def agreement(self) -> None:
@@ -172,6 +176,11 @@ class Evidence(Decided):
     def holds(self, rules: Policy, witnesses: Witnesses | None, counts: Callable[[Key], bool]) -> None:
         b, d, suite = self.b, self.decision.value, rules.admit(self.request)
         need({a["kind"] for a in b["artifacts"]} <= set(suite["kinds"]), "the suite does not allow the kind of an artifact")
+        source = self.request["source"]
+        for a in b["artifacts"]:
+            tags.check_file_name(suite, source, a["name"])
+        required = tags.keys_of(suite, source)
+        need(not required or tags.among(tags.keys_of(self.suite, source), required), "its tag may lack a signature by the keys that are now required")
         allowed = {c["fingerprint"] for c in suite["certificates"] if c["use"] == "artifacts"}
         need({s["certificate"] for s in b["signatures"]} <= allowed, "an OpenPGP certificate is not one of the suite's")
         votes = [v for v in self.votes if counts(self.policy.party("rebuilder", v["rebuilder"]))]
@@ -208,7 +217,12 @@ class Evidence(Decided):
         if not self.decision.value["blind"]:
             found.append("not blind: the artifacts were public before the votes")
         silent = [a["name"] for a in self.b["artifacts"] if a["kind"] not in ("deb", "pkg.tar.zst", "rpm", "srpm", "wheel", "sdist")]
-        if silent and self.request["recipe"]["backend"] not in ("debian", "golang"):
+        backend = self.request["recipe"]["backend"]
+        if backend == "git" and not tags.keys_of(self.suite, self.request["source"]):
+            found.append("the publisher chose the commit: the policy names no keys for the tags of this source, so nothing shows that the project released it")
+        if backend == "git" and len(silent) == len(self.b["artifacts"]):
+            found.append(f"named by the publisher: unless the repository names its project, only the request says of which source {silent[0]} is")
+        if silent and backend not in ("debian", "git", "golang"):
             found.append(f"named by the publisher: only the request says of which source and version {silent[0]} is")
         found.append("not checked here: whether the OpenPGP certificate is valid by its own signatures and had not expired; gpg says so")
         if len(silent) < len(self.b["artifacts"]):

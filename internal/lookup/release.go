@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/internal/words"
@@ -21,6 +22,7 @@ type Release struct {
 	Source       string        `json:"source"`
 	Version      string        `json:"version"`
 	Architecture string        `json:"architecture"`
+	Git          *evidence.Git `json:"git,omitzero"` // only from commands that ask for the request too
 	Policy       Policy        `json:"policy"`
 	State        string        `json:"state"`
 	Final        bool          `json:"final"`

@@ -56,7 +56,9 @@ func Explain(ctx context.Context, conn *bus.Conn, t lookup.Target) (Explanation,
 	if err != nil || status == nil {
 		return x, err
 	}
-	x.Release = lookup.Describe(status)
+	if x.Release, err = Describe(ctx, conn, status); err != nil {
+		return x, err
+	}
 	reply, err := conn.Status(ctx, bus.StatusRequest{Release: status.Release, Differences: true})
 	switch kind := bus.KindOf(err); {
 	case kind == bus.KindInvalid, kind == bus.KindNotFound: // an older coordinator does not know the request
@@ -159,13 +161,14 @@ func (d Dashboard) Explain(ctx context.Context, t lookup.Target) (Explanation, e
 		return x, failure.Usagef("a dashboard can only explain a release that is named by its id")
 	}
 	var shown struct {
-		Release      attest.Digest `json:"release"`
-		Suite        string        `json:"suite"`
-		Source       string        `json:"source"`
-		Version      string        `json:"version"`
-		Architecture string        `json:"architecture"`
-		State        string        `json:"state"`
-		Reason       string        `json:"reason"`
+		Release      attest.Digest     `json:"release"`
+		Suite        string            `json:"suite"`
+		Source       string            `json:"source"`
+		Version      string            `json:"version"`
+		Architecture string            `json:"architecture"`
+		State        string            `json:"state"`
+		Reason       string            `json:"reason"`
+		Git          *attest.GitSource `json:"git"`
 
 		bus.Differences
 	}
@@ -180,6 +183,9 @@ func (d Dashboard) Explain(ctx context.Context, t lookup.Target) (Explanation, e
 	}
 	x.notef("%s %s %s (%s): %s", shown.Source, shown.Version, shown.Architecture, shown.Suite, shown.State)
 	x.notef("  %s", shown.Reason)
+	if g := shown.Git; g != nil {
+		x.notef("  commit %s, which the publisher names as tag %s of %s", g.Commit, g.Tag, g.Repository)
+	}
 	x.Differences = &shown.Differences
 	cleanDifferences(x.Differences, d.String())
 	return x, nil

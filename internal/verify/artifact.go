@@ -30,7 +30,7 @@ func openRelease(path string, data []byte, trust evidence.Trust) (*Evidence, err
 		Policies: bundle.Policies, Certificates: bundle.Certificates,
 		result: Result{
 			Steps: StepsOf(report.Steps), Caveats: report.Caveats(), Release: report.Release,
-			Suite: q.Suite, Source: q.Source, Version: q.Version, Architecture: q.Architecture, Ground: string(d.Ground),
+			Suite: q.Suite, Source: q.Source, Version: q.Version, Architecture: q.Architecture, Ground: string(d.Ground), Git: report.Git(),
 			Policy: &Policy{report.Policy.Serial, report.Policy.Digest, d.Threshold, d.Operators}, TrustedSerial: report.Pinned.Serial,
 			Log: &Entry{report.LogIndex, report.TreeSize}, Witnesses: WitnessesOf(report.Witnesses), unwitnessed: report.Unwitnessed,
 		},

@@ -19,6 +19,7 @@ type Contents struct {
 	Source       string            `json:"source"`
 	Version      string            `json:"version"`
 	Architecture string            `json:"architecture"`
+	Git          *evidence.Git     `json:"git,omitzero"`
 	Publisher    string            `json:"publisher"`
 	Coordinator  string            `json:"coordinator"`
 	Opened       attest.Time       `json:"opened"`
@@ -56,6 +57,7 @@ func ContentsOf(b *evidence.Bundle, report *evidence.Report) (Contents, error) {
 	}
 	if report != nil {
 		c.Verified, c.Caveats, c.Witnesses = true, report.Caveats(), WitnessesOf(report.Witnesses)
+		c.Git = report.Git()
 	}
 	return c, nil
 }
@@ -81,7 +83,7 @@ func parseContents(b *evidence.Bundle) (Contents, error) {
 		Signed: len(b.Signatures) > 0, Caveats: []string{"nothing was verified"}, Release: b.Opening.Digest(), Artifacts: b.Artifacts,
 		Suite: plain(q.Suite), Source: plain(q.Source), Version: plain(q.Version), Architecture: plain(q.Architecture), Publisher: plain(q.Publisher),
 		Attempt: o.Attempt, Coordinator: plain(o.Coordinator), Opened: o.Opened, Policy: o.PolicySerial,
-		Signer: plain(d.Signer), Decided: d.Decided, Ground: string(d.Ground), N: d.Threshold, M: d.Operators,
+		Signer: plain(d.Signer), Decided: d.Decided, Ground: string(d.Ground), N: d.Threshold, M: d.Operators, Git: evidence.GitOf(nil, q),
 	}
 	for _, e := range b.Votes {
 		r, err := attest.ParseRebuild(e.Payload)

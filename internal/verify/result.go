@@ -24,6 +24,7 @@ type Result struct {
 	Source        string           `json:"source,omitzero"`
 	Version       string           `json:"version,omitzero"`
 	Architecture  string           `json:"architecture,omitzero"`
+	Git           *evidence.Git    `json:"git,omitzero"`
 	Policy        *Policy          `json:"policy,omitzero"`
 	TrustedSerial uint64           `json:"trusted_policy_serial,omitzero"` // of the trust file
 	Ground        string           `json:"ground,omitzero"`

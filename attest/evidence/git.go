@@ -1,0 +1,67 @@
+package evidence
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
+)
+
+// Chooser is who decides which commit a release from Git is built from.
+type Chooser string
+
+// The choosers. Programs read these words.
+const (
+	ChosenByTagKey    Chooser = "tag-key"   // agents vote only if a key of the policy signed the tag
+	ChosenByPublisher Chooser = "publisher" // the policy names no keys for the source
+)
+
+// Git is what verdicts and pages say about a release from a Git tag.
+type Git struct {
+	attest.GitSource
+
+	ChosenBy Chooser  `json:"chosenBy,omitzero"` // empty if the release's policy is not known
+	TagKeys  []string `json:"tagKeys,omitzero"`  // of which one must have signed the tag, described for people
+}
+
+// GitOf describes a request under the policy of its release, which is nil if it is not
+// known. The result is nil for a request of another back-end.
+func GitOf(p *policy.Policy, r attest.Request) *Git {
+	source, ok := r.Recipe.Git()
+	if !ok {
+		return nil
+	}
+	g := &Git{GitSource: source}
+	if p == nil {
+		return g
+	}
+	suite, err := p.Suite(r.Suite)
+	if err != nil {
+		return g
+	}
+	g.ChosenBy = ChosenByPublisher
+	for _, key := range suite.TagKeys(r.Source) {
+		g.ChosenBy, g.TagKeys = ChosenByTagKey, append(g.TagKeys, key.String())
+	}
+	return g
+}
+
+// Git describes a release from a Git tag. It is nil for other releases.
+func (r *Report) Git() *Git { return GitOf(&r.Policy.Policy, r.Request) }
+
+// publisherChose is the caveat about a release whose tag needed no signature.
+const publisherChose = "the publisher chose the commit: the policy names no keys for the tags of this source, so nothing shows that the project released it"
+
+// checked says what the agents that agreed have checked, and what only the publisher says.
+func (g *Git) checked() string {
+	built := "commit " + g.Commit
+	if g.Image != "" {
+		built += " in the image " + g.Image
+	}
+	if g.ChosenBy != ChosenByTagKey {
+		return fmt.Sprintf("the agents built %s; the publisher says that it is tag %s of %s", built, g.Tag, g.Repository)
+	}
+	return fmt.Sprintf("the agents built %s, and checked that its tag %s is signed by %s; the publisher says that it is from %s",
+		built, g.Tag, strings.Join(g.TagKeys, " or "), g.Repository)
+}

@@ -1,0 +1,55 @@
+package dashboard
+
+import (
+	"context"
+	"errors"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/coordinator"
+)
+
+// requestOf returns the request of a release. It is zero until a checkpoint covers the
+// opening, and in an old log, which need not hold requests.
+func (b *Board) requestOf(ctx context.Context, v *coordinator.View) (attest.Request, error) {
+	body, err := b.reader.Body(ctx, v.Request)
+	if errors.Is(err, coordinator.ErrNotFound) {
+		return attest.Request{}, nil
+	}
+	if err != nil {
+		return attest.Request{}, err
+	}
+	e, err := attest.ParseEnvelope(body)
+	if err != nil {
+		return attest.Request{}, err
+	}
+	return attest.ParseRequest(e.Payload)
+}
+
+// gitOf returns the tag and the commit of a release, or nil if it is not from Git.
+func (b *Board) gitOf(ctx context.Context, v *coordinator.View) (*evidence.Git, error) {
+	request, err := b.requestOf(ctx, v)
+	if err != nil || request.Recipe.Backend != attest.GitBackend {
+		return nil, err
+	}
+	rules, err := b.policies.byDigest(ctx, v.Policy)
+	if err != nil {
+		return nil, err
+	}
+	return evidence.GitOf(rules, request), nil
+}
+
+// namedByPublisher says of a decided release if its files do not tell themselves
+// what they are.
+func namedByPublisher(request attest.Request, v *coordinator.View) string {
+	if request.Recipe.Backend == "" {
+		return ""
+	}
+	artifacts := make(attest.Artifacts, len(v.Artifacts))
+	for i, a := range v.Artifacts {
+		artifacts[i] = a.Artifact
+	}
+	_, why, _ := strings.Cut(evidence.NamedByPublisher(request.Recipe.Backend, artifacts), ": ")
+	return why
+}
