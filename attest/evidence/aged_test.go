@@ -2,7 +2,6 @@ package evidence_test
 
 import (
 	"bytes"
-	"encoding/json"
 	"errors"
 	"os"
 	"slices"
@@ -72,29 +71,6 @@ func TestALaterTrustFileVerifiesWhatWasDecidedInTimeAndNothingElse(t *testing.T)
 		default:
 			checkMarks(t, c, caveats)
 		}
-	}
-}
-
-func TestIndependentVerifierReachesTheSameVerdictsOnOldEvidence(t *testing.T) {
-	t.Parallel()
-	p := startPython(t)
-	for _, c := range evidencetest.Ageds(t) {
-		answer, err := p.verdict(t, question{What: "evidence", Data: encodeAged(t, c), Trust: encodeTrust(t, c.Trust)})
-		if (err == nil) != (c.Refused == nil) {
-			t.Errorf("%s: want %v, but independently %v", c.Name, c.Refused, err)
-			continue
-		}
-		if err != nil {
-			if strings.Contains(err.Error(), "evidence update") != errors.Is(c.Refused, evidence.ErrNeedsProof) {
-				t.Errorf("%s: want %v, but independently %v", c.Name, c.Refused, err)
-			}
-			continue
-		}
-		var verdict struct{ Caveats []string }
-		if err := json.Unmarshal(answer, &verdict); err != nil {
-			t.Fatal(err)
-		}
-		checkMarks(t, c, verdict.Caveats)
 	}
 }
 

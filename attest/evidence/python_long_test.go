@@ -4,6 +4,7 @@ package evidence_test
 
 import (
 	"bytes"
+	_ "embed" // the driver
 	"slices"
 	"strings"
 	"testing"
@@ -162,4 +163,31 @@ func TestLongIndependentReaderAgreesOnEveryChangedValueOfAnIndex(t *testing.T) {
 		}
 	}
 	agreeOnChangedIndexEvidence(t, p, x, 16) // the long tests try more
+}
+
+func TestLongIndependentVerifierReachesTheSameVerdicts(t *testing.T) {
+	t.Parallel()
+	p := startPython(t)
+	for _, c := range evidencetest.Spoils() {
+		_, spoiled, trust := c.Make(t) // TestSpoiledEvidenceIsRefusedWithTheReason says that Verify refuses it
+		q := question{What: "evidence", Data: encode(t, spoiled), Trust: encodeTrust(t, trust)}
+		if err := p.ask(t, q); err == nil {
+			t.Errorf("%s: the independent verifier accepts", c.Name)
+		}
+	}
+	for _, c := range evidencetest.Sounds() {
+		b, trust, name, file := c.Case(t)
+		q := question{What: "evidence", Data: encode(t, b), Trust: encodeTrust(t, trust), Name: name, File: file}
+		if err := p.ask(t, q); err != nil {
+			t.Errorf("%s: %v", c.Name, err)
+		}
+		q.File = append(bytes.Clone(file), 'x')
+		if err := p.ask(t, q); err == nil {
+			t.Errorf("%s: the independent verifier accepts another file", c.Name)
+		}
+		q.Name, q.File = "other.deb", file
+		if err := p.ask(t, q); err == nil {
+			t.Errorf("%s: the independent verifier accepts another name", c.Name)
+		}
+	}
 }

@@ -151,33 +151,6 @@ func encodeTrust(t *testing.T, trust evidence.Trust) []byte {
 	return data
 }
 
-func TestIndependentVerifierReachesTheSameVerdicts(t *testing.T) {
-	t.Parallel()
-	p := startPython(t)
-	for _, c := range evidencetest.Spoils() {
-		_, spoiled, trust := c.Make(t) // TestSpoiledEvidenceIsRefusedWithTheReason says that Verify refuses it
-		q := question{What: "evidence", Data: encode(t, spoiled), Trust: encodeTrust(t, trust)}
-		if err := p.ask(t, q); err == nil {
-			t.Errorf("%s: the independent verifier accepts", c.Name)
-		}
-	}
-	for _, c := range evidencetest.Sounds() {
-		b, trust, name, file := c.Case(t)
-		q := question{What: "evidence", Data: encode(t, b), Trust: encodeTrust(t, trust), Name: name, File: file}
-		if err := p.ask(t, q); err != nil {
-			t.Errorf("%s: %v", c.Name, err)
-		}
-		q.File = append(bytes.Clone(file), 'x')
-		if err := p.ask(t, q); err == nil {
-			t.Errorf("%s: the independent verifier accepts another file", c.Name)
-		}
-		q.Name, q.File = "other.deb", file
-		if err := p.ask(t, q); err == nil {
-			t.Errorf("%s: the independent verifier accepts another name", c.Name)
-		}
-	}
-}
-
 // The same for evidence as a whole, where nothing is signed again: few of the
 // changes, as each is verified twice. The long tests try more.
 func TestIndependentVerifierAgreesOnChangedEvidence(t *testing.T) {

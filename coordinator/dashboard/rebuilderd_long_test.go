@@ -3,11 +3,17 @@
 package dashboard_test
 
 import (
+	"fmt"
+	"io"
+	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
+
+	"github.com/go-json-experiment/json"
 
 	"github.com/reprosign/reprosign/internal/box/boxtest"
 )
@@ -46,4 +52,44 @@ func runClients(t *testing.T, root string) {
 	wantText(t, run("rebuildctl", "pkgs", "log", "--name", "age"), "age 2.0 for amd64", "differs")
 	wantText(t, run("rebuildctl", "pkgs", "diffoscope", "--name", "age"), differenceOf(ageFile))
 	wantText(t, run("rebuildctl", "queue", "ls"), "world 3.0")
+}
+
+func TestLongAllPackagesOfDebianAreReadOnceForEachChange(t *testing.T) {
+	t.Parallel()
+	d := &distribution{}
+	server := serve(t, d, io.Discard)
+	for change := range 2 {
+		d.changed.Store(int64(change))
+		var all sync.WaitGroup
+		for range 20 {
+			all.Go(func() {
+				a := ask(t, server, http.MethodGet, "/api/v0/pkgs/list", "Accept-Encoding", "gzip")
+				if a.status != http.StatusOK || len(a.body) > 2<<20 {
+					t.Errorf("status %d with %d bytes", a.status, len(a.body))
+				}
+			})
+		}
+		all.Wait()
+		if got := d.read.Load(); got != int64(change+1) {
+			t.Errorf("after %d changes the packages were read %d times", change+1, got)
+		}
+	}
+	// As rebuildctl reads them.
+	seen := 0
+	for after := ""; ; {
+		var page struct {
+			Records []struct {
+				ID int `json:"id"`
+			} `json:"records"`
+		}
+		must(t, json.Unmarshal([]byte(ask(t, server, http.MethodGet, "/api/v1/packages/binary?limit=1000&sort=name"+after).body), &page))
+		if len(page.Records) == 0 {
+			break
+		}
+		seen += len(page.Records)
+		after = fmt.Sprintf("&after=%d", page.Records[len(page.Records)-1].ID)
+	}
+	if seen != 65000 {
+		t.Errorf("%d packages on all pages, want 65000", seen)
+	}
 }

@@ -365,26 +365,3 @@ func TestQuietStreamsStayAliveAndTellHowFarTheyAre(t *testing.T) {
 		f.body.Close()
 	})
 }
-
-func TestStreamsAreBounded(t *testing.T) {
-	t.Parallel()
-	withClients(t, func(t *testing.T, _ *told, client *http.Client) {
-		var open []*follower
-		for range 4096 {
-			open = append(open, follow(t, client, wired+"/events?topic=all", ""))
-		}
-		response, err := client.Get(wired + "/api/v1/events")
-		must(t, err)
-		body, err := io.ReadAll(response.Body)
-		must(t, err)
-		response.Body.Close()
-		if response.StatusCode != http.StatusServiceUnavailable || response.Header.Get("Retry-After") == "" || !strings.Contains(string(body), "Too many clients") {
-			t.Errorf("one too many: status %d, %s", response.StatusCode, body)
-		}
-		for _, f := range open {
-			f.body.Close()
-		}
-		synctest.Wait()
-		follow(t, client, wired+"/events?topic=all", "").body.Close()
-	})
-}

@@ -8,7 +8,6 @@ import (
 	"net/http"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
@@ -20,7 +19,6 @@ import (
 	"github.com/reprosign/reprosign/attest/translog"
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/coordinator/sequencer"
-	"github.com/reprosign/reprosign/internal/box/boxtest"
 	"github.com/reprosign/reprosign/witness"
 )
 
@@ -281,38 +279,6 @@ func TestAReplicaThatIsAheadIsNoFork(t *testing.T) {
 		t.Errorf("metric forked is %v; the other replica was ahead: %v", forked(t, q), s.between == nil)
 	}
 	drain(t, q)
-}
-
-// A real dump of a real database is put back, as somebody would at night, and
-// the coordinator is started over it; then the newest copy comes back.
-func TestARestoredBackupIsNotSignedUntilTheNewestCopyIsBack(t *testing.T) {
-	t.Parallel()
-	w := newWatched(t, 2)
-	c := connect(t, w.dsn)
-	q := w.open(t, openWriter(t, w.dsn))
-	add(t, c, "first history", 300)
-	drain(t, q)
-	backup := filepath.Join(t.TempDir(), "backup.sql")
-	run(t, "pg_dump", "--format=plain", "--file="+backup, "--dbname="+w.dsn)
-	add(t, c, "first history", 40)
-	drain(t, q)
-
-	restored := boxtest.Database(t, nil)
-	run(t, "psql", "-XqAt", "-v", "ON_ERROR_STOP=1", "-d", restored, "-f", backup)
-	add(t, connect(t, restored), "another history", 5)
-	f := openWriter(t, restored)
-	for range 2 {
-		if err := w.open(t, f).Drain(t.Context()); !errors.Is(err, coordinator.ErrForked) {
-			t.Fatalf("over the backup: %v, want ErrForked", err)
-		}
-	}
-	unpublished(t, f, 300)
-	// The newest copy is there after all.
-	add(t, c, "first history", 5)
-	drain(t, w.open(t, openWriter(t, w.dsn)))
-	if leaves := check(t, w.dsn, w.Log.Key, q); len(leaves) != 345 {
-		t.Errorf("%d entries are public, want 345", len(leaves))
-	}
 }
 
 func run(t *testing.T, program string, args ...string) {

@@ -84,3 +84,19 @@ func TestLongEverybodyLeavesAServerThatBecameReadOnly(t *testing.T) {
 		return err == nil
 	})
 }
+
+func TestLongAServerThatBecameReadOnlyIsLeft(t *testing.T) {
+	w := newWorld(t)
+	must(t, w.writer.MakeReadOnly(t.Context()))
+	if !unavailable(t, w.writer.CheckSchema(t.Context())) {
+		t.Error("a coordinator is ready at a server that is read-only")
+	}
+	must(t, w.writer.CheckSchema(t.Context()))
+	must(t, w.writer.MakeReadOnly(t.Context()))
+	s := w.submission("hello", "1.0", nil)
+	if _, _, err := w.writer.Submit(t.Context(), s, 10); !unavailable(t, err) {
+		t.Error("a server that is read-only took a request")
+	}
+	_, _, err := w.writer.Submit(t.Context(), s, 10)
+	must(t, err)
+}

@@ -88,19 +88,3 @@ func TestACommitWithoutAnAnswerCountsNoVoteAndMakesNoSignatureTwice(t *testing.T
 		t.Errorf("release is %s, want signed", s)
 	}
 }
-
-func TestAServerThatBecameReadOnlyIsLeft(t *testing.T) {
-	w := newWorld(t)
-	must(t, w.writer.MakeReadOnly(t.Context()))
-	if !unavailable(t, w.writer.CheckSchema(t.Context())) {
-		t.Error("a coordinator is ready at a server that is read-only")
-	}
-	must(t, w.writer.CheckSchema(t.Context()))
-	must(t, w.writer.MakeReadOnly(t.Context()))
-	s := w.submission("hello", "1.0", nil)
-	if _, _, err := w.writer.Submit(t.Context(), s, 10); !unavailable(t, err) {
-		t.Error("a server that is read-only took a request")
-	}
-	_, _, err := w.writer.Submit(t.Context(), s, 10)
-	must(t, err)
-}

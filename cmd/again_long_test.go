@@ -1,3 +1,5 @@
+//go:build long
+
 package cmd_test
 
 import (
@@ -37,7 +39,7 @@ func (h *house) retry(t *testing.T, program string, release attest.Digest) attes
 	return next
 }
 
-func TestARetriedReleaseIsBuiltAgainAndHeldAgainstTheSameClaim(t *testing.T) {
+func TestLongARetriedReleaseIsBuiltAgainAndHeldAgainstTheSameClaim(t *testing.T) {
 	t.Parallel()
 	program := buildCommand(t, t.TempDir())
 	h := newHouse(t, houseOptions{})
@@ -61,7 +63,7 @@ func TestARetriedReleaseIsBuiltAgainAndHeldAgainstTheSameClaim(t *testing.T) {
 	}
 }
 
-func TestARequestIsHandedBackToWhoAsksForIt(t *testing.T) {
+func TestLongARequestIsHandedBackToWhoAsksForIt(t *testing.T) {
 	t.Parallel()
 	h := newHouse(t, houseOptions{})
 	q := h.request(t, "1.0", nil)
@@ -80,7 +82,7 @@ func TestARequestIsHandedBackToWhoAsksForIt(t *testing.T) {
 	}
 }
 
-func TestAClaimThatNobodyBroughtIsRefused(t *testing.T) {
+func TestLongAClaimThatNobodyBroughtIsRefused(t *testing.T) {
 	t.Parallel()
 	h := newHouse(t, houseOptions{})
 	claimed := build(t, "1.0", "").artifacts
@@ -92,7 +94,7 @@ func TestAClaimThatNobodyBroughtIsRefused(t *testing.T) {
 	}
 }
 
-func TestTheNewestReleaseOfASourceIsFoundByItsName(t *testing.T) {
+func TestLongTheNewestReleaseOfASourceIsFoundByItsName(t *testing.T) {
 	t.Parallel()
 	h := newHouse(t, houseOptions{})
 	h.submit(t, h.request(t, "1.0", nil))
@@ -106,7 +108,7 @@ func TestTheNewestReleaseOfASourceIsFoundByItsName(t *testing.T) {
 	}
 }
 
-func TestReleasesAreListedWithFilters(t *testing.T) {
+func TestLongReleasesAreListedWithFilters(t *testing.T) {
 	t.Parallel()
 	h := newHouse(t, houseOptions{})
 	older := h.submit(t, h.request(t, "1.0", nil))

@@ -1,3 +1,5 @@
+//go:build long
+
 package cmd_test
 
 import (
@@ -58,7 +60,7 @@ func (p *publishing) wantFilesForPacman(t *testing.T, name string) {
 	}
 }
 
-func TestPacmanFindsTheFilesOfPublishedPackages(t *testing.T) {
+func TestLongPacmanFindsTheFilesOfPublishedPackages(t *testing.T) {
 	t.Parallel()
 	p, _, sesame, doc := newPacmanPublishing(t)
 	p.publish(t, nil, sesame)
@@ -101,7 +103,7 @@ func (p *publishing) checkAndSign(t *testing.T, want error, path string) {
 	}
 }
 
-func TestTheFilesDatabaseOfRepoAddIsSignedWithItsDatabase(t *testing.T) {
+func TestLongTheFilesDatabaseOfRepoAddIsSignedWithItsDatabase(t *testing.T) {
 	t.Parallel()
 	p, w, sesame, doc := newPacmanPublishing(t)
 	database, files := filepath.Join(p.dir, "core.db.tar.gz"), filepath.Join(p.dir, "core.files.tar.gz")

@@ -1,3 +1,5 @@
+//go:build long
+
 package cmd_test
 
 import (
@@ -12,7 +14,7 @@ import (
 )
 
 // What comes out of the real processes convinces somebody else's program too.
-func TestTheIndependentVerifierAcceptsTheEvidenceOfAWitnessedRelease(t *testing.T) {
+func TestLongTheIndependentVerifierAcceptsTheEvidenceOfAWitnessedRelease(t *testing.T) {
 	t.Parallel()
 	h := newHouse(t, houseOptions{witnesses: 3})
 	b := build(t, "1.0", "")

@@ -1,3 +1,5 @@
+//go:build long
+
 package deploy_test
 
 import (
@@ -15,9 +17,9 @@ import (
 
 const database = "reprosign"
 
-// TestPostgreSQL runs on one cluster, on which an administrator ran the scripts,
+// TestLongPostgreSQL runs on one cluster, on which an administrator ran the scripts,
 // twice, and whose schema the owner made, who is no superuser.
-func TestPostgreSQL(t *testing.T) {
+func TestLongPostgreSQL(t *testing.T) {
 	pg := boxtest.Postgres(t)
 	for range 2 {
 		for _, script := range []string{"roles.sql", "database.sql"} {

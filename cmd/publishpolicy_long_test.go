@@ -1,3 +1,5 @@
+//go:build long
+
 package cmd_test
 
 import (
@@ -9,7 +11,7 @@ import (
 )
 
 // The signer learns a policy from the published log, and publishers at once.
-func TestAnIndexWaitsUntilTheSignerCanKnowTheNewestPolicy(t *testing.T) {
+func TestLongAnIndexWaitsUntilTheSignerCanKnowTheNewestPolicy(t *testing.T) {
 	t.Parallel()
 	p := newPublishing(t, newArchive(t, attest.IndexReport, houseOptions{witnesses: 3}))
 	p.publish(t, nil)

@@ -1,3 +1,5 @@
+//go:build long
+
 package store_test
 
 import (
@@ -10,7 +12,7 @@ import (
 
 // With the roles of deploy/postgresql, nobody is a superuser: the owner
 // migrates, the coordinator writes, the public face reads.
-func TestRolesForRealClustersSuffice(t *testing.T) {
+func TestLongRolesForRealClustersSuffice(t *testing.T) {
 	t.Parallel()
 	p := newPostgres(t)
 	script, err := os.ReadFile("../../deploy/postgresql/roles.sql")

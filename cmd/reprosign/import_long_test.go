@@ -1,3 +1,5 @@
+//go:build long
+
 package main
 
 import (
@@ -54,7 +56,7 @@ func (p *archiveUser) wantImport(t *testing.T, urls string, want ...string) {
 	}
 }
 
-func TestAnArchiveIsRequestedOnceAndThenWhatChanges(t *testing.T) {
+func TestLongAnArchiveIsRequestedOnceAndThenWhatChanges(t *testing.T) {
 	t.Parallel()
 	p := newArchiveUser(t)
 	p.archive.AddSource(t, archivetest.Source{Name: "bar", Version: "2.0-1"})
@@ -80,7 +82,7 @@ func TestAnArchiveIsRequestedOnceAndThenWhatChanges(t *testing.T) {
 	}
 }
 
-func TestWhatIsThereBeforeTheFirstRunIsNoChange(t *testing.T) {
+func TestLongWhatIsThereBeforeTheFirstRunIsNoChange(t *testing.T) {
 	t.Parallel()
 	p := newArchiveUser(t)
 	if got, printed := p.imports(t, "", "trixie", "--changed"); got != nil || !strings.Contains(printed, "Remembered 1 source") {
@@ -91,7 +93,7 @@ func TestWhatIsThereBeforeTheFirstRunIsNoChange(t *testing.T) {
 	}
 }
 
-func TestPackageURLsAreImportedFromStandardInput(t *testing.T) {
+func TestLongPackageURLsAreImportedFromStandardInput(t *testing.T) {
 	t.Parallel()
 	p := newArchiveUser(t)
 	got, printed := p.imports(t, "\ufeffpkg:deb/debian/libfoo@1.0-1\r\n\r\n", "-")
@@ -100,7 +102,7 @@ func TestPackageURLsAreImportedFromStandardInput(t *testing.T) {
 	}
 }
 
-func TestUpdatesAreImportedUnlessAURLNamesAVersion(t *testing.T) {
+func TestLongUpdatesAreImportedUnlessAURLNamesAVersion(t *testing.T) {
 	t.Parallel()
 	for urls, want := range map[string][]string{
 		"pkg:deb/debian/libfoo\npkg:deb/debian/foo-doc": {"foo 1.0-2 any"},
@@ -118,7 +120,7 @@ func TestUpdatesAreImportedUnlessAURLNamesAVersion(t *testing.T) {
 	}
 }
 
-func TestTypeAndArchitectureOfAnImportedURLCount(t *testing.T) {
+func TestLongTypeAndArchitectureOfAnImportedURLCount(t *testing.T) {
 	t.Parallel()
 	p := newArchiveUser(t)
 	for url, why := range map[string]string{"pkg:alpm/arch/foo": `type "alpm"`, "pkg:deb/debian/foo?arch=s390x": "a package for s390x"} {
@@ -130,7 +132,7 @@ func TestTypeAndArchitectureOfAnImportedURLCount(t *testing.T) {
 	p.wantImport(t, "pkg:deb/debian/foo?arch=amd64\npkg:deb/debian/foo?arch=source", "foo 1.0-1 any")
 }
 
-func TestABuildThatIsPublishedLaterIsImported(t *testing.T) {
+func TestLongABuildThatIsPublishedLaterIsImported(t *testing.T) {
 	t.Parallel()
 	for _, first := range []string{"--changed", "--changed=false"} {
 		p := newArchiveUser(t)
@@ -144,7 +146,7 @@ func TestABuildThatIsPublishedLaterIsImported(t *testing.T) {
 	}
 }
 
-func TestWhatAnEarlierVersionImportedIsNotRequestedAgain(t *testing.T) {
+func TestLongWhatAnEarlierVersionImportedIsNotRequestedAgain(t *testing.T) {
 	t.Parallel()
 	p := newArchiveUser(t)
 	state := filepath.Join(p.dir, "state")
@@ -173,7 +175,7 @@ func (p *archiveUser) untilLook(t *testing.T, n int) context.Context {
 	return ctx
 }
 
-func TestAReleaseThatIsNotShownYetCountsAsOpen(t *testing.T) {
+func TestLongAReleaseThatIsNotShownYetCountsAsOpen(t *testing.T) {
 	t.Parallel()
 	p := newArchiveUser(t)
 	if _, got, printed := p.tryImport(p.untilLook(t, 2), t, "", "--open", "1"); len(got) != 1 {
@@ -181,7 +183,7 @@ func TestAReleaseThatIsNotShownYetCountsAsOpen(t *testing.T) {
 	}
 }
 
-func TestImportWaitsForTheReleasesOfEarlierRuns(t *testing.T) {
+func TestLongImportWaitsForTheReleasesOfEarlierRuns(t *testing.T) {
 	t.Parallel()
 	p := newArchiveUser(t)
 	if err := p.coordinator.set(t, "building"); err != nil {
@@ -202,7 +204,7 @@ func TestImportWaitsForTheReleasesOfEarlierRuns(t *testing.T) {
 	}
 }
 
-func TestAnOlderCoordinatorGetsAClaimAboutAllFiles(t *testing.T) {
+func TestLongAnOlderCoordinatorGetsAClaimAboutAllFiles(t *testing.T) {
 	t.Parallel()
 	p := newArchiveUser(t)
 	if err := p.coordinator.set(t, "older"); err != nil {

@@ -1,3 +1,5 @@
+//go:build long
+
 package main
 
 import (
@@ -16,7 +18,7 @@ import (
 	"github.com/reprosign/reprosign/internal/config"
 )
 
-func TestCheckJudgesSettingsKeysAndConnections(t *testing.T) {
+func TestLongCheckJudgesSettingsKeysAndConnections(t *testing.T) {
 	dir := t.TempDir()
 	in := func(name string) string { return filepath.Join(dir, name) }
 	seed, public, err := bus.GenerateNKey()

@@ -1,3 +1,5 @@
+//go:build long
+
 package evidence_test
 
 import (
@@ -48,7 +50,7 @@ type verdictAnswer struct {
 // Random cases under random policies, at random times: the two implementations
 // of docs/spec/policy.md, "Evaluation", agree on what is agreed and listed, by
 // the signer's time and by the witnesses'.
-func TestIndependentEvaluationAgreesOnRandomCases(t *testing.T) {
+func TestLongIndependentEvaluationAgreesOnRandomCases(t *testing.T) {
 	t.Parallel()
 	p := startPython(t)
 	agreed, partial, confirmed := 0, 0, 0

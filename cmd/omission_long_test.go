@@ -1,3 +1,5 @@
+//go:build long
+
 package cmd_test
 
 import (
@@ -11,7 +13,7 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-func TestADecisionThatLeavesOutAVoteWhichTheSignerWasSentIsRefused(t *testing.T) {
+func TestLongADecisionThatLeavesOutAVoteWhichTheSignerWasSentIsRefused(t *testing.T) {
 	t.Parallel()
 	h := newHouse(t, houseOptions{})
 	release := h.submit(t, h.request(t, "1.0", nil))
@@ -40,7 +42,7 @@ func TestADecisionThatLeavesOutAVoteWhichTheSignerWasSentIsRefused(t *testing.T)
 }
 
 // A statement may count by its disposition, and for nothing by the policy.
-func TestADecisionMayLeaveOutAStatementThatCountsForNothing(t *testing.T) {
+func TestLongADecisionMayLeaveOutAStatementThatCountsForNothing(t *testing.T) {
 	t.Parallel()
 	h := newHouse(t, houseOptions{rebuilders: 5, change: func(p *policy.Policy) {
 		p.Suites[0].Settle = 1

@@ -1,0 +1,47 @@
+//go:build long
+
+package cmd_test
+
+import (
+	"errors"
+	"strings"
+	"testing"
+
+	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/bus"
+)
+
+func TestLongACoordinatorEndsWhenALaterOneStoresAPolicyThatItCannotRead(t *testing.T) {
+	t.Parallel()
+	h := newHouse(t, houseOptions{})
+	h.stopCoordinator()
+	c, _, _ := h.newCoordinator(t)
+	if err := c.Prepare(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	ended := make(chan error, 1)
+	go func() { ended <- c.Run(t.Context()) }()
+	h.storeLater(t, h.later(t))
+	next := evidencetest.LaterAdvice()
+	if err := <-ended; !errors.Is(err, policy.ErrUnreadable) || !strings.Contains(err.Error(), next) {
+		t.Errorf("while it ran: %v", err)
+	}
+	again, _, _ := h.newCoordinator(t)
+	if err := again.Prepare(t.Context()); !errors.Is(err, policy.ErrUnreadable) || !strings.Contains(err.Error(), next) {
+		t.Errorf("started again: %v", err)
+	}
+}
+
+func TestLongWhoeverSubmitsAPolicyLearnsThatTheCoordinatorCannotReadIt(t *testing.T) {
+	t.Parallel()
+	h := newHouse(t, houseOptions{})
+	_, err := h.publisher.Submit(t.Context(), h.Publisher.Name(), bus.SubmitRequest{Policy: h.later(t)})
+	if bus.KindOf(err) != bus.KindDenied || !strings.Contains(err.Error(), "nothing has changed; upgrade the coordinators before the policy") {
+		t.Errorf("got %v", err)
+	}
+	release := h.submit(t, h.request(t, "1.0", nil))
+	h.voteAll(t, release, build(t, "1.0", ""))
+	h.awaitState(t, release, coordinator.Signed)
+}

@@ -1,0 +1,50 @@
+//go:build long
+
+package roots_test
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/archive/pacmantest"
+	"github.com/reprosign/reprosign/rebuilder/roots"
+)
+
+func TestLongPacmansPackagesAreInstalledByTheirOwnPacman(t *testing.T) {
+	t.Parallel()
+	repository := pacmantest.New(t, t.TempDir())
+	installed := repository.System("bash", "coreutils", "dash", "findutils", "pacman-package-manager", "util-linux")
+	a := servePacman(t, repository, installed)
+	box, list := newSandbox(t), a.list
+	t.Run("unless they are too large", func(t *testing.T) {
+		wantTooLarge(t, refusal(t, a, roots.Config{Dir: publicDir(t), Sandbox: box, RootBytes: 1000}), list.Packages[0].String()+": with it")
+	})
+	t.Run("and none is kept if one is gone", func(t *testing.T) {
+		gone := &archive{rules: a.rules, list: list}
+		gone.list.Packages = slices.Clone(list.Packages)
+		gone.list.Packages[len(list.Packages)-1].Path = "gone"
+		gone.encode(t)
+		config := roots.Config{Dir: publicDir(t), Sandbox: box}
+		if err, left := refusal(t, gone, config), namesIn(t, config.Dir, "packages"); !errors.Is(err, roots.ErrFetch) || left != nil {
+			t.Errorf("got %v, left behind: %q", err, left)
+		}
+	})
+	dir := publicDir(t)
+	store := openStore(t, roots.Config{Dir: dir, Sandbox: box})
+	said := build(t, box, store, a, "cat /etc/installed-by-script; stat -c '%U %a' /usr/bin /usr/bin/bash; pacman -Q")
+	const want = "filesystem\nroot 755\nroot 755\n"
+	if packages, ok := strings.CutPrefix(said, want); !ok || strings.Count(packages, "\n") != len(installed) {
+		t.Errorf("got\n%s\nwant %q and %d packages", said, want, len(installed))
+	}
+	// No pacman package lists the top directory, and an agent that is not root does not own it.
+	if info, err := os.Stat(filepath.Join(dir, "roots", attest.SHA256(a.data).String())); err != nil {
+		t.Error(err)
+	} else if info.Mode().Perm() != 0o755 {
+		t.Errorf("the root directory has mode %v", info.Mode())
+	}
+}
