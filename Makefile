@@ -10,8 +10,9 @@ TOOL     := $(GO) tool -modfile=tools/check.mod
 FUZZTIME ?= 5000x
 ARGS     ?=
 RACE     ?=
-# These tests wait for most of their time, so the fuzzing runs beside them.
-WAITING  := 'TestLongSigningGoesOnAfterANeighbourWasAwayForTenMinutes|TestLongAnInstallationLastsTenYears'
+# Tests of cmd that take minutes each. They and the fuzzing run beside the other long tests.
+LONGEST  := 'ForTenMinutes$$|LastsTenYears$$|^TestLongPackages$$|^TestLongRecentDebianPackages|^TestLongRealProjects'
+LONG      = $(GO) test -tags long -vet=off -shuffle=on -timeout 60m
 # Many tests wait for a server or a deadline, so more of them run at once than there are cores.
 # Under the race detector the cores are busy without that.
 OVERLAP   = -p $$(($$(nproc) + 1)) -parallel 4
@@ -57,11 +58,12 @@ test: ## Run the tests, in random order; RACE=1 adds the race detector
 	GOGC=400 $(GO) test $(if $(RACE),-race,$(OVERLAP)) -vet=off -shuffle=on -timeout 10m ./...
 
 .PHONY: test-long
-test-long: ## Run the long tests (build tag long), then every fuzz target for FUZZTIME
+test-long: ## Run the long tests (build tag long), and every fuzz target for FUZZTIME
 	@.ci/setup long
-	$(GO) test -tags long -shuffle=on -timeout 75m -run '^TestLong' -skip $(WAITING) ./...
-	GO="$(GO)" nice .ci/fuzz $(FUZZTIME) & \
-		status=0; $(GO) test -tags long -timeout 30m -parallel 2 -run $(WAITING) ./cmd || status=$$?; wait $$! && exit $$status
+	@# Both halves below need the same packages, and would each compile them.
+	$(GO) test -tags long -vet=off -run '^$$' ./cmd >/dev/null
+	{ $(LONG) -parallel 2 -run $(LONGEST) ./cmd && GO="$(GO)" .ci/fuzz $(FUZZTIME); } & \
+		status=0; $(LONG) -run '^TestLong' -skip $(LONGEST) $$(.ci/packages TestLong) || status=$$?; wait $$! && exit $$status
 
 .PHONY: bench
 bench: ## Measure: benchmarks, then the load tests (build tag bench)

@@ -7,10 +7,33 @@ import (
 	"testing"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/signer"
 )
+
+// wantSignedBy wants evidence of the release that verifies every file under
+// exactly these certificates.
+func (h *house) wantSignedBy(t *testing.T, release attest.Digest, b built, certificates ...string) {
+	t.Helper()
+	h.awaitState(t, release, coordinator.Signed)
+	bundle := h.evidenceOf(t, release)
+	if _, err := evidence.Verify(bundle, evidence.Trust{Policy: h.Envelope}); err != nil {
+		t.Fatal(err)
+	}
+	var got []string
+	for _, s := range bundle.Signatures {
+		if s.Artifact == b.artifacts[0].Name {
+			got = append(got, s.Certificate)
+		}
+	}
+	slices.Sort(certificates)
+	if !slices.Equal(got, certificates) {
+		t.Errorf("signed by %v, want %v", got, certificates)
+	}
+}
 
 func TestLongASuiteWithTwoCertificatesSignsOneReleaseAfterAnother(t *testing.T) {
 	t.Parallel()

@@ -16,6 +16,7 @@ import (
 const tries = 10
 
 func TestLongRecentDebianPackagesAreRebuiltWithTheSameBytes(t *testing.T) {
+	t.Parallel()
 	w := newDebianBuilder(t)
 	recent, earlier := w.updates(t, 2<<20)
 	updates := slices.Concat(recent, earlier)

@@ -54,6 +54,7 @@ func one(t *testing.T, dir, pattern string) string {
 }
 
 func TestLongPackages(t *testing.T) {
+	t.Parallel()
 	source := sourceWithoutGit(t)
 	dist := makeDist(t, source, "v0.9.0")
 
@@ -228,5 +229,5 @@ func TestLongScriptsOfPackagesPassShellcheck(t *testing.T) {
 	if err != nil || len(scripts) != 3 {
 		t.Fatalf("got %q, %v", scripts, err)
 	}
-	succeed(t, "", nil, "shellcheck", append(scripts, "../.ci/dist", "../.ci/version", "testdata/packages/debian.sh", "testdata/packages/init.sh")...)
+	succeed(t, "", nil, "shellcheck", append(scripts, "../.ci/dist", "../.ci/fuzz", "../.ci/packages", "../.ci/version", "testdata/packages/debian.sh", "testdata/packages/init.sh")...)
 }

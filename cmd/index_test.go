@@ -339,3 +339,16 @@ func (a *archive) awaitReason(t *testing.T, request attest.Digest, reason string
 		return strings.Contains(r.Index.Reason, reason)
 	})
 }
+
+// another returns a certificate of the signer beside the suite's first.
+func another(t *testing.T) (signer.Certificate, *countingKey) {
+	t.Helper()
+	device := &countingKey{private: evidencetest.Ed25519("openpgp another")}
+	c, err := openpgp.Certify(openpgp.NewCertificate{
+		UserID: "another <another@example.org>", Created: (attest.At(time.Now()) - 3600).Time(), Lifetime: 1000 * time.Hour,
+	}, device.private)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return signer.Certificate{Certificate: c, Key: device}, device
+}

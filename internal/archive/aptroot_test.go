@@ -98,8 +98,10 @@ func (r *aptRoot) run(t *testing.T, name string, args ...string) string {
 func (r *aptRoot) chooses(t *testing.T, args ...string) []string {
 	t.Helper()
 	var chosen []string
-	for _, m := range regexp.MustCompile(`(?m)^Inst (\S+) (?:\[\S+\] )?\((\S+) `).FindAllStringSubmatch(r.run(t, "apt-get", append([]string{"-s"}, args...)...), -1) {
-		chosen = append(chosen, m[1]+" "+m[2])
+	// A simulation would check all packages again after each step, which takes many seconds.
+	files := r.run(t, "apt-get", append([]string{"--print-uris", "--yes", "-o", "Debug::NoLocking=true"}, args...)...)
+	for _, m := range regexp.MustCompile(`(?m)^'\S+' ([^_ ]+)_([^_ ]+)_\S+\.deb `).FindAllStringSubmatch(files, -1) {
+		chosen = append(chosen, m[1]+" "+strings.ReplaceAll(m[2], "%3a", ":"))
 	}
 	return chosen
 }
