@@ -66,7 +66,7 @@ func TestLongInitMakesServicesWhereSystemdRuns(t *testing.T) {
 		t.Fatalf("%v\n%s", err, out)
 	}
 	first, again, _ := strings.Cut(string(out), "AGAIN\n")
-	if !strings.Contains(first, "  reprosign submit /var/lib/reprosign-sample/reprosign-sample_1.0.dsc --suite stable --wait\n") {
+	if !strings.Contains(first, "  reprosign submit /var/lib/reprosign-sample/reprosign-sample_1.0.dsc --suite stable --wait --out dist\n") {
 		t.Errorf("the first package: %s", first)
 	}
 	if _, wrong, _ := strings.Cut(first, "CHECKS\n"); wrong != "" {

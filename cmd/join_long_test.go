@@ -82,12 +82,12 @@ func TestLongAWitnessJoinsAsThePageSaysAndIsReplacedWhileTheLogWaitsForIt(t *tes
 	g.follow(t, "operate/witnesses-and-monitors.md", func(*machine, string) {})
 	one.env = []string{"REPROSIGN_CONFIG=/home/reprosign/config.toml"}
 	const submit = "reprosign submit reprosign/sample/reprosign-sample_1.0.dsc --suite stable "
-	expect(t, one.run(t, submit+"--wait --timeout 3m"), "signed, verified")
+	expect(t, one.run(t, submit+"--wait --timeout 3m --out dist"), "signed, verified")
 
 	// The index is decided, and its checkpoint waits for a witness that is gone.
 	first.interrupt(t)
 	lines := strings.TrimSpace(one.run(t, "wc -l <"+one.logs[0]))
-	const publish = "reprosign publish ./apt reprosign/state/rebuilder/spool/*/out/*.deb"
+	const publish = "reprosign publish ./apt dist/*.deb"
 	one.start(t, publish)
 	publishing := one.running[1]
 	one.running, one.logs = one.running[:1], one.logs[:1]

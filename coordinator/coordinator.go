@@ -89,6 +89,7 @@ type Coordinator struct {
 	checking      *semaphore.Weighted // the one of them that the signer has
 	reading       *semaphore.Weighted // answers about the log
 	parties       parties
+	deliveries    deliveries
 }
 
 // New returns a coordinator. [Coordinator.Prepare] comes next, then
@@ -114,6 +115,7 @@ func New(c Config) (*Coordinator, error) {
 		checking:      semaphore.NewWeighted(1),
 		reading:       semaphore.NewWeighted(readsAtOnce),
 		parties:       parties{onPolicy: c.OnPolicy, first: c.Trust.Newest().Serial},
+		deliveries:    newDeliveries(c.Store),
 	}, nil
 }
 
@@ -168,6 +170,8 @@ func (c *Coordinator) Run(ctx context.Context) error {
 					c.grown.tell()
 				case TopicIndex:
 					c.indexes.changed.tell()
+				case TopicDelivery:
+					c.deliveries.requested.tell()
 				default:
 				}
 				if l := loops[topic]; l != nil {
@@ -176,6 +180,7 @@ func (c *Coordinator) Run(ctx context.Context) error {
 			}
 		}
 	})
+	group.Go(func() error { return c.dropCopies(ctx) })
 	group.Go(func() error { return c.bus.Votes(ctx, c.batch, c.ingest) })
 	if err := group.Wait(); err != nil && !errors.Is(err, context.Canceled) {
 		return err

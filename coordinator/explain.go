@@ -119,7 +119,11 @@ func (c api) answerRebuilder(ctx context.Context, rebuilder, request string, err
 }
 
 func (c *Coordinator) takeBuildPiece(ctx context.Context, rebuilder string, p bus.BuildPiece) error {
-	wrong, err := c.store.StoreBuildPiece(ctx, rebuilder, p)
+	store := c.store.StoreBuildPiece
+	if p.File.Kind == bus.FileArtifact {
+		store = c.deliveries.storePiece
+	}
+	wrong, err := store(ctx, rebuilder, p)
 	if errors.Is(err, ErrNotFound) {
 		return errNotWanted
 	}

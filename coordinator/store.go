@@ -51,6 +51,8 @@ const (
 	TopicIndex    Topic = "index"    // repository indexes that wait for the signer, or that no longer do
 	// TopicCatalogue: releases whose files are not known by name yet; nobody notifies of it.
 	TopicCatalogue Topic = "catalogue"
+	// TopicDelivery: a publisher waits for artifacts. It has no loop.
+	TopicDelivery Topic = "delivery"
 )
 
 // Store holds all state of the coordinator. Every method is one transaction, safe to

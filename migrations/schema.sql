@@ -1837,6 +1837,53 @@ CREATE VIEW public_face.votes WITH (security_barrier='true') AS
          LIMIT 1) s ON (true));
 GRANT SELECT ON TABLE public_face.votes TO reprosign_dashboard;
 
+CREATE TABLE reprosign.delivery_copies (
+    id bigint NOT NULL,
+    release reprosign.sha256_digest NOT NULL,
+    name text NOT NULL,
+    rebuilder text NOT NULL,
+    sha256 reprosign.sha256_digest NOT NULL,
+    size bigint NOT NULL,
+    state text DEFAULT 'partial'::text NOT NULL,
+    pieces integer DEFAULT 0 NOT NULL,
+    hash bytea,
+    from_git boolean NOT NULL,
+    begun_at timestamp with time zone DEFAULT now() NOT NULL,
+    used_at timestamp with time zone DEFAULT now() NOT NULL,
+    until timestamp with time zone NOT NULL,
+    CONSTRAINT delivery_copies_size_check CHECK ((size >= 1)),
+    CONSTRAINT delivery_copies_state_check CHECK ((state = ANY (ARRAY['partial'::text, 'whole'::text, 'failed'::text])))
+)
+WITH (fillfactor='70');
+ALTER TABLE reprosign.delivery_copies ALTER COLUMN id ADD GENERATED ALWAYS AS IDENTITY (
+    SEQUENCE NAME reprosign.delivery_copies_id_seq
+    START WITH 1
+    INCREMENT BY 1
+    NO MINVALUE
+    NO MAXVALUE
+    CACHE 1
+);
+ALTER TABLE ONLY reprosign.delivery_copies
+    ADD CONSTRAINT delivery_copies_pkey PRIMARY KEY (id);
+ALTER TABLE ONLY reprosign.delivery_copies
+    ADD CONSTRAINT delivery_copies_release_name_rebuilder_key UNIQUE (release, name, rebuilder);
+CREATE INDEX delivery_copies_by_rebuilder ON reprosign.delivery_copies USING btree (rebuilder);
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE reprosign.delivery_copies TO reprosign_coordinator;
+
+CREATE VIEW reprosign.agreed_copies AS
+ SELECT c.id,
+    c.release,
+    c.name,
+    c.sha256,
+    c.size,
+    c.from_git,
+    c.used_at
+   FROM ((reprosign.delivery_copies c
+     JOIN reprosign.artifacts a ON ((((a.release)::bytea = (c.release)::bytea) AND (a.name = c.name) AND ((a.sha256)::bytea = (c.sha256)::bytea) AND (a.size = c.size))))
+     JOIN reprosign.releases r ON ((((r.id)::bytea = (c.release)::bytea) AND (r.logged_at IS NOT NULL))))
+  WHERE (c.state = 'whole'::text);
+GRANT SELECT ON TABLE reprosign.agreed_copies TO reprosign_coordinator;
+
 CREATE TABLE reprosign.anchor_progress (
     id smallint NOT NULL,
     next bigint NOT NULL,
@@ -1860,6 +1907,28 @@ ALTER TABLE ONLY reprosign.dead_letters
     ADD CONSTRAINT dead_letters_pkey PRIMARY KEY (digest);
 CREATE TRIGGER append_only BEFORE DELETE OR UPDATE OR TRUNCATE ON reprosign.dead_letters FOR EACH STATEMENT EXECUTE FUNCTION reprosign.refuse_change();
 GRANT SELECT,INSERT ON TABLE reprosign.dead_letters TO reprosign_coordinator;
+
+CREATE TABLE reprosign.delivery_pieces (
+    copy bigint NOT NULL,
+    number integer NOT NULL,
+    data bytea NOT NULL,
+    CONSTRAINT delivery_pieces_data_check CHECK (((octet_length(data) >= 1) AND (octet_length(data) <= 655360))),
+    CONSTRAINT delivery_pieces_number_check CHECK ((number >= 0))
+);
+ALTER TABLE ONLY reprosign.delivery_pieces ALTER COLUMN data SET STORAGE EXTERNAL;
+ALTER TABLE ONLY reprosign.delivery_pieces
+    ADD CONSTRAINT delivery_pieces_pkey PRIMARY KEY (copy, number);
+GRANT SELECT,INSERT,DELETE ON TABLE reprosign.delivery_pieces TO reprosign_coordinator;
+
+CREATE TABLE reprosign.delivery_requests (
+    release reprosign.sha256_digest NOT NULL,
+    name text NOT NULL,
+    requested_at timestamp with time zone DEFAULT now() NOT NULL
+);
+ALTER TABLE ONLY reprosign.delivery_requests
+    ADD CONSTRAINT delivery_requests_pkey PRIMARY KEY (release, name);
+CREATE INDEX delivery_requests_by_time ON reprosign.delivery_requests USING btree (requested_at);
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE reprosign.delivery_requests TO reprosign_coordinator;
 
 CREATE TABLE reprosign.equivocations (
     release reprosign.sha256_digest NOT NULL,
@@ -2229,6 +2298,15 @@ ALTER TABLE ONLY reprosign.decisions
 
 ALTER TABLE ONLY reprosign.decisions
     ADD CONSTRAINT decisions_set_digest_fkey FOREIGN KEY (set_digest) REFERENCES reprosign.artifact_sets(digest);
+
+ALTER TABLE ONLY reprosign.delivery_copies
+    ADD CONSTRAINT delivery_copies_release_fkey FOREIGN KEY (release) REFERENCES reprosign.openings(id);
+
+ALTER TABLE ONLY reprosign.delivery_pieces
+    ADD CONSTRAINT delivery_pieces_copy_fkey FOREIGN KEY (copy) REFERENCES reprosign.delivery_copies(id) ON DELETE CASCADE;
+
+ALTER TABLE ONLY reprosign.delivery_requests
+    ADD CONSTRAINT delivery_requests_release_fkey FOREIGN KEY (release) REFERENCES reprosign.openings(id);
 
 ALTER TABLE ONLY reprosign.differing_files
     ADD CONSTRAINT differing_files_release_fkey FOREIGN KEY (release) REFERENCES reprosign.releases(id);

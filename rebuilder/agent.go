@@ -227,6 +227,7 @@ func (a *Agent) serve(ctx context.Context) error {
 	})
 	group.Go(func() error { return a.complain(ctx) })
 	group.Go(func() error { return a.clean(ctx) })
+	group.Go(func() error { return a.deliverOutputs(ctx) })
 	if a.Explainer != nil {
 		group.Go(func() error { return a.explain(ctx) })
 		group.Go(func() error { return a.sendHeartbeats(ctx) })

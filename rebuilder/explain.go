@@ -140,7 +140,7 @@ func (s *Spool) open(f bus.BuildFile) (*os.File, error) {
 			return nil, fs.ErrNotExist
 		}
 		path = s.path(f.Release, logFile)
-	case bus.FileOutput:
+	case bus.FileOutput, bus.FileArtifact:
 		i := slices.IndexFunc(vote.Artifacts, func(a attest.Artifact) bool { return a.Name == f.Name && a.SHA256 == f.File.SHA256 })
 		if i < 0 {
 			return nil, fs.ErrNotExist

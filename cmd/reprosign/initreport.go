@@ -90,7 +90,7 @@ func (a *app) explainInstallation(in setup.Installation, o setup.Outcome) error 
 	}
 	a.print("")
 	a.print("Sign your first package, here the sample:")
-	a.print("  %s submit %s --suite %s --wait", command, shellWord(in.SampleFile()), in.Suite)
+	a.print("  %s submit %s --suite %s --wait --out dist", command, shellWord(in.SampleFile()), in.Suite)
 	a.print("")
 	if in.Repository != "" {
 		if err := a.explainRepository(in, command); err != nil {

@@ -6,6 +6,7 @@ import (
 	"os"
 	"strings"
 	"sync"
+	"time"
 
 	"golang.org/x/term"
 
@@ -19,6 +20,9 @@ type progress struct {
 	mu    sync.Mutex
 	out   io.Writer // nil shows nothing
 	width int
+
+	transfer string    // the last one that was written to a log
+	logged   time.Time // when
 }
 
 func (a *app) progressLine() *progress {
@@ -42,6 +46,10 @@ func (a *app) showProgress() publisher.Progress {
 		switch e.Kind {
 		case publisher.Activity:
 			line.show(e.Text)
+		case publisher.Transfer:
+			if line.show(e.Text); line.dueInLog(e.Subject) {
+				a.say("progress", e.Text)
+			}
 		case publisher.Waiting:
 			a.waitingOn(e.Subject, e.Text)
 		case publisher.Hint:
@@ -66,6 +74,18 @@ func (p *progress) show(what string) {
 		line = append(line[:most-1], '…')
 	}
 	fmt.Fprintf(p.out, "\r\x1b[K%s", string(line))
+}
+
+// dueInLog reports whether a transfer needs a line of its own. Without a terminal it gets one when
+// it begins, and then one every ten seconds.
+func (p *progress) dueInLog(transfer string) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.out != nil || transfer == p.transfer && time.Since(p.logged) < 10*time.Second {
+		return false
+	}
+	p.transfer, p.logged = transfer, time.Now()
+	return true
 }
 
 // clear removes the line, for what is printed after it.

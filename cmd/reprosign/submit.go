@@ -117,5 +117,6 @@ func (a *app) submit(ctx context.Context, s publisher.Source, after afterwards) 
 		return err
 	}
 	defer batch.Catalogs.Close()
+	after.Local = prepared.Claimed
 	return a.afterSubmit(ctx, c, batch, after)
 }

@@ -50,6 +50,8 @@ func (a *app) publisherFor(w *afterwards) (*publisher.Client, error) {
 		trust, err = a.prepareWait(&w.waiting)
 	case w.EvidenceDir != "":
 		err = failure.Usagef("--evidence is for a release that is signed; add --wait")
+	case w.OutDir != "":
+		err = failure.Usagef("--out is for a release that is signed; add --wait, or run reprosign fetch later")
 	default:
 		err = oneOf("output", w.output, "text", "json")
 	}

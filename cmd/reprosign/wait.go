@@ -81,9 +81,14 @@ $GITHUB_STEP_SUMMARY. For the exit status see reprosign help exit-codes.`,
 
 func (w *waiting) flags(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&w.Until, "for", "signed", "state to wait for: agreed, logged or signed")
-	durationFlag(cmd, &w.timeout, "timeout", 30*time.Minute, "how long to wait, such as 90s, 2h or 1d; 0 checks once, negative is a week")
 	cmd.Flags().StringVar(&w.EvidenceDir, "evidence", "", "directory to store verified evidence bundles in, as RELEASE.evidence.json; created if it does not exist")
+	cmd.Flags().StringVar(&w.OutDir, "out", "", "directory to store the files in, with their signatures and evidence, as reprosign fetch does")
 	complete(cmd, "for", "agreed", "logged", "signed")
+	w.timeoutAndOutputFlags(cmd)
+}
+
+func (w *waiting) timeoutAndOutputFlags(cmd *cobra.Command) {
+	durationFlag(cmd, &w.timeout, "timeout", 30*time.Minute, "how long to wait, such as 90s, 2h or 1d; 0 checks once, negative is a week")
 	outputFlag(cmd, &w.output, "text", "json", "github")
 }
 
@@ -95,6 +100,9 @@ func (a *app) prepareWait(w *waiting) (evidence.Trust, error) {
 	}
 	if w.output == "github" && a.variable("GITHUB_OUTPUT") == "" {
 		return evidence.Trust{}, failure.Usagef("-o github requires the variable GITHUB_OUTPUT, which the runner sets")
+	}
+	if err := a.checkOut(w); err != nil {
+		return evidence.Trust{}, err
 	}
 	a.waitAtMost(&w.timeout)
 	if w.Until != "signed" && a.settings.Trust == "" {

@@ -36,12 +36,13 @@ type waitResultDocument struct {
 	Error      string          `json:"error,omitzero"`
 	RetryAfter int             `json:"retry_after,omitzero"`
 	Release    *lookup.Release `json:"release,omitzero"`
+	Files      []string        `json:"files,omitzero"` // the artifacts in the directory of --out
 }
 
 func waitResultOf(r publisher.WaitResult) waitResultDocument {
 	d := waitResultDocument{
 		Target: words.Plain(r.Target.Given), Met: r.Err == nil, Verified: r.Report != nil, Caveats: append([]string{}, r.Caveats()...),
-		Exit: exitCode(r.Err), Release: r.Release,
+		Exit: exitCode(r.Err), Release: r.Release, Files: r.Files,
 	}
 	if r.Err != nil {
 		d.Error = words.Plain(r.Err.Error())
@@ -111,6 +112,9 @@ func (a *app) printWait(doc waitDocument) {
 			verified = "not verified"
 		}
 		a.printStep("ok", fmt.Sprintf("%s: %s, %s: release %v", r.Release.Title(), r.Release.State, verified, r.Release.Release))
+		for _, path := range r.Files {
+			a.printStep("ok", path+": stored with its signature")
+		}
 		for _, c := range r.Caveats {
 			a.warn("%s", c)
 		}

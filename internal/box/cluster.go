@@ -120,9 +120,10 @@ func (c *Cluster) Query(ctx context.Context, db, script string) (string, error) 
 }
 
 // Dump writes one snapshot of a database, in the custom format of pg_dump. Others can use the
-// database meanwhile.
+// database meanwhile. It leaves out the artifacts on their way to publishers: they can be built
+// again, and would add gigabytes to every backup.
 func (c *Cluster) Dump(ctx context.Context, db string, w io.Writer) error {
-	return c.client(ctx, db, nil, w, "pg_dump", "--format=custom")
+	return c.client(ctx, db, nil, w, "pg_dump", "--format=custom", "--exclude-table-data=reprosign.delivery_*")
 }
 
 // Load fills an empty database from what [Cluster.Dump] wrote with this version of PostgreSQL or

@@ -41,6 +41,7 @@ type API interface {
 type Coordinator interface {
 	API
 	ExplainAPI
+	DeliveryAPI
 	LogAPI
 }
 

@@ -29,9 +29,11 @@ const (
 	FileLog        = "log"        // the end of a build log
 	FileOutput     = "output"     // an artifact that differs
 	FileComparison = "comparison" // the text of a comparison
+	FileArtifact   = "artifact"   // an artifact for a publisher, see [DeliveryAPI]
 )
 
-// BuildFile is a file that explains why the builds of a release differ or fail.
+// BuildFile is a file that explains why the builds of a release differ or fail, or an artifact
+// on its way to a publisher.
 type BuildFile struct {
 	Release attest.Digest `json:"release"`
 	Kind    string        `json:"kind"`
@@ -50,6 +52,8 @@ func (f BuildFile) Limit() int64 {
 		return MaxOutput
 	case FileComparison:
 		return MaxComparison
+	case FileArtifact:
+		return MaxDelivery
 	}
 	return 0
 }
@@ -113,6 +117,7 @@ type ExplainRequest struct {
 	Result  *ComparisonResult `json:"result,omitzero"`
 	// Working says why answers are missing: what one of the rebuilder's agents builds now.
 	Working *Working `json:"working,omitzero"`
+	Offer   *Offer   `json:"offer,omitzero"`
 }
 
 // Working is what an agent builds at the moment. It says so from time to time, so that
@@ -130,14 +135,16 @@ const (
 )
 
 func (q ExplainRequest) check() *Error {
-	members := countTrue(len(q.Releases) > 0, q.Piece != nil, q.Compare, q.Result != nil, q.Working != nil)
+	members := countTrue(len(q.Releases) > 0, q.Piece != nil, q.Compare, q.Result != nil, q.Working != nil, q.Offer != nil)
 	switch {
 	case members != 1:
-		return Errorf(KindInvalid, "request has %d of releases, piece, compare, result and working, must have one", members)
+		return Errorf(KindInvalid, "request has %d of releases, piece, compare, result, working and offer, must have one", members)
 	case len(q.Releases) > MaxReleasesAsked:
 		return Errorf(KindInvalid, "request names %d releases, at most %d allowed", len(q.Releases), MaxReleasesAsked)
 	case q.Piece != nil:
 		return q.Piece.Check()
+	case q.Offer != nil && q.Offer.Missing != "":
+		return checkArtifactNames(q.Offer.Missing)
 	case q.Working != nil:
 		if n := len(q.Working.Releases); n > MaxWorking {
 			return Errorf(KindInvalid, "agent builds %d releases, at most %d allowed", n, MaxWorking)
@@ -160,9 +167,10 @@ func (q ExplainRequest) check() *Error {
 
 // ExplainReply answers an [ExplainRequest].
 type ExplainReply struct {
-	Wanted     []BuildFile `json:"wanted,omitzero"`
-	Comparison *Comparison `json:"comparison,omitzero"` // if one was asked for and there is one
-	Error      *Error      `json:"error,omitzero"`
+	Wanted     []BuildFile    `json:"wanted,omitzero"`
+	Comparison *Comparison    `json:"comparison,omitzero"` // if one was asked for and there is one
+	Upload     *ArtifactPiece `json:"upload,omitzero"`     // answers an offer
+	Error      *Error         `json:"error,omitzero"`
 }
 
 // ExplainAPI is what a coordinator answers on api.v1.explain.<rebuilder>. The methods of
@@ -191,6 +199,8 @@ func (q ExplainRequest) Dispatch(ctx context.Context, api ExplainAPI, rebuilder 
 		r.Error = api.FinishComparison(ctx, rebuilder, *q.Result)
 	case q.Working != nil:
 		r.Error = api.Heartbeat(ctx, rebuilder, *q.Working)
+	case q.Offer != nil:
+		r.Upload, r.Error = delivering(api, func(d DeliveryAPI) (*ArtifactPiece, *Error) { return d.OfferArtifacts(ctx, rebuilder, *q.Offer) })
 	default:
 		r.Wanted, r.Error = api.WantedFiles(ctx, rebuilder, q.Releases)
 	}
@@ -224,7 +234,12 @@ func (c ExplainClient) WantedFiles(ctx context.Context, releases []attest.Digest
 // UploadBuildFile sends a file that the coordinators asked this rebuilder for, piece by piece.
 // They refuse any other with [KindDenied].
 func (c ExplainClient) UploadBuildFile(ctx context.Context, f BuildFile, from io.Reader) error {
-	for number := range f.File.Pieces() {
+	return c.uploadPieces(ctx, f, 0, from)
+}
+
+// uploadPieces sends the pieces from the number first on, with which from begins.
+func (c ExplainClient) uploadPieces(ctx context.Context, f BuildFile, first int, from io.Reader) error {
+	for number := first; number < f.File.Pieces(); number++ {
 		data := make([]byte, PieceOf{File: f.File, Number: number}.length())
 		if _, err := io.ReadFull(from, data); err != nil {
 			if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {

@@ -129,6 +129,9 @@ type SubmitRequest struct {
 	Policy *attest.Envelope `json:"policy,omitzero"`
 	Index  *IndexSubmission `json:"index,omitzero"`
 	Piece  *Piece           `json:"piece,omitzero"`
+	// Deliver and Download are each alone too, see [DeliveryAPI].
+	Deliver  *DeliveryRequest `json:"deliver,omitzero"`
+	Download *ArtifactPiece   `json:"download,omitzero"`
 }
 
 // SubmitReply names the newest release of the request, or the accepted policy's digest.
@@ -139,8 +142,10 @@ type SubmitReply struct {
 	Index   *IndexSubmitted `json:"index,omitzero"` // if one was submitted
 	// Missing are the files of a release request that the coordinators do not have whole.
 	// Bring their pieces and submit again; until then nothing happens.
-	Missing []attest.Digest `json:"missing,omitzero"`
-	Error   *Error          `json:"error,omitzero"`
+	Missing  []attest.Digest `json:"missing,omitzero"`
+	Delivery *Delivery       `json:"delivery,omitzero"` // answers Deliver
+	Data     []byte          `json:"data,omitempty"`    // answers Download
+	Error    *Error          `json:"error,omitzero"`
 }
 
 // StatusRequest asks for a release by its id, by its request's digest, or by
@@ -159,6 +164,9 @@ type StatusRequest struct {
 	// Proof asks instead for the proof that the entry at this index of the log came before the next
 	// policy. The reply has it in Evidence. Older coordinators refuse it, as [KindInvalid].
 	Proof *int64 `json:"proof,omitzero"`
+	// Requested asks instead for the releases whose artifacts a publisher waits for. Older
+	// coordinators refuse it, as [KindInvalid].
+	Requested bool `json:"requested,omitzero"`
 	// Evidence asks for the bundle too, if there is one.
 	Evidence bool `json:"evidence,omitzero"`
 	// Task asks for the envelopes that the release was opened with. Older
@@ -200,6 +208,7 @@ type StatusReply struct {
 	Index       *IndexStatus     `json:"index,omitzero"`       // if it was asked for
 	List        []*ReleaseStatus `json:"list,omitzero"`        // if it was asked for
 	Health      *Health          `json:"health,omitzero"`      // if it was asked for
+	Requested   []attest.Digest  `json:"requested,omitempty"`  // if it was asked for
 	Error       *Error           `json:"error,omitzero"`
 }
 

@@ -17,8 +17,15 @@ const piecesAhead = 4
 // reads up to [io.EOF] had the right bytes. The error is of [KindNotFound] if the file is
 // not there. A coordinator that is away for a while does not end the reading, but ctx does.
 func (c *Conn) OpenFile(ctx context.Context, f RepositoryFile) (io.ReadCloser, error) {
+	return openPieces(ctx, f, c.awaitPiece)
+}
+
+// download returns a piece of a file. It is called concurrently.
+type download func(context.Context, PieceOf) ([]byte, error)
+
+func openPieces(ctx context.Context, f RepositoryFile, get download) (io.ReadCloser, error) {
 	ctx, cancel := context.WithCancel(ctx)
-	r := &fileReader{conn: c, ctx: ctx, cancel: cancel, file: f, hash: sha256.New()}
+	r := &fileReader{get: get, ctx: ctx, cancel: cancel, file: f, hash: sha256.New()}
 	if f.Pieces() > 0 {
 		r.ask()
 		if err := r.next(); err != nil { // whether it is there shows with the first piece
@@ -31,7 +38,7 @@ func (c *Conn) OpenFile(ctx context.Context, f RepositoryFile) (io.ReadCloser, e
 
 // fileReader reads a file piece by piece.
 type fileReader struct {
-	conn   *Conn
+	get    download
 	ctx    context.Context //nolint:containedctx // an io.Reader knows no contexts
 	cancel context.CancelFunc
 	file   RepositoryFile
@@ -54,7 +61,7 @@ func (r *fileReader) ask() {
 		p, answer := PieceOf{File: r.file, Number: r.asked}, make(chan pieceAnswer, 1)
 		r.ahead = append(r.ahead, answer)
 		go func() {
-			data, err := r.conn.awaitPiece(r.ctx, p)
+			data, err := r.get(r.ctx, p)
 			answer <- pieceAnswer{data, err}
 		}()
 	}

@@ -34,6 +34,10 @@ func (q SubmitRequest) Dispatch(ctx context.Context, api SubmitAPI, publisher st
 		r.Index, r.Error = api.SubmitIndex(ctx, publisher, *q.Index)
 	case q.Piece != nil:
 		r.Error = api.UploadPiece(ctx, publisher, *q.Piece)
+	case q.Deliver != nil:
+		r.Delivery, r.Error = delivering(api, func(d DeliveryAPI) (*Delivery, *Error) { return d.RequestArtifacts(ctx, *q.Deliver) })
+	case q.Download != nil:
+		r.Data, r.Error = delivering(api, func(d DeliveryAPI) ([]byte, *Error) { return d.DownloadArtifact(ctx, *q.Download) })
 	default:
 		r = api.Submit(ctx, publisher, q)
 	}
@@ -41,11 +45,16 @@ func (q SubmitRequest) Dispatch(ctx context.Context, api SubmitAPI, publisher st
 }
 
 func (q SubmitRequest) check() *Error {
-	if countTrue(q.Request != nil, q.Policy != nil, q.Index != nil, q.Piece != nil) != 1 || (q.Claim != nil || q.Files != nil) && q.Request == nil {
-		return Errorf(KindInvalid, "expected exactly one of: a release request, a policy, a repository index, a piece of a file")
-	}
-	if q.Piece != nil {
+	members := countTrue(q.Request != nil, q.Policy != nil, q.Index != nil, q.Piece != nil, q.Deliver != nil, q.Download != nil)
+	switch {
+	case members != 1 || (q.Claim != nil || q.Files != nil) && q.Request == nil:
+		return Errorf(KindInvalid, "expected exactly one of: a release request, a policy, a repository index, a piece of a file, a request for artifacts or for a piece of one")
+	case q.Piece != nil:
 		return q.Piece.Check()
+	case q.Deliver != nil:
+		return q.Deliver.check()
+	case q.Download != nil:
+		return q.Download.check()
 	}
 	return nil
 }

@@ -15,13 +15,15 @@ const (
 	Hint
 	// Warning is a problem that does not stop the work.
 	Warning
+	// Transfer is an [Activity] that can take so long that a log should show it from time to time.
+	Transfer
 )
 
 // Event is a message for the user. Its texts may come from others, and may contain control
 // characters.
 type Event struct {
 	Kind    EventKind
-	Subject string // what is waited for; empty if the whole work waits
+	Subject string // what is waited for or transferred; empty if the whole work waits
 	Text    string
 }
 
@@ -37,6 +39,16 @@ func (p Progress) send(kind EventKind, subject, text string) {
 // Activityf sends an [Activity].
 func (p Progress) Activityf(format string, args ...any) {
 	p.send(Activity, "", fmt.Sprintf(format, args...))
+}
+
+// transfer sends a [Transfer]. The numbers are bytes.
+func (p Progress) transfer(what string, done, size int64) {
+	const step, percent = 1024, 100
+	total, unit := float64(size)/step, "KiB"
+	if total >= step {
+		total, unit = total/step, "MiB"
+	}
+	p.send(Transfer, what, fmt.Sprintf("%s: %d%% of %.1f %s", what, percent*min(done, size)/max(size, 1), total, unit))
 }
 
 // Idle ends the last [Activity].

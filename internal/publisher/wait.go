@@ -34,6 +34,11 @@ type WaitOptions struct {
 	// Directories are those of [Targets]. If EvidenceDir is one of them, each verified file below it
 	// also gets its signature NAME.asc, as [verify.Directory] requires.
 	Directories []string
+	// OutDir, if set, gets the artifacts of each verified release, their signatures, and its
+	// evidence. It is created if needed. The client must be connected as a publisher.
+	OutDir string
+	// Local are files that are copied to OutDir if they are artifacts.
+	Local []string
 }
 
 // WaitResult is what became of one target.
@@ -42,6 +47,7 @@ type WaitResult struct {
 	Release *lookup.Release  // as last seen; nil if never
 	Report  *evidence.Report // nil if nothing was verified
 	Err     error            // nil if the release has reached the state
+	Files   []string         // the paths of its artifacts in WaitOptions.OutDir, in the release's first result
 
 	bundle []byte
 }
@@ -63,8 +69,11 @@ func (c *Client) Wait(ctx context.Context, targets []lookup.Target, o WaitOption
 		})
 	}
 	_ = all.Wait() // the errors are in the results
+	if o.OutDir != "" {
+		c.saveFiles(ctx, results, o)
+	}
 	for i := range results {
-		if r := &results[i]; o.EvidenceDir != "" && r.Report != nil {
+		if r := &results[i]; o.EvidenceDir != "" && r.Report != nil && r.Err == nil {
 			r.Err = cmp.Or(r.saveSignature(o), r.saveEvidence(o.EvidenceDir))
 		}
 	}

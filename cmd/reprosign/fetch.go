@@ -1,0 +1,72 @@
+package main
+
+import (
+	"context"
+	"os"
+
+	"github.com/spf13/cobra"
+
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/failure"
+	"github.com/reprosign/reprosign/internal/lookup"
+	"github.com/reprosign/reprosign/internal/publisher"
+)
+
+func (a *app) fetchCommand() *cobra.Command {
+	w := waiting{WaitOptions: publisher.WaitOptions{Until: "signed"}}
+	cmd := &cobra.Command{
+		Use:   "fetch RELEASE…",
+		Short: "Download the files of releases, with their signatures and evidence",
+		Long: `Download the files of releases, and check them against the decision, which is verified against the pinned policy
+of --trust. If a release is not signed yet, the command waits for it. One of a release's files, or its SHA-256,
+names the release too.
+
+The directory then has each file, its signatures as NAME.asc, and the evidence as RELEASE.evidence.json. A pacman
+package also gets NAME.sig. Files that are there already are checked and not downloaded again. Another file with
+the same name is an error. After an interruption, run the command again.
+
+The files come from an agent that built them, through the coordinators. Those of one release may have 8 GiB
+together. Agents keep them until 7 days after the release's deadline, unless they run out of space.`,
+		Example: `  reprosign fetch "$RELEASE" --out dist --trust policy.json
+  reprosign verify --dir dist --trust policy.json`,
+		Args: cobra.MinimumNArgs(1),
+		RunE: a.do(func(ctx context.Context, args []string) error {
+			if w.OutDir == "" {
+				return failure.Usagef("--out is empty; name a directory")
+			}
+			c := a.newClient()
+			var err error
+			if c.Trust, err = a.prepareWait(&w); err != nil {
+				return err
+			}
+			targets, err := lookup.ParseTargets(args)
+			if err != nil {
+				return err
+			}
+			if err := a.connectClient(ctx, c, false); err != nil {
+				return err
+			}
+			defer c.Conn.Close()
+			defer a.watchHealth(ctx, c.Conn)()
+			return a.printResults(w, c.Wait(ctx, targets, w.WaitOptions))
+		}),
+	}
+	cmd.Flags().StringVar(&w.OutDir, "out", ".", "directory for the files; created if it does not exist")
+	w.timeoutAndOutputFlags(cmd)
+	a.takes(cmd, append(connection, "trust")...)
+	return cmd
+}
+
+// checkOut refuses at once what would keep the files from the directory of --out after a long wait.
+func (a *app) checkOut(w *waiting) error {
+	switch info, err := os.Stat(w.OutDir); {
+	case w.OutDir == "":
+	case w.Until != "signed":
+		return failure.Usagef("--out is for a release that is signed; leave out --for=%s", w.Until)
+	case a.settings.Role != string(bus.RolePublisher):
+		return failure.Usagef("role is %q; only publishers download files", a.settings.Role)
+	case err == nil && !info.IsDir():
+		return failure.Usagef("--out %s is not a directory", w.OutDir)
+	}
+	return nil
+}

@@ -1,0 +1,217 @@
+package coordinator
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"log/slog"
+	"strings"
+	"time"
+
+	"golang.org/x/sync/semaphore"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/retry"
+)
+
+const (
+	// maxUnconfirmed bounds the copies of one rebuilder that are incomplete, or that no decision
+	// names yet, in bytes: room for the largest delivery.
+	maxUnconfirmed = 8 << 30
+	// maxCopies bounds the agreed copies of releases from Git, in bytes, and also those of all
+	// other releases.
+	maxCopies = 16 << 30
+	// copiesAtOnce bounds the database connections that deliveries use, so that votes find one.
+	copiesAtOnce = 2
+	// dropPause is the time between two searches for copies to remove.
+	dropPause = time.Minute
+)
+
+// DeliveryStore keeps copies of artifacts on their way from rebuilders to publishers. A [Store]
+// that is not one delivers nothing.
+type DeliveryStore interface {
+	// RequestArtifacts notes that a publisher waits for artifacts, unless they have more than
+	// limit bytes together, or the release is not signed or has a withdrawn file. ErrNotFound if
+	// there is no such release.
+	RequestArtifacts(ctx context.Context, q bus.DeliveryRequest, limit int64) (DeliveryState, error)
+	// RequestedReleases returns the releases whose artifacts a publisher waits for.
+	RequestedReleases(ctx context.Context) ([]attest.Digest, error)
+	// NextUpload returns what a rebuilder is to upload next, or nil. Until the decision is in the
+	// log, the answer depends on nothing that other rebuilders have said or uploaded. ErrQuota if
+	// the rebuilder would have too many bytes that are incomplete or in no decision.
+	NextUpload(ctx context.Context, o Offered) (*bus.ArtifactPiece, error)
+	// StoreArtifactPiece keeps the next piece of such an upload, else it returns ErrNotFound. If
+	// the last one shows that the file has another digest, the pieces are removed.
+	StoreArtifactPiece(ctx context.Context, rebuilder string, p bus.BuildPiece) (wrong bool, err error)
+	// ArtifactPiece returns a piece of an artifact of a signed release; ErrNotFound if it is not
+	// stored, or withdrawn.
+	ArtifactPiece(ctx context.Context, p bus.ArtifactPiece) ([]byte, error)
+	// DropCopies removes the copies that are not needed any more. Of the others, the most recently
+	// used stay: limit bytes of releases from Git, and as many of the rest.
+	DropCopies(ctx context.Context, limit int64) error
+}
+
+// DeliveryState is how a request for artifacts stands.
+type DeliveryState struct {
+	bus.Delivery
+
+	State     State  // of the release
+	Withdrawn string // the name of a withdrawn file of the release
+	Size      int64  // of the requested artifacts together, in bytes
+	// Lost is the name of an artifact that none of Builders could upload.
+	Lost     string
+	Builders []string // the rebuilders that built the agreed set
+}
+
+// Offered is a rebuilder's offer, with the terms on which copies are accepted.
+type Offered struct {
+	bus.Offer
+
+	Rebuilder string
+	FromGit   bool          // only then is anything accepted that no publisher waits for
+	Keep      time.Duration // after the release's deadline, or after the upload if that is later
+	Quota     int64         // bytes of the rebuilder that are incomplete or in no decision
+}
+
+// deliveries is the state of a coordinator for [bus.DeliveryAPI].
+type deliveries struct {
+	store     DeliveryStore // nil if there is none
+	room      *semaphore.Weighted
+	requested *broadcast
+}
+
+func newDeliveries(s Store) deliveries {
+	store, _ := s.(DeliveryStore)
+	return deliveries{store: store, room: semaphore.NewWeighted(copiesAtOnce), requested: newBroadcast()}
+}
+
+// use calls the store when a connection is free for it.
+func (d deliveries) use(ctx context.Context, call func(DeliveryStore) error) error {
+	if d.store == nil {
+		return bus.Errorf(bus.KindInvalid, "this coordinator does not deliver artifacts")
+	}
+	if err := d.room.Acquire(ctx, 1); err != nil {
+		return bus.Errorf(bus.KindUnavailable, "coordinator is busy or stopping; try again")
+	}
+	defer d.room.Release(1)
+	return call(d.store)
+}
+
+func (d deliveries) storePiece(ctx context.Context, rebuilder string, p bus.BuildPiece) (wrong bool, err error) {
+	err = d.use(ctx, func(s DeliveryStore) (err error) {
+		wrong, err = s.StoreArtifactPiece(ctx, rebuilder, p)
+		return err
+	})
+	return wrong, err
+}
+
+// RequestArtifacts has rebuilders asked for artifacts of a signed release, and says which are stored.
+func (c api) RequestArtifacts(ctx context.Context, q bus.DeliveryRequest) (*bus.Delivery, *bus.Error) {
+	var d DeliveryState
+	err := c.deliveries.use(ctx, func(s DeliveryStore) (err error) {
+		d, err = s.RequestArtifacts(ctx, q, bus.MaxDelivery)
+		return err
+	})
+	switch {
+	case err != nil:
+		return nil, answer(err)
+	case d.State == Withdrawn:
+		return nil, bus.Errorf(bus.KindConflict, "the release is withdrawn")
+	case d.State != Signed:
+		return nil, bus.Errorf(bus.KindNotReady, "the release is not signed yet")
+	case d.Withdrawn != "":
+		return nil, bus.Errorf(bus.KindConflict, "%s is withdrawn", d.Withdrawn)
+	case d.Size > bus.MaxDelivery:
+		return nil, bus.Errorf(bus.KindDenied, "the files have %d bytes together, and the limit for downloads is %d GiB", d.Size, bus.MaxDelivery>>30)
+	case d.Lost != "":
+		return nil, bus.Errorf(bus.KindNotFound, "no rebuilder has %s any more; it was built by %s", d.Lost, strings.Join(d.Builders, ", "))
+	}
+	return &d.Delivery, nil
+}
+
+// DownloadArtifact gives a publisher a piece of an artifact of a signed release.
+func (c api) DownloadArtifact(ctx context.Context, p bus.ArtifactPiece) (data []byte, _ *bus.Error) {
+	err := c.deliveries.use(ctx, func(s DeliveryStore) (err error) {
+		data, err = s.ArtifactPiece(ctx, p)
+		return err
+	})
+	if errors.Is(err, ErrNotFound) {
+		err = bus.Errorf(bus.KindNotFound, "%s of release %s is not stored, or is withdrawn", p.Name, p.Release.Short())
+	}
+	return data, answer(err)
+}
+
+// RequestedReleases tells agents which releases' artifacts are waited for. These releases are
+// signed, so that is no secret.
+func (c api) RequestedReleases(ctx context.Context, waitSeconds int) (releases []attest.Digest, _ *bus.Error) {
+	timer := time.NewTimer(time.Duration(waitSeconds) * time.Second)
+	defer timer.Stop()
+	for {
+		requested := c.deliveries.requested.wait() // before reading, so that no request falls between
+		err := c.deliveries.use(ctx, func(s DeliveryStore) (err error) {
+			releases, err = s.RequestedReleases(ctx)
+			return err
+		})
+		if err != nil || len(releases) > 0 {
+			return releases, answer(err)
+		}
+		select {
+		case <-requested:
+		case <-timer.C:
+			return nil, nil
+		case <-ctx.Done():
+			return nil, bus.Errorf(bus.KindUnavailable, "coordinator is stopping; try again")
+		}
+	}
+}
+
+// OfferArtifacts tells a rebuilder which of its outputs to upload next.
+func (c api) OfferArtifacts(ctx context.Context, rebuilder string, o bus.Offer) (next *bus.ArtifactPiece, _ *bus.Error) {
+	err := c.deliveries.use(ctx, func(s DeliveryStore) error {
+		offered, err := c.withTerms(ctx, rebuilder, o)
+		if err == nil {
+			next, err = s.NextUpload(ctx, offered)
+		}
+		return err
+	})
+	switch {
+	case errors.Is(err, ErrNotFound): // such as a release that a restore has lost
+		return nil, nil
+	case errors.Is(err, ErrQuota):
+		err = bus.Errorf(bus.KindDenied, "rebuilder %s would have more than %d GiB of uploads that are incomplete or not decided yet", rebuilder, maxUnconfirmed>>30)
+	}
+	return next, c.answerRebuilder(ctx, rebuilder, "offering artifacts", err)
+}
+
+func (c *Coordinator) withTerms(ctx context.Context, rebuilder string, o bus.Offer) (Offered, error) {
+	release, err := c.store.Release(ctx, o.Release)
+	if err != nil {
+		return Offered{}, err
+	}
+	request, err := attest.ParseRequest(release.Body.Payload)
+	if err != nil {
+		return Offered{}, err
+	}
+	keep := RequestFilesStay
+	if suite, err := c.trust.Newest().Suite(request.Suite); err == nil { // else it was removed since
+		keep = cmp.Or(suite.KeepPackages.Duration(), keep)
+	}
+	return Offered{Offer: o, Rebuilder: rebuilder, FromGit: request.Recipe.Backend == attest.GitBackend, Keep: keep, Quota: maxUnconfirmed}, nil
+}
+
+// dropCopies removes copies from time to time, until ctx ends.
+func (c *Coordinator) dropCopies(ctx context.Context) error {
+	if c.deliveries.store == nil {
+		return nil
+	}
+	for {
+		if err := c.deliveries.store.DropCopies(ctx, maxCopies); err != nil && ctx.Err() == nil {
+			c.metrics.failures.WithLabelValues(string(TopicDelivery)).Inc()
+			c.log.WarnContext(ctx, "removing copies of artifacts failed, retrying", slog.Any("reason", err))
+		}
+		if err := retry.Sleep(ctx, dropPause); err != nil {
+			return err
+		}
+	}
+}

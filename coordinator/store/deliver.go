@@ -1,0 +1,145 @@
+package store
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/bus"
+)
+
+var _ coordinator.DeliveryStore = (*Writer)(nil)
+
+const (
+	// requestHolds is how long agents are asked after a publisher's last request, and
+	// requestRenewal how often that time is written down.
+	requestHolds   = `interval '30 seconds'`
+	requestRenewal = `interval '5 seconds'`
+)
+
+// RequestArtifacts implements [coordinator.DeliveryStore].
+func (w *Writer) RequestArtifacts(ctx context.Context, q bus.DeliveryRequest, limit int64) (d coordinator.DeliveryState, err error) {
+	err = w.mark(ctx, "requesting the artifacts of release "+q.Release.Short(), func(tx pgx.Tx) error {
+		d = coordinator.DeliveryState{}
+		err := tx.QueryRow(ctx, `
+			SELECT r.state,
+			       COALESCE((SELECT min(name) FROM covered_artifacts WHERE release = r.id), ''),
+			       (SELECT COALESCE(sum(size), 0)::bigint FROM artifacts WHERE release = r.id AND name = ANY($2)),
+			       ARRAY(SELECT DISTINCT rebuilder FROM statements WHERE release = r.id AND set_digest = r.agreed_set ORDER BY rebuilder)
+			  FROM releases r WHERE r.id = $1`, q.Release[:], q.Names).Scan(&d.State, &d.Withdrawn, &d.Size, &d.Builders)
+		if err != nil || d.State != coordinator.Signed || d.Withdrawn != "" || d.Size > limit {
+			return err
+		}
+		missing, err := describeDelivery(ctx, tx, q, &d)
+		if err != nil {
+			return err
+		}
+		if _, err := tx.Exec(ctx, `
+			UPDATE delivery_copies SET used_at = now() WHERE release = $1 AND name = ANY($2) AND state = 'whole'`, q.Release[:], d.Stored); err != nil {
+			return err
+		}
+		noted, err := tx.Exec(ctx, `
+			INSERT INTO delivery_requests AS q (release, name) SELECT $1::bytea, unnest($2::text[])
+			    ON CONFLICT (release, name) DO UPDATE SET requested_at = now() WHERE q.requested_at < now() - `+requestRenewal, q.Release[:], missing)
+		if err != nil || noted.RowsAffected() == 0 {
+			return err
+		}
+		return notify(ctx, tx, coordinator.TopicDelivery)
+	})
+	return d, err
+}
+
+// describeDelivery fills in what has arrived, and returns the names that are not stored.
+func describeDelivery(ctx context.Context, tx pgx.Tx, q bus.DeliveryRequest, d *coordinator.DeliveryState) (missing []string, err error) {
+	rows, err := tx.Query(ctx, `
+		SELECT a.name, EXISTS (SELECT FROM agreed_copies g WHERE g.release = a.release AND g.name = a.name), u.*
+		  FROM artifacts a CROSS JOIN LATERAL (
+		       SELECT COALESCE(max(c.pieces) FILTER (WHERE c.state = 'partial'), 0),
+		              COALESCE(bool_or(`+uploading+`), false),
+		              array_agg(c.rebuilder) FILTER (WHERE c.state = 'failed')
+		         FROM delivery_copies c WHERE c.release = a.release AND c.name = a.name AND c.sha256 = a.sha256) u
+		 WHERE a.release = $1 AND a.name = ANY($2) AND a.size > 0 ORDER BY a.name`, q.Release[:], q.Names)
+	if err != nil {
+		return nil, err
+	}
+	var name string
+	var stored, active, anyActive bool
+	var pieces int64
+	var failed []string
+	_, err = pgx.ForEachRow(rows, []any{&name, &stored, &pieces, &active, &failed}, func() error {
+		if stored {
+			d.Stored = append(d.Stored, name)
+			return nil
+		}
+		missing, anyActive = append(missing, name), anyActive || active
+		d.Uploaded += pieces * bus.MaxPiece
+		d.Asked = slices.DeleteFunc(slices.Clone(d.Builders), func(b string) bool { return slices.Contains(failed, b) })
+		if len(d.Asked) == 0 {
+			d.Lost = name
+		}
+		return nil
+	})
+	if anyActive {
+		d.Asked = nil
+	}
+	return missing, err
+}
+
+// RequestedReleases implements [coordinator.DeliveryStore].
+func (w *Writer) RequestedReleases(ctx context.Context) ([]attest.Digest, error) {
+	rows, err := w.pool.Query(ctx, `
+		SELECT DISTINCT release FROM delivery_requests WHERE requested_at > now() - `+requestHolds+` LIMIT $1`, bus.MaxReleasesAsked)
+	releases, err := collect(rows, err, func(row pgx.CollectableRow) (d attest.Digest, err error) {
+		err = row.Scan(digest{&d})
+		return d, err
+	})
+	return releases, wrap("looking for requested artifacts", err)
+}
+
+// ArtifactPiece implements [coordinator.DeliveryStore].
+func (w *Writer) ArtifactPiece(ctx context.Context, p bus.ArtifactPiece) (data []byte, err error) {
+	err = w.pool.QueryRow(ctx, `
+		SELECT p.data FROM agreed_copies c
+		  JOIN releases r ON r.id = c.release AND r.state = 'signed'
+		  JOIN delivery_pieces p ON p.copy = c.id AND p.number = $5
+		 WHERE c.release = $1 AND c.name = $2 AND c.sha256 = $3 AND c.size = $4
+		   AND NOT EXISTS (SELECT FROM covered_artifacts WHERE release = $1 AND name = $2) LIMIT 1`,
+		p.Release[:], p.Name, p.File.SHA256[:], p.File.Size, p.Number).Scan(&data)
+	return data, wrap(fmt.Sprintf("reading piece %d of %s of release %s", p.Number, p.Name, p.Release.Short()), err)
+}
+
+// DropCopies implements [coordinator.DeliveryStore]. Until the embargo is over, a whole copy stays
+// whatever the others are.
+func (w *Writer) DropCopies(ctx context.Context, limit int64) error {
+	const what = "removing copies of artifacts"
+	rows, err := w.pool.Query(ctx, `
+		WITH first AS MATERIALIZED (SELECT DISTINCT ON (release, name) * FROM agreed_copies ORDER BY release, name, id),
+		     kept AS MATERIALIZED (
+		     SELECT id FROM (SELECT id, sum(size) OVER (PARTITION BY from_git ORDER BY used_at DESC, id DESC) AS so_far FROM first) f
+		      WHERE so_far <= $1)
+		SELECT c.id FROM delivery_copies c JOIN embargoes e ON e.release = c.release
+		 WHERE c.until <= now() OR CASE c.state
+		       WHEN 'whole' THEN e.over
+		       WHEN 'failed' THEN c.used_at < now() - `+failureStays+`
+		       ELSE c.used_at < now() - `+partialStays+` OR EXISTS (SELECT FROM agreed_copies g WHERE g.release = c.release AND g.name = c.name)
+		       END
+		EXCEPT SELECT k.id FROM kept k JOIN delivery_copies c ON c.id = k.id WHERE c.until > now()`, limit)
+	unneeded, err := collect(rows, err, pgx.RowTo[int64])
+	if err != nil {
+		return wrap(what, err)
+	}
+	for _, id := range unneeded { // one at a time, because each can have gigabytes
+		if err := w.mark(ctx, what, func(tx pgx.Tx) error {
+			_, err := tx.Exec(ctx, `DELETE FROM delivery_copies WHERE id = $1`, id)
+			return err
+		}); err != nil {
+			return err
+		}
+	}
+	_, err = w.pool.Exec(ctx, `DELETE FROM delivery_requests WHERE requested_at < now() - `+requestHolds)
+	return wrap(what, err)
+}

@@ -1,0 +1,200 @@
+package store
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/bus"
+)
+
+const (
+	// uploading says that pieces of the copy c are arriving.
+	uploading = `(c.state = 'partial' AND c.used_at > now() - interval '3 seconds')`
+	// onSchedule says that they also arrive at 2.5 MB a second. Otherwise the next rebuilder is
+	// asked as well, so that one cannot delay a file for long by sending it slowly.
+	onSchedule = `(` + uploading + ` AND c.begun_at + c.pieces * interval '250 milliseconds' > now() - interval '3 seconds')`
+
+	// failureStays is how long a rebuilder is not asked again for a file that it did not have, or
+	// had wrong. partialStays is how long an interrupted upload can be continued.
+	failureStays = `interval '10 minutes'`
+	partialStays = `interval '1 hour'`
+)
+
+// NextUpload implements [coordinator.DeliveryStore].
+func (w *Writer) NextUpload(ctx context.Context, o coordinator.Offered) (next *bus.ArtifactPiece, err error) {
+	err = w.mark(ctx, "choosing an artifact of release "+o.Release.Short()+" to upload", func(tx pgx.Tx) error {
+		next = nil
+		b := &pgx.Batch{}
+		// The first lock makes the quota exact. With the second, only one rebuilder is asked for a file.
+		exec(b, `SELECT pg_advisory_xact_lock(hashtextextended($1, 0))`, "copies of "+o.Rebuilder)
+		exec(b, `SELECT pg_advisory_xact_lock(hashtextextended($1, 0))`, "copies for "+o.Release.String())
+		exec(b, `
+			WITH failed AS (
+			     UPDATE delivery_copies SET state = 'failed', used_at = now()
+			      WHERE release = $1 AND name = $2 AND rebuilder = $3 AND state = 'partial' RETURNING id)
+			DELETE FROM delivery_pieces p USING failed f WHERE p.copy = f.id`, o.Release[:], o.Missing, o.Rebuilder)
+		if err := send(ctx, tx, b); err != nil {
+			return err
+		}
+		a, err := chooseUpload(ctx, tx, o)
+		if errors.Is(err, pgx.ErrNoRows) {
+			return nil
+		}
+		if err == nil {
+			next, err = beginCopy(ctx, tx, o, a)
+		}
+		return err
+	})
+	return next, err
+}
+
+// chooseUpload returns a file that the rebuilder's own statement names; pgx.ErrNoRows if none is needed.
+func chooseUpload(ctx context.Context, tx pgx.Tx, o coordinator.Offered) (a attest.Artifact, err error) {
+	var state coordinator.State
+	var kept bool // else an agent with a lasting spool would upload again what was removed
+	if err := tx.QueryRow(ctx, `
+		SELECT r.state, o.deadline + $2::interval > now() FROM releases r JOIN openings o ON o.id = r.id WHERE r.id = $1`,
+		o.Release[:], o.Keep).Scan(&state, &kept); err != nil {
+		return a, err
+	}
+	unasked := o.Leaving && o.FromGit && kept
+	switch {
+	case state == coordinator.Logged || state == coordinator.Signed:
+		return agreedUpload(ctx, tx, o, unasked)
+	case unasked && slices.Contains([]coordinator.State{coordinator.Building, coordinator.Held, coordinator.Agreed}, state):
+		return embargoedUpload(ctx, tx, o)
+	}
+	return a, pgx.ErrNoRows
+}
+
+// agreedUpload returns an agreed file that is not stored. Unless it is uploaded unasked, a
+// publisher waits for it, and no other rebuilder is uploading it well.
+func agreedUpload(ctx context.Context, tx pgx.Tx, o coordinator.Offered, unasked bool) (a attest.Artifact, err error) {
+	err = tx.QueryRow(ctx, `
+		SELECT a.name, a.sha256, a.size FROM artifacts a
+		  LEFT JOIN delivery_copies own ON own.release = a.release AND own.name = a.name AND own.rebuilder = $2
+		 WHERE a.release = $1 AND a.size > 0 AND (own.id IS NULL OR own.state = 'partial' AND own.sha256 = a.sha256 AND own.size = a.size)
+		   AND EXISTS (SELECT FROM statements s JOIN releases r ON r.id = s.release AND r.agreed_set = s.set_digest
+		                WHERE s.release = $1 AND s.rebuilder = $2)
+		   AND NOT EXISTS (SELECT FROM covered_artifacts WHERE release = $1)
+		   AND NOT EXISTS (SELECT FROM agreed_copies g WHERE g.release = $1 AND g.name = a.name)
+		   AND ($3 OR EXISTS (SELECT FROM delivery_requests q WHERE q.release = $1 AND q.name = a.name AND q.requested_at > now() - `+requestHolds+`)
+		          AND (own.id IS NOT NULL OR NOT EXISTS (
+		              SELECT FROM delivery_copies c WHERE c.release = $1 AND c.name = a.name AND c.sha256 = a.sha256 AND `+onSchedule+`)))
+		 ORDER BY own.id IS NULL, a.name LIMIT 1`, o.Release[:], o.Rebuilder, unasked).Scan(&a.Name, digest{&a.SHA256}, &a.Size)
+	return a, err
+}
+
+// embargoedUpload returns a file of the rebuilder's first vote that it has not uploaded. It must
+// read nothing of other rebuilders: to be spared a file would say that one of them built the same.
+func embargoedUpload(ctx context.Context, tx pgx.Tx, o coordinator.Offered) (a attest.Artifact, err error) {
+	var list []byte
+	var done []string
+	if err := tx.QueryRow(ctx, `
+		SELECT l.list, ARRAY(SELECT name FROM delivery_copies WHERE release = $1 AND rebuilder = $2 AND state <> 'partial')
+		  FROM statements s JOIN artifact_sets l ON l.digest = s.set_digest
+		 WHERE s.release = $1 AND s.rebuilder = $2 ORDER BY s.received_at, s.digest LIMIT 1`, o.Release[:], o.Rebuilder).Scan(&list, &done); err != nil {
+		return a, err
+	}
+	set, err := attest.ParseArtifacts(list)
+	if err != nil {
+		return a, err
+	}
+	i := slices.IndexFunc(set, func(a attest.Artifact) bool { return a.Size > 0 && !slices.Contains(done, a.Name) })
+	if i < 0 {
+		return a, pgx.ErrNoRows
+	}
+	return set[i], nil
+}
+
+// beginCopy makes room for the rebuilder's copy of a file, or continues it.
+func beginCopy(ctx context.Context, tx pgx.Tx, o coordinator.Offered, a attest.Artifact) (*bus.ArtifactPiece, error) {
+	var unconfirmed int64
+	if err := tx.QueryRow(ctx, `
+		SELECT COALESCE(sum(c.size), 0)::bigint FROM delivery_copies c
+		 WHERE c.rebuilder = $1 AND c.state <> 'failed' AND (c.release, c.name) <> ($2, $3)
+		   AND NOT EXISTS (SELECT FROM agreed_copies g WHERE g.id = c.id)`, o.Rebuilder, o.Release[:], a.Name).Scan(&unconfirmed); err != nil {
+		return nil, err
+	}
+	if a.Size > o.Quota-unconfirmed {
+		return nil, coordinator.ErrQuota
+	}
+	next := &bus.ArtifactPiece{Release: o.Release, Name: a.Name}
+	err := tx.QueryRow(ctx, `
+		INSERT INTO delivery_copies AS c (release, name, rebuilder, sha256, size, from_git, until)
+		SELECT id, $2, $3, $4, $5, $6, GREATEST(deadline, now()) + $7::interval FROM openings WHERE id = $1
+		    ON CONFLICT (release, name, rebuilder) DO UPDATE SET until = excluded.until
+		RETURNING c.sha256, c.size, c.pieces`, o.Release[:], a.Name, o.Rebuilder, a.SHA256[:], a.Size, o.FromGit, o.Keep).
+		Scan(digest{&next.File.SHA256}, &next.File.Size, &next.Number)
+	return next, err
+}
+
+// StoreArtifactPiece implements [coordinator.DeliveryStore]. Only the last piece waits for the
+// disk, because an agent may end after it. What a crash loses before that is asked for again.
+func (w *Writer) StoreArtifactPiece(ctx context.Context, rebuilder string, p bus.BuildPiece) (wrong bool, err error) {
+	f, last := p.File, p.Number == p.File.File.Pieces()-1
+	transaction := w.mark
+	if last {
+		transaction = w.tx
+	}
+	err = transaction(ctx, fmt.Sprintf("storing a piece of %s of release %s", f.Name, f.Release.Short()), func(tx pgx.Tx) error {
+		wrong = false
+		var id int64
+		var pieces int
+		var state []byte
+		err := tx.QueryRow(ctx, `
+			SELECT id, pieces, hash FROM delivery_copies c
+			 WHERE release = $1 AND name = $2 AND rebuilder = $3 AND sha256 = $4 AND size = $5 AND state <> 'failed' AND pieces >= $6
+			   AND NOT EXISTS (SELECT FROM agreed_copies g WHERE g.release = $1 AND g.name = $2 AND g.id <> c.id)
+			   FOR NO KEY UPDATE`, f.Release[:], f.Name, rebuilder, f.File.SHA256[:], f.File.Size, p.Number).Scan(&id, &pieces, &state)
+		if err != nil || p.Number < pieces { // it was sent twice
+			return err
+		}
+		state, sum, err := continueHash(state, p.Data)
+		if err != nil {
+			return err
+		}
+		b := &pgx.Batch{}
+		if wrong = last && sum != f.File.SHA256; wrong {
+			exec(b, `DELETE FROM delivery_pieces WHERE copy = $1`, id)
+			exec(b, `UPDATE delivery_copies SET state = 'failed', used_at = now() WHERE id = $1`, id)
+			return send(ctx, tx, b)
+		}
+		exec(b, `INSERT INTO delivery_pieces (copy, number, data) VALUES ($1, $2, $3)`, id, p.Number, p.Data)
+		exec(b, `UPDATE delivery_copies SET pieces = pieces + 1, hash = $2, used_at = now() WHERE id = $1`, id, state)
+		if last {
+			exec(b, `UPDATE delivery_copies SET state = 'whole' WHERE id = $1`, id)
+			exec(b, `DELETE FROM delivery_requests WHERE release = $1 AND name = $2`, f.Release[:], f.Name)
+		}
+		return send(ctx, tx, b)
+	})
+	return wrong, err
+}
+
+// continueHash adds data to a state of SHA-256, which is nil at the beginning.
+func continueHash(state, data []byte) (next []byte, sum attest.Digest, err error) {
+	hash := sha256.New()
+	saved, ok := hash.(interface {
+		encoding.BinaryMarshaler
+		encoding.BinaryUnmarshaler
+	})
+	if !ok {
+		return nil, sum, errors.New("the state of SHA-256 cannot be stored")
+	}
+	if state != nil {
+		if err := saved.UnmarshalBinary(state); err != nil {
+			return nil, sum, err
+		}
+	}
+	hash.Write(data)
+	next, err = saved.MarshalBinary()
+	return next, attest.Digest(hash.Sum(nil)), err
+}

@@ -1,0 +1,230 @@
+package publisher
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/failure"
+	"github.com/reprosign/reprosign/internal/retry"
+)
+
+const (
+	// uploadPatience is how long rebuilders may be silent before that is told as a reason to wait,
+	// or lets the deadline count: an upload that advances is not cut off.
+	uploadPatience = 2 * time.Second
+	// ownCopyAdvice is the way out when files cannot be downloaded.
+	ownCopyAdvice = "get them from a rebuilder's operator or build them yourself, put them into %s, and run the command again: it checks them and adds the rest"
+)
+
+// saveFiles completes the results of verified releases with their files in o.OutDir.
+func (c *Client) saveFiles(ctx context.Context, results []WaitResult, o WaitOptions) {
+	local := slices.Clone(o.Local)
+	for _, r := range results {
+		if r.Target.File != "" {
+			local = append(local, r.Target.File)
+		}
+	}
+	saved := map[attest.Digest]*WaitResult{} // several targets may name one release
+	for i := range results {
+		r := &results[i]
+		switch {
+		case r.Err != nil || r.Report == nil:
+		case saved[r.Report.Release] != nil:
+			r.Err = saved[r.Report.Release].Err
+		default:
+			saved[r.Report.Release] = r
+			if r.Files, r.Err = c.saveRelease(ctx, r, o.OutDir, local); ctx.Err() != nil && r.Err != nil {
+				r.Err = failure.Advise(failure.Newf(failure.Interrupted, "interrupted"), "run the command again to continue")
+			} else if r.Err != nil {
+				r.Err = fmt.Errorf("getting the files of %s: %w", r.Release.Title(), r.Err)
+			}
+		}
+	}
+}
+
+// saveRelease returns the paths of the artifacts. The evidence comes last, so a directory that has
+// it has all files.
+func (c *Client) saveRelease(ctx context.Context, r *WaitResult, dir string, local []string) ([]string, error) {
+	out, err := openOutDir(dir, r.Report, r.bundle, c.Progress)
+	if err != nil {
+		return nil, err
+	}
+	missing, err := out.missing()
+	if err != nil {
+		return nil, err
+	}
+	// Files that are here already must not get their signatures either, if they are withdrawn.
+	if _, err := c.requestArtifacts(ctx, out, nil); err != nil && bus.KindOf(err) != bus.KindInvalid {
+		return nil, err
+	}
+	var remote []attest.Artifact
+	for _, a := range missing {
+		copied, err := out.copyFrom(ctx, a, local)
+		if err != nil {
+			return nil, err
+		}
+		if !copied {
+			remote = append(remote, a)
+		}
+	}
+	if err := c.download(ctx, out, remote); err != nil {
+		return nil, err
+	}
+	return out.finish()
+}
+
+// download has rebuilders upload the artifacts, and downloads each when the coordinators have it.
+func (c *Client) download(ctx context.Context, out *outDir, missing []attest.Artifact) error {
+	pauses := retry.Pauses{First: 20 * time.Millisecond, Longest: 500 * time.Millisecond}
+	var uploaded int64
+	for advanced := time.Now(); len(missing) > 0; {
+		d, err := c.requestArtifacts(ctx, out, missing)
+		if err != nil {
+			return err
+		}
+		before := len(missing)
+		if missing, err = c.downloadStored(ctx, out, missing, d.Stored); err != nil {
+			return err
+		}
+		switch {
+		case len(missing) < before:
+			advanced, uploaded = time.Now(), 0
+			pauses.Reset()
+			continue
+		case d.Uploaded > uploaded:
+			advanced, uploaded = time.Now(), d.Uploaded
+			c.Progress.transfer("a rebuilder uploads the files", d.Uploaded, sizeOf(missing))
+		case time.Since(advanced) < uploadPatience:
+		case len(d.Asked) == 0 && time.Now().Before(c.Deadline):
+			c.Progress.transfer("a rebuilder uploads the files", d.Uploaded, sizeOf(missing))
+		default:
+			if err := c.stalled(out, d); err != nil {
+				return err
+			}
+		}
+		if err := pauses.Wait(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// stalled tells why nothing arrives. After the deadline that is an error.
+func (c *Client) stalled(out *outDir, d bus.Delivery) error {
+	reason := "the upload of the files does not advance"
+	if len(d.Asked) > 0 {
+		reason = fmt.Sprintf("no agent of %s uploads the files; one that built them must run, and have this version or a newer one", strings.Join(d.Asked, ", "))
+	}
+	if time.Now().Before(c.Deadline) {
+		c.Progress.send(Waiting, out.report.Release.String(), reason)
+		return nil
+	}
+	return failure.Advise(Pendingf("%s", reason), "if no agent has the files any more, "+ownCopyAdvice, out.path)
+}
+
+// downloadStored returns the artifacts that are still missing afterwards.
+func (c *Client) downloadStored(ctx context.Context, out *outDir, artifacts []attest.Artifact, stored []string) (missing []attest.Artifact, err error) {
+	for _, a := range artifacts {
+		if !slices.Contains(stored, a.Name) {
+			missing = append(missing, a)
+			continue
+		}
+		switch err := c.downloadArtifact(ctx, out, a); {
+		case bus.KindOf(err) == bus.KindNotFound: // removed or withdrawn meanwhile; the next request says which
+			missing = append(missing, a)
+		case bus.KindOf(err) == bus.KindUnavailable:
+			return nil, failure.Advise(fmt.Errorf("downloading %s: %w", a.Name, err), "run the command again to continue")
+		case err != nil:
+			return nil, fmt.Errorf("downloading %s: %w", a.Name, err)
+		}
+	}
+	return missing, nil
+}
+
+func (c *Client) downloadArtifact(ctx context.Context, out *outDir, a attest.Artifact) error {
+	from, err := c.Conn.OpenArtifact(ctx, c.Name, out.report.Release, a)
+	if err != nil {
+		return err
+	}
+	defer from.Close()
+	return out.putArtifact(a, &metered{ctx: ctx, from: from, progress: c.Progress, what: "downloading " + a.Name, size: a.Size})
+}
+
+// requestArtifacts adds to a refusal what the publisher can do.
+func (c *Client) requestArtifacts(ctx context.Context, out *outDir, artifacts []attest.Artifact) (bus.Delivery, error) {
+	q := bus.DeliveryRequest{Release: out.report.Release}
+	for _, a := range artifacts {
+		q.Names = append(q.Names, a.Name)
+	}
+	d, err := c.Conn.RequestArtifacts(ctx, c.Name, q)
+	switch bus.KindOf(err) {
+	case bus.KindConflict:
+		err = failure.Advise(failure.New(failure.Refused, err), "do not publish its files; reprosign status %v says why", q.Release)
+	case bus.KindInvalid:
+		err = failure.Advise(fmt.Errorf("the coordinators are too old to deliver files: %w", err), "ask their operator to upgrade them; or "+ownCopyAdvice, out.path)
+	case bus.KindNotFound, bus.KindDenied:
+		err = failure.Advise(err, "the files cannot be downloaded; "+ownCopyAdvice, out.path)
+	default:
+	}
+	return d, err
+}
+
+// copyFrom takes an artifact from one of some local files, whatever its name is there.
+func (o *outDir) copyFrom(ctx context.Context, a attest.Artifact, local []string) (copied bool, err error) {
+	if a.Size == 0 {
+		return true, o.putArtifact(a, strings.NewReader(""))
+	}
+	for _, path := range local {
+		if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() || info.Size() != a.Size {
+			continue
+		}
+		f, err := os.Open(path)
+		if err != nil {
+			continue // it is downloaded
+		}
+		err = o.putArtifact(a, &metered{ctx: ctx, from: io.LimitReader(f, a.Size), progress: o.progress, what: "copying " + path, size: a.Size})
+		_ = f.Close() // it was only read
+		if !errors.Is(err, errOtherContent) {
+			return err == nil, err
+		}
+	}
+	return false, nil
+}
+
+func sizeOf(artifacts []attest.Artifact) (total int64) {
+	for _, a := range artifacts {
+		total += a.Size
+	}
+	return total
+}
+
+// metered reports how much of a file was read, and ends with its context.
+type metered struct {
+	ctx        context.Context //nolint:containedctx // an io.Reader knows no contexts
+	from       io.Reader
+	progress   Progress
+	what       string
+	done, size int64
+}
+
+// Read implements [io.Reader].
+func (m *metered) Read(b []byte) (int, error) {
+	if err := m.ctx.Err(); err != nil {
+		return 0, err
+	}
+	const step = 4 << 20
+	n, err := m.from.Read(b)
+	before := m.done
+	if m.done += int64(n); n > 0 && (before == 0 || before/step != m.done/step) {
+		m.progress.transfer(m.what, m.done, m.size)
+	}
+	return n, err
+}

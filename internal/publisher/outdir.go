@@ -1,0 +1,262 @@
+package publisher
+
+import (
+	"bytes"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/attest/openpgp"
+	"github.com/reprosign/reprosign/attest/packaging"
+	"github.com/reprosign/reprosign/internal/config"
+	"github.com/reprosign/reprosign/internal/durable"
+	"github.com/reprosign/reprosign/internal/export"
+	"github.com/reprosign/reprosign/internal/failure"
+	"github.com/reprosign/reprosign/internal/userfile"
+)
+
+// A file has such a name until it is complete and checked. No artifact's name begins with a dot.
+const (
+	partialPrefix = ".reprosign-"
+	partialSuffix = ".partial"
+)
+
+var errOtherContent = errors.New("the content is not what was decided")
+
+// outDir writes one verified release into a directory, which other releases and other processes
+// may share: each artifact, its signatures, and the evidence.
+type outDir struct {
+	path      string
+	report    *evidence.Report
+	artifacts attest.Artifacts
+	beside    []export.File // the signatures, and last the evidence
+	progress  Progress
+}
+
+// openOutDir creates the directory, and removes what killed commands have left in it.
+func openOutDir(path string, report *evidence.Report, data []byte, progress Progress) (*outDir, error) {
+	bundle, err := evidence.Parse(data)
+	if err != nil {
+		return nil, err
+	}
+	o := &outDir{path: path, report: report, artifacts: bundle.Artifacts, progress: progress}
+	if o.beside, err = signatureFiles(bundle); err != nil {
+		return nil, err
+	}
+	o.beside = append(o.beside, export.File{Name: report.Release.String() + ".evidence.json", Data: data})
+	const dirMode = 0o755
+	if err := os.MkdirAll(path, dirMode); err != nil {
+		return nil, fmt.Errorf("creating the directory: %w", err)
+	}
+	return o, removePartial(path)
+}
+
+// signatureFiles returns NAME.asc for each artifact, and NAME.sig where pacman needs it.
+func signatureFiles(b *evidence.Bundle) ([]export.File, error) {
+	files, err := export.Evidence(b, nil)
+	if err != nil {
+		return nil, err
+	}
+	wanted := map[string]bool{}
+	for _, a := range b.Artifacts {
+		wanted[a.Name+".asc"], wanted[a.Name+".sig"] = true, a.Kind == packaging.Pacman
+	}
+	for _, a := range b.Artifacts {
+		if wanted[a.Name] {
+			return nil, failure.Advise(fmt.Errorf("the release has a file %s, which is also the name of another file's signature", a.Name),
+				"leave signatures out of the build's outputs, and submit it again")
+		}
+	}
+	return slices.DeleteFunc(files, func(f export.File) bool { return !wanted[f.Name] }), nil
+}
+
+// removePartial removes the unfinished files that no running command has locked.
+func removePartial(dir string) error {
+	entries, err := os.ReadDir(dir)
+	if err != nil {
+		return err
+	}
+	for _, e := range entries {
+		if !strings.HasPrefix(e.Name(), partialPrefix) || !strings.HasSuffix(e.Name(), partialSuffix) {
+			continue
+		}
+		f, err := durable.OpenAppend(filepath.Join(dir, e.Name()), userfile.Mode)
+		if err == nil {
+			err = errors.Join(os.Remove(f.Name()), f.Close())
+		}
+		if err != nil && !errors.Is(err, durable.ErrInUse) && !errors.Is(err, fs.ErrNotExist) {
+			return fmt.Errorf("removing an unfinished download: %w", err)
+		}
+	}
+	return nil
+}
+
+// missing returns the artifacts that the directory does not have. It fails if another file is in
+// the place of anything that is to be written, so that this is known before a long download.
+func (o *outDir) missing() (missing []attest.Artifact, err error) {
+	for _, a := range o.artifacts {
+		there, err := o.hasArtifact(a)
+		if err != nil {
+			return nil, err
+		}
+		if !there {
+			missing = append(missing, a)
+		}
+	}
+	for _, f := range o.beside {
+		if _, _, err := o.compare(f); err != nil {
+			return nil, err
+		}
+	}
+	return missing, nil
+}
+
+func (o *outDir) hasArtifact(a attest.Artifact) (bool, error) {
+	path := filepath.Join(o.path, a.Name)
+	if there, err := isFile(path); err != nil || !there {
+		return false, err
+	}
+	f, err := os.Open(path)
+	if err != nil {
+		return false, err
+	}
+	defer f.Close()
+	o.progress.Activityf("checking %s", path)
+	if err := o.check(a, f, path); errors.Is(err, errOtherContent) {
+		return false, inTheWay(path)
+	} else if err != nil {
+		return false, err
+	}
+	return true, nil
+}
+
+// check compares an artifact with the decision and its signatures. When from has been read, its
+// content is in the file at path.
+func (o *outDir) check(a attest.Artifact, from io.Reader, path string) error {
+	_, err := o.report.CheckFile(a.Name, from)
+	if errors.Is(err, evidence.ErrNotVerified) {
+		if digest, _ := userfile.Digest(path); digest != a.SHA256 { // else a signature is wrong
+			return errOtherContent
+		}
+	}
+	return err
+}
+
+// isFile reports whether a regular file is at a path. Anything else there is an error.
+func isFile(path string) (bool, error) {
+	info, err := os.Lstat(path)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return false, nil
+	case err == nil && !info.Mode().IsRegular():
+		return false, inTheWay(path)
+	}
+	return err == nil, err
+}
+
+func inTheWay(path string) error {
+	return failure.Advise(fmt.Errorf("%s exists, is not the file of this release, and is not replaced", path), "remove it, or choose another directory with --out")
+}
+
+// compare reports whether a signature file or the evidence is there, and whether it is outdated.
+// Only what an earlier download may have written counts as outdated; other content is an error.
+func (o *outDir) compare(f export.File) (there, outdated bool, err error) {
+	path := filepath.Join(o.path, f.Name)
+	if there, err := isFile(path); err != nil || !there {
+		return false, false, err
+	}
+	old, err := config.ReadFile(path, evidence.MaxBundle)
+	switch {
+	case err != nil:
+		return false, false, err
+	case bytes.Equal(old, f.Data) || bytes.Equal(withoutProof(old), f.Data):
+		return true, false, nil
+	case namesDecisions(old) || isEvidenceOf(old, o.report.Release):
+		return true, true, nil
+	}
+	return false, false, inTheWay(path)
+}
+
+// namesDecisions reports whether a file has only signatures that were made on decisions.
+func namesDecisions(data []byte) bool {
+	data, err := openpgp.ReadSignature(data)
+	if err != nil {
+		return false
+	}
+	packets, err := openpgp.SplitSignatures(data)
+	return err == nil && !slices.ContainsFunc(packets, func(p []byte) bool { _, err := evidence.DecisionNamed(p); return err != nil })
+}
+
+func isEvidenceOf(data []byte, release attest.Digest) bool {
+	b, err := evidence.Parse(data)
+	return err == nil && b.Opening.Digest() == release
+}
+
+// putArtifact stores an artifact, unless its content is another: [errOtherContent].
+func (o *outDir) putArtifact(a attest.Artifact, from io.Reader) error {
+	mode := fs.FileMode(userfile.Mode)
+	if a.Kind == packaging.Executable {
+		mode = 0o755
+	}
+	return o.put(a.Name, mode, func(f *os.File) error {
+		if err := o.check(a, io.TeeReader(from, f), f.Name()); err != nil {
+			return err
+		}
+		_, err := o.hasArtifact(a) // another command may have written it meanwhile
+		return err
+	})
+}
+
+// finish writes the signatures and the evidence, and returns the paths of the artifacts.
+func (o *outDir) finish() (paths []string, err error) {
+	for _, f := range o.beside {
+		there, outdated, err := o.compare(f)
+		if err == nil && (!there || outdated) {
+			err = o.put(f.Name, userfile.Mode, func(to *os.File) error { _, err := to.Write(f.Data); return err })
+		}
+		if err != nil {
+			return nil, err
+		}
+		if outdated {
+			o.progress.Hintf("%s was from an earlier download, and is replaced", filepath.Join(o.path, f.Name))
+		}
+	}
+	for _, a := range o.artifacts {
+		paths = append(paths, filepath.Join(o.path, a.Name))
+	}
+	return paths, durable.SyncDirectory(o.path)
+}
+
+// put gives a file its name when fill has succeeded and the content is on the disk.
+func (o *outDir) put(name string, mode fs.FileMode, fill func(*os.File) error) error {
+	f, err := durable.OpenAppend(filepath.Join(o.path, partialPrefix+rand.Text()+partialSuffix), mode)
+	if err != nil {
+		return adviseOnSpace(err, o.path)
+	}
+	if err = fill(f.File); err == nil {
+		err = f.Sync()
+	}
+	if err == nil {
+		err = os.Rename(f.Name(), filepath.Join(o.path, name))
+	}
+	if err != nil {
+		_ = os.Remove(f.Name()) // else the next run does
+	}
+	return adviseOnSpace(errors.Join(err, f.Close()), o.path)
+}
+
+func adviseOnSpace(err error, dir string) error {
+	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) {
+		return failure.Advise(err, "make room on the disk of %s, and run the command again: it keeps the complete files", dir)
+	}
+	return err
+}

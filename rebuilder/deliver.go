@@ -1,0 +1,159 @@
+package rebuilder
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/retry"
+)
+
+const (
+	// deliveriesAtOnce bounds the releases whose outputs are uploaded at one time. With more than
+	// one, a large file does not delay the others.
+	deliveriesAtOnce = 4
+	// offerPause is the time between two offers while a publisher waits: the rebuilder that was
+	// asked first may fail.
+	offerPause = 500 * time.Millisecond
+)
+
+// deliveryBus is a [Bus] over which agreed outputs reach publishers.
+type deliveryBus interface {
+	bus.Explainer
+
+	RequestedReleases(ctx context.Context) ([]attest.Digest, error)
+}
+
+var _ deliveryBus = (*bus.Conn)(nil)
+
+// deliverOutputs uploads the outputs that publishers wait for, until ctx ends.
+func (a *Agent) deliverOutputs(ctx context.Context) error {
+	conn, ok := a.Bus.(deliveryBus)
+	if !ok {
+		return nil
+	}
+	var running sync.Map // of releases
+	var uploads errgroup.Group
+	uploads.SetLimit(deliveriesAtOnce)
+	pauses := retry.Pauses{First: offerPause, Longest: 4 * time.Second}
+	for ctx.Err() == nil {
+		releases, err := conn.RequestedReleases(ctx)
+		if err != nil {
+			a.Log.DebugContext(ctx, "asking for requested releases failed; older coordinators do not answer it", slog.Any("reason", err))
+			_ = pauses.Wait(ctx) // the loop ends with ctx
+			continue
+		}
+		pauses.Reset()
+		for _, release := range releases {
+			if _, busy := running.LoadOrStore(release, nil); !busy {
+				uploads.Go(func() error {
+					defer running.Delete(release)
+					a.deliverRelease(ctx, conn, release)
+					return nil
+				})
+			}
+		}
+		if len(releases) > 0 {
+			_ = retry.Sleep(ctx, offerPause)
+		}
+	}
+	_ = uploads.Wait() // they log their errors
+	return ctx.Err()
+}
+
+func (a *Agent) deliverRelease(ctx context.Context, conn bus.Explainer, release attest.Digest) {
+	voted, err := a.Spool.has(release, voteFile)
+	if voted { // also without outputs: the publisher need not wait for what is gone
+		err = a.offer(ctx, conn, bus.Offer{Release: release})
+	}
+	if err != nil && ctx.Err() == nil {
+		a.metrics.failures.WithLabelValues("deliver").Inc()
+		a.Log.WarnContext(ctx, "uploading outputs for a publisher failed, retrying while it waits", slog.Any("release", release), slog.Any("reason", err))
+		_ = retry.Sleep(ctx, firstPause)
+	}
+}
+
+// handOver uploads the outputs that the coordinators accept from an agent that will not be there
+// when a publisher asks. The statements must have their receipts. It retries while the coordinators
+// are unavailable, until ctx ends.
+func (a *Agent) handOver(ctx context.Context) error {
+	conn, ok := a.Bus.(deliveryBus)
+	if !ok {
+		return nil
+	}
+	return a.Spool.each(func(release attest.Digest) error {
+		built, err := a.Spool.has(release, outputsDir)
+		if err != nil || !built {
+			return err
+		}
+		pauses := retry.Pauses{First: firstPause, Longest: longPause}
+		for {
+			switch err := a.offer(ctx, conn, bus.Offer{Release: release, Leaving: true}); {
+			case err == nil:
+				return nil
+			case errors.Is(err, errNoDelivery):
+				a.Log.WarnContext(ctx, "outputs are not uploaded; publishers cannot download them from this agent", slog.Any("release", release), slog.Any("reason", err))
+				return nil
+			case bus.KindOf(err) != bus.KindUnavailable || ctx.Err() != nil:
+				return fmt.Errorf("uploading the outputs of release %s: %w", release, err)
+			default:
+				a.Log.WarnContext(ctx, "uploading outputs failed, retrying", slog.Any("release", release), slog.Any("reason", err))
+				_ = pauses.Wait(ctx) // the next offer fails if ctx has ended
+			}
+		}
+	})
+}
+
+var errNoDelivery = errors.New("the coordinators or their NATS configuration are too old to accept outputs")
+
+// offer uploads outputs of a release, as long as the coordinators ask for one.
+func (a *Agent) offer(ctx context.Context, conn bus.Explainer, o bus.Offer) error {
+	client := bus.ExplainClient{Conn: conn, Rebuilder: a.Name}
+	for range 2 * attest.MaxArtifacts { // a coordinator cannot keep the agent here for ever
+		next, err := client.OfferArtifacts(ctx, o)
+		if kind := bus.KindOf(err); kind == bus.KindInvalid || kind == bus.KindDenied && !bus.Answered(err) {
+			return fmt.Errorf("%w: %w", errNoDelivery, err)
+		}
+		if err != nil || next == nil {
+			return err
+		}
+		o.Missing = ""
+		switch err := a.uploadArtifact(ctx, client, *next); {
+		case errors.Is(err, fs.ErrNotExist):
+			o.Missing = next.Name
+		case bus.KindOf(err) == bus.KindDenied: // another rebuilder was faster
+		case err != nil:
+			return fmt.Errorf("%s: %w", next.Name, err)
+		}
+	}
+	return errors.New("the coordinators keep asking for files that were uploaded")
+}
+
+// uploadArtifact returns fs.ErrNotExist if the spool does not have the whole file.
+func (a *Agent) uploadArtifact(ctx context.Context, client bus.ExplainClient, first bus.ArtifactPiece) error {
+	file, err := a.Spool.open(first.BuildFile())
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	info, err := file.Stat()
+	if err != nil {
+		return err
+	}
+	if info.Size() != first.File.Size {
+		return fs.ErrNotExist
+	}
+	if err := client.UploadArtifact(ctx, first, file); err != nil {
+		return err
+	}
+	a.metrics.brought.WithLabelValues(bus.FileArtifact).Inc()
+	return nil
+}
