@@ -58,7 +58,8 @@ func exitCodesTopic() *cobra.Command {
   3    the release will not be signed: it is in conflict, was withdrawn, or expired and has no attempt left.
        Running the command again does not help: fix what the reason names, then use reprosign retry.
        For index and publish: the index is refused, for example because it does not meet its rule.
-       If its packages are still being rebuilt, retry later or give --wait
+       If its packages are still being rebuilt, retry later or give --wait.
+       For build: the two builds differ
   4    denied: your keys, the policy or a quota do not permit it
   5    the coordinator or the log is unavailable
   6    evidence or log does not verify

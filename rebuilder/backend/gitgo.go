@@ -57,7 +57,9 @@ func goEnvironment(site *Site, searchPath string) map[string]string {
 	scratch := site.path(path.Join(site.scratch, goScratch))
 	return map[string]string{
 		"GOCACHE":     path.Join(scratch, "cache"),
+		"GOMODCACHE":  path.Join(scratch, "mod"),
 		"GOPATH":      scratch,
+		"GOROOT":      site.path(path.Join(inPath, goRoot)), // an image may set its own
 		"GOPROXY":     "file://" + site.path(path.Join(inPath, goProxy)),
 		"GOSUMDB":     "off",                   // the proxy has only what go.sum pins
 		"GOTMPDIR":    site.path(site.scratch), // link steps outgrow /tmp, which is in memory

@@ -1,0 +1,123 @@
+// Package localbuild builds a source from Git twice on this machine, as the agents would build
+// it, and compares the results. It needs no server, policy or key.
+//
+// It is below cmd because only programs may connect the rebuilder with other parts.
+package localbuild
+
+import (
+	"context"
+	"errors"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/packaging"
+	"github.com/reprosign/reprosign/internal/failure"
+	"github.com/reprosign/reprosign/internal/gitsource"
+	"github.com/reprosign/reprosign/internal/publisher"
+	"github.com/reprosign/reprosign/internal/retry"
+)
+
+// Options say what to build, and how.
+type Options struct {
+	// Target is what to build. A checkout without a tag stands for its HEAD, which need not be tagged,
+	// with the build file as it is in the checkout.
+	Target gitsource.Target
+	// Source and Version may be empty, as for submit.
+	Source, Version string
+	Environment     Environment
+	// GoProxy and GoSumDB are GOPROXY and GOSUMDB. Empty values mean the agents' defaults.
+	GoProxy, GoSumDB string
+	// Cache is the directory for all that is kept between runs. It is required.
+	Cache string
+	// Out is a directory for the files if both builds agree. It may be empty.
+	Out string
+
+	// Step is called when a step begins. It is required.
+	Step     func(text string)
+	Progress publisher.Progress
+	// Log receives what the builds print, line by line. It may be nil.
+	Log func(line string)
+}
+
+// Result compares two builds.
+type Result struct {
+	// Same are the files that both builds made alike, and Different all others, sorted by name.
+	Same      attest.Artifacts
+	Different []Difference
+	// Dir has the files and logs of both builds if any file is different.
+	Dir string
+	// Provisional is set if no tag has what was built. A release then has other files.
+	Provisional bool
+}
+
+// stampResolution is that of the coarsest time stamps in common use, those in zip files.
+const stampResolution = 2 * time.Second
+
+// Run builds twice. That the files differ is a result and no error. The error of a build that
+// failed is a [*BuildError]. Runs that share a cache wait for one another.
+func Run(ctx context.Context, o Options) (_ *Result, err error) {
+	defer o.Progress.Idle()
+	if err := checkOut(o.Out); err != nil {
+		return nil, err
+	}
+	m, err := openMachine(ctx, o)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { err = errors.Join(err, m.close()) }()
+	src, err := openSource(ctx, o, m.scratch)
+	if err != nil {
+		return nil, err
+	}
+	result, err := m.buildTwice(ctx, src)
+	// Some projects tell their version only when they are built.
+	if c, ok := errors.AsType[*packaging.Contradiction](err); ok && c.What == "version" && src.guessedVersion {
+		if err := src.setVersion(ctx, c.Found); err != nil {
+			return nil, err
+		}
+		result, err = m.buildTwice(ctx, src)
+	}
+	if ctx.Err() != nil {
+		return nil, failure.Newf(failure.Interrupted, "interrupted")
+	}
+	return result, err
+}
+
+func (m *machine) buildTwice(ctx context.Context, src *source) (r *Result, err error) {
+	b, err := m.prepare(ctx, src)
+	if err != nil {
+		return nil, err
+	}
+	dir, err := m.newResults()
+	if err != nil {
+		return nil, err
+	}
+	defer func() {
+		if ctx.Err() != nil || err == nil && len(r.Different) == 0 { // nothing to look at
+			err = errors.Join(err, os.RemoveAll(dir))
+		}
+	}()
+	firstDir, secondDir := filepath.Join(dir, "first"), filepath.Join(dir, "second")
+	m.Step("first build")
+	first, err := b.run(ctx, firstDir)
+	if err != nil {
+		return nil, err
+	}
+	m.Step("second build")
+	if err := retry.Sleep(ctx, time.Until(first.Finished.Add(stampResolution))); err != nil {
+		return nil, err
+	}
+	second, err := b.run(ctx, secondDir)
+	if err != nil {
+		return nil, failure.Advise(err, "the first build succeeded, so the failure depends on time, chance or this machine's load")
+	}
+	r = &Result{Provisional: src.copy != nil}
+	if r.Same, r.Different = split(first.Artifacts, second.Artifacts); len(r.Different) > 0 {
+		r.Dir = dir
+		m.explain(ctx, r.Different, firstDir, secondDir)
+		return r, nil
+	}
+	return r, m.export(r.Same, firstDir)
+}

@@ -1,0 +1,75 @@
+package localbuild
+
+import (
+	"context"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/process"
+	"github.com/reprosign/reprosign/rebuilder/compare"
+)
+
+// maxCompared bounds the files that diffoscope is run on. Further ones mostly have the same cause.
+const maxCompared = 5
+
+// Difference is a file that the two builds did not make alike.
+type Difference struct {
+	Name string
+	// First and Second are zero if that build did not make the file.
+	First, Second attest.Digest
+	// Report is what diffoscope printed, if it was run.
+	Report string
+}
+
+func split(first, second attest.Artifacts) (same attest.Artifacts, different []Difference) {
+	others := map[string]attest.Digest{}
+	for _, a := range second {
+		others[a.Name] = a.SHA256
+	}
+	for _, a := range first {
+		if others[a.Name] == a.SHA256 {
+			same = append(same, a)
+		} else {
+			different = append(different, Difference{Name: a.Name, First: a.SHA256, Second: others[a.Name]})
+		}
+		delete(others, a.Name)
+	}
+	for name, digest := range others {
+		different = append(different, Difference{Name: name, Second: digest})
+	}
+	slices.SortFunc(different, func(a, b Difference) int { return strings.Compare(a.Name, b.Name) })
+	return same, different
+}
+
+// explain adds diffoscope's reports. Without them the result still holds, so it only warns.
+func (m *machine) explain(ctx context.Context, different []Difference, firstDir, secondDir string) {
+	program := process.Find("diffoscope")
+	if program == "" {
+		m.Progress.Warnf("install diffoscope to see what differs (package diffoscope-minimal on Debian and Ubuntu)")
+		return
+	}
+	worker, err := compare.New(compare.Config{Sandbox: m.box, Program: program})
+	compared := 0
+	for i, d := range different {
+		if d.First.IsZero() || d.Second.IsZero() {
+			continue
+		}
+		if compared++; compared > maxCompared || ctx.Err() != nil {
+			return
+		}
+		first, second := filepath.Join(firstDir, d.Name), filepath.Join(secondDir, d.Name)
+		var report []byte
+		if err == nil {
+			m.Step("comparing " + d.Name)
+			report, err = worker.Files(ctx, first, second)
+		}
+		if err != nil {
+			m.Progress.Warnf("diffoscope cannot run in the sandbox: %v", err)
+			m.Progress.Hintf("run it yourself: diffoscope %s %s", first, second)
+			return
+		}
+		different[i].Report = string(report)
+	}
+}

@@ -1,0 +1,70 @@
+package localbuild
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/failure"
+	"github.com/reprosign/reprosign/internal/setup"
+	"github.com/reprosign/reprosign/internal/setup/policyedit"
+)
+
+// Environment says where packages come from, if the build file names no image. The zero value
+// stands for the archives of this machine's Debian release.
+type Environment struct {
+	// None builds with the tools of this machine.
+	None bool
+	// Debian is the code name of another release.
+	Debian string
+	// Suite names the suite whose archives are used, in the policy or trust file Policy.
+	Suite, Policy string
+	// Keyring is a file with the archives' certificates. If it is empty, apt's are used.
+	Keyring string
+}
+
+// archives returns at least one archive.
+func (e Environment) archives() ([]policy.Archive, error) {
+	if e.Suite != "" {
+		return e.suiteArchives()
+	}
+	const otherwise = "give --no-environment for the tools of this machine, or name an image in .reprosign.yaml"
+	codename := e.Debian
+	if codename == "" {
+		var err error
+		if codename, err = setup.DebianRelease(); err != nil {
+			err = failure.Usagef("no archives to make a build environment from: %w", err)
+			return nil, failure.Advise(failure.Advise(err, "or "+otherwise),
+				"install the package debian-archive-keyring, and name the rebuilders' release: --debian trixie, or --suite SUITE --trust policy.json")
+		}
+	}
+	if attest.CheckName(codename) != nil {
+		return nil, failure.Usagef("--debian %q: expected the code name of a release, such as trixie", codename)
+	}
+	archives, err := setup.DebianArchives(codename)
+	if err == nil && len(archives) == 0 {
+		err = failure.Advise(failure.Usagef("this machine has no keys for the Debian release %s", codename),
+			"install or upgrade the package debian-archive-keyring, name another release with --debian, "+otherwise)
+	}
+	return archives, err
+}
+
+func (e Environment) suiteArchives() ([]policy.Archive, error) {
+	if e.Policy == "" {
+		return nil, failure.Advise(failure.New(failure.Usage, errors.New("--suite requires a policy")), "give --trust policy.json")
+	}
+	p, err := policyedit.Read(e.Policy)
+	if err != nil {
+		return nil, err
+	}
+	suite, err := p.Suite(e.Suite)
+	if err != nil {
+		return nil, failure.New(failure.Usage, fmt.Errorf("%s: %w", e.Policy, err))
+	}
+	archives := p.SuiteArchives(suite)
+	if len(archives) == 0 {
+		return nil, failure.Advise(failure.Usagef("suite %s has no package archives in the policy", e.Suite), "give --no-environment in place of --suite")
+	}
+	return archives, nil
+}

@@ -1,0 +1,190 @@
+package localbuild
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path"
+	"path/filepath"
+	"runtime"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/buildenv"
+	"github.com/reprosign/reprosign/attest/packaging"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/cmd/internal/backends"
+	"github.com/reprosign/reprosign/internal/archive"
+	"github.com/reprosign/reprosign/internal/failure"
+	"github.com/reprosign/reprosign/internal/gitsource"
+	"github.com/reprosign/reprosign/internal/gomodules"
+	"github.com/reprosign/reprosign/internal/project"
+	"github.com/reprosign/reprosign/internal/recipe"
+	"github.com/reprosign/reprosign/rebuilder/backend"
+)
+
+// localFiles are the paths of what a publisher would upload with the request.
+type localFiles map[buildenv.File]string
+
+func (l localFiles) open(_ context.Context, f buildenv.File) (io.ReadCloser, error) {
+	return os.Open(l[f])
+}
+
+// job is what an agent would be asked to build.
+type job struct {
+	*machine
+
+	work backend.Job
+}
+
+// prepare makes the recipe as submit does.
+func (m *machine) prepare(ctx context.Context, src *source) (*job, error) {
+	packs, err := os.MkdirTemp(m.scratch, "packs-")
+	if err != nil {
+		return nil, err
+	}
+	g, err := recipe.FromGit(ctx, src.target, packs, recipe.GitOptions{
+		Fetch: gitsource.Options{Progress: &lineWriter{line: m.Step}},
+		Plan:  project.Options{Source: m.Source, Version: m.Version, Architecture: packaging.Architecture(runtime.GOARCH)},
+	})
+	if err != nil {
+		return nil, err
+	}
+	defer g.Close()
+	if g.Checked.Dirty {
+		m.Progress.Warnf(notBuilt)
+	}
+	from := fmt.Sprintf("tag %s, commit %.12s", g.Checked.Tag, g.Checked.Commit)
+	if src.copy != nil {
+		from = "HEAD"
+	}
+	m.Step(fmt.Sprintf("%s %s from %s: %s", g.Source, g.Version, from, g.Builds))
+	archives, err := m.addEnvironment(ctx, g)
+	if err != nil {
+		return nil, err
+	}
+	for _, f := range g.Files {
+		m.files[f.File] = f.Path
+	}
+	work := backend.Job{Source: g.Source, Version: g.Version, Architecture: g.Architecture, Recipe: g.Recipe, Archives: archives}
+	return &job{m, work}, nil
+}
+
+// addEnvironment pins the packages of a build, if it has any, and returns their archives.
+func (m *machine) addEnvironment(ctx context.Context, g *recipe.Git) ([]policy.Archive, error) {
+	switch {
+	case g.Image != "":
+		m.Step("environment: image " + g.Image)
+		return nil, m.openRoots(ctx)
+	case m.Environment.None:
+		m.Step("environment: the tools of this machine")
+		return nil, nil
+	}
+	archives, err := m.Environment.archives()
+	if err != nil {
+		return nil, err
+	}
+	if err := m.openRoots(ctx); err != nil {
+		return nil, err
+	}
+	m.Step(fmt.Sprintf("environment: packages of %s; their first installation can take minutes", archives[0].Name))
+	return archives, g.AddEnvironment(ctx, archive.Config{
+		Archives: archives, Architecture: g.Architecture, Cache: m.Cache, Keyring: m.Environment.Keyring,
+		Progress: func(url string, done, size int64) {
+			m.Progress.Activityf("downloading %s: %d of %d MB", path.Base(url), done>>20, size>>20)
+		},
+		Waiting: m.Progress.Wait,
+		Warn:    func(message string) { m.Progress.Warnf("%s", message) },
+	})
+}
+
+// BuildError is the error of a build that failed.
+type BuildError struct {
+	Err error
+	// End has the last lines of the log.
+	End []string
+}
+
+// Error implements error.
+func (e *BuildError) Error() string { return e.Err.Error() }
+
+// Unwrap returns the cause.
+func (e *BuildError) Unwrap() error { return e.Err }
+
+// run builds once, in a slot of its own. The files go to the new directory dir, and the log to dir.log.
+func (j *job) run(ctx context.Context, dir string) (_ backend.Report, err error) {
+	if err := os.Mkdir(dir, 0o700); err != nil {
+		return backend.Report{}, err
+	}
+	file, err := os.Create(dir + ".log")
+	if err != nil {
+		return backend.Report{}, err
+	}
+	defer func() { err = errors.Join(err, file.Close()) }()
+	slot, err := j.box.Acquire(ctx)
+	if err != nil {
+		return backend.Report{}, fmt.Errorf("preparing a sandbox: %w", err)
+	}
+	defer func() { err = errors.Join(err, slot.Close()) }()
+	var end []string
+	lines := &lineWriter{line: func(line string) {
+		end = append(end[max(0, len(end)-(endLines-1)):], line)
+		if j.Log != nil {
+			j.Log(line)
+		} else {
+			j.Progress.Activityf("%s", line)
+		}
+	}}
+	report := backend.Run(ctx, j.backend(), j.work, slot, backend.Options{
+		Log: io.MultiWriter(file, lines), LogLimit: maxLog, Keep: dir, Roots: j.roots,
+	})
+	lines.flush()
+	if report.Err == nil {
+		return report, nil
+	}
+	err = j.advise(&BuildError{Err: fmt.Errorf("%s %s: %w", j.work.Source, j.work.Version, report.Err), End: end}, report)
+	if len(end) > 0 {
+		err = failure.Advise(err, "the whole log is in %s", file.Name())
+	}
+	return report, err
+}
+
+const (
+	endLines = 25      // of a log are shown
+	maxLog   = 1 << 30 // bytes of a log are kept
+)
+
+// advise says what a developer can do. A report's remedy is for the operator of an agent.
+func (j *job) advise(err error, report backend.Report) error {
+	switch cause := attest.Cause(report.Environment[attest.EnvironmentCause]); {
+	case errors.Is(err, gomodules.ErrSettings):
+		return failure.Advise(err, "fix or unset the variables GOPROXY and GOSUMDB")
+	case report.Outcome == attest.FetchFailed:
+		return failure.New(failure.Unavailable, err)
+	case cause == attest.CauseDependencies && j.roots == nil:
+		return failure.Advise(err, "install the program that the end of the log names, or build without --no-environment")
+	case cause == attest.CauseDisk:
+		return failure.Advise(err, "free space in %s, or give another directory with --cache", j.dir)
+	case report.Outcome == attest.BuildFailed && report.Environment[attest.EnvironmentRemedy] != "":
+		return failure.Advise(err, "%s", report.Environment[attest.EnvironmentRemedy])
+	}
+	return err
+}
+
+func (j *job) backend() backend.Backend {
+	defaults, sumDB := backends.Defaults().Golang, j.GoSumDB
+	if sumDB == "" || sumDB == "off" { // only the toolchain is looked up, which tells nothing about private modules
+		sumDB = defaults.SumDB
+	}
+	return backend.Git(backend.GitConfig{
+		Fetcher: backend.Fetcher{Open: func(ctx context.Context, s attest.Source) (io.ReadCloser, error) {
+			return j.files.open(ctx, buildenv.File{SHA256: s.SHA256, Size: s.Size})
+		}},
+		Go: backend.GoDownloads{
+			Proxy: cmp.Or(j.GoProxy, defaults.Proxy), SumDB: sumDB, Dir: filepath.Join(j.dir, goDir),
+			Downloading: func(module string) { j.Progress.Activityf("downloading %s", module) },
+		},
+	})
+}

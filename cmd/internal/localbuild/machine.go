@@ -1,0 +1,158 @@
+package localbuild
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/reprosign/reprosign/internal/failure"
+	"github.com/reprosign/reprosign/internal/retry"
+	"github.com/reprosign/reprosign/rebuilder/roots"
+	"github.com/reprosign/reprosign/rebuilder/sandbox"
+)
+
+// Directories in the cache.
+const (
+	ownDir      = "build"    // has the others
+	packagesDir = "packages" // environments and their packages
+	goDir       = "go"       // Go toolchains and modules
+	resultsDir  = "results"  // files and logs of runs that failed or differed
+	scratchDir  = "scratch"  // lasts for one run
+	workDir     = "work"     // the sandbox's
+)
+
+// How much the cache keeps.
+const (
+	keptEnvironments = 4
+	keptPackageBytes = 4 << 30
+	keptResults      = 3
+)
+
+// machine is what one run holds of this machine.
+type machine struct {
+	Options
+
+	dir, scratch string
+	lock         *os.File
+	box          *sandbox.Sandbox
+	sharedWork   string       // a work directory outside the cache, if one was needed
+	roots        *roots.Store // nil until an environment is needed
+	files        localFiles
+}
+
+func openMachine(ctx context.Context, o Options) (*machine, error) {
+	m, err := lockMachine(ctx, o)
+	if err != nil {
+		return nil, err
+	}
+	// A run that was killed leaves its scratch directory behind.
+	err = errors.Join(os.RemoveAll(m.scratch), os.Mkdir(m.scratch, 0o700), os.MkdirAll(filepath.Join(m.dir, workDir), 0o700))
+	if err == nil {
+		err = m.openSandbox(ctx)
+	}
+	if err != nil {
+		return nil, errors.Join(err, m.close())
+	}
+	return m, nil
+}
+
+// lockMachine waits until no other run uses the cache.
+func lockMachine(ctx context.Context, o Options) (_ *machine, err error) {
+	if o.Cache == "" {
+		return nil, failure.Usagef("no home directory to keep build environments in; give --cache DIRECTORY")
+	}
+	m := &machine{Options: o, files: localFiles{}}
+	if m.dir, err = filepath.Abs(filepath.Join(o.Cache, ownDir)); err != nil {
+		return nil, err
+	}
+	m.scratch = filepath.Join(m.dir, scratchDir)
+	if err = os.MkdirAll(m.dir, 0o700); err == nil {
+		m.lock, err = os.Open(m.dir)
+	}
+	if err != nil {
+		return nil, failure.Advise(fmt.Errorf("opening the cache: %w", err), "give another directory with --cache")
+	}
+	for {
+		err := unix.Flock(int(m.lock.Fd()), unix.LOCK_EX|unix.LOCK_NB)
+		if err == nil {
+			return m, nil
+		}
+		if errors.Is(err, unix.EWOULDBLOCK) {
+			o.Progress.Wait("another reprosign build uses " + m.dir)
+			err = retry.Sleep(ctx, 200*time.Millisecond)
+		}
+		if err != nil {
+			return nil, errors.Join(fmt.Errorf("locking %s: %w", m.dir, err), m.lock.Close())
+		}
+	}
+}
+
+func (m *machine) close() error {
+	errs := []error{os.RemoveAll(m.scratch), os.RemoveAll(m.sharedWork)}
+	if m.roots != nil {
+		errs = append(errs, m.roots.Close())
+	}
+	return errors.Join(append(errs, m.lock.Close())...)
+}
+
+// openRoots opens the store of build environments, once.
+func (m *machine) openRoots(ctx context.Context) (err error) {
+	if m.roots != nil {
+		return nil
+	}
+	if err := m.checkRoots(ctx); err != nil {
+		return err
+	}
+	dir := filepath.Join(m.dir, packagesDir)
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return err
+	}
+	m.roots, err = roots.Open(ctx, roots.Config{Dir: dir, Limit: keptPackageBytes, Roots: keptEnvironments, Sandbox: m.box, Open: m.files.open})
+	return err
+}
+
+// newResults makes a directory for the files and logs of two builds, and removes the oldest.
+func (m *machine) newResults() (string, error) {
+	parent := filepath.Join(m.dir, resultsDir)
+	if err := os.MkdirAll(parent, 0o700); err != nil {
+		return "", err
+	}
+	earlier, err := os.ReadDir(parent) // sorted by name, and so by time
+	if err != nil {
+		return "", err
+	}
+	for _, old := range earlier[:max(0, len(earlier)-(keptResults-1))] {
+		if err := os.RemoveAll(filepath.Join(parent, old.Name())); err != nil {
+			return "", err
+		}
+	}
+	return os.MkdirTemp(parent, time.Now().UTC().Format("20060102-150405-"))
+}
+
+// ClearCache removes all that builds keep in Options.Cache. An ordinary user cannot do it with
+// rm, because files of environments belong to subordinate ids.
+func ClearCache(ctx context.Context, o Options) error {
+	m, err := lockMachine(ctx, o)
+	if err != nil {
+		return err
+	}
+	defer m.lock.Close()
+	// The directory itself stays: another run may be waiting for its lock.
+	for _, name := range []string{packagesDir, goDir, resultsDir, scratchDir, workDir} {
+		dir := filepath.Join(m.dir, name)
+		err := os.RemoveAll(dir)
+		if errors.Is(err, fs.ErrPermission) {
+			err = sandbox.RemoveRoot(ctx, dir)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,134 @@
+package localbuild
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/reprosign/reprosign/internal/config"
+	"github.com/reprosign/reprosign/internal/gitsource"
+	"github.com/reprosign/reprosign/internal/process"
+	"github.com/reprosign/reprosign/internal/project"
+)
+
+// noVersion is that of an untagged commit of a project that states none.
+const noVersion = "0.0.0"
+
+// source is a tag to build. Agents build only tags, so what has none is committed and tagged in
+// a copy. The user's repository is never changed.
+type source struct {
+	target gitsource.Target
+	copy   *repository // nil if the user's tag is built
+	// guessedVersion is set if neither a tag nor the user gave the version.
+	guessedVersion bool
+}
+
+func openSource(ctx context.Context, o Options, scratch string) (*source, error) {
+	if o.Target.Dir == "" || o.Target.Tag != "" {
+		return &source{target: o.Target}, nil
+	}
+	packs, err := os.MkdirTemp(scratch, "head-")
+	if err != nil {
+		return nil, err
+	}
+	head, err := gitsource.Fetch(ctx, o.Target, packs, gitsource.Options{Untagged: true, Progress: &lineWriter{line: o.Step}})
+	if err != nil {
+		return nil, err
+	}
+	defer head.Close()
+	buildFile, changed, err := workingBuildFile(o.Target.Dir, head)
+	switch {
+	case err != nil:
+		return nil, err
+	case changed:
+		o.Progress.Warnf("%s is not committed: it is used here, but rebuilders use only what the tag has. No other uncommitted change is built", project.FileName)
+	case head.Tag != "":
+		return &source{target: o.Target}, nil
+	case head.Dirty:
+		o.Progress.Warnf(notBuilt)
+	}
+	r := &repository{dir: filepath.Join(scratch, "copy", head.Name), date: fmt.Sprintf("@%d +0000", head.Time.Unix())}
+	if err := os.Mkdir(filepath.Dir(r.dir), 0o700); err != nil {
+		return nil, err
+	}
+	if err := head.Checkout(ctx, r.dir); err != nil {
+		return nil, err
+	}
+	if changed {
+		if err := r.commit(ctx, project.FileName, buildFile); err != nil {
+			return nil, err
+		}
+	}
+	s := &source{target: gitsource.Target{Dir: r.dir, Tag: head.Tag}, copy: r, guessedVersion: head.Tag == "" && o.Version == ""}
+	if head.Tag != "" {
+		return s, r.tag(ctx, head.Tag)
+	}
+	return s, s.setVersion(ctx, cmp.Or(o.Version, noVersion))
+}
+
+const notBuilt = "the checkout has uncommitted changes or untracked files, which are not built"
+
+// workingBuildFile reads the build file of a checkout, and reports whether the commit has
+// another one or none. A file that was deleted counts as unchanged.
+func workingBuildFile(dir string, commit fs.FS) (data []byte, changed bool, err error) {
+	data, err = config.ReadFile(filepath.Join(dir, project.FileName), project.MaxFile)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, false, nil
+	}
+	if err != nil {
+		return nil, false, err
+	}
+	committed, err := fs.ReadFile(commit, project.FileName)
+	return data, err != nil || !bytes.Equal(data, committed), nil
+}
+
+// setVersion tags the copy.
+func (s *source) setVersion(ctx context.Context, version string) error {
+	s.target.Tag = "v" + strings.TrimPrefix(version, "v")
+	return s.copy.tag(ctx, s.target.Tag)
+}
+
+// repository is a checkout in the scratch directory.
+type repository struct {
+	dir  string
+	date string // of a new commit, so that SOURCE_DATE_EPOCH stays
+}
+
+func (r *repository) commit(ctx context.Context, name string, content []byte) error {
+	path := filepath.Join(r.dir, name)
+	if err := os.RemoveAll(path); err != nil { // it may be a link
+		return err
+	}
+	if err := os.WriteFile(path, content, 0o600); err != nil {
+		return err
+	}
+	if err := r.git(ctx, "add", "--force", "--", name); err != nil {
+		return err
+	}
+	return r.git(ctx, "commit", "--quiet", "--allow-empty", "--message", "Use the uncommitted "+name)
+}
+
+func (r *repository) tag(ctx context.Context, name string) error {
+	return r.git(ctx, "update-ref", "refs/tags/"+name, "HEAD")
+}
+
+// git runs without the user's configuration and variables: in a hook, these name the user's repository.
+func (r *repository) git(ctx context.Context, args ...string) error {
+	var said bytes.Buffer
+	git := process.Tool{
+		Program: "git",
+		Args:    append([]string{"-C", r.dir, "-c", "user.name=reprosign", "-c", "user.email=", "-c", "maintenance.auto=false"}, args...),
+		Env:     []string{"GIT_CONFIG_NOSYSTEM=1", "GIT_AUTHOR_DATE=" + r.date, "GIT_COMMITTER_DATE=" + r.date},
+		Streams: process.Streams{Stdout: &said, Stderr: &said},
+	}
+	if err := git.Run(ctx); err != nil {
+		return fmt.Errorf("git %s in a copy of the checkout: %w: %s", args[0], err, bytes.TrimSpace(said.Bytes()))
+	}
+	return nil
+}

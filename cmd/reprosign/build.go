@@ -1,0 +1,119 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/reprosign/reprosign/cmd/internal/localbuild"
+	"github.com/reprosign/reprosign/internal/failure"
+	"github.com/reprosign/reprosign/internal/gitsource"
+	"github.com/reprosign/reprosign/internal/words"
+)
+
+func (a *app) buildCommand() *cobra.Command {
+	var o localbuild.Options
+	var verbose, clearCache bool
+	cmd := &cobra.Command{
+		Use:   "build [DIRECTORY[@TAG] | git+URL@TAG]",
+		Short: "Build a project twice on this machine, and show what differs",
+		Long: `Build a project from Git twice on this machine, as the rebuilders would, and show with diffoscope what differs.
+It requires git and bubblewrap, but no server, policy or key.
+
+A directory stands for the HEAD of that checkout, which need not be tagged; the default is the current one.
+Uncommitted changes are not built, except those of .reprosign.yaml.
+
+The environment is the image that .reprosign.yaml names, or else packages of this machine's Debian release.
+It is kept in the cache, like Go toolchains and modules, which are downloaded from $GOPROXY.
+
+If both builds agree, the files are printed with their SHA-256. If they differ, the exit status is 3.`,
+		Example: `  reprosign build .
+  reprosign build git+https://example.org/hello.git@v1.2 --suite releases --trust policy.json --out dist`,
+		Args: cobra.MaximumNArgs(1),
+		RunE: a.do(func(ctx context.Context, args []string) (err error) {
+			o.Cache, o.Environment.Policy = cmp.Or(o.Cache, a.defaultCache()), a.settings.Trust
+			o.GoProxy, o.GoSumDB = a.variable("GOPROXY"), a.variable("GOSUMDB")
+			o.Progress = a.showProgress()
+			if clearCache {
+				return localbuild.ClearCache(ctx, o)
+			}
+			o.Step = func(text string) {
+				o.Progress.Idle()
+				a.say("build", text)
+			}
+			if verbose {
+				o.Log = a.showLogLine
+			}
+			if o.Target, err = gitsource.ParseTarget(append(args, ".")[0]); err != nil {
+				return err
+			}
+			result, err := localbuild.Run(ctx, o)
+			if failed, ok := errors.AsType[*localbuild.BuildError](err); ok && !verbose {
+				for _, line := range failed.End {
+					a.showLogLine(line)
+				}
+			}
+			if err != nil {
+				return err
+			}
+			return a.printBuilds(result)
+		}),
+	}
+	f := cmd.Flags()
+	f.StringVar(&o.Out, "out", "", "directory for the files, if both builds agree")
+	f.StringVar(&o.Source, "source", "", "name of the release (default the project's)")
+	f.StringVar(&o.Version, "version", "", "version of the release (default the tag's, or else the project's)")
+	f.BoolVar(&o.Environment.None, "no-environment", false, "build with the tools of this machine, unless the build file names an image")
+	f.StringVar(&o.Environment.Debian, "debian", "", "take packages from this Debian release, such as trixie (default this machine's)")
+	f.StringVar(&o.Environment.Suite, "suite", "", "take packages from the archives of this suite in the policy --trust")
+	f.StringVar(&o.Environment.Keyring, "archive-keyring", "", "file with the certificates of the package archives (default those that apt uses here)")
+	f.StringVar(&o.Cache, "cache", "", "directory for environments, downloads and logs (default reprosign in the user's cache directory)")
+	f.BoolVar(&clearCache, "clear-cache", false, "remove what builds keep in the cache, and build nothing")
+	f.BoolVar(&verbose, "verbose", false, "show all that the builds print")
+	a.takes(cmd, "trust")
+	cmd.MarkFlagsMutuallyExclusive("no-environment", "debian", "suite")
+	return cmd
+}
+
+func (a *app) showLogLine(line string) { fmt.Fprintln(a.stderr, "  "+plainLine(line)) }
+
+// plainLine keeps the indentation of a line that another program printed.
+func plainLine(line string) string { return words.Plain(strings.ReplaceAll(line, "\t", "    ")) }
+
+func (a *app) printBuilds(r *localbuild.Result) error {
+	if len(r.Different) == 0 {
+		for _, file := range r.Same {
+			a.print("%v  %s", file.SHA256, file.Name)
+		}
+		a.say("ok", "both builds made the same "+words.Count(len(r.Same), "file"))
+		if r.Provisional {
+			a.hint("a release has other digests: commit and tag first if you need files for --claim")
+		}
+		return nil
+	}
+	for _, d := range r.Different {
+		for line := range strings.Lines(d.Report) {
+			a.print("%s", plainLine(strings.TrimSuffix(line, "\n")))
+		}
+	}
+	for _, file := range r.Same {
+		a.printStep("same", file.Name)
+	}
+	for _, d := range r.Different {
+		switch {
+		case d.Second.IsZero():
+			a.printStep("only in the first build", d.Name)
+		case d.First.IsZero():
+			a.printStep("only in the second build", d.Name)
+		default:
+			a.printStep("differs", d.Name)
+		}
+	}
+	err := failure.Newf(failure.Refused, "the two builds differ in %s, so rebuilders would not agree", words.Count(len(r.Different), "file"))
+	err = failure.Advise(err, "the files and logs of both builds are in %s", r.Dir)
+	return failure.Advise(err, "the usual causes are the time (use $SOURCE_DATE_EPOCH), the order of files, and random names")
+}
