@@ -264,3 +264,21 @@ func TestWhatAPowerFailureCutOffIsNotUsed(t *testing.T) {
 		t.Errorf("the file holds %q", got)
 	}
 }
+
+func TestAListMustHaveWhatTheSourceRequiresAlsoIfItIsInstalled(t *testing.T) {
+	t.Parallel()
+	a := newArchive(t, map[string]content{"tool": {"control": "Depends: library\n"}, "library": {}})
+	s, w := openStore(t, a.config(t, newSandbox(t))), a.wanted()
+	w.Packages = []string{"tool"}
+	root, err := s.Root(t.Context(), w, io.Discard)
+	if err != nil {
+		t.Fatal(err)
+	}
+	root.Release()
+	for cause, packages := range map[string][]string{"tool 1.0": {"library"}, "other": {"tool", "other"}} {
+		w.Packages = packages
+		if _, err := s.Root(t.Context(), w, io.Discard); !errors.Is(err, roots.ErrInstall) || !strings.Contains(err.Error(), cause) {
+			t.Errorf("%q: got %v, want …%s…", packages, err, cause)
+		}
+	}
+}
