@@ -20,6 +20,8 @@ const (
 	MaxMetadata = 256 << 10 // bytes of each
 	// maxTOMLMarks bounds the dots and opening brackets of pyproject.toml, and so the depth of its values.
 	maxTOMLMarks = 16 << 10
+	// maxRequirement bounds a build requirement, in bytes. It becomes an argument of a program.
+	maxRequirement = 1024
 )
 
 // python is what the files of a Python project say without being run.
@@ -107,6 +109,10 @@ func parsePython(pyprojectTOML []byte, setupCfg, setupPy string) (*python, error
 		p.requires = t.BuildSystem.Requires
 	}
 	p.requires = slices.Concat(p.requires, requiredBySetup(setupCfg, setupPy))
+	unusable := func(r string) bool { return len(r) > maxRequirement || strings.ContainsRune(r, 0) }
+	if len(p.requires) > MaxEntries || slices.ContainsFunc(p.requires, unusable) {
+		return nil, fmt.Errorf("the Python project's build requirements are not at most %d lines of text with at most %d bytes each", MaxEntries, maxRequirement)
+	}
 	return p, nil
 }
 
@@ -131,7 +137,8 @@ func parsePyproject(data []byte) (pyproject, error) {
 func requiredBySetup(setupCfg, setupPy string) []string {
 	var requires []string
 	for line := range strings.Lines(iniValue(setupCfg, "options", "setup_requires")) {
-		requires = append(requires, line)
+		line, _, _ = strings.Cut(line, " #")
+		requires = append(requires, strings.TrimSpace(line))
 	}
 	if m := setupRequires.FindStringSubmatch(setupPy); m != nil {
 		for _, quoted := range quotedOrRemark.FindAllStringSubmatch(m[1], -1) {
@@ -144,7 +151,7 @@ func requiredBySetup(setupCfg, setupPy string) []string {
 	if setupSCM.MatchString(setupPy) {
 		requires = append(requires, "setuptools-scm")
 	}
-	return requires
+	return slices.DeleteFunc(requires, func(r string) bool { return r == "" })
 }
 
 // iniValue returns a value of a file for Python's configparser, with the indented lines that continue it.

@@ -31,8 +31,6 @@ var debianNames = map[string]string{
 	"ninja":          "ninja-build",
 	"pyyaml":         "python3-yaml",
 	"scikit-build":   "python3-skbuild",
-
-	"oldest-supported-numpy": "python3-numpy",
 }
 
 // compilerUsers are the Python projects that are only required to compile extensions.
@@ -40,8 +38,8 @@ var compilerUsers = []string{"cffi", "cython", "meson-python", "nanobind", "pybi
 
 var (
 	// pythonRequirement is a name, its extras and its versions. It does not match one with a marker
-	// or a URL: only the environment's Python can tell whether that applies, and the build does.
-	pythonRequirement = regexp.MustCompile(`\A\s*([A-Za-z0-9][\w.-]{0,80})\s*(?:\[[^\]]*\])?([\s\w.*+!~<=>,()-]*)(?:#.*\s*)?\z`)
+	// or a URL: only the environment's Python can tell whether that applies, and the rule checks it there.
+	pythonRequirement = regexp.MustCompile(`\A\s*([A-Za-z0-9][\w.-]{0,80})\s*(?:\[[^\]]*\])?([\s\w.*+!~<=>,()-]*)\z`)
 	// lowerBound finds the least version, without its trailing zeros, which Debian's order would count.
 	lowerBound = regexp.MustCompile(`(?:>=?|==|~=)\s*(\d+(?:\.\d+)*?)(?:\.0+)*(?:\.\*)?\s*(?:[,)]|\z)`)
 )

@@ -15,6 +15,8 @@ var (
 	tarballScript string
 	//go:embed rules/python.sh
 	pythonScript string
+	//go:embed rules/check_requirements.py
+	checkRequirements string
 	//go:embed rules/normalize_sdist.py
 	normalizeSdist string
 )
@@ -38,7 +40,7 @@ func (p *Project) Steps(source, version string, submodules []string) []Step {
 		steps = append(steps, Step{tarballScript, append([]string{name + ".tar.gz"}, submodules...)})
 	}
 	if p.python != nil {
-		steps = append(steps, Step{pythonScript, []string{normalizeSdist}})
+		steps = append(steps, Step{pythonScript, append([]string{checkRequirements, normalizeSdist}, p.python.requires...)})
 	}
 	if p.command != "" {
 		steps = append(steps, Step{Script: p.command})
