@@ -38,11 +38,11 @@ func ParsePersonalKey(data []byte) (*PersonalKey, error) {
 	if len(data) > MaxKeyring {
 		return nil, malformed("%d bytes, at most %d allowed", len(data), MaxKeyring)
 	}
-	own, err := ownPackets(data)
+	readable, err := readablePackets(data)
 	if err != nil {
 		return nil, err
 	}
-	e, err := gocrypto.ReadEntity(pgp.NewReader(bytes.NewReader(own)))
+	e, err := gocrypto.ReadEntity(pgp.NewReader(bytes.NewReader(readable)))
 	if err != nil {
 		return nil, malformed("%w", err)
 	}
@@ -101,10 +101,10 @@ func ParsePersonalKey(data []byte) (*PersonalKey, error) {
 	return &k, nil
 }
 
-// ownPackets removes pictures and the subkeys that go-crypto cannot read, each with its
-// signatures. go-crypto would skip such a subkey, and then refuse its binding.
-func ownPackets(data []byte) ([]byte, error) {
-	var own []byte
+// readablePackets removes pictures, and the subkeys and signatures that go-crypto cannot read.
+// go-crypto would skip such a subkey, and then refuse its binding.
+func readablePackets(data []byte) ([]byte, error) {
+	var readable []byte
 	skip := false
 	for len(data) > 0 {
 		p, rest, err := readPacket(data)
@@ -117,7 +117,7 @@ func ownPackets(data []byte) ([]byte, error) {
 		case tagSecretKey, tagSecretSubkey:
 			return nil, errSecretKey
 		case tagPublicKey:
-			if own != nil {
+			if readable != nil {
 				return nil, malformed("more than one certificate")
 			}
 			if unreadable != nil {
@@ -126,27 +126,34 @@ func ownPackets(data []byte) ([]byte, error) {
 		case tagUserID, tagPublicSubkey, tagUserAttribute:
 			skip = unreadable != nil || p.tag == tagUserAttribute
 		case tagSignature:
-			// go-crypto would skip it, and the key would seem valid.
-			if !skip && unreadable != nil && revokesKey(p.body) {
-				return nil, malformed("revocation: %w", unreadable)
+			// Without its revocation, a key would seem valid.
+			kind := signatureType(p.body)
+			if kind == typeKeyRevocation && (skip || unreadable != nil) || kind == typeSubRevocation && !skip && unreadable != nil {
+				return nil, malformed("a revocation is misplaced or cannot be read")
+			}
+			if unreadable != nil {
+				continue
 			}
 		default:
 			continue
 		}
 		if !skip {
-			own = append(own, p.raw...)
+			readable = append(readable, p.raw...)
 		}
 	}
-	return own, nil
+	return readable, nil
 }
 
-// revokesKey reads the type from the body of a signature of any version.
-func revokesKey(body []byte) bool {
-	at := 1
-	if len(body) > 0 && body[0] < 4 {
-		at = 2
+// signatureType reads the type from the body of a signature of any version.
+func signatureType(body []byte) byte {
+	switch {
+	case len(body) < 3:
+		return 0
+	case body[0] < 4:
+		return body[2]
+	default:
+		return body[1]
 	}
-	return len(body) > at && (body[at] == typeKeyRevocation || body[at] == typeSubRevocation)
 }
 
 // expiryOf returns when a key or its self-signature expires, or zero for never.

@@ -18,8 +18,9 @@ type address struct {
 var (
 	urlAddress = regexp.MustCompile(`^([a-zA-Z][a-zA-Z0-9+.-]*://)([^/]*@)?([^/@]*)(/.*)$`)
 	sshAddress = regexp.MustCompile(`^()([^/:]*@)?([^/@:]+:)([^:].*)$`)
+	validHost  = regexp.MustCompile(`^([^:]*|\[[^\]]*\])(:\d+)?$`)
 	// credentials matches the user and password of URLs in a text, and their queries.
-	credentials = regexp.MustCompile(`(://)(?:[^/\s]*@|[^/\s:]*:[^/\s]*[^/\s\d][^/\s]*/[^\s@]*@)?([^\s?'"]*)(?:\?[^\s'"]*)?`)
+	credentials = regexp.MustCompile(`(://)(?:[^/\s]*@)?([^\s?'"]*)(?:\?[^\s'"]*)?`)
 )
 
 // parseAddress returns false for a path on this machine.
@@ -54,8 +55,6 @@ func publicAddress(text string) (string, bool) {
 	}
 	return strings.TrimRight(a.String(), "/"), true
 }
-
-var validHost = regexp.MustCompile(`^([^:]*|\[[^\]]*\])(:\d+)?$`)
 
 // withoutCredentials prepares a text with URLs for a message.
 func withoutCredentials(text string) string { return credentials.ReplaceAllString(text, "$1$2") }

@@ -29,8 +29,8 @@ type Options struct {
 type Source struct {
 	*Tree
 	// Repository says where the commit is from, for the public. It has no credentials. For a
-	// checkout it is the URL of its origin. Without one on a server, it is the file URL that the
-	// user gave, or else the name of the directory.
+	// repository on this machine it is the URL of its origin. Without one on a server, it is the
+	// file URL that the user gave, or else the name of the directory.
 	Repository string
 	// Name is the last element of Repository, without ".git".
 	Name string
@@ -92,10 +92,7 @@ func (f *fetcher) fetch(ctx context.Context, t Target) (*Source, error) {
 		return nil, failure.Advise(contradiction("tag %q names commit %s, not the expected %s: the tag was moved, or the expected commit is wrong", pin.tag, pin.commit, f.Commit),
 			"Find out who moved the tag. Release another commit under a new tag.")
 	}
-	s := &Source{Repository: name, Name: projectName(name)}
-	if s.Dirty, err = top.dirty(ctx, pin.commit); err != nil {
-		return nil, err
-	}
+	s := &Source{Repository: name, Name: projectName(name), Dirty: top.dirty(ctx, pin.commit)}
 	s.Tree, err = load(ctx, pin.commit, pin.tag, func(ctx context.Context, want wanted) (string, error) {
 		r, tagObject := top, pin.tagObject
 		if want.parent != "" {
@@ -118,23 +115,30 @@ func (f *fetcher) fetch(ctx context.Context, t Target) (*Source, error) {
 }
 
 // open returns a repository with the target's tag, and its public name.
-func (f *fetcher) open(ctx context.Context, t Target) (*repository, string, error) {
-	name, named := publicAddress(t.URL)
-	if t.Dir == "" {
-		if !named {
+func (f *fetcher) open(ctx context.Context, t Target) (r *repository, name string, err error) {
+	name = filepath.Base(t.Dir)
+	if t.URL != "" {
+		var ok bool
+		if name, ok = publicAddress(t.URL); !ok {
 			return nil, "", failure.Advise(failure.Usagef("the URL of the repository is invalid"), "If it has a password, give that to a credential helper of git instead.")
 		}
-		r, err := f.downloadTag(ctx, t.URL, t.Tag)
-		return r, name, err
 	}
-	r, err := openCheckout(ctx, t.Dir)
-	if err != nil {
-		return nil, "", err
+	var origin string
+	switch {
+	case t.Dir == "":
+		r, err = f.downloadTag(ctx, t.URL, t.Tag)
+	case isCheckout(t.Dir):
+		if r, err = openCheckout(ctx, t.Dir); err == nil {
+			origin = r.url
+		}
+	default:
+		// Git may refuse to work in a bare repository (safe.bareRepository), but it fetches from one.
+		if r, err = f.downloadTag(ctx, fileURL(t.Dir), t.Tag); err == nil {
+			origin, err = r.output(ctx, "config", "--file", filepath.Join(t.Dir, "config"), "--default=", "--get", "remote.origin.url")
+		}
 	}
-	if origin, ok := publicAddress(r.url); ok && !strings.HasPrefix(origin, "file:") {
-		name = origin
-	} else if !named {
-		name = filepath.Base(t.Dir)
+	if public, ok := publicAddress(origin); ok && !strings.HasPrefix(public, "file:") {
+		name = public
 	}
-	return r, name, nil
+	return r, name, err
 }

@@ -11,6 +11,16 @@ import (
 	"github.com/reprosign/reprosign/internal/gitsource/gitsourcetest"
 )
 
+func TestMain(m *testing.M) {
+	// Fetch obeys the user's settings, and the tests' servers are on this machine.
+	for name, value := range map[string]string{"GIT_CONFIG_GLOBAL": os.DevNull, "GIT_CONFIG_NOSYSTEM": "1", "GIT_ASKPASS": "", "no_proxy": "*"} {
+		if err := os.Setenv(name, value); err != nil {
+			panic(err)
+		}
+	}
+	os.Exit(m.Run())
+}
+
 var hello = map[string]string{"README": "hello\n", "bin/run": "#!/bin/sh\n", "bin.txt": "sorted before bin/ by git\n"}
 
 // fetched is a source with the directory of its packs.

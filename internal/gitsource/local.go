@@ -36,8 +36,7 @@ type pin struct{ commit, tag, tagObject string }
 
 // resolve looks up a tag. For an empty one it takes the only tag of HEAD, or with untagged none.
 func (r *repository) resolve(ctx context.Context, tag string, untagged bool) (pin, error) {
-	filter := "refs/tags/" + tag
-	args := []string{"for-each-ref", "--format=%(refname:strip=2) %(objecttype) %(objectname)", filter}
+	args := []string{"for-each-ref", "--format=%(refname:strip=2) %(objecttype) %(objectname)", "refs/tags/" + tag}
 	var head string
 	if tag == "" {
 		var err error
@@ -53,7 +52,7 @@ func (r *repository) resolve(ctx context.Context, tag string, untagged bool) (pi
 	var names []string
 	var objectKind, id string
 	for line := range strings.Lines(list) {
-		// The filter also matches the tags below TAG/.
+		// The pattern also matches the tags below TAG/.
 		if fields := strings.Fields(line); len(fields) == 3 && (tag == "" || fields[0] == tag) {
 			names, objectKind, id = append(names, fields[0]), fields[1], fields[2]
 		}
@@ -86,16 +85,16 @@ func (r *repository) commitOf(ctx context.Context, name string) (string, error) 
 	return r.output(ctx, "rev-parse", "--verify", name+"^{commit}")
 }
 
-// dirty reports whether commit is the HEAD of a checkout whose files differ from it.
-func (r *repository) dirty(ctx context.Context, commit string) (bool, error) {
+// dirty reports whether commit is the HEAD of a checkout whose files differ from it. The answer
+// only serves for a warning, so a failure of git status, such as of a filter, stops no release.
+func (r *repository) dirty(ctx context.Context, commit string) bool {
 	if r.temporary {
-		return false, nil
+		return false
 	}
-	// HEAD has no commit if only a tag was fetched.
-	if head, _ := r.commitOf(ctx, "HEAD"); head != commit {
-		return false, nil
+	if head, err := r.commitOf(ctx, "HEAD"); err != nil || head != commit {
+		return false
 	}
-	changes := &cappedBuffer{}
-	err := r.run(ctx, nil, changes, nil, "status", "--porcelain", "--untracked-files=normal")
-	return changes.overflow, err
+	changes := &cappedBuffer{limit: 1}
+	_ = r.run(ctx, nil, changes, nil, "status", "--porcelain", "--untracked-files=normal")
+	return changes.kept.Len() > 0
 }

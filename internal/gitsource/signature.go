@@ -66,6 +66,7 @@ func verifyOpenPGP(signed, armored []byte, keys []policy.TagKey) (policy.TagKey,
 		return policy.TagKey{}, fmt.Errorf("has an invalid signature: %w", err)
 	}
 	refusal := stranger("OpenPGP", signature.Issuer())
+	var signer policy.TagKey
 	for _, k := range keys {
 		if k.SSH != "" {
 			continue
@@ -77,19 +78,27 @@ func verifyOpenPGP(signed, armored []byte, keys []policy.TagKey) (policy.TagKey,
 		}
 		switch err := key.Verify(signature, signed); {
 		case err == nil:
-			return k, nil
+			// Another version of the certificate may follow, with a revocation.
+			signer = k
 		case errors.Is(err, openpgp.ErrNotValidThen):
 			return policy.TagKey{}, fmt.Errorf("has a signature by OpenPGP key %s %w; if the key was renewed, put it into the policy again", k.Fingerprint(), err)
 		case !errors.Is(err, openpgp.ErrOtherKey):
 			return policy.TagKey{}, fmt.Errorf("has an invalid signature by OpenPGP key %s: %w", k.Fingerprint(), err)
 		}
 	}
-	return policy.TagKey{}, refusal
+	if signer.OpenPGP == nil {
+		return policy.TagKey{}, refusal
+	}
+	return signer, nil
 }
 
 func verifySSH(signed, armored []byte, keys []policy.TagKey) (policy.TagKey, error) {
 	if len(armored) > 2*openpgp.MaxSignature {
 		return policy.TagKey{}, fmt.Errorf("has a signature of %d bytes, at most %d allowed", len(armored), 2*openpgp.MaxSignature)
+	}
+	// The library would skip headers, which ssh-keygen refuses.
+	if bytes.Contains(armored, []byte(":")) {
+		return policy.TagKey{}, errors.New("has text within its signature, which nobody has signed")
 	}
 	signature, err := sshsig.Unarmor(armored)
 	if err != nil {

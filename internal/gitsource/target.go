@@ -13,11 +13,11 @@ const targetPrefix = "git+"
 
 // Target is a tag in a repository.
 type Target struct {
-	// URL is for git, and may contain credentials. It is empty if the user named a checkout by its path.
+	// URL is for git, and may contain credentials. It is empty if the user gave a path.
 	URL string
-	// Dir is the absolute path of a checkout on this machine, or empty.
+	// Dir is the absolute path of a repository on this machine, or empty.
 	Dir string
-	// Tag is empty for the tag at the HEAD of Dir.
+	// Tag is empty for the tag at the HEAD of a checkout.
 	Tag string
 }
 
@@ -36,7 +36,7 @@ func ParseTarget(arg string) (Target, error) {
 		return Target{}, err
 	}
 	if t.Tag == "" {
-		if t.Dir == "" || strings.HasSuffix(arg, "@") {
+		if t.Dir == "" || !isCheckout(t.Dir) || strings.HasSuffix(arg, "@") {
 			return Target{}, failure.Advise(failure.Usagef("%q names no tag", withoutCredentials(arg)),
 				"Add the tag after an @, as in git+https://example.org/hello.git@v1.2.")
 		}
@@ -68,19 +68,18 @@ func parseTarget(text string) (Target, error) {
 	if err != nil {
 		return Target{}, err
 	}
-	t := Target{Tag: tag}
-	switch {
-	case isCheckout(dir):
-		t.Dir = dir
-	case !exists(filepath.Join(dir, "HEAD")):
+	if !isCheckout(dir) && !exists(filepath.Join(dir, "HEAD")) {
 		return Target{}, failure.Advise(failure.Usagef("%q is not the top directory of a Git repository", dir),
 			"Name the directory that contains .git; git rev-parse --show-toplevel prints it.")
 	}
-	if isFileURL || t.Dir == "" {
-		t.URL = (&url.URL{Scheme: "file", Path: dir}).String()
+	t := Target{Dir: dir, Tag: tag}
+	if isFileURL {
+		t.URL = fileURL(dir)
 	}
 	return t, nil
 }
+
+func fileURL(dir string) string { return (&url.URL{Scheme: "file", Path: dir}).String() }
 
 // splitDirectory cuts a text at the last "@" that follows a directory. A directory needs none.
 func splitDirectory(text string) (dir, tag string, found bool) {

@@ -7,9 +7,9 @@ import (
 )
 
 // versionStarts find the version in an element of a tag. The first one that matches counts, so
-// that digits in a project's name are not taken for it: log4j-2.0, iso-8859-v1.2, go1.22.
+// that digits in a project's name are not taken for it: 389-ds-2.4, iso-8859-v1.2, go1.22.
 var versionStarts = []*regexp.Regexp{
-	regexp.MustCompile(`^[vV]?\.?(\d+(?:$|[-._+].*))`),
+	regexp.MustCompile(`^[vV]?\.?(\d+\.\d.*)`),
 	regexp.MustCompile(`[-_@][vV]?(\d+\.\d.*)`),
 	regexp.MustCompile(`^[vV]?(\d.*)`),
 	regexp.MustCompile(`^\D*(\d+\.\d.*)`),
