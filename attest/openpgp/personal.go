@@ -101,61 +101,6 @@ func ParsePersonalKey(data []byte) (*PersonalKey, error) {
 	return &k, nil
 }
 
-// readablePackets removes pictures, and the subkeys and signatures that go-crypto cannot read.
-// go-crypto would skip such a subkey, and then refuse its binding.
-func readablePackets(data []byte) ([]byte, error) {
-	var readable []byte
-	skip := false
-	for len(data) > 0 {
-		p, rest, err := readPacket(data)
-		if err != nil {
-			return nil, err
-		}
-		data = rest
-		_, unreadable := pgp.Read(bytes.NewReader(p.raw))
-		switch p.tag {
-		case tagSecretKey, tagSecretSubkey:
-			return nil, errSecretKey
-		case tagPublicKey:
-			if readable != nil {
-				return nil, malformed("more than one certificate")
-			}
-			if unreadable != nil {
-				return nil, malformed("primary key: %w", unreadable)
-			}
-		case tagUserID, tagPublicSubkey, tagUserAttribute:
-			skip = unreadable != nil || p.tag == tagUserAttribute
-		case tagSignature:
-			// Without its revocation, a key would seem valid.
-			kind := signatureType(p.body)
-			if kind == typeKeyRevocation && (skip || unreadable != nil) || kind == typeSubRevocation && !skip && unreadable != nil {
-				return nil, malformed("a revocation is misplaced or cannot be read")
-			}
-			if unreadable != nil {
-				continue
-			}
-		default:
-			continue
-		}
-		if !skip {
-			readable = append(readable, p.raw...)
-		}
-	}
-	return readable, nil
-}
-
-// signatureType reads the type from the body of a signature of any version.
-func signatureType(body []byte) byte {
-	switch {
-	case len(body) < 3:
-		return 0
-	case body[0] < 4:
-		return body[2]
-	default:
-		return body[1]
-	}
-}
-
 // expiryOf returns when a key or its self-signature expires, or zero for never.
 func expiryOf(key *pgp.PublicKey, self *pgp.Signature) time.Time {
 	after := func(start time.Time, seconds *uint32) time.Time {

@@ -162,15 +162,31 @@ func TestFilesWithoutUsableKeysAreRefused(t *testing.T) {
 	}
 }
 
+func TestAKeyWithMisplacedSignaturesVerifies(t *testing.T) {
+	t.Parallel()
+	certificates, err := openpgp.SplitKeyring([]byte(sampleCertificate))
+	must(t, err)
+	misplaced, err := openpgp.ReadSignature([]byte(sampleSignature))
+	must(t, err)
+	const unknownSubkey = "\xb8\x06\x04\x00\x00\x00\x00\x63"
+	keys := readKeys(t, slices.Concat(certificates[0], misplaced, []byte(unknownSubkey), misplaced))
+	_, err = verify(t, tagText(new(forge).commit(), "commit", "v1")+sampleSignature, keys)
+	must(t, err)
+
+	const unreadableRevocation = "\x88\x03\x04\x20\x63"
+	_, err = gitsource.ReadKeys(append(certificates[0], unreadableRevocation...))
+	wantError(t, err, gitsource.ErrMalformed, "a revocation is misplaced or cannot be read")
+}
+
 // FuzzVerifyTag changes a tag and a file of keys. Whatever verifies has the text that was signed.
 func FuzzVerifyTag(f *testing.F) {
 	text := tagText(new(forge).commit(), "commit", "v1")
 	f.Add(securityKeyTag("git"), []byte(securityKeyLine()))
-	certificate, err := openpgp.SplitKeyring([]byte(fuzzCertificate))
+	certificate, err := openpgp.SplitKeyring([]byte(sampleCertificate))
 	if err != nil {
 		f.Fatal(err)
 	}
-	f.Add(text+fuzzSignature, certificate[0])
+	f.Add(text+sampleSignature, certificate[0])
 	f.Fuzz(func(t *testing.T, tag string, file []byte) {
 		keys, _ := gitsource.ReadKeys(file)
 		_, err := verify(t, tag, append(keys, policy.TagKey{OpenPGP: file}))
@@ -183,9 +199,9 @@ func FuzzVerifyTag(f *testing.F) {
 	})
 }
 
-// A key that gpg made, and its signature on the tag of FuzzVerifyTag.
+// A key that gpg made, and its signature on the tag v1 of an empty commit.
 const (
-	fuzzCertificate = `-----BEGIN PGP PUBLIC KEY BLOCK-----
+	sampleCertificate = `-----BEGIN PGP PUBLIC KEY BLOCK-----
 
 mDMEXgvhABYJKwYBBAHaRw8BAQdAOrXDSPy8e52AZSrSJ4+2P/ZKZMpjL9KXzbey
 dFxQ9mu0EUQgPGRAZXhhbXBsZS5vcmc+iJAEExYIADgWIQTkUvrMfmKjuTqpBNkF
@@ -201,7 +217,7 @@ NQOi90bTCiqEA7SjAQCDeVUOsJ018ZygDz8Z663/yWv85pEco0SYQe5AdIN6dgEA
 =XWl9
 -----END PGP PUBLIC KEY BLOCK-----
 `
-	fuzzSignature = `-----BEGIN PGP SIGNATURE-----
+	sampleSignature = `-----BEGIN PGP SIGNATURE-----
 
 iHUEABYIAB0WIQQayALx04lMQFUrKAGzHbv743N3XgUCazAaswAKCRCzHbv743N3
 Xg0UAP4w9JxYsaSnx3839Gv+EWrjcdU+fgdtLS6GWWn+cn9iegEAhF2W4NuJ4M2o

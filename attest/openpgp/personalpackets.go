@@ -1,0 +1,92 @@
+package openpgp
+
+import (
+	"bytes"
+	"slices"
+
+	pgp "github.com/ProtonMail/go-crypto/openpgp/packet"
+)
+
+// readablePackets returns a certificate without what gpg ignores and go-crypto refuses: subkeys
+// that it cannot read or that have no binding, and signatures in the wrong place, which old key
+// servers added. It never drops the revocation of a key that it keeps.
+func readablePackets(data []byte) ([]byte, error) {
+	var parts []part
+	for len(data) > 0 {
+		p, rest, err := readPacket(data)
+		if err != nil {
+			return nil, err
+		}
+		data = rest
+		switch {
+		case p.tag == tagSecretKey || p.tag == tagSecretSubkey:
+			return nil, errSecretKey
+		case (p.tag == tagPublicKey) != (parts == nil):
+			return nil, malformed("not exactly one certificate")
+		case p.tag == tagSignature:
+			owner := &parts[len(parts)-1]
+			if signatureType(p.body) == typeKeyRevocation {
+				owner = &parts[0]
+			}
+			owner.signatures = append(owner.signatures, p)
+		case slices.Contains([]byte{tagPublicKey, tagUserID, tagUserAttribute, tagPublicSubkey}, p.tag):
+			parts = append(parts, part{packet: p})
+		}
+	}
+	var readable []byte
+	for _, p := range parts {
+		if _, err := pgp.Read(bytes.NewReader(p.raw)); err != nil && p.tag == tagPublicKey {
+			return nil, malformed("primary key: %w", err)
+		} else if err != nil {
+			continue
+		}
+		signatures, err := p.readableSignatures()
+		if err != nil {
+			return nil, err
+		}
+		if p.tag == tagPublicKey || signatures != nil {
+			readable = append(append(readable, p.raw...), signatures...)
+		}
+	}
+	return readable, nil
+}
+
+// signatureTypes says which types of signatures belong to which packet (RFC 9580 §5.2.1).
+var signatureTypes = map[byte][]pgp.SignatureType{
+	tagPublicKey:    {pgp.SigTypeDirectSignature, pgp.SigTypeKeyRevocation},
+	tagUserID:       {pgp.SigTypeGenericCert, pgp.SigTypePersonaCert, pgp.SigTypeCasualCert, pgp.SigTypePositiveCert, pgp.SigTypeCertificationRevocation},
+	tagPublicSubkey: {pgp.SigTypeSubkeyBinding, pgp.SigTypeSubkeyRevocation},
+}
+
+// readableSignatures returns nil for a subkey without a binding.
+func (p part) readableSignatures() ([]byte, error) {
+	var readable []byte
+	bound := p.tag != tagPublicSubkey
+	for _, s := range p.signatures {
+		kind := signatureType(s.body)
+		_, err := pgp.Read(bytes.NewReader(s.raw))
+		switch {
+		case err == nil && slices.Contains(signatureTypes[p.tag], pgp.SignatureType(kind)):
+			readable = append(readable, s.raw...)
+			bound = bound || kind == typeSubkeyBinding
+		case kind == typeKeyRevocation || kind == typeSubRevocation:
+			return nil, malformed("a revocation is misplaced or cannot be read")
+		}
+	}
+	if !bound {
+		return nil, nil
+	}
+	return readable, nil
+}
+
+// signatureType reads the type from the body of a signature of any version.
+func signatureType(body []byte) byte {
+	switch {
+	case len(body) < 3:
+		return 0
+	case body[0] < 4:
+		return body[2]
+	default:
+		return body[1]
+	}
+}
