@@ -165,7 +165,9 @@ func (e *Examiner) examineWork(ctx context.Context) []health.Finding {
 		return []health.Finding{{Level: health.Problem, Topic: health.Releases, Text: "releases and rebuilders cannot be read from the database", Detail: err.Error()}}
 	}
 	now := attest.At(time.Now())
-	online := func(rebuilder string) bool { return work[rebuilder].Seen.Add(3*bus.WorkingPause) > now }
+	online := func(rebuilder string) bool {
+		return work[rebuilder].Seen.Add(3*bus.WorkingPause) > now || work[rebuilder].OnSchedule(now)
+	}
 	findings := health.OfRebuilders(&e.config.Trust.Newest().Policy, online, now.Time())
 	for i := range findings {
 		if f := &findings[i]; f.Level == health.Problem && time.Since(e.started) < bus.WorkingPause {

@@ -334,7 +334,8 @@ CREATE TABLE reprosign.agents (
     rebuilder text NOT NULL,
     agent text NOT NULL,
     releases bytea[] NOT NULL,
-    seen_at timestamp with time zone DEFAULT now() NOT NULL
+    seen_at timestamp with time zone DEFAULT now() NOT NULL,
+    next_at timestamp with time zone
 )
 WITH (fillfactor='50');
 ALTER TABLE ONLY reprosign.agents
@@ -344,7 +345,8 @@ GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE reprosign.agents TO reprosign_coordin
 CREATE VIEW public_face.agents AS
  SELECT agents.rebuilder,
     agents.releases,
-    agents.seen_at
+    agents.seen_at,
+    agents.next_at
    FROM reprosign.agents;
 GRANT SELECT ON TABLE public_face.agents TO reprosign_dashboard;
 
@@ -1929,6 +1931,17 @@ ALTER TABLE ONLY reprosign.delivery_requests
     ADD CONSTRAINT delivery_requests_pkey PRIMARY KEY (release, name);
 CREATE INDEX delivery_requests_by_time ON reprosign.delivery_requests USING btree (requested_at);
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE reprosign.delivery_requests TO reprosign_coordinator;
+
+CREATE TABLE reprosign.deposits (
+    release reprosign.sha256_digest NOT NULL,
+    rebuilder text NOT NULL,
+    deadline timestamp with time zone NOT NULL,
+    sealed bytea NOT NULL
+);
+ALTER TABLE ONLY reprosign.deposits
+    ADD CONSTRAINT deposits_pkey PRIMARY KEY (release, rebuilder);
+CREATE INDEX deposits_by_deadline ON reprosign.deposits USING btree (deadline);
+GRANT SELECT,INSERT,DELETE ON TABLE reprosign.deposits TO reprosign_coordinator;
 
 CREATE TABLE reprosign.equivocations (
     release reprosign.sha256_digest NOT NULL,

@@ -67,16 +67,20 @@ func (r *Reader) EndedLast(ctx context.Context, suite string, limit int) ([]*coo
 func (r *Reader) Work(ctx context.Context) (map[string]coordinator.WorkView, error) {
 	const doing = "reading what agents build"
 	rows, err := r.pool.Query(ctx, `
-		SELECT rebuilder, seen_at, CASE WHEN seen_at > now() - $1::interval THEN releases ELSE '{}' END FROM agents`, 3*bus.WorkingPause)
+		SELECT rebuilder, seen_at, next_at, CASE WHEN seen_at > now() - $1::interval THEN releases ELSE '{}' END FROM agents`, 3*bus.WorkingPause)
 	if err != nil {
 		return nil, wrap(doing, err)
 	}
 	all := map[string]coordinator.WorkView{}
 	var rebuilder string
 	var seen time.Time
+	var next *time.Time
 	var releases [][]byte
-	_, err = pgx.ForEachRow(rows, []any{&rebuilder, &seen, &releases}, func() error {
+	_, err = pgx.ForEachRow(rows, []any{&rebuilder, &seen, &next, &releases}, func() error {
 		w := all[rebuilder]
+		if next != nil {
+			w.Next = attest.At(*next)
+		}
 		w.Seen = max(w.Seen, attest.At(seen))
 		for _, release := range releases {
 			w.Building = append(w.Building, attest.Digest(release))

@@ -43,6 +43,7 @@ type Coordinator interface {
 	ExplainAPI
 	DeliveryAPI
 	LogAPI
+	OnceAPI
 }
 
 // ServeAPI answers requests until ctx ends; coordinators share them. If api is an [ExplainAPI]
@@ -53,6 +54,8 @@ func (c *Conn) ServeAPI(ctx context.Context, api API) error {
 			name: name, subject: subject, handle: handle, limit: MaxRequest, atOnce: atOnce, time: MaxAPITime - 10*time.Second, asker: RoleSigner,
 		}
 	}
+	receipts := serve("receipts", receiptsSubject("*"), maxRequests, answerReceipts(api))
+	receipts.limit = maxReceiptsRequest
 	endpoints := []endpoint{
 		serve("submit", submitSubject("*"), maxRequests,
 			respond(MaxRequest, func(ctx context.Context, publisher string, q SubmitRequest) SubmitReply {
@@ -65,8 +68,7 @@ func (c *Conn) ServeAPI(ctx context.Context, api API) error {
 		serve("policy", subjectPolicy, maxRequests,
 			respond(MaxRequest, func(ctx context.Context, _ string, q PolicyRequest) PolicyReply { return api.Policies(ctx, q) },
 				func(r PolicyReply) *Error { return r.Error })),
-		serve("receipts", receiptsSubject("*"), maxRequests,
-			respond(MaxRequest, api.Receipts, func(r ReceiptsReply) *Error { return r.Error })),
+		receipts,
 		serve("withdraw", subjectWithdraw, maxRequests,
 			respond(MaxRequest, func(ctx context.Context, _ string, q WithdrawRequest) WithdrawReply { return q.Dispatch(ctx, api) },
 				func(r WithdrawReply) *Error { return r.Error })),

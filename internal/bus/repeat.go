@@ -69,9 +69,14 @@ func (r *repeats) nextLoss() <-chan struct{} {
 // ask sends a request and reads the answer, and again while there may be one later. timeout
 // bounds one attempt.
 func ask[R, Q any](ctx context.Context, c *Conn, subject string, timeout time.Duration, q Q) (R, error) {
+	return repeat(ctx, c, func() (R, error) { return askOnce[R](ctx, c, subject, timeout, q) })
+}
+
+// repeat calls try, and again while it may succeed later and the connection's patience lasts.
+func repeat[R any](ctx context.Context, c *Conn, try func() (R, error)) (R, error) {
 	pauses := newPauses()
 	for begun := time.Now(); ; {
-		reply, err := askOnce[R](ctx, c, subject, timeout, q)
+		reply, err := try()
 		kind, left := KindOf(err), c.repeats.left(begun)
 		if kind != KindUnavailable && kind != KindNotReady || left <= 0 || ctx.Err() != nil || c.nc.IsClosed() {
 			return reply, err

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"math"
 	"sync"
 	"time"
 
@@ -11,8 +12,11 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 )
 
-// pullWait is how long one request for a task stays at the server.
-const pullWait = 30 * time.Second
+// How long one request for a task stays at the server: of [Conn.Tasks], and of [Conn.TakeTask].
+const (
+	pullWait = 30 * time.Second
+	takeWait = 250 * time.Millisecond
+)
 
 // TaskMessage is a task with the promises that go with its delivery. Exactly
 // one of Done and Later ends it; without either it is delivered again, maybe to
@@ -62,7 +66,9 @@ func (c *Conn) Tasks(ctx context.Context, rebuilder string, slots int, handle fu
 			}
 			running.Go(func() {
 				defer func() { <-free }()
-				c.handleTask(ctx, m, handle)
+				if task := c.readTask(ctx, m); task != nil {
+					handle(ctx, *task)
+				}
 			})
 		}
 	})
@@ -84,14 +90,57 @@ func nextTask(ctx context.Context, consumer jetstream.Consumer) (jetstream.Msg, 
 	return nil, err
 }
 
-func (c *Conn) handleTask(ctx context.Context, m jetstream.Msg, handle func(context.Context, TaskMessage)) {
+// readTask returns nil for a message that holds no task.
+func (c *Conn) readTask(ctx context.Context, m jetstream.Msg) *TaskMessage {
 	delivered := c.note(m)
 	task, err := DecodeTask(m.Data())
 	if err != nil {
 		// It will never be readable: do not have it delivered again.
 		c.log.ErrorContext(ctx, "nats task dropped", slog.String("subject", m.Subject()), slog.Any("error", err))
 		c.settle(m, m.Term())
-		return
+		return nil
 	}
-	handle(ctx, TaskMessage{Task: task, Redelivered: delivered > 1, conn: c, msg: m})
+	return &TaskMessage{Task: task, Redelivered: delivered > 1, conn: c, msg: m}
+}
+
+// Backlog counts the tasks of a rebuilder that none of its agents has ended.
+type Backlog struct {
+	New int // never delivered
+	// Delivered ones are held by an agent, which may have died, or were given back.
+	Delivered int
+}
+
+// Backlog counts a rebuilder's tasks.
+func (c *Conn) Backlog(ctx context.Context, rebuilder string) (Backlog, error) {
+	return withTasks(ctx, c, rebuilder, func(consumer jetstream.Consumer) (Backlog, error) {
+		info := consumer.CachedInfo()
+		return Backlog{New: int(min(info.NumPending, math.MaxInt32)), Delivered: info.NumAckPending}, nil
+	})
+}
+
+// TakeTask returns a task that can be delivered now, or nil after a moment if there is none.
+func (c *Conn) TakeTask(ctx context.Context, rebuilder string) (*TaskMessage, error) {
+	return withTasks(ctx, c, rebuilder, func(consumer jetstream.Consumer) (*TaskMessage, error) {
+		m, err := consumer.Next(jetstream.FetchMaxWait(takeWait))
+		if errors.Is(err, nats.ErrTimeout) {
+			return nil, nil
+		}
+		if err != nil {
+			return nil, err
+		}
+		return c.readTask(ctx, m), nil
+	})
+}
+
+// withTasks calls use with a rebuilder's consumer of tasks, and again while the bus is unavailable.
+func withTasks[R any](ctx context.Context, c *Conn, rebuilder string, use func(jetstream.Consumer) (R, error)) (R, error) {
+	ctx, done := c.guard(ctx, publishing, c.id.api()+".CONSUMER.")
+	defer done()
+	return repeat(ctx, c, func() (result R, err error) {
+		consumer, err := c.lookup(ctx, StreamTasks, tasksConsumer(rebuilder))
+		if err == nil {
+			result, err = use(consumer)
+		}
+		return result, c.explain(ctx, err, "reading the tasks of rebuilder %s", rebuilder)
+	})
 }

@@ -4,14 +4,20 @@ import (
 	"context"
 	"log/slog"
 	"sync"
+	"time"
 
 	"github.com/nats-io/nats.go/jetstream"
 	"golang.org/x/sync/semaphore"
+
+	"github.com/reprosign/reprosign/internal/retry"
 )
 
 // maxBatchBytes bounds the votes in hand, and once more those on their way: a
 // batch of full votes would be half a gigabyte.
 const maxBatchBytes = 8 << 20
+
+// awaitVotesTime bounds [Conn.AwaitVotes], so that its caller can answer within requestTimeout.
+const awaitVotesTime = 10 * time.Second
 
 // Message is a vote as it came. The NATS server has checked that Rebuilder
 // sent it; nobody has checked anything else.
@@ -63,6 +69,34 @@ func (c *Conn) Votes(ctx context.Context, batch int, handle func(context.Context
 		votes.Stop()
 		return <-broken
 	})
+}
+
+// AwaitVotes returns when the coordinators have stored every vote that the bus had at the time
+// of the call. After ten seconds it fails with [KindNotReady]. Only coordinators may call it.
+func (c *Conn) AwaitVotes(ctx context.Context) error {
+	ctx, done := c.guard(ctx, publishing, c.id.api())
+	defer done()
+	ctx, cancel := context.WithTimeoutCause(ctx, awaitVotesTime, Errorf(KindNotReady, "the coordinator has not stored all earlier votes yet"))
+	defer cancel()
+	const doing = "waiting for the votes on the bus"
+	stream, err := c.js.Stream(ctx, StreamVotes)
+	if err != nil {
+		return c.explain(ctx, err, doing)
+	}
+	last := stream.CachedInfo().State.LastSeq
+	for pauses := (retry.Pauses{First: 10 * time.Millisecond, Longest: time.Second}); ; {
+		consumer, err := c.lookup(ctx, StreamVotes, votesConsumer)
+		if err != nil {
+			return c.explain(ctx, err, doing)
+		}
+		// The floor does not move past votes that have aged out.
+		if info := consumer.CachedInfo(); info.AckFloor.Stream >= last || info.NumPending == 0 && info.NumAckPending == 0 {
+			return nil
+		}
+		if err := pauses.Wait(ctx); err != nil {
+			return c.explain(ctx, err, doing)
+		}
+	}
 }
 
 // pump moves messages into the queue, where they can be taken without waiting,
