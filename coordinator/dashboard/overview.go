@@ -147,6 +147,9 @@ func summarizeRebuilders(o *overview, now attest.Time) []RebuilderSummary {
 		if s.Status == StatusAnswers && !s.Seen.IsZero() && now > max(s.Seen, s.LastAnswer).Add(silentAfter) {
 			s.Status = StatusSilent
 		}
+		if s.Status == StatusSilent && o.work[name].OnSchedule(now) {
+			s.Status = StatusAnswers // it runs from time to time, and its next run is not overdue
+		}
 		s.Median, s.Slow = percentiles(took[name])
 		all = append(all, *s)
 	}

@@ -2,6 +2,7 @@ package doctor
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -75,6 +76,8 @@ func (in installation) examineProcesses(ctx context.Context, run string) []healt
 		switch {
 		case p.unreadable != nil:
 			f.Level, f.Text, f.Detail, f.Advice = health.Problem, "the settings of "+p.name+" cannot be read", p.unreadable.Error(), "fix "+p.file
+		case p.settings.Once.Every > 0:
+			f.Level, f.Text = health.OK, fmt.Sprintf("process %s runs on a schedule, every %v", p.name, time.Duration(p.settings.Once.Every))
 		case p.address == "":
 			f.Level, f.Text = health.Note, "process "+p.name+" is not examined: its settings have no address for health checks"
 		default:

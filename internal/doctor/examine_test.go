@@ -76,6 +76,12 @@ func TestEachProcessIsReportedWhateverIsWrongWithTheOthers(t *testing.T) {
 	}
 }
 
+func TestAScheduledRebuilderIsNotExpectedToRun(t *testing.T) {
+	t.Parallel()
+	said := examine(t, map[string]string{"rebuilder.toml": fmt.Sprintf("listen = %q\n[once]\nevery = '1h'", answering(t, 404, ""))})
+	want(t, said, "ok: process rebuilder runs on a schedule, every 1h")
+}
+
 func TestWhatAnswersAtTheAddressOfAProcessThatWasNotStartedIsNotAsked(t *testing.T) {
 	t.Parallel()
 	want(t, examine(t, map[string]string{

@@ -48,7 +48,10 @@ type settings struct {
 	Metrics string `toml:"metrics"`
 	State   string `toml:"state"`
 	Spool   string `toml:"spool"`
-	NATS    struct {
+	Once    struct {
+		Every config.Duration `toml:"every"`
+	} `toml:"once"`
+	NATS struct {
 		URL  string `toml:"url"`
 		Seed string `toml:"seed"`
 		CA   string `toml:"ca"`
