@@ -1,7 +1,7 @@
 // Package rebuilder is the agent of an independent operator. It takes build tasks, builds
 // them in a sandbox, and signs the hashes of the result.
 //
-// Call [OpenSpool] and [New] first, then [Agent.Run].
+// Call [OpenSpool] and [New] first, then [Agent.Run], or [Agent.Once] for a single run.
 //
 // Each release goes through these steps, in this order, also after a crash:
 //

@@ -81,16 +81,8 @@ func (a *Agent) chase(ctx context.Context) error {
 // chaseOnce is one round over the statements that have waited for at least quiet.
 func (a *Agent) chaseOnce(ctx context.Context, quiet time.Duration) error {
 	asked := a.Spool.Pending(quiet)
-	for statements := range slices.Chunk(slices.Collect(maps.Keys(asked)), attest.MaxReceipt) {
-		reply, err := a.Bus.AskReceipts(ctx, a.Name, bus.ReceiptsRequest{Statements: statements})
-		if err != nil {
-			return fmt.Errorf("asking for receipts: %w", err)
-		}
-		for _, e := range reply.Envelopes {
-			if err := a.receive(e); err != nil {
-				return err
-			}
-		}
+	if err := a.askReceipts(ctx, slices.Collect(maps.Keys(asked))); err != nil {
+		return err
 	}
 	var unsent []error
 	for statement, release := range asked {
@@ -112,4 +104,20 @@ func (a *Agent) chaseOnce(ctx context.Context, quiet time.Duration) error {
 		}
 	}
 	return errors.Join(unsent...)
+}
+
+// askReceipts stores the receipts and rejections that the coordinator has for statements.
+func (a *Agent) askReceipts(ctx context.Context, statements []attest.Digest) error {
+	for some := range slices.Chunk(statements, attest.MaxReceipt) {
+		reply, err := a.Bus.AskReceipts(ctx, a.Name, bus.ReceiptsRequest{Statements: some})
+		if err != nil {
+			return fmt.Errorf("asking for receipts: %w", err)
+		}
+		for _, e := range reply.Envelopes {
+			if err := a.receive(e); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
 }

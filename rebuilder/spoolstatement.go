@@ -67,6 +67,29 @@ func (s *Spool) Put(release attest.Digest, v bus.EncodedVote) error {
 	return nil
 }
 
+// adopt stores the final statement of another run. What a build left here is removed, since the
+// statement does not name it.
+func (s *Spool) adopt(release attest.Digest, task bus.Task, v bus.EncodedVote) error {
+	if err := s.Start(release, task); err != nil {
+		return err
+	}
+	if err := s.removeExplaining(release); err != nil {
+		return fmt.Errorf("spool: %w", err)
+	}
+	return s.Put(release, v)
+}
+
+// abandon removes a release that will get no final statement here, if it was started.
+func (s *Spool) abandon(release attest.Digest) error {
+	if begun, err := s.Begun(release); !begun {
+		return err
+	}
+	if _, said, err := s.LastWord(release); said || err != nil {
+		return err
+	}
+	return s.remove(release)
+}
+
 // owe reports whether a release's last word lacks its receipt, and sees that it is
 // sent until it has one: a disk may have failed just when the statement had got its
 // name, and then [Spool.Put] took it for unwritten.

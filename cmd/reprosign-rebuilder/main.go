@@ -2,7 +2,9 @@
 // the releases that the coordinator opens, and signs the hashes of the results.
 //
 //	$ reprosign-rebuilder --config /etc/reprosign/rebuilder.toml
+//	$ reprosign-rebuilder once --config rebuilder.toml
 //
+// With once it builds what is waiting, and ends.
 // The settings are explained in deploy/config/rebuilder.toml.
 package main
 

@@ -9,9 +9,11 @@ import (
 	"math"
 	"os"
 	"path/filepath"
+	"time"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/cmd/internal/backends"
+	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/config"
 	"github.com/reprosign/reprosign/internal/program"
 	"github.com/reprosign/reprosign/rebuilder"
@@ -38,6 +40,12 @@ func (s settings) check() error {
 	}
 	if s.Timeout < 0 || s.Drain < 0 {
 		return errors.New("setting timeout or drain is negative")
+	}
+	if every := time.Duration(s.Once.Every); every != 0 && (every < time.Second || every > bus.MaxScheduleInterval) {
+		return fmt.Errorf("setting once.every is %v, expected 1s to %v", every, bus.MaxScheduleInterval)
+	}
+	if s.Once.Patience <= 0 {
+		return errors.New("setting once.patience is not positive")
 	}
 	if s.Keep < 1 || s.Diffoscope.Memory < 1 {
 		return errors.New("setting keep or diffoscope.memory is below 1 GB")
@@ -96,5 +104,9 @@ func (s settings) secrets() ([]string, error) {
 // enabledBackends returns what the agent builds with. open opens sources that the coordinators store.
 func (s settings) enabledBackends(open func(context.Context, attest.Source) (io.ReadCloser, error)) ([]backend.Backend, error) {
 	fetcher := backend.Fetcher{FileRoots: s.Sources.FileRoots, Open: open}
-	return backends.Agent{Settings: s.Settings, Fetcher: fetcher, Environments: s.Packages.Dir != ""}.Enabled()
+	agent := backends.Agent{Settings: s.Settings, Fetcher: fetcher, Environments: s.Packages.Dir != ""}
+	if agent.Environments {
+		agent.GoDir = filepath.Join(s.Packages.Dir, "go")
+	}
+	return agent.Enabled()
 }

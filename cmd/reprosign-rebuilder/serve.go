@@ -2,15 +2,12 @@ package main
 
 import (
 	"context"
-	"errors"
-	"io"
 	"log/slog"
 	"time"
 
 	"github.com/spf13/cobra"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/cmd/internal/backends"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/config"
@@ -36,6 +33,10 @@ type settings struct {
 	Explain bool            `toml:"explain" help:"upload logs and differing outputs to the coordinators after the embargo, so that everybody can see why builds differ"`
 	Log     program.Log     `toml:"log"`
 	NATS    program.Bus     `toml:"nats"`
+	Once    struct {
+		Every    config.Duration `toml:"every" help:"time between two runs of the command once; 0 means a day"`
+		Patience config.Duration `toml:"patience" help:"how long the command once waits for an unavailable bus or coordinator"`
+	} `toml:"once"`
 	Sandbox struct {
 		Level    string   `toml:"level" help:"auto, bwrap, userns, uid or none"`
 		Insecure bool     `toml:"insecure" help:"permit level none; such votes never count"`
@@ -66,6 +67,7 @@ type settings struct {
 func defaults() settings {
 	s := settings{Slots: 1, Drain: config.Duration(time.Minute), Keep: rebuilder.DefaultKeep >> 30, Explain: true}
 	s.Log, s.Settings = program.DefaultLog, backends.Defaults()
+	s.Once.Patience = config.Duration(time.Minute)
 	s.Sandbox.Level = "auto"
 	s.Packages.Limit, s.Packages.Environments = roots.DefaultLimit>>30, roots.DefaultRoots
 	s.Diffoscope.Timeout, s.Diffoscope.Memory = config.Duration(compare.DefaultTimeout), compare.DefaultMemory>>30
@@ -74,7 +76,7 @@ func defaults() settings {
 
 func newCommand(environ []string) *cobra.Command {
 	cmd := program.Command(environ, "reprosign-rebuilder", "Build releases and sign the hashes of the results", defaults(), serve)
-	cmd.AddCommand(checkCommand(environ))
+	cmd.AddCommand(checkCommand(environ), onceCommand(environ))
 	return cmd
 }
 
@@ -86,84 +88,32 @@ func serve(ctx context.Context, s settings) error {
 	if err != nil {
 		return err
 	}
-	trust, err := config.LoadPolicy(s.Policy)
-	if err != nil {
-		return err
-	}
-	key, err := config.LoadKey(s.Key, s.Name)
-	if err != nil {
-		return err
-	}
-	var conn *bus.Conn // there before anything is built
-	all, err := s.enabledBackends(func(ctx context.Context, f attest.Source) (io.ReadCloser, error) {
-		return conn.OpenFile(ctx, bus.RepositoryFile{SHA256: f.SHA256, Size: f.Size})
-	})
+	o, err := loadOperator(s, p)
 	if err != nil {
 		return err
 	}
 	connect, policies := p.Bus(bus.RoleRebuilder, s.Name), p.Expect("policy")
 	return p.Run(ctx, func(ctx context.Context, ready func()) error {
-		spool, err := openSpool(s)
-		if err != nil {
-			return err
-		}
-		defer spool.Close()
-		box, err := openSandbox(ctx, s, p.Log)
-		if err != nil {
-			return err
-		}
-		// The connection outlives ctx: a draining agent still publishes.
-		if conn, err = connect(ctx, s.NATS); err != nil {
-			return err
-		}
-		defer conn.Close()
-		store, err := openRoots(ctx, s, box, conn, p)
-		if err != nil {
-			return err
-		}
-		if store != nil {
-			defer store.Close()
-		}
-		comparer, err := newComparer(s, box, conn, p)
-		if err != nil {
-			return err
-		}
-		cfg := rebuilder.Config{
-			Name: s.Name, Key: key, Trust: trust, Bus: conn, Spool: spool, Sandbox: box, Slots: s.Slots, Roots: store,
-			Backends: all, Timeout: time.Duration(s.Timeout), Drain: time.Duration(s.Drain), Log: p.Log,
-			Keep: int64(s.Keep) << 30,
-		}
-		if s.Explain {
-			cfg.Explainer = conn
-		}
-		agent, err := rebuilder.New(cfg)
-		if err != nil {
-			return err
-		}
-		policies(agent.Ready)
-		p.Measure(agent)
-		p.Log.InfoContext(ctx, "agent ready", slog.String("rebuilder", s.Name), slog.Any("isolation", box.Level()), slog.Int("slots", s.Slots), slog.Uint64("policy", trust.Newest().Serial))
-		ready()
-		group, ctx := errgroup.WithContext(ctx)
-		group.Go(func() error { return agent.Run(ctx) })
-		if comparer != nil {
-			group.Go(func() error { return comparer.Run(ctx) })
-		}
-		if store != nil && s.Packages.Listen != "" {
-			packages := observe.Public{What: "packages", Address: s.Packages.Listen, Handler: store, ReadTimeout: time.Minute, WriteTimeout: time.Hour}
-			group.Go(func() error { return packages.Serve(ctx, p.Log, func() {}) })
-		}
-		return group.Wait()
+		return o.withAgent(ctx, connect, func(agent *rebuilder.Agent) error {
+			comparer, err := newComparer(s, agent.Sandbox, o.conn, p)
+			if err != nil {
+				return err
+			}
+			policies(agent.Ready)
+			p.Measure(agent)
+			p.Log.InfoContext(ctx, "agent ready", slog.String("rebuilder", s.Name), slog.Any("isolation", agent.Sandbox.Level()),
+				slog.Int("slots", s.Slots), slog.Uint64("policy", agent.Trust.Newest().Serial))
+			ready()
+			group, ctx := errgroup.WithContext(ctx)
+			group.Go(func() error { return agent.Run(ctx) })
+			if comparer != nil {
+				group.Go(func() error { return comparer.Run(ctx) })
+			}
+			if agent.Roots != nil && s.Packages.Listen != "" {
+				packages := observe.Public{What: "packages", Address: s.Packages.Listen, Handler: agent.Roots, ReadTimeout: time.Minute, WriteTimeout: time.Hour}
+				group.Go(func() error { return packages.Serve(ctx, p.Log, func() {}) })
+			}
+			return group.Wait()
+		})
 	})
-}
-
-func openSpool(s settings) (*rebuilder.Spool, error) {
-	spool, err := rebuilder.OpenSpool(s.Spool)
-	if err != nil || !s.Replay {
-		return spool, err
-	}
-	if err := spool.Replay(); err != nil {
-		return nil, errors.Join(err, spool.Close())
-	}
-	return spool, nil
 }

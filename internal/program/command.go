@@ -32,9 +32,21 @@ func (u *UsageError) Error() string { return u.Err.Error() }
 // Unwrap implements errors.Unwrap.
 func (u *UsageError) Unwrap() error { return u.Err }
 
+// ExitError is an error for which the program ends with a status of its own.
+type ExitError struct {
+	Status int
+	Err    error
+}
+
+// Error implements error.
+func (e *ExitError) Error() string { return e.Err.Error() }
+
+// Unwrap implements errors.Unwrap.
+func (e *ExitError) Unwrap() error { return e.Err }
+
 // Main runs a command until it returns; SIGINT and SIGTERM end its context, and a second
-// signal ends the program at once. Main returns the exit status: 0, or one of those above
-// after it has printed the error on standard error.
+// signal ends the program at once. Main returns the exit status: 0, or one of those above or
+// of an [ExitError] after it has printed the error on standard error.
 func Main(cmd *cobra.Command) int {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
@@ -50,11 +62,14 @@ func Main(cmd *cobra.Command) int {
 		fmt.Fprintln(cmd.ErrOrStderr(), "error:", escaped(strings.TrimRight(line, "\n")))
 	}
 	var wrong *UsageError
+	var exit *ExitError
 	switch {
 	case ctx.Err() != nil:
 		return ExitInterrupted
 	case !begun || errors.As(err, &wrong):
 		return ExitUsage
+	case errors.As(err, &exit):
+		return exit.Status
 	default:
 		return ExitFailed
 	}

@@ -1,0 +1,98 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/failure"
+	"github.com/reprosign/reprosign/internal/program"
+	"github.com/reprosign/reprosign/internal/words"
+	"github.com/reprosign/reprosign/rebuilder"
+)
+
+// defaultEvery is the time between two runs if the operator names none.
+const defaultEvery = 24 * time.Hour
+
+func onceCommand(environ []string) *cobra.Command {
+	var cmd *cobra.Command
+	cmd = program.Command(environ, "once", "Build the releases that are waiting, and end", defaults(), func(ctx context.Context, s settings) error {
+		err := once(ctx, cmd.OutOrStdout(), s)
+		if bus.KindOf(err) == bus.KindNotReady {
+			err = failure.New(failure.Unavailable, err)
+		}
+		if err != nil {
+			return &program.ExitError{Status: failure.StatusOf(err), Err: err}
+		}
+		return nil
+	})
+	cmd.Long = `Build the releases that are waiting, get the receipts, upload what the coordinators
+want, and end. It is for a scheduled job or a laptop. It takes the settings of the
+permanent agent, and listens on no port. The spool may be empty at each start.
+
+Exit status:
+  0  every task was answered or skipped, or none was waiting; a source that does not
+     build is an answer
+  1  a fault of this machine, or a rejected statement
+  2  wrong settings
+  4  the policy or the bus does not know this rebuilder's keys
+  5  the bus or the coordinator is unavailable
+
+The next run continues whatever this one leaves.`
+	return cmd
+}
+
+func once(ctx context.Context, out io.Writer, s settings) error {
+	if err := s.check(); err != nil {
+		return &program.UsageError{Err: err}
+	}
+	p, err := program.New(s.Log, "")
+	if err != nil {
+		return err
+	}
+	o, err := loadOperator(s, p)
+	if err != nil {
+		return err
+	}
+	o.config.Patience = time.Duration(s.Once.Patience)
+	return o.withAgent(ctx, o.connectPatiently, func(agent *rebuilder.Agent) error {
+		summary, err := agent.Once(ctx, rebuilder.OnceOptions{
+			Every:  cmp.Or(time.Duration(s.Once.Every), defaultEvery),
+			Report: func(line string) { fmt.Fprintln(out, words.Plain(line)) },
+		})
+		if summary != (rebuilder.Summary{}) {
+			fmt.Fprintf(out, "%d answered, %d skipped, %d failed, %d held by another run\n", summary.Answered, summary.Skipped, summary.Failed, summary.Held)
+		} else if err == nil {
+			fmt.Fprintln(out, "no task is waiting")
+		}
+		if err == nil && summary.Failed > 0 {
+			return fmt.Errorf("%s failed; the output says why", words.Count(summary.Failed, "task"))
+		}
+		return err
+	})
+}
+
+// connectPatiently connects to the bus. It and the questions on the connection fail when the
+// other side has been unavailable for the agent's patience.
+func (o *operator) connectPatiently(ctx context.Context, s program.Bus) (*bus.Conn, error) {
+	c := o.config
+	ctx, cancel := context.WithTimeoutCause(ctx, c.Patience, fmt.Errorf("gave up after %v", c.Patience))
+	defer cancel()
+	var told sync.Map
+	return bus.Connect(ctx, bus.Config{
+		URL: s.URL, CAFile: s.CA, SeedFile: s.Seed, Logger: c.Log, Identity: bus.Identity{Role: bus.RoleRebuilder, Name: c.Name},
+		Patience: c.Patience,
+		Waiting: func(reason string) {
+			if _, before := told.LoadOrStore(reason, true); !before {
+				c.Log.Warn("waiting for the bus or the coordinator", slog.String("reason", reason), slog.Duration("limit", c.Patience))
+			}
+		},
+	})
+}

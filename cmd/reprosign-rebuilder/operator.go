@@ -1,0 +1,84 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"io"
+	"time"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/config"
+	"github.com/reprosign/reprosign/internal/program"
+	"github.com/reprosign/reprosign/rebuilder"
+)
+
+// operator makes the agent that the settings describe, to run permanently or once.
+type operator struct {
+	settings settings
+	program  *program.Program
+	config   rebuilder.Config
+	conn     *bus.Conn // there before anything is built
+}
+
+// loadOperator reads the policy and the key. It opens nothing that must be closed.
+func loadOperator(s settings, p *program.Program) (*operator, error) {
+	o := &operator{settings: s, program: p, config: rebuilder.Config{
+		Name: s.Name, Slots: s.Slots, Timeout: time.Duration(s.Timeout), Drain: time.Duration(s.Drain), Keep: int64(s.Keep) << 30, Log: p.Log,
+	}}
+	var err error
+	if o.config.Trust, err = config.LoadPolicy(s.Policy); err != nil {
+		return nil, err
+	}
+	if o.config.Key, err = config.LoadKey(s.Key, s.Name); err != nil {
+		return nil, err
+	}
+	o.config.Backends, err = s.enabledBackends(func(ctx context.Context, f attest.Source) (io.ReadCloser, error) {
+		return o.conn.OpenFile(ctx, bus.RepositoryFile{SHA256: f.SHA256, Size: f.Size})
+	})
+	return o, err
+}
+
+// withAgent opens spool, sandbox, bus and build environments, calls use, and closes them.
+func (o *operator) withAgent(ctx context.Context, connect func(context.Context, program.Bus) (*bus.Conn, error), use func(*rebuilder.Agent) error) error {
+	s, c := o.settings, o.config
+	var err error
+	if c.Spool, err = openSpool(s); err != nil {
+		return err
+	}
+	defer c.Spool.Close()
+	if c.Sandbox, err = openSandbox(ctx, s, c.Log); err != nil {
+		return err
+	}
+	// The connection outlives ctx: a draining agent still publishes.
+	if o.conn, err = connect(ctx, s.NATS); err != nil {
+		return err
+	}
+	defer o.conn.Close()
+	c.Bus = o.conn
+	if s.Explain {
+		c.Explainer = o.conn
+	}
+	if c.Roots, err = openRoots(ctx, s, c.Sandbox, o.conn, o.program); err != nil {
+		return err
+	}
+	if c.Roots != nil {
+		defer c.Roots.Close()
+	}
+	agent, err := rebuilder.New(c)
+	if err != nil {
+		return err
+	}
+	return use(agent)
+}
+
+func openSpool(s settings) (*rebuilder.Spool, error) {
+	spool, err := rebuilder.OpenSpool(s.Spool)
+	if err != nil || !s.Replay {
+		return spool, err
+	}
+	if err := spool.Replay(); err != nil {
+		return nil, errors.Join(err, spool.Close())
+	}
+	return spool, nil
+}

@@ -1,0 +1,66 @@
+package rebuilder
+
+import (
+	"crypto/aes"
+	"crypto/cipher"
+	"crypto/hkdf"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/bus"
+)
+
+// depositLabel is signed to get the secret of a rebuilder's deposits. Every other message that an
+// attestation key signs begins with "DSSEv1", so nobody else ever sees this signature.
+const depositLabel = "reprosign deposit key v1"
+
+// depositCipher returns the cipher for the deposits of one key about one release. Signing keys
+// are deterministic, so every run derives the same one.
+func depositCipher(key attest.SigningKey, release attest.Digest) (cipher.AEAD, error) {
+	secret, err := key.Sign([]byte(depositLabel))
+	if err != nil {
+		return nil, err
+	}
+	const aes256 = 32
+	derived, err := hkdf.Key(sha256.New, secret, nil, string(release[:]), aes256)
+	if err != nil {
+		return nil, err
+	}
+	block, err := aes.NewCipher(derived)
+	if err != nil {
+		return nil, err
+	}
+	return cipher.NewGCMWithRandomNonce(block)
+}
+
+// sealDeposit encrypts a statement. If another deposit wins, this one must be of no use to anybody.
+func sealDeposit(key attest.SigningKey, release attest.Digest, v bus.EncodedVote) ([]byte, error) {
+	aead, err := depositCipher(key, release)
+	if err != nil {
+		return nil, fmt.Errorf("encrypting the statement: %w", err)
+	}
+	return aead.Seal(nil, nil, v.Data(), nil), nil
+}
+
+// errForeignDeposit is why a rebuilder cannot answer a release: a statement may be out already.
+var errForeignDeposit = errors.New("the coordinator has a deposit that this attestation key did not make for this release; " +
+	"tell the admins, since the database is damaged or somebody else has this rebuilder's nkey")
+
+// openDeposit returns the statement that [sealDeposit] encrypted for this key and release.
+func openDeposit(key attest.SigningKey, release attest.Digest, sealed []byte) (bus.EncodedVote, error) {
+	aead, err := depositCipher(key, release)
+	if err != nil {
+		return bus.EncodedVote{}, fmt.Errorf("decrypting the deposit: %w", err)
+	}
+	data, err := aead.Open(nil, nil, sealed, nil)
+	if err != nil {
+		return bus.EncodedVote{}, errForeignDeposit
+	}
+	v, err := bus.DecodeVote(data)
+	if err != nil {
+		return bus.EncodedVote{}, fmt.Errorf("reading the deposit: %w", err)
+	}
+	return bus.EncodeVote(v)
+}

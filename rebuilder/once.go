@@ -1,0 +1,231 @@
+package rebuilder
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/bus"
+)
+
+// onceBus is what [Agent.Once] needs of the bus beside [Bus].
+type onceBus interface {
+	deliveryBus
+
+	Backlog(ctx context.Context, rebuilder string) (bus.Backlog, error)
+	TakeTask(ctx context.Context, rebuilder string) (*bus.TaskMessage, error)
+	Deposit(ctx context.Context, rebuilder string, d bus.Deposit) (bus.Deposited, error)
+	Schedule(ctx context.Context, rebuilder string, next time.Duration) error
+	Status(ctx context.Context, q bus.StatusRequest) (bus.StatusReply, error)
+}
+
+var _ onceBus = (*bus.Conn)(nil)
+
+// embargoWait is how long a run waits for its releases to end. Only then do the coordinators
+// want build logs, and the disk may be gone after the run.
+const embargoWait = 3 * time.Second
+
+// OnceOptions are the options of [Agent.Once].
+type OnceOptions struct {
+	// Every is the time until the next run, from a second to 30 days. The dashboard does not
+	// miss the rebuilder before then.
+	Every time.Duration
+	// Report, if not nil, gets a line about each task: the release, and what became of it. It is
+	// never called concurrently. Lines hold no digest of a built file, but text from others.
+	Report func(line string)
+}
+
+// Summary counts the tasks of one run.
+type Summary struct {
+	Answered int // the coordinator has the final statement, of this or an earlier run
+	Skipped  int // no statement would count
+	Failed   int // by a fault of this machine, or the statement was rejected
+	Held     int // by another agent of the rebuilder
+}
+
+// run is one call of [Agent.Once].
+type run struct {
+	*Agent
+
+	bus onceBus
+
+	mu      sync.Mutex
+	tell    func(string)
+	summary Summary
+	built   []attest.Digest // releases of which this run has a log
+}
+
+// Once builds the tasks that are waiting, gets the receipts, uploads what the coordinators want,
+// and returns. Call it instead of [Agent.Run]. The connection must repeat questions while the
+// coordinator is unavailable, for as long as Patience, which also bounds the wait for a receipt.
+//
+// The spool may be new each time. A final statement is deposited at the coordinator before it is
+// published, and the first deposit wins; a task is acknowledged only after the receipt. So no two
+// runs publish different final statements about a release, and a killed run loses nothing.
+//
+// Each task is tried once. After a fault of the machine it is left to the next run, and counted
+// in the summary. An error means that the run as a whole could not finish.
+func (a *Agent) Once(ctx context.Context, o OnceOptions) (Summary, error) {
+	b, ok := a.Bus.(onceBus)
+	if !ok {
+		return Summary{}, errors.New("the bus has no deposits, which a single run requires")
+	}
+	r := &run{Agent: a, bus: b, tell: o.Report}
+	if err := r.prepare(ctx, o.Every); err != nil {
+		return Summary{}, err
+	}
+	// A new spool starts at the newest entry, which must be before the decisions on its votes.
+	defer a.showCheckpoint(ctx)()
+	log, logErr := a.resume(ctx)
+	if err := r.work(ctx); err != nil {
+		return r.summary, err
+	}
+	err := r.uploadWanted(ctx)
+	if logErr == nil {
+		logErr = r.checkDecisions(ctx, log)
+	}
+	if logErr != nil {
+		err = errors.Join(err, fmt.Errorf("comparing the log with this agent's statements: %w", logErr))
+	}
+	if err := errors.Join(a.Spool.Clean(time.Now()), a.Spool.Shrink(a.Keep)); err != nil {
+		a.Log.WarnContext(ctx, "cleaning the spool failed", slog.Any("reason", err))
+	}
+	return r.summary, err
+}
+
+// prepare fails unless statements of this run can count, before any task is taken and refused.
+// Then it sends what an earlier run left in the spool.
+func (r *run) prepare(ctx context.Context, every time.Duration) error {
+	if err := r.Ready(ctx); err != nil {
+		return err
+	}
+	err := r.bus.Schedule(ctx, r.Name, every)
+	if bus.KindOf(err) == bus.KindInvalid {
+		return fmt.Errorf("the coordinator is too old for `once`; ask the admins to upgrade it, or run the permanent agent: %w", err)
+	}
+	if err != nil {
+		return fmt.Errorf("reaching the coordinator: %w", err)
+	}
+	if err := r.refresh(ctx); err != nil {
+		return err
+	}
+	newest := r.Trust.Newest()
+	if listed, err := newest.Rebuilder(r.Name); err != nil || listed.Key.String() != r.Key.VerifierKey.String() {
+		return bus.Errorf(bus.KindDenied, "policy %d does not have this attestation key for rebuilder %s; check the settings key and policy", newest.Serial, r.Name)
+	}
+	if err := r.askReceipts(ctx, slices.Collect(maps.Keys(r.Spool.Pending(0)))); err != nil {
+		return err
+	}
+	for statement, release := range r.Spool.Pending(0) {
+		if err := r.send(ctx, release); err != nil {
+			return fmt.Errorf("release %s: %w", release.Short(), err)
+		}
+		r.Log.InfoContext(ctx, "statement of an earlier run delivered", slog.Any("release", release), slog.Any("statement", statement))
+	}
+	return nil
+}
+
+// work answers tasks in all slots until none is left.
+func (r *run) work(ctx context.Context) error {
+	q := &queue{run: r, abandoned: time.Now().Add(min(r.Patience, redeliveryTime))}
+	defer q.close()
+	defer r.beside(ctx)()
+	group, ctx := errgroup.WithContext(ctx)
+	builds, stop := r.outlasting(ctx)
+	defer stop()
+	for range r.Slots {
+		group.Go(func() error {
+			for {
+				task, err := q.next(ctx)
+				if task == nil {
+					return err
+				}
+				ended, err := r.answer(builds, task.Task)
+				if ended {
+					q.done(task)
+				} else {
+					q.postpone(task)
+				}
+				if err != nil {
+					return err
+				}
+			}
+		})
+	}
+	err := group.Wait()
+	r.summary.Held = q.others
+	return err
+}
+
+// beside sends heartbeats, and the outputs that publishers wait for, until stop is called.
+func (r *run) beside(ctx context.Context) (stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	var running sync.WaitGroup
+	// Both return only when ctx ends.
+	running.Go(func() { _ = r.deliverOutputs(ctx) })
+	if r.Explainer != nil {
+		running.Go(func() { _ = r.sendHeartbeats(ctx) })
+	}
+	return func() {
+		cancel()
+		running.Wait()
+	}
+}
+
+// uploadWanted uploads the files of builds that the coordinators ask for.
+func (r *run) uploadWanted(ctx context.Context) error {
+	if err := r.handOver(ctx); err != nil || r.Explainer == nil {
+		return err
+	}
+	until := time.Now().Add(embargoWait)
+	for _, release := range r.built {
+		seconds := int(time.Until(until).Round(time.Second) / time.Second)
+		if seconds < 1 {
+			break
+		}
+		if _, err := r.bus.Status(ctx, bus.StatusRequest{Release: release, WaitFor: "logged", WaitSeconds: seconds}); err != nil {
+			return fmt.Errorf("asking for the state of release %s: %w", release.Short(), err)
+		}
+	}
+	return r.explainOnce(ctx)
+}
+
+// checkDecisions reads the log to its end, and complains about decisions that omit a statement.
+func (r *run) checkDecisions(ctx context.Context, log *reading) error {
+	for _, release := range r.Spool.Lacking() {
+		if err := r.dispute(release); err != nil {
+			return err
+		}
+	}
+	for more := true; more; {
+		origin := log.kept.Origin
+		reply, err := r.Bus.ReadLog(ctx, bus.LogRequest{From: log.tree.Size()})
+		if err == nil {
+			err = log.take(ctx, reply)
+		}
+		if err != nil {
+			return err
+		}
+		// The entries may have reached the checkpoint: a busy log would always have more.
+		more = log.kept.Origin != origin || len(reply.Entries) > 0 && log.next.Size > 0
+	}
+	return r.deliver(ctx)
+}
+
+// note counts a task and reports what became of it.
+func (r *run) note(count *int, what, format string, args ...any) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	*count++
+	if r.tell != nil {
+		r.tell(what + ": " + fmt.Sprintf(format, args...))
+	}
+}

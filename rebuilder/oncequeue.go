@@ -1,0 +1,117 @@
+package rebuilder
+
+import (
+	"context"
+	"log/slog"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/reprosign/reprosign/internal/bus"
+)
+
+// redeliveryTime is when the bus has surely taken its tasks back from an agent that died.
+const redeliveryTime = bus.AckWait + 5*time.Second
+
+// heldTask is a task that the bus gives to nobody else until it is ended or given back.
+type heldTask struct {
+	bus.TaskMessage
+
+	stopExtending func()
+}
+
+// queue hands out the tasks of one run, each at most once.
+type queue struct {
+	*run
+
+	// abandoned is when a task that is still held elsewhere belongs to an agent that lives.
+	abandoned time.Time
+	held      atomic.Int64 // by this run
+
+	taking sync.Mutex
+	// tried are tasks that an earlier run did not end. One of them may kill the machine each
+	// time, so they come after the new ones, and in random order.
+	tried  []heldTask
+	others int  // tasks that were held elsewhere when the queue ran empty
+	told   bool // that it waits for them
+
+	mu        sync.Mutex
+	postponed []heldTask // held until the run ends, or the bus would deliver them to it again
+}
+
+// next returns a task, or nil if none is left.
+func (q *queue) next(ctx context.Context) (*heldTask, error) {
+	q.taking.Lock()
+	defer q.taking.Unlock()
+	for idle := time.Now(); ctx.Err() == nil; {
+		backlog, err := q.bus.Backlog(ctx, q.Name)
+		if err != nil {
+			return nil, err
+		}
+		if q.others = max(backlog.Delivered-int(q.held.Load()), 0); backlog.New+q.others == 0 {
+			return q.nextTried(), nil
+		}
+		m, err := q.bus.TakeTask(ctx, q.Name)
+		if err != nil {
+			return nil, err
+		}
+		if m != nil {
+			q.held.Add(1)
+			task := heldTask{*m, extend(*m)}
+			if !m.Redelivered {
+				return &task, nil
+			}
+			q.tried, idle = append(q.tried, task), time.Now()
+			continue
+		}
+		switch waited := time.Since(idle); {
+		case backlog.New > 0 && waited > q.Patience:
+			return nil, bus.Errorf(bus.KindUnavailable, "the bus has tasks for rebuilder %s, but delivered none within %v", q.Name, q.Patience)
+		case backlog.New > 0:
+		case len(q.tried) > 0:
+			return q.nextTried(), nil
+		case waited < time.Second: // the bus counts acknowledgements a moment after it gets them
+		case time.Now().After(q.abandoned):
+			return nil, nil
+		case !q.told:
+			q.told = true
+			q.Log.InfoContext(ctx, "waiting for tasks that another run holds, in case it was killed",
+				slog.Int("tasks", q.others), slog.Duration("limit", time.Until(q.abandoned).Round(time.Second)))
+		}
+	}
+	return nil, ctx.Err()
+}
+
+func (q *queue) nextTried() *heldTask {
+	if len(q.tried) == 0 {
+		return nil
+	}
+	i := rand.N(len(q.tried)) //nolint:gosec // no secret depends on the order
+	task := q.tried[i]
+	q.tried = slices.Delete(q.tried, i, i+1)
+	return &task
+}
+
+// done ends a task for good.
+func (q *queue) done(task *heldTask) {
+	task.stopExtending()
+	task.Done()
+	q.held.Add(-1)
+}
+
+// postpone leaves a task to the next run.
+func (q *queue) postpone(task *heldTask) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.postponed = append(q.postponed, *task)
+}
+
+// close gives back the tasks that were not ended, so that the next run gets them at once.
+func (q *queue) close() {
+	for _, task := range slices.Concat(q.tried, q.postponed) {
+		task.stopExtending()
+		task.Later(0)
+	}
+}

@@ -1,0 +1,206 @@
+package rebuilder
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"time"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/retry"
+	"github.com/reprosign/reprosign/rebuilder/backend"
+)
+
+// String names the release for people.
+func (j *job) String() string {
+	return fmt.Sprintf("release %s (%s %s %s)", j.id.Short(), j.request.Source, j.request.Version, j.request.Architecture)
+}
+
+// answer takes one task as far as this run can. ended says that no later run is to get it. An
+// error ends the run. ctx ends only the build: what is known then is still delivered.
+func (r *run) answer(ctx context.Context, task bus.Task) (ended bool, err error) {
+	j, err := r.verify(ctx, task)
+	if _, later := errors.AsType[*notYet](err); later {
+		return false, err
+	}
+	if err != nil {
+		r.note(&r.summary.Skipped, "release "+task.Opening.Digest().Short(), "skipped: %v", err)
+		return true, nil
+	}
+	if !r.claim(j.id) {
+		return false, nil // the bus has the task twice, and another slot builds it
+	}
+	defer r.disclaim(j.id)
+	ended, err = r.conclude(ctx, j)
+	switch {
+	case bus.KindOf(err) == bus.KindNotFound:
+		r.note(&r.summary.Skipped, j.String(), "skipped: the coordinator does not know it, or it is over")
+		return true, r.Spool.abandon(j.id)
+	case errors.Is(err, errForeignDeposit):
+		r.note(&r.summary.Failed, j.String(), "not answered: %v", err)
+		return false, nil
+	case err != nil:
+		return false, fmt.Errorf("%v: %w", j, err)
+	}
+	// The job may be killed during its next build. The end of the run tries again, and reports errors.
+	if built, _ := r.Spool.has(j.id, outputsDir); built && ended {
+		if err := r.offer(ctx, r.bus, bus.Offer{Release: j.id, Leaving: true}); err != nil {
+			r.Log.WarnContext(ctx, "uploading outputs failed, retrying at the end of the run", slog.Any("release", j.id), slog.Any("reason", err))
+		}
+	}
+	return ended, nil
+}
+
+// conclude delivers the rebuilder's one final statement about a release. It builds only if
+// neither the spool nor the coordinator has one.
+func (r *run) conclude(builds context.Context, j *job) (ended bool, err error) {
+	ctx := context.WithoutCancel(builds)
+	_, said, err := r.Spool.LastWord(j.id)
+	if err != nil {
+		return false, err
+	}
+	if said {
+		return r.finish(ctx, j, "an earlier run")
+	}
+	stored, err := r.bus.Deposit(ctx, r.Name, bus.Deposit{Release: j.id})
+	if err != nil {
+		return false, fmt.Errorf("asking for an earlier statement: %w", err)
+	}
+	if stored.Answered || stored.Sealed != nil {
+		return r.adopt(ctx, j, stored)
+	}
+
+	report := r.build(builds, j)
+	r.mu.Lock()
+	r.built = append(r.built, j.id)
+	r.mu.Unlock()
+	if !lasting(report.Outcome) {
+		return false, r.leave(ctx, j, report, stored.Faults)
+	}
+	v, err := r.sign(j, report)
+	if err != nil {
+		return false, r.leave(ctx, j, r.fault(err), stored.Faults)
+	}
+	sealed, err := sealDeposit(r.Key, j.id, v)
+	if err != nil {
+		return false, err
+	}
+	// Until this succeeds the statement exists only in memory, so no later run can publish it by mistake.
+	if stored, err = r.bus.Deposit(ctx, r.Name, bus.Deposit{Release: j.id, Sealed: sealed}); err != nil {
+		return false, fmt.Errorf("depositing the statement: %w", err)
+	}
+	if !bytes.Equal(stored.Sealed, sealed) {
+		return r.adopt(ctx, j, stored)
+	}
+	if err := r.Spool.Put(j.id, v); err != nil {
+		return false, err
+	}
+	return r.finish(ctx, j, "this run")
+}
+
+// adopt stands by the final statement that another run has made.
+func (r *run) adopt(ctx context.Context, j *job, stored bus.Deposited) (ended bool, err error) {
+	if stored.Answered {
+		r.note(&r.summary.Answered, j.String(), "answered by another run")
+		return true, r.Spool.abandon(j.id)
+	}
+	v, err := openDeposit(r.Key, j.id, stored.Sealed)
+	if err != nil {
+		return false, err
+	}
+	if err := r.Spool.adopt(j.id, j.task, v); err != nil {
+		return false, err
+	}
+	return r.finish(ctx, j, "another run")
+}
+
+// finish delivers the final statement in the spool, and reports it with the coordinator's answer.
+func (r *run) finish(ctx context.Context, j *job, by string) (ended bool, err error) {
+	answered, err := r.Spool.has(j.id, receiptFile)
+	if err == nil && !answered {
+		err = r.send(ctx, j.id)
+	}
+	if err != nil {
+		return false, err
+	}
+	v, err := r.Spool.Vote(j.id)
+	if err != nil {
+		return false, err
+	}
+	said, err := attest.ParseRebuild(v.Envelope.Payload)
+	if err != nil {
+		return false, err
+	}
+	receipt, err := r.Spool.Receipt(j.id)
+	if err != nil {
+		return false, err
+	}
+	if rejection, err := attest.ParseRejection(receipt.Payload); err == nil {
+		r.note(&r.summary.Failed, j.String(), "%s in %s; the coordinator rejected the statement: %s", said.Outcome, by, rejection.Reason)
+	} else {
+		r.note(&r.summary.Answered, j.String(), "%s in %s; the coordinator has the statement", said.Outcome, by)
+	}
+	return true, nil
+}
+
+// leave leaves a release to the next run after a fault of the machine. It reports each cause
+// once, whatever the number of runs: the coordinator takes only a few statements.
+func (r *run) leave(ctx context.Context, j *job, report backend.Report, reported []attest.Cause) error {
+	cause := attest.Cause(report.Environment[attest.EnvironmentCause])
+	r.note(&r.summary.Failed, j.String(), "left to the next run after a fault of this machine (%s): %v; fix: %s",
+		cause, report.Err, report.Environment[attest.EnvironmentRemedy])
+	if len(reported) >= maxReports || slices.Contains(reported, cause) {
+		return nil
+	}
+	// The next run may start at any time. A report that names no time before the deadline gives up.
+	again := min(attest.At(time.Now().Add(r.Retry)), j.opening.Deadline-1)
+	v := r.report(ctx, j, report, again)
+	if r.Spool.Waiting(v.Statement()) {
+		return r.send(ctx, j.id)
+	}
+	if len(v.Data()) > 0 { // the disk may be full
+		r.publish(ctx, j.id, v)
+	}
+	return nil
+}
+
+// send publishes the statement that the spool has about a release, and waits for its receipt or
+// rejection. It asks for them: the ones that are pushed go to any agent of the rebuilder.
+func (r *run) send(ctx context.Context, release attest.Digest) error {
+	v, err := r.Spool.Message(release)
+	if err != nil {
+		return err
+	}
+	limit := time.Now().Add(r.Patience)
+	var published time.Time
+	for pauses := (retry.Pauses{First: 10 * time.Millisecond, Longest: time.Second}); ; {
+		if time.Since(published) > resendPause {
+			if err = r.Bus.PublishVote(ctx, r.Name, v); err == nil {
+				published = time.Now()
+			}
+		}
+		if err == nil {
+			err = r.askReceipts(ctx, []attest.Digest{v.Statement()})
+		}
+		switch {
+		case !r.Spool.Waiting(v.Statement()):
+			return nil
+		case err != nil && (bus.KindOf(err) != bus.KindUnavailable || time.Now().After(limit)):
+			return fmt.Errorf("delivering the statement: %w", err)
+		case time.Now().After(limit):
+			return bus.Errorf(bus.KindUnavailable, "the coordinator gave no receipt for the statement within %v", r.Patience)
+		case err != nil:
+			r.Log.WarnContext(ctx, "delivering the statement failed, retrying", slog.Any("release", release), slog.Any("reason", err))
+		}
+		if err = pauses.Wait(ctx); err != nil {
+			return err
+		}
+	}
+}
+
+// resendPause is how long a run waits for a receipt before it publishes the statement again.
+const resendPause = 10 * time.Second
