@@ -96,11 +96,12 @@ var absences = []struct {
 	{aProgram, regexp.MustCompile(`(?m)^(?:error: command|(?:/usr/bin/)?env:) ['‘](?:[\w/]*/)?([\w.+-]{1,80})['’](?: failed)?: No such file or directory$`)},
 }
 
-// lacking returns the failure of a build whose log says that something is not installed, else nil. notRun says that its status
-// confirms that a program is missing.
+// lacking returns the failure of a build whose log says that it lacks the network or something that is not installed, else
+// nil. notRun says that its status confirms that a program is missing.
 func lacking(site *Site, p *project.Project, said []byte, notRun bool) error {
 	if lacksNetwork.Match(said) {
-		return nil // it lacks what it could not download
+		return failure(attest.BuildFailed, "the build failed after it had tried to use the network, which builds do not have; "+
+			"add what it downloads to the repository, or to inputs or packages in %s", project.FileName)
 	}
 	// Builds look for optional programs too, so only the last lines count.
 	const lastBytes = 2 << 10

@@ -14,6 +14,7 @@ import os
 import re
 import sys
 import tarfile
+from typing import IO, cast
 
 
 def below_top(path: str) -> str:
@@ -26,7 +27,7 @@ def stem_of(sdist: tarfile.TarFile) -> str:
     for member in sdist:
         content = sdist.extractfile(member) if below_top(member.name) == "PKG-INFO" else None
         if content is not None:
-            fields = email.parser.BytesParser().parse(content, headersonly=True)
+            fields = email.parser.BytesParser().parsebytes(content.read(), headersonly=True)
             return re.sub(r"[-_.]+", "_", fields["Name"]).lower() + "-" + str(fields["Version"])
     sys.exit("the sdist has no PKG-INFO")
 
@@ -53,7 +54,7 @@ def main(source: str, directory: str) -> None:
         stem = stem_of(sdist)
         with open(os.path.join(directory, stem + ".tar.gz"), "xb") as file:
             with gzip.GzipFile(filename="", mode="wb", fileobj=file, mtime=0) as compressed:
-                with tarfile.open(mode="w", fileobj=compressed, format=tarfile.PAX_FORMAT) as out:
+                with tarfile.open(mode="w", fileobj=cast("IO[bytes]", compressed), format=tarfile.PAX_FORMAT) as out:
                     for member in sorted(sdist.getmembers(), key=order):
                         header = normalized(member, stem, mtime)
                         # A hard link becomes a copy.
