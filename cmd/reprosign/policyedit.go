@@ -21,10 +21,11 @@ type editFlags struct {
 	theft     policyedit.Theft
 	since     string // as it was typed
 	rotation  setup.Rotation
+	git       gitFlags
 }
 
 func (e editFlags) isZero() bool {
-	return !e.renew && e.operators.IsZero() && e.theft.Keys == nil && e.rotation.IsZero()
+	return !e.renew && e.operators.IsZero() && e.theft.Keys == nil && e.rotation.IsZero() && e.git.IsZero()
 }
 
 // parseSince completes the theft.
@@ -52,7 +53,11 @@ When operators or witnesses are added or removed, more than half of them must ag
 insecure only as long as its rules require it.
 
 --stolen declares that a key of this or an earlier policy does not count from an entry of the log on. A rebuilder, admin or
-witness who still has that key is removed, unless --replace-key gives a new one.`
+witness who still has that key is removed, unless --replace-key gives a new one.
+
+--tag-key adds keys that may sign the Git tags of a source. A key with the same fingerprint is replaced in the whole policy,
+so give a renewed or revoked key again, without SOURCE. Only the narrowest rule for a source counts: a key for hello takes
+hello away from the keys for *.`
 
 // sinceAdvice says how to choose the entry from which a key counts as stolen.
 const sinceAdvice = "take the last release from before the theft can have happened, and add 1 to its log entry: " +
@@ -71,11 +76,18 @@ func (a *app) policyEditCommand() *cobra.Command {
   reprosign policy edit --add request.txt --remove-witness witness.example.net --key alice.pem
   reprosign policy edit --stolen gamma --since 1200 --replace-key request.txt --key alice.pem
   reprosign policy edit --add-certificate stable-2.asc --beside stable.asc --key alice.pem
+  reprosign policy edit --suite releases --tag-key hello=maintainer.asc --key alice.pem
   reprosign policy edit --remove-rebuilder gamma --policy policy.json --key alice.pem
   reprosign policy edit`,
 		Args: cobra.MaximumNArgs(1),
 	}
 	cmd.RunE = a.do(func(ctx context.Context, args []string) error {
+		if err := e.git.read(); err != nil {
+			return err
+		}
+		if e.git.Suite != "" && e.git.IsZero() {
+			return failure.Usagef("--suite is only for the flags that change tag keys and images")
+		}
 		if len(args) == 1 && !e.isZero() {
 			return failure.Usagef("%s is signed, so it cannot be changed; omit the file to create another policy", args[0])
 		}
@@ -116,6 +128,11 @@ func (e *editFlags) define(cmd *cobra.Command) {
 	f.StringVar(&e.rotation.Add, "add-certificate", "", "file with a new OpenPGP certificate, which gets all uses of the one in --beside")
 	f.StringVar(&e.rotation.Beside, "beside", "", "file or fingerprint of a certificate in the policy")
 	f.StringArrayVar(&e.rotation.Remove, "remove-certificate", nil, "file or fingerprint of a certificate that is to sign no more"+several)
+	e.git.define(cmd)
+	f.StringVar(&e.git.Suite, "suite", "", "suite whose tag keys or images change (default the only one with the back-end git)")
+	f.StringArrayVar(&e.git.RemoveTagKeys, "remove-tag-key", nil, "[SOURCE=]FINGERPRINT of a key that is to sign no more tags"+several)
+	f.StringArrayVar(&e.git.RemoveTagRules, "remove-tag-rule", nil, "source or pattern whose tag keys are all removed"+several)
+	f.StringArrayVar(&e.git.RemoveImages, "remove-image", nil, "container image that is no longer allowed"+several)
 	cmd.MarkFlagsRequiredTogether("add-certificate", "beside")
 }
 
@@ -132,7 +149,7 @@ func (a *app) changeOf(ctx context.Context, e editFlags, next policyedit.Proposa
 		a.print("A stolen key still counts for all entries of the log before entry %d, also for those that are not written yet.", e.theft.Since)
 	}
 	known, err := next.Known()
-	return policyedit.All(e.theft.Change(e.operators, known), e.rotation.Apply), err
+	return policyedit.All(e.theft.Change(e.operators, known), e.rotation.Apply, e.git.Apply), err
 }
 
 // editor returns the person's text editor.

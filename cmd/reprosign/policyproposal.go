@@ -25,6 +25,7 @@ type proposalFlags struct {
 	yes     bool
 	output  string
 
+	ownKey    bool             // without keys, the admin's key beside the settings signs
 	continued bool             // the next policy is in a file already
 	theft     policyedit.Theft // if it has keys, the change needs the earlier policies
 }
@@ -78,11 +79,26 @@ func (a *app) proposal(ctx context.Context, f proposalFlags) (p policyedit.Propo
 	} else if err = a.adoptSettings(f.keys); err == nil {
 		err = a.askCoordinator(ctx, f, &p)
 	}
+	if err == nil && f.ownKey && p.Keys == nil {
+		p.Keys = a.ownAdminKeys(p.Current)
+	}
 	// The bus lets only publishers submit.
 	if a.settings.NATS.URL != "" && a.settings.Role == string(bus.RolePublisher) {
 		p.Submit = func(ctx context.Context, file string) error { return a.sendPolicy(ctx, file, "text") }
 	}
 	return p, err
+}
+
+// ownAdminKeys returns the key beside the settings, if it is one of the policy's admins and the
+// person may read it.
+func (a *app) ownAdminKeys(current *policy.Version) []string {
+	settings, _ := a.configFile() // an error was reported when they were loaded
+	file := setup.KeyOfSettings(settings)
+	if _, err := policyedit.LoadKeyOf(file, current.Admins.Keys); settings == "" || err != nil {
+		return nil
+	}
+	a.hint("no --key was given; using %s", shellWord(file))
+	return []string{file}
 }
 
 // adoptSettings gives an admin who has no settings those beside the key. So the command that one

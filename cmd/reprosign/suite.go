@@ -5,7 +5,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/internal/setup"
+	"github.com/reprosign/reprosign/internal/setup/policyedit"
 )
 
 func (a *app) suiteCommand() *cobra.Command {
@@ -15,25 +17,68 @@ func (a *app) suiteCommand() *cobra.Command {
 func (a *app) suiteAddCommand() *cobra.Command {
 	var f additionFlags
 	var like string
+	var fromGit bool
+	var git gitFlags
 	cmd := &cobra.Command{
-		Use:   "add NAME --key KEY…",
+		Use:   "add NAME",
 		Short: "Add a suite, with a signing key of its own",
 		Long: `Add a suite. It gets the rules of another suite, and a key of its own that signs its files. reprosign index add then
 gives it a repository index.
 
-` + additionHelp,
-		Example: `  reprosign suite add testing --key alice.pem
+With --git the suite releases from Git tags, and signs all kinds of files. --tag-key names the keys that must have signed
+the tags; without it, the publisher chooses the commit. --image allows builds in a container image.
+
+` + additionHelp + `
+
+Without --key, it signs with the admin's key that reprosign init or reprosign join has put beside the settings.`,
+		Example: `  reprosign suite add releases --git
+  reprosign suite add releases --git --tag-key hello=maintainer.asc --tag-key 'tools-*=id_ed25519.pub' --key alice.pem
+  reprosign suite add testing --key alice.pem
   reprosign suite add testing --like stable --certificate /etc/reprosign/certificates/stable.asc --shared --key alice.pem`,
 		Args: cobra.ExactArgs(1),
 		RunE: a.do(func(ctx context.Context, args []string) error {
+			if err := git.read(); err != nil {
+				return err
+			}
+			if git.Suite = args[0]; !fromGit && !git.IsZero() {
+				return failure.Usagef("--tag-key and --image require --git")
+			}
+			f.proposal.ownKey = true
 			return a.withAddition(ctx, f, func(i setup.Installer, addition setup.Addition) (setup.Added, error) {
+				if fromGit {
+					return i.AddGitSuite(ctx, addition, git.Git, like)
+				}
 				return i.AddSuite(ctx, addition, args[0], like)
 			}, func(added setup.Added) {
 				a.print("Users verify the files of suite %s with %s.", args[0], shellWord(added.Certificate.File))
+				if fromGit && added.State == policyedit.Submitted {
+					a.hint("release a tag with %s submit git+URL@TAG --suite %s --wait --out dist", a.self(), args[0])
+				}
 			})
 		}),
 	}
 	cmd.Flags().StringVar(&like, "like", "", "suite whose rules it gets (default the first one)")
+	cmd.Flags().BoolVar(&fromGit, "git", false, "release from Git tags")
+	git.define(cmd)
 	a.additionFlags(cmd, &f)
 	return cmd
+}
+
+// gitFlags are the flags with which suite add and policy edit name tag keys and images.
+type gitFlags struct {
+	policyedit.Git
+
+	tagKeys []string // as they were typed
+}
+
+func (g *gitFlags) define(cmd *cobra.Command) {
+	cmd.Flags().StringArrayVar(&g.tagKeys, "tag-key", nil,
+		"[SOURCE=]FILE with public OpenPGP or SSH keys, one of which must have signed the tags of SOURCE: a name, or a prefix and * (default all); may be given several times")
+	cmd.Flags().StringArrayVar(&g.Images, "image", nil, "container image that builds may run in, as REGISTRY/NAME@sha256:DIGEST; may be given several times")
+}
+
+// read reads the files of the keys.
+func (g *gitFlags) read() (err error) {
+	g.TagKeys, err = policyedit.ReadTagKeys(g.tagKeys)
+	return err
 }

@@ -10,11 +10,13 @@ import (
 	"strings"
 	"time"
 
+	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/box"
 	"github.com/reprosign/reprosign/internal/config"
 	"github.com/reprosign/reprosign/internal/health"
 	"github.com/reprosign/reprosign/internal/setup"
+	"github.com/reprosign/reprosign/internal/setup/policyedit"
 )
 
 // examineFiles reports what no process reports, and in place of those that do not answer. known
@@ -45,6 +47,12 @@ func (in installation) examineFiles(known []health.Finding, now time.Time) []hea
 			}
 		}
 		dated = append(dated, health.OfCertificates(newest, held, now)...)
+	}
+	for _, text := range policyedit.EndingTagKeys(newest, attest.At(now)) {
+		dated = append(dated, health.Finding{
+			Level: health.Warning, Topic: health.Policy, Name: text, Text: text,
+			Advice: "ask its holder for the renewed key or a new one; an admin adds it with `reprosign policy edit --tag-key FILE`",
+		})
 	}
 	if pinned != "" {
 		dated = perhapsOutdated(pinned, dated)

@@ -53,24 +53,33 @@ type Added struct {
 // AddSuite proposes a policy with one more suite, which gets the rules of the suite like, or of
 // the first one if like is empty. It can be called again after an interruption.
 func (i Installer) AddSuite(ctx context.Context, a Addition, name, like string) (Added, error) {
-	current := a.Proposal.Current
-	rules, err := current.Suite(cmp.Or(like, current.Suites[0].Name))
+	it, err := suiteItem(a, name, like)
 	if err != nil {
-		return Added{}, failure.Usagef("--like: %w", err)
-	}
-	if err := a.checkPublishers(); err != nil {
 		return Added{}, err
+	}
+	return i.add(ctx, a, it)
+}
+
+func suiteItem(a Addition, name, like string) (item, error) {
+	current := a.Proposal.Current
+	like = cmp.Or(like, current.Suites[0].Name)
+	if _, err := current.Suite(like); err != nil {
+		return item{}, failure.Usagef("--like: %w", err)
 	}
 	it := item{
 		what: "suite " + name, suite: name, key: func(owner string) SigningKey { return suiteKey(name, owner) },
 		apply: func(next *policy.Policy, key policyedit.Signing) error {
+			rules, err := next.Suite(like) // of the copy, whose lists may be changed
+			if err != nil {
+				return err
+			}
 			return policyedit.AddSuite(next, name, *rules, a.Publishers, key)
 		},
 	}
 	if s, err := current.Suite(name); err == nil {
 		it.present = fileKeys(s)
 	}
-	return i.add(ctx, a, it)
+	return it, a.checkPublishers()
 }
 
 // AddIndex proposes a policy with one more index in a suite, whose name may be empty if the

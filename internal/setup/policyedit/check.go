@@ -120,6 +120,7 @@ func warnings(p policy.Policy, now attest.Time) []string {
 		add("all admins must sign: if one key is lost, the policy cannot be renewed")
 	}
 	w = append(w, endingKeys(p)...)
+	w = append(w, tagWarnings(&p, now)...)
 	for i := range p.Suites {
 		s := &p.Suites[i]
 		if m := p.Operators(s); m == s.Threshold {
@@ -131,7 +132,7 @@ func warnings(p policy.Policy, now attest.Time) []string {
 
 // ChangeWarnings returns what may surprise the admins who sign the later of two policies.
 func ChangeWarnings(before, after policy.Policy) []string {
-	all := endingKeys(after)
+	all := append(endingKeys(after), tagWarnings(&after, after.Issued)...)
 	if reflect.DeepEqual(before.Witnesses, after.Witnesses) {
 		return all
 	}

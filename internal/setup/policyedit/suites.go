@@ -44,6 +44,10 @@ func AddSuite(p *policy.Policy, name string, like policy.Suite, publishers []str
 		return err
 	}
 	like.Name, like.Certificates, like.Indexes = name, []policy.Certificate{c}, nil
+	like.Tags = slices.Clone(like.Tags) // so that a key for the new suite does not reach the other
+	for i := range like.Tags {
+		like.Tags[i].Keys = slices.Clone(like.Tags[i].Keys)
+	}
 	p.Suites = append(p.Suites, like)
 	for _, who := range publishers {
 		entry, err := p.Publisher(who)
