@@ -924,11 +924,14 @@ CREATE TABLE reprosign.requests (
     claim_public boolean NOT NULL,
     stored_at timestamp with time zone DEFAULT now() NOT NULL,
     build text DEFAULT ''::text NOT NULL,
+    git_source text DEFAULT ''::text NOT NULL,
+    git_commit text DEFAULT ''::text NOT NULL,
     CONSTRAINT requests_check CHECK ((claimed OR (NOT claim_public)))
 );
 ALTER TABLE ONLY reprosign.requests
     ADD CONSTRAINT requests_pkey PRIMARY KEY (digest);
 CREATE INDEX requests_by_source ON reprosign.requests USING btree (suite, source);
+CREATE INDEX requests_from_git ON reprosign.requests USING btree (suite, git_source) WHERE (git_source <> ''::text);
 CREATE TRIGGER append_only BEFORE DELETE OR UPDATE OR TRUNCATE ON reprosign.requests FOR EACH STATEMENT EXECUTE FUNCTION reprosign.refuse_change();
 GRANT SELECT,INSERT ON TABLE reprosign.requests TO reprosign_coordinator;
 

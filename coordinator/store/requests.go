@@ -13,7 +13,8 @@ import (
 
 // Submit stores a request, or finds what came of it before. quota bounds how
 // many requests of one publisher are open; repeating a known one costs nothing.
-// The error is a coordinator.MissingFiles if files of a new one are not there.
+// The error is a coordinator.MissingFiles if files of a new one are not there, and a
+// conflict of the bus if its version is open or decided with another Git commit.
 // It does not wait for the disk, so that one publisher's requests wait for each
 // other only a moment: the opening that follows takes it to the disk, and before
 // that nobody was told anything.
@@ -47,6 +48,9 @@ func (w *Writer) Submit(ctx context.Context, s coordinator.Submission, quota int
 		if wanted {
 			return nil
 		}
+		if err := refuseMovedTag(ctx, tx, s.Request); err != nil {
+			return err
+		}
 		if !open {
 			return coordinator.ErrQuota
 		}
@@ -77,10 +81,12 @@ func (w *Writer) Submit(ctx context.Context, s coordinator.Submission, quota int
 func insertRequest(ctx context.Context, tx pgx.Tx, s coordinator.Submission, encoded []byte) error {
 	b := &pgx.Batch{}
 	r := s.Request
+	gitSource, gitCommit := gitColumns(r)
 	exec(b, `
-		INSERT INTO requests (digest, envelope, publisher, suite, source, version, architecture, claimed, claim_public, build)
-		VALUES ($1::bytea, $2, $3, $4, $5, $6, $7, $8, $9, $10)`,
-		s.Digest[:], encoded, r.Publisher, r.Suite, r.Source, r.Version, r.Architecture, !r.Claim.IsZero(), r.ClaimPublic, r.Recipe.Parameters["build"])
+		INSERT INTO requests (digest, envelope, publisher, suite, source, version, architecture, claimed, claim_public, build, git_source, git_commit)
+		VALUES ($1::bytea, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12)`,
+		s.Digest[:], encoded, r.Publisher, r.Suite, r.Source, r.Version, r.Architecture, !r.Claim.IsZero(), r.ClaimPublic, r.Recipe.Parameters["build"],
+		gitSource, gitCommit)
 	if s.Claim != nil {
 		if err := insertClaim(b, s.Digest, *s.Claim); err != nil {
 			return err
