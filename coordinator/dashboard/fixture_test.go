@@ -80,7 +80,7 @@ func newHouseWith(t testing.TB, witnesses int) *house {
 // newLargeHouse is a house for so many releases that its database is of no use to other tests.
 func newLargeHouse(t testing.TB) *house { return houseOn(t, openDatabase(t), 0) }
 
-func houseOn(t testing.TB, db database, witnesses int) *house {
+func houseOn(t testing.TB, db database, witnesses int, changes ...func(*policy.Policy)) *house {
 	now := attest.At(time.Now())
 	h := &house{
 		t: t, database: db, logged: &lockedBuffer{},
@@ -89,6 +89,9 @@ func houseOn(t testing.TB, db database, witnesses int) *house {
 			p.Suites[0].MaxDissent, p.Suites[0].Settle = 1, 1800
 			for i := range p.Rebuilders {
 				p.Rebuilders[i].ValidFrom, p.Rebuilders[i].ValidUntil = p.Issued, p.Expires
+			}
+			for _, change := range changes {
+				change(p)
 			}
 		}}),
 	}
