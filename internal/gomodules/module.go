@@ -2,10 +2,6 @@ package gomodules
 
 import "io/fs"
 
-// Package is the one package that a build environment requires for Go programs: go runs git
-// to write the commit into them.
-const Package = "git"
-
 // Limits of one module.
 const (
 	MaxFiles    = 16_384   // zip and go.mod files of its dependencies

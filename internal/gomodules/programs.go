@@ -65,7 +65,7 @@ func findPrograms(tree fs.FS, dirs []string) ([]Program, error) {
 			programs = append(programs, p)
 		case isMain(tree, dir, true):
 			return nil, fmt.Errorf("program %s requires cgo, which the built-in rule turns off: "+
-				"give a command and the package gcc in .reprosign.yaml, or list other programs there as go.packages", p.Name)
+				"in .reprosign.yaml, give a command and the packages gcc and libc6-dev, list other programs as go.packages, or write go: false", p.Name)
 		default:
 			return nil, fmt.Errorf("go.packages: directory %s has no main package for Linux", dir)
 		}

@@ -1,7 +1,6 @@
 package localbuild
 
 import (
-	"errors"
 	"fmt"
 
 	"github.com/reprosign/reprosign/attest"
@@ -29,13 +28,13 @@ func (e Environment) archives() ([]policy.Archive, error) {
 	if e.Suite != "" {
 		return e.suiteArchives()
 	}
-	const otherwise = "give --no-environment for the tools of this machine, or name an image in .reprosign.yaml"
+	const otherwise = "or give --no-environment for the tools of this machine, or name an image in .reprosign.yaml"
 	codename := e.Debian
 	if codename == "" {
 		var err error
 		if codename, err = setup.DebianRelease(); err != nil {
 			err = failure.Usagef("no archives to make a build environment from: %w", err)
-			return nil, failure.Advise(failure.Advise(err, "or "+otherwise),
+			return nil, failure.Advise(failure.Advise(err, otherwise),
 				"install the package debian-archive-keyring, and name the rebuilders' release: --debian trixie, or --suite SUITE --trust policy.json")
 		}
 	}
@@ -44,15 +43,15 @@ func (e Environment) archives() ([]policy.Archive, error) {
 	}
 	archives, err := setup.DebianArchives(codename)
 	if err == nil && len(archives) == 0 {
-		err = failure.Advise(failure.Usagef("this machine has no keys for the Debian release %s", codename),
-			"install or upgrade the package debian-archive-keyring, name another release with --debian, "+otherwise)
+		err = failure.Advise(failure.Usagef("this machine has no keys for the Debian release %s", codename), otherwise)
+		err = failure.Advise(err, "install or upgrade the package debian-archive-keyring, or name another release with --debian")
 	}
 	return archives, err
 }
 
 func (e Environment) suiteArchives() ([]policy.Archive, error) {
 	if e.Policy == "" {
-		return nil, failure.Advise(failure.New(failure.Usage, errors.New("--suite requires a policy")), "give --trust policy.json")
+		return nil, failure.Advise(failure.Usagef("--suite requires a policy"), "give --trust policy.json")
 	}
 	p, err := policyedit.Read(e.Policy)
 	if err != nil {

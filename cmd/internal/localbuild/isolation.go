@@ -48,16 +48,18 @@ func (m *machine) checkRoots(ctx context.Context) error {
 		return err
 	}
 	const cannot = "build environments cannot be installed on this machine"
-	advice := thisHost().subordinateAdvice()
+	h := thisHost()
+	var advice string
 	switch {
 	case m.box.Level() == attest.IsolationUID:
-		err = failure.Advise(fmt.Errorf("%s: they require namespaces: %w", cannot, m.box.Report().Err()), "%s", thisHost().namespaceAdvice())
-	case m.box.Level() == attest.IsolationUserns && advice != "":
-		err = failure.Advise(fmt.Errorf("%s: they require subordinate user and group ids", cannot), "%s", advice)
+		err, advice = fmt.Errorf("%s: they require namespaces: %w", cannot, m.box.Report().Err()), h.namespaceAdvice()
+	case m.box.Level() == attest.IsolationUserns && h.subordinateAdvice() != "":
+		err, advice = fmt.Errorf("%s: they require subordinate user and group ids", cannot), h.subordinateAdvice()
 	default:
-		err = errors.New(strings.Replace(err.Error(), sandbox.ErrNoRoots.Error(), cannot, 1))
+		return errors.New(strings.Replace(err.Error(), sandbox.ErrNoRoots.Error(), cannot, 1))
 	}
-	return failure.Advise(err, "--no-environment builds with the tools of this machine, unless the build file names an image")
+	err = failure.Advise(err, "or give --no-environment for the tools of this machine, unless the build file names an image")
+	return failure.Advise(err, "%s", advice)
 }
 
 // host is what advice on isolation depends on.
