@@ -30,7 +30,7 @@ type filter struct {
 	left int64        // bytes of the current file that out still expects
 	err  error        // that ended the layer
 
-	written map[string]bool // directories and opaque whiteouts of this layer
+	written map[string]bool // the entries of this layer
 	removed map[string]bool // directories that this layer has removed, or replaced by something else
 }
 
@@ -150,9 +150,6 @@ func (f *filter) whiteout(name string) error {
 	if target == "" || target == "." || target == ".." || strings.HasPrefix(base, archive.WhiteoutMetaPrefix) && base != archive.WhiteoutOpaqueDir {
 		return refuse("whiteout %.100q names no file in its directory", name)
 	}
-	if f.written[name] { // it changes nothing, and the library would search the directory again
-		return nil
-	}
 	for dir := range parents(name) {
 		if f.removed[dir] { // umoci also lists what was in a directory that is now a link
 			return nil
@@ -161,10 +158,16 @@ func (f *filter) whiteout(name string) error {
 	if err := f.writeParents(name); err != nil {
 		return err
 	}
-	if base == archive.WhiteoutOpaqueDir {
-		f.written[name] = true
+	if target = path.Join(path.Dir(name), target); f.written[target] { // the library would remove this layer's files too
+		if info, err := f.lstat(target); err != nil || !info.IsDir() {
+			return nil //nolint:nilerr // either way, nothing of a lower layer is left there
+		}
+		name = path.Join(target, archive.WhiteoutOpaqueDir)
 	} else {
-		f.noteRemoval(path.Join(path.Dir(name), target))
+		f.noteRemoval(target)
+	}
+	if f.written[name] { // it changes nothing, and the library would search the directory again
+		return nil
 	}
 	return f.write(&tar.Header{Name: name, Typeflag: tar.TypeReg})
 }
@@ -239,8 +242,8 @@ func (f *filter) write(h *tar.Header) error {
 			return err
 		}
 	}
+	f.written[h.Name] = true
 	if h.Typeflag == tar.TypeDir {
-		f.written[h.Name] = true
 		delete(f.removed, h.Name)
 	}
 	if err := f.out.WriteHeader(h); err != nil {

@@ -106,11 +106,12 @@ func TestLayersAreAppliedInOrderAndWithoutPrivileges(t *testing.T) {
 	setuid := entry(tar.TypeReg, "bin/su", 0o6700)
 	setuid.Uid, setuid.PAXRecords = 1234, map[string]string{"SCHILY.xattr.user.test": "1"}
 	lower := imagetest.Layer(t, entry(tar.TypeDir, "./", 0), entry(tar.TypeDir, "./bin/", 0o2500), setuid, entry(tar.TypeReg, "secret", 0),
-		file("gone/a", ""), file("opaque/old", ""), file("opaque/sub/old", ""), file("lib/a", ""), file("usr/lib/a", "kept"),
+		file("gone/a", ""), file("again/old", ""), file("opaque/old", ""), file("opaque/sub/old", ""), file("lib/a", ""), file("usr/lib/a", "kept"),
 		file("one", "first"), hardLink("two", "one"), file("null", ""), entry(tar.TypeDir, "shared", 0o733), link("was-link", "usr"))
 	middle := imagetest.Layer(t, entry(tar.TypeDir, "/", 0o700), file(".wh.gone", ""), file("gone/.wh.a", ""), file(".wh.never", ""),
 		file("opaque/sub/new", ""), file("opaque/.wh..wh..opq", ""), file("opaque/later", ""),
-		link("lib", "usr/lib"), file("lib/.wh.a", ""), file("one", "second"), file("shared/a", ""),
+		link("lib", "usr/lib"), file("lib/.wh.a", ""), file("one", "second"), file(".wh.one", ""), file("again/new", ""), file(".wh.again", ""),
+		file("shared/a", ""),
 		entry(tar.TypeDir, "was-link", 0o755), file("was-link/.wh..wh..opq", ""))
 	upper := imagetest.Layer(t, hardLink("three", "/two"), link("root", "/"), hardLink("root-too", "root"),
 		entry(tar.TypeChar, "null", 0o666), entry(tar.TypeBlock, "disk", 0o666), entry(tar.TypeFifo, "pipe", 0o666))
@@ -120,7 +121,7 @@ func TestLayersAreAppliedInOrderAndWithoutPrivileges(t *testing.T) {
 		t.Fatal(err)
 	}
 	want := []string{
-		"bin drwxr-xr-x", "bin/su -rwxr-xr-x", "lib Lrwxrwxrwx usr/lib", "one -rwxr-xr-x second",
+		"again drwxr-xr-x", "again/new -rwxr-xr-x", "bin drwxr-xr-x", "bin/su -rwxr-xr-x", "lib Lrwxrwxrwx usr/lib", "one -rwxr-xr-x second",
 		"opaque drwxr-xr-x", "opaque/later -rwxr-xr-x", "opaque/sub drwxr-xr-x", "opaque/sub/new -rwxr-xr-x",
 		"root Lrwxrwxrwx /", "root-too Lrwxrwxrwx /", "secret -rw-r--r--", "shared dtrwxrwxrwx", "shared/a -rwxr-xr-x",
 		"three -rwxr-xr-x first", "two -rwxr-xr-x first", "usr drwxr-xr-x", "usr/lib drwxr-xr-x", "usr/lib/a -rwxr-xr-x kept", "was-link drwxr-xr-x",
@@ -168,7 +169,7 @@ func TestLayersThatLeaveTheImageAreRefused(t *testing.T) {
 		"whiteout of nothing":      {entries{file("dir/.wh.", "")}, "names no file"},
 		"below a whiteout":         {entries{file(".wh..wh.plnk/1", "")}, "below a whiteout"},
 		"unknown type":             {entries{entry('Z', "a", 0)}, "unknown type"},
-		"removed directory":        {entries{file("a/b/c", ""), file(".wh.a", "")}, "contradict"},
+		"replaced directory":       {entries{file("a/b/c", ""), file("a", "")}, "contradict"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			_, _, err := unpack(t, newClient(), registry.Add(nil, lower, imagetest.Layer(t, test.upper...)))

@@ -51,7 +51,7 @@ func (c Client) connect(ref Reference) (*repository, error) {
 }
 
 // RoundTrip implements [http.RoundTripper]. It gets a token if the registry requires one, and
-// follows redirects. Its errors quote neither a server's text nor a URL, which may be signed.
+// follows redirects. Its errors quote neither a response's body nor a redirect's URL, which may be signed.
 func (r *repository) RoundTrip(request *http.Request) (*http.Response, error) {
 	response, err := r.auth.Do(request)
 	if token, ok := errors.AsType[*errcode.ErrorResponse](err); ok {

@@ -152,15 +152,15 @@ func completeImage(dir string) error {
 	return CheckLayout(dir)
 }
 
-// startFailure explains why a command did not start, from the status of the programs before it.
-func startFailure(spec Spec, status int) error {
+// startFailure explains why a command did not start, from the status of the programs before it and the symptom in their log.
+func startFailure(spec Spec, status int, heard attest.Cause) error {
 	const notExecutable, notFound = 126, 127
-	if spec.Image == nil || status != notExecutable && status != notFound {
+	if spec.Image == nil || heard != "" || status != notExecutable && status != notFound {
 		return fmt.Errorf("setting up the sandbox ended with status %d before the command started; see the build log", status)
 	}
 	var disk unix.Statfs_t
 	if err := unix.Statfs(spec.Root, &disk); err == nil && disk.Flags&unix.ST_NOEXEC != 0 {
-		return fmt.Errorf("%w: %s is on a file system that is mounted with noexec", ErrNoRoots, spec.Root)
+		return fmt.Errorf("no program of the image can run: mount the file system of %s without noexec", spec.Root)
 	}
 	return ErrNoShell
 }

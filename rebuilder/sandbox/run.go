@@ -91,7 +91,7 @@ func (s *Slot) Run(ctx context.Context, spec Spec) (Result, error) {
 		return result, fmt.Errorf("waiting for the build: %w", err)
 	}
 	if !<-begun && !result.TimedOut {
-		return result, startFailure(spec, result.ExitCode)
+		return result, startFailure(spec, result.ExitCode, log.heard)
 	}
 	if used, err := diskUse(spec.written()); err != nil {
 		return result, fmt.Errorf("measuring what the build wrote: %w", err)
