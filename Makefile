@@ -49,7 +49,7 @@ check: ## Check formatting, lint, and look for dead code and changed exported na
 	@out=$$($(TOOL) deadcode -test -tags long,bench ./... | sed '/example_test\.go:.* unreachable func: Example$$/d'); test -z "$$out" || { echo "$$out"; exit 1; }
 	GO="$(GO)" .ci/api
 	@# Debian's mypy comes first: it finds Debian's package cryptography.
-	PATH="/usr/bin:$$PATH" mypy --strict --no-error-summary --cache-dir=/dev/null examples/python
+	PATH="/usr/bin:$$PATH" mypy --strict --no-error-summary --cache-dir=/dev/null examples/python internal/project/rules
 
 .PHONY: test
 test: ## Run the tests, in random order; RACE=1 adds the race detector
