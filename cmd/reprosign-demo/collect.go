@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,20 +9,19 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
 // collect gathers what a verifier needs, verifies it, and notes it.
 func (d *demo) collect(ctx context.Context, r *release, status *bus.ReleaseStatus, entry *releaseSummary) error {
-	_, err := d.reprosign(ctx, append(d.publisherArgs("wait"), r.id.String(), "--trust", d.policyPath(),
-		"--timeout", "1m", "--evidence", d.place.result(evidenceDir))...)
+	dist := d.place.result(distDir)
+	_, err := d.reprosign(ctx, append(d.publisherArgs("fetch"), r.id.String(), "--trust", d.policyPath(), "--timeout", "5m", "--out", dist)...)
 	if err != nil {
 		return err
 	}
 	entry.Evidence = filepath.Join(evidenceDir, r.label()+".evidence.json")
 	r.evidence = d.place.result(entry.Evidence)
-	if err := os.Rename(d.place.result(evidenceDir, r.id.String()+".evidence.json"), r.evidence); err != nil {
+	if err := copyFile(filepath.Join(dist, r.id.String()+".evidence.json"), r.evidence); err != nil {
 		return err
 	}
 	parts := d.place.party(publisherName, r.label())
@@ -33,8 +33,8 @@ func (d *demo) collect(ctx context.Context, r *release, status *bus.ReleaseStatu
 			File: filepath.Join(artifactsDir, a.Name), SHA256: a.SHA256.String(), Signature: filepath.Join(signaturesDir, a.Name+".sig"),
 		}
 		for from, to := range map[string]string{
-			d.fileOf(r, status, a.Name):         kept.File,
-			filepath.Join(parts, a.Name+".sig"): kept.Signature,
+			cmp.Or(r.claim, filepath.Join(dist, a.Name)): kept.File,
+			filepath.Join(parts, a.Name+".sig"):          kept.Signature,
 		} {
 			if err := copyFile(from, d.place.result(to)); err != nil {
 				return fmt.Errorf("saving %s: %w", to, err)
@@ -44,21 +44,9 @@ func (d *demo) collect(ctx context.Context, r *release, status *bus.ReleaseStatu
 		entry.Artifacts = append(entry.Artifacts, kept)
 		d.verify(ctx, r, kept)
 	}
+	_, stderr, err := d.try(ctx, "verify", "--dir", dist, "--trust", d.policyPath())
+	d.expect(err == nil, "reprosign verify --dir after %s: %s", r.label(), lastLine(stderr))
 	return nil
-}
-
-// fileOf is where the signed bytes are: the archive's own file if there is a
-// claim, else what an agreeing rebuilder built.
-func (d *demo) fileOf(r *release, status *bus.ReleaseStatus, name string) string {
-	if r.claim != "" {
-		return r.claim
-	}
-	for _, v := range status.Votes {
-		if v.View == string(policy.ViewAgrees) {
-			return filepath.Join(d.spool(v.Rebuilder), r.id.String(), "out", name)
-		}
-	}
-	return ""
 }
 
 // verify checks a signed file with stock gpg and with reprosign verify.

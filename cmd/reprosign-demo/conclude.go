@@ -93,6 +93,8 @@ func (d *demo) hints() {
 			d.hint("", fmt.Sprintf(verify, a.File, r.Evidence))
 		}
 	}
+	d.hint("the gate before an upload: every file in the directory has its signature and evidence",
+		d.programPath()+" verify --dir "+distDir+" --trust "+filepath.Join(trustDir, policyFile))
 	for _, r := range d.releases {
 		if r.claim != "" && r.evidence != "" {
 			d.hint("the signed package is the one that Debian published",

@@ -111,12 +111,16 @@ func (d *demo) prepare(ctx context.Context) error {
 	codename, err := debianRelease()
 	switch {
 	case errors.Is(err, setup.ErrNoDebian):
-		d.summary.Skipped = append(d.summary.Skipped, debianName+": "+err.Error())
-		d.screen.notable("demo", "skips the Debian package: %v", err)
+		d.summary.Skipped = append(d.summary.Skipped, debianName+": "+err.Error(), projectName+": "+err.Error())
+		d.screen.notable("demo", "skips the Debian package and the Git tag, which are built with Debian's packages: %v", err)
 	case err != nil:
 		return err
 	default:
-		d.releases = append(d.releases, debianRebuild(codename))
+		tagged := taggedRelease()
+		d.releases = append(d.releases, debianRebuild(codename), tagged)
+		if err := d.tagProject(ctx, tagged); err != nil {
+			return err
+		}
 		if d.archives, err = archivesOf(ctx, codename); err != nil {
 			return err
 		}

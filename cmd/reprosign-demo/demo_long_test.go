@@ -52,6 +52,11 @@ func TestLongDemoOnceVerifiesEverything(t *testing.T) {
 	if a := s.Signatures; !a.balanced() || a.Log != uint64(signatures) || a.Ceremony != uint64(certificates) {
 		t.Errorf("accounts %+v do not explain %d signatures and %d certificates", a, signatures, certificates)
 	}
+	for _, name := range []string{"greeting-1.2-source.tar.gz", "greeting-1.2.tar.gz", "greeting-1.2-py3-none-any.whl"} {
+		if !files[filepath.Join(artifactsDir, name)] {
+			t.Errorf("%s is not among the signed files %v", name, files)
+		}
+	}
 	if signed := s.Releases[0].State == "signed"; signed != (s.Repository != nil) {
 		t.Errorf("the package is signed: %t, the repository is %+v", signed, s.Repository)
 	}
@@ -68,7 +73,7 @@ func checkReleases(t *testing.T, dir, reprosign string, s summary) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	states := map[string]string{debianName: "signed", goProgram: "signed", stampedName: "conflict"}
+	states := map[string]string{debianName: "signed", projectName: "signed", goProgram: "signed", stampedName: "conflict"}
 	home := t.TempDir()
 	command(t, dir, "gpg", "--homedir", home, "--batch", "--import", certificateFile)
 	for _, r := range s.Releases {
@@ -118,7 +123,7 @@ func checkRefusals(t *testing.T, refusals []refusal) {
 // command runs a program that must succeed.
 func command(t *testing.T, dir, name string, args ...string) {
 	t.Helper()
-	const patience = 10 * time.Minute
+	const patience = 25 * time.Minute
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, name, args...)

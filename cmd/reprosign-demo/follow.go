@@ -14,6 +14,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/words"
 )
 
 const (
@@ -71,9 +72,12 @@ func (r *release) acceptable(status *bus.ReleaseStatus) bool {
 // submit asks for the release with the publisher's key, as a person would.
 func (d *demo) submit(ctx context.Context, r *release) error {
 	args := append(d.publisherArgs("submit"), "--suite", r.suite, "--arch", d.architecture, "-o", "json")
-	if r.claim != "" {
+	switch {
+	case r.claim != "":
 		args = append(args, "pkg:deb/debian/"+r.name+"@"+url.PathEscape(r.version), "--cache", d.place.party(archiveDir))
-	} else {
+	case r.checkout != "":
+		args = append(args, r.checkout+"@"+projectTag, "--cache", d.place.party(archiveDir))
+	default:
 		recipe, err := attest.MarshalCanonical(r.recipe)
 		if err != nil {
 			return err
@@ -95,6 +99,9 @@ func (d *demo) submit(ctx context.Context, r *release) error {
 		return fmt.Errorf("reading the output of submit: %w", err)
 	}
 	r.id = answer.Release
+	if r.checkout != "" {
+		d.screen.event(maintainerName, "signed the tag %s with %v", projectTag, r.tagKeys[0])
+	}
 	d.screen.event(publisherName, "signed a release request; the coordinator opened release %s", r.id.Short())
 	return nil
 }
@@ -201,7 +208,7 @@ func (d *demo) tellStates(before string, status *bus.ReleaseStatus) {
 		case "logged":
 			d.screen.event("log", "contains the decision, which is now public; only now may the HSM sign")
 		case "signed":
-			d.screen.good(hsmName, "signed %d file with the key of suite %s", len(status.Artifacts), status.Suite)
+			d.screen.good(hsmName, "signed %s with the key of suite %s", words.Count(len(status.Artifacts), "file"), status.Suite)
 		}
 	}
 }

@@ -168,6 +168,8 @@ func (d *demo) rules(now time.Time) policy.Policy {
 		suite := r.rules(d.certificates[r.suite].Fingerprint())
 		if r.suite == repositorySuite {
 			d.addIndex(&suite)
+		}
+		if r.suite == repositorySuite || r.checkout != "" {
 			for _, a := range d.archives {
 				suite.Archives = append(suite.Archives, a.Name)
 			}

@@ -35,6 +35,7 @@ const (
 // Names of what a verifier needs.
 const (
 	artifactsDir    = "artifacts"
+	distDir         = "dist" // as reprosign fetch writes it
 	signaturesDir   = "signatures"
 	evidenceDir     = "evidence"
 	trustDir        = "trust"

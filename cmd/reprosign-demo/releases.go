@@ -25,13 +25,15 @@ type release struct {
 	end     string // the state it should end in
 
 	backend    string
-	codename   string // of Debian's release, if the package is Debian's
-	kind       string // of its artifacts
+	codename   string   // of Debian's release, if the package is Debian's
+	kinds      []string // of its artifacts
 	maxDissent int
 	programs   []attest.Digest // that a command recipe of the suite may name
+	tagKeys    []policy.TagKey // that may sign its tag
 
-	recipe attest.Recipe
-	claim  string // path of the published file that the result should equal
+	recipe   attest.Recipe
+	checkout string // of its Git repository, in place of a recipe
+	claim    string // path of the published file that the result should equal
 
 	id       attest.Digest
 	evidence string // path of the bundle below the results
@@ -54,12 +56,16 @@ func (d *demo) suites() []*release {
 
 // rules is the suite of the release; a certificate serves one suite, so each has its own.
 func (r *release) rules(certificate string) policy.Suite {
-	return policy.Suite{
+	suite := policy.Suite{
 		Name: r.suite, Mode: policy.ModeEnforce, Threshold: threshold, Rebuilders: rebuilderNames, MaxDissent: r.maxDissent,
 		Settle: settleTime, Deadline: deadline, Retries: 1, MinIsolation: attest.IsolationUID,
-		Backends: []string{r.backend}, Recipes: r.programs, Kinds: []string{r.kind},
+		Backends: []string{r.backend}, Recipes: r.programs, Kinds: r.kinds,
 		Certificates: []policy.Certificate{{Fingerprint: certificate, Use: policy.UseArtifacts}},
 	}
+	if r.tagKeys != nil {
+		suite.Tags = []policy.TagRule{{Source: r.name, Keys: r.tagKeys}}
+	}
+	return suite
 }
 
 // debianName is the package of the first release: small, without
@@ -68,7 +74,7 @@ const debianName = "distro-info-data"
 
 func debianRebuild(codename string) *release {
 	return &release{
-		name: debianName, suite: repositorySuite, codename: codename, end: "signed", backend: "debian", kind: packaging.Deb,
+		name: debianName, suite: repositorySuite, codename: codename, end: "signed", backend: "debian", kinds: []string{packaging.Deb},
 		story: "A Debian package. Four rebuilders build it from Debian's source. Only the coordinator gets the .deb that\n" +
 			"Debian published, and compares. (Rebuilders could have downloaded this file instead of building it, and the\n" +
 			"evidence says so.) In this suite, all rebuilders must get the same result. Each agent first installs its own\n" +
@@ -85,7 +91,7 @@ const (
 func goRebuilds() []*release {
 	rebuild := func(version, story string) *release {
 		return &release{
-			name: goProgram, suite: "go-programs", version: version, end: "signed", backend: "golang", kind: packaging.Executable,
+			name: goProgram, suite: "go-programs", version: version, end: "signed", backend: "golang", kinds: []string{packaging.Executable},
 			maxDissent: 1, story: story,
 		}
 	}
@@ -154,7 +160,7 @@ exec cc -O2 -DBUILT="\"$(date +%s.%N)\"" -o "$REPROSIGN_OUT/timestamped" "$1"
 
 func stampedRebuild() *release {
 	return &release{
-		name: stampedName, suite: "experiments", version: "1.0", end: "conflict", backend: "command", kind: packaging.Executable,
+		name: stampedName, suite: "experiments", version: "1.0", end: "conflict", backend: "command", kinds: []string{packaging.Executable},
 		programs: []attest.Digest{attest.SHA256([]byte(stampedBuild))},
 		story: "A program that contains the time of its build, as many do. No two builds are equal, so the rebuilders cannot\n" +
 			"agree, and the HSM signs nothing.",

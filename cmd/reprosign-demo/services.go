@@ -182,7 +182,7 @@ func findGo(ctx context.Context) (goTools, error) {
 		command, err = filepath.EvalSymlinks(command)
 	}
 	if err != nil {
-		return goTools{}, fmt.Errorf("looking for Go, which the second release is built with: %w; install it from https://go.dev/dl/", err)
+		return goTools{}, fmt.Errorf("looking for Go, which builds two of the releases: %w; install it from https://go.dev/dl/", err)
 	}
 	out, err := output(ctx, "/", command, "env", "GOPROXY", "GOSUMDB")
 	if err != nil {

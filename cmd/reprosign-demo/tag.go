@@ -1,0 +1,85 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/packaging"
+	"github.com/reprosign/reprosign/internal/gitsource"
+)
+
+// The project that is released from a Git tag.
+const (
+	projectName    = "greeting"
+	projectVersion = "1.2"
+	projectTag     = "v" + projectVersion
+	maintainerName = "maintainer"
+)
+
+var projectFiles = map[string]string{
+	"README.md":   "# greeting\n\nPrints a greeting.\n",
+	"greeting.py": "def main() -> None:\n    print(\"Hello, world\")\n",
+	"pyproject.toml": `[build-system]
+requires = ["setuptools"]
+build-backend = "setuptools.build_meta"
+
+[project]
+name = "` + projectName + `"
+version = "` + projectVersion + `"
+scripts = {greeting = "greeting:main"}
+`,
+}
+
+func taggedRelease() *release {
+	return &release{
+		name: projectName, suite: "releases", version: projectVersion, end: "signed", backend: attest.GitBackend,
+		kinds: []string{packaging.Wheel, packaging.Sdist, packaging.File},
+		story: "A Python project in Git, without any recipe. The policy names the key of its maintainer, and each agent checks\n" +
+			"that this key signed the tag. Then each installs Python, which takes about a minute, and builds a source\n" +
+			"tarball, an sdist and a wheel.",
+	}
+}
+
+// tagProject has the maintainer commit the project and sign its tag with a new SSH key.
+func (d *demo) tagProject(ctx context.Context, r *release) error {
+	home, err := d.place.directory(privateDir, maintainerName)
+	if err != nil {
+		return err
+	}
+	if r.checkout, err = d.place.directory(privateDir, filepath.Join(maintainerName, projectName)); err != nil {
+		return err
+	}
+	for name, content := range projectFiles {
+		if err := writePublic(filepath.Join(r.checkout, name), []byte(content)); err != nil {
+			return err
+		}
+	}
+	key := filepath.Join(home, "key")
+	for _, words := range [][]string{
+		{"ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-C", maintainerName, "-f", key},
+		{"git", "init", "--quiet"},
+		{"git", "remote", "add", "origin", "https://demo.reprosign.example/" + projectName + ".git"},
+		{"git", "config", "user.name", "Demo maintainer"},
+		{"git", "config", "user.email", "maintainer@demo.reprosign.example"},
+		{"git", "add", "."},
+		{"git", "commit", "--quiet", "--message", "Print a greeting"},
+		{"git", "-c", "gpg.format=ssh", "tag", "--local-user", key, "--message", projectName + " " + projectVersion, projectTag},
+	} {
+		cmd := exec.CommandContext(ctx, words[0], words[1:]...)
+		// Not the user's environment: its hooks and keys have no part in the demo.
+		cmd.Dir, cmd.Env = r.checkout, []string{"PATH=" + os.Getenv("PATH"), "HOME=" + home, "GIT_CONFIG_NOSYSTEM=1"}
+		if said, err := cmd.CombinedOutput(); err != nil {
+			return fmt.Errorf("tagging %s: %s: %w\n%s", projectName, words[0], err, said)
+		}
+	}
+	public, err := os.ReadFile(key + ".pub")
+	if err != nil {
+		return err
+	}
+	r.tagKeys, err = gitsource.ReadKeys(public)
+	return err
+}
