@@ -32,3 +32,9 @@ func buildCommand(t *testing.T, dir string) string {
 	buildInto(t, dir, "./reprosign", "reprosign")
 	return filepath.Join(dir, "reprosign")
 }
+
+// buildPrograms builds the processes into a directory.
+func buildPrograms(t *testing.T, dir string) {
+	t.Helper()
+	buildInto(t, dir, "./...", ".")
+}

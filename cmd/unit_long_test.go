@@ -16,12 +16,6 @@ import (
 	"time"
 )
 
-// buildPrograms builds the processes into a directory.
-func buildPrograms(t *testing.T, dir string) {
-	t.Helper()
-	buildInto(t, dir, "./...", ".")
-}
-
 // unit is a process that is started again whenever it ends, as systemd does it.
 type unit struct {
 	name    string
