@@ -57,7 +57,7 @@ func (git) Build(ctx context.Context, job Job, site *Site, log io.Writer) (sandb
 	result, err := site.run(ctx, io.MultiWriter(log, said), strings.Join(append(script, calls...), "\n"), args, func(spec *sandbox.Spec) { spec.Env = env })
 	switch {
 	case failed(result) && result.Fault.Cause == "":
-		return result, cmp.Or(lacking(site, c.Project, said.kept, err != nil), err)
+		return result, cmp.Or(lacking(site, c.Project, said.kept, err != nil), err, quoteLog(result, said.kept))
 	case err != nil || !result.OK():
 		return result, err
 	}
