@@ -2,7 +2,6 @@ package publisher
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -31,8 +30,8 @@ type WaitOptions struct {
 	Until string // the state: agreed, logged or signed
 	// EvidenceDir, if set, gets each verified bundle as RELEASE.evidence.json. It is created if needed.
 	EvidenceDir string
-	// Directories are those of [Targets]. If EvidenceDir is one of them, each verified file below it
-	// also gets its signature NAME.asc, as [verify.Directory] requires.
+	// Directories are those of [Targets]. If EvidenceDir or OutDir is one of them, each verified file
+	// below it also gets its signature NAME.asc, as [verify.Directory] requires.
 	Directories []string
 	// OutDir, if set, gets the artifacts of each verified release, their signatures, and its
 	// evidence. It is created if needed. The client must be connected as a publisher.
@@ -73,8 +72,12 @@ func (c *Client) Wait(ctx context.Context, targets []lookup.Target, o WaitOption
 		c.saveFiles(ctx, results, o)
 	}
 	for i := range results {
-		if r := &results[i]; o.EvidenceDir != "" && r.Report != nil && r.Err == nil {
-			r.Err = cmp.Or(r.saveSignature(o), r.saveEvidence(o.EvidenceDir))
+		r := &results[i]
+		if r.Report == nil || r.Err != nil {
+			continue
+		}
+		if r.Err = r.saveSignature(o); r.Err == nil && o.EvidenceDir != "" {
+			r.Err = r.saveEvidence(o.EvidenceDir)
 		}
 	}
 	return results
@@ -120,7 +123,7 @@ func (r WaitResult) Caveats() []string {
 func (r WaitResult) saveSignature(o WaitOptions) error {
 	if r.Target.File == "" || !slices.ContainsFunc(o.Directories, func(dir string) bool {
 		below, err := filepath.Rel(dir, r.Target.File)
-		return err == nil && filepath.IsLocal(below) && sameFile(dir, o.EvidenceDir)
+		return err == nil && filepath.IsLocal(below) && (sameFile(dir, o.EvidenceDir) || sameFile(dir, o.OutDir))
 	}) {
 		return nil
 	}
