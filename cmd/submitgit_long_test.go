@@ -122,7 +122,7 @@ func TestLongSubmitOfATag(t *testing.T) {
 			{"", "reprosign suite add other --git", failure.Denied, []string{"--suite", "other"}},
 			{"", "are for a .dsc", failure.Usage, []string{"--build", "all"}},
 			{"packages: [mkae]", "no package is named mkae", failure.Usage, nil},
-			{"image: example.org/builder:1", "digest", failure.Usage, nil},
+			{"image: example.org/builder:1", "a tag can be moved", failure.Usage, nil},
 			{"image: example.org/builder@sha256:" + digest, "image", failure.Denied, nil},
 			{input("trust.json"), "expected " + digest, failure.Usage, nil},
 			{input("absent"), "404", failure.Failed, nil},
@@ -170,9 +170,19 @@ func TestLongSubmitOfATag(t *testing.T) {
 		u.shop.write(t, "dist/hello-1.0.tar.gz", "another build")
 		u.submit(t, failure.Refused, "your hello-1.0.tar.gz is not one of its files", r.Dir, "--claim", "dist")
 
-		u.shop.run(t, failure.OK, "reprosign", "withdraw", release.String(), "--reason", "it has a fault")
+		u.shop.run(t, failure.OK, "reprosign", "withdraw", release.String(), "--as", "publisher", "--reason", "it has a fault")
 		u.awaitState(t, release, coordinator.Withdrawn)
 		u.submit(t, failure.Refused, "withdrawn", r.Dir, "--no-environment")
+	})
+
+	t.Run("does not undo a withdrawal unless it is told to", func(t *testing.T) {
+		r := tagged(t, "name: stuck")
+		release := u.submit(t, failure.OK, "is open", r.Dir)
+		u.shop.run(t, failure.OK, "reprosign", "withdraw", release.String(), "--as", "publisher", "--reason", "its packages are gone")
+		u.awaitState(t, release, coordinator.Withdrawn)
+		u.update(t, "5")
+		u.submit(t, failure.Refused, "--inputs", r.Dir)
+		u.submit(t, failure.OK, "is open", r.Dir, "--inputs", "trust.json")
 	})
 
 	t.Run("refuses a tag that was moved since", func(t *testing.T) {

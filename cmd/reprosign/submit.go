@@ -118,5 +118,9 @@ func (a *app) submit(ctx context.Context, s publisher.Source, after afterwards) 
 	}
 	defer batch.Catalogs.Close()
 	after.Local = prepared.Claimed
-	return a.afterSubmit(ctx, c, batch, after)
+	err = a.afterSubmit(ctx, c, batch, after)
+	if prepared.IsTag() && exitCode(err) == failure.Refused {
+		return failure.Advise(err, "if builds fail or differ, reprosign build shows why in a checkout; after a fix, tag again and repeat this command")
+	}
+	return err
 }

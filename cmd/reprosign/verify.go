@@ -41,8 +41,8 @@ was decided, or the name that apt gives it. If yours has another name, give the 
 
 --dir is the gate before an upload. Every file in and below the directory must be an artifact with its signature
 NAME.asc beside it, such a signature, or the evidence *.evidence.json of these artifacts. Anything else fails, also
-a hidden file, a link or an empty directory. --suite, --source and --version keep the files of other releases from
-passing. If a file of a release is missing, that is a warning.
+a hidden file or a link, and so does a directory without files. --suite, --source and --version keep the files of
+other releases from passing. If a file of a release is missing, that is a warning.
 
 With the evidence of a repository index, the file is an InRelease or Release file of apt, or a pacman database. The
 last line then says how many of its packages were reproduced.

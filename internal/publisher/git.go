@@ -1,7 +1,6 @@
 package publisher
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -59,8 +58,11 @@ func (c *Client) submitGit(ctx context.Context, s Source, t gitsource.Target) (S
 		return Submitted{}, err
 	}
 	withPackages := g.Image == "" && !s.NoEnvironment
-	if existing, err := c.continueGit(ctx, &r, withPackages); existing != nil || err != nil {
-		return *cmp.Or(existing, &Submitted{}), err
+	switch existing, err := c.continueGit(ctx, &r, withPackages); {
+	case err != nil:
+		return Submitted{}, err
+	case existing != nil:
+		return *existing, nil
 	}
 	if withPackages {
 		if err := c.addPackages(ctx, s, *q, g); err != nil {

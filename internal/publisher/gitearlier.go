@@ -37,28 +37,37 @@ func (c *Client) continueGit(ctx context.Context, r *Request, withPackages bool)
 	decided := func(e earlier) bool { return bus.Reached(e.status.State, "agreed") }
 	alike := func(e earlier) bool {
 		hasPackages := slices.ContainsFunc(e.request.Recipe.Sources, func(s attest.Source) bool { return s.Name == buildenv.SourceName })
-		return e.request.Publisher == c.Name && e.request.Claim == claim && hasPackages == withPackages
+		// Inputs are how a publisher asks for a new release in place of one that is stuck.
+		otherInputs := !r.Statement.Inputs.IsZero() && r.Statement.Inputs != e.request.Inputs
+		return e.request.Publisher == c.Name && e.request.Claim == claim && hasPackages == withPackages && !otherInputs
 	}
 	for _, stands := range []func(earlier) bool{
 		func(e earlier) bool { return decided(e) && (r.Claim == nil || e.request.Claim == claim) },
-		func(e earlier) bool { return e.status.State == "signed" }, // with another claim, which is compared below
+		func(e earlier) bool { return e.status.State == "signed" }, // with another claim, which resume compares
 		func(e earlier) bool { return !e.status.Final && alike(e) },
 		// A job that is restarted must not undo a withdrawal.
 		func(e earlier) bool { return e.status.State == "withdrawn" && (alike(e) || e.status.LogIndex != nil) },
 	} {
 		if at := slices.IndexFunc(all, stands); at >= 0 {
-			e := all[at]
-			if r.Claim != nil && e.request.Claim != claim && e.status.State == "signed" {
-				err = c.confirm(ctx, e.status, r.Claim)
-			}
-			if err != nil {
-				return nil, err
-			}
-			c.Progress.Hintf("this commit was requested at %v; continuing with that release", e.status.Opened)
-			return &Submitted{Statement: e.request, Request: e.status.Request, Release: e.status.Release, Attempt: e.status.Attempt}, nil
+			return c.resume(ctx, all[at], r.Claim)
 		}
 	}
 	return nil, c.followFailed(&r.Statement, all)
+}
+
+// resume returns an earlier release as the result of a request, unless it contradicts the claim.
+func (c *Client) resume(ctx context.Context, e earlier, claim *attest.Claim) (*Submitted, error) {
+	s := e.status
+	if claim != nil && e.request.Claim != claim.Digest() && s.State == "signed" {
+		if err := c.confirm(ctx, s, claim); err != nil {
+			return nil, err
+		}
+	}
+	c.Progress.Hintf("this commit was requested at %v; continuing with that release", s.Opened)
+	if s.State == "withdrawn" && s.LogIndex == nil {
+		c.Progress.Hintf("it was withdrawn before its decision; to request the commit again, add --inputs with any new file")
+	}
+	return &Submitted{Statement: e.request, Request: s.Request, Release: s.Release, Attempt: s.Attempt}, nil
 }
 
 // earlierReleases returns the newest attempt at each request for the same release and commit, newest first.
