@@ -8,7 +8,7 @@ import (
 	"io"
 	"io/fs"
 	"net/http"
-	"net/http/cgi"
+	"net/http/cgi" //nolint:gosec // git http-backend is a CGI program
 	"net/http/httptest"
 	"os"
 	"path/filepath"

@@ -53,7 +53,7 @@ func (r *repository) writePack(ctx context.Context, dir, commit, tagObject strin
 		printed.CloseWithError(r.run(ctx, strings.NewReader(strings.Join(ids, "\n")+"\n"), printed, nil, "cat-file", "--batch", "--buffer"))
 	}()
 	err = encodePack(io.MultiWriter(file, digest), formatOf(commit), ids, bufio.NewReader(objects))
-	objects.CloseWithError(err)
+	_ = objects.Close() // ends git if the pack failed
 	<-ended
 	if err != nil {
 		return attest.Source{}, fmt.Errorf("packing commit %s: %w", commit, err)

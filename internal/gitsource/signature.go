@@ -102,7 +102,7 @@ func verifySSH(signed, armored []byte, keys []policy.TagKey) (policy.TagKey, err
 	}
 	signature, err := sshsig.Unarmor(armored)
 	if err != nil {
-		return policy.TagKey{}, fmt.Errorf("has an invalid SSH signature: %.200q", err)
+		return policy.TagKey{}, fmt.Errorf("has an invalid SSH signature: %.200q", err.Error())
 	}
 	if _, ok := signature.PublicKey.(*ssh.Certificate); ok {
 		return policy.TagKey{}, errors.New("is signed with an SSH certificate; sign it with the key itself")
@@ -117,7 +117,7 @@ func verifySSH(signed, armored []byte, keys []policy.TagKey) (policy.TagKey, err
 			return policy.TagKey{}, fmt.Errorf("has an SSH signature for the namespace %.50q, not %q", signature.Namespace, sshNamespace)
 		}
 		if err := sshsig.Verify(bytes.NewReader(signed), signature, key, signature.HashAlgorithm, sshNamespace); err != nil {
-			return policy.TagKey{}, fmt.Errorf("has an invalid signature by SSH key %s: %.200q", fingerprint, err)
+			return policy.TagKey{}, fmt.Errorf("has an invalid signature by SSH key %s: %.200q", fingerprint, err.Error())
 		}
 		return k, nil
 	}

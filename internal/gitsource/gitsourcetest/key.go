@@ -29,9 +29,9 @@ func NewSSHKey(t testing.TB, args ...string) *Key {
 		args = []string{"-t", "ed25519"}
 	}
 	secret := filepath.Join(t.TempDir(), "id")
-	run(t, "", nil, "", "ssh-keygen", slices.Concat(args, []string{"-q", "-N", "", "-C", "developer@example.org", "-f", secret})...)
+	run(t, nil, "", "ssh-keygen", slices.Concat(args, []string{"-q", "-N", "", "-C", "developer@example.org", "-f", secret})...)
 	k := &Key{PublicFile: secret + ".pub", format: "ssh", signer: secret, env: []string{"SSH_AUTH_SOCK="}, t: t}
-	k.Fingerprint = strings.Fields(string(run(t, "", nil, "", "ssh-keygen", "-l", "-f", k.PublicFile)))[1]
+	k.Fingerprint = strings.Fields(string(run(t, nil, "", "ssh-keygen", "-l", "-f", k.PublicFile)))[1]
 	var err error
 	if k.Public, err = os.ReadFile(k.PublicFile); err != nil {
 		t.Fatal(err)
@@ -52,7 +52,7 @@ func NewOpenPGPKey(t testing.TB, args ...string) *Key {
 	}
 	k := &Key{PublicFile: filepath.Join(home, "public.asc"), format: "openpgp", env: []string{"GNUPGHOME=" + home}, t: t}
 	t.Cleanup(func() {
-		run(t, "", k.env, "", "gpgconf", "--kill", "gpg-agent")
+		run(t, k.env, "", "gpgconf", "--kill", "gpg-agent")
 		_ = os.RemoveAll(home) // the agent may still be removing its sockets
 	})
 	k.Configure("faked-system-time 20200101T000000!")
@@ -77,7 +77,7 @@ func (k *Key) Configure(lines ...string) {
 // GPG runs gpg with the keyring of an OpenPGP key, and returns its output.
 func (k *Key) GPG(input string, args ...string) string {
 	k.t.Helper()
-	return string(run(k.t, "", k.env, input, "gpg", append([]string{"--batch", "--passphrase", ""}, args...)...))
+	return string(run(k.t, k.env, input, "gpg", append([]string{"--batch", "--passphrase", ""}, args...)...))
 }
 
 // Export updates Public and PublicFile after an OpenPGP key has changed.

@@ -4,12 +4,14 @@ package gitsourcetest
 
 import (
 	"bytes"
+	"context"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/reprosign/reprosign/internal/process"
 )
 
 // Time is the time of all commits and tags, in seconds since 1970.
@@ -33,7 +35,7 @@ type Repository struct {
 func New(t testing.TB, files map[string]string, initArgs ...string) *Repository {
 	t.Helper()
 	r := &Repository{Dir: filepath.Join(t.TempDir(), "hello"), t: t}
-	run(t, "", gitEnv, "", "git", slices.Concat([]string{"init", "--quiet", "--template=", "--initial-branch=main"}, initArgs, []string{r.Dir})...)
+	run(t, gitEnv, "", "git", slices.Concat([]string{"init", "--quiet", "--template=", "--initial-branch=main"}, initArgs, []string{r.Dir})...)
 	r.Commit(files)
 	return r
 }
@@ -83,7 +85,7 @@ func (r *Repository) Tag(name string) {
 // SignTag is [Repository.Tag] with a signature.
 func (r *Repository) SignTag(name string, k *Key) {
 	r.t.Helper()
-	run(r.t, r.Dir, slices.Concat(gitEnv, k.env), "", "git", "-c", "gpg.format="+k.format, "tag", "--force", "--local-user="+k.signer, "--message=Release "+name, name)
+	run(r.t, slices.Concat(gitEnv, k.env), "", "git", "-C", r.Dir, "-c", "gpg.format="+k.format, "tag", "--force", "--local-user="+k.signer, "--message=Release "+name, name)
 }
 
 // Submodule adds the present commit of another repository at a path, and commits.
@@ -98,8 +100,8 @@ func (r *Repository) Submodule(path string, other *Repository) {
 func (r *Repository) Pack(revision string, further ...string) string {
 	r.t.Helper()
 	ids := r.Git("rev-list", "--objects", "--no-object-names", "--no-walk", revision)
-	pack := run(r.t, r.Dir, gitEnv, strings.Join(append(strings.Fields(ids), further...), "\n")+"\n",
-		"git", "pack-objects", "--quiet", "--stdout", "--window=0", "--no-reuse-delta")
+	pack := run(r.t, gitEnv, strings.Join(append(strings.Fields(ids), further...), "\n")+"\n",
+		"git", "-C", r.Dir, "pack-objects", "--quiet", "--stdout", "--window=0", "--no-reuse-delta")
 	path := filepath.Join(r.t.TempDir(), r.Git("rev-parse", revision+"^{commit}")+".pack")
 	if err := os.WriteFile(path, pack, 0o644); err != nil {
 		r.t.Fatal(err)
@@ -116,19 +118,21 @@ func (r *Repository) Git(args ...string) string {
 // GitInput is [Repository.Git] with a standard input.
 func (r *Repository) GitInput(input string, args ...string) string {
 	r.t.Helper()
-	return string(bytes.TrimSpace(run(r.t, r.Dir, gitEnv, input, "git", args...)))
+	return string(bytes.TrimSpace(run(r.t, gitEnv, input, "git", append([]string{"-C", r.Dir}, args...)...)))
 }
 
-func run(t testing.TB, dir string, env []string, input, program string, args ...string) []byte {
+func run(t testing.TB, env []string, input, program string, args ...string) []byte {
 	t.Helper()
-	var complaint bytes.Buffer
-	command := exec.Command(program, args...)
-	command.Dir, command.Stdin, command.Stderr = dir, strings.NewReader(input), &complaint
-	// In a hook, variables such as GIT_DIR would lead git to the developer's repository.
-	command.Env = append(slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "GIT_") }), env...)
-	out, err := command.Output()
-	if err != nil {
-		t.Fatalf("%s %s: %v\n%s%s", program, strings.Join(args, " "), err, out, &complaint)
+	var out, complaint bytes.Buffer
+	tool := process.Tool{
+		Program: program, Args: args,
+		// In a hook, variables such as GIT_DIR would lead git to the developer's repository.
+		Env:     append(slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "GIT_") }), env...),
+		Streams: process.Streams{Stdin: strings.NewReader(input), Stdout: &out, Stderr: &complaint},
 	}
-	return out
+	// The context of a test ends before its cleanup.
+	if err := tool.Run(context.WithoutCancel(t.Context())); err != nil {
+		t.Fatalf("%s %s: %v\n%s%s", program, strings.Join(args, " "), err, &out, &complaint)
+	}
+	return out.Bytes()
 }
