@@ -82,8 +82,7 @@ func (a *Agent) deliverRelease(ctx context.Context, conn bus.Explainer, release 
 }
 
 // handOver uploads the outputs that the coordinators accept from an agent that will not be there
-// when a publisher asks. The statements must have their receipts. It retries while the coordinators
-// are unavailable, until ctx ends.
+// when a publisher asks. The statements must have their receipts.
 func (a *Agent) handOver(ctx context.Context) error {
 	conn, ok := a.Bus.(deliveryBus)
 	if !ok {
@@ -94,21 +93,13 @@ func (a *Agent) handOver(ctx context.Context) error {
 		if err != nil || !built {
 			return err
 		}
-		pauses := retry.Pauses{First: firstPause, Longest: longPause}
-		for {
-			switch err := a.offer(ctx, conn, bus.Offer{Release: release, Leaving: true}); {
-			case err == nil:
-				return nil
-			case errors.Is(err, errNoDelivery):
-				a.Log.WarnContext(ctx, "outputs are not uploaded; publishers cannot download them from this agent", slog.Any("release", release), slog.Any("reason", err))
-				return nil
-			case bus.KindOf(err) != bus.KindUnavailable || ctx.Err() != nil:
-				return fmt.Errorf("uploading the outputs of release %s: %w", release, err)
-			default:
-				a.Log.WarnContext(ctx, "uploading outputs failed, retrying", slog.Any("release", release), slog.Any("reason", err))
-				_ = pauses.Wait(ctx) // the next offer fails if ctx has ended
-			}
+		err = a.offer(ctx, conn, bus.Offer{Release: release, Leaving: true})
+		if errors.Is(err, errNoDelivery) {
+			a.Log.WarnContext(ctx, "outputs are not uploaded; publishers cannot download them from this agent", slog.Any("release", release), slog.Any("reason", err))
+		} else if err != nil {
+			return fmt.Errorf("uploading the outputs of release %s: %w", release, err)
 		}
+		return nil
 	})
 }
 

@@ -88,6 +88,22 @@ func (naming) Heartbeat(_ context.Context, r string, w bus.Working) *bus.Error {
 	return named("Heartbeat", r, w.Agent)
 }
 
+func (naming) RequestArtifacts(_ context.Context, q bus.DeliveryRequest) (*bus.Delivery, *bus.Error) {
+	return nil, named("RequestArtifacts", q.Release)
+}
+
+func (naming) DownloadArtifact(_ context.Context, p bus.ArtifactPiece) ([]byte, *bus.Error) {
+	return nil, named("DownloadArtifact", p.Name)
+}
+
+func (naming) RequestedReleases(_ context.Context, _ int) ([]attest.Digest, *bus.Error) {
+	return nil, named("RequestedReleases")
+}
+
+func (naming) OfferArtifacts(_ context.Context, r string, _ bus.Offer) (*bus.ArtifactPiece, *bus.Error) {
+	return nil, named("OfferArtifacts", r)
+}
+
 func (naming) ReadLog(_ context.Context, _ bus.LogRequest) bus.LogReply {
 	return bus.LogReply{Error: named("ReadLog")}
 }
@@ -167,6 +183,10 @@ func TestFunctionsThatShareASubjectReachTheirOwnMethods(t *testing.T) {
 		{errorOf(agent.ClaimComparison(ctx)), named("ClaimComparison", "alpha")},
 		{agent.FinishComparison(ctx, bus.ComparisonResult{Outcome: bus.Compared, Text: file}), named("FinishComparison", "alpha")},
 		{agent.Heartbeat(ctx, bus.Working{Agent: "first"}), named("Heartbeat", "alpha", "first")},
+		{errorOf(p.RequestArtifacts(ctx, "press", bus.DeliveryRequest{Release: d})), named("RequestArtifacts", d)},
+		{errorOf(p.DownloadArtifact(ctx, "press", bus.ArtifactPiece{Name: "a", PieceOf: bus.PieceOf{File: file}})), named("DownloadArtifact", "a")},
+		{errorOf(a.RequestedReleases(ctx)), named("RequestedReleases")},
+		{errorOf(agent.OfferArtifacts(ctx, bus.Offer{Release: d})), named("OfferArtifacts", "alpha")},
 		{errorOf(a.ReadLog(ctx, bus.LogRequest{})), named("ReadLog")},
 		{errorOf(a.DownloadPiece(ctx, bus.PieceOf{File: file})), named("DownloadPiece")},
 		{errorOf(c.Sign(ctx, bus.SignRequest{})), named("Sign")},
@@ -191,6 +211,8 @@ func TestASubmissionHoldsExactlyOneThing(t *testing.T) {
 		"a request and a policy":   {Request: e, Policy: e},
 		"a policy with a claim":    {Policy: e, Claim: &attest.Claim{}},
 		"an index with files":      {Index: &bus.IndexSubmission{}, Files: []bus.RepositoryFile{}},
+		"a path as an artifact":    {Deliver: &bus.DeliveryRequest{Names: []string{"../a"}}},
+		"a piece past the end":     {Download: &bus.ArtifactPiece{Name: "a", PieceOf: bus.PieceOf{File: bus.RepositoryFile{Size: 1}, Number: 1}}},
 		"a piece that is too long": {Piece: &bus.Piece{PieceOf: bus.PieceOf{File: bus.RepositoryFile{Size: 1}}, Data: []byte("two")}},
 	} {
 		if r := q.Dispatch(t.Context(), naming{}, "press"); r.Error == nil || r.Error.Kind != bus.KindInvalid {

@@ -99,13 +99,10 @@ func (c *Client) download(ctx context.Context, out *outDir, missing []attest.Art
 			advanced, uploaded = time.Now(), 0
 			pauses.Reset()
 			continue
-		case d.Uploaded > uploaded:
+		case d.Uploaded != uploaded:
 			advanced, uploaded = time.Now(), d.Uploaded
 			c.Progress.transfer("a rebuilder uploads the files", d.Uploaded, sizeOf(missing))
-		case time.Since(advanced) < uploadPatience:
-		case len(d.Asked) == 0 && time.Now().Before(c.Deadline):
-			c.Progress.transfer("a rebuilder uploads the files", d.Uploaded, sizeOf(missing))
-		default:
+		case time.Since(advanced) > uploadPatience:
 			if err := c.stalled(out, d); err != nil {
 				return err
 			}
