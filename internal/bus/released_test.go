@@ -46,10 +46,10 @@ var kinds = []kind{
 	}}),
 	kindOf[bus.SignRequest]("index", "claim.files"),
 	kindOf[bus.SignReply]("index", "links", "second"), // links only under a policy of format 2, second of format 3
-	kindOf[bus.SubmitRequest]("files", "index", "piece", "claim.files"),
-	kindOf[bus.SubmitReply]("index", "missing"),
-	kindOf[bus.StatusRequest]("source", "index", "task", "list", "differences", "health", "proof"),
-	kindOf[bus.StatusReply]("task", "index", "list", "differences", "health"),
+	kindOf[bus.SubmitRequest]("files", "index", "piece", "claim.files", "deliver", "download"),
+	kindOf[bus.SubmitReply]("index", "missing", "delivery", "data"),
+	kindOf[bus.StatusRequest]("source", "index", "task", "list", "differences", "health", "proof", "requested"),
+	kindOf[bus.StatusReply]("task", "index", "list", "differences", "health", "requested"),
 	kindOf[bus.PolicyRequest](),
 	kindOf[bus.PolicyReply](),
 	kindOf[bus.ReceiptsRequest](),
@@ -58,8 +58,8 @@ var kinds = []kind{
 	kindOf[bus.WithdrawReply]("about", "about.exemption", "warning"), // a warning only for the withdrawal of a file
 	kindOf[bus.ComplainRequest](),
 	kindOf[bus.ComplainReply](),
-	kindOf[bus.ExplainRequest](),
-	kindOf[bus.ExplainReply](),
+	kindOf[bus.ExplainRequest]("offer"),
+	kindOf[bus.ExplainReply]("upload"),
 	kindOf[bus.LogRequest]("piece"),
 	kindOf[bus.LogReply]("piece"),
 }
