@@ -72,8 +72,9 @@ func Run(ctx context.Context, o Options) (_ *Result, err error) {
 		return nil, err
 	}
 	result, err := m.buildTwice(ctx, src)
-	// Some projects tell their version only when they are built.
+	// The version is in a file of the project, or only in what it builds.
 	if c, ok := errors.AsType[*packaging.Contradiction](err); ok && c.What == "version" && src.guessedVersion {
+		o.Step("HEAD has no tag, so the project's version " + c.Found + " is used")
 		if err := src.setVersion(ctx, c.Found); err != nil {
 			return nil, err
 		}
