@@ -20,7 +20,12 @@ import (
 // python runs a script of the rules with Debian's Python, if there is one: that finds Debian's packages.
 func python(t *testing.T, script string, args ...string) (string, error) {
 	t.Helper()
-	cmd := exec.CommandContext(t.Context(), "env", append([]string{"PATH=/usr/bin:" + os.Getenv("PATH"), "SOURCE_DATE_EPOCH=1700000000", "python3", "rules/" + script}, args...)...)
+	program := "/usr/bin/python3"
+	if _, err := os.Stat(program); err != nil {
+		program = "python3"
+	}
+	cmd := exec.CommandContext(t.Context(), program, append([]string{"rules/" + script}, args...)...)
+	cmd.Env = append(cmd.Environ(), "SOURCE_DATE_EPOCH=1700000000")
 	out, err := cmd.CombinedOutput()
 	return string(out), err
 }
