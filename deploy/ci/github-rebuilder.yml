@@ -1,0 +1,72 @@
+# Runs a rebuilder every hour. Copy it to .github/workflows/rebuilder.yml in a repository of the
+# operator, and set the values under env. docs/guides/ci.md explains them.
+#
+# The environment "rebuilder" has the secrets ATTESTATION_KEY and NATS_SEED. Allow it only for
+# the default branch: whoever can change this file can vote.
+name: Rebuilder
+
+on:
+  schedule:
+    - cron: "17 * * * *" # GitHub delays most runs at the full hour
+  workflow_dispatch:
+
+permissions: {}
+
+concurrency: rebuilder
+
+defaults:
+  run:
+    shell: bash
+
+env:
+  INSTALL_URL: https://downloads.example.org/reprosign_0.3.0_linux_amd64.tar.gz
+  INSTALL_SHA256: the archive's digest from SHA256SUMS
+  NATS_URL: tls://nats.example.org:4222
+  NATS_CA: .ci/reprosign/nats-ca.pem # empty for the system's certificate authorities
+  POLICY: .ci/reprosign/policy.json
+  REBUILDER: gamma
+  EVERY: 1h # as in the schedule
+  STATE: /var/lib/reprosign-once
+
+jobs:
+  rebuild:
+    runs-on: ubuntu-24.04
+    environment: rebuilder
+    timeout-minutes: 330
+    permissions:
+      contents: read
+    steps:
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+        with:
+          persist-credentials: false
+
+      - name: Install reprosign
+        working-directory: ${{ runner.temp }}
+        run: |
+          sudo apt-get -q update
+          sudo apt-get -q -y install bubblewrap uidmap xz-utils
+          curl --fail --silent --show-error --location --retry 3 --output reprosign.tar.gz "$INSTALL_URL"
+          echo "$INSTALL_SHA256  reprosign.tar.gz" | sha256sum --check --strict
+          sudo install -d -m 711 "$STATE" "$STATE/work"
+          sudo tar -xzf reprosign.tar.gz -C "$STATE" --strip-components=1
+
+      # This is a step of its own, so that the keys are not in the environment of the agent.
+      - name: Write the keys to files
+        env:
+          ATTESTATION_KEY: ${{ secrets.ATTESTATION_KEY }}
+          NATS_SEED: ${{ secrets.NATS_SEED }}
+        run: |
+          printenv ATTESTATION_KEY | sudo install -m 600 /dev/stdin "$STATE/attestation.pem"
+          printenv NATS_SEED | sudo install -m 600 /dev/stdin "$STATE/nats.seed"
+
+      # As root the agent gives each build a user of its own, which cannot read the runner's files.
+      - name: Build what is waiting
+        run: |
+          sudo "$STATE/bin/reprosign-rebuilder" once --once-every "$EVERY" --timeout 4h --drain 0s \
+            --name "$REBUILDER" --policy "$POLICY" --key "$STATE/attestation.pem" \
+            --nats-url "$NATS_URL" --nats-ca "$NATS_CA" --nats-seed "$STATE/nats.seed" \
+            --spool "$STATE/spool" --packages-dir "$STATE/packages" --sandbox-work-dir "$STATE/work" --sandbox-level bwrap
+
+      - name: Remove the keys
+        if: always()
+        run: sudo rm -f "$STATE/attestation.pem" "$STATE/nats.seed"

@@ -1,0 +1,88 @@
+# Releases a tag: submit, wait, verify, upload. Copy it to .github/workflows/release.yml, and set
+# the values under env. docs/guides/ci.md explains them.
+#
+# The environment "release" has the secrets PUBLISHER_KEY and NATS_SEED. Allow it only for the
+# tags v*, and let only maintainers push these.
+name: Release
+
+on:
+  push:
+    tags: ["v*"]
+
+permissions: {}
+
+concurrency: release-${{ github.ref }}
+
+defaults:
+  run:
+    shell: bash
+
+env:
+  INSTALL_URL: https://downloads.example.org/reprosign_0.3.0_linux_amd64.tar.gz
+  INSTALL_SHA256: the archive's digest from SHA256SUMS
+  NATS_URL: tls://nats.example.org:4222
+  NATS_CA: .ci/reprosign/nats-ca.pem # empty for the system's certificate authorities
+  POLICY: .ci/reprosign/policy.json
+  PUBLISHER: example
+  SUITE: releases
+  # To have your own build confirmed, name its artifact here, and its job in "needs".
+  CLAIM: ""
+
+jobs:
+  release:
+    runs-on: ubuntu-24.04
+    environment: release
+    timeout-minutes: 330
+    permissions:
+      contents: write # only the last step gets the token
+    steps:
+      # Versions before 6.0.2 replace a signed tag with one that has no signature.
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+        with:
+          persist-credentials: false
+          submodules: recursive
+
+      - if: env.CLAIM != ''
+        uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1
+        with:
+          name: ${{ env.CLAIM }}
+          path: ${{ runner.temp }}/claim
+
+      - name: Install reprosign
+        working-directory: ${{ runner.temp }}
+        run: |
+          curl --fail --silent --show-error --location --retry 3 --output reprosign.tar.gz "$INSTALL_URL"
+          echo "$INSTALL_SHA256  reprosign.tar.gz" | sha256sum --check --strict
+          mkdir reprosign
+          tar -xzf reprosign.tar.gz -C reprosign --strip-components=1
+          echo "$PWD/reprosign/bin" >>"$GITHUB_PATH"
+
+      # This is a step of its own, so that the keys are not in the environment of reprosign.
+      - name: Write the keys to files
+        env:
+          PUBLISHER_KEY: ${{ secrets.PUBLISHER_KEY }}
+          NATS_SEED: ${{ secrets.NATS_SEED }}
+        run: |
+          umask 077
+          mkdir "$RUNNER_TEMP/keys"
+          printenv PUBLISHER_KEY >"$RUNNER_TEMP/keys/publisher.pem"
+          printenv NATS_SEED >"$RUNNER_TEMP/keys/nats.seed"
+
+      - name: Submit and wait
+        run: |
+          reprosign submit ".@$GITHUB_REF_NAME" --commit "$GITHUB_SHA" --suite "$SUITE" ${CLAIM:+--claim "$RUNNER_TEMP/claim"} \
+            --wait --timeout 5h --out "$RUNNER_TEMP/dist" --output github \
+            --name "$PUBLISHER" --trust "$POLICY" --key "$RUNNER_TEMP/keys/publisher.pem" \
+            --nats-url "$NATS_URL" --nats-ca "$NATS_CA" --nats-seed "$RUNNER_TEMP/keys/nats.seed" --nats-patience 5m
+
+      - name: Remove the keys
+        if: always()
+        run: rm -rf "$RUNNER_TEMP/keys"
+
+      - name: Verify
+        run: reprosign verify --dir "$RUNNER_TEMP/dist" --trust "$POLICY" --suite "$SUITE" --version "$GITHUB_REF_NAME"
+
+      - name: Upload
+        env:
+          GH_TOKEN: ${{ github.token }}
+        run: gh release create --repo "$GITHUB_REPOSITORY" --verify-tag --generate-notes -- "$GITHUB_REF_NAME" "$RUNNER_TEMP"/dist/*
