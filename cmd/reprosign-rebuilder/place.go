@@ -85,7 +85,11 @@ func openSandbox(ctx context.Context, s settings, log *slog.Logger) (*sandbox.Sa
 // path: a build has another working directory, and would miss them.
 func (s settings) secrets() ([]string, error) {
 	secrets := append([]string{s.Spool}, s.Sandbox.Secrets...)
-	for _, setting := range []string{s.Key, s.NATS.Seed} {
+	files := []string{s.Key, s.NATS.Seed}
+	if s.Packages.RegistryCredentials != "" {
+		files = append(files, s.Packages.RegistryCredentials)
+	}
+	for _, setting := range files {
 		file, err := config.SecretFile(setting)
 		if err != nil {
 			return nil, err

@@ -50,11 +50,12 @@ type settings struct {
 		FileRoots []string `toml:"file_roots" help:"directories from which sources with file URLs may be read, in Debian and command recipes"`
 	} `toml:"sources"`
 	Packages struct {
-		Dir          string   `toml:"dir" help:"directory for the packages of build environments; empty disables build environments"`
-		Limit        int      `toml:"limit" help:"size limit of the stored packages in GB"`
-		Environments int      `toml:"environments" help:"how many installed build environments are kept"`
-		Listen       string   `toml:"listen" help:"address that serves the stored packages to other agents of this operator"`
-		Peers        []string `toml:"peers" help:"URLs of other agents of this operator that serve packages"`
+		Dir                 string   `toml:"dir" help:"directory for the packages of build environments; empty disables build environments"`
+		Limit               int      `toml:"limit" help:"size limit of the stored packages in GB"`
+		Environments        int      `toml:"environments" help:"how many installed build environments are kept"`
+		Listen              string   `toml:"listen" help:"address that serves the stored packages to other agents of this operator"`
+		Peers               []string `toml:"peers" help:"URLs of other agents of this operator that serve packages"`
+		RegistryCredentials string   `toml:"registry_credentials" help:"file with the credentials for container registries, as skopeo login writes it"`
 	} `toml:"packages"`
 	Diffoscope struct {
 		Program string          `toml:"program" help:"the program diffoscope, which compares files that rebuilders built differently; empty disables comparisons"`
