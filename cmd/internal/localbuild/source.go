@@ -84,8 +84,8 @@ func workingBuildFile(dir string, commit fs.FS) (data []byte, changed bool, err 
 	if err != nil {
 		return nil, false, err
 	}
-	committed, err := fs.ReadFile(commit, project.FileName)
-	return data, err != nil || !bytes.Equal(data, committed), nil
+	committed, _ := fs.ReadFile(commit, project.FileName) // the commit may have none
+	return data, !bytes.Equal(data, committed), nil
 }
 
 // setVersion tags the copy.

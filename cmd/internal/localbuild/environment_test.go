@@ -1,0 +1,42 @@
+package localbuild
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/failure"
+)
+
+func TestPackagesComeFromTheArchivesOfTheSuite(t *testing.T) {
+	want := []policy.Archive{{
+		Name: "trixie", Format: policy.IndexApt, Release: "trixie", Components: []string{"main"},
+		URLs: []string{"https://deb.example.org/debian"}, Keys: []string{strings.Repeat("AB", 20)},
+	}}
+	w := evidencetest.New(t, evidencetest.Options{Change: func(p *policy.Policy) {
+		p.Archives, p.Suites[0].Archives = want, []string{"trixie"}
+	}})
+	data, err := evidence.Trust{Policy: w.Envelope}.Encode()
+	if err != nil {
+		t.Fatal(err)
+	}
+	file := filepath.Join(t.TempDir(), "trust.json")
+	if err := os.WriteFile(file, data, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	got, err := Environment{Suite: evidencetest.Suite, Policy: file}.archives()
+	if diff := cmp.Diff(want, got); err != nil || diff != "" {
+		t.Errorf("%v (-want +got):\n%s", err, diff)
+	}
+	for _, e := range []Environment{{Suite: "other", Policy: file}, {Suite: evidencetest.Suite}, {Debian: "other"}, {Debian: "*"}} {
+		if _, err := e.archives(); failure.StatusOf(err) != failure.Usage {
+			t.Errorf("%+v: got %v, want an error of usage", e, err)
+		}
+	}
+}
