@@ -52,6 +52,7 @@ type scene struct {
 	source   string // lies about the source name if set
 	reason   string
 	older    bool // knows neither requests with the member task nor claims about some files
+	noFiles  bool // knows no requests with files
 	swapped  bool // hands back the request of another release
 }
 
@@ -142,6 +143,7 @@ func (c *coordinator) set(t testing.TB, name string) error {
 		"expired":          {release: first, state: "expired", final: true, reason: "the deadline passed"},
 		"expired-for-now":  {release: first, state: "expired", reason: "the deadline passed"},
 		"older":            {release: first, state: "expired", final: true, older: true},
+		"without-uploads":  {noFiles: true},
 		"swapped":          {release: first, state: "expired", final: true, swapped: true},
 		"withdrawn":        {release: first, state: "withdrawn", final: true, reason: "tampered\x1b[2J source"},
 		"held":             {release: first, state: "held", reason: "2 of 3 operators agree, but the suite allows no dissent"},
@@ -293,7 +295,7 @@ func (c *coordinator) Submit(_ context.Context, _ string, q bus.SubmitRequest) b
 	if err != nil {
 		return bus.SubmitReply{Error: bus.Errorf(bus.KindDenied, "%v", err)}
 	}
-	if s, _ := c.now(); s.older && q.Claim != nil && q.Claim.Files != nil {
+	if s, _ := c.now(); s.noFiles && q.Files != nil || s.older && q.Claim != nil && q.Claim.Files != nil {
 		return bus.SubmitReply{Error: bus.Errorf(bus.KindInvalid, `message is malformed: unknown object member name "files"`)}
 	}
 	if q.Claim != nil && !q.Claim.Matches(r.Claim) {

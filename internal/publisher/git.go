@@ -72,8 +72,8 @@ func (c *Client) submitGit(ctx context.Context, s Source, t gitsource.Target) (S
 	q.Recipe, r.Files = g.Recipe, uploadsOf(g.Files)
 	c.Progress.Wait("for the coordinators to store the request and its files")
 	submitted, err := c.Submit(ctx, r)
-	if bus.KindOf(err) == bus.KindConflict { // this version was requested with another commit
-		err = failure.New(failure.Refused, err)
+	if refusal, ok := errors.AsType[*bus.Error](err); ok && refusal.Kind == bus.KindConflict { // this version has another commit
+		err = failure.Newf(failure.Refused, "%s", refusal.Message)
 	}
 	return submitted, err
 }
