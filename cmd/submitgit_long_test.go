@@ -121,7 +121,7 @@ func TestLongSubmitOfATag(t *testing.T) {
 			{"", "other", failure.Usage, []string{"--source", "other"}},
 			{"", "reprosign suite add other --git", failure.Denied, []string{"--suite", "other"}},
 			{"", "are for a .dsc", failure.Usage, []string{"--build", "all"}},
-			{"packages: [mkae]", "no package is named mkae", failure.Usage, nil},
+			{"packages: [nomake]", "no package is named nomake", failure.Usage, nil},
 			{"image: example.org/builder:1", "a tag can be moved", failure.Usage, nil},
 			{"image: example.org/builder@sha256:" + digest, "image", failure.Denied, nil},
 			{input("trust.json"), "expected " + digest, failure.Usage, nil},

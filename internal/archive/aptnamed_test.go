@@ -62,12 +62,12 @@ func TestPackagesThatCannotBeInstalledAreNamed(t *testing.T) {
 	t.Parallel()
 	c := withTools(t)
 	for why, packages := range map[string][]string{
-		"for amd64: no package is named pyhton3, mkae | gmake": {"pyhton3", "gcc", "mkae | gmake"},
-		"requires make (= 4.3-1): the newest version is 4.4-1": {"make=4.3-1"},
-		`"make gcc" is not a package`:                          {"make gcc"},
-		`"make, gcc" is not a package`:                         {"make, gcc"},
-		`"make>=4" is not a package`:                           {"make>=4"},
-		`"" is not a package`:                                  {""},
+		"for amd64: no package is named pyhton3, nomake | gmake": {"pyhton3", "gcc", "nomake | gmake"},
+		"requires make (= 4.3-1): the newest version is 4.4-1":   {"make=4.3-1"},
+		`"make gcc" is not a package`:                            {"make gcc"},
+		`"make, gcc" is not a package`:                           {"make, gcc"},
+		`"make>=4" is not a package`:                             {"make>=4"},
+		`"" is not a package`:                                    {""},
 	} {
 		if _, err := archive.PackageEnvironment(t.Context(), c, packages); err == nil || !strings.Contains(err.Error(), why) {
 			t.Errorf("%q: got %v, want …%s…", packages, err, why)
