@@ -114,22 +114,22 @@ func TestLongReleasesShareADirectoryAndNoOtherFileIsReplaced(t *testing.T) {
 type tampering struct {
 	*store.Writer
 
-	piece   *atomic.Pointer[func(bus.ArtifactPiece, []byte) error]
-	tooMuch *atomic.Bool
+	piece *atomic.Pointer[func(bus.ArtifactPiece, []byte) (available bool)]
+	state *atomic.Pointer[func(*coordinator.DeliveryState)]
 }
 
 func (s tampering) ArtifactPiece(ctx context.Context, p bus.ArtifactPiece) ([]byte, error) {
 	data, err := s.Writer.ArtifactPiece(ctx, p)
-	if change := s.piece.Load(); change != nil && err == nil {
-		err = (*change)(p, data)
+	if change := s.piece.Load(); change != nil && err == nil && !(*change)(p, data) {
+		err = coordinator.ErrUnavailable
 	}
 	return data, err
 }
 
 func (s tampering) RequestArtifacts(ctx context.Context, q bus.DeliveryRequest, limit int64) (coordinator.DeliveryState, error) {
 	d, err := s.Writer.RequestArtifacts(ctx, q, limit)
-	if s.tooMuch.Load() && q.Names != nil {
-		d.Size = limit + 1
+	if change := s.state.Load(); change != nil && q.Names != nil {
+		(*change)(&d)
 	}
 	return d, err
 }
@@ -152,11 +152,11 @@ func (d *depot) startFetch(t *testing.T, release attest.Digest, dir, until strin
 
 func TestLongADownloadSurvivesFaultsOrEndsWithTheirCause(t *testing.T) {
 	t.Parallel()
-	var piece atomic.Pointer[func(bus.ArtifactPiece, []byte) error]
-	var tooMuch atomic.Bool
+	var piece atomic.Pointer[func(bus.ArtifactPiece, []byte) bool]
+	var state atomic.Pointer[func(*coordinator.DeliveryState)]
 	d := newDepot(t, houseOptions{store: func(s coordinator.Store) coordinator.Store {
 		writer, _ := s.(*store.Writer)
-		return tampering{writer, &piece, &tooMuch}
+		return tampering{writer, &piece, &state}
 	}})
 	large := output{"large", 20 << 20}
 	release := d.release(t, "1.0", large)
@@ -170,12 +170,7 @@ func TestLongADownloadSurvivesFaultsOrEndsWithTheirCause(t *testing.T) {
 	}
 	d.serveOutputs(t)
 
-	piece.Store(new(func(p bus.ArtifactPiece, _ []byte) error {
-		if p.Number > 10 {
-			return coordinator.ErrUnavailable
-		}
-		return nil
-	}))
+	piece.Store(new(func(p bus.ArtifactPiece, _ []byte) bool { return p.Number <= 10 }))
 	interrupted := d.startFetch(t, release, "dist", "downloading large")
 	orFail(t, interrupted.Process.Signal(os.Interrupt))
 	if err := interrupted.Wait(); interrupted.ProcessState.ExitCode() != failure.Interrupted {
@@ -203,10 +198,13 @@ func TestLongADownloadSurvivesFaultsOrEndsWithTheirCause(t *testing.T) {
 	orFail(t, err)
 	expect(t, string(out), "no space left on device", "make room on the disk of full", "left: .")
 
-	piece.Store(new(func(_ bus.ArtifactPiece, data []byte) error { data[0]++; return nil }))
+	piece.Store(new(func(_ bus.ArtifactPiece, data []byte) bool { data[0]++; return true }))
 	expect(t, d.get(t, failure.Failed, release, "changed"), "does not match its digest")
 	d.wantFiles(t, "changed")
-	tooMuch.Store(true)
+	var answers atomic.Int64
+	state.Store(new(func(s *coordinator.DeliveryState) { s.Stored, s.Uploaded = nil, answers.Add(1)%2*bus.MaxPiece }))
+	expect(t, d.get(t, failure.Timeout, release, "changed", "--timeout=0"), "does not advance")
+	state.Store(new(func(s *coordinator.DeliveryState) { s.Size = bus.MaxDelivery + 1 }))
 	expect(t, d.get(t, failure.Denied, release, "changed"), "the limit for downloads is 8 GiB", "put them into changed")
 }
 
@@ -224,7 +222,11 @@ func TestLongFilesThatNobodyHasEndTheDownload(t *testing.T) {
 		_, missed := agent.OfferArtifacts(t.Context(), bus.Offer{Release: release, Missing: gone.name})
 		orFail(t, errors.Join(err, offered, missed))
 	}
+	waiting := d.startFetch(t, release, "dist", "if no agent has them any more, get them from")
 	d.serveOutputs(t)
+	if waiting.Wait() == nil {
+		t.Error("the command that waited has succeeded")
+	}
 	expect(t, d.get(t, failure.Failed, release, "dist"), "no rebuilder has gone any more", "put them into dist")
 	gone.writeTo(t, filepath.Join(d.work, "dist", gone.name))
 	d.get(t, 0, release, "dist")

@@ -16,13 +16,9 @@ import (
 	"github.com/reprosign/reprosign/internal/retry"
 )
 
-const (
-	// uploadPatience is how long rebuilders may be silent before that is told as a reason to wait,
-	// or lets the deadline count: an upload that advances is not cut off.
-	uploadPatience = 2 * time.Second
-	// ownCopyAdvice is the way out when files cannot be downloaded.
-	ownCopyAdvice = "get them from a rebuilder's operator or build them yourself, put them into %s, and run the command again: it checks them and adds the rest"
-)
+// uploadPatience is how long rebuilders may be silent before that is told as a reason to wait,
+// or lets the deadline count: an upload that advances is not cut off.
+const uploadPatience = 2 * time.Second
 
 // saveFiles completes the results of verified releases with their files in o.OutDir.
 func (c *Client) saveFiles(ctx context.Context, results []WaitResult, o WaitOptions) {
@@ -99,7 +95,7 @@ func (c *Client) download(ctx context.Context, out *outDir, missing []attest.Art
 			advanced, uploaded = time.Now(), 0
 			pauses.Reset()
 			continue
-		case d.Uploaded != uploaded:
+		case d.Uploaded >= uploaded+bus.MaxPiece && d.Uploaded <= sizeOf(missing): // so no answer can postpone the deadline for ever
 			advanced, uploaded = time.Now(), d.Uploaded
 			c.Progress.transfer("a rebuilder uploads the files", d.Uploaded, sizeOf(missing))
 		case time.Since(advanced) > uploadPatience:
@@ -121,10 +117,10 @@ func (c *Client) stalled(out *outDir, d bus.Delivery) error {
 		reason = fmt.Sprintf("no agent of %s uploads the files; one that built them must run, and have this version or a newer one", strings.Join(d.Asked, ", "))
 	}
 	if time.Now().Before(c.Deadline) {
-		c.Progress.send(Waiting, out.report.Release.String(), reason)
+		c.Progress.send(Waiting, out.report.Release.String(), reason+"; if no agent has them any more, "+out.ownCopyAdvice())
 		return nil
 	}
-	return failure.Advise(Pendingf("%s", reason), "if no agent has the files any more, "+ownCopyAdvice, out.path)
+	return failure.Advise(Pendingf("%s", reason), "if no agent has the files any more, %s", out.ownCopyAdvice())
 }
 
 // downloadStored returns the artifacts that are still missing afterwards.
@@ -166,12 +162,21 @@ func (c *Client) requestArtifacts(ctx context.Context, out *outDir, artifacts []
 	case bus.KindConflict:
 		err = failure.Advise(failure.New(failure.Refused, err), "do not publish its files; reprosign status %v says why", q.Release)
 	case bus.KindInvalid:
-		err = failure.Advise(fmt.Errorf("the coordinators are too old to deliver files: %w", err), "ask their operator to upgrade them; or "+ownCopyAdvice, out.path)
+		err = failure.Advise(fmt.Errorf("the coordinators are too old to deliver files: %w", err), "ask their operator to upgrade them; or %s", out.ownCopyAdvice())
 	case bus.KindNotFound, bus.KindDenied:
-		err = failure.Advise(err, "the files cannot be downloaded; "+ownCopyAdvice, out.path)
+		err = failure.Advise(err, "the files cannot be downloaded; %s", out.ownCopyAdvice())
 	default:
 	}
 	return d, err
+}
+
+// ownCopyAdvice is the way out when files cannot be downloaded.
+func (o *outDir) ownCopyAdvice() string {
+	get := "get them from a rebuilder's operator or build them yourself"
+	if _, ok := o.report.Request.Recipe.Git(); ok {
+		get = "build the same tag with reprosign build --out"
+	}
+	return fmt.Sprintf("%s, put them into %s, and run this command again: it checks them and adds the rest", get, o.path)
 }
 
 // copyFrom takes an artifact from one of some local files, whatever its name is there.
