@@ -115,7 +115,7 @@ func (s *scheduled) sql(t *testing.T, query string, result ...any) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer db.Close(t.Context())
+	defer func() { _ = db.Close(t.Context()) }()
 	if len(result) == 0 {
 		_, err = db.Exec(t.Context(), query)
 	} else {
@@ -148,6 +148,7 @@ type onceRun struct {
 	patience time.Duration
 	key      attest.SigningKey
 	log      *slog.Logger
+	offers   error // the answer to offers of outputs
 	taken    func(*bus.TaskMessage)
 	publish  func(send func() error) error
 	deposit  func(d bus.Deposit, ask func() (bus.Deposited, error)) (bus.Deposited, error)
@@ -186,6 +187,13 @@ func (r *onceRun) TakeTask(ctx context.Context, name string) (*bus.TaskMessage, 
 		r.taken(m)
 	}
 	return m, err
+}
+
+func (r *onceRun) Explain(ctx context.Context, name string, q bus.ExplainRequest) (bus.ExplainReply, error) {
+	if q.Offer != nil && r.offers != nil {
+		return bus.ExplainReply{}, r.offers
+	}
+	return r.Conn.Explain(ctx, name, q)
 }
 
 // Status does not wait: the releases of these tests get no other votes.
@@ -479,7 +487,7 @@ func TestLongOnceReportsAFaultOnceAndKeepsTheReleaseOpen(t *testing.T) {
 	s.wantStatements(t, 3)
 }
 
-func TestLongOnceUploadsTheLogOfAFailedBuild(t *testing.T) {
+func TestLongOnceUploadsTheLogOfAFailedBuildEvenIfOutputsAreRefused(t *testing.T) {
 	t.Parallel()
 	s := newScheduled(t, houseOptions{rebuilders: 3, threshold: 3})
 	release := s.open(t, "1.0")
@@ -487,12 +495,16 @@ func TestLongOnceUploadsTheLogOfAFailedBuild(t *testing.T) {
 		fmt.Fprintln(log, "hello.c:1: syntax error")
 		return &backend.Failure{Outcome: attest.BuildFailed, Err: errors.New("exit status 1")}
 	}
-	s.run(t, func(r *onceRun) {
+	r := s.run(t, func(r *onceRun) {
+		r.offers = errors.New("no outputs today")
 		r.publish = func(send func() error) error {
 			defer s.awaitState(t, release, coordinator.Conflict) // under load this takes longer than a run waits
 			return send()
 		}
-	}).want(t, rebuilder.Summary{Answered: 1}, "build-failed in this run")
+	})
+	if !errors.Is(r.err, r.offers) || !strings.Contains(r.output, "build-failed in this run") {
+		t.Errorf("run ended with %v and %q", r.err, r.output)
+	}
 	var log []byte
 	if s.sql(t, `SELECT data FROM reprosign.build_pieces`, &log); !bytes.Contains(log, []byte("syntax error")) {
 		t.Errorf("uploaded log: %q", log)

@@ -41,7 +41,7 @@ func sealDeposit(key attest.SigningKey, release attest.Digest, v bus.EncodedVote
 	if err != nil {
 		return nil, fmt.Errorf("encrypting the statement: %w", err)
 	}
-	return aead.Seal(nil, nil, v.Data(), nil), nil
+	return aead.Seal(nil, nil, v.Data(), nil), nil //nolint:gosec // this cipher chooses a random nonce itself
 }
 
 // errForeignDeposit is why a rebuilder cannot answer a release: a statement may be out already.

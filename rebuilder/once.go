@@ -82,13 +82,13 @@ func (a *Agent) Once(ctx context.Context, o OnceOptions) (Summary, error) {
 	if err := r.prepare(ctx, o.Every); err != nil {
 		return Summary{}, err
 	}
-	// A new spool starts at the newest entry, which must be before the decisions on its votes.
 	defer a.showCheckpoint(ctx)()
+	// A new spool starts at the newest entry, which must be before the decisions on its votes.
 	log, logErr := a.resume(ctx)
 	if err := r.work(ctx); err != nil {
 		return r.summary, err
 	}
-	err := r.uploadWanted(ctx)
+	err := errors.Join(r.handOver(ctx), r.uploadWanted(ctx))
 	if logErr == nil {
 		logErr = r.checkDecisions(ctx, log)
 	}
@@ -180,10 +180,10 @@ func (r *run) beside(ctx context.Context) (stop func()) {
 	}
 }
 
-// uploadWanted uploads the files of builds that the coordinators ask for.
+// uploadWanted uploads the logs and differing outputs that the coordinators ask for.
 func (r *run) uploadWanted(ctx context.Context) error {
-	if err := r.handOver(ctx); err != nil || r.Explainer == nil {
-		return err
+	if r.Explainer == nil {
+		return nil
 	}
 	until := time.Now().Add(embargoWait)
 	for _, release := range r.built {

@@ -91,7 +91,7 @@ func (o *operator) connectPatiently(ctx context.Context, s program.Bus) (*bus.Co
 		Patience: c.Patience,
 		Waiting: func(reason string) {
 			if _, before := told.LoadOrStore(reason, true); !before {
-				c.Log.Warn("waiting for the bus or the coordinator", slog.String("reason", reason), slog.Duration("limit", c.Patience))
+				c.Log.WarnContext(ctx, "waiting for the bus or the coordinator", slog.String("reason", reason), slog.Duration("limit", c.Patience))
 			}
 		},
 	})
