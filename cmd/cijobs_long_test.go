@@ -16,6 +16,7 @@ import (
 	"runtime"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/goccy/go-yaml"
@@ -121,11 +122,31 @@ func (c *ciService) serve(t *testing.T) {
 	answer := func(text string) http.HandlerFunc {
 		return func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, text) }
 	}
-	const release = `{"url": "https://api.github.com/release", "upload_url": "https://uploads.github.com/assets{?name,label}"}`
+	const release = `{"url": "https://api.github.com/release", "upload_url": "https://uploads.github.com/assets{?name,label}",
+		"assets": [{"name": "hello-1.0.txt", "url": "https://api.github.com/asset"}]}`
+	var created atomic.Bool
 	mux := http.NewServeMux()
 	mux.Handle("GET /reprosign.tar.gz", http.FileServer(http.Dir(c.home)))
-	mux.Handle("POST /graphql", answer(`{"data": {"repository": {"ref": {"id": "tag"}}}}`))
-	mux.Handle("POST /repos/example/hello/releases", answer(release))
+	mux.HandleFunc("POST /graphql", func(w http.ResponseWriter, r *http.Request) {
+		if query, _ := io.ReadAll(r.Body); strings.Contains(string(query), "ref(") {
+			fmt.Fprint(w, `{"data": {"repository": {"ref": {"id": "tag"}}}}`)
+			return
+		}
+		fmt.Fprint(w, `{"data": {"repository": {}}}`) // there is no draft
+	})
+	mux.HandleFunc("POST /repos/example/hello/releases", func(w http.ResponseWriter, _ *http.Request) {
+		if created.Swap(true) {
+			w.WriteHeader(http.StatusUnprocessableEntity)
+		}
+		fmt.Fprint(w, release)
+	})
+	mux.HandleFunc("GET /repos/example/hello/releases/tags/v1.0", func(w http.ResponseWriter, _ *http.Request) {
+		if !created.Load() {
+			w.WriteHeader(http.StatusNotFound)
+		}
+		fmt.Fprint(w, release)
+	})
+	mux.Handle("DELETE /asset", answer(""))
 	mux.Handle("PATCH /release", answer(release))
 	mux.HandleFunc("POST /assets", func(w http.ResponseWriter, r *http.Request) {
 		store(w, r, "github", r.URL.Query().Get("name"), strings.TrimPrefix(r.Header.Get("Authorization"), "token "))
@@ -394,6 +415,8 @@ git -C hello rev-parse HEAD`, "VERSION", version)))
 
 	first, firstCommit := tag("1.0")
 	released("github", "1.0", c.github(t, "github-release.yml", first, firstCommit, nil), onGitHub)
+	logs += c.run(t, c.github(t, "github-release.yml", first, firstCommit, nil)) // again, and the release exists
+	expect(t, c.run(t, "ls uploads/github && rm -r uploads/github"), "hello-1.0.txt\n", "hello-1.0.txt.asc")
 	ref, commit := tag("1.1")
 	refused(c.github(t, "github-release.yml", ref, firstCommit, nil), firstCommit) // the tag was moved after the run began
 	refused(c.gitlab(t, "gitlab-release.yml", ref, commit, map[string]string{"INSTALL_SHA256": strings.Repeat("0", 64)}), "did NOT match")

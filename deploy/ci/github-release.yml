@@ -85,4 +85,11 @@ jobs:
       - name: Upload
         env:
           GH_TOKEN: ${{ github.token }}
-        run: gh release create --repo "$GITHUB_REPOSITORY" --verify-tag --generate-notes -- "$GITHUB_REF_NAME" "$RUNNER_TEMP"/dist/*
+        run: |
+          export GH_REPO=$GITHUB_REPOSITORY
+          # The release exists if it was made on the web site, or by an earlier run. A draft stays a draft.
+          if gh release view --json id -- "$GITHUB_REF_NAME" >/dev/null; then
+            gh release upload --clobber -- "$GITHUB_REF_NAME" "$RUNNER_TEMP"/dist/*
+          else
+            gh release create --verify-tag --generate-notes -- "$GITHUB_REF_NAME" "$RUNNER_TEMP"/dist/*
+          fi
