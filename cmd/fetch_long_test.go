@@ -134,10 +134,10 @@ func (s tampering) RequestArtifacts(ctx context.Context, q bus.DeliveryRequest, 
 	return d, err
 }
 
-// startFetch starts the command, and returns when it has said something.
-func (d *depot) startFetch(t *testing.T, release attest.Digest, dir, until string) *exec.Cmd {
+// startFetch starts a download into dist, and returns when it has said something.
+func (d *depot) startFetch(t *testing.T, release attest.Digest, until string) *exec.Cmd {
 	t.Helper()
-	c := d.command(t, "fetch", release.String(), "--out", dir, "--timeout=2m")
+	c := d.command(t, "fetch", release.String(), "--out", "dist", "--timeout=2m")
 	stderr, err := c.StderrPipe()
 	orFail(t, err)
 	orFail(t, c.Start())
@@ -171,18 +171,18 @@ func TestLongADownloadSurvivesFaultsOrEndsWithTheirCause(t *testing.T) {
 	d.serveOutputs(t)
 
 	piece.Store(new(func(p bus.ArtifactPiece, _ []byte) bool { return p.Number <= 10 }))
-	interrupted := d.startFetch(t, release, "dist", "downloading large")
+	interrupted := d.startFetch(t, release, "downloading large")
 	orFail(t, interrupted.Process.Signal(os.Interrupt))
 	if err := interrupted.Wait(); interrupted.ProcessState.ExitCode() != failure.Interrupted {
 		t.Errorf("after Ctrl-C: %v", err)
 	}
 	d.wantFiles(t, "dist")
-	killed := d.startFetch(t, release, "dist", "downloading large")
+	killed := d.startFetch(t, release, "downloading large")
 	orFail(t, killed.Process.Kill())
 	_ = killed.Wait()
 	d.run(t, failure.Unverified, "verify", "--dir", "dist")
 
-	lasting := d.startFetch(t, release, "dist", "downloading large")
+	lasting := d.startFetch(t, release, "downloading large")
 	d.restartNATS(t, &d.Policy)
 	piece.Store(nil)
 	orFail(t, lasting.Wait())
@@ -222,7 +222,7 @@ func TestLongFilesThatNobodyHasEndTheDownload(t *testing.T) {
 		_, missed := agent.OfferArtifacts(t.Context(), bus.Offer{Release: release, Missing: gone.name})
 		orFail(t, errors.Join(err, offered, missed))
 	}
-	waiting := d.startFetch(t, release, "dist", "if no agent has them any more, get them from")
+	waiting := d.startFetch(t, release, "if no agent has them any more, get them from")
 	d.serveOutputs(t)
 	if waiting.Wait() == nil {
 		t.Error("the command that waited has succeeded")
