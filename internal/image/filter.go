@@ -160,7 +160,7 @@ func (f *filter) whiteout(name string) error {
 	}
 	if target = path.Join(path.Dir(name), target); f.written[target] { // the library would remove this layer's files too
 		if info, err := f.lstat(target); err != nil || !info.IsDir() {
-			return nil //nolint:nilerr // either way, nothing of a lower layer is left there
+			return nil // either way, nothing of a lower layer is left there
 		}
 		name = path.Join(target, archive.WhiteoutOpaqueDir)
 	} else {

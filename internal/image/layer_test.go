@@ -72,7 +72,7 @@ func list(t *testing.T, dir string) (lines []string) {
 		}
 		var content []byte
 		if d.Type().IsRegular() {
-			content, err = os.ReadFile(name)
+			content, err = os.ReadFile(name) //nolint:gosec // nothing else changes the directory
 		}
 		target, _ := os.Readlink(name)
 		lines = append(lines, strings.TrimSpace(fmt.Sprintf("%s %v %s%s", name[len(dir)+1:], info.Mode(), content, target)))
@@ -245,6 +245,7 @@ func TestAnInterruptionIsNoFaultOfTheImageOrTheRegistry(t *testing.T) {
 		t.Fatal(err)
 	}
 	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
 	c := newClient()
 	c.Log = writer(cancel)
 	if _, err := c.Unpack(ctx, ref, t.TempDir()); !errors.Is(err, context.Canceled) {

@@ -93,7 +93,7 @@ func (b *Sandbox) PrepareImage(ctx context.Context, dir string) error {
 		if err != nil || !d.IsDir() {
 			return err
 		}
-		return os.Chtimes(name, imageTime, imageTime)
+		return os.Chtimes(name, imageTime, imageTime) //nolint:gosec // no link is followed, and nothing else changes the directory
 	})
 	if err != nil || b.level == attest.IsolationBwrap {
 		return err
