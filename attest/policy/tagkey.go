@@ -89,6 +89,6 @@ func sshBlob(key string) (blob []byte, ok bool) {
 	if err != nil || checkWord(kind) != nil || base64.StdEncoding.EncodeToString(blob) != text {
 		return nil, false
 	}
-	head := append(binary.BigEndian.AppendUint32(nil, uint32(len(kind))), kind...) //nolint:gosec // checkWord bounds the length
+	head := append(binary.BigEndian.AppendUint32(nil, uint32(len(kind))), kind...)
 	return blob, bytes.HasPrefix(blob, head)
 }
