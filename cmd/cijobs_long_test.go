@@ -71,6 +71,10 @@ func newCIService(t *testing.T) *ciService {
 reprosign --config reprosign/config.toml suite add releases --git --tag-key maintainer.pub --key reprosign/private/admin/example.pem`)
 	c.interrupt(t)
 	c.start(t, withoutRebuilder)
+	c.ready(t)
+	// Only a suite without archives lets a signed tag be built without an environment.
+	c.run(t, `EDITOR="sed -i '/^  *archives:/,/:/{/archives:/d;/^ *- [^:]*$/d}'" \
+reprosign --config reprosign/config.toml policy edit --key reprosign/private/admin/example.pem`)
 
 	var publisher, agent struct {
 		Name, Key string

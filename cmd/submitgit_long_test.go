@@ -134,10 +134,14 @@ func TestLongSubmitOfATag(t *testing.T) {
 		stranger := gitsourcetest.NewSSHKey(t)
 		r.SignTag("v1.0", stranger)
 		u.submit(t, failure.Denied, stranger.Fingerprint, r.Target("v1.0"))
+		r.SignTag("v1.0", u.key)
+		r.SignTag("sdk/v1.0", u.key)
+		u.submit(t, failure.Denied, "leave out --no-environment", r.Target("v1.0"), "--no-environment")
+		u.submit(t, failure.Denied, "leave out --version", r.Target("v1.0"), "--version", "1.0.0")
+		u.submit(t, failure.Denied, "another source", r.Target("sdk/v1.0"))
 		if all, err := u.publisher.ListReleases(t.Context(), bus.ListRequest{}); err != nil || len(all) > 0 {
 			t.Errorf("releases: %v, %v", all, err)
 		}
-		r.SignTag("v1.0", u.key)
 		u.submit(t, failure.OK, "the tag is signed by SSH key "+u.key.Fingerprint, r.Target("v1.0"), "--arch", "all")
 	})
 

@@ -1,6 +1,7 @@
 package project
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -9,7 +10,13 @@ import (
 	"strings"
 )
 
+// maxPattern bounds an entry of outputs, in bytes, and so the time to match one name.
+const maxPattern = 1024
+
 func checkPattern(pattern string) error {
+	if len(pattern) > maxPattern {
+		return fmt.Errorf("a pattern has %d bytes, at most %d allowed", len(pattern), maxPattern)
+	}
 	if _, err := path.Match(pattern, ""); err != nil {
 		return fmt.Errorf("%.100q: %w", pattern, err)
 	}
@@ -27,8 +34,18 @@ func (p *Project) HasOutputs() bool { return p.outputs != nil }
 
 // FindOutputs returns the paths in the built checkout that the build file's outputs match, sorted.
 // Each is a regular file, or a link to one, and their last elements differ. built must refuse
-// links that leave it, as that of an [os.Root] does. Every error is the fault of the source.
-func (p *Project) FindOutputs(built fs.FS, name, version string) ([]string, error) {
+// links that leave it, as that of an [os.Root] does. Apart from that of ctx, every error is the
+// fault of the source.
+func (p *Project) FindOutputs(ctx context.Context, built fs.FS, name, version string) ([]string, error) {
+	metered := &meter{ctx: ctx, tree: built}
+	found, err := p.findOutputs(metered, name, version)
+	if metered.err != nil {
+		return nil, fmt.Errorf("matching the outputs of %s: %w", FileName, metered.err)
+	}
+	return found, err
+}
+
+func (p *Project) findOutputs(built fs.FS, name, version string) ([]string, error) {
 	variables := strings.NewReplacer("$REPROSIGN_NAME", name, "${REPROSIGN_NAME}", name, "$REPROSIGN_VERSION", version, "${REPROSIGN_VERSION}", version)
 	paths := map[string]string{} // by file name
 	var found []string

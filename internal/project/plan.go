@@ -55,9 +55,9 @@ type Plan struct {
 // NewPlan makes the request for a source, and refuses what the agents would refuse in its tree. It
 // downloads each input to check its digest and learn its size. Errors have a [failure] status.
 func NewPlan(ctx context.Context, src *gitsource.Source, o Options) (*Plan, error) {
-	p, err := Read(src)
+	p, err := Read(ctx, src)
 	if err != nil {
-		return nil, failure.New(failure.Usage, err)
+		return nil, cmp.Or(context.Cause(ctx), failure.New(failure.Usage, err))
 	}
 	plan := &Plan{
 		Source:       cmp.Or(o.Source, p.name, p.likelyName, src.Name),

@@ -2,6 +2,7 @@ package project
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -41,9 +42,18 @@ type Project struct {
 	requirements []requirement
 }
 
-// Read reads the build file and the project's own metadata. Apart from errors of tree, every error
-// is the fault of the source, and names the file and the cause.
-func Read(tree fs.FS) (*Project, error) {
+// Read reads the build file and the project's own metadata. Apart from errors of ctx and tree,
+// every error is the fault of the source, and names the file and the cause.
+func Read(ctx context.Context, tree fs.FS) (*Project, error) {
+	metered := &meter{ctx: ctx, tree: tree}
+	p, err := read(metered)
+	if metered.err != nil {
+		return nil, fmt.Errorf("finding out how the tree is built: %w", metered.err)
+	}
+	return p, err
+}
+
+func read(tree fs.FS) (*Project, error) {
 	f, err := readBuildFile(tree)
 	if err != nil {
 		return nil, err
@@ -130,11 +140,11 @@ func (p *Project) addGo(tree fs.FS, f buildFile) error {
 	if f.golang == nil && f.command != "" && f.image != "" {
 		return nil // the command uses the image's own tools
 	}
-	read := gomodules.Read
+	readModule := gomodules.Read
 	if f.command != "" {
-		read = gomodules.ReadRequirements
+		readModule = gomodules.ReadRequirements
 	}
-	m, err := read(tree, f.goOptions)
+	m, err := readModule(tree, f.goOptions)
 	if err != nil {
 		return err
 	}
@@ -184,9 +194,6 @@ func (p *Project) CheckRecipe(parameters map[string]string, inputs []attest.Sour
 	for _, s := range inputs {
 		if !slices.ContainsFunc(p.Inputs, func(in Input) bool { return in.is(s) }) {
 			return fmt.Errorf("the request has the input %s, which %s does not name", s.Name, FileName)
-		}
-		if s.Size > MaxInput {
-			return fmt.Errorf("the input %s has %d bytes, at most %d allowed", s.Name, s.Size, int64(MaxInput))
 		}
 	}
 	switch toolchain := parameters[ParamGo]; {

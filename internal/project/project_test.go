@@ -1,6 +1,7 @@
 package project_test
 
 import (
+	"context"
 	"errors"
 	"slices"
 	"strings"
@@ -20,7 +21,7 @@ func read(content files) (*project.Project, error) {
 	for name, text := range content {
 		tree[name] = &fstest.MapFile{Data: []byte(text)}
 	}
-	return project.Read(tree)
+	return project.Read(context.Background(), tree)
 }
 
 func mustRead(t *testing.T, content files) *project.Project {

@@ -51,7 +51,7 @@ func (c *Client) submitGit(ctx context.Context, s Source, t gitsource.Target) (S
 	r := Request{Statement: s.Statement}
 	q := &r.Statement
 	q.Source, q.Version, q.Architecture, q.Recipe = g.Source, g.Version, g.Architecture, g.Recipe
-	if err := c.admitGit(*q, suite, g); err != nil {
+	if err := c.admitGit(*q, suite, g, s.NoEnvironment); err != nil {
 		return Submitted{}, err
 	}
 	if err := c.complete(&r, s); err != nil {
@@ -115,7 +115,7 @@ func (w waitingLines) Write(text []byte) (int, error) {
 }
 
 // admitGit says what will be built, and refuses it if the policy does.
-func (c *Client) admitGit(q attest.Request, suite *policy.Suite, g *recipe.Git) error {
+func (c *Client) admitGit(q attest.Request, suite *policy.Suite, g *recipe.Git, noEnvironment bool) error {
 	source := g.Checked
 	c.Progress.Hintf("repository %s, tag %s, commit %s", source.Repository, source.Tag, source.Commit)
 	if source.Dirty {
@@ -131,6 +131,10 @@ func (c *Client) admitGit(q attest.Request, suite *policy.Suite, g *recipe.Git) 
 				"sign the tag (git tag --sign) with %s; the admins can add another key to the policy", anyOf(keys))
 		}
 		c.Progress.Hintf("the tag is signed by %v", key)
+		chosen := project.Choices{Source: q.Source, Version: q.Version, Tag: source.Tag, OnHosts: noEnvironment && g.Image == ""}
+		if err := project.CheckSignedRelease(chosen, c.Policy.SuiteArchives(suite)); err != nil {
+			return failure.Newf(failure.Denied, "suite %s has tag keys for %s: %w", suite.Name, q.Source, err)
+		}
 	}
 	c.Progress.Hintf("%s %s: rebuilders for %s build %s", q.Source, q.Version, q.Architecture, g.Builds)
 	return checkUploadSize(source.Packs)

@@ -1,12 +1,14 @@
 package backend
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"time"
 
@@ -69,18 +71,64 @@ func (git) Check(job Job) error {
 	if err := checkParameters(p, gitParameters); err != nil {
 		return err
 	}
+	_, listed := environmentOf(job.Recipe.Sources)
 	if image := p["image"]; image != "" {
 		if err := policy.CheckImage(image); err != nil {
 			return refuse("%w", err)
 		}
-		if _, listed := environmentOf(job.Recipe.Sources); listed {
+		if listed {
 			return refuse("it has both an image and a list of packages")
 		}
 	}
-	if !slices.ContainsFunc(job.Recipe.Sources, func(s attest.Source) bool { return s.Name == gitsource.PackName(p["commit"]) }) {
-		return refuse("no source is named %s", gitsource.PackName(p["commit"]))
+	if err := checkGitSources(job.Recipe.Sources, p["commit"]); err != nil {
+		return err
 	}
-	return refuseSource(gitsource.CheckVersion(p["tag"], job.Version))
+	if err := gitsource.CheckVersion(p["tag"], job.Version); err != nil {
+		return refuseSource(err)
+	}
+	if len(job.TagKeys) > 0 {
+		chosen := project.Choices{Source: job.Source, Version: job.Version, Tag: p["tag"], OnHosts: !hasRoot(job.Recipe)}
+		if err := project.CheckSignedRelease(chosen, job.Archives); err != nil {
+			return &Failure{Outcome: attest.BuildFailed, Err: err}
+		}
+	}
+	if listed {
+		return nil // the list has an architecture, which fetchList checks
+	}
+	return checkMachine(job.Architecture)
+}
+
+// checkGitSources refuses sources that are not worth their download. Packs are read before the tree can vouch for
+// anything, so they come only from the coordinators.
+func checkGitSources(sources []attest.Source, commit string) error {
+	if !slices.ContainsFunc(sources, func(s attest.Source) bool { return s.Name == gitsource.PackName(commit) }) {
+		return refuse("no source is named %s", gitsource.PackName(commit))
+	}
+	left := int64(gitsource.MaxBytes)
+	for _, s := range sources {
+		switch {
+		case s.Size > project.MaxInput:
+			return refuse("%s has %d bytes, at most %d allowed", s.Name, s.Size, int64(project.MaxInput))
+		case !gitsource.IsPackName(s.Name):
+		case len(s.URLs) > 0:
+			return refuse("the pack %s has a URL, but must be uploaded with the request", s.Name)
+		case s.Size > left:
+			return refuse("the packs have more than %d bytes", int64(gitsource.MaxBytes))
+		default:
+			left -= s.Size
+		}
+	}
+	return nil
+}
+
+// checkMachine returns a fault unless the programs of this host, and so of its images, are of the architecture.
+func checkMachine(architecture string) error {
+	wanted, machine := packaging.Architecture(architecture), packaging.Architecture(runtime.GOARCH)
+	if wanted == packaging.Independent || wanted == machine || cmp.Or(goArchitectures[wanted], otherArchitectures[wanted]) == runtime.GOARCH {
+		return nil
+	}
+	return Fault(attest.CauseConfiguration, "run this agent on a machine of that architecture, or have it removed from the agent's architectures in the policy",
+		fmt.Errorf("the release is for architecture %s, and this machine is %s", architecture, machine))
 }
 
 // Toolchain names nothing: the recipe pins Go, and the digest of the host's packages stands for the rest.
@@ -106,7 +154,7 @@ func (g git) Fetch(ctx context.Context, job Job, site *Site) (Inputs, error) {
 		return nil, err
 	}
 	defer tree.Close()
-	p, err := readProject(job, tree, further)
+	p, err := readProject(ctx, job, tree, further)
 	if err != nil {
 		return nil, err
 	}
@@ -168,8 +216,11 @@ func refuseSource(err error) error {
 }
 
 // readProject reads how the tree is built, and refuses a job that says otherwise.
-func readProject(job Job, tree fs.FS, inputs []attest.Source) (*project.Project, error) {
-	p, err := project.Read(tree)
+func readProject(ctx context.Context, job Job, tree fs.FS, inputs []attest.Source) (*project.Project, error) {
+	p, err := project.Read(ctx, tree)
+	if ctx.Err() != nil {
+		return nil, context.Cause(ctx)
+	}
 	if err == nil {
 		err = p.CheckRelease(job.Source, job.Version)
 	}

@@ -1,23 +1,20 @@
 package backend_test
 
 import (
-	"archive/tar"
-	"compress/gzip"
 	"context"
-	"errors"
-	"fmt"
 	"io"
 	"maps"
 	"net/http"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/gitsource"
 	"github.com/reprosign/reprosign/internal/gitsource/gitsourcetest"
@@ -39,7 +36,7 @@ func planOf(t *testing.T, r *gitsourcetest.Repository, tag string, o project.Opt
 		t.Fatal(err)
 	}
 	defer src.Close()
-	o.Architecture = "amd64"
+	o.Architecture = runtime.GOARCH
 	plan, err := project.NewPlan(t.Context(), src, o)
 	if err != nil {
 		t.Fatal(err)
@@ -71,61 +68,11 @@ func (g tagged) backend() backend.Backend {
 	}}})
 }
 
-// members lists a compressed tar archive.
-func members(t *testing.T, path string) []*tar.Header {
-	t.Helper()
-	f, err := os.Open(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer f.Close()
-	z, err := gzip.NewReader(f)
-	if err != nil {
-		t.Fatal(err)
-	}
-	var all []*tar.Header
-	for r := tar.NewReader(z); ; {
-		h, err := r.Next()
-		if errors.Is(err, io.EOF) {
-			return all
-		}
-		if err != nil {
-			t.Fatal(err)
-		}
-		all = append(all, h)
-	}
-}
-
 // wantRefusal checks that a report is final, and tells the publisher the cause.
 func wantRefusal(t *testing.T, report backend.Report, cause string) {
 	t.Helper()
 	if report.Outcome != attest.BuildFailed || !strings.Contains(report.Environment[attest.EnvironmentFound], cause) {
 		t.Errorf("%s: %v, stated as %q; want build-failed because of …%s…", report.Outcome, report.Err, report.Environment[attest.EnvironmentFound], cause)
-	}
-}
-
-func TestEveryRepositoryGivesASourceTarball(t *testing.T) {
-	t.Parallel()
-	r := gitsourcetest.New(t, map[string]string{
-		"run": "#!/bin/sh\n", "secret": "", "PKG-INFO": "Name: other\nVersion: 0\n", ".gitattributes": "secret export-ignore\nskipped export-ignore\n",
-	})
-	lib := gitsourcetest.New(t, map[string]string{"lib.c": ""})
-	r.Submodule("lib", lib)
-	r.Submodule("skipped", lib)
-	r.Tag("v1.2")
-	g, s := planOf(t, r, "v1.2", project.Options{Source: "hello"}), newSite(t)
-	if report := s.built(g.backend(), g.job()); len(report.Artifacts) != 1 || report.Artifacts[0].Kind != "file" {
-		t.Errorf("built %v", report.Artifacts)
-	}
-	var got []string
-	for _, h := range members(t, filepath.Join(s.keep, "hello-1.2.tar.gz")) {
-		got = append(got, fmt.Sprintf("%o %s", h.Mode, strings.TrimPrefix(h.Name, "hello-1.2")))
-		if when := r.Git("log", "-1", "--format=%ct"); strconv.FormatInt(h.ModTime.Unix(), 10) != when || h.Uid != 0 || h.Uname != "" {
-			t.Errorf("%+v, want the time %s and no owner", h, when)
-		}
-	}
-	if want := []string{"755 /", "644 /.gitattributes", "644 /.gitmodules", "755 /lib/", "644 /lib/lib.c", "755 /run"}; !slices.Equal(got, want) {
-		t.Errorf("got %q, want %q", got, want)
 	}
 }
 
@@ -161,6 +108,7 @@ func TestThePublisherCannotDepartFromTheTree(t *testing.T) {
 	t.Parallel()
 	_, g := withInput(t)
 	at := slices.IndexFunc(g.plan.Recipe.Sources, func(s attest.Source) bool { return s.Name == "data.bin" })
+	pack, keys := 1-at, make([]policy.TagKey, 1)
 	for cause, change := range map[string]func(*backend.Job){
 		"source hello":                        func(j *backend.Job) { j.Source = "other" },
 		"1.3":                                 func(j *backend.Job) { j.Version = "1.3" },
@@ -175,58 +123,19 @@ func TestThePublisherCannotDepartFromTheTree(t *testing.T) {
 		"has the input more": func(j *backend.Job) {
 			j.Recipe.Sources = append(j.Recipe.Sources, attest.Source{Name: "more", SHA256: attest.SHA256(nil)})
 		},
-		"is reserved": func(j *backend.Job) {
-			j.CheckFileName = func(_, file string) error { return errors.New(file + " is reserved") }
+		"has a URL":       func(j *backend.Job) { j.Recipe.Sources[pack].URLs = j.Recipe.Sources[at].URLs },
+		"data.bin has 42": func(j *backend.Job) { j.Recipe.Sources[at].Size = project.MaxInput + 1 },
+		"the packs have more than": func(j *backend.Job) {
+			more := attest.Source{Name: gitsource.PackName(strings.Repeat("f", 40)), SHA256: attest.SHA256(nil), Size: gitsource.MaxBytes}
+			j.Recipe.Sources = append(j.Recipe.Sources, more)
 		},
+		"another source":     func(j *backend.Job) { j.TagKeys, j.Recipe.Parameters["tag"] = keys, "sdk/v1.2" },
+		"spells the version": func(j *backend.Job) { j.TagKeys, j.Version = keys, "1.2.0" },
+		"with the packages":  func(j *backend.Job) { j.TagKeys, j.Archives = keys, []policy.Archive{{Format: policy.IndexApt}} },
 	} {
 		job := g.job()
 		change(&job)
 		wantRefusal(t, newSite(t).run(g.backend(), job), cause)
-	}
-}
-
-func TestATagMustBeSignedByAKeyOfThePolicy(t *testing.T) {
-	t.Parallel()
-	maintainer, stranger := gitsourcetest.NewSSHKey(t), gitsourcetest.NewSSHKey(t)
-	keys, err := gitsource.ReadKeys(maintainer.Public)
-	if err != nil {
-		t.Fatal(err)
-	}
-	r := gitsourcetest.New(t, map[string]string{"README": ""})
-	r.SignTag("v1", maintainer)
-	r.SignTag("v2", stranger)
-	r.Tag("v3")
-	for tag, cause := range map[string]string{"v1": "", "v2": stranger.Fingerprint, "v3": "not signed"} {
-		g := planOf(t, r, tag, project.Options{Source: "hello"})
-		job := g.job()
-		job.TagKeys = keys
-		if cause == "" {
-			newSite(t).built(g.backend(), job)
-		} else {
-			wantRefusal(t, newSite(t).run(g.backend(), job), cause)
-		}
-	}
-}
-
-func TestABuildThatCannotSucceedEndsWithItsCause(t *testing.T) {
-	t.Parallel()
-	for cause, file := range map[string]string{
-		"matches no file":          "command: touch a\noutputs: [a, b*]",
-		"same file name":           "command: mkdir a b; touch a/x b/x\noutputs: ['*/x']",
-		"link that leaves":         "command: ln -s /etc/passwd a\noutputs: a",
-		`"a/passwd" matches no`:    "command: ln -s /etc a\noutputs: a/passwd",
-		"is a directory":           "command: mkdir a\noutputs: a",
-		"not a readable regular":   "command: mkfifo a\noutputs: a",
-		"replaced its checkout":    "command: cd ..; rm -r source; mkfifo source\noutputs: a",
-		"a file of the built-in":   "command: touch hello-1.2.tar.gz\noutputs: hello-*\ntarball: true",
-		"ended with status 1":      "command: false; touch a\noutputs: a",
-		"tried to use the network": "command: echo No matching distribution found for six; false\noutputs: a",
-	} {
-		t.Run(cause, func(t *testing.T) {
-			t.Parallel()
-			g := hello(t, map[string]string{project.FileName: file})
-			wantRefusal(t, newSite(t).run(g.backend(), g.job()), cause)
-		})
 	}
 }
 
@@ -237,15 +146,14 @@ func TestAPackThatWasNeverUploadedIsNotRetried(t *testing.T) {
 	wantRefusal(t, newSite(t).run(g.backend(), g.job()), "the coordinators do not have it")
 }
 
-func TestWhatTheOperatorCanFixIsAFaultOfTheMachine(t *testing.T) {
+func TestAHostDoesNotBuildForAnotherArchitecture(t *testing.T) {
 	t.Parallel()
-	g := hello(t, map[string]string{project.FileName: "command: no-such-program\noutputs: a"})
-	for rules, remedy := range map[string]string{project.Rules: "install the program no-such-program", "999": "upgrade reprosign-rebuilder"} {
-		job := g.job()
-		job.Recipe.Parameters[project.ParamRules] = rules
-		report := newSite(t).run(g.backend(), job)
-		if got := report.Environment[attest.EnvironmentRemedy]; report.Outcome != attest.InfraError || !strings.HasPrefix(got, remedy) {
-			t.Errorf("%s with the remedy %q, want %q", report.Outcome, got, remedy)
+	g := hello(t, map[string]string{"README": ""})
+	job := g.job()
+	for architecture, want := range map[string]bool{runtime.GOARCH: true, "all": true, "m68k": false} {
+		job.Architecture = architecture
+		if err := g.backend().Check(job); (err == nil) != want || err != nil && backend.OutcomeOf(err) != attest.InfraError {
+			t.Errorf("%s: %v", architecture, err)
 		}
 	}
 }

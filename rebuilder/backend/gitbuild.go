@@ -139,9 +139,9 @@ func takeOutputs(ctx context.Context, job Job, site *Site, p *project.Project) e
 		return failure(attest.BuildFailed, "the build removed or replaced its checkout: %w", err)
 	}
 	defer built.Close()
-	paths, err := p.FindOutputs(built.FS(), job.Source, job.Version)
+	paths, err := p.FindOutputs(ctx, built.FS(), job.Source, job.Version)
 	if err != nil {
-		return &Failure{Outcome: attest.BuildFailed, Err: err}
+		return cmp.Or[error](context.Cause(ctx), &Failure{Outcome: attest.BuildFailed, Err: err})
 	}
 	if len(paths) > attest.MaxArtifacts {
 		return failure(attest.BuildFailed, "more than %d output files", attest.MaxArtifacts)

@@ -1,3 +1,5 @@
+//go:build long
+
 package project_test
 
 import (
@@ -54,7 +56,7 @@ func sdist(t *testing.T, names []string, like tar.Header) string {
 	return path
 }
 
-func TestANormalizedSdistDependsOnItsContentAlone(t *testing.T) {
+func TestLongANormalizedSdistDependsOnItsContentAlone(t *testing.T) {
 	t.Parallel()
 	names := []string{"PKG-INFO"}
 	for i := range 100 { // they sort before it
@@ -84,7 +86,7 @@ func TestANormalizedSdistDependsOnItsContentAlone(t *testing.T) {
 	}
 }
 
-func TestOnlyARequirementThatIsMissingOrTooOldStopsTheBuild(t *testing.T) {
+func TestLongOnlyARequirementThatIsMissingOrTooOldStopsTheBuild(t *testing.T) {
 	t.Parallel()
 	met := []string{"packaging>=1", "packaging<1", "Packaging==1.*", "absent; os_name == 'nt'", "not a requirement"}
 	for _, unmet := range []string{"absent", "packaging>=9999"} {
