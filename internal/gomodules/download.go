@@ -25,9 +25,26 @@ import (
 var (
 	// ErrDownload means that no proxy gave the expected file.
 	ErrDownload = errors.New("download failed")
+	// ErrTooLarge means that the dependencies exceed [MaxBytes].
+	ErrTooLarge = fmt.Errorf("the Go modules are larger than %d GiB together; run go mod tidy, or vendor the packages that the build uses", MaxBytes>>30)
 	// ErrSettings means that the settings name no proxy or no checksum database.
 	ErrSettings = errors.New("invalid settings for Go")
 )
+
+// MissingError says that the proxies answer, and do not have what the source pins. Probably the
+// source is wrong, but a proxy may also lag or lie. It wraps [ErrDownload].
+type MissingError struct {
+	// Remedy tells a publisher what is missing and what to do. It names no proxy, so it may be published.
+	Remedy string
+
+	err error
+}
+
+// Error implements error.
+func (e *MissingError) Error() string { return e.err.Error() + "; " + e.Remedy }
+
+// Unwrap returns the error of the download.
+func (e *MissingError) Unwrap() error { return e.err }
 
 // parallel is how many files are downloaded at once.
 const parallel = 8
@@ -57,8 +74,12 @@ type Stored struct {
 
 // Download unpacks a toolchain for this machine into the new directory goroot, and writes the
 // dependencies of m into the directory proxy, which then serves as GOPROXY. It returns all that
-// it used. Errors that wrap neither [ErrDownload] nor [ErrSettings] are this machine's.
+// it used. Errors that wrap none of this package are this machine's.
 func (d Downloader) Download(ctx context.Context, m *Module, toolchain, goroot, proxy string) ([]Stored, error) {
+	return d.download(ctx, m, toolchain, goroot, proxy, MaxBytes)
+}
+
+func (d Downloader) download(ctx context.Context, m *Module, toolchain, goroot, proxy string, limit int64) ([]Stored, error) {
 	if len(d.proxies()) == 0 {
 		return nil, fmt.Errorf("%w: the Go toolchain is downloaded from a module proxy, and none is named", ErrSettings)
 	}
@@ -76,8 +97,8 @@ func (d Downloader) Download(ctx context.Context, m *Module, toolchain, goroot, 
 			if stored[1+i], err = d.dependency(ctx, f, proxy); err != nil {
 				return err
 			}
-			if total.Add(stored[1+i].Size) > MaxBytes {
-				return fmt.Errorf("%w: the Go modules are larger than %d GiB", ErrDownload, MaxBytes>>30)
+			if total.Add(stored[1+i].Size) > limit {
+				return ErrTooLarge
 			}
 			return nil
 		})
@@ -106,10 +127,12 @@ func (d Downloader) proxies() []string {
 func (d Downloader) dependency(ctx context.Context, f File, proxy string) (Stored, error) {
 	path := filepath.Join(proxy, f.Name())
 	stored, err := d.store(ctx, f, path)
-	if errors.Is(err, fetch.ErrNotFound) {
-		err = fmt.Errorf("%w; if the module is private, run go mod vendor and commit the directory vendor", err)
-	}
-	if err != nil || f.Zip {
+	switch {
+	case fetch.All(err, fetch.ErrNotFound):
+		return Stored{}, &MissingError{fmt.Sprintf("the module proxy does not have %.120s: if it is private, run go mod vendor and commit the directory vendor", f.Module), err}
+	case errors.Is(err, fetch.ErrMismatch):
+		return Stored{}, &MissingError{fmt.Sprintf("the module proxy's %.120s does not match go.sum: find out whether its tag was moved, and fix go.sum", f.Module), err}
+	case err != nil || f.Zip:
 		return stored, err
 	}
 	// go mod download requires this file. No sum pins a proxy's, so it is not downloaded.
@@ -119,11 +142,14 @@ func (d Downloader) dependency(ctx context.Context, f File, proxy string) (Store
 
 func (d Downloader) toolchain(ctx context.Context, name, goroot, proxy string) (_ Stored, err error) {
 	f := File{Module: module.Version{Path: "golang.org/toolchain", Version: "v0.0.1-" + name + ".linux-" + runtime.GOARCH}, Zip: true}
-	if f.Sum, err = d.sumOf(ctx, f.Module); err != nil {
-		return Stored{}, err
-	}
 	path := filepath.Join(proxy, f.Name())
-	stored, err := d.store(ctx, f, path)
+	var stored Stored
+	if f.Sum, err = d.sumOf(ctx, f.Module); err == nil {
+		stored, err = d.store(ctx, f, path)
+	}
+	if fetch.All(err, fetch.ErrNotFound) {
+		return Stored{}, &MissingError{fmt.Sprintf("there is no toolchain %s for linux/%s: name a release of Go in go.mod", name, runtime.GOARCH), err}
+	}
 	if err != nil {
 		return Stored{}, err
 	}

@@ -54,6 +54,9 @@ func newProxy(t *testing.T) *proxy {
 	mux.Handle("/", http.FileServer(http.Dir(p.dir)))
 	mux.HandleFunc("/sumdb/sum.invalid/supported", func(http.ResponseWriter, *http.Request) {})
 	mux.Handle("/sumdb/sum.invalid/", http.StripPrefix("/sumdb/sum.invalid", sumdb.NewServer(sumdb.NewTestServer(signer, func(path, version string) ([]byte, error) {
+		if version != toolchainZip.Module.Version {
+			return nil, os.ErrNotExist
+		}
 		return fmt.Appendf(nil, "%s %s %s\n", path, version, toolchainSum), nil
 	}))))
 	p.server = httptest.NewServer(mux)
@@ -159,6 +162,34 @@ func TestProxyIsNotTrusted(t *testing.T) {
 		if _, err := p.download(t); !errors.Is(err, c.want) || !strings.Contains(err.Error(), c.text) {
 			t.Errorf("%s: got %v, want %v with %q", name, err, c.want, c.text)
 		}
+	}
+}
+
+func TestPublisherLearnsWhatIsMissing(t *testing.T) {
+	for want, c := range map[string]struct {
+		change    func(*proxy)
+		toolchain string
+	}{
+		"there is no toolchain go1.99.0": {func(*proxy) {}, "go1.99.0"},
+		"does not have example.org/A@v1.0.0: if it is private": {
+			func(p *proxy) { must(t, os.Remove(filepath.Join(p.dir, dependencyZip.Name()))) }, "go1.23.4",
+		},
+		"example.org/A@v1.0.0 does not match go.sum": {func(p *proxy) { p.put(t, dependencyZip, files{"a.go": "other"}) }, "go1.23.4"},
+	} {
+		p := newProxy(t)
+		c.change(p)
+		_, err := p.Download(t.Context(), p.module, c.toolchain, filepath.Join(t.TempDir(), "root"), t.TempDir())
+		missing, ok := errors.AsType[*MissingError](err)
+		if !ok || !strings.Contains(missing.Remedy, want) || strings.Contains(missing.Remedy, "://") {
+			t.Errorf("got %v, want a remedy with %q and without a URL", err, want)
+		}
+	}
+}
+
+func TestModulesAboveTheLimitAreRefused(t *testing.T) {
+	p := newProxy(t)
+	if _, err := p.Downloader.download(t.Context(), p.module, "go1.23.4", filepath.Join(t.TempDir(), "root"), t.TempDir(), 100); !errors.Is(err, ErrTooLarge) {
+		t.Errorf("got %v, want %v", err, ErrTooLarge)
 	}
 }
 

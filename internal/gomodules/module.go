@@ -6,7 +6,10 @@ import "io/fs"
 const (
 	MaxFiles    = 16_384   // zip and go.mod files of its dependencies
 	MaxBytes    = 8 << 30  // of these together
-	MaxFileSize = 16 << 20 // of its go.mod, go.sum or go.work, in bytes
+	MaxSumBytes = 16 << 20 // of its go.sum files together
+
+	maxModBytes = 1 << 20 // of its go.work and go.mod files together; parsed, they take far more
+	maxUses     = 256     // use lines of go.work
 )
 
 // Module is the Go module at the top of a source tree, with its workspace if it has one.

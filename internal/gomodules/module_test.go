@@ -1,6 +1,7 @@
 package gomodules
 
 import (
+	"fmt"
 	"io/fs"
 	"maps"
 	"strings"
@@ -91,6 +92,43 @@ func TestWhatCannotBeBuiltIsRefusedWithItsCause(t *testing.T) {
 		if _, err := Read(tree, c.options); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want an error with %q", err, want)
 		}
+	}
+}
+
+func TestLinksCannotMultiplyWhatIsRead(t *testing.T) {
+	large := func(start string, size int) string { return start + strings.Repeat(" ", size) }
+	for want, c := range map[string]struct {
+		files files
+		uses  int
+	}{
+		"more than 256 use lines":                  {nil, maxUses + 1},
+		"go.mod and go.work files are larger than": {files{"go.mod": large(goMod, maxModBytes/8)}, 8},
+		"go.sum files are larger than":             {files{"go.sum": large("", MaxSumBytes/64)}, 64},
+	} {
+		tree, work := treeOf(c.files), []byte("go 1.22\n")
+		for i := range c.uses {
+			work = fmt.Appendf(work, "use ./m%d\n", i)
+			for _, name := range []string{"go.mod", "go.sum"} {
+				tree[fmt.Sprintf("m%d/%s", i, name)] = &fstest.MapFile{Mode: fs.ModeSymlink, Data: []byte("../" + name)}
+			}
+		}
+		tree["go.work"] = &fstest.MapFile{Data: work}
+		if _, err := ReadRequirements(tree, Options{}); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("got %v, want an error with %q", err, want)
+		}
+	}
+}
+
+func TestOnlyTheBeginningOfASourceFileIsRead(t *testing.T) {
+	tree := treeOf(files{"data": mainGo + strings.Repeat(" ", 4*maxHeader)})
+	tree["main.go"] = &fstest.MapFile{Mode: fs.ModeSymlink, Data: []byte("data")}
+	s := newScanner(tree)
+	s.budget.limit = maxHeader
+	if kind, err := s.kindOf("."); kind != pureProgram || err != nil {
+		t.Errorf("got kind %v, %v", kind, err)
+	}
+	if _, err := s.kindOf("."); err == nil {
+		t.Error("more than the limit was read")
 	}
 }
 

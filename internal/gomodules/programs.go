@@ -3,8 +3,6 @@ package gomodules
 import (
 	"errors"
 	"fmt"
-	"go/build"
-	"io"
 	"io/fs"
 	"path"
 	"regexp"
@@ -39,12 +37,13 @@ var unreleasedCommands = []string{"example", "examples", "internal", "testdata",
 
 // findPrograms returns the programs in dirs. Without dirs, it returns those that users expect.
 func findPrograms(tree fs.FS, dirs []string) ([]Program, error) {
-	goMod, err := readFile(tree, "go.mod")
+	goMod, err := modBudget().read(tree, "go.mod")
 	if err != nil {
 		return nil, err
 	}
+	modulePath, s := modfile.ModulePath(goMod), newScanner(tree)
 	if len(dirs) == 0 {
-		if dirs, err = findMainPackages(tree); err != nil {
+		if dirs, err = findMainPackages(s); err != nil {
 			return nil, err
 		}
 	}
@@ -54,16 +53,19 @@ func findPrograms(tree fs.FS, dirs []string) ([]Program, error) {
 	var programs []Program
 	for _, dir := range dirs {
 		dir = path.Clean(dir)
-		p := Program{Dir: dir, Name: ProgramName(path.Join(modfile.ModulePath(goMod), dir))}
+		p := Program{Dir: dir, Name: ProgramName(path.Join(modulePath, dir))}
 		twin := slices.IndexFunc(programs, func(other Program) bool { return other.Name == p.Name })
+		kind, err := s.kindOf(dir)
 		switch {
+		case err != nil:
+			return nil, err
 		case !plainPath.MatchString(p.Dir) || !plainPath.MatchString(p.Name) || strings.Trim(p.Name, "./") == "":
 			return nil, fmt.Errorf("program %q in %q has a name that go does not allow: %s", p.Name, p.Dir, listThem)
 		case twin >= 0:
 			return nil, fmt.Errorf("the programs in %s and %s are both called %s: %s", programs[twin].Dir, dir, p.Name, listThem)
-		case isMain(tree, dir, false):
+		case kind == pureProgram:
 			programs = append(programs, p)
-		case isMain(tree, dir, true):
+		case kind == cgoProgram:
 			return nil, fmt.Errorf("program %s requires cgo, which the built-in rule turns off: "+
 				"in .reprosign.yaml, give a command and the packages gcc and libc6-dev, list other programs as go.packages, or write go: false", p.Name)
 		default:
@@ -86,9 +88,9 @@ func ProgramName(importPath string) string {
 
 // findMainPackages returns the directories of the main packages at the top and below cmd. If
 // there are none, it returns all others.
-func findMainPackages(tree fs.FS) ([]string, error) {
+func findMainPackages(s *scanner) ([]string, error) {
 	var usual, others []string
-	err := fs.WalkDir(tree, ".", func(dir string, d fs.DirEntry, err error) error {
+	err := fs.WalkDir(s.tree, ".", func(dir string, d fs.DirEntry, err error) error {
 		if err != nil || !d.IsDir() {
 			return err
 		}
@@ -96,13 +98,14 @@ func findMainPackages(tree fs.FS) ([]string, error) {
 		if dir == "." || strings.HasPrefix(dir+"/", "cmd/") {
 			found, skipped = &usual, unreleasedCommands
 		}
-		if dir != "." && (slices.Contains(skipped, d.Name()) || ignoredByGo(tree, dir)) {
+		if dir != "." && (slices.Contains(skipped, d.Name()) || ignoredByGo(s.tree, dir)) {
 			return fs.SkipDir
 		}
-		if isMain(tree, dir, false) || isMain(tree, dir, true) {
+		kind, err := s.kindOf(dir)
+		if kind != noProgram {
 			*found = append(*found, dir)
 		}
-		return nil
+		return err
 	})
 	if len(usual) > 0 {
 		return usual, err
@@ -115,51 +118,4 @@ func findMainPackages(tree fs.FS) ([]string, error) {
 func ignoredByGo(tree fs.FS, dir string) bool {
 	_, err := fs.Stat(tree, path.Join(dir, "go.mod"))
 	return !errors.Is(err, fs.ErrNotExist) || strings.IndexAny(path.Base(dir), "._") == 0
-}
-
-// isMain reports whether a directory has a main package for Linux. It asks for a fixed
-// platform and version of Go, so that the answer is the same on all machines.
-func isMain(tree fs.FS, dir string, cgo bool) bool {
-	c := build.Context{
-		GOOS: "linux", GOARCH: "amd64", Compiler: "gc", CgoEnabled: cgo, ReleaseTags: releaseTags,
-		IsDir: func(dir string) bool {
-			info, err := fs.Stat(tree, dir)
-			return err == nil && info.IsDir()
-		},
-		ReadDir:  func(dir string) ([]fs.FileInfo, error) { return goFiles(tree, dir) },
-		OpenFile: func(name string) (io.ReadCloser, error) { return tree.Open(name) },
-	}
-	// A package with errors counts: the compiler explains them better.
-	p, _ := c.ImportDir(dir, 0)
-	return p.IsCommand() && len(p.GoFiles)+len(p.CgoFiles) > 0
-}
-
-// releaseTags satisfy constraints such as go1.21, also those of future versions.
-var releaseTags = func() (tags []string) {
-	for minor := range 100 {
-		tags = append(tags, fmt.Sprintf("go1.%d", minor))
-	}
-	return tags
-}()
-
-// goFiles lists the source files of a directory without its tests.
-func goFiles(tree fs.FS, dir string) ([]fs.FileInfo, error) {
-	entries, err := fs.ReadDir(tree, dir)
-	if err != nil {
-		return nil, err
-	}
-	var files []fs.FileInfo
-	for _, e := range entries {
-		if !strings.HasSuffix(e.Name(), ".go") || strings.HasSuffix(e.Name(), "_test.go") {
-			continue
-		}
-		info, err := e.Info()
-		if err != nil {
-			return nil, err
-		}
-		if info.Size() <= MaxFileSize { // larger ones are generated data
-			files = append(files, info)
-		}
-	}
-	return files, nil
 }

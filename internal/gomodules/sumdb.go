@@ -1,6 +1,7 @@
 package gomodules
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -69,10 +70,17 @@ func (d Downloader) lookUp(ctx context.Context, db database, m module.Version) (
 	if err != nil {
 		return "", err
 	}
-	read := func(path string) ([]byte, error) { return get(ctx, url+path) }
+	var unanswered error // the client keeps only the text of an error
+	read := func(path string) ([]byte, error) {
+		data, err := get(ctx, url+path)
+		if strings.HasPrefix(path, "/lookup/") { // asked once; tiles are read concurrently
+			unanswered = err
+		}
+		return data, err
+	}
 	lines, err := sumdb.NewClient(lookup{key: db.key, read: read}).Lookup(m.Path, m.Version)
 	if err != nil {
-		return "", err
+		return "", cmp.Or(unanswered, err)
 	}
 	for f := range Sums([]byte(strings.Join(lines, "\n"))) {
 		if f.Zip && f.Module == m {

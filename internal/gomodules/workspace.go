@@ -1,7 +1,6 @@
 package gomodules
 
 import (
-	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
@@ -25,12 +24,13 @@ type workspace struct {
 }
 
 func readWorkspace(tree fs.FS) (*workspace, error) {
-	top, err := readGoMod(tree, ".")
+	b := modBudget()
+	top, err := readGoMod(tree, ".", b)
 	if err != nil {
 		return nil, err
 	}
 	w := &workspace{modules: map[string]*modfile.File{".": top}, goLine: top.Go, toolchain: top.Toolchain}
-	data, err := readFile(tree, "go.work")
+	data, err := b.read(tree, "go.work")
 	if errors.Is(err, fs.ErrNotExist) {
 		return w, nil
 	}
@@ -39,6 +39,9 @@ func readWorkspace(tree fs.FS) (*workspace, error) {
 	}
 	if w.work, err = modfile.ParseWork("go.work", data, nil); err != nil {
 		return nil, err
+	}
+	if len(w.work.Use) > maxUses {
+		return nil, fmt.Errorf("go.work has more than %d use lines", maxUses)
 	}
 	w.goLine, w.toolchain = w.work.Go, w.work.Toolchain
 	for _, use := range w.work.Use {
@@ -49,16 +52,16 @@ func readWorkspace(tree fs.FS) (*workspace, error) {
 		if w.modules[dir] != nil {
 			continue
 		}
-		if w.modules[dir], err = readGoMod(tree, dir); err != nil {
+		if w.modules[dir], err = readGoMod(tree, dir, b); err != nil {
 			return nil, fmt.Errorf("go.work uses %q: %w", use.Path, err)
 		}
 	}
 	return w, nil
 }
 
-func readGoMod(tree fs.FS, dir string) (*modfile.File, error) {
+func readGoMod(tree fs.FS, dir string, b *budget) (*modfile.File, error) {
 	name := path.Join(dir, "go.mod")
-	data, err := readFile(tree, name)
+	data, err := b.read(tree, name)
 	if err != nil {
 		return nil, err
 	}
@@ -72,15 +75,30 @@ func readGoMod(tree fs.FS, dir string) (*modfile.File, error) {
 	return f, nil
 }
 
-func readFile(tree fs.FS, name string) ([]byte, error) {
+// budget bounds what is read of one kind of files, in bytes. Through links, a small tree can
+// have any number of large files.
+type budget struct {
+	kind        string
+	limit, used int
+}
+
+func modBudget() *budget { return &budget{kind: "go.mod and go.work files", limit: maxModBytes} }
+
+// read returns a whole file.
+func (b *budget) read(tree fs.FS, name string) ([]byte, error) {
+	return b.readStart(tree, name, b.limit-b.used+1)
+}
+
+// readStart returns at most the first n bytes of a file.
+func (b *budget) readStart(tree fs.FS, name string, n int) ([]byte, error) {
 	f, err := tree.Open(name)
 	if err != nil {
 		return nil, err
 	}
 	defer f.Close()
-	data, err := io.ReadAll(io.LimitReader(f, MaxFileSize+1))
-	if len(data) > MaxFileSize {
-		return nil, fmt.Errorf("%s is larger than %d MiB", name, MaxFileSize>>20)
+	data, err := io.ReadAll(io.LimitReader(f, int64(n)))
+	if b.used += len(data); b.used > b.limit {
+		return nil, fmt.Errorf("the %s are larger than %d MiB together", b.kind, b.limit>>20)
 	}
 	return data, err
 }
@@ -92,8 +110,9 @@ func atLeast(line *modfile.Go, least string) bool {
 
 // vendored reports whether go takes all dependencies from the directory vendor.
 func (w *workspace) vendored(tree fs.FS) bool {
-	list, err := readFile(tree, "vendor/modules.txt")
-	return err == nil && atLeast(w.goLine, "go1.14") && bytes.HasPrefix(list, []byte("## workspace")) == (w.work != nil)
+	const mark = "## workspace"
+	start, err := modBudget().readStart(tree, "vendor/modules.txt", len(mark))
+	return err == nil && atLeast(w.goLine, "go1.14") && (string(start) == mark) == (w.work != nil)
 }
 
 // dependencies lists the files to download: the go.mod files that the sums pin, and the zip
@@ -144,9 +163,9 @@ func (w *workspace) sums(tree fs.FS) (map[File]string, error) {
 	if w.work != nil {
 		names = append(names, "go.work.sum")
 	}
-	sums := map[File]string{}
+	sums, b := map[File]string{}, &budget{kind: "go.sum files", limit: MaxSumBytes}
 	for _, name := range names {
-		data, err := readFile(tree, name)
+		data, err := b.read(tree, name)
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return nil, err
 		}

@@ -36,7 +36,12 @@ type GoDownloads struct {
 // fetch brings a toolchain and the module's dependencies into site.In.
 func (d GoDownloads) fetch(ctx context.Context, site *Site, m *gomodules.Module, toolchain string) (Inputs, error) {
 	stored, err := gomodules.Downloader(d).Download(ctx, m, toolchain, filepath.Join(site.In, goRoot), filepath.Join(site.In, goProxy))
+	missing, isMissing := errors.AsType[*gomodules.MissingError](err)
 	switch {
+	case errors.Is(err, gomodules.ErrTooLarge):
+		return nil, &Failure{Outcome: attest.BuildFailed, Err: err}
+	case isMissing: // not final, since a proxy may get a new version late
+		return nil, &Failure{Outcome: attest.FetchFailed, Err: &explained{err, because(attest.CauseDownload, missing.Remedy)}}
 	case errors.Is(err, gomodules.ErrSettings):
 		return nil, Fault(attest.CauseConfiguration, "set golang.proxy to a module proxy and golang.sumdb to a checksum database", err)
 	case errors.Is(err, gomodules.ErrDownload):

@@ -122,9 +122,9 @@ func readGoSum(zipFile, member string) (map[string]string, error) {
 		return nil, failure(attest.BuildFailed, "opening go.sum: %w", err)
 	}
 	defer f.Close()
-	data, err := io.ReadAll(io.LimitReader(f, gomodules.MaxFileSize+1))
-	if err != nil || len(data) > gomodules.MaxFileSize {
-		return nil, failure(attest.BuildFailed, "go.sum is unreadable or larger than %d bytes", gomodules.MaxFileSize)
+	data, err := io.ReadAll(io.LimitReader(f, gomodules.MaxSumBytes+1))
+	if err != nil || len(data) > gomodules.MaxSumBytes {
+		return nil, failure(attest.BuildFailed, "go.sum is unreadable or larger than %d bytes", gomodules.MaxSumBytes)
 	}
 	for f := range gomodules.Sums(data) {
 		sums[f.Name()] = f.Sum
