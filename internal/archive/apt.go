@@ -21,8 +21,7 @@ type Apt struct {
 	config Config
 	keys   keyrings
 	cache  *cache
-	// bare says that no Debian source is built. Only the lists of packages are then read, and a
-	// build has no compilers unless it asks for them.
+	// bare says that no Debian source is built. Only the lists of packages are then read.
 	bare bool
 
 	current []*index // the archives in the order of the configuration, as they are now
@@ -139,13 +138,9 @@ func (a *Apt) poolFor(x *index, withoutUpdates bool) (*pool, error) {
 	}
 	key := strings.Join(names, " ")
 	if a.pools[key] == nil {
-		always := []string{"build-essential", "fakeroot"}
-		if a.bare {
-			always = nil
-		}
 		p, err := newPool(a.config.Architecture, lists)
 		if err == nil {
-			err = p.install(always)
+			err = p.install("build-essential", "fakeroot")
 		}
 		if err != nil {
 			return nil, fmt.Errorf("archives %s: %w", strings.Join(names, ", "), err)

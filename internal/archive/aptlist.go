@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path"
 
@@ -56,6 +57,10 @@ func (l *list) parse(file string) error {
 		return err
 	}
 	defer f.Close()
+	return l.parseFrom(f)
+}
+
+func (l *list) parseFrom(f io.Reader) error {
 	plain, err := repoindex.Unpack(l.Name, f)
 	if err != nil {
 		return err

@@ -1,6 +1,7 @@
 package archive
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,10 +10,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/buildenv"
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/attest/repoindex"
 )
 
 // ErrNotInstallable is wrapped by errors about named packages that the archives lack, or that conflict.
@@ -30,19 +29,43 @@ func PackageEnvironment(ctx context.Context, c Config, packages []string) (*Envi
 		return nil, err
 	}
 	defer a.Close()
-	p, err := a.poolFor(nil, false)
+	var lists []*list
+	for _, x := range a.current {
+		lists = append(lists, x.lists...)
+	}
+	// An environment pins only the lists that it has packages from, and agents repeat the choice with these.
+	for {
+		chosen, err := choose(a.config.Architecture, lists, packages)
+		if err != nil {
+			return nil, fmt.Errorf("%w from %s for %s: %w", ErrNotInstallable, a, a.config.Architecture, err)
+		}
+		offered := len(lists)
+		lists = slices.DeleteFunc(lists, func(l *list) bool {
+			return !slices.ContainsFunc(chosen, func(b *binary) bool { return b.list == l })
+		})
+		if len(lists) == offered {
+			return a.environmentOf(chosen)
+		}
+	}
+}
+
+// choose returns the essential packages, the named ones and their dependencies. The order of the
+// lists does not matter.
+//
+// Agents refuse an environment that differs from their own choice. So a change of the result for
+// the same lists requires a new version of the built-in rules (project.Rules).
+func choose(architecture string, lists []*list, packages []string) ([]*binary, error) {
+	p, err := newPool(architecture, slices.SortedStableFunc(slices.Values(lists), func(a, b *list) int {
+		return cmp.Or(cmp.Compare(a.index.archive.Name, b.index.archive.Name), cmp.Compare(a.Name, b.Name))
+	}))
 	if err != nil {
 		return nil, err
 	}
 	wanted := askingFor(packages)
-	var chosen []*binary
-	if err = p.lacks(wanted); err == nil {
-		chosen, err = p.forSource(wanted)
+	if err := cmp.Or(p.lacks(wanted), p.install()); err != nil {
+		return nil, err
 	}
-	if err != nil {
-		return nil, fmt.Errorf("%w from %s for %s: %w", ErrNotInstallable, a, a.config.Architecture, err)
-	}
-	return a.environmentOf(chosen)
+	return p.forSource(wanted)
 }
 
 // packageName is the syntax of Debian's policy, section 5.6.7.
@@ -97,11 +120,12 @@ func (p *pool) lacks(b *binary) error {
 	return nil
 }
 
-// CheckEnvironment returns nil if a list has the named packages and their dependencies, and beyond
-// these only essential packages and their dependencies. So whoever made the list has added nothing.
+// CheckEnvironment returns nil if an environment has exactly the packages that [PackageEnvironment]
+// chooses from the lists that it pins. Whoever made it has then chosen only these lists: which of
+// the permitted archives, and of which date.
 //
-// It trusts the archives' lists, which open opens: [buildenv.List.Vouch] must accept l too. Errors
-// of open are returned wrapped.
+// It trusts the lists, which open opens: [buildenv.List.Vouch] must accept l too. Errors of open
+// are returned wrapped.
 func CheckEnvironment(l buildenv.List, packages []string, open func(buildenv.File) (io.ReadCloser, error)) error {
 	if l.Format != policy.IndexApt {
 		return fmt.Errorf("the build environment has packages for %s, expected %s", l.Format, policy.IndexApt)
@@ -109,85 +133,40 @@ func CheckEnvironment(l buildenv.List, packages []string, open func(buildenv.Fil
 	if err := CheckPackages(packages); err != nil {
 		return err
 	}
-	installed, err := describePackages(l, open)
-	if err != nil {
-		return err
+	var lists []*list
+	for _, x := range l.Indexes {
+		for _, named := range x.Lists {
+			pinned := &list{PackageList: named, index: &index{archive: policy.Archive{Name: x.Archive}}}
+			if err := pinned.readFrom(open); err != nil {
+				return fmt.Errorf("archive %s: list %s: %w", x.Archive, named.Name, err)
+			}
+			lists = append(lists, pinned)
+		}
 	}
-	p, err := newPool(l.Architecture, []*list{{binaries: installed}})
+	chosen, err := choose(l.Architecture, lists, packages)
 	if err != nil {
-		return err
+		return fmt.Errorf("%w from the lists of the build environment: %w", ErrNotInstallable, err)
 	}
-	roots := slices.DeleteFunc(slices.Clone(installed), func(b *binary) bool { return !b.essential })
-	required, err := p.closure(append(roots, askingFor(packages)))
-	if err != nil {
-		return err
+	slices.SortFunc(chosen, func(a, b *binary) int { return cmp.Compare(a.name, b.name) })
+	for _, b := range chosen {
+		if !slices.ContainsFunc(l.Packages, func(p buildenv.Package) bool { return p.SHA256 == b.sha256 }) {
+			return fmt.Errorf("the build environment lacks the package %s, which the build requires", b)
+		}
 	}
-	for _, b := range installed {
-		if !required[b] {
-			return fmt.Errorf("the build environment has the package %s, which the build does not require", b)
+	for _, p := range l.Packages {
+		if !slices.ContainsFunc(chosen, func(b *binary) bool { return p.SHA256 == b.sha256 }) {
+			return fmt.Errorf("the build environment has the package %s %s, which the build does not require", p.Name, p.Version)
 		}
 	}
 	return nil
 }
 
-// describePackages returns what the archives' lists say about each package of an environment.
-func describePackages(l buildenv.List, open func(buildenv.File) (io.ReadCloser, error)) ([]*binary, error) {
-	listed := make([]map[attest.Digest]*binary, len(l.Indexes))
-	for i, x := range l.Indexes {
-		listed[i] = map[attest.Digest]*binary{}
-		for _, named := range x.Lists {
-			all, err := readPinned(named, open)
-			if err != nil {
-				return nil, fmt.Errorf("archive %s: list %s: %w", x.Archive, named.Name, err)
-			}
-			for _, b := range all {
-				listed[i][b.sha256] = b
-			}
-		}
-	}
-	installed := make([]*binary, len(l.Packages))
-	for i, p := range l.Packages {
-		if installed[i] = listed[p.Index][p.SHA256]; installed[i] == nil {
-			return nil, fmt.Errorf("no list of the build environment names the package %s", p)
-		}
-	}
-	return installed, nil
-}
-
-func readPinned(named buildenv.PackageList, open func(buildenv.File) (io.ReadCloser, error)) ([]*binary, error) {
-	f, err := open(named.File)
+// readFrom reads a list of packages that an environment pins.
+func (l *list) readFrom(open func(buildenv.File) (io.ReadCloser, error)) error {
+	f, err := open(l.File)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	defer f.Close()
-	plain, err := repoindex.Unpack(named.Name, f)
-	if err != nil {
-		return nil, err
-	}
-	all, err := readBinaries(plain, nil)
-	return all, errors.Join(err, plain.Close())
-}
-
-// closure returns some packages and all of the pool that they depend on. It fails if the pool lacks one.
-func (p *pool) closure(queue []*binary) (map[*binary]bool, error) {
-	reached := map[*binary]bool{}
-	for ; len(queue) > 0; queue = queue[1:] {
-		b := queue[0]
-		if reached[b] {
-			continue
-		}
-		reached[b] = true
-		relations, err := p.relationsOf(b)
-		if err != nil {
-			return nil, err
-		}
-		for _, some := range relations.needs {
-			found := p.satisfyingAny(some)
-			if found == nil {
-				return nil, fmt.Errorf("%s requires %s, which is not among its packages", b, some)
-			}
-			queue = append(queue, found...)
-		}
-	}
-	return reached, nil
+	return l.parseFrom(f)
 }

@@ -60,7 +60,7 @@ func newPool(architecture string, lists []*list) (*pool, error) {
 }
 
 // install chooses what every build has: the essential packages and the named ones.
-func (p *pool) install(names []string) error {
+func (p *pool) install(names ...string) error {
 	for name, b := range p.packages {
 		if b.essential {
 			names = append(names, name)
