@@ -2,8 +2,10 @@ package publisher
 
 import (
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"net/url"
 	"os"
@@ -27,17 +29,13 @@ func sourcesBeside(recipe string, r attest.Recipe, cache string) ([]File, error)
 	if r.Backend == "golang" { // agents download the module from their proxy
 		return nil, nil
 	}
-	dir := filepath.Dir(recipe)
-	if userfile.IsPiped(recipe) {
-		dir = "."
-	}
 	sources := slices.DeleteFunc(slices.Clone(r.Sources), func(s attest.Source) bool { return len(s.URLs) > 0 })
 	if err := checkUploadSize(sources); err != nil {
 		return nil, err
 	}
 	var files []File
 	for _, s := range sources {
-		f, err := sourceAt(filepath.Join(dir, s.Name), s)
+		f, err := sourceIn(directoryOf(recipe), s.Name, s)
 		if err != nil {
 			return nil, err
 		}
@@ -54,6 +52,14 @@ func sourcesBeside(recipe string, r attest.Recipe, cache string) ([]File, error)
 	return files, nil
 }
 
+// directoryOf returns the directory of a recipe or a .dsc. Only files in and below it are uploaded.
+func directoryOf(recipe string) string {
+	if userfile.IsPiped(recipe) {
+		return "."
+	}
+	return filepath.Dir(recipe)
+}
+
 func checkUploadSize(sources []attest.Source) error {
 	left := int64(maxUploads)
 	for _, s := range sources {
@@ -64,31 +70,48 @@ func checkUploadSize(sources []attest.Source) error {
 	return nil
 }
 
-// sourceAt returns the file for a source, after comparing them. If there is no file, the result
+// sourceIn returns the file for a source, after comparing them. If there is no file, the result
 // holds the error to report if it has to be uploaded.
-func sourceAt(path string, s attest.Source) (File, error) {
-	f := File{RepositoryFile: bus.RepositoryFile{SHA256: s.SHA256, Size: s.Size}, Path: path}
+//
+// The recipe may be somebody else's, and name a secret. So no link leads out of the directory, and
+// errors do not tell the size and digest that would get a file uploaded.
+func sourceIn(dir, name string, s attest.Source) (File, error) {
+	f := File{RepositoryFile: bus.RepositoryFile{SHA256: s.SHA256, Size: s.Size}, Path: filepath.Join(dir, name), isSource: true}
 	if s.Size == 0 && s.SHA256 != attest.SHA256(nil) {
 		return f, failure.Usagef("source %q has the size 0, but not the SHA-256 of an empty file", s.Name)
 	}
-	info, err := os.Stat(path)
+	same, err := hasFile(dir, name, f.RepositoryFile)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		f.absent = failure.Advise(failure.Usagef("source %q has no URL, there is no file %s, and the coordinators do not have it", s.Name, path),
+		f.absent = failure.Advise(failure.Usagef("source %q has no URL, there is no file %s, and the coordinators do not have it", s.Name, f.Path),
 			"put the file there, or give the source a URL")
-		return f, nil
 	case err != nil:
-		return f, fmt.Errorf("source %q: %w", s.Name, err)
-	case !info.Mode().IsRegular():
-		return f, failure.Usagef("source %q: %s is not a regular file", s.Name, path)
-	case info.Size() != s.Size:
-		return f, failure.Usagef("source %q: %s has %d bytes, expected %d", s.Name, path, info.Size(), s.Size)
+		return f, failure.Usagef("source %q: reading it in %s: %w", s.Name, dir, err)
+	case !same:
+		return f, failure.Advise(failure.Usagef("source %q: %s does not have the expected %d bytes with SHA-256 %v", s.Name, f.Path, s.Size, s.SHA256),
+			"replace the file, or fix the recipe with the output of sha256sum and wc -c")
 	}
-	digest, err := userfile.Digest(path)
-	if err == nil && digest != s.SHA256 {
-		err = failure.Usagef("source %q: %s has SHA-256 %v, expected %v", s.Name, path, digest, s.SHA256)
+	return f, nil
+}
+
+// hasFile reports whether a regular file below a directory has the wanted size and digest.
+func hasFile(dir, name string, want bus.RepositoryFile) (bool, error) {
+	root, err := os.OpenRoot(dir)
+	if err != nil {
+		return false, err
 	}
-	return f, err
+	defer root.Close()
+	if info, err := root.Stat(name); err != nil || !info.Mode().IsRegular() || info.Size() != want.Size {
+		return false, err
+	}
+	f, err := root.Open(name)
+	if err != nil {
+		return false, err
+	}
+	defer f.Close()
+	h := sha256.New()
+	_, err = io.Copy(h, f)
+	return attest.Digest(h.Sum(nil)) == want.SHA256, err
 }
 
 // indexesOf returns the signed indexes that a build environment names. Agents need them too. They
@@ -113,7 +136,7 @@ func indexesOf(list File, cache string) ([]File, error) {
 				continue
 			}
 			s := attest.Source{Name: x.Archive + "/" + named.Name, SHA256: named.SHA256, Size: named.Size}
-			f, err := sourceAt(filepath.Join(cache, s.SHA256.String()), s)
+			f, err := sourceIn(cache, s.SHA256.String(), s)
 			if err != nil {
 				return nil, err
 			}
@@ -139,10 +162,14 @@ func localPath(s attest.Source) string {
 	return path
 }
 
-// submitWithCopies is [Client.Submit] that also uploads the sources that have only file URLs, for
-// the agents that cannot read those. They keep their URLs, which are all that older agents and
-// coordinators know.
-func (c *Client) submitWithCopies(ctx context.Context, r Request) (Submitted, error) {
+// submitWithCopies is [Client.Submit] that also uploads the sources that have only file URLs and are
+// below dir, for the agents that cannot read those. They keep their URLs, which are all that older
+// agents and coordinators know.
+func (c *Client) submitWithCopies(ctx context.Context, r Request, dir string) (Submitted, error) {
+	dir, err := filepath.Abs(dir)
+	if err != nil {
+		return Submitted{}, err
+	}
 	with, left := r, int64(maxUploads)
 	for _, f := range r.Files {
 		left -= f.Size
@@ -156,7 +183,12 @@ func (c *Client) submitWithCopies(ctx context.Context, r Request) (Submitted, er
 			c.warnOfLocal(s, fmt.Errorf("a request may upload %d MiB", maxUploads>>20))
 			continue
 		}
-		f, err := sourceAt(path, s)
+		name, err := filepath.Rel(dir, path)
+		if err != nil || !filepath.IsLocal(name) {
+			c.warnOfLocal(s, fmt.Errorf("it is not below %s", dir))
+			continue
+		}
+		f, err := sourceIn(dir, name, s)
 		if f.absent != nil {
 			err = errors.New("it is not on this machine")
 		}
@@ -170,7 +202,7 @@ func (c *Client) submitWithCopies(ctx context.Context, r Request) (Submitted, er
 	if kind := bus.KindOf(refusal); len(with.Files) == len(r.Files) || kind != bus.KindInvalid && kind != bus.KindDenied {
 		return s, refusal
 	}
-	s, err := c.Submit(ctx, r)
+	s, err = c.Submit(ctx, r)
 	if err == nil {
 		c.Progress.Warnf("only rebuilders that can read %s can build it; for others, give a download URL. The upload was refused: %v",
 			filepath.Dir(with.Files[len(r.Files)].Path), refusal)

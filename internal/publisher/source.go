@@ -174,7 +174,7 @@ func (c *Client) SubmitSource(ctx context.Context, p *Prepared) (Batch, error) {
 			return Batch{}, err
 		}
 	}
-	submitted, err := c.submitWithCopies(ctx, r)
+	submitted, err := c.submitWithCopies(ctx, r, directoryOf(s.Name))
 	if err != nil {
 		return Batch{}, err
 	}

@@ -28,8 +28,9 @@ type File struct {
 
 	Path string
 
-	content []byte // if it is not stored at its path yet
-	absent  error  // if it is not on this machine, which only matters if it has to be uploaded
+	content  []byte // if it is not stored at its path yet
+	isSource bool   // a recipe names it, so the user is told when it is uploaded
+	absent   error  // if it is not on this machine, which only matters if it has to be uploaded
 }
 
 func repositoryFile(content []byte) bus.RepositoryFile {
@@ -84,6 +85,11 @@ func (c *Client) upload(ctx context.Context, files []File) error {
 			return f.absent
 		}
 		pieces += f.Pieces()
+	}
+	for _, f := range files {
+		if f.isSource {
+			c.Progress.Hintf("uploading %s to the coordinators", f.Path)
+		}
 	}
 	var done atomic.Int64
 	uploads, ctx := errgroup.WithContext(ctx)

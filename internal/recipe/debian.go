@@ -88,7 +88,8 @@ func directoryURL(dir string, files []attest.Source) (string, error) {
 			return "", err
 		}
 		if digest != f.SHA256 {
-			return "", fmt.Errorf("%s in the same directory has SHA-256 %v, expected %v", f.Name, digest, f.SHA256)
+			// Not the actual digest: with it, somebody else's .dsc could get a secret file uploaded.
+			return "", fmt.Errorf("%s in the same directory does not have the expected SHA-256 %v", f.Name, f.SHA256)
 		}
 	}
 	dir, err := filepath.Abs(dir)
