@@ -166,6 +166,9 @@ func (d *directory) checkArtifact(f *GateFile) error {
 	if armored == nil {
 		return failure.Advise(refusedf("its signature %s is missing", name+ArmoredEnding), "reprosign fetch %v --out %s writes it", r.Release, filepath.Dir(d.pathOf(f)))
 	}
+	if armored.Kind != KindSignature {
+		return failure.Advise(refusedf("%s is another file, not its signature", name+ArmoredEnding), "move that file away, and run reprosign fetch %v again", r.Release)
+	}
 	return nil
 }
 
