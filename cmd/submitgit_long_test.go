@@ -186,7 +186,29 @@ func TestLongSubmitOfATag(t *testing.T) {
 		u.awaitState(t, release, coordinator.Withdrawn)
 		u.update(t, "5")
 		u.submit(t, failure.Refused, "--inputs", r.Dir)
-		u.submit(t, failure.OK, "is open", r.Dir, "--inputs", "trust.json")
+		again := []string{r.Dir, "--inputs", "trust.json"}
+		u.fail(t, u.submit(t, failure.OK, "is open", again...))
+		release = u.submit(t, failure.OK, "requesting a new one", again...)
+		u.update(t, "6")
+		u.submit(t, failure.OK, "continuing with that release", again...)
+		u.shop.run(t, failure.OK, "reprosign", "withdraw", release.String(), "--as", "publisher", "--reason", "it has a fault")
+		u.awaitState(t, release, coordinator.Withdrawn)
+		u.submit(t, failure.Refused, "withdrawn", again...)
+	})
+
+	t.Run("whose build has a file named as a signature does not pass the gate", func(t *testing.T) {
+		release := u.submit(t, failure.OK, "is open", tagged(t, "name: pair").Dir)
+		b := build(t, "1.0", "", "pair-1.0.tar.gz", "pair-1.0.tar.gz.asc")
+		for i := range b.artifacts {
+			b.artifacts[i].Kind = "file"
+			u.shop.write(t, "pair/"+b.artifacts[i].Name, string(b.files[i]))
+		}
+		u.voteAll(t, release, b)
+		u.shop.run(t, failure.OK, "reprosign", "wait", release.String(), "--evidence", "pair")
+		const want = "pair/pair-1.0.tar.gz: pair-1.0.tar.gz.asc is another file, not its signature"
+		if out := u.shop.run(t, failure.Unverified, "reprosign", "verify", "--dir", "pair"); !strings.Contains(out, want) {
+			t.Errorf("want %q in:\n%s", want, out)
+		}
 	})
 
 	t.Run("refuses a tag that was moved since", func(t *testing.T) {

@@ -34,11 +34,13 @@ func (c *Client) continueGit(ctx context.Context, r *Request, withPackages bool)
 	if r.Claim != nil {
 		claim = r.Claim.Digest()
 	}
+	given := r.Statement.Inputs
+	tries := inputsOfTries(given, len(all)+1)
 	decided := func(e earlier) bool { return bus.Reached(e.status.State, "agreed") }
 	alike := func(e earlier) bool {
 		hasPackages := slices.ContainsFunc(e.request.Recipe.Sources, func(s attest.Source) bool { return s.Name == buildenv.SourceName })
 		// Inputs are how a publisher asks for a new release in place of one that is stuck.
-		otherInputs := !r.Statement.Inputs.IsZero() && r.Statement.Inputs != e.request.Inputs
+		otherInputs := !given.IsZero() && !slices.Contains(tries, e.request.Inputs)
 		return e.request.Publisher == c.Name && e.request.Claim == claim && hasPackages == withPackages && !otherInputs
 	}
 	for _, stands := range []func(earlier) bool{
@@ -52,7 +54,14 @@ func (c *Client) continueGit(ctx context.Context, r *Request, withPackages bool)
 			return c.resume(ctx, all[at], r.Claim)
 		}
 	}
-	return nil, c.followFailed(&r.Statement, all)
+	failed := slices.DeleteFunc(all, func(e earlier) bool { return !lookup.Describe(e.status).EndedUnsigned() })
+	if len(failed) > 0 {
+		c.Progress.Hintf("release %v of this commit was not signed (%s); requesting a new one", failed[0].status.Release, failed[0].status.State)
+	}
+	r.Statement.Inputs = tries[slices.IndexFunc(tries, func(inputs attest.Digest) bool {
+		return !slices.ContainsFunc(failed, func(e earlier) bool { return e.request.Inputs == inputs })
+	})]
+	return nil, nil
 }
 
 // resume returns an earlier release as the result of a request, unless it contradicts the claim.
@@ -130,23 +139,13 @@ func (c *Client) confirm(ctx context.Context, s *bus.ReleaseStatus, claim *attes
 	return nil
 }
 
-// followFailed sets the inputs of a request to a description of the releases that have ended
-// unsigned, if there are any. It depends on nothing else, so two runs open one release.
-func (c *Client) followFailed(q *attest.Request, all []earlier) error {
-	all = slices.DeleteFunc(all, func(e earlier) bool { return !lookup.Describe(e.status).EndedUnsigned() })
-	if len(all) == 0 {
-		return nil
+// inputsOfTries returns the inputs of the first n requests that one command makes: the given ones,
+// and then each the digest of the one before. They depend on nothing else, so a second run finds
+// the releases of the first.
+func inputsOfTries(given attest.Digest, n int) []attest.Digest {
+	tries := []attest.Digest{given}
+	for len(tries) < n {
+		tries = append(tries, attest.SHA256(fmt.Appendf(nil, `{"after":"%v"}`, tries[len(tries)-1])))
 	}
-	c.Progress.Hintf("release %v of this commit was not signed (%s); requesting a new one", all[0].status.Release, all[0].status.State)
-	var failed []string
-	for _, e := range all {
-		failed = append(failed, e.status.Request.String())
-	}
-	slices.Sort(failed)
-	description, err := attest.MarshalCanonical(struct {
-		Failed []string      `json:"failed"`
-		Inputs attest.Digest `json:"inputs,omitzero"`
-	}{failed, q.Inputs})
-	q.Inputs = attest.SHA256(description)
-	return err
+	return tries
 }
