@@ -27,17 +27,24 @@ func NormalName(name string) string {
 
 // TagRule returns the one rule that counts for a source: that with its name, else that with
 // the longest prefix of its name. It returns nil if no rule covers the source.
-func (s *Suite) TagRule(source string) *TagRule {
+func (s *Suite) TagRule(source string) *TagRule { return s.narrowest(source, matches) }
+
+// narrowest returns the rule that covers a name, or nil. Exact rules come before prefixes, and
+// longer ones before shorter ones. covers gets a pattern and the name in their normal forms.
+func (s *Suite) narrowest(name string, covers func(pattern, name string) bool) *TagRule {
+	if s.Tags == nil {
+		return nil
+	}
 	var best *TagRule
-	name, longest := NormalName(source), 0
+	name, highest := NormalName(name), 0
 	for i := range s.Tags {
 		pattern := NormalName(s.Tags[i].Source)
-		switch {
-		case !matches(pattern, name):
-		case !strings.HasSuffix(pattern, "*"):
-			return &s.Tags[i]
-		case len(pattern) > longest:
-			best, longest = &s.Tags[i], len(pattern)
+		rank := len(pattern)
+		if !strings.HasSuffix(pattern, "*") {
+			rank += attest.MaxText // no prefix is longer
+		}
+		if rank > highest && covers(pattern, name) {
+			best, highest = &s.Tags[i], rank
 		}
 	}
 	return best
@@ -71,20 +78,14 @@ func (s *Suite) admitGit(r *attest.Request) error {
 
 // CheckFileName reports why a release of a source may not have a file of this name. Those
 // who check a signature with gpg see only the name. So a tag rule also reserves the names
-// of its sources' files, for its sources and for those that need a subset of its keys.
+// of its sources' files. The narrowest rule that reserves a name must have all keys of the source.
 func (s *Suite) CheckFileName(source, file string) error {
-	if s.Tags == nil {
+	rule := s.narrowest(file, reserves)
+	if rule == nil || rule.HasAll(s.TagKeys(source)) {
 		return nil
 	}
-	keys, source, name := s.TagKeys(source), NormalName(source), NormalName(file)
-	for i := range s.Tags {
-		rule := &s.Tags[i]
-		pattern := NormalName(rule.Source)
-		if reserves(pattern, name) && !matches(pattern, source) && !rule.HasAll(keys) {
-			return fmt.Errorf("suite %q: the file name %q is reserved for the sources of tag rule %q; give the file another name", s.Name, file, rule.Source)
-		}
-	}
-	return nil
+	return fmt.Errorf("suite %q: the file name %q is reserved by tag rule %q; rename the file, or have the admins give "+
+		"this source's keys a narrower rule for the name: reprosign policy edit --tag-key 'PREFIX*=FILE'", s.Name, file, rule.Source)
 }
 
 var versionNext = regexp.MustCompile(`^(-v?[0-9]|$)`)

@@ -88,7 +88,8 @@ func TestATagRuleReservesTheFileNamesOfItsSources(t *testing.T) {
 		{"Hello", "hello-1.2.tar.gz", true},
 		{"hello-cli", "hello_v1.2_linux_amd64", true}, // ann could release hello anyway
 		{"hello-extras", "hello_extras-1.0-py3-none-any.whl", true},
-		{"libz", "libz-dev.tar", true},
+		{"libz", "libz-1.0.tar", true},
+		{"libz", "libfoo-1.0.tar", false},
 		{"other", "hello", false},
 		{"other", "Hello_v1.2_linux_amd64", false},
 		{"hello-1", "hello-1.2.tar.gz", false},
@@ -98,6 +99,16 @@ func TestATagRuleReservesTheFileNamesOfItsSources(t *testing.T) {
 	} {
 		if err := s.CheckFileName(c.source, c.file); (err == nil) != c.allowed {
 			t.Errorf("%+v: %v", c, err)
+		}
+	}
+}
+
+func TestTheNarrowestRuleThatReservesAFileNameCounts(t *testing.T) {
+	t.Parallel()
+	s := policy.Suite{Tags: []policy.TagRule{tagRule("*", "ann"), tagRule("hello-*", "cem"), tagRule("hello", "bob"), tagRule("helloctl*", "bob")}}
+	for file, allowed := range map[string]bool{"hello-1.2.tar.gz": true, "helloctl_v1.2_linux_amd64": true, "nova-30.0.tar.gz": false, "hello-cli-1.2.tar.gz": false} {
+		if err := s.CheckFileName("hello", file); (err == nil) != allowed {
+			t.Errorf("%s: %v", file, err)
 		}
 	}
 }

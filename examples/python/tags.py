@@ -1,6 +1,7 @@
 """The rules of a suite for releases from Git: tag keys and images (docs/spec/policy.md, "Git tags")."""
 
 import re
+from collections.abc import Callable
 
 from forms import JSON, Object, items, need, shape, string, unbase64
 
@@ -43,9 +44,13 @@ def matches(pattern: str, name: str) -> bool:
     return name.startswith(pattern[:-1]) if pattern.endswith("*") else name == pattern
 
 
-def keys_of(suite: Object, source: str) -> list[Object]:
-    """Returns the keys of the one rule that counts for a source, or none."""
-    rules = [r for r in suite.get("tags", []) if matches(normal(r["source"]), normal(source))]
+def reserves(pattern: str, name: str) -> bool:
+    return matches(pattern, name) if pattern.endswith("*") else bool(re.match(re.escape(pattern) + r"(-v?[0-9]|$)", name))
+
+
+def keys_of(suite: Object, name: str, covers: Callable[[str, str], bool] = matches) -> list[Object]:
+    """Returns the keys of the narrowest rule that covers a name, or none."""
+    rules = [r for r in suite.get("tags", []) if covers(normal(r["source"]), normal(name))]
     rules.sort(key=lambda r: (not r["source"].endswith("*"), len(normal(r["source"]))))
     return list(rules[-1]["keys"]) if rules else []
 
@@ -65,11 +70,8 @@ def admit(suite: Object, request: Object) -> None:
 
 def check_file_name(suite: Object, source: str, file_name: str) -> None:
     """Checks that no tag rule reserves the name of a file for other sources."""
-    for rule in suite.get("tags", []):
-        pattern, name = normal(rule["source"]), normal(file_name)
-        reserved = matches(pattern, name) if pattern.endswith("*") else re.match(re.escape(pattern) + r"(-v?[0-9]|$)", name)
-        need(not reserved or matches(pattern, normal(source)) or among(keys_of(suite, source), rule["keys"]),
-             f"the file name {file_name} is reserved for the sources of tag rule {rule['source']}")
+    owners = keys_of(suite, file_name, reserves)
+    need(not owners or among(keys_of(suite, source), owners), f"the file name {file_name} is reserved by a tag rule")
 
 
 def checked(suite: Object, request: Object) -> str:

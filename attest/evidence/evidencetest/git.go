@@ -58,7 +58,7 @@ func FromGit(rules ...policy.TagRule) Options {
 func soundGit() []Sound {
 	return []Sound{
 		{Name: "from a commit that the publisher chose", World: FromGit(TagRule("other", "ann")), Unwitnessed: true},
-		{Name: "from a signed tag", World: FromGit(TagRule("*", "ann"), TagRule("Hello", "bob", "cem")), Unwitnessed: true},
+		{Name: "from a signed tag", World: FromGit(TagRule("*", "ann"), TagRule("hello-*", "dan"), TagRule("Hello", "bob", "cem")), Unwitnessed: true},
 	}
 }
 
@@ -80,7 +80,7 @@ func spoiledGit() []Spoil {
 		{Name: "another back-end for a source with tag keys", World: FromGit(TagRule(Source, "ann")), Step: "request", Why: "signed Git tag", Spoil: request(func(r *attest.Request) {
 			r.Source, r.Recipe.Backend = strings.ToUpper(Source), "command"
 		})},
-		{Name: "the file name of another source", World: FromGit(TagRule("other", "ann")), Step: "artifacts", Why: "reserved", Spoil: func(_ testing.TB, _ *Release, b *evidence.Bundle) {
+		{Name: "the file name of another source", World: FromGit(TagRule("*", "ann"), TagRule(Source, "bob")), Step: "artifacts", Why: "reserved", Spoil: func(_ testing.TB, _ *Release, b *evidence.Bundle) {
 			b.Artifacts[len(b.Artifacts)-1].Name = "other_1.0_amd64.deb"
 		}},
 	}
@@ -95,6 +95,7 @@ func gitChanges() []change {
 		{name: "one more tag key", world: FromGit(TagRule(Source, "ann")), step: tags(TagRule("*", "ann", "bob"))},
 		{name: "the first tag key", world: FromGit(), step: tags(TagRule(Source, "ann")), proof: unsigned},
 		{name: "a tag key removed", world: FromGit(TagRule(Source, "ann", "bob")), step: tags(TagRule(Source, "ann")), proof: unsigned},
+		{name: "a narrower rule for the file name", world: FromGit(TagRule("*", "ann")), step: tags(TagRule("*", "ann"), TagRule(Source+"-0*", "bob")), proof: "reserved"},
 		{name: "a file name reserved", world: FromGit(), step: tags(TagRule(Source+"-0*", "ann")), proof: "reserved"},
 		{name: "an image removed", world: FromGit(), step: rules(func(_ *policy.Policy, s *policy.Suite) { s.Images = nil }), proof: "image"},
 	}
