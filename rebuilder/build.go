@@ -32,13 +32,14 @@ var errTooLate = &backend.Failure{Outcome: attest.TimedOut, Err: errors.New("the
 // run does what a build needs around it. Nothing may hold the slot longer than
 // the release lasts, a slow mirror least of all.
 func (a *Agent) run(ctx context.Context, j *job) backend.Report {
+	// First of all: a fault is recorded in the directory that this creates.
+	if err := a.Spool.Start(j.id, j.task); err != nil {
+		return a.fault(err)
+	}
 	name := j.request.Recipe.Backend
 	b, ok := a.backends[name]
 	if !ok {
 		return a.fault(backend.Fault(attest.CauseConfiguration, "configure the back-end "+name, fmt.Errorf("back-end %q is not configured on this agent", name)))
-	}
-	if err := a.Spool.Start(j.id, j.task); err != nil {
-		return a.fault(err)
 	}
 	ctx, cancel := context.WithDeadlineCause(ctx, cutOff(j.opening), errTooLate)
 	defer cancel()

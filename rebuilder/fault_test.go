@@ -59,6 +59,23 @@ func TestAReleaseIsBuiltAsSoonAsTheMachineIsInOrderAndTheFaultReportedOnce(t *te
 	}
 }
 
+func TestAMissingBackEndIsRecordedLikeAnyOtherFault(t *testing.T) {
+	t.Parallel()
+	h := newHouse(t, nil)
+	p := h.party(t)
+	o := h.order(t, func(o *order) { o.request.Recipe.Backend = "unknown" })
+	p.start(t)
+	h.send(t, o)
+	h.wantOutcome(t, o, attest.InfraError)
+	h.wantOutcome(t, h.sent(t), attest.Built) // the next task, so the first one is done
+	if tries := string(p.file(t, o, "tries.json")); !strings.Contains(tries, `"failed":1,`) {
+		t.Errorf("recorded %s", tries)
+	}
+	if p.log.has("level=ERROR", "storing") {
+		t.Error("the spool did not take the report")
+	}
+}
+
 func TestAFaultThatChangesIsReportedAFewTimesAtMost(t *testing.T) {
 	t.Parallel()
 	h := newHouse(t, nil)
