@@ -151,6 +151,7 @@ type item struct {
 	what    string // for people
 	suite   string
 	present []string // fingerprints of its certificates, if the policy in force has it
+	fromGit bool     // a suite that releases from Git tags, which takes over no repository
 	key     func(owner string) SigningKey
 	apply   func(*policy.Policy, policyedit.Signing) error
 }
@@ -178,7 +179,7 @@ func (i Installer) add(ctx context.Context, a Addition, it item) (Added, error) 
 	if err := a.Proposal.Try(change(trial)); err != nil {
 		return Added{}, err
 	}
-	if !a.hasKey() {
+	if !a.hasKey() && !it.fromGit {
 		i.Warn("%s gets a new key, which the clients of an existing repository do not trust; "+
 			"to keep their key, give --import-key FILE, and --shared if the policy has that key already", it.what)
 	}

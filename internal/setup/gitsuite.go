@@ -31,6 +31,7 @@ func (i Installer) AddGitSuite(ctx context.Context, a Addition, git policyedit.G
 			return Added{}, err
 		}
 	}
+	it.fromGit = true
 	addSuite := it.apply
 	it.apply = func(next *policy.Policy, key policyedit.Signing) error {
 		if err := addSuite(next, key); err != nil {

@@ -69,7 +69,8 @@ func (g Git) IsZero() bool {
 }
 
 // Apply is a [Change]. A key replaces each key with its fingerprint in the whole policy, so
-// that a renewal or a revocation counts everywhere.
+// that a renewal or a revocation counts everywhere. A key that signs files or indexes is
+// refused: the format allows it, but it gets into a file of tag keys only by mistake.
 func (g Git) Apply(p *policy.Policy) error {
 	if g.IsZero() {
 		return nil
@@ -95,6 +96,10 @@ func (g Git) Apply(p *policy.Policy) error {
 	}
 	for _, file := range g.TagKeys {
 		for _, key := range file.Keys {
+			if suites, indexes := p.Uses(key.Fingerprint()); suites+indexes > 0 {
+				return failure.Advise(failure.Usagef("--tag-key: %v signs files or indexes in this policy, so it cannot be a tag key", key),
+					"export only the maintainer's key, with gpg --export FINGERPRINT; an address selects every key whose user id contains it")
+			}
 			renewTagKey(p, key)
 			addTagKey(s, file.Source, key)
 		}

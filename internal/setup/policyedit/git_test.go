@@ -38,6 +38,23 @@ func addSuiteLikeTheFirst(t *testing.T, p *policy.Policy, shared bool) {
 	}
 }
 
+func TestAKeyThatSignsFilesOrIndexesIsNoTagKey(t *testing.T) {
+	t.Parallel()
+	key := gitsourcetest.NewOpenPGPKey(t, "ed25519", "sign", "never")
+	keys, err := policyedit.ReadTagKeys([]string{key.PublicFile})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, use := range []policy.Use{policy.UseArtifacts, policy.UseIndex} {
+		p := evidencetest.New(t, evidencetest.FromGit()).Policy
+		p.Suites[0].Certificates = []policy.Certificate{{Fingerprint: key.Fingerprint, Use: use}}
+		err := policyedit.Git{TagKeys: keys}.Apply(&p)
+		if err == nil || !strings.Contains(err.Error(), key.Fingerprint) || !strings.Contains(err.Error(), "cannot be a tag key") {
+			t.Errorf("a key for %s: %v", use, err)
+		}
+	}
+}
+
 func TestARenewedTagKeyCountsEverywhereAndGainsNoSource(t *testing.T) {
 	t.Parallel()
 	p := evidencetest.New(t, evidencetest.FromGit()).Policy
