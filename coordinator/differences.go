@@ -83,7 +83,9 @@ func DifferencesOf(ctx context.Context, r BuildReader, release attest.Digest) (*
 }
 
 const claimNotCompared = "The builds differ from the publisher's files. There is no comparison, because the coordinators have only the digests of these files. " +
-	"Read the build logs on the dashboard, or ask an operator for the rebuilt file and run diffoscope on both. Agents keep what they built for up to a week."
+	"Read the build logs on the dashboard, or run diffoscope on the publisher's file and the rebuilt one. " +
+	"For a release from Git, reprosign build git+URL@TAG --suite SUITE --out DIR builds it as the rebuilders do. " +
+	"Otherwise ask an operator for it. Agents keep what they built for up to a week."
 
 func anyDiffers(builds []BuildView) bool {
 	return slices.ContainsFunc(builds, func(b BuildView) bool { return b.View == policy.ViewDiffers })

@@ -76,7 +76,7 @@ func TestIndependentVerifierAgreesOnChangedTagRules(t *testing.T) {
 func TestOnlyAPackageShowsTheNameOfATree(t *testing.T) {
 	t.Parallel()
 	tarball, wheel := attest.Artifact{Name: "hello-1.2.tar.gz", Kind: "file"}, attest.Artifact{Name: "hello-1.2-py3-none-any.whl", Kind: "wheel"}
-	if got := evidence.NamedByPublisher(attest.GitBackend, attest.Artifacts{tarball}); !strings.Contains(got, "the tag gives the version of hello-1.2.tar.gz") {
+	if got := evidence.NamedByPublisher(attest.GitBackend, attest.Artifacts{tarball}); !strings.Contains(got, "the same project name as hello-1.2.tar.gz") {
 		t.Errorf("a tarball alone: %q", got)
 	}
 	if got := evidence.NamedByPublisher(attest.GitBackend, attest.Artifacts{wheel, tarball}); got != "" {

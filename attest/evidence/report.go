@@ -153,7 +153,7 @@ func NamedByPublisher(backend string, artifacts attest.Artifacts) string {
 	case slices.ContainsFunc(artifacts, describesItself):
 		return ""
 	}
-	return fmt.Sprintf("named by the publisher: the tag gives the version of %s, but unless the repository names its project, only the request says of which source it is", artifacts[silent].Name)
+	return fmt.Sprintf("named by the publisher: this evidence does not show that the repository has the same project name as %s", artifacts[silent].Name)
 }
 
 func describesItself(a attest.Artifact) bool {

@@ -288,11 +288,11 @@ func TestEvaluate(t *testing.T) {
 		},
 		"n agree on something else than the claim": {
 			change: claim("c"), votes: votes(built("alpha", "x"), built("beta", "x")), want: policy.Conflict,
-			explain: "a rebuilt file differs from the published one (2 of 3 operators built the same); alpha, beta differ from the claim; no answer from gamma",
+			explain: "a rebuilt file differs from the one that the publisher built (2 of 3 operators built the same); alpha, beta differ from the claim; no answer from gamma",
 		},
 		"n agree on more than all files that are claimed": {
 			change: func(c *policy.Case) { claim("b")(c); c.Lists = lists }, votes: votes(built("alpha", "x"), built("beta", "x")), want: policy.Conflict,
-			explain: "a rebuilt file differs from the published one (2 of 3 operators built the same); alpha, beta differ from the claim; no answer from gamma",
+			explain: "a rebuilt file differs from the one that the publisher built (2 of 3 operators built the same); alpha, beta differ from the claim; no answer from gamma",
 		},
 		"the claim's set under a key that lapsed is no dissent": {
 			operators: five[:2], change: claim("x"), policy: func(p *policy.Policy) { p.Rebuilders[0].ValidUntil = opened + 1 },
@@ -317,15 +317,15 @@ func TestEvaluate(t *testing.T) {
 		},
 		"n agree on another claimed file": {
 			change: claimA, votes: votes(built("alpha", "z"), built("beta", "z"), built("gamma", "x")), want: policy.Conflict,
-			explain: "a rebuilt file differs from the published one (2 of 3 operators built the same); alpha, beta differ from the claim in a.deb",
+			explain: "a rebuilt file differs from the one that the publisher built (2 of 3 operators built the same); alpha, beta differ from the claim in a.deb",
 		},
 		"n did not build the claimed file": {
 			change: claimA, votes: votes(built("alpha", "b"), built("beta", "b"), built("gamma", "z")), want: policy.Conflict,
-			explain: "a rebuilt file differs from the published one (2 of 3 operators built the same); gamma differs from the claim in a.deb; alpha, beta differ from the claim in a.deb (not built)",
+			explain: "a rebuilt file differs from the one that the publisher built (2 of 3 operators built the same); gamma differs from the claim in a.deb; alpha, beta differ from the claim in a.deb (not built)",
 		},
 		"a claimed file compared with an unknown list": {
 			change: func(c *policy.Case) { claimA(c); c.Lists = nil }, votes: votes(built("alpha", "x"), built("beta", "x")), want: policy.Conflict,
-			explain: "a rebuilt file differs from the published one (2 of 3 operators built the same); alpha, beta differ from the claim; no answer from gamma",
+			explain: "a rebuilt file differs from the one that the publisher built (2 of 3 operators built the same); alpha, beta differ from the claim; no answer from gamma",
 		},
 		"a majority of an insecure policy does not override the claim": {
 			operators: five, policy: func(p *policy.Policy) { p.Insecure = true }, change: claim("x"), after: settle,

@@ -27,7 +27,8 @@ const (
 
 const (
 	headWithdrawn = "the release was withdrawn"
-	headClaim     = "a rebuilt file differs from the published one"
+	headPublished = "a rebuilt file differs from the published one"
+	headClaim     = "a rebuilt file differs from the one that the publisher built"
 )
 
 // maxNames is how many operators or files an explanation names before it counts the rest.
@@ -115,10 +116,14 @@ func (t *tally) head(v *Verdict, all bool) string {
 	case whyWithdrawn:
 		return headWithdrawn
 	case whyClaim:
-		if t.other == 1 {
-			return headClaim
+		head := headClaim
+		if t.c.Request.ClaimPublic {
+			head = headPublished
 		}
-		return fmt.Sprintf("%s (%d of %d operators built the same)", headClaim, t.other, v.Operators)
+		if t.other == 1 {
+			return head
+		}
+		return fmt.Sprintf("%s (%d of %d operators built the same)", head, t.other, v.Operators)
 	case whyOutOfReach:
 		reach := fmt.Sprintf("at most %d of %s can agree, %d needed", t.agree+t.outstanding, plural(v.Operators, "operator", "operators"), v.Threshold)
 		switch {

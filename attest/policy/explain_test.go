@@ -110,8 +110,12 @@ func TestIdenticalBuildsThatAreNotTheClaimDiffer(t *testing.T) {
 			t.Errorf("%s %s", who, view)
 		}
 	}
-	if !strings.HasPrefix(v.Explanation, "a rebuilt file differs from the published one (3 of 3 operators built the same)") {
+	if !strings.HasPrefix(v.Explanation, "a rebuilt file differs from the one that the publisher built (3 of 3 operators built the same)") {
 		t.Error(v.Explanation)
+	}
+	c.Request.ClaimPublic = true
+	if got := policy.Evaluate(c, opened).Explanation; !strings.HasPrefix(got, "a rebuilt file differs from the published one") {
+		t.Errorf("with a public claim: %s", got)
 	}
 }
 

@@ -122,7 +122,6 @@ func (l *looks) functions() template.FuncMap {
 		"answer":   lookOfAnswer,
 		"signing":  lookOfIndex,
 		"short":    func(d attest.Digest) string { return d.Short() },
-		"tint":     func(d attest.Digest) string { return fmt.Sprintf("tint-%d", d[0]%tints) },
 		"minute":   func(t attest.Time) string { return t.Time().Format("2006-01-02 15:04 UTC") },
 		"since":    func(t, from attest.Time) string { return "+" + policy.Seconds(t-from).String() },
 		"bytes":    size,
@@ -139,10 +138,6 @@ func (l *looks) functions() template.FuncMap {
 		"one":      func(words []string) bool { return len(words) == 1 },
 	}
 }
-
-// tints is how many tints the style sheet has. A tint helps to see which
-// digests are alike; the digest beside it is what counts.
-const tints = 18
 
 // look is how a word is shown: never by its colour alone.
 type look struct {
@@ -201,7 +196,7 @@ func lookOfView(v policy.View) look {
 	case policy.ViewEquivocated:
 		return look{"fork", "contradicted itself, does not count", "notice"}
 	case viewBuilt:
-		return look{"box", "built", "near"}
+		return look{"box", "not compared", "calm"}
 	case viewAbsent:
 		return look{"gap", "not in this build", "notice"}
 	}

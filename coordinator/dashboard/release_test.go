@@ -23,7 +23,8 @@ func TestPageOfASignedReleaseSaysSoFirst(t *testing.T) {
 	const sentence = "3 of 4 operators agree; operator-4 differs."
 	wantText(t, page, "<b>Signed:</b> "+sentence, b.artifacts[0].SHA256.String(), "not in this build", "differs", "agrees",
 		"reprosign verify hello_1.0_amd64.deb hello_1.0_amd64.evidence.json --trust policy.json",
-		"gpg --verify hello_1.0_amd64.deb.sig hello_1.0_amd64.deb", "Unwitnessed", `<th scope="row">rebuilder-1</th>`)
+		"gpg --verify hello_1.0_amd64.deb.sig hello_1.0_amd64.deb", "Unwitnessed", `<th scope="row">rebuilder-1</th>`,
+		`class="cell good"`, `class="cell notice"`)
 	if strings.Index(page, sentence) > strings.Index(page, "<table") {
 		t.Error("the sentence is not before the table")
 	}
@@ -163,11 +164,11 @@ func TestIdenticalBuildsThatAreNotWhatThePublisherClaimsAreShownToDiffer(t *test
 		h.vote(n.ID, i, b)
 	}
 	h.evaluate()
-	const want = "a rebuilt file differs from the published one (3 of 4 operators built the same); operator-1, operator-2, operator-3 differ from the claim; no answer from operator-4"
+	const want = "a rebuilt file differs from the one that the publisher built (3 of 4 operators built the same); operator-1, operator-2, operator-3 differ from the claim; no answer from operator-4"
 	if got := h.says(n.ID); got != want {
 		t.Errorf("says %q, want %q", got, want)
 	}
-	refuseText(t, h.page("/releases/"+n.ID.String()), "agrees")
+	refuseText(t, h.page("/releases/"+n.ID.String()), "agrees", `class="cell good"`)
 	if got := h.viewsOf(n.ID); !slices.Equal(got, []policy.View{policy.ViewDiffers, policy.ViewDiffers, policy.ViewDiffers, policy.ViewPending}) {
 		t.Errorf("views %v", got)
 	}

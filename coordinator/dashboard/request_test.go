@@ -51,5 +51,6 @@ func TestPagesSayWhoChoseTheCommit(t *testing.T) {
 			}
 		}
 		wantText(t, h.page(path), append(release.TagKeys, from.Image)...)
+		wantText(t, h.page(path), "reprosign verify --dir dist", "gpg --verify "+source+"_1.2_amd64.deb.asc ")
 	}
 }

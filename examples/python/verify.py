@@ -221,7 +221,7 @@ class Evidence(Decided):
         if backend == "git" and not tags.keys_of(self.suite, self.request["source"]):
             found.append("the publisher chose the commit: the policy names no keys for the tags of this source, so nothing shows that the project released it")
         if backend == "git" and len(silent) == len(self.b["artifacts"]):
-            found.append(f"named by the publisher: unless the repository names its project, only the request says of which source {silent[0]} is")
+            found.append(f"named by the publisher: this evidence does not show that the repository has the same project name as {silent[0]}")
         if silent and backend not in ("debian", "git", "golang"):
             found.append(f"named by the publisher: only the request says of which source and version {silent[0]} is")
         found.append("not checked here: whether the OpenPGP certificate is valid by its own signatures and had not expired; gpg says so")

@@ -86,7 +86,7 @@ func spoiledStatements() []Spoil {
 			files := r.Artifacts[1:]
 			b.Claim = &attest.Claim{Files: &files, Salt: b.Claim.Salt, Set: b.Claim.Set}
 		}},
-		{Name: "claim about some files said to be about all", World: Options{Claimed: 1}, Step: "agreement", Why: "differs from the published one", Spoil: func(_ testing.TB, _ *Release, b *evidence.Bundle) {
+		{Name: "claim about some files said to be about all", World: Options{Claimed: 1}, Step: "agreement", Why: "differs from the one that the publisher built", Spoil: func(_ testing.TB, _ *Release, b *evidence.Bundle) {
 			b.Claim = &attest.Claim{Salt: b.Claim.Salt, Set: b.Claim.Set}
 		}},
 		{
