@@ -120,6 +120,7 @@ func TestLongSubmitOfATag(t *testing.T) {
 			{"", "2.0", failure.Usage, []string{"--version", "2.0"}},
 			{"", "other", failure.Usage, []string{"--source", "other"}},
 			{"", "reprosign suite add other --git", failure.Denied, []string{"--suite", "other"}},
+			{"", "builds from Git: --suite " + evidencetest.Suite, failure.Denied, []string{"--suite", "other"}},
 			{"", "are for a .dsc", failure.Usage, []string{"--build", "all"}},
 			{"packages: [nomake]", "no package is named nomake", failure.Usage, nil},
 			{"image: example.org/builder:1", "a tag can be moved", failure.Usage, nil},

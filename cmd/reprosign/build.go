@@ -32,7 +32,7 @@ It is kept in the cache, like Go toolchains and modules, which are downloaded fr
 
 If both builds agree, the files are printed with their SHA-256. If they differ, the exit status is 3.`,
 		Example: `  reprosign build .
-  reprosign build git+https://example.org/hello.git@v1.2 --suite releases --trust policy.json --out dist`,
+  reprosign build git+https://example.org/hello.git@v1.2 --suite releases --trust policy-2.json --out dist`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: a.do(func(ctx context.Context, args []string) (err error) {
 			o.Cache, o.Environment.Policy = cmp.Or(o.Cache, a.defaultCache()), a.settings.Trust
@@ -69,7 +69,7 @@ If both builds agree, the files are printed with their SHA-256. If they differ, 
 	f.StringVar(&o.Version, "version", "", "version of the release (default the tag's, or else the project's)")
 	f.BoolVar(&o.Environment.None, "no-environment", false, "build with the tools of this machine, unless the build file names an image")
 	f.StringVar(&o.Environment.Debian, "debian", "", "take packages from this Debian release, such as trixie (default this machine's)")
-	f.StringVar(&o.Environment.Suite, "suite", "", "take packages from the archives of this suite in the policy --trust")
+	f.StringVar(&o.Environment.Suite, "suite", "", "take packages from the archives of this suite; --trust must name a policy that has it")
 	f.StringVar(&o.Environment.Keyring, "archive-keyring", "", "file with the certificates of the package archives (default those that apt uses here)")
 	f.StringVar(&o.Cache, "cache", "", "directory for environments, downloads and logs (default reprosign in the user's cache directory)")
 	f.BoolVar(&clearCache, "clear-cache", false, "remove what builds keep in the cache, and build nothing")
@@ -91,7 +91,7 @@ func (a *app) printBuilds(r *localbuild.Result) error {
 		}
 		a.say("ok", "both builds made the same "+words.Count(len(r.Same), "file"))
 		if r.Provisional {
-			a.hint("a release has other digests: commit and tag first if you need files for --claim")
+			a.hint("a release may have other digests: commit and tag first if you need files for --claim")
 		}
 		return nil
 	}

@@ -69,9 +69,13 @@ func TestLongBuildUsesOnlyTheBuildFileOfWhatIsUncommitted(t *testing.T) {
 		}
 	}
 	state := func() string { return r.Git("for-each-ref") + r.Git("status", "--porcelain") }
-	before, out := state(), filepath.Join(t.TempDir(), "dist")
+	before, out := state(), t.TempDir()
+	if err := os.WriteFile(filepath.Join(out, "out.txt"), []byte("older"), 0o644); err != nil {
+		t.Fatal(err)
+	}
 	buildLocally(t.Context(), t, io.Discard, r.Dir, "--out", out).
-		expect(t, failure.OK, "  out.txt\n", ".reprosign.yaml is not committed", "0.0.0 from HEAD", "commit and tag first")
+		expect(t, failure.OK, "  out.txt\n", ".reprosign.yaml is not committed", "0.0.0 from HEAD", "commit and tag first",
+			"out.txt, which had other content", "out.txt lacks the version")
 	if got, err := os.ReadFile(filepath.Join(out, "out.txt")); string(got) != "committed\nsubmodule\n" {
 		t.Errorf("got %q, %v", got, err)
 	}
@@ -104,6 +108,9 @@ func TestLongBuildThatFailsShowsTheEndOfItsLog(t *testing.T) {
 	t.Parallel()
 	b := buildLocally(t.Context(), t, io.Discard, projectWith(t, `seq 1000; printf 'broken \033[2J'; exit 7`).Dir)
 	b.expect(t, failure.Failed, "  1000\n  broken ", "status 7", "the whole log is in "+b.cache)
+	if strings.Count(b.said, "see the build log") != 1 {
+		t.Errorf("the remedy is not given once in:\n%s", b.said)
+	}
 	if strings.Contains(b.said, "  900\n") || strings.Contains(b.said, "\x1b") {
 		t.Errorf("more than the end, or a control character, is in %q", b.said)
 	}

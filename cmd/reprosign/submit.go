@@ -3,10 +3,12 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
 
 	"github.com/spf13/cobra"
 
 	"github.com/reprosign/reprosign/internal/failure"
+	"github.com/reprosign/reprosign/internal/lookup"
 	"github.com/reprosign/reprosign/internal/publisher"
 )
 
@@ -119,8 +121,19 @@ func (a *app) submit(ctx context.Context, s publisher.Source, after afterwards) 
 	defer batch.Catalogs.Close()
 	after.Local = prepared.Claimed
 	err = a.afterSubmit(ctx, c, batch, after)
-	if prepared.IsTag() && exitCode(err) == failure.Refused {
-		return failure.Advise(err, "if builds fail or differ, reprosign build shows why in a checkout; after a fix, tag again and repeat this command")
+	if ended, ok := errors.AsType[*lookup.NotSignedError](err); ok && prepared.IsTag() && ended.Release.State == "conflict" {
+		return adviseOnTag(ended, len(s.Claim) > 0 || s.ClaimSet != "")
+	}
+	return err
+}
+
+// adviseOnTag replaces the advice to retry a release in conflict: a retry has the same commit and claim.
+func adviseOnTag(ended *lookup.NotSignedError, claimed bool) error {
+	err := failure.Advise(failure.New(failure.Refused, ended),
+		"if builds fail or differ, reprosign build shows why in a checkout; tag a new version if the fix is a new commit, or else repeat this command")
+	if claimed {
+		err = failure.Advise(err, "if your files differ from the rebuilders', compare them with those of reprosign build --out DIR; "+
+			"then submit the same tag with the right files, or without a claim")
 	}
 	return err
 }

@@ -49,7 +49,9 @@ func (a *app) printGateChecks(g *verify.Gate) {
 		printed[r.Release] = true
 		a.print("release %v: %s", r.Release, r.Title())
 		for _, s := range r.Steps {
-			a.printStep("ok", s.What+": "+s.Detail)
+			if s.What == "verdict" || s.What == "commit" { // a directory may have many releases; JSON has all steps
+				a.printStep("ok", s.What+": "+s.Detail)
+			}
 		}
 		for _, f := range g.Files {
 			if f.Release == r.Release && f.Kind == verify.KindArtifact && f.Verified {

@@ -128,5 +128,13 @@ func (d *Release) EndedUnsigned() bool { return d.Final && d.State != "signed" }
 
 // NotSigned returns the error for a release that has ended without signatures. It is never nil.
 func (d *Release) NotSigned() error {
-	return failure.Advise(failure.Newf(failure.Refused, "%s will not be signed: %s: %s", d.Title(), d.State, d.Reason), "%s", d.Advice())
+	return failure.Advise(failure.New(failure.Refused, &NotSignedError{d}), "%s", d.Advice())
+}
+
+// NotSignedError is the cause in [Release.NotSigned], without exit status and advice.
+type NotSignedError struct{ Release *Release }
+
+// Error implements error.
+func (e *NotSignedError) Error() string {
+	return fmt.Sprintf("%s will not be signed: %s: %s", e.Release.Title(), e.Release.State, e.Release.Reason)
 }

@@ -7,6 +7,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
+	"regexp"
 	"strings"
 
 	"github.com/reprosign/reprosign/attest"
@@ -22,6 +24,9 @@ var (
 	// ErrWithdrawn says that an admin withdrew a file that is in no decision.
 	ErrWithdrawn = errors.New("will not be signed")
 )
+
+// shortID matches the start of a digest.
+var shortID = regexp.MustCompile(`^[0-9a-fA-F]{6,63}$`)
 
 // Target names a release: by its id, by an artifact's digest, or by an artifact.
 type Target struct {
@@ -48,6 +53,9 @@ func ParseTarget(s string) (Target, error) {
 		return Target{Given: s, Digest: digest}, nil
 	}
 	digest, err := userfile.Digest(s)
+	if errors.Is(err, fs.ErrNotExist) && shortID.MatchString(s) {
+		err = fmt.Errorf("%s is not a file, and an id must be given in full, with all 64 digits", s)
+	}
 	if err != nil {
 		return Target{}, failure.Advise(failure.New(failure.Usage, err), "name a release id, an artifact's SHA-256 or a file")
 	}

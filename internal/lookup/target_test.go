@@ -62,6 +62,13 @@ func TestAReleaseIsFoundByItsIDADigestOrAFile(t *testing.T) {
 	}
 }
 
+func TestTheStartOfAnIDIsNotTakenForAMissingFile(t *testing.T) {
+	t.Parallel()
+	if _, err := lookup.ParseTarget(release.String()[:8]); failure.StatusOf(err) != failure.Usage || !strings.Contains(err.Error(), "all 64 digits") {
+		t.Errorf("got %v", err)
+	}
+}
+
 func TestAnAnswerCannotControlTheTerminal(t *testing.T) {
 	t.Parallel()
 	err := lookup.Describe(&bus.ReleaseStatus{Source: "\x1b[2J", State: "conflict\r", Final: true, Reason: "\x1b[2J"}).NotSigned()

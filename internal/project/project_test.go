@@ -67,6 +67,7 @@ var badFiles = map[string]string{
 	"name: a\ncomand: make":                            `line 2: unknown setting "comand"; expected command, `,
 	"name: a\nname: b":                                 "line 2: ",
 	"name: a\n---\nname: b":                            "line 3: a second YAML document",
+	"outputs:\n\t- a":                                  "line 2: a tab is not allowed",
 	"name: [a":                                         "line 1: ",
 	"name:":                                            "name: it has no value",
 	"name: ../a":                                       "is not a name",

@@ -34,7 +34,11 @@ func parseYAML(data []byte) (ast.Node, error) {
 	}
 	file, err := parser.Parse(tokens, 0)
 	if syntax, ok := errors.AsType[yaml.Error](err); ok && syntax.GetToken() != nil {
-		return nil, fmt.Errorf("line %d: %s", syntax.GetToken().Position.Line, attest.CleanReason(syntax.GetMessage()))
+		message := syntax.GetMessage()
+		if strings.Contains(message, "'\t'") { // it would be shown as a space
+			message = "a tab is not allowed here; indent with spaces"
+		}
+		return nil, fmt.Errorf("line %d: %s", syntax.GetToken().Position.Line, attest.CleanReason(message))
 	}
 	if err != nil {
 		return nil, errors.New(attest.CleanReason(err.Error()))

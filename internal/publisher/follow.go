@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/lookup"
 	"github.com/reprosign/reprosign/internal/retry"
@@ -43,6 +44,7 @@ type follower struct {
 	until    string
 	deadline time.Time
 	last     *bus.ReleaseStatus
+	known    attest.Digest // the attempt that the user knows of
 }
 
 // find asks until the release is known.
@@ -50,7 +52,7 @@ func (f *follower) find(ctx context.Context) error {
 	for {
 		r, err := f.target.Find(ctx, f.client.Conn)
 		if err == nil {
-			f.last = r
+			f.last, f.known = r, r.Release
 			if r.Newest != r.Release {
 				return f.ask(ctx, bus.StatusRequest{Request: r.Request})
 			}
@@ -77,9 +79,26 @@ func (f *follower) await(ctx context.Context) error {
 	if left <= 0 {
 		return Pendingf("%s is %s: %s", lookup.Describe(f.last).Title(), f.last.State, f.last.Reason)
 	}
+	if f.known != f.last.Release {
+		f.announce(ctx)
+	}
 	f.waiting(strings.TrimSuffix(fmt.Sprintf("%s, attempt %d: %s", f.last.State, f.last.Attempt, f.last.Reason), ": "))
 	seconds := max(1, int(min(left, maxLongPoll)/time.Second))
 	return f.ask(ctx, bus.StatusRequest{Request: f.last.Request, WaitFor: f.until, WaitSeconds: seconds})
+}
+
+// announce says why a new attempt is followed, and its id.
+func (f *follower) announce(ctx context.Context) {
+	why := "has ended"
+	// Without the reason, the wait can still go on.
+	if old, err := lookup.Submitted(f.known, f.last.Request).Find(ctx, f.client.Conn); err == nil && old.Reason != "" {
+		why += ": " + old.Reason
+	}
+	f.client.Progress.Hintf("release %v %s; attempt %d is release %v", f.known, why, f.last.Attempt, f.last.Release)
+	if f.target.Digest == f.known {
+		f.target = lookup.Submitted(f.last.Release, f.last.Request)
+	}
+	f.known = f.last.Release
 }
 
 // ask asks for the newest attempt at the same request.

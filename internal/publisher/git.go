@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/bus"
@@ -81,14 +82,25 @@ func (c *Client) submitGit(ctx context.Context, s Source, t gitsource.Target) (S
 // gitSuite returns a suite of the policy, if it builds from Git.
 func (c *Client) gitSuite(name string) (*policy.Suite, error) {
 	suite, err := c.Policy.Suite(name)
-	if err != nil {
-		return nil, failure.Advise(failure.New(failure.Denied, err), "the admins add it with: reprosign suite add %s --git", name)
+	switch {
+	case err != nil:
+		err = failure.Advise(failure.New(failure.Denied, err), "for a new suite, the admins run: reprosign suite add %s --git", name)
+	case !slices.Contains(suite.Backends, attest.GitBackend):
+		err = failure.Advise(failure.Newf(failure.Denied, "suite %s does not build with the back-end git", name),
+			"for a new suite, the admins run: reprosign suite add NAME --git")
+	default:
+		return suite, nil
 	}
-	if !slices.Contains(suite.Backends, attest.GitBackend) {
-		return nil, failure.Advise(failure.Newf(failure.Denied, "suite %s does not build with the back-end git", name),
-			"name another suite; the admins add one with: reprosign suite add NAME --git")
+	var others []string
+	for _, s := range c.Policy.Suites {
+		if slices.Contains(s.Backends, attest.GitBackend) {
+			others = append(others, s.Name)
+		}
 	}
-	return suite, nil
+	if len(others) > 0 {
+		err = failure.Advise(err, "name a suite that builds from Git: --suite %s", words.Or(others))
+	}
+	return nil, err
 }
 
 func (c *Client) gitOptions(s Source, suite *policy.Suite) recipe.GitOptions {
@@ -127,8 +139,14 @@ func (c *Client) admitGit(q attest.Request, suite *policy.Suite, g *recipe.Git, 
 	if keys := suite.TagKeys(q.Source); keys != nil {
 		key, err := source.VerifyTag(keys)
 		if err != nil {
-			return failure.Advise(failure.Newf(failure.Denied, "suite %s requires a signed tag for %s: %w", suite.Name, q.Source, err),
-				"sign the tag (git tag --sign) with %s; the admins can add another key to the policy", anyOf(keys))
+			err = failure.Newf(failure.Denied, "suite %s requires a signed tag for %s: %w", suite.Name, q.Source, err)
+			if errors.Is(err, openpgp.ErrNotValidThen) {
+				// With SOURCE= it could become a narrower rule, which takes the source from the other keys.
+				return failure.Advise(err, "for a renewed key, export it, and have the admins run: reprosign policy edit --suite %s --tag-key FILE; "+
+					"otherwise sign the tag with a key that is valid", suite.Name)
+			}
+			return failure.Advise(err, "sign the tag (git tag --sign) with %s; the admins add another key with: reprosign policy edit --suite %s --tag-key SOURCE=FILE",
+				anyOf(keys), suite.Name)
 		}
 		c.Progress.Hintf("the tag is signed by %v", key)
 		chosen := project.Choices{Source: q.Source, Version: q.Version, Tag: source.Tag, OnHosts: noEnvironment && g.Image == ""}

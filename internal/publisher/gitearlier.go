@@ -76,7 +76,7 @@ func (c *Client) resume(ctx context.Context, e earlier, claim *attest.Claim) (*S
 	if s.State == "withdrawn" && s.LogIndex == nil {
 		c.Progress.Hintf("it was withdrawn before its decision; to request the commit again, add --inputs with any new file")
 	}
-	return &Submitted{Statement: e.request, Request: s.Request, Release: s.Release, Attempt: s.Attempt}, nil
+	return &Submitted{Statement: e.request, Request: s.Request, Release: s.Release, Attempt: s.Attempt, Earlier: true}, nil
 }
 
 // earlierReleases returns the newest attempt at each request for the same release and commit, newest first.

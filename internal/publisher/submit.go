@@ -26,6 +26,7 @@ type Submitted struct {
 	Release   attest.Digest
 	Attempt   int
 	Try       archive.Try // as in [Request]
+	Earlier   bool        // nothing was sent: a release of the same commit stands for the request
 }
 
 // Target returns the target for [Client.Wait], which then accepts evidence only for this request.

@@ -237,7 +237,7 @@ func (d *directory) whyUnknown(f *GateFile) error {
 		}
 	}
 	return failure.Advise(refusedf("no valid evidence in the directory names it"),
-		"remove the files that are not to be published; for signed ones, reprosign wait %s --all --evidence %[1]s gets signatures and evidence", d.path)
+		"remove the files that are not to be published; if one is signed, reprosign fetch FILE --out %s gets its signature and evidence", d.path)
 }
 
 // takeStock finds the artifacts of a release that the directory lacks. Evidence fails without any.

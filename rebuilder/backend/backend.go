@@ -161,6 +161,7 @@ func (r *Report) run(ctx context.Context, b Backend, job Job, slot *sandbox.Slot
 // lacksNetwork is how programs say that they cannot reach another machine.
 var lacksNetwork = regexp.MustCompile(`(?i)could not resolve host|temporary failure (in name resolution|resolving)|network is unreachable|name or service not known|` +
 	`unable to resolve host|couldn't resolve host|bad address '|EAI_AGAIN|` + // wget, cargo, BusyBox, npm
+	`curl: \(7\) |unable to access '\S+': failed to connect|\.\.\. failed: connection refused|` + // curl, git, wget
 	`failed to establish a new connection|no matching distribution found|` + // pip
 	`dial (tcp|udp)\b|module lookup disabled|reading file://\S*/` + regexp.QuoteMeta(goProxy)) // go
 

@@ -309,6 +309,7 @@ func TestAnOutageOfAGrantedNetworkIsAFailedDownload(t *testing.T) {
 	for said, cause := range map[string]attest.Cause{
 		"curl: (6) Could not resolve host: example.org": attest.CauseDownload,
 		"Temporary failure resolving 'example.org'":     attest.CauseDownload,
+		"curl: (7) Failed to connect to example.org":    attest.CauseDownload,
 		"main.c:1: syntax error":                        attest.CauseSource,
 	} {
 		s := newShell(t, `echo "`+said+`"; exit 6`)

@@ -32,5 +32,5 @@ func quoteLog(result sandbox.Result, said []byte) error {
 	line := lines[max(0, slices.IndexFunc(lines, complaint.MatchString))]
 	// A semicolon would end the reason, and let the source write the advice to operators.
 	line = strings.ReplaceAll(strings.TrimSpace(line), ";", ",")
-	return failure(attest.BuildFailed, "exit status %d after %.100q; see the build log, or run reprosign build in a checkout", result.ExitCode, line)
+	return failure(attest.BuildFailed, "exit status %d after %.100q; see the build log", result.ExitCode, line)
 }

@@ -48,7 +48,7 @@ type Result struct {
 	Different []Difference
 	// Dir has the files and logs of both builds if any file is different.
 	Dir string
-	// Provisional is set if no tag has what was built. A release then has other files.
+	// Provisional is set if no tag has what was built. A release may then have other files.
 	Provisional bool
 }
 
@@ -120,5 +120,6 @@ func (m *machine) buildTwice(ctx context.Context, src *source) (r *Result, err e
 		m.explain(ctx, r.Different, firstDir, secondDir)
 		return r, nil
 	}
+	m.warnOfFixedNames(r.Same, b.work.Version)
 	return r, m.export(r.Same, firstDir)
 }

@@ -1,8 +1,6 @@
 package localbuild
 
 import (
-	"fmt"
-
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/failure"
@@ -35,7 +33,7 @@ func (e Environment) archives() ([]policy.Archive, error) {
 		if codename, err = setup.DebianRelease(); err != nil {
 			err = failure.Usagef("no archives to make a build environment from: %w", err)
 			return nil, failure.Advise(failure.Advise(err, otherwise),
-				"install the package debian-archive-keyring, and name the rebuilders' release: --debian trixie, or --suite SUITE --trust policy.json")
+				"install the package debian-archive-keyring, and name the rebuilders' release: --debian trixie, or --suite SUITE --trust policy-N.json")
 		}
 	}
 	if attest.CheckName(codename) != nil {
@@ -51,7 +49,7 @@ func (e Environment) archives() ([]policy.Archive, error) {
 
 func (e Environment) suiteArchives() ([]policy.Archive, error) {
 	if e.Policy == "" {
-		return nil, failure.Advise(failure.Usagef("--suite requires a policy"), "give --trust policy.json")
+		return nil, failure.Advise(failure.Usagef("--suite requires a policy"), "give --trust the newest policy-N.json or trust.json")
 	}
 	p, err := policyedit.Read(e.Policy)
 	if err != nil {
@@ -59,7 +57,8 @@ func (e Environment) suiteArchives() ([]policy.Archive, error) {
 	}
 	suite, err := p.Suite(e.Suite)
 	if err != nil {
-		return nil, failure.New(failure.Usage, fmt.Errorf("%s: %w", e.Policy, err))
+		return nil, failure.Advise(failure.Usagef("%s has policy %d: %w", e.Policy, p.Serial, err),
+			"if the suite was added later, give --trust the newest policy-N.json, or a trust.json from reprosign trust export")
 	}
 	archives := p.SuiteArchives(suite)
 	if len(archives) == 0 {

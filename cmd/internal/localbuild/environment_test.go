@@ -34,6 +34,10 @@ func TestPackagesComeFromTheArchivesOfTheSuite(t *testing.T) {
 	if diff := cmp.Diff(want, got); err != nil || diff != "" {
 		t.Errorf("%v (-want +got):\n%s", err, diff)
 	}
+	_, err = Environment{Suite: "later", Policy: file}.archives()
+	if advice := failure.Advice(err); len(advice) != 1 || !strings.Contains(advice[0], "the newest policy") {
+		t.Errorf("a suite that the policy lacks: %v: %q", err, advice)
+	}
 	for _, e := range []Environment{{Suite: "other", Policy: file}, {Suite: evidencetest.Suite}, {Debian: "other"}, {Debian: "*"}} {
 		if _, err := e.archives(); failure.StatusOf(err) != failure.Usage {
 			t.Errorf("%+v: got %v, want an error of usage", e, err)

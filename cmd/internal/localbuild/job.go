@@ -10,6 +10,7 @@ import (
 	"path"
 	"path/filepath"
 	"runtime"
+	"strings"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/buildenv"
@@ -158,6 +159,7 @@ const (
 
 // advise says what a developer can do. A report's remedy is for the operator of an agent.
 func (j *job) advise(err error, report backend.Report) error {
+	remedy := report.Environment[attest.EnvironmentRemedy]
 	switch cause := attest.Cause(report.Environment[attest.EnvironmentCause]); {
 	case errors.Is(err, gomodules.ErrSettings):
 		return failure.Advise(err, "fix or unset the variables GOPROXY and GOSUMDB")
@@ -167,8 +169,8 @@ func (j *job) advise(err error, report backend.Report) error {
 		return failure.Advise(err, "install the program that the end of the log names, or build without --no-environment")
 	case cause == attest.CauseDisk:
 		return failure.Advise(err, "free space in %s, or give another directory with --cache", j.dir)
-	case report.Outcome == attest.BuildFailed && report.Environment[attest.EnvironmentRemedy] != "":
-		return failure.Advise(err, "%s", report.Environment[attest.EnvironmentRemedy])
+	case report.Outcome == attest.BuildFailed && !strings.Contains(err.Error(), remedy):
+		return failure.Advise(err, "%s", remedy)
 	}
 	return err
 }

@@ -6,12 +6,15 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
+	"strings"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/internal/durable"
 	"github.com/reprosign/reprosign/internal/failure"
+	"github.com/reprosign/reprosign/internal/userfile"
 )
 
 // checkOut refuses what cannot become the directory for the files, before the time for two builds is spent.
@@ -20,6 +23,24 @@ func checkOut(dir string) error {
 		return failure.Usagef("--out: %w", err)
 	}
 	return nil
+}
+
+// dottedNumber is what most versions look like.
+var dottedNumber = regexp.MustCompile(`\d\.\d`)
+
+// warnOfFixedNames warns of a file name that the next version would have too. Only that release
+// would be refused, after it is tagged.
+func (m *machine) warnOfFixedNames(files attest.Artifacts, version string) {
+	at := slices.IndexFunc(files, func(a attest.Artifact) bool {
+		// Python spells versions in its own way, and an untagged project may know its version.
+		if a.Kind == packaging.Wheel || a.Kind == packaging.Sdist || version == noVersion && dottedNumber.MatchString(a.Name) {
+			return false
+		}
+		return !strings.Contains(a.Name, strings.TrimPrefix(version, "v"))
+	})
+	if at >= 0 {
+		m.Progress.Warnf("the name %s lacks the version, so the next release cannot sign other content under it; put $REPROSIGN_VERSION into the name of each output", files[at].Name)
+	}
 }
 
 // export copies files to Options.Out, and replaces those of the same names.
@@ -31,8 +52,13 @@ func (m *machine) export(files attest.Artifacts, from string) error {
 		return fmt.Errorf("--out: %w", err)
 	}
 	for _, a := range files {
+		path := filepath.Join(m.Out, a.Name)
+		before, unreadable := userfile.Digest(path)
 		if err := exportFile(a, from, m.Out); err != nil {
 			return fmt.Errorf("--out: %w", err)
+		}
+		if unreadable == nil && before != a.SHA256 {
+			m.Progress.Warnf("replaced %s, which had other content", path)
 		}
 	}
 	entries, err := os.ReadDir(m.Out)

@@ -16,10 +16,15 @@ func Wait(ctx context.Context, c *publisher.Client, b publisher.Batch, o publish
 	d := &driver{client: c, catalogs: b.Catalogs, template: b.Template, until: o.Until}
 	var targets []lookup.Target
 	for _, s := range b.Releases {
-		if s.Try.Name == "" {
-			c.Progress.Hintf("submitted as release %v; if this is interrupted, continue with reprosign wait", s.Release)
-		} else if err := d.drive(ctx, &s, c.Deadline); errors.As(err, new(tryError)) { // c.Wait reports any other
-			return nil, err
+		switch {
+		case s.Earlier:
+			c.Progress.Hintf("if this is interrupted, continue with reprosign wait %v", s.Release)
+		case s.Try.Name == "":
+			c.Progress.Hintf("submitted as release %v; if this is interrupted, continue with reprosign wait %[1]v", s.Release)
+		default:
+			if err := d.drive(ctx, &s, c.Deadline); errors.As(err, new(tryError)) { // c.Wait reports any other
+				return nil, err
+			}
 		}
 		targets = append(targets, s.Target())
 	}
