@@ -42,7 +42,10 @@ func loadOperator(s settings, p *program.Program) (*operator, error) {
 // withAgent opens spool, sandbox, bus and build environments, calls use, and closes them.
 func (o *operator) withAgent(ctx context.Context, connect func(context.Context, program.Bus) (*bus.Conn, error), use func(*rebuilder.Agent) error) error {
 	s, c := o.settings, o.config
-	var err error
+	err := s.makeDirectories()
+	if err != nil {
+		return err
+	}
 	if c.Spool, err = openSpool(s); err != nil {
 		return err
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"log/slog"
 	"math"
 	"os"
@@ -63,6 +64,35 @@ func (s settings) check() error {
 		return fmt.Errorf("setting slots is %d, and sandbox.uid_count %d: each build requires its own user id", s.Slots, uids)
 	}
 	return nil
+}
+
+// makeDirectories creates the directories that the users of builds must pass through. It comes before
+// the spool and the store of packages, which would create a missing parent as private.
+func (s settings) makeDirectories() error {
+	if err := makePassable(s.Sandbox.WorkDir); err != nil {
+		return fmt.Errorf("setting sandbox.work_dir: %w", err)
+	}
+	if err := makePassable(filepath.Dir(filepath.Clean(s.Packages.Dir))); err != nil {
+		return fmt.Errorf("setting packages.dir: %w", err)
+	}
+	return nil
+}
+
+// makePassable creates an absolute path and its parents with mode 0711, whatever the umask is.
+// What exists keeps its mode.
+func makePassable(dir string) error {
+	const passable = 0o711
+	if _, err := os.Stat(dir); !filepath.IsAbs(dir) || !errors.Is(err, fs.ErrNotExist) {
+		return nil //nolint:nilerr // the code that uses the directory says what is wrong with it
+	}
+	if err := makePassable(filepath.Dir(dir)); err != nil {
+		return err
+	}
+	// Another agent may create the same parent at this moment.
+	if err := os.MkdirAll(dir, passable); err != nil {
+		return err
+	}
+	return os.Chmod(dir, passable)
 }
 
 // openSandbox probes with all that the agent has to hide.
