@@ -47,7 +47,7 @@ jobs:
           sudo apt-get -q -y install bubblewrap uidmap xz-utils
           curl --fail --silent --show-error --location --retry 3 --output reprosign.tar.gz "$INSTALL_URL"
           echo "$INSTALL_SHA256  reprosign.tar.gz" | sha256sum --check --strict
-          sudo install -d -m 711 "$STATE" "$STATE/work"
+          sudo install -d -m 711 "$STATE"
           sudo tar -xzf reprosign.tar.gz -C "$STATE" --strip-components=1
 
       # This is a step of its own, so that the keys are not in the environment of the agent.
@@ -62,7 +62,7 @@ jobs:
       # As root the agent gives each build a user of its own, which cannot read the runner's files.
       - name: Build what is waiting
         run: |
-          sudo "$STATE/bin/reprosign-rebuilder" once --once-every "$EVERY" --timeout 4h --drain 0s \
+          sudo "$STATE/bin/reprosign-rebuilder" once --once-every "$EVERY" --timeout 4h --drain 0s --debian-enabled \
             --name "$REBUILDER" --policy "$POLICY" --key "$STATE/attestation.pem" \
             --nats-url "$NATS_URL" --nats-ca "$NATS_CA" --nats-seed "$STATE/nats.seed" \
             --spool "$STATE/spool" --packages-dir "$STATE/packages" --sandbox-work-dir "$STATE/work" --sandbox-level bwrap

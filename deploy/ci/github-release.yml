@@ -23,7 +23,7 @@ env:
   NATS_URL: tls://nats.example.org:4222
   NATS_CA: .ci/reprosign/nats-ca.pem # empty for the system's certificate authorities
   POLICY: .ci/reprosign/policy.json
-  PUBLISHER: example
+  PUBLISHER: publisher # "name" in config.toml
   SUITE: releases
   # To have your own build confirmed, name its artifact here, and its job in "needs".
   CLAIM: ""

@@ -25,7 +25,7 @@ rebuild:
     # Install reprosign.
     - apt-get -q update
     - apt-get -q -y install --no-install-recommends bubblewrap ca-certificates curl uidmap xz-utils
-    - install -d -m 711 "$STATE" "$STATE/work"
+    - install -d -m 711 "$STATE"
     - curl --fail --silent --show-error --location --retry 3 --output "$STATE/reprosign.tar.gz" "$INSTALL_URL"
     - echo "$INSTALL_SHA256  $STATE/reprosign.tar.gz" | sha256sum --check --strict
     - tar -xzf "$STATE/reprosign.tar.gz" -C "$STATE" --strip-components=1
@@ -35,7 +35,7 @@ rebuild:
     - rm "$ATTESTATION_KEY" "$NATS_SEED"
     # Build what is waiting.
     - |
-      env -i PATH="$PATH" "$STATE/bin/reprosign-rebuilder" once --once-every "$EVERY" --timeout 2h --drain 0s \
+      env -i PATH="$PATH" "$STATE/bin/reprosign-rebuilder" once --once-every "$EVERY" --timeout 2h --drain 0s --debian-enabled \
         --name "$REBUILDER" --policy "$POLICY" --key "$STATE/attestation.pem" \
         --nats-url "$NATS_URL" --nats-ca "$NATS_CA" --nats-seed "$STATE/nats.seed" \
         --spool "$STATE/spool" --packages-dir "$STATE/packages" --sandbox-work-dir "$STATE/work" --sandbox-level bwrap

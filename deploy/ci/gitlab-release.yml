@@ -18,7 +18,7 @@ release:
     NATS_URL: tls://nats.example.org:4222
     NATS_CA: .ci/reprosign/nats-ca.pem # empty for the system's certificate authorities
     POLICY: .ci/reprosign/policy.json
-    PUBLISHER: example
+    PUBLISHER: publisher # "name" in config.toml
     SUITE: releases
     # To have your own build confirmed, name the directory that an earlier job keeps as artifacts.
     CLAIM: ""

@@ -29,7 +29,7 @@
       # These two files are beside the playbook.
       reprosign_nats_ca: nats-ca.pem # empty for the system's certificate authorities
       reprosign_policy: policy.json
-      reprosign_publisher: example
+      reprosign_publisher: publisher # "name" in config.toml
       reprosign_suite: releases
       reprosign_repository: https://{{ zuul.project.canonical_name }}
       reprosign_upload_url: https://tarballs.example.org/{{ zuul.project.name }}/
