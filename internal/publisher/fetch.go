@@ -114,13 +114,15 @@ func (c *Client) download(ctx context.Context, out *outDir, missing []attest.Art
 func (c *Client) stalled(out *outDir, d bus.Delivery) error {
 	reason := "the upload of the files does not advance"
 	if len(d.Asked) > 0 {
-		reason = fmt.Sprintf("no agent of %s uploads the files; one that built them must run, and have this version or a newer one", strings.Join(d.Asked, ", "))
+		reason = fmt.Sprintf("no agent of %s uploads the files; those that built them are stopped, have lost them, or are too old", strings.Join(d.Asked, ", "))
 	}
 	if time.Now().Before(c.Deadline) {
 		c.Progress.send(Waiting, out.report.Release.String(), reason+"; if no agent has them any more, "+out.ownCopyAdvice())
 		return nil
 	}
-	return failure.Advise(Pendingf("%s", reason), "if no agent has the files any more, %s", out.ownCopyAdvice())
+	// Not Pendingf: its advice to run the command again does not help if the files are lost.
+	err := failure.Advise(fmt.Errorf("%w: %s", ErrPending, reason), "if no agent has the files any more, as after a restore, %s", out.ownCopyAdvice())
+	return failure.Advise(err, "if an agent still has the files, its operator must start or upgrade it; --timeout sets how long this command waits")
 }
 
 // downloadStored returns the artifacts that are still missing afterwards.
