@@ -55,9 +55,13 @@ func (a *app) connectClient(ctx context.Context, c *publisher.Client, withPolicy
 }
 
 // waitAtMost sets the deadline of the command. It replaces a negative time-out by what that means.
+// A time-out also limits the patience in the settings, except 0, which asks for one answer.
 func (a *app) waitAtMost(timeout *time.Duration) {
 	if *timeout < 0 {
 		*timeout = longWait
+	}
+	if *timeout > 0 {
+		a.settings.NATS.Patience = min(a.settings.NATS.Patience, config.Duration(*timeout))
 	}
 	a.deadline = time.Now().Add(*timeout)
 }
