@@ -72,7 +72,7 @@ func (s *Suite) admitGit(r *attest.Request) error {
 	if err := CheckImage(from.Image); err != nil {
 		return fmt.Errorf("suite %q does not allow the image of this recipe: %w", s.Name, err)
 	}
-	return fmt.Errorf("suite %q does not allow the image of this recipe; the admins add it with: reprosign policy edit --suite %s --image %s",
+	return fmt.Errorf("suite %q does not allow the image of this recipe; the admins add it with: reprosign policy edit --suite %s --image %s --key KEY",
 		s.Name, s.Name, from.Image)
 }
 

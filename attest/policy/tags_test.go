@@ -62,7 +62,7 @@ func TestTagRulesAndImagesDecideAdmission(t *testing.T) {
 		{"hello-world", "golang", "", "only from a signed Git tag"},
 		{"Hello_World", "command", "", `tag rule "hello-world"`},
 		{"hello.world", "command", "", "submit git+URL@TAG"},
-		{"hello", "git", other, "reprosign policy edit --suite stable --image " + other},
+		{"hello", "git", other, "reprosign policy edit --suite stable --image " + other + " --key KEY"},
 		{"hello", "git", "example.org/builder:latest", "a tag can be moved"},
 		{"hello", "git", "example.org/$(id)@sha256:" + strings.Repeat("1a", 32), "expected REGISTRY/NAME"},
 	} {

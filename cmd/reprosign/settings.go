@@ -72,6 +72,9 @@ func (a *app) loadSettings() error {
 		return err
 	}
 	a.settings, err = config.Load(config.Source{File: file, Environ: a.environ, Flags: a.settingFlags}, defaults())
+	if a.config == "" && a.variable(config.FileVariable) != "" && errors.Is(err, fs.ErrNotExist) {
+		return failure.Advise(err, "the variable %s names this file; correct it, or run: unset %[1]s", config.FileVariable)
+	}
 	if err != nil {
 		return err
 	}

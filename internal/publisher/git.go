@@ -142,10 +142,10 @@ func (c *Client) admitGit(q attest.Request, suite *policy.Suite, g *recipe.Git, 
 			err = failure.Newf(failure.Denied, "suite %s requires a signed tag for %s: %w", suite.Name, q.Source, err)
 			if errors.Is(err, openpgp.ErrNotValidThen) {
 				// With SOURCE= it could become a narrower rule, which takes the source from the other keys.
-				return failure.Advise(err, "for a renewed key, export it, and have the admins run: reprosign policy edit --suite %s --tag-key FILE; "+
+				return failure.Advise(err, "for a renewed key, export it, and have the admins run: reprosign policy edit --suite %s --tag-key FILE --key KEY; "+
 					"otherwise sign the tag with a key that is valid", suite.Name)
 			}
-			return failure.Advise(err, "sign the tag (git tag --sign) with %s; the admins add another key with: reprosign policy edit --suite %s --tag-key SOURCE=FILE",
+			return failure.Advise(err, "sign the tag (git tag --sign) with %s; the admins add another key with: reprosign policy edit --suite %s --tag-key SOURCE=FILE --key KEY",
 				anyOf(keys), suite.Name)
 		}
 		c.Progress.Hintf("the tag is signed by %v", key)
