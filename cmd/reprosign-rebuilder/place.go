@@ -83,7 +83,7 @@ func (s settings) makeDirectories() error {
 func makePassable(dir string) error {
 	const passable = 0o711
 	if _, err := os.Stat(dir); !filepath.IsAbs(dir) || !errors.Is(err, fs.ErrNotExist) {
-		return nil //nolint:nilerr // the code that uses the directory says what is wrong with it
+		return nil // the code that uses the directory says what is wrong with it
 	}
 	if err := makePassable(filepath.Dir(dir)); err != nil {
 		return err
