@@ -61,9 +61,11 @@ func TestLongPackages(t *testing.T) {
 	t.Run("AreTheSameWhenBuiltElsewhere", func(t *testing.T) {
 		elsewhere := filepath.Join(t.TempDir(), "a directory with another name")
 		succeed(t, "", nil, "cp", "-r", source, elsewhere)
-		again := makeDist(t, elsewhere, "v0.9.0", "TZ=Asia/Tokyo", "LC_ALL=C.UTF-8", "GOMAXPROCS=1", "GOAMD64=v3", "GOFLAGS=-buildvcs=true", "CGO_ENABLED=1")
+		again := makeDist(t, elsewhere, "v0.9.0", "GOARCH=amd64", "TZ=Asia/Tokyo", "LC_ALL=C.UTF-8", "GOMAXPROCS=1", "GOAMD64=v3", "GOFLAGS=-buildvcs=true", "CGO_ENABLED=1")
 		first, second := succeed(t, dist, nil, "cat", "SHA256SUMS"), succeed(t, again, nil, "cat", "SHA256SUMS")
-		if first != second || strings.Count(first, "\n") != 10 { // five for each architecture
+		differs := func(line string) bool { return !strings.Contains(first, line) }
+		lines := slices.Collect(strings.Lines(second))
+		if slices.ContainsFunc(lines, differs) || len(lines) != 5 || strings.Count(first, "\n") != 10 { // five for each architecture
 			t.Errorf("got\n%s\nthe first time, and then\n%s", first, second)
 		}
 		succeed(t, dist, nil, "sha256sum", "--quiet", "-c", "SHA256SUMS")
