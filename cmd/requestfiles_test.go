@@ -43,11 +43,11 @@ func (h *house) requestWith(t *testing.T, inputs, name string, source bus.Reposi
 	return bus.SubmitRequest{Request: sealed, Files: files}
 }
 
-// refused wants a submission refused, with an answer that names what is wrong.
-func (h *house) refused(t *testing.T, kind bus.Kind, names string, r bus.SubmitRequest) {
+// refused wants a submission refused as invalid, with an answer that names what is wrong.
+func (h *house) refused(t *testing.T, names string, r bus.SubmitRequest) {
 	t.Helper()
-	if _, err := h.publisher.Submit(t.Context(), h.Publisher.Name(), r); bus.KindOf(err) != kind || !strings.Contains(err.Error(), names) {
-		t.Errorf("got %v, want %s: …%s…", err, kind, names)
+	if _, err := h.publisher.Submit(t.Context(), h.Publisher.Name(), r); bus.KindOf(err) != bus.KindInvalid || !strings.Contains(err.Error(), names) {
+		t.Errorf("got %v, want %s: …%s…", err, bus.KindInvalid, names)
 	}
 }
 
@@ -103,11 +103,11 @@ func TestFilesOfARequestAreCheckedBeforeItIsStored(t *testing.T) {
 	t.Parallel()
 	h := newHouse(t, houseOptions{})
 	list, other := repositoryFile("a list"), repositoryFile("another file")
-	h.refused(t, bus.KindInvalid, buildenv.SourceName, h.requestWith(t, "", buildenv.SourceName, list))
-	h.refused(t, bus.KindInvalid, `"hello.dsc" has no URL`, h.requestWith(t, "", "hello.dsc", list))
-	h.refused(t, bus.KindInvalid, `"hello.dsc"`, h.requestWith(t, "", "hello.dsc", list, other))
-	h.refused(t, bus.KindInvalid, "0 bytes", h.requestWith(t, "", "hello.dsc", list, list, bus.RepositoryFile{SHA256: other.SHA256}))
-	h.refused(t, bus.KindInvalid, "1024 MiB", h.requestWith(t, "", "hello.dsc", list, list, bus.RepositoryFile{SHA256: other.SHA256, Size: coordinator.MaxRequestFiles}))
-	h.refused(t, bus.KindInvalid, "4096", h.requestWith(t, "", "hello.dsc", list, make([]bus.RepositoryFile, bus.MaxRepositoryFiles+1)...))
-	h.refused(t, bus.KindInvalid, "exactly one of", bus.SubmitRequest{Files: []bus.RepositoryFile{list}, Piece: &bus.Piece{}})
+	h.refused(t, buildenv.SourceName, h.requestWith(t, "", buildenv.SourceName, list))
+	h.refused(t, `"hello.dsc" has no URL`, h.requestWith(t, "", "hello.dsc", list))
+	h.refused(t, `"hello.dsc"`, h.requestWith(t, "", "hello.dsc", list, other))
+	h.refused(t, "0 bytes", h.requestWith(t, "", "hello.dsc", list, list, bus.RepositoryFile{SHA256: other.SHA256}))
+	h.refused(t, "1024 MiB", h.requestWith(t, "", "hello.dsc", list, list, bus.RepositoryFile{SHA256: other.SHA256, Size: coordinator.MaxRequestFiles}))
+	h.refused(t, "4096", h.requestWith(t, "", "hello.dsc", list, make([]bus.RepositoryFile, bus.MaxRepositoryFiles+1)...))
+	h.refused(t, "exactly one of", bus.SubmitRequest{Files: []bus.RepositoryFile{list}, Piece: &bus.Piece{}})
 }
