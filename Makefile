@@ -10,9 +10,10 @@ TOOL     := $(GO) tool -modfile=tools/check.mod
 FUZZTIME ?= 5000x
 ARGS     ?=
 RACE     ?=
-# Tests of cmd that take minutes each. They and the fuzzing run beside the other long tests.
-LONGEST  := 'ForTenMinutes$$|LastsTenYears$$|^TestLongPackages$$|^TestLongRecentDebianPackages|^TestLongRealProjects'
-LONG      = $(GO) test -tags long -vet=off -shuffle=on -timeout 60m
+# Tests of cmd that take minutes each, and one that mostly waits. They run beside the other long tests.
+LONGEST  := LastsTenYears$$|^TestLongPackages$$|^TestLongRecentDebianPackages|^TestLongRealProjects
+WAITING  := ForTenMinutes$$
+LONG      = $(GO) test -tags long -vet=off -shuffle=on -timeout 70m
 # Many tests wait for a server or a deadline, so more of them run at once than there are cores.
 # Under the race detector the cores are busy without that.
 OVERLAP   = -p $$(($$(nproc) + 1)) -parallel 4
@@ -60,10 +61,12 @@ test: ## Run the tests, in random order; RACE=1 adds the race detector
 .PHONY: test-long
 test-long: ## Run the long tests (build tag long), and every fuzz target for FUZZTIME
 	@.ci/setup long
-	@# Both halves below need the same packages, and would each compile them.
+	@# The three parts below need the same packages, and would each compile them.
 	$(GO) test -tags long -vet=off -run '^$$' ./cmd >/dev/null
-	{ $(LONG) -parallel 2 -run $(LONGEST) ./cmd && GO="$(GO)" .ci/fuzz $(FUZZTIME); } & \
-		status=0; $(LONG) -run '^TestLong' -skip $(LONGEST) $$(.ci/packages TestLong) || status=$$?; wait $$! && exit $$status
+	$(LONG) -run '$(WAITING)' ./cmd & waiting=$$!; \
+	{ $(LONG) -parallel 2 -run '$(LONGEST)' ./cmd && GO="$(GO)" .ci/fuzz $(FUZZTIME); } & longest=$$!; \
+	status=0; $(LONG) -run '^TestLong' -skip '$(WAITING)|$(LONGEST)' $$(.ci/packages TestLong) || status=1; \
+	wait $$waiting || status=1; wait $$longest || status=1; exit $$status
 
 .PHONY: bench
 bench: ## Measure: benchmarks, then the load tests (build tag bench)

@@ -3,7 +3,6 @@ package cmd_test
 import (
 	"os/exec"
 	"path/filepath"
-	"sync"
 	"testing"
 )
 
@@ -11,16 +10,13 @@ import (
 // and linking all of them takes ten seconds.
 const linked = "../bin/.test/"
 
-var linking sync.Mutex
-
 // buildInto builds packages, and copies what of them into a directory: a program, or "." for all.
 func buildInto(t *testing.T, dir, packages, what string) {
 	t.Helper()
-	linking.Lock()
-	defer linking.Unlock()
 	// A file that this process writes cannot be run while another test starts a program.
 	for _, c := range [][]string{{"go", "build", "-o", linked, packages}, {"mkdir", "-p", dir}, {"cp", "-R", linked + what, dir}} {
-		if out, err := exec.CommandContext(t.Context(), c[0], c[1:]...).CombinedOutput(); err != nil {
+		// Several test processes share the directory.
+		if out, err := exec.CommandContext(t.Context(), "flock", append([]string{"build_test.go"}, c...)...).CombinedOutput(); err != nil {
 			t.Fatalf("building %s: %v\n%s", packages, err, out)
 		}
 	}
