@@ -176,7 +176,7 @@ func (g git) Fetch(ctx context.Context, job Job, site *Site) (Inputs, error) {
 			return nil, err
 		}
 	}
-	site.fetched, site.packages = checkout{p, tree.Time, tree.Submodules}, p.Packages()
+	site.checkout = &checkout{p, tree.Time, tree.Submodules}
 	return slices.Concat(inputs, listed, named, modules).sorted(), checkOut(ctx, tree, site)
 }
 

@@ -20,8 +20,8 @@ import (
 )
 
 func (git) Build(ctx context.Context, job Job, site *Site, log io.Writer) (sandbox.Result, error) {
-	c, ok := site.fetched.(checkout)
-	if !ok {
+	c := site.checkout
+	if c == nil {
 		return sandbox.Result{}, errors.New("the source was not checked out")
 	}
 	from, _ := job.Recipe.Git()

@@ -56,7 +56,11 @@ func (s *Site) enter(ctx context.Context, job Job, store *roots.Store, log io.Wr
 	if err != nil {
 		return nil, nil, err
 	}
-	root, err := store.Root(ctx, roots.Wanted{List: list, Archives: job.Archives, Packages: s.packages, Keep: job.KeepPackages}, log)
+	wanted := roots.Wanted{List: list, Archives: job.Archives, Keep: job.KeepPackages}
+	if s.checkout != nil { // other sources take any list
+		wanted.Packages = s.checkout.Packages()
+	}
+	root, err := store.Root(ctx, wanted, log)
 	if err != nil {
 		return nil, nil, classifyRoot(err)
 	}

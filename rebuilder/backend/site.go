@@ -34,10 +34,8 @@ type Site struct {
 	Root string
 	// image is set if Root is a container image.
 	image *sandbox.Image
-	// packages are all that the source requires of its build environment. If it is nil, any list will do.
-	packages []string
-	// fetched is what a back-end's Fetch leaves for its Build.
-	fetched any
+	// checkout is what Fetch of the back-end git leaves for the later steps.
+	checkout *checkout
 	// scratch is where commands find Build.
 	scratch string
 }
