@@ -105,11 +105,6 @@ func (c api) FinishComparison(ctx context.Context, rebuilder string, r bus.Compa
 	return c.answerRebuilder(ctx, rebuilder, "finishing a comparison", err)
 }
 
-// Heartbeat notes what an agent builds now.
-func (c api) Heartbeat(ctx context.Context, rebuilder string, w bus.Working) *bus.Error {
-	return c.answerRebuilder(ctx, rebuilder, "heartbeat", c.store.NoteWork(ctx, rebuilder, w))
-}
-
 // answerRebuilder is [answer] for a rebuilder's request, whose refusal is logged.
 func (c api) answerRebuilder(ctx context.Context, rebuilder, request string, err error) *bus.Error {
 	if err != nil {

@@ -301,22 +301,3 @@ func (w *Writer) buildPiece(ctx context.Context, p bus.PieceOf) ([]byte, error) 
 		 WHERE f.sha256 = $1 AND f.size = $2 AND f.whole AND f.kind = 'output' LIMIT 1`, p.File.SHA256[:], p.File.Size, p.Number).Scan(&data)
 	return data, err
 }
-
-// maxAgents bounds the agents of one rebuilder that are remembered. Without it, one that makes
-// up names could fill the database, and slow down every page that reads them.
-const maxAgents = 64
-
-// NoteWork implements coordinator.ExplainStore. Agents that left are forgotten after a day.
-func (w *Writer) NoteWork(ctx context.Context, rebuilder string, work bus.Working) error {
-	return w.mark(ctx, "storing the heartbeat of "+rebuilder, func(tx pgx.Tx) error {
-		b := &pgx.Batch{}
-		exec(b, `
-			INSERT INTO agents (rebuilder, agent, releases) VALUES ($1, $2, $3)
-			ON CONFLICT (rebuilder, agent) DO UPDATE SET releases = EXCLUDED.releases, seen_at = now()`, rebuilder, work.Agent, column(work.Releases))
-		exec(b, `
-			DELETE FROM agents a
-			 WHERE rebuilder = $1 AND (seen_at < now() - interval '1 day'
-			    OR agent NOT IN (SELECT n.agent FROM agents n WHERE n.rebuilder = $1 ORDER BY n.seen_at DESC, n.agent LIMIT $2))`, rebuilder, maxAgents)
-		return send(ctx, tx, b)
-	})
-}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"io"
 	"strconv"
-	"time"
 
 	"github.com/reprosign/reprosign/attest"
 )
@@ -120,20 +119,6 @@ type ExplainRequest struct {
 	Offer   *Offer   `json:"offer,omitzero"`
 }
 
-// Working is what an agent builds at the moment. It says so from time to time, so that
-// people see which releases wait in its queue, and that it is there.
-type Working struct {
-	Agent    string          `json:"agent"`    // any name that no other agent of the rebuilder has, 1 to 64 bytes
-	Releases []attest.Digest `json:"releases"` // at most MaxWorking
-}
-
-// WorkingPause is the longest time between two messages about what an agent builds, and
-// MaxWorking is how many releases one can name.
-const (
-	WorkingPause = 30 * time.Second
-	MaxWorking   = 256
-)
-
 func (q ExplainRequest) check() *Error {
 	members := countTrue(len(q.Releases) > 0, q.Piece != nil, q.Compare, q.Result != nil, q.Working != nil, q.Offer != nil)
 	switch {
@@ -146,13 +131,7 @@ func (q ExplainRequest) check() *Error {
 	case q.Offer != nil && q.Offer.Missing != "":
 		return checkArtifactNames(q.Offer.Missing)
 	case q.Working != nil:
-		if n := len(q.Working.Releases); n > MaxWorking {
-			return Errorf(KindInvalid, "agent builds %d releases, at most %d allowed", n, MaxWorking)
-		}
-		const longest = 64
-		if n := len(q.Working.Agent); n < 1 || n > longest {
-			return Errorf(KindInvalid, "agent has a name of %d bytes, 1 to %d allowed", n, longest)
-		}
+		return q.Working.check()
 	case q.Result != nil:
 		r := q.Result
 		if r.Outcome != Compared && r.Outcome != ComparisonFailed && r.Outcome != ComparisonTimeout {
@@ -264,12 +243,5 @@ func (c ExplainClient) ClaimComparison(ctx context.Context) (*Comparison, error)
 // error is of [KindConflict] if the comparison was handed to another rebuilder since.
 func (c ExplainClient) FinishComparison(ctx context.Context, r ComparisonResult) error {
 	_, err := c.Conn.Explain(ctx, c.Rebuilder, ExplainRequest{Result: &r})
-	return err
-}
-
-// Heartbeat reports that an agent is running, and what it builds. Send one at least every
-// [WorkingPause].
-func (c ExplainClient) Heartbeat(ctx context.Context, w Working) error {
-	_, err := c.Conn.Explain(ctx, c.Rebuilder, ExplainRequest{Working: &w})
 	return err
 }
