@@ -18,6 +18,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/reason"
 )
 
 //go:embed templates assets
@@ -125,6 +126,8 @@ func (l *looks) functions() template.FuncMap {
 		"minute":   func(t attest.Time) string { return t.Time().Format("2006-01-02 15:04 UTC") },
 		"since":    func(t, from attest.Time) string { return "+" + policy.Seconds(t-from).String() },
 		"bytes":    size,
+		"brief":    reason.Short,
+		"version":  wholeVersion,
 		"quote":    quote,
 		"commands": commands,
 		"plural":   plural,
@@ -201,6 +204,11 @@ func lookOfView(v policy.View) look {
 		return look{"gap", "not in this build", "notice"}
 	}
 	return look{"dots", string(v), "calm"}
+}
+
+// wholeVersion marks a version, so that no line ends within it unless it is wider than the page.
+func wholeVersion(version string) template.HTML {
+	return template.HTML(`<span class="ver">` + template.HTMLEscapeString(version) + `</span>`) //nolint:gosec // it is escaped
 }
 
 // size writes a number of bytes for people.
