@@ -36,6 +36,10 @@ type Summary struct {
 	Logged       attest.Time       `json:"logged,omitzero"`
 	Signed       attest.Time       `json:"signed,omitzero"`
 	Ended        attest.Time       `json:"ended,omitzero"`
+	Insecure     bool              `json:"insecure"`       // its policy is marked so
+	Part         string            `json:"part,omitzero"`  // any or all, if it builds only these packages of a Debian source
+	Try          int               `json:"try,omitzero"`   // its number among the tries of its package
+	Tries        int               `json:"tries,omitzero"` // attempts included
 	// Votes are in lists, if they are asked for. It is a pointer so that summaries stay comparable.
 	Votes *[]Vote `json:"votes,omitzero"`
 }
