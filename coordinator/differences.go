@@ -3,6 +3,7 @@ package coordinator
 import (
 	"cmp"
 	"context"
+	"io"
 	"maps"
 	"slices"
 	"strings"
@@ -45,6 +46,45 @@ type BuildReader interface {
 	Builds(ctx context.Context, release attest.Digest) ([]BuildView, error)
 	// Comparisons returns the comparisons of a release, by number.
 	Comparisons(ctx context.Context, release attest.Digest) ([]ComparisonView, error)
+}
+
+// BuildFileView is a file that explains the builds of a release, stored or requested.
+type BuildFileView struct {
+	Kind   string // as in [bus.BuildFile]
+	Name   string // of the artifact; of a .buildinfo its rebuilder
+	SHA256 attest.Digest
+	Size   int64 // bytes
+	Stored bool
+	// Public is true if [BuildFileReader].OpenBuildFile returns it once it is stored.
+	Public bool
+	// Dropped is true if it was removed to make room.
+	Dropped bool
+	// Problem is why the rebuilder FailedBy could not upload it.
+	Problem, FailedBy string
+	// Idle is the time since a rebuilder was first asked for it or sent a piece; until then,
+	// since it is wanted.
+	Idle time.Duration
+}
+
+// Explained is how far the explanation of a release has come.
+type Explained struct {
+	// Listed is true once it is known which files are wanted. That is when an agent first asks.
+	Listed bool
+	// Ended is the time since the release ended.
+	Ended time.Duration
+	// Comparing is true if an agent makes comparisons at present.
+	Comparing bool
+	Files     []BuildFileView // without logs and the texts of comparisons
+}
+
+// BuildFileReader reads the files that explain the builds of a release: nothing before its
+// embargo is over. With a [BuildReader] that does not implement it, [DifferencesOf] tells less.
+type BuildFileReader interface {
+	// Explained returns what is stored and requested for a release.
+	Explained(ctx context.Context, release attest.Digest) (Explained, error)
+	// OpenBuildFile returns a public file that is stored; ErrNotFound for any other. Its content
+	// is read from the database piece by piece, until ctx ends.
+	OpenBuildFile(ctx context.Context, release, sha256 attest.Digest) (BuildFileView, io.ReaderAt, error)
 }
 
 // DifferencesOf returns why the builds of a release differ, as far as it is known.

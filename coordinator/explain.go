@@ -181,14 +181,17 @@ func (x *Explanation) version(name string, v bus.FileVersion) WantedFile {
 
 // withDifferences adds to an answer about a release why its builds differ, if it was asked
 // for and may be known.
-func (c *Coordinator) withDifferences(ctx context.Context, reply bus.StatusReply, v *View, wanted bool) bus.StatusReply {
-	if !wanted || !v.Disclosed || reply.Error != nil {
+func (c *Coordinator) withDifferences(ctx context.Context, reply bus.StatusReply, v *View, q bus.StatusRequest) bus.StatusReply {
+	if !q.Differences || !v.Disclosed || reply.Error != nil {
 		return reply
 	}
 	var err error
 	if reply.Differences, err = DifferencesOf(ctx, c.reader, v.Release); err != nil {
 		c.log.WarnContext(ctx, "reading the differences between builds failed", slog.Any("release", v.Release), slog.Any("reason", err))
 		return bus.StatusReply{Error: answer(err)}
+	}
+	if !q.Details {
+		reply.Differences.RemoveDetails()
 	}
 	return reply
 }

@@ -1,6 +1,10 @@
 package bus
 
-import "github.com/reprosign/reprosign/attest"
+import (
+	"context"
+
+	"github.com/reprosign/reprosign/attest"
+)
 
 // Differences says where the builds of a release differ, and what is known about why. It
 // exists only after the release's embargo.
@@ -9,12 +13,52 @@ type Differences struct {
 	// Files are the artifacts that differ; Alike is the number of the others.
 	Files []DifferingFile `json:"files"`
 	Alike int             `json:"alike"`
-	// NotCompared says why the builds are not compared with the publisher's files, from which
-	// they differ, and what to do. It is empty in all other cases.
+	// NotCompared says why files that differ have no comparison, or none yet, and what to do.
 	NotCompared string `json:"notCompared,omitzero"`
 	// Environment compares what the signed statements say of the machines. Rows that
 	// differ come first.
 	Environment []EnvironmentRow `json:"environment"`
+
+	// Cause is one sentence about what the comparisons show, such as "Only the build id differs."
+	// It is empty until one is made. Advice says what helps against it, if that is known.
+	Cause  string `json:"cause,omitzero"`
+	Advice string `json:"advice,omitzero"`
+	// RetryUseless is true if the same request would end in the same way again.
+	RetryUseless bool `json:"retryUseless,omitzero"`
+	// Pending is true while a comparison is expected soon.
+	Pending bool `json:"pending,omitzero"`
+	// Packages is the list of the build environment's packages, if the coordinators have it. Each
+	// line has a name, a version and an architecture.
+	Packages *LogOf `json:"packages,omitzero"`
+}
+
+// RemoveDetails removes the members that released programs refuse. See [StatusRequest].Details.
+func (d *Differences) RemoveDetails() {
+	*d = Differences{Builds: d.Builds, Files: d.Files, Alike: d.Alike, NotCompared: d.NotCompared, Environment: d.Environment}
+	for i := range d.Builds {
+		d.Builds[i].BuildInfo = nil
+	}
+	for _, f := range d.Files {
+		for i := range f.Versions {
+			f.Versions[i].Stored, f.Versions[i].URL = false, ""
+		}
+		for i := range f.Comparisons {
+			f.Comparisons[i].Cause = ""
+		}
+	}
+}
+
+// Differences asks why the builds of a release differ, with as many details as the coordinator
+// knows. It returns nil before the embargo is over, and if the coordinator is too old to tell.
+func (c *Conn) Differences(ctx context.Context, release attest.Digest) (*Differences, error) {
+	reply, err := c.Status(ctx, StatusRequest{Release: release, Differences: true, Details: true})
+	if KindOf(err) == KindInvalid {
+		reply, err = c.Status(ctx, StatusRequest{Release: release, Differences: true})
+	}
+	if KindOf(err) == KindInvalid {
+		err = nil
+	}
+	return reply.Differences, err
 }
 
 // BuildOf is one rebuilder's signed statement about its build.
@@ -25,9 +69,12 @@ type BuildOf struct {
 	Outcome   attest.Outcome `json:"outcome"`
 	Statement attest.Digest  `json:"statement"`
 	Log       *LogOf         `json:"log,omitzero"` // if the coordinators have it
+	// BuildInfo is the build's .buildinfo or .BUILDINFO, if the coordinators have it. No statement
+	// names it, so it is only the rebuilder's word.
+	BuildInfo *LogOf `json:"buildInfo,omitzero"`
 }
 
-// LogOf is the end of a build log.
+// LogOf is a stored text, such as the end of a build log.
 type LogOf struct {
 	SHA256 attest.Digest `json:"sha256"`
 	Size   int64         `json:"size"`
@@ -52,6 +99,9 @@ type FileVersion struct {
 	Size       int64         `json:"size"`
 	Rebuilders []string      `json:"rebuilders"`
 	Published  bool          `json:"published,omitzero"` // a public claim names it; perhaps no rebuilder got it
+	// Stored is true if anybody can download this version. That requires a public claim.
+	Stored bool   `json:"stored,omitzero"`
+	URL    string `json:"url,omitzero"` // on the dashboard
 }
 
 // ComparisonOf is what diffoscope says about two versions of a file. It is help from one
@@ -65,6 +115,7 @@ type ComparisonOf struct {
 	Head    string `json:"head,omitzero"`    // its first lines
 	Size    int64  `json:"size,omitzero"`    // of the whole text
 	URL     string `json:"url,omitzero"`     // of the whole text, on the dashboard
+	Cause   string `json:"cause,omitzero"`   // one sentence about what the text shows
 }
 
 // EnvironmentRow is one fact about the machines that built.

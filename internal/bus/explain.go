@@ -28,6 +28,9 @@ const (
 	FileLog        = "log"        // the end of a build log
 	FileOutput     = "output"     // an artifact that differs
 	FileComparison = "comparison" // the text of a comparison
+	FilePublished  = "published"  // an artifact that a public claim names and no rebuilder got
+	FileBuildInfo  = "buildinfo"  // the .buildinfo or .BUILDINFO of a build
+	FilePackages   = "packages"   // the packages of the build environment; the coordinators write it
 	FileArtifact   = "artifact"   // an artifact for a publisher, see [DeliveryAPI]
 )
 

@@ -175,6 +175,8 @@ type StatusRequest struct {
 	// Differences asks why the builds of the release differ, if its embargo is over.
 	// Older coordinators refuse it in the same way.
 	Differences bool `json:"differences,omitzero"`
+	// Details asks for the newer members of Differences too. Use [Conn.Differences].
+	Details bool `json:"details,omitzero"`
 	// WaitFor and WaitSeconds let the answer wait, for at most MaxWait, until
 	// the release has reached the state or can no longer reach it.
 	WaitFor     string `json:"waitFor,omitzero"`
