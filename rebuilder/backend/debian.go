@@ -8,10 +8,12 @@ import (
 	"path"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/packaging"
+	"github.com/reprosign/reprosign/internal/archive"
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
 
@@ -19,6 +21,7 @@ import (
 //
 //	build            binary (all packages), any (of the architecture only) or all (architecture-independent only)
 //	build_options    words of DEB_BUILD_OPTIONS
+//	build_profiles   words of DEB_BUILD_PROFILES
 //	build_path       the directory of the unpacked source; by default the one that Debian's builders use
 //	changelog_entry  what a binary-only rebuild puts before debian/changelog, with \n for the end of a line and \\ for a backslash
 //
@@ -26,11 +29,15 @@ import (
 var debianParameters = map[string]parameter{
 	"build":           {pattern: whole(`binary|any|all`)},
 	"build_options":   {pattern: whole(debianOption + `( ` + debianOption + `)*`)},
+	"build_profiles":  {pattern: whole(debianProfile + `( ` + debianProfile + `){0,31}`)},
 	"build_path":      {pattern: whole(`(/[A-Za-z0-9_+~:@][A-Za-z0-9_+~:@.-]*){2,16}`)},
 	"changelog_entry": {pattern: whole(`([^\\]|\\n|\\\\)+`)},
 }
 
-const debianOption = `(nocheck|nodoc|noautodbgsym|terse|parallel=[1-9][0-9]?)`
+const (
+	debianOption  = `(nocheck|nodoc|noautodbgsym|terse|parallel=[1-9][0-9]?)`
+	debianProfile = `[a-z0-9][a-z0-9.+-]*`
+)
 
 // debianScript unpacks and builds where Debian's own builders do, then sorts what came out. dpkg sets SOURCE_DATE_EPOCH
 // from the changelog. Build dependencies are not checked (-d): what is installed is in the environment record.
@@ -124,11 +131,34 @@ func dscOf(sources []attest.Source) (string, error) {
 
 // Fetch refuses a source that is not the requested one: its .dsc has the say, and nothing of it has run yet.
 func (d debian) Fetch(ctx context.Context, job Job, site *Site) (Inputs, error) {
-	inputs, err := d.fetcher.Sources(ctx, job.Recipe.Sources, site.In)
+	inputs, err := d.fetcher.Sources(ctx, withSnapshots(job), site.In)
 	if err != nil {
 		return nil, err
 	}
 	return inputs, checkDSC(job, site.In)
+}
+
+// withSnapshots returns the job's sources. Those in an archive of the policy also have the URLs of its snapshots.
+func withSnapshots(job Job) []attest.Source {
+	sources := slices.Clone(job.Recipe.Sources)
+	for i, s := range sources {
+		urls := slices.Clone(s.URLs)
+		for _, a := range job.Archives {
+			for _, from := range s.URLs {
+				file, ok := archive.PathBelow(a, from)
+				if !ok || a.Snapshots == "" {
+					continue
+				}
+				for _, place := range archive.Places(a, job.Architecture, file, job.Opened) {
+					if !slices.Contains(urls, place) {
+						urls = append(urls, place)
+					}
+				}
+			}
+		}
+		sources[i].URLs = urls
+	}
+	return sources
 }
 
 func checkDSC(job Job, dir string) error {
@@ -166,15 +196,23 @@ func (debian) Build(ctx context.Context, job Job, site *Site, log io.Writer) (sa
 	result, err := site.run(ctx, io.MultiWriter(log, said), debianScript, args, func(spec *sandbox.Spec) {
 		// Packages that chown need uid 0 or fakeroot, and fakeroot does not work in a user namespace.
 		spec.RootInside = true
-		spec.Env = map[string]string{"PATH": "/usr/sbin:/usr/bin:/sbin:/bin"}
-		if o := job.Recipe.Parameters["build_options"]; o != "" {
-			spec.Env["DEB_BUILD_OPTIONS"] = o
-		}
+		spec.Env = debianVariables(job.Recipe, "/usr/sbin:/usr/bin:/sbin:/bin")
 	})
 	if err == nil && result.ExitCode == unmetDependencies {
 		err = Fault(attest.CauseDependencies, said.remedy(), errors.New("build dependencies are not installed on this machine; the build log lists them"))
 	}
 	return result, err
+}
+
+// debianVariables returns the environment variables that follow from a recipe, and PATH.
+func debianVariables(r attest.Recipe, programs string) map[string]string {
+	env := map[string]string{"PATH": programs}
+	for parameter, name := range map[string]string{"build_options": "DEB_BUILD_OPTIONS", "build_profiles": "DEB_BUILD_PROFILES"} {
+		if value := r.Parameters[parameter]; value != "" {
+			env[name] = value
+		}
+	}
+	return env
 }
 
 func (debian) Toolchain(ctx context.Context, _ Job) (map[string]string, error) {

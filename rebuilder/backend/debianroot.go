@@ -14,7 +14,7 @@ import (
 )
 
 // debianRootScript builds in a build environment as Debian's builders do. dpkg-buildpackage says which dependencies the list
-// lacks, if any.
+// lacks, if any. It has --sanitize-env since Debian 11.
 const debianRootScript = `set -e
 dsc=$1 out=$2 evidence=$3 dir=$4 entry=$5; shift 5
 if [ -n "$dir" ]; then
@@ -31,11 +31,17 @@ if [ -n "$entry" ]; then
 	cat ../changelog >debian/changelog
 	rm ../changelog
 fi
+if dpkg-buildpackage --help | grep -qe --sanitize-env; then set -- --sanitize-env "$@"; fi
 dpkg-buildpackage -us -uc "$@"
 cd ..
 for f in *.deb *.udeb; do if [ -f "$f" ]; then cp -- "$f" "$out/"; fi; done
 for f in *.buildinfo *.changes; do if [ -f "$f" ]; then cp -- "$f" "$evidence/"; fi; done
 `
+
+// What sbuild gives a build in its mode unshare, which Debian's builders and debrebuild use.
+const sbuildPath = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin:/usr/games"
+
+var sbuildAccount = sandbox.Account{Name: "sbuild", Home: "/sbuild-nonexistent", Shell: "/bin/bash", Host: "sbuild"}
 
 // occupied are directories of every system, in which no source can be unpacked.
 var occupied = []string{"bin", "boot", "dev", "etc", "evidence", "in", "lib", "lib32", "lib64", "libx32", "out", "proc", "root", "run", "sbin", "sys", "usr", "var"}
@@ -68,11 +74,10 @@ func buildInRoot(ctx context.Context, job Job, site *Site, log io.Writer, dsc, k
 	entry := strings.NewReplacer(`\n`, "\n", `\\`, `\`).Replace(job.Recipe.Parameters["changelog_entry"])
 	args := []string{path.Join(inPath, dsc), outPath, evidencePath, dir, entry, kind}
 	return site.run(ctx, log, debianRootScript, args, func(spec *sandbox.Spec) {
-		options := job.Recipe.Parameters["build_options"]
-		if !strings.Contains(options, "parallel=") {
-			options = strings.TrimSpace(options + " parallel=" + strconv.Itoa(runtime.NumCPU()))
+		spec.Account, spec.Env = sbuildAccount, debianVariables(job.Recipe, sbuildPath)
+		spec.Env["SHELL"] = "/bin/sh" // whatever the account's shell
+		if options := spec.Env["DEB_BUILD_OPTIONS"]; !strings.Contains(options, "parallel=") {
+			spec.Env["DEB_BUILD_OPTIONS"] = strings.TrimSpace(options + " parallel=" + strconv.Itoa(runtime.NumCPU()))
 		}
-		// The rest is what sbuild sets.
-		spec.Env = map[string]string{"PATH": "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "HOME": "/sbuild-nonexistent", "DEB_BUILD_OPTIONS": options}
 	})
 }

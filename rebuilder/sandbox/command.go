@@ -37,16 +37,17 @@ const (
 const trampoline = `umask 022 && cd "$1" && shift && printf . >&5 && exec 3>&- 4<&- 5>&- && exec "$@"`
 
 // baseEnvironment is everything a command finds in its environment besides Spec.Env; nothing is inherited.
-func baseEnvironment() map[string]string {
+func baseEnvironment(a Account) map[string]string {
+	a = a.withDefaults()
 	return map[string]string{
-		"HOME":    Home,
+		"HOME":    a.Home,
 		"LANG":    "C.UTF-8",
 		"LC_ALL":  "C.UTF-8",
-		"LOGNAME": userName,
+		"LOGNAME": a.Name,
 		"PATH":    "/usr/bin:/bin",
-		"SHELL":   "/bin/sh",
+		"SHELL":   a.Shell,
 		"TZ":      "UTC",
-		"USER":    userName,
+		"USER":    a.Name,
 	}
 }
 
@@ -94,8 +95,8 @@ func (s *Slot) argv(spec Spec) ([]string, error) {
 
 	// The environment is set here and not earlier, so that none of it reaches a program that still has privileges.
 	argv = append(argv, tools.env, "-i")
-	env := baseEnvironment()
-	env["HOME"] = s.Path(spec.Mounts, Home)
+	env := baseEnvironment(spec.Account)
+	env["HOME"] = s.Path(spec.Mounts, env["HOME"])
 	maps.Copy(env, spec.Env)
 	if s.box.level == attest.IsolationNone {
 		env[markerName] = s.marker
@@ -135,7 +136,7 @@ func (s *Slot) dropArgs(tools tools, uid uint32) []string {
 // newNamespaces begins a command line of bubblewrap.
 func (s *Slot) newNamespaces(spec Spec) []string {
 	args := []string{
-		s.box.tools.bwrap, "--die-with-parent", "--new-session", "--hostname", hostName,
+		s.box.tools.bwrap, "--die-with-parent", "--new-session", "--hostname", spec.Account.withDefaults().Host,
 		"--info-fd", strconv.Itoa(fdInfo), "--block-fd", strconv.Itoa(fdBlock),
 		"--unshare-pid", "--unshare-ipc", "--unshare-uts",
 	}

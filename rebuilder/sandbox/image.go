@@ -59,7 +59,7 @@ func (s *Slot) enterImage(spec Spec) []string {
 		[]string{tools.env, "-i", tools.unshare, "--root", imageDir, "--wd", "/", "--setgid", id, "--setuid", id, "--"},
 		[]string{"/bin/sh", "-c", exportVariables + trampoline, "sh"},
 	)
-	env, fixed := map[string]string{"PATH": imagePath}, baseEnvironment()
+	env, fixed := map[string]string{"PATH": imagePath}, baseEnvironment(Account{})
 	delete(fixed, "PATH")
 	maps.Copy(env, spec.Image.Env)
 	maps.Copy(env, fixed)

@@ -30,7 +30,7 @@ func (e *LayoutError) Error() string {
 // Unwrap returns [ErrLayout].
 func (*LayoutError) Unwrap() error { return ErrLayout }
 
-// maxUserFile bounds /etc/passwd and /etc/group of a root directory, in bytes.
+// maxUserFile bounds /etc/passwd, /etc/group and /etc/hosts of a root directory, in bytes.
 const maxUserFile = 1 << 20
 
 // CheckLayout refuses a root directory that has a link or a special file where the sandbox reads
@@ -48,7 +48,7 @@ func CheckLayout(root string, dirs ...string) error {
 		}
 	}
 	small := func(info fs.FileInfo) bool { return info.Mode().IsRegular() && info.Size() <= maxUserFile }
-	for _, file := range []string{"/etc/passwd", "/etc/group"} {
+	for _, file := range []string{"/etc/passwd", "/etc/group", "/etc/hosts"} {
 		if err := checkEntry(root, file, "file of at most 1 MiB", small); err != nil {
 			return err
 		}

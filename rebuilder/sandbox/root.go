@@ -123,25 +123,11 @@ func (s *Slot) rootArgs(top string, spec Spec) ([]string, error) {
 	}
 	args = append(args, "--perms", "0755", "--tmpfs", top+"/run", "--perms", "1777", "--dir", top+"/run/lock")
 	args = append(args, parentDirs(top, nil, spec.Mounts)...)
-	id := strconv.FormatUint(uint64(s.insideID()), 10)
-	for _, f := range []struct{ name, line string }{
-		{"passwd", userName + ":x:" + id + ":" + id + "::" + Home + ":/bin/sh\n"}, {"group", userName + ":x:" + id + ":\n"},
-	} {
-		known, err := os.ReadFile(filepath.Join(spec.Root, "etc", f.name))
-		if err != nil {
-			return nil, fmt.Errorf("reading the users of a build environment: %w", err)
-		}
-		own := filepath.Join(s.etc, "root-"+f.name)
-		content := string(known) + f.line
-		if spec.Image != nil { // many have a user with uid 1000, and the first line counts
-			content = f.line + string(known)
-		}
-		if err := writeFile(own, content); err != nil {
-			return nil, err
-		}
-		args = append(args, "--ro-bind", own, top+"/etc/"+f.name)
+	account, err := s.accountArgs(top, spec)
+	if err != nil {
+		return nil, err
 	}
-	return append(append(args, processArgs(top)...), mountArgs(top, spec.Mounts)...), nil
+	return slices.Concat(args, account, processArgs(top), mountArgs(top, spec.Mounts)), nil
 }
 
 // RemoveRoot removes a directory in which commands with Spec.Install made files, or which holds an image. An ordinary user cannot do it otherwise:

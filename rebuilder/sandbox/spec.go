@@ -39,6 +39,8 @@ type Spec struct {
 	// host's, read-only, with the users and groups in it. Of empty directories that everybody may write to, it gets
 	// its own. Only levels with namespaces can do this.
 	Root string
+	// Account is who the command is in Root. It requires a Root that is no image, and excludes Install.
+	Account Account
 	// Image is set if Root is a container image. It excludes Install.
 	Image *Image
 	// Install runs the command as root of Root, which it may change. It gives no access to anything else: neither to the
@@ -151,6 +153,12 @@ func (s Spec) validate() error {
 	}
 	if s.Image != nil && (s.Root == "" || s.Install) {
 		return errors.New("an image requires a root directory, and nothing can be installed in it")
+	}
+	if s.Account != (Account{}) && (s.Root == "" || s.Install || s.Image != nil) {
+		return errors.New("an account requires a root directory of packages, and nothing can be installed with it")
+	}
+	if err := s.Account.validate(); err != nil {
+		return err
 	}
 	for name, value := range s.Env {
 		if name == "" || strings.ContainsAny(name, "=\x00") || strings.Contains(value, "\x00") {

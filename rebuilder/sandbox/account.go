@@ -1,0 +1,65 @@
+package sandbox
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+)
+
+// Account is how a command sees its user and its machine. Some builds write these into their
+// output, so each distribution's own are needed. Empty members have the sandbox's defaults.
+type Account struct {
+	Name  string // of the user and of the group; also USER and LOGNAME
+	Home  string // also HOME; the sandbox does not create it
+	Shell string // also SHELL
+	Host  string // the host name
+}
+
+func (a Account) withDefaults() Account {
+	return Account{Name: cmp.Or(a.Name, userName), Home: cmp.Or(a.Home, Home), Shell: cmp.Or(a.Shell, "/bin/sh"), Host: cmp.Or(a.Host, hostName)}
+}
+
+func (a Account) validate() error {
+	if strings.ContainsAny(a.Name+a.Home+a.Shell+a.Host, ": \n\x00") {
+		return fmt.Errorf("account %q is invalid", a)
+	}
+	return nil
+}
+
+// accountArgs mount copies of the root directory's lists of users, groups and hosts that also have the command's account.
+func (s *Slot) accountArgs(top string, spec Spec) ([]string, error) {
+	a, id := spec.Account.withDefaults(), strconv.FormatUint(uint64(s.insideID()), 10)
+	lines := map[string]string{
+		"passwd": a.Name + ":x:" + id + ":" + id + "::" + a.Home + ":" + a.Shell + "\n",
+		"group":  a.Name + ":x:" + id + ":\n",
+	}
+	if a.Host != hostName {
+		lines["hosts"] = "127.0.1.1 " + a.Host + "\n"
+	}
+	var args []string
+	for _, name := range sortedKeys(lines) {
+		known, err := os.ReadFile(filepath.Join(spec.Root, "etc", name))
+		if name == "hosts" && errors.Is(err, fs.ErrNotExist) {
+			continue // nothing can be mounted there
+		}
+		if err != nil {
+			return nil, fmt.Errorf("reading the users of a build environment: %w", err)
+		}
+		content := string(known) + lines[name]
+		// The first line counts. Many images have a user with uid 1000, and a package may have added this name.
+		if spec.Image != nil || strings.Contains("\n"+string(known), "\n"+a.Name+":") {
+			content = lines[name] + string(known)
+		}
+		own := filepath.Join(s.etc, "root-"+name)
+		if err := writeFile(own, content); err != nil {
+			return nil, err
+		}
+		args = append(args, "--ro-bind", own, top+"/etc/"+name)
+	}
+	return args, nil
+}
