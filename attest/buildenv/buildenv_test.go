@@ -198,6 +198,28 @@ func TestNobodyVouchesForAnythingElse(t *testing.T) {
 	}
 }
 
+func TestOtherReleasesAndEarlierKeysVouchOnlyInSnapshots(t *testing.T) {
+	t.Parallel()
+	for name, change := range map[string]func(*policy.Archive){
+		"other release": func(r *policy.Archive) { r.Release, r.BuiltIn = "bookworm", []string{"trixie"} },
+		"earlier key":   func(r *policy.Archive) { r.Keys, r.SnapshotKeys = []string{strings.Repeat("A", 40)}, r.Keys },
+	} {
+		a := newApt(t)
+		change(&a.rules)
+		if err := a.vouch(); !errors.Is(err, buildenv.ErrUnvouched) {
+			t.Errorf("%s on the mirrors: got %v", name, err)
+		}
+		a.list.Indexes[0].Snapshot = "20260131T120000Z"
+		if err := a.vouch(); err != nil {
+			t.Errorf("%s in a snapshot: %v", name, err)
+		}
+		a.rules.BuiltIn, a.rules.SnapshotKeys = nil, nil
+		if err := a.vouch(); !errors.Is(err, buildenv.ErrUnvouched) {
+			t.Errorf("%s in a snapshot, and not in the policy: got %v", name, err)
+		}
+	}
+}
+
 func TestAnIrregularEntryVouchesForNothingAndStopsNothing(t *testing.T) {
 	t.Parallel()
 	a := newAptOf(t, "g_cc", "make")

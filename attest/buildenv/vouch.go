@@ -43,7 +43,8 @@ func (l List) Vouch(archives []policy.Archive, open func(File) (io.ReadCloser, e
 		if at < 0 {
 			return unvouched("the policy does not let this suite build with the archive %q", x.Archive)
 		}
-		keys, err := openpgp.ReadKeyring(l.Keyring, archives[at].Keys)
+		fingerprints, _ := archives[at].Vouching(x.Snapshot != "")
+		keys, err := openpgp.ReadKeyring(l.Keyring, fingerprints)
 		if err != nil {
 			return unvouched("archive %s: %w", x.Archive, err)
 		}
@@ -69,8 +70,8 @@ func (x Index) vouchApt(archive policy.Archive, keys openpgp.Keyring, wanted map
 		return unvouched("InRelease: %w", err)
 	}
 	// One key signs several releases of a distribution.
-	if name, _, _ := strings.Cut(archive.Release, "/"); release.Codename != archive.Release && release.Suite != archive.Release && release.Codename != name {
-		return unvouched("its index is that of release %s (%s), not of %s", release.Codename, release.Suite, archive.Release)
+	if _, releases := archive.Vouching(x.Snapshot != ""); !slices.ContainsFunc(releases, release.IsOf) {
+		return unvouched("its index is that of release %s (%s), not of %s", release.Codename, release.Suite, strings.Join(releases, " or "))
 	}
 	for _, list := range x.Lists {
 		if !slices.ContainsFunc(archive.Components, func(c string) bool { return strings.HasPrefix(list.Name, c+"/binary-") }) {

@@ -65,6 +65,7 @@ func TestLongIndependentReaderAgreesOnEveryChangedValue(t *testing.T) {
 			{
 				Name: "trixie", Format: policy.IndexApt, Release: "trixie/updates", Components: []string{"main"},
 				Keys: []string{strings.Repeat("A1", 20)}, URLs: []string{"https://deb.example.org/debian"}, Snapshots: "file:///srv/old",
+				Buildinfo: "https://example.org/pool", BuiltIn: []string{"unstable"}, SnapshotKeys: []string{strings.Repeat("C3", 20)},
 			},
 			{Name: "core", Format: policy.IndexPacman, Release: "core", Keys: []string{strings.Repeat("B2", 20)}, URLs: []string{"http://example.org"}, With: []string{"trixie"}},
 		}

@@ -12,6 +12,12 @@ import (
 // Archive is a package archive from which build environments may be made. Its keys vouch
 // for compilers and build tools, so that no publisher chooses them freely.
 type Archive struct {
+	// Buildinfo is the URL of a pool of .buildinfo files, such as h/hello/hello_2.10-3_amd64.buildinfo.
+	// They vouch for nothing: they only choose among signed packages. For apt.
+	Buildinfo string `json:"buildinfo,omitzero"`
+	// BuiltIn are other releases in the same snapshots, such as unstable, in which packages of this
+	// one were built. Only their snapshots vouch. For apt.
+	BuiltIn    []string `json:"builtIn,omitzero"`
 	Components []string `json:"components,omitzero"` // for apt: such as main
 	// Format is the form of its index. The packages of an apt archive are vouched for by the
 	// signed index, those of a pacman archive by a signature of their own.
@@ -22,8 +28,11 @@ type Archive struct {
 	Name string   `json:"name"`
 	// Release is the directory below dists, such as trixie; for pacman the name of the database.
 	Release string `json:"release"`
+	// SnapshotKeys are like Keys, but count only for snapshots, which earlier keys have signed. For apt.
+	SnapshotKeys []string `json:"snapshotKeys,omitzero"`
 	// Snapshots is a URL below which the archive lies as it was at each time, in directories
-	// such as 20260131T120000Z. Old versions come from there.
+	// such as 20260131T120000Z. Old versions come from there. For pacman it may also have the
+	// directories packages and repos.
 	Snapshots string   `json:"snapshots,omitzero"`
 	URLs      []string `json:"urls"` // mirrors, tried in this order
 	// With are other archives whose packages are installed too when a package of this one is built.
@@ -34,8 +43,30 @@ type Archive struct {
 const (
 	MaxArchives    = 64
 	maxArchiveURLs = 16
-	maxArchiveKeys = 128 // Arch Linux has about 70 packagers
+	maxArchiveKeys = 1024 // Arch Linux has about 200, with those of former packagers
+	maxBuiltIn     = 8
+
+	maxArchiveKeysOfFormat2 = 128
 )
+
+// Vouching returns the keys that may have signed an index of the archive, and the releases that
+// it may be of. snapshot says that the index is one of the snapshots.
+func (a Archive) Vouching(snapshot bool) (keys, releases []string) {
+	if !snapshot {
+		return a.Keys, []string{a.Release}
+	}
+	return slices.Concat(a.Keys, a.SnapshotKeys), slices.Concat([]string{a.Release}, a.BuiltIn)
+}
+
+// recordsBuilds reports whether the archive has a member that repeats recorded builds.
+func (a Archive) recordsBuilds() bool {
+	return a.Buildinfo != "" || a.BuiltIn != nil || a.SnapshotKeys != nil
+}
+
+// extendsArchives reports whether an archive has what came with format 3.
+func (p *Policy) extendsArchives() bool {
+	return slices.ContainsFunc(p.Archives, func(a Archive) bool { return a.recordsBuilds() || len(a.Keys) > maxArchiveKeysOfFormat2 })
+}
 
 // usesArchives reports whether the policy has what came with format 2.
 func (p *Policy) usesArchives() bool {
@@ -96,10 +127,40 @@ func (a Archive) check() error {
 	if err := checkList("url", a.URLs, checkDirectoryURL); err != nil {
 		return err
 	}
-	if a.Snapshots == "" {
-		return nil
+	return a.checkServices()
+}
+
+// checkServices checks the members about snapshots and .buildinfo files.
+func (a Archive) checkServices() error {
+	switch {
+	case a.recordsBuilds() && a.Format != IndexApt:
+		return malformed("buildinfo, built_in and snapshot_keys are only for %s", IndexApt)
+	case a.Snapshots == "" && (a.BuiltIn != nil || a.SnapshotKeys != nil):
+		return malformed("built_in and snapshot_keys require snapshots")
+	case len(a.BuiltIn) > maxBuiltIn:
+		return malformed("built_in has %d releases, at most %d allowed", len(a.BuiltIn), maxBuiltIn)
+	case slices.Contains(a.BuiltIn, a.Release):
+		return malformed("built_in names the archive's own release")
 	}
-	return checkDirectoryURL(a.Snapshots)
+	if a.BuiltIn != nil {
+		if err := checkList("built_in", a.BuiltIn, checkPath); err != nil {
+			return err
+		}
+	}
+	if a.SnapshotKeys != nil {
+		if err := checkList("snapshot_keys", a.SnapshotKeys, attest.CheckFingerprint); err != nil {
+			return err
+		}
+	}
+	for _, url := range []string{a.Snapshots, a.Buildinfo} {
+		if url == "" {
+			continue
+		}
+		if err := checkDirectoryURL(url); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (p Policy) checkArchiveNames(what string, names []string) error {

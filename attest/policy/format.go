@@ -21,9 +21,11 @@ var later = []func(*Policy) bool{
 		return p.usesIndexes() || p.usesMLDSA() || p.SLSAProperties || p.usesArchives() || !p.LinkKey.IsZero()
 	},
 	// 3: the name and the architecture that tie a file to an index; shared certificates for artifacts;
-	// two certificates for an index; stolen keys; addresses of witnesses; tag rules and images.
+	// two certificates for an index; stolen keys; addresses of witnesses; tag rules and images;
+	// recorded builds and more keys of an archive.
 	func(p *Policy) bool {
-		return p.tiesIndexes() || p.sharesArtifacts() || p.signsAnIndexTwice() || p.Stolen != nil || p.locatesWitnesses() || p.usesGit()
+		return p.tiesIndexes() || p.sharesArtifacts() || p.signsAnIndexTwice() || p.Stolen != nil || p.locatesWitnesses() || p.usesGit() ||
+			p.extendsArchives()
 	},
 }
 

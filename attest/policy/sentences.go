@@ -31,6 +31,13 @@ func (p *Policy) Sentences() []string {
 	}
 	for _, r := range p.Archives {
 		say("Archive %s is %s at %s, signed by %s.", r.Name, r.Release, strings.Join(r.URLs, ", "), strings.Join(r.Keys, ", "))
+		if r.Buildinfo != "" {
+			say("  Its .buildinfo files are at %s.", r.Buildinfo)
+		}
+		if r.BuiltIn != nil || r.SnapshotKeys != nil {
+			keys, releases := r.Vouching(true)
+			say("  Its snapshots at %s are of %s, signed by %s.", r.Snapshots, strings.Join(releases, ", "), strings.Join(keys, ", "))
+		}
 	}
 	for i := range p.Publishers {
 		b := &p.Publishers[i]

@@ -30,7 +30,7 @@ type document struct {
 	Publishers   []Publisher         `json:"publishers"`
 	Rebuilders   []rebuilderDocument `json:"rebuilders"`
 	Stolen       []stolenDocument    `json:"stolen,omitzero"`
-	Archives     []Archive           `json:"archives,omitzero"`
+	Archives     []archiveDocument   `json:"archives,omitzero"`
 	SLSA         bool                `json:"slsa_properties,omitzero"`
 	Suites       []suiteDocument     `json:"suites"`
 }
@@ -42,6 +42,21 @@ type rebuilderDocument struct {
 	Architectures []string           `json:"architectures"`
 	ValidFrom     attest.Time        `json:"valid_from"`
 	ValidUntil    attest.Time        `json:"valid_until"`
+}
+
+// archiveDocument is an [Archive] with the names that admins type.
+type archiveDocument struct {
+	Buildinfo    string      `json:"buildinfo,omitzero"`
+	BuiltIn      []string    `json:"built_in,omitzero"`
+	Components   []string    `json:"components,omitzero"`
+	Format       IndexFormat `json:"format"`
+	Keys         []string    `json:"keys"`
+	Name         string      `json:"name"`
+	Release      string      `json:"release"`
+	SnapshotKeys []string    `json:"snapshot_keys,omitzero"`
+	Snapshots    string      `json:"snapshots,omitzero"`
+	URLs         []string    `json:"urls"`
+	With         []string    `json:"with,omitzero"`
 }
 
 type stolenDocument struct {
@@ -181,7 +196,7 @@ func ParseYAML(data []byte) (Policy, error) {
 		return Policy{}, fmt.Errorf("reading policy: %w", lines.explain(err))
 	}
 	p := Policy{
-		Admins: d.Admins, Archives: d.Archives, Coordinators: d.Coordinators, Expires: d.Expires, Insecure: d.Insecure, Issued: d.Issued,
+		Admins: d.Admins, Coordinators: d.Coordinators, Expires: d.Expires, Insecure: d.Insecure, Issued: d.Issued,
 		Log: d.Log, Previous: d.Previous, Publishers: d.Publishers, Serial: d.Serial, Signers: d.Signers,
 		LinkKey: d.LinkKey, SLSAProperties: d.SLSA, Witnesses: d.Witnesses,
 	}
@@ -190,6 +205,12 @@ func ParseYAML(data []byte) (Policy, error) {
 			Architectures: r.Architectures, Key: r.Key, NATS: r.NATS, Operator: r.Operator,
 			ValidFrom: r.ValidFrom, ValidUntil: r.ValidUntil,
 		})
+	}
+	if d.Archives != nil { // an empty list is an error
+		p.Archives = make([]Archive, len(d.Archives))
+	}
+	for i, a := range d.Archives {
+		p.Archives[i] = Archive(a)
 	}
 	for _, s := range d.Stolen {
 		if s.Since == nil {
@@ -216,13 +237,16 @@ func (p Policy) YAML() ([]byte, error) {
 	d := document{
 		Serial: p.Serial, Previous: p.Previous, Issued: p.Issued, Expires: p.Expires, Insecure: p.Insecure,
 		Admins: p.Admins, Log: p.Log, Witnesses: p.Witnesses, Coordinators: p.Coordinators, Signers: p.Signers, Publishers: p.Publishers,
-		Archives: p.Archives, LinkKey: p.LinkKey, SLSA: p.SLSAProperties,
+		LinkKey: p.LinkKey, SLSA: p.SLSAProperties,
 	}
 	for _, r := range p.Rebuilders {
 		d.Rebuilders = append(d.Rebuilders, rebuilderDocument{
 			Operator: r.Operator, Key: r.Key, NATS: r.NATS, Architectures: r.Architectures,
 			ValidFrom: r.ValidFrom, ValidUntil: r.ValidUntil,
 		})
+	}
+	for _, a := range p.Archives {
+		d.Archives = append(d.Archives, archiveDocument(a))
 	}
 	for _, s := range p.Stolen {
 		d.Stolen = append(d.Stolen, stolenDocument{Key: s.Key, Since: &s.Since})

@@ -28,9 +28,19 @@ type Release struct {
 	// AllInEveryList says that the list of each architecture also has the packages for all
 	// architectures (No-Support-for-Architecture-all).
 	AllInEveryList bool
+	// NotAutomatic says that apt installs its packages only where no other version will do.
+	// ButAutomaticUpgrades ranks them above those of other such releases.
+	NotAutomatic, ButAutomaticUpgrades bool
 
 	Files []File // the files that it names with a SHA-256 and a plain path
 	Lists []List // the package lists among them
+}
+
+// IsOf reports whether this is the Release file of a directory below dists, such as trixie,
+// stable or buster/updates.
+func (r *Release) IsOf(directory string) bool {
+	name, _, _ := strings.Cut(directory, "/")
+	return r.Codename == directory || r.Suite == directory || r.Codename == name
 }
 
 // File is a file that a Release file names.
@@ -83,8 +93,11 @@ func onlyParagraph(text []byte) (*Paragraph, error) {
 const maxReleaseValue = 16 << 10
 
 func releaseOf(p *Paragraph) (*Release, error) {
+	yes := func(field string) bool {
+		return slices.Contains([]string{"yes", "true", "with", "on", "enable", "1"}, strings.ToLower(p.Get(field)))
+	}
 	r := &Release{
-		ByHash:         slices.Contains([]string{"yes", "true", "with", "on", "enable", "1"}, strings.ToLower(p.Get("Acquire-By-Hash"))),
+		ByHash: yes("Acquire-By-Hash"), NotAutomatic: yes("NotAutomatic"), ButAutomaticUpgrades: yes("ButAutomaticUpgrades"),
 		AllInEveryList: slices.Contains(strings.Fields(p.Get("No-Support-for-Architecture-all")), "Packages"),
 	}
 	var architectures, components, date, until string

@@ -17,6 +17,7 @@ GRACE = 600  # seconds
 PATTERN = r"([^\\\[]|\\.|\[(\^|(?!\^))(([^\\\]-]|\\.)(-([^\\\]-]|\\.))?)+\])*"
 PATH = r"(?=.{1,128}$)[0-9A-Za-z][!-.0-\[\]-~]*(/[0-9A-Za-z][!-.0-\[\]-~]*)*"
 FORMAT = 3  # the latest that is read here
+RECORDED = {"buildinfo", "builtIn", "snapshotKeys"}  # members of an archive that repeat recorded builds
 
 
 class IndexFormat(NamedTuple):
@@ -114,6 +115,8 @@ class Policy:
         if any(len([c for c in s["certificates"] if c["use"] == "index"]) > len(s.get("indexes", [])) for s in suites):
             return 3
         if any({"images", "tags"} & set(s) for s in suites):
+            return 3
+        if any(RECORDED & set(a) or len(a["keys"]) > 128 for a in v.get("archives", [])):
             return 3
         if self.stolen or self.witnesses and any("url" in w for w in v["witnesses"]["keys"]):
             return 3
@@ -290,15 +293,21 @@ def archives(value: JSON) -> list[str]:
     """Checks the archives that build environments are made from, and returns their names."""
     found = []
     for a in items(value, "archives", 1, 64):
-        shape(a, "archive", ["format", "keys", "name", "release", "urls"], ["components", "snapshots", "with"])
+        shape(a, "archive", ["format", "keys", "name", "release", "urls"], ["components", "snapshots", "with", *RECORDED])
         found.append(name(a["name"], "archive"))
         need(("components" in a) == ("components" in index_format(a["format"]).members), "archive: components")
         for path in [a["release"], *(words(a["components"], "archive: components", text) if "components" in a else [])]:
             string(path, PATH, "archive: path")
-        need(len(words(a["keys"], "archive: keys", lambda k, what: string(k, r"[0-9A-F]{40}", what))) <= 128, "archive: keys")
+        for member in {"keys", "snapshotKeys"} & set(a):
+            words(a[member], f"archive: {member}", lambda k, what: string(k, r"[0-9A-F]{40}", what))
         need(len(words(a["urls"], "archive: urls", directory)) <= 16, "archive: urls")
-        if "snapshots" in a:
-            directory(a["snapshots"], "archive: snapshots")
+        for member in {"buildinfo", "snapshots"} & set(a):
+            directory(a[member], f"archive: {member}")
+        need(a["format"] == "apt" or not RECORDED & set(a), "archive: a member that only apt has")
+        need("snapshots" in a or not {"builtIn", "snapshotKeys"} & set(a), "archive: no snapshots")
+        if "builtIn" in a:
+            releases = words(a["builtIn"], "archive: builtIn", lambda r, what: string(text(r, what), PATH, what))
+            need(len(releases) <= 8 and a["release"] not in releases, "archive: builtIn")
     need(len(set(found)) == len(found), "two archives of one name")
     for a in value:
         need("with" not in a or set(words(a["with"], "archive: with", name)) <= set(found) - {a["name"]}, "archive: with")

@@ -26,6 +26,7 @@ type index struct {
 	archive  policy.Archive
 	snapshot string // its directory below the archive's snapshots; empty for the present
 	release  File   // InRelease
+	text     []byte // of InRelease, verified
 	lists    []*list
 }
 
@@ -81,7 +82,7 @@ func (a *Apt) accept(x *index, message, text []byte) error {
 	if err != nil {
 		return err
 	}
-	if name, _, _ := strings.Cut(x.archive.Release, "/"); !slices.Contains([]string{release.Codename, release.Suite}, x.archive.Release) && release.Codename != name {
+	if !release.IsOf(x.archive.Release) {
 		return fmt.Errorf("it is the index of release %s (%s), not of %s", release.Codename, release.Suite, x.archive.Release)
 	}
 	if x.snapshot == "" {
@@ -95,6 +96,7 @@ func (a *Apt) accept(x *index, message, text []byte) error {
 	if x.release, err = storeData(a.cache.dir, message); err != nil {
 		return err
 	}
+	x.text = text
 	x.lists, err = listsOf(x, release, a.config.Architecture)
 	return err
 }

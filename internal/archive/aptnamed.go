@@ -135,6 +135,9 @@ func CheckEnvironment(l buildenv.List, packages []string, open func(buildenv.Fil
 	}
 	var lists []*list
 	for _, x := range l.Indexes {
+		if x.Snapshot != "" { // further keys and releases vouch for those
+			return fmt.Errorf("the build environment has packages of a snapshot of archive %s, which is only for published packages", x.Archive)
+		}
 		for _, named := range x.Lists {
 			pinned := &list{PackageList: named, index: &index{archive: policy.Archive{Name: x.Archive}}}
 			if err := pinned.readFrom(open); err != nil {

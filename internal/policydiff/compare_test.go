@@ -110,7 +110,7 @@ func directions() map[string][2]bool {
 		{false, true}: `Admins.Threshold Stolen Witnesses.Quorum Rebuilders[].ValidFrom
 			Suites[].Tags Suites[].Threshold Suites[].Settle Suites[].MinIsolation Suites[].Indexes[].Rule`,
 		{true, false}: `Insecure Stolen[].Since Admins.Keys Coordinators Signers Witnesses.Keys
-			Archives Archives[].Components Archives[].Keys Archives[].URLs Archives[].With
+			Archives Archives[].Components Archives[].Keys Archives[].URLs Archives[].With Archives[].BuiltIn Archives[].SnapshotKeys
 			Publishers Publishers[].Quota Publishers[].Sources Publishers[].Suites Rebuilders Rebuilders[].Architectures Rebuilders[].ValidUntil
 			Suites Suites[].Archives Suites[].Backends Suites[].Deadline Suites[].Kinds Suites[].MaxCheckpointAge Suites[].MaxDissent
 			Suites[].Images Suites[].Tags[].Keys
@@ -119,6 +119,7 @@ func directions() map[string][2]bool {
 		{true, true}: `LinkKey Stolen[].Key Log.Key Log.Operator Log.Origin Admins.Keys[] Witnesses.Keys[].Key Witnesses.Keys[].Operator
 			Coordinators[].Key Coordinators[].NATS Signers[].Key Signers[].NATS Publishers[].Key Publishers[].NATS
 			Rebuilders[].Key Rebuilders[].NATS Rebuilders[].Operator Archives[].Format Archives[].Name Archives[].Release Archives[].Snapshots
+			Archives[].Buildinfo
 			Suites[].Tags[].Source Suites[].Tags[].Keys[]
 			Suites[].Mode Suites[].Name Suites[].Certificates[].Fingerprint Suites[].Certificates[].Index Suites[].Certificates[].Use
 			Suites[].Indexes[].Architecture Suites[].Indexes[].Format Suites[].Indexes[].Name Suites[].Indexes[].PublishedAs`,

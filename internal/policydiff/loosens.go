@@ -60,13 +60,13 @@ func (e edit) loosens() bool {
 	case "Index.Rule":
 		rules := attest.IndexRules()
 		return slices.Index(rules, attest.IndexRule(e.after.String())) < slices.Index(rules, attest.IndexRule(e.before.String()))
-	case "Policy.Insecure", "Policy.LinkKey", "Certificate.Shared", "Archive.Snapshots":
+	case "Policy.Insecure", "Policy.LinkKey", "Certificate.Shared", "Archive.Snapshots", "Archive.Buildinfo":
 		return !e.after.IsZero()
 	case "Log.Operator", "Index.PublishedAs", "Index.Architecture":
 		return !e.before.IsZero()
 	case "Policy.Archives", "Policy.Coordinators", "Policy.Publishers", "Policy.Rebuilders", "Policy.Signers", "Policy.Suites",
 		"Admins.Keys", "Publisher.Suites", "Rebuilder.Architectures",
-		"Archive.Components", "Archive.Keys", "Archive.URLs", "Archive.With",
+		"Archive.BuiltIn", "Archive.Components", "Archive.Keys", "Archive.SnapshotKeys", "Archive.URLs", "Archive.With",
 		"Suite.Archives", "Suite.Backends", "Suite.Certificates", "Suite.Images", "Suite.Indexes", "Suite.Kinds", "Suite.Rebuilders", "TagRule.Keys",
 		"Index.Also", "Index.Publishers", "Index.Unchecked":
 		return e.kind == added || e.kind == replaced
