@@ -259,6 +259,9 @@ func (t *tally) failure(report *Vote, all bool) string {
 	if cause != "" {
 		said += ": " + cause
 	}
+	if report.Outcome == attest.FetchFailed && requested == "" && found != "" {
+		said += ": " + found // an input and what its servers answered, which is no secret
+	}
 	var more []string
 	if all && requested != "" && found != "" {
 		more = append(more, "requested: "+requested, "found: "+found)

@@ -80,7 +80,11 @@ func (c Client) open(ctx context.Context, from string) (io.ReadCloser, error) {
 	case err != nil:
 		return nil, errors.New("invalid URL") // err would show its credentials
 	case isWeb(u):
-		return c.openWeb(ctx, u)
+		response, err := c.openWeb(ctx, http.MethodGet, u)
+		if err != nil {
+			return nil, err
+		}
+		return response.Body, nil
 	case u.Scheme != "file" || c.OpenFile == nil:
 		return nil, fmt.Errorf("URLs with the scheme %q are not allowed here", u.Scheme)
 	}
@@ -98,21 +102,21 @@ func isWeb(u *url.URL) bool { return u.Scheme == "https" || u.Scheme == "http" }
 
 // openWeb sends a plus in the path as %2B, as apt does: Amazon S3 and others take it for a
 // space. To a few servers only the plus itself is part of a route, so they are asked again.
-func (c Client) openWeb(ctx context.Context, u *url.URL) (io.ReadCloser, error) {
+func (c Client) openWeb(ctx context.Context, method string, u *url.URL) (*http.Response, error) {
 	escaped := *u
 	escaped.RawPath = strings.ReplaceAll(u.EscapedPath(), "+", "%2B")
-	stream, err := c.request(ctx, &escaped)
+	response, err := c.request(ctx, method, &escaped)
 	if err != nil && !isTemporary(err) && escaped.RawPath != u.EscapedPath() {
 		// After a temporary fault nobody knows yet whether the file is missing.
-		if stream, again := c.request(ctx, u); again == nil || isTemporary(again) {
-			return stream, again
+		if response, again := c.request(ctx, method, u); again == nil || isTemporary(again) {
+			return response, again
 		}
 	}
-	return stream, err
+	return response, err
 }
 
-func (c Client) request(ctx context.Context, u *url.URL) (io.ReadCloser, error) {
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, u.String(), http.NoBody)
+func (c Client) request(ctx context.Context, method string, u *url.URL) (*http.Response, error) {
+	request, err := http.NewRequestWithContext(ctx, method, u.String(), http.NoBody)
 	if err != nil {
 		return nil, withoutURL(err)
 	}
@@ -126,7 +130,7 @@ func (c Client) request(ctx context.Context, u *url.URL) (io.ReadCloser, error) 
 		return nil, &temporary{error: withoutURL(err)}
 	}
 	if response.StatusCode == http.StatusOK {
-		return response.Body, nil
+		return response, nil
 	}
 	_ = response.Body.Close()
 	return nil, statusError(response)
@@ -159,17 +163,29 @@ func withoutURL(err error) error {
 	return err
 }
 
-// statusError describes a response that is not the file. It quotes no text of the server.
+// statusError describes a response that is not the file.
 func statusError(response *http.Response) error {
 	code := response.StatusCode
-	if code == http.StatusNotFound || code == http.StatusGone {
-		return fmt.Errorf("%w (HTTP status %d)", ErrNotFound, code)
-	}
-	err := fmt.Errorf("HTTP status %d %s", code, http.StatusText(code))
 	if code == http.StatusRequestTimeout || code == http.StatusTooManyRequests || code >= http.StatusInternalServerError {
-		return &temporary{err, retryAfter(response.Header.Get("Retry-After"))}
+		return &temporary{httpStatus(code), retryAfter(response.Header.Get("Retry-After"))}
 	}
-	return err
+	return httpStatus(code)
+}
+
+// httpStatus is the status of a response that is not the file.
+type httpStatus int
+
+// Error quotes no text of the server.
+func (s httpStatus) Error() string {
+	if s.Is(ErrNotFound) {
+		return fmt.Sprintf("%v (HTTP status %d)", ErrNotFound, int(s))
+	}
+	return fmt.Sprintf("HTTP status %d %s", int(s), http.StatusText(int(s)))
+}
+
+// Is implements [errors.Is].
+func (s httpStatus) Is(target error) bool {
+	return target == ErrNotFound && (s == http.StatusNotFound || s == http.StatusGone)
 }
 
 // retryAfter returns the pause that a Retry-After header asks for, in seconds or as a date.

@@ -1,6 +1,7 @@
 // Package fetch downloads files from mirrors.
 //
-// Call [Client.Save] for a file whose digest is known, and [Client.Get] for any other.
+// Call [Client.Save] for a file whose digest is known, and [Client.Get] for any other. A
+// [Prober] only checks that a file is there.
 //
 // Mirrors are not trusted. One that fails, stalls, or sends too much or the wrong bytes costs
 // time, and then the next one is tried. Package fetchtest tests this for each user.
@@ -36,6 +37,8 @@ var (
 	ErrNotFound = errors.New("not found")
 	// ErrMismatch means that a file is larger than allowed, or has the wrong size or digest.
 	ErrMismatch = errors.New("wrong file")
+
+	errNoURL = errors.New("no URL to download from")
 )
 
 // Client downloads files. The zero value downloads over http and https. It is safe for
@@ -65,7 +68,7 @@ func (c Client) Close() { c.http().CloseIdleConnections() }
 // If ctx ends, the error is its cause. Otherwise it wraps the last error of every URL; see [All].
 func (c Client) Get(ctx context.Context, urls []string, limit int64, use func(url string, body io.Reader) error) error {
 	if len(urls) == 0 {
-		return errors.New("no URL to download from")
+		return errNoURL
 	}
 	pauses := retry.Pauses{First: time.Second, Longest: 10 * time.Second}
 	errs := make([]error, len(urls))

@@ -1,0 +1,86 @@
+package fetch
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"strings"
+)
+
+// Named adds the name of the file to the error of a download, for [Summarize]. The text of the
+// error stays as it is. Nil remains nil.
+func Named(name string, err error) error {
+	if err == nil {
+		return nil
+	}
+	return &named{err, name}
+}
+
+type named struct {
+	error
+
+	name string
+}
+
+func (n *named) Unwrap() error { return n.error }
+
+// Summary describes a failed download in words that may be published. They contain no URL, no
+// address, no digest and no text of a server.
+type Summary struct {
+	// Text is the file's name, if the error is [Named], and what the mirrors did:
+	// "hello.tar.gz: HTTP status 404, no connection".
+	Text string
+	// Reached says that every mirror answered, so that the network is not the cause.
+	Reached bool
+}
+
+// Summarize describes an error that wraps one of [Client.Get] or [Prober.Probe]. It returns false
+// for any other.
+func Summarize(err error) (Summary, bool) {
+	f, ok := errors.AsType[*failed](err)
+	if !ok {
+		return Summary{}, false
+	}
+	s := Summary{Reached: true}
+	var all []string
+	for _, err := range f.errs {
+		what, reached := describe(err)
+		if s.Reached = s.Reached && reached; !slices.Contains(all, what) {
+			all = append(all, what)
+		}
+	}
+	s.Text = strings.Join(all, ", ")
+	if n, ok := errors.AsType[*named](err); ok {
+		s.Text = n.name + ": " + s.Text
+	}
+	return s, true
+}
+
+// describe says what one mirror did, and whether it answered.
+func describe(err error) (what string, reached bool) {
+	if status, ok := errors.AsType[httpStatus](err); ok {
+		return fmt.Sprintf("HTTP status %d", int(status)), true
+	}
+	_, unknownHost := errors.AsType[*net.DNSError](err)
+	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
+	switch {
+	case errors.Is(err, ErrNotFound):
+		return "not found", true
+	case errors.Is(err, ErrMismatch):
+		return "wrong size or digest", true
+	case errors.Is(err, errRedirect):
+		return errRedirect.Error(), true
+	case unknownHost:
+		return "host name not resolved", false
+	case untrusted:
+		return "TLS certificate not accepted", false
+	case errors.Is(err, errTimeout), errors.Is(err, errStalled), errors.Is(err, context.DeadlineExceeded):
+		return "timeout", false
+	case isTemporary(err):
+		return "connection failed", false
+	}
+	return "cannot be read", false
+}
