@@ -57,6 +57,7 @@ type VoteView struct {
 	Statement attest.Digest // after the embargo
 	Set       attest.Digest // after the embargo, of votes
 	At        attest.Time   // when it was committed; zero while pending
+	Cause     attest.Cause  // of a fault of its machine or a failed download, if the agent names one
 }
 
 // ArtifactView is a decided artifact and its signatures.

@@ -68,16 +68,3 @@ type CheckpointView struct {
 	Note []byte // with all signatures
 	At   attest.Time
 }
-
-// WorkView is what the agents of a rebuilder do now.
-type WorkView struct {
-	Seen     attest.Time     // when one of them said so last
-	Building []attest.Digest // releases
-	Next     attest.Time     // when a scheduled agent will run again; zero if there is none
-}
-
-// OnSchedule reports whether a scheduled agent is expected back. It may be an hour late, as
-// the schedulers of CI services often are.
-func (w WorkView) OnSchedule(now attest.Time) bool {
-	return !w.Next.IsZero() && now <= w.Next.Add(time.Hour)
-}

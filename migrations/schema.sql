@@ -335,7 +335,11 @@ CREATE TABLE reprosign.agents (
     agent text NOT NULL,
     releases bytea[] NOT NULL,
     seen_at timestamp with time zone DEFAULT now() NOT NULL,
-    next_at timestamp with time zone
+    next_at timestamp with time zone,
+    version text,
+    slots integer,
+    free_bytes bigint,
+    stopped boolean DEFAULT false NOT NULL
 )
 WITH (fillfactor='50');
 ALTER TABLE ONLY reprosign.agents
@@ -346,7 +350,12 @@ CREATE VIEW public_face.agents AS
  SELECT agents.rebuilder,
     agents.releases,
     agents.seen_at,
-    agents.next_at
+    agents.next_at,
+    agents.agent,
+    agents.version,
+    agents.slots,
+    agents.free_bytes,
+    agents.stopped
    FROM reprosign.agents;
 GRANT SELECT ON TABLE public_face.agents TO reprosign_dashboard;
 
@@ -1827,7 +1836,12 @@ CREATE VIEW public_face.votes WITH (security_barrier='true') AS
             WHEN e.over THEN (s.set_digest)::bytea
             ELSE NULL::bytea
         END AS set_digest,
-    s.received_at AS at
+    s.received_at AS at,
+        CASE s.outcome
+            WHEN 'fetch-failed'::text THEN 'download'::text
+            WHEN 'infra-error'::text THEN COALESCE("substring"(encode(s.payload, 'escape'::text), '"cause":"([a-z-]{1,24})"'::text), ''::text)
+            ELSE ''::text
+        END AS cause
    FROM ((((reprosign.openings o
      JOIN reprosign.releases r ON (((r.id)::bytea = (o.id)::bytea)))
      JOIN reprosign.embargoes e ON (((e.release)::bytea = (o.id)::bytea)))
@@ -1835,7 +1849,8 @@ CREATE VIEW public_face.votes WITH (security_barrier='true') AS
      LEFT JOIN LATERAL ( SELECT v.digest,
             v.outcome,
             v.set_digest,
-            v.received_at
+            v.received_at,
+            v.payload
            FROM reprosign.statements v
           WHERE (((v.release)::bytea = (o.id)::bytea) AND (v.rebuilder = i.rebuilder))
           ORDER BY v.vote DESC, (v.outcome = 'built'::text) DESC, v.received_at DESC, v.digest

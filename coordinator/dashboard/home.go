@@ -180,14 +180,6 @@ func dissent(o *overview, now attest.Time) []Notice {
 	return notices
 }
 
-// silence says how long a rebuilder has not answered.
-func silence(now, last attest.Time) string {
-	if last.IsZero() {
-		return "has not answered any of the newest releases"
-	}
-	return "has not answered for " + took(policy.Seconds(now-min(now, last)))
-}
-
 // took writes a duration for people: seconds only where they matter.
 func took(s policy.Seconds) string {
 	d := s.Duration()

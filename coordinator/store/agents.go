@@ -12,16 +12,21 @@ import (
 // up names could fill the database, and slow down every page that reads them.
 const maxAgents = 64
 
-// NoteWork implements coordinator.ExplainStore. Agents that left are forgotten after a day.
+// NoteWork implements coordinator.ExplainStore. An agent is forgotten a day after it was seen or
+// expected last, unless it is the last one of its rebuilder.
 func (w *Writer) NoteWork(ctx context.Context, rebuilder string, work bus.Working) error {
 	return w.mark(ctx, "storing the heartbeat of "+rebuilder, func(tx pgx.Tx) error {
 		b := &pgx.Batch{}
 		exec(b, `
 			INSERT INTO agents (rebuilder, agent, releases) VALUES ($1, $2, $3)
-			ON CONFLICT (rebuilder, agent) DO UPDATE SET releases = EXCLUDED.releases, seen_at = now()`, rebuilder, work.Agent, column(work.Releases))
+			ON CONFLICT (rebuilder, agent) DO UPDATE SET releases = EXCLUDED.releases, seen_at = now(), stopped = false`, rebuilder, work.Agent, column(work.Releases))
+		if s := work.State; s != nil {
+			exec(b, `UPDATE agents SET version = $3, slots = $4, free_bytes = $5, stopped = $6 WHERE rebuilder = $1 AND agent = $2`,
+				rebuilder, work.Agent, s.Version, s.Slots, s.FreeBytes, s.Stopped)
+		}
 		exec(b, `
 			DELETE FROM agents a
-			 WHERE rebuilder = $1 AND (seen_at < now() - interval '1 day'
+			 WHERE rebuilder = $1 AND (GREATEST(seen_at, next_at) < now() - interval '1 day'
 			    OR agent NOT IN (SELECT n.agent FROM agents n WHERE n.rebuilder = $1 ORDER BY n.seen_at DESC, n.agent LIMIT $2))`, rebuilder, maxAgents)
 		return send(ctx, tx, b)
 	})

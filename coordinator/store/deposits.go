@@ -15,8 +15,6 @@ const (
 	// long they stay, as intervals. A deposit goes only when no other can take its place.
 	depositsEnd  = `interval '1 day'`
 	depositsStay = `interval '2 days'`
-	// scheduledAgent names the row of a rebuilder's schedule among its agents.
-	scheduledAgent = "once"
 )
 
 // Deposit stores a sealed statement, unless it is empty or the rebuilder has a deposit or a
@@ -74,7 +72,7 @@ func (w *Writer) NoteSchedule(ctx context.Context, rebuilder string, next time.D
 		b := &pgx.Batch{}
 		exec(b, `
 			INSERT INTO agents (rebuilder, agent, releases, next_at) VALUES ($1, $2, '{}', now() + $3::interval)
-			ON CONFLICT (rebuilder, agent) DO UPDATE SET seen_at = now(), next_at = EXCLUDED.next_at`, rebuilder, scheduledAgent, next)
+			ON CONFLICT (rebuilder, agent) DO UPDATE SET seen_at = now(), next_at = EXCLUDED.next_at`, rebuilder, bus.ScheduledAgent, next)
 		exec(b, `DELETE FROM deposits WHERE deadline < now() - `+depositsStay)
 		return send(ctx, tx, b)
 	})

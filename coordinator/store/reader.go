@@ -95,11 +95,11 @@ func (r *Reader) View(ctx context.Context, release attest.Digest) (*coordinator.
 }
 
 func votesOf(ctx context.Context, q querier, release attest.Digest) ([]coordinator.VoteView, error) {
-	rows, err := q.Query(ctx, `SELECT rebuilder, operator, class, statement, set_digest, at FROM votes WHERE release = $1 ORDER BY rebuilder`, release[:])
+	rows, err := q.Query(ctx, `SELECT rebuilder, operator, class, statement, set_digest, at, cause FROM votes WHERE release = $1 ORDER BY rebuilder`, release[:])
 	return collect(rows, err, func(row pgx.CollectableRow) (coordinator.VoteView, error) {
 		var vote coordinator.VoteView
 		var at *time.Time
-		err := row.Scan(&vote.Rebuilder, &vote.Operator, &vote.View, digest{&vote.Statement}, digest{&vote.Set}, &at)
+		err := row.Scan(&vote.Rebuilder, &vote.Operator, &vote.View, digest{&vote.Statement}, digest{&vote.Set}, &at, &vote.Cause)
 		vote.At = atOrZero(at)
 		return vote, err
 	})

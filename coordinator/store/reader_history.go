@@ -8,7 +8,6 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/coordinator"
-	"github.com/reprosign/reprosign/internal/bus"
 )
 
 // Days returns how many of the releases that were opened since a day are in which state, in
@@ -33,7 +32,7 @@ func (r *Reader) VotesOf(ctx context.Context, releases []attest.Digest, only ...
 		c.add("rebuilder = ANY($%d)", only)
 	}
 	rows, err := r.pool.Query(ctx, `
-		SELECT release, rebuilder, operator, class, statement, set_digest, at FROM votes`+c.where()+` ORDER BY release, rebuilder`, c.args...)
+		SELECT release, rebuilder, operator, class, statement, set_digest, at, cause FROM votes`+c.where()+` ORDER BY release, rebuilder`, c.args...)
 	if err != nil {
 		return nil, wrap("reading votes", err)
 	}
@@ -41,7 +40,7 @@ func (r *Reader) VotesOf(ctx context.Context, releases []attest.Digest, only ...
 	var release attest.Digest
 	var v coordinator.VoteView
 	var at *time.Time
-	_, err = pgx.ForEachRow(rows, []any{digest{&release}, &v.Rebuilder, &v.Operator, &v.View, digest{&v.Statement}, digest{&v.Set}, &at}, func() error {
+	_, err = pgx.ForEachRow(rows, []any{digest{&release}, &v.Rebuilder, &v.Operator, &v.View, digest{&v.Statement}, digest{&v.Set}, &at, &v.Cause}, func() error {
 		v.At = atOrZero(at)
 		votes[release] = append(votes[release], v)
 		return nil
@@ -60,33 +59,4 @@ func (r *Reader) EndedLast(ctx context.Context, suite string, limit int) ([]*coo
 		return nil, wrap("looking for the releases that ended last", err)
 	}
 	return r.ReleasesOf(ctx, ids)
-}
-
-// Work returns what the agents of each rebuilder do. What an agent builds counts for three
-// times as long as it takes until it says so again.
-func (r *Reader) Work(ctx context.Context) (map[string]coordinator.WorkView, error) {
-	const doing = "reading what agents build"
-	rows, err := r.pool.Query(ctx, `
-		SELECT rebuilder, seen_at, next_at, CASE WHEN seen_at > now() - $1::interval THEN releases ELSE '{}' END FROM agents`, 3*bus.WorkingPause)
-	if err != nil {
-		return nil, wrap(doing, err)
-	}
-	all := map[string]coordinator.WorkView{}
-	var rebuilder string
-	var seen time.Time
-	var next *time.Time
-	var releases [][]byte
-	_, err = pgx.ForEachRow(rows, []any{&rebuilder, &seen, &next, &releases}, func() error {
-		w := all[rebuilder]
-		if next != nil {
-			w.Next = attest.At(*next)
-		}
-		w.Seen = max(w.Seen, attest.At(seen))
-		for _, release := range releases {
-			w.Building = append(w.Building, attest.Digest(release))
-		}
-		all[rebuilder] = w
-		return nil
-	})
-	return all, wrap(doing, err)
 }

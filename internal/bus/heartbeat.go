@@ -2,6 +2,7 @@ package bus
 
 import (
 	"context"
+	"strings"
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
@@ -12,7 +13,21 @@ import (
 type Working struct {
 	Agent    string          `json:"agent"`    // any name that no other agent of the rebuilder has, 1 to 64 bytes
 	Releases []attest.Digest `json:"releases"` // at most MaxWorking
+	// State is nil from older agents. Older coordinators refuse it, as [KindInvalid].
+	State *AgentState `json:"state,omitzero"`
 }
+
+// AgentState is what an agent says about itself. It is public.
+type AgentState struct {
+	Version   string `json:"version"`          // of the program: printable ASCII, at most 64 bytes
+	Slots     int    `json:"slots"`            // 1 to MaxWorking
+	FreeBytes int64  `json:"freeBytes"`        // on the fullest of its disks
+	Stopped   bool   `json:"stopped,omitzero"` // this is its last heartbeat
+}
+
+// ScheduledAgent is the name of every agent that runs on a schedule. Such an agent may have no
+// disk on which a name could stay.
+const ScheduledAgent = "once"
 
 // WorkingPause is the longest time between two messages about what an agent builds, and
 // MaxWorking is how many releases one can name.
@@ -29,12 +44,22 @@ func (w *Working) check() *Error {
 	if n := len(w.Agent); n < 1 || n > longest {
 		return Errorf(KindInvalid, "agent has a name of %d bytes, 1 to %d allowed", n, longest)
 	}
+	switch s := w.State; {
+	case s == nil:
+	case len(s.Version) > longest || strings.ContainsFunc(s.Version, func(c rune) bool { return c < ' ' || c > '~' }):
+		return Errorf(KindInvalid, "agent has a version that is longer than %d bytes or not printable ASCII", longest)
+	case s.Slots < 1 || s.Slots > MaxWorking || s.FreeBytes < 0:
+		return Errorf(KindInvalid, "agent has %d slots and %d free bytes, expected 1 to %d slots and no negative size", s.Slots, s.FreeBytes, MaxWorking)
+	}
 	return nil
 }
 
 // Heartbeat reports that an agent is running, and what it builds. Send one at least every
-// [WorkingPause].
+// [WorkingPause]. A coordinator that refuses the agent's state gets the heartbeat without it.
 func (c ExplainClient) Heartbeat(ctx context.Context, w Working) error {
 	_, err := c.Conn.Explain(ctx, c.Rebuilder, ExplainRequest{Working: &w})
+	if KindOf(err) == KindInvalid && w.State != nil {
+		return c.Heartbeat(ctx, Working{Agent: w.Agent, Releases: w.Releases})
+	}
 	return err
 }

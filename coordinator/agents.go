@@ -1,0 +1,76 @@
+package coordinator
+
+import (
+	"slices"
+	"time"
+
+	"github.com/reprosign/reprosign/attest"
+)
+
+const (
+	// MissingAfter is how long an agent may send no heartbeat until it counts as missing.
+	MissingAfter = 2 * time.Minute
+	// scheduleSlack is how late a scheduled agent may be, as the schedulers of CI services often are.
+	scheduleSlack = time.Hour
+)
+
+// WorkView is what the agents of a rebuilder do now.
+type WorkView struct {
+	Seen     attest.Time     // when one of them said so last
+	Building []attest.Digest // releases
+	Next     attest.Time     // when a scheduled agent will run again; zero if there is none
+	Agents   []AgentView     // by name
+}
+
+// OnSchedule reports whether a scheduled agent is expected back. It may be an hour late.
+func (w WorkView) OnSchedule(now attest.Time) bool { return onSchedule(w.Next, now) }
+
+func onSchedule(next, now attest.Time) bool { return !next.IsZero() && now <= next.Add(scheduleSlack) }
+
+// Online reports whether an agent is running, or is expected back on its schedule.
+func (w WorkView) Online(now attest.Time) bool {
+	if len(w.Agents) == 0 { // from a reader that does not list them
+		return AgentView{Seen: w.Seen, Next: w.Next}.Status(now).online()
+	}
+	return slices.ContainsFunc(w.Agents, func(a AgentView) bool { return a.Status(now).online() })
+}
+
+// AgentView is the last heartbeat of an agent. It is the agent's own word, and not signed.
+type AgentView struct {
+	Name     string
+	Seen     attest.Time
+	Next     attest.Time // of a scheduled agent: when it will run again
+	Stopped  bool        // it has said that it stops
+	Building int         // releases
+
+	// Agents of earlier versions do not tell these. Slots is zero then.
+	Version   string
+	Slots     int
+	FreeBytes int64 // on the fullest of its disks
+}
+
+// AgentStatus says whether an agent works.
+type AgentStatus string
+
+// The statuses of an agent.
+const (
+	AgentRunning   AgentStatus = "running"
+	AgentScheduled AgentStatus = "scheduled" // between two runs
+	AgentStopped   AgentStatus = "stopped"   // it was shut down
+	AgentMissing   AgentStatus = "missing"   // not seen for [MissingAfter], or a run is overdue
+)
+
+// Status returns the agent's status at a time.
+func (a AgentView) Status(now attest.Time) AgentStatus {
+	switch {
+	case !a.Stopped && now < a.Seen.Add(MissingAfter):
+		return AgentRunning
+	case onSchedule(a.Next, now):
+		return AgentScheduled
+	case a.Stopped && a.Next.IsZero():
+		return AgentStopped
+	}
+	return AgentMissing
+}
+
+func (s AgentStatus) online() bool { return s == AgentRunning || s == AgentScheduled }

@@ -1,0 +1,45 @@
+package store
+
+import (
+	"context"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/coordinator"
+)
+
+// Work returns what the agents of each rebuilder do. A missing agent builds nothing.
+//
+// Agents of earlier versions take a new name at each start. So one that is missing is left out if
+// another agent of its rebuilder was seen after it.
+func (r *Reader) Work(ctx context.Context) (map[string]coordinator.WorkView, error) {
+	const doing = "reading what agents build"
+	rows, err := r.pool.Query(ctx, `
+		SELECT rebuilder, agent, seen_at, next_at, stopped, COALESCE(version, ''), COALESCE(slots, 0), COALESCE(free_bytes, 0),
+		       CASE WHEN recent THEN releases ELSE '{}' END
+		  FROM (SELECT *, seen_at > now() - $1::interval AS recent, max(seen_at) OVER (PARTITION BY rebuilder) AS last FROM agents) a
+		 WHERE recent OR seen_at = last OR slots IS NOT NULL OR next_at IS NOT NULL
+		 ORDER BY agent`, coordinator.MissingAfter)
+	if err != nil {
+		return nil, wrap(doing, err)
+	}
+	all := map[string]coordinator.WorkView{}
+	var rebuilder string
+	var a coordinator.AgentView
+	var seen time.Time
+	var next *time.Time
+	var releases [][]byte
+	_, err = pgx.ForEachRow(rows, []any{&rebuilder, &a.Name, &seen, &next, &a.Stopped, &a.Version, &a.Slots, &a.FreeBytes, &releases}, func() error {
+		a.Seen, a.Next, a.Building = attest.At(seen), atOrZero(next), len(releases)
+		w := all[rebuilder]
+		w.Seen, w.Next, w.Agents = max(w.Seen, a.Seen), max(w.Next, a.Next), append(w.Agents, a)
+		for _, release := range releases {
+			w.Building = append(w.Building, attest.Digest(release))
+		}
+		all[rebuilder] = w
+		return nil
+	})
+	return all, wrap(doing, err)
+}

@@ -1,0 +1,128 @@
+package coordinator
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
+)
+
+const (
+	// stuckExamined is how many of the oldest open releases are examined, and how many of the newest.
+	// Agents take tasks in order, so those in between are mostly queued.
+	stuckExamined = 250
+	// stuckListed is how many stuck releases are described.
+	stuckListed = 5
+	// unseenAfter is how long a release waits for a rebuilder that never sent a heartbeat, until
+	// the rebuilder counts as absent. The agents of the first version send none.
+	unseenAfter = time.Hour
+)
+
+// Stuck describes the open releases that cannot reach their threshold unless somebody acts.
+type Stuck struct {
+	Releases []StuckRelease // at most 5, those with the nearest deadlines
+	Count    int
+	More     bool // not all open releases were examined, so Count may be too low
+}
+
+// StuckRelease is a release that cannot reach its threshold unless somebody acts.
+type StuckRelease struct {
+	Listed
+
+	Why string // one sentence, without a full stop; it holds no digest
+}
+
+// StuckReader reads what [FindStuck] requires.
+type StuckReader interface {
+	NextDeadlines(ctx context.Context, limit int) ([]Listed, error)
+	Listing(ctx context.Context, f Filter, limit int) ([]Listed, error)
+	VotesOf(ctx context.Context, releases []attest.Digest, only ...string) (map[attest.Digest][]VoteView, error)
+	ReleasesOf(ctx context.Context, ids []attest.Digest) ([]*View, error)
+}
+
+// FindStuck examines the 250 oldest and the 250 newest open releases. One is stuck if it is held, or
+// if too few operators have built it or are expected to. A rebuilder is not expected to if it has
+// no agent online, or has reported a failure other than a restart and is not building it again.
+//
+// It uses only what is public, so the result says nothing about builds under embargo.
+func FindStuck(ctx context.Context, r StuckReader, p *policy.Policy, work map[string]WorkView, now attest.Time) (Stuck, error) {
+	open, more, err := oldestAndNewest(ctx, r)
+	if err != nil || len(open) == 0 {
+		return Stuck{}, err
+	}
+	ids := make([]attest.Digest, len(open))
+	for i, release := range open {
+		ids[i] = release.Release
+	}
+	votes, err := r.VotesOf(ctx, ids)
+	if err != nil {
+		return Stuck{}, err
+	}
+	stuck := Stuck{More: more}
+	for _, release := range open {
+		suite, err := p.Suite(release.Suite)
+		if err != nil {
+			continue // it is about to expire with the policy before this one
+		}
+		expected, absent := prospects(release, votes[release.Release], work, now)
+		if release.State != Held && expected >= suite.Threshold {
+			continue
+		}
+		if stuck.Count++; len(stuck.Releases) == stuckListed {
+			continue
+		}
+		why, err := whyStuck(ctx, r, release.Release, absent)
+		if err != nil {
+			return Stuck{}, err
+		}
+		stuck.Releases = append(stuck.Releases, StuckRelease{release, why})
+	}
+	return stuck, nil
+}
+
+// oldestAndNewest returns open releases, and whether there may be others.
+func oldestAndNewest(ctx context.Context, r StuckReader) (open []Listed, more bool, err error) {
+	if open, err = r.NextDeadlines(ctx, stuckExamined); err != nil || len(open) < stuckExamined {
+		return open, false, err
+	}
+	newest, err := r.Listing(ctx, Filter{State: Building}, stuckExamined)
+	newest = slices.DeleteFunc(newest, func(l Listed) bool { return slices.Contains(open, l) })
+	slices.Reverse(newest)
+	return append(open, newest...), len(newest) == stuckExamined, err
+}
+
+// prospects counts the operators that have built a release or are expected to, and names the
+// rebuilders that it waits for in vain.
+func prospects(release Listed, votes []VoteView, work map[string]WorkView, now attest.Time) (expected int, absent []string) {
+	operators := map[string]bool{}
+	for _, v := range votes {
+		w, seen := work[v.Rebuilder]
+		switch failed := v.View == policy.ViewBuildFailed || v.View == policy.ViewInfraError; {
+		case !failed && v.View != policy.ViewPending, slices.Contains(w.Building, release.Release):
+			operators[v.Operator] = true
+		case failed && v.Cause != attest.CauseRestart:
+		case w.Online(now), !seen && now < release.Opened.Add(unseenAfter):
+			operators[v.Operator] = true
+		default:
+			absent = append(absent, v.Rebuilder)
+		}
+	}
+	return len(operators), absent
+}
+
+// whyStuck returns a release's reason, which names failures and dissent, after the absent rebuilders.
+func whyStuck(ctx context.Context, r StuckReader, release attest.Digest, absent []string) (string, error) {
+	var clauses []string
+	if len(absent) > 0 {
+		clauses = append(clauses, fmt.Sprintf("no agent of %s is running", strings.Join(absent, ", ")))
+	}
+	views, err := r.ReleasesOf(ctx, []attest.Digest{release})
+	for _, v := range views {
+		clauses = append(clauses, v.Reason)
+	}
+	return strings.Join(clauses, "; "), err
+}
