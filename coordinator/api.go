@@ -38,7 +38,11 @@ func (c api) Status(ctx context.Context, r bus.StatusRequest) bus.StatusReply {
 			return bus.StatusReply{Error: answer(err)}
 		}
 		if r.WaitFor == "" || view.Final || reached(view.State, State(r.WaitFor)) || !time.Now().Before(deadline) {
-			return c.withDifferences(ctx, c.withTask(ctx, c.reply(ctx, view, r.Evidence), r.Task), view, r)
+			reply := c.withDifferences(ctx, c.withTask(ctx, c.reply(ctx, view, r.Evidence), r.Task), view, r)
+			if r.Dashboard {
+				reply.Dashboard = c.dashboard
+			}
+			return reply
 		}
 		select {
 		case <-changed:

@@ -60,6 +60,8 @@ type Config struct {
 	// NATS server must know them first. It is called again with the same policy
 	// until it has succeeded and the bus is prepared.
 	OnPolicy func(ctx context.Context, v *policy.Version) error
+	// Dashboard is the public URL of the dashboard, for the links that commands print. It can be empty.
+	Dashboard string
 	// UnsignedAfter and RetryAfter are for tests; zero means [UnsignedAfter] and [RetryAfter].
 	UnsignedAfter, RetryAfter time.Duration
 	Log                       *slog.Logger // nil discards
@@ -90,6 +92,7 @@ type Coordinator struct {
 	reading       *semaphore.Weighted // answers about the log
 	parties       parties
 	deliveries    deliveries
+	dashboard     string // its URL
 }
 
 // New returns a coordinator. [Coordinator.Prepare] comes next, then
@@ -107,15 +110,15 @@ func New(c Config) (*Coordinator, error) {
 	return &Coordinator{
 		store: c.Store, reader: c.Reader, bus: c.Bus, signer: bus.SignerClient{Conn: c.Bus}, prover: c.Prover, trust: c.Trust, key: c.Key, log: c.Log,
 		metrics: newMetrics(), events: newBroadcast(), grown: newBroadcast(), batch: cmp.Or(c.Batch, ingestBatch),
-		unsignedAfter: cmp.Or(c.UnsignedAfter, UnsignedAfter),
-		retryAfter:    cmp.Or(c.RetryAfter, RetryAfter),
-		jobs:          jobs{room: semaphore.NewWeighted(signAtOnce)},
-		indexes:       indexes{jobs: jobs{room: semaphore.NewWeighted(indexesAtOnce)}, changed: newBroadcast(), silent: map[attest.Digest]int{}},
-		checks:        semaphore.NewWeighted(checksWaiting),
-		checking:      semaphore.NewWeighted(1),
-		reading:       semaphore.NewWeighted(readsAtOnce),
-		parties:       parties{onPolicy: c.OnPolicy, first: c.Trust.Newest().Serial},
-		deliveries:    newDeliveries(c.Store),
+		unsignedAfter: cmp.Or(c.UnsignedAfter, UnsignedAfter), dashboard: c.Dashboard,
+		retryAfter: cmp.Or(c.RetryAfter, RetryAfter),
+		jobs:       jobs{room: semaphore.NewWeighted(signAtOnce)},
+		indexes:    indexes{jobs: jobs{room: semaphore.NewWeighted(indexesAtOnce)}, changed: newBroadcast(), silent: map[attest.Digest]int{}},
+		checks:     semaphore.NewWeighted(checksWaiting),
+		checking:   semaphore.NewWeighted(1),
+		reading:    semaphore.NewWeighted(readsAtOnce),
+		parties:    parties{onPolicy: c.OnPolicy, first: c.Trust.Newest().Serial},
+		deliveries: newDeliveries(c.Store),
 	}, nil
 }
 

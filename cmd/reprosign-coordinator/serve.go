@@ -41,7 +41,7 @@ type settings struct {
 		Certificate string          `toml:"certificate" help:"file with the TLS key and certificate of that bus"`
 	} `toml:"nats"`
 	Anchor         anchorSettings    `toml:"anchor"`
-	PublicURL      string            `toml:"public_url" help:"URL of the dashboard, for links in webhooks"`
+	PublicURL      string            `toml:"public_url" help:"URL of the dashboard, for links in webhooks and in the output of commands"`
 	Webhooks       []webhookSettings `toml:"webhook"`
 	WitnessTimeout config.Duration   `toml:"witness_timeout" help:"timeout for a witness of the log"`
 	Witnesses      []witnessSettings `toml:"witnesses"`
@@ -132,7 +132,7 @@ func work(ctx context.Context, p *program.Program, s settings, trust *policy.Cha
 		return box.admit(ctx, v)
 	}
 	domain, err := coordinator.New(coordinator.Config{
-		Store: w, Reader: r, Bus: conn, Prover: seq, Trust: trust, Key: openingKey, Log: p.Log, OnPolicy: onPolicy,
+		Store: w, Reader: r, Bus: conn, Prover: seq, Trust: trust, Key: openingKey, Log: p.Log, OnPolicy: onPolicy, Dashboard: s.PublicURL,
 	})
 	if err != nil {
 		return err

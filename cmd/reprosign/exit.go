@@ -56,7 +56,7 @@ func exitCodesTopic() *cobra.Command {
   1    error
   2    invalid arguments or configuration
   3    the release will not be signed: it is in conflict, was withdrawn, or expired and has no attempt left.
-       Running the command again does not help: fix what the reason names, then use reprosign retry.
+       Running the command again does not help: the last hint names the next step.
        For index and publish: the index is refused, for example because it does not meet its rule.
        If its packages are still being rebuilt, retry later or give --wait.
        For build: the two builds differ

@@ -26,8 +26,9 @@ func (a *app) explainCommand() *cobra.Command {
 		Long: `Explain why a package is not published yet, and which rebuilders have not answered. PACKAGE is its file, the
 SHA-256 of the file, or the name of its source package. If a source has several releases, the newest is shown.
 
-When the release is decided or final, this command also says which files the rebuilders built
-differently, how their machines differ, and what diffoscope found. The dashboard shows this without a key: give
+When the release is decided or final, this command also says which files differ from the published ones or
+between rebuilders, the likely cause, and what diffoscope found. It gives links to the build logs, the .buildinfo,
+the packages of the build environment, and the files. The dashboard shows this without a key: give
 --dashboard, or the setting dashboard and no setting nats-url, and name the release by its id.
 
 For all packages of an index, use reprosign index check.`,
@@ -78,7 +79,7 @@ func (a *app) explain(ctx context.Context, t lookup.Target) (query.Explanation, 
 	}
 	defer conn.Close()
 	defer a.watchHealth(ctx, conn)()
-	return query.Explain(ctx, conn, t)
+	return a.inquiry(conn).Explain(ctx, t)
 }
 
 func (a *app) printExplanation(x query.Explanation) {
@@ -90,6 +91,10 @@ func (a *app) printExplanation(x query.Explanation) {
 		a.printExplainedRelease(x)
 	case x.Differences != nil: // from a dashboard
 		a.printDifferences(x.Differences)
+		a.print("  page: %s", x.Page)
+		if x.NextStep != "" {
+			a.hint("%s", x.NextStep)
+		}
 	case len(x.Withdrawals) > 0:
 		a.printWithdrawals(x.Withdrawals)
 		a.hint("remove it from the repository; the admins together can allow it again: reprosign withdraw lift")
@@ -100,10 +105,14 @@ func (a *app) printExplanation(x query.Explanation) {
 
 func (a *app) printExplainedRelease(x query.Explanation) {
 	d := x.Release
+	state := d.State
+	if d.Insecure {
+		state += " (insecure)"
+	}
 	if d.State == "signed" {
-		a.print("%s: signed", d.Title())
+		a.print("%s: %s", d.Title(), state)
 	} else {
-		a.print("%s: not published; its state is %s", d.Title(), d.State)
+		a.print("%s: not published; its state is %s", d.Title(), state)
 	}
 	if d.Reason != "" {
 		a.print("  %s", d.Reason)
@@ -129,6 +138,9 @@ func (a *app) printExplainedRelease(x query.Explanation) {
 		a.print("  until %v; then the release expires", d.Deadline)
 	}
 	a.printWithdrawals(x.Withdrawals)
+	if x.Page != "" {
+		a.print("  page: %s", x.Page)
+	}
 	switch {
 	case d.State != "signed":
 		a.hint("%s", d.Advice())

@@ -10,6 +10,9 @@ import (
 )
 
 func (a *app) printDifferences(d *bus.Differences) {
+	if d.Cause != "" {
+		a.print("  likely cause: %s", d.Cause)
+	}
 	for _, f := range d.Files {
 		a.print("  %s differs:", f.Name)
 		for _, v := range f.Versions {
@@ -18,6 +21,9 @@ func (a *app) printDifferences(d *bus.Differences) {
 				from = "published, " + from
 			}
 			a.print("    %s  %s  %s", v.Letter, v.SHA256.Short(), from)
+			if v.URL != "" {
+				a.print("       download, not signed: %s", v.URL)
+			}
 		}
 		if len(f.Absent) > 0 {
 			a.print("    not in the build of %s", strings.Join(f.Absent, ", "))
@@ -40,6 +46,12 @@ func (a *app) printDifferences(d *bus.Differences) {
 		if b.Log != nil && b.Log.URL != "" {
 			a.print("  log of %s: %s", b.Rebuilder, b.Log.URL)
 		}
+		if b.BuildInfo != nil && b.BuildInfo.URL != "" {
+			a.print("  buildinfo of %s: %s", b.Rebuilder, b.BuildInfo.URL)
+		}
+	}
+	if d.Packages != nil && d.Packages.URL != "" {
+		a.print("  packages of the build environment: %s", d.Packages.URL)
 	}
 }
 

@@ -48,7 +48,7 @@ together. Agents keep them until 7 days after the release's deadline, unless the
 			}
 			defer c.Conn.Close()
 			defer a.watchHealth(ctx, c.Conn)()
-			return a.printResults(w, c.Wait(ctx, targets, w.WaitOptions))
+			return a.printResults(w, a.explainResults(ctx, c, c.Wait(ctx, targets, w.WaitOptions), 0))
 		}),
 	}
 	cmd.Flags().StringVar(&w.OutDir, "out", ".", "directory for the files; created if it does not exist")

@@ -37,7 +37,7 @@ type submitDocument struct {
 const schemaSubmit = "reprosign/submit/v1"
 
 func (w *afterwards) flags(cmd *cobra.Command) {
-	cmd.Flags().BoolVar(&w.wait, "wait", false, "wait for the release, as reprosign wait does")
+	cmd.Flags().BoolVar(&w.wait, "wait", false, "wait for the release, as reprosign wait does; if files differ, also up to a minute for their comparison")
 	w.waiting.flags(cmd)
 }
 
@@ -75,13 +75,13 @@ func (a *app) afterSubmit(ctx context.Context, c *publisher.Client, b publisher.
 		if err != nil {
 			return err
 		}
-		return a.printResults(w.waiting, results)
+		return a.printResults(w.waiting, a.explainResults(ctx, c, results, comparisonWait))
 	}
 	var failures []error
 	for _, s := range b.Releases {
 		status, err := s.Target().Find(ctx, c.Conn)
 		if err := a.printSubmitted(s, status, err, w.output); err != nil {
-			failures = append(failures, err)
+			failures = append(failures, explainError(ctx, a.inquiry(c.Conn), err))
 		}
 	}
 	return a.reportButWorst(failures)

@@ -70,7 +70,7 @@ $GITHUB_STEP_SUMMARY. For the exit status see reprosign help exit-codes.`,
 			}
 			defer c.Conn.Close()
 			defer a.watchHealth(ctx, c.Conn)()
-			return a.printResults(w, c.Wait(ctx, targets.List, w.WaitOptions))
+			return a.printResults(w, a.explainResults(ctx, c, c.Wait(ctx, targets.List, w.WaitOptions), 0))
 		}),
 	}
 	w.flags(cmd)

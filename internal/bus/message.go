@@ -177,6 +177,8 @@ type StatusRequest struct {
 	Differences bool `json:"differences,omitzero"`
 	// Details asks for the newer members of Differences too. Use [Conn.Differences].
 	Details bool `json:"details,omitzero"`
+	// Dashboard asks for the URL of the dashboard too. Older coordinators refuse it in the same way.
+	Dashboard bool `json:"dashboard,omitzero"`
 	// WaitFor and WaitSeconds let the answer wait, for at most MaxWait, until
 	// the release has reached the state or can no longer reach it.
 	WaitFor     string `json:"waitFor,omitzero"`
@@ -207,6 +209,7 @@ type StatusReply struct {
 	Evidence    []byte           `json:"evidence,omitzero"`    // the bundle's bytes
 	Task        *Task            `json:"task,omitzero"`        // if it was asked for
 	Differences *Differences     `json:"differences,omitzero"` // if it was asked for
+	Dashboard   string           `json:"dashboard,omitzero"`   // if it was asked for, and the coordinator knows it
 	Index       *IndexStatus     `json:"index,omitzero"`       // if it was asked for
 	List        []*ReleaseStatus `json:"list,omitzero"`        // if it was asked for
 	Health      *Health          `json:"health,omitzero"`      // if it was asked for

@@ -1,12 +1,16 @@
 package lookup
 
 import (
+	"cmp"
 	"fmt"
+	"slices"
+	"strings"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/failure"
+	"github.com/reprosign/reprosign/internal/reason"
 	"github.com/reprosign/reprosign/internal/words"
 )
 
@@ -27,12 +31,17 @@ type Release struct {
 	State        string        `json:"state"`
 	Final        bool          `json:"final"`
 	Ground       string        `json:"ground,omitzero"`
+	Insecure     bool          `json:"insecure,omitzero"` // the policy is marked insecure; only from commands that ask for it
 	Reason       string        `json:"reason"`
 	Opened       attest.Time   `json:"opened"`
 	Deadline     attest.Time   `json:"deadline"`
 	Votes        []Vote        `json:"votes"`
 	Artifacts    []Artifact    `json:"artifacts"`
 	Log          *Log          `json:"log,omitzero"`
+	// These are set only by commands that explain an outcome, and only if they are known.
+	Cause       string           `json:"cause,omitzero"` // the likely one, in a sentence, if files differ
+	Page        string           `json:"page,omitzero"`  // URL on the dashboard
+	Differences *bus.Differences `json:"-"`
 }
 
 // Policy is the policy of a release, under which N of M operators must agree.
@@ -116,7 +125,7 @@ func (d *Release) Advice() string {
 	case d.State == "withdrawn":
 		return "a withdrawn release cannot be retried; submit another version"
 	case d.Final:
-		return fmt.Sprintf("fix the cause; then its publisher can use reprosign retry %v", d.Release)
+		return strings.ReplaceAll(reason.Ended{Release: d.Release, Reason: d.Reason, Git: d.Git != nil, Differences: d.Differences}.NextStep(), "`", "")
 	case d.State == "expired":
 		return fmt.Sprintf("another attempt follows; reprosign wait %v waits for it", d.Release)
 	}
@@ -128,7 +137,27 @@ func (d *Release) EndedUnsigned() bool { return d.Final && d.State != "signed" }
 
 // NotSigned returns the error for a release that has ended without signatures. It is never nil.
 func (d *Release) NotSigned() error {
-	return failure.Advise(failure.New(failure.Refused, &NotSignedError{d}), "%s", d.Advice())
+	err := failure.New(failure.Refused, &NotSignedError{d})
+	for _, hint := range slices.Backward(d.hints()) { // the outermost is printed first
+		err = failure.Advise(err, "%s", hint)
+	}
+	return err
+}
+
+// hints say why a release was not signed, where to see more, and what helps.
+func (d *Release) hints() []string {
+	if d.State == "withdrawn" {
+		return []string{d.Advice()}
+	}
+	var hints []string
+	switch {
+	case d.Cause != "":
+		hints = append(hints, "likely cause: "+d.Cause)
+	case d.Differences != nil && d.Differences.NotCompared != "":
+		hints = append(hints, d.Differences.NotCompared)
+	}
+	details := cmp.Or(d.Page, "reprosign explain "+d.Release.String())
+	return append(hints, "details: "+details, d.Advice())
 }
 
 // NotSignedError is the cause in [Release.NotSigned], without exit status and advice.

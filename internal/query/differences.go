@@ -14,12 +14,18 @@ func cleanDifferences(d *bus.Differences, base string) {
 			*url = base + words.Plain(*url)
 		}
 	}
-	clean(&d.NotCompared)
+	clean(&d.NotCompared, &d.Cause, &d.Advice)
+	if d.Packages != nil {
+		link(&d.Packages.URL)
+	}
 	for i := range d.Builds {
 		b := &d.Builds[i]
 		clean(&b.Rebuilder, &b.Operator, &b.View, (*string)(&b.Outcome))
 		if b.Log != nil {
 			link(&b.Log.URL)
+		}
+		if b.BuildInfo != nil {
+			link(&b.BuildInfo.URL)
 		}
 	}
 	for i := range d.Files {
@@ -29,10 +35,11 @@ func cleanDifferences(d *bus.Differences, base string) {
 		for j := range f.Versions {
 			clean(&f.Versions[j].Letter)
 			cleanEach(f.Versions[j].Rebuilders)
+			link(&f.Versions[j].URL)
 		}
 		for j := range f.Comparisons {
 			c := &f.Comparisons[j]
-			clean(&c.First, &c.Second, &c.Outcome, &c.MadeBy)
+			clean(&c.First, &c.Second, &c.Outcome, &c.MadeBy, &c.Cause)
 			link(&c.URL)
 			lines := strings.Split(c.Head, "\n")
 			cleanEach(lines)

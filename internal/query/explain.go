@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"strings"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/packaging"
@@ -24,6 +25,9 @@ type Explanation struct {
 	Withdrawals []Withdrawal    `json:"withdrawals"`
 	// Differences say why builds differ. They are nil until they are public.
 	Differences *bus.Differences `json:"differences,omitzero"`
+	Page        string           `json:"page,omitzero"` // URL of the release on the dashboard
+	// NextStep is what a dashboard recommends for a release that ended unsigned.
+	NextStep string `json:"nextStep,omitzero"`
 }
 
 // Withdrawal says who withdrew a release or a file.
@@ -50,25 +54,18 @@ func ParseTarget(s string) (lookup.Target, error) {
 
 // Explain asks a coordinator about a target. If no decision covers it, it explains the newest
 // release of the target's source package.
-func Explain(ctx context.Context, conn *bus.Conn, t lookup.Target) (Explanation, error) {
+func (q Inquiry) Explain(ctx context.Context, t lookup.Target) (Explanation, error) {
 	x := Explanation{Target: words.Plain(t.Given)}
-	status, err := x.find(ctx, conn, t)
+	status, err := x.find(ctx, q.Conn, t)
 	if err != nil || status == nil {
 		return x, err
 	}
-	if x.Release, err = Describe(ctx, conn, status); err != nil {
+	if x.Release, err = Describe(ctx, q.Conn, status); err != nil {
 		return x, err
 	}
-	reply, err := conn.Status(ctx, bus.StatusRequest{Release: status.Release, Differences: true})
-	switch kind := bus.KindOf(err); {
-	case kind == bus.KindInvalid, kind == bus.KindNotFound: // an older coordinator does not know the request
-	case err != nil:
-		return x, err
-	case reply.Differences != nil:
-		x.Differences = reply.Differences
-		cleanDifferences(x.Differences, "")
-	}
-	return x, nil
+	err = q.Complete(ctx, x.Release)
+	x.Differences, x.Page = x.Release.Differences, x.Release.Page
+	return x, err
 }
 
 // find returns the release that a target comes from, or nil, and notes its withdrawals.
@@ -169,6 +166,8 @@ func (d Dashboard) Explain(ctx context.Context, t lookup.Target) (Explanation, e
 		State        string            `json:"state"`
 		Reason       string            `json:"reason"`
 		Git          *attest.GitSource `json:"git"`
+		Insecure     bool              `json:"insecure"`
+		NextStep     string            `json:"nextStep"`
 
 		bus.Differences
 	}
@@ -181,12 +180,17 @@ func (d Dashboard) Explain(ctx context.Context, t lookup.Target) (Explanation, e
 	case shown.Release != t.Digest:
 		return x, fmt.Errorf("the response from %s is about another release", d)
 	}
+	if shown.Insecure {
+		shown.State += " (insecure)"
+	}
 	x.notef("%s %s %s (%s): %s", shown.Source, shown.Version, shown.Architecture, shown.Suite, shown.State)
 	x.notef("  %s", shown.Reason)
 	if g := shown.Git; g != nil {
 		x.notef("  commit %s, which the publisher names as tag %s of %s", g.Commit, g.Tag, g.Repository)
 	}
+	base := strings.TrimSuffix(d.String(), "/")
+	x.Page, x.NextStep = base+"/releases/"+t.Digest.String(), words.Plain(strings.ReplaceAll(shown.NextStep, "`", ""))
 	x.Differences = &shown.Differences
-	cleanDifferences(x.Differences, d.String())
+	cleanDifferences(x.Differences, base)
 	return x, nil
 }

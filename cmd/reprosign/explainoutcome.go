@@ -1,0 +1,69 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/lookup"
+	"github.com/reprosign/reprosign/internal/publisher"
+	"github.com/reprosign/reprosign/internal/query"
+)
+
+const (
+	// comparisonWait is how long a command that has waited for its own release also waits for the
+	// comparison. That of a small package takes seconds.
+	comparisonWait = time.Minute
+	// inquiryTime bounds the questions beside that wait: the result of the command is known already.
+	inquiryTime = 20 * time.Second
+)
+
+func (a *app) inquiry(conn *bus.Conn) query.Inquiry {
+	return query.Inquiry{Conn: conn, Dashboard: a.settings.Dashboard}
+}
+
+// explainResults adds cause and page to the results of releases that will not be signed. It waits
+// for their comparisons for at most patience, and not beyond the client's deadline.
+func (a *app) explainResults(ctx context.Context, c *publisher.Client, results []publisher.WaitResult, patience time.Duration) []publisher.WaitResult {
+	patience = max(0, min(patience, time.Until(c.Deadline)))
+	ctx, cancel := context.WithTimeout(ctx, patience+inquiryTime)
+	defer cancel()
+	q := a.inquiry(c.Conn)
+	q.Until = time.Now().Add(patience)
+	q.Waiting = func(d *lookup.Release) {
+		a.waitingOn(d.Title(), "it will not be signed; waiting at most "+patience.Round(time.Second).String()+" for the comparison of its files")
+	}
+	for i := range results {
+		r := &results[i]
+		r.Err = explainError(ctx, q, r.Err)
+		if ended, ok := errors.AsType[*lookup.NotSignedError](r.Err); ok {
+			r.Release = ended.Release
+		}
+	}
+	return results
+}
+
+// explainError adds cause and page to the error about a release that will not be signed, and
+// returns other errors as they are.
+func explainError(ctx context.Context, q query.Inquiry, err error) error {
+	ended, ok := errors.AsType[*lookup.NotSignedError](err)
+	if !ok {
+		return err
+	}
+	// A failure takes only the explanation away, and the hint then names reprosign explain.
+	if d, _ := q.Release(ctx, ended.Release.Release); d != nil && d.EndedUnsigned() {
+		return d.NotSigned()
+	}
+	return err
+}
+
+// printOutcome prints the likely cause and the page of a release, if they are known.
+func (a *app) printOutcome(d *lookup.Release) {
+	if d.Cause != "" {
+		a.print("  cause     %s", d.Cause)
+	}
+	if d.Page != "" {
+		a.print("  page      %s", d.Page)
+	}
+}

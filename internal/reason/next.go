@@ -1,0 +1,93 @@
+package reason
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/bus"
+)
+
+// Ended is a release that is in conflict or has expired, and that no attempt follows.
+type Ended struct {
+	Release     attest.Digest
+	Reason      string
+	Git         bool             // it is built from a Git tag
+	Differences *bus.Differences // nil if they are not known
+}
+
+// Causes in the clause about operators that built nothing, and the clause about a request that
+// the policy no longer admits.
+const (
+	causeContradiction = "source or files are not what the request says"
+	causeLookalike     = "a client would take a built file for"
+	causeDownload      = "a download failed"
+	clauseNoAttempt    = "; no further attempt: "
+)
+
+// NextStep says what helps. It names reprosign retry only where the same request can end
+// differently. Commands are between backquotes, and there is no final period.
+func (e Ended) NextStep() string {
+	begins := func(words string) bool { return strings.HasPrefix(e.Reason, words) }
+	what, cause := failure(e.Reason)
+	found := cmp.Or(e.Differences, &bus.Differences{})
+	switch {
+	case begins(headRefused), strings.Contains(e.Reason, clauseNoAttempt):
+		return "change the request, or have the admins change the policy, as the reason says; then submit it again"
+	case begins(headSuite), begins(headTaken):
+		return "these files cannot be signed in this suite; change what the reason names, and submit that"
+	case begins(headClaimed):
+		return "compare your files with " + e.rebuilt() + "; then submit it again with the right files, or without a claim"
+	case found.Advice != "":
+		return strings.TrimSuffix(found.Advice, ".")
+	case begins(headPublished):
+		return "the same request would give the same files again; submit the .buildinfo of the published file if another environment was used, or else " + e.newVersion()
+	case differs.MatchString(e.Reason) && found.RetryUseless:
+		return "the build is not reproducible; " + e.newVersion()
+	case differs.MatchString(e.Reason):
+		return fmt.Sprintf("if the build is not reproducible, %s; if a rebuilder was at fault, have its operator fix that, then the publisher can use %s", e.newVersion(), e.retry())
+	case cause == causeContradiction:
+		return "correct the name, version or architecture in the request or in the source, and submit that"
+	case strings.HasPrefix(cause, causeLookalike):
+		return "change the built file as the report says: " + e.newVersion()
+	case begins(headOutOfReach) && what == "failed to build" && !slices.ContainsFunc(found.Builds, built):
+		return e.whyFailed() + "; fix the source or the recipe, and submit that"
+	case found.RetryUseless:
+		return "the same request would end in the same way; change what the reason names, and submit that"
+	case strings.HasPrefix(cause, causeDownload) && isGone(cause):
+		return "the file is not at its URL; submit it again with a URL that has the file"
+	}
+	return "fix the cause; then its publisher can use " + e.retry()
+}
+
+func built(b bus.BuildOf) bool { return b.Outcome == attest.Built }
+
+// isGone reports whether every server said that it does not have the file.
+func isGone(cause string) bool {
+	return strings.HasSuffix(cause, ": HTTP status 404") || strings.HasSuffix(cause, ": HTTP status 410")
+}
+
+func (e Ended) retry() string { return fmt.Sprintf("`reprosign retry %v`", e.Release) }
+
+func (e Ended) rebuilt() string {
+	if e.Git {
+		return "those of `reprosign build --out DIR`"
+	}
+	return "the rebuilt ones"
+}
+
+func (e Ended) newVersion() string {
+	if e.Git {
+		return "fix the source and tag a new version, which `reprosign build` checks in a checkout"
+	}
+	return "fix the source and submit a new version"
+}
+
+func (e Ended) whyFailed() string {
+	if e.Git {
+		return "`reprosign build` shows in a checkout why it fails"
+	}
+	return "the build log shows why it fails"
+}
