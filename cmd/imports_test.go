@@ -30,6 +30,7 @@ var owners = map[string][]string{
 	"github.com/moby/go-archive":             {"internal/image"},
 	"github.com/nats-io/nats-server/v2":      {"internal/box"},
 	"github.com/nats-io/nats.go":             {"internal/bus"},
+	"github.com/package-url/packageurl-go":   {"internal/purl"},
 	"github.com/pjbgf/sha1cd":                {"internal/gitsource"},
 	"github.com/pressly/goose/v3":            {"coordinator/store", "migrations"},
 	"github.com/spf13/cobra":                 {"cmd", "internal/program"},

@@ -1,0 +1,121 @@
+package purl
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"unicode"
+
+	"github.com/reprosign/reprosign/attest/policy"
+)
+
+// Archive is what is known of an archive: its entry in the policy and, if its signed index was
+// read and has them, these fields of the index.
+type Archive struct {
+	policy.Archive
+
+	Origin, Suite, Codename, Version string
+}
+
+// Check compares the URL's namespace, distro and repository with an archive. The error says what
+// contradicts the archive. Otherwise doubt says what could not be compared, if anything.
+func (u URL) Check(a Archive) (doubt string, err error) {
+	if u.Repository != "" && !slices.ContainsFunc(a.URLs, u.isRepository) {
+		return "", fmt.Errorf("repository_url is not an address of archive %s (%s)", a.Name, strings.Join(a.URLs, ", "))
+	}
+	ofVendor, err := u.checkVendor(a)
+	if err != nil {
+		return "", err
+	}
+	ofDistro, err := u.checkDistro(a)
+	if ofVendor != "" && ofDistro != "" {
+		ofVendor += "; "
+	}
+	return ofVendor + ofDistro, err
+}
+
+// isRepository reports whether an address is the URL's repository, or is below it.
+func (u URL) isRepository(address string) bool {
+	plain := func(s string) string {
+		if _, rest, found := strings.Cut(s, "://"); found {
+			s = rest
+		}
+		return strings.TrimRight(s, "/") + "/"
+	}
+	return strings.HasPrefix(plain(address), plain(u.Repository))
+}
+
+// checkVendor is strict only where a well-known distribution is one of the two sides. The Origin
+// of other archives is free text, or missing.
+func (u URL) checkVendor(a Archive) (doubt string, err error) {
+	known := kinds[u.Type].vendors
+	vendor := firstWord(cmp.Or(a.Origin, a.Name))
+	switch {
+	case vendor == u.Namespace:
+		return "", nil
+	case slices.Contains(known, vendor):
+		right := u
+		right.Namespace = vendor
+		return "", fmt.Errorf("the vendor of archive %s is %s, not %s; its package is %v", a.Name, vendor, u.Namespace, right)
+	case a.mentions(u.Namespace), u.Namespace == known[0] && a.Origin == "":
+		return "", nil
+	case slices.Contains(known[1:], u.Namespace):
+		return "", fmt.Errorf("nothing says that the vendor of archive %s is %s: not its index, its name or its address", a.Name, u.Namespace)
+	case a.Origin == "":
+		return fmt.Sprintf("the vendor %s was not checked: that of archive %s is unknown", u.Namespace, a.Name), nil
+	}
+	return fmt.Sprintf("the vendor is %s, but the origin of archive %s is %q", u.Namespace, a.Name, a.Origin), nil
+}
+
+func isSeparator(r rune) bool { return !unicode.IsLetter(r) && !unicode.IsDigit(r) }
+
+func firstWord(s string) string {
+	for word := range strings.FieldsFuncSeq(strings.ToLower(s), isSeparator) {
+		return word
+	}
+	return ""
+}
+
+// mentions reports whether a vendor's name is in the archive's origin, name or addresses.
+func (a Archive) mentions(vendor string) bool {
+	joined := func(s string) string { return strings.Join(strings.FieldsFunc(strings.ToLower(s), isSeparator), "") }
+	vendor = joined(vendor)
+	return vendor != "" && slices.ContainsFunc(append([]string{a.Origin, a.Name}, a.URLs...), func(s string) bool { return strings.Contains(joined(s), vendor) })
+}
+
+// moving are names that stand for another release of Debian every few years.
+var moving = []string{"oldoldstable", "oldstable", "stable", "testing", "unstable"}
+
+// checkDistro takes the name or the number of a release, also after the vendor: SBOM tools write
+// debian-12.5. The archive bookworm-security belongs to the release bookworm.
+func (u URL) checkDistro(a Archive) (doubt string, err error) {
+	distro := strings.ToLower(u.Distro)
+	release, afterVendor := strings.CutPrefix(distro, u.Namespace+"-")
+	if release == "" || distro == u.Namespace || afterVendor && u.Type == Alpm { // pacman's distributions have no releases
+		return "", nil
+	}
+	for _, name := range []string{a.Release, a.Suite, a.Codename} {
+		if name = strings.ToLower(name); release == name || release == firstWord(name) {
+			return "", nil
+		}
+	}
+	number := strings.Trim(release, "0123456789.") == ""
+	switch {
+	case number && a.Version != "" && u.majorVersion(release) == u.majorVersion(a.Version):
+		return "", nil
+	case number && a.Version == "",
+		!number && a.Codename == "" && slices.Contains(moving, release) != slices.Contains(moving, firstWord(a.Release)):
+		return fmt.Sprintf("distro=%s was not checked: archive %s is known only as %s", u.Distro, a.Name, a.Release), nil
+	}
+	return "", fmt.Errorf("archive %s is %s, not distro=%s", a.Name, cmp.Or(a.Codename, a.Release), u.Distro)
+}
+
+// majorVersion leaves out the point release: 12 for 12.5 and 12-updates, but 24.04 for Ubuntu's 24.04.1.
+func (u URL) majorVersion(version string) string {
+	parts, n := strings.FieldsFunc(version, isSeparator), 1
+	if u.Namespace == "ubuntu" {
+		n = 2
+	}
+	return strings.Join(parts[:min(n, len(parts))], ".")
+}

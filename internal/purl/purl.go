@@ -1,0 +1,159 @@
+// Package purl reads and writes the package URLs of distributions' packages, such as
+// pkg:deb/debian/hello@2.10-5?arch=amd64 (ECMA-427), and compares them with archives.
+//
+// Every part of a URL is either in [URL] or refused. The package does no input or output.
+package purl
+
+import (
+	"errors"
+	"fmt"
+	"regexp"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/package-url/packageurl-go"
+
+	"github.com/reprosign/reprosign/attest/packaging"
+	"github.com/reprosign/reprosign/attest/policy"
+)
+
+// The types of package URLs that are supported.
+const (
+	Deb  = "deb"
+	Alpm = "alpm"
+)
+
+// MaxLength is the longest package URL, in bytes.
+const MaxLength = 1024
+
+// ArchSource is the architecture of a source package.
+const ArchSource = "source"
+
+// kind is what differs between the types.
+type kind struct {
+	format policy.IndexFormat
+	file   string // as attest/packaging calls its packages
+	// vendors are namespaces that are never taken for another vendor's name. The first one is the
+	// distribution that the format comes from.
+	vendors []string
+}
+
+var kinds = map[string]kind{
+	Deb:  {policy.IndexApt, packaging.Deb, []string{"debian", "ubuntu"}},
+	Alpm: {policy.IndexPacman, packaging.Pacman, []string{"arch", "manjaro", "msys"}},
+}
+
+// URL names a package. Type, Namespace and Name are in lower case; the others may be empty.
+type URL struct {
+	Type      string // [Deb] or [Alpm]
+	Namespace string // the vendor, such as debian
+	Name      string
+	Version   string // with its epoch
+
+	Arch       string // as the distribution names it, or [ArchSource]
+	Distro     string // the distribution's release, such as bookworm or debian-12
+	Repository string // URL of the archive
+	Source     string // name of the source package, from the qualifier upstream
+}
+
+// Is reports whether a text is meant as a package URL.
+func Is(s string) bool {
+	scheme, _, found := strings.Cut(s, ":")
+	return found && strings.EqualFold(scheme, "pkg")
+}
+
+// slashAfterName is allowed by the specification, but not by the library.
+var slashAfterName = regexp.MustCompile(`^([^@?#]*[^@?#/])/+([@?#]|$)`)
+
+// Parse reads a package URL. Besides the specification's qualifiers arch, distro and
+// repository_url, it knows two that SBOM tools write: epoch and upstream. Other qualifiers, a
+// subpath and other types are errors.
+func Parse(s string) (URL, error) {
+	if len(s) > MaxLength {
+		return URL{}, errTooLong
+	}
+	p, err := packageurl.FromString(slashAfterName.ReplaceAllString(s, "$1$2"))
+	if err != nil {
+		return URL{}, fmt.Errorf("%w; expected a package URL such as pkg:deb/debian/hello@2.10-5", err)
+	}
+	u := URL{Type: p.Type, Namespace: p.Namespace, Name: p.Name, Version: p.Version}
+	k, ok := kinds[u.Type]
+	switch {
+	case !ok:
+		return URL{}, fmt.Errorf("packages of type %q are not supported, only %s and %s", u.Type, Deb, Alpm)
+	case u.Namespace == "" || strings.Contains(u.Namespace, "/"):
+		u.Namespace = k.vendors[0]
+		return URL{}, fmt.Errorf("the name must follow one vendor, as in %v", u)
+	case p.Subpath != "":
+		return URL{}, fmt.Errorf("the subpath %q is not supported: only whole packages are rebuilt; remove it", p.Subpath)
+	}
+	for _, q := range p.Qualifiers {
+		if err := u.qualify(q.Key, q.Value); err != nil {
+			return URL{}, err
+		}
+	}
+	return u, u.check()
+}
+
+var errTooLong = fmt.Errorf("a package URL may have at most %d bytes", MaxLength)
+
+func (u *URL) qualify(key, value string) error {
+	switch key {
+	case "arch":
+		u.Arch = value
+	case "distro":
+		u.Distro = value
+	case "repository_url":
+		u.Repository = value
+	case "upstream": // its version follows from that of the package
+		u.Source, _, _ = strings.Cut(value, "@")
+	case "epoch":
+		return u.setEpoch(value)
+	default:
+		return fmt.Errorf("the qualifier %s is not supported, only arch, distro, epoch, repository_url and upstream; remove it", key)
+	}
+	return nil
+}
+
+func (u *URL) setEpoch(epoch string) error {
+	switch own, _, has := strings.Cut(u.Version, ":"); {
+	case u.Version == "" || strings.Trim(epoch, "0123456789") != "":
+		return errors.New("the qualifier epoch must be a number, and requires a version")
+	case has && own != epoch:
+		return fmt.Errorf("the qualifier epoch is %s, but the version has epoch %q", epoch, own)
+	case !has && epoch != "0":
+		u.Version = epoch + ":" + u.Version
+	}
+	return nil
+}
+
+// check refuses what percent-encoding can hide, so that the parts can be printed and looked up.
+func (u URL) check() error {
+	for _, part := range []string{u.Namespace, u.Name, u.Version, u.Arch, u.Distro, u.Repository, u.Source} {
+		if !utf8.ValidString(part) || strings.ContainsFunc(part, func(r rune) bool { return r == ' ' || !unicode.IsPrint(r) }) {
+			return fmt.Errorf("%q has a space or a character that is not printable", part)
+		}
+	}
+	if len(u.String()) > MaxLength {
+		return errTooLong
+	}
+	return nil
+}
+
+// String returns the canonical form.
+func (u URL) String() string {
+	var qualifiers packageurl.Qualifiers
+	for key, value := range map[string]string{"arch": u.Arch, "distro": u.Distro, "repository_url": u.Repository, "upstream": u.Source} {
+		if value != "" {
+			qualifiers = append(qualifiers, packageurl.Qualifier{Key: key, Value: value})
+		}
+	}
+	return packageurl.NewPackageURL(u.Type, u.Namespace, u.Name, u.Version, qualifiers, "").String()
+}
+
+// Format returns the format of the archives that have packages of the URL's type.
+func (u URL) Format() policy.IndexFormat { return kinds[u.Type].format }
+
+// Kind returns what attest/packaging calls packages of the URL's type.
+func (u URL) Kind() string { return kinds[u.Type].file }
