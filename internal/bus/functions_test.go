@@ -52,6 +52,10 @@ func (naming) ListReleases(_ context.Context, q bus.ListRequest) ([]*bus.Release
 	return nil, named("ListReleases", q.Suite)
 }
 
+func (naming) Search(_ context.Context, text string) (bus.Found, *bus.Error) {
+	return bus.Found{}, named("Search", text)
+}
+
 func (naming) IndexEvidence(_ context.Context, d attest.Digest) ([]byte, *bus.Error) {
 	return nil, named("IndexEvidence", d)
 }
@@ -172,6 +176,7 @@ func TestFunctionsThatShareASubjectReachTheirOwnMethods(t *testing.T) {
 		{p.UploadPiece(ctx, "press", bus.Piece{PieceOf: bus.PieceOf{File: file}, Data: []byte{0}}), named("UploadPiece", "press")},
 		{errorOf(p.Status(ctx, bus.StatusRequest{Release: d})), named("Status")},
 		{errorOf(p.ListReleases(ctx, bus.ListRequest{Suite: "stable"})), named("ListReleases", "stable")},
+		{errorOf(p.Search(ctx, "hello=1.0")), named("Search", "hello=1.0")},
 		{errorOf(p.IndexStatus(ctx, d, 3)), named("IndexStatus", d, 3)},
 		{errorOf(p.IndexEvidence(ctx, known)), named("IndexEvidence", known)},
 		{errorOf(p.Withdraw(ctx, bus.WithdrawRequest{Withdrawal: e})), named("Withdraw")},

@@ -159,6 +159,8 @@ type StatusRequest struct {
 	Index    attest.Digest `json:"index,omitzero"`
 	// List asks for many releases instead, without their votes and artifacts.
 	List *ListRequest `json:"list,omitzero"`
+	// Search asks instead for the releases that a text names; see [Conn.Search].
+	Search string `json:"search,omitzero"`
 	// Health asks about the installation instead. Older coordinators refuse it, as [KindInvalid].
 	Health *HealthRequest `json:"health,omitzero"`
 	// Proof asks instead for the proof that the entry at this index of the log came before the next
@@ -212,6 +214,7 @@ type StatusReply struct {
 	Dashboard   string           `json:"dashboard,omitzero"`   // if it was asked for, and the coordinator knows it
 	Index       *IndexStatus     `json:"index,omitzero"`       // if it was asked for
 	List        []*ReleaseStatus `json:"list,omitzero"`        // if it was asked for
+	Found       *Found           `json:"found,omitzero"`       // if it was asked for
 	Health      *Health          `json:"health,omitzero"`      // if it was asked for
 	Requested   []attest.Digest  `json:"requested,omitempty"`  // if it was asked for
 	Error       *Error           `json:"error,omitzero"`

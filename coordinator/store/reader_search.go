@@ -1,0 +1,91 @@
+package store
+
+import (
+	"context"
+	"slices"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/search"
+)
+
+var _ search.Index = (*Reader)(nil)
+
+// MatchDigests returns one row for each public digest from first to last that is the id of a
+// release, the digest of a request, or the SHA-256 of a file; at most limit of each kind.
+func (r *Reader) MatchDigests(ctx context.Context, first, last attest.Digest, limit int) ([]search.Row, error) {
+	return r.matches(ctx, `
+		SELECT DISTINCT ON (digest) kind, release, digest, file, '', '' FROM (
+			(SELECT 1 AS rank, 'release' AS kind, id::bytea AS release, id::bytea AS digest, '' AS file
+			   FROM listing WHERE id BETWEEN $1::bytea AND $2::bytea LIMIT $3)
+			UNION ALL
+			(SELECT DISTINCT ON (request) 2, 'request', id, request, ''
+			   FROM releases WHERE request BETWEEN $1::bytea AND $2::bytea ORDER BY request, attempt DESC LIMIT $3)
+			UNION ALL
+			(SELECT DISTINCT ON (sha256) 3, 'file', release, sha256, name
+			   FROM artifacts WHERE sha256 BETWEEN $1::bytea AND $2::bytea ORDER BY sha256, log_index LIMIT $3)
+			UNION ALL
+			(SELECT DISTINCT ON (sha256) 4, 'file', NULL, sha256, ''
+			   FROM file_withdrawals WHERE sha256 BETWEEN $1::bytea AND $2::bytea ORDER BY sha256 LIMIT $3)
+			UNION ALL
+			(SELECT DISTINCT ON (d.sha256) 5, 'other', d.release, d.sha256, d.name
+			   FROM differing_files d JOIN listing l ON l.id = d.release
+			  WHERE d.sha256 BETWEEN $1::bytea AND $2::bytea ORDER BY d.sha256, l.opened_at DESC LIMIT $3)
+		) found ORDER BY digest, rank`, first[:], last[:], limit)
+}
+
+// MatchName returns the newest releases of a source with a name, and those with a package of that
+// name; at most limit of each kind. An empty version matches all.
+func (r *Reader) MatchName(ctx context.Context, name, version string, limit int) ([]search.Row, error) {
+	return r.matches(ctx, `
+		(SELECT 'package', release::bytea, NULL::bytea, file, kind, architecture
+		   FROM packages WHERE package = $1 AND ($2 = '' OR version = $2) ORDER BY id DESC LIMIT $3)
+		UNION ALL
+		(SELECT 'source', id, NULL, '', '', ''
+		   FROM listing WHERE source = $1 AND ($2 = '' OR version = $2) ORDER BY opened_at DESC, id DESC LIMIT $3)`, name, version, limit)
+}
+
+func (r *Reader) matches(ctx context.Context, sql string, args ...any) ([]search.Row, error) {
+	const doing = "searching for releases"
+	// Planned each time: only the values tell the planner how few rows match.
+	rows, err := r.pool.Query(ctx, sql, append([]any{pgx.QueryExecModeCacheDescribe}, args...)...)
+	found, err := collect(rows, err, func(row pgx.CollectableRow) (m search.Row, err error) {
+		err = row.Scan(&m.By, digest{&m.Release}, digest{&m.Digest}, &m.File, &m.Package.Kind, &m.Package.Architecture)
+		return m, err
+	})
+	if err != nil || len(found) == 0 {
+		return nil, wrap(doing, err)
+	}
+	return found, wrap(doing, r.describeMatches(ctx, found))
+}
+
+// describeMatches adds what their releases are, and sorts them. The order is that of the log,
+// since a further try may be opened in the same second.
+func (r *Reader) describeMatches(ctx context.Context, found []search.Row) error {
+	ids := make([]attest.Digest, len(found))
+	for i, m := range found {
+		ids[i] = m.Release
+	}
+	views, err := r.ReleasesOf(ctx, ids)
+	if err != nil {
+		return err
+	}
+	parts, err := r.Parts(ctx, ids)
+	if err != nil {
+		return err
+	}
+	for i := range found {
+		m := &found[i]
+		if at := slices.IndexFunc(views, func(v *coordinator.View) bool { return v.Release == m.Release }); at >= 0 {
+			v := views[at]
+			m.Request, m.Suite, m.Source, m.Version, m.Architecture, m.Part = v.Request, v.Suite, v.Source, v.Version, v.Architecture, parts[v.Release]
+			m.State, m.Opened, m.Policy, m.Disclosed = string(v.State), v.Opened, v.Policy, v.Disclosed
+		}
+	}
+	rows, err := r.pool.Query(ctx, `SELECT id FROM openings_in_turn WHERE id = ANY($1) ORDER BY turn`, column(ids))
+	order, err := collect(rows, err, scanDigest)
+	slices.SortStableFunc(found, func(a, b search.Row) int { return slices.Index(order, b.Release) - slices.Index(order, a.Release) })
+	return err
+}

@@ -1,0 +1,77 @@
+package bus
+
+import (
+	"context"
+
+	"github.com/reprosign/reprosign/attest"
+)
+
+// Found is the result of a search for releases. A dashboard's JSON has the same members.
+type Found struct {
+	Matches []Match `json:"matches,omitzero"` // newest first
+	More    bool    `json:"more,omitzero"`    // there may be matches that are not listed
+	// Notes say which parts of a package URL excluded releases, or could not be checked.
+	Notes []string `json:"notes,omitzero"`
+}
+
+// Matched is the part of a release that a search has matched.
+type Matched string
+
+// What a search matches.
+const (
+	MatchedRelease Matched = "release" // its id
+	MatchedRequest Matched = "request" // the digest of its request
+	MatchedFile    Matched = "file"    // the SHA-256 of a decided file
+	MatchedOther   Matched = "other"   // the SHA-256 of a built or published file that was not agreed on
+	MatchedSource  Matched = "source"  // the name of its source
+	MatchedPackage Matched = "package" // the name of one of its packages
+)
+
+// Match is a release that a search has found.
+type Match struct {
+	By     Matched       `json:"by"`
+	Digest attest.Digest `json:"digest,omitzero"` // the one that matched
+	File   string        `json:"file,omitzero"`   // the name of the file or package that matched
+
+	Release      attest.Digest `json:"release"`
+	Request      attest.Digest `json:"request"`
+	Suite        string        `json:"suite"`
+	Source       string        `json:"source"`
+	Version      string        `json:"version"`
+	Architecture string        `json:"architecture"`
+	Part         string        `json:"part,omitzero"` // any or all, if it builds only these packages of a Debian source
+	State        string        `json:"state"`
+	Opened       attest.Time   `json:"opened"`
+	Insecure     bool          `json:"insecure,omitzero"` // its policy is marked so
+	Doubtful     bool          `json:"doubtful,omitzero"` // a part of the package URL could not be checked
+}
+
+// SearchAPI is what a [StatusAPI] implements to answer [Conn.Search].
+type SearchAPI interface {
+	Search(ctx context.Context, text string) (Found, *Error)
+}
+
+func dispatchSearch(ctx context.Context, api StatusAPI, text string) (*Found, *Error) {
+	searching, ok := api.(SearchAPI)
+	if !ok {
+		return nil, Errorf(KindInvalid, "this coordinator cannot search")
+	}
+	found, err := searching.Search(ctx, text)
+	if err != nil {
+		return nil, err
+	}
+	return &found, nil
+}
+
+// Search finds releases by the start of a digest, by NAME=VERSION or by a package URL. Older
+// coordinators refuse with [KindInvalid].
+func (c *Conn) Search(ctx context.Context, text string) (Found, error) {
+	r, err := c.statusOnce(ctx, StatusRequest{Search: text})
+	if err != nil {
+		return Found{}, err
+	}
+	if r.Found == nil {
+		return Found{}, Errorf(KindInternal, "the coordinator's answer has no result of the search")
+	}
+	return *r.Found, nil
+}

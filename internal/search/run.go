@@ -1,0 +1,142 @@
+package search
+
+import (
+	"context"
+	"encoding/hex"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/packaging"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/bus"
+)
+
+// MaxMatches bounds the matches of one search.
+const MaxMatches = 200
+
+// Row is a match as the database has it.
+type Row struct {
+	bus.Match
+
+	Policy    attest.Digest // of the release; zero for a withdrawn file that is in no release
+	Disclosed bool          // the embargo of the release is over
+	// Package is what the name of the file says, if the row has matched a package.
+	Package struct{ Kind, Architecture string }
+}
+
+// Index looks up public data. Both methods return the newest release first, and at most limit
+// rows for each kind of match.
+type Index interface {
+	// MatchDigests returns one row for each digest from first to last that is the id of a
+	// release, the digest of a request, or the SHA-256 of a file.
+	MatchDigests(ctx context.Context, first, last attest.Digest, limit int) ([]Row, error)
+	// MatchName returns the releases of a source with a name, and those with a package of that
+	// name. An empty version matches all.
+	MatchName(ctx context.Context, name, version string, limit int) ([]Row, error)
+}
+
+// Policies returns the policy with a digest.
+type Policies func(ctx context.Context, digest attest.Digest) (*policy.Policy, error)
+
+// Run searches. A release is listed once for a name, and a digest once for a prefix.
+func (q Query) Run(ctx context.Context, x Index, policies Policies) (bus.Found, error) {
+	rows, err := q.rows(ctx, x)
+	if err != nil {
+		return bus.Found{}, err
+	}
+	found := bus.Found{More: len(rows) >= MaxMatches}
+	for _, row := range rows {
+		fits, note := true, ""
+		if !row.Policy.IsZero() {
+			p, err := policies(ctx, row.Policy)
+			if err != nil {
+				return bus.Found{}, err
+			}
+			row.Insecure = p.Insecure
+			fits, note = fitsSuite(q.URL, p, row.Suite)
+		}
+		if note != "" && !slices.Contains(found.Notes, note) {
+			found.Notes = append(found.Notes, note)
+		}
+		listed := func(m bus.Match) bool { return m.Digest == row.Digest && (q.Prefix != "" || m.Release == row.Release) }
+		if fits && len(found.Matches) < MaxMatches && !slices.ContainsFunc(found.Matches, listed) {
+			row.Doubtful = note != ""
+			found.Matches = append(found.Matches, row.Match)
+		}
+	}
+	return found, nil
+}
+
+func (q Query) rows(ctx context.Context, x Index) ([]Row, error) {
+	if q.Prefix != "" {
+		return x.MatchDigests(ctx, padded(q.Prefix, "0"), padded(q.Prefix, "f"), MaxMatches)
+	}
+	rows, err := x.MatchName(ctx, q.Name, q.Version, MaxMatches)
+	if err != nil {
+		return nil, err
+	}
+	rows = slices.DeleteFunc(rows, func(r Row) bool { return !fitsRow(q.URL, r) })
+	if q.Version == "" {
+		rows = highestVersions(rows)
+	}
+	return withOpenTries(ctx, x, rows)
+}
+
+// padded fills up a prefix that [Parse] has checked.
+func padded(prefix, digit string) (d attest.Digest) {
+	_, _ = hex.Decode(d[:], []byte(prefix+strings.Repeat(digit, hex.EncodedLen(len(d))-len(prefix))))
+	return d
+}
+
+// highestVersions keeps the rows with the highest version of their suite.
+func highestVersions(rows []Row) []Row {
+	highest := map[string]string{}
+	for _, r := range rows {
+		if old, ok := highest[r.Suite]; !ok || packaging.CompareVersions(r.Version, old) > 0 {
+			highest[r.Suite] = r.Version
+		}
+	}
+	return slices.DeleteFunc(rows, func(r Row) bool { return r.Version != highest[r.Suite] })
+}
+
+// withOpenTries puts before the rows the further tries of their releases that are still under
+// embargo. The names of their packages are not public yet, so only the source finds them.
+func withOpenTries(ctx context.Context, x Index, rows []Row) ([]Row, error) {
+	var open []Row
+	asked := map[[2]string]bool{}
+	for _, r := range rows {
+		if r.By != bus.MatchedPackage || asked[[2]string{r.Source, r.Version}] {
+			continue
+		}
+		asked[[2]string{r.Source, r.Version}] = true
+		tries, err := x.MatchName(ctx, r.Source, r.Version, MaxMatches)
+		if err != nil {
+			return nil, err
+		}
+		for _, t := range tries {
+			follows := func(r Row) bool { return SameBuild(t.Match, r.Match) && t.Opened >= r.Opened && r.State != "signed" }
+			if !t.Disclosed && slices.ContainsFunc(rows, follows) {
+				open = append(open, t)
+			}
+		}
+	}
+	return append(open, rows...), nil
+}
+
+// SameBuild reports whether two releases are tries to build the same packages.
+func SameBuild(a, b bus.Match) bool {
+	return a.Suite == b.Suite && a.Source == b.Source && a.Version == b.Version && a.Architecture == b.Architecture && a.Part == b.Part
+}
+
+// Distinct returns the first of each group of matches that are the same. Matches of different
+// digests never are.
+func Distinct(matches []bus.Match, same func(a, b bus.Match) bool) []bus.Match {
+	var first []bus.Match
+	for _, m := range matches {
+		if !slices.ContainsFunc(first, func(f bus.Match) bool { return f.Digest == m.Digest && same(f, m) }) {
+			first = append(first, m)
+		}
+	}
+	return first
+}
