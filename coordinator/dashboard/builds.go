@@ -92,6 +92,14 @@ func lookOfAnswer(view policy.View, now Doing) look {
 	return lookOfView(view)
 }
 
+// lookOfVote is [lookOfAnswer] with the cause of a failed download, which is often not the machine's.
+func lookOfVote(v Vote) look {
+	if v.View == policy.ViewInfraError && v.Cause == attest.CauseDownload {
+		return look{"gap", "download failed", "calm"}
+	}
+	return lookOfAnswer(v.View, v.Now)
+}
+
 // missing names the rebuilders that have not answered.
 func missing(votes []Vote) []string {
 	var names []string
@@ -115,7 +123,7 @@ type AskedFile struct {
 }
 
 // askedFile reads the file that the URL names, nil if it is not in the release.
-func (b *Board) askedFile(r *http.Request, v *coordinator.View, sets map[attest.Digest]attest.Artifacts) (*AskedFile, error) {
+func askedFile(r *http.Request, v *coordinator.View, sets map[attest.Digest]attest.Artifacts, published attest.Artifacts) (*AskedFile, error) {
 	text := r.URL.Query().Get("file")
 	if text == "" || !v.Disclosed {
 		return nil, nil //nolint:nilnil // nobody asked
@@ -144,13 +152,12 @@ func (b *Board) askedFile(r *http.Request, v *coordinator.View, sets map[attest.
 	if asked != nil {
 		return asked, nil
 	}
-	published, err := b.reader.Published(r.Context(), v.Release)
 	for _, a := range published {
 		if a.SHA256 == digest {
 			return &AskedFile{Name: a.Name, SHA256: digest, OnlyPublished: true}, nil
 		}
 	}
-	return nil, err
+	return nil, nil //nolint:nilnil // it is not in the release
 }
 
 // Example returns the file that the commands on the page are about: the one with the name of

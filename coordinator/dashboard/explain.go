@@ -2,9 +2,8 @@ package dashboard
 
 import (
 	"context"
-	"fmt"
+	"errors"
 	"net/http"
-	"net/url"
 	"strconv"
 
 	"github.com/reprosign/reprosign/attest"
@@ -37,6 +36,8 @@ type Differences struct {
 	State        coordinator.State `json:"state"`
 	Reason       string            `json:"reason"`
 	Git          *evidence.Git     `json:"git,omitzero"`
+	Insecure     bool              `json:"insecure"`          // its policy is marked so
+	NextStep     string            `json:"nextStep,omitzero"` // as in [Release]
 
 	bus.Differences
 }
@@ -76,41 +77,70 @@ func (b *Board) explained(r *http.Request) (attest.Digest, ExplainReader, error)
 	return id, reader, err
 }
 
-func (b *Board) differences(r *http.Request) (any, error) {
-	id, reader, err := b.explained(r)
+// disclosed returns the release that a URL names, if its embargo is over.
+func (b *Board) disclosed(r *http.Request) (*coordinator.View, error) {
+	id, err := digestIn(r, "id")
 	if err != nil {
 		return nil, err
 	}
-	v, err := reader.View(r.Context(), id)
-	if err != nil {
-		return nil, err
-	}
-	if !v.Disclosed {
+	v, err := b.reader.View(r.Context(), id)
+	if err == nil && !v.Disclosed {
 		return nil, errNotFound
 	}
-	found, err := coordinator.DifferencesOf(r.Context(), reader, id)
+	return v, err
+}
+
+// differencesOf returns why the builds of a release differ, with links to what can be downloaded.
+// It returns nil if the board's reader cannot tell.
+func (b *Board) differencesOf(ctx context.Context, v *coordinator.View) (*bus.Differences, error) {
+	reader, ok := b.reader.(ExplainReader)
+	if !ok {
+		return nil, nil //nolint:nilnil // there are no pages about that
+	}
+	found, err := coordinator.DifferencesOf(ctx, reader, v.Release)
 	if err != nil {
 		return nil, err
 	}
-	for i := range found.Builds {
-		if log := found.Builds[i].Log; log != nil {
-			log.URL = fmt.Sprintf("/releases/%v/logs/%s", id, url.PathEscape(found.Builds[i].Rebuilder))
-		}
-	}
 	for _, f := range found.Files {
-		for i := range f.Comparisons {
-			if c := &f.Comparisons[i]; c.Size > 0 {
-				c.URL = fmt.Sprintf("/releases/%v/comparisons/%d", id, c.Number)
+		for i := range f.Versions {
+			version := &f.Versions[i]
+			if !version.Stored {
+				continue
+			}
+			if err := b.mayDownload(ctx, v, version.SHA256); errors.Is(err, errFileWithdrawn) {
+				version.Stored = false
+			} else if err != nil {
+				return nil, err
 			}
 		}
+	}
+	found.Link(v.Release)
+	return found, nil
+}
+
+func (b *Board) differences(r *http.Request) (any, error) {
+	v, err := b.disclosed(r)
+	if err != nil {
+		return nil, err
+	}
+	found, err := b.differencesOf(r.Context(), v)
+	if err != nil {
+		return nil, err
+	}
+	if found == nil {
+		return nil, errNoPage
+	}
+	rules, err := b.policies.byDigest(r.Context(), v.Policy)
+	if err != nil {
+		return nil, err
 	}
 	git, err := b.gitOf(r.Context(), v)
 	if err != nil {
 		return nil, err
 	}
 	return Differences{
-		Schema: "reprosign.differences.v1", Release: id, Suite: v.Suite, Source: v.Source, Version: v.Version, Architecture: v.Architecture,
-		State: v.State, Reason: v.Reason, Git: git, Differences: *found,
+		Schema: "reprosign.differences.v1", Release: v.Release, Suite: v.Suite, Source: v.Source, Version: v.Version, Architecture: v.Architecture,
+		State: v.State, Reason: v.Reason, Git: git, Insecure: rules.Insecure, NextStep: nextStep(v, git != nil, found), Differences: *found,
 	}, nil
 }
 

@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"net/url"
 	"path"
+	"slices"
 	"strings"
 	"time"
 
@@ -24,10 +25,11 @@ import (
 //go:embed templates assets
 var content embed.FS
 
-// layout is the template that every page fills in, and parts are what several pages show.
+// layout is the template that every page fills in. The others are what several pages show.
 const (
-	layout = "templates/layout.html"
-	parts  = "templates/parts.html"
+	layout   = "templates/layout.html"
+	parts    = "templates/parts.html"
+	compared = "templates/compared.html"
 )
 
 // looks are the parsed pages and the files they load.
@@ -47,10 +49,10 @@ func loadLooks() (*looks, error) {
 		return nil, err
 	}
 	for _, name := range names {
-		if name == layout || name == parts {
+		if name == layout || name == parts || name == compared {
 			continue
 		}
-		page, err := template.New(path.Base(layout)).Funcs(l.functions()).ParseFS(content, layout, parts, name)
+		page, err := template.New(path.Base(layout)).Funcs(l.functions()).ParseFS(content, layout, parts, compared, name)
 		if err != nil {
 			return nil, err
 		}
@@ -128,6 +130,10 @@ func (l *looks) functions() template.FuncMap {
 		"since":    func(t, from attest.Time) string { return "+" + policy.Seconds(t-from).String() },
 		"bytes":    size,
 		"brief":    reason.Short,
+		"file":     fileName,
+		"vote":     lookOfVote,
+		"fileRows": fileRows,
+		"cell":     lookOfCell,
 		"version":  wholeVersion,
 		"quote":    quote,
 		"commands": commands,
@@ -139,6 +145,7 @@ func (l *looks) functions() template.FuncMap {
 		"segment":  url.PathEscape,
 		"member":   rebuilderURL,
 		"join":     func(words []string) string { return strings.Join(words, ", ") },
+		"has":      slices.Contains[[]string],
 		"one":      func(words []string) bool { return len(words) == 1 },
 	}
 }
@@ -196,20 +203,40 @@ func lookOfView(v policy.View) look {
 	case policy.ViewBuildFailed:
 		return look{"gap", "did not build", "calm"}
 	case policy.ViewInfraError:
-		return look{"gap", "machine or network error", "calm"}
+		return look{"gap", "could not build", "calm"}
 	case policy.ViewEquivocated:
 		return look{"fork", "contradicted itself, does not count", "notice"}
+	}
+	return look{"dots", string(v), "calm"}
+}
+
+// lookOfCell returns how a built file is shown. Only what differs or is missing stands out.
+func lookOfCell(c Cell) look {
+	switch c.View {
+	case policy.ViewAgrees:
+		return look{"equal", "equal", "good"}
 	case viewBuilt:
 		return look{"box", "not compared", "calm"}
 	case viewAbsent:
 		return look{"gap", "not in this build", "notice"}
+	default:
+		return lookOfView(c.View)
 	}
-	return look{"dots", string(v), "calm"}
 }
 
 // wholeVersion marks a version, so that no line ends within it unless it is wider than the page.
 func wholeVersion(version string) template.HTML {
 	return template.HTML(`<span class="ver">` + template.HTMLEscapeString(version) + `</span>`) //nolint:gosec // it is escaped
+}
+
+// fileName marks the name of a file, so that lines end only after its underscores. A package's
+// version is between two of them.
+func fileName(name string) template.HTML {
+	var marked template.HTML
+	for part := range strings.SplitAfterSeq(name, "_") {
+		marked += wholeVersion(part)
+	}
+	return marked
 }
 
 // size writes a number of bytes for people.

@@ -9,9 +9,8 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 )
 
-// maxColumns bounds the artifacts in the vote matrix: beyond them nobody reads
-// across. Those that differ come first.
-const maxColumns = 6
+// maxMatrixFiles bounds the artifacts in the vote matrix. Those that differ come first.
+const maxMatrixFiles = 6
 
 // Cell is the result of one rebuilder for one artifact.
 type Cell struct {
@@ -24,51 +23,58 @@ const (
 	// viewAbsent says that a build gave no artifact of that name.
 	viewAbsent policy.View = "absent"
 	// viewBuilt says that there is nothing to compare a file with: all builds differ
-	// from the claim, of which no list of files is known.
+	// from the claim, which is secret or does not name the file.
 	viewBuilt policy.View = "built"
 )
 
-// matrix lays out who built what. Before the embargo is over sets is empty and
-// the matrix has outcome classes alone. More is how many artifacts have no column.
-func matrix(v *coordinator.View, sets map[attest.Digest]attest.Artifacts) (votes []Vote, columns []string, more int) {
+// matrix lays out who built what. Before the embargo is over sets and published are empty, and
+// the matrix has outcome classes alone. More is how many artifacts it leaves out.
+func matrix(v *coordinator.View, sets map[attest.Digest]attest.Artifacts, published ...attest.Artifact) (votes []Vote, files []string, more int) {
 	votes = []Vote{}
-	var reference map[string]attest.Digest // what builds are compared with
+	reference := digests(published) // what builds are compared with
+	whole := false                  // whether a file that is not in the reference differs
 	var builds []map[string]attest.Digest
 	for _, from := range v.Votes {
 		votes = append(votes, Vote{
-			Rebuilder: from.Rebuilder, Operator: from.Operator, View: from.View, At: from.At, Statement: from.Statement, Set: from.Set,
+			Rebuilder: from.Rebuilder, Operator: from.Operator, View: from.View, At: from.At, Statement: from.Statement, Set: from.Set, Cause: from.Cause,
 		})
 		if built := digests(sets[from.Set]); len(built) > 0 {
 			builds = append(builds, built)
 			if from.View == policy.ViewAgrees {
-				reference = built
+				reference, whole = built, true
 			}
 		}
 	}
-	alike, unlike := split(builds)
-	if reference == nil && !v.Claimed { // no set leads: what all have in common still agrees
-		reference = map[string]attest.Digest{}
+	if len(builds) == 0 {
+		return votes, nil, 0
+	}
+	alike, unlike := split(builds, digests(published))
+	if !whole && !v.Claimed { // no set leads: what all have in common still agrees
 		for _, name := range alike {
 			reference[name] = builds[0][name]
 		}
+		whole = true
 	}
-	columns = append(unlike, alike...)
-	more = max(0, len(columns)-maxColumns)
-	columns = columns[:len(columns)-more]
+	files = append(unlike, alike...)
+	more = max(0, len(files)-maxMatrixFiles)
+	files = files[:len(files)-more]
 	for i := range votes {
 		if built := digests(sets[votes[i].Set]); len(built) > 0 {
-			for _, name := range columns {
-				votes[i].Artifacts = append(votes[i].Artifacts, compare(name, built, reference))
+			for _, name := range files {
+				votes[i].Artifacts = append(votes[i].Artifacts, compare(name, built, reference, whole))
 			}
 		}
 	}
-	return votes, columns, more
+	return votes, files, more
 }
 
 // split sorts the artifacts of several builds into those that all have, with
-// the same content, and the others.
-func split(builds []map[string]attest.Digest) (alike, unlike []string) {
+// the same content as any published file of that name, and the others.
+func split(builds []map[string]attest.Digest, published map[string]attest.Digest) (alike, unlike []string) {
 	contents := map[string]map[attest.Digest]int{}
+	for name, digest := range published {
+		contents[name] = map[attest.Digest]int{digest: 0}
+	}
 	for _, built := range builds {
 		for name, digest := range built {
 			if contents[name] == nil {
@@ -78,7 +84,7 @@ func split(builds []map[string]attest.Digest) (alike, unlike []string) {
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(contents)) {
-		if slices.Contains(slices.Collect(maps.Values(contents[name])), len(builds)) {
+		if len(contents[name]) == 1 && slices.Contains(slices.Collect(maps.Values(contents[name])), len(builds)) {
 			alike = append(alike, name)
 		} else {
 			unlike = append(unlike, name)
@@ -88,17 +94,42 @@ func split(builds []map[string]attest.Digest) (alike, unlike []string) {
 }
 
 // compare compares what a build gave with what others agree on.
-func compare(name string, built, reference map[string]attest.Digest) Cell {
+func compare(name string, built, reference map[string]attest.Digest, whole bool) Cell {
 	digest, ok := built[name]
 	switch {
 	case !ok:
 		return Cell{Name: name, View: viewAbsent}
-	case reference == nil:
+	case reference[name].IsZero() && !whole:
 		return Cell{Name: name, View: viewBuilt, SHA256: digest}
 	case digest == reference[name]:
 		return Cell{Name: name, View: policy.ViewAgrees, SHA256: digest}
 	}
 	return Cell{Name: name, View: policy.ViewDiffers, SHA256: digest}
+}
+
+// fileRow is a file, and what each group of equal builds made of it.
+type fileRow struct {
+	Name      string
+	Published attest.Digest // zero if no public claim names it
+	Cells     []Cell        // in the order of the builds
+}
+
+// fileRows returns the vote matrix by file. Rebuilders with equal builds share a column.
+func fileRows(r Release) []fileRow {
+	published := digests(r.published)
+	rows := make([]fileRow, len(r.Columns))
+	for i, name := range r.Columns {
+		rows[i] = fileRow{Name: name, Published: published[name]}
+		for _, b := range r.Builds {
+			vote := r.Votes[slices.IndexFunc(r.Votes, func(v Vote) bool { return v.Set == b.Set })]
+			cell := Cell{Name: name, View: viewAbsent}
+			if i < len(vote.Artifacts) {
+				cell = vote.Artifacts[i]
+			}
+			rows[i].Cells = append(rows[i].Cells, cell)
+		}
+	}
+	return rows
 }
 
 func digests(list attest.Artifacts) map[string]attest.Digest {

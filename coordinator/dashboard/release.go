@@ -3,12 +3,14 @@ package dashboard
 import (
 	"fmt"
 	"net/http"
+	"slices"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/translog"
 	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/bus"
 )
 
 // maxAttempts bounds the other attempts that a page lists.
@@ -57,30 +59,42 @@ type Release struct {
 	Schema string `json:"schema"`
 	Summary
 
-	Head         string        `json:"head"`      // the state in a few words
-	Sentence     string        `json:"sentence"`  // the reason, to be shown after Head
-	Reason       string        `json:"reason"`    // the same as in the Summary, which programs should read
-	Disclosed    bool          `json:"disclosed"` // whether digests may be shown
-	Blind        bool          `json:"blind"`
-	Claimed      bool          `json:"claimed"`
-	Insecure     bool          `json:"insecure"`
-	Unwitnessed  bool          `json:"unwitnessed"`
-	Missing      []string      `json:"missing,omitzero"` // rebuilders that have not answered, while the release is open
-	Builds       []Build       `json:"builds,omitzero"`  // groups of equal builds, once that may be told
-	Asked        *AskedFile    `json:"askedFile,omitzero"`
-	Named        string        `json:"namedByPublisher,omitzero"` // file whose name and version only the request says
-	Git          *evidence.Git `json:"git,omitzero"`
-	Ground       string        `json:"ground,omitzero"`
-	Votes        []Vote        `json:"votes"`
-	Artifacts    []Artifact    `json:"artifacts,omitzero"`
-	Decision     *DecisionOf   `json:"decision,omitzero"`
-	Anchor       *AnchorOf     `json:"anchor,omitzero"`
-	Complaints   []Complaint   `json:"complaints,omitzero"`
-	Evidence     string        `json:"evidence,omitzero"` // URL of the bundle
-	Attempted    []Summary     `json:"otherAttempts,omitzero"`
-	Columns      []string      `json:"-"` // artifacts in the vote matrix
-	More         int           `json:"-"` // artifacts that the matrix leaves out
-	EvidenceName string        `json:"-"` // file name of the bundle for downloads
+	Head        string        `json:"head"`      // the state in a few words
+	Sentence    string        `json:"sentence"`  // the reason, to be shown after Head
+	Reason      string        `json:"reason"`    // the same as in the Summary, which programs should read
+	Disclosed   bool          `json:"disclosed"` // whether digests may be shown
+	Blind       bool          `json:"blind"`
+	Claimed     bool          `json:"claimed"`
+	Insecure    bool          `json:"insecure"`
+	Unwitnessed bool          `json:"unwitnessed"`
+	Missing     []string      `json:"missing,omitzero"` // rebuilders that have not answered, while the release is open
+	Builds      []Build       `json:"builds,omitzero"`  // groups of equal builds, once that may be told
+	Asked       *AskedFile    `json:"askedFile,omitzero"`
+	Named       string        `json:"namedByPublisher,omitzero"` // file whose name and version only the request says
+	Git         *evidence.Git `json:"git,omitzero"`
+	Ground      string        `json:"ground,omitzero"`
+	Votes       []Vote        `json:"votes"`
+	Artifacts   []Artifact    `json:"artifacts,omitzero"`
+	Decision    *DecisionOf   `json:"decision,omitzero"`
+	Anchor      *AnchorOf     `json:"anchor,omitzero"`
+	Complaints  []Complaint   `json:"complaints,omitzero"`
+	Evidence    string        `json:"evidence,omitzero"` // URL of the bundle
+	Attempted   []Summary     `json:"otherAttempts,omitzero"`
+	// AllTries are the releases of the same package, this one included, oldest first. There are none
+	// if it is the only one.
+	AllTries []Summary `json:"allTries,omitzero"`
+	// AsPublished names the agreed files that a public claim names too, with the same content.
+	AsPublished []string `json:"asPublished,omitzero"`
+	// Differences are there after the embargo, if a build differs or failed.
+	Differences *bus.Differences `json:"differences,omitzero"`
+	// NextStep says what helps, if the release ended unsigned. Commands are between backquotes.
+	NextStep string `json:"nextStep,omitzero"`
+
+	Columns      []string `json:"-"` // artifacts in the vote matrix
+	More         int      `json:"-"` // artifacts that the matrix leaves out
+	EvidenceName string   `json:"-"` // file name of the bundle for downloads
+
+	published attest.Artifacts // what a public claim names
 }
 
 // Vote is a rebuilder's row in the vote matrix.
@@ -92,6 +106,7 @@ type Vote struct {
 	Statement attest.Digest `json:"statement,omitzero"` // this and the fields below are set only if Disclosed
 	Set       attest.Digest `json:"set,omitzero"`
 	Build     string        `json:"build,omitzero"`     // letter of its group of equal builds
+	Cause     attest.Cause  `json:"cause,omitzero"`     // why it could not build, if its agent says
 	Now       Doing         `json:"now,omitzero"`       // what the rebuilder does about a release that it has not answered
 	Artifacts []Cell        `json:"artifacts,omitzero"` // in the order of the columns
 }
@@ -158,11 +173,14 @@ func (b *Board) release(r *http.Request) (any, error) {
 		if sets, err = b.reader.Sets(r.Context(), id); err != nil {
 			return nil, err
 		}
+		if out.published, err = b.reader.Published(r.Context(), id); err != nil {
+			return nil, err
+		}
 		if out.Complaints, err = b.complaintsOf(r.Context(), id); err != nil {
 			return nil, err
 		}
 	}
-	out.Votes, out.Columns, out.More = matrix(v, sets)
+	out.Votes, out.Columns, out.More = matrix(v, sets, out.published...)
 	out.Builds = group(out.Votes)
 	if v.State == coordinator.Building || v.State == coordinator.Held {
 		out.Missing = missing(out.Votes)
@@ -172,9 +190,15 @@ func (b *Board) release(r *http.Request) (any, error) {
 		}
 		showWork(id, out.Votes, work)
 	}
-	if out.Asked, err = b.askedFile(r, v, sets); err != nil {
+	if out.Asked, err = askedFile(r, v, sets, out.published); err != nil {
 		return nil, err
 	}
+	if v.Disclosed && slices.ContainsFunc(v.Votes, apart) {
+		if out.Differences, err = b.differencesOf(r.Context(), v); err != nil {
+			return nil, err
+		}
+	}
+	out.NextStep, out.AsPublished = nextStep(v, out.Git != nil, out.Differences), asPublished(v, out.published)
 	if v.LogIndex >= 0 {
 		n, width := v.LogIndex>>translog.TileHeight, int(v.LogIndex%translog.TileWidth)+1
 		out.Decision = &DecisionOf{
@@ -206,6 +230,24 @@ func (b *Board) release(r *http.Request) (any, error) {
 		}
 	}
 	return out, nil
+}
+
+// apart reports whether a rebuilder answered with anything but the agreed files.
+func apart(v coordinator.VoteView) bool {
+	return v.View != policy.ViewAgrees && v.View != policy.ViewPending
+}
+
+// asPublished returns the names of the agreed files that equal published ones.
+func asPublished(v *coordinator.View, published attest.Artifacts) []string {
+	var names []string
+	claimed := digests(published)
+	for _, a := range v.Artifacts {
+		// A public claim without a list of files is about the whole set.
+		if v.Claimed && !v.Blind && (len(published) == 0 || claimed[a.Name] == a.SHA256) {
+			names = append(names, a.Name)
+		}
+	}
+	return names
 }
 
 // Step is an event of a release.

@@ -79,7 +79,7 @@ func TestPageOfAWaitingReleaseSaysWhatItWaitsFor(t *testing.T) {
 	h.evaluate()
 	page := h.page(path)
 	wantText(t, page, "2 of 4 operators have answered, 3 must agree; operator-2 could not build: the machine had a fault; waiting for operator-3, operator-4 until ",
-		"not rebuilt yet", "machine or network error", "reported a build", "Deadline")
+		"not rebuilt yet", "could not build", "reported a build", "Deadline")
 	refuseText(t, page, "differs", "wrong", "danger", "alert", "What this does not prove")
 }
 

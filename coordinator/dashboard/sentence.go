@@ -4,6 +4,8 @@ import (
 	"strings"
 
 	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/reason"
 )
 
 // headOf says in a word or two what a release's state means.
@@ -34,4 +36,12 @@ func headOf(v *coordinator.View) string {
 // words: nothing here judges a second time.
 func sentenceOf(v *coordinator.View) string {
 	return strings.TrimPrefix(v.Reason, "withdrawn: ") + "."
+}
+
+// nextStep says what helps a release that ended unsigned, and nothing for others.
+func nextStep(v *coordinator.View, git bool, found *bus.Differences) string {
+	if !v.Final || v.Newest != v.Release || v.State != coordinator.Conflict && v.State != coordinator.Expired {
+		return ""
+	}
+	return reason.Ended{Release: v.Release, Reason: v.Reason, Git: git, Differences: found}.NextStep()
 }

@@ -12,17 +12,11 @@ import (
 
 // votes serves the signed statements of rebuilders about a release, once its embargo is over.
 func (b *Board) votes(r *http.Request) (any, error) {
-	id, err := digestIn(r, "id")
+	v, err := b.disclosed(r)
 	if err != nil {
 		return nil, err
 	}
-	v, err := b.reader.View(r.Context(), id)
-	if err != nil {
-		return nil, err
-	}
-	if !v.Disclosed {
-		return nil, errNotFound
-	}
+	id := v.Release
 	opening, statements, err := b.reader.Statements(r.Context(), id)
 	if err != nil {
 		return nil, err

@@ -2,13 +2,14 @@
 // gives the short form for lists, and the next step for a release that ended unsigned.
 //
 // The sentence is all that every version of a coordinator stores and sends, so its clauses are
-// recognised by their words. The tests take them from the evaluation in attest/policy. Nothing here has a part in
-// a decision, and a sentence that is not recognised gets general answers.
+// recognised by their words. The tests of the dashboard give it those of real releases. Nothing here
+// has a part in a decision, and a sentence that is not recognised gets general answers.
 package reason
 
 import (
 	"regexp"
 	"strings"
+	"unicode/utf8"
 )
 
 // MaxShort is the most characters that [Short] returns.
@@ -38,11 +39,23 @@ var (
 
 // Short returns what matters most of a reason, as one line of at most [MaxShort] characters.
 func Short(text string) string {
-	line := []rune(essence(text))
-	if len(line) > MaxShort {
-		return strings.TrimRight(string(line[:MaxShort-1]), " ,:") + "…"
+	line := essence(text)
+	if download, ok := strings.CutPrefix(line, causeDownload+": "); ok {
+		// What the server answered matters more than the end of a long name.
+		if file, answer, ok := strings.Cut(download, ": "); ok {
+			answer = cut(answer, MaxShort/2)
+			return cut(file, MaxShort-utf8.RuneCountInString(answer)-len(": ")) + ": " + answer
+		}
 	}
-	return string(line)
+	return cut(line, MaxShort)
+}
+
+// cut returns at most n characters of a text. The last one is an ellipsis if some are missing.
+func cut(text string, n int) string {
+	if line := []rune(text); len(line) > n {
+		return strings.TrimRight(string(line[:n-1]), " ,:") + "…"
+	}
+	return text
 }
 
 func essence(text string) string {

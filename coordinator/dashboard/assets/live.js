@@ -5,7 +5,7 @@
 (() => {
   const topic = (page) => page.querySelector('meta[name="topic"]')?.content;
   const events = "/events?topic=" + encodeURIComponent(topic(document));
-  let source, later, busy = false, again = false;
+  let source, later, pending, busy = false, again = false;
 
   // Elements with a name of their own are found again at another place; of table rows and
   // list items the first link is the name.
@@ -57,6 +57,9 @@
     if (!topic(page)) {
       document.removeEventListener("visibilitychange", listen);
       stop();
+    } else if (main.querySelector("[data-pending]")) { // the server does not tell when a comparison arrives
+      clearTimeout(pending);
+      pending = setTimeout(() => document.hidden || refresh(), 3000);
     }
   }
 

@@ -1,0 +1,141 @@
+package dashboard
+
+import (
+	"bufio"
+	"context"
+	"fmt"
+	"io"
+	"mime"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/buildenv"
+	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/bus"
+)
+
+const (
+	// downloadMemory is more than the sending of a stored file takes, in bytes: it holds one piece.
+	downloadMemory = 2 << 20
+	// downloadTime bounds the sending of one. A client can continue with a range.
+	downloadTime = time.Hour
+)
+
+var errFileWithdrawn = &problem{http.StatusGone, "Withdrawn", "This file or its release was withdrawn, so it cannot be downloaded."}
+
+// buildFile streams a stored file of a release's builds. Its bytes are those of one rebuilder, and
+// nobody has signed them.
+func (b *Board) buildFile(w http.ResponseWriter, r *http.Request, _ any) error {
+	v, reader, err := b.withBuildFiles(r)
+	if err != nil {
+		return err
+	}
+	sum, err := digestIn(r, "sha256")
+	if err != nil {
+		return err
+	}
+	if !b.sending.TryAcquire(downloadMemory) {
+		return errBusy
+	}
+	defer b.sending.Release(downloadMemory)
+	// The client may take longer than a request has. If it leaves, the next write fails.
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), downloadTime)
+	defer cancel()
+	f, content, err := reader.OpenBuildFile(ctx, v.Release, sum)
+	if err != nil {
+		return err
+	}
+	h := w.Header()
+	if f.Kind == bus.FileBuildInfo || f.Kind == bus.FilePackages {
+		h.Set("Content-Type", typeText)
+	} else {
+		if err := b.mayDownload(r.Context(), v, sum); err != nil {
+			return err
+		}
+		h.Set("Content-Type", typeBinary)
+		h.Set("Content-Disposition", mime.FormatMediaType("attachment", map[string]string{"filename": "unsigned-" + sum.Short() + "-" + f.Name}))
+	}
+	h.Set("Content-Security-Policy", contentPolicy+"; sandbox")
+	h.Set("X-Robots-Tag", "noindex")
+	h.Set("Cache-Control", cacheCheck) // it can be withdrawn
+	h.Set("ETag", `"`+sum.String()+`"`)
+	if strings.Contains(r.Header.Get("Range"), ",") {
+		r.Header.Del("Range") // each of many ranges would cost a query
+	}
+	http.ServeContent(w, r, "", time.Time{}, io.NewSectionReader(patient{content, w}, 0, f.Size))
+	return nil
+}
+
+// patient gives a client more time whenever it has taken something.
+type patient struct {
+	content io.ReaderAt
+	w       http.ResponseWriter
+}
+
+// ReadAt implements io.ReaderAt.
+func (p patient) ReadAt(data []byte, offset int64) (int, error) {
+	resume(p.w, 0)
+	return p.content.ReadAt(data, offset)
+}
+
+// withBuildFiles returns the release that a URL names, if its embargo is over, and the reader of its files.
+func (b *Board) withBuildFiles(r *http.Request) (*coordinator.View, coordinator.BuildFileReader, error) {
+	reader, ok := b.reader.(coordinator.BuildFileReader)
+	if !ok {
+		return nil, nil, errNoPage
+	}
+	v, err := b.disclosed(r)
+	return v, reader, err
+}
+
+// mayDownload returns errFileWithdrawn for a built or published file that nobody is to get here.
+func (b *Board) mayDownload(ctx context.Context, v *coordinator.View, sum attest.Digest) error {
+	if v.State == coordinator.Withdrawn {
+		return errFileWithdrawn
+	}
+	withdrawal, err := b.withdrawalOf(ctx, sum)
+	if withdrawal != nil {
+		return errFileWithdrawn
+	}
+	return err
+}
+
+// environmentPage holds the contents of the page that lists the packages of a build environment.
+type environmentPage struct {
+	Summary
+
+	Packages []installedPackage
+	Text     string // URL of the list as it is stored
+}
+
+// installedPackage is a package of a build environment.
+type installedPackage struct{ Name, Version, Architecture, Archive string }
+
+func (b *Board) environment(r *http.Request) (any, error) {
+	v, reader, err := b.withBuildFiles(r)
+	if err != nil {
+		return nil, err
+	}
+	found, err := b.differencesOf(r.Context(), v)
+	if err != nil {
+		return nil, err
+	}
+	if found == nil || found.Packages == nil {
+		return nil, errNotFound
+	}
+	f, content, err := reader.OpenBuildFile(r.Context(), v.Release, found.Packages.SHA256)
+	if err != nil {
+		return nil, err
+	}
+	page := environmentPage{Summary: summarize(v), Text: fmt.Sprintf("/releases/%v/files/%v", v.Release, f.SHA256)}
+	lines := bufio.NewScanner(io.NewSectionReader(content, 0, f.Size))
+	for len(page.Packages) < buildenv.MaxPackages && lines.Scan() {
+		var fields [4]string
+		if copy(fields[:], strings.Fields(attest.CleanReason(lines.Text()))) > 0 {
+			page.Packages = append(page.Packages, installedPackage{fields[0], fields[1], fields[2], fields[3]})
+		}
+	}
+	return page, lines.Err()
+}
