@@ -9,6 +9,7 @@ import (
 	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/internal/config"
 	"github.com/reprosign/reprosign/internal/failure"
+	"github.com/reprosign/reprosign/internal/purl"
 )
 
 func isBuildInfo(path string) bool { return strings.EqualFold(filepath.Ext(path), ".buildinfo") }
@@ -16,15 +17,15 @@ func isBuildInfo(path string) bool { return strings.EqualFold(filepath.Ext(path)
 // completeForApt chooses the machine and the packages to build by the architecture of a package
 // URL, or by a .buildinfo.
 func completeForApt(t *Target, arg string) error {
-	if !isPackageURL(arg) {
+	if !purl.Is(arg) {
 		return completeFromBuildInfo(t, arg)
 	}
-	switch t.Architecture {
-	case "", "source":
+	switch arch := packaging.Architecture(t.Architecture); arch {
+	case "", purl.ArchSource:
 	case packaging.Independent:
 		t.Build.Packages = Independent
 	default:
-		if t.Machine = cmp.Or(t.Machine, t.Architecture); packaging.Architecture(t.Machine) != t.Architecture {
+		if t.Machine = cmp.Or(t.Machine, arch); packaging.Architecture(t.Machine) != arch {
 			return failure.Usagef("--arch is %s, but %s names a package for %s", t.Machine, arg, t.Architecture)
 		}
 		t.Build.Packages = Dependent

@@ -1,14 +1,12 @@
 package archive
 
 import (
-	"errors"
-	"fmt"
-	"net/url"
+	"cmp"
 	"slices"
-	"strings"
 
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/failure"
+	"github.com/reprosign/reprosign/internal/purl"
 )
 
 // Target is what is to be rebuilt: a published package, or a build that a local file describes.
@@ -21,6 +19,7 @@ type Target struct {
 	// Machine is the architecture of the machines that build. It is empty if only the plan tells.
 	Machine string
 	Build   Build
+	URL     purl.URL // that named it, for [Catalog.Resolve]; may be zero
 
 	BuildInfo *BuildInfo // for apt, in place of a name
 	Directory string     // for pacman, in place of a name: a PKGBUILD and the packages built from it
@@ -30,7 +29,7 @@ type Target struct {
 // a directory with a PKGBUILD.
 func IsTarget(arg string) bool {
 	_, local := localFormat(arg)
-	return local || isPackageURL(arg)
+	return local || purl.Is(arg)
 }
 
 func localFormat(path string) (policy.IndexFormat, bool) {
@@ -46,7 +45,7 @@ func localFormat(path string) (policy.IndexFormat, bool) {
 func ParseTarget(arg, machine string, b Build) (Target, error) {
 	var t Target
 	var err error
-	if isPackageURL(arg) {
+	if purl.Is(arg) {
 		t, err = ParsePackageURL(arg)
 	} else if name, ok := localFormat(arg); ok {
 		t.Format = name
@@ -65,51 +64,42 @@ func ParseTarget(arg, machine string, b Build) (Target, error) {
 	return t, err
 }
 
-// isPackageURL reports whether an argument is meant as a package URL.
-func isPackageURL(arg string) bool { return strings.HasPrefix(arg, "pkg:") }
-
 // ParsePackageURL reads the name of a distribution's package, such as
-// pkg:deb/debian/hello@2.10-5?arch=amd64 (https://github.com/package-url). It sets Format, Name,
-// Version and Architecture. Its errors are usage errors.
+// pkg:deb/debian/hello@2.10-5?arch=amd64. It sets Format, Name, Version, Architecture and URL.
+// Its errors are usage errors.
 func ParsePackageURL(s string) (Target, error) {
-	urlType, t, err := splitPackageURL(s)
+	u, err := purl.Parse(s)
 	if err != nil {
-		return Target{}, failure.Usagef("%s: %w; expected a package URL such as pkg:deb/debian/hello@2.10-5", s, err)
+		return Target{}, failure.Usagef("%s: %w", s, err)
 	}
-	var known []string
-	for _, f := range formats {
-		if f.urlType == urlType {
-			t.Format = f.name
-			return t, nil
-		}
-		known = append(known, f.urlType)
-	}
-	return Target{}, failure.Usagef("%s: packages of type %q cannot be rebuilt; supported types: %s", s, urlType, strings.Join(known, ", "))
+	return Target{Format: u.Format(), Name: u.Name, Version: u.Version, Architecture: u.Arch, URL: u}, nil
 }
 
-func splitPackageURL(s string) (urlType string, t Target, err error) {
-	path, query, _ := strings.Cut(strings.TrimPrefix(s, "pkg:"), "?")
-	path, version, _ := strings.Cut(strings.TrimLeft(path, "/"), "@")
-	parts := strings.Split(path, "/")
-	if len(parts) != 3 { // type, distribution, name
-		return "", t, fmt.Errorf("it has %d parts before the version, not 3", len(parts))
+// fit is the result of [purl.URL.Check].
+type fit struct {
+	doubt string
+	err   error
+}
+
+func fitOf(u purl.URL, a purl.Archive) fit {
+	doubt, err := u.Check(a)
+	return fit{doubt, err}
+}
+
+// compare sorts the better fit first.
+func (f fit) compare(other fit) int {
+	return cmp.Or(first(f.err == nil, other.err == nil), first(f.doubt == "", other.doubt == ""))
+}
+
+// accept takes the best of at least one fit. It warns of a doubt, and returns a contradiction as
+// a usage error.
+func (c Config) accept(u purl.URL, fits []fit) error {
+	best := slices.MinFunc(fits, fit.compare)
+	if best.err != nil {
+		return failure.Usagef("%v: %w", u, best.err)
 	}
-	if t.Name, err = url.PathUnescape(parts[2]); err != nil {
-		return "", t, err
+	if best.doubt != "" {
+		c.warn("package URL: %s", best.doubt)
 	}
-	if t.Name == "" {
-		return "", t, errors.New("it has no name")
-	}
-	if t.Version, err = url.PathUnescape(version); err != nil {
-		return "", t, err
-	}
-	qualifiers, err := url.ParseQuery(strings.ReplaceAll(query, "+", "%2B"))
-	if err != nil {
-		return "", t, err
-	}
-	t.Architecture = qualifiers.Get("arch")
-	if delete(qualifiers, "arch"); len(qualifiers) > 0 {
-		return "", t, errors.New("only the qualifier arch is supported, since the policy names the suite's archives")
-	}
-	return parts[0], t, nil
+	return nil
 }

@@ -20,7 +20,7 @@ func TestPackageURLsAreReadAsPeopleWriteThem(t *testing.T) {
 		"pkg:deb/debian/hello":                              {Format: policy.IndexApt, Name: "hello"},
 		"pkg:alpm/arch/pacman@6.0.1-1?arch=x86_64":          {Format: policy.IndexPacman, Name: "pacman", Version: "6.0.1-1", Architecture: "x86_64"},
 	} {
-		if got, err := archive.ParsePackageURL(s); err != nil || got != want {
+		if got, err := archive.ParsePackageURL(s); err != nil || got.Format != want.Format || got.Name != want.Name || got.Version != want.Version || got.Architecture != want.Architecture {
 			t.Errorf("%s: got %+v, %v", s, got, err)
 		}
 	}
@@ -65,8 +65,8 @@ func TestInvalidTargetsAreUsageErrors(t *testing.T) {
 	t.Parallel()
 	buildInfo, dir := localTargets(t)
 	for arg, why := range map[string]string{
-		"pkg:deb/hello@1": "2 parts", "pkg:deb/debian/@1": "no name", "pkg:deb/debian/x@%zz": "invalid URL escape",
-		"pkg:deb/debian/x?distro=sid": "only the qualifier arch", "pkg:rpm/fedora/x": `type "rpm"`, "pkg:deb/debian/x?arch=arm64": "--arch is amd64",
+		"pkg:deb/hello@1": "one vendor", "pkg:deb/debian/@1": "missing name", "pkg:deb/debian/x@%zz": "invalid URL escape",
+		"pkg:deb/debian/x?vers=1": "qualifier vers", "pkg:rpm/fedora/x": `type "rpm"`, "pkg:deb/debian/x?arch=arm64": "--arch is amd64",
 		buildInfo: "--build is for a .dsc", dir: "are for Debian packages", "hello.dsc": "not a package URL",
 	} {
 		_, err := archive.ParseTarget(arg, "amd64", archive.Build{Packages: archive.Together})

@@ -79,7 +79,9 @@ func firstWord(s string) string {
 
 // mentions reports whether a vendor's name is in the archive's origin, name or addresses.
 func (a Archive) mentions(vendor string) bool {
-	joined := func(s string) string { return strings.Join(strings.FieldsFunc(strings.ToLower(s), isSeparator), "") }
+	joined := func(s string) string { // the vendor of archlinuxarm is archarm
+		return strings.ReplaceAll(strings.Join(strings.FieldsFunc(strings.ToLower(s), isSeparator), ""), "archlinux", "arch")
+	}
 	vendor = joined(vendor)
 	return vendor != "" && slices.ContainsFunc(append([]string{a.Origin, a.Name}, a.URLs...), func(s string) bool { return strings.Contains(joined(s), vendor) })
 }

@@ -41,7 +41,7 @@ type kind struct {
 
 var kinds = map[string]kind{
 	Deb:  {policy.IndexApt, packaging.Deb, []string{"debian", "ubuntu"}},
-	Alpm: {policy.IndexPacman, packaging.Pacman, []string{"arch", "manjaro", "msys"}},
+	Alpm: {policy.IndexPacman, packaging.Pacman, []string{"arch", "arch32", "archarm", "manjaro", "msys"}},
 }
 
 // URL names a package. Type, Namespace and Name are in lower case; the others may be empty.
