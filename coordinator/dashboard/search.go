@@ -11,6 +11,9 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/purl"
+	"github.com/reprosign/reprosign/internal/search"
 )
 
 // similarNames bounds the names that a search without a result lists.
@@ -24,7 +27,12 @@ type Search struct {
 	Similar []string `json:"similar,omitzero"` // names that begin with the query
 	// Withdrawn is the withdrawal of the file with this digest, which is in no decision.
 	Withdrawn *coordinator.FileWithdrawal `json:"withdrawn,omitzero"`
+	// Found has the releases that the query names, if it does not surely name one.
+	Found *bus.Found `json:"found,omitzero"`
 }
+
+// StateOf returns the state of a match as templates need it.
+func (Search) StateOf(m bus.Match) coordinator.State { return coordinator.State(m.State) }
 
 // queryKind is what a search is for.
 type queryKind int
@@ -45,7 +53,7 @@ func readQuery(text string) (query string, kind queryKind) {
 	if text == "" {
 		return "", queryNothing
 	}
-	if digest := digestOf(text); digest != "" {
+	if digest := digestOf(text); digest != "" && !purl.Is(text) {
 		return digest, queryDigest
 	}
 	if len(text) > maxFilter {
@@ -53,11 +61,11 @@ func readQuery(text string) (query string, kind queryKind) {
 	}
 	joined := strings.NewReplacer(" ", "", ":", "", "\n", "", "\r", "", "\t", "").Replace(strings.ToLower(text))
 	joined = strings.TrimPrefix(strings.TrimPrefix(joined, "sha256"), "0x")
-	const fingerprintDigits, indexDigits = 40, 15
+	const fingerprintDigits = 40
 	switch hex := strings.Trim(joined, "0123456789abcdef") == ""; {
 	case hex && len(joined) == fingerprintDigits:
 		return strings.ToUpper(joined), queryFingerprint
-	case strings.Trim(text, "0123456789") == "" && len(text) <= indexDigits:
+	case strings.Trim(text, "0123456789") == "" && len(text) < search.ShortDigits:
 		return text, queryNumber
 	}
 	return text, queryName
@@ -100,8 +108,8 @@ func checkWord(s string) error {
 	return nil
 }
 
-// search leads to whatever a text names: a digest, a fingerprint, a log entry, a file or a
-// package. If it names nothing, similar names are listed.
+// search leads to whatever a text names: a digest or its start, a fingerprint, a log entry, a file,
+// a package or a version of it. If it names nothing, similar names are listed.
 func (b *Board) search(r *http.Request) (any, error) {
 	asked := r.URL.Query().Get("q")
 	page := Search{Schema: "reprosign.search.v1", Query: asked}
@@ -123,7 +131,41 @@ func (b *Board) search(r *http.Request) (any, error) {
 		return link("/log/" + query), nil
 	case queryName:
 	}
-	return b.findName(r, page, query)
+	q, err := search.Parse(query)
+	switch {
+	case errors.Is(err, search.ErrNoQuery):
+		return b.findName(r, page, query)
+	case err != nil:
+		return nil, badRequest("This package URL cannot be looked up: %v.", err)
+	}
+	return b.findReleases(r, page, q, query)
+}
+
+// findReleases leads to the one release that a query names, or lists the candidates. Of several
+// tries it takes the newest, whose page links to the others.
+func (b *Board) findReleases(r *http.Request, page Search, q search.Query, text string) (any, error) {
+	found, err := b.match(r.Context(), q)
+	if err != nil {
+		return nil, err
+	}
+	found.Matches = search.Distinct(found.Matches, search.SameBuild)
+	switch {
+	case len(found.Matches) == 0 && q.Prefix != "":
+		page.Digest = true
+		return b.findName(r, page, text) // it may be a name that looks like digits
+	case len(found.Matches) == 0:
+		page.Found = &found
+		page.Similar, err = b.reader.NamesLike(r.Context(), q.Name, similarNames)
+		return page, err
+	case len(found.Matches) > 1 || found.Matches[0].Doubtful:
+		page.Found = &found
+		return page, nil
+	}
+	m := found.Matches[0]
+	if m.By == bus.MatchedFile || m.By == bus.MatchedOther {
+		return b.findDigest(r, page, m.Digest)
+	}
+	return link("/releases/" + m.Release.String()), nil
 }
 
 // findDigest leads to the release, file or statement with a digest.

@@ -1,0 +1,86 @@
+package dashboard
+
+import (
+	"context"
+	"net/http"
+	"net/url"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/search"
+)
+
+// Matches are the releases that the start of a digest, NAME=VERSION or a package URL names.
+type Matches struct {
+	Schema string `json:"schema"`
+	Query  string `json:"query"` // in its canonical form
+
+	bus.Found
+}
+
+var matchParameters = parameters{"q": "8 to 64 digits of the id of a release, of the digest of a request or of the SHA-256 of a file; NAME=VERSION; or a package URL"}
+
+// matches answers programs, which choose among the matches themselves.
+func (b *Board) matches(r *http.Request) (any, error) {
+	asked, err := matchParameters.read(r)
+	if err != nil {
+		return nil, err
+	}
+	q, err := search.Parse(asked["q"])
+	if err != nil {
+		return nil, badRequest("The parameter q is invalid: %v.", err)
+	}
+	found, err := b.match(r.Context(), q)
+	return Matches{Schema: "reprosign.matches.v1", Query: q.String(), Found: found}, err
+}
+
+// match finds nothing with a Reader that was written before there was a search.
+func (b *Board) match(ctx context.Context, q search.Query) (bus.Found, error) {
+	index, ok := b.reader.(search.Index)
+	if !ok {
+		return bus.Found{}, nil
+	}
+	return q.Run(ctx, index, b.policies.byDigest)
+}
+
+var shortRelease = regexp.MustCompile(`^((?:/api/v1)?/releases/)([0-9a-fA-F]{1,63})(/.*)?$`)
+
+// withShortIDs redirects a URL with the start of a release's id to the one with the whole id.
+func (b *Board) withShortIDs(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		parts := shortRelease.FindStringSubmatch(r.URL.EscapedPath())
+		if parts == nil || len(parts[2]) < search.MinDigits || r.Method != http.MethodGet && r.Method != http.MethodHead {
+			next.ServeHTTP(w, r)
+			return
+		}
+		r.Pattern = parts[1] + "{short}" // for the metrics
+		to, err := b.wholeID(r, parts[1], strings.ToLower(parts[2]), parts[3])
+		if err == nil {
+			err = redirect(w, r, to)
+		}
+		if err != nil {
+			b.fail(w, r, err)
+		}
+	})
+}
+
+func (b *Board) wholeID(r *http.Request, before, prefix, after string) (link, error) {
+	found, err := b.match(r.Context(), search.Query{Prefix: prefix})
+	if err != nil {
+		return "", err
+	}
+	releases := slices.DeleteFunc(found.Matches, func(m bus.Match) bool { return m.By != bus.MatchedRelease })
+	switch {
+	case len(releases) == 0:
+		return "", coordinator.ErrNotFound
+	case len(releases) == 1:
+		query := url.URL{RawQuery: r.URL.RawQuery}
+		return link(before + releases[0].Release.String() + after + query.String()), nil
+	case kindOf(r.URL.Path) == kindPage:
+		return link("/search?q=" + prefix), nil
+	}
+	return "", badRequest("The ids of %d releases begin with %s. /api/v1/search?q=%[2]s lists them.", len(releases), prefix)
+}
