@@ -29,9 +29,9 @@ SHA-256 of the file, or the name of its source package. If a source has several 
 When the release is decided or final, this command also says which files differ from the published ones or
 between rebuilders, the likely cause, and what diffoscope found. It gives links to the build logs, the .buildinfo,
 the packages of the build environment, and the files. The dashboard shows this without a key: give
---dashboard, or the setting dashboard and no setting nats-url, and name the release by its id.
+--dashboard, or the setting dashboard and no setting nats-url, and name a release.
 
-For all packages of an index, use reprosign index check.`,
+For all packages of an index, use reprosign index check.` + releaseHelp,
 		Example: `  reprosign explain hello_2.10-3_amd64.deb
   reprosign explain hello
   reprosign explain "$RELEASE"
@@ -71,6 +71,9 @@ func (a *app) explain(ctx context.Context, t lookup.Target) (query.Explanation, 
 		for _, f := range dashboard.Findings(ctx) {
 			a.warnOf(f)
 		}
+		if t, err = t.Resolve(ctx, dashboard, lookup.ToShow, a.hint); err != nil {
+			return query.Explanation{}, err
+		}
 		return dashboard.Explain(ctx, t)
 	}
 	conn, err := a.connect(ctx)
@@ -79,6 +82,9 @@ func (a *app) explain(ctx context.Context, t lookup.Target) (query.Explanation, 
 	}
 	defer conn.Close()
 	defer a.watchHealth(ctx, conn)()
+	if t, err = t.Resolve(ctx, conn, lookup.ToShow, a.hint); err != nil {
+		return query.Explanation{}, err
+	}
 	return a.inquiry(conn).Explain(ctx, t)
 }
 

@@ -26,7 +26,7 @@ package also gets NAME.sig. Files that are there already are checked and not dow
 the same name is an error. After an interruption, run the command again.
 
 The files come from an agent that built them, through the coordinators. Those of one release may have 8 GiB
-together. Agents keep them until 7 days after the release's deadline, unless they run out of space.`,
+together. Agents keep them until 7 days after the release's deadline, unless they run out of space.` + releaseHelp,
 		Example: `  reprosign fetch "$RELEASE" --out dist --trust policy.json
   reprosign verify --dir dist --trust policy.json`,
 		Args: cobra.MinimumNArgs(1),
@@ -39,7 +39,7 @@ together. Agents keep them until 7 days after the release's deadline, unless the
 			if c.Trust, err = a.prepareWait(&w); err != nil {
 				return err
 			}
-			targets, err := lookup.ParseTargets(args)
+			targets, err := lookup.ParseReleases(args)
 			if err != nil {
 				return err
 			}
@@ -48,6 +48,9 @@ together. Agents keep them until 7 days after the release's deadline, unless the
 			}
 			defer c.Conn.Close()
 			defer a.watchHealth(ctx, c.Conn)()
+			if err := lookup.ResolveAll(ctx, targets, c.Conn, lookup.ToWait, a.hint); err != nil {
+				return err
+			}
 			return a.printResults(w, a.explainResults(ctx, c, c.Wait(ctx, targets, w.WaitOptions), 0))
 		}),
 	}

@@ -27,8 +27,9 @@ func (a *app) listCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "list",
 		Short: "List releases, newest first",
-		Long: `List releases, newest first: when each was opened, its state, what it is, and its id. If the setting dashboard is
-set, the dashboard is asked, which needs no key. Otherwise the coordinator is asked over the bus.
+		Long: `List releases, newest first: when each was opened, its state, what it is, and its id. The mark insecure says that
+its policy is marked so. If the setting dashboard is set, the dashboard is asked, which needs no key. Otherwise the
+coordinator is asked over the bus.
 
 This command prints what the server answers. To verify the evidence, use reprosign wait or reprosign verify.`,
 		Example: `  reprosign list --state building
@@ -104,7 +105,11 @@ func (a *app) printList(releases []query.Listed, output string) error {
 		return a.printJSON(listDocument{"reprosign/list/v1", releases})
 	}
 	for _, r := range releases {
-		a.print("%v  %-9s  %s %s %s (%s)  %v", r.Opened, r.State, r.Source, r.Version, r.Architecture, r.Suite, r.Release)
+		mark := ""
+		if r.Insecure {
+			mark = " insecure"
+		}
+		a.print("%v  %-9s  %s %s %s (%s)%s  %v", r.Opened, r.State, r.Source, r.Version, r.Architecture, r.Suite, mark, r.Release)
 	}
 	if len(releases) == 0 {
 		a.hint("no release matches")

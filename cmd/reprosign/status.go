@@ -2,15 +2,25 @@ package main
 
 import (
 	"context"
-	"errors"
 
 	"github.com/spf13/cobra"
 
 	"github.com/reprosign/reprosign/attest/evidence"
-	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/internal/lookup"
 	"github.com/reprosign/reprosign/internal/query"
 	"github.com/reprosign/reprosign/internal/words"
+)
+
+// The end of the help of commands that take a release, and of those that change it.
+const (
+	releaseHelp = `
+
+RELEASE is an id or its first digits, NAME=VERSION of a source or a package, or a package URL. Of several
+tries the newest is meant. If several releases match, the command lists them.`
+	exactReleaseHelp = `
+
+RELEASE is an id or its first 12 digits, NAME=VERSION of a source or a package, or a package URL with a version.
+If several releases match, the command lists them and changes nothing.`
 )
 
 func (a *app) statusCommand() *cobra.Command {
@@ -21,15 +31,17 @@ func (a *app) statusCommand() *cobra.Command {
 		Long: `Show the state of a release: the result of each rebuilder, and why the release is not signed yet. You can
 name an artifact by its digest or its file once its release is decided.
 
-This command prints what the coordinator answers. To verify the evidence, use reprosign wait or reprosign verify.`,
-		Example: `  reprosign status 2c26b46b68ffc68ff99b453c1d30413413422d706483bfa0f98a5e886266e7ae
+This command prints what the coordinator answers. To verify the evidence, use reprosign wait or reprosign verify.` + releaseHelp,
+		Example: `  reprosign status 2c26b46b68ff
+  reprosign status hello=2.10-3
+  reprosign status 'pkg:deb/debian/hello@2.10-3?arch=amd64'
   reprosign status hello_2.10-3_amd64.deb -o json`,
 		Args: cobra.ExactArgs(1),
 		RunE: a.do(func(ctx context.Context, args []string) error {
 			if err := oneOf("output", output, "text", "json"); err != nil {
 				return err
 			}
-			t, err := lookup.ParseTarget(args[0])
+			t, err := lookup.ParseRelease(args[0])
 			if err != nil {
 				return err
 			}
@@ -38,15 +50,15 @@ This command prints what the coordinator answers. To verify the evidence, use re
 				return err
 			}
 			defer conn.Close()
-			r, err := t.Find(ctx, conn)
-			if errors.Is(err, lookup.ErrUnknown) {
-				return failure.Advise(err, "a release is found by its files only after it is decided; until then, use the id that submit printed")
-			}
+			r, err := t.Show(ctx, conn, a.hint)
 			if err != nil {
 				return err
 			}
 			d, err := query.Describe(ctx, conn, r)
 			if err != nil {
+				return err
+			}
+			if err := a.inquiry(conn).Complete(ctx, d); err != nil {
 				return err
 			}
 			if output == "json" {
@@ -62,7 +74,7 @@ This command prints what the coordinator answers. To verify the evidence, use re
 }
 
 func (a *app) printRelease(d *lookup.Release) {
-	a.print("%s: %s", d.Title(), d.State)
+	a.print("%s: %s", d.Title(), lookup.Verdict(d.State, d.Insecure))
 	a.print("  release   %v, attempt %d", d.Release, d.Attempt)
 	if d.Newest != d.Release {
 		a.print("  newest    %v", d.Newest)
@@ -70,6 +82,7 @@ func (a *app) printRelease(d *lookup.Release) {
 	a.printGit(d.Git)
 	a.print("  policy    %d, %d of %d operators", d.Policy.Serial, d.Policy.N, d.Policy.M)
 	a.print("  reason    %s", d.Reason)
+	a.printOutcome(d)
 	a.print("  opened    %v, deadline %v", d.Opened, d.Deadline)
 	for _, v := range d.Votes {
 		a.print("  %-12s %s (%s)", v.View, v.Rebuilder, v.Operator)

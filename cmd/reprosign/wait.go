@@ -9,6 +9,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/internal/failure"
+	"github.com/reprosign/reprosign/internal/lookup"
 	"github.com/reprosign/reprosign/internal/publisher"
 )
 
@@ -41,7 +42,7 @@ evidence to verify: the result is what the coordinator says, and a warning remin
 
 A file or digest that is unknown may belong to a release that is not decided yet, so the command waits.
 --timeout=0 checks once, and a negative value waits for a week. -o github also writes to $GITHUB_OUTPUT and
-$GITHUB_STEP_SUMMARY. For the exit status see reprosign help exit-codes.`,
+$GITHUB_STEP_SUMMARY. For the exit status see reprosign help exit-codes.` + releaseHelp,
 		Example: `  reprosign wait "$RELEASE" --trust policy.json
   reprosign wait dist/*.deb --trust policy.json --timeout=2h --evidence dist
   reprosign wait dist --all --trust policy.json --evidence dist
@@ -70,6 +71,9 @@ $GITHUB_STEP_SUMMARY. For the exit status see reprosign help exit-codes.`,
 			}
 			defer c.Conn.Close()
 			defer a.watchHealth(ctx, c.Conn)()
+			if err := lookup.ResolveAll(ctx, targets.List, c.Conn, lookup.ToWait, a.hint); err != nil {
+				return err
+			}
 			return a.printResults(w, a.explainResults(ctx, c, c.Wait(ctx, targets.List, w.WaitOptions), 0))
 		}),
 	}

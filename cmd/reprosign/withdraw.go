@@ -32,7 +32,7 @@ A withdrawn release is never signed. Signatures that were made before stay valid
 The admins together can allow the files again: reprosign withdraw lift.
 
 --key is the key of the admin or publisher who withdraws. The connection settings may be those of another party.
-Without --by, the name is found by the key, in the policy of --trust and those after it.`,
+Without --by, the name is found by the key, in the policy of --trust and those after it.` + exactReleaseHelp,
 		Example: `  reprosign withdraw "$RELEASE" --reason "tampered source" --as admin --key alice.pem
   reprosign withdraw hello_1.7_amd64.deb --reason "malware" --as admin --key alice.pem
   reprosign withdraw "$SHA256" --only-file --reason "malware" --as admin --key alice.pem
@@ -45,7 +45,7 @@ Without --by, the name is found by the key, in the policy of --trust and those a
 			if err := oneOf("as", string(q.Role), string(attest.RoleAdmin), string(attest.RolePublisher)); err != nil {
 				return err
 			}
-			if q.Target, err = lookup.ParseTarget(args[0]); err != nil {
+			if q.Target, err = lookup.ParseRelease(args[0]); err != nil {
 				return err
 			}
 			q.Key = a.settings.Key

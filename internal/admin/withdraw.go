@@ -47,6 +47,12 @@ func (c Client) Withdraw(ctx context.Context, q Withdrawal) (attest.Withdrawal, 
 		return attest.Withdrawal{}, err
 	}
 	defer conn.Close()
+	if q.Target, err = q.Target.Resolve(ctx, conn, lookup.ToChange, c.Hint); err != nil {
+		return attest.Withdrawal{}, err
+	}
+	if q.OnlyFile && q.Target.IsRelease() {
+		return attest.Withdrawal{}, failure.Usagef("%s names a release; --only-file requires a file or its SHA-256", q.Target.Given)
+	}
 	key, err := c.author(ctx, conn, q, private)
 	if err != nil {
 		return attest.Withdrawal{}, err

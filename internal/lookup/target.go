@@ -14,6 +14,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/failure"
+	"github.com/reprosign/reprosign/internal/search"
 	"github.com/reprosign/reprosign/internal/userfile"
 )
 
@@ -32,13 +33,14 @@ var shortID = regexp.MustCompile(`^[0-9a-fA-F]{6,63}$`)
 type Target struct {
 	Given string // as it was typed
 	File  string // the path, if it is a file that can be read again
-	// Digest is the SHA-256 of the file. Without a file it is a release id or an artifact's
-	// SHA-256, which look alike.
+	// Digest is the SHA-256 of the file. Without a file it is a release id, an artifact's
+	// SHA-256 or the digest of a request, which look alike.
 	Digest attest.Digest
 	// Request is the digest of the release's request, if the caller has submitted it.
 	Request attest.Digest
 
-	isRelease bool // Digest is known to be a release id
+	isRelease bool         // Digest is known to be a release id
+	query     search.Query // what was typed in place of a digest or a file
 }
 
 // Submitted returns the target for a release that the caller has requested. request may be zero.
@@ -66,11 +68,13 @@ func ParseTarget(s string) (Target, error) {
 }
 
 // ParseTargets is [ParseTarget] for several arguments. It stops at the first error.
-func ParseTargets(args []string) ([]Target, error) {
+func ParseTargets(args []string) ([]Target, error) { return parseEach(args, ParseTarget) }
+
+func parseEach(args []string, parse func(string) (Target, error)) ([]Target, error) {
 	targets := make([]Target, len(args))
 	for i, s := range args {
 		var err error
-		if targets[i], err = ParseTarget(s); err != nil {
+		if targets[i], err = parse(s); err != nil {
 			return nil, err
 		}
 	}
@@ -82,11 +86,14 @@ func ParseDigest(s string) (attest.Digest, error) {
 	return attest.ParseDigest(strings.TrimPrefix(strings.ToLower(strings.TrimSpace(s)), "sha256:"))
 }
 
-// MayBeRelease reports whether the digest was typed, and not computed from a file.
+// MayBeRelease reports whether the digest was typed or looked up, and not computed from a file.
 func (t Target) MayBeRelease() bool {
 	_, err := ParseDigest(t.Given)
-	return err == nil
+	return err == nil || t.query != search.Query{}
 }
+
+// IsRelease reports whether the digest is known to be a release id.
+func (t Target) IsRelease() bool { return t.isRelease }
 
 // Coordinator answers requests for the status of a release. [bus.Conn] implements it.
 type Coordinator interface {
@@ -102,6 +109,9 @@ func (t Target) Find(ctx context.Context, c Coordinator) (*bus.ReleaseStatus, er
 	}
 	if !t.isRelease {
 		queries = append(queries, bus.StatusRequest{Artifact: t.Digest})
+	}
+	if !t.isRelease && t.MayBeRelease() {
+		queries = append(queries, bus.StatusRequest{Request: t.Digest})
 	}
 	for _, q := range queries {
 		reply, err := c.Status(ctx, q)

@@ -112,7 +112,7 @@ func (r WaitResult) Caveats() []string {
 		return []string{"nothing was verified: this is only what the coordinator reports"}
 	}
 	c := r.Report.Caveats()
-	if t := r.Target; t.File == "" && t.Request.IsZero() && t.Digest != r.Report.Release && !hasArtifact(r.Report, t.Digest) {
+	if t := r.Target; t.File == "" && t.Request.IsZero() && t.Digest != r.Report.Release && t.Digest != r.Report.Decision.Request && !hasArtifact(r.Report, t.Digest) {
 		c = append(c, fmt.Sprintf("the coordinator reports this as the next attempt at release %v; that was not verified", t.Digest))
 	}
 	return c

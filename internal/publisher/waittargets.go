@@ -15,6 +15,7 @@ import (
 	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/internal/indexformat"
 	"github.com/reprosign/reprosign/internal/lookup"
+	"github.com/reprosign/reprosign/internal/purl"
 	"github.com/reprosign/reprosign/internal/userfile"
 	"github.com/reprosign/reprosign/internal/verify"
 )
@@ -28,12 +29,12 @@ type Targets struct {
 	Skipped []string
 }
 
-// ExpandTargets reads targets for [Client.Wait]. Besides what [lookup.ParseTarget] takes, an argument
+// ExpandTargets reads targets for [Client.Wait]. Besides what [lookup.ParseRelease] takes, an argument
 // may be a pattern for file names, a repository index (the packages that it lists), or a directory:
 // the packages and programs below it, or with all, every file but their signatures and evidence.
 func ExpandTargets(args []string, all bool) (Targets, error) {
 	var t Targets
-	args, err := userfile.Expand(args)
+	args, err := expandPatterns(args)
 	if err != nil {
 		return t, err
 	}
@@ -47,7 +48,7 @@ func ExpandTargets(args []string, all bool) (Targets, error) {
 		case err == nil && isIndexName(filepath.Base(arg)):
 			more, err = listedIn(arg)
 		default:
-			more, err = lookup.ParseTargets([]string{arg})
+			more, err = lookup.ParseReleases([]string{arg})
 		}
 		if err != nil {
 			return t, err
@@ -62,6 +63,20 @@ func ExpandTargets(args []string, all bool) (Targets, error) {
 		t.List = append(t.List, more...)
 	}
 	return t, nil
+}
+
+// expandPatterns leaves package URLs alone, whose question mark is no wildcard.
+func expandPatterns(args []string) (expanded []string, err error) {
+	for _, arg := range args {
+		more := []string{arg}
+		if !purl.Is(arg) {
+			if more, err = userfile.Expand(more); err != nil {
+				return nil, err
+			}
+		}
+		expanded = append(expanded, more...)
+	}
+	return expanded, nil
 }
 
 // below returns the files in a directory: all, or those that say themselves that they are packages

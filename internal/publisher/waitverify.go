@@ -84,7 +84,9 @@ func covers(r *evidence.Report, t lookup.Target, s *bus.ReleaseStatus) error {
 		return verify.File(r, t.File)
 	case !t.Request.IsZero() && r.Decision.Request != t.Request:
 		return unverified("it is not about the request that was submitted")
-	case hasArtifact(r, t.Digest) || s.Release == t.Digest:
+	case !t.Names(r.Request.Source, r.Request.Version, artifactNames(r)):
+		return unverified("it is about %s %s, not about %s", r.Request.Source, r.Request.Version, t.Given)
+	case hasArtifact(r, t.Digest) || s.Release == t.Digest || r.Decision.Request == t.Digest:
 		return nil
 	}
 	// The named release expired, and the coordinator says that this is the next attempt at its
@@ -93,6 +95,13 @@ func covers(r *evidence.Report, t lookup.Target, s *bus.ReleaseStatus) error {
 		return unverified("it is about another release")
 	}
 	return nil
+}
+
+func artifactNames(r *evidence.Report) (names []string) {
+	for _, a := range r.Decision.Artifacts {
+		names = append(names, a.Name)
+	}
+	return names
 }
 
 func hasArtifact(r *evidence.Report, digest attest.Digest) bool {

@@ -42,10 +42,10 @@ func (x *Explanation) notef(format string, args ...any) {
 	x.Notes = append(x.Notes, words.Plain(fmt.Sprintf(format, args...)))
 }
 
-// ParseTarget is [lookup.ParseTarget], but takes a name that no file has for the name of a
+// ParseTarget is [lookup.ParseRelease], but takes a name that no file has for the name of a
 // source package. Such a target has no digest.
 func ParseTarget(s string) (lookup.Target, error) {
-	t, err := lookup.ParseTarget(s)
+	t, err := lookup.ParseRelease(s)
 	if errors.Is(err, fs.ErrNotExist) {
 		return lookup.Target{Given: s}, nil
 	}
@@ -155,7 +155,7 @@ func describe(file string) (packaging.Description, error) {
 func (d Dashboard) Explain(ctx context.Context, t lookup.Target) (Explanation, error) {
 	x := Explanation{Target: words.Plain(t.Given)}
 	if t.Digest.IsZero() || t.File != "" {
-		return x, failure.Usagef("a dashboard can only explain a release that is named by its id")
+		return x, failure.Usagef("a dashboard can only explain a release that is named by its id, by NAME=VERSION or by a package URL")
 	}
 	var shown struct {
 		Release      attest.Digest     `json:"release"`

@@ -10,10 +10,15 @@ import (
 	"github.com/reprosign/reprosign/internal/lookup"
 )
 
-// Describe is [lookup.Describe] with the tag and the commit of a release from Git. Like the
-// rest, they are the coordinator's word.
+// Describe is [lookup.Describe] with the mark of an insecure policy, and the tag and the commit of
+// a release from Git. Like the rest, they are the coordinator's word.
 func Describe(ctx context.Context, conn *bus.Conn, status *bus.ReleaseStatus) (*lookup.Release, error) {
 	d := lookup.Describe(status)
+	rules, err := policyOf(ctx, conn, status)
+	if err != nil {
+		return nil, err
+	}
+	d.Insecure = rules != nil && rules.Insecure
 	reply, err := conn.Status(ctx, bus.StatusRequest{Release: status.Release, Task: true})
 	switch {
 	case bus.KindOf(err) == bus.KindInvalid: // an older coordinator does not know the question
@@ -27,12 +32,10 @@ func Describe(ctx context.Context, conn *bus.Conn, status *bus.ReleaseStatus) (*
 	if err != nil {
 		return nil, err
 	}
-	if request.Recipe.Backend != attest.GitBackend {
-		return d, nil
+	if request.Recipe.Backend == attest.GitBackend {
+		d.Git = evidence.GitOf(rules, request)
 	}
-	rules, err := policyOf(ctx, conn, status)
-	d.Git = evidence.GitOf(rules, request)
-	return d, err
+	return d, nil
 }
 
 // policyOf returns the policy of a release, or nil if this program cannot read it.

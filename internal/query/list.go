@@ -31,11 +31,13 @@ type Listed struct {
 	Reason       string        `json:"reason"`
 	Opened       attest.Time   `json:"opened"`
 	Deadline     attest.Time   `json:"deadline"`
+	Insecure     bool          `json:"insecure,omitzero"` // its policy is marked so
 }
 
 // List asks a coordinator for releases, newest first.
 func List(ctx context.Context, conn *bus.Conn, f Filter) ([]Listed, error) {
 	q := bus.ListRequest{Suite: f.Suite, Source: f.Source, State: f.State}
+	insecure := map[attest.Digest]bool{} // by policy
 	return f.collect(func() (page []Listed, more bool, err error) {
 		releases, err := conn.ListReleases(ctx, q)
 		if bus.KindOf(err) == bus.KindInvalid {
@@ -45,9 +47,17 @@ func List(ctx context.Context, conn *bus.Conn, f Filter) ([]Listed, error) {
 			return nil, false, err
 		}
 		for _, r := range releases {
+			if _, known := insecure[r.Policy]; !known {
+				rules, err := policyOf(ctx, conn, r)
+				if err != nil {
+					return nil, false, err
+				}
+				insecure[r.Policy] = rules != nil && rules.Insecure
+			}
 			page = append(page, Listed{
 				Release: r.Release, Request: r.Request, Attempt: r.Attempt, Newest: r.Newest, Suite: r.Suite, Source: r.Source, Version: r.Version,
 				Architecture: r.Architecture, State: r.State, Final: r.Final, Reason: r.Reason, Opened: r.Opened, Deadline: r.Deadline,
+				Insecure: insecure[r.Policy],
 			})
 			q.Opened, q.Release = r.Opened, r.Release
 		}

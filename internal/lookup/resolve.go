@@ -1,0 +1,215 @@
+package lookup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest/packaging"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/failure"
+	"github.com/reprosign/reprosign/internal/search"
+	"github.com/reprosign/reprosign/internal/words"
+)
+
+// maxCandidates is how many releases an error lists.
+const maxCandidates = 20
+
+// ParseRelease is [ParseTarget], but also takes the start of a digest, NAME=VERSION and a package
+// URL, unless a file has that name. Such a target has no digest until [Target.Resolve].
+func ParseRelease(s string) (Target, error) {
+	q, err := search.Parse(s)
+	_, whole := ParseDigest(s)
+	_, missing := os.Lstat(s)
+	switch {
+	case whole == nil || missing == nil || errors.Is(missing, fs.ErrPermission):
+		return ParseTarget(s)
+	case errors.Is(err, search.ErrNoQuery) && shortID.MatchString(s):
+		return Target{}, failure.Usagef("%s is not a file, and an id must have at least %d digits", s, search.MinDigits)
+	case errors.Is(err, search.ErrNoQuery):
+		t, err := ParseTarget(s)
+		return t, failure.Advise(err, "a package is named as NAME=VERSION, or by its package URL")
+	case err != nil:
+		return Target{}, failure.Usagef("%s: %w", s, err)
+	}
+	return Target{Given: s, query: q}, nil
+}
+
+// ParseReleases is [ParseRelease] for several arguments. It stops at the first error.
+func ParseReleases(args []string) ([]Target, error) { return parseEach(args, ParseRelease) }
+
+// Unresolved reports whether the target needs [Target.Resolve].
+func (t Target) Unresolved() bool { return t.Digest.IsZero() && t.query != search.Query{} }
+
+// Purpose is what a command does with a release. It decides how sure a match must be.
+type Purpose int
+
+const (
+	// ToShow takes the newest try of a package, and the release that built a file.
+	ToShow Purpose = iota
+	// ToWait is like ToShow, but a file stands for itself: its release may be signed with other bytes.
+	ToWait
+	// ToChange is like ToWait, but requires a version or 12 digits, and only one request may match.
+	ToChange
+)
+
+// Searcher finds releases. [bus.Conn] implements it.
+type Searcher interface {
+	Search(ctx context.Context, text string) (bus.Found, error)
+}
+
+// Resolve returns the target with the digest that it means, and tells hint which release that is.
+// It leaves a target alone that has a digest. If nothing matches, the error wraps [ErrUnknown]. If
+// several releases match, it is a usage error that lists them.
+func (t Target) Resolve(ctx context.Context, s Searcher, purpose Purpose, hint func(format string, args ...any)) (Target, error) {
+	if !t.Unresolved() {
+		return t, nil
+	}
+	found, err := s.Search(ctx, t.query.String())
+	if bus.KindOf(err) == bus.KindInvalid {
+		return t, failure.Advise(fmt.Errorf("%s: the coordinator is older than this program, and knows only ids of 64 digits", t.Given),
+			"give the whole id, which reprosign list prints, or upgrade the coordinator")
+	}
+	if err != nil {
+		return t, err
+	}
+	m, err := t.choose(found, purpose)
+	if err != nil {
+		return t, withNotes(err, found.Notes)
+	}
+	if t.query.Prefix != "" && !strings.HasPrefix(m.Digest.String(), t.query.Prefix) {
+		return t, fmt.Errorf("%s: the server answered with another digest, %v", t.Given, m.Digest)
+	}
+	if m.Doubtful {
+		hint("%s", words.Plain(strings.Join(found.Notes, "; ")))
+	}
+	if purpose == ToChange || m.By == bus.MatchedOther {
+		hint("%s is %s", t.Given, candidate(m))
+	}
+	switch {
+	case m.Release.IsZero(), purpose != ToShow && (m.By == bus.MatchedFile || m.By == bus.MatchedOther):
+		t.Digest = m.Digest
+	case m.By == bus.MatchedRelease:
+		t.Digest, t.isRelease = m.Digest, true
+	case m.By == bus.MatchedRequest:
+		t.Digest, t.Request, t.isRelease = m.Release, m.Digest, true
+	default:
+		t.Digest, t.isRelease = m.Release, true
+	}
+	return t, nil
+}
+
+// Show resolves a target and finds its release, for a command that only shows it.
+func (t Target) Show(ctx context.Context, conn *bus.Conn, hint func(format string, args ...any)) (*bus.ReleaseStatus, error) {
+	t, err := t.Resolve(ctx, conn, ToShow, hint)
+	if err != nil {
+		return nil, err
+	}
+	status, err := t.Find(ctx, conn)
+	if !errors.Is(err, ErrUnknown) {
+		return status, err
+	}
+	// Only the search knows files that were not agreed on. Its errors say no more than err.
+	whole := Target{Given: t.Given, query: search.Query{Prefix: t.Digest.String()}}
+	if other, unknown := whole.Resolve(ctx, conn, ToShow, hint); unknown == nil {
+		return other.Find(ctx, conn)
+	}
+	return nil, failure.Advise(err, "a release is found by its files only after it is decided; until then, use the id that submit printed")
+}
+
+// ResolveAll is [Target.Resolve] for several targets, in place. It stops at the first error.
+func ResolveAll(ctx context.Context, targets []Target, s Searcher, purpose Purpose, hint func(format string, args ...any)) (err error) {
+	for i := 0; i < len(targets) && err == nil; i++ {
+		targets[i], err = targets[i].Resolve(ctx, s, purpose, hint)
+	}
+	return err
+}
+
+func (t Target) choose(found bus.Found, purpose Purpose) (bus.Match, error) {
+	same := search.SameBuild
+	if purpose == ToChange {
+		same = func(a, b bus.Match) bool { return a.Request == b.Request }
+	}
+	matches := search.Distinct(found.Matches, same)
+	q := t.query
+	switch {
+	case len(matches) == 0:
+		return bus.Match{}, failure.Advise(fmt.Errorf("%s: %w", t.Given, ErrUnknown),
+			"until a release is decided, it is found only by its id and by its source; reprosign list shows releases")
+	case len(matches) > 1:
+		return bus.Match{}, ambiguous(matches, "%s has %d matches", t.Given, len(matches))
+	case purpose != ToChange:
+	case q.Prefix != "" && len(q.Prefix) < search.ShortDigits:
+		return bus.Match{}, ambiguous(matches, "%s is too short for this command, which requires %d digits", t.Given, search.ShortDigits)
+	case q.Prefix == "" && q.Version == "":
+		return bus.Match{}, ambiguous(matches, "%s has no version, which this command requires", t.Given)
+	case found.More || matches[0].Doubtful:
+		return bus.Match{}, ambiguous(matches, "it is not certain that %s means this release", t.Given)
+	}
+	return matches[0], nil
+}
+
+func ambiguous(matches []bus.Match, format string, args ...any) error {
+	err := failure.Advise(failure.Usagef(format, args...), "name the one that you mean by its id")
+	for _, m := range slices.Backward(matches[:min(len(matches), maxCandidates)]) { // the last advice is printed first
+		err = failure.Advise(err, "%s", candidate(m))
+	}
+	return err
+}
+
+func withNotes(err error, notes []string) error {
+	for _, note := range notes {
+		err = failure.Advise(err, "%s", words.Plain(note))
+	}
+	return err
+}
+
+// candidate describes a match in one line. A digest that has matched is given in full, since
+// another one may begin alike.
+func candidate(m bus.Match) string {
+	release := fmt.Sprintf("%s %s %s (%s)", m.Source, m.Version, m.Architecture, m.Suite)
+	if m.Part != "" {
+		release += ", build " + m.Part
+	}
+	release += ": " + Verdict(m.State, m.Insecure)
+	switch {
+	case m.Release.IsZero():
+		return fmt.Sprintf("file %v: withdrawn", m.Digest)
+	case m.By == bus.MatchedRequest:
+		release = fmt.Sprintf("request %v of %s", m.Digest, release)
+	case m.By == bus.MatchedFile:
+		release = fmt.Sprintf("file %v, %s of %s", m.Digest, m.File, release)
+	case m.By == bus.MatchedOther:
+		release = fmt.Sprintf("file %v, a %s that was not agreed on, of %s", m.Digest, m.File, release)
+	case m.By == bus.MatchedRelease:
+		release = fmt.Sprintf("release %v, %s", m.Release, release)
+	default:
+		release = fmt.Sprintf("release %s, %s", m.Release.Short(), release)
+	}
+	return words.Plain(release)
+}
+
+// Verdict is a state or a result, with the mark of an insecure policy.
+func Verdict(state string, insecure bool) string {
+	if insecure {
+		return state + " (insecure)"
+	}
+	return state
+}
+
+// Names reports whether a release of this source, with these files, is one that the target's name
+// and version mean. It is true for a target without a name.
+func (t Target) Names(source, version string, files []string) bool {
+	q := t.query
+	fits := func(name, version string) bool { return name == q.Name && (q.Version == "" || version == q.Version) }
+	return q.Name == "" || fits(source, version) || slices.ContainsFunc(files, func(file string) bool {
+		if named, ok := packaging.ParseFileName(file); ok {
+			return fits(named.Name, packaging.FullVersion(named.Version, version))
+		}
+		return fits(file, version)
+	})
+}
