@@ -28,6 +28,7 @@ type Apt struct {
 	pools   map[string]*pool
 	sources map[string][]*source // by name
 	built   map[string][]*binary // by the name of their source
+	outages map[string]outage    // by the URL of a service
 }
 
 // OpenApt reads the archives' present indexes. It refuses an index that has expired, or that
@@ -40,7 +41,7 @@ func openApt(ctx context.Context, c Config, bare bool) (*Apt, error) {
 		return nil, err
 	}
 	c.Architecture = packaging.Architecture(c.Architecture)
-	a := &Apt{config: c, bare: bare, pools: map[string]*pool{}, sources: map[string][]*source{}, built: map[string][]*binary{}}
+	a := &Apt{config: c, bare: bare, pools: map[string]*pool{}, sources: map[string][]*source{}, built: map[string][]*binary{}, outages: map[string]outage{}}
 	if a.cache, err = openCache(c); err != nil {
 		return nil, err
 	}
@@ -85,7 +86,7 @@ const indexReads = 3
 func (a *Apt) readWhole(ctx context.Context, archive policy.Archive) (*index, error) {
 	pauses := retry.Pauses{First: time.Second, Longest: 10 * time.Second}
 	for round := 1; ; round++ {
-		x, err := a.readIndex(ctx, archive, "")
+		x, err := a.readIndex(ctx, archive)
 		if err != nil {
 			return nil, err
 		}

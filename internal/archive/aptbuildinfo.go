@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"path"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -24,10 +25,12 @@ type BuildInfo struct {
 	Packages        Packages
 	Files           []attest.Source // that were built, without URLs
 
+	built     string // the version with that of a binary-only rebuild
 	date      time.Time
 	path      string // of the unpacked source; empty if it is not recorded
 	entry     string // what a binary-only rebuild has put before the changelog
 	options   string // of DEB_BUILD_OPTIONS
+	profiles  string // of DEB_BUILD_PROFILES
 	installed []relation
 }
 
@@ -46,7 +49,13 @@ func ReadBuildInfo(data []byte) (*BuildInfo, error) {
 		}
 	}
 	b := &BuildInfo{Version: p.Get("Version"), Architecture: p.Get("Build-Architecture"), path: strings.TrimSuffix(p.Get("Build-Path"), "/")}
-	b.options = recordedOptions(p.Get("Environment"))
+	b.built = b.Version
+	if err := b.readVariables(p.Get("Environment")); err != nil {
+		return nil, err
+	}
+	if host := p.Get("Host-Architecture"); host != "" && host != b.Architecture {
+		return nil, fmt.Errorf("this .buildinfo describes a cross build for %.20q, which cannot be repeated", host)
+	}
 	name, version, versioned := strings.Cut(p.Get("Source"), " (")
 	if b.Source = name; versioned {
 		b.Version = strings.TrimSuffix(version, ")")
@@ -69,6 +78,9 @@ func ReadBuildInfo(data []byte) (*BuildInfo, error) {
 			b.Files = append(b.Files, f)
 		}
 	}
+	if b.Files == nil {
+		return nil, errors.New("invalid .buildinfo: it lists no packages that were built")
+	}
 	relations, err := parseRelations(p.Get("Installed-Build-Depends"), b.Architecture)
 	if err != nil {
 		return nil, fmt.Errorf("field Installed-Build-Depends: %w", err)
@@ -82,16 +94,45 @@ func ReadBuildInfo(data []byte) (*BuildInfo, error) {
 	return b, nil
 }
 
-// recordedOptions returns the words of DEB_BUILD_OPTIONS that say what a build left out. Others,
-// such as parallel, describe the machine that built.
-func recordedOptions(environment string) string {
+// profileName is the syntax of a build profile.
+var profileName = regexp.MustCompile(`^[a-z0-9][a-z0-9.+-]*$`)
+
+// readVariables takes from the field Environment what changes a build.
+func (b *BuildInfo) readVariables(environment string) error {
 	for line := range strings.Lines(environment) {
-		if value, ok := strings.CutPrefix(strings.TrimSpace(line), "DEB_BUILD_OPTIONS="); ok {
-			words := strings.Fields(strings.Trim(value, `"`))
-			return strings.Join(slices.DeleteFunc(words, func(w string) bool { return w != "nocheck" && w != "nodoc" && w != "noautodbgsym" }), " ")
+		name, value, _ := strings.Cut(strings.TrimSpace(line), "=")
+		words := strings.Fields(strings.Trim(value, `"`))
+		switch name {
+		case "DEB_BUILD_OPTIONS": // other words, such as parallel, describe the machine that built
+			b.options = strings.Join(slices.DeleteFunc(words, func(w string) bool { return w != "nocheck" && w != "nodoc" && w != "noautodbgsym" }), " ")
+		case "DEB_BUILD_PROFILES":
+			if at := slices.IndexFunc(words, func(w string) bool { return !profileName.MatchString(w) }); at >= 0 {
+				return fmt.Errorf("field Environment: %.80q is not a build profile", words[at])
+			}
+			b.profiles = strings.Join(words, " ")
 		}
 	}
-	return ""
+	return nil
+}
+
+// file returns the built file that has the name of a package's.
+func (b *BuildInfo) file(of *binary) (attest.Source, bool) {
+	at := slices.IndexFunc(b.Files, func(f attest.Source) bool { return f.Name == path.Base(of.path) })
+	if at < 0 {
+		return attest.Source{}, false
+	}
+	return b.Files[at], true
+}
+
+// restrictTo leaves out the other kind of packages, if both were built together.
+func (b *BuildInfo) restrictTo(kind Packages) {
+	if b.Packages == kind {
+		return
+	}
+	b.Packages = kind
+	b.Files = slices.DeleteFunc(b.Files, func(f attest.Source) bool {
+		return strings.HasSuffix(strings.TrimSuffix(f.Name, path.Ext(f.Name)), "_"+packaging.Independent) != (kind == Independent)
+	})
 }
 
 // builtFor tells by the architectures of the built packages which ones were built.

@@ -91,14 +91,13 @@ func (a *Apt) environmentOf(packages []*binary) (*Environment, error) {
 	})
 	e := &Environment{List: buildenv.List{Architecture: a.config.Architecture, Format: policy.IndexApt}}
 	var indexes []*index
-	var archives []policy.Archive
 	var files []File
 	for _, b := range packages {
 		x := b.list.index
 		number := slices.Index(indexes, x)
 		if number < 0 {
 			number = len(indexes)
-			indexes, archives, files = append(indexes, x), append(archives, x.archive), append(files, x.release)
+			indexes, files = append(indexes, x), append(files, x.release)
 			e.List.Indexes = append(e.List.Indexes, buildenv.Index{Archive: x.archive.Name, Release: x.release.File, Snapshot: x.snapshot})
 		}
 		if named := &e.List.Indexes[number].Lists; !slices.Contains(*named, b.list.PackageList) {
@@ -109,7 +108,7 @@ func (a *Apt) environmentOf(packages []*binary) (*Environment, error) {
 			Path: b.path, File: buildenv.File{SHA256: b.sha256, Size: b.size},
 		})
 	}
-	e.List.Keyring = a.keys.of(archives...)
+	e.List.Keyring = a.keys.of(indexes...)
 	data, err := e.List.Encode()
 	if err != nil {
 		return nil, err

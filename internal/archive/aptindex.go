@@ -23,11 +23,20 @@ import (
 
 // index is an archive at one time, as one of its keys has signed it.
 type index struct {
-	archive  policy.Archive
-	snapshot string // its directory below the archive's snapshots; empty for the present
-	release  File   // InRelease
-	text     []byte // of InRelease, verified
-	lists    []*list
+	archive   policy.Archive
+	directory string // below dists: the archive's release, or one that it was built in
+	snapshot  string // its directory below the archive's snapshots; empty for the present
+	release   File   // InRelease
+	text      []byte // of InRelease, verified
+	suite     string
+	demotion  demotion
+	lists     []*list
+}
+
+// keys returns the fingerprints of the keys that may have signed the index.
+func (x *index) keys() []string {
+	keys, _ := x.archive.Vouching(x.snapshot != "")
+	return keys
 }
 
 // roots are the URLs of the directories that hold the archive as it was then.
@@ -45,16 +54,20 @@ func (x *index) urls(path string) []string {
 
 // String names the index for people.
 func (x *index) String() string {
-	if x.snapshot != "" {
+	switch {
+	case x.snapshot == "":
+		return "archive " + x.archive.Name
+	case x.directory == x.archive.Release:
 		return "archive " + x.archive.Name + " of " + x.snapshot
+	default:
+		return "archive " + x.archive.Name + " (" + x.directory + ") of " + x.snapshot
 	}
-	return "archive " + x.archive.Name
 }
 
-// readIndex fetches and verifies the signed index of an archive.
-func (a *Apt) readIndex(ctx context.Context, archive policy.Archive, snapshot string) (*index, error) {
-	x := &index{archive: archive, snapshot: snapshot}
-	keys, err := openpgp.ReadKeyring(a.keys.of(archive), archive.Keys)
+// readIndex fetches and verifies the present signed index of an archive.
+func (a *Apt) readIndex(ctx context.Context, archive policy.Archive) (*index, error) {
+	x := &index{archive: archive, directory: archive.Release}
+	keys, err := openpgp.ReadKeyring(a.keys.of(x), archive.Keys)
 	if err != nil {
 		return nil, fmt.Errorf("%s: none of its keys is in the keyring (%s): install the distribution's keyring package, or give --archive-keyring FILE",
 			x, strings.Join(archive.Keys, ", "))
@@ -82,8 +95,8 @@ func (a *Apt) accept(x *index, message, text []byte) error {
 	if err != nil {
 		return err
 	}
-	if !release.IsOf(x.archive.Release) {
-		return fmt.Errorf("it is the index of release %s (%s), not of %s", release.Codename, release.Suite, x.archive.Release)
+	if !release.IsOf(x.directory) {
+		return fmt.Errorf("it is the index of release %s (%s), not of %s", release.Codename, release.Suite, x.directory)
 	}
 	if x.snapshot == "" {
 		if until := release.ValidUntil; !until.IsZero() && time.Now().After(until) {
@@ -96,7 +109,7 @@ func (a *Apt) accept(x *index, message, text []byte) error {
 	if x.release, err = storeData(a.cache.dir, message); err != nil {
 		return err
 	}
-	x.text = text
+	x.text, x.suite, x.demotion = text, release.Suite, demotionOf(release)
 	x.lists, err = listsOf(x, release, a.config.Architecture)
 	return err
 }

@@ -42,7 +42,7 @@ func readKeyrings(file string, archives []policy.Archive) (keyrings, error) {
 			return nil, fmt.Errorf("reading keyring: %w", err)
 		}
 		for _, a := range archives {
-			for _, fingerprint := range a.Keys {
+			for _, fingerprint := range slices.Concat(a.Keys, a.SnapshotKeys) {
 				if found[fingerprint] != nil {
 					continue
 				}
@@ -71,12 +71,12 @@ func readKeyring(name string) ([]byte, error) {
 	return io.ReadAll(io.LimitReader(f, openpgp.MaxKeyring+1))
 }
 
-// of returns the certificates of archives, one for each fingerprint.
-func (k keyrings) of(archives ...policy.Archive) []byte {
+// of returns the certificates that may have signed indexes, one for each fingerprint.
+func (k keyrings) of(indexes ...*index) []byte {
 	var all []byte
 	var seen []string
-	for _, a := range archives {
-		for _, fingerprint := range a.Keys {
+	for _, x := range indexes {
+		for _, fingerprint := range x.keys() {
 			if !slices.Contains(seen, fingerprint) {
 				seen, all = append(seen, fingerprint), append(all, k[fingerprint]...)
 			}

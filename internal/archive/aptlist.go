@@ -32,7 +32,7 @@ func (l *list) read(ctx context.Context, from *cache) error {
 	if l.path != "" {
 		return nil
 	}
-	place := "dists/" + l.index.archive.Release + "/"
+	place := "dists/" + l.index.directory + "/"
 	urls := l.index.urls(place + l.Name)
 	if l.byHash {
 		urls = append(l.index.urls(place+path.Dir(l.Name)+"/by-hash/SHA256/"+l.SHA256.String()), urls...)

@@ -11,14 +11,16 @@ import (
 	"strings"
 
 	"github.com/reprosign/reprosign/attest/buildenv"
+	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/attest/repoindex"
 )
 
 // ErrNotInstallable is wrapped by errors about named packages that the archives lack, or that conflict.
 var ErrNotInstallable = errors.New("the required packages cannot be installed")
 
 // PackageEnvironment returns the environment with the essential packages, the named ones and all
-// that these depend on, each in the newest version of the archives for apt. Recommended packages
+// that these depend on, each in the version that apt would choose. Recommended packages
 // and build-essential are not installed unless they are named. [CheckPackages] has the syntax.
 func PackageEnvironment(ctx context.Context, c Config, packages []string) (*Environment, error) {
 	if err := CheckPackages(packages); err != nil {
@@ -138,8 +140,12 @@ func CheckEnvironment(l buildenv.List, packages []string, open func(buildenv.Fil
 		if x.Snapshot != "" { // further keys and releases vouch for those
 			return fmt.Errorf("the build environment has packages of a snapshot of archive %s, which is only for published packages", x.Archive)
 		}
+		release, err := pinnedRelease(l.Keyring, x.Release, open)
+		if err != nil {
+			return fmt.Errorf("archive %s: InRelease: %w", x.Archive, err)
+		}
 		for _, named := range x.Lists {
-			pinned := &list{PackageList: named, index: &index{archive: policy.Archive{Name: x.Archive}}}
+			pinned := &list{PackageList: named, index: &index{archive: policy.Archive{Name: x.Archive}, demotion: demotionOf(release)}}
 			if err := pinned.readFrom(open); err != nil {
 				return fmt.Errorf("archive %s: list %s: %w", x.Archive, named.Name, err)
 			}
@@ -162,6 +168,32 @@ func CheckEnvironment(l buildenv.List, packages []string, open func(buildenv.Fil
 		}
 	}
 	return nil
+}
+
+// pinnedRelease reads an index that an environment pins. Any key of its keyring will do here.
+func pinnedRelease(keyring []byte, file buildenv.File, open func(buildenv.File) (io.ReadCloser, error)) (*repoindex.Release, error) {
+	fingerprints, err := openpgp.Fingerprints(keyring)
+	if err != nil {
+		return nil, err
+	}
+	keys, err := openpgp.ReadKeyring(keyring, fingerprints)
+	if err != nil {
+		return nil, err
+	}
+	f, err := open(file)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	message, err := io.ReadAll(io.LimitReader(f, 2*repoindex.MaxRelease))
+	if err != nil {
+		return nil, err
+	}
+	text, err := keys.VerifyMessage(message)
+	if err != nil {
+		return nil, err
+	}
+	return repoindex.ParseRelease(text)
 }
 
 // readFrom reads a list of packages that an environment pins.

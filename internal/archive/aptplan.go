@@ -3,6 +3,7 @@ package archive
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"path"
@@ -21,34 +22,38 @@ func (b Build) options() string {
 	return b.Options
 }
 
+// kinds returns the builds that may have made the packages.
+func (b Build) kinds() []Packages {
+	if b.Packages == "" {
+		return []Packages{Dependent, Independent}
+	}
+	return []Packages{b.Packages}
+}
+
 // Plan implements [Catalog].
 func (a *Apt) Plan(ctx context.Context, t Target) ([]Plan, error) {
 	if t.BuildInfo == nil {
 		return a.planPublished(ctx, t.Name, t.Version, t.Build)
 	}
-	p, err := a.planRebuild(ctx, t.BuildInfo, t.Build.Options)
+	p, err := a.planRebuild(ctx, t.BuildInfo, nil, cmp.Or(t.Build.Options, t.BuildInfo.options))
 	if err != nil {
 		return nil, err
+	}
+	if len(p.Published) == 0 {
+		a.config.warn("%s has not published the files of this .buildinfo, so the rebuilders only have to agree with one another", a)
 	}
 	return []Plan{*p}, nil
 }
 
-// planPublished plans to rebuild a source that the archives have.
+// planPublished plans to rebuild a source that the archives have, or have had.
 func (a *Apt) planPublished(ctx context.Context, name, version string, b Build) ([]Plan, error) {
 	s, err := a.find(name, version)
 	if err != nil {
-		return nil, err
-	}
-	published := a.publishedFrom(s)
-	kinds := []Packages{b.Packages}
-	if b.Packages == "" {
-		kinds = []Packages{Dependent, Independent}
+		return a.planOld(ctx, name, version, b, err)
 	}
 	var plans []Plan
-	for _, kind := range kinds {
-		files := slices.DeleteFunc(slices.Clone(published), func(p *binary) bool {
-			return kind != Together && (kind == Independent) != (p.architecture == packaging.Independent)
-		})
+	for _, kind := range b.kinds() {
+		files := a.publishedAs(s, kind)
 		if len(files) == 0 {
 			continue
 		}
@@ -61,12 +66,48 @@ func (a *Apt) planPublished(ctx context.Context, name, version string, b Build) 
 		plans = append(plans, *plan)
 	}
 	if plans == nil {
-		return nil, fmt.Errorf("source %s: %s has none of its packages for %s", s, s.list.index, cmp.Or(string(b.Packages), a.config.Architecture))
+		return a.planOld(ctx, name, version, b, fmt.Errorf("source %s: %s has none of its packages for %s", s, s.list.index, cmp.Or(string(b.Packages), a.config.Architecture)))
 	}
 	return plans, nil
 }
 
+// planOld plans a version without packages in the archives, if it can. gone says what they lack.
+func (a *Apt) planOld(ctx context.Context, name, version string, b Build, gone error) ([]Plan, error) {
+	if version == "" || !a.hasRecords() {
+		return nil, gone
+	}
+	plans, err := a.planReplaced(ctx, name, version, b)
+	switch {
+	case err != nil:
+		return nil, fmt.Errorf("the archives have no packages of %s %s now: %w", name, version, err)
+	case plans == nil:
+		return nil, fmt.Errorf("%w (the service for .buildinfo files has none)", gone)
+	}
+	return plans, nil
+}
+
+// plan prefers the recorded environment, unless the try names a way.
 func (a *Apt) plan(ctx context.Context, s *source, published []*binary, try Try) (*Plan, error) {
+	if try.Way == WithoutUpdates || try.Way == WithTests {
+		return a.planNewest(ctx, s, published, try)
+	}
+	p, unrecorded := a.planRecorded(ctx, s, published, try)
+	if unrecorded == nil || try.Way != Usual || ctx.Err() != nil {
+		return p, unrecorded
+	}
+	p, err := a.planNewest(ctx, s, published, try)
+	if err != nil {
+		if errors.Is(unrecorded, ErrUnavailable) {
+			err = fmt.Errorf("%w; its recorded environment is unknown: %w", err, unrecorded)
+		}
+		return nil, err
+	}
+	p.Why = "the newest packages, because " + strings.Join(strings.Fields(unrecorded.Error()), " ")
+	return p, nil
+}
+
+// planNewest plans a build with the packages that the archives have now.
+func (a *Apt) planNewest(ctx context.Context, s *source, published []*binary, try Try) (*Plan, error) {
 	e, err := a.environment(s.list.index, s.needs, s.String(), try.Build)
 	if err != nil {
 		return nil, err
@@ -118,7 +159,7 @@ func (a *Apt) find(name, version string) (*source, error) {
 				!slices.ContainsFunc(a.publishedFrom(s), func(b *binary) bool { return b.version == version })
 		})
 		if len(matching) > 0 {
-			return newestOf(matching), nil
+			return preferredOf(matching), nil
 		}
 	}
 	if known == nil {
@@ -126,6 +167,14 @@ func (a *Apt) find(name, version string) (*source, error) {
 	}
 	return nil, fmt.Errorf("%s %s is not in %s, the newest version is %s: to build an old version, give its .buildinfo",
 		name, version, a, newestOf(known).version)
+}
+
+// preferredOf is [newestOf] the sources in the least demoted releases.
+func preferredOf(some []*source) *source {
+	least := slices.MinFunc(some, func(x, y *source) int {
+		return cmp.Or(first(!x.kept, !y.kept), cmp.Compare(x.list.index.demotion, y.list.index.demotion))
+	})
+	return newestOf(slices.DeleteFunc(slices.Clone(some), func(s *source) bool { return s.list.index.demotion != least.list.index.demotion }))
 }
 
 func newestOf(some []*source) *source {
@@ -179,6 +228,13 @@ func (a *Apt) publishedFrom(s *source) []*binary {
 		}
 	}
 	return slices.SortedFunc(maps.Values(newest), func(a, b *binary) int { return strings.Compare(path.Base(a.path), path.Base(b.path)) })
+}
+
+// publishedAs returns those packages of a source that one kind of build makes.
+func (a *Apt) publishedAs(s *source, kind Packages) []*binary {
+	return slices.DeleteFunc(a.publishedFrom(s), func(p *binary) bool {
+		return kind != Together && (kind == Independent) != (p.architecture == packaging.Independent)
+	})
 }
 
 func (b *binary) published() Published {

@@ -10,7 +10,7 @@ import (
 	"github.com/reprosign/reprosign/attest/packaging"
 )
 
-// pool is all that can be installed for a build: the newest version of each package in an
+// pool is all that can be installed for a build: the version that apt prefers of each package in an
 // archive and in those that are used with it.
 type pool struct {
 	architecture string
@@ -18,6 +18,8 @@ type pool struct {
 	providers    map[string][]provider // by the name that they provide
 	relations    map[*binary]*relations
 	answers      map[relation][]*binary // of satisfying
+	held         []*binary              // newer versions in demoted releases
+	always       []string               // what every build asks for, in this order
 	base         *selection             // what is installed for every build
 }
 
@@ -36,15 +38,30 @@ type relations struct {
 
 // newPool takes the packages of several lists. Of equal versions the first one counts.
 func newPool(architecture string, lists []*list) (*pool, error) {
-	p := &pool{
-		architecture: architecture, packages: map[string]*binary{}, providers: map[string][]provider{},
-		relations: map[*binary]*relations{}, answers: map[relation][]*binary{},
-	}
+	packages := map[string]*binary{}
+	var demoted []*binary
 	for _, l := range lists {
 		for _, b := range l.binaries {
-			if old := p.packages[b.name]; old == nil || packaging.CompareVersions(old.version, b.version) < 0 {
-				p.packages[b.name] = b
+			if old := packages[b.name]; old == nil || b.isBefore(old) {
+				packages[b.name] = b
 			}
+		}
+		if l.index.demotion != automatic {
+			demoted = append(demoted, l.binaries...)
+		}
+	}
+	return poolOf(architecture, packages, demoted)
+}
+
+// poolOf makes a pool of one version of each package. It holds back those others that are newer.
+func poolOf(architecture string, packages map[string]*binary, others []*binary) (*pool, error) {
+	p := &pool{
+		architecture: architecture, packages: packages, providers: map[string][]provider{},
+		relations: map[*binary]*relations{}, answers: map[relation][]*binary{},
+	}
+	for _, b := range others {
+		if packaging.CompareVersions(b.version, packages[b.name].version) > 0 {
+			p.held = append(p.held, b)
 		}
 	}
 	for _, b := range p.packages {
@@ -67,6 +84,11 @@ func (p *pool) install(names ...string) error {
 		}
 	}
 	slices.Sort(names)
+	return p.installOnly(names)
+}
+
+func (p *pool) installOnly(names []string) error {
+	p.always = names
 	every := &binary{name: "every build", depends: strings.Join(names, ", ")}
 	base, err := (&selection{pool: p, chosen: map[string]*binary{}, fixed: map[*binary]bool{}, opposing: map[string][]opposition{}}).with(every)
 	if err != nil {
@@ -83,7 +105,10 @@ func (p *pool) forSource(source *binary) ([]*binary, error) {
 	s, err := p.base.with(source)
 	delete(p.relations, source)
 	if err != nil {
-		return nil, err
+		if p, err = p.upgraded(err); err != nil {
+			return nil, err
+		}
+		return p.forSource(source)
 	}
 	delete(s.chosen, source.name)
 	return slices.Collect(maps.Values(s.chosen)), nil

@@ -3,184 +3,116 @@ package archive
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
-	"strings"
-	"time"
 
 	"github.com/reprosign/reprosign/attest/buildenv"
-	"github.com/reprosign/reprosign/internal/fetch"
+	"github.com/reprosign/reprosign/attest/packaging"
+	"github.com/reprosign/reprosign/internal/words"
 )
 
 // planRebuild plans to repeat a build with the same packages. Those that the archives do not have
-// any more are taken from their snapshots. Options, if any, replace the recorded ones.
-func (a *Apt) planRebuild(ctx context.Context, info *BuildInfo, options string) (*Plan, error) {
+// any more are taken from their snapshots. s is the source if it is known, else nil.
+func (a *Apt) planRebuild(ctx context.Context, info *BuildInfo, s *source, options string) (*Plan, error) {
 	if info.Architecture != a.config.Architecture {
 		return nil, fmt.Errorf("it was built on %s, not on %s", info.Architecture, a.config.Architecture)
 	}
-	h := &history{apt: a, info: info, wanted: map[string]relation{}}
-	for _, r := range info.installed {
-		h.wanted[r.String()] = r
-	}
-	for _, x := range a.current {
-		if err := h.search(ctx, x); err != nil {
-			return nil, err
-		}
-	}
-	if err := h.searchSnapshots(ctx); err != nil {
+	h := newHistory(a, info, s)
+	if err := h.search(ctx); err != nil {
 		return nil, err
 	}
-	if err := h.missing(); err != nil {
+	if err := h.checkComplete(); err != nil {
 		return nil, err
 	}
-	e, err := a.environmentOf(h.installed)
+	e, err := a.environmentOf(append(h.installed, h.fakeroot()...))
 	if err != nil {
 		return nil, err
 	}
-	p, err := a.planIn(e, h.source, info.Packages, cmp.Or(options, info.options))
+	p, err := a.planIn(e, h.source, info.Packages, options)
 	if err != nil {
 		return nil, err
 	}
-	set := func(name, value string) {
+	for name, value := range map[string]string{"build_path": info.ownPath(), "build_profiles": info.profiles, "changelog_entry": info.entry} {
 		if value != "" {
 			p.Recipe.Parameters[name] = value
 		}
 	}
-	set("build_path", info.ownPath())
-	set("changelog_entry", info.entry)
-	p.Published = h.published
+	h.claimIn(p)
+	p.Why = "the environment that its .buildinfo records"
+	if n := len(slices.DeleteFunc(slices.Clone(e.List.Indexes), func(x buildenv.Index) bool { return x.Snapshot == "" })); n > 0 {
+		p.Why += ", from " + words.Count(n, "snapshot")
+	}
 	return p, p.Recipe.Check()
 }
 
-// history looks for what a build has used, in archives as they were at several times.
-type history struct {
-	apt  *Apt
-	info *BuildInfo
-
-	wanted    map[string]relation // packages that are still to be found
-	installed []*binary
-	source    *source
-	published []Published
-	searched  []*index
+// claimIn adds the published files to a plan. If a snapshot has them, the sources get its URL
+// too: that tells agents where to download them for a comparison.
+func (h *history) claimIn(p *Plan) {
+	for _, b := range h.published {
+		p.Published = append(p.Published, b.published())
+	}
+	slices.SortFunc(p.Published, func(a, b Published) int { return cmp.Compare(a.Name, b.Name) })
+	if h.published == nil || h.published[0].list.index.snapshot == "" {
+		return
+	}
+	for i := range p.Recipe.Sources {
+		f := &p.Recipe.Sources[i]
+		url := h.published[0].list.index.urls(h.source.directory + "/" + f.Name)[0]
+		if f.Name != buildenv.SourceName && !slices.Contains(f.URLs, url) {
+			f.URLs = append(f.URLs[:min(len(f.URLs), maxURLs-1)], url)
+		}
+	}
 }
 
-// search takes from an index what it has.
-func (h *history) search(ctx context.Context, x *index) error {
-	if slices.ContainsFunc(h.searched, func(other *index) bool { return other.release.SHA256 == x.release.SHA256 }) {
-		return nil // nothing had changed since
-	}
-	h.searched = append(h.searched, x)
-	for _, l := range x.lists {
-		if l.contents == ofSources && h.source != nil {
-			continue
-		}
-		if err := l.read(ctx, h.apt.cache); err != nil {
-			return err
-		}
-		for _, s := range l.sources {
-			if h.source == nil && s.name == h.info.Source && s.version == h.info.Version {
-				h.source = s
-			}
-		}
-		for _, b := range l.binaries {
-			if l.contents == ofPackages {
-				h.take(b)
-			}
-			if b.source == h.info.Source {
-				if err := h.claim(b); err != nil {
-					return err
-				}
-			}
-		}
+// checkComplete refuses a build that cannot be repeated, or whose files were published and
+// cannot be compared.
+func (h *history) checkComplete() error {
+	switch {
+	case h.source == nil:
+		return h.lacks("source " + h.info.Source + " " + h.info.Version)
+	case len(h.wanted) > 0:
+		return h.lacks(h.wantedNames())
+	case h.published == nil && h.replaced():
+		return fmt.Errorf("this version was replaced, and its published files are required for the comparison: %w", h.lacks(h.info.Files[0].Name))
 	}
 	return nil
 }
 
-// take notes an installed package.
-func (h *history) take(b *binary) {
-	for _, qualifier := range []string{"", b.architecture} {
-		key := relation{b.name, qualifier, "=", b.version}.String()
-		if _, ok := h.wanted[key]; ok {
-			delete(h.wanted, key)
-			h.installed = append(h.installed, b)
-		}
-	}
+// replaced reports whether the archives may once have had the build's files.
+func (h *history) replaced() bool {
+	a := h.apt
+	return h.source.kept || h.source.list.index.snapshot != "" ||
+		slices.ContainsFunc(a.sources[h.info.Source], func(s *source) bool { return packaging.CompareVersions(s.version, h.info.Version) > 0 }) ||
+		slices.ContainsFunc(a.built[h.info.Source], func(b *binary) bool { return h.comparePublished(b) > 0 })
 }
 
-// claim notes a file that the build has made, if it was published.
-func (h *history) claim(b *binary) error {
-	p := b.published()
-	for _, f := range h.info.Files {
-		if f.Name != p.Name || slices.ContainsFunc(h.published, func(other Published) bool { return other.Name == p.Name }) {
-			continue
-		}
-		if f.SHA256 != p.SHA256 {
-			return fmt.Errorf("%s has published a different %s: the .buildinfo describes a build that was not published", b.list.index, f.Name)
-		}
-		h.published = append(h.published, p)
-		slices.SortFunc(h.published, func(a, b Published) int { return strings.Compare(a.Name, b.Name) })
-	}
-	return nil
-}
+// fakerootPackages are installed on Debian's builders, but are no build dependencies, so that a
+// .buildinfo does not list them.
+var fakerootPackages = []string{"fakeroot", "libfakeroot"}
 
-// searchSnapshots reads the archives as they were when the package was built, and then at
-// times before and after it, until nothing is missing.
-func (h *history) searchSnapshots(ctx context.Context) error {
-	for _, at := range snapshotTimes(h.info.date, time.Now()) {
-		for _, archive := range h.apt.config.Archives {
-			if len(h.wanted) == 0 && h.source != nil {
-				return nil
-			}
-			if archive.Snapshots == "" {
-				continue
-			}
-			x, err := h.apt.readIndex(ctx, archive, at.UTC().Format(buildenv.SnapshotForm))
-			if errors.Is(err, fetch.ErrNotFound) {
-				continue // there was no archive then
-			}
-			if err != nil {
-				return err
-			}
-			if err := h.search(ctx, x); err != nil {
-				return err
-			}
-		}
+// fakeroot returns what lets the build act as root, in a version that works with the recorded
+// packages. Of the indexes that are uploaded anyway, it prefers the one most like the builder's.
+func (h *history) fakeroot() []*binary {
+	has := func(some []*binary, name string) bool {
+		return slices.ContainsFunc(some, func(b *binary) bool { return b.name == name })
 	}
-	return nil
-}
-
-// snapshotTimes returns when to look for what a build has used. It may have begun long before
-// it ended, and may have used packages that came to the archive only later.
-func snapshotTimes(built, now time.Time) []time.Time {
-	const day = 24 * time.Hour
-	times := []time.Time{built, built.Add(-day)}
-	for later := day; built.Add(later).Before(now); later *= 2 {
-		times = append(times, built.Add(later))
-	}
-	return times
-}
-
-// missing says what no archive has.
-func (h *history) missing() error {
-	if len(h.wanted) == 0 && h.source != nil {
+	if has(h.installed, fakerootPackages[0]) {
 		return nil
 	}
-	what := "source " + h.info.Source + " " + h.info.Version
-	if h.source != nil {
-		names := make([]string, 0, len(h.wanted))
-		for name := range h.wanted {
-			names = append(names, name)
-		}
-		slices.Sort(names)
-		what = strings.Join(names[:min(len(names), 5)], ", ")
-		if more := len(names) - 5; more > 0 {
-			what += fmt.Sprintf(" and %d other packages", more)
+	likeness := func(a, b *findings) int { return cmp.Or(first(a.used, b.used), b.recorded-a.recorded) }
+	for _, f := range slices.SortedStableFunc(slices.Values(h.read), likeness) {
+		more := slices.DeleteFunc(slices.Clone(f.fakeroot), func(b *binary) bool { return has(h.installed, b.name) })
+		p, err := newPool(h.info.Architecture, []*list{{index: &index{}, binaries: slices.Concat(h.installed, more)}})
+		if err == nil && has(more, fakerootPackages[0]) && !slices.ContainsFunc(more, p.lacksNeedsOf) {
+			return slices.DeleteFunc(more, func(b *binary) bool { return p.packages[b.name] != b })
 		}
 	}
-	remedy := "and neither has any snapshot"
-	if !slices.ContainsFunc(h.apt.current, func(x *index) bool { return x.archive.Snapshots != "" }) {
-		remedy = "and the policy names no snapshots: the admins can add a snapshots URL to the archive"
-	}
-	return fmt.Errorf("%s has no %s, %s", h.apt, what, remedy)
+	h.apt.config.warn("no archive has a fakeroot for the recorded packages of %s %s; the build fails if it requires root", h.info.Source, h.info.Version)
+	return nil
+}
+
+// lacksNeedsOf reports whether a package depends on one that the pool does not have.
+func (p *pool) lacksNeedsOf(b *binary) bool {
+	relations, err := p.relationsOf(b)
+	return err != nil || slices.ContainsFunc(relations.needs, func(some alternatives) bool { return p.satisfyingAny(some) == nil })
 }

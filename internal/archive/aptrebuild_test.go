@@ -80,7 +80,7 @@ func TestABuildIsRepeatedWithItsOwnPackages(t *testing.T) {
 		t.Fatal(err)
 	}
 	p := plans[0]
-	if diff := cmp.Diff([]string{"early 1", "gcc 4:14.1.0-1", "late 1", "make 4.4-1"}, versions(p.List)); diff != "" {
+	if diff := cmp.Diff([]string{"early 1", "fakeroot 1.37-1", "gcc 4:14.1.0-1", "late 1", "make 4.4-1"}, versions(p.List)); diff != "" {
 		t.Error(diff)
 	}
 	if diff := cmp.Diff(map[string]string{

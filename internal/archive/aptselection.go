@@ -134,6 +134,9 @@ func (s *selection) satisfy(some alternatives, fixed bool) error {
 		}
 	}
 	if reason == nil {
+		reason = s.pool.holdsBack(some)
+	}
+	if reason == nil {
 		reason = errNowhere
 		if b := s.pool.packages[some[0].name]; b != nil {
 			reason = fmt.Errorf("the newest version is %s", b.version)

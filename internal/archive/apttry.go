@@ -9,9 +9,36 @@ import (
 	"github.com/reprosign/reprosign/attest/buildenv"
 )
 
-// Next implements [Catalog]. It skips ways that would change nothing. A source that has left the
-// archives has no further try.
+// Next implements [Catalog]. The recorded environment comes before every guess, also if it was
+// unknown at the last try. While a service is unavailable, no try is the last one.
 func (a *Apt) Next(ctx context.Context, last Try) (*Plan, error) {
+	recorded := last.Build
+	switch recorded.Way = RecordedWithoutTests; last.Way {
+	case Recorded:
+		return nil, ErrLastTry
+	case RecordedWithoutTests:
+		recorded.Way = Recorded
+	default:
+	}
+	plans, unrecorded := a.planPublished(ctx, last.Name, last.Version, recorded)
+	if unrecorded == nil {
+		return &plans[0], nil
+	}
+	if ctx.Err() != nil {
+		return nil, context.Cause(ctx)
+	}
+	p, err := a.nextGuess(ctx, last)
+	if errors.Is(err, ErrLastTry) && errors.Is(unrecorded, ErrUnavailable) {
+		return nil, fmt.Errorf("its recorded environment is still to be tried: %w", unrecorded)
+	}
+	return p, err
+}
+
+// nextGuess skips ways that would change nothing. A source that has left the archives has none.
+func (a *Apt) nextGuess(ctx context.Context, last Try) (*Plan, error) {
+	if last.Way == RecordedWithoutTests {
+		return nil, ErrLastTry
+	}
 	s, err := a.find(last.Name, last.Version)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrLastTry, err)

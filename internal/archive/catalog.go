@@ -69,6 +69,9 @@ type Catalog interface {
 	// Builds returns the builds that make the published packages of a source. If the format
 	// builds them separately and only is not empty, it leaves out the others.
 	Builds(s Available, only Packages) []Packages
+	// Resolve checks what the package URL of a target says besides name and version, such as the
+	// vendor, and returns the target to plan. Its errors are usage errors.
+	Resolve(t Target) (Target, error)
 	// Plan returns the builds of a target, at least one.
 	Plan(ctx context.Context, t Target) ([]Plan, error)
 	// Next plans the try after one that did not give the published packages. It returns

@@ -27,6 +27,8 @@ type Plan struct {
 	// have none in the archives.
 	Published []Published
 	Try       Try // zero unless other ways to build may follow
+	// Why says which packages are installed and why, if there was a choice: "the newest packages, because …".
+	Why string
 
 	client  fetch.Client
 	private bool   // the files in Published were built on this machine
@@ -117,12 +119,18 @@ type Build struct {
 	Way      Way
 }
 
-// Way is a guess at how published packages were built, where an archive does not say it.
+// Way is how published packages are built: as recorded, or by a guess.
 type Way string
 
 // The ways, in the order in which they are tried. Files of import hold these words.
 const (
-	// Usual skips the tests, which can take many times as long as the build.
+	// RecordedWithoutTests installs what the .buildinfo lists. It skips the tests, which can take
+	// many times as long as the build.
+	RecordedWithoutTests Way = "in its recorded environment"
+	// Recorded also has the recorded options. No try follows.
+	Recorded Way = "exactly as recorded"
+	// Usual installs the newest packages, and skips the tests. A [Target] with it gets a recorded
+	// way if there is one.
 	Usual Way = ""
 	// WithoutUpdates also leaves out the source's own archive, if that is used with others. Some
 	// security updates were built with the release alone.

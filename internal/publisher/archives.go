@@ -70,6 +70,10 @@ func (c *Client) submitPublished(ctx context.Context, s Source, t archive.Target
 		return Batch{}, err
 	}
 	var releases []Submitted
+	if t, err = catalog.Resolve(t); err != nil {
+		catalog.Close()
+		return Batch{}, err
+	}
 	plans, err := catalog.Plan(ctx, t)
 	if err == nil {
 		releases, err = c.submitPlans(ctx, template, plans)
@@ -106,6 +110,9 @@ func (c *Client) RequestsFor(ctx context.Context, template attest.Request, plans
 		statement, err := p.Request(template)
 		if err != nil {
 			return nil, err
+		}
+		if p.Why != "" {
+			c.Progress.Hintf("%v: uses %s", &p, p.Why)
 		}
 		r := Request{Statement: statement, Files: uploadsOf(p.Files), Try: p.Try}
 		if len(p.Published) > 0 {

@@ -11,6 +11,7 @@ package archivetest
 
 import (
 	"bytes"
+	"cmp"
 	"compress/gzip"
 	"crypto/ed25519"
 	"fmt"
@@ -42,6 +43,8 @@ type Archive struct {
 	// ValidUntil and ByHash are written into the next indexes.
 	ValidUntil time.Time
 	ByHash     bool
+	// Suite is that of the next indexes, by default the release. Fields are further lines for them.
+	Suite, Fields string
 	// Ending is that of packed lists, and Pack packs them. The default is gzip.
 	Ending string
 	Pack   func(tb testing.TB, list []byte) []byte
@@ -116,7 +119,7 @@ func (a *Archive) Publish(tb testing.TB, date time.Time) {
 	const form = "Mon, 02 Jan 2006 15:04:05 UTC"
 	dir := filepath.Join(a.Dir, "dists", a.Policy.Release)
 	var release strings.Builder
-	fmt.Fprintf(&release, "Suite: %s\nCodename: %[1]s\nDate: %s\n", a.Policy.Release, date.UTC().Format(form))
+	fmt.Fprintf(&release, "Suite: %s\nCodename: %s\nDate: %s\n%s", cmp.Or(a.Suite, a.Policy.Release), a.Policy.Release, date.UTC().Format(form), a.Fields)
 	if !a.ValidUntil.IsZero() {
 		fmt.Fprintf(&release, "Valid-Until: %s\n", a.ValidUntil.UTC().Format(form))
 	}
@@ -160,6 +163,14 @@ func (a *Archive) Snapshot(tb testing.TB, at time.Time) {
 	check(tb, os.CopyFS(filepath.Join(dir, "dists"), os.DirFS(filepath.Join(a.Dir, "dists"))))
 	check(tb, os.Symlink("../../pool", filepath.Join(dir, "pool")))
 	a.Policy.Snapshots = a.Policy.URLs[0] + "/snapshots"
+}
+
+// Record puts a .buildinfo into the archive's pool of them, under a path such as
+// h/hello/hello_2.10-3_amd64.buildinfo, and adds the pool to the policy.
+func (a *Archive) Record(tb testing.TB, file string, buildinfo []byte) {
+	tb.Helper()
+	a.write(tb, filepath.Join(a.Dir, "buildinfo-pool", file), buildinfo)
+	a.Policy.Buildinfo = a.Policy.URLs[0] + "/buildinfo-pool"
 }
 
 // Clear takes all packages and sources out of the next indexes.
