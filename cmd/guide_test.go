@@ -100,7 +100,9 @@ mount --bind %[1]s/home /home
 %[3]s
 cd
 `, m.guide.dir, m.name, m.mounts)
-	c := exec.Command("unshare", "-m", "sh", "-ec", mounts+script)
+	// No test may contact Debian's services. A later flag in the script can still name others.
+	connected := strings.ReplaceAll(script, "reprosign init", "reprosign init --snapshots none")
+	c := exec.Command("unshare", "-m", "sh", "-ec", mounts+connected)
 	host := os.Environ() // it may name a proxy
 	if m.namespace != "" {
 		// Without the keys of Debian's archives, which nobody here could reach, builds use what is installed.

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -25,6 +26,9 @@ With --repository the installation also signs the index of an apt or pacman repo
 of your repository's tool. The first rule is report, which accepts a repository as it is. --import-key uses the key that
 your users trust already: for apt it signs the index, for pacman index and packages, and without a repository the files.
 
+On Debian the policy names Debian's archives, and its services snapshot.debian.org and buildinfos.debian.net. With them,
+published packages are rebuilt in their recorded environments. --snapshots none declines both.
+
 With one operator there is no quorum, so the policy is marked as insecure. The command says what else is weak, and how
 other operators join.
 
@@ -39,6 +43,9 @@ Run it again after an interruption: it continues. If nothing is missing, it chan
 				in, outcome, err := a.installer(hsm).Init(ctx, o)
 				if err != nil {
 					return nil, err
+				}
+				if urls := in.Services.URLs(); len(urls) > 0 && len(outcome.Missing) > 0 {
+					a.hint("to rebuild published Debian packages, publishers and agents download from %s; reprosign policy edit --snapshots none ends that", strings.Join(urls, " and "))
 				}
 				if o.DryRun {
 					a.printPlan(in.Place, outcome)
@@ -61,9 +68,16 @@ Run it again after an interruption: it continues. If nothing is missing, it chan
 	flags.StringVar(&o.Answers.Rule, "rule", "", ruleHelp)
 	flags.StringVar(&o.Answers.PublishedAs, "published-as", "", publishedAsHelp+" (default for pacman the suite's name)")
 	flags.BoolVar(&o.Answers.Shared, "shared", false, "let one key sign both files and index; for pacman, --import-key includes this")
+	serviceFlags(cmd, &o.Answers.Services, " (default debian)")
 	importFlags(cmd, &o.Import)
 	flags.StringVar(&o.Dir, "dir", "", "directory for everything (default /etc/reprosign and systemd services for root, otherwise ./reprosign)")
 	flags.BoolVar(&o.DryRun, "dry-run", false, "show what would be created, and create nothing")
 	outputFlag(cmd, &output, "text", "json")
 	return cmd
+}
+
+// serviceFlags defines the flags that name services for Debian's archives.
+func serviceFlags(cmd *cobra.Command, s *setup.DebianServices, usual string) {
+	cmd.Flags().StringVar(&s.Snapshots, "snapshots", "", "snapshots of Debian's archives: debian, none, or a URL with the directories debian and debian-security"+usual)
+	cmd.Flags().StringVar(&s.Buildinfo, "buildinfo", "", "pool of Debian's .buildinfo files: debian, none or a URL (default as --snapshots, unless that is a URL)")
 }

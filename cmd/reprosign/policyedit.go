@@ -22,10 +22,11 @@ type editFlags struct {
 	since     string // as it was typed
 	rotation  setup.Rotation
 	git       gitFlags
+	services  setup.DebianServices
 }
 
 func (e editFlags) isZero() bool {
-	return !e.renew && e.operators.IsZero() && e.theft.Keys == nil && e.rotation.IsZero() && e.git.IsZero()
+	return !e.renew && e.operators.IsZero() && e.theft.Keys == nil && e.rotation.IsZero() && e.git.IsZero() && e.services.IsZero()
 }
 
 // parseSince completes the theft.
@@ -57,7 +58,10 @@ witness who still has that key is removed, unless --replace-key gives a new one.
 
 --tag-key adds keys that may sign the Git tags of a source. A key with the same fingerprint is replaced in the whole policy,
 so give a renewed or revoked key again, without SOURCE. Only the narrowest rule for a source counts: a key for hello takes
-hello away from the keys for *.`
+hello away from the keys for *.
+
+--snapshots debian adds snapshot.debian.org and buildinfos.debian.net to Debian's archives, with the earlier archive keys
+that this machine has. Published packages are then rebuilt in their recorded environments.`
 
 // sinceAdvice says how to choose the entry from which a key counts as stolen.
 const sinceAdvice = "take the last release from before the theft can have happened, and add 1 to its log entry: " +
@@ -77,6 +81,7 @@ func (a *app) policyEditCommand() *cobra.Command {
   reprosign policy edit --stolen gamma --since 1200 --replace-key request.txt --key alice.pem
   reprosign policy edit --add-certificate stable-2.asc --beside stable.asc --key alice.pem
   reprosign policy edit --suite releases --tag-key hello=maintainer.asc --key alice.pem
+  reprosign policy edit --snapshots debian --key alice.pem
   reprosign policy edit --remove-rebuilder gamma --policy policy.json --key alice.pem
   reprosign policy edit`,
 		Args: cobra.MaximumNArgs(1),
@@ -133,6 +138,7 @@ func (e *editFlags) define(cmd *cobra.Command) {
 	f.StringArrayVar(&e.git.RemoveTagKeys, "remove-tag-key", nil, "[SOURCE=]FINGERPRINT of a key that is to sign no more tags"+several)
 	f.StringArrayVar(&e.git.RemoveTagRules, "remove-tag-rule", nil, "source or pattern whose tag keys are all removed"+several)
 	f.StringArrayVar(&e.git.RemoveImages, "remove-image", nil, "container image that is no longer allowed"+several)
+	serviceFlags(cmd, &e.services, "")
 	cmd.MarkFlagsRequiredTogether("add-certificate", "beside")
 }
 
@@ -149,7 +155,7 @@ func (a *app) changeOf(ctx context.Context, e editFlags, next policyedit.Proposa
 		a.print("A stolen key still counts for all entries of the log before entry %d, also for those that are not written yet.", e.theft.Since)
 	}
 	known, err := next.Known()
-	return policyedit.All(e.theft.Change(e.operators, known), e.rotation.Apply, e.git.Apply), err
+	return policyedit.All(e.theft.Change(e.operators, known), e.rotation.Apply, e.git.Apply, e.services.Apply), err
 }
 
 // editor returns the person's text editor.

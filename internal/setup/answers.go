@@ -2,6 +2,7 @@ package setup
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"net"
@@ -33,6 +34,8 @@ type Answers struct {
 	PublishedAs string `toml:"published_as,omitempty"` // name of the index that clients know
 	Imported    bool   `toml:"imported,omitempty"`     // a key that users trust already is used
 	Shared      bool   `toml:"shared,omitempty"`       // one key signs files and index
+
+	Services DebianServices `toml:"debian,omitempty"`
 
 	Ports Ports `toml:"ports"`
 }
@@ -67,7 +70,7 @@ func (a Answers) Check() error {
 	if a.HSM != SoftwareHSM && !strings.HasPrefix(a.HSM, "https://") {
 		return fmt.Errorf("HSM %q is neither the https URL of a NetHSM nor the word %s", a.HSM, SoftwareHSM)
 	}
-	return a.checkRepository()
+	return cmp.Or(a.Services.check(), a.checkRepository())
 }
 
 // Operator returns the name of the organisation in the policy: example for log.example.org.

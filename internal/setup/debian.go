@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
@@ -77,13 +76,9 @@ func archiveKeys(keyrings, archive string) ([]string, error) {
 			return nil, err
 		}
 		for _, file := range files { // the same keys in several forms
-			data, err := os.ReadFile(file)
+			found, err := fingerprintsIn(file)
 			if err != nil {
 				return nil, err
-			}
-			found, err := openpgp.Fingerprints(data)
-			if err != nil {
-				return nil, fmt.Errorf("%s: %w", file, err)
 			}
 			keys = append(keys, found...)
 		}

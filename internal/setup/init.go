@@ -21,10 +21,13 @@ func (i Installer) Init(ctx context.Context, o InitOptions) (in Installation, ou
 	if in.Place, err = placeOf(o.Dir); err != nil {
 		return in, out, err
 	}
-	if in.Answers, err = i.answers(ctx, in.Place, &o); err != nil {
+	if in.Tools, err = findTools(); err != nil {
 		return in, out, err
 	}
-	if in.Tools, err = findTools(); err != nil {
+	if in.Answers, err = i.answers(ctx, in.Place, &o, in.Archives != nil); err != nil {
+		return in, out, err
+	}
+	if _, err := in.Services.addTo(in.Archives, keyrings); err != nil {
 		return in, out, err
 	}
 	out.Plan = in.Plan()

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/reprosign/reprosign/internal/failure"
@@ -17,8 +18,9 @@ import (
 const answerNone = "none"
 
 // answers returns what was decided about an installation: earlier, by flags, or now at the
-// terminal. The person may also name a key to import, which is then set in o.
-func (i Installer) answers(ctx context.Context, place Place, o *InitOptions) (Answers, error) {
+// terminal. The person may also name a key to import, which is then set in o. debian says that
+// the policy gets Debian's archives.
+func (i Installer) answers(ctx context.Context, place Place, o *InitOptions, debian bool) (Answers, error) {
 	a := o.Answers
 	a.Imported = o.Import.File != ""
 	earlier, err := readAnswers(place)
@@ -37,6 +39,16 @@ func (i Installer) answers(ctx context.Context, place Place, o *InitOptions) (An
 		if err := i.askRepository(ctx, &a, &o.Import.File); err != nil {
 			return a, err
 		}
+		if debian && a.Services.IsZero() {
+			if err := i.askServices(ctx, &a.Services); err != nil {
+				return a, err
+			}
+		}
+	}
+	if debian {
+		a.Services = a.Services.orDebian()
+	} else if len(a.Services.URLs()) > 0 {
+		return a, failure.Usagef("--snapshots and --buildinfo are for Debian's archives, which require a Debian system with debian-archive-keyring")
 	}
 	if a.Repository == answerNone {
 		a.Repository = ""
@@ -58,6 +70,10 @@ func (i Installer) answers(ctx context.Context, place Place, o *InitOptions) (An
 func (a Answers) checkFlags(given Answers) error {
 	if given.Address != "" && given.Address != a.Address {
 		return failure.Advise(failure.Usagef("--address is %q, but this installation has %q", given.Address, a.Address), "reprosign address changes it")
+	}
+	if !given.Services.IsZero() && !slices.Equal(given.Services.orDebian().URLs(), a.Services.URLs()) {
+		return failure.Advise(failure.Usagef("--snapshots or --buildinfo differs from what this installation was created with"),
+			"give the flags to reprosign policy edit")
 	}
 	for _, f := range []struct{ flag, stored, given string }{
 		{"name", a.Name, given.Name},
@@ -155,6 +171,17 @@ func (i Installer) askRepository(ctx context.Context, a *Answers, keyFile *strin
 		return err
 	}
 	return ask(keyFile, "File with the secret key that your users trust already, from gpg --export-secret-keys", answerNone)
+}
+
+// askServices proposes Debian's services.
+func (i Installer) askServices(ctx context.Context, s *DebianServices) error {
+	err := i.ask(ctx, &s.Snapshots, "Snapshots of Debian's archives, to rebuild published packages as they were built: a URL or "+answerNone, debianSnapshots)
+	if err != nil || s.Snapshots == answerNone {
+		return err
+	}
+	err = i.ask(ctx, &s.Buildinfo, "Service for the .buildinfo files of these packages: a URL or "+answerNone, debianBuildinfo)
+	s.Buildinfo = cmp.Or(s.Buildinfo, answerDebian)
+	return err
 }
 
 // RepositoryChoices lists the answers about the repository for people: "apt, pacman or none".
