@@ -17,6 +17,12 @@ LONG      = $(GO) test -tags long -vet=off -shuffle=on -timeout 70m
 # Many tests wait for a server or a deadline, so more of them run at once than there are cores.
 # Under the race detector the cores are busy without that.
 OVERLAP   = -p $$(($$(nproc) + 1)) -parallel 4
+# The race detector requires cgo. The programs that tests build do not.
+RACING    = -race -exec 'env CGO_ENABLED=0'
+
+# Every target compiles as make dist does. So they test what is shipped, and share the build cache.
+export CGO_ENABLED := 0
+export GOFLAGS     := $(shell $(GO) env GOFLAGS 2>/dev/null) -trimpath
 
 .PHONY: help
 help: ## Show this list
@@ -30,7 +36,7 @@ demo: build ## Run the whole signing cycle on this machine: make demo ARGS="…"
 .PHONY: build
 build: ## Build all programs into bin/
 	@.ci/setup build
-	$(GO) build -trimpath -ldflags "-X github.com/reprosign/reprosign/internal/program.version=$$(.ci/version)" -o bin/ ./cmd/...
+	$(GO) build -ldflags "-X github.com/reprosign/reprosign/internal/program.version=$$(.ci/version)" -o bin/ ./cmd/...
 
 .PHONY: dist
 dist: ## Build packages, a tarball and a container image into dist/, for amd64 and arm64
@@ -56,7 +62,7 @@ check: ## Check formatting, lint, and look for dead code and changed exported na
 test: ## Run the tests, in random order; RACE=1 adds the race detector
 	@.ci/setup test
 	@# make check runs vet. Fewer garbage collections save time in the linker.
-	GOGC=400 $(GO) test $(if $(RACE),-race,$(OVERLAP)) -vet=off -shuffle=on -timeout 10m ./...
+	GOGC=400 $(if $(RACE),CGO_ENABLED=1) $(GO) test $(if $(RACE),$(RACING),$(OVERLAP)) -vet=off -shuffle=on -timeout 10m ./...
 
 .PHONY: test-long
 test-long: ## Run the long tests (build tag long), and every fuzz target for FUZZTIME
