@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	gocrypto "github.com/ProtonMail/go-crypto/openpgp"
 	pgp "github.com/ProtonMail/go-crypto/openpgp/packet"
 )
 
@@ -47,9 +48,9 @@ func ReadCertifiers(data []byte, now time.Time) ([]Certifier, error) {
 	}
 	var list []Certifier
 	for _, certificate := range certificates {
-		entities, err := readKeyring(certificate)
+		entities, err := gocrypto.ReadKeyRing(bytes.NewReader(certificate))
 		if err != nil {
-			return nil, err
+			return nil, fmt.Errorf("reading keyring: %w", malformed("%w", err))
 		}
 		for _, e := range entities {
 			c := Certifier{Fingerprint: fingerprintOf(e.PrimaryKey), key: e.PrimaryKey}

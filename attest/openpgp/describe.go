@@ -1,9 +1,6 @@
 package openpgp
 
-import (
-	"maps"
-	"slices"
-)
+import "slices"
 
 // UserIDs returns the user ids of certificates, binary or armored, sorted within each
 // certificate. They are text that the holders chose, and may contain any byte.
@@ -13,8 +10,18 @@ func UserIDs(data []byte) ([]string, error) {
 		return nil, err
 	}
 	var ids []string
-	for _, e := range all {
-		ids = append(ids, slices.Sorted(maps.Keys(e.Identities))...)
+	for _, w := range all {
+		primary, err := keyOf(w.primary)
+		if err != nil {
+			continue
+		}
+		first := len(ids)
+		for _, id := range w.userIDs {
+			if _, err := newestOnUserID(id, primary); err == nil {
+				ids = append(ids, string(id.body))
+			}
+		}
+		slices.Sort(ids[first:])
 	}
 	return ids, nil
 }

@@ -75,6 +75,10 @@
 // [ParsePersonalKey] reads the certificate of a person, with more algorithms and subkeys than
 // reprosign itself uses. [PersonalKey.Verify] verifies what that person signed, such as a Git tag.
 //
+// # Keys of archives
+//
+// [ReadKeyring] reads the keyring of a distribution. A [Keyring] verifies its indexes and packages.
+//
 // # No input or output
 //
 // The package does not read the clock and uses neither network nor files. It uses go-crypto

@@ -34,6 +34,7 @@ func gpgHome(t *testing.T) string {
 	}
 	// Without it the agent takes seconds to find out how long to hash passphrases.
 	write(t, filepath.Join(home, "gpg-agent.conf"), []byte("s2k-count 65536\n"))
+	write(t, filepath.Join(home, "gpg.conf"), []byte("disable-dirmngr\n"))
 	t.Cleanup(func() {
 		kill := exec.Command("gpgconf", "--kill", "all") // t.Context is over by now
 		kill.Env = append(os.Environ(), "GNUPGHOME="+home)

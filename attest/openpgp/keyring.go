@@ -2,107 +2,150 @@ package openpgp
 
 import (
 	"bytes"
-	"encoding/hex"
+	"cmp"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
 	"slices"
 	"strings"
-	"time"
 
 	gocrypto "github.com/ProtonMail/go-crypto/openpgp"
 	pgp "github.com/ProtonMail/go-crypto/openpgp/packet"
 )
 
-// MaxKeyring is the size limit of a keyring in bytes. That of Arch Linux, without the
-// signatures of other people, has 200 KB.
+// MaxKeyring is the size limit of a keyring in bytes. That of Arch Linux has 1.7 MB, and
+// 0.3 MB as [Keyring.Write] writes it.
 const MaxKeyring = 4 << 20
 
 // ErrNotVouched is wrapped by errors about a signature that no permitted key made.
 var ErrNotVouched = errors.New("no permitted key has signed this")
 
-// Keyring holds certificates of others, in any form that go-crypto reads, such as those of
+// Keyring holds certificates of others, with any algorithm that go-crypto reads, such as those of
 // a distribution's archive. What reprosign itself signs is verified with [Verify].
-type Keyring struct{ permitted permittedKeys }
-
-// permittedKeys holds whole certificates, but lets go-crypto verify only with the keys that
-// the fingerprints permit.
-type permittedKeys struct {
-	gocrypto.EntityList
-
-	fingerprints []string
-}
-
-func (p permittedKeys) names(key *pgp.PublicKey) bool {
-	return slices.Contains(p.fingerprints, fingerprintOf(key))
-}
-
-// KeysByIdUsage implements [gocrypto.KeyRing].
-func (p permittedKeys) KeysByIdUsage(id uint64, usage byte) []gocrypto.Key { //nolint:staticcheck // go-crypto chose the name
-	return slices.DeleteFunc(p.EntityList.KeysByIdUsage(id, usage), func(k gocrypto.Key) bool {
-		return !p.names(k.Entity.PrimaryKey) && !p.names(k.PublicKey)
-	})
+//
+// A signature counts if its key was valid at the time that it states: the policy says which keys
+// may sign, not the clock. As for gpg, the newest self-signatures give the expiry and the use of
+// a key, also for earlier signatures. A revocation invalidates earlier signatures too, unless its
+// reason is [Superseded] or [Retired].
+type Keyring struct {
+	permitted []keyringKey
+	// others says, by key id, why each other key of the file does not count.
+	others  map[uint64]error
+	minimal []byte
 }
 
 // ReadKeyring reads certificates, binary or armored, and keeps those in which a key has one of
 // the fingerprints. It fails if none has. The fingerprint of a primary key permits all signing
 // keys of its certificate, that of a subkey only this subkey.
+//
+// A broken certificate or subkey does not affect the others. The error about a signature by
+// its key gives the cause.
 func ReadKeyring(data []byte, fingerprints []string) (Keyring, error) {
 	all, err := readKeyring(data)
 	if err != nil {
 		return Keyring{}, err
 	}
-	p := permittedKeys{fingerprints: fingerprints}
-	for _, e := range all {
-		if p.names(e.PrimaryKey) || slices.ContainsFunc(e.Subkeys, func(s gocrypto.Subkey) bool { return p.names(s.PublicKey) }) {
-			p.EntityList = append(p.EntityList, e)
+	k := Keyring{others: map[uint64]error{}}
+	var broken []error
+	for _, w := range all {
+		broken = append(broken, k.add(w, fingerprints))
+	}
+	if k.minimal != nil {
+		return k, nil
+	}
+	const most = 8
+	list := strings.Join(fingerprints[:min(most, len(fingerprints))], ", ")
+	if len(fingerprints) > most {
+		list += fmt.Sprintf(" and %d more", len(fingerprints)-most)
+	}
+	return Keyring{}, fmt.Errorf("reading keyring: %w: %w", ErrNotVouched, cmp.Or(errors.Join(broken...), errors.New("it contains none of "+list)))
+}
+
+// add takes the permitted keys of a certificate. It returns why one of the fingerprints that
+// the certificate has is left out.
+func (k *Keyring) add(w whole, fingerprints []string) error {
+	primary, unreadable := keyOf(w.primary)
+	primaryName, _ := nameOf(w.primary)
+	all := slices.Contains(fingerprints, primaryName)
+	var broken []error
+	var subkeys []part // only the permitted ones cost time
+	for _, p := range append([]part{w.primary}, w.subkeys...) {
+		name, id := nameOf(p)
+		named := slices.Contains(fingerprints, name)
+		if _, err := keyOf(p); err != nil || unreadable != nil {
+			k.others[id] = fmt.Errorf("key %s cannot be read: %w", name, cmp.Or(err, unreadable))
+			if named {
+				broken = append(broken, k.others[id])
+			}
+			continue
+		}
+		k.others[id] = fmt.Errorf("key %s is not among the permitted keys", name)
+		if p.tag == tagPublicSubkey && (all || named) {
+			subkeys = append(subkeys, p)
 		}
 	}
-	if len(p.EntityList) == 0 {
-		return Keyring{}, fmt.Errorf("reading keyring: %w: it contains none of %s", ErrNotVouched, strings.Join(fingerprints, ", "))
+	if unreadable != nil || !all && subkeys == nil {
+		return errors.Join(broken...)
 	}
-	return Keyring{p}, nil
+	keys := w.keys(primary, subkeys)
+	head := keys[0].packets
+	if !all {
+		keys = keys[1:]
+	}
+	k.permitted = append(k.permitted, keys...)
+	var packets []byte
+	for _, key := range keys {
+		name := fingerprintOf(key.key)
+		switch named := slices.Contains(fingerprints, name); {
+		case !named && key.refused != nil: // such as a subkey for encryption
+		case head == nil || key.packets == nil:
+			broken = append(broken, fmt.Errorf("key %s %w", name, key.refused))
+		case key.key == primary:
+			packets = head
+		case packets == nil:
+			packets = slices.Concat(head, key.packets)
+		default:
+			packets = append(packets, key.packets...)
+		}
+	}
+	k.minimal = append(k.minimal, packets...)
+	return errors.Join(broken...)
+}
+
+// nameOf returns the fingerprint and the id of a key. One that cannot be read is taken for version 4.
+func nameOf(p part) (name string, id uint64) {
+	if key, err := keyOf(p); err == nil {
+		return fingerprintOf(key), key.KeyId
+	}
+	f := fingerprintOfBody(p.body)
+	return f.String(), binary.BigEndian.Uint64(f.keyID())
 }
 
 // Fingerprints returns the fingerprints of the primary keys of certificates, binary or armored,
-// as a policy names them.
+// as a policy names them. It verifies nothing, and fails if it can read none of the keys.
 func Fingerprints(data []byte) ([]string, error) {
 	all, err := readKeyring(data)
 	if err != nil {
 		return nil, err
 	}
+	if !slices.ContainsFunc(all, func(w whole) bool { _, err = keyOf(w.primary); return err == nil }) && err != nil {
+		return nil, fmt.Errorf("reading keyring: %w", malformed("%w", err))
+	}
 	fingerprints := make([]string, len(all))
-	for i, e := range all {
-		fingerprints[i] = fingerprintOf(e.PrimaryKey)
+	for i, w := range all {
+		fingerprints[i], _ = nameOf(w.primary)
 	}
 	return fingerprints, nil
 }
 
-func readKeyring(data []byte) (gocrypto.EntityList, error) {
-	if len(data) > MaxKeyring {
-		return nil, fmt.Errorf("reading keyring: %w", malformed("%d bytes, at most %d allowed", len(data), MaxKeyring))
-	}
-	read := gocrypto.ReadKeyRing
-	if bytes.HasPrefix(bytes.TrimSpace(data), []byte("-----BEGIN")) {
-		read = gocrypto.ReadArmoredKeyRing
-	}
-	all, err := read(bytes.NewReader(data))
-	if err != nil {
-		return nil, fmt.Errorf("reading keyring: %w", malformed("%w", err))
-	}
-	return all, nil
-}
+func fingerprintOf(key *pgp.PublicKey) string { return fmt.Sprintf("%X", key.Fingerprint) }
 
-func fingerprintOf(key *pgp.PublicKey) string {
-	return strings.ToUpper(hex.EncodeToString(key.Fingerprint))
-}
-
-// Write writes the certificates in binary form, without signatures of other people.
+// Write writes the certificates in binary form, with only what verifies signatures of the
+// permitted keys. The same keyring always gives the same bytes.
 func (k Keyring) Write(w io.Writer) error {
-	for _, e := range k.permitted.EntityList {
-		if err := e.Serialize(w); err != nil {
-			return fmt.Errorf("writing keyring: %w", err)
-		}
+	if _, err := w.Write(k.minimal); err != nil {
+		return fmt.Errorf("writing keyring: %w", err)
 	}
 	return nil
 }
@@ -161,35 +204,71 @@ func (k Keyring) VerifyFile(signatures []byte, open func() (io.Reader, error)) e
 	return nil
 }
 
+// CheckSigner is [Keyring.VerifyFile] without the file. It proves nothing, since a signature can
+// name any key. It tells early which signatures cannot count, and why.
+func (k Keyring) CheckSigner(signatures []byte) error {
+	if err := k.anySignature(signatures, pgp.SigTypeBinary, func(*pgp.Signature, *pgp.PublicKey) (bool, error) { return true, nil }); err != nil {
+		return fmt.Errorf("checking OpenPGP signature: %w", err)
+	}
+	return nil
+}
+
 func (k Keyring) verify(signatures []byte, kind pgp.SignatureType, open func() (io.Reader, error)) error {
-	errs := []error{ErrNotVouched}
+	return k.anySignature(signatures, kind, func(s *pgp.Signature, key *pgp.PublicKey) (bool, error) {
+		digest, err := s.PrepareVerify()
+		if err != nil {
+			return false, fmt.Errorf("%w: %w", ErrNotVouched, err)
+		}
+		input := digest
+		if kind == pgp.SigTypeText {
+			input = gocrypto.NewCanonicalTextHash(digest)
+		}
+		signed, err := open()
+		if err != nil {
+			return false, err
+		}
+		if _, err := io.Copy(input, signed); err != nil {
+			return false, err
+		}
+		return key.VerifySignature(digest, s) == nil, nil
+	})
+}
+
+// anySignature returns nil if valid accepts one of the signatures whose key was permitted and
+// valid. Otherwise the error says what is wrong with each.
+func (k Keyring) anySignature(signatures []byte, kind pgp.SignatureType, valid func(*pgp.Signature, *pgp.PublicKey) (bool, error)) error {
+	var reasons []string
 	packets := pgp.NewReader(bytes.NewReader(signatures))
 	for {
 		p, err := packets.Next()
 		if errors.Is(err, io.EOF) {
-			return errors.Join(errs...)
+			const most = 8 // Debian's archives have three signatures
+			return fmt.Errorf("%w: %s", ErrNotVouched, cmp.Or(strings.Join(reasons[:min(most, len(reasons))], "; "), "there is no signature of a supported kind"))
 		}
 		if err != nil {
 			return malformed("%w", err)
 		}
 		s, ok := p.(*pgp.Signature)
-		if !ok || s.SigType != kind || s.IssuerKeyId == nil || len(k.permitted.KeysByIdUsage(*s.IssuerKeyId, pgp.KeyFlagSign)) == 0 {
+		if !ok || s.SigType != kind || s.IssuerKeyId == nil {
 			continue
 		}
-		var one bytes.Buffer
-		if err := s.Serialize(&one); err != nil {
-			return malformed("%w", err)
+		why := cmp.Or(k.others[*s.IssuerKeyId], fmt.Errorf("key %s is not in the keyring", (&PersonalSignature{s}).Issuer()))
+		for _, key := range k.permitted {
+			if key.key.KeyId != *s.IssuerKeyId {
+				continue
+			}
+			why = key.checkAt(s.CreationTime)
+			if why == nil && hasCriticalNotation(s) {
+				why = errors.New("signed with a critical notation")
+			}
+			if why == nil {
+				if ok, err := valid(s, key.key); ok || err != nil {
+					return err
+				}
+				why = errors.New("has not signed these bytes: the signature is invalid")
+			}
+			why = fmt.Errorf("key %s %w", fingerprintOf(key.key), why)
 		}
-		signed, err := open()
-		if err != nil {
-			return err
-		}
-		// Old versions of an archive are signed by keys that have expired since. The policy
-		// says which keys may sign, not the clock.
-		then := &pgp.Config{Time: func() time.Time { return s.CreationTime }}
-		if _, err = gocrypto.CheckDetachedSignature(k.permitted, signed, &one, then); err == nil {
-			return nil
-		}
-		errs = append(errs, err)
+		reasons = append(reasons, why.Error())
 	}
 }

@@ -103,13 +103,16 @@ func ParsePersonalKey(data []byte) (*PersonalKey, error) {
 
 // expiryOf returns when a key or its self-signature expires, or zero for never.
 func expiryOf(key *pgp.PublicKey, self *pgp.Signature) time.Time {
-	after := func(start time.Time, seconds *uint32) time.Time {
-		if seconds == nil || *seconds == 0 {
-			return time.Time{}
-		}
-		return start.Add(time.Duration(*seconds) * time.Second).UTC()
+	return firstEnd(lifetimeEnd(key.CreationTime, self.KeyLifetimeSecs), signatureEnd(self))
+}
+
+func signatureEnd(s *pgp.Signature) time.Time { return lifetimeEnd(s.CreationTime, s.SigLifetimeSecs) }
+
+func lifetimeEnd(start time.Time, seconds *uint32) time.Time {
+	if seconds == nil || *seconds == 0 {
+		return time.Time{}
 	}
-	return firstEnd(after(key.CreationTime, self.KeyLifetimeSecs), after(self.CreationTime, self.SigLifetimeSecs))
+	return start.Add(time.Duration(*seconds) * time.Second).UTC()
 }
 
 // firstEnd returns the earlier of two times, of which zero means never.
@@ -159,13 +162,21 @@ func (s personalSigner) end() (time.Time, error) {
 		}
 	default:
 	}
-	end := s.expires
-	for _, r := range s.revocations {
-		// Whoever has stolen a key can also give a signature an earlier date.
+	retired, revoked := endByRevocation(s.revocations)
+	if revoked {
+		return time.Time{}, fmt.Errorf("key %s is revoked", name)
+	}
+	return firstEnd(s.expires, retired), nil
+}
+
+// endByRevocation returns when a key was superseded or retired, or zero. Any other revocation
+// invalidates all signatures: whoever has stolen a key can give a signature an earlier date.
+func endByRevocation(revocations []*pgp.Signature) (end time.Time, all bool) {
+	for _, r := range revocations {
 		if r.RevocationReason == nil || !Reason(*r.RevocationReason).KeepsEarlier() {
-			return time.Time{}, fmt.Errorf("key %s is revoked", name)
+			return time.Time{}, true
 		}
 		end = firstEnd(end, r.CreationTime.UTC())
 	}
-	return end, nil
+	return end, false
 }

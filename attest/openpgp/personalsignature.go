@@ -44,10 +44,14 @@ func ParsePersonalSignature(armored []byte) (*PersonalSignature, error) {
 		return nil, malformed("the signature does not name its key")
 	case !slices.Contains(strongHashes, s.Hash):
 		return nil, malformed("the signature uses %s, which is too weak", s.Hash)
-	case slices.ContainsFunc(s.Notations, func(n *pgp.Notation) bool { return n.IsCritical }):
+	case hasCriticalNotation(s):
 		return nil, malformed("the signature has a critical notation")
 	}
 	return &PersonalSignature{s}, nil
+}
+
+func hasCriticalNotation(s *pgp.Signature) bool {
+	return slices.ContainsFunc(s.Notations, func(n *pgp.Notation) bool { return n.IsCritical })
 }
 
 // Issuer returns the fingerprint of the key or subkey that the signature names, or else its

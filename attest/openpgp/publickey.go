@@ -73,8 +73,12 @@ func newPublicKey(key crypto.PublicKey, created uint32) (publicKey, error) {
 		a.width = k.Size()
 	}
 	p := publicKey{algorithm: a, key: key, created: created, body: append(append(header, id), material...)}
-	p.fingerprint = sha1.Sum(p.hashPrefix()) //nolint:gosec // see the import
+	p.fingerprint = fingerprintOfBody(p.body)
 	return p, nil
+}
+
+func fingerprintOfBody(body []byte) fingerprint {
+	return sha1.Sum(publicKey{body: body}.hashPrefix()) //nolint:gosec // see the import
 }
 
 // parsePublicKey accepts exactly the bodies that newPublicKey writes.

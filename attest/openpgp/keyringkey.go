@@ -1,0 +1,229 @@
+package openpgp
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	pgp "github.com/ProtonMail/go-crypto/openpgp/packet"
+)
+
+// keyringKey is a primary key or a subkey of a keyring. As for gpg, its newest self-signature
+// counts for its whole life: a renewal also covers the time before it.
+type keyringKey struct {
+	key *pgp.PublicKey
+	// expires is zero for never.
+	expires time.Time
+	// revocations are its own and those of the primary key.
+	revocations []*pgp.Signature
+	// refused says why none of its signatures count. It completes "key 0123…".
+	refused error
+	// packets are the key with the signatures that say all this, or nil if it cannot be written
+	// without making a refused key valid.
+	packets []byte
+}
+
+// keyringSignature is a signature of a certificate. It is written as it was read.
+type keyringSignature struct {
+	*pgp.Signature
+
+	raw []byte
+}
+
+var errNotForSigning = errors.New("is not meant for signatures")
+
+func keyOf(p part) (*pgp.PublicKey, error) {
+	parsed, err := pgp.Read(bytes.NewReader(p.raw))
+	if key, ok := parsed.(*pgp.PublicKey); ok && err == nil {
+		return key, nil
+	}
+	return nil, cmp.Or(err, errors.New("not a public key"))
+}
+
+func dropped(key *pgp.PublicKey, format string, args ...any) keyringKey {
+	return keyringKey{key: key, refused: fmt.Errorf(format, args...)}
+}
+
+// newestValid returns the newest signature of these types that the primary key has made. Like
+// gpg it skips invalid ones, which anybody can add. The error is about the last one it skipped.
+func newestValid(p part, primary *pgp.PublicKey, verify func(*pgp.Signature) error, types ...pgp.SignatureType) (keyringSignature, error) {
+	var newest keyringSignature
+	why := errors.New("there is none")
+	for _, raw := range p.signatures {
+		if !slices.Contains(types, pgp.SignatureType(signatureType(raw.body))) {
+			continue
+		}
+		s, err := read[*pgp.Signature](raw.raw)
+		if err == nil && (!s.CheckKeyIdOrFingerprint(primary) || newest.Signature != nil && s.CreationTime.Before(newest.CreationTime)) {
+			continue
+		}
+		if err == nil {
+			err = verify(s)
+		}
+		if err != nil {
+			why = err
+			continue
+		}
+		newest = keyringSignature{s, raw.raw}
+	}
+	if newest.Signature == nil {
+		return newest, why
+	}
+	return newest, nil
+}
+
+// newestOnUserID returns a certification or a revocation.
+func newestOnUserID(id part, primary *pgp.PublicKey) (keyringSignature, error) {
+	verify := func(s *pgp.Signature) error { return primary.VerifyUserIdSignature(string(id.body), primary, s) }
+	return newestValid(id, primary, verify, signatureTypes[tagUserID]...)
+}
+
+// addRevocations fails for one that it cannot verify: a designated revoker may have made it.
+func (k *keyringKey) addRevocations(signatures []packet, kind byte, verify func(*pgp.Signature) error) error {
+	for _, raw := range signatures {
+		if signatureType(raw.body) != kind {
+			continue
+		}
+		s, err := read[*pgp.Signature](raw.raw)
+		if err == nil {
+			err = verify(s)
+		}
+		if err != nil {
+			return fmt.Errorf("has a revocation that cannot be verified: %w", err)
+		}
+		k.revocations, k.packets = append(k.revocations, s), append(k.packets, raw.raw...)
+	}
+	return nil
+}
+
+// selfSignatures returns what a primary key says of itself, the newest first, and the packets
+// that say it. Revoked user ids say nothing.
+func (w whole) selfSignatures(primary *pgp.PublicKey) (all []*pgp.Signature, packets []byte, err error) {
+	const version6 = 6
+	if primary.Version == version6 {
+		s, err := newestValid(w.primary, primary, primary.VerifyDirectKeySignature, pgp.SigTypeDirectSignature)
+		return []*pgp.Signature{s.Signature}, s.raw, err
+	}
+	why := errors.New("there is no user id")
+	for _, id := range w.userIDs {
+		s, err := newestOnUserID(id, primary)
+		switch {
+		case err != nil:
+			why = err
+		case s.SigType == pgp.SigTypeCertificationRevocation:
+			why = errors.New("its user id is revoked")
+		default:
+			all, packets = append(all, s.Signature), append(append(packets, id.raw...), s.raw...)
+		}
+	}
+	if all == nil {
+		return nil, nil, why
+	}
+	slices.SortStableFunc(all, func(a, b *pgp.Signature) int { return b.CreationTime.Compare(a.CreationTime) })
+	return all, packets, nil
+}
+
+// primaryKey evaluates the primary key, and says whether it signs.
+func (w whole) primaryKey(key *pgp.PublicKey) (k keyringKey, signs bool) {
+	k = keyringKey{key: key, packets: bytes.Clone(w.primary.raw)}
+	if err := k.addRevocations(w.primary.signatures, typeKeyRevocation, key.VerifyRevocationSignature); err != nil {
+		return dropped(key, "%w", err), false
+	}
+	all, packets, err := w.selfSignatures(key)
+	if err != nil {
+		return dropped(key, "has no valid self-signature: %w", err), false
+	}
+	k.packets = append(k.packets, packets...)
+	// gpg takes each property from the newest self-signature that states it.
+	stating := func(states func(*pgp.Signature) bool) *pgp.Signature {
+		return all[max(0, slices.IndexFunc(all, states))]
+	}
+	k.expires = expiryOf(key, stating(func(s *pgp.Signature) bool { return s.KeyLifetimeSecs != nil && *s.KeyLifetimeSecs != 0 }))
+	if slices.ContainsFunc(all, hasCriticalNotation) {
+		k.refused = errors.New("has a self-signature with a critical notation")
+	}
+	usage := stating(func(s *pgp.Signature) bool { return s.FlagsValid })
+	return k, usage.FlagSign || !usage.FlagsValid
+}
+
+// subkey evaluates a subkey of the primary key k. Like gpg it also finds a revocation that stands
+// at another key.
+func (w whole) subkey(k keyringKey, p part, key *pgp.PublicKey) keyringKey {
+	sub := keyringKey{key: key, packets: bytes.Clone(p.raw)}
+	// This verifies the signature of the primary key alone, also for a binding.
+	byPrimary := func(s *pgp.Signature) error { return k.key.VerifySubkeyRevocationSignature(s, key) }
+	if err := sub.addRevocations(p.signatures, typeSubRevocation, byPrimary); err != nil {
+		return dropped(key, "%w", err)
+	}
+	binding, err := newestValid(p, k.key, byPrimary, pgp.SigTypeSubkeyBinding)
+	if err == nil {
+		err = k.key.VerifyKeySignature(key, binding.Signature) // a signing subkey must agree
+	}
+	if err != nil {
+		return dropped(key, "has no valid binding to its primary key: %w", err)
+	}
+	sub.packets = append(sub.packets, binding.raw...)
+	sub.revocations = append(sub.revocations, k.revocations...)
+	sub.expires = firstEnd(k.expires, expiryOf(key, binding.Signature))
+	if !binding.FlagSign {
+		sub.refused = errNotForSigning
+		return sub
+	}
+	sub.expires = firstEnd(sub.expires, signatureEnd(binding.EmbeddedSignature))
+	if hasCriticalNotation(binding.Signature) || hasCriticalNotation(binding.EmbeddedSignature) {
+		sub.refused = errors.New("has a binding with a critical notation")
+	}
+	for _, other := range append([]part{w.primary}, w.subkeys...) {
+		if bytes.Equal(other.raw, p.raw) {
+			continue
+		}
+		for _, s := range other.signatures {
+			_ = sub.addRevocations([]packet{s}, typeSubRevocation, byPrimary) // nearly all are about the other key
+		}
+	}
+	return sub
+}
+
+// keys evaluates the primary key and then some of its subkeys. A broken subkey affects no other key.
+func (w whole) keys(primary *pgp.PublicKey, subkeys []part) []keyringKey {
+	first, signs := w.primaryKey(primary)
+	all := []keyringKey{first}
+	if !signs {
+		all[0].refused = cmp.Or(first.refused, errNotForSigning)
+	}
+	for _, p := range subkeys {
+		key, err := keyOf(p)
+		if err != nil {
+			continue // [Keyring.add] has noted why
+		}
+		sub := w.subkey(first, p, key)
+		if first.refused != nil {
+			sub.refused = fmt.Errorf("is a subkey of %s, which %w", fingerprintOf(primary), first.refused)
+		}
+		all = append(all, sub)
+	}
+	return all
+}
+
+// checkAt returns nil if a signature of that time counts.
+func (k keyringKey) checkAt(made time.Time) error {
+	if k.refused != nil {
+		return k.refused
+	}
+	retired, revoked := endByRevocation(k.revocations)
+	at := func(t time.Time) string { return t.UTC().Format(time.RFC3339) }
+	switch {
+	case revoked:
+		return errors.New("is revoked")
+	case made.Before(k.key.CreationTime):
+		return fmt.Errorf("was made at %s, after the signature of %s", at(k.key.CreationTime), at(made))
+	case !retired.IsZero() && !made.Before(retired):
+		return fmt.Errorf("was revoked at %s, before the signature of %s", at(retired), at(made))
+	case !k.expires.IsZero() && made.After(k.expires):
+		return fmt.Errorf("expired at %s, before the signature of %s; if it was renewed, use a newer keyring", at(k.expires), at(made))
+	}
+	return nil
+}
