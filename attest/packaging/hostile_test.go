@@ -16,6 +16,7 @@ import (
 
 	"github.com/klauspost/compress/zstd"
 
+	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/packaging"
 )
 
@@ -258,4 +259,19 @@ func FuzzADescriptionIsWholeOrRefused(f *testing.F) {
 			t.Errorf("%s: %v, %v", kind, d, err)
 		}
 	})
+}
+
+func TestAWheelMayHaveACompressedTag(t *testing.T) {
+	t.Parallel()
+	const platforms = "manylinux_2_17_x86_64.manylinux2014_x86_64"
+	for tag, good := range map[string]bool{"cp311-cp311-" + platforms: true, "py2.py3-none-" + platforms: true, "py3-none-" + platforms + ".linux_aarch64": false} {
+		wheel := zipOf(t, member{"a.dist-info/METADATA", "Name: a\nVersion: 1\n"}, member{"a.dist-info/WHEEL", "Tag: " + tag + "\n"})
+		d, err := packaging.Read(strings.NewReader(wheel), int64(len(wheel)), "wheel")
+		if err == nil {
+			err = d.Check("a-1-"+tag+".whl", attest.Request{Source: "a", Version: "1", Architecture: "amd64"})
+		}
+		if (err == nil) != good {
+			t.Errorf("%s: got %v", tag, err)
+		}
+	}
 }

@@ -46,11 +46,14 @@ func readWheel(r io.ReaderAt, size int64) (Description, error) {
 	}
 	// One wheel can have several tags, but is for one architecture.
 	for _, tag := range files["WHEEL"]["tag"] {
-		platform := platformArchitecture(tag[strings.LastIndexByte(tag, '-')+1:])
-		if d.Architecture != "" && d.Architecture != platform {
-			return Description{}, fmt.Errorf("WHEEL: it is for architectures %.40q and %.40q", d.Architecture, platform)
+		// Some tools write a compressed set of tags here, as in the file name.
+		for name := range strings.SplitSeq(tag[strings.LastIndexByte(tag, '-')+1:], ".") {
+			platform := platformArchitecture(name)
+			if d.Architecture != "" && d.Architecture != platform {
+				return Description{}, fmt.Errorf("WHEEL: it is for architectures %.40q and %.40q", d.Architecture, platform)
+			}
+			d.Architecture = platform
 		}
-		d.Architecture = platform
 	}
 	if d.Architecture == "" {
 		return Description{}, errors.New("WHEEL: it has no tag")
