@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -37,6 +38,7 @@ type coordinator struct {
 	policies  []*attest.Envelope               // that were submitted
 	onPolicy  func(*attest.Envelope)
 	onStatus  func()
+	inquiries atomic.Int32 // about differences, in this scene
 
 	signing indexSigner // of repository indexes
 }
@@ -53,6 +55,7 @@ type scene struct {
 	reason   string
 	older    bool // knows neither requests with the member task nor claims about some files
 	noFiles  bool // knows no requests with files
+	compares bool // the files differ from the published ones, and their comparison comes with the second question
 	swapped  bool // hands back the request of another release
 }
 
@@ -140,6 +143,7 @@ func (c *coordinator) set(t testing.TB, name string) error {
 		"second-building":  {release: second, state: "building"},
 		"second-expired":   {release: second, state: "expired", final: true},
 		"conflict":         {release: first, state: "conflict", final: true, reason: "at most 1 of 3 operators can agree, 2 needed"},
+		"differs":          {release: first, state: "conflict", final: true, compares: true, reason: "a rebuilt file differs from the published one"},
 		"expired":          {release: first, state: "expired", final: true, reason: "the deadline passed"},
 		"expired-for-now":  {release: first, state: "expired", reason: "the deadline passed"},
 		"older":            {release: first, state: "expired", final: true, older: true},
@@ -162,6 +166,7 @@ func (c *coordinator) set(t testing.TB, name string) error {
 		<-c.waits
 	}
 	c.scene = s
+	c.inquiries.Store(0)
 	close(c.changed)
 	c.changed = make(chan struct{})
 	return nil
@@ -254,6 +259,13 @@ func (c *coordinator) reply(s scene, q bus.StatusRequest) bus.StatusReply {
 	}
 	reply := bus.StatusReply{Release: r}
 	switch {
+	case q.Dashboard && s.older:
+		return bus.StatusReply{Error: bus.Errorf(bus.KindInvalid, `message is malformed: unknown object member name "dashboard"`)}
+	case q.Dashboard && s.compares:
+		reply.Dashboard = "https://reprosign.example.org/"
+	case q.Differences && s.compares:
+		reply.Differences = comparedWithPublished(c.inquiries.Add(1) > 1)
+		return reply
 	case q.Task && s.older:
 		return bus.StatusReply{Error: bus.Errorf(bus.KindInvalid, `message is malformed: unknown object member name "task"`)}
 	case q.Task && s.swapped:

@@ -111,10 +111,7 @@ func (a *app) printExplanation(x query.Explanation) {
 
 func (a *app) printExplainedRelease(x query.Explanation) {
 	d := x.Release
-	state := d.State
-	if d.Insecure {
-		state += " (insecure)"
-	}
+	state := lookup.Verdict(d.State, d.Insecure)
 	if d.State == "signed" {
 		a.print("%s: %s", d.Title(), state)
 	} else {

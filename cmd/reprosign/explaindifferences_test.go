@@ -38,6 +38,22 @@ func differing() *bus.Differences {
 	}
 }
 
+// comparedWithPublished is why a build differs from the published file, before or after the comparison.
+func comparedWithPublished(made bool) *bus.Differences {
+	if !made {
+		return &bus.Differences{Pending: true, NotCompared: "The comparison is not made yet."}
+	}
+	stored := &bus.LogOf{SHA256: attest.SHA256([]byte("info"))}
+	return &bus.Differences{
+		Cause: "Only a date differs.\x1b[2J", Advice: "use `SOURCE_DATE_EPOCH`", RetryUseless: true, Packages: &bus.LogOf{},
+		Builds: []bus.BuildOf{{Rebuilder: "rebuilder-1", Outcome: attest.Built, Log: &bus.LogOf{}, BuildInfo: stored}},
+		Files: []bus.DifferingFile{{Name: "hello.deb", Versions: []bus.FileVersion{
+			{Letter: "A", SHA256: attest.SHA256([]byte("a")), Rebuilders: []string{"rebuilder-1"}, Stored: true},
+			{Letter: "B", SHA256: attest.SHA256([]byte("b")), Published: true, Stored: true},
+		}}},
+	}
+}
+
 // startDashboard serves the differences of one release, and returns its URL.
 func startDashboard(t *testing.T, release attest.Digest) string {
 	t.Helper()

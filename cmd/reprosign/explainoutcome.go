@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	// comparisonWait is how long a command that has waited for its own release also waits for the
+	// comparisonWait is how long a command that has waited for a release also waits for the
 	// comparison. That of a small package takes seconds.
 	comparisonWait = time.Minute
 	// inquiryTime bounds the questions beside that wait: the result of the command is known already.
@@ -24,9 +24,9 @@ func (a *app) inquiry(conn *bus.Conn) query.Inquiry {
 }
 
 // explainResults adds cause and page to the results of releases that will not be signed. It waits
-// for their comparisons for at most patience, and not beyond the client's deadline.
-func (a *app) explainResults(ctx context.Context, c *publisher.Client, results []publisher.WaitResult, patience time.Duration) []publisher.WaitResult {
-	patience = max(0, min(patience, time.Until(c.Deadline)))
+// for their comparisons for at most comparisonWait, and not beyond the client's deadline.
+func (a *app) explainResults(ctx context.Context, c *publisher.Client, results []publisher.WaitResult) []publisher.WaitResult {
+	patience := max(0, min(comparisonWait, time.Until(c.Deadline)))
 	ctx, cancel := context.WithTimeout(ctx, patience+inquiryTime)
 	defer cancel()
 	q := a.inquiry(c.Conn)
@@ -60,8 +60,11 @@ func explainError(ctx context.Context, q query.Inquiry, err error) error {
 
 // printOutcome prints the likely cause and the page of a release, if they are known.
 func (a *app) printOutcome(d *lookup.Release) {
-	if d.Cause != "" {
+	switch {
+	case d.Cause != "":
 		a.print("  cause     %s", d.Cause)
+	case d.Differences != nil && d.Differences.NotCompared != "":
+		a.print("  cause     unknown. %s", d.Differences.NotCompared)
 	}
 	if d.Page != "" {
 		a.print("  page      %s", d.Page)

@@ -51,7 +51,7 @@ together. Agents keep them until 7 days after the release's deadline, unless the
 			if err := lookup.ResolveAll(ctx, targets, c.Conn, lookup.ToWait, a.hint); err != nil {
 				return err
 			}
-			return a.printResults(w, a.explainResults(ctx, c, c.Wait(ctx, targets, w.WaitOptions), 0))
+			return a.printResults(w, a.explainResults(ctx, c, c.Wait(ctx, targets, w.WaitOptions)))
 		}),
 	}
 	cmd.Flags().StringVar(&w.OutDir, "out", ".", "directory for the files; created if it does not exist")

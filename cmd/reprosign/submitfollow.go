@@ -37,7 +37,7 @@ type submitDocument struct {
 const schemaSubmit = "reprosign/submit/v1"
 
 func (w *afterwards) flags(cmd *cobra.Command) {
-	cmd.Flags().BoolVar(&w.wait, "wait", false, "wait for the release, as reprosign wait does; if files differ, also up to a minute for their comparison")
+	cmd.Flags().BoolVar(&w.wait, "wait", false, "wait for the release, as reprosign wait does")
 	w.waiting.flags(cmd)
 }
 
@@ -75,7 +75,7 @@ func (a *app) afterSubmit(ctx context.Context, c *publisher.Client, b publisher.
 		if err != nil {
 			return err
 		}
-		return a.printResults(w.waiting, a.explainResults(ctx, c, results, comparisonWait))
+		return a.printResults(w.waiting, a.explainResults(ctx, c, results))
 	}
 	var failures []error
 	for _, s := range b.Releases {

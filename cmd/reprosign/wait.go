@@ -28,7 +28,8 @@ func (a *app) waitCommand() *cobra.Command {
 		Use:   "wait RELEASE|SHA256|FILE|DIRECTORY|INDEX…",
 		Short: "Wait until releases are signed, and verify the evidence",
 		Long: `Wait until releases are signed, and verify their evidence here, against the pinned policy of --trust. If a
-release expires, the command continues with its next attempt.
+release expires, the command continues with its next attempt. If it ends unsigned because files differ, the
+command waits up to a minute for their comparison, and prints the likely cause.
 
 A directory means the packages and programs in it. The command names each other file that it skips, such as a
 tarball or an image; --all waits for these too. If --evidence names the same directory, each file also gets its
@@ -74,7 +75,7 @@ $GITHUB_STEP_SUMMARY. For the exit status see reprosign help exit-codes.` + rele
 			if err := lookup.ResolveAll(ctx, targets.List, c.Conn, lookup.ToWait, a.hint); err != nil {
 				return err
 			}
-			return a.printResults(w, a.explainResults(ctx, c, c.Wait(ctx, targets.List, w.WaitOptions), 0))
+			return a.printResults(w, a.explainResults(ctx, c, c.Wait(ctx, targets.List, w.WaitOptions)))
 		}),
 	}
 	w.flags(cmd)

@@ -131,11 +131,12 @@ func (a *app) tellGitHub(doc waitDocument) error {
 	for _, r := range doc.Results {
 		met, verified = met && r.Met, verified && r.Verified
 		title, state := r.Target, "unknown"
+		notes := append([]string{r.Error}, r.Caveats...)
 		if r.Release != nil {
 			title, state = r.Release.Title(), r.Release.State
+			notes = append(notes, r.Release.Cause, r.Release.Page)
 			ids = append(ids, r.Release.Release.String())
 		}
-		notes := append([]string{r.Error}, r.Caveats...)
 		fmt.Fprintf(summary, "| %s | %s | %v | %s |\n", cell(title), cell(state), r.Verified, cell(strings.TrimSpace(strings.Join(notes, " "))))
 	}
 	outputs := fmt.Sprintf("met=%v\nverified=%v\nreleases=%s\nexit=%d\n", met, verified, strings.Join(ids, " "), doc.Exit)

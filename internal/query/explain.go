@@ -180,10 +180,7 @@ func (d Dashboard) Explain(ctx context.Context, t lookup.Target) (Explanation, e
 	case shown.Release != t.Digest:
 		return x, fmt.Errorf("the response from %s is about another release", d)
 	}
-	if shown.Insecure {
-		shown.State += " (insecure)"
-	}
-	x.notef("%s %s %s (%s): %s", shown.Source, shown.Version, shown.Architecture, shown.Suite, shown.State)
+	x.notef("%s %s %s (%s): %s", shown.Source, shown.Version, shown.Architecture, shown.Suite, lookup.Verdict(shown.State, shown.Insecure))
 	x.notef("  %s", shown.Reason)
 	if g := shown.Git; g != nil {
 		x.notef("  commit %s, which the publisher names as tag %s of %s", g.Commit, g.Tag, g.Repository)
