@@ -36,6 +36,12 @@ const (
 	ResultUnknown Result = "unknown" // too few builds to tell
 )
 
+// The results that a [Standing] has in place of [ResultUnknown].
+const (
+	ResultFailed  Result = "failed"  // the release ended, and no build differed
+	ResultWaiting Result = "waiting" // the release is open, or another attempt follows
+)
+
 // Package is a file of a release as people look for it: by the name of the package.
 type Package struct {
 	File         string

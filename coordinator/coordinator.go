@@ -152,6 +152,7 @@ func (c *Coordinator) Run(ctx context.Context) error {
 		TopicReword:    {work: c.reword, due: true},
 		TopicIndex:     {work: c.signIndexes, due: true},
 		TopicCatalogue: {work: c.catalogue, due: true},
+		topicRank:      {work: c.rank, due: true},
 	}
 	for topic, l := range loops {
 		l.topic, l.wake = topic, make(chan struct{}, 1)
@@ -169,6 +170,7 @@ func (c *Coordinator) Run(ctx context.Context) error {
 				switch topic {
 				case TopicEvents:
 					c.events.tell()
+					loops[topicRank].poke()
 				case TopicLog:
 					c.grown.tell()
 				case TopicIndex:

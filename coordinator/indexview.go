@@ -20,6 +20,8 @@ type IndexView struct {
 	LogIndex  int64            `json:"logIndex"`
 	Decided   attest.Time      `json:"decided"`
 	Signed    attest.Time      `json:"signed,omitzero"`
+	Policy    attest.Digest    `json:"policy,omitzero"` // in force when it was decided
+	Insecure  bool             `json:"insecure"`        // that policy is marked so; the dashboard sets it
 }
 
 // Uncovered returns how many packages are listed for no other reason than the rule.

@@ -82,6 +82,11 @@ type Filter struct {
 	Suite, Source, Version, Architecture string
 	State                                State
 	Rebuilder                            string // that was invited
+	// LastTries leaves out the releases that were not decided, and that another try of the same
+	// version, architecture and part followed.
+	LastTries bool
+	// Result lists, of each package whose [Standing] has this result, the release that has it.
+	Result Result
 	// Since and Until bound the time of the opening: not before Since, but before Until.
 	Since, Until attest.Time
 	// Before continues a list behind its last release: only releases opened

@@ -24,7 +24,10 @@ type PackageView struct {
 	Source  string
 	State   State // of the release
 	Opened  attest.Time
-	Newest  bool // of this package in its suite and architecture
+	Newest  bool          // of this package in its suite and architecture
+	Policy  attest.Digest // of the release
+	// Counted is the result of the source's [Standing], if the release counts for that.
+	Counted Result
 }
 
 // PackageFilter narrows a list of packages. Empty fields narrow nothing.
@@ -60,6 +63,7 @@ type Listed struct {
 	State        State
 	Opened       attest.Time
 	Deadline     attest.Time
+	Policy       attest.Digest
 }
 
 // CheckpointView is a published checkpoint of the log.

@@ -15,6 +15,7 @@ type Update struct {
 	Source       string
 	Version      string
 	Architecture string
+	Policy       attest.Digest // of the release
 }
 
 // Rebuild is the newest file of a package as programs for rebuilderd see it.
@@ -33,9 +34,10 @@ type Rebuild struct {
 	Result        Result
 	State         State // of the release
 	Opened        attest.Time
-	Built         attest.Time // when the release was decided or ended
-	HasLink       bool        // there is an attestation in rebuilderd's format
-	Comparison    int         // number of the first comparison of its file that has a text; 0 if none has
+	Built         attest.Time   // when the release was decided or ended
+	HasLink       bool          // there is an attestation in rebuilderd's format
+	Policy        attest.Digest // of the release
+	Comparison    int           // number of the first comparison of its file that has a text; 0 if none has
 }
 
 // OpenRelease is a release that rebuilders still build.

@@ -20,6 +20,7 @@ type Notice struct {
 	State        State
 	Reason       string // why it is in that state; empty if it has left it
 	At           attest.Time
+	Insecure     bool // the policy of the release is marked so
 }
 
 // Delivery is what came of notices that were claimed together.

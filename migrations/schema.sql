@@ -92,6 +92,19 @@ BEGIN
 END
 $$;
 
+CREATE FUNCTION reprosign.earlier_tries_are_followed() RETURNS trigger
+    LANGUAGE plpgsql
+    SET search_path TO 'reprosign', 'pg_temp'
+    AS $$
+BEGIN
+    UPDATE listing l SET followed = true
+     WHERE l.source = NEW.source AND l.version = NEW.version AND l.suite = NEW.suite AND l.architecture = NEW.architecture
+       AND l.id <> NEW.id AND NOT l.followed
+       AND (SELECT part FROM tries WHERE id = l.id) = (SELECT part FROM tries WHERE id = NEW.id);
+    RETURN NULL;
+END
+$$;
+
 CREATE FUNCTION reprosign.exemptions_get_times() RETURNS trigger
     LANGUAGE plpgsql
     SET search_path TO 'reprosign', 'pg_temp'
@@ -265,6 +278,18 @@ BEGIN
 END
 $$;
 
+CREATE FUNCTION reprosign.replaced_counts_follow() RETURNS trigger
+    LANGUAGE plpgsql
+    SET search_path TO 'reprosign', 'pg_temp'
+    AS $$
+BEGIN
+    INSERT INTO replaced_counts (suite, state, n)
+    SELECT NEW.suite, c.state, c.n FROM (VALUES (OLD.followed, OLD.state, -1), (NEW.followed, NEW.state, 1)) AS c (followed, state, n)
+     WHERE c.followed AND c.state NOT IN ('agreed', 'logged', 'signed');
+    RETURN NULL;
+END
+$$;
+
 CREATE FUNCTION reprosign.signature_is_due() RETURNS trigger
     LANGUAGE plpgsql
     SET search_path TO 'reprosign', 'pg_temp'
@@ -275,6 +300,45 @@ BEGIN
         RAISE EXCEPTION 'release % takes no signature', encode(NEW.release, 'hex') USING ERRCODE = 'restrict_violation';
     END IF;
     RETURN NEW;
+END
+$$;
+
+CREATE FUNCTION reprosign.standing_counts_follow() RETURNS trigger
+    LANGUAGE plpgsql
+    SET search_path TO 'reprosign', 'pg_temp'
+    AS $$
+BEGIN
+    IF TG_OP <> 'INSERT' THEN
+        UPDATE standing_counts SET n = n - 1
+         WHERE (suite, day, result, signed, insecure) = (OLD.suite, (OLD.opened_at AT TIME ZONE 'UTC')::date, OLD.result, OLD.signed, OLD.insecure);
+    END IF;
+    IF TG_OP <> 'DELETE' THEN
+        INSERT INTO standing_counts AS c VALUES (NEW.suite, (NEW.opened_at AT TIME ZONE 'UTC')::date, NEW.result, NEW.signed, NEW.insecure, 1)
+        ON CONFLICT (suite, day, result, signed, insecure) DO UPDATE SET n = c.n + 1;
+    END IF;
+    RETURN NULL;
+END
+$$;
+
+CREATE FUNCTION reprosign.standings_are_due() RETURNS trigger
+    LANGUAGE plpgsql
+    SET search_path TO 'reprosign', 'pg_temp'
+    AS $$
+BEGIN
+    CASE TG_TABLE_NAME
+    WHEN 'events' THEN
+        INSERT INTO unranked SELECT release FROM added WHERE state IN ('building', 'logged', 'signed', 'conflict', 'expired', 'withdrawn');
+    WHEN 'releases' THEN
+        INSERT INTO unranked VALUES (NEW.id);
+    WHEN 'request_progress' THEN
+        INSERT INTO unranked SELECT id FROM openings WHERE request = NEW.request AND attempt = NEW.attempts;
+    WHEN 'withdrawn_files' THEN
+        INSERT INTO unranked SELECT release FROM artifacts WHERE sha256 = NEW.sha256;
+    WHEN 'lifted_withdrawals' THEN
+        INSERT INTO unranked
+        SELECT a.release FROM withdrawn_files f JOIN artifacts a ON a.sha256 = f.sha256 WHERE f.withdrawal = NEW.withdrawal;
+    END CASE;
+    RETURN NULL;
 END
 $$;
 
@@ -426,6 +490,7 @@ CREATE TRIGGER moves_forward BEFORE UPDATE OF state ON reprosign.releases FOR EA
 CREATE TRIGGER opened AFTER INSERT ON reprosign.releases FOR EACH ROW EXECUTE FUNCTION reprosign.release_event();
 CREATE CONSTRAINT TRIGGER progress_is_told AFTER UPDATE OF reason, views ON reprosign.releases DEFERRABLE INITIALLY DEFERRED FOR EACH ROW WHEN (((old.state = new.state) AND ((old.reason <> new.reason) OR (regexp_replace((old.views)::text, 'agrees|differs|equivocated'::text, 'reported'::text, 'g'::text) IS DISTINCT FROM regexp_replace((new.views)::text, 'agrees|differs|equivocated'::text, 'reported'::text, 'g'::text))))) EXECUTE FUNCTION reprosign.progress_is_told();
 CREATE TRIGGER stays BEFORE DELETE OR TRUNCATE ON reprosign.releases FOR EACH STATEMENT EXECUTE FUNCTION reprosign.refuse_change();
+CREATE TRIGGER tell_standings AFTER UPDATE OF views ON reprosign.releases FOR EACH ROW WHEN (((old.state = ANY (ARRAY['conflict'::text, 'expired'::text])) AND (old.views IS DISTINCT FROM new.views))) EXECUTE FUNCTION reprosign.standings_are_due();
 CREATE TRIGGER words_are_due BEFORE UPDATE OF closed_at, ended_at ON reprosign.releases FOR EACH ROW WHEN (((new.explanation = ''::text) AND (((old.closed_at IS NULL) AND (new.closed_at IS NOT NULL)) OR ((old.ended_at IS NULL) AND (new.ended_at IS NOT NULL))))) EXECUTE FUNCTION reprosign.words_are_due();
 GRANT SELECT,INSERT,UPDATE ON TABLE reprosign.releases TO reprosign_coordinator;
 
@@ -612,6 +677,7 @@ ALTER TABLE ONLY reprosign.request_progress
     ADD CONSTRAINT request_progress_pkey PRIMARY KEY (request);
 CREATE INDEX request_progress_open ON reprosign.request_progress USING btree (publisher) WHERE open;
 CREATE INDEX request_progress_wanted ON reprosign.request_progress USING btree (request) WHERE wanted;
+CREATE TRIGGER tell_standings AFTER UPDATE OF wanted ON reprosign.request_progress FOR EACH ROW WHEN ((old.wanted AND (NOT new.wanted) AND (old.attempts = new.attempts))) EXECUTE FUNCTION reprosign.standings_are_due();
 GRANT SELECT,INSERT,UPDATE ON TABLE reprosign.request_progress TO reprosign_coordinator;
 
 CREATE VIEW reprosign.embargoes AS
@@ -919,6 +985,7 @@ ALTER TABLE ONLY reprosign.lifted_withdrawals
     ADD CONSTRAINT lifted_withdrawals_pkey PRIMARY KEY (withdrawal);
 CREATE TRIGGER append_only BEFORE DELETE OR UPDATE OR TRUNCATE ON reprosign.lifted_withdrawals FOR EACH STATEMENT EXECUTE FUNCTION reprosign.refuse_change();
 CREATE TRIGGER list_changes AFTER INSERT ON reprosign.lifted_withdrawals REFERENCING NEW TABLE AS added FOR EACH STATEMENT EXECUTE FUNCTION reprosign.package_list_changes();
+CREATE TRIGGER tell_standings AFTER INSERT ON reprosign.lifted_withdrawals FOR EACH ROW EXECUTE FUNCTION reprosign.standings_are_due();
 GRANT SELECT,INSERT ON TABLE reprosign.lifted_withdrawals TO reprosign_coordinator;
 
 CREATE TABLE reprosign.requests (
@@ -972,6 +1039,7 @@ CREATE TABLE reprosign.withdrawn_files (
 ALTER TABLE ONLY reprosign.withdrawn_files
     ADD CONSTRAINT withdrawn_files_pkey PRIMARY KEY (sha256, withdrawal);
 CREATE TRIGGER append_only BEFORE DELETE OR UPDATE OR TRUNCATE ON reprosign.withdrawn_files FOR EACH STATEMENT EXECUTE FUNCTION reprosign.refuse_change();
+CREATE TRIGGER tell_standings AFTER INSERT ON reprosign.withdrawn_files FOR EACH ROW EXECUTE FUNCTION reprosign.standings_are_due();
 GRANT SELECT,INSERT ON TABLE reprosign.withdrawn_files TO reprosign_coordinator;
 
 CREATE VIEW reprosign.covered_files AS
@@ -1137,6 +1205,34 @@ CREATE INDEX index_decisions_newest ON reprosign.index_decisions USING btree (su
 CREATE TRIGGER append_only BEFORE DELETE OR UPDATE OR TRUNCATE ON reprosign.index_decisions FOR EACH STATEMENT EXECUTE FUNCTION reprosign.refuse_change();
 GRANT SELECT,INSERT ON TABLE reprosign.index_decisions TO reprosign_coordinator;
 
+CREATE TABLE reprosign.policies (
+    serial bigint NOT NULL,
+    digest reprosign.sha256_digest NOT NULL,
+    envelope bytea NOT NULL,
+    leaf bigint NOT NULL,
+    stored_at timestamp with time zone DEFAULT now() NOT NULL,
+    CONSTRAINT policies_serial_check CHECK (((serial >= 1) AND (serial <= '9007199254740991'::bigint)))
+);
+ALTER TABLE ONLY reprosign.policies
+    ADD CONSTRAINT policies_digest_key UNIQUE (digest);
+ALTER TABLE ONLY reprosign.policies
+    ADD CONSTRAINT policies_leaf_key UNIQUE (leaf);
+ALTER TABLE ONLY reprosign.policies
+    ADD CONSTRAINT policies_pkey PRIMARY KEY (serial);
+CREATE TRIGGER append_only BEFORE DELETE OR UPDATE OR TRUNCATE ON reprosign.policies FOR EACH STATEMENT EXECUTE FUNCTION reprosign.refuse_change();
+GRANT SELECT,INSERT ON TABLE reprosign.policies TO reprosign_coordinator;
+
+CREATE VIEW public_face.index_policies AS
+ SELECT d.digest AS decision,
+    ( SELECT p.digest
+           FROM reprosign.policies p
+          WHERE (p.leaf < d.leaf)
+          ORDER BY p.leaf DESC
+         LIMIT 1) AS policy
+   FROM (reprosign.index_decisions d
+     JOIN reprosign.log_entries i ON ((i.leaf = d.leaf)));
+GRANT SELECT ON TABLE public_face.index_policies TO reprosign_dashboard;
+
 CREATE TABLE reprosign.index_requests (
     digest reprosign.sha256_digest NOT NULL,
     envelope bytea NOT NULL,
@@ -1292,18 +1388,23 @@ CREATE TABLE reprosign.listing (
     architecture text NOT NULL,
     opened_at timestamp with time zone NOT NULL,
     deadline timestamp with time zone NOT NULL,
-    state text NOT NULL
+    state text NOT NULL,
+    followed boolean DEFAULT false NOT NULL
 )
 WITH (fillfactor='80');
 ALTER TABLE ONLY reprosign.listing
     ADD CONSTRAINT listing_pkey PRIMARY KEY (id);
 CREATE INDEX listing_by_deadline ON reprosign.listing USING btree (deadline) WHERE (state = ANY (ARRAY['building'::text, 'held'::text]));
 CREATE INDEX listing_in_state ON reprosign.listing USING btree (state, opened_at DESC, id DESC, suite, architecture);
+CREATE INDEX listing_last_in_state ON reprosign.listing USING btree (state, opened_at DESC, id DESC, suite, architecture) WHERE ((NOT followed) AND (state = ANY (ARRAY['conflict'::text, 'expired'::text, 'withdrawn'::text])));
 CREATE INDEX listing_newest ON reprosign.listing USING btree (opened_at DESC, id DESC);
 CREATE INDEX listing_of_architecture ON reprosign.listing USING btree (architecture, opened_at DESC, id DESC, suite, state);
 CREATE INDEX listing_of_source ON reprosign.listing USING btree (source, opened_at DESC, id DESC);
 CREATE INDEX listing_of_suite ON reprosign.listing USING btree (suite, opened_at DESC, id DESC, architecture, state);
 CREATE INDEX listing_of_version ON reprosign.listing USING btree (version, opened_at DESC, id DESC);
+CREATE INDEX listing_tries ON reprosign.listing USING btree (source, version);
+CREATE TRIGGER count_replaced AFTER UPDATE ON reprosign.listing FOR EACH ROW WHEN (new.followed) EXECUTE FUNCTION reprosign.replaced_counts_follow();
+CREATE TRIGGER follows_earlier_tries AFTER INSERT ON reprosign.listing FOR EACH ROW EXECUTE FUNCTION reprosign.earlier_tries_are_followed();
 GRANT SELECT,INSERT,UPDATE ON TABLE reprosign.listing TO reprosign_coordinator;
 
 CREATE VIEW public_face.listing AS
@@ -1314,7 +1415,8 @@ CREATE VIEW public_face.listing AS
     listing.architecture,
     listing.opened_at,
     listing.deadline,
-    listing.state
+    listing.state,
+    listing.followed
    FROM reprosign.listing;
 GRANT SELECT ON TABLE public_face.listing TO reprosign_dashboard;
 
@@ -1441,23 +1543,6 @@ CREATE VIEW public_face.parts AS
      JOIN reprosign.requests q ON (((q.digest)::bytea = (o.request)::bytea)));
 GRANT SELECT ON TABLE public_face.parts TO reprosign_dashboard;
 
-CREATE TABLE reprosign.policies (
-    serial bigint NOT NULL,
-    digest reprosign.sha256_digest NOT NULL,
-    envelope bytea NOT NULL,
-    leaf bigint NOT NULL,
-    stored_at timestamp with time zone DEFAULT now() NOT NULL,
-    CONSTRAINT policies_serial_check CHECK (((serial >= 1) AND (serial <= '9007199254740991'::bigint)))
-);
-ALTER TABLE ONLY reprosign.policies
-    ADD CONSTRAINT policies_digest_key UNIQUE (digest);
-ALTER TABLE ONLY reprosign.policies
-    ADD CONSTRAINT policies_leaf_key UNIQUE (leaf);
-ALTER TABLE ONLY reprosign.policies
-    ADD CONSTRAINT policies_pkey PRIMARY KEY (serial);
-CREATE TRIGGER append_only BEFORE DELETE OR UPDATE OR TRUNCATE ON reprosign.policies FOR EACH STATEMENT EXECUTE FUNCTION reprosign.refuse_change();
-GRANT SELECT,INSERT ON TABLE reprosign.policies TO reprosign_coordinator;
-
 CREATE VIEW public_face.policies WITH (security_barrier='true') AS
  SELECT policies.serial,
     policies.digest,
@@ -1555,6 +1640,12 @@ UNION ALL
     release_count_changes.change AS n
    FROM reprosign.release_count_changes;
 GRANT SELECT ON TABLE public_face.release_counts TO reprosign_dashboard;
+
+CREATE VIEW public_face.release_policies AS
+ SELECT openings.id AS release,
+    openings.policy
+   FROM reprosign.openings;
+GRANT SELECT ON TABLE public_face.release_policies TO reprosign_dashboard;
 
 CREATE VIEW public_face.release_states WITH (security_barrier='true') AS
  SELECT o.suite,
@@ -1705,6 +1796,21 @@ CREATE VIEW public_face.releases WITH (security_barrier='true') AS
      LEFT JOIN reprosign.log_entries i ON ((i.leaf = d.leaf)));
 GRANT SELECT ON TABLE public_face.releases TO reprosign_dashboard;
 
+CREATE TABLE reprosign.replaced_counts (
+    suite text NOT NULL,
+    state text NOT NULL,
+    n bigint NOT NULL
+)
+WITH (autovacuum_vacuum_scale_factor='0', autovacuum_vacuum_threshold='2000');
+GRANT SELECT,INSERT,DELETE ON TABLE reprosign.replaced_counts TO reprosign_coordinator;
+
+CREATE VIEW public_face.replaced_counts AS
+ SELECT replaced_counts.suite,
+    replaced_counts.state,
+    replaced_counts.n
+   FROM reprosign.replaced_counts;
+GRANT SELECT ON TABLE public_face.replaced_counts TO reprosign_dashboard;
+
 CREATE TABLE reprosign.schema_version (
     id integer NOT NULL,
     version_id bigint NOT NULL,
@@ -1776,6 +1882,65 @@ CREATE VIEW public_face.signatures WITH (security_barrier='false') AS
    FROM reprosign.signatures;
 GRANT SELECT ON TABLE public_face.signatures TO reprosign_dashboard;
 
+CREATE TABLE reprosign.standing_counts (
+    suite text NOT NULL,
+    day date NOT NULL,
+    result text NOT NULL,
+    signed boolean NOT NULL,
+    insecure boolean NOT NULL,
+    n bigint NOT NULL
+)
+WITH (fillfactor='70');
+ALTER TABLE ONLY reprosign.standing_counts
+    ADD CONSTRAINT standing_counts_pkey PRIMARY KEY (suite, day, result, signed, insecure);
+GRANT SELECT,INSERT,UPDATE ON TABLE reprosign.standing_counts TO reprosign_coordinator;
+
+CREATE VIEW public_face.standing_counts AS
+ SELECT standing_counts.suite,
+    standing_counts.day,
+    standing_counts.result,
+    standing_counts.signed,
+    standing_counts.insecure,
+    standing_counts.n
+   FROM reprosign.standing_counts
+  WHERE (standing_counts.n <> 0);
+GRANT SELECT ON TABLE public_face.standing_counts TO reprosign_dashboard;
+
+CREATE TABLE reprosign.standings (
+    suite text NOT NULL,
+    source text NOT NULL,
+    architecture text NOT NULL,
+    version text NOT NULL,
+    result text NOT NULL,
+    release reprosign.sha256_digest NOT NULL,
+    opened_at timestamp with time zone NOT NULL,
+    releases bytea[] NOT NULL,
+    signed boolean NOT NULL,
+    insecure boolean NOT NULL,
+    CONSTRAINT standings_result_check CHECK ((result = ANY (ARRAY['equal'::text, 'differs'::text, 'failed'::text, 'waiting'::text])))
+);
+ALTER TABLE ONLY reprosign.standings
+    ADD CONSTRAINT standings_pkey PRIMARY KEY (source, suite, architecture);
+CREATE INDEX standings_with_result ON reprosign.standings USING btree (result, opened_at DESC, release DESC, suite, architecture);
+CREATE TRIGGER count_standings AFTER INSERT OR DELETE OR UPDATE ON reprosign.standings FOR EACH ROW EXECUTE FUNCTION reprosign.standing_counts_follow();
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE reprosign.standings TO reprosign_coordinator;
+
+CREATE VIEW public_face.standings AS
+ SELECT s.release AS id,
+    s.suite,
+    s.source,
+    s.version,
+    s.architecture,
+    s.opened_at,
+    l.deadline,
+    l.state,
+    s.result,
+    s.releases,
+    s.insecure
+   FROM (reprosign.standings s
+     JOIN reprosign.listing l ON (((l.id)::bytea = (s.release)::bytea)));
+GRANT SELECT ON TABLE public_face.standings TO reprosign_dashboard;
+
 CREATE VIEW public_face.statements WITH (security_barrier='true') AS
  SELECT s.release,
     s.digest,
@@ -1816,6 +1981,33 @@ CREATE VIEW public_face.tiles WITH (security_barrier='true') AS
                 END - (t.n * 256))))::integer AS width) w)
   WHERE (w.width > 0);
 GRANT SELECT ON TABLE public_face.tiles TO reprosign_dashboard;
+
+CREATE VIEW reprosign.tries AS
+ SELECT l.id,
+    l.suite,
+    l.source,
+    l.version,
+    l.architecture,
+        CASE
+            WHEN (q.build = ANY (ARRAY['any'::text, 'all'::text])) THEN q.build
+            ELSE ''::text
+        END AS part,
+    o.leaf AS turn
+   FROM ((reprosign.listing l
+     JOIN reprosign.openings o ON (((o.id)::bytea = (l.id)::bytea)))
+     JOIN reprosign.requests q ON (((q.digest)::bytea = (o.request)::bytea)));
+GRANT SELECT ON TABLE reprosign.tries TO reprosign_coordinator;
+
+CREATE VIEW public_face.tries AS
+ SELECT tries.id,
+    tries.suite,
+    tries.source,
+    tries.version,
+    tries.architecture,
+    tries.part,
+    tries.turn
+   FROM reprosign.tries;
+GRANT SELECT ON TABLE public_face.tries TO reprosign_dashboard;
 
 CREATE VIEW public_face.votes WITH (security_barrier='true') AS
  SELECT o.id AS release,
@@ -1994,6 +2186,7 @@ ALTER TABLE ONLY reprosign.events
     ADD CONSTRAINT events_pkey PRIMARY KEY (sequence);
 CREATE TRIGGER stay_readable AFTER DELETE ON reprosign.events REFERENCING OLD TABLE AS gone FOR EACH STATEMENT EXECUTE FUNCTION reprosign.published_events_stay_readable();
 CREATE TRIGGER tell_lists AFTER INSERT ON reprosign.events REFERENCING NEW TABLE AS added FOR EACH STATEMENT EXECUTE FUNCTION reprosign.listing_follows();
+CREATE TRIGGER tell_standings AFTER INSERT ON reprosign.events REFERENCING NEW TABLE AS added FOR EACH STATEMENT EXECUTE FUNCTION reprosign.standings_are_due();
 CREATE TRIGGER tell_webhooks AFTER INSERT ON reprosign.events REFERENCING NEW TABLE AS added FOR EACH STATEMENT EXECUTE FUNCTION reprosign.webhooks_are_told();
 GRANT SELECT,INSERT,DELETE ON TABLE reprosign.events TO reprosign_coordinator;
 
@@ -2275,6 +2468,12 @@ ALTER TABLE ONLY reprosign.uncatalogued
     ADD CONSTRAINT uncatalogued_pkey PRIMARY KEY (release);
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE reprosign.uncatalogued TO reprosign_coordinator;
 
+CREATE TABLE reprosign.unranked (
+    release reprosign.sha256_digest NOT NULL
+)
+WITH (autovacuum_vacuum_scale_factor='0', autovacuum_vacuum_threshold='2000');
+GRANT SELECT,INSERT,DELETE ON TABLE reprosign.unranked TO reprosign_coordinator;
+
 CREATE TABLE reprosign.webhooks (
     id text NOT NULL,
     suites text[] NOT NULL,
@@ -2470,6 +2669,9 @@ ALTER TABLE ONLY reprosign.signatures
 
 ALTER TABLE ONLY reprosign.signing_jobs
     ADD CONSTRAINT signing_jobs_release_fkey FOREIGN KEY (release) REFERENCES reprosign.decisions(release);
+
+ALTER TABLE ONLY reprosign.standings
+    ADD CONSTRAINT standings_release_fkey FOREIGN KEY (release) REFERENCES reprosign.releases(id);
 
 ALTER TABLE ONLY reprosign.uncatalogued
     ADD CONSTRAINT uncatalogued_release_fkey FOREIGN KEY (release) REFERENCES reprosign.releases(id);

@@ -154,7 +154,7 @@ func (c *catalogued) write(ctx context.Context, tx pgx.Tx) error {
 // with the same version, the one whose release was opened last counts.
 func (c *catalogued) markNewest(ctx context.Context, tx pgx.Tx) error {
 	rows, err := tx.Query(ctx, `
-		SELECT p.id, p.suite, p.package, p.architecture, p.version, p.newest
+		SELECT p.id, p.suite, p.package, p.architecture, p.version, p.newest, p.kind
 		  FROM (SELECT DISTINCT l.suite, u.name, u.architecture
 		          FROM unnest($1::bytea[], $2::text[], $3::text[]) AS u (release, name, architecture) JOIN listing l ON l.id = u.release) k
 		  JOIN packages p ON p.suite = k.suite AND p.package = k.name AND p.architecture = k.architecture
@@ -171,8 +171,13 @@ func (c *catalogued) markNewest(ctx context.Context, tx pgx.Tx) error {
 	var p one
 	var of [3]string
 	var was bool
-	if _, err := pgx.ForEachRow(rows, []any{&p.id, &of[0], &of[1], &of[2], &p.version, &was}, func() error {
-		if best, ok := newest[of]; !ok || packaging.CompareVersions(p.version, best.version) >= 0 {
+	var kind string
+	if _, err := pgx.ForEachRow(rows, []any{&p.id, &of[0], &of[1], &of[2], &p.version, &was, &kind}, func() error {
+		compare := packaging.CompareVersions
+		if kind == packaging.Pacman {
+			compare = packaging.ComparePacmanVersions
+		}
+		if best, ok := newest[of]; !ok || compare(p.version, best.version) >= 0 {
 			newest[of] = p
 		}
 		if was {
@@ -213,6 +218,9 @@ func (w *Writer) TidyLists(ctx context.Context, keep time.Duration) error {
 			INSERT INTO release_counts AS c (suite, day, state, n)
 			SELECT suite, day, state, sum(change) FROM gone GROUP BY suite, day, state HAVING sum(change) <> 0 ORDER BY suite, day, state
 			ON CONFLICT (suite, day, state) DO UPDATE SET n = c.n + EXCLUDED.n`)
+		exec(b, `
+			WITH gone AS (DELETE FROM replaced_counts WHERE (SELECT count(*) > 2 * count(DISTINCT (suite, state)) FROM replaced_counts) RETURNING suite, state, n)
+			INSERT INTO replaced_counts (suite, state, n) SELECT suite, state, sum(n) FROM gone GROUP BY suite, state HAVING sum(n) <> 0`)
 		exec(b, `
 			DELETE FROM release_changes
 			 WHERE at < now() - $1::interval AND sequence < (SELECT max(sequence) FROM release_changes)`, keep)

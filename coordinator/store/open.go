@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -51,6 +52,7 @@ type Writer struct {
 
 	patience patience
 	diskFull atomic.Int64 // when a transaction last failed for that reason, Unix time
+	marks    sync.Map     // by the digest of a policy, whether it is insecure
 }
 
 var (

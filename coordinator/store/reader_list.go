@@ -53,8 +53,18 @@ func (r *Reader) Listing(ctx context.Context, f coordinator.Filter, limit int) (
 		c.add("id = ANY($%d)", column(attempts))
 	}
 	c.equal([2]string{"suite", f.Suite}, [2]string{"source", f.Source}, [2]string{"version", f.Version},
-		[2]string{"architecture", f.Architecture}, [2]string{"state", string(f.State)})
+		[2]string{"architecture", f.Architecture}, [2]string{"state", string(f.State)}, [2]string{"result", string(f.Result)})
 	narrowed := len(c.args) > 0
+	from := "listing"
+	switch {
+	case f.Result != "":
+		from = "standings"
+	case !f.LastTries || f.State.Decided():
+	case f.State != "":
+		c.add("NOT followed") // as the index listing_last_in_state says it
+	default:
+		c.add("(NOT followed OR state IN ('agreed', 'logged', 'signed'))")
+	}
 	if !f.Since.IsZero() {
 		c.add("opened_at >= $%d", f.Since.Time())
 	}
@@ -64,29 +74,28 @@ func (r *Reader) Listing(ctx context.Context, f coordinator.Filter, limit int) (
 	if !f.Before.Opened.IsZero() {
 		c.add("(opened_at, id) < ($%d, $%d)", f.Before.Opened.Time(), f.Before.Release[:])
 	}
-	from := "listing"
 	if f.Rebuilder != "" {
 		c.add("EXISTS (SELECT FROM invited_to t WHERE t.rebuilder = $%d AND $%d IN ('', t.suite) AND $%d IN ('', t.architecture))",
 			f.Rebuilder, f.Suite, f.Architecture)
-		from = invitationsFirst
+		way := invitationsFirst
 		if narrowed {
-			from = listingFirst
+			way = listingFirst
 		}
 		c.args = append(c.args, f.Rebuilder)
-		from = fmt.Sprintf(from, len(c.args))
+		from = fmt.Sprintf(way, len(c.args), from)
 	}
 	c.args = append(c.args, limit)
 	return r.listed(ctx, fmt.Sprintf("%s%s ORDER BY opened_at DESC, id DESC LIMIT $%d", from, c.where(), len(c.args)), c.args...)
 }
 
-// Two ways to the releases of the rebuilder that a parameter names. Other filters need the indexes
-// of the listing. If the planner may choose, it reads all of a rebuilder's invitations.
+// Two ways to the releases of the rebuilder that a parameter names, in a list. Other filters need
+// the indexes of that list. If the planner may choose, it reads all of a rebuilder's invitations.
 const (
 	invitationsFirst = `(
-		SELECT i.release AS id, l.suite, l.source, l.version, l.architecture, l.state, i.opened_at, l.deadline
-		  FROM invitations i JOIN listing l ON l.id = i.release WHERE i.rebuilder = $%d) mine`
+		SELECT i.release AS id, l.suite, l.source, l.version, l.architecture, l.state, i.opened_at, l.deadline, l.followed
+		  FROM invitations i JOIN %[2]s l ON l.id = i.release WHERE i.rebuilder = $%[1]d) mine`
 	listingFirst = `(
-		SELECT l.* FROM listing l
+		SELECT l.* FROM %[2]s l
 		 WHERE (SELECT true FROM invitations i WHERE (i.rebuilder, i.opened_at, i.release) = ($%[1]d, l.opened_at, l.id))
 		   AND l.opened_at <= (SELECT max(opened_at) FROM invitations WHERE rebuilder = $%[1]d)) mine`
 )
@@ -117,11 +126,13 @@ func (r *Reader) NextDeadlines(ctx context.Context, limit int) ([]coordinator.Li
 func (r *Reader) listed(ctx context.Context, from string, args ...any) ([]coordinator.Listed, error) {
 	// Planned each time: the best index depends on how common the values are.
 	args = append([]any{pgx.QueryExecModeCacheDescribe}, args...)
-	rows, err := r.pool.Query(ctx, `SELECT id, suite, source, version, architecture, state, opened_at, deadline FROM `+from, args...)
+	rows, err := r.pool.Query(ctx, `
+		SELECT id, suite, source, version, architecture, state, opened_at, deadline, (SELECT policy FROM release_policies WHERE release = id)
+		  FROM `+from, args...)
 	found, err := collect(rows, err, func(row pgx.CollectableRow) (coordinator.Listed, error) {
 		var l coordinator.Listed
 		var opened, deadline time.Time
-		err := row.Scan(digest{&l.Release}, &l.Suite, &l.Source, &l.Version, &l.Architecture, &l.State, &opened, &deadline)
+		err := row.Scan(digest{&l.Release}, &l.Suite, &l.Source, &l.Version, &l.Architecture, &l.State, &opened, &deadline, digest{&l.Policy})
 		l.Opened, l.Deadline = attest.At(opened), attest.At(deadline)
 		return l, err
 	})
@@ -130,7 +141,11 @@ func (r *Reader) listed(ctx context.Context, from string, args ...any) ([]coordi
 
 // Counts returns how many releases of each suite are in each state.
 func (r *Reader) Counts(ctx context.Context) (map[string]map[coordinator.State]int, error) {
-	rows, err := r.pool.Query(ctx, `SELECT suite, state, sum(n)::bigint FROM release_counts GROUP BY suite, state HAVING sum(n) <> 0`)
+	return r.counts(ctx, "release_counts")
+}
+
+func (r *Reader) counts(ctx context.Context, from string) (map[string]map[coordinator.State]int, error) {
+	rows, err := r.pool.Query(ctx, `SELECT suite, state, sum(n)::bigint FROM `+from+` GROUP BY suite, state HAVING sum(n) <> 0`)
 	if err != nil {
 		return nil, wrap("counting releases", err)
 	}

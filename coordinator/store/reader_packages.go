@@ -64,13 +64,15 @@ func (r *Reader) Packages(ctx context.Context, f coordinator.PackageFilter, limi
 	where := c.where()
 	c.args = append(c.args, limit)
 	rows, err := r.pool.Query(ctx, fmt.Sprintf(`
-		SELECT id, release, suite, source, file, kind, package, version, architecture, result, sha256, opened_at, newest, state
-		  FROM packages%s ORDER BY %s LIMIT $%d`, where, order, len(c.args)), c.args...)
+		SELECT id, release, suite, source, file, kind, package, version, architecture, result, sha256, opened_at, newest, state,
+		       (SELECT policy FROM release_policies r WHERE r.release = p.release),
+		       COALESCE((SELECT s.result FROM standings s WHERE (s.source, s.suite) = (p.source, p.suite) AND p.release = ANY(s.releases)), '')
+		  FROM packages p%s ORDER BY %s LIMIT $%d`, where, order, len(c.args)), c.args...)
 	found, err := collect(rows, err, func(row pgx.CollectableRow) (coordinator.PackageView, error) {
 		var p coordinator.PackageView
 		var opened time.Time
 		err := row.Scan(&p.ID, digest{&p.Release}, &p.Suite, &p.Source, &p.File, &p.Kind, &p.Name, &p.Version, &p.Architecture,
-			&p.Result, digest{&p.SHA256}, &opened, &p.Newest, &p.State)
+			&p.Result, digest{&p.SHA256}, &opened, &p.Newest, &p.State, digest{&p.Policy}, &p.Counted)
 		p.Opened = attest.At(opened)
 		return p, err
 	})

@@ -22,7 +22,8 @@ func (r *Reader) PackagesChanged(ctx context.Context) (time.Time, error) {
 func (r *Reader) Rebuilds(ctx context.Context) ([]coordinator.Rebuild, error) {
 	rows, err := r.pool.Query(ctx, `
 		SELECT id, build, release, suite, source, source_version, built_for, kind, package, version, architecture, result, state, opened_at, built_at,
-		       EXISTS (SELECT FROM links l WHERE l.package = rebuilds.id), COALESCE(compared.number, 0)
+		       EXISTS (SELECT FROM links l WHERE l.package = rebuilds.id), COALESCE(compared.number, 0),
+		       (SELECT policy FROM release_policies p WHERE p.release = rebuilds.release)
 		  FROM rebuilds
 		  LEFT JOIN (SELECT p.id, min(c.number) AS number
 		               FROM comparisons c JOIN packages p ON p.release = c.release AND p.file = c.name
@@ -33,7 +34,7 @@ func (r *Reader) Rebuilds(ctx context.Context) ([]coordinator.Rebuild, error) {
 		var opened time.Time
 		var built *time.Time
 		err := row.Scan(&b.ID, &b.Build, digest{&b.Release}, &b.Suite, &b.Source, &b.SourceVersion, &b.BuiltFor, &b.Kind, &b.Name, &b.Version,
-			&b.Architecture, &b.Result, &b.State, &opened, &built, &b.HasLink, &b.Comparison)
+			&b.Architecture, &b.Result, &b.State, &opened, &built, &b.HasLink, &b.Comparison, digest{&b.Policy})
 		b.Opened, b.Built = attest.At(opened), atOrZero(built)
 		return b, err
 	})

@@ -14,12 +14,13 @@ import (
 // stay for a month.
 func (r *Reader) UpdatesAfter(ctx context.Context, sequence int64, limit int) ([]coordinator.Update, error) {
 	rows, err := r.pool.Query(ctx, `
-		SELECT sequence, release, state, at, progress, suite, source, version, architecture
-		  FROM release_updates WHERE sequence > $1 ORDER BY sequence LIMIT $2`, sequence, limit)
+		SELECT sequence, release, state, at, progress, suite, source, version, architecture,
+		       (SELECT policy FROM release_policies p WHERE p.release = u.release)
+		  FROM release_updates u WHERE sequence > $1 ORDER BY sequence LIMIT $2`, sequence, limit)
 	found, err := collect(rows, err, func(row pgx.CollectableRow) (coordinator.Update, error) {
 		var u coordinator.Update
 		var at time.Time
-		err := row.Scan(&u.Sequence, digest{&u.Release}, &u.State, &at, &u.Progress, &u.Suite, &u.Source, &u.Version, &u.Architecture)
+		err := row.Scan(&u.Sequence, digest{&u.Release}, &u.State, &at, &u.Progress, &u.Suite, &u.Source, &u.Version, &u.Architecture, digest{&u.Policy})
 		u.At = attest.At(at)
 		return u, err
 	})

@@ -62,17 +62,22 @@ func (w *Writer) ClaimNotices(ctx context.Context, receiver string, limit int, l
 		}
 		rows, err := tx.Query(ctx, `
 			SELECT n.sequence, n.attempts, n.release, r.suite, r.source, r.version, r.architecture, n.state,
-			       CASE WHEN r.state = n.state THEN r.reason ELSE '' END, n.at
+			       CASE WHEN r.state = n.state THEN r.reason ELSE '' END, n.at, r.policy
 			  FROM next_notices n JOIN public_face.releases r ON r.id = n.release
 			 WHERE n.webhook = $1 AND n.due_at <= now()
 			 ORDER BY n.due_at, n.sequence LIMIT $2`, receiver, limit)
+		var policies []attest.Digest
 		notices, err = collect(rows, err, func(row pgx.CollectableRow) (coordinator.Notice, error) {
 			var n coordinator.Notice
 			var at time.Time
-			err := row.Scan(&n.Sequence, &n.Attempts, digest{&n.Release}, &n.Suite, &n.Source, &n.Version, &n.Architecture, &n.State, &n.Reason, &at)
-			n.At = attest.At(at)
+			var policy attest.Digest
+			err := row.Scan(&n.Sequence, &n.Attempts, digest{&n.Release}, &n.Suite, &n.Source, &n.Version, &n.Architecture, &n.State, &n.Reason, &at, digest{&policy})
+			n.At, policies = attest.At(at), append(policies, policy)
 			return n, err
 		})
+		for i := 0; i < len(notices) && err == nil; i++ {
+			notices[i].Insecure, err = w.insecure(ctx, tx, policies[i])
+		}
 		return err
 	})
 	if err != nil {

@@ -46,6 +46,7 @@ type body struct {
 	State        coordinator.State `json:"state"`
 	Reason       string            `json:"reason,omitzero"`
 	At           attest.Time       `json:"at"`
+	Insecure     bool              `json:"insecure,omitzero"`
 	Link         string            `json:"link,omitzero"`
 }
 
@@ -110,7 +111,7 @@ func checkURL(s string) (*url.URL, error) {
 func (o *outlet) send(ctx context.Context, n coordinator.Notice) error {
 	b := body{
 		Schema: schema, Release: n.Release, Suite: n.Suite, Source: n.Source, Version: n.Version, Architecture: n.Architecture,
-		State: n.State, Reason: n.Reason, At: n.At,
+		State: n.State, Reason: n.Reason, At: n.At, Insecure: n.Insecure,
 	}
 	if o.public != nil {
 		b.Link = o.public.JoinPath("releases", n.Release.String()).String()

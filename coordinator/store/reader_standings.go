@@ -1,0 +1,83 @@
+package store
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/coordinator"
+)
+
+// StandingCounts counts all packages by suite and result, and from a day on also by day.
+func (r *Reader) StandingCounts(ctx context.Context, since time.Time) ([]coordinator.StandingCount, error) {
+	rows, err := r.pool.Query(ctx, `
+		SELECT suite, CASE WHEN day >= $1::date THEN day END, result, signed, insecure, sum(n)::bigint
+		  FROM standing_counts GROUP BY 1, 2, 3, 4, 5`, since)
+	found, err := collect(rows, err, func(row pgx.CollectableRow) (coordinator.StandingCount, error) {
+		var c coordinator.StandingCount
+		var day *time.Time
+		err := row.Scan(&c.Suite, &day, &c.Result, &c.Signed, &c.Insecure, &c.N)
+		if day != nil {
+			c.Day = *day
+		}
+		return c, err
+	})
+	return found, wrap("counting packages", err)
+}
+
+// Standings lists at most limit standings, those whose release was opened last first. Of the
+// filter it uses Suite, Source, Architecture and Result.
+func (r *Reader) Standings(ctx context.Context, f coordinator.Filter, limit int) ([]coordinator.Standing, error) {
+	var c conditions
+	c.equal([2]string{"suite", f.Suite}, [2]string{"source", f.Source}, [2]string{"architecture", f.Architecture}, [2]string{"result", string(f.Result)})
+	c.args = append(c.args, limit)
+	rows, err := r.pool.Query(ctx, fmt.Sprintf(`
+		SELECT id, suite, source, version, architecture, state, opened_at, deadline, result, releases, insecure,
+		       (SELECT policy FROM release_policies WHERE release = id)
+		  FROM standings%s ORDER BY opened_at DESC, id DESC LIMIT $%d`, c.where(), len(c.args)), c.args...)
+	found, err := collect(rows, err, func(row pgx.CollectableRow) (coordinator.Standing, error) {
+		var s coordinator.Standing
+		var opened, deadline time.Time
+		var releases [][]byte
+		err := row.Scan(digest{&s.Release}, &s.Suite, &s.Source, &s.Version, &s.Architecture, &s.State, &opened, &deadline,
+			&s.Result, &releases, &s.Insecure, digest{&s.Policy})
+		s.Opened, s.Deadline = attest.At(opened), attest.At(deadline)
+		for _, release := range releases {
+			s.Releases = append(s.Releases, attest.Digest(release))
+		}
+		return s, err
+	})
+	return found, wrap("listing the newest versions of packages", err)
+}
+
+// Tries returns for each of some releases all releases of the same suite, source, version,
+// architecture and part, itself included, in the order of their openings.
+func (r *Reader) Tries(ctx context.Context, releases []attest.Digest) (map[attest.Digest][]attest.Digest, error) {
+	const doing = "looking for other tries of releases"
+	rows, err := r.pool.Query(ctx, `
+		SELECT a.id, ARRAY(
+		       SELECT b.id::bytea FROM tries b
+		        WHERE (b.source, b.version, b.suite, b.architecture, b.part) = (a.source, a.version, a.suite, a.architecture, a.part) ORDER BY b.turn)
+		  FROM tries a WHERE a.id = ANY($1)`, column(releases))
+	if err != nil {
+		return nil, wrap(doing, err)
+	}
+	all := make(map[attest.Digest][]attest.Digest, len(releases))
+	var release attest.Digest
+	var tries [][]byte
+	_, err = pgx.ForEachRow(rows, []any{digest{&release}, &tries}, func() error {
+		for _, try := range tries {
+			all[release] = append(all[release], attest.Digest(try))
+		}
+		return nil
+	})
+	return all, wrap(doing, err)
+}
+
+// LastTryCounts is [Reader.Counts] without the releases that a later try has replaced.
+func (r *Reader) LastTryCounts(ctx context.Context) (map[string]map[coordinator.State]int, error) {
+	return r.counts(ctx, `(SELECT suite, state, n FROM release_counts UNION ALL SELECT suite, state, -n FROM replaced_counts) c`)
+}

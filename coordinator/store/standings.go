@@ -1,0 +1,229 @@
+package store
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/standing"
+)
+
+// ranked is a package whose standing is worked out.
+type ranked struct {
+	suite, source, architecture string
+
+	changed  attest.Digest  // one of its releases
+	versions []string       // that may be the newest, in ascending order
+	counted  []standing.Try // of the last of them
+}
+
+// Rank updates the standings of the packages of up to limit releases that have changed, and
+// returns how many releases there were. One replica does it at a time; the others return 0.
+func (w *Writer) Rank(ctx context.Context, limit int) (n int, err error) {
+	err = w.mark(ctx, "finding the newest versions of packages", func(tx pgx.Tx) error {
+		n = 0
+		var mine bool
+		if err := tx.QueryRow(ctx, `SELECT pg_try_advisory_xact_lock(hashtext('reprosign.standings'))`).Scan(&mine); err != nil || !mine {
+			return err
+		}
+		rows, err := tx.Query(ctx, `DELETE FROM unranked WHERE ctid = ANY(ARRAY(SELECT ctid FROM unranked LIMIT $1)) RETURNING release`, limit)
+		changed, err := collect(rows, err, scanDigest)
+		if n = len(changed); err != nil || n == 0 {
+			return err
+		}
+		packages, err := loadVersions(ctx, tx, changed)
+		if err != nil {
+			return err
+		}
+		// If all releases of a version are withdrawn, the version before it is the newest.
+		for left := slices.Clone(packages); len(left) > 0; {
+			if err := countNewest(ctx, tx, left); err != nil {
+				return err
+			}
+			left = slices.DeleteFunc(left, func(p *ranked) bool { return len(p.counted) > 0 || len(p.versions) == 1 })
+			for _, p := range left {
+				p.versions = p.versions[:len(p.versions)-1]
+			}
+		}
+		return w.writeStandings(ctx, tx, packages)
+	})
+	return n, err
+}
+
+// loadVersions returns the packages of some releases, with all their versions.
+func loadVersions(ctx context.Context, tx pgx.Tx, releases []attest.Digest) ([]*ranked, error) {
+	rows, err := tx.Query(ctx, `
+		SELECT p.suite, p.source, p.architecture, p.id,
+		       ARRAY(SELECT DISTINCT l.version FROM listing l WHERE (l.source, l.suite, l.architecture) = (p.source, p.suite, p.architecture)),
+		       (SELECT q.envelope FROM openings o JOIN requests q ON q.digest = o.request WHERE o.id = p.id)
+		  FROM (SELECT DISTINCT ON (suite, source, architecture) suite, source, architecture, id FROM listing WHERE id = ANY($1)) p`, column(releases))
+	return collect(rows, err, func(row pgx.CollectableRow) (*ranked, error) {
+		var p ranked
+		var request []byte
+		if err := row.Scan(&p.suite, &p.source, &p.architecture, digest{&p.changed}, &p.versions, &request); err != nil {
+			return nil, err
+		}
+		recipe, err := recipeOf(request)
+		slices.SortFunc(p.versions, standing.Order(recipe.Backend))
+		return &p, err
+	})
+}
+
+func recipeOf(request []byte) (attest.Recipe, error) {
+	e, err := attest.ParseEnvelope(request)
+	if err != nil {
+		return attest.Recipe{}, fmt.Errorf("stored request: %w", err)
+	}
+	r, err := attest.ParseRequest(e.Payload)
+	if err != nil {
+		return attest.Recipe{}, fmt.Errorf("stored request %s: %w", e.Digest().Short(), err)
+	}
+	return r.Recipe, nil
+}
+
+// countNewest finds the releases that count for the last version of each package. Of each request
+// only the last attempt can count.
+func countNewest(ctx context.Context, tx pgx.Tx, packages []*ranked) error {
+	var suites, sources, architectures, versions []string
+	for _, p := range packages {
+		suites, sources = append(suites, p.suite), append(sources, p.source)
+		architectures, versions = append(architectures, p.architecture), append(versions, p.versions[len(p.versions)-1])
+	}
+	rows, err := tx.Query(ctx, `
+		SELECT u.number, t.id, t.opened_at, t.policy, t.envelope, t.state, t.wanted, COALESCE(t.views && '{differs,equivocated}', false)
+		  FROM unnest($1::text[], $2::text[], $3::text[], $4::text[]) WITH ORDINALITY AS u (suite, source, architecture, version, number)
+		 CROSS JOIN LATERAL (
+		       SELECT o.id, o.opened_at, o.policy, o.leaf, q.envelope, r.state, r.views, p.wanted
+		         FROM listing l
+		         JOIN openings o ON o.id = l.id
+		         JOIN releases r ON r.id = l.id
+		         JOIN requests q ON q.digest = o.request
+		         JOIN request_progress p ON p.request = o.request AND p.attempts = o.attempt
+		        WHERE (l.source, l.version, l.suite, l.architecture) = (u.source, u.version, u.suite, u.architecture) AND NOT p.withdrawn
+		          AND (r.logged_at IS NULL OR NOT EXISTS (SELECT FROM covered_artifacts c WHERE c.release = l.id))
+		        ORDER BY o.leaf) t
+		 ORDER BY u.number, t.leaf`, suites, sources, architectures, versions)
+	if err != nil {
+		return err
+	}
+	tries := make([][]standing.Try, len(packages))
+	var number int
+	var t standing.Try
+	var opened time.Time
+	var request []byte
+	var state coordinator.State
+	var wanted, differs bool
+	_, err = pgx.ForEachRow(rows, []any{&number, digest{&t.Release}, &opened, digest{&t.Policy}, &request, &state, &wanted, &differs}, func() (err error) {
+		t.Opened, t.Result, t.Signed = attest.At(opened), resultOf(state, wanted, differs), state == coordinator.Signed
+		t.Recipe, err = recipeOf(request)
+		tries[number-1] = append(tries[number-1], t)
+		return err
+	})
+	for i, p := range packages {
+		p.counted = standing.Counted(tries[i])
+	}
+	return err
+}
+
+// resultOf returns the result of the last attempt at a request. While another attempt is wanted,
+// the embargo hides whether builds differ.
+func resultOf(state coordinator.State, wanted, differs bool) standing.Result {
+	switch {
+	case state == coordinator.Logged || state == coordinator.Signed:
+		return standing.Equal
+	case wanted || state != coordinator.Conflict && state != coordinator.Expired:
+		return standing.Waiting
+	case differs:
+		return standing.Differs
+	}
+	return standing.Failed
+}
+
+// writeStandings stores the standings, and tells readers of one change in each suite that has any.
+func (w *Writer) writeStandings(ctx context.Context, tx pgx.Tx, packages []*ranked) error {
+	b := &pgx.Batch{}
+	changed := map[string]attest.Digest{}
+	for _, p := range packages {
+		write, err := w.queueStanding(ctx, tx, b, p)
+		if err != nil {
+			return err
+		}
+		write.Query(func(rows pgx.Rows) error {
+			if rows.Next() {
+				changed[p.suite] = p.changed
+			}
+			return nil
+		})
+	}
+	if err := send(ctx, tx, b); err != nil || len(changed) == 0 {
+		return err
+	}
+	b = &pgx.Batch{}
+	noteChanges(b, slices.Collect(maps.Values(changed)))
+	if err := send(ctx, tx, b); err != nil {
+		return err
+	}
+	return notify(ctx, tx, topicStandings)
+}
+
+// topicStandings is for dashboards, which read again after any notification.
+const topicStandings coordinator.Topic = "standings"
+
+// queueStanding queues a statement that returns a row if it changes the standing of a package.
+func (w *Writer) queueStanding(ctx context.Context, tx pgx.Tx, b *pgx.Batch, p *ranked) (*pgx.QueuedQuery, error) {
+	if len(p.counted) == 0 {
+		return b.Queue(`DELETE FROM standings WHERE (source, suite, architecture) = ($1, $2, $3) RETURNING true`, p.source, p.suite, p.architecture), nil
+	}
+	var releases []attest.Digest
+	signed, insecure := true, false
+	for _, t := range p.counted {
+		marked, err := w.insecure(ctx, tx, t.Policy)
+		if err != nil {
+			return nil, err
+		}
+		releases, signed, insecure = append(releases, t.Release), signed && t.Signed, insecure || marked
+	}
+	worst := p.counted[0]
+	return b.Queue(`
+		INSERT INTO standings AS s (source, suite, architecture, version, result, release, opened_at, releases, signed, insecure)
+		VALUES ($1, $2, $3, $4, $5, $6::bytea, $7, $8, $9, $10)
+		ON CONFLICT (source, suite, architecture) DO UPDATE
+		   SET version = EXCLUDED.version, result = EXCLUDED.result, release = EXCLUDED.release, opened_at = EXCLUDED.opened_at,
+		       releases = EXCLUDED.releases, signed = EXCLUDED.signed, insecure = EXCLUDED.insecure
+		 WHERE (s.result, s.releases, s.signed) <> (EXCLUDED.result, EXCLUDED.releases, EXCLUDED.signed)
+		RETURNING true`,
+		p.source, p.suite, p.architecture, p.versions[len(p.versions)-1],
+		worst.Result.String(), worst.Release[:], worst.Opened.Time(), column(releases), signed, insecure), nil
+}
+
+// insecure reports whether a stored policy is marked as insecure. It reads each policy once.
+func (w *Writer) insecure(ctx context.Context, q querier, d attest.Digest) (bool, error) {
+	if marked, known := w.marks.Load(d); known {
+		return marked == true, nil
+	}
+	rows, err := q.Query(ctx, `SELECT envelope FROM policies WHERE digest = $1`, d[:])
+	if err != nil {
+		return false, err
+	}
+	encoded, err := pgx.CollectExactlyOneRow(rows, pgx.RowTo[[]byte])
+	if err != nil {
+		return false, err
+	}
+	e, err := attest.ParseEnvelope(encoded)
+	if err != nil {
+		return false, err
+	}
+	p, err := policy.Parse(e.Payload)
+	if err != nil {
+		return false, fmt.Errorf("stored policy %s: %w", d.Short(), err)
+	}
+	w.marks.Store(d, p.Insecure)
+	return p.Insecure, nil
+}

@@ -1,0 +1,93 @@
+// Package standing decides what became of a package: which of its versions is the newest, which
+// of that version's releases count, and their result. Every share, chart and badge of the
+// dashboard shows this result (docs/spec/http.md). It has no part in any decision.
+package standing
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/packaging"
+)
+
+// Result is what became of a release. The results are ordered from the best to the worst.
+type Result int
+
+// The results.
+const (
+	Equal   Result = iota // enough operators built the same files, and the log has the decision
+	Waiting               // it is open, or another attempt follows
+	Failed                // it ended, and no build differed
+	Differs               // it ended, and builds differ from one another or from the claim
+)
+
+// String returns the result as one word in lower case.
+func (r Result) String() string { return [...]string{"equal", "waiting", "failed", "differs"}[r] }
+
+// Try is a release that is not withdrawn.
+type Try struct {
+	Release attest.Digest
+	Opened  attest.Time
+	Policy  attest.Digest
+	Recipe  attest.Recipe
+	Result  Result
+	Signed  bool
+}
+
+// Counted returns those tries of one version that count, the one with the worst result first.
+// Its result is that of the package. The tries must be in the order of their openings.
+//
+// Debian builds a source in two parts, any and all; a release of the whole source is a try of
+// both. For each part, only the newest binary-only rebuild counts. Of its tries, an equal one
+// counts if there is one, else the last.
+func Counted(tries []Try) []Try {
+	var counted []Try
+	for _, other := range []string{"all", "any"} {
+		var best *Try
+		for i, t := range tries {
+			if t.Recipe.Parameters["build"] != other && (best == nil || t.replaces(*best)) {
+				best = &tries[i]
+			}
+		}
+		if best != nil && (len(counted) == 0 || counted[0].Release != best.Release) {
+			counted = append(counted, *best)
+		}
+	}
+	slices.SortStableFunc(counted, func(a, b Try) int { return int(b.Result - a.Result) })
+	return counted
+}
+
+func (t Try) replaces(earlier Try) bool {
+	if order := packaging.CompareVersions(t.rebuild(), earlier.rebuild()); order != 0 {
+		return order > 0
+	}
+	return t.Result == Equal || earlier.Result != Equal
+}
+
+// rebuild returns the version of a binary-only rebuild, such as 1.0-1+b2, and else nothing. The
+// request has the version of the source.
+func (t Try) rebuild() string {
+	_, rest, _ := strings.Cut(t.Recipe.Parameters["changelog_entry"], "(")
+	version, _, _ := strings.Cut(rest, ")")
+	return version
+}
+
+// preRelease matches where upstream's versions say that they precede a release, as in
+// 1.0.0-rc.1 or 1.0b2.
+var preRelease = regexp.MustCompile(`(?i)(\d)[-_.]?(alpha|beta|pre|rc|dev|[ab]\d)`)
+
+// Order returns the function that compares versions of what a back-end builds.
+func Order(backend string) func(a, b string) int {
+	switch backend {
+	case "debian":
+		return packaging.CompareVersions
+	case "archlinux":
+		return packaging.ComparePacmanVersions
+	}
+	plain := func(version string) string {
+		return preRelease.ReplaceAllString(strings.TrimPrefix(version, "v"), "$1~$2")
+	}
+	return func(a, b string) int { return packaging.CompareVersions(plain(a), plain(b)) }
+}
