@@ -12,6 +12,8 @@ import (
 
 	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
+
+	"github.com/reprosign/reprosign/attest"
 )
 
 // Media types.
@@ -54,12 +56,12 @@ func (b *Board) page(name string) write {
 	return func(w http.ResponseWriter, r *http.Request, value any) error {
 		f, ok := value.(*filled)
 		if !ok {
-			f = &filled{value: value}
+			f = &filled{since: time.Now(), value: value}
 		}
 		if _, elsewhere := f.value.(link); elsewhere {
 			return redirect(w, r, f.value)
 		}
-		page, err := f.show(func(value any) (file, error) { return b.render(r.Context(), name, value) })
+		page, err := f.show(func(value any) (file, error) { return b.render(r.Context(), name, value, f.since) })
 		if err != nil {
 			return err
 		}
@@ -67,12 +69,12 @@ func (b *Board) page(name string) write {
 	}
 }
 
-func (b *Board) render(ctx context.Context, name string, value any) (file, error) {
+func (b *Board) render(ctx context.Context, name string, value any, read time.Time) (file, error) {
 	exemptions, err := b.reader.Exemptions(ctx)
 	if err != nil {
 		return file{}, err
 	}
-	framed := frame{Page: value, Exempt: len(exemptions)}
+	framed := frame{Page: value, Exempt: len(exemptions), Read: attest.At(read)}
 	for _, e := range exemptions {
 		if endsSoon(e) {
 			framed.EndSoon++

@@ -2,12 +2,16 @@ package dashboard
 
 import (
 	"bytes"
+	"cmp"
+	"context"
 	"encoding/xml"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"unicode/utf8"
 
+	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/coordinator"
 )
 
@@ -23,14 +27,24 @@ const (
 	letters = 64
 )
 
+// The colours of badges.
+const badgeGood, badgeNotice, badgeCalm = "#14643f", "#7a4a05", "#4c5654"
+
 var badgeParameters = parameters{
 	"suite":        "the package in this suite",
 	"architecture": "the package for this architecture",
 }
 
-// badge draws what is known of the newest version of a package, for pages elsewhere. If the
-// package is in several suites or architectures, it is about the release that was opened last,
-// unless the same version differs in another of them.
+// shown is what a badge says.
+type shown struct {
+	version  string
+	result   coordinator.Result
+	state    coordinator.State
+	insecure bool
+}
+
+// badge draws what is known of the newest version of a source or a binary package, for pages
+// elsewhere. If that version is in several suites or architectures, it shows the worst result.
 func (b *Board) badge(r *http.Request) (any, error) {
 	if r.PathValue("file") != "badge.svg" {
 		return nil, errNoPage
@@ -39,44 +53,88 @@ func (b *Board) badge(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	q = q.with("name", strings.TrimSpace(r.PathValue("name"))).with("newest", "true")
-	found, _, err := b.findPackages(r.Context(), q, coordinator.PackagePosition{}, maxLimit)
+	name := strings.TrimSpace(r.PathValue("name"))
+	if err := checkWord(name); err != nil {
+		return nil, err
+	}
+	found, err := b.badgesOfSource(r.Context(), q.with("source", name))
+	if err == nil && len(found) == 0 {
+		found, err = b.badgesOfFiles(r.Context(), q.with("name", name).with("newest", "true"))
+	}
 	if err != nil {
 		return nil, err
 	}
-	var newest coordinator.PackageView
-	for _, p := range found {
-		if p.Opened >= newest.Opened {
-			newest = p
-		}
+	var s shown
+	if len(found) > 0 {
+		worse := []coordinator.Result{coordinator.ResultEqual, coordinator.ResultWaiting, coordinator.ResultFailed, coordinator.ResultDiffers}
+		s = slices.MaxFunc(found, func(a, b shown) int {
+			return cmp.Or(packaging.CompareVersions(a.version, b.version), slices.Index(worse, a.result)-slices.Index(worse, b.result))
+		})
+		s.insecure = slices.ContainsFunc(found, func(other shown) bool { return other.insecure && other.version == s.version })
 	}
-	for _, p := range found {
-		if p.Version == newest.Version && p.Result == coordinator.ResultDiffers && newest.State != coordinator.Withdrawn {
-			newest = p
-		}
-	}
-	text, color := badgeOf(newest)
-	return file{data: drawBadge(text, color), contentType: typeSVG, cache: cacheBadge}, nil
+	return file{data: s.draw(), contentType: typeSVG, cache: cacheBadge}, nil
 }
 
-// badgeOf says in a few words what is known of a package.
-func badgeOf(p coordinator.PackageView) (text, color string) {
-	const good, notice, calm = "#14643f", "#7a4a05", "#4c5654"
+// badgesOfSource returns the results with which the shares count a source. If there are none, it
+// looks for the names in lower case.
+func (b *Board) badgesOfSource(ctx context.Context, q query) ([]shown, error) {
+	standings, err := b.standings.Standings(ctx, coordinator.Filter{Suite: q["suite"], Source: q["source"], Architecture: q["architecture"]}, maxLimit)
+	if low, changed := q.lower("suite", "source", "architecture"); err == nil && len(standings) == 0 && changed {
+		return b.badgesOfSource(ctx, low)
+	}
+	var found []shown
+	for _, s := range standings {
+		found = append(found, shown{s.Version, s.Result, s.State, s.Insecure})
+	}
+	return found, err
+}
+
+// badgesOfFiles returns the results of the newest files of a binary package. If a file has none
+// of its own, it has that of its source.
+func (b *Board) badgesOfFiles(ctx context.Context, q query) ([]shown, error) {
+	files, _, err := b.findPackages(ctx, q, coordinator.PackagePosition{}, maxLimit)
+	if err != nil {
+		return nil, err
+	}
+	var found []shown
+	for _, p := range files {
+		s := shown{version: p.Version, result: p.Result, state: p.State}
+		if p.Result == coordinator.ResultUnknown {
+			s.result = p.Counted
+		}
+		if s.insecure, err = b.marks.insecure(ctx, p.Policy); err != nil {
+			return nil, err
+		}
+		found = append(found, s)
+	}
+	return found, nil
+}
+
+// words says in a few words what is known of a package.
+func (s shown) words() (text, color string) {
 	switch {
-	case p.State == coordinator.Withdrawn:
-		return "withdrawn " + p.Version, notice
-	case p.Result == coordinator.ResultEqual:
-		return "reproducible: " + lookOfState(p.State).Word + " " + p.Version, good
-	case p.Result == coordinator.ResultDiffers:
-		return "does not reproduce yet", calm
+	case s.state == coordinator.Withdrawn:
+		return "withdrawn " + s.version, badgeNotice
+	case s.result == coordinator.ResultEqual && s.insecure:
+		return "reproducible: " + lookOfState(s.state).Word + " " + s.version, badgeNotice
+	case s.result == coordinator.ResultEqual:
+		return "reproducible: " + lookOfState(s.state).Word + " " + s.version, badgeGood
+	case s.result == coordinator.ResultDiffers:
+		return "does not reproduce yet", badgeCalm
+	case s.result == coordinator.ResultFailed:
+		return "rebuild failed: " + s.version, badgeCalm
+	case s.result == coordinator.ResultWaiting:
+		return "rebuild waiting: " + s.version, badgeCalm
 	}
-	return "not rebuilt", calm
+	return "not rebuilt", badgeCalm
 }
 
-func drawBadge(text, color string) []byte {
+func (s shown) draw() []byte {
+	text, color := s.words()
 	if runes := []rune(text); len(runes) > maxBadge {
 		text = string(runes[:maxBadge-1]) + "…"
 	}
+	text += markOf(s.insecure)
 	var escaped bytes.Buffer
 	_ = xml.EscapeText(&escaped, []byte(text)) // a buffer takes everything
 	width := letters * utf8.RuneCountInString(text) / 10

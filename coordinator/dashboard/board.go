@@ -39,6 +39,8 @@ type Config struct {
 type Board struct {
 	reader       ListReader
 	withdrawals  WithdrawalReader
+	standings    standingReader
+	marks        *marks
 	proofs       EvidenceReader // nil if the reader is none
 	waiting      *waiting
 	updates      *stream
@@ -75,15 +77,19 @@ func New(c Config) (*Board, error) {
 	if !ok {
 		withdrawals = withoutWithdrawals{c.Reader}
 	}
+	standings, ok := c.Reader.(standingReader)
+	if !ok {
+		standings = withoutStandings{reader}
+	}
 	proofs, _ := c.Reader.(EvidenceReader)
 	looks, err := loadLooks()
 	if err != nil {
 		return nil, fmt.Errorf("loading the dashboard's pages: %w", err)
 	}
 	return &Board{
-		reader: reader, withdrawals: withdrawals, proofs: proofs,
+		reader: reader, withdrawals: withdrawals, proofs: proofs, standings: standings, marks: &marks{reader: reader},
 		waiting: newWaiting(c.Changes), updates: newStream(reader), inventories: newInventories(reader), log: c.Logger, looks: looks,
-		policies: policies{read: c.Reader.Policies}, recent: remembered[overview]{fresh: overviewFresh, usable: overviewUsable},
+		policies: policies{read: c.Reader.Policies}, recent: remembered[overview]{fresh: overviewFresh, usable: overviewFresh},
 		queued: remembered[[]queuedJob]{fresh: queueFresh, usable: 2 * queueFresh}, sending: semaphore.NewWeighted(maxSending),
 		found: remembered[[]health.Finding]{fresh: findingsFresh, usable: 2 * findingsFresh}, readFindings: findingsOf(c.Reader),
 		seconds: prometheus.NewHistogramVec(prometheus.HistogramOpts{
@@ -112,6 +118,8 @@ func (b *Board) Handler() http.Handler {
 	b.serve(mux, "/releases/{id}/differences", b.page("differences"), b.differences)
 	b.serve(mux, "/releases/{id}/logs/{rebuilder}", download, b.buildLog)
 	b.serve(mux, "/releases/{id}/comparisons/{number}", download, b.comparison)
+	b.serve(mux, "/releases/{id}/environment", b.page("environment"), b.environment)
+	b.serve(mux, "/releases/{id}/files/{sha256}", b.buildFile, nothing)
 	b.serve(mux, "/indexes", b.page("indexes"), b.indexes)
 	b.serve(mux, "/log", b.page("log"), b.logPage)
 	b.serve(mux, "/log/{index}", b.page("entry"), b.entry)

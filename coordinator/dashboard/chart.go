@@ -2,6 +2,7 @@ package dashboard
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/reprosign/reprosign/coordinator"
@@ -11,7 +12,13 @@ import (
 const (
 	chartWidth  = 720
 	chartHeight = 110
-	widestBar   = 40
+)
+
+const (
+	// chartDays is how many days a chart of packages covers.
+	chartDays = 60
+	// fewDays is up to how many days are drawn as rows, each with its date.
+	fewDays = 7
 )
 
 // Chart is a bar chart with the numbers that it shows. The values of a column stand on one
@@ -80,6 +87,33 @@ func (c Chart) Busy() []ChartColumn {
 	return busy
 }
 
+// Few reports whether so few columns are not 0 that each is drawn as a row.
+func (c Chart) Few() bool { return len(c.Busy()) <= fewDays }
+
+// Trimmed returns the chart without the columns at both ends that are 0.
+func (c Chart) Trimmed() Chart {
+	for len(c.Columns) > 0 && c.Columns[0].Sum() == 0 {
+		c.Columns = c.Columns[1:]
+	}
+	for len(c.Columns) > 0 && c.Columns[len(c.Columns)-1].Sum() == 0 {
+		c.Columns = c.Columns[:len(c.Columns)-1]
+	}
+	return c
+}
+
+// Row returns the rectangles of a column that is drawn as a row, in the units of its values.
+func (c Chart) Row(column ChartColumn) []Bar {
+	var bars []Bar
+	x := 0
+	for s, value := range column.Values {
+		if value > 0 {
+			bars = append(bars, Bar{X: x, Width: value, Height: 1, Tone: c.Series[s].Tone, Title: fmt.Sprintf("%d %s", value, c.Series[s].Name)})
+			x += value
+		}
+	}
+	return bars
+}
+
 // Sum returns the values of the column together.
 func (c ChartColumn) Sum() int {
 	sum := 0
@@ -103,7 +137,7 @@ func (c Chart) Bars() []Bar {
 			height := max(2, value*(chartHeight-c.TopLine())/top)
 			y -= height
 			bars = append(bars, Bar{
-				X: left + 1, Y: y, Width: min(widestBar, max(1, right-left-2)), Height: height, Tone: c.Series[s].Tone,
+				X: left + 1, Y: y, Width: max(1, right-left-2), Height: height, Tone: c.Series[s].Tone,
 				Title: fmt.Sprintf("%s: %d %s", column.Label, value, c.Series[s].Name),
 			})
 		}
@@ -111,40 +145,22 @@ func (c Chart) Bars() []Bar {
 	return bars
 }
 
-// stateSeries are the states in charts over time. Some that come to the same are one value.
-var stateSeries = []struct {
-	name coordinator.State
-	tone string
-	all  []coordinator.State
-}{
-	{coordinator.Signed, "good", []coordinator.State{coordinator.Signed}},
-	{coordinator.Logged, "dim", []coordinator.State{coordinator.Logged, coordinator.Agreed}},
-	{coordinator.Conflict, "notice", []coordinator.State{coordinator.Conflict}},
-	{coordinator.Expired, "calm", []coordinator.State{coordinator.Expired, coordinator.Withdrawn}},
-	{coordinator.Building, "near", []coordinator.State{coordinator.Building, coordinator.Held}},
-}
-
-// chartOfDays shows what became of a suite's releases of each day up to today.
-func chartOfDays(counts []coordinator.DayCount, suite string, days int, today time.Time) Chart {
-	c := Chart{Title: "Releases of " + suite + " by the day on which they were opened"}
-	for _, s := range stateSeries {
-		c.Series = append(c.Series, ChartSeries{lookOfState(s.name).Word, s.tone})
+// chartOfDays shows the packages of a suite by the day on which the release that counts was
+// opened, up to today.
+func chartOfDays(counts []coordinator.StandingCount, suite string, today time.Time) Chart {
+	c := Chart{Title: "Packages of " + suite + " by the day of their last rebuild"}
+	for _, r := range results {
+		l := lookOfResult(r)
+		c.Series = append(c.Series, ChartSeries{l.Word, l.Tone})
 	}
-	today = today.UTC().Truncate(24 * time.Hour)
-	for i := range days {
-		c.Columns = append(c.Columns, ChartColumn{today.AddDate(0, 0, i+1-days).Format(time.DateOnly), make([]int, len(stateSeries))})
+	const day = 24 * time.Hour
+	first := today.UTC().Truncate(day).AddDate(0, 0, 1-chartDays)
+	for i := range chartDays {
+		c.Columns = append(c.Columns, ChartColumn{first.AddDate(0, 0, i).Format(time.DateOnly), make([]int, len(results))})
 	}
 	for _, n := range counts {
-		column := days - 1 - int(today.Sub(n.Day)/(24*time.Hour))
-		if column < 0 || column >= days || suite != n.Suite {
-			continue
-		}
-		for i, s := range stateSeries {
-			for _, state := range s.all {
-				if state == n.State {
-					c.Columns[column].Values[i] += n.N
-				}
-			}
+		if n.Suite == suite && !n.Day.Before(first) {
+			c.Columns[min(int(n.Day.Sub(first)/day), chartDays-1)].Values[slices.Index(results, n.Result)] += n.N
 		}
 	}
 	return c

@@ -108,3 +108,41 @@ type withoutWithdrawals struct{ Reader }
 func (withoutWithdrawals) FileWithdrawals(context.Context, attest.Digest, int) ([]coordinator.FileWithdrawal, error) {
 	return nil, nil
 }
+
+// withoutStandings stands in for a Reader that was written before packages were counted by their
+// newest version. Each release of the last days then counts as a package.
+type withoutStandings struct{ ListReader }
+
+func (r withoutStandings) StandingCounts(ctx context.Context, since time.Time) ([]coordinator.StandingCount, error) {
+	days, err := r.Days(ctx, since)
+	var counts []coordinator.StandingCount
+	for _, d := range days {
+		c := coordinator.StandingCount{Suite: d.Suite, Day: d.Day, Signed: d.State == coordinator.Signed, N: d.N}
+		switch d.State {
+		case coordinator.Signed, coordinator.Logged:
+			c.Result = coordinator.ResultEqual
+		case coordinator.Conflict:
+			c.Result = coordinator.ResultDiffers
+		case coordinator.Expired:
+			c.Result = coordinator.ResultFailed
+		case coordinator.Building, coordinator.Held, coordinator.Agreed:
+			c.Result = coordinator.ResultWaiting
+		case coordinator.Withdrawn:
+			continue
+		}
+		counts = append(counts, c)
+	}
+	return counts, err
+}
+
+func (withoutStandings) Standings(context.Context, coordinator.Filter, int) ([]coordinator.Standing, error) {
+	return nil, nil
+}
+
+func (withoutStandings) Tries(context.Context, []attest.Digest) (map[attest.Digest][]attest.Digest, error) {
+	return map[attest.Digest][]attest.Digest{}, nil
+}
+
+func (r withoutStandings) LastTryCounts(ctx context.Context) (map[string]map[coordinator.State]int, error) {
+	return r.Counts(ctx)
+}

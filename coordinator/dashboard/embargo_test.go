@@ -104,7 +104,8 @@ func TestNothingServedTellsWhatAnUndecidedReleaseHolds(t *testing.T) {
 		// Who agrees is also nobody's business yet; the coordinator's reason says it.
 		// These are words of the pages themselves, and counts of nothing.
 		own := strings.NewReplacer(`"agrees": 0`, "", `"differs": 0`, "", `"name": "agrees"`, "", `"name": "differs"`, "",
-			"</svg>agrees</li>", "", "</svg>differs</li>", "", ">agrees</th>", "", ">differs</th>", "", "when 3 of 4 operators agree", "")
+			"</svg>agrees</li>", "", "</svg>differs</li>", "", ">agrees</th>", "", ">differs</th>", "", "when 3 of 4 operators agree", "",
+			"result=differs", "", `"result": "differs"`, "", "<b>differs</b>", "", "</svg>differs</span> <b>0</b>", "")
 		for path := range pages {
 			pages[path] = own.Replace(pages[path])
 		}

@@ -26,7 +26,7 @@ const (
 	// exportMemory is about how many bytes an export holds while it is sent.
 	exportMemory = 8 << 20
 	// exportForm is part of the ETag. Change it when the form of the answers changes.
-	exportForm = "1"
+	exportForm = "2"
 )
 
 // nothing is the fill of a route whose answer is made while it is sent.
@@ -41,12 +41,12 @@ func (b *Board) export(w http.ResponseWriter, r *http.Request, _ any) error {
 	if err != nil {
 		return err
 	}
-	return b.sendPackages(w, r, q, typeLines, func(_ context.Context, part []coordinator.PackageView) ([]any, error) {
-		all := make([]any, len(part))
-		for i, p := range part {
-			all[i] = packageOf(p)
+	return b.sendPackages(w, r, q, typeLines, func(ctx context.Context, part []coordinator.PackageView) (all []any, err error) {
+		all = make([]any, len(part))
+		for i := 0; i < len(part) && err == nil; i++ {
+			all[i], err = b.packageOf(ctx, part[i])
 		}
-		return all, nil
+		return all, err
 	})
 }
 
@@ -58,6 +58,7 @@ type Verdict struct {
 	Release      string `json:"release"` // the suite
 	Status       string `json:"status"`
 	Version      string `json:"version"`
+	Insecure     bool   `json:"insecure,omitzero"` // not of that format; its readers ignore other members
 }
 
 var verdictParameters = parameters{"suite": packageParameters["suite"]}
@@ -95,6 +96,9 @@ func (b *Board) verdicts(ctx context.Context, part []coordinator.PackageView) ([
 			v.Status = "FTBFS" // fails to build from source
 		default:
 			continue
+		}
+		if v.Insecure, err = b.marks.insecure(ctx, p.Policy); err != nil {
+			return nil, err
 		}
 		all = append(all, v)
 	}

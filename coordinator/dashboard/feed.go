@@ -182,8 +182,12 @@ func (b *Board) feed(r *http.Request, title string, all []happening) (any, error
 		Links: []feedLink{{"self", r.URL.EscapedPath()}, {"alternate", "/"}},
 	}
 	for _, h := range all[:min(len(all), maxEntries)] {
+		insecure, err := b.marks.insecure(r.Context(), h.of.Policy)
+		if err != nil {
+			return nil, err
+		}
 		f.Entries = append(f.Entries, feedEntry{
-			ID: urn(h.of.Release.String(), h.by, h.came), Title: fmt.Sprintf("%s %s %s: %s", h.of.Source, h.of.Version, h.of.Architecture, h.word),
+			ID: urn(h.of.Release.String(), h.by, h.came), Title: fmt.Sprintf("%s %s %s: %s%s", h.of.Source, h.of.Version, h.of.Architecture, h.word, markOf(insecure)),
 			Updated: h.at.String(), Link: feedLink{"alternate", "/releases/" + h.of.Release.String()}, Summary: h.of.Reason,
 		})
 		f.Updated = f.Entries[0].Updated

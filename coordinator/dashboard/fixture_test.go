@@ -338,10 +338,12 @@ func (h *house) announce() {
 	must(h.t, h.writer.EventsPublished(h.t.Context(), sequences))
 }
 
-// catalogue makes the files of releases known by name, as the coordinator does.
+// catalogue makes the files of releases known by name and counts packages, as the coordinator does.
 func (h *house) catalogue() {
 	h.t.Helper()
 	_, err := h.writer.Catalogue(h.t.Context(), 100, coordinator.Describe)
+	must(h.t, err)
+	_, err = h.writer.Rank(h.t.Context(), 1000)
 	must(h.t, err)
 }
 

@@ -1,6 +1,7 @@
 package dashboard
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net/http"
@@ -12,6 +13,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/health"
+	"github.com/reprosign/reprosign/internal/reason"
 )
 
 const (
@@ -28,6 +30,7 @@ const (
 // Home holds the contents of the first page.
 type Home struct {
 	Schema    string       `json:"schema"`
+	Insecure  bool         `json:"insecure"`  // the newest policy is marked so
 	Attention []Notice     `json:"attention"` // what somebody should look at
 	Suites    []SuiteShare `json:"suites"`
 	Charts    []Chart      `json:"charts"` // of the first suites
@@ -43,21 +46,6 @@ type Notice struct {
 	Advice string `json:"advice,omitzero"`
 }
 
-// SuiteShare is how many of the finished releases of a suite were signed, of those that were
-// opened lately.
-type SuiteShare struct {
-	Name   string `json:"name"`
-	Signed int    `json:"signed"`
-	Ended  int    `json:"ended"` // signed or not
-	Open   int    `json:"open"`
-}
-
-// Percent returns the share as a whole number, rounded down so that only all are 100.
-func (s SuiteShare) Percent() int {
-	const per = 100
-	return per * s.Signed / max(1, s.Ended)
-}
-
 // home shows the first page. Links from before there was one show the list of releases.
 func (b *Board) home(r *http.Request) (any, error) {
 	if r.URL.Path == "/" && r.URL.RawQuery != "" {
@@ -70,42 +58,49 @@ func (b *Board) home(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	newest, err := b.reader.Releases(r.Context(), coordinator.Filter{}, newestReleases)
+	now := time.Now()
+	counts, err := b.counts(r.Context(), now)
 	if err != nil {
 		return nil, err
 	}
 	h := Home{
-		Schema: "reprosign.home.v1", Attention: attention(o, b.findings(r.Context()), attest.At(time.Now())), Suites: sharesOf(o.counts),
-		Charts: []Chart{}, Newest: []Summary{},
+		Schema: "reprosign.home.v1", Insecure: o.policy.Insecure, Attention: attention(o, b.findings(r.Context()), attest.At(now)),
+		Suites: sharesOf(counts), Charts: []Chart{},
 	}
 	for _, s := range h.Suites[:min(mostCharts, len(h.Suites))] {
-		h.Charts = append(h.Charts, chartOfDays(o.counts, s.Name, chartDays, time.Now()))
+		h.Charts = append(h.Charts, chartOfDays(counts, s.Name, now))
 	}
-	for _, v := range newest {
-		h.Newest = append(h.Newest, summarize(v))
+	unsigned, err := b.unsigned(r.Context(), attest.At(now))
+	if err != nil {
+		return nil, err
 	}
-	return h, nil
+	h.Attention = append(h.Attention, unsigned...)
+	h.Newest, err = b.listed(r.Context(), coordinator.Filter{LastTries: true}, newestReleases)
+	return h, err
 }
 
-func sharesOf(counts []coordinator.DayCount) []SuiteShare {
-	shares := []SuiteShare{}
-	for _, c := range counts {
-		i := slices.IndexFunc(shares, func(s SuiteShare) bool { return s.Name == c.Suite })
-		if i < 0 {
-			i, shares = len(shares), append(shares, SuiteShare{Name: c.Suite})
+// unsigned points to the packages whose newest version was opened lately, and differs or failed.
+func (b *Board) unsigned(ctx context.Context, now attest.Time) ([]Notice, error) {
+	var notices []Notice
+	for _, kind := range []struct {
+		result     coordinator.Result
+		what, text string
+	}{
+		{coordinator.ResultDiffers, "Builds differ", "does not reproduce yet"},
+		{coordinator.ResultFailed, "Rebuild failed", "was not built by enough rebuilders"},
+	} {
+		found, err := b.standings.Standings(ctx, coordinator.Filter{Result: kind.result}, mostNotices)
+		if err != nil {
+			return nil, err
 		}
-		switch c.State {
-		case coordinator.Signed:
-			shares[i].Signed, shares[i].Ended = shares[i].Signed+c.N, shares[i].Ended+c.N
-		case coordinator.Building, coordinator.Held, coordinator.Agreed:
-			shares[i].Open += c.N
-		case coordinator.Logged, // not signed yet, or in a suite without certificates
-			coordinator.Conflict, coordinator.Expired, coordinator.Withdrawn:
-			shares[i].Ended += c.N
+		for _, s := range found {
+			if s.Opened.Add(noticesLast) > now {
+				text := fmt.Sprintf("%s %s (%s) %s.", s.Source, s.Version, s.Architecture, kind.text)
+				notices = append(notices, Notice{What: kind.what, Text: text, Link: "/releases/" + s.Release.String()})
+			}
 		}
 	}
-	slices.SortFunc(shares, func(a, b SuiteShare) int { return b.Signed + b.Ended - a.Signed - a.Ended })
-	return shares
+	return notices, nil
 }
 
 // attention collects what somebody should look at, the most urgent first.
@@ -123,6 +118,7 @@ func attention(o *overview, findings []health.Finding, now attest.Time) []Notice
 			}
 		}
 	}
+	notices = append(notices, stuckNotices(o.stuck)...)
 	for _, c := range o.complaints {
 		if c.At.Add(noticesLast) > now {
 			about := "a release"
@@ -143,18 +139,28 @@ func attention(o *overview, findings []health.Finding, now attest.Time) []Notice
 		}
 	}
 	for _, r := range o.due {
-		if left := r.Deadline - min(r.Deadline, now); 4*left < r.Deadline-r.Opened {
+		stuck := slices.ContainsFunc(o.stuck.Releases, func(s coordinator.StuckRelease) bool { return s.Release == r.Release })
+		if left := r.Deadline - min(r.Deadline, now); !stuck && 4*left < r.Deadline-r.Opened {
 			add("Near deadline", "/releases/"+r.Release.String(), "%s %s (%s) needs more builds before %s.", r.Source, r.Version, r.Architecture,
 				r.Deadline.Time().Format("2006-01-02 15:04 UTC"))
 		}
 	}
-	notices = append(notices, dissent(o, now)...)
-	conflicts := 0
-	for _, r := range o.releases {
-		if r.State == coordinator.Conflict && r.Opened.Add(noticesLast) > now && conflicts < mostNotices {
-			conflicts++
-			add("Builds differ", "/releases/"+r.Release.String(), "%s %s (%s) does not reproduce yet.", r.Source, r.Version, r.Architecture)
+	return append(notices, dissent(o, now)...)
+}
+
+// stuckNotices points to the releases that wait in vain, with one short line for each.
+func stuckNotices(stuck coordinator.Stuck) []Notice {
+	var notices []Notice
+	for _, r := range stuck.Releases {
+		text := fmt.Sprintf("%s %s (%s): %s", r.Source, r.Version, r.Architecture, reason.Short(r.Why))
+		notices = append(notices, Notice{What: "Stuck", Text: text, Link: "/releases/" + r.Release.String()})
+	}
+	if more := stuck.Count - len(stuck.Releases); more > 0 {
+		text := plural(more, "more release is stuck.", "more releases are stuck.")
+		if stuck.More {
+			text = "At least " + text
 		}
+		notices = append(notices, Notice{What: "Stuck", Text: text, Link: "/releases?result=waiting"})
 	}
 	return notices
 }

@@ -50,9 +50,15 @@ func TestUnchangedAnswersAreNotSentAgain(t *testing.T) {
 	n := h.open("hello", "1.0")
 	signed := h.signed("0.9", build(t, "x", "hello.deb"), nil) // the page of an open release counts seconds
 	for _, path := range []string{"/", "/releases/" + signed.ID.String(), "/api/v1/releases/" + n.ID.String(), "/log", "/checkpoint"} {
-		first := h.get(path)
-		tag := first.header.Get("ETag")
-		if again := h.get(path, "If-None-Match", tag); tag == "" || again.status != http.StatusNotModified || again.body != "" {
+		var tag string
+		var again answer
+		for range 20 { // a page shows the second in which it was read
+			tag = h.get(path).header.Get("ETag")
+			if again = h.get(path, "If-None-Match", tag); again.status != http.StatusOK {
+				break
+			}
+		}
+		if tag == "" || again.status != http.StatusNotModified || again.body != "" {
 			t.Errorf("%s: status %d with ETag %q, want 304", path, again.status, tag)
 		}
 	}

@@ -34,6 +34,11 @@ func (b *Board) indexes(r *http.Request) (any, error) {
 	if page.Indexes, err = b.reader.Indexes(r.Context(), mostIndexes); err != nil {
 		return nil, err
 	}
+	for i, v := range page.Indexes {
+		if page.Indexes[i].Insecure, err = b.marks.insecure(r.Context(), v.Policy); err != nil {
+			return nil, err
+		}
+	}
 	if page.Withdrawn, err = b.withdrawals.FileWithdrawals(r.Context(), attest.Digest{}, mostWithdrawn); err != nil {
 		return nil, err
 	}

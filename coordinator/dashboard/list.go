@@ -23,6 +23,8 @@ var listParameters = parameters{
 	"architecture": "only releases for this architecture",
 	"rebuilder":    "only releases to which this rebuilder was invited",
 	"state":        "only releases in this state",
+	"result":       "only the release that counts for each package with this result: equal, differs, failed or waiting",
+	"tries":        "last leaves out the releases that another try replaced; all if absent",
 	"since":        "only releases that were opened since this day or time",
 	"until":        "only releases that were opened until the end of this day, or before this time",
 	"limit":        "how many releases to list, 1 to 200; 50 if absent",
@@ -45,15 +47,17 @@ type List struct {
 	// Next is the query part of the URL of the next page, empty on the last page.
 	Next string `json:"next,omitzero"`
 	// The filters of the list. Empty fields have no effect.
-	Suite        string            `json:"suite,omitzero"`
-	State        coordinator.State `json:"state,omitzero"`
-	Source       string            `json:"source,omitzero"`
-	Version      string            `json:"version,omitzero"`
-	Architecture string            `json:"architecture,omitzero"`
-	Rebuilder    string            `json:"rebuilder,omitzero"`
-	Since        attest.Time       `json:"since,omitzero"`
-	Until        attest.Time       `json:"until,omitzero"`
-	Later        bool              `json:"-"` // not the first page
+	Suite        string             `json:"suite,omitzero"`
+	State        coordinator.State  `json:"state,omitzero"`
+	Source       string             `json:"source,omitzero"`
+	Version      string             `json:"version,omitzero"`
+	Architecture string             `json:"architecture,omitzero"`
+	Rebuilder    string             `json:"rebuilder,omitzero"`
+	Result       coordinator.Result `json:"result,omitzero"`
+	LastTries    bool               `json:"lastTries,omitzero"` // Releases and Counts leave out replaced tries
+	Since        attest.Time        `json:"since,omitzero"`
+	Until        attest.Time        `json:"until,omitzero"`
+	Later        bool               `json:"-"` // not the first page
 
 	asked query // for the URLs of the other pages
 }
@@ -69,7 +73,7 @@ func (b *Board) list(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	q, _ = q.lower("state", "suite", "rebuilder") // which are never in upper case
+	q, _ = q.lower("state", "suite", "rebuilder", "result", "tries") // which are never in upper case
 	limit, err := q.limit()
 	if err != nil {
 		return nil, err
@@ -78,6 +82,8 @@ func (b *Board) list(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	// People see one row for each package. Programs of before expect every release.
+	f.LastTries = q["tries"] == "last" || q["tries"] == "" && kindOf(r.URL.Path) == kindPage
 	// One more than is shown tells whether there are more.
 	found, err := b.reader.Releases(r.Context(), f, limit+1)
 	if low, changed := q.lower("source", "architecture"); err == nil && len(found) == 0 && changed {
@@ -87,19 +93,23 @@ func (b *Board) list(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	counts, err := b.reader.Counts(r.Context())
+	count := b.reader.Counts
+	if f.LastTries {
+		count = b.standings.LastTryCounts
+	}
+	counts, err := count(r.Context())
 	if err != nil {
 		return nil, err
 	}
 	l := List{
 		Schema: "reprosign.releases.v1", Suite: f.Suite, State: f.State, Source: f.Source, Version: f.Version, Architecture: f.Architecture,
 		Rebuilder: f.Rebuilder, Since: f.Since, Until: f.Until, Later: !f.Before.Opened.IsZero(),
-		Suites: []string{}, Releases: []Summary{}, asked: q.with("before", ""),
+		Result: f.Result, LastTries: f.LastTries, Suites: []string{}, asked: q.with("before", ""),
 	}
 	l.count(counts)
 	more := len(found) > limit
-	for _, v := range found[:min(len(found), limit)] {
-		l.Releases = append(l.Releases, summarize(v))
+	if l.Releases, err = b.summaries(r.Context(), found[:min(len(found), limit)]); err != nil {
+		return nil, err
 	}
 	if more {
 		last := found[limit-1]
@@ -114,7 +124,13 @@ func (b *Board) list(r *http.Request) (any, error) {
 func filterOf(q query) (f coordinator.Filter, err error) {
 	f = coordinator.Filter{
 		Suite: q["suite"], Source: q["source"], Version: q["version"], Architecture: q["architecture"],
-		State: coordinator.State(q["state"]), Rebuilder: q["rebuilder"],
+		State: coordinator.State(q["state"]), Rebuilder: q["rebuilder"], Result: coordinator.Result(q["result"]),
+	}
+	if f.Result != "" && !slices.Contains(results, f.Result) {
+		return f, badRequest("The parameter result must be equal, differs, failed or waiting.")
+	}
+	if !slices.Contains([]string{"", "all", "last"}, q["tries"]) {
+		return f, badRequest("The parameter tries must be all or last.")
 	}
 	if f.State != "" && !slices.Contains(states, f.State) {
 		return f, badRequest("There is no such state of a release.")
@@ -168,8 +184,11 @@ func (l List) Only(state coordinator.State) string {
 	if state == l.State {
 		state = ""
 	}
-	return l.asked.with("state", string(state)).encode()
+	return l.asked.with("state", string(state)).with("result", "").encode()
 }
+
+// WithTries returns the query part of the URL of the first page with all tries, or the last ones.
+func (l List) WithTries(which string) string { return l.asked.with("tries", which).encode() }
 
 // Newest returns the query part of the URL of the first page.
 func (l List) Newest() string { return l.asked.encode() }
@@ -177,7 +196,7 @@ func (l List) Newest() string { return l.asked.encode() }
 // Filtered reports whether the list has a filter.
 func (l List) Filtered() bool {
 	return l.Suite != "" || l.Source != "" || l.State != "" || l.Version != "" || l.Architecture != "" || l.Rebuilder != "" ||
-		!l.Since.IsZero() || !l.Until.IsZero()
+		l.Result != "" || !l.Since.IsZero() || !l.Until.IsZero()
 }
 
 // A position in a URL is a time in seconds and a release id, with a dot between.

@@ -20,8 +20,8 @@ const sources = 40_000
 
 // fill writes a history of n releases, each with a vote of seven rebuilders, straight into the
 // tables. Writing it through the coordinator would take an hour. The newest thousand releases are
-// open, and one every 30 seconds was opened before them. Constraints and indexes are as always;
-// only triggers are off.
+// open, and one every 30 seconds was opened before them. One of 50 is a conflict, which a further
+// try follows. Constraints and indexes are as always; only triggers are off.
 func (h *house) fill(n int) {
 	h.t.Helper()
 	ctx := h.t.Context()
@@ -34,13 +34,13 @@ func (h *house) fill(n int) {
 		`SET maintenance_work_mem = '1GB'`,
 		`CREATE TEMP TABLE of AS
 		 SELECT g, sha256(convert_to('request ' || g, 'UTF8')) AS request, sha256(convert_to('release ' || g, 'UTF8')) AS id,
-		        CASE g % 3 WHEN 0 THEN 'testing' ELSE 'stable' END AS suite, 'package-' || g % :sources AS source, '1.' || g / :sources AS version,
+		        CASE first % 3 WHEN 0 THEN 'testing' ELSE 'stable' END AS suite, 'package-' || first % :sources AS source, '1.' || g / :sources AS version,
 		        CASE g % 5 WHEN 0 THEN 'arm64' ELSE 'amd64' END AS architecture, now() - (:n - g) * interval '30 seconds' AS opened_at,
 		        CASE WHEN g > :n - 1000 THEN 'building' WHEN g % 50 = 1 THEN 'conflict' WHEN g % 50 = 2 THEN 'expired' ELSE 'signed' END AS state,
 		        convert_to(format('[{"kind":"deb","name":"package-%s_1.%s_amd64.deb","sha256":"%s","sha512":"%s%s","size":1000}]', g % :sources, g / :sources,
 		                          encode(sha256(convert_to('file ' || g, 'UTF8')), 'hex'), encode(sha256(convert_to('a' || g, 'UTF8')), 'hex'),
 		                          encode(sha256(convert_to('b' || g, 'UTF8')), 'hex')), 'UTF8') AS list
-		   FROM generate_series(1, :n) AS g`,
+		   FROM generate_series(1, :n) AS g CROSS JOIN LATERAL (SELECT g - (g % 50 = 2)::int AS first) try`,
 		`INSERT INTO requests (digest, envelope, publisher, suite, source, version, architecture, claimed, claim_public, stored_at)
 		 SELECT request, '', 'publisher', suite, source, version, architecture, false, false, opened_at FROM of`,
 		`INSERT INTO request_progress (request, publisher, attempts, wanted, open) SELECT request, 'publisher', 1, false, state = 'building' FROM of`,
@@ -76,8 +76,16 @@ func (h *house) fill(n int) {
 		   FROM of CROSS JOIN LATERAL (SELECT convert_from(list, 'UTF8')::jsonb -> 0 AS a) l WHERE state = 'signed'`,
 		`INSERT INTO signatures (sha512, certificate, kind, signature, release, made_at)
 		 SELECT sha512, '0123456789ABCDEF0123456789ABCDEF01234567', 'detached-binary', decode(repeat('00', 119), 'hex'), release, now() FROM artifacts`,
-		`INSERT INTO listing (id, suite, source, version, architecture, opened_at, deadline, state)
-		 SELECT id, suite, source, version, architecture, opened_at, opened_at + interval '1 day', state FROM of`,
+		`INSERT INTO listing (id, suite, source, version, architecture, opened_at, deadline, state, followed)
+		 SELECT id, suite, source, version, architecture, opened_at, opened_at + interval '1 day', state, g % 50 = 1 FROM of`,
+		`INSERT INTO replaced_counts (suite, state, n) SELECT suite, state, count(*) FROM listing WHERE followed GROUP BY 1, 2`,
+		`INSERT INTO standings (suite, source, architecture, version, result, release, opened_at, releases, signed, insecure)
+		 SELECT DISTINCT ON (suite, source, architecture) suite, source, architecture, version,
+		        CASE WHEN state = 'signed' THEN 'equal' WHEN state = 'building' THEN 'waiting' WHEN g % 100 = 2 THEN 'failed' ELSE 'differs' END,
+		        id, opened_at, ARRAY[id], state = 'signed', false
+		   FROM of ORDER BY suite, source, architecture, g DESC`,
+		`INSERT INTO standing_counts (suite, day, result, signed, insecure, n)
+		 SELECT suite, (opened_at AT TIME ZONE 'UTC')::date, result, signed, insecure, count(*) FROM standings GROUP BY 1, 2, 3, 4, 5`,
 		`INSERT INTO invitations (rebuilder, opened_at, release) SELECT 'rebuilder-' || i, opened_at, id FROM of CROSS JOIN generate_series(1, 7) AS i`,
 		`INSERT INTO invitations (rebuilder, opened_at, release) SELECT 'arm', opened_at, id FROM of WHERE architecture = 'arm64'`,
 		`INSERT INTO invited_to SELECT DISTINCT rebuilder, suite, architecture FROM invitations JOIN listing ON id = release`,

@@ -10,20 +10,16 @@ import (
 )
 
 const (
-	// The numbers about all rebuilders and suites are made again when they are older than
-	// overviewFresh, and not shown any more when they are older than overviewUsable.
-	overviewFresh  = 5 * time.Second
-	overviewUsable = 10 * time.Minute
+	// The overview is read again after every change, so it is as old as the rest of a page.
+	// overviewFresh bounds how long it is used without one, because time alone changes it too.
+	overviewFresh = 5 * time.Second
 	// recentReleases is how many releases these numbers are about.
 	recentReleases = 400
-	// chartDays is how many days charts show.
-	chartDays = 60
 )
 
 // overview is what happened lately. Many pages show parts of it.
 type overview struct {
 	policy     *policy.Policy
-	counts     []coordinator.DayCount
 	releases   []coordinator.Listed // newest first
 	votes      map[attest.Digest][]coordinator.VoteView
 	due        []coordinator.Listed // open, by deadline
@@ -31,6 +27,7 @@ type overview struct {
 	witnesses  []WitnessRecord
 	work       map[string]coordinator.WorkView
 	rebuilders []RebuilderSummary
+	stuck      coordinator.Stuck
 }
 
 func (b *Board) overview(ctx context.Context) (*overview, error) {
@@ -38,9 +35,6 @@ func (b *Board) overview(ctx context.Context) (*overview, error) {
 		o := &overview{}
 		var err error
 		if o.policy, err = b.policies.newest(ctx); err != nil {
-			return nil, err
-		}
-		if o.counts, err = b.reader.Days(ctx, time.Now().AddDate(0, 0, -chartDays)); err != nil {
 			return nil, err
 		}
 		if o.releases, err = b.reader.Listing(ctx, coordinator.Filter{}, recentReleases); err != nil {
@@ -61,8 +55,10 @@ func (b *Board) overview(ctx context.Context) (*overview, error) {
 		if o.work, err = b.reader.Work(ctx); err != nil {
 			return nil, err
 		}
-		o.rebuilders = summarizeRebuilders(o, attest.At(time.Now()))
-		return o, nil
+		now := attest.At(time.Now())
+		o.rebuilders = summarizeRebuilders(o, now)
+		o.stuck, err = coordinator.FindStuck(ctx, b.reader, o.policy, o.work, now)
+		return o, err
 	})
 }
 

@@ -54,6 +54,7 @@ type PackageBuild struct {
 	State        coordinator.State `json:"state"`
 	Opened       attest.Time       `json:"opened"`
 	Part         string            `json:"part,omitzero"` // any or all, if it builds only these packages of a Debian source
+	Insecure     bool              `json:"insecure"`      // its policy is marked so
 }
 
 // Target names what the release builds for: the architecture, with the part if it has one.
@@ -82,7 +83,11 @@ func (b *Board) packagePage(r *http.Request) (any, error) {
 		return nil, err
 	}
 	for _, l := range releases {
-		p.Releases = append(p.Releases, PackageBuild{l.Release, l.Suite, l.Source, l.Version, l.Architecture, l.State, l.Opened, parts[l.Release]})
+		insecure, err := b.marks.insecure(r.Context(), l.Policy)
+		if err != nil {
+			return nil, err
+		}
+		p.Releases = append(p.Releases, PackageBuild{l.Release, l.Suite, l.Source, l.Version, l.Architecture, l.State, l.Opened, parts[l.Release], insecure})
 	}
 	files, err := b.filesOf(r.Context(), p.Name, len(releases) > 0)
 	if err != nil {
@@ -93,8 +98,12 @@ func (b *Board) packagePage(r *http.Request) (any, error) {
 			p.Binaries = append(p.Binaries, f.Name)
 			continue
 		}
+		insecure, err := b.marks.insecure(r.Context(), f.Policy)
+		if err != nil {
+			return nil, err
+		}
 		p.Sources = append(p.Sources, f.Source)
-		p.Releases = append(p.Releases, PackageBuild{f.Release, f.Suite, f.Source, f.Version, f.Architecture, f.State, f.Opened, ""})
+		p.Releases = append(p.Releases, PackageBuild{f.Release, f.Suite, f.Source, f.Version, f.Architecture, f.State, f.Opened, "", insecure})
 	}
 	if len(p.Releases) == 0 {
 		return nil, errNoPackage
@@ -106,7 +115,7 @@ func (b *Board) packagePage(r *http.Request) (any, error) {
 	slices.SortStableFunc(p.Releases, func(a, b PackageBuild) int { // an old version may be submitted later
 		return cmp.Or(packaging.CompareVersions(b.Version, a.Version), int(b.Opened-a.Opened))
 	})
-	if err := b.latest(r, &p); err != nil {
+	if err := b.latest(r.Context(), &p); err != nil {
 		return nil, err
 	}
 	if len(p.Releases) > packageReleases {
@@ -129,30 +138,71 @@ func (b *Board) filesOf(ctx context.Context, name string, source bool) ([]coordi
 	return append(newest, slices.DeleteFunc(last, func(p coordinator.PackageView) bool { return p.Newest })...), err
 }
 
-// latest says what became of the newest version in each suite and architecture: of the last
-// release of each of its parts.
-func (b *Board) latest(r *http.Request, p *PackagePage) error {
-	var ids []attest.Digest
+// newestBuilds returns the newest version in each suite and architecture: the last release of each
+// of its parts. The releases must be sorted by version.
+func (p PackagePage) newestBuilds() []PackageBuild {
+	var newest []PackageBuild
 	for _, build := range p.Releases {
-		replaces := func(l Latest) bool {
+		replaces := func(l PackageBuild) bool {
 			return l.Suite == build.Suite && l.Architecture == build.Architecture && (l.Version != build.Version || l.Part == build.Part)
 		}
-		if !slices.ContainsFunc(p.Latest, replaces) {
-			p.Latest, ids = append(p.Latest, Latest{PackageBuild: build, By: []string{}}), append(ids, build.Release)
+		if !slices.ContainsFunc(newest, replaces) {
+			newest = append(newest, build)
 		}
 	}
-	views, err := b.reader.ReleasesOf(r.Context(), ids)
+	return newest
+}
+
+// countedBuilds returns the releases of a source that the shares count. They follow a withdrawn
+// newer version, which people must learn of. For a binary package it returns its newest builds.
+func (b *Board) countedBuilds(ctx context.Context, p *PackagePage) ([]PackageBuild, error) {
+	standings, err := b.standings.Standings(ctx, coordinator.Filter{Source: p.Name}, packageReleases)
+	if err != nil {
+		return nil, err
+	}
+	builds := p.newestBuilds()
+	var ids []attest.Digest
+	for _, s := range standings {
+		builds = slices.DeleteFunc(builds, func(n PackageBuild) bool {
+			return n.Suite == s.Suite && n.Architecture == s.Architecture && (n.State != coordinator.Withdrawn || n.Version == s.Version)
+		})
+		ids = append(ids, s.Releases...)
+	}
+	parts, err := b.reader.Parts(ctx, ids)
+	for _, s := range standings {
+		for _, id := range s.Releases {
+			builds = append(builds, PackageBuild{Release: id, Suite: s.Suite, Source: s.Source, Version: s.Version, Architecture: s.Architecture, Part: parts[id]})
+		}
+	}
+	slices.SortStableFunc(builds, func(a, b PackageBuild) int { return packaging.CompareVersions(b.Version, a.Version) })
+	return builds, err
+}
+
+// latest says what became of the newest version in each suite and architecture.
+func (b *Board) latest(ctx context.Context, p *PackagePage) error {
+	builds, err := b.countedBuilds(ctx, p)
 	if err != nil {
 		return err
 	}
-	votes, err := b.reader.VotesOf(r.Context(), ids)
+	var ids []attest.Digest
+	for _, build := range builds {
+		p.Latest, ids = append(p.Latest, Latest{PackageBuild: build, By: []string{}}), append(ids, build.Release)
+	}
+	views, err := b.reader.ReleasesOf(ctx, ids)
+	if err != nil {
+		return err
+	}
+	votes, err := b.reader.VotesOf(ctx, ids)
 	if err != nil {
 		return err
 	}
 	for _, v := range views {
 		l := &p.Latest[slices.Index(ids, v.Release)]
-		l.State, l.Final, l.Head, l.Sentence = v.State, v.Final, headOf(v), sentenceOf(v)
-		if l.Git, err = b.gitOf(r.Context(), v); err != nil {
+		l.State, l.Opened, l.Final, l.Head, l.Sentence = v.State, v.Opened, v.Final, headOf(v), sentenceOf(v)
+		if l.Insecure, err = b.marks.insecure(ctx, v.Policy); err != nil {
+			return err
+		}
+		if l.Git, err = b.gitOf(ctx, v); err != nil {
 			return err
 		}
 		for _, vote := range votes[v.Release] {
@@ -184,7 +234,8 @@ type PackageRow struct {
 	Cells          []*PackageBuild // nil where there is none
 }
 
-// Rows returns the versions, newest first. Of several attempts the newest is shown.
+// Rows returns the versions, newest first. Of several tries it shows the one that counts, or else
+// the last.
 func (p PackagePage) Rows() []PackageRow {
 	var rows []PackageRow
 	targets := p.Targets()
@@ -197,13 +248,34 @@ func (p PackagePage) Rows() []PackageRow {
 		if column := slices.Index(targets, r.Target()); rows[at].Cells[column] == nil {
 			rows[at].Cells[column] = r
 		}
+		if i := slices.IndexFunc(p.Latest, func(l Latest) bool { return l.Release == r.Release }); i >= 0 {
+			rows[at].Cells[slices.Index(targets, r.Target())] = &p.Latest[i].PackageBuild
+		}
 	}
 	return rows
 }
 
-// Strip returns the results from the oldest to the newest.
+// Tries returns how many of the releases have the suite, version and target of one.
+func (p PackagePage) Tries(of *PackageBuild) int {
+	n := 0
+	for _, r := range p.Releases {
+		if r.Suite == of.Suite && r.Version == of.Version && r.Architecture == of.Architecture && r.Part == of.Part {
+			n++
+		}
+	}
+	return n
+}
+
+// Strip returns the results of [PackagePage.Rows], from the oldest to the newest.
 func (p PackagePage) Strip() []PackageBuild {
-	strip := slices.Clone(p.Releases)
+	var strip []PackageBuild
+	for _, row := range p.Rows() {
+		for _, cell := range row.Cells {
+			if cell != nil {
+				strip = append(strip, *cell)
+			}
+		}
+	}
 	slices.Reverse(strip)
 	const most = 60
 	return strip[max(0, len(strip)-most):]

@@ -38,9 +38,10 @@ func TestASignedPartOfASourceDoesNotHideAConflictOfTheOther(t *testing.T) {
 	wantText(t, table, dependent.String(), independent.String())
 	wantText(t, h.page("/api/v1/packages/hello/badge.svg"), "does not reproduce yet")
 	wantText(t, h.page("/reproducible.json"), `"unreproducible"`, `"reproducible"`)
-	wantText(t, h.page("/"), "1 of 2 releases")
+	wantText(t, h.page("/"), "0 of 1 package<")
 
 	whole := part("2.0", "binary")
+	h.catalogue()
 	if p := decode[dashboard.PackagePage](h, "/api/v1/sources/hello"); len(p.Latest) != 1 || p.Latest[0].Release != whole {
 		t.Errorf("after a version that is built as a whole: %+v", p.Latest)
 	}
@@ -58,6 +59,6 @@ func TestThePageOfABinaryPackageWithALongHistoryShowsItsEnd(t *testing.T) {
 	h.signed("1.0", build(t, "x", files...), nil)
 	h.catalogue()
 	page := h.page("/packages/libhello")
-	wantText(t, page, ">1.349</a> for amd64", ">0.9</a> for i386", `<th scope="row">1.348</th>`)
+	wantText(t, page, ">1.349</span></a> for amd64", ">0.9</span></a> for i386", `>1.348</span></th>`)
 	wantText(t, page, `href="/releases?source=hello"`)
 }

@@ -50,13 +50,17 @@ type Package struct {
 	State        coordinator.State  `json:"state"` // of the release
 	Opened       attest.Time        `json:"opened"`
 	Newest       bool               `json:"newest"` // version of this package in its suite and architecture
+	// Counted is the result with which the suite's share counts the source, if the release counts.
+	Counted  coordinator.Result `json:"counted,omitzero"`
+	Insecure bool               `json:"insecure"` // the policy of the release is marked so
 }
 
-func packageOf(p coordinator.PackageView) Package {
+func (b *Board) packageOf(ctx context.Context, p coordinator.PackageView) (Package, error) {
+	insecure, err := b.marks.insecure(ctx, p.Policy)
 	return Package{
 		Name: p.Name, Version: p.Version, Architecture: p.Architecture, Kind: p.Kind, File: p.File, SHA256: p.SHA256, Suite: p.Suite, Source: p.Source,
-		Result: p.Result, Release: p.Release, State: p.State, Opened: p.Opened, Newest: p.Newest,
-	}
+		Result: p.Result, Release: p.Release, State: p.State, Opened: p.Opened, Newest: p.Newest, Counted: p.Counted, Insecure: insecure,
+	}, err
 }
 
 func (b *Board) packages(r *http.Request) (any, error) {
@@ -78,7 +82,11 @@ func (b *Board) packages(r *http.Request) (any, error) {
 	}
 	out := Packages{Schema: "reprosign.packages.v1", Packages: []Package{}}
 	for _, p := range found[:min(len(found), limit)] {
-		out.Packages = append(out.Packages, packageOf(p))
+		shown, err := b.packageOf(r.Context(), p)
+		if err != nil {
+			return nil, err
+		}
+		out.Packages = append(out.Packages, shown)
 	}
 	if len(found) > limit {
 		last := found[limit-1]

@@ -37,7 +37,7 @@ func TestPackagesAreListedWithWhatIsKnownOfThem(t *testing.T) {
 		{Name: "world", Version: "2.0", Architecture: "amd64", File: "world_2.0_amd64.deb", Source: "world", Result: coordinator.ResultDiffers, Release: d.ID, State: coordinator.Conflict},
 	}
 	for i := range want {
-		want[i].Kind, want[i].Suite, want[i].Newest = "deb", "stable", true
+		want[i].Kind, want[i].Suite, want[i].Newest, want[i].Counted = "deb", "stable", true, want[i].Result
 	}
 	for query, want := range map[string][]dashboard.Package{
 		"": want, "?name=Hello": want[:1], "?source=hello&architecture=ALL": want[1:2], "?newest=true&suite=Stable&version=2.0": want[2:],

@@ -41,7 +41,10 @@ func TestBenchPages(t *testing.T) {
 var measuredPages = []string{
 	"/",
 	"/releases",
-	"/releases?state=conflict",
+	"/releases?state=conflict", // all are replaced
+	"/releases?state=conflict&tries=all",
+	"/releases?suite=stable&result=equal",
+	"/releases?suite=testing&result=differs",
 	"/releases?suite=testing&architecture=arm64",
 	"/releases?source=NAME",
 	"/releases?version=VERSION",

@@ -77,7 +77,7 @@ func TestThePageOfAPackageNamesWhoRebuiltIt(t *testing.T) {
 	h.signed("1.0", build(t, "content", "hello_1.0_amd64.deb", "libhello1_1.0_amd64.deb"), nil)
 	open := h.open("age", "1.1")
 	h.catalogue()
-	wantText(t, h.page("/packages/hello"), "Rebuilt identically by rebuilder-1", "libhello1", `<th scope="row">1.0</th>`)
+	wantText(t, h.page("/packages/hello"), "Rebuilt identically by rebuilder-1", "libhello1", `>1.0</span></th>`)
 	wantText(t, h.page("/packages/age"), "Waiting:", "waiting for operator-1, operator-2, operator-3, operator-4 until", open.ID.String())
 	wantText(t, h.page("/packages/libhello1"), "Rebuilt identically by rebuilder-1, rebuilder-2, rebuilder-3", "Built from the source", `href="/packages/hello"`)
 	if a := h.get("/packages/nothing"); a.status != http.StatusNotFound {
@@ -127,8 +127,9 @@ func TestADecidedReleaseIsNotCountedAsSigned(t *testing.T) {
 	}
 	h.decide()
 	h.publish()
-	if s := decode[dashboard.Suite](h, "/api/v1/suites/stable"); s.Signed != 0 || s.Ended != 1 {
-		t.Errorf("%d of %d signed, want 0 of 1", s.Signed, s.Ended)
+	h.catalogue()
+	if s := decode[dashboard.Suite](h, "/api/v1/suites/stable"); s.Signed != 0 || s.Ended != 1 || s.Equal != 1 {
+		t.Errorf("%+v, want one package that is equal and not signed", s.SuiteShare)
 	}
 }
 
@@ -179,7 +180,8 @@ func TestTheFirstPageShowsWhatNeedsAttention(t *testing.T) {
 	}
 	h.evaluate()
 	h.publish()
-	wantText(t, h.page("/"), "does not reproduce yet", `href="/releases/`+split.ID.String(), `href="/suites/stable"`, "0 of 1 release", "Releases of stable by the day")
+	h.catalogue()
+	wantText(t, h.page("/"), "does not reproduce yet", `href="/releases/`+split.ID.String(), `href="/suites/stable"`, "0 of 1 package", "Packages of stable by the day")
 	wantText(t, h.page("/suites/stable"), "when 3 of 4 operators agree", `href="/policies/1"`, "Answers by cause")
 	wantText(t, h.page("/policies/1"), "This is the newest policy", "Rebuilder rebuilder-1 of operator")
 	for _, path := range []string{"/suites/none", "/policies/2"} {
@@ -238,14 +240,24 @@ func TestAnInstallationWithoutAPolicySaysSo(t *testing.T) {
 	}
 }
 
-func TestChartsHaveAScaleAndLabels(t *testing.T) {
+func TestChartsLeaveOutEmptyDaysAndHaveAScaleAndLabels(t *testing.T) {
 	t.Parallel()
 	h := newHouse(t)
 	h.differing("hello")
 	h.differing("world")
+	h.catalogue()
 	page := h.page("/suites/stable")
-	if !regexp.MustCompile(`(?s)class="scale"[^>]*>2</p>.*<span>[\d-]{10}</span><span>[\d-]{10}</span>`).MatchString(page) {
-		t.Errorf("no largest value, first and last day in:\n%s", page)
+	wantText(t, page, "<td>2 differs</td>")
+	refuseText(t, page, `class="bars"`)
+
+	_, err := h.owner.Exec(t.Context(), `
+		INSERT INTO reprosign.standing_counts
+		SELECT 'stable', day - ago, 'equal', true, false, 1 FROM reprosign.standing_counts, generate_series(1, 9) AS ago`)
+	must(t, err)
+	page = h.page("/suites/stable")
+	ends := regexp.MustCompile(`(?s)class="scale"[^>]*>2</p>.*width="70".*<span>[\d-]{10}</span><span>[\d-]{10}</span>`)
+	if !ends.MatchString(page) {
+		t.Errorf("no largest value, bars of a tenth of the width, first and last day in:\n%s", page)
 	}
 	wantText(t, page, `<th scope="row">differs</th><td><svg`)
 }

@@ -88,12 +88,13 @@ type inventory struct {
 // inventories makes and keeps the newest inventory.
 type inventories struct {
 	reader ListReader
+	marks  marks
 	making chan struct{} // holds one while somebody looks for changes
 	newest *inventory
 }
 
 func newInventories(reader ListReader) *inventories {
-	return &inventories{reader: reader, making: make(chan struct{}, 1)}
+	return &inventories{reader: reader, marks: marks{reader: reader}, making: make(chan struct{}, 1)}
 }
 
 func (s *inventories) get(ctx context.Context) (*inventory, error) {
@@ -114,11 +115,17 @@ func (s *inventories) get(ctx context.Context) (*inventory, error) {
 	if err != nil {
 		return nil, err
 	}
-	s.newest = newInventory(packages, changed)
+	insecure := map[attest.Digest]bool{}
+	for _, p := range packages {
+		if insecure[p.Policy], err = s.marks.insecure(ctx, p.Policy); err != nil {
+			return nil, err
+		}
+	}
+	s.newest = newInventory(packages, insecure, changed)
 	return s.newest, nil
 }
 
-func newInventory(packages []coordinator.Rebuild, changed time.Time) *inventory {
+func newInventory(packages []coordinator.Rebuild, insecure map[attest.Digest]bool, changed time.Time) *inventory {
 	in := &inventory{changed: changed, lists: map[string]file{}}
 	builds := map[int32]*rebuild{}
 	for _, p := range packages {
@@ -133,14 +140,14 @@ func newInventory(packages []coordinator.Rebuild, changed time.Time) *inventory 
 		in.packages = append(in.packages, binaryPackage{
 			numbered: numbered{p.ID}, Name: p.Name, SourceName: p.Source, Version: p.Version, Distribution: distribution, Release: p.Suite,
 			Architecture: p.Architecture, URL: "/releases/" + p.Release.String(), Status: status, BuildID: p.Build, LastSeen: naive(p.Opened),
-			ArtifactID: attested, AttestationLogID: attested, DiffoscopeLogID: compared, SeenInLastSync: true,
+			ArtifactID: attested, AttestationLogID: attested, DiffoscopeLogID: compared, SeenInLastSync: true, Insecure: insecure[p.Policy],
 			builtAt: naive(p.Built), releaseID: p.Release, comparison: p.Comparison,
 		})
 		build := builds[p.Build]
 		if build == nil {
 			build = &rebuild{
 				numbered: numbered{p.Build}, Name: p.Source, Version: p.SourceVersion, Distribution: distribution, Release: p.Suite,
-				Architecture: p.BuiltFor, Backend: distribution, StartedAt: naive(p.Opened), BuiltAt: naive(p.Built), Status: status,
+				Architecture: p.BuiltFor, Backend: distribution, StartedAt: naive(p.Opened), BuiltAt: naive(p.Built), Status: status, Insecure: insecure[p.Policy],
 			}
 			builds[p.Build] = build
 		}

@@ -34,7 +34,7 @@ func (b *Board) rebuildLog(ctx context.Context, p binaryPackage) (file, error) {
 	if err != nil {
 		return file{}, err
 	}
-	return file{data: logOf(v), contentType: typeText, cache: cacheCheck}, nil
+	return file{data: logOf(v, p.Insecure), contentType: typeText, cache: cacheCheck}, nil
 }
 
 // diffoscope answers with the first comparison of two builds of a package.

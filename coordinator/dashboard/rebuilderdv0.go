@@ -70,6 +70,7 @@ type packageV0 struct {
 	BuiltAt        *string `json:"built_at"`
 	HasDiffoscope  bool    `json:"has_diffoscope"`
 	HasAttestation bool    `json:"has_attestation"`
+	Insecure       bool    `json:"insecure,omitzero"`
 }
 
 // packageList answers with all packages, or those that the question is about.
@@ -103,6 +104,7 @@ func (in *inventory) list(r *http.Request, wanted url.Values) (file, error) {
 		packages = append(packages, packageV0{
 			Name: p.Name, Version: p.Version, Status: p.Status, Distro: p.Distribution, Suite: p.Release, Architecture: p.Architecture,
 			ArtifactURL: p.URL, BuildID: p.ID, BuiltAt: p.builtAt, HasDiffoscope: p.DiffoscopeLogID != nil, HasAttestation: p.AttestationLogID != nil,
+			Insecure: p.Insecure,
 		})
 	}
 	data, err := json.Marshal(packages)
@@ -235,9 +237,9 @@ func (b *Board) workersV0(r *http.Request) (any, error) {
 }
 
 // logOf tells what became of a release.
-func logOf(v *coordinator.View) []byte {
+func logOf(v *coordinator.View, insecure bool) []byte {
 	var b bytes.Buffer
-	fmt.Fprintf(&b, "%s %s for %s, suite %s\n%s: %s\n\n", v.Source, v.Version, v.Architecture, v.Suite, headOf(v), sentenceOf(v))
+	fmt.Fprintf(&b, "%s %s for %s, suite %s\n%s: %s\n\n", v.Source, v.Version, v.Architecture, v.Suite, headOf(v)+markOf(insecure), sentenceOf(v))
 	b.WriteString("Several rebuilders built this release, each with a log of its own:\n")
 	for _, vote := range v.Votes {
 		fmt.Fprintf(&b, "  %s (%s): %s\n", vote.Rebuilder, vote.Operator, lookOfView(vote.View).Word)

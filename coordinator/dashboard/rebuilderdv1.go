@@ -29,6 +29,7 @@ type binaryPackage struct {
 	AttestationLogID *int32  `json:"attestation_log_id"`
 	LastSeen         *string `json:"last_seen"`
 	SeenInLastSync   bool    `json:"seen_in_last_sync"`
+	Insecure         bool    `json:"insecure,omitzero"` // not of rebuilderd; its clients ignore other members
 
 	builtAt    *string
 	releaseID  attest.Digest
@@ -46,6 +47,7 @@ type sourcePackage struct {
 	BuildID        int32   `json:"build_id"`
 	LastSeen       *string `json:"last_seen"`
 	SeenInLastSync bool    `json:"seen_in_last_sync"`
+	Insecure       bool    `json:"insecure,omitzero"`
 }
 
 type rebuild struct {
@@ -62,6 +64,7 @@ type rebuild struct {
 	StartedAt    *string `json:"started_at"`
 	BuiltAt      *string `json:"built_at"`
 	Status       string  `json:"status"`
+	Insecure     bool    `json:"insecure,omitzero"`
 }
 
 type rebuildArtifact struct {
@@ -71,6 +74,7 @@ type rebuildArtifact struct {
 	HasDiffoscope  bool   `json:"has_diffoscope"`
 	HasAttestation bool   `json:"has_attestation"`
 	Status         string `json:"status"`
+	Insecure       bool   `json:"insecure,omitzero"`
 }
 
 type queuedJob struct {
@@ -195,7 +199,7 @@ func sourcesOf(in *inventory) []sourcePackage {
 	for i, b := range in.builds {
 		sources[i] = sourcePackage{
 			numbered: b.numbered, Name: b.Name, Version: b.Version, Distribution: b.Distribution, Release: b.Release, Status: b.Status,
-			BuildID: b.ID, LastSeen: b.StartedAt, SeenInLastSync: true,
+			BuildID: b.ID, LastSeen: b.StartedAt, SeenInLastSync: true, Insecure: b.Insecure,
 		}
 	}
 	return sources
@@ -237,7 +241,7 @@ func (b *Board) artifactsOfBuild(r *http.Request) ([]rebuildArtifact, error) {
 	for _, p := range in.packages {
 		if p.BuildID == id {
 			artifacts = append(artifacts, rebuildArtifact{
-				numbered: p.numbered, Name: p.Name, HasDiffoscope: p.DiffoscopeLogID != nil, HasAttestation: p.AttestationLogID != nil, Status: p.Status,
+				numbered: p.numbered, Name: p.Name, HasDiffoscope: p.DiffoscopeLogID != nil, HasAttestation: p.AttestationLogID != nil, Status: p.Status, Insecure: p.Insecure,
 			})
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/coordinator/dashboard"
+	"github.com/reprosign/reprosign/internal/reason"
 )
 
 func TestPageOfASignedReleaseSaysSoFirst(t *testing.T) {
@@ -142,7 +143,7 @@ func (h *house) says(release attest.Digest) string {
 		h.t.Errorf("the bus says %q, the page %q, its twin %q; the list has it: %v", v.Reason, r.Sentence, r.Reason, listed >= 0)
 	}
 	wantText(h.t, h.page("/releases/"+release.String()), r.Sentence)
-	wantText(h.t, h.page("/"), v.Reason)
+	wantText(h.t, h.page("/"), reason.Short(v.Reason))
 	return v.Reason
 }
 

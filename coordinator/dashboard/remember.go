@@ -3,6 +3,7 @@ package dashboard
 import (
 	"context"
 	"fmt"
+	"strconv"
 	"sync"
 	"time"
 
@@ -20,19 +21,27 @@ type remembered[T any] struct {
 	mu    sync.Mutex
 	value *T
 	made  time.Time
+	round int // how often it was forgotten
+}
+
+// forget has the value made anew. A reading that has begun is not used for later requests.
+func (r *remembered[T]) forget() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.value, r.round = nil, r.round+1
 }
 
 // get returns the value, or makes it with read. All who wait for it share one reading, and
 // its error.
 func (r *remembered[T]) get(ctx context.Context, read func(context.Context) (*T, error)) (*T, error) {
-	value, age := r.known()
+	value, age, round := r.known()
 	if value != nil && age < r.fresh {
 		return value, nil
 	}
-	made := r.making.DoChan("", func() (any, error) {
+	made := r.making.DoChan(strconv.Itoa(round), func() (any, error) {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), requestTime)
 		defer cancel()
-		return r.make(ctx, read)
+		return r.make(ctx, round, read)
 	})
 	if value != nil && age < r.usable {
 		return value, nil // who waits for the next one is told of an error that stays
@@ -46,7 +55,7 @@ func (r *remembered[T]) get(ctx context.Context, read func(context.Context) (*T,
 	}
 }
 
-func (r *remembered[T]) make(ctx context.Context, read func(context.Context) (*T, error)) (value *T, err error) {
+func (r *remembered[T]) make(ctx context.Context, round int, read func(context.Context) (*T, error)) (value *T, err error) {
 	defer func() {
 		if p := recover(); p != nil { // nobody else would, and the program would end
 			err = fmt.Errorf("panic: %v", p)
@@ -57,12 +66,14 @@ func (r *remembered[T]) make(ctx context.Context, read func(context.Context) (*T
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.value, r.made = value, time.Now()
+	if round == r.round {
+		r.value, r.made = value, time.Now()
+	}
 	return value, nil
 }
 
-func (r *remembered[T]) known() (value *T, age time.Duration) {
+func (r *remembered[T]) known() (value *T, age time.Duration, round int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.value, time.Since(r.made)
+	return r.value, time.Since(r.made), r.round
 }

@@ -68,3 +68,26 @@ func TestNobodyWaitsForAPageLongerThanItsRequestMayTake(t *testing.T) {
 		}
 	})
 }
+
+func TestNothingThatWasReadBeforeAChangeIsShownAfterIt(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		r := remembered[int]{fresh: time.Hour, usable: time.Hour}
+		reading := func(n int, takes time.Duration) func(context.Context) (*int, error) {
+			return func(context.Context) (*int, error) {
+				<-time.After(takes)
+				return &n, nil
+			}
+		}
+		var slow sync.WaitGroup
+		slow.Go(func() { _, _ = r.get(t.Context(), reading(1, time.Second)) })
+		synctest.Wait()
+		r.forget()
+		for range 2 { // while the earlier reading goes on, and after it
+			if got, err := r.get(t.Context(), reading(2, 0)); err != nil || *got != 2 {
+				t.Errorf("got %v, %v, want what was read after the change", got, err)
+			}
+			slow.Wait()
+		}
+	})
+}

@@ -47,6 +47,7 @@ type stream struct {
 	signal
 
 	reader ListReader
+	marks  marks
 	places chan struct{} // holds one for each client
 	old    chan struct{} // holds one for each client that reads old updates from the database
 
@@ -65,7 +66,7 @@ type event struct {
 }
 
 func newStream(reader ListReader) *stream {
-	return &stream{signal: newSignal(), reader: reader, places: make(chan struct{}, maxStreams), old: make(chan struct{}, lookers)}
+	return &stream{signal: newSignal(), reader: reader, marks: marks{reader: reader}, places: make(chan struct{}, maxStreams), old: make(chan struct{}, lookers)}
 }
 
 // Update is something that happened to a release, as streams tell it.
@@ -79,14 +80,19 @@ type Update struct {
 	Source       string            `json:"source"`
 	Version      string            `json:"version"`
 	Architecture string            `json:"architecture"`
+	Insecure     bool              `json:"insecure,omitzero"` // the policy of the release is marked so
 }
 
-func eventsOf(updates []coordinator.Update) ([]event, error) {
+func (s *stream) eventsOf(ctx context.Context, updates []coordinator.Update) ([]event, error) {
 	events := make([]event, len(updates))
 	for i, u := range updates {
+		insecure, err := s.marks.insecure(ctx, u.Policy)
+		if err != nil {
+			return nil, err
+		}
 		told := Update{
 			Number: u.Sequence, Change: "state", At: u.At, Release: u.Release,
-			State: u.State, Suite: u.Suite, Source: u.Source, Version: u.Version, Architecture: u.Architecture,
+			State: u.State, Suite: u.Suite, Source: u.Source, Version: u.Version, Architecture: u.Architecture, Insecure: insecure,
 		}
 		if u.Progress {
 			told.Change = "progress"
@@ -114,7 +120,7 @@ func (s *stream) look(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		events, err := eventsOf(updates)
+		events, err := s.eventsOf(ctx, updates)
 		if err != nil {
 			return err
 		}
@@ -181,7 +187,7 @@ func (s *stream) after(ctx context.Context, number int64) ([]event, int64, error
 	if err != nil {
 		return nil, 0, err
 	}
-	events, err := eventsOf(updates)
+	events, err := s.eventsOf(ctx, updates)
 	if len(events) == mostSent {
 		return events, events[len(events)-1].Sequence, err
 	}

@@ -215,6 +215,10 @@ func (r *told) Releases(context.Context, coordinator.Filter, int) ([]*coordinato
 
 func (r *told) Counts(context.Context) (map[string]map[coordinator.State]int, error) { return nil, nil }
 
+func (r *told) Parts(context.Context, []attest.Digest) (map[attest.Digest]string, error) {
+	return nil, nil
+}
+
 func (r *told) Exemptions(context.Context) ([]coordinator.Exemption, error) { return nil, nil }
 
 // wire connects clients to a server without a network, in a test whose time passes as soon as

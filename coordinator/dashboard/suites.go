@@ -50,23 +50,27 @@ func (b *Board) suite(r *http.Request) (any, error) {
 		return nil, err
 	}
 	s := Suite{Schema: "reprosign.suite.v1", SuiteShare: SuiteShare{Name: name}, Policy: o.policy.Serial, Rules: rulesOf(o.policy, name), Open: []Summary{}, Causes: []Cause{}}
-	shares := sharesOf(o.counts)
+	now := time.Now()
+	counts, err := b.counts(r.Context(), now)
+	if err != nil {
+		return nil, err
+	}
+	shares := sharesOf(counts)
 	if i := slices.IndexFunc(shares, func(s SuiteShare) bool { return s.Name == name }); i >= 0 {
 		s.SuiteShare = shares[i]
 	} else if s.Rules == nil {
-		return nil, errNoSuite
+		if releases, err := b.reader.Listing(r.Context(), coordinator.Filter{Suite: name}, 1); len(releases) == 0 {
+			return nil, cmp.Or[error](err, errNoSuite)
+		}
 	}
 	for _, state := range []coordinator.State{coordinator.Held, coordinator.Building} {
-		open, err := b.reader.Releases(r.Context(), coordinator.Filter{Suite: name, State: state}, openOfSuite)
+		open, err := b.listed(r.Context(), coordinator.Filter{Suite: name, State: state, LastTries: true}, openOfSuite)
 		if err != nil {
 			return nil, err
 		}
-		for _, v := range open {
-			s.Open = append(s.Open, summarize(v))
-		}
+		s.Open = append(s.Open, open...)
 	}
-	s.Causes = causesOf(o, name)
-	s.Chart = chartOfDays(o.counts, name, chartDays, time.Now())
+	s.Causes, s.Chart = causesOf(o, name), chartOfDays(counts, name, now)
 	return s, nil
 }
 

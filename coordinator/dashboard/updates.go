@@ -1,5 +1,7 @@
 package dashboard
 
+import "slices"
+
 // followed is the value of a page that can show something that is open.
 type followed interface {
 	// topic returns which updates can change the page; empty if nothing on it is open.
@@ -14,7 +16,7 @@ const (
 )
 
 func (r Release) topic() string {
-	if r.Final {
+	if r.Final && (r.Differences == nil || !r.Differences.Pending) {
 		return ""
 	}
 	return topicRelease + r.Release.String()
@@ -37,6 +39,9 @@ func (p PackagePage) topic() string {
 }
 
 func (h Home) topic() string {
+	if slices.ContainsFunc(h.Suites, func(s SuiteShare) bool { return s.Waiting > 0 }) {
+		return topicAll
+	}
 	for _, r := range h.Newest {
 		if !r.Final {
 			return topicAll
@@ -46,7 +51,7 @@ func (h Home) topic() string {
 }
 
 func (s Suite) topic() string {
-	if len(s.Open) == 0 {
+	if len(s.Open) == 0 && s.Waiting == 0 {
 		return ""
 	}
 	return topicSuite + s.Name

@@ -77,6 +77,8 @@ func (b *Board) Run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-b.waiting.changes:
+			b.recent.forget()
+			b.found.forget()
 			b.kept.forget()
 			b.waiting.tell()
 		case <-again:

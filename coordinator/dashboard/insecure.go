@@ -1,0 +1,54 @@
+package dashboard
+
+import (
+	"context"
+	"fmt"
+	"sync"
+
+	"github.com/go-json-experiment/json"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/coordinator"
+)
+
+// marks remembers which policies are marked as insecure. Every verdict is shown with the mark of
+// its own policy, so a later policy does not make it look better.
+type marks struct {
+	reader Reader
+	known  sync.Map // by the digest of a policy, whether it is insecure
+}
+
+// insecure reports whether a stored policy is marked as insecure. The digest is zero if the
+// [Reader] does not tell the policy. Only this member is read, so that lists still work when a
+// coordinator has stored a policy of a later format.
+func (m *marks) insecure(ctx context.Context, policy attest.Digest) (bool, error) {
+	if marked, ok := m.known.Load(policy); ok || policy.IsZero() {
+		return marked == true, nil
+	}
+	envelopes, err := m.reader.Policies(ctx)
+	if err != nil {
+		return false, err
+	}
+	for _, e := range envelopes {
+		if e.Digest() != policy {
+			continue
+		}
+		var p struct {
+			Insecure bool `json:"insecure"`
+		}
+		if err := json.Unmarshal(e.Payload, &p); err != nil {
+			return false, fmt.Errorf("stored policy %s: %w", policy.Short(), err)
+		}
+		m.known.Store(policy, p.Insecure)
+		return p.Insecure, nil
+	}
+	return false, fmt.Errorf("policy %s: %w", policy.Short(), coordinator.ErrNotFound)
+}
+
+// markOf returns what follows a verdict in plain text.
+func markOf(insecure bool) string {
+	if insecure {
+		return " (insecure)"
+	}
+	return ""
+}

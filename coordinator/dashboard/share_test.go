@@ -1,0 +1,193 @@
+package dashboard_test
+
+import (
+	"fmt"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/coordinator/dashboard"
+)
+
+// try opens a request that differs from others of its version by its way.
+func (h *house) try(source, version, way string) coordinator.NewRelease {
+	h.t.Helper()
+	return h.claim(source, version, nil, func(r *attest.Request) { r.Recipe.Parameters = map[string]string{"way": way} })
+}
+
+// end has a release of a source come to a result.
+func (h *house) end(n coordinator.NewRelease, file string, result coordinator.Result) coordinator.NewRelease {
+	h.t.Helper()
+	for i := range threshold {
+		switch result {
+		case coordinator.ResultEqual:
+			h.vote(n.ID, i, build(h.t, "same", file))
+		case coordinator.ResultDiffers:
+			h.vote(n.ID, i, build(h.t, fmt.Sprint(i), file))
+		default:
+			h.report(n.ID, i, attest.BuildFailed)
+		}
+	}
+	h.decide()
+	if result == coordinator.ResultEqual {
+		h.publish()
+		h.sign()
+	}
+	return n
+}
+
+// wantShare compares equal, differs, failed and waiting on the first page, the page of the suite,
+// its chart and the lists.
+func (h *house) wantShare(when string, want [4]int) {
+	h.t.Helper()
+	h.catalogue()
+	suite := decode[dashboard.Suite](h, "/api/v1/suites/stable")
+	home := decode[dashboard.Home](h, "/api/v1/home").Suites[0]
+	var chart, lists [4]int
+	for i, series := range suite.Chart.Series {
+		for _, day := range suite.Chart.Columns {
+			chart[i] += day.Values[i]
+		}
+		lists[i] = len(decode[dashboard.List](h, "/api/v1/releases?result="+series.Name).Releases)
+	}
+	for where, got := range map[string][4]int{
+		"first page": {home.Equal, home.Differs, home.Failed, home.Waiting}, "suite": {suite.Equal, suite.Differs, suite.Failed, suite.Waiting},
+		"chart": chart, "lists": lists,
+	} {
+		if got != want {
+			h.t.Errorf("%s: %s: got %v, want %v", when, where, got, want)
+		}
+	}
+}
+
+func (h *house) badge(name string) string { return h.page("/api/v1/packages/" + name + "/badge.svg") }
+
+func TestTheShareCountsTheNewestVersionOfEachPackage(t *testing.T) {
+	t.Parallel()
+	h := newHouse(t)
+	const file = "hello_1.10_amd64.deb"
+	h.end(h.try("hello", "1.10", "first"), file, coordinator.ResultDiffers)
+	h.wantShare("after a conflict", [4]int{0, 1, 0, 0})
+	second := h.try("hello", "1.10", "second")
+	h.wantShare("during a further try", [4]int{0, 0, 0, 1})
+	h.end(second, file, coordinator.ResultEqual)
+	h.end(h.open("hello", "1.9"), "hello_1.9_amd64.deb", coordinator.ResultDiffers)
+	h.wantShare("after it, and an older version", [4]int{1, 0, 0, 0})
+	refuseText(t, h.page("/"), "does not reproduce yet")
+	wantText(t, h.page("/api/v1/export?version=1.10"), `"counted":"equal"`)
+
+	newer := h.open("hello", "2.0")
+	h.end(h.open("world", "1.0"), "", coordinator.ResultFailed)
+	h.wantShare("with a newer version", [4]int{0, 0, 1, 1})
+	wantText(t, h.badge("hello"), "rebuild waiting: 2.0")
+	wantText(t, h.badge("world"), "rebuild failed: 1.0")
+	wantText(t, h.page("/"), "world 1.0 (amd64) was not built")
+
+	h.withdraw(newer)
+	h.wantShare("after its withdrawal", [4]int{1, 0, 1, 0})
+	wantText(t, h.badge("hello"), "reproducible: signed 1.10")
+	if p := decode[dashboard.PackagePage](h, "/api/v1/sources/hello"); len(p.Latest) != 2 || p.Latest[0].Release != newer.ID || p.Latest[1].Release != second.ID {
+		t.Errorf("want the withdrawn version and the one that counts, got %+v", p.Latest)
+	}
+
+	h.withdraw(h.open("mistake", "1.0"))
+	h.wantShare("with a source that has only withdrawn releases", [4]int{1, 0, 1, 0})
+	h.withdraw(h.end(h.try("hello", "1.10", "third"), file, coordinator.ResultEqual))
+	h.wantShare("after the withdrawal of the equal file", [4]int{0, 1, 1, 0})
+}
+
+func TestWaitingPackagesLowerTheShareAndStuckOnesNeedAttention(t *testing.T) {
+	t.Parallel()
+	h := newHouse(t)
+	h.end(h.open("hello", "1.0"), "hello_1.0_amd64.deb", coordinator.ResultEqual)
+	for i := range 6 {
+		n := h.open(fmt.Sprint("stuck-", i), "1.0")
+		h.report(n.ID, 0, attest.FetchFailed)
+		h.report(n.ID, 1, attest.FetchFailed)
+	}
+	h.catalogue()
+	wantText(t, h.page("/"), "<b>14 %</b> equal: 1 of 7 packages", "<b>Stuck</b>", "1 more release is stuck.")
+}
+
+func TestAPackageIsWaitingWhileAnotherAttemptFollows(t *testing.T) {
+	t.Parallel()
+	h := newHouse(t)
+	n := h.open("hello", "1.0")
+	h.vote(n.ID, 0, build(t, "one", "hello.deb"))
+	h.vote(n.ID, 1, build(t, "other", "hello.deb"))
+	h.expire(n.ID)
+	h.wantShare("under the embargo", [4]int{0, 0, 0, 1})
+	_, err := h.owner.Exec(t.Context(), `UPDATE reprosign.request_progress SET wanted = false, open = false`)
+	must(t, err)
+	h.wantShare("after the attempt was given up", [4]int{0, 1, 0, 0})
+}
+
+func TestTriesOfAPackageAreOneRow(t *testing.T) {
+	t.Parallel()
+	h := newHouse(t)
+	first := h.end(h.try("hello", "1.0", "first"), "hello.deb", coordinator.ResultDiffers)
+	second := h.try("hello", "1.0", "second")
+	h.expire(second.ID)
+	third := h.attempt(h.requestOf(second.ID), nil, 2)
+	h.claim("hello", "1.0", nil, func(r *attest.Request) { r.Recipe.Parameters = map[string]string{"build": "all"} })
+	for _, path := range []string{"/", "/releases", "/releases?rebuilder=rebuilder-1", "/releases?rebuilder=rebuilder-1&source=hello", "/suites/stable"} {
+		page := h.page(path)
+		wantText(t, page, `<a href="/releases/`+third.ID.String()+`#tries">try 3 of 3</a>`, "build all")
+		refuseText(t, page, first.ID.String(), second.ID.String())
+	}
+	wantText(t, h.page("/packages/hello"), ">3 tries</a>")
+	wantText(t, h.page("/releases?state=conflict"), "No release matches.")
+	wantText(t, h.page("/releases?state=conflict&tries=all"), "try 1 of 3")
+	for query, want := range map[string]int{"": 4, "?tries=last": 2} {
+		must(t, h.writer.TidyLists(t.Context(), 0))
+		l, counted := decode[dashboard.List](h, "/api/v1/releases"+query), 0
+		for _, c := range l.Counts {
+			counted += c.N
+		}
+		if len(l.Releases) != want || counted != want {
+			t.Errorf("%q: %d listed and %d counted, want %d", query, len(l.Releases), counted, want)
+		}
+	}
+
+	h.end(third, "hello.deb", coordinator.ResultEqual)
+	h.try("hello", "1.0", "once more")
+	wantText(t, h.page("/releases"), third.ID.String()) // nothing hides a signed release
+}
+
+func TestEveryVerdictUnderAnInsecurePolicySaysSo(t *testing.T) {
+	t.Parallel()
+	for _, insecure := range []bool{false, true} {
+		h := houseOn(t, borrowDatabase(t), 0, func(p *policy.Policy) { p.Insecure = insecure })
+		h.end(h.open("hello", "1.0"), "libhello_1.0_amd64.deb", coordinator.ResultEqual)
+		h.catalogue()
+		h.announce()
+		marked := regexp.MustCompile(`>insecure</span>|\(insecure\)|"insecure": ?true`)
+		for path, n := range map[string]int{
+			"/": 2, "/releases": 1, "/suites/stable": 1, "/packages/hello": 2, "/packages/libhello": 2,
+			"/api/v1/home": 3, "/api/v1/releases": 1, "/api/v1/suites/stable": 1, "/api/v1/sources/hello": 2, "/api/v1/packages": 1,
+			"/api/v1/export": 1, "/reproducible.json": 1, "/api/v1/packages/hello/badge.svg": 3, "/api/v1/packages/libhello/badge.svg": 3,
+			"/feeds/suites/stable.atom": 1, "/feeds/packages/hello.atom": 1,
+			"/api/v0/pkgs/list": 1, "/api/v1/packages/binary": 1, "/api/v1/packages/source": 1, "/api/v1/builds": 1, "/api/v0/builds/1/log": 1,
+		} {
+			if !insecure {
+				n = 0
+			}
+			if got := len(marked.FindAllString(h.page(path), -1)); got != n {
+				t.Errorf("insecure %t: %s has %d marks, want %d", insecure, path, got, n)
+			}
+		}
+	}
+}
+
+func TestEveryPageShowsItsAge(t *testing.T) {
+	t.Parallel()
+	h := newHouse(t)
+	n := h.open("hello", "1.0")
+	for _, path := range []string{"/", "/releases", "/suites/stable", "/packages/hello", "/rebuilders", "/releases/" + n.ID.String()} {
+		main, _, _ := strings.Cut(h.page(path), "</main>") // which live updates replace
+		wantText(t, main, "As of <time")
+	}
+}
