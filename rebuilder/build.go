@@ -59,6 +59,7 @@ func (a *Agent) run(ctx context.Context, j *job) backend.Report {
 	}
 	kept := newBuildLog(logFile)
 	work := backend.JobOf(j.request)
+	work.Opened = j.opening.Opened.Time()
 	work.Archives, work.KeepPackages = j.archives, j.suite.PackagesKept()
 	work.TagKeys, work.CheckFileName = j.suite.TagKeys(work.Source), j.suite.CheckFileName
 	report := backend.Run(ctx, b, work, slot, backend.Options{

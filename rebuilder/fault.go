@@ -5,6 +5,7 @@ import (
 	"errors"
 	"log/slog"
 	"maps"
+	"slices"
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
@@ -25,7 +26,7 @@ const (
 // putOff notes that a fault of this machine kept a release from being built,
 // and returns when to try again: later each time, and zero when it is of no use
 // any more. What is returned with it is to be published, if it holds anything:
-// the first fault, another cause than before, and that the agent gives up.
+// the first fault, another cause or finding than before, and that the agent gives up.
 //
 // A source can pretend a fault, to be built for ever. So no try begins when
 // those before it took as long as a build may take.
@@ -47,7 +48,7 @@ func (a *Agent) putOff(ctx context.Context, j *job, report backend.Report) (v bu
 	log.WarnContext(ctx, "build failed because of a fault of this machine", slog.Any("cause", cause),
 		slog.String("remedy", report.Environment[attest.EnvironmentRemedy]), slog.Duration("again", again))
 
-	if t.Reports == 0 || again == 0 || cause != t.Cause && t.Reports < maxReports {
+	if t.Reports == 0 || again == 0 || t.Reports < maxReports && (cause != t.Cause || a.foundOther(j, report)) {
 		t.Reports, t.Cause = t.Reports+1, cause
 		v = a.report(ctx, j, report, t.Next)
 	}
@@ -55,6 +56,17 @@ func (a *Agent) putOff(ctx context.Context, j *job, report backend.Report) (v bu
 		log.ErrorContext(ctx, "storing the record of attempts failed, it is lost at the next restart", slog.Any("reason", err))
 	}
 	return v, again
+}
+
+// foundOther reports whether the stored statement names another finding than a report, such as
+// another file or HTTP status.
+func (a *Agent) foundOther(j *job, report backend.Report) bool {
+	v, err := a.Spool.Vote(j.id)
+	if err != nil {
+		return false
+	}
+	said, err := attest.ParseRebuild(v.Envelope.Payload)
+	return err == nil && said.Environment[attest.EnvironmentFound] != report.Environment[attest.EnvironmentFound]
 }
 
 // report signs a statement about a fault. It is worth sending even if the spool
@@ -66,7 +78,7 @@ func (a *Agent) report(ctx context.Context, j *job, report backend.Report, next 
 	v, err := a.sign(j, report)
 	if err != nil { // too much is said of the toolchain
 		maps.DeleteFunc(report.Environment, func(name, _ string) bool {
-			return name != attest.EnvironmentCause && name != attest.EnvironmentRemedy && name != attest.EnvironmentAgain
+			return !slices.Contains([]string{attest.EnvironmentCause, attest.EnvironmentFound, attest.EnvironmentRemedy, attest.EnvironmentAgain}, name)
 		})
 		v, err = a.sign(j, report)
 	}

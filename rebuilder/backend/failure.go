@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/fetch"
 )
 
 // Failure is an error that knows which outcome it is. Every other error is an infra-error.
@@ -97,12 +98,30 @@ func classify(err error) (attest.Outcome, map[string]string) {
 	case attest.BuildFailed:
 		return f.Outcome, map[string]string{attest.EnvironmentCause: string(attest.CauseSource)}
 	case attest.FetchFailed:
-		return f.Outcome, because(attest.CauseDownload, "let this agent reach the mirrors of the source; its log shows their responses")
+		return f.Outcome, failedDownload(f.Err, "no mirror has this file any more, so request the release again with a new build environment, or name a snapshot service in the policy")
 	case attest.TimedOut:
 		return f.Outcome, because(attest.CauseTime, "give builds more time or a faster machine")
 	default:
 		return f.Outcome, because(attest.CauseOther, "see the agent's log for this release")
 	}
+}
+
+// failedDownload says which file could not be downloaded and what its servers did, as far as err
+// tells. ifMissing is the remedy if they all answer that they do not have it.
+func failedDownload(err error, ifMissing string) map[string]string {
+	summary, ok := fetch.Summarize(err)
+	remedy := "let this agent reach the mirrors, whose responses are in its log"
+	switch {
+	case fetch.All(err, fetch.ErrNotFound):
+		remedy = ifMissing
+	case summary.Reached:
+		remedy = "the server answers without the right file, so ask its operator, or submit the release with another URL"
+	}
+	why := because(attest.CauseDownload, remedy)
+	if ok {
+		why[attest.EnvironmentFound] = summary.Text
+	}
+	return why
 }
 
 // Explain returns a report on a build that did not happen, or gave nothing that can be used, for the reason err.

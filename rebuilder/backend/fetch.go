@@ -89,11 +89,12 @@ func (f Fetcher) fromMirrors(ctx context.Context, s attest.Source, path string) 
 	if isLocal(s) && f.fromCoordinators(ctx, s, path) == nil {
 		return nil
 	}
-	err = fmt.Errorf("source %q: %w", s.Name, err)
+	err = fetch.Named(s.Name, fmt.Errorf("source %q: %w", s.Name, err))
+	why := failedDownload(err, "the publisher must put the file at its URL, or submit the release with another URL")
 	if fetch.All(err, errNotAllowed) {
-		err = &explained{err, because(attest.CauseConfiguration, "add the directory of the source to sources.file_roots")}
+		why = because(attest.CauseConfiguration, "add the directory of the source to sources.file_roots")
 	}
-	return &Failure{Outcome: attest.FetchFailed, Err: err}
+	return &Failure{Outcome: attest.FetchFailed, Err: &explained{err, why}}
 }
 
 // isLocal reports whether a source has only file URLs.

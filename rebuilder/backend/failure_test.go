@@ -1,0 +1,36 @@
+package backend_test
+
+import (
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/rebuilder/backend"
+)
+
+func TestAReportNamesTheFileAndTheStatusButNoAddress(t *testing.T) {
+	t.Parallel()
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch r.URL.Path {
+		case "/missing":
+			w.WriteHeader(http.StatusNotFound)
+		case "/forbidden":
+			w.WriteHeader(http.StatusForbidden)
+		}
+	}))
+	defer server.Close()
+	for path, want := range map[string]struct{ found, remedy string }{
+		"/missing":   {"a.tar: HTTP status 404", "the publisher must put the file at its URL"},
+		"/forbidden": {"a.tar: HTTP status 403", "the server answers without the right file"},
+		"/empty":     {"a.tar: wrong size or digest", "the server answers without the right file"},
+	} {
+		url := strings.Replace(server.URL, "//", "//user:secret@", 1) + path + "?token=secret"
+		_, err := backend.Fetcher{}.Sources(t.Context(), []attest.Source{{Name: "a.tar", Size: 1, URLs: []string{url}}}, t.TempDir())
+		said := backend.Report{}.Explain(err).Environment
+		if said[attest.EnvironmentFound] != want.found || !strings.HasPrefix(said[attest.EnvironmentRemedy], want.remedy) {
+			t.Errorf("%s: the report says %q, want %q", path, said, want)
+		}
+	}
+}
