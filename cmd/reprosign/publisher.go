@@ -31,6 +31,9 @@ func (a *app) newPublisher() (*publisher.Client, error) {
 	}
 	c := a.newClient()
 	c.Key = key
+	if !a.noSourceCheck {
+		c.Sources = &publisher.SourceCheck{}
+	}
 	return c, nil
 }
 
@@ -64,6 +67,11 @@ func (a *app) waitAtMost(timeout *time.Duration) {
 		a.settings.NATS.Patience = min(a.settings.NATS.Patience, config.Duration(*timeout))
 	}
 	a.deadline = time.Now().Add(*timeout)
+}
+
+// sourceCheckFlag defines the flag of commands that request releases.
+func (a *app) sourceCheckFlag(cmd *cobra.Command) {
+	cmd.Flags().BoolVar(&a.noSourceCheck, "no-source-check", false, "do not check that the sources can be downloaded; for URLs that only the rebuilders can reach")
 }
 
 // archiveFlags defines the flags of commands that read package archives.

@@ -26,6 +26,8 @@ type app struct {
 
 	deadline time.Time // of --timeout; zero if the command does not wait
 	reasons  reasons
+
+	noSourceCheck bool // --no-source-check
 }
 
 // run runs the command with what a process would be given, and returns its

@@ -3,12 +3,10 @@ package main
 import (
 	"cmp"
 	"context"
-	"errors"
 
 	"github.com/spf13/cobra"
 
 	"github.com/reprosign/reprosign/internal/failure"
-	"github.com/reprosign/reprosign/internal/lookup"
 	"github.com/reprosign/reprosign/internal/publisher"
 )
 
@@ -43,6 +41,9 @@ archives, if there are any. For pacman, name a directory with the PKGBUILD and i
 Everything else needs a recipe, in JSON or YAML. If you do not give --source, --version or --arch, they are
 taken from the .dsc, or from the Go module in the recipe. The .dsc of a recipe is read if it is in the same
 directory. A source without URL is read from there too, and uploaded.
+
+Sources with an http or https URL are checked first. If all URLs of a file answer 404 or 410, nothing is requested.
+Any other problem is a warning.
 
 --claim names the files of your own build. Then the release is signed only if the rebuilders get the same
 bytes. The coordinator keeps your claim secret until the release is decided. Add --claim-public if the files
@@ -87,6 +88,7 @@ are public already: rebuilders could copy them instead of building, and the evid
 	f.BoolVar(&s.Statement.ClaimPublic, "claim-public", false, "the files that you claim are public already")
 	f.StringVar(&policyFile, "policy", "", "signed policy to submit")
 	after.flags(cmd)
+	a.sourceCheckFlag(cmd)
 	a.takes(cmd, append(connection, "key", "trust")...)
 	cmd.MarkFlagsMutuallyExclusive("recipe", "policy")
 	cmd.MarkFlagsMutuallyExclusive("claim", "claim-set")
@@ -120,20 +122,5 @@ func (a *app) submit(ctx context.Context, s publisher.Source, after afterwards) 
 	}
 	defer batch.Catalogs.Close()
 	after.Local = prepared.Claimed
-	err = a.afterSubmit(ctx, c, batch, after)
-	if ended, ok := errors.AsType[*lookup.NotSignedError](err); ok && prepared.IsTag() && ended.Release.State == "conflict" {
-		return adviseOnTag(ended, len(s.Claim) > 0 || s.ClaimSet != "")
-	}
-	return err
-}
-
-// adviseOnTag replaces the advice to retry a release in conflict: a retry has the same commit and claim.
-func adviseOnTag(ended *lookup.NotSignedError, claimed bool) error {
-	err := failure.Advise(failure.New(failure.Refused, ended),
-		"if builds fail or differ, reprosign build shows why in a checkout; tag a new version if the fix is a new commit, or else repeat this command")
-	if claimed {
-		err = failure.Advise(err, "if your files differ from the rebuilders', compare them with those of reprosign build --out DIR; "+
-			"then submit the same tag with the right files, or without a claim")
-	}
-	return err
+	return a.afterSubmit(ctx, c, batch, after)
 }

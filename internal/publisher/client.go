@@ -41,6 +41,8 @@ type Client struct {
 
 	// CheckRecipe is required to request releases.
 	CheckRecipe recipe.Checker
+	// Sources, if not nil, checks the URLs of a release's sources before it is requested.
+	Sources *SourceCheck
 
 	// Deadline ends all waiting. A request that is under way still gets its answer.
 	Deadline time.Time

@@ -33,7 +33,8 @@ type Submitted struct {
 func (s Submitted) Target() lookup.Target { return lookup.Submitted(s.Release, s.Request) }
 
 // Submit signs and submits a request, and uploads the files that the coordinators do not have. The
-// same request is always the same release, so it is safe to call Submit again after an error.
+// same request is always the same release, so it is safe to call Submit again after an error. The error
+// wraps [ErrSourceMissing] if [Client.Sources] finds that a source is missing.
 func (c *Client) Submit(ctx context.Context, r Request) (Submitted, error) {
 	s, err := c.submit(ctx, r)
 	if bus.KindOf(err) != bus.KindInvalid || r.Claim == nil || r.Claim.Files == nil {
@@ -71,6 +72,9 @@ func (c *Client) statementOf(r Request) (attest.Request, error) {
 func (c *Client) signAndSubmit(ctx context.Context, statement attest.Request, claim *attest.Claim, files []File) (Submitted, error) {
 	sealed, err := statement.Seal(c.Key)
 	if err != nil {
+		return Submitted{}, err
+	}
+	if err := c.checkSources(ctx, sealed.Digest(), statement.Recipe.Sources); err != nil {
 		return Submitted{}, err
 	}
 	files = distinct(files)

@@ -1,0 +1,105 @@
+package publisher
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/failure"
+	"github.com/reprosign/reprosign/internal/fetch"
+)
+
+const (
+	// sourcesAtOnce is how many sources of a request are checked at the same time.
+	sourcesAtOnce = 8
+	// maxSourceWarnings bounds the warnings of one command. An import may have thousands.
+	maxSourceWarnings = 10
+)
+
+// ErrSourceMissing says that every URL of a source answers with the HTTP status 404 or 410.
+var ErrSourceMissing = errors.New("cannot be downloaded")
+
+// SourceCheck checks that the sources of requests can be downloaded, before rebuilders wait for
+// them. The zero value is ready for use. It is safe for concurrent use.
+type SourceCheck struct {
+	prober fetch.Prober
+
+	mu     sync.Mutex
+	warned int
+}
+
+// checkSources refuses a new request if a source is certainly missing. Of any other problem it
+// only warns: the rebuilders' network may differ from this machine's, and they retry.
+func (c *Client) checkSources(ctx context.Context, request attest.Digest, sources []attest.Source) error {
+	if c.Sources == nil {
+		return nil
+	}
+	problems, err := c.Sources.probe(ctx, sources)
+	if err != nil || len(problems) == 0 {
+		return err
+	}
+	// A command that is run again must find its release, also if the sources are gone by now.
+	if _, err := c.Conn.Status(ctx, bus.StatusRequest{Request: request}); bus.KindOf(err) != bus.KindNotFound {
+		return submitFailed(err)
+	}
+	var missing []error
+	for _, p := range problems {
+		if fetch.All(p.err, fetch.ErrNotFound) {
+			missing = append(missing, fmt.Errorf("source %s %w: %s", p.name, ErrSourceMissing, p.responses()))
+		}
+	}
+	if len(missing) > 0 {
+		return failure.Advise(failure.New(failure.Usage, errors.Join(missing...)),
+			"nothing was opened; upload the file or fix its URL; if only the rebuilders can download it, add --no-source-check")
+	}
+	for _, p := range problems {
+		c.Sources.warn(c.Progress, p)
+	}
+	return nil
+}
+
+// sourceProblem is why no URL of a source gives the file.
+type sourceProblem struct {
+	name string
+	err  error
+}
+
+// responses says in one line what each URL answered.
+func (p sourceProblem) responses() string { return strings.ReplaceAll(p.err.Error(), "\n", "; ") }
+
+// probe returns the problems in the order of the sources. A source with a file URL has none, since
+// only the rebuilders know their files.
+func (s *SourceCheck) probe(ctx context.Context, sources []attest.Source) ([]sourceProblem, error) {
+	problems := make([]sourceProblem, len(sources))
+	var group errgroup.Group
+	group.SetLimit(sourcesAtOnce)
+	for i, source := range sources {
+		if len(source.URLs) == 0 || slices.ContainsFunc(source.URLs, func(u string) bool { return strings.HasPrefix(u, "file:") }) {
+			continue
+		}
+		group.Go(func() error {
+			problems[i] = sourceProblem{source.Name, s.prober.Probe(ctx, source.URLs, source.Size)}
+			return context.Cause(ctx)
+		})
+	}
+	err := group.Wait()
+	return slices.DeleteFunc(problems, func(p sourceProblem) bool { return p.err == nil }), err
+}
+
+func (s *SourceCheck) warn(progress Progress, p sourceProblem) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	switch s.warned++; {
+	case s.warned <= maxSourceWarnings:
+		progress.Warnf("source %s cannot be downloaded from this machine, and the rebuilders may fail too: %s", p.name, p.responses())
+	case s.warned == maxSourceWarnings+1:
+		progress.Warnf("further sources cannot be downloaded from this machine; --no-source-check turns this check off")
+	}
+}
