@@ -487,6 +487,25 @@ func TestLongOnceReportsAFaultOnceAndKeepsTheReleaseOpen(t *testing.T) {
 	s.wantStatements(t, 3)
 }
 
+func TestLongOnceBuildsNothingThatWasWithdrawnAndReportsNoFailureForIt(t *testing.T) {
+	t.Parallel()
+	s := newScheduled(t, houseOptions{rebuilders: 3, threshold: 3})
+	releases := []attest.Digest{s.open(t, "1.0"), s.open(t, "1.1")}
+	s.backend.during = func(job backend.Job, _ io.Writer) error {
+		if job.Version != "1.0" {
+			t.Errorf("%s is built after it was withdrawn", job.Version)
+		}
+		for _, release := range releases {
+			if _, err := s.publisher.Withdraw(t.Context(), withdrawal(t, release, attest.RoleAdmin, s.Admins[0])); err != nil {
+				t.Error(err)
+			}
+		}
+		return backend.Fault(attest.CauseDisk, "free some space", errors.New("no space left"))
+	}
+	s.run(t).want(t, rebuilder.Summary{Skipped: 2}, "(hello 1.1 amd64): skipped: it was withdrawn or has expired")
+	s.wantStatements(t, 0)
+}
+
 func TestLongOnceUploadsTheLogOfAFailedBuildEvenIfOutputsAreRefused(t *testing.T) {
 	t.Parallel()
 	s := newScheduled(t, houseOptions{rebuilders: 3, threshold: 3})

@@ -17,6 +17,9 @@
 // cause and returns the task to the bus. The release is built again later, by this or
 // another agent of the rebuilder, until shortly before its deadline.
 //
+// A release that was withdrawn or has expired is not built. Its build is cut off within seconds,
+// and no failure is reported for it.
+//
 // An agent never publishes votes for two artifact sets of one release: a vote is stored
 // before it is published, is never replaced, and its release is never built again.
 //
@@ -102,7 +105,11 @@ type Config struct {
 	// ExplainPause is the time between two questions for what is wanted. Zero means
 	// DefaultExplainPause.
 	ExplainPause time.Duration
-	Log          *slog.Logger // nil discards
+	// Version is that of the program. Heartbeats publish it, with the free space of the fullest disk
+	// among those of the spool and of Directories.
+	Version     string
+	Directories []string
+	Log         *slog.Logger // nil discards
 }
 
 // DefaultPatience is how long an agent waits for a receipt before it asks for one.
@@ -127,6 +134,7 @@ type Agent struct {
 	metrics  *metrics
 	// resubscribe is copied for each subscription.
 	resubscribe retry.Pauses
+	statusPause time.Duration // shorter in tests
 
 	mu   sync.Mutex
 	busy map[attest.Digest]bool // releases in work in this process
@@ -174,7 +182,7 @@ func New(c Config) (*Agent, error) {
 	a := &Agent{
 		Config: c, backends: map[string]backend.Backend{}, metrics: newMetrics(), resubscribe: retry.Pauses{First: firstPause, Longest: longPause},
 		busy: map[attest.Digest]bool{}, changed: make(chan struct{}, 1), wronged: make(chan struct{}, 1), disclosed: make(chan struct{}, 1),
-		halted: halt{now: make(chan struct{})},
+		halted: halt{now: make(chan struct{})}, statusPause: statusPause,
 	}
 	if recalled != nil {
 		a.halt(recalled)
@@ -209,6 +217,7 @@ func (a *Agent) serve(ctx context.Context) error {
 			return err
 		}
 	}
+	defer a.heartbeats(ctx, a.agentName(ctx))()
 	builds, stop := a.outlasting(ctx)
 	defer stop()
 	group, ctx := errgroup.WithContext(ctx)
@@ -230,7 +239,6 @@ func (a *Agent) serve(ctx context.Context) error {
 	group.Go(func() error { return a.deliverOutputs(ctx) })
 	if a.Explainer != nil {
 		group.Go(func() error { return a.explain(ctx) })
-		group.Go(func() error { return a.sendHeartbeats(ctx) })
 	}
 	if err := group.Wait(); err != nil && !errors.Is(err, context.Canceled) {
 		return err

@@ -4,3 +4,6 @@ import "time"
 
 // ResubscribeAfter sets the first pause after a subscription has ended. Call it before Run.
 func (a *Agent) ResubscribeAfter(pause time.Duration) { a.resubscribe.First = pause }
+
+// AskStatusEvery sets the pause between questions about a release that is being built. Call it before Run.
+func (a *Agent) AskStatusEvery(pause time.Duration) { a.statusPause = pause }

@@ -19,12 +19,12 @@ import (
 // onceBus is what [Agent.Once] needs of the bus beside [Bus].
 type onceBus interface {
 	deliveryBus
+	statusBus
 
 	Backlog(ctx context.Context, rebuilder string) (bus.Backlog, error)
 	TakeTask(ctx context.Context, rebuilder string) (*bus.TaskMessage, error)
 	Deposit(ctx context.Context, rebuilder string, d bus.Deposit) (bus.Deposited, error)
 	Schedule(ctx context.Context, rebuilder string, next time.Duration) error
-	Status(ctx context.Context, q bus.StatusRequest) (bus.StatusReply, error)
 }
 
 var _ onceBus = (*bus.Conn)(nil)
@@ -82,6 +82,7 @@ func (a *Agent) Once(ctx context.Context, o OnceOptions) (Summary, error) {
 	if err := r.prepare(ctx, o.Every); err != nil {
 		return Summary{}, err
 	}
+	defer a.heartbeats(ctx, bus.ScheduledAgent)()
 	defer a.showCheckpoint(ctx)()
 	// A new spool starts at the newest entry, which must be before the decisions on its votes.
 	log, logErr := a.resume(ctx)
@@ -125,6 +126,9 @@ func (r *run) prepare(ctx context.Context, every time.Duration) error {
 		return err
 	}
 	for statement, release := range r.Spool.Pending(0) {
+		if r.dropReport(ctx, release) {
+			continue
+		}
 		if err := r.send(ctx, release); err != nil {
 			return fmt.Errorf("release %s: %w", release.Short(), err)
 		}
@@ -165,15 +169,11 @@ func (r *run) work(ctx context.Context) error {
 	return err
 }
 
-// beside sends heartbeats, and the outputs that publishers wait for, until stop is called.
+// beside uploads the outputs that publishers wait for, until stop is called.
 func (r *run) beside(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var running sync.WaitGroup
-	// Both return only when ctx ends.
-	running.Go(func() { _ = r.deliverOutputs(ctx) })
-	if r.Explainer != nil {
-		running.Go(func() { _ = r.sendHeartbeats(ctx) })
-	}
+	running.Go(func() { _ = r.deliverOutputs(ctx) }) // it returns only when ctx ends
 	return func() {
 		cancel()
 		running.Wait()

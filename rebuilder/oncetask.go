@@ -37,6 +37,9 @@ func (r *run) answer(ctx context.Context, task bus.Task) (ended bool, err error)
 	defer r.disclaim(j.id)
 	ended, err = r.conclude(ctx, j)
 	switch {
+	case errors.Is(err, errEnded):
+		r.note(&r.summary.Skipped, j.String(), "skipped: it was withdrawn or has expired")
+		return true, r.drop(ctx, j.id)
 	case bus.KindOf(err) == bus.KindNotFound:
 		r.note(&r.summary.Skipped, j.String(), "skipped: the coordinator does not know it, or it is over")
 		return true, r.Spool.abandon(j.id)
@@ -66,6 +69,9 @@ func (r *run) conclude(builds context.Context, j *job) (ended bool, err error) {
 	if said {
 		return r.finish(ctx, j, "an earlier run")
 	}
+	if r.ended(ctx, j.id) {
+		return false, errEnded
+	}
 	stored, err := r.bus.Deposit(ctx, r.Name, bus.Deposit{Release: j.id})
 	if err != nil {
 		return false, fmt.Errorf("asking for an earlier statement: %w", err)
@@ -74,7 +80,10 @@ func (r *run) conclude(builds context.Context, j *job) (ended bool, err error) {
 		return r.adopt(ctx, j, stored)
 	}
 
-	report := r.build(builds, j)
+	report, wanted := r.buildUnlessEnded(builds, j)
+	if !wanted {
+		return false, errEnded
+	}
 	r.mu.Lock()
 	r.built = append(r.built, j.id)
 	r.mu.Unlock()

@@ -202,6 +202,7 @@ func (p *party) start(t *testing.T) *party {
 		t.Fatal(err)
 	}
 	agent.ResubscribeAfter(moment)
+	agent.AskStatusEvery(moment)
 	p.agent = agent
 	ctx, cancel := context.WithCancel(context.Background())
 	go func() { p.ended <- agent.Run(ctx) }()

@@ -86,7 +86,7 @@ func (a *Agent) chaseOnce(ctx context.Context, quiet time.Duration) error {
 	}
 	var unsent []error
 	for statement, release := range asked {
-		if !a.Spool.Waiting(statement) {
+		if !a.Spool.Waiting(statement) || a.dropReport(ctx, release) {
 			continue
 		}
 		v, err := a.Spool.Message(release)

@@ -29,6 +29,7 @@ import (
 //	<release id>/out/           the outputs
 //	<release id>/evidence/, inputs.json, log   what explains them
 //	policies/                   the policies that the agent knows
+//	agent                       the agent's name in heartbeats
 //
 // The statement in vote.json is final (the agent's last word) if it is a vote, or says
 // that the source does not build or takes too long. A final statement is never replaced,

@@ -57,6 +57,26 @@ func (s *Spool) keepTries(release attest.Digest, t tries) error {
 	return err
 }
 
+// giveUp notes that a release will not be built here again. It is removed, unless the coordinator
+// has a statement about it or will get a final one: then its log may still be requested.
+func (s *Spool) giveUp(release attest.Digest) error {
+	s.stating.Lock()
+	defer s.stating.Unlock()
+	answered, err := s.has(release, receiptFile)
+	if err != nil {
+		return err
+	}
+	if !answered {
+		return s.abandon(release)
+	}
+	t, err := s.tries(release)
+	if err != nil || !t.Running {
+		return err
+	}
+	t.Running = false
+	return s.keepTries(release, t)
+}
+
 // Interrupted returns the releases of which a build was begun and neither
 // ended nor reported.
 func (s *Spool) Interrupted() ([]attest.Digest, error) {

@@ -113,6 +113,9 @@ func (a *Agent) work(ctx context.Context, j *job) (again time.Duration, err erro
 		}
 		return 0, err
 	}
+	if a.ended(ctx, j.id) {
+		return 0, a.drop(ctx, j.id)
+	}
 	t, err := a.Spool.tries(j.id)
 	if err != nil {
 		return 0, err
@@ -120,7 +123,10 @@ func (a *Agent) work(ctx context.Context, j *job) (again time.Duration, err erro
 	if early := time.Until(t.Next.Time()); early > 0 { // as after a crash
 		return early, nil
 	}
-	report := a.build(ctx, j)
+	report, wanted := a.buildUnlessEnded(ctx, j)
+	if !wanted {
+		return 0, a.drop(ctx, j.id)
+	}
 	if lasting(report.Outcome) {
 		v, err := a.sign(j, report)
 		if err == nil {
@@ -156,6 +162,9 @@ func (a *Agent) build(ctx context.Context, j *job) backend.Report {
 	a.metrics.building.With(busy).SetToCurrentTime()
 	report := a.run(ctx, j)
 	a.metrics.building.Delete(busy)
+	if report.Outcome != attest.Built && errors.Is(context.Cause(ctx), errEnded) {
+		return report // no failure of the source or the machine
+	}
 	a.metrics.builds.WithLabelValues(string(report.Outcome)).Inc()
 	a.metrics.duration.Observe(report.Finished.Sub(report.Started).Seconds())
 	if report.Err != nil {

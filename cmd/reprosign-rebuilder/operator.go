@@ -25,7 +25,11 @@ type operator struct {
 func loadOperator(s settings, p *program.Program) (*operator, error) {
 	o := &operator{settings: s, program: p, config: rebuilder.Config{
 		Name: s.Name, Slots: s.Slots, Timeout: time.Duration(s.Timeout), Drain: time.Duration(s.Drain), Keep: int64(s.Keep) << 30, Log: p.Log,
+		Version: program.Version(), Directories: []string{s.Sandbox.WorkDir},
 	}}
+	if s.Packages.Dir != "" {
+		o.config.Directories = append(o.config.Directories, s.Packages.Dir)
+	}
 	var err error
 	if o.config.Trust, err = config.LoadPolicy(s.Policy); err != nil {
 		return nil, err

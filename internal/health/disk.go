@@ -4,7 +4,9 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"math"
 	"path/filepath"
+	"slices"
 
 	"golang.org/x/sys/unix"
 )
@@ -34,17 +36,36 @@ func FullDisk(what, place string) Finding {
 // OfDisk reports the space that is left in a directory for users other than root. what says what
 // is stored there.
 func OfDisk(what, dir string) Finding {
-	var s unix.Statfs_t
-	err := unix.Statfs(dir, &s)
+	s, err := diskOf(dir)
+	if err != nil {
+		return Finding{Level: Problem, Topic: Disk, Name: what, Text: "the disk of " + what + " cannot be read", Detail: dir + ": " + err.Error()}
+	}
+	return ofDisk(what, dir, s)
+}
+
+// FreeBytes returns the least space that is left in any of some directories for users other than
+// root. Disks that cannot be read are left out, and if all are, it returns 0.
+func FreeBytes(dirs ...string) int64 {
+	var free []int64
+	for _, dir := range dirs {
+		if s, err := diskOf(dir); err == nil && s.Blocks > 0 {
+			free = append(free, int64(min(s.Bavail*uint64(s.Bsize), math.MaxInt64)))
+		}
+	}
+	if len(free) == 0 {
+		return 0
+	}
+	return slices.Min(free)
+}
+
+func diskOf(dir string) (s unix.Statfs_t, err error) {
+	err = unix.Statfs(dir, &s)
 	// What does not exist yet, or belongs to another user, is usually on the disk of its parent.
 	for at := dir; (errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission)) && at != filepath.Dir(at); {
 		at = filepath.Dir(at)
 		err = unix.Statfs(at, &s)
 	}
-	if err != nil {
-		return Finding{Level: Problem, Topic: Disk, Name: what, Text: "the disk of " + what + " cannot be read", Detail: dir + ": " + err.Error()}
-	}
-	return ofDisk(what, dir, s)
+	return s, err
 }
 
 func ofDisk(what, dir string, s unix.Statfs_t) Finding {
