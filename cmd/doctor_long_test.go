@@ -68,6 +68,22 @@ func TestLongAnInstallationSaysWhatIsWrongUntilItIsRepaired(t *testing.T) {
 	p.putOldCopiesBack(t)
 	p.letPolicyAndCertificateEndSoon(t)
 	p.loseACertificate(t)
+	p.loseASource(t)
+}
+
+// loseASource submits a source whose server, the dashboard, answers 404.
+func (p examined) loseASource(t *testing.T) {
+	t.Helper()
+	const submit, found = submitOne + " --url-base http://127.0.0.1:8080/none", "reprosign-sample_1.0.dsc: HTTP status 404"
+	p.says(t, submit, "source reprosign-sample_1.0.dsc cannot be downloaded", "HTTP status 404", "--no-source-check", "status 2")
+	p.run(t, submit+" --no-source-check >release")
+	p.says(t, submit+" --wait --timeout 1s", found, "!cannot be downloaded") // the release is known
+	for _, script := range []string{"reprosign status $(cat release)", "reprosign explain $(cat release)", askPage + "releases/$(cat release)"} {
+		p.says(t, script, found, "!let this agent reach", "!network error")
+	}
+	p.says(t, "reprosign doctor", "warning: 1 release cannot be signed unless somebody acts", found, "ok: agent ", " GiB free)", "status 7")
+	p.run(t, "reprosign withdraw $(cat release) --reason 'wrong URL' --as admin --key $admin")
+	p.says(t, "reprosign doctor", "status 0")
 }
 
 func (p examined) letPolicyAndCertificateEndSoon(t *testing.T) {

@@ -30,9 +30,9 @@ func onSchedule(next, now attest.Time) bool { return !next.IsZero() && now <= ne
 // Online reports whether an agent is running, or is expected back on its schedule.
 func (w WorkView) Online(now attest.Time) bool {
 	if len(w.Agents) == 0 { // from a reader that does not list them
-		return AgentView{Seen: w.Seen, Next: w.Next}.Status(now).online()
+		return AgentView{Seen: w.Seen, Next: w.Next}.Status(now).Online()
 	}
-	return slices.ContainsFunc(w.Agents, func(a AgentView) bool { return a.Status(now).online() })
+	return slices.ContainsFunc(w.Agents, func(a AgentView) bool { return a.Status(now).Online() })
 }
 
 // AgentView is the last heartbeat of an agent. It is the agent's own word, and not signed.
@@ -73,4 +73,5 @@ func (a AgentView) Status(now attest.Time) AgentStatus {
 	return AgentMissing
 }
 
-func (s AgentStatus) online() bool { return s == AgentRunning || s == AgentScheduled }
+// Online reports whether an agent with this status will take tasks without anybody's help.
+func (s AgentStatus) Online() bool { return s == AgentRunning || s == AgentScheduled }

@@ -3,7 +3,6 @@ package coordinator
 import (
 	"context"
 	"crypto/x509"
-	"fmt"
 	"log/slog"
 	"slices"
 	"sync"
@@ -42,6 +41,7 @@ type ExaminerConfig struct {
 		ServerCertificate() *x509.Certificate
 	}
 	Reader interface {
+		StuckReader
 		Work(ctx context.Context) (map[string]WorkView, error)
 		Counts(ctx context.Context) (map[string]map[State]int, error)
 	}
@@ -152,42 +152,6 @@ func (e *Examiner) examineStreams(ctx context.Context) []health.Finding {
 		Level: health.Stopped, Topic: health.Bus, Text: "the bus cannot store tasks and votes", Detail: err.Error(),
 		Advice: "check the NATS server and its disk, then restart it and the coordinator",
 	}}
-}
-
-// examineWork reports on rebuilders and open releases.
-func (e *Examiner) examineWork(ctx context.Context) []health.Finding {
-	work, err := e.config.Reader.Work(ctx)
-	var counts map[string]map[State]int
-	if err == nil {
-		counts, err = e.config.Reader.Counts(ctx)
-	}
-	if err != nil {
-		return []health.Finding{{Level: health.Problem, Topic: health.Releases, Text: "releases and rebuilders cannot be read from the database", Detail: err.Error()}}
-	}
-	now := attest.At(time.Now())
-	online := func(rebuilder string) bool {
-		return work[rebuilder].Seen.Add(3*bus.WorkingPause) > now || work[rebuilder].OnSchedule(now)
-	}
-	findings := health.OfRebuilders(&e.config.Trust.Newest().Policy, online, now.Time())
-	for i := range findings {
-		if f := &findings[i]; f.Level == health.Problem && time.Since(e.started) < bus.WorkingPause {
-			f.Level, f.Advice = health.Note, "the coordinator has just started, and may not have heard from them yet"
-		}
-	}
-	return append(findings, waitingReleases(counts))
-}
-
-func waitingReleases(counts map[string]map[State]int) health.Finding {
-	var building, held, agreed int
-	for _, of := range counts {
-		building, held, agreed = building+of[Building], held+of[Held], agreed+of[Agreed]
-	}
-	f := health.Finding{Level: health.OK, Topic: health.Releases, Text: "no release waits"}
-	if building+held+agreed > 0 {
-		f.Level, f.Advice = health.Note, "`reprosign list` shows them, and `reprosign explain RELEASE` what each waits for"
-		f.Text = fmt.Sprintf("open releases: %d wait for rebuilders, %d are held by dissent, %d wait for the signer or the log", building, held, agreed)
-	}
-	return f
 }
 
 // Run keeps the dashboard's findings up to date, and logs those that change, until ctx ends.

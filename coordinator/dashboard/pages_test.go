@@ -165,7 +165,7 @@ func TestRebuildersAreComparedOnceReleasesAreDecided(t *testing.T) {
 	if first.Agrees != 1 || first.Answers != 2 || first.Waiting != 0 {
 		t.Errorf("the first rebuilder: %+v", first)
 	}
-	wantText(t, h.page("/rebuilders"), "1 release waits for it", "has answered all open releases")
+	wantText(t, h.page("/rebuilders"), "has 1 release in its queue", "has answered all open releases")
 	if a := h.get("/rebuilders/nobody"); a.status != http.StatusNotFound {
 		t.Errorf("an unknown rebuilder: status %d", a.status)
 	}

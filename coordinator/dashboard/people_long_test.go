@@ -189,10 +189,10 @@ func TestLongAnOperatorSeesWhatTheOwnRebuilderDoes(t *testing.T) {
 		w.open(h.server.URL, width, 800, scheme)
 		w.reach("Rebuilders")
 		w.enter()
-		w.reads("operator-all-"+look, "rebuilder-3 builds 1 release now, 1 in its queue", "rebuilder-4 silent: has not answered for 3.0 h")
+		w.reads("operator-all-"+look, "rebuilder-3 builds 1 release now, and has 1 in its queue", "rebuilder-4 silent was last seen 3.0 h ago")
 		w.reach("rebuilder-3")
 		w.enter()
-		w.reads("operator-own-"+look, "This rebuilder of operator-3 builds 1 release now, 1 in its queue.", "Waiting for it", "building now builds-now", "queued builds-next",
+		w.reads("operator-own-"+look, "This rebuilder builds 1 release now, and has 1 in its queue.", "Waiting for it", "building now builds-now", "queued builds-next",
 			"Failed or different", "did not build broken", "differs split", "1 of 2 releases")
 	})
 }

@@ -2,7 +2,6 @@ package dashboard
 
 import (
 	"cmp"
-	"fmt"
 	"net/http"
 	"net/url"
 	"slices"
@@ -25,6 +24,11 @@ type Rebuilders struct {
 	Schema     string             `json:"schema"`
 	Releases   int                `json:"releases"` // that the numbers are about, the newest ones
 	Rebuilders []RebuilderSummary `json:"rebuilders"`
+}
+
+// HasAgents reports whether any rebuilder has sent a heartbeat.
+func (r Rebuilders) HasAgents() bool {
+	return slices.ContainsFunc(r.Rebuilders, func(s RebuilderSummary) bool { return len(s.Agents) > 0 })
 }
 
 // Rebuilder holds the contents of the page about one rebuilder.
@@ -61,8 +65,9 @@ type Answer struct {
 	Opened       attest.Time    `json:"opened"`
 	At           attest.Time    `json:"at,omitzero"`
 	Took         policy.Seconds `json:"tookSeconds,omitzero"`
-	Now          Doing          `json:"now,omitzero"` // what it does about a release that waits for it
-	Compared     bool           `json:"-"`            // whether there is a page that compares the builds
+	Now          Doing          `json:"now,omitzero"`   // what it does about a release that waits for it
+	Cause        attest.Cause   `json:"cause,omitzero"` // of a fault of its machine or a failed download
+	Compared     bool           `json:"-"`              // whether there is a page that compares the builds
 }
 
 func rebuilderURL(name string) string { return "/rebuilders/" + url.PathEscape(name) }
@@ -91,7 +96,7 @@ func (b *Board) rebuilder(r *http.Request) (any, error) {
 	case i >= 0:
 		out.RebuilderSummary = o.rebuilders[i]
 	case len(releases) > 0:
-		out.RebuilderSummary = RebuilderSummary{Name: name, Status: StatusLeft}
+		out.RebuilderSummary = RebuilderSummary{Name: name, Status: StatusLeft, Agents: []Agent{}}
 	default:
 		return nil, errNoRebuilder
 	}
@@ -121,7 +126,7 @@ func (p *Rebuilder) fill(releases []coordinator.Listed, votes map[attest.Digest]
 		p.Operator = cmp.Or(p.Operator, own.Operator)
 		a := Answer{
 			Release: r.Release, Source: r.Source, Version: r.Version, Architecture: r.Architecture, Suite: r.Suite,
-			View: own.View, Opened: r.Opened, At: own.At, Compared: !own.Statement.IsZero(),
+			View: own.View, Cause: own.Cause, Opened: r.Opened, At: own.At, Compared: !own.Statement.IsZero(),
 		}
 		open := r.State == coordinator.Building || r.State == coordinator.Held
 		if !own.At.IsZero() {
@@ -194,22 +199,4 @@ func (p *Rebuilder) chart(byDay map[string][]Answer, now time.Time) {
 
 var errNoRebuilder = &problem{
 	http.StatusNotFound, "No such rebuilder", "No policy or release names this rebuilder. All of them are on the page Rebuilders.",
-}
-
-// Sentence says what a rebuilder does at the moment.
-func (s RebuilderSummary) Sentence() string {
-	now := attest.At(time.Now())
-	switch {
-	case s.Status == StatusLeft:
-		return "is not in the newest policy"
-	case s.Status == StatusSilent:
-		return silence(now, max(s.LastAnswer, s.Seen))
-	case s.Building > 0:
-		return fmt.Sprintf("builds %s now, %d in its queue", plural(s.Building, "release", "releases"), max(0, s.Waiting-s.Building))
-	case s.Waiting > 0:
-		return fmt.Sprintf("%s for it, the oldest for %s", plural(s.Waiting, "release waits", "releases wait"), took(policy.Seconds(now-min(now, s.WaitingSince))))
-	case s.Answers == 0:
-		return "was not invited recently"
-	}
-	return "has answered all open releases"
 }

@@ -2,6 +2,7 @@ package dashboard
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"time"
 
@@ -25,6 +26,7 @@ type RebuilderSummary struct {
 	WaitingSince  attest.Time     `json:"waitingSince,omitzero"`  // when the oldest of them was opened
 	Building      int             `json:"building"`               // of them are being built now
 	Seen          attest.Time     `json:"seen,omitzero"`          // when an agent last said that it is there
+	Agents        []Agent         `json:"agents"`                 // that were seen within the last day, and the last one
 	Answers       int             `json:"answers"`                // of the releases counted here
 	Agrees        int             `json:"agrees"`                 // these three are known once a release is decided
 	Differs       int             `json:"differs"`                //
@@ -34,13 +36,62 @@ type RebuilderSummary struct {
 	Slow          policy.Seconds  `json:"slowSeconds,omitzero"`   // 95 of 100 answers took no longer
 }
 
+// Agent is what an agent of a rebuilder has said of itself last. None of it is signed.
+type Agent struct {
+	Name     string                  `json:"name"`
+	Status   coordinator.AgentStatus `json:"status"`
+	Seen     attest.Time             `json:"seen"`
+	Next     attest.Time             `json:"next,omitzero"` // run of a scheduled agent
+	Building int                     `json:"building"`      // releases
+	// Agents of earlier versions do not tell these.
+	Version   string `json:"version,omitzero"`
+	Slots     int    `json:"slots,omitzero"`
+	FreeBytes *int64 `json:"freeBytes,omitzero"` // on the fullest of its disks
+}
+
+func agentsOf(w coordinator.WorkView, now attest.Time) []Agent {
+	agents := make([]Agent, len(w.Agents))
+	for i, a := range w.Agents {
+		agents[i] = Agent{Name: a.Name, Status: a.Status(now), Seen: a.Seen, Next: a.Next, Building: a.Building, Version: a.Version, Slots: a.Slots}
+		if a.Slots > 0 {
+			agents[i].FreeBytes = &a.FreeBytes
+		}
+	}
+	return agents
+}
+
+// Look returns how the agent's status is shown.
+func (a Agent) Look() look { //nolint:revive // only templates call it
+	switch a.Status {
+	case coordinator.AgentRunning:
+		return look{"check", "running", "good"}
+	case coordinator.AgentScheduled:
+		return look{"clock", "scheduled", "calm"}
+	case coordinator.AgentStopped:
+		return look{"gap", "stopped", "calm"}
+	case coordinator.AgentMissing:
+	}
+	return look{"gap", "missing", "notice"}
+}
+
+// Ago says how long ago the agent was seen.
+func (a Agent) Ago() string { return ago(a.Seen) }
+
+// Free returns the agent's free disk space for people, or nothing if it does not tell.
+func (a Agent) Free() string {
+	if a.FreeBytes == nil {
+		return ""
+	}
+	return size(*a.FreeBytes)
+}
+
 // RebuilderStatus says whether a rebuilder works.
 type RebuilderStatus string
 
 // The statuses of a rebuilder.
 const (
 	StatusAnswers RebuilderStatus = "answers" // it has nothing to do, or has answered lately
-	StatusSilent  RebuilderStatus = "silent"  // a release has waited for it for an hour, while others answered, or its agents are away
+	StatusSilent  RebuilderStatus = "silent"  // no agent is online, or a release has waited for it for an hour, while others answered
 	StatusLeft    RebuilderStatus = "left"    // it is not in the newest policy
 )
 
@@ -75,16 +126,7 @@ func summarizeRebuilders(o *overview, now attest.Time) []RebuilderSummary {
 	}
 	all := make([]RebuilderSummary, 0, len(byName))
 	for name, s := range byName {
-		s.Building, s.Seen = len(o.work[name].Building), o.work[name].Seen
-		if s.Status == StatusSilent && s.Building > 0 {
-			s.Status = StatusAnswers // it takes long, but it works
-		}
-		if s.Status == StatusAnswers && !s.Seen.IsZero() && now > max(s.Seen, s.LastAnswer).Add(silentAfter) {
-			s.Status = StatusSilent
-		}
-		if s.Status == StatusSilent && o.work[name].OnSchedule(now) {
-			s.Status = StatusAnswers // it runs from time to time, and its next run is not overdue
-		}
+		s.showAgents(o.work[name], now)
 		s.Median, s.Slow = percentiles(took[name])
 		all = append(all, *s)
 	}
@@ -92,6 +134,23 @@ func summarizeRebuilders(o *overview, now attest.Time) []RebuilderSummary {
 		return cmp.Or(cmp.Compare(a.Operator, b.Operator), cmp.Compare(a.Name, b.Name))
 	})
 	return all
+}
+
+// showAgents adds the heartbeats to what the answers have shown.
+func (s *RebuilderSummary) showAgents(w coordinator.WorkView, now attest.Time) {
+	s.Building, s.Seen, s.Agents = len(w.Building), w.Seen, agentsOf(w, now)
+	switch {
+	case s.Status == StatusLeft, !s.sendsHeartbeats():
+	case !w.Online(now):
+		s.Status = StatusSilent
+	case s.Building > 0, w.OnSchedule(now): // it takes long, but it works
+		s.Status = StatusAnswers
+	}
+}
+
+// sendsHeartbeats reports whether the agent that answered last sends any. The oldest versions do not.
+func (s *RebuilderSummary) sendsHeartbeats() bool {
+	return !s.Seen.IsZero() && s.LastAnswer <= s.Seen.Add(coordinator.MissingAfter)
 }
 
 func (s *RebuilderSummary) count(v coordinator.VoteView) {
@@ -120,10 +179,44 @@ func percentiles(values []policy.Seconds) (median, slow policy.Seconds) {
 	return values[(len(values)-1)/2], values[(len(values)-1)*95/per]
 }
 
-// silence says how long a rebuilder has not answered.
-func silence(now, last attest.Time) string {
-	if last.IsZero() {
+// Sentence says what a rebuilder does at the moment. Its subject, the rebuilder, is left out.
+func (s RebuilderSummary) Sentence() string {
+	switch {
+	case s.Status == StatusLeft:
+		return "is not in the newest policy"
+	case s.Status == StatusSilent:
+		return s.silence()
+	case s.Building > 0:
+		return fmt.Sprintf("builds %s now, and has %d in its queue", plural(s.Building, "release", "releases"), max(0, s.Waiting-s.Building))
+	case s.Waiting > 0:
+		return fmt.Sprintf("has %s in its queue, the oldest for %s", plural(s.Waiting, "release", "releases"), since(s.WaitingSince))
+	case s.Answers == 0 && s.Seen.IsZero():
+		return "has not been seen yet"
+	case s.Answers == 0:
+		return "has nothing to build"
+	}
+	return "has answered all open releases"
+}
+
+// silence says since when a silent rebuilder has done nothing.
+func (s RebuilderSummary) silence() string {
+	online := func(a Agent) bool { return a.Status.Online() }
+	stopped := func(a Agent) bool { return a.Status == coordinator.AgentStopped && a.Seen == s.Seen }
+	switch offline := s.sendsHeartbeats() && !slices.ContainsFunc(s.Agents, online); {
+	case offline && slices.ContainsFunc(s.Agents, stopped):
+		return "was stopped " + ago(s.Seen)
+	case offline:
+		return "was last seen " + ago(s.Seen)
+	case s.LastAnswer.IsZero():
 		return "has not answered any of the newest releases"
 	}
-	return "has not answered for " + took(policy.Seconds(now-min(now, last)))
+	return "has not answered for " + since(s.LastAnswer)
 }
+
+// since returns the time that has passed since t, for people.
+func since(t attest.Time) string {
+	now := attest.At(time.Now())
+	return took(policy.Seconds(now - min(now, t)))
+}
+
+func ago(t attest.Time) string { return since(t) + " ago" }

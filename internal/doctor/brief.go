@@ -8,6 +8,9 @@ import (
 	"github.com/reprosign/reprosign/internal/health"
 )
 
+// agentsShown is up to how many agents that are well get a line each, with version, slots and disk.
+const agentsShown = 4
+
 // Brief orders findings for a person, so that they fit on a screen: first one line for each topic
 // that is well, then the others, the worst last.
 func Brief(findings []health.Finding) []health.Finding {
@@ -26,6 +29,10 @@ func Brief(findings []health.Finding) []health.Finding {
 	}
 	var brief []health.Finding
 	for _, topic := range topics {
+		if topic == health.Agent && len(well[topic]) <= agentsShown {
+			brief = append(brief, well[topic]...)
+			continue
+		}
 		brief = append(brief, summarize(well[topic]))
 	}
 	slices.SortStableFunc(others, func(a, b health.Finding) int { return a.Level.Compare(b.Level) })

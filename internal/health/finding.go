@@ -54,13 +54,14 @@ const (
 	Signer         Topic = "signer"
 	Device         Topic = "device"
 	Rebuilders     Topic = "rebuilders"
+	Agent          Topic = "agent"
 	Releases       Topic = "releases"
 	Backup         Topic = "backup"
 	Security       Topic = "security"
 )
 
 // topics are in the order of [Merge].
-var topics = []Topic{Process, Log, Witness, Policy, Certificate, RebuilderKey, OwnKey, BusCertificate, Signer, Device, Bus, Disk, Rebuilders, Releases, Backup, Security}
+var topics = []Topic{Process, Log, Witness, Policy, Certificate, RebuilderKey, OwnKey, BusCertificate, Signer, Device, Bus, Disk, Rebuilders, Agent, Releases, Backup, Security}
 
 // Finding is the result of one check. It contains no secret.
 type Finding struct {

@@ -1,0 +1,99 @@
+package coordinator
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/health"
+	"github.com/reprosign/reprosign/internal/words"
+)
+
+// examineWork reports on rebuilders, their agents and open releases.
+func (e *Examiner) examineWork(ctx context.Context) []health.Finding {
+	p, now := &e.config.Trust.Newest().Policy, attest.At(time.Now())
+	work, err := e.config.Reader.Work(ctx)
+	var counts map[string]map[State]int
+	var stuck Stuck
+	if err == nil {
+		counts, err = e.config.Reader.Counts(ctx)
+	}
+	if err == nil {
+		stuck, err = FindStuck(ctx, e.config.Reader, p, work, now)
+	}
+	if err != nil {
+		return []health.Finding{{Level: health.Problem, Topic: health.Releases, Text: "releases and rebuilders cannot be read from the database", Detail: err.Error()}}
+	}
+	findings := health.OfRebuilders(p, func(rebuilder string) bool { return work[rebuilder].Online(now) }, now.Time())
+	for i := range p.Rebuilders {
+		name := p.Rebuilders[i].Key.Name()
+		for _, a := range work[name].Agents {
+			findings = append(findings, ofAgent(name, a, work[name].Online(now), now))
+		}
+	}
+	for i := range findings {
+		if f := &findings[i]; f.Level.AtLeast(health.Warning) && time.Since(e.started) < bus.WorkingPause {
+			f.Level, f.Advice = health.Note, "the coordinator has just started, and may not have heard from them yet"
+		}
+	}
+	findings = append(findings, waitingReleases(counts))
+	if stuck.Count > 0 {
+		findings = append(findings, ofStuck(stuck))
+	}
+	return findings
+}
+
+// ofAgent reports on one agent. online says whether its rebuilder has any that works.
+func ofAgent(rebuilder string, a AgentView, online bool, now attest.Time) health.Finding {
+	f := health.Finding{Level: health.OK, Topic: health.Agent, Name: rebuilder + "/" + a.Name}
+	ago := policy.Seconds(now-min(now, a.Seen)).String() + " ago"
+	said := "was last seen " + ago
+	switch a.Status(now) {
+	case AgentRunning:
+	case AgentScheduled:
+		said += fmt.Sprintf(", and runs again at %v", a.Next)
+	case AgentStopped:
+		f.Level, said = health.Note, "was stopped "+ago
+		if !online && now >= a.Seen.Add(MissingAfter) {
+			f.Level, f.Advice = health.Warning, "ask its operator to start it"
+		}
+	case AgentMissing:
+		f.Level, said = health.Warning, "is missing: it "+said
+		f.Advice = "ask its operator to run `reprosign doctor`; if other agents of the rebuilder run, this one is forgotten after a day"
+	}
+	f.Text = fmt.Sprintf("agent %s of %s %s", words.Plain(a.Name), rebuilder, said)
+	if a.Slots > 0 {
+		const gib = 1 << 30
+		f.Text += fmt.Sprintf(" (version %s, %s, %.1f GiB free)", cmp.Or(a.Version, "unknown"), words.Count(a.Slots, "slot"), float64(a.FreeBytes)/gib)
+	}
+	return f
+}
+
+func ofStuck(s Stuck) health.Finding {
+	count, first := words.Count(s.Count, "release"), s.Releases[0]
+	if s.More {
+		count = "at least " + count
+	}
+	return health.Finding{
+		Level: health.Warning, Topic: health.Releases, Name: "stuck",
+		Text:   fmt.Sprintf("%s cannot be signed unless somebody acts; %s %s (release %s): %s", count, first.Source, first.Version, first.Release.Short(), first.Why),
+		Advice: "`reprosign explain RELEASE` says what each waits for; fix that, or withdraw the release",
+	}
+}
+
+func waitingReleases(counts map[string]map[State]int) health.Finding {
+	var building, held, agreed int
+	for _, of := range counts {
+		building, held, agreed = building+of[Building], held+of[Held], agreed+of[Agreed]
+	}
+	f := health.Finding{Level: health.OK, Topic: health.Releases, Text: "no release waits"}
+	if building+held+agreed > 0 {
+		f.Level, f.Advice = health.Note, "`reprosign list` shows them, and `reprosign explain RELEASE` what each waits for"
+		f.Text = fmt.Sprintf("open releases: %d wait for rebuilders, %d are held by dissent, %d wait for the signer or the log", building, held, agreed)
+	}
+	return f
+}
