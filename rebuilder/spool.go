@@ -52,7 +52,8 @@ type Spool struct {
 	lacking  map[attest.Digest]attest.Digest // statement → release whose decision does not list it
 	unheard  map[attest.Digest]bool          // releases with a complaint that the log does not show
 
-	unwritten map[attest.Digest]tries // that could not be written
+	unwritten map[attest.Digest]tries     // that could not be written
+	stated    map[attest.Digest]time.Time // when the recent statements were made; nil unless somebody asks
 }
 
 const (

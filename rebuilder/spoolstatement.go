@@ -27,6 +27,9 @@ func (s *Spool) await(release attest.Digest, v bus.EncodedVote, since time.Time)
 	defer s.mu.Unlock()
 	s.pending[statement] = pending{release, message, since}
 	s.messages[message] = statement
+	if s.stated != nil && !since.IsZero() {
+		s.stated[release] = since
+	}
 }
 
 // forget ends the duty to send what a release's statement was.
