@@ -5,10 +5,9 @@ import (
 	"fmt"
 	"sync"
 
-	"github.com/go-json-experiment/json"
-
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/standing"
 )
 
 // marks remembers which policies are marked as insecure. Every verdict is shown with the mark of
@@ -19,8 +18,7 @@ type marks struct {
 }
 
 // insecure reports whether a stored policy is marked as insecure. The digest is zero if the
-// [Reader] does not tell the policy. Only this member is read, so that lists still work when a
-// coordinator has stored a policy of a later format.
+// [Reader] does not tell the policy.
 func (m *marks) insecure(ctx context.Context, policy attest.Digest) (bool, error) {
 	if marked, ok := m.known.Load(policy); ok || policy.IsZero() {
 		return marked == true, nil
@@ -33,14 +31,11 @@ func (m *marks) insecure(ctx context.Context, policy attest.Digest) (bool, error
 		if e.Digest() != policy {
 			continue
 		}
-		var p struct {
-			Insecure bool `json:"insecure"`
+		marked, err := standing.Insecure(e)
+		if err == nil {
+			m.known.Store(policy, marked)
 		}
-		if err := json.Unmarshal(e.Payload, &p); err != nil {
-			return false, fmt.Errorf("stored policy %s: %w", policy.Short(), err)
-		}
-		m.known.Store(policy, p.Insecure)
-		return p.Insecure, nil
+		return marked, err
 	}
 	return false, fmt.Errorf("policy %s: %w", policy.Short(), coordinator.ErrNotFound)
 }

@@ -10,7 +10,6 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/standing"
 )
@@ -220,10 +219,9 @@ func (w *Writer) insecure(ctx context.Context, q querier, d attest.Digest) (bool
 	if err != nil {
 		return false, err
 	}
-	p, err := policy.Parse(e.Payload)
-	if err != nil {
-		return false, fmt.Errorf("stored policy %s: %w", d.Short(), err)
+	marked, err := standing.Insecure(e)
+	if err == nil {
+		w.marks.Store(d, marked)
 	}
-	w.marks.Store(d, p.Insecure)
-	return p.Insecure, nil
+	return marked, err
 }
