@@ -28,7 +28,7 @@ cp "$DEPLOY/tmpfiles.conf" /usr/lib/tmpfiles.d/reprosign.conf && systemd-tmpfile
 `
 
 const initAsServices = `cd /
-reprosign init --name log.example.org --user-id Example --hsm software
+reprosign init --name log.example.org --user-id Example --hsm software --snapshots none
 echo CHECKS
 find /etc/reprosign/private ! -user root -o -type f ! -perm 600 -o -type d ! -perm 700
 for u in coordinator signer dashboard softhsm rebuilder@1; do

@@ -124,6 +124,11 @@ func (b *BuildInfo) file(of *binary) (attest.Source, bool) {
 	return b.Files[at], true
 }
 
+// covers reports whether a package of the source is of the version and the kind that were built.
+func (b *BuildInfo) covers(p *binary) bool {
+	return p.sourceVersion+p.rebuild() == b.built && b.Packages.includes(p)
+}
+
 // restrictTo leaves out the other kind of packages, if both were built together.
 func (b *BuildInfo) restrictTo(kind Packages) {
 	if b.Packages == kind {

@@ -4,12 +4,12 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"path"
 	"slices"
 	"strings"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/packaging"
-	"github.com/reprosign/reprosign/attest/policy"
 )
 
 // history looks for what a build has used and made, in archives as they were at several times.
@@ -22,6 +22,7 @@ type history struct {
 	installed []*binary
 	source    *source
 	published []*binary
+	outdated  map[string]bool // names of built packages of which an archive has a later version
 
 	read    []*findings
 	looks   int   // at snapshots
@@ -47,7 +48,7 @@ type findings struct {
 }
 
 func newHistory(a *Apt, info *BuildInfo, s *source) *history {
-	h := &history{apt: a, info: info, source: s, recorded: map[string][]relation{}, wanted: map[string]relation{}}
+	h := &history{apt: a, info: info, source: s, recorded: map[string][]relation{}, wanted: map[string]relation{}, outdated: map[string]bool{}}
 	for _, r := range info.installed {
 		h.recorded[r.name], h.wanted[r.String()] = append(h.recorded[r.name], r), r
 	}
@@ -67,7 +68,7 @@ func (h *history) search(ctx context.Context) error {
 // missing returns what is still to be found, sorted.
 func (h *history) missing() []string {
 	all := slices.Sorted(maps.Keys(h.wanted))
-	if h.published == nil {
+	if h.unpublished() != "" {
 		all = append(all, thePublished)
 	}
 	if h.source == nil {
@@ -76,13 +77,28 @@ func (h *history) missing() []string {
 	return all
 }
 
+// unpublished returns the name of a built file that is still to be found, if there is one. Not
+// every file is published, but an archive may also keep one package of a build and replace the others.
+func (h *history) unpublished() string {
+	for _, f := range h.info.Files {
+		name, _, _ := strings.Cut(f.Name, "_")
+		if h.outdated[name] && !slices.ContainsFunc(h.published, func(b *binary) bool { return b.name == name }) {
+			return f.Name
+		}
+	}
+	if h.published == nil {
+		return h.info.Files[0].Name
+	}
+	return ""
+}
+
 // needs reports whether a list may have something that is missing.
 func (h *history) needs(l *list) bool {
 	switch l.contents {
 	case ofSources:
 		return h.source == nil
 	case ofInstaller:
-		return h.published == nil && slices.ContainsFunc(h.info.Files, func(f attest.Source) bool { return strings.HasSuffix(f.Name, ".udeb") })
+		return h.unpublished() != ""
 	default:
 		return true
 	}
@@ -148,13 +164,19 @@ func (h *history) takeInstalled(b *binary, f *findings) {
 func (h *history) takePublished(b *binary, f *findings) error {
 	file, ok := h.info.file(b)
 	switch {
+	case !ok && h.info.covers(b): // it would be built, and signed without a comparison
+		return fmt.Errorf("%s has also published %s: the .buildinfo describes a build that was not published", b.list.index, path.Base(b.path))
 	case !ok:
-		if order := h.comparePublished(b); order != 0 {
+		order := h.comparePublished(b)
+		if order != 0 {
 			f.note(thePublished, order)
+		}
+		if order > 0 {
+			h.outdated[b.name] = true
 		}
 	case file.SHA256 != b.sha256:
 		return fmt.Errorf("%s has published a different %s: the .buildinfo describes a build that was not published", b.list.index, file.Name)
-	case !slices.ContainsFunc(h.published, func(other *binary) bool { return other.sha256 == b.sha256 }):
+	case !slices.ContainsFunc(h.published, func(other *binary) bool { return path.Base(other.path) == file.Name }):
 		h.published = append(h.published, b)
 	}
 	return nil
@@ -183,7 +205,7 @@ func (h *history) wantedNames() string {
 func (h *history) lacks(what string) error {
 	lacks := fmt.Sprintf("%s has no %s, and", h.apt, what)
 	switch {
-	case !slices.ContainsFunc(h.apt.config.Archives, func(a policy.Archive) bool { return a.Snapshots != "" }):
+	case !h.apt.hasSnapshots():
 		return fmt.Errorf("%s the policy names no snapshots: the admins can add Debian's with reprosign policy edit --snapshots debian", lacks)
 	case h.skipped != nil:
 		return fmt.Errorf("%s %w", lacks, h.skipped)

@@ -232,9 +232,12 @@ func (a *Apt) publishedFrom(s *source) []*binary {
 
 // publishedAs returns those packages of a source that one kind of build makes.
 func (a *Apt) publishedAs(s *source, kind Packages) []*binary {
-	return slices.DeleteFunc(a.publishedFrom(s), func(p *binary) bool {
-		return kind != Together && (kind == Independent) != (p.architecture == packaging.Independent)
-	})
+	return slices.DeleteFunc(a.publishedFrom(s), func(p *binary) bool { return !kind.includes(p) })
+}
+
+// includes reports whether this kind of build makes a package.
+func (kind Packages) includes(p *binary) bool {
+	return kind == Together || (kind == Independent) == (p.architecture == packaging.Independent)
 }
 
 func (b *binary) published() Published {

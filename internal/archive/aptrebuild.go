@@ -72,18 +72,16 @@ func (h *history) checkComplete() error {
 		return h.lacks("source " + h.info.Source + " " + h.info.Version)
 	case len(h.wanted) > 0:
 		return h.lacks(h.wantedNames())
-	case h.published == nil && h.replaced():
-		return fmt.Errorf("this version was replaced, and its published files are required for the comparison: %w", h.lacks(h.info.Files[0].Name))
+	case h.unpublished() != "" && h.replaced():
+		return fmt.Errorf("this version was replaced, and its published files are required for the comparison: %w", h.lacks(h.unpublished()))
 	}
 	return nil
 }
 
 // replaced reports whether the archives may once have had the build's files.
 func (h *history) replaced() bool {
-	a := h.apt
-	return h.source.kept || h.source.list.index.snapshot != "" ||
-		slices.ContainsFunc(a.sources[h.info.Source], func(s *source) bool { return packaging.CompareVersions(s.version, h.info.Version) > 0 }) ||
-		slices.ContainsFunc(a.built[h.info.Source], func(b *binary) bool { return h.comparePublished(b) > 0 })
+	return h.source.kept || h.source.list.index.snapshot != "" || len(h.outdated) > 0 ||
+		slices.ContainsFunc(h.apt.sources[h.info.Source], func(s *source) bool { return packaging.CompareVersions(s.version, h.info.Version) > 0 })
 }
 
 // fakerootPackages are installed on Debian's builders, but are no build dependencies, so that a

@@ -167,11 +167,13 @@ func (r record) read(data []byte) (*BuildInfo, error) {
 	}
 	listed := 0
 	for _, b := range r.published {
-		f, ok := info.file(b)
-		if ok && f.SHA256 != b.sha256 {
+		switch f, ok := info.file(b); {
+		case !ok && info.covers(b):
+			return nil, fmt.Errorf("it does not list the published %s", path.Base(b.path))
+		case !ok: // left from an earlier rebuild
+		case f.SHA256 != b.sha256:
 			return nil, fmt.Errorf("its %s is not the published one", f.Name)
-		}
-		if ok {
+		default:
 			listed++
 		}
 	}

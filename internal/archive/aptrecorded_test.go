@@ -9,8 +9,10 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
@@ -19,6 +21,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/archive"
 	"github.com/reprosign/reprosign/internal/archive/archivetest"
+	"github.com/reprosign/reprosign/internal/fetch/fetchtest"
 )
 
 // release is an archive whose libfoo 1:1.0-1+b1 was built in unstable, which an earlier key signed.
@@ -309,4 +312,81 @@ func TestNoTryIsTheLastWhileAServiceIsUnavailable(t *testing.T) {
 		t.Fatal(err)
 	}
 	r.wantRecorded(t, *recorded)
+}
+
+func TestAServiceThatAsksForAPauseIsRetried(t *testing.T) {
+	t.Parallel()
+	r := newRelease(t)
+	r.record(t, libfooRecord, r.buildinfo)
+	synctest.Test(t, func(t *testing.T) {
+		<-time.After(time.Until(libfooBuilt.AddDate(2, 0, 0))) // simulated time begins in 2000
+		var mutex sync.Mutex
+		var next time.Time
+		var waits []string
+		client := fetchtest.Serve(t, http.HandlerFunc(func(w http.ResponseWriter, q *http.Request) {
+			mutex.Lock()
+			defer mutex.Unlock()
+			if strings.HasSuffix(q.URL.Path, ".buildinfo") && next.IsZero() {
+				next = time.Now().Add(45 * time.Second)
+			}
+			if time.Now().Before(next) {
+				w.Header().Set("Retry-After", "45")
+				w.WriteHeader(http.StatusTooManyRequests)
+				return
+			}
+			r.ServeHTTP(w, q)
+		}))
+		apt, err := archive.OpenApt(t.Context(), archive.Config{
+			Archives: []policy.Archive{r.Policy}, Architecture: "amd64", Cache: r.cache, Keyring: r.Keyring, HTTP: client,
+			Waiting: func(reason string) { waits = append(waits, reason) },
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		plans, err := apt.Plan(t.Context(), archive.Target{Name: "libfoo"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		r.wantRecorded(t, plans[0])
+		if len(waits) != 2 || !strings.Contains(waits[0], "429") || !strings.Contains(waits[1], "searching the snapshots") {
+			t.Errorf("the user was told %q", waits)
+		}
+	})
+}
+
+func TestEveryPublishedFileOfARecordedBuildIsClaimed(t *testing.T) {
+	t.Parallel()
+	at := time.Date(2024, 3, 1, 12, 0, 0, 0, time.UTC)
+	a := archivetest.New(t, "sid")
+	publish := func(after time.Duration, rebuild string) (deb []byte) {
+		a.Clear()
+		a.Stock(t)
+		a.AddSource(t, archivetest.Source{Name: "foo", Version: "1.0-1"})
+		a.Add(t, archivetest.Package{Name: "libfoo1", Version: "1.0-1+b1", Source: "foo (1.0-1)", Built: []byte("built")})
+		_, deb = a.Add(t, archivetest.Package{Name: "foo", Version: "1.0-1" + rebuild, Source: "foo (1.0-1)", Built: []byte("built")})
+		a.Publish(t, at.Add(after))
+		return deb
+	}
+	partial := string(built(at, "", publish(time.Hour, "+b1"), "make (= 4.4-1)"))
+	whole := strings.Replace(partial, "foo-dbgsym", "libfoo1", 1)
+	a.Snapshot(t, at.Add(time.Hour))
+	plan := func(buildinfo string) ([]archive.Plan, error) {
+		info, err := archive.ReadBuildInfo([]byte(buildinfo))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return mustOpen(t, a).Plan(t.Context(), archive.Target{BuildInfo: info})
+	}
+	if _, err := plan(partial); err == nil || !strings.Contains(err.Error(), "has also published libfoo1_1.0-1+b1_amd64.deb") {
+		t.Errorf("a .buildinfo that leaves out a published file: %v", err)
+	}
+
+	publish(24*time.Hour, "+b2") // the archive keeps the library for those who still use it
+	if plans, err := plan(whole); err != nil || len(plans[0].Published) != 2 {
+		t.Errorf("a build that is partly replaced: %+v, %v", plans, err)
+	}
+	a.Policy.Snapshots = ""
+	if _, err := plan(whole); err == nil || !strings.Contains(err.Error(), "no foo_1.0-1+b1_amd64.deb") {
+		t.Errorf("the same without snapshots: %v", err)
+	}
 }

@@ -46,8 +46,11 @@ type look struct {
 // searchSnapshots reads the archives as they were when the package was built. What is still
 // missing then is looked for before or after that time, as the versions that were found suggest.
 func (h *history) searchSnapshots(ctx context.Context) error {
-	if h.missing() == nil {
+	if h.missing() == nil || !h.apt.hasSnapshots() {
 		return nil
+	}
+	if waiting := h.apt.config.Waiting; waiting != nil {
+		waiting(fmt.Sprintf("searching the snapshots for the packages of the build of %s %s", h.info.Source, h.info.built))
 	}
 	lines := h.timelines(ctx)
 	for _, line := range lines {
@@ -75,6 +78,10 @@ func (h *history) searchSnapshots(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+func (a *Apt) hasSnapshots() bool {
+	return slices.ContainsFunc(a.config.Archives, func(x policy.Archive) bool { return x.Snapshots != "" })
 }
 
 func (h *history) exhausted() bool { return h.looks >= maxLooks || h.bytes >= maxSnapshotBytes }
@@ -120,6 +127,7 @@ func (t *timeline) next(missing []string, built time.Time, horizon time.Duration
 			}
 		case newer < 0 && further(newest) <= horizon && newest.at.Before(now):
 			return built.Add(min(further(newest), now.Sub(built))), true
+		case what == thePublished: // not before it was built
 		case (newer == 0 || !older) && further(oldest) <= horizon: // without any version, it may have been removed
 			return built.Add(-further(oldest)), true
 		}

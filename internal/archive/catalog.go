@@ -33,7 +33,8 @@ type Config struct {
 	// Progress is called while a file is downloaded, with sizes in bytes. It may be nil, and is
 	// called from several goroutines.
 	Progress func(url string, done, size int64)
-	// Waiting is as in [fetch.Client], and is called from several goroutines too.
+	// Waiting is as in [fetch.Client], and is called from several goroutines too. It is also called
+	// before snapshots are searched.
 	Waiting func(reason string)
 	// Warn is called with a message for the user if part of an archive is skipped. It may be nil.
 	Warn func(message string)

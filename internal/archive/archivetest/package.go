@@ -23,7 +23,8 @@ type Package struct {
 	Fields        string // further lines of its description, such as "Depends: libc6\n"
 	// Files are its contents by path, such as usr/share/doc/hello/copyright.
 	Files     map[string][]byte
-	Installer bool // it is a .udeb for Debian's installer
+	Installer bool   // it is a .udeb for Debian's installer
+	Built     []byte // the whole file, if dpkg-deb has made it
 }
 
 // Add makes a .deb and adds it to the next index. It returns the file's name and content.
@@ -48,6 +49,9 @@ func (a *Archive) Add(tb testing.TB, p Package) (name string, deb []byte) {
 		if deb = append(deb, m.data...); len(m.data)%2 == 1 {
 			deb = append(deb, '\n')
 		}
+	}
+	if p.Built != nil {
+		deb = p.Built
 	}
 	ending, list := ".deb", packages
 	if p.Installer {
@@ -99,15 +103,17 @@ func packed(tb testing.TB, files map[string][]byte) []byte {
 type Source struct {
 	Name, Version string
 	Fields        string // further lines of its description, such as "Build-Depends: libc6\n"
+	Tar           []byte // its .tar.xz; by default a file that is no real archive
 }
 
-// AddSource makes a source package, with a .dsc and a file that is no real archive, and adds
-// it to the next index. It returns the .dsc.
+// AddSource makes a native source package, and adds it to the next index. It returns the .dsc.
 func (a *Archive) AddSource(tb testing.TB, s Source) []byte {
 	tb.Helper()
 	stem := s.Name + "_" + s.Version
-	content := []byte("source of " + stem)
-	files := map[string][]byte{stem + ".tar.xz": content}
+	if s.Tar == nil {
+		s.Tar = []byte("source of " + stem)
+	}
+	files := map[string][]byte{stem + ".tar.xz": s.Tar}
 	about := fmt.Sprintf("Version: %s\nArchitecture: any all\nMaintainer: Nobody <nobody@example.org>\n%s", s.Version, s.Fields)
 	dsc := []byte("Format: 3.0 (native)\nSource: " + s.Name + "\n" + about + checksums(files))
 	files[stem+".dsc"] = dsc
