@@ -21,6 +21,7 @@ var stable = policy.Archive{
 
 // TestLongDebianIsBuiltWithWhatAptChooses compares build environments of sources of many kinds.
 func TestLongDebianIsBuiltWithWhatAptChooses(t *testing.T) {
+	t.Parallel()
 	apt, err := archive.OpenApt(t.Context(), archive.Config{Archives: []policy.Archive{stable}, Architecture: "amd64", Cache: t.TempDir()})
 	if err != nil {
 		t.Fatal(err)
@@ -28,11 +29,8 @@ func TestLongDebianIsBuiltWithWhatAptChooses(t *testing.T) {
 	real := newAptRoot(t, `deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] http://deb.debian.org/debian trixie main
 deb-src [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] http://deb.debian.org/debian trixie main
 `)
-	names := []string{
-		"aeonbits-owner", "apache2", "bash", "bind9", "clojure", "coq", "cups", "curl", "docker.io", "emacs", "firefox-esr", "gcc-14", "ghc", "git", "glibc",
-		"gnome-shell", "hello", "kubernetes", "libpng1.6", "libreoffice", "linux", "mariadb", "nodejs", "numpy", "openssl", "parallel", "php8.4", "postgresql-17",
-		"python3.13", "qimgv", "ruby3.3", "systemd", "vlc",
-	}
+	// apt takes over a second for each. These have large sets of dependencies that overlap little.
+	names := []string{"aeonbits-owner", "docker.io", "gcc-14", "gnome-shell", "libreoffice", "parallel", "php8.4", "qimgv"}
 	sources := real.run(t, "apt-cache", append([]string{"showsrc", "--only-source"}, names...)...)
 	for _, name := range names {
 		plans, err := apt.Plan(t.Context(), archive.Target{Name: name, Build: archive.Build{Packages: archive.Together}})
