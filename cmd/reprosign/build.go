@@ -103,6 +103,7 @@ func (a *app) printBuilds(r *localbuild.Result) error {
 	for _, file := range r.Same {
 		a.printStep("same", file.Name)
 	}
+	var advice string
 	for _, d := range r.Different {
 		switch {
 		case d.Second.IsZero():
@@ -112,8 +113,12 @@ func (a *app) printBuilds(r *localbuild.Result) error {
 		default:
 			a.printStep("differs", d.Name)
 		}
+		if d.Cause != "" {
+			a.printStep("likely cause", d.Cause)
+		}
+		advice = cmp.Or(advice, d.Advice)
 	}
 	err := failure.Newf(failure.Refused, "the two builds differ in %s, so rebuilders would not agree", words.Count(len(r.Different), "file"))
 	err = failure.Advise(err, "the files and logs of both builds are in %s", r.Dir)
-	return failure.Advise(err, "the usual causes are the time (use $SOURCE_DATE_EPOCH), the order of files, and random names")
+	return failure.Advise(err, "%s", cmp.Or(advice, "the usual causes are the time (use $SOURCE_DATE_EPOCH), the order of files, and random names"))
 }

@@ -5,10 +5,8 @@ import (
 	"unicode"
 
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/cause"
 )
-
-// cutNote ends a text of which not all is there.
-const cutNote = "[The rest of the output was cut.]\n"
 
 // textOf returns what diffoscope printed as a text that is safe to show, after a sentence
 // about how it ended. It has at least one byte and at most [bus.MaxComparison].
@@ -21,10 +19,10 @@ func textOf(note string, printed []byte, cut bool) []byte {
 		text = append([]byte(note+"\n"), printed...)
 	}
 	text = clean(text)
-	if room := bus.MaxComparison - len(cutNote); cut || len(text) > room {
+	if room := bus.MaxComparison - len(cause.CutNote); cut || len(text) > room {
 		text = text[:min(len(text), room)]
 		text = text[:bytes.LastIndexByte(text, '\n')+1] // at the end of a line
-		return append(text, cutNote...)
+		return append(text, cause.CutNote...)
 	}
 	return text
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/cause"
 	"github.com/reprosign/reprosign/internal/process"
 	"github.com/reprosign/reprosign/rebuilder/compare"
 )
@@ -21,6 +22,8 @@ type Difference struct {
 	First, Second attest.Digest
 	// Report is what diffoscope printed, if it was run.
 	Report string
+	// Cause is what the report shows, and Advice what helps against that. Both may be empty.
+	Cause, Advice string
 }
 
 func split(first, second attest.Artifacts) (same attest.Artifacts, different []Difference) {
@@ -70,6 +73,7 @@ func (m *machine) explain(ctx context.Context, different []Difference, firstDir,
 			m.Progress.Hintf("run it yourself: diffoscope %s %s", first, second)
 			return
 		}
-		different[i].Report = string(report)
+		found := cause.Of(report, cause.Options{})
+		different[i].Report, different[i].Cause, different[i].Advice = string(report), found.Sentence, found.Kind.Advice(false)
 	}
 }

@@ -1,0 +1,146 @@
+package cause
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// mask is a part of a line that may differ for a known reason: the group of its pattern.
+type mask struct {
+	kind Kind           // empty for what follows from other differences
+	line *regexp.Regexp // limits it to some lines, unless it is nil
+	part *regexp.Regexp
+}
+
+const (
+	month   = `(?:Jan(?:uary)?|Feb(?:ruary)?|Mar(?:ch)?|Apr(?:il)?|May|June?|July?|Aug(?:ust)?|Sep(?:tember)?|Oct(?:ober)?|Nov(?:ember)?|Dec(?:ember)?)`
+	weekday = `(?:(?:Mon|Tue|Wed|Thu|Fri|Sat|Sun)[a-z]*,? +)?`
+	clock   = `\d\d:\d\d(?::\d\d(?:\.\d+)?)?(?:Z| ?[+-]\d\d:?\d\d| UTC| GMT)?`
+	year    = `(?:19|20)\d\d`
+)
+
+// masks are applied in this order.
+var masks = []mask{
+	// Sizes: in a list of files, in a package's description and from zipinfo; and offsets of strings.
+	{part: regexp.MustCompile(`\A[-a-zA-Z]{10} .*?( +\d+) (?:\d{4}-\d\d-\d\d \d\d:|[bBtT][-lxX] )`)},
+	{part: regexp.MustCompile(`\A(?:Installed-Size: |size = |Zip file size: |\d+ files?, )(\d.*)`)},
+	{part: regexp.MustCompile(`\A +(\[ *[0-9a-f]+\])  `)},
+	{kind: BuildID, part: regexp.MustCompile(`(?:Build ID: |\ABuild-Ids: |/\.build-id/|GO.BUILDID\s+description data: )([0-9a-f][0-9a-f /]*)`)},
+	{kind: Date, part: regexp.MustCompile(`\b(` + strings.Join([]string{
+		year + `\\?[-/]\d\d\\?[-/]\d\d(?:[T ]` + clock + `)?`, // roff writes \-
+		weekday + `\d\d?[ -]` + month + `[ -]\d\d(?:\d\d)?(?: ` + clock + `)?`,
+		weekday + month + ` +\d\d?\b,?(?: ` + year + `)?(?: ` + clock + `)?(?: ` + year + `)?`,
+		month + ` ` + year,
+		`\d\d:\d\d:\d\d`,
+		`20\d\d[01]\d[0-3]\d(?:T?\d{4,6}Z?)?\b`,
+		`1[2-9]\d{8}\b`, // seconds since 1970
+	}, "|") + `)`)},
+	{kind: Path, part: regexp.MustCompile(`(?:\A|[\s"'=(\[,]|-[IL])((?:/[\w.+~@%-]+)+)`)},
+	{
+		kind: Tool, part: regexp.MustCompile(`(\d[\w.+~:-]*)`),
+		line: regexp.MustCompile(`GCC: \(|GNU (?:C|AS)|(?:clang|rustc) version|Linker: |Automatically added by|(?i:generated (?:by|with|using)|generator\b)|` +
+			`\A(?:(?:Static-)?Built-Using:|Created-By:|installed =|buildtoolver =|go1\.\d)`),
+	},
+}
+
+// masked is a changed line.
+type masked struct {
+	text  string
+	rest  string     // what no mask matches
+	parts [][]string // for each mask
+}
+
+func maskLine(text string) masked {
+	m := masked{text: text, rest: text, parts: make([][]string, len(masks))}
+	for i, mask := range masks {
+		if mask.line != nil && !mask.line.MatchString(m.rest) {
+			continue
+		}
+		var rest strings.Builder
+		from := 0
+		for _, at := range mask.part.FindAllStringSubmatchIndex(m.rest, -1) {
+			m.parts[i] = append(m.parts[i], m.rest[at[2]:at[3]])
+			rest.WriteString(m.rest[from:at[2]])
+			rest.WriteByte(byte(i)) // the text has no control characters
+			from = at[3]
+		}
+		m.rest = rest.String() + m.rest[from:]
+	}
+	return m
+}
+
+// examine pairs the removed and the added lines of a section, and notes in what they differ. It
+// reports whether that explains all of them.
+func (r *report) examine(s section, f *file) bool {
+	var first, second []string // all lines of each side, masked
+	var added []masked
+	removed := map[string][]masked{}
+	for _, line := range s.lines {
+		if line[0] == ' ' {
+			first, second = append(first, line), append(second, line)
+			continue
+		}
+		if r.budget -= len(line); r.budget < 0 {
+			r.incomplete = true
+			return false
+		}
+		if m := maskLine(line[1:]); line[0] == '-' {
+			first, removed[m.rest] = append(first, m.rest), append(removed[m.rest], m)
+		} else {
+			second, added = append(second, m.rest), append(added, m)
+		}
+	}
+	order := LineOrder
+	if title := s.titles[len(s.titles)-1]; title == listing || strings.HasPrefix(title, "zip") {
+		order = FileOrder
+	}
+	if len(added) > 0 && sameLines(s.lines) {
+		f.examples[order] = example{}
+		return true
+	}
+	explained := len(added) > 0 && len(first) == len(second)
+	for _, b := range added {
+		alike := removed[b.rest]
+		if len(alike) == 0 {
+			explained = false
+			continue
+		}
+		removed[b.rest] = alike[1:]
+		r.compare(alike[0], b, f)
+	}
+	if explained && !slices.Equal(first, second) {
+		f.examples[order] = example{}
+	}
+	return explained
+}
+
+// compare notes in which parts two lines differ that are otherwise equal.
+func (r *report) compare(a, b masked, f *file) {
+	for i, mask := range masks {
+		if _, known := f.examples[mask.kind]; known || mask.kind == "" || slices.Equal(a.parts[i], b.parts[i]) {
+			continue
+		}
+		switch mask.kind {
+		case BuildID:
+			// Debug files are named after it, and diffoscope does not compare files with different names.
+			r.incomplete = r.incomplete || strings.Contains(a.text, "/.build-id/")
+			f.examples[BuildID] = example{}
+		case Tool: // the tool's name stands before its version
+			f.examples[Tool] = firstDifferent(strings.Fields(a.text), strings.Fields(b.text), 2)
+		default:
+			f.examples[mask.kind] = firstDifferent(a.parts[i], b.parts[i], 0)
+		}
+	}
+}
+
+// firstDifferent returns the first items that differ, each with some items before it.
+func firstDifferent(a, b []string, before int) example {
+	for i := range min(len(a), len(b)) {
+		if a[i] != b[i] {
+			from := max(0, i-before)
+			return example{strings.Join(a[from:i+1], " "), strings.Join(b[from:i+1], " ")}
+		}
+	}
+	return example{}
+}

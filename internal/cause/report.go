@@ -1,0 +1,168 @@
+package cause
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// maxExamined bounds the changed lines that are matched against patterns, in bytes. That takes
+// some tenths of a second. Past it, the files are still named.
+const maxExamined = 256 << 10
+
+// report is what a text shows about each file.
+type report struct {
+	files      []*file // in the order of the text
+	byName     map[string]*file
+	incomplete bool   // differences may be missing from the text
+	lacks      string // a program that diffoscope did not find
+	budget     int    // what is left of maxExamined
+}
+
+// file is a file of a package, or the compared file itself.
+type file struct {
+	name     string
+	examples map[Kind]example
+	other    bool // something differs that is of no known kind
+	unclear  bool // code or data differ, which may follow from a known kind or not
+	moved    bool // the addresses of its sections differ
+}
+
+// example is a differing text of each file. It may be empty.
+type example struct{ first, second string }
+
+// section is a node of diffoscope's tree: a file, or a view of it such as the output of readelf.
+type section struct {
+	titles   []string // its own is the last; the first is the compared file's name
+	comments []string
+	lines    []string // of the unified diff, each with its sign
+	leaf     bool
+}
+
+var (
+	cutLine     = regexp.MustCompile(`\A[-+ ]?\[ (\d+ lines removed|Too much input)`)
+	missingTool = regexp.MustCompile(`\A'([^']+)' not available in path`)
+	// recompressed is diffoscope's comment on compressed files with equal contents.
+	recompressed = regexp.MustCompile(`\AFormat-specific differences are supported for (\S+ compressed files|Gzipped files|bzip2 archives) but no file-specific`)
+	// container matches the archives that a package consists of.
+	container = regexp.MustCompile(`\A(control|data)\.tar(\.\w+)?\z|\.tar\z`)
+	// layout matches the views of an ELF file that change when a section has another size.
+	layout = regexp.MustCompile(`\Areadelf .*--(file-header|program-header|sections) `)
+	// readable matches the views of a binary file whose lines are text.
+	readable = regexp.MustCompile(`\A(strings |readelf .*--(notes|dynamic|string-dump=)|zipinfo \{\}|zipnote |msgunfmt )`)
+)
+
+// read takes the text apart. Each level of the tree indents by "│ ".
+func (r *report) read(text string) {
+	const maxDepth = 64
+	if !strings.HasPrefix(text, "--- ") || strings.HasSuffix(text, CutNote) { // a note says why diffoscope stopped
+		r.incomplete = true
+	}
+	var s section
+	for line := range strings.Lines(strings.TrimSuffix(text, CutNote)) {
+		rest, depth := strings.TrimSuffix(line, "\n"), 0
+		for strings.HasPrefix(rest, "│ ") && depth < maxDepth {
+			rest, depth = rest[len("│ "):], depth+1
+		}
+		if s.titles == nil {
+			if name, ok := strings.CutPrefix(rest, "+++ "); ok {
+				s.titles = []string{name[strings.LastIndexByte(name, '/')+1:]}
+			}
+		} else if title, ok := strings.CutPrefix(rest, "├── "); ok {
+			s.leaf = depth+1 < len(s.titles)
+			r.take(s)
+			s = section{titles: append(s.titles[:min(depth+1, len(s.titles))], strings.TrimPrefix(title, "+++ "))}
+		} else if comment, ok := strings.CutPrefix(rest, "│┄ "); ok {
+			s.comments = append(s.comments, comment)
+		} else if rest != "" && strings.ContainsAny(rest[:1], "-+ ") && !strings.HasPrefix(rest, "  --- ") { // the last: a file's other name
+			s.lines = append(s.lines, rest)
+		}
+	}
+	if s.leaf = true; s.titles != nil {
+		r.take(s)
+	}
+}
+
+// take notes what one section shows.
+func (r *report) take(s section) {
+	for _, c := range s.comments {
+		if m := missingTool.FindStringSubmatch(c); m != nil {
+			r.lacks, r.incomplete = m[1], true
+		}
+		r.incomplete = r.incomplete || strings.HasPrefix(c, "Timeout exceeded") || strings.HasPrefix(c, "Reached max container depth")
+	}
+	r.incomplete = r.incomplete || slices.ContainsFunc(s.lines, cutLine.MatchString)
+	if len(s.lines) == 0 && !s.leaf {
+		return
+	}
+	f, title := r.fileOf(s), s.titles[len(s.titles)-1]
+	switch {
+	case slices.ContainsFunc(s.comments, recompressed.MatchString):
+		f.examples[Compression] = example{}
+	case f.name == "md5sums" && title == "line order":
+		if sameLines(s.lines) {
+			f.examples[FileOrder] = example{}
+		}
+	case f.name == "md5sums", f.name == ".MTREE", strings.Contains(title, "-dump=.gnu_debug"): // digests of other files
+	case title == xzBlocks:
+	case layout.MatchString(title):
+		f.moved = true
+	case readable.MatchString(title):
+		f.unclear = !r.examine(s, f) || f.unclear
+	case strings.Contains(title, "{}"):
+		f.unclear = true
+	default:
+		f.other = !r.examine(s, f) || f.other
+	}
+}
+
+// fileOf returns the file that a section is about: the outermost one in a package.
+func (r *report) fileOf(s section) *file {
+	name := s.titles[0]
+	for i, title := range s.titles[1:] {
+		if title == listing {
+			name = "the list of files"
+			break
+		}
+		if strings.Contains(title, "{}") || title == "filetype from file(1)" || title == xzBlocks {
+			break
+		}
+		if i > 1 || !container.MatchString(title) {
+			name = strings.TrimPrefix(title, "./")
+			break
+		}
+	}
+	if r.byName[name] == nil {
+		if r.byName == nil {
+			r.byName = map[string]*file{}
+		}
+		r.byName[name] = &file{name: name, examples: map[Kind]example{}}
+		r.files = append(r.files, r.byName[name])
+	}
+	return r.byName[name]
+}
+
+// Titles of views.
+const (
+	listing  = "file list" // the members of an archive
+	xzBlocks = "xz --list" // compressed sizes
+)
+
+// sameLines reports whether a diff adds just the lines that it removes.
+func sameLines(lines []string) bool {
+	count := map[string]int{}
+	for _, line := range lines {
+		switch line[0] {
+		case '-':
+			count[line[1:]]++
+		case '+':
+			count[line[1:]]--
+		}
+	}
+	for _, n := range count {
+		if n != 0 {
+			return false
+		}
+	}
+	return true
+}
