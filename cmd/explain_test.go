@@ -2,6 +2,8 @@ package cmd_test
 
 import (
 	"bytes"
+	"encoding/json"
+	"errors"
 	"io"
 	"os"
 	"path/filepath"
@@ -113,6 +115,10 @@ func TestBuildsThatDifferAreExplainedOnceTheirEmbargoIsOver(t *testing.T) {
 	}
 	wantWanted(t, "the first, after it brought all", h.wanted(t, names[0], release))
 
+	if _, _, err := h.reader.OpenBuildFile(t.Context(), release, other.artifacts[0].SHA256); !errors.Is(err, coordinator.ErrNotFound) {
+		t.Errorf("an unsigned file without a public claim: %v, want it hidden from the dashboard", err)
+	}
+
 	reply, err := h.agents[names[3]].Explain(t.Context(), names[3], bus.ExplainRequest{Compare: true})
 	if err != nil || reply.Comparison == nil {
 		t.Fatalf("no comparison: %v", err)
@@ -219,6 +225,119 @@ func TestAnAgentRunsDiffoscopeOnWhatRebuildersBuiltDifferently(t *testing.T) {
 	if err != nil || !bytes.Contains(text, []byte("-notes.txt 1.0 at noon\n")) || !bytes.Contains(text, []byte("+notes.txt 1.0 at night\n")) {
 		t.Errorf("diffoscope says %q, %v", text, err)
 	}
+}
+
+func TestAPublishedFileThatNobodyRebuiltIsComparedOrTheReasonIsGiven(t *testing.T) {
+	t.Parallel()
+	h := newHouse(t, houseOptions{rebuilders: 2, threshold: 2})
+	published, rebuilt := build(t, "1.0", strings.Repeat("published", bus.MaxPiece/100), "hello.deb"), build(t, "1.0", "rebuilt", "hello.deb")
+	release := h.submit(t, h.publicClaim(t, published))
+	for _, key := range h.Rebuilders {
+		h.publish(t, key.Name(), h.statement(t, release, key, rebuilt))
+	}
+	h.awaitState(t, release, coordinator.Conflict)
+	h.eventually(t, "both statements", func() bool {
+		builds, err := h.reader.Builds(t.Context(), release)
+		return err == nil && len(builds) == 2
+	})
+	first, second := h.explainer(0), h.explainer(1)
+	says := func(text string, pending bool) *bus.Differences {
+		t.Helper()
+		d, err := h.publisher.Differences(t.Context(), release)
+		if err != nil || !strings.Contains(d.NotCompared+d.Cause, text) || d.Pending != pending || !d.RetryUseless {
+			t.Fatalf("differences: %+v, %v; want %q, pending %v", d, err, text, pending)
+		}
+		return d
+	}
+	asks := func(agent bus.ExplainClient, want ...bus.BuildFile) {
+		t.Helper()
+		got, err := agent.WantedFiles(t.Context(), []attest.Digest{release})
+		if err != nil {
+			t.Fatal(err)
+		}
+		wantWanted(t, agent.Rebuilder, got, want...)
+	}
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	file := func(kind, name string, content []byte) bus.BuildFile {
+		return bus.BuildFile{Release: release, Kind: kind, Name: name, File: repositoryFile(string(content))}
+	}
+	info := func(agent bus.ExplainClient) bus.BuildFile {
+		return bus.BuildFile{Release: release, Kind: bus.FileBuildInfo, Name: agent.Rebuilder}
+	}
+	output, download := file(bus.FileOutput, "hello.deb", rebuilt.files[0]), file(bus.FilePublished, "hello.deb", published.files[0])
+
+	wantWanted(t, "an earlier agent", h.wanted(t, first.Rebuilder, release), output)
+	asks(first, output, download, info(first))
+	says("Waiting for an agent to upload", true)
+	must(h.bring(t, first.Rebuilder, output, rebuilt.files[0]))
+	record := []byte("Format: 1.0\n")
+	must(h.bring(t, first.Rebuilder, file(bus.FileBuildInfo, first.Rebuilder, record), record))
+	must(first.ReportMissingFile(t.Context(), bus.MissingFile{File: download, Reason: "HTTP status 404"}))
+	says("Rebuilder "+first.Rebuilder+" could not upload the published file: HTTP status 404.", false)
+	asks(first)
+	asks(second, download, info(second))
+	if err := h.bring(t, second.Rebuilder, download, bytes.ToUpper(published.files[0])); bus.KindOf(err) != bus.KindConflict {
+		t.Errorf("a file that is not the claimed one: %v, want a conflict", err)
+	}
+	must(h.bring(t, second.Rebuilder, download, published.files[0]))
+	says("no agent compares files", false)
+
+	c, err := first.ClaimComparison(t.Context())
+	must(err)
+	says("Waiting for an agent to compare", true)
+	text := []byte("--- a/hello.deb\n+++ b/hello.deb\n├── notes\n│ -made 2024-01-01\n│ +made 2023-01-01\n")
+	result := bus.ComparisonResult{Release: release, Number: c.Number, Try: c.Try, Outcome: bus.Compared, Text: repositoryFile(string(text))}
+	must(first.FinishComparison(t.Context(), result))
+	must(h.bring(t, first.Rebuilder, result.TextFile(), text))
+	d := says(`Only a date differs, in notes: rebuilt "2024-01-01", published "2023-01-01".`, false)
+	if versions := d.Files[0].Versions; d.NotCompared != "" || !strings.Contains(d.Advice, "SOURCE_DATE_EPOCH") || !versions[0].Stored || !versions[1].Stored ||
+		d.Builds[0].BuildInfo == nil || d.Builds[1].BuildInfo != nil {
+		t.Errorf("differences: %+v", d)
+	}
+	for _, want := range [][]byte{published.files[0], rebuilt.files[0], record} {
+		f, content, err := h.reader.OpenBuildFile(t.Context(), release, attest.SHA256(want))
+		must(err)
+		if got, err := io.ReadAll(io.NewSectionReader(content, 0, f.Size+1)); err != nil || !bytes.Equal(got, want) {
+			t.Errorf("%s %s: %d bytes, %v; want %d", f.Kind, f.Name, len(got), err, len(want))
+		}
+	}
+
+	status, err := h.publisher.Status(t.Context(), bus.StatusRequest{Release: release, Differences: true})
+	must(err)
+	earlier, err := json.Marshal(status.Differences)
+	must(err)
+	for _, member := range []string{"cause", "advice", "retryUseless", "buildInfo", "stored"} {
+		if bytes.Contains(earlier, []byte(`"`+member+`":`)) {
+			t.Errorf("an earlier publisher gets the member %s, and refuses the answer", member)
+		}
+	}
+}
+
+func (h *house) explainer(i int) bus.ExplainClient {
+	name := h.Rebuilders[i].Name()
+	return bus.ExplainClient{Conn: h.agents[name], Rebuilder: name}
+}
+
+// publicClaim requests a release that claims published files.
+func (h *house) publicClaim(t *testing.T, published built) bus.SubmitRequest {
+	t.Helper()
+	out := h.request(t, "1.0", published.artifacts)
+	out.Claim.Files = &published.artifacts
+	copy(out.Claim.Salt[:], attest.PartialSalt)
+	r, err := attest.ParseRequest(out.Request.Payload)
+	if err != nil {
+		t.Fatal(err)
+	}
+	r.Claim, r.ClaimPublic = out.Claim.Digest(), true
+	if out.Request, err = r.Seal(h.Publisher); err != nil {
+		t.Fatal(err)
+	}
+	return out
 }
 
 func TestLogsAreWantedIfRebuildersAgreeButNotWithTheClaim(t *testing.T) {

@@ -12,6 +12,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/cause"
 )
 
 // BuildView is the statement by which a rebuilder's build of a release is shown.
@@ -29,10 +30,11 @@ type ComparisonView struct {
 	Number        int
 	Name          string // of the artifact
 	First, Second attest.Digest
-	MadeBy        string // the rebuilder that took it last
-	Outcome       string // as in [bus.ComparisonResult]; empty until it is made
-	Size          int64  // of the text
-	Head          []byte // its beginning
+	MadeBy        string      // the rebuilder that took it last
+	Outcome       string      // as in [bus.ComparisonResult]; empty until it is made
+	Size          int64       // of the text
+	Head          []byte      // its beginning
+	Cause         cause.Cause // what it shows; zero without a text
 }
 
 // BuildReader reads what is public of the builds of a release: nothing before its embargo
@@ -59,6 +61,8 @@ type BuildFileView struct {
 	Public bool
 	// Dropped is true if it was removed to make room.
 	Dropped bool
+	// Requested is true if a rebuilder is to upload it, and has not said that it cannot.
+	Requested bool
 	// Problem is why the rebuilder FailedBy could not upload it.
 	Problem, FailedBy string
 	// Idle is the time since a rebuilder was first asked for it or sent a piece; until then,
@@ -105,35 +109,38 @@ func DifferencesOf(ctx context.Context, r BuildReader, release attest.Digest) (*
 	if err != nil {
 		return nil, err
 	}
-	out := &bus.Differences{Builds: []bus.BuildOf{}, Environment: environmentRows(builds)}
+	explained := Explained{Ended: requestWait} // if the reader cannot tell, nobody should wait
+	if files, ok := r.(BuildFileReader); ok {
+		if explained, err = files.Explained(ctx, release); err != nil {
+			return nil, err
+		}
+	}
+	out := &bus.Differences{Builds: []bus.BuildOf{}, Environment: environmentRows(builds), Packages: explained.text(bus.FilePackages, "")}
 	for _, b := range builds {
 		out.Builds = append(out.Builds, bus.BuildOf{
 			Rebuilder: b.Rebuilder, Operator: b.Operator, View: string(b.View), Outcome: b.Rebuild.Outcome, Statement: b.Statement, Log: b.Log,
+			BuildInfo: explained.text(bus.FileBuildInfo, b.Rebuilder),
 		})
 	}
 	out.Files, out.Alike = differingFiles(builds, sets, published)
-	for i := range out.Files {
-		out.Files[i].Comparisons = comparisonsOf(out.Files[i], comparisons)
+	for i, f := range out.Files {
+		out.Files[i].Comparisons = comparisonsOf(f, comparisons)
+		for j, v := range f.Versions {
+			stored := explained.version(f.Name, v.SHA256)
+			f.Versions[j].Stored = stored.Stored && stored.Public
+		}
 	}
+	out.NotCompared, out.Pending = explained.notCompared(out.Files)
 	// If no file explains why a build differs, it differs from a claim whose files are not shown.
-	if slices.ContainsFunc(out.Files, onlyPublished) || len(out.Files) == 0 && anyDiffers(builds) {
+	if len(out.Files) == 0 && anyDiffers(builds) {
 		out.NotCompared = claimNotCompared
 	}
+	conclude(out, comparisons)
 	return out, nil
 }
 
-const claimNotCompared = "The builds differ from the publisher's files. There is no comparison, because the coordinators have only the digests of these files. " +
-	"Read the build logs on the dashboard, or run diffoscope on the publisher's file and the rebuilt one. " +
-	"For a release from Git, reprosign build git+URL@TAG --suite SUITE --out DIR builds it as the rebuilders do. " +
-	"Otherwise ask an operator for it. Agents keep what they built for up to a week."
-
 func anyDiffers(builds []BuildView) bool {
 	return slices.ContainsFunc(builds, func(b BuildView) bool { return b.View == policy.ViewDiffers })
-}
-
-// onlyPublished reports whether a file has a version that no rebuilder got.
-func onlyPublished(f bus.DifferingFile) bool {
-	return slices.ContainsFunc(f.Versions, func(v bus.FileVersion) bool { return len(v.Rebuilders) == 0 })
 }
 
 // differingFiles returns the artifacts of which not all builds gave the same version, or the
@@ -226,6 +233,9 @@ func comparisonsOf(f bus.DifferingFile, all []ComparisonView) []bus.ComparisonOf
 		shown := bus.ComparisonOf{Number: c.Number, First: letters[c.First], Second: letters[c.Second], Outcome: c.Outcome}
 		if c.Outcome != "" {
 			shown.MadeBy, shown.Size, shown.Head = c.MadeBy, c.Size, head(c.Head)
+		}
+		if c.Outcome == bus.Compared {
+			shown.Cause = c.Cause.Sentence
 		}
 		out = append(out, shown)
 	}

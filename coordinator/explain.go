@@ -6,9 +6,12 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/buildenv"
+	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
@@ -34,8 +37,10 @@ type Explanation struct {
 	Release attest.Digest
 	// Statements is how many of them there were when the list was made.
 	Statements int64
-	Logs       []WantedFile
+	Logs       []WantedFile // and .buildinfo files
 	Pairs      []WantedPair
+	// Packages is the text with the packages of the build environment; nil if there is none.
+	Packages []byte
 }
 
 // WantedFile is a file that any of some rebuilders can bring.
@@ -60,6 +65,11 @@ type ExplainStore interface {
 	// WantedFrom returns the files of some releases that a rebuilder is to bring. Nobody else is
 	// asked for them within the next hour.
 	WantedFrom(ctx context.Context, rebuilder string, releases []attest.Digest) ([]bus.BuildFile, error)
+	// AllWantedFrom is WantedFrom for an agent that also uploads published files and .buildinfo files.
+	AllWantedFrom(ctx context.Context, rebuilder string, releases []attest.Digest) ([]bus.BuildFile, error)
+	// NoteMissingFile stores why a rebuilder cannot upload a file that it was asked for, else it
+	// returns ErrNotFound. Other rebuilders are asked at once, this one after a growing pause.
+	NoteMissingFile(ctx context.Context, rebuilder string, m bus.MissingFile) error
 	// StoreBuildPiece keeps a piece of a file that this rebuilder was asked for, else it returns
 	// ErrNotFound. When all pieces are there, it compares the file with its digest. If it is
 	// wrong, the pieces go.
@@ -77,14 +87,23 @@ var errNotWanted = bus.Errorf(bus.KindDenied, "this file was not requested from 
 
 // WantedFiles tells a rebuilder which files would explain why its builds differ. None of them
 // has a part in any decision.
-func (c api) WantedFiles(ctx context.Context, rebuilder string, releases []attest.Digest) ([]bus.BuildFile, *bus.Error) {
-	wanted, err := c.wantedFrom(ctx, rebuilder, releases)
+func (c api) WantedFiles(ctx context.Context, rebuilder string, releases []attest.Digest, allKinds bool) ([]bus.BuildFile, *bus.Error) {
+	wanted, err := c.wantedFrom(ctx, rebuilder, releases, allKinds)
 	return wanted, c.answerRebuilder(ctx, rebuilder, "listing files to upload", err)
 }
 
 // UploadBuildPiece takes a piece of a file that this rebuilder was asked for.
 func (c api) UploadBuildPiece(ctx context.Context, rebuilder string, p bus.BuildPiece) *bus.Error {
 	return c.answerRebuilder(ctx, rebuilder, "upload", c.takeBuildPiece(ctx, rebuilder, p))
+}
+
+// ReportMissingFile notes why a file that this rebuilder was asked for does not come.
+func (c api) ReportMissingFile(ctx context.Context, rebuilder string, m bus.MissingFile) *bus.Error {
+	err := c.store.NoteMissingFile(ctx, rebuilder, m)
+	if errors.Is(err, ErrNotFound) {
+		err = errNotWanted
+	}
+	return c.answerRebuilder(ctx, rebuilder, "reporting a missing file", err)
 }
 
 // ClaimComparison hands out a comparison, if there is one to make.
@@ -128,7 +147,7 @@ func (c *Coordinator) takeBuildPiece(ctx context.Context, rebuilder string, p bu
 	return err
 }
 
-func (c *Coordinator) wantedFrom(ctx context.Context, rebuilder string, releases []attest.Digest) ([]bus.BuildFile, error) {
+func (c *Coordinator) wantedFrom(ctx context.Context, rebuilder string, releases []attest.Digest, allKinds bool) ([]bus.BuildFile, error) {
 	unexplained, err := c.store.Unexplained(ctx, releases)
 	if err != nil {
 		return nil, err
@@ -137,15 +156,59 @@ func (c *Coordinator) wantedFrom(ctx context.Context, rebuilder string, releases
 		if err := x.list(ctx, c.reader); err != nil {
 			return nil, fmt.Errorf("listing the build logs and differing files of release %s: %w", x.Release.Short(), err)
 		}
+		if x.Packages, err = c.packagesOf(ctx, x.Release); err != nil {
+			return nil, fmt.Errorf("reading the build environment of release %s: %w", x.Release.Short(), err)
+		}
 		if err := c.store.WantFiles(ctx, x, MaxReleaseFiles, MaxBuildFiles); err != nil {
 			return nil, err
 		}
 	}
+	if allKinds {
+		return c.store.AllWantedFrom(ctx, rebuilder, releases)
+	}
 	return c.store.WantedFrom(ctx, rebuilder, releases)
 }
 
-// list fills in the files: the logs of failed builds, and of all if builds differ; and of
-// each artifact that differs, every version, to be compared with the first one.
+// packagesOf returns the packages of a release's build environment, one a line. The list itself
+// is removed after the suite's keep_packages, so the explanation gets a copy. The text is nil if
+// the list is gone or invalid, or the release has none.
+func (c *Coordinator) packagesOf(ctx context.Context, id attest.Digest) ([]byte, error) {
+	release, err := c.store.Release(ctx, id)
+	if err != nil {
+		return nil, err
+	}
+	request, err := attest.ParseRequest(release.Body.Payload)
+	if err != nil {
+		return nil, err
+	}
+	sources := request.Recipe.Sources
+	i := slices.IndexFunc(sources, func(s attest.Source) bool { return s.Name == buildenv.SourceName && s.Size <= buildenv.MaxList })
+	if i < 0 {
+		return nil, nil
+	}
+	var data, text []byte
+	file := bus.RepositoryFile{SHA256: sources[i].SHA256, Size: sources[i].Size}
+	for number := range file.Pieces() {
+		piece, err := c.store.Piece(ctx, bus.PieceOf{File: file, Number: number})
+		if errors.Is(err, ErrNotFound) {
+			return nil, nil
+		}
+		if err != nil {
+			return nil, err
+		}
+		data = append(data, piece...)
+	}
+	if list, err := buildenv.Parse(data); err == nil {
+		for _, p := range list.Packages {
+			x := list.Indexes[p.Index]
+			text = fmt.Appendln(text, p, strings.TrimSuffix(x.Archive+"@"+x.Snapshot, "@"))
+		}
+	}
+	return text, nil
+}
+
+// list fills in the files: the logs of failed builds; if builds differ, all logs and .buildinfo files;
+// and of each artifact that differs, every version, to be compared with the first one.
 func (x *Explanation) list(ctx context.Context, r BuildReader) error {
 	builds, err := r.Builds(ctx, x.Release)
 	if err != nil {
@@ -155,28 +218,52 @@ func (x *Explanation) list(ctx context.Context, r BuildReader) error {
 	if err != nil {
 		return err
 	}
-	differing, _ := differingFiles(builds, sets, nil) // no rebuilder can bring a file that was only published
+	published, err := r.Published(ctx, x.Release)
+	if err != nil {
+		return err
+	}
+	differing, _ := differingFiles(builds, sets, published)
 	differ := len(differing) > 0 || anyDiffers(builds)
 	for _, b := range builds {
 		if !b.Rebuild.Log.IsZero() && (differ || b.Rebuild.Outcome != attest.Built) {
 			x.Logs = append(x.Logs, WantedFile{x.file(bus.FileLog, b.Rebuilder, bus.RepositoryFile{SHA256: b.Rebuild.Log}), []string{b.Rebuilder}})
 		}
+		if differ && slices.ContainsFunc(sets[b.Rebuild.Set], hasBuildInfo) {
+			x.Logs = append(x.Logs, WantedFile{x.file(bus.FileBuildInfo, b.Rebuilder, bus.RepositoryFile{}), []string{b.Rebuilder}})
+		}
 	}
 	for _, f := range differing {
-		versions := slices.DeleteFunc(slices.Clone(f.Versions), func(v bus.FileVersion) bool { return v.Size < 1 || v.Size > bus.MaxOutput })
+		versions := slices.DeleteFunc(slices.Clone(f.Versions), badSize)
 		for i := 1; i < len(versions) && len(x.Pairs) < maxPairs; i++ {
-			x.Pairs = append(x.Pairs, WantedPair{x.version(f.Name, versions[0]), x.version(f.Name, versions[i])})
+			x.Pairs = append(x.Pairs, WantedPair{x.version(f, versions[0]), x.version(f, versions[i])})
 		}
 	}
 	return nil
 }
 
+func hasBuildInfo(a attest.Artifact) bool {
+	return a.Kind == packaging.Deb || a.Kind == packaging.Pacman
+}
+
+// badSize reports whether a version cannot be uploaded for a comparison.
+func badSize(v bus.FileVersion) bool { return v.Size < 1 || v.Size > bus.MaxOutput }
+
 func (x *Explanation) file(kind, name string, f bus.RepositoryFile) bus.BuildFile {
 	return bus.BuildFile{Release: x.Release, Kind: kind, Name: name, File: f}
 }
 
-func (x *Explanation) version(name string, v bus.FileVersion) WantedFile {
-	return WantedFile{x.file(bus.FileOutput, name, bus.RepositoryFile{SHA256: v.SHA256, Size: v.Size}), v.Rebuilders}
+// version returns who can upload a version of a file. One that was only published is downloaded by
+// a rebuilder that built another: its agent has the request, and knows the archives.
+func (x *Explanation) version(f bus.DifferingFile, v bus.FileVersion) WantedFile {
+	file := bus.RepositoryFile{SHA256: v.SHA256, Size: v.Size}
+	if len(v.Rebuilders) > 0 {
+		return WantedFile{x.file(bus.FileOutput, f.Name, file), v.Rebuilders}
+	}
+	wanted := WantedFile{BuildFile: x.file(bus.FilePublished, f.Name, file)}
+	for _, built := range f.Versions {
+		wanted.Builders = append(wanted.Builders, built.Rebuilders...)
+	}
+	return wanted
 }
 
 // withDifferences adds to an answer about a release why its builds differ, if it was asked

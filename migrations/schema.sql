@@ -622,6 +622,45 @@ CREATE VIEW public_face.bodies WITH (security_barrier='true') AS
            FROM reprosign.log_checkpoints));
 GRANT SELECT ON TABLE public_face.bodies TO reprosign_dashboard;
 
+CREATE TABLE reprosign.build_files (
+    id bigint NOT NULL,
+    release reprosign.sha256_digest NOT NULL,
+    kind text NOT NULL,
+    name text NOT NULL,
+    sha256 reprosign.sha256_digest NOT NULL,
+    size bigint,
+    builders text[] NOT NULL,
+    bringer text,
+    asked_at timestamp with time zone,
+    whole boolean DEFAULT false NOT NULL,
+    dropped boolean DEFAULT false NOT NULL,
+    wanted_at timestamp with time zone DEFAULT now() NOT NULL,
+    failed_by text[] DEFAULT '{}'::text[] NOT NULL,
+    problem text,
+    cause text,
+    cause_kind text,
+    CONSTRAINT build_files_kind_check CHECK ((kind = ANY (ARRAY['log'::text, 'output'::text, 'comparison'::text, 'published'::text, 'buildinfo'::text, 'packages'::text]))),
+    CONSTRAINT build_files_size_check CHECK ((size >= 0)),
+    CONSTRAINT dropped_is_not_whole CHECK ((NOT (whole AND dropped))),
+    CONSTRAINT whole_has_size CHECK (((NOT whole) OR (size IS NOT NULL)))
+)
+WITH (fillfactor='70');
+ALTER TABLE reprosign.build_files ALTER COLUMN id ADD GENERATED ALWAYS AS IDENTITY (
+    SEQUENCE NAME reprosign.build_files_id_seq
+    START WITH 1
+    INCREMENT BY 1
+    NO MINVALUE
+    NO MAXVALUE
+    CACHE 1
+);
+ALTER TABLE ONLY reprosign.build_files
+    ADD CONSTRAINT build_files_pkey PRIMARY KEY (id);
+ALTER TABLE ONLY reprosign.build_files
+    ADD CONSTRAINT build_files_release_kind_name_sha256_key UNIQUE (release, kind, name, sha256);
+CREATE INDEX build_files_by_digest ON reprosign.build_files USING btree (sha256) WHERE whole;
+CREATE INDEX build_files_kept ON reprosign.build_files USING btree (id) WHERE (NOT dropped);
+GRANT SELECT,INSERT,UPDATE ON TABLE reprosign.build_files TO reprosign_coordinator;
+
 CREATE TABLE reprosign.openings (
     id reprosign.sha256_digest NOT NULL,
     request reprosign.sha256_digest NOT NULL,
@@ -690,6 +729,71 @@ CREATE VIEW reprosign.embargoes AS
      JOIN reprosign.releases newest ON (((newest.id)::bytea = (latest.id)::bytea)));
 GRANT SELECT ON TABLE reprosign.embargoes TO reprosign_coordinator;
 
+CREATE TABLE reprosign.requests (
+    digest reprosign.sha256_digest NOT NULL,
+    envelope bytea NOT NULL,
+    publisher text NOT NULL,
+    suite text NOT NULL,
+    source text NOT NULL,
+    version text NOT NULL,
+    architecture text NOT NULL,
+    claimed boolean NOT NULL,
+    claim_public boolean NOT NULL,
+    stored_at timestamp with time zone DEFAULT now() NOT NULL,
+    build text DEFAULT ''::text NOT NULL,
+    git_source text DEFAULT ''::text NOT NULL,
+    git_commit text DEFAULT ''::text NOT NULL,
+    CONSTRAINT requests_check CHECK ((claimed OR (NOT claim_public)))
+);
+ALTER TABLE ONLY reprosign.requests
+    ADD CONSTRAINT requests_pkey PRIMARY KEY (digest);
+CREATE INDEX requests_by_source ON reprosign.requests USING btree (suite, source);
+CREATE INDEX requests_from_git ON reprosign.requests USING btree (suite, git_source) WHERE (git_source <> ''::text);
+CREATE TRIGGER append_only BEFORE DELETE OR UPDATE OR TRUNCATE ON reprosign.requests FOR EACH STATEMENT EXECUTE FUNCTION reprosign.refuse_change();
+GRANT SELECT,INSERT ON TABLE reprosign.requests TO reprosign_coordinator;
+
+CREATE VIEW public_face.build_files WITH (security_barrier='true') AS
+ SELECT f.id,
+    f.release,
+    f.kind,
+    f.name,
+    f.sha256,
+    COALESCE(f.size, (0)::bigint) AS size,
+    f.whole,
+    f.dropped,
+    ((f.kind = ANY (ARRAY['buildinfo'::text, 'packages'::text])) OR q.claim_public) AS public,
+    COALESCE(f.problem, ''::text) AS problem,
+    COALESCE(f.failed_by[cardinality(f.failed_by)], ''::text) AS failed_by,
+    (f.bringer IS NOT NULL) AS requested,
+    (now() - COALESCE(f.asked_at, f.wanted_at)) AS idle
+   FROM (((reprosign.build_files f
+     JOIN reprosign.embargoes e ON ((((e.release)::bytea = (f.release)::bytea) AND e.over)))
+     JOIN reprosign.openings o ON (((o.id)::bytea = (f.release)::bytea)))
+     JOIN reprosign.requests q ON (((q.digest)::bytea = (o.request)::bytea)))
+  WHERE (f.kind = ANY (ARRAY['output'::text, 'published'::text, 'buildinfo'::text, 'packages'::text]));
+GRANT SELECT ON TABLE public_face.build_files TO reprosign_dashboard;
+
+CREATE TABLE reprosign.build_pieces (
+    file bigint NOT NULL,
+    number integer NOT NULL,
+    data bytea NOT NULL,
+    CONSTRAINT build_pieces_data_check CHECK (((octet_length(data) >= 1) AND (octet_length(data) <= 655360))),
+    CONSTRAINT build_pieces_number_check CHECK ((number >= 0))
+);
+ALTER TABLE ONLY reprosign.build_pieces
+    ADD CONSTRAINT build_pieces_pkey PRIMARY KEY (file, number);
+GRANT SELECT,INSERT,DELETE ON TABLE reprosign.build_pieces TO reprosign_coordinator;
+
+CREATE VIEW public_face.build_pieces WITH (security_barrier='true') AS
+ SELECT p.file,
+    p.number,
+    p.data
+   FROM reprosign.build_pieces p
+  WHERE ( SELECT (f.whole AND f.public)
+           FROM public_face.build_files f
+          WHERE (f.id = p.file));
+GRANT SELECT ON TABLE public_face.build_pieces TO reprosign_dashboard;
+
 CREATE TABLE reprosign.statements (
     digest reprosign.sha256_digest NOT NULL,
     release reprosign.sha256_digest NOT NULL,
@@ -730,6 +834,37 @@ CREATE VIEW public_face.builds WITH (security_barrier='true') AS
      JOIN reprosign.embargoes e ON ((((e.release)::bytea = (s.release)::bytea) AND e.over)));
 GRANT SELECT ON TABLE public_face.builds TO reprosign_dashboard;
 
+CREATE TABLE reprosign.comparisons (
+    release reprosign.sha256_digest NOT NULL,
+    number integer NOT NULL,
+    first bigint NOT NULL,
+    second bigint NOT NULL,
+    tries integer DEFAULT 0 NOT NULL,
+    claimable_at timestamp with time zone,
+    made_by text,
+    outcome text,
+    text bigint,
+    CONSTRAINT comparisons_check CHECK ((second <> first)),
+    CONSTRAINT comparisons_number_check CHECK ((number >= 1)),
+    CONSTRAINT comparisons_outcome_check CHECK ((outcome = ANY (ARRAY['compared'::text, 'failed'::text, 'timed-out'::text])))
+)
+WITH (fillfactor='70');
+ALTER TABLE ONLY reprosign.comparisons
+    ADD CONSTRAINT comparisons_pkey PRIMARY KEY (release, number);
+CREATE INDEX comparisons_claimable ON reprosign.comparisons USING btree (claimable_at) WHERE (claimable_at IS NOT NULL);
+CREATE UNIQUE INDEX comparisons_once ON reprosign.comparisons USING btree (release, LEAST(first, second), GREATEST(first, second));
+GRANT SELECT,INSERT,UPDATE ON TABLE reprosign.comparisons TO reprosign_coordinator;
+
+CREATE VIEW public_face.causes WITH (security_barrier='true') AS
+ SELECT c.release,
+    c.number,
+    t.cause,
+    t.cause_kind
+   FROM ((reprosign.comparisons c
+     JOIN reprosign.embargoes e ON ((((e.release)::bytea = (c.release)::bytea) AND e.over)))
+     JOIN reprosign.build_files t ON ((t.id = c.text)));
+GRANT SELECT ON TABLE public_face.causes TO reprosign_dashboard;
+
 CREATE TABLE reprosign.certificates (
     fingerprint text NOT NULL,
     certificate bytea NOT NULL,
@@ -768,72 +903,6 @@ CREATE VIEW public_face.checkpoints WITH (security_barrier='false') AS
    FROM (reprosign.log_checkpoints c
      LEFT JOIN reprosign.log_renewal n ON ((n.size = c.size)));
 GRANT SELECT ON TABLE public_face.checkpoints TO reprosign_dashboard;
-
-CREATE TABLE reprosign.build_files (
-    id bigint NOT NULL,
-    release reprosign.sha256_digest NOT NULL,
-    kind text NOT NULL,
-    name text NOT NULL,
-    sha256 reprosign.sha256_digest NOT NULL,
-    size bigint,
-    builders text[] NOT NULL,
-    bringer text,
-    asked_at timestamp with time zone,
-    whole boolean DEFAULT false NOT NULL,
-    dropped boolean DEFAULT false NOT NULL,
-    CONSTRAINT build_files_kind_check CHECK ((kind = ANY (ARRAY['log'::text, 'output'::text, 'comparison'::text]))),
-    CONSTRAINT build_files_size_check CHECK ((size >= 0)),
-    CONSTRAINT dropped_is_not_whole CHECK ((NOT (whole AND dropped))),
-    CONSTRAINT whole_has_size CHECK (((NOT whole) OR (size IS NOT NULL)))
-)
-WITH (fillfactor='70');
-ALTER TABLE reprosign.build_files ALTER COLUMN id ADD GENERATED ALWAYS AS IDENTITY (
-    SEQUENCE NAME reprosign.build_files_id_seq
-    START WITH 1
-    INCREMENT BY 1
-    NO MINVALUE
-    NO MAXVALUE
-    CACHE 1
-);
-ALTER TABLE ONLY reprosign.build_files
-    ADD CONSTRAINT build_files_pkey PRIMARY KEY (id);
-ALTER TABLE ONLY reprosign.build_files
-    ADD CONSTRAINT build_files_release_kind_name_sha256_key UNIQUE (release, kind, name, sha256);
-CREATE INDEX build_files_by_digest ON reprosign.build_files USING btree (sha256) WHERE whole;
-CREATE INDEX build_files_kept ON reprosign.build_files USING btree (id) WHERE (NOT dropped);
-GRANT SELECT,INSERT,UPDATE ON TABLE reprosign.build_files TO reprosign_coordinator;
-
-CREATE TABLE reprosign.build_pieces (
-    file bigint NOT NULL,
-    number integer NOT NULL,
-    data bytea NOT NULL,
-    CONSTRAINT build_pieces_data_check CHECK (((octet_length(data) >= 1) AND (octet_length(data) <= 655360))),
-    CONSTRAINT build_pieces_number_check CHECK ((number >= 0))
-);
-ALTER TABLE ONLY reprosign.build_pieces
-    ADD CONSTRAINT build_pieces_pkey PRIMARY KEY (file, number);
-GRANT SELECT,INSERT,DELETE ON TABLE reprosign.build_pieces TO reprosign_coordinator;
-
-CREATE TABLE reprosign.comparisons (
-    release reprosign.sha256_digest NOT NULL,
-    number integer NOT NULL,
-    first bigint NOT NULL,
-    second bigint NOT NULL,
-    tries integer DEFAULT 0 NOT NULL,
-    claimable_at timestamp with time zone,
-    made_by text,
-    outcome text,
-    text bigint,
-    CONSTRAINT comparisons_check CHECK ((second <> first)),
-    CONSTRAINT comparisons_number_check CHECK ((number >= 1)),
-    CONSTRAINT comparisons_outcome_check CHECK ((outcome = ANY (ARRAY['compared'::text, 'failed'::text, 'timed-out'::text])))
-)
-WITH (fillfactor='70');
-ALTER TABLE ONLY reprosign.comparisons
-    ADD CONSTRAINT comparisons_pkey PRIMARY KEY (release, number);
-CREATE INDEX comparisons_claimable ON reprosign.comparisons USING btree (claimable_at) WHERE (claimable_at IS NOT NULL);
-CREATE UNIQUE INDEX comparisons_once ON reprosign.comparisons USING btree (release, LEAST(first, second), GREATEST(first, second));
-GRANT SELECT,INSERT,UPDATE ON TABLE reprosign.comparisons TO reprosign_coordinator;
 
 CREATE VIEW public_face.comparisons WITH (security_barrier='true') AS
  SELECT c.release,
@@ -974,6 +1043,43 @@ CREATE VIEW public_face.evidence WITH (security_barrier='true') AS
            FROM reprosign.log_checkpoints));
 GRANT SELECT ON TABLE public_face.evidence TO reprosign_dashboard;
 
+CREATE TABLE reprosign.comparers (
+    id integer NOT NULL,
+    asked_at timestamp with time zone NOT NULL,
+    CONSTRAINT comparers_id_check CHECK ((id = 1))
+)
+WITH (fillfactor='50');
+ALTER TABLE ONLY reprosign.comparers
+    ADD CONSTRAINT comparers_pkey PRIMARY KEY (id);
+GRANT SELECT,UPDATE ON TABLE reprosign.comparers TO reprosign_coordinator;
+
+CREATE TABLE reprosign.explained_releases (
+    release reprosign.sha256_digest NOT NULL,
+    statements bigint NOT NULL,
+    all_kinds boolean DEFAULT false NOT NULL
+)
+WITH (fillfactor='80');
+ALTER TABLE ONLY reprosign.explained_releases
+    ADD CONSTRAINT explained_releases_pkey PRIMARY KEY (release);
+GRANT SELECT,INSERT,UPDATE ON TABLE reprosign.explained_releases TO reprosign_coordinator;
+
+CREATE VIEW public_face.explained WITH (security_barrier='true') AS
+ SELECT r.id AS release,
+    (now() - COALESCE(r.ended_at, r.logged_at, now())) AS ended,
+    (EXISTS ( SELECT
+           FROM reprosign.explained_releases x
+          WHERE (((x.release)::bytea = (r.id)::bytea) AND x.all_kinds AND (x.statements >= ( SELECT count(*) AS count
+                   FROM reprosign.statements s
+                  WHERE ((s.release)::bytea = (r.id)::bytea)))))) AS listed,
+    ((EXISTS ( SELECT
+           FROM reprosign.comparers
+          WHERE (comparers.asked_at > (now() - '00:02:00'::interval)))) OR (EXISTS ( SELECT
+           FROM reprosign.comparisons
+          WHERE (comparisons.claimable_at > now())))) AS comparing
+   FROM (reprosign.releases r
+     JOIN reprosign.embargoes e ON ((((e.release)::bytea = (r.id)::bytea) AND e.over)));
+GRANT SELECT ON TABLE public_face.explained TO reprosign_dashboard;
+
 CREATE TABLE reprosign.lifted_withdrawals (
     withdrawal reprosign.sha256_digest NOT NULL,
     approval reprosign.sha256_digest NOT NULL,
@@ -987,29 +1093,6 @@ CREATE TRIGGER append_only BEFORE DELETE OR UPDATE OR TRUNCATE ON reprosign.lift
 CREATE TRIGGER list_changes AFTER INSERT ON reprosign.lifted_withdrawals REFERENCING NEW TABLE AS added FOR EACH STATEMENT EXECUTE FUNCTION reprosign.package_list_changes();
 CREATE TRIGGER tell_standings AFTER INSERT ON reprosign.lifted_withdrawals FOR EACH ROW EXECUTE FUNCTION reprosign.standings_are_due();
 GRANT SELECT,INSERT ON TABLE reprosign.lifted_withdrawals TO reprosign_coordinator;
-
-CREATE TABLE reprosign.requests (
-    digest reprosign.sha256_digest NOT NULL,
-    envelope bytea NOT NULL,
-    publisher text NOT NULL,
-    suite text NOT NULL,
-    source text NOT NULL,
-    version text NOT NULL,
-    architecture text NOT NULL,
-    claimed boolean NOT NULL,
-    claim_public boolean NOT NULL,
-    stored_at timestamp with time zone DEFAULT now() NOT NULL,
-    build text DEFAULT ''::text NOT NULL,
-    git_source text DEFAULT ''::text NOT NULL,
-    git_commit text DEFAULT ''::text NOT NULL,
-    CONSTRAINT requests_check CHECK ((claimed OR (NOT claim_public)))
-);
-ALTER TABLE ONLY reprosign.requests
-    ADD CONSTRAINT requests_pkey PRIMARY KEY (digest);
-CREATE INDEX requests_by_source ON reprosign.requests USING btree (suite, source);
-CREATE INDEX requests_from_git ON reprosign.requests USING btree (suite, git_source) WHERE (git_source <> ''::text);
-CREATE TRIGGER append_only BEFORE DELETE OR UPDATE OR TRUNCATE ON reprosign.requests FOR EACH STATEMENT EXECUTE FUNCTION reprosign.refuse_change();
-GRANT SELECT,INSERT ON TABLE reprosign.requests TO reprosign_coordinator;
 
 CREATE TABLE reprosign.withdrawals (
     digest reprosign.sha256_digest NOT NULL,
@@ -2210,15 +2293,6 @@ ALTER TABLE ONLY reprosign.evidence_wanted
     ADD CONSTRAINT evidence_wanted_pkey PRIMARY KEY (release);
 CREATE INDEX evidence_wanted_due ON reprosign.evidence_wanted USING btree (claimable_at);
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE reprosign.evidence_wanted TO reprosign_coordinator;
-
-CREATE TABLE reprosign.explained_releases (
-    release reprosign.sha256_digest NOT NULL,
-    statements bigint NOT NULL
-)
-WITH (fillfactor='80');
-ALTER TABLE ONLY reprosign.explained_releases
-    ADD CONSTRAINT explained_releases_pkey PRIMARY KEY (release);
-GRANT SELECT,INSERT,UPDATE ON TABLE reprosign.explained_releases TO reprosign_coordinator;
 
 CREATE VIEW reprosign.files_of_withdrawals AS
  SELECT DISTINCT a.sha256,

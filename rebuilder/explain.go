@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
+	"math"
 	"os"
 	"path/filepath"
 	"slices"
@@ -18,31 +19,70 @@ import (
 	"github.com/reprosign/reprosign/internal/retry"
 )
 
-// leastExplainPause keeps an agent whose releases are decided all the time from asking
-// all the time.
-const leastExplainPause = 30 * time.Second
+const (
+	// leastExplainPause keeps an agent whose releases are decided all the time from asking
+	// about all its releases all the time.
+	leastExplainPause = 30 * time.Second
+	// recentFor is how long an agent asks more often about a release after its statement. The
+	// log does not show a conflict, but the last statement usually causes it.
+	recentFor = 30 * time.Minute
+)
 
-// explain uploads what the coordinators want to know of this agent's builds: logs, and
-// outputs that differ from those of others. It asks from time to time, and when the log
-// shows a decision about a release that was built here.
+// explain uploads what the coordinators want to know of this agent's builds. It asks about all of
+// them from time to time, and when the log shows a decision about one. It asks about recent ones
+// within a second, and then at growing pauses, since a publisher may be waiting.
 func (a *Agent) explain(ctx context.Context) error {
+	var all, last time.Time // when it asked about all, and about the recent ones
 	for {
-		if err := a.explainOnce(ctx); err != nil && ctx.Err() == nil {
-			a.metrics.failures.WithLabelValues("explain").Inc()
-			a.Log.InfoContext(ctx, "uploading build logs failed, retrying; older coordinators do not accept them", slog.Any("reason", err))
+		now := time.Now()
+		recent := a.Spool.recent(last, now)
+		if last = now; a.allAreDue(now.Sub(all)) {
+			if err := a.explainOnce(ctx); err != nil && ctx.Err() == nil {
+				a.metrics.failures.WithLabelValues("explain").Inc()
+				a.Log.InfoContext(ctx, "uploading build logs failed, retrying; older coordinators do not accept them", slog.Any("reason", err))
+			}
+			all = time.Now()
+		} else if err := a.explainSome(ctx, recent); err != nil {
+			a.Log.DebugContext(ctx, "uploading the logs of recent builds failed, retrying", slog.Any("reason", err))
 		}
-		least := min(a.ExplainPause, leastExplainPause)
-		if err := retry.Sleep(ctx, least); err != nil {
+		if err := retry.Sleep(ctx, min(a.ExplainPause, time.Second)); err != nil {
 			return err
 		}
-		timer := time.NewTimer(a.ExplainPause - least)
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-a.disclosed:
-		case <-timer.C:
+	}
+}
+
+// allAreDue reports whether to ask about all releases, some time after the last such question.
+func (a *Agent) allAreDue(since time.Duration) bool {
+	if since < min(a.ExplainPause, leastExplainPause) {
+		return false
+	}
+	select {
+	case <-a.disclosed:
+		return true
+	default:
+		return since >= a.ExplainPause
+	}
+}
+
+// recent returns the releases with a recent statement whose turn came between two times. The pause
+// between two turns is about a third of the statement's age. The first call starts the record.
+func (s *Spool) recent(last, now time.Time) []attest.Digest {
+	turn := func(age time.Duration) float64 { return math.Floor(3 * math.Log1p(age.Seconds())) }
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.stated == nil {
+		s.stated = map[attest.Digest]time.Time{}
+	}
+	var due []attest.Digest
+	for release, at := range s.stated {
+		if at.After(last) || turn(last.Sub(at)) != turn(now.Sub(at)) {
+			due = append(due, release)
+		}
+		if now.Sub(at) > recentFor {
+			delete(s.stated, release)
 		}
 	}
+	return due
 }
 
 func (a *Agent) explainClient() bus.ExplainClient {
@@ -56,12 +96,19 @@ func (a *Agent) explainOnce(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	return a.explainSome(ctx, releases)
+}
+
+func (a *Agent) explainSome(ctx context.Context, releases []attest.Digest) error {
 	for some := range slices.Chunk(releases, bus.MaxReleasesAsked) {
 		wanted, err := a.explainClient().WantedFiles(ctx, some)
 		if err != nil {
 			return fmt.Errorf("asking which files to upload: %w", err)
 		}
-		for _, f := range wanted {
+		// What is on this disk comes first: a download may take minutes.
+		downloads := slices.DeleteFunc(slices.Clone(wanted), func(f bus.BuildFile) bool { return f.Kind != bus.FilePublished })
+		local := slices.DeleteFunc(wanted, func(f bus.BuildFile) bool { return f.Kind == bus.FilePublished })
+		for _, f := range append(local, downloads...) {
 			err := a.upload(ctx, f)
 			if kind := bus.KindOf(err); ctx.Err() != nil || kind == bus.KindUnavailable {
 				return err
@@ -77,10 +124,29 @@ func (a *Agent) explainOnce(ctx context.Context) error {
 
 // upload sends a file, if it is here: another agent of this rebuilder may have it.
 func (a *Agent) upload(ctx context.Context, f bus.BuildFile) error {
-	file, err := a.Spool.open(f)
+	upload := a.uploadKept
+	switch f.Kind {
+	case bus.FilePublished:
+		upload = a.uploadPublished
+	case bus.FileBuildInfo:
+		upload = a.uploadBuildInfo
+	}
+	err := upload(ctx, f)
+	if m, ok := errors.AsType[*missing](err); ok {
+		return errors.Join(err, a.explainClient().ReportMissingFile(ctx, bus.MissingFile{File: f, Reason: attest.CleanReason(m.reason)}))
+	}
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
+	if err == nil {
+		a.metrics.brought.WithLabelValues(f.Kind).Inc()
+	}
+	return err
+}
+
+// uploadKept sends a log or an output.
+func (a *Agent) uploadKept(ctx context.Context, f bus.BuildFile) error {
+	file, err := a.Spool.open(f)
 	if err != nil {
 		return err
 	}
@@ -92,11 +158,7 @@ func (a *Agent) upload(ctx context.Context, f bus.BuildFile) error {
 	if f.File.Size = info.Size(); f.File.Size > f.Limit() {
 		return fmt.Errorf("the file has %d bytes, the limit is %d", f.File.Size, f.Limit())
 	}
-	if err := a.explainClient().UploadBuildFile(ctx, f, file); err != nil {
-		return err
-	}
-	a.metrics.brought.WithLabelValues(f.Kind).Inc()
-	return nil
+	return a.explainClient().UploadBuildFile(ctx, f, file)
 }
 
 // Explainable returns the releases with a statement of which the log or the outputs are

@@ -3,11 +3,17 @@ package rebuilder_test
 import (
 	"bytes"
 	"context"
+	"io"
+	"maps"
+	"net/http"
+	"net/http/httptest"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/rebuilder"
 )
@@ -17,9 +23,10 @@ type curious struct {
 	working map[attest.Digest]int // how often an agent said that it builds a release
 	wants   func(release attest.Digest) []bus.BuildFile
 	got     map[bus.BuildFile][]byte
+	missing map[string]string // reasons, by the name of the file
 }
 
-func (h *house) WantedFiles(_ context.Context, _ string, releases []attest.Digest) (wanted []bus.BuildFile, _ *bus.Error) {
+func (h *house) WantedFiles(_ context.Context, _ string, releases []attest.Digest, _ bool) (wanted []bus.BuildFile, _ *bus.Error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for _, release := range releases {
@@ -34,6 +41,13 @@ func (h *house) UploadBuildPiece(_ context.Context, _ string, p bus.BuildPiece) 
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.curious.got[p.File] = append(h.curious.got[p.File], p.Data...)
+	return nil
+}
+
+func (h *house) ReportMissingFile(_ context.Context, _ string, m bus.MissingFile) *bus.Error {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.curious.missing[m.File.Name] = m.Reason
 	return nil
 }
 
@@ -115,6 +129,59 @@ func TestAgentBringsTheLogsAndOutputsThatAreWantedAndNothingElse(t *testing.T) {
 		if f.Name == secret.Name {
 			t.Error("the agent gave a file that its statement does not name")
 		}
+	}
+}
+
+func TestAgentDownloadsPublishedFilesSoonAfterItsStatementOrSaysWhyNot(t *testing.T) {
+	t.Parallel()
+	const pool = "/pool/main/t/thing/"
+	mirror := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		content, ok := map[string]string{pool + "there_1.1_all.deb": "published", pool + "other_1.1_all.deb": "different", pool + "unbuilt_1.1_all.deb": "published"}[r.URL.Path]
+		if !ok {
+			w.WriteHeader(http.StatusNotFound)
+		}
+		_, _ = io.WriteString(w, content)
+	}))
+	t.Cleanup(mirror.Close)
+	h := newHouse(t, func(p *policy.Policy) {
+		p.Archives = []policy.Archive{{
+			Name: "old", Format: policy.IndexApt, Release: "old", Components: []string{"main"}, Keys: []string{strings.Repeat("A1", 20)}, URLs: []string{mirror.URL},
+		}}
+		p.Suites[0].Archives = []string{"old"}
+	})
+	h.curious.got, h.curious.missing = map[bus.BuildFile][]byte{}, map[string]string{}
+	h.curious.wants = func(release attest.Digest) (wanted []bus.BuildFile) {
+		for _, name := range []string{"unbuilt_1.1_all.deb", "gone_1.1_all.deb", "other_1.1_all.deb", "notes.txt", "there_1.1_all.deb"} {
+			wanted = append(wanted, bus.BuildFile{Release: release, Kind: bus.FilePublished, Name: name, File: bus.RepositoryFile{SHA256: attest.SHA256([]byte("published")), Size: 9}})
+		}
+		return append(wanted, bus.BuildFile{Release: release, Kind: bus.FileBuildInfo, Name: name})
+	}
+	w := h.workshop(t)
+	w.Explainer = w.line.Bus.(*bus.Conn) // with the usual pause of ten minutes
+	const script = `mkdir -p -m 755 /tmp/p/DEBIAN
+for p in there gone other; do
+	printf 'Package: %s\nSource: thing\nVersion: 1.1\nArchitecture: all\nMaintainer: <p@example.org>\nDescription: p\n' $p >/tmp/p/DEBIAN/control
+	dpkg-deb -Zgzip --build /tmp/p $REPROSIGN_OUT
+done
+echo notes >$REPROSIGN_OUT/notes.txt
+echo 'Format: 1.0' >$REPROSIGN_EVIDENCE/thing.buildinfo`
+	o := w.script(t, "good", script, func(o *order) { o.request.Claim, o.request.ClaimPublic = attest.Digest{1}, true })
+	w.start(t)
+	h.send(t, o)
+
+	h.uploaded(t, bus.FilePublished, "there_1.1_all.deb")
+	if got := h.uploaded(t, bus.FileBuildInfo, name); !bytes.HasPrefix(got, []byte("Format: 1.0\n")) {
+		t.Errorf(".buildinfo: %q", got)
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for file, want := range map[string]string{"gone_1.1_all.deb": "HTTP status 404", "other_1.1_all.deb": "wrong size or digest", "notes.txt": "only from the suite's archives"} {
+		if got := h.curious.missing[file]; !strings.Contains(got, want) || strings.Contains(got, mirror.URL) {
+			t.Errorf("%s is missing because of %q, want %q and no address", file, got, want)
+		}
+	}
+	if len(h.curious.got) != 2 {
+		t.Errorf("uploaded %v, want only the published file with the claimed digest and the .buildinfo", slices.Collect(maps.Keys(h.curious.got)))
 	}
 }
 

@@ -21,7 +21,6 @@ import (
 	"github.com/reprosign/reprosign/internal/indexformat"
 	"github.com/reprosign/reprosign/internal/program"
 	"github.com/reprosign/reprosign/rebuilder"
-	"github.com/reprosign/reprosign/rebuilder/compare"
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
 
@@ -47,9 +46,8 @@ func check(ctx context.Context, c *program.Checkup, s settings) {
 	if c.Report("isolation", levelOf(box), err) {
 		environments(ctx, c, s, box)
 	}
-	if s.Diffoscope.Program != "" && box != nil {
-		_, err := compare.New(compare.Config{Sandbox: box, Program: s.Diffoscope.Program, Timeout: time.Duration(s.Diffoscope.Timeout)})
-		c.Report("diffoscope", s.Diffoscope.Program, err)
+	if box != nil {
+		checkDiffoscope(c, s, box)
 	}
 	for _, dir := range []string{s.Sandbox.WorkDir, s.Packages.Dir} {
 		if dir != "" {

@@ -1,27 +1,88 @@
 package main
 
 import (
+	"context"
 	"fmt"
+	"log/slog"
+	"os"
 	"time"
 
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/program"
+	"github.com/reprosign/reprosign/internal/retry"
 	"github.com/reprosign/reprosign/rebuilder/compare"
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
 
-// newComparer returns the worker that runs diffoscope; nil if the settings name no program.
-func newComparer(s settings, box *sandbox.Sandbox, conn *bus.Conn, p *program.Program) (*compare.Worker, error) {
-	if s.Diffoscope.Program == "" {
-		return nil, nil //nolint:nilnil // most agents compare nothing
+const (
+	// autoDiffoscope is the value of diffoscope.program with which an agent compares if it can.
+	autoDiffoscope = "auto"
+	// comparePause is short, because a publisher may be waiting for the comparison.
+	comparePause = 2 * time.Second
+)
+
+// diffoscopeProgram returns the path of diffoscope. Only a program below /usr runs in the sandbox.
+func (s settings) diffoscopeProgram() string {
+	if s.Diffoscope.Program != autoDiffoscope {
+		return s.Diffoscope.Program
 	}
-	worker, err := compare.New(compare.Config{
-		Rebuilder: s.Name, Bus: conn, Sandbox: box, Program: s.Diffoscope.Program,
-		Timeout: time.Duration(s.Diffoscope.Timeout), Memory: uint64(s.Diffoscope.Memory) << 30, Log: p.Log,
-	})
-	if err != nil {
+	const local = "/usr/local/bin/diffoscope"
+	if _, err := os.Stat(local); err == nil {
+		return local
+	}
+	return "/usr/bin/diffoscope"
+}
+
+// comparer returns the settings of the worker that runs diffoscope.
+func (s settings) comparer(box *sandbox.Sandbox) compare.Config {
+	return compare.Config{
+		Rebuilder: s.Name, Sandbox: box, Program: s.diffoscopeProgram(), Pause: comparePause,
+		Timeout: time.Duration(s.Diffoscope.Timeout), Memory: uint64(s.Diffoscope.Memory) << 30,
+	}
+}
+
+// newComparer returns the function that runs diffoscope for the coordinators until its context ends.
+func newComparer(s settings, box *sandbox.Sandbox, conn *bus.Conn, p *program.Program) (func(context.Context) error, error) {
+	if s.Diffoscope.Program == "" {
+		return func(context.Context) error { return nil }, nil
+	}
+	start := func() (*compare.Worker, error) {
+		c := s.comparer(box)
+		c.Bus, c.Log = conn, p.Log
+		worker, err := compare.New(c)
+		if err == nil {
+			p.Measure(worker)
+		}
+		return worker, err
+	}
+	worker, err := start()
+	if err == nil {
+		return worker.Run, nil
+	}
+	if s.Diffoscope.Program != autoDiffoscope {
 		return nil, fmt.Errorf("setting diffoscope: %w", err)
 	}
-	p.Measure(worker)
-	return worker, nil
+	return func(ctx context.Context) error {
+		p.Log.InfoContext(ctx, "this agent does not compare files that differ", slog.Any("reason", err))
+		for retry.Sleep(ctx, comparePause) == nil { // diffoscope may be installed while the agent runs
+			if worker, err := start(); err == nil {
+				return worker.Run(ctx)
+			}
+		}
+		return nil
+	}, nil
+}
+
+// checkDiffoscope says whether this agent can compare files. With the default setting it need not.
+func checkDiffoscope(c *program.Checkup, s settings, box *sandbox.Sandbox) {
+	found := s.diffoscopeProgram()
+	if found == "" {
+		c.Report("diffoscope", "disabled; set diffoscope.program to auto to compare files that differ", nil)
+		return
+	}
+	_, err := compare.New(s.comparer(box))
+	if err != nil && s.Diffoscope.Program == autoDiffoscope {
+		found, err = "not used: "+err.Error(), nil
+	}
+	c.Report("diffoscope", found, err)
 }

@@ -58,7 +58,7 @@ type settings struct {
 		RegistryCredentials string   `toml:"registry_credentials" help:"file with the credentials for container registries, as skopeo login writes it"`
 	} `toml:"packages"`
 	Diffoscope struct {
-		Program string          `toml:"program" help:"the program diffoscope, which compares files that rebuilders built differently; empty disables comparisons"`
+		Program string          `toml:"program" help:"path of diffoscope, which compares files that differ; auto uses it if it is installed, empty disables comparisons"`
 		Timeout config.Duration `toml:"timeout" help:"timeout of one comparison"`
 		Memory  int             `toml:"memory" help:"memory limit of each process of a comparison in GB"`
 	} `toml:"diffoscope"`
@@ -71,6 +71,7 @@ func defaults() settings {
 	s.Once.Patience = config.Duration(time.Minute)
 	s.Sandbox.Level = "auto"
 	s.Packages.Limit, s.Packages.Environments = roots.DefaultLimit>>30, roots.DefaultRoots
+	s.Diffoscope.Program = autoDiffoscope
 	s.Diffoscope.Timeout, s.Diffoscope.Memory = config.Duration(compare.DefaultTimeout), compare.DefaultMemory>>30
 	return s
 }
@@ -107,9 +108,7 @@ func serve(ctx context.Context, s settings) error {
 			ready()
 			group, ctx := errgroup.WithContext(ctx)
 			group.Go(func() error { return agent.Run(ctx) })
-			if comparer != nil {
-				group.Go(func() error { return comparer.Run(ctx) })
-			}
+			group.Go(func() error { return comparer(ctx) })
 			if agent.Roots != nil && s.Packages.Listen != "" {
 				packages := observe.Public{What: "packages", Address: s.Packages.Listen, Handler: agent.Roots, ReadTimeout: time.Minute, WriteTimeout: time.Hour}
 				group.Go(func() error { return packages.Serve(ctx, p.Log, func() {}) })

@@ -72,7 +72,7 @@ func TestThePageSaysWhyAClaimedFileIsNotCompared(t *testing.T) {
 	blind, secret := h.contradicted("blind", false)
 	h.evaluate()
 	page := h.page("/releases/" + public.String() + "/differences")
-	wantText(t, page, "Version B", "<b>published</b>", published.artifacts[0].SHA256.String(), "have only the digests", "run diffoscope")
+	wantText(t, page, "Version B", "<b>published</b>", published.artifacts[0].SHA256.String(), "hello_1.0_amd64.deb")
 	page = h.page("/releases/" + blind.String() + "/differences")
 	wantText(t, page, "have only the digests", "run diffoscope")
 	refuseText(t, page, secret.artifacts[0].SHA256.String())

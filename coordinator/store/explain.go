@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -13,6 +14,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/cause"
 )
 
 var _ coordinator.ExplainStore = (*Writer)(nil)
@@ -36,7 +38,7 @@ func (w *Writer) Unexplained(ctx context.Context, releases []attest.Digest) ([]c
 		       SELECT count(*) AS number, count(DISTINCT set_digest) AS sets, bool_or(outcome <> 'built') AS failed
 		         FROM statements WHERE release = q.release) s
 		  LEFT JOIN explained_releases x ON x.release = q.release
-		 WHERE (s.sets > 1 OR s.failed OR 'differs' = ANY(r.views)) AND s.number > COALESCE(x.statements, 0)`, column(releases))
+		 WHERE (s.sets > 1 OR s.failed OR 'differs' = ANY(r.views)) AND (s.number > COALESCE(x.statements, 0) OR NOT x.all_kinds)`, column(releases))
 	found, err := collect(rows, err, func(row pgx.CollectableRow) (x coordinator.Explanation, err error) {
 		err = row.Scan(digest{&x.Release}, &x.Statements)
 		return x, err
@@ -49,14 +51,17 @@ func (w *Writer) WantFiles(ctx context.Context, x coordinator.Explanation, perRe
 	return w.mark(ctx, "storing which files to request for release "+x.Release.Short(), func(tx pgx.Tx) error {
 		// The row also keeps others from listing the files of this release at the same time.
 		noted, err := tx.Exec(ctx, `
-			INSERT INTO explained_releases AS x (release, statements) SELECT release, $2 FROM embargoes WHERE release = $1 AND over
-			    ON CONFLICT (release) DO UPDATE SET statements = GREATEST(x.statements, excluded.statements)`, x.Release[:], x.Statements)
+			INSERT INTO explained_releases AS x (release, statements, all_kinds) SELECT release, $2, true FROM embargoes WHERE release = $1 AND over
+			    ON CONFLICT (release) DO UPDATE SET statements = GREATEST(x.statements, excluded.statements), all_kinds = true`, x.Release[:], x.Statements)
 		if err != nil || noted.RowsAffected() == 0 {
 			return err
 		}
 		room := perRelease
 		if err := tx.QueryRow(ctx, `SELECT $2::bigint - COALESCE(sum(`+roomOfFile+`), 0)::bigint FROM build_files WHERE release = $1`,
 			x.Release[:], perRelease).Scan(&room); err != nil {
+			return err
+		}
+		if err := storePackages(ctx, tx, x, &room); err != nil {
 			return err
 		}
 		for _, f := range x.Logs {
@@ -77,12 +82,35 @@ func (w *Writer) WantFiles(ctx context.Context, x coordinator.Explanation, perRe
 }
 
 // roomOfFile is what a file takes, or may take if its size is not known.
-var roomOfFile = fmt.Sprintf(`COALESCE(size, %d)`, bus.MaxBuildLog)
+var roomOfFile = fmt.Sprintf(`COALESCE(size, CASE kind WHEN 'log' THEN %d ELSE %d END)`, bus.MaxBuildLog, bus.MaxBuildInfo)
+
+// storePackages stores the packages of the build environment, unless they are there or were removed.
+func storePackages(ctx context.Context, tx pgx.Tx, x coordinator.Explanation, room *int64) error {
+	if len(x.Packages) == 0 {
+		return nil
+	}
+	var id int64
+	sum := sha256.Sum256(x.Packages)
+	err := tx.QueryRow(ctx, `
+		INSERT INTO build_files (release, kind, name, sha256, size, builders, whole) VALUES ($1, 'packages', 'packages.txt', $2, $3, '{}', true)
+		    ON CONFLICT DO NOTHING RETURNING id`, x.Release[:], sum[:], len(x.Packages)).Scan(&id)
+	if errors.Is(err, pgx.ErrNoRows) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	*room -= int64(len(x.Packages))
+	_, err = tx.Exec(ctx, `INSERT INTO build_pieces (file, number, data) SELECT $1, n - 1, data FROM unnest($2::bytea[]) WITH ORDINALITY AS u (data, n)`,
+		id, slices.Collect(slices.Chunk(x.Packages, bus.MaxPiece)))
+	return err
+}
 
 // wantFile notes a file, if there is room for it, and returns its number, or 0.
 func wantFile(ctx context.Context, tx pgx.Tx, f coordinator.WantedFile, room *int64) (id int64, err error) {
-	// Who has a known file may have changed.
-	err = tx.QueryRow(ctx, `UPDATE build_files SET builders = $5 WHERE release = $1 AND kind = $2 AND name = $3 AND sha256 = $4 RETURNING id`,
+	// Who has a known file may have changed. A .buildinfo is wanted without its digest.
+	err = tx.QueryRow(ctx, `
+		UPDATE build_files SET builders = $5 WHERE release = $1 AND kind = $2 AND name = $3 AND (sha256 = $4 OR kind = 'buildinfo') RETURNING id`,
 		f.Release[:], f.Kind, f.Name, f.File.SHA256[:], f.Builders).Scan(&id)
 	if !errors.Is(err, pgx.ErrNoRows) {
 		return id, err
@@ -157,18 +185,31 @@ func noteComparisons(ctx context.Context, tx pgx.Tx, files ...int64) error {
 	return err
 }
 
-// WantedFrom returns the files that a rebuilder is to bring.
+// WantedFrom returns the logs and outputs that a rebuilder is to bring.
 func (w *Writer) WantedFrom(ctx context.Context, rebuilder string, releases []attest.Digest) ([]bus.BuildFile, error) {
+	return w.wantedFrom(ctx, rebuilder, releases, bus.FileLog, bus.FileOutput)
+}
+
+// AllWantedFrom returns the files of all kinds that a rebuilder is to bring.
+func (w *Writer) AllWantedFrom(ctx context.Context, rebuilder string, releases []attest.Digest) ([]bus.BuildFile, error) {
+	return w.wantedFrom(ctx, rebuilder, releases, bus.FileLog, bus.FileOutput, bus.FileBuildInfo, bus.FilePublished)
+}
+
+// wantedFrom asks a rebuilder that has failed again after 1, 4, 9 … hours: a mirror may be back, or
+// the policy may name a new one. To be asked again does not extend the hour of the one who is asked.
+func (w *Writer) wantedFrom(ctx context.Context, rebuilder string, releases []attest.Digest, kinds ...string) ([]bus.BuildFile, error) {
 	var wanted []bus.BuildFile
 	err := w.mark(ctx, "looking for files to request", func(tx pgx.Tx) error {
 		rows, err := tx.Query(ctx, `
 			WITH missing AS MATERIALIZED (
 			     SELECT f.id FROM build_files f JOIN embargoes e ON e.release = f.release AND e.over
-			      WHERE f.release = ANY($2) AND f.kind <> 'comparison' AND NOT f.whole AND NOT f.dropped AND $1 = ANY(f.builders)
+			      WHERE f.release = ANY($2) AND f.kind = ANY($4) AND NOT f.whole AND NOT f.dropped AND $1 = ANY(f.builders)
 			        AND (f.bringer IS NULL OR f.bringer = $1 OR f.asked_at < now() - `+askedAgain+`)
+			        AND (f.bringer = $1 OR $1 <> ALL(f.failed_by) OR f.asked_at < now() - `+askedAgain+` * (cardinality(f.failed_by) ^ 2))
 			      ORDER BY f.id LIMIT $3 FOR UPDATE OF f SKIP LOCKED)
-			UPDATE build_files f SET bringer = $1, asked_at = now() FROM missing m WHERE f.id = m.id
-			RETURNING f.release, f.kind, f.name, f.sha256, COALESCE(f.size, 0)`, rebuilder, column(releases), mostWanted)
+			UPDATE build_files f SET bringer = $1, asked_at = CASE f.bringer WHEN $1 THEN f.asked_at ELSE now() END
+			  FROM missing m WHERE f.id = m.id
+			RETURNING f.release, f.kind, f.name, f.sha256, COALESCE(f.size, 0)`, rebuilder, column(releases), mostWanted, kinds)
 		wanted, err = collect(rows, err, func(row pgx.CollectableRow) (f bus.BuildFile, err error) {
 			err = row.Scan(digest{&f.Release}, &f.Kind, &f.Name, digest{&f.File.SHA256}, &f.File.Size)
 			return f, err
@@ -176,6 +217,18 @@ func (w *Writer) WantedFrom(ctx context.Context, rebuilder string, releases []at
 		return err
 	})
 	return wanted, err
+}
+
+// NoteMissingFile stores why a rebuilder cannot upload a file that it was asked for.
+func (w *Writer) NoteMissingFile(ctx context.Context, rebuilder string, m bus.MissingFile) error {
+	f := m.File
+	return w.mark(ctx, fmt.Sprintf("storing why a file of release %s is missing", f.Release.Short()), func(tx pgx.Tx) error {
+		var id int64
+		return tx.QueryRow(ctx, `
+			UPDATE build_files SET bringer = NULL, asked_at = now(), failed_by = failed_by || $5::text, problem = $6
+			 WHERE release = $1 AND kind = $2 AND name = $3 AND sha256 = $4 AND bringer = $5 AND NOT whole
+			RETURNING id`, f.Release[:], f.Kind, f.Name, f.File.SHA256[:], rebuilder, m.Reason).Scan(&id)
+	})
 }
 
 // StoreBuildPiece keeps a piece of a file that this rebuilder was asked for. Nothing here
@@ -186,10 +239,11 @@ func (w *Writer) StoreBuildPiece(ctx context.Context, rebuilder string, p bus.Bu
 		wrong = false
 		var id, size int64
 		var whole bool
-		// Its size is the one that came with its first piece, if it was not known before.
+		// Its size is the one that came with its first piece, if it was not known before. So is
+		// the digest of a .buildinfo.
 		err := tx.QueryRow(ctx, `
-			UPDATE build_files SET size = COALESCE(size, $5), asked_at = now()
-			 WHERE release = $1 AND kind = $2 AND name = $3 AND sha256 = $4 AND bringer = $6 AND NOT dropped
+			UPDATE build_files SET size = COALESCE(size, $5), sha256 = $4, asked_at = now()
+			 WHERE release = $1 AND kind = $2 AND name = $3 AND (sha256 = $4 OR kind = 'buildinfo' AND size IS NULL) AND bringer = $6 AND NOT dropped
 			RETURNING id, size, whole`, f.Release[:], f.Kind, f.Name, f.File.SHA256[:], f.File.Size, rebuilder).Scan(&id, &size, &whole)
 		if err != nil || whole {
 			return err
@@ -225,8 +279,8 @@ func completeFile(ctx context.Context, tx pgx.Tx, id int64, f bus.BuildFile) (wr
 		if _, err := tx.Exec(ctx, `DELETE FROM build_pieces WHERE file = $1`, id); err != nil {
 			return false, err
 		}
-		// The size of a log was perhaps as wrong.
-		_, err := tx.Exec(ctx, `UPDATE build_files SET size = CASE kind WHEN 'log' THEN NULL ELSE size END WHERE id = $1`, id)
+		// A size that came with the pieces was perhaps as wrong.
+		_, err := tx.Exec(ctx, `UPDATE build_files SET size = CASE WHEN kind IN ('log', 'buildinfo') THEN NULL ELSE size END WHERE id = $1`, id)
 		return true, err
 	}
 	if _, err := tx.Exec(ctx, `UPDATE build_files SET whole = true WHERE id = $1`, id); err != nil {
@@ -236,16 +290,41 @@ func completeFile(ctx context.Context, tx pgx.Tx, id int64, f bus.BuildFile) (wr
 		if _, err := tx.Exec(ctx, `UPDATE comparisons SET claimable_at = NULL WHERE release = $1 AND text = $2`, f.Release[:], id); err != nil {
 			return false, err
 		}
+		if err := storeCause(ctx, tx, id, f); err != nil {
+			return false, err
+		}
 		return false, noteComparisons(ctx, tx, id)
 	}
 	return false, makeClaimable(ctx, tx, f.Release)
 }
 
+// storeCause stores what the text of a comparison shows, so that no page has to read all of it.
+func storeCause(ctx context.Context, tx pgx.Tx, id int64, f bus.BuildFile) error {
+	var text []byte
+	var published bool
+	if err := tx.QueryRow(ctx, `
+		SELECT string_agg(data, '' ORDER BY number),
+		       EXISTS (SELECT FROM comparisons c JOIN build_files b ON b.id = c.second WHERE c.release = $2 AND c.text = $1 AND b.kind = 'published')
+		  FROM build_pieces WHERE file = $1`, id, f.Release[:]).Scan(&text, &published); err != nil {
+		return err
+	}
+	found := cause.Of(text, cause.Options{Published: published})
+	_, err := tx.Exec(ctx, `UPDATE build_files SET cause = $2, cause_kind = $3 WHERE id = $1`, id, found.Sentence, found.Kind)
+	return err
+}
+
 // ClaimComparison leases the comparison that has waited longest. A comparison is handed out
 // three times at most.
 func (w *Writer) ClaimComparison(ctx context.Context, rebuilder string, lease time.Duration) (*bus.Comparison, error) {
+	err := w.mark(ctx, "storing that an agent makes comparisons", func(tx pgx.Tx) error {
+		_, err := tx.Exec(ctx, `UPDATE comparers SET asked_at = now() WHERE asked_at < now() - interval '30 seconds'`)
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
 	c := &bus.Comparison{}
-	err := w.mark(ctx, "looking for a comparison to make", func(tx pgx.Tx) error {
+	err = w.mark(ctx, "looking for a comparison to make", func(tx pgx.Tx) error {
 		return tx.QueryRow(ctx, `
 			WITH next AS MATERIALIZED (
 			     SELECT c.release, c.number, a.name, a.sha256 AS first, a.size AS first_size, b.sha256 AS second, b.size AS second_size
@@ -298,6 +377,6 @@ func (w *Writer) buildPiece(ctx context.Context, p bus.PieceOf) ([]byte, error) 
 		SELECT p.data FROM build_files f
 		  JOIN embargoes e ON e.release = f.release AND e.over
 		  JOIN build_pieces p ON p.file = f.id AND p.number = $3
-		 WHERE f.sha256 = $1 AND f.size = $2 AND f.whole AND f.kind = 'output' LIMIT 1`, p.File.SHA256[:], p.File.Size, p.Number).Scan(&data)
+		 WHERE f.sha256 = $1 AND f.size = $2 AND f.whole AND f.kind IN ('output', 'published') LIMIT 1`, p.File.SHA256[:], p.File.Size, p.Number).Scan(&data)
 	return data, err
 }

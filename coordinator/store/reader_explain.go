@@ -2,13 +2,17 @@ package store
 
 import (
 	"context"
+	"io"
 
 	"github.com/jackc/pgx/v5"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/cause"
 )
+
+var _ coordinator.BuildFileReader = (*Reader)(nil)
 
 // Builds returns the statements of a release whose embargo is over, by rebuilder.
 func (r *Reader) Builds(ctx context.Context, release attest.Digest) ([]coordinator.BuildView, error) {
@@ -46,9 +50,14 @@ func (r *Reader) BuildLog(ctx context.Context, release attest.Digest, rebuilder 
 // Comparisons returns the comparisons of a release, by number.
 func (r *Reader) Comparisons(ctx context.Context, release attest.Digest) ([]coordinator.ComparisonView, error) {
 	rows, err := r.pool.Query(ctx, `
-		SELECT number, name, first, second, COALESCE(made_by, ''), COALESCE(outcome, ''), size, head FROM comparisons WHERE release = $1 ORDER BY number`, release[:])
+		SELECT c.number, name, first, second, COALESCE(made_by, ''), COALESCE(outcome, ''), size, head, COALESCE(cause, ''), COALESCE(cause_kind, '')
+		  FROM comparisons c LEFT JOIN causes x ON x.release = $1 AND x.number = c.number
+		 WHERE c.release = $1 ORDER BY c.number`, release[:])
 	found, err := collect(rows, err, func(row pgx.CollectableRow) (c coordinator.ComparisonView, err error) {
-		err = row.Scan(&c.Number, &c.Name, digest{&c.First}, digest{&c.Second}, &c.MadeBy, &c.Outcome, &c.Size, &c.Head)
+		err = row.Scan(&c.Number, &c.Name, digest{&c.First}, digest{&c.Second}, &c.MadeBy, &c.Outcome, &c.Size, &c.Head, &c.Cause.Sentence, &c.Cause.Kind)
+		if c.Cause.Sentence == "" && c.Size > 0 { // it was stored by an earlier version
+			c.Cause = cause.Of(c.Head, cause.Options{Cut: c.Size > int64(len(c.Head))})
+		}
 		return c, err
 	})
 	return found, wrap("reading the comparisons of release "+release.Short(), err)
@@ -58,4 +67,68 @@ func (r *Reader) Comparisons(ctx context.Context, release attest.Digest) ([]coor
 func (r *Reader) Comparison(ctx context.Context, release attest.Digest, number int) ([]byte, error) {
 	return r.bytes(ctx, "reading a comparison of release "+release.Short(),
 		`SELECT text FROM comparisons WHERE release = $1 AND number = $2 AND text IS NOT NULL`, release[:], number)
+}
+
+const selectBuildFile = `SELECT id, kind, name, sha256, size, whole, public, dropped, requested, problem, failed_by, idle FROM build_files `
+
+func scanBuildFile(row pgx.Row, id *int64) (f coordinator.BuildFileView, err error) {
+	err = row.Scan(id, &f.Kind, &f.Name, digest{&f.SHA256}, &f.Size, &f.Stored, &f.Public, &f.Dropped, &f.Requested, &f.Problem, &f.FailedBy, &f.Idle)
+	return f, err
+}
+
+// Explained returns what is stored and requested for a release; nothing under its embargo.
+func (r *Reader) Explained(ctx context.Context, release attest.Digest) (coordinator.Explained, error) {
+	doing := "reading which files explain release " + release.Short()
+	rows, err := r.pool.Query(ctx, `SELECT listed, ended, comparing FROM explained WHERE release = $1`, release[:])
+	found, err := collect(rows, err, func(row pgx.CollectableRow) (x coordinator.Explained, err error) {
+		err = row.Scan(&x.Listed, &x.Ended, &x.Comparing)
+		return x, err
+	})
+	if err != nil || len(found) == 0 {
+		return coordinator.Explained{}, wrap(doing, err)
+	}
+	x := found[0]
+	rows, err = r.pool.Query(ctx, selectBuildFile+`WHERE release = $1 ORDER BY id`, release[:])
+	x.Files, err = collect(rows, err, func(row pgx.CollectableRow) (coordinator.BuildFileView, error) { return scanBuildFile(row, new(int64)) })
+	return x, wrap(doing, err)
+}
+
+// OpenBuildFile returns a public file that is stored. Its content is not safe for concurrent use.
+func (r *Reader) OpenBuildFile(ctx context.Context, release, sha256 attest.Digest) (coordinator.BuildFileView, io.ReaderAt, error) {
+	doing := "reading file " + sha256.Short() + " of release " + release.Short()
+	var id int64
+	f, err := scanBuildFile(r.pool.QueryRow(ctx, selectBuildFile+`WHERE release = $1 AND sha256 = $2 AND whole AND public ORDER BY id LIMIT 1`, release[:], sha256[:]), &id)
+	if err != nil {
+		return f, nil, wrap(doing, err)
+	}
+	return f, io.NewSectionReader(&pieceReader{piece: func(number int64) ([]byte, error) {
+		return r.bytes(ctx, doing, `SELECT data FROM build_pieces WHERE file = $1 AND number = $2`, id, number)
+	}}, 0, f.Size), nil
+}
+
+// pieceReader reads a file that is stored in pieces. It holds no connection between two of
+// them, so a slow download blocks nobody.
+type pieceReader struct {
+	piece func(number int64) ([]byte, error)
+
+	number int64 // of data
+	data   []byte
+}
+
+// ReadAt implements [io.ReaderAt].
+func (p *pieceReader) ReadAt(to []byte, offset int64) (n int, err error) {
+	for n < len(to) {
+		number, within := (offset+int64(n))/bus.MaxPiece, (offset+int64(n))%bus.MaxPiece
+		if p.data == nil || number != p.number {
+			p.number = number
+			if p.data, err = p.piece(number); err != nil {
+				return n, err
+			}
+		}
+		if within >= int64(len(p.data)) {
+			return n, io.EOF
+		}
+		n += copy(to[n:], p.data[within:])
+	}
+	return n, nil
 }

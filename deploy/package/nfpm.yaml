@@ -36,7 +36,9 @@ overrides:
       - systemd | systemd-standalone-sysusers
       - systemd | systemd-standalone-tmpfiles
     recommends:
+      - binutils # with it diffoscope reads programs
       - ca-certificates
+      - diffoscope-minimal
       - postgresql (>= 15)
   rpm: # files, because the names of packages differ between distributions
     depends:

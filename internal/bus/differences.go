@@ -20,7 +20,8 @@ type Differences struct {
 	Environment []EnvironmentRow `json:"environment"`
 
 	// Cause is one sentence about what the comparisons show, such as "Only the build id differs."
-	// It is empty until one is made. Advice says what helps against it, if that is known.
+	// It is empty until one is made. Advice says what helps against it, if that is known: in
+	// lower case, with commands between backquotes and no final period.
 	Cause  string `json:"cause,omitzero"`
 	Advice string `json:"advice,omitzero"`
 	// RetryUseless is true if the same request would end in the same way again.
@@ -28,7 +29,7 @@ type Differences struct {
 	// Pending is true while a comparison is expected soon.
 	Pending bool `json:"pending,omitzero"`
 	// Packages is the list of the build environment's packages, if the coordinators have it. Each
-	// line has a name, a version and an architecture.
+	// line has name, version, architecture and archive. A snapshot follows the archive after an @.
 	Packages *LogOf `json:"packages,omitzero"`
 }
 

@@ -17,6 +17,8 @@ const (
 	// MaxOutput bounds an artifact that is sent for a comparison, in bytes. To compare larger
 	// ones takes hours and tens of gigabytes.
 	MaxOutput = 256 << 20
+	// MaxBuildInfo bounds a .buildinfo or .BUILDINFO, in bytes. One with 1,500 packages has 60 KB.
+	MaxBuildInfo = 1 << 20
 	// MaxComparison bounds the text of a comparison, in bytes.
 	MaxComparison = 5 << 20
 	// MaxReleasesAsked bounds the releases in one [ExplainRequest].
@@ -39,9 +41,10 @@ const (
 type BuildFile struct {
 	Release attest.Digest `json:"release"`
 	Kind    string        `json:"kind"`
-	// Name is that of the artifact; of a log it is the rebuilder, of a comparison its number.
+	// Name is that of the artifact; of a log or a .buildinfo it is the rebuilder, of a comparison its number.
 	Name string `json:"name"`
-	// File has size 0 if a log is asked for: only its digest is in the signed statement.
+	// File has size 0 if a log is asked for: only its digest is in the signed statement. Of a
+	// .buildinfo not even that is known.
 	File RepositoryFile `json:"file"`
 }
 
@@ -50,8 +53,10 @@ func (f BuildFile) Limit() int64 {
 	switch f.Kind {
 	case FileLog:
 		return MaxBuildLog
-	case FileOutput:
+	case FileOutput, FilePublished:
 		return MaxOutput
+	case FileBuildInfo:
+		return MaxBuildInfo
 	case FileComparison:
 		return MaxComparison
 	case FileArtifact:
@@ -73,6 +78,12 @@ func (p *BuildPiece) Check() *Error {
 		return Errorf(KindInvalid, "file of %d bytes and kind %q, at most %d allowed", p.File.File.Size, p.File.Kind, limit)
 	}
 	return (&Piece{PieceOf: PieceOf{File: p.File.File, Number: p.Number}, Data: p.Data}).Check()
+}
+
+// MissingFile says why a rebuilder cannot upload a file that it was asked for.
+type MissingFile struct {
+	File   BuildFile `json:"file"`
+	Reason string    `json:"reason"` // for the public; see [attest.CleanReason]
 }
 
 // Comparison asks a rebuilder to compare two versions of an artifact. [Conn.OpenFile]
@@ -113,7 +124,11 @@ func (r ComparisonResult) TextFile() BuildFile {
 type ExplainRequest struct {
 	// Releases asks which files of the rebuilder's builds of these releases are wanted.
 	Releases []attest.Digest `json:"releases,omitzero"`
-	Piece    *BuildPiece     `json:"piece,omitzero"`
+	// AllKinds goes with Releases. It says that the agent also uploads [FilePublished] and
+	// [FileBuildInfo]. Older coordinators refuse it, as [KindInvalid].
+	AllKinds bool         `json:"allKinds,omitzero"`
+	Piece    *BuildPiece  `json:"piece,omitzero"`
+	Missing  *MissingFile `json:"missing,omitzero"`
 	// Compare asks for a comparison to make.
 	Compare bool              `json:"compare,omitzero"`
 	Result  *ComparisonResult `json:"result,omitzero"`
@@ -123,14 +138,16 @@ type ExplainRequest struct {
 }
 
 func (q ExplainRequest) check() *Error {
-	members := countTrue(len(q.Releases) > 0, q.Piece != nil, q.Compare, q.Result != nil, q.Working != nil, q.Offer != nil)
+	members := countTrue(len(q.Releases) > 0, q.Piece != nil, q.Missing != nil, q.Compare, q.Result != nil, q.Working != nil, q.Offer != nil)
 	switch {
 	case members != 1:
-		return Errorf(KindInvalid, "request has %d of releases, piece, compare, result, working and offer, must have one", members)
+		return Errorf(KindInvalid, "request has %d of releases, piece, missing, compare, result, working and offer, must have one", members)
 	case len(q.Releases) > MaxReleasesAsked:
 		return Errorf(KindInvalid, "request names %d releases, at most %d allowed", len(q.Releases), MaxReleasesAsked)
 	case q.Piece != nil:
 		return q.Piece.Check()
+	case q.Missing != nil && q.Missing.Reason != attest.CleanReason(q.Missing.Reason):
+		return Errorf(KindInvalid, "the reason for a missing file must be one line of 1 to %d bytes", attest.MaxReason)
 	case q.Offer != nil && q.Offer.Missing != "":
 		return checkArtifactNames(q.Offer.Missing)
 	case q.Working != nil:
@@ -161,9 +178,10 @@ type ExplainReply struct {
 // Coordinators that do not know this subject yet look like none: calls fail with
 // [KindUnavailable] or [KindDenied].
 type ExplainAPI interface {
-	WantedFiles(ctx context.Context, rebuilder string, releases []attest.Digest) ([]BuildFile, *Error)
+	WantedFiles(ctx context.Context, rebuilder string, releases []attest.Digest, allKinds bool) ([]BuildFile, *Error)
 	// UploadBuildPiece is called for each piece of [ExplainClient.UploadBuildFile].
 	UploadBuildPiece(ctx context.Context, rebuilder string, p BuildPiece) *Error
+	ReportMissingFile(ctx context.Context, rebuilder string, m MissingFile) *Error
 	ClaimComparison(ctx context.Context, rebuilder string) (*Comparison, *Error)
 	FinishComparison(ctx context.Context, rebuilder string, r ComparisonResult) *Error
 	Heartbeat(ctx context.Context, rebuilder string, w Working) *Error
@@ -175,6 +193,8 @@ func (q ExplainRequest) Dispatch(ctx context.Context, api ExplainAPI, rebuilder 
 	case r.Error != nil:
 	case q.Piece != nil:
 		r.Error = api.UploadBuildPiece(ctx, rebuilder, *q.Piece)
+	case q.Missing != nil:
+		r.Error = api.ReportMissingFile(ctx, rebuilder, *q.Missing)
 	case q.Compare:
 		r.Comparison, r.Error = api.ClaimComparison(ctx, rebuilder)
 	case q.Result != nil:
@@ -184,7 +204,7 @@ func (q ExplainRequest) Dispatch(ctx context.Context, api ExplainAPI, rebuilder 
 	case q.Offer != nil:
 		r.Upload, r.Error = delivering(api, func(d DeliveryAPI) (*ArtifactPiece, *Error) { return d.OfferArtifacts(ctx, rebuilder, *q.Offer) })
 	default:
-		r.Wanted, r.Error = api.WantedFiles(ctx, rebuilder, q.Releases)
+		r.Wanted, r.Error = api.WantedFiles(ctx, rebuilder, q.Releases, q.AllKinds)
 	}
 	return r
 }
@@ -209,8 +229,18 @@ type ExplainClient struct {
 // WantedFiles asks which files of its builds a rebuilder is to upload, for 1 to
 // [MaxReleasesAsked] releases.
 func (c ExplainClient) WantedFiles(ctx context.Context, releases []attest.Digest) ([]BuildFile, error) {
-	r, err := c.Conn.Explain(ctx, c.Rebuilder, ExplainRequest{Releases: releases})
+	r, err := c.Conn.Explain(ctx, c.Rebuilder, ExplainRequest{Releases: releases, AllKinds: true})
+	if KindOf(err) == KindInvalid { // an older coordinator
+		r, err = c.Conn.Explain(ctx, c.Rebuilder, ExplainRequest{Releases: releases})
+	}
 	return r.Wanted, err
+}
+
+// ReportMissingFile says why a file that this rebuilder was asked for does not come. Another
+// rebuilder is then asked at once, and this one again later.
+func (c ExplainClient) ReportMissingFile(ctx context.Context, m MissingFile) error {
+	_, err := c.Conn.Explain(ctx, c.Rebuilder, ExplainRequest{Missing: &m})
+	return err
 }
 
 // UploadBuildFile sends a file that the coordinators asked this rebuilder for, piece by piece.

@@ -72,12 +72,16 @@ func (naming) Exemption(_ context.Context, d attest.Digest) (*attest.Period, *bu
 	return nil, named("Exemption", d)
 }
 
-func (naming) WantedFiles(_ context.Context, r string, _ []attest.Digest) ([]bus.BuildFile, *bus.Error) {
+func (naming) WantedFiles(_ context.Context, r string, _ []attest.Digest, _ bool) ([]bus.BuildFile, *bus.Error) {
 	return nil, named("WantedFiles", r)
 }
 
 func (naming) UploadBuildPiece(_ context.Context, r string, _ bus.BuildPiece) *bus.Error {
 	return named("UploadBuildPiece", r)
+}
+
+func (naming) ReportMissingFile(_ context.Context, r string, m bus.MissingFile) *bus.Error {
+	return named("ReportMissingFile", r, m.Reason)
 }
 
 func (naming) ClaimComparison(_ context.Context, r string) (*bus.Comparison, *bus.Error) {
@@ -185,6 +189,7 @@ func TestFunctionsThatShareASubjectReachTheirOwnMethods(t *testing.T) {
 		{errorOf(p.Exemption(ctx, known)), named("Exemption", known)},
 		{errorOf(agent.WantedFiles(ctx, []attest.Digest{d})), named("WantedFiles", "alpha")},
 		{agent.UploadBuildFile(ctx, bus.BuildFile{Kind: bus.FileLog, File: file}, strings.NewReader("x")), named("UploadBuildPiece", "alpha")},
+		{agent.ReportMissingFile(ctx, bus.MissingFile{Reason: "gone"}), named("ReportMissingFile", "alpha", "gone")},
 		{errorOf(agent.ClaimComparison(ctx)), named("ClaimComparison", "alpha")},
 		{agent.FinishComparison(ctx, bus.ComparisonResult{Outcome: bus.Compared, Text: file}), named("FinishComparison", "alpha")},
 		{agent.Heartbeat(ctx, bus.Working{Agent: "first"}), named("Heartbeat", "alpha", "first")},

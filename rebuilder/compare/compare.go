@@ -1,6 +1,6 @@
 // Package compare runs diffoscope for the coordinators: on two versions of an artifact that
-// rebuilders built differently. The text that comes out helps people to find the reason. It
-// is no evidence, and the pages say which rebuilder made it.
+// rebuilders built differently, or on a rebuilt and the published one. The text that comes out
+// helps people to find the reason. It is no evidence, and the pages say which rebuilder made it.
 //
 // Call [New] first, then [Worker.Run]. [Worker.Files] compares two files of this machine.
 //
@@ -98,16 +98,21 @@ func (w *Worker) Collectors() []prometheus.Collector { return []prometheus.Colle
 // Run compares until ctx ends. What fails because of this machine or the bus is left to
 // the next rebuilder that asks.
 func (w *Worker) Run(ctx context.Context) error {
+	pauses := retry.Pauses{First: w.Pause, Longest: max(w.Pause, DefaultPause)}
 	for {
 		found, err := w.next(ctx)
 		if ctx.Err() != nil {
 			return nil //nolint:nilerr // told to stop
 		}
+		pause := w.Pause
 		if err != nil {
+			pause = pauses.Next()
 			w.Log.InfoContext(ctx, "comparison failed, retrying; older coordinators do not support comparisons", slog.Any("reason", err))
+		} else {
+			pauses.Reset()
 		}
 		if !found || err != nil {
-			if retry.Sleep(ctx, w.Pause) != nil {
+			if retry.Sleep(ctx, pause) != nil {
 				return nil //nolint:nilerr // told to stop
 			}
 		}

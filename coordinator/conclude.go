@@ -1,0 +1,87 @@
+package coordinator
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/cause"
+	"github.com/reprosign/reprosign/internal/words"
+)
+
+// conclude fills in the likely cause of a release's differences, and what helps.
+func conclude(d *bus.Differences, comparisons []ComparisonView) {
+	var kind cause.Kind
+	if f, c := leading(d.Files); c.Cause != "" {
+		kind = comparisons[slices.IndexFunc(comparisons, func(v ComparisonView) bool { return v.Number == c.Number })].Cause.Kind
+		d.Cause, d.Advice = causeOf(d.Files, f, c), kind.Advice(slices.ContainsFunc(f.Versions, onlyPublished))
+	} else if i := slices.IndexFunc(d.Files, func(f bus.DifferingFile) bool { return len(f.Versions) == 1 }); i >= 0 {
+		f := d.Files[i]
+		d.Cause = f.Name + " was not built by " + strings.Join(f.Absent, ", ") + "."
+	}
+	d.RetryUseless = retryUseless(d, kind)
+}
+
+// leading returns the first comparison that has a cause. Debug symbols come last: they differ
+// whenever their package does, and tell less.
+func leading(files []bus.DifferingFile) (file bus.DifferingFile, found bus.ComparisonOf) {
+	for _, f := range files {
+		for _, c := range f.Comparisons {
+			if c.Cause != "" && (found.Cause == "" || isDebug(file.Name) && !isDebug(f.Name)) {
+				file, found = f, c
+			}
+		}
+	}
+	return file, found
+}
+
+func isDebug(name string) bool {
+	return strings.Contains(name, "-dbgsym_") || strings.Contains(name, "-debug-")
+}
+
+// causeOf words one comparison's cause for the whole release. What is true of one pair of files
+// alone names that pair.
+func causeOf(files []bus.DifferingFile, f bus.DifferingFile, c bus.ComparisonOf) string {
+	text, which := c.Cause, f.Name
+	if len(f.Versions) > 2 {
+		which += ", versions " + c.First + " and " + c.Second
+	}
+	if len(files) > 1 || len(f.Versions) > 2 || len(f.Absent) > 0 {
+		text = which + ": " + text
+	}
+	if len(files) > 1 {
+		text += " The release has " + words.Count(len(files)-1, "more differing file") + "."
+	}
+	return text
+}
+
+// onlyPublished reports whether no rebuilder got a version.
+func onlyPublished(v bus.FileVersion) bool { return len(v.Rebuilders) == 0 }
+
+// retryUseless reports whether the same request would end in the same way. A retry uses the same
+// source and the same build environment, so it helps only against faults of machines.
+func retryUseless(d *bus.Differences, kind cause.Kind) bool {
+	var built, failed, differ int
+	for _, b := range d.Builds {
+		switch {
+		case b.Outcome == attest.BuildFailed:
+			failed++
+		case b.Outcome == attest.Built && b.View == string(policy.ViewDiffers):
+			built, differ = built+1, differ+1
+		case b.Outcome == attest.Built:
+			built++
+		}
+	}
+	switch {
+	case built == 0:
+		return failed > 0 && failed == len(d.Builds)
+	case len(d.Files) == 0: // the builds are equal, so what they differ from is the claim
+		return differ > 0
+	case slices.ContainsFunc(d.Files, func(f bus.DifferingFile) bool { return slices.ContainsFunc(f.Versions, onlyPublished) }):
+		return true
+	}
+	// An operator can change a machine's tools, but not what the source records about its build.
+	return kind == cause.Date || kind == cause.FileOrder || kind == cause.LineOrder
+}

@@ -1,0 +1,137 @@
+package coordinator
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/words"
+)
+
+// How long a file is expected soon.
+const (
+	// requestWait is for one that no agent was asked for. An agent asks within seconds after its build.
+	requestWait = 30 * time.Second
+	// uploadWait is for one that an agent was asked for. It may have to download it first.
+	uploadWait = 10 * time.Minute
+)
+
+const (
+	claimNotCompared = "The builds differ from the publisher's files. There is no comparison, because the coordinators have only the digests of these files. " +
+		"Read the build logs on the dashboard, or run diffoscope on the publisher's file and a rebuilt one. " +
+		"For a release from Git, reprosign build git+URL@TAG --suite SUITE --out DIR builds it as the rebuilders do. " +
+		"Otherwise an operator finds it in the agent's spool, for up to a week."
+	agentsUpload = "Agents ask every ten minutes what to upload, if they run a current version with the setting explain. " +
+		"They keep a build for a week after its deadline; after that, request the release again."
+	nobodyCompares = "Both versions are stored, but no agent compares files. Install the package diffoscope-minimal on an agent's machine. " +
+		"reprosign-rebuilder check then says whether its settings and sandbox allow it."
+)
+
+// text returns a stored text of a kind, or nil. An empty name stands for any.
+func (x Explained) text(kind, name string) *bus.LogOf {
+	for _, f := range x.Files {
+		if f.Kind == kind && f.Stored && (name == "" || f.Name == name) {
+			return &bus.LogOf{SHA256: f.SHA256, Size: f.Size}
+		}
+	}
+	return nil
+}
+
+// version returns a version of an artifact; the zero value if it is not wanted.
+func (x Explained) version(name string, sha256 attest.Digest) (found BuildFileView) {
+	for _, f := range x.Files {
+		if f.Name == name && f.SHA256 == sha256 && f.Kind != bus.FileBuildInfo && !found.Stored {
+			found = f
+		}
+	}
+	return found
+}
+
+// notCompared says why the first file without a comparison has none, and whether any comparison is
+// expected soon. The reason of one that is not expected comes first.
+func (x Explained) notCompared(files []bus.DifferingFile) (reason string, pending bool) {
+	var waiting string
+	for _, f := range files {
+		for _, v := range f.Versions[1:] {
+			switch why, soon := x.whyNot(f, v); {
+			case soon && waiting == "":
+				waiting = why
+			case !soon && reason == "":
+				reason = why
+			}
+		}
+	}
+	if reason == "" {
+		reason = waiting
+	}
+	return reason, waiting != ""
+}
+
+// whyNot says why a version of a file is not compared with the first one. It is empty if it is.
+func (x Explained) whyNot(f bus.DifferingFile, v bus.FileVersion) (reason string, soon bool) {
+	pair := []bus.FileVersion{f.Versions[0], v}
+	not := f.Name + " is not compared. "
+	if i := slices.IndexFunc(pair, badSize); i >= 0 {
+		return not + fmt.Sprintf("Its version %s has %d bytes; agents compare files of 1 byte to %d MiB. An operator can run diffoscope on the file in the agent's spool.",
+			pair[i].Letter, pair[i].Size, bus.MaxOutput>>20), false
+	}
+	i := slices.IndexFunc(f.Comparisons, func(c bus.ComparisonOf) bool { return c.First == v.Letter || c.Second == v.Letter })
+	switch {
+	case i >= 0 && f.Comparisons[i].Outcome != "":
+		return whyNoText(not, f.Comparisons[i]), false
+	case i >= 0:
+		return x.whatLacks(f.Name, pair)
+	case x.Listed:
+		return not + fmt.Sprintf("A release gets at most %d comparisons, of %d GiB together.", maxPairs, MaxReleaseFiles>>30), false
+	case x.Ended < requestWait:
+		return "Waiting for the agents to upload " + f.Name + ".", true
+	}
+	return not + "No agent has offered its build. " + agentsUpload, false
+}
+
+// whyNoText says why a comparison that has ended shows nothing.
+func whyNoText(not string, c bus.ComparisonOf) string {
+	switch {
+	case c.Outcome == bus.ComparisonTimeout:
+		return not + "diffoscope did not end in time on the agent of " + c.MadeBy + ". Run it yourself on both versions."
+	case c.Outcome == bus.ComparisonFailed && c.Size > 0:
+		return not + "diffoscope failed on the agent of " + c.MadeBy + "; its output says why."
+	case c.Outcome == bus.ComparisonFailed:
+		return not + "Agents tried it three times without a result; the log of the agent of " + c.MadeBy + " says why."
+	case c.Size == 0:
+		return not + "Its comparison was removed to make room for newer ones."
+	}
+	return ""
+}
+
+// whatLacks says what a comparison waits for.
+func (x Explained) whatLacks(name string, pair []bus.FileVersion) (reason string, soon bool) {
+	not, waiting := name+" is not compared. ", ""
+	for _, v := range pair {
+		which := "version " + v.Letter
+		if len(v.Rebuilders) == 0 {
+			which = "the published file"
+		}
+		switch f := x.version(name, v.SHA256); {
+		case f.Stored:
+		case f.Dropped:
+			return not + "It was removed to make room for newer files.", false
+		case f.Requested && f.Idle < uploadWait, f.Problem == "" && f.Idle < requestWait:
+			waiting = "Waiting for an agent to upload " + which + " of " + name + "."
+		case f.Problem != "":
+			return not + fmt.Sprintf("Rebuilder %s could not upload %s: %s.", f.FailedBy, which, strings.TrimSuffix(words.Plain(f.Problem), ".")), false
+		default:
+			return not + "No agent has uploaded " + which + ". " + agentsUpload, false
+		}
+	}
+	switch {
+	case waiting != "":
+		return waiting, true
+	case x.Comparing:
+		return "Waiting for an agent to compare " + name + ".", true
+	}
+	return not + nobodyCompares, false
+}

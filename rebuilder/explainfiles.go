@@ -1,0 +1,167 @@
+package rebuilder
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/buildenv"
+	"github.com/reprosign/reprosign/attest/packaging"
+	"github.com/reprosign/reprosign/internal/archive"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/fetch"
+)
+
+// publishedTimeout bounds the search for a published file with its download. Other uploads wait for it.
+const publishedTimeout = 8 * time.Minute
+
+// missing is why a file cannot be uploaded, in words that may be published.
+type missing struct {
+	reason string
+	err    error // for the agent's log; may be nil
+}
+
+func (m *missing) Error() string { return errors.Join(errors.New(m.reason), m.err).Error() }
+
+// uploadPublished downloads a published file from the archives of the release's suite, and uploads
+// it. The coordinators give only its name and digest, so they cannot direct the agent anywhere else.
+func (a *Agent) uploadPublished(ctx context.Context, f bus.BuildFile) error {
+	urls, err := a.publishedURLs(f)
+	if err != nil {
+		return err
+	}
+	file, err := os.CreateTemp(a.Spool.path(f.Release), fetch.Unfinished)
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	if err := os.Remove(file.Name()); err != nil { // so that a crash leaves nothing
+		return err
+	}
+	within, cancel := context.WithTimeoutCause(ctx, publishedTimeout, &missing{reason: fmt.Sprintf("the download took longer than %v", publishedTimeout)})
+	defer cancel()
+	err = fetch.Client{}.Get(within, urls, f.File.Size, func(_ string, body io.Reader) error {
+		_, err := io.Copy(io.NewOffsetWriter(file, 0), fetch.Verified(body, buildenv.File(f.File)))
+		return err
+	})
+	if summary, ok := fetch.Summarize(err); ok {
+		remedy := "agents try again after some hours"
+		switch {
+		case errors.Is(err, fetch.ErrMismatch):
+			remedy = "an archive has another file of this name, so check the claim"
+		case fetch.All(err, fetch.ErrNotFound):
+			remedy = "if it was removed or is published elsewhere, the admins can add snapshots or that archive to the policy"
+		}
+		return &missing{fmt.Sprintf("the download from the suite's archives failed (%s); %s", summary.Text, remedy), err}
+	}
+	if err != nil {
+		return err
+	}
+	return a.explainClient().UploadBuildFile(ctx, f, file)
+}
+
+// publishedURLs returns where the published version of one of this agent's outputs may be;
+// fs.ErrNotExist if it built no such file.
+func (a *Agent) publishedURLs(f bus.BuildFile) ([]string, error) {
+	vote, err := a.Spool.Vote(f.Release)
+	if err != nil {
+		return nil, err
+	}
+	task, err := a.Spool.Task(f.Release)
+	if err != nil {
+		return nil, err
+	}
+	j, err := jobOf(task)
+	if err != nil {
+		return nil, err
+	}
+	built := slices.ContainsFunc(vote.Artifacts, func(a attest.Artifact) bool { return a.Name == f.Name })
+	if !built || !j.request.ClaimPublic || f.File.Size > f.Limit() {
+		return nil, fs.ErrNotExist
+	}
+	// The newest policy may name a mirror that was added for this purpose.
+	p := a.Trust.Newest()
+	suite, err := p.Suite(j.request.Suite)
+	if err != nil {
+		return nil, &missing{reason: "the policy no longer has the suite"}
+	}
+	urls := archive.PublishedFile{
+		Request: j.request, Name: f.Name, Requested: j.opening.Opened.Time(), Made: debDate(filepath.Join(a.Spool.Outputs(f.Release), f.Name)),
+	}.URLs(p.SuiteArchives(suite))
+	if len(urls) == 0 {
+		return nil, &missing{reason: "agents download only from the suite's archives, and none of them has files of this kind; " +
+			"download the rebuilt file and run diffoscope yourself"}
+	}
+	return urls, nil
+}
+
+// debDate returns the date of the first member of a .deb, which is that of its changelog; zero for other files.
+func debDate(name string) time.Time {
+	const magic, from, to = "!<arch>\n", 24, 36 // the field in the member's header
+	f, err := os.OpenFile(name, os.O_RDONLY|unix.O_NOFOLLOW, 0)
+	if err != nil {
+		return time.Time{}
+	}
+	defer f.Close()
+	head := make([]byte, to)
+	if _, err := io.ReadFull(f, head); err != nil || !bytes.HasPrefix(head, []byte(magic)) {
+		return time.Time{}
+	}
+	seconds, err := strconv.ParseInt(strings.TrimSpace(string(head[from:])), 10, 64)
+	if err != nil || seconds <= 0 {
+		return time.Time{}
+	}
+	return time.Unix(seconds, 0)
+}
+
+// uploadBuildInfo uploads what a build recorded about itself. No statement has its digest.
+func (a *Agent) uploadBuildInfo(ctx context.Context, f bus.BuildFile) error {
+	text, err := a.Spool.buildInfo(f.Release)
+	if err != nil {
+		return err
+	}
+	if len(text) == 0 || len(text) > bus.MaxBuildInfo {
+		return &missing{reason: fmt.Sprintf("the build left no .buildinfo of up to %d bytes", bus.MaxBuildInfo)}
+	}
+	f.File = bus.RepositoryFile{SHA256: attest.SHA256(text), Size: int64(len(text))}
+	return a.explainClient().UploadBuildFile(ctx, f, bytes.NewReader(text))
+}
+
+// buildInfo returns the .buildinfo that a build left, or the .BUILDINFO in its first pacman package;
+// nil if there is neither. The error is fs.ErrNotExist if this agent built nothing.
+func (s *Spool) buildInfo(release attest.Digest) ([]byte, error) {
+	vote, err := s.Vote(release)
+	if err != nil {
+		return nil, err
+	}
+	if len(vote.Artifacts) == 0 {
+		return nil, fs.ErrNotExist
+	}
+	if i := slices.IndexFunc(vote.Artifacts, func(a attest.Artifact) bool { return a.Kind == packaging.Pacman }); i >= 0 {
+		f, err := os.OpenFile(filepath.Join(s.Outputs(release), vote.Artifacts[i].Name), os.O_RDONLY|unix.O_NOFOLLOW, 0)
+		if err != nil {
+			return nil, err
+		}
+		defer f.Close()
+		head, err := packaging.ReadPacmanHead(f)
+		return head.BuildInfo, err
+	}
+	evidence, err := os.ReadDir(s.Evidence(release))
+	i := slices.IndexFunc(evidence, func(e fs.DirEntry) bool { return strings.HasSuffix(e.Name(), ".buildinfo") })
+	if i < 0 {
+		return nil, err
+	}
+	return os.ReadFile(filepath.Join(s.Evidence(release), evidence[i].Name()))
+}
