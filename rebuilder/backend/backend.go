@@ -2,6 +2,7 @@ package backend
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"regexp"
@@ -99,7 +100,7 @@ func Run(ctx context.Context, b Backend, job Job, slot *sandbox.Slot, o Options)
 	report.Outcome = attest.Built
 	if report.Err != nil {
 		report = report.Explain(report.Err)
-		if job.Recipe.Backend == attest.GitBackend {
+		if job.Recipe.Backend == attest.GitBackend || errors.Is(report.Err, errRecipe) {
 			report.stateReason()
 		}
 	}

@@ -39,9 +39,12 @@ func failure(outcome attest.Outcome, format string, args ...any) error {
 	return &Failure{Outcome: outcome, Err: fmt.Errorf(format, args...)}
 }
 
+// errRecipe marks the errors of [refuse].
+var errRecipe = errors.New("recipe")
+
 // refuse makes the error for a recipe that no agent can build: that is the recipe's fault and the same everywhere.
 func refuse(format string, args ...any) error {
-	return failure(attest.BuildFailed, "recipe: "+format, args...)
+	return failure(attest.BuildFailed, "%w: %w", errRecipe, fmt.Errorf(format, args...))
 }
 
 // Fault makes an infra-error: a fault of this machine, which is gone once its operator has done what remedy says.
