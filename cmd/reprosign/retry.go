@@ -32,7 +32,8 @@ Only the publisher who made the old request can do this, with the same key. A wi
 			if err != nil {
 				return err
 			}
-			if err := a.connectClient(ctx, c, false); err != nil {
+			// The policy names the snapshots in which sources may be.
+			if err := a.connectClient(ctx, c, c.Sources != nil && a.settings.Trust != ""); err != nil {
 				return err
 			}
 			defer c.Conn.Close()

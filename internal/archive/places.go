@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/buildenv"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/fetch"
@@ -76,6 +77,30 @@ func pacmanPool(a policy.Archive, name string) string {
 // inArchArchive returns a URL below the top of the Arch Linux Archive. A policy may also name its directory repos.
 func inArchArchive(a policy.Archive, names ...string) string {
 	return fetch.URLs([]string{strings.TrimSuffix(a.Snapshots, "/repos")}, path.Join(names...))[0]
+}
+
+// WithSnapshots returns a copy of sources in which those that lie in one of the archives also have
+// its other [Places], after their own URLs. Archives without snapshots add nothing.
+func WithSnapshots(sources []attest.Source, archives []policy.Archive, architecture string, seen time.Time) []attest.Source {
+	sources = slices.Clone(sources)
+	for i, s := range sources {
+		urls := slices.Clone(s.URLs)
+		for _, a := range archives {
+			for _, from := range s.URLs {
+				file, ok := PathBelow(a, from)
+				if !ok || a.Snapshots == "" {
+					continue
+				}
+				for _, place := range Places(a, architecture, file, seen) {
+					if !slices.Contains(urls, place) {
+						urls = append(urls, place)
+					}
+				}
+			}
+		}
+		sources[i].URLs = urls
+	}
+	return sources
 }
 
 // PathBelow returns the path of a URL below one of an archive's mirrors or dated snapshots, and

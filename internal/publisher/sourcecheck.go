@@ -7,10 +7,12 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/archive"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/internal/fetch"
@@ -37,16 +39,16 @@ type SourceCheck struct {
 
 // checkSources refuses a new request if a source is certainly missing. Of any other problem it
 // only warns: the rebuilders' network may differ from this machine's, and they retry.
-func (c *Client) checkSources(ctx context.Context, request attest.Digest, sources []attest.Source) error {
+func (c *Client) checkSources(ctx context.Context, digest attest.Digest, request attest.Request) error {
 	if c.Sources == nil {
 		return nil
 	}
-	problems, err := c.Sources.probe(ctx, sources)
+	problems, err := c.Sources.probe(ctx, c.sourcesOf(request), c.Progress)
 	if err != nil || len(problems) == 0 {
 		return err
 	}
 	// A command that is run again must find its release, also if the sources are gone by now.
-	if _, err := c.Conn.Status(ctx, bus.StatusRequest{Request: request}); bus.KindOf(err) != bus.KindNotFound {
+	if _, err := c.Conn.Status(ctx, bus.StatusRequest{Request: digest}); bus.KindOf(err) != bus.KindNotFound {
 		return submitFailed(err)
 	}
 	var missing []error
@@ -65,6 +67,19 @@ func (c *Client) checkSources(ctx context.Context, request attest.Digest, source
 	return nil
 }
 
+// sourcesOf returns the sources of a request with every URL that the rebuilders try. They look for
+// a Debian source also in the snapshots of its archive.
+func (c *Client) sourcesOf(r attest.Request) []attest.Source {
+	if c.Policy == nil || r.Recipe.Backend != "debian" {
+		return r.Recipe.Sources
+	}
+	suite, err := c.Policy.Suite(r.Suite)
+	if err != nil {
+		return r.Recipe.Sources // the coordinator will refuse the request
+	}
+	return archive.WithSnapshots(r.Recipe.Sources, c.Policy.SuiteArchives(suite), r.Architecture, time.Now())
+}
+
 // sourceProblem is why no URL of a source gives the file.
 type sourceProblem struct {
 	name string
@@ -76,7 +91,8 @@ func (p sourceProblem) responses() string { return strings.ReplaceAll(p.err.Erro
 
 // probe returns the problems in the order of the sources. A source with a file URL has none, since
 // only the rebuilders know their files.
-func (s *SourceCheck) probe(ctx context.Context, sources []attest.Source) ([]sourceProblem, error) {
+func (s *SourceCheck) probe(ctx context.Context, sources []attest.Source, progress Progress) ([]sourceProblem, error) {
+	defer progress.Idle()
 	problems := make([]sourceProblem, len(sources))
 	var group errgroup.Group
 	group.SetLimit(sourcesAtOnce)
@@ -84,6 +100,7 @@ func (s *SourceCheck) probe(ctx context.Context, sources []attest.Source) ([]sou
 		if len(source.URLs) == 0 || slices.ContainsFunc(source.URLs, func(u string) bool { return strings.HasPrefix(u, "file:") }) {
 			continue
 		}
+		progress.Activityf("checking that %s can be downloaded", source.Name)
 		group.Go(func() error {
 			problems[i] = sourceProblem{source.Name, s.prober.Probe(ctx, source.URLs, source.Size)}
 			return context.Cause(ctx)

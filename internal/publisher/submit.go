@@ -74,7 +74,7 @@ func (c *Client) signAndSubmit(ctx context.Context, statement attest.Request, cl
 	if err != nil {
 		return Submitted{}, err
 	}
-	if err := c.checkSources(ctx, sealed.Digest(), statement.Recipe.Sources); err != nil {
+	if err := c.checkSources(ctx, sealed.Digest(), statement); err != nil {
 		return Submitted{}, err
 	}
 	files = distinct(files)
