@@ -20,6 +20,7 @@ import (
 // debianParameters are the recipe's parameters.
 //
 //	build            binary (all packages), any (of the architecture only) or all (architecture-independent only)
+//	build_locale     LANG and LC_ALL, if not C.UTF-8
 //	build_options    words of DEB_BUILD_OPTIONS
 //	build_profiles   words of DEB_BUILD_PROFILES
 //	build_path       the directory of the unpacked source; by default the one that Debian's builders use
@@ -28,6 +29,7 @@ import (
 // The last two need a build environment.
 var debianParameters = map[string]parameter{
 	"build":           {pattern: whole(`binary|any|all`)},
+	"build_locale":    {pattern: whole(`[A-Za-z_]{1,16}(\.[A-Za-z0-9-]{1,16})?(@[a-z]{1,16})?`)},
 	"build_options":   {pattern: whole(debianOption + `( ` + debianOption + `)*`)},
 	"build_profiles":  {pattern: whole(debianProfile + `( ` + debianProfile + `){0,31}`)},
 	"build_path":      {pattern: whole(`(/[A-Za-z0-9_+~:@][A-Za-z0-9_+~:@.-]*){2,16}`)},
@@ -35,7 +37,7 @@ var debianParameters = map[string]parameter{
 }
 
 const (
-	debianOption  = `(nocheck|nodoc|noautodbgsym|terse|parallel=[1-9][0-9]?)`
+	debianOption  = `(nocheck|nodoc|noautodbgsym|noddebs|noopt|nostrip|terse|parallel=[1-9][0-9]?)`
 	debianProfile = `[a-z0-9][a-z0-9.+-]*`
 )
 
@@ -207,7 +209,9 @@ func (debian) Build(ctx context.Context, job Job, site *Site, log io.Writer) (sa
 // debianVariables returns the environment variables that follow from a recipe, and PATH.
 func debianVariables(r attest.Recipe, programs string) map[string]string {
 	env := map[string]string{"PATH": programs}
-	for parameter, name := range map[string]string{"build_options": "DEB_BUILD_OPTIONS", "build_profiles": "DEB_BUILD_PROFILES"} {
+	for name, parameter := range map[string]string{
+		"DEB_BUILD_OPTIONS": "build_options", "DEB_BUILD_PROFILES": "build_profiles", "LANG": "build_locale", "LC_ALL": "build_locale",
+	} {
 		if value := r.Parameters[parameter]; value != "" {
 			env[name] = value
 		}
