@@ -37,6 +37,7 @@ type archive struct {
 	list    buildenv.List // of all its packages
 	data    []byte        // the list, encoded
 	indexes map[attest.Digest][]byte
+	date    time.Time    // of its index
 	served  atomic.Int64 // packages
 }
 
@@ -121,7 +122,7 @@ func newArchive(t *testing.T, packages map[string]content, packed ...string) *ar
 	if err != nil {
 		t.Fatal(err)
 	}
-	debs, a := t.TempDir(), &archive{dir: t.TempDir(), indexes: map[attest.Digest][]byte{}}
+	debs, a := t.TempDir(), &archive{dir: t.TempDir(), date: time.Now(), indexes: map[attest.Digest][]byte{}}
 	r, err := repository.Open(a.dir, policy.IndexApt, "trixie")
 	if err != nil {
 		t.Fatal(err)
@@ -156,7 +157,7 @@ func newArchive(t *testing.T, packages map[string]content, packed ...string) *ar
 	if err != nil {
 		t.Fatal(err)
 	}
-	index, err := r.Write(time.Now(), 0)
+	index, err := r.Write(a.date, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -228,6 +229,17 @@ func (a *archive) encode(t *testing.T) {
 
 func (a *archive) wanted() roots.Wanted {
 	return roots.Wanted{List: a.data, Archives: []policy.Archive{a.rules}}
+}
+
+// only returns a list of the basic system and some more of the archive's packages.
+func (a *archive) only(t *testing.T, names ...string) roots.Wanted {
+	t.Helper()
+	part := &archive{rules: a.rules, list: a.list}
+	part.list.Packages = slices.DeleteFunc(slices.Clone(a.list.Packages), func(p buildenv.Package) bool {
+		return p.Name != "base" && !slices.Contains(names, p.Name)
+	})
+	part.encode(t)
+	return part.wanted()
 }
 
 // open is how stores get the indexes.

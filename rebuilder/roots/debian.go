@@ -5,16 +5,13 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"iter"
 	"os"
-	"path"
 	"path/filepath"
 	"strconv"
 	"strings"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/buildenv"
-	"github.com/reprosign/reprosign/attest/deb822"
 	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
@@ -27,50 +24,89 @@ const (
 	dpkgDisk     = "/run/dpkg"
 )
 
-// installDebianPackages is what debootstrap does too: first the packages that all others may
-// rely on, then the rest, which dpkg configures in the order of their dependencies. Services
-// are not started. dpkg writes to the disk after each small step, which would take most of the
-// time, so its own files are in memory meanwhile.
-const installDebianPackages = `set -e
+// mergeUsr moves the unpacked files of /bin, /lib and /sbin below /usr, as debootstrap does.
+const mergeUsr = `for dir in bin lib lib32 lib64 libo32 libx32 sbin; do
+	if [ -h $dir ] || [ ! -d $dir ]; then continue; fi
+	mkdir -p usr/$dir
+	cp -a --link --remove-destination $dir/. usr/$dir
+	rm -r $dir
+	ln -s usr/$dir $dir
+done
+`
+
+// keepUnmerged writes the file by which usr-is-merged accepts Debian 12's builders.
+const keepUnmerged = `mkdir -p etc
+echo 'this system will not be supported in the future' >etc/unsupported-skip-usrmerge-conversion
+`
+
+// startDebian comes before installDebianPackages in the first stage.
+const startDebian = `set -e
 find / -xdev \( -path /dev -o -path /proc -o -path /run -o -path /tmp \) -prune -o -exec chown -h 0:0 {} +
 chown -hR 0:0 /run/dpkg
+echo build >/etc/hostname
+printf '127.0.0.1 localhost build\n::1 localhost\n' >/etc/hosts
+`
+
+// installDebianPackages has dpkg unpack all packages, and configure them in the order of their
+// dependencies. As with sbuild, services are not started and manual pages are not indexed. dpkg
+// writes to the disk after each small step, which would take most of the time, so its own files
+// are in memory meanwhile.
+const installDebianPackages = `set -e
 cp -a /run/dpkg/. /var/lib/dpkg/
 : >>/var/lib/dpkg/status
 printf '#!/bin/sh\nexit 101\n' >/usr/sbin/policy-rc.d
 chmod 755 /usr/sbin/policy-rc.d
-echo build >/etc/hostname
-printf '127.0.0.1 localhost build\n::1 localhost\n' >/etc/hosts
-first=$1; shift
-essential=; n=0
-while [ "$n" -lt "$first" ]; do essential="$essential $1"; shift; n=$((n+1)); done
-dpkg --install --force-depends --force-unsafe-io $essential
-[ $# = 0 ] || dpkg --install --force-depends --force-unsafe-io "$@"
+printf 'Name: man-db/auto-update\nTemplate: man-db/auto-update\nValue: false\nOwners: man-db\n' >/run/answers
+DEBCONF_DB_OVERRIDE='File{/run/answers}' dpkg --install --force-depends --force-unsafe-io "$@"
 broken=$(dpkg --audit)
 if [ -n "$broken" ]; then printf '%s\n' "$broken"; exit 1; fi
 rm -f /usr/sbin/policy-rc.d /var/lib/dpkg/*-old /var/cache/debconf/*-old /var/log/dpkg.log /var/log/alternatives.log
+find /run/dpkg -mindepth 1 -delete
 cp -a /var/lib/dpkg/. /run/dpkg/
 `
 
 var debianInstaller = installer{
-	install: installDebian,
-	open:    func(f *io.SectionReader) (*tar.Reader, func(), error) { return packaging.OpenDeb(f, f.Size()) },
-	steps:   stepPattern(`(dpkg: error processing (?:package |archive ` + packagesPath + `/))|Setting up `),
+	relations: debianRelations,
+	bases:     debianBases,
+	install:   installDebian,
+	open:      func(f *io.SectionReader) (*tar.Reader, func(), error) { return packaging.OpenDeb(f, f.Size()) },
+	steps:     stepPattern(`(dpkg: error processing (?:package |archive ` + packagesPath + `/))|Setting up `),
 }
 
-func installDebian(ctx context.Context, i *installation) error {
-	first, rest, err := i.essential()
-	if err != nil {
-		return err
+// debianBases are the packages that all others may rely on, those of every package build, and
+// those of nearly every one. The first also has all that [usrLayout] looks at.
+func debianBases(_ buildenv.List, essential []string) ([][]string, error) {
+	if essential == nil {
+		return nil, fmt.Errorf("%w: none of them is essential; the list lacks the basic system", ErrInstall)
 	}
-	if err := i.unpack(ctx, first, copyData); err != nil {
-		return err
+	return [][]string{append(essential, "usrmerge", "usr-is-merged"), {"build-essential", "fakeroot"}, {"debhelper"}}, nil
+}
+
+// usrLayout returns the script that gives the first stage the layout of Debian's builders. Those
+// of Debian 12 have usr-is-merged, and yet no merged /usr. Version 38 no longer allows that.
+// Before Debian 12 nothing is merged, and since Debian 13 base-files has the links.
+func usrLayout(packages []buildenv.Package) (script string) {
+	for _, p := range packages {
+		switch {
+		case p.Name == "usrmerge", p.Name == "usr-is-merged" && packaging.CompareVersions(p.Version, "38~") >= 0:
+			return mergeUsr
+		case p.Name == "usr-is-merged":
+			script = keepUnmerged
+		}
 	}
-	command := []string{"/bin/sh", "-c", installDebianPackages, "sh", fmt.Sprint(len(first))}
-	for _, p := range append(first, rest...) {
-		command = append(command, path.Join(packagesPath, p.SHA256.String()))
+	return script
+}
+
+func installDebian(ctx context.Context, i *step) error {
+	script := installDebianPackages
+	if i.first {
+		if err := i.unpack(ctx, copyData, usrLayout(i.packages)); err != nil {
+			return err
+		}
+		script = startDebian + script
 	}
 	return i.run(ctx, "installing the packages", sandbox.Spec{
-		Command: command, Root: i.dir, Install: true,
+		Command: append([]string{"/bin/sh", "-c", script, "sh"}, i.files()...), Root: i.dir, Install: true,
 		Mounts: []sandbox.Mount{
 			{Host: i.store.files.dir, Inside: packagesPath}, {Host: filepath.Join(i.dir, dpkgPath), Inside: dpkgDisk, Writable: true},
 		},
@@ -94,77 +130,32 @@ func copyData(to io.Writer, from *io.SectionReader) error {
 	return err
 }
 
-// control returns the fields of a package, and reserves room for it.
-func (i *installation) control(p buildenv.Package) (deb822.Paragraph, error) {
+func debianRelations(i *installation, p buildenv.Package) (relations, error) {
 	f, err := i.store.files.open(p.File)
 	if err != nil {
-		return nil, err
+		return relations{}, err
 	}
 	defer f.Close()
 	says, fields, err := packaging.ReadFields(f, p.Size, packaging.Deb)
 	if err != nil {
-		return nil, fmt.Errorf("%w: %w", attest.ErrMalformed, err)
+		return relations{}, fmt.Errorf("%w: %w", attest.ErrMalformed, err)
 	}
 	if says.Name != p.Name || says.Version != p.Version || says.Architecture != p.Architecture {
-		return nil, fmt.Errorf("%w: the file says %s %s %s", attest.ErrMalformed, says.Name, says.Version, says.Architecture)
+		return relations{}, fmt.Errorf("%w: the file says %s %s %s", attest.ErrMalformed, says.Name, says.Version, says.Architecture)
 	}
 	kibibytes, _ := strconv.ParseUint(fields.Get("Installed-Size"), 10, 32) // the field is optional
-	return fields, i.reserve(int64(kibibytes) << 10)
+	return relations{
+		needs: names(fields.Get("Pre-Depends") + "," + fields.Get("Depends")), provides: names(fields.Get("Provides")),
+		essential: fields.Get("Essential") == "yes", required: fields.Get("Priority") == "required",
+	}, i.reserve(int64(kibibytes) << 10)
 }
 
-// essential splits the packages into those that all others may rely on, with what these
-// depend on, and the rest.
-func (i *installation) essential() (first, rest []buildenv.Package, err error) {
-	fields := make([]deb822.Paragraph, len(i.list.Packages))
-	provides := map[string][]int{} // packages by name, virtual ones too
-	for n, p := range i.list.Packages {
-		if fields[n], err = i.control(p); err != nil {
-			return nil, nil, fmt.Errorf("package %s: %w", p, err)
-		}
-		for name := range names(p.Name + "," + fields[n].Get("Provides")) {
-			provides[name] = append(provides[name], n)
+// names returns the names in a list of dependencies, of all alternatives.
+func names(dependencies string) (names []string) {
+	for d := range strings.FieldsFuncSeq(dependencies, func(r rune) bool { return r == ',' || r == '|' }) {
+		if words := strings.FieldsFunc(d, func(r rune) bool { return r <= ' ' || r == ':' || r == '(' }); len(words) > 0 {
+			names = append(names, words[0])
 		}
 	}
-	chosen := make([]bool, len(fields))
-	var choose func(n int)
-	choose = func(n int) {
-		if chosen[n] {
-			return
-		}
-		chosen[n] = true
-		for name := range names(fields[n].Get("Pre-Depends") + "," + fields[n].Get("Depends")) {
-			for _, needed := range provides[name] {
-				choose(needed)
-			}
-		}
-	}
-	for n := range fields {
-		if fields[n].Get("Essential") == "yes" {
-			choose(n)
-		}
-	}
-	for n, p := range i.list.Packages {
-		if chosen[n] {
-			first = append(first, p)
-		} else {
-			rest = append(rest, p)
-		}
-	}
-	if first == nil {
-		return nil, nil, fmt.Errorf("%w: none of them is essential; the list lacks the basic system", ErrInstall)
-	}
-	return first, rest, nil
-}
-
-// names yields the names in a list of dependencies, of all alternatives.
-func names(dependencies string) iter.Seq[string] {
-	return func(yield func(string) bool) {
-		for d := range strings.FieldsFuncSeq(dependencies, func(r rune) bool { return r == ',' || r == '|' }) {
-			name, _, _ := strings.Cut(strings.TrimSpace(d), " ")
-			name, _, _ = strings.Cut(name, ":")
-			if name != "" && !yield(name) {
-				return
-			}
-		}
-	}
+	return names
 }

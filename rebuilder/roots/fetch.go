@@ -7,14 +7,21 @@ import (
 	"io"
 	"io/fs"
 	"net/http"
+	"os"
+	"path"
+	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/buildenv"
+	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/attest/repoindex"
+	"github.com/reprosign/reprosign/internal/archive"
 	"github.com/reprosign/reprosign/internal/fetch"
 )
 
@@ -31,7 +38,7 @@ func (s *Store) open(ctx context.Context, f buildenv.File, l buildenv.List, arch
 	}
 	for _, p := range l.Packages {
 		if p.File == f {
-			if err := s.download(ctx, p, l, archives); err != nil {
+			if err := s.download(ctx, p, s.origins(l, archives)[p.Index]); err != nil {
 				return nil, err
 			}
 			return s.files.open(f)
@@ -54,6 +61,7 @@ func (s *Store) open(ctx context.Context, f buildenv.File, l buildenv.List, arch
 func (s *Store) downloadAll(ctx context.Context, l buildenv.List, archives []policy.Archive) error {
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(downloads)
+	origins := sync.OnceValue(func() []origin { return s.origins(l, archives) })
 	for _, p := range l.Packages {
 		if file, err := s.files.open(p.File); err == nil {
 			if err := file.Close(); err != nil {
@@ -61,45 +69,78 @@ func (s *Store) downloadAll(ctx context.Context, l buildenv.List, archives []pol
 			}
 			continue
 		}
-		group.Go(func() error { return s.download(ctx, p, l, archives) })
+		group.Go(func() error { return s.download(ctx, p, origins()[p.Index]) })
 	}
 	return group.Wait()
 }
 
-// download gets a package from the first place that has it.
-func (s *Store) download(ctx context.Context, p buildenv.Package, l buildenv.List, archives []policy.Archive) error {
-	err := fetch.Client{HTTP: s.cfg.Client}.Get(ctx, s.places(p, l, archives), p.Size, func(_ string, body io.Reader) error {
+// origin is where the packages of one index come from.
+type origin struct {
+	archive      policy.Archive // zero if the policy does not allow it
+	architecture string
+	seen         time.Time // when the mirrors had them; zero if that is unknown
+}
+
+// origins returns the origin of each index of a list.
+func (s *Store) origins(l buildenv.List, archives []policy.Archive) []origin {
+	origins := make([]origin, len(l.Indexes))
+	for n, x := range l.Indexes {
+		if at := slices.IndexFunc(archives, func(a policy.Archive) bool { return a.Name == x.Archive }); at >= 0 {
+			// Without a time there are still the mirrors, and a damaged index is refused elsewhere.
+			seen, _ := s.dateOf(x, l.Keyring, archives[at])
+			origins[n] = origin{archive: archives[at], architecture: l.Architecture, seen: seen}
+		}
+	}
+	return origins
+}
+
+// dateOf returns the time of an index's snapshot, or else the date in its InRelease file.
+func (s *Store) dateOf(x buildenv.Index, keyring []byte, a policy.Archive) (time.Time, error) {
+	if x.Snapshot != "" {
+		return time.Parse(buildenv.SnapshotForm, x.Snapshot)
+	}
+	message, err := os.ReadFile(s.files.path(x.Release.SHA256))
+	if err != nil {
+		return time.Time{}, err
+	}
+	keys, err := openpgp.ReadKeyring(keyring, a.Keys)
+	if err != nil {
+		return time.Time{}, err
+	}
+	text, err := keys.VerifyMessage(message)
+	if err != nil {
+		return time.Time{}, err
+	}
+	release, err := repoindex.ParseRelease(text)
+	if err != nil {
+		return time.Time{}, err
+	}
+	return release.Date, nil
+}
+
+// download gets a package from the first place that has it: a peer, a mirror or a snapshot.
+func (s *Store) download(ctx context.Context, p buildenv.Package, from origin) error {
+	var urls []string
+	for _, peer := range s.cfg.Peers {
+		urls = append(urls, strings.TrimSuffix(peer, "/")+peerPath+p.SHA256.String())
+	}
+	urls = append(urls, archive.Places(from.archive, from.architecture, p.Path, from.seen)...)
+	err := fetch.Named(path.Base(p.Path), fetch.Client{HTTP: s.cfg.Client}.Get(ctx, urls, p.Size, func(_ string, body io.Reader) error {
 		return s.files.store(body, p.File)
-	})
+	}))
+	const again = "submit the source again, which chooses a new build environment"
 	switch {
 	case err == nil:
 		s.metrics.fetched.Add(float64(p.Size))
 		return nil
 	case ctx.Err() != nil:
 		return context.Cause(ctx)
-	case fetch.All(err, fetch.ErrNotFound):
-		return fmt.Errorf("%w: package %s: no mirror has it; add a snapshot service to the policy, or request the release again with a new build environment: %w", ErrFetch, p, err)
+	case !fetch.All(err, fetch.ErrNotFound):
+		return fmt.Errorf("%w: package %s: %w", ErrFetch, p, err)
+	case from.archive.Snapshots == "": // a release keeps the policy that it was opened under
+		return fmt.Errorf("%w: package %s: no mirror has it; %s, or add snapshots to the policy's archive and then retry the release: %w", ErrFetch, p, again, err)
 	}
-	return fmt.Errorf("%w: package %s: %w", ErrFetch, p, err)
-}
-
-// places lists the URLs at which a package may be.
-func (s *Store) places(p buildenv.Package, l buildenv.List, archives []policy.Archive) []string {
-	var urls []string
-	for _, peer := range s.cfg.Peers {
-		urls = append(urls, strings.TrimSuffix(peer, "/")+peerPath+p.SHA256.String())
-	}
-	x := l.Indexes[p.Index]
-	for _, a := range archives {
-		switch {
-		case a.Name != x.Archive:
-		case x.Snapshot != "" && a.Snapshots != "":
-			urls = append(urls, fetch.URLs([]string{a.Snapshots + "/" + x.Snapshot}, p.Path)...)
-		default:
-			urls = append(urls, fetch.URLs(a.URLs, p.Path)...)
-		}
-	}
-	return urls
+	return fmt.Errorf("%w: package %s: no mirror has it, and no snapshot; %s: %w", ErrFetch, p, again, err)
 }
 
 // peerPath is where stores serve their files, by digest.

@@ -65,8 +65,7 @@ func (s *Store) ensureImage(ctx context.Context, r *root, key attest.Digest, ref
 			return unpacked, err
 		}
 		began := time.Now()
-		// No archive vouches for an image, so its key stands for the rules.
-		if err := s.makeRoot(ctx, r, key, key, func(dir string) error { return s.unpackImage(ctx, ref, dir, log) }); err != nil {
+		if err := s.makeRoot(ctx, r, mark{}, func(dir string) error { return s.unpackImage(ctx, ref, dir, log) }); err != nil {
 			return unpacked, err
 		}
 		s.metrics.made.Observe(time.Since(began).Seconds())

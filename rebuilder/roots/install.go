@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path"
 	"path/filepath"
 	"regexp"
 	"strconv"
@@ -36,8 +37,13 @@ const installTime = time.Hour // of one step
 
 // installer is all that this package knows about one format of packages.
 type installer struct {
-	// install finds the root directory empty, and leaves it as a build sees it.
-	install func(context.Context, *installation) error
+	// relations reads what a package says about others. It may reserve room for it.
+	relations func(*installation, buildenv.Package) (relations, error)
+	// bases returns for each base the names of the packages that it adds, without their
+	// dependencies. Names that the list lacks are ignored.
+	bases func(l buildenv.List, essential []string) ([][]string, error)
+	// install adds packages to a root directory, and leaves it as a build sees it.
+	install func(context.Context, *step) error
 	// open returns the files of a package, and a function to call afterwards.
 	open func(*io.SectionReader) (*tar.Reader, func(), error)
 	// steps matches the lines in which the package manager names a package; see [stepPattern].
@@ -45,6 +51,8 @@ type installer struct {
 	// signedPackages says that the archive signs each package, and not an index. Then all
 	// packages are downloaded before they are verified, which is faster than one at a time.
 	signedPackages bool
+	// checksVersions says that the package manager refuses a stage that lacks a dependency.
+	checksVersions bool
 }
 
 // installers has one entry for each of [policy.IndexFormats].
@@ -61,36 +69,47 @@ func installerOf(format policy.IndexFormat) (installer, error) {
 	return found, nil
 }
 
-// installation is a root directory that is being made.
+// installation is the making of a list's root directory.
 type installation struct {
 	format   installer
 	list     buildenv.List
-	dir      string // the new root directory
-	slot     *sandbox.Slot
 	store    *Store
 	log      io.Writer
 	reserved int64 // bytes
 }
 
-// install installs the packages of a list into the empty directory dir.
-func (s *Store) install(ctx context.Context, format installer, list buildenv.List, dir string, log io.Writer) error {
-	slot, err := s.cfg.Sandbox.Acquire(ctx)
+// step is the installation of one stage.
+type step struct {
+	*installation
+
+	packages []buildenv.Package
+	dir      string // the new root directory
+	first    bool   // it is empty
+	slot     *sandbox.Slot
+}
+
+// step installs packages into the root directory dir, which is empty for the first stage.
+func (i *installation) step(ctx context.Context, dir string, packages []buildenv.Package, first bool) error {
+	slot, err := i.store.cfg.Sandbox.Acquire(ctx)
 	if err != nil {
 		return err
 	}
-	i := &installation{format: format, list: list, dir: dir, slot: slot, store: s, log: log}
-	return errors.Join(i.install(ctx), slot.Close())
-}
-
-func (i *installation) install(ctx context.Context) error {
-	err := i.format.install(ctx, i)
-	if err == nil {
-		err = sandbox.CheckLayout(i.dir)
+	if err = i.format.install(ctx, &step{installation: i, packages: packages, dir: dir, first: first, slot: slot}); err == nil {
+		err = sandbox.CheckLayout(dir)
 	}
 	if unsafe, ok := errors.AsType[*sandbox.LayoutError](err); ok {
-		return i.blame(ctx, unsafe)
+		err = i.blame(ctx, unsafe)
 	}
-	return err
+	return errors.Join(err, slot.Close())
+}
+
+// files returns where the package manager finds the step's packages.
+func (i *step) files() []string {
+	var files []string
+	for _, p := range i.packages {
+		files = append(files, path.Join(packagesPath, p.SHA256.String()))
+	}
+	return files
 }
 
 // reserve counts bytes that a package announces, before they are written. The sandbox stops
@@ -110,10 +129,11 @@ func (i *installation) reserve(bytes int64) error {
 // unpackFiles unpacks one archive for each argument with the host's tar. All files belong to
 // whoever unpacks.
 const unpackFiles = `set -e
+cd /root-directory
 n=0
 for name; do
 	echo "Unpacking $name"
-	tar -x -p --no-same-owner --keep-directory-symlink -C /root-directory -f "/data/$n"
+	tar -x -p --no-same-owner --keep-directory-symlink -f "/data/$n"
 	n=$((n+1))
 done
 `
@@ -122,14 +142,14 @@ done
 type tarOf func(to io.Writer, from *io.SectionReader) error
 
 // unpack puts the files of packages into the root directory, so that the package manager among
-// them can run. It then installs them again.
-func (i *installation) unpack(ctx context.Context, packages []buildenv.Package, write tarOf) error {
+// them can run. It then installs them again. The script then runs after that with the host's programs.
+func (i *step) unpack(ctx context.Context, write tarOf, then string) error {
 	data, err := i.slot.Dir("data", sandbox.AgentWrites)
 	if err != nil {
 		return err
 	}
-	command := []string{"/bin/sh", "-c", unpackFiles, "sh"}
-	for n, p := range packages {
+	command := []string{"/bin/sh", "-c", unpackFiles + then, "sh"}
+	for n, p := range i.packages {
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
@@ -162,7 +182,7 @@ func (i *installation) writeTar(p buildenv.Package, name string, write tarOf) er
 }
 
 // run runs a step of the installation. Only a fault of the machine is no [ErrInstall].
-func (i *installation) run(ctx context.Context, what string, spec sandbox.Spec) error {
+func (i *step) run(ctx context.Context, what string, spec sandbox.Spec) error {
 	seen := &progress{steps: i.format.steps, packages: i.list.Packages}
 	spec.Log, spec.Timeout = io.MultiWriter(i.log, seen), installTime
 	spec.Limits.DiskBytes = i.store.cfg.RootBytes

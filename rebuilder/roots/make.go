@@ -2,6 +2,7 @@ package roots
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -9,22 +10,34 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/go-json-experiment/json"
 	"golang.org/x/sys/unix"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/internal/durable"
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
 
 const (
 	rootsDir = "roots"
 	newRoot  = ".new-"
-	// vouchedEnd is the ending of a file beside a complete root directory. It holds the machine's
-	// boot id, and the digest of the rules that the list has passed. Nobody waits for the
-	// directory's files to reach the disk, so after a new boot they may be incomplete.
+	// vouchedEnd is the ending of the file beside a complete root directory that holds its [mark].
 	vouchedEnd = ".vouched"
 	bootIDFile = "/proc/sys/kernel/random/boot_id"
+	// method says how root directories are made. Change it when the same list would give another
+	// one, so that updated agents do not use what older ones have left.
+	method = 2
 )
+
+// mark describes a complete root directory.
+type mark struct {
+	// Boot is the machine's boot id. Nobody waits for the directory's files to reach the disk, so
+	// after a new boot they may be incomplete.
+	Boot   string        `json:"boot"`
+	Method int           `json:"method"`
+	Rules  attest.Digest `json:"rules,omitzero"`  // that its list has passed
+	Base   attest.Digest `json:"base,omitzero"`   // what it was made from
+	Shared bool          `json:"shared,omitzero"` // it is a base itself
+}
 
 func lockDirectory(dir string) (*os.File, error) {
 	f, err := os.Open(dir)
@@ -56,11 +69,10 @@ func (s *Store) findRoots(ctx context.Context) error {
 	for _, e := range entries {
 		path := filepath.Join(dir, e.Name())
 		digest, notRoot := attest.ParseDigest(strings.TrimSuffix(e.Name(), vouchedEnd))
-		mark, err := os.ReadFile(s.rootDir(digest) + vouchedEnd)
-		vouched, sameBoot := strings.CutPrefix(string(mark), s.boot)
-		rules, unread := attest.ParseDigest(vouched)
+		data, err := os.ReadFile(s.rootDir(digest) + vouchedEnd)
+		var m mark
 		switch {
-		case errors.Join(notRoot, err, unread) != nil || !sameBoot:
+		case errors.Join(notRoot, err, json.Unmarshal(data, &m)) != nil || m.Boot != s.boot || m.Method != method:
 			if err := sandbox.RemoveRoot(ctx, path); err != nil {
 				return err
 			}
@@ -69,8 +81,8 @@ func (s *Store) findRoots(ctx context.Context) error {
 			if err != nil {
 				return err
 			}
-			r := newRootEntry()
-			r.ready, r.used, r.vouched = true, info.ModTime(), rules
+			r := newRootEntry(digest)
+			r.ready, r.used, r.vouched, r.base, r.shared = true, info.ModTime(), m.Rules, m.Base, m.Shared
 			s.roots[digest] = r
 		}
 	}
@@ -78,7 +90,12 @@ func (s *Store) findRoots(ctx context.Context) error {
 }
 
 // makeRoot has fill make a root directory, which then is ready, or else is gone. The caller holds r's lock.
-func (s *Store) makeRoot(ctx context.Context, r *root, digest, rules attest.Digest, fill func(dir string) error) error {
+func (s *Store) makeRoot(ctx context.Context, r *root, m mark, fill func(dir string) error) error {
+	m.Boot, m.Method = s.boot, method
+	marked, err := json.Marshal(m)
+	if err != nil {
+		return err
+	}
 	dir, err := os.MkdirTemp(filepath.Join(s.cfg.Dir, rootsDir), newRoot)
 	if err != nil {
 		return err
@@ -89,55 +106,77 @@ func (s *Store) makeRoot(ctx context.Context, r *root, digest, rules attest.Dige
 		return errors.Join(err, os.Remove(dir))
 	}
 	if err = fill(dir); err == nil {
-		err = os.Rename(dir, s.rootDir(digest))
+		err = os.Rename(dir, s.rootDir(r.key))
 	}
 	if err == nil {
-		dir = s.rootDir(digest) // without its mark it must go too, or it is in the way of the next attempt
-		err = durable.Replace(s.rootDir(digest)+vouchedEnd, []byte(s.boot+rules.String()), 0o644)
+		dir = s.rootDir(r.key)                                         // without its mark it must go too, or it is in the way of the next attempt
+		err = os.WriteFile(s.rootDir(r.key)+vouchedEnd, marked, 0o644) // a part of it is no mark
 	}
 	if err != nil {
 		return errors.Join(err, sandbox.RemoveRoot(context.WithoutCancel(ctx), dir))
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	r.ready = true
+	r.ready, r.base, r.shared = true, m.Base, m.Shared
 	return nil
 }
 
-// dropRoots removes the root directories that were not used for the longest time, until
-// no more are there than may be.
+// dropRoots removes the root directories that were not used for the longest time, until no more
+// are there than may be, and the bases that none of the others was made from.
 func (s *Store) dropRoots(ctx context.Context) error {
 	for {
-		s.mu.Lock()
-		var oldest attest.Digest
-		ready := 0
-		for d, r := range s.roots {
-			if !r.ready {
-				continue
-			}
-			ready++
-			if r.users == 0 && (oldest.IsZero() || r.used.Before(s.roots[oldest].used)) {
-				oldest = d
-			}
-		}
-		s.metrics.kept.Set(float64(ready))
-		if ready <= s.cfg.Roots || oldest.IsZero() {
-			s.mu.Unlock()
-			return nil
-		}
-		delete(s.roots, oldest)
-		// Under another name at once, since the same list may be wanted in this moment.
-		dir := s.rootDir(oldest)
-		err := os.Remove(dir + vouchedEnd)
-		if err == nil || errors.Is(err, fs.ErrNotExist) {
-			err = os.Rename(dir, filepath.Join(s.cfg.Dir, rootsDir, newRoot+oldest.String()))
-		}
-		s.mu.Unlock()
-		if err == nil {
-			err = sandbox.RemoveRoot(ctx, filepath.Join(s.cfg.Dir, rootsDir, newRoot+oldest.String()))
+		dir, err := s.takeNeedless()
+		if err == nil && dir != "" {
+			err = sandbox.RemoveRoot(context.WithoutCancel(ctx), dir)
 		}
 		if err != nil {
 			return fmt.Errorf("removing an old build environment: %w", err)
 		}
+		if dir == "" {
+			return nil
+		}
 	}
+}
+
+// takeNeedless forgets one root directory that has to go, and returns its new path, or "". It gets
+// another name at once, since the same list may be wanted in this moment.
+func (s *Store) takeNeedless() (dir string, err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	r := s.needless()
+	if r == nil {
+		return "", nil
+	}
+	delete(s.roots, r.key)
+	if err := os.Remove(s.rootDir(r.key) + vouchedEnd); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return "", err
+	}
+	dir = filepath.Join(s.cfg.Dir, rootsDir, newRoot+rand.Text())
+	return dir, os.Rename(s.rootDir(r.key), dir)
+}
+
+// needless returns the next root directory to remove, or nil. The caller holds the store's lock.
+func (s *Store) needless() *root {
+	var oldest *root
+	kept, bases := 0, map[attest.Digest]bool{}
+	for _, r := range s.roots {
+		bases[r.base] = true
+		if !r.ready || r.shared {
+			continue
+		}
+		kept++
+		if r.users == 0 && (oldest == nil || r.used.Before(oldest.used)) {
+			oldest = r
+		}
+	}
+	s.metrics.kept.Set(float64(kept))
+	if kept > s.cfg.Roots && oldest != nil {
+		return oldest
+	}
+	for _, r := range s.roots {
+		if r.shared && r.users == 0 && !bases[r.key] {
+			return r
+		}
+	}
+	return nil
 }

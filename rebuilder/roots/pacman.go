@@ -6,47 +6,110 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"path"
+	"slices"
 	"strings"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/buildenv"
 	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
 
-// installPacmanPackages lets the root directory's own pacman install all packages again, which
-// gives files their owners, and runs the packages' scripts. Their signatures are verified
-// already. The locales are those that devtools makes.
-const installPacmanPackages = `set -e
+// startPacman comes before installPacmanPackages in the first stage.
+const startPacman = `set -e
 find / -xdev \( -path /run -o -path /dev -o -path /proc -o -path /sys \) -prune -o -exec chown -h 0:0 {} +
 mkdir -p /var/lib/pacman /var/cache/pacman/pkg
+`
+
+// installPacmanPackages lets the root directory's own pacman install the packages, which gives
+// files their owners, and runs the packages' scripts. Their signatures are verified already. The
+// locales are those that devtools makes.
+const installPacmanPackages = `set -e
 printf '[options]\nArchitecture = %s\nSigLevel = Never\nLocalFileSigLevel = Never\n' "$1" >/tmp/pacman.conf
 shift
 pacman --config /tmp/pacman.conf --upgrade --noconfirm --noprogressbar --overwrite '*' "$@"
-if [ -x /usr/bin/locale-gen ]; then
-	printf '%s.UTF-8 UTF-8\n' C en_US de_DE >/etc/locale.gen
+locales=$(printf '%s.UTF-8 UTF-8\n' C en_US de_DE)
+if [ -x /usr/bin/locale-gen ] && [ "$(cat /etc/locale.gen)" != "$locales" ]; then
+	echo "$locales" >/etc/locale.gen
 	locale-gen
 fi
 rm -rf /var/log/pacman.log /var/cache/pacman/pkg/*
 `
 
 var pacmanInstaller = installer{
+	relations:      pacmanRelations,
+	bases:          pacmanBases,
 	install:        installPacman,
 	open:           func(f *io.SectionReader) (*tar.Reader, func(), error) { return packaging.OpenPacman(f) },
 	steps:          stepPattern(`()installing `),
 	signedPackages: true,
+	checksVersions: true,
 }
 
-func installPacman(ctx context.Context, i *installation) error {
-	if err := i.unpack(ctx, i.list.Packages, i.plainTar); err != nil {
-		return err
+// pacmanBases returns what devtools installs for every build, with the programs that an
+// installation runs. Nothing says what is essential in a list without base-devel, so it has no base.
+func pacmanBases(l buildenv.List, _ []string) ([][]string, error) {
+	if !slices.ContainsFunc(l.Packages, func(p buildenv.Package) bool { return p.Name == "base-devel" }) {
+		return nil, nil
 	}
-	command := []string{"/bin/sh", "-c", installPacmanPackages, "sh", i.list.Architecture}
-	for _, p := range i.list.Packages {
-		command = append(command, path.Join(packagesPath, p.SHA256.String()))
+	return [][]string{{"base-devel", "bash", "coreutils", "filesystem", "findutils", "pacman", "util-linux"}}, nil
+}
+
+// maxPackageInfo bounds what is read of a .PKGINFO, in bytes.
+const maxPackageInfo = 1 << 20
+
+func pacmanRelations(i *installation, p buildenv.Package) (relations, error) {
+	f, err := i.store.files.open(p.File)
+	if err != nil {
+		return relations{}, err
+	}
+	defer f.Close()
+	info, err := packageInfo(f)
+	if err != nil {
+		return relations{}, fmt.Errorf("%w: %w", attest.ErrMalformed, err)
+	}
+	var r relations
+	for line := range strings.Lines(string(info)) {
+		// Such as "depend = glibc>=2.40".
+		switch words := strings.FieldsFunc(line, func(r rune) bool { return r <= ' ' || r == '<' || r == '=' || r == '>' }); {
+		case len(words) < 2:
+		case words[0] == "depend":
+			r.needs = append(r.needs, words[1])
+		case words[0] == "provides":
+			r.provides = append(r.provides, words[1])
+		}
+	}
+	return r, nil
+}
+
+// packageInfo returns the .PKGINFO of a package, which is among its first files.
+func packageInfo(f io.Reader) ([]byte, error) {
+	files, closeFiles, err := packaging.OpenPacman(f)
+	if err != nil {
+		return nil, err
+	}
+	defer closeFiles()
+	for {
+		h, err := files.Next()
+		if err != nil {
+			return nil, err
+		}
+		if h.Name == ".PKGINFO" {
+			return io.ReadAll(io.LimitReader(files, maxPackageInfo))
+		}
+	}
+}
+
+func installPacman(ctx context.Context, i *step) error {
+	script := installPacmanPackages
+	if i.first {
+		if err := i.unpack(ctx, i.plainTar, ""); err != nil {
+			return err
+		}
+		script = startPacman + script
 	}
 	return i.run(ctx, "installing the packages", sandbox.Spec{
-		Command: command, Root: i.dir, Install: true,
+		Command: append([]string{"/bin/sh", "-c", script, "sh", i.list.Architecture}, i.files()...), Root: i.dir, Install: true,
 		Mounts: []sandbox.Mount{{Host: i.store.files.dir, Inside: packagesPath}},
 		Env:    map[string]string{"PATH": "/usr/local/sbin:/usr/local/bin:/usr/bin:/usr/sbin", "HOME": "/root"},
 	})

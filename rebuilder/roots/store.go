@@ -27,7 +27,7 @@ import (
 // Defaults where a Config leaves zero.
 const (
 	DefaultLimit     = 40 << 30 // bytes of packages
-	DefaultRoots     = 16       // root directories, of about 500 MB each
+	DefaultRoots     = 16       // root directories, of about 500 MB each unless they share a base
 	DefaultRootBytes = 32 << 30 // of one root directory
 )
 
@@ -35,7 +35,8 @@ const (
 type Config struct {
 	// Dir is the directory of this store alone. It must exist.
 	Dir string
-	// Limit bounds the packages that are kept, in bytes; Roots the root directories.
+	// Limit bounds the packages that are kept, in bytes; Roots the root directories of lists and
+	// images. Their bases do not count, and stay as long as one of them.
 	Limit int64
 	Roots int
 	// RootBytes bounds the size of one root directory.
@@ -67,17 +68,21 @@ type Store struct {
 	roots map[attest.Digest]*root
 }
 
-// root is the root directory of one list or image. Its lock is held while it is made.
+// root is the root directory of one list, base or image. Its lock is held while it is made.
 type root struct {
+	key    attest.Digest
 	making *semaphore.Weighted
-	users  int  // builds, and those that wait for it
-	ready  bool // changed only with this lock and the store's
+	users  int // builds and installations, and those that wait for it
 	used   time.Time
+	// These are changed only with this lock and the store's.
+	ready  bool
+	shared bool          // it is a base
+	base   attest.Digest // what it was made from, if anything
 	// vouched is the digest of the rules that the list has passed: a policy may drop an archive.
 	vouched attest.Digest
 }
 
-func newRootEntry() *root { return &root{making: semaphore.NewWeighted(1)} }
+func newRootEntry(key attest.Digest) *root { return &root{key: key, making: semaphore.NewWeighted(1)} }
 
 // Wanted is a build environment that a release needs.
 type Wanted struct {
@@ -164,7 +169,7 @@ func (s *Store) Root(ctx context.Context, w Wanted, log io.Writer) (*Root, error
 	digest := attest.SHA256(w.List)
 	r, release := s.use(digest)
 	out := &Root{Dir: s.rootDir(digest), Digest: digest, Packages: list.Packages, release: release}
-	if err := s.ensure(ctx, r, list, digest, w, log); err != nil {
+	if err := s.ensure(ctx, r, list, w, log); err != nil {
 		out.Release()
 		return nil, fmt.Errorf("build environment %s: %w", digest.Short(), err)
 	}
@@ -176,7 +181,7 @@ func (s *Store) use(digest attest.Digest) (r *root, release func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if r = s.roots[digest]; r == nil {
-		r = newRootEntry()
+		r = newRootEntry(digest)
 		s.roots[digest] = r
 	}
 	r.users++
@@ -189,10 +194,13 @@ func (s *Store) disuse(r *root) {
 	defer s.mu.Unlock()
 	r.users--
 	r.used = time.Now()
+	if r.users == 0 && !r.ready {
+		delete(s.roots, r.key)
+	}
 }
 
 // ensure makes a root directory unless it is there, and unless its archives are still permitted.
-func (s *Store) ensure(ctx context.Context, r *root, list buildenv.List, digest attest.Digest, w Wanted, log io.Writer) error {
+func (s *Store) ensure(ctx context.Context, r *root, list buildenv.List, w Wanted, log io.Writer) error {
 	format, err := installerOf(list.Format)
 	if err != nil {
 		return err
@@ -233,11 +241,11 @@ func (s *Store) ensure(ctx context.Context, r *root, list buildenv.List, digest 
 		return err
 	}
 	fetched := time.Now()
-	if err := s.makeRoot(ctx, r, digest, rules, func(dir string) error { return s.install(ctx, format, list, dir, log) }); err != nil {
-		return err
+	if err := s.install(ctx, r, rules, format, list, log); err != nil {
+		return errors.Join(err, s.dropRoots(ctx)) // the bases that only this list needed
 	}
 	s.metrics.made.Observe(time.Since(began).Seconds())
-	s.cfg.Log.InfoContext(ctx, "build environment installed", slog.Any("environment", digest), slog.Int("packages", len(list.Packages)),
+	s.cfg.Log.InfoContext(ctx, "build environment installed", slog.Any("environment", r.key), slog.Int("packages", len(list.Packages)),
 		slog.Duration("download", fetched.Sub(began).Round(time.Millisecond)), slog.Duration("installation", time.Since(fetched).Round(time.Millisecond)))
 	return s.dropRoots(ctx)
 }

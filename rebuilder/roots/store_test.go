@@ -150,6 +150,23 @@ func TestPeersHaveWhatTheArchiveRemoved(t *testing.T) {
 	build(t, box, openStore(t, config), a, "true")
 }
 
+func TestSnapshotsHaveWhatTheArchiveRemoved(t *testing.T) {
+	t.Parallel()
+	a := newArchive(t, nil)
+	// The first snapshot that has the package was taken a day after its index.
+	snapshot := filepath.Join(a.dir, "old", a.date.Add(24*time.Hour).UTC().Format(buildenv.SnapshotForm))
+	if err := errors.Join(os.MkdirAll(snapshot, 0o755), os.Rename(filepath.Join(a.dir, "pool"), filepath.Join(snapshot, "pool"))); err != nil {
+		t.Fatal(err)
+	}
+	box := newSandbox(t)
+	a.rules.Snapshots = a.rules.URLs[0] + "/other"
+	if err := refusal(t, a, a.config(t, box)); !errors.Is(err, roots.ErrFetch) || !strings.Contains(err.Error(), "and no snapshot") {
+		t.Errorf("with snapshots that lack it: %v", err)
+	}
+	a.rules.Snapshots = a.rules.URLs[0] + "/old"
+	build(t, box, openStore(t, a.config(t, box)), a, "true")
+}
+
 func TestWhatWasNotUsedForLongGoesFirst(t *testing.T) {
 	t.Parallel()
 	box := newSandbox(t)
@@ -160,8 +177,8 @@ func TestWhatWasNotUsedForLongGoesFirst(t *testing.T) {
 	s := openStore(t, config)
 	build(t, box, s, one, "true")
 	build(t, box, s, two, "true")
-	if got := namesIn(t, config.Dir, "roots"); len(got) != 2 || !strings.HasPrefix(got[0], attest.SHA256(two.data).String()) { // with its mark
-		t.Errorf("kept root directories %q, want that of the second list", got)
+	if got := namesIn(t, config.Dir, "roots"); len(got) != 4 || !slices.Contains(got, attest.SHA256(two.data).String()) {
+		t.Errorf("kept %q, want the second list's root directory and its base, with their marks", got)
 	}
 	if size := sizeOfPackages(t, config); size > config.Limit {
 		t.Errorf("%d bytes of packages are kept, the limit is %d", size, config.Limit)
@@ -253,7 +270,7 @@ func TestWhatAPowerFailureCutOffIsNotUsed(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	mark[0]++ // the id of another boot
+	mark = bytes.Replace(mark, []byte(`"boot":"`), []byte(`"boot":"another `), 1)
 	if err := errors.Join(
 		s.Close(), os.WriteFile(root+".vouched", mark, 0o600), sandbox.RemoveRoot(t.Context(), filepath.Join(root, "usr/tool")),
 		os.Truncate(filepath.Join(config.Dir, "packages", a.list.Packages[1].SHA256.String()), 1),

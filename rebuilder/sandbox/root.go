@@ -136,9 +136,12 @@ func RemoveRoot(ctx context.Context, dir string) error {
 	if os.Geteuid() == 0 {
 		return removeTree(dir)
 	}
-	argv := append(slices.Clone(asRoot), "/bin/rm", "-rf", "--", dir)
-	if out, err := exec.CommandContext(ctx, argv[0], argv[1:]...).CombinedOutput(); err != nil {
-		return fmt.Errorf("removing %s: %w: %s", dir, err, out)
+	dir, err := filepath.Abs(dir)
+	if err != nil {
+		return err
+	}
+	if _, err := overRoots(ctx, nil, "/bin/rm", "-rf", "--", dir); err != nil {
+		return fmt.Errorf("removing %s: %w", dir, err)
 	}
 	return nil
 }
@@ -149,8 +152,8 @@ func (b *Sandbox) CheckRoots(ctx context.Context) error {
 	if !namespaces(b.level) {
 		return errNoNamespaces
 	}
-	// The first packages are unpacked with tar and xz, and unshare enters an image.
-	for program, pkg := range map[string]string{"tar": "tar", "xz": "xz-utils", "unshare": "util-linux"} {
+	// The first packages are unpacked with tar and xz, find and xargs share files, and unshare enters an image.
+	for program, pkg := range map[string]string{"tar": "tar", "xz": "xz-utils", "find": "findutils", "xargs": "findutils", "unshare": "util-linux"} {
 		if !filepath.IsAbs(findTool(program)) {
 			return fmt.Errorf("%w: %s is not installed (package %s)", ErrNoRoots, program, pkg)
 		}

@@ -1,0 +1,143 @@
+package roots
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"syscall"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/buildenv"
+	"github.com/reprosign/reprosign/rebuilder/sandbox"
+)
+
+// relations are what a package says about others. Versions are left out: the list has chosen them.
+type relations struct {
+	needs    []string // all alternatives
+	provides []string
+	// essential packages belong to the first stage. Of several that provide a name, a required one is preferred.
+	essential, required bool
+}
+
+// stages splits a list into the groups of packages that are installed one after the other. Each
+// but the last makes a base, which other lists can share. Only the last can be empty.
+//
+// The stages follow from the list alone, and all agents take all of them. So a root directory is
+// the same, whichever of its bases an agent had already.
+func (i *installation) stages() ([][]buildenv.Package, error) {
+	packages := i.list.Packages
+	all := make([]relations, len(packages))
+	var essential []string
+	for n, p := range packages {
+		var err error
+		if all[n], err = i.format.relations(i, p); err != nil {
+			return nil, fmt.Errorf("package %s: %w", p, err)
+		}
+		if all[n].essential {
+			essential = append(essential, p.Name)
+		}
+	}
+	seeds, err := i.format.bases(i.list, essential)
+	if err != nil {
+		return nil, err
+	}
+	satisfying := i.format.satisfying(packages, all)
+	stageOf := slices.Repeat([]int{len(seeds)}, len(packages))
+	for stage, wanted := range seeds {
+		for wanted = slices.Clone(wanted); len(wanted) > 0; wanted = wanted[1:] {
+			for _, n := range satisfying[wanted[0]] {
+				if stageOf[n] > stage {
+					stageOf[n], wanted = stage, append(wanted, all[n].needs...)
+				}
+			}
+		}
+	}
+	stages := make([][]buildenv.Package, len(seeds)+1)
+	for n, p := range packages {
+		stages[stageOf[n]] = append(stages[stageOf[n]], p)
+	}
+	rest := stages[len(seeds)]
+	return append(slices.DeleteFunc(stages[:len(seeds)], func(s []buildenv.Package) bool { return s == nil }), rest), nil
+}
+
+// satisfying returns for each name the packages that a dependency on it takes into a stage, by
+// their number in the list.
+func (f installer) satisfying(packages []buildenv.Package, all []relations) map[string][]int {
+	named, providing := map[string][]int{}, map[string][]int{}
+	for n, p := range packages {
+		named[p.Name] = append(named[p.Name], n)
+		for _, name := range all[n].provides {
+			providing[name] = append(providing[name], n)
+		}
+	}
+	for name, providers := range providing {
+		switch {
+		case f.checksVersions: // only one of them may have the right version
+			named[name] = append(named[name], providers...)
+		case named[name] == nil: // with all of them, gawk beside mawk would change the first base
+			best := max(0, slices.IndexFunc(providers, func(n int) bool { return all[n].required }))
+			named[name] = providers[best : best+1]
+		}
+	}
+	return named
+}
+
+// baseKey names the base that a stage makes of the base before it, which is zero for the first.
+func baseKey(before attest.Digest, list buildenv.List, stage []buildenv.Package) attest.Digest {
+	text := fmt.Appendf(nil, "base %s %s %s", list.Format, list.Architecture, before)
+	for _, p := range stage {
+		text = fmt.Appendf(text, " %s %s", p.Name, p.SHA256)
+	}
+	return attest.SHA256(text)
+}
+
+// install makes the root directory of a list, and those of its bases that are missing. The caller holds r's lock.
+func (s *Store) install(ctx context.Context, r *root, rules attest.Digest, format installer, list buildenv.List, log io.Writer) error {
+	i := &installation{format: format, list: list, store: s, log: log}
+	stages, err := i.stages()
+	if err != nil {
+		return err
+	}
+	var before attest.Digest
+	for _, stage := range stages[:len(stages)-1] {
+		base, release := s.use(baseKey(before, list, stage))
+		defer release() //nolint:gocritic // from then on r keeps it
+		if err := i.ensureBase(ctx, base, before, stage); err != nil {
+			return err
+		}
+		before = base.key
+	}
+	return s.makeRoot(ctx, r, mark{Rules: rules, Base: before}, func(dir string) error { return i.fill(ctx, dir, before, stages[len(stages)-1]) })
+}
+
+// ensureBase makes a base unless it is there. If another installation is making it, it waits.
+func (i *installation) ensureBase(ctx context.Context, base *root, before attest.Digest, stage []buildenv.Package) error {
+	if err := base.making.Acquire(ctx, 1); err != nil {
+		return context.Cause(ctx)
+	}
+	defer base.making.Release(1)
+	if base.ready {
+		_, err := fmt.Fprintf(i.log, "Using %d packages that are installed already\n", len(stage))
+		return err
+	}
+	return i.store.makeRoot(ctx, base, mark{Shared: true, Base: before}, func(dir string) error { return i.fill(ctx, dir, before, stage) })
+}
+
+// fill makes the empty directory dir a root directory with the packages of a base, if that is not
+// zero, and those of one more stage.
+func (i *installation) fill(ctx context.Context, dir string, base attest.Digest, packages []buildenv.Package) error {
+	install := func() error { return i.step(ctx, dir, packages, base.IsZero()) }
+	if base.IsZero() {
+		return install()
+	}
+	if packages == nil {
+		install = nil
+	}
+	err := sandbox.DeriveRoot(ctx, dir, i.store.rootDir(base), install)
+	if errors.Is(err, syscall.ENOSPC) {
+		return &MachineError{sandbox.Fault{Cause: attest.CauseDisk, Remedy: "free space or inodes on the disk of packages.dir"}, err}
+	}
+	return err
+}

@@ -1,0 +1,109 @@
+package sandbox
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"iter"
+	"os"
+	"os/exec"
+	"slices"
+	"syscall"
+
+	"github.com/reprosign/reprosign/attest"
+)
+
+// Scripts for [overRoots]. Their arguments are the new root directory, and the one that it is made from.
+const (
+	copyRoot = `exec cp -a --reflink=auto -- "$2/." "$1"`
+	linkRoot = `exec cp -a --link -- "$2/." "$1"`
+	// listFiles prints two strings for each regular file: its state and its path. Nobody can set the time of the last
+	// change of an inode. The other numbers show a change within one tick of the file system's clock.
+	listFiles = `exec find "$1" -type f -printf '%i %C@ %T@ %s %m %U %G\0%P\0'`
+	linkFiles = `cd "$2" && exec xargs -0 -r cp --link --no-dereference --remove-destination --parents -t "$1" --`
+)
+
+// DeriveRoot fills the empty directory dir with the root directory base, and calls change, which may run commands with
+// Spec.Install in dir. Both paths are absolute, and on one file system.
+//
+// change works on a copy, so nothing that it does reaches base. Afterwards the files that it has left alone are hard links
+// to those of base, and take no space: neither directory may be changed any more, but each can be removed without the
+// other. If change is nil, nothing is copied. If the disk is full, the error wraps [syscall.ENOSPC].
+func DeriveRoot(ctx context.Context, dir, base string, change func() error) error {
+	run := func(what, script string, input []byte) ([]byte, error) {
+		out, err := overRoots(ctx, input, "/bin/sh", "-c", script, "sh", dir, base)
+		if err != nil {
+			return nil, fmt.Errorf("%s the files of a root directory: %w", what, err)
+		}
+		return out, nil
+	}
+	if change == nil {
+		_, err := run("linking", linkRoot, nil)
+		return err
+	}
+	if _, err := run("copying", copyRoot, nil); err != nil {
+		return err
+	}
+	before, err := run("listing", listFiles, nil)
+	if err != nil {
+		return err
+	}
+	if err := change(); err != nil {
+		return err
+	}
+	after, err := run("listing", listFiles, nil)
+	if err != nil {
+		return err
+	}
+	// find follows no link, so in both directories these paths lead through none.
+	_, err = run("linking", linkFiles, unchanged(before, after))
+	return err
+}
+
+// unchanged returns the paths that have the same state in two outputs of listFiles. Each ends with a zero byte.
+func unchanged(before, after []byte) (paths []byte) {
+	states := map[string][]byte{}
+	for state, path := range listed(before) {
+		states[string(path)] = state
+	}
+	for state, path := range listed(after) {
+		if bytes.Equal(states[string(path)], state) {
+			paths = append(append(paths, path...), 0)
+		}
+	}
+	return paths
+}
+
+// listed yields the state and the path of each file in the output of listFiles.
+func listed(list []byte) iter.Seq2[[]byte, []byte] {
+	return func(yield func(state, path []byte) bool) {
+		for file := range slices.Chunk(bytes.Split(list, []byte{0}), 2) {
+			if len(file) < 2 || !yield(file[0], file[1]) {
+				return
+			}
+		}
+	}
+}
+
+// overRoots runs a program of the host that may read and change root directories, and returns its output. Their files
+// belong to several users, so an ordinary user runs it in a user namespace.
+func overRoots(ctx context.Context, input []byte, argv ...string) ([]byte, error) {
+	if os.Geteuid() != 0 {
+		argv = slices.Concat(asRoot, argv)
+	}
+	var said bytes.Buffer
+	cmd := exec.CommandContext(ctx, argv[0], argv[1:]...)
+	cmd.Env, cmd.Dir = []string{"PATH=/usr/bin:/bin", "LC_ALL=C"}, "/"
+	cmd.Stdin, cmd.Stderr = bytes.NewReader(input), &said
+	out, err := cmd.Output()
+	switch {
+	case err == nil:
+		return out, nil
+	case ctx.Err() != nil:
+		return nil, context.Cause(ctx)
+	case symptomIn(said.Bytes()) == attest.CauseDisk:
+		err = syscall.ENOSPC
+	}
+	first, _, _ := bytes.Cut(said.Bytes(), []byte("\n"))
+	return nil, fmt.Errorf("%w: %q", err, first)
+}
