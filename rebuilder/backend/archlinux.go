@@ -1,6 +1,7 @@
 package backend
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -11,7 +12,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/buildenv"
+	"github.com/reprosign/reprosign/internal/startdir"
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
 
@@ -24,6 +27,12 @@ import (
 //	startdir           where the PKGBUILD lies, default /startdir
 //	buildenv, options  BUILDENV and OPTIONS of makepkg.conf
 //	buildtool          what called makepkg, and buildtoolver its version
+//
+// The others are not in a .BUILDINFO.
+//
+//	check              yes: run the function check of the PKGBUILD
+//	executable         sources that get the mode 755, separated by spaces
+//	escaped            yes: names of sources are those of [startdir.Escape]
 var archlinuxParameters = map[string]parameter{
 	"source_date_epoch": {pattern: whole(`0|[1-9][0-9]{0,11}`), required: true},
 	"packager":          {pattern: whole(`.*`), required: true},
@@ -33,30 +42,48 @@ var archlinuxParameters = map[string]parameter{
 	"options":           {pattern: whole(`(?:` + makepkgOption + `(?: ` + makepkgOption + `)*)?`)},
 	"buildtool":         {pattern: whole(`[A-Za-z0-9._+-]+`)},
 	"buildtoolver":      {pattern: whole(`[A-Za-z0-9._+~:-]+`)},
+	"check":             {pattern: whole(`yes`)},
+	"executable":        {pattern: whole(`[!-~]+(?: [!-~]+)*`)},
+	"escaped":           {pattern: whole(`yes`)},
 }
 
 const (
 	makepkgOption = `!?[a-z0-9_-]+`
 	ownDirectory  = `(?:/[A-Za-z0-9@_+~][A-Za-z0-9@._+~-]*)+`
 
-	pkgbuildName      = "PKGBUILD"
-	makepkgConfigName = "makepkg.conf" // a source that is read instead of the file in /etc
+	pkgbuildName = "PKGBUILD"
 	// makepkgConfig is what makepkg reads. No source can have this name.
 	makepkgConfig = ".makepkg.conf"
+
+	// Directories of devtools, besides /build.
+	devtoolsStart    = "/startdir"
+	devtoolsSources  = "/srcdest"
+	devtoolsPackages = "/pkgdest"
+	devtoolsLogs     = "/logdest"
+	devtoolsTarballs = "/srcpkgdest"
 )
 
+// devtoolsAccount is the user of makechrootpkg and of archlinux-repro.
+var devtoolsAccount = sandbox.Account{Name: "builduser", Home: buildPath, Shell: "/bin/bash"}
+
 // archlinuxScript puts the sources beside the PKGBUILD, where makepkg looks for them before it would download them. It makes
-// repositories of git bundles. Tests are left out: they ran when the package was published, and do not decide its bytes.
-const archlinuxScript = `if [ -r /etc/profile ]; then . /etc/profile; fi
-set -e
-in=$1 start=$2 build=$3
+// repositories of git bundles. Its arguments end with mode, source and file name of each source.
+//
+// As in devtools, a login shell runs makepkg, and only LANG names the locale. LC_ALL would override the LANG=C with which
+// makepkg packs the files.
+const archlinuxScript = `set -e
+unset LC_ALL TZ
+in=$1 start=$2 build=$3 check=$4
+shift 4
 mkdir -p "$start" "$build"
-for f in "$in"/*; do cp -- "$f" "$start/"; done
 cd "$start"
-for f in *.git.bundle; do
-	if [ -f "$f" ]; then git clone --mirror "$f" "${f%.git.bundle}"; fi
+while [ $# -gt 0 ]; do
+	install -m "$1" -T -- "$in/$2" "$3"
+	case $3 in *.git.bundle) git clone --mirror -- "./$3" "${3%.git.bundle}" ;; esac
+	shift 3
 done
-exec makepkg --config "$in/` + makepkgConfig + `" --holdver --nocheck --noconfirm --nosign --skippgpcheck
+exec bash --login -c 'cd "$1" && shift && exec makepkg "$@"' bash "$start" \
+	--config "$in/` + makepkgConfig + `" --holdver --noconfirm --nosign --skippgpcheck "$check"
 `
 
 type archlinux struct{ fetcher Fetcher }
@@ -84,7 +111,10 @@ func (archlinux) Check(job Job) error {
 	for _, s := range job.Recipe.Sources {
 		names = append(names, s.Name)
 	}
-	for _, name := range []string{pkgbuildName, buildenv.SourceName} {
+	if _, err := startdirFiles(job); err != nil {
+		return err
+	}
+	for _, name := range append(strings.Fields(p["executable"]), pkgbuildName, buildenv.SourceName) {
 		if !slices.Contains(names, name) {
 			return refuse("no source is named %s", name)
 		}
@@ -106,12 +136,16 @@ func makepkgConfigOf(job Job, site *Site) string {
 	var b strings.Builder
 	common := []string{"/etc/makepkg.conf", "/etc/makepkg.conf.d/*.conf"}
 	for _, s := range job.Recipe.Sources {
-		if s.Name == makepkgConfigName {
-			common = []string{site.path(path.Join(inPath, makepkgConfigName))}
+		if s.Name == startdir.Config {
+			common = []string{site.path(path.Join(inPath, startdir.Config))}
 		}
 	}
 	fmt.Fprintf(&b, "for f in %s; do if [[ -r $f ]]; then source \"$f\"; fi; done\n", strings.Join(common, " "))
 	values := map[string]string{"PKGDEST": site.path(outPath), "PKGEXT": ".pkg.tar.zst"}
+	if inDevtoolsDirectories(job) {
+		maps.Copy(values, map[string]string{"PKGDEST": devtoolsPackages, "SRCDEST": devtoolsSources, "LOGDEST": devtoolsLogs, "SRCPKGDEST": devtoolsTarballs})
+	}
+	b.WriteString("unset SRCDEST SRCPKGDEST LOGDEST\nMAKEFLAGS=-j$(nproc)\n")
 	for variable, name := range map[string]string{"PACKAGER": "packager", "BUILDDIR": "builddir", "BUILDTOOL": "buildtool", "BUILDTOOLVER": "buildtoolver"} {
 		if value, ok := job.Recipe.Parameters[name]; ok {
 			values[variable] = value
@@ -122,22 +156,83 @@ func makepkgConfigOf(job Job, site *Site) string {
 	}
 	// Patterns admit nothing in these that a shell would read otherwise.
 	fmt.Fprintf(&b, "BUILDENV=(%s)\nOPTIONS=(%s)\n", job.Recipe.Parameters["buildenv"], job.Recipe.Parameters["options"])
-	b.WriteString("unset SRCDEST SRCPKGDEST LOGDEST\nMAKEFLAGS=-j$(nproc)\n")
 	return b.String()
 }
 
-func (archlinux) Build(ctx context.Context, job Job, site *Site, log io.Writer) (sandbox.Result, error) {
-	build, start := job.Recipe.Parameters["builddir"], job.Recipe.Parameters["startdir"]
-	if start == "" {
-		start = "/startdir"
+func startdirOf(job Job) string { return cmp.Or(job.Recipe.Parameters["startdir"], devtoolsStart) }
+
+// inDevtoolsDirectories reports whether the directories that a .BUILDINFO names are those of devtools. Then the others are too.
+func inDevtoolsDirectories(job Job) bool {
+	return job.Recipe.Parameters["builddir"] == buildPath && startdirOf(job) == devtoolsStart
+}
+
+// localeOf returns the LANG of the original build. devtools changed it in version 20220609.
+func localeOf(job Job) string {
+	tool, version := job.Recipe.Parameters["buildtool"], job.Recipe.Parameters["buildtoolver"]
+	ofDevtools := slices.ContainsFunc(job.Recipe.Sources, func(s attest.Source) bool { return s.Name == startdir.Config })
+	if ofDevtools && (tool != "devtools" || oldDevtools.MatchString(version) && version < "20220609") {
+		return "en_US.UTF-8"
 	}
-	mounts, err := site.workMounts(build, start)
+	return "C.UTF-8"
+}
+
+// oldDevtools matches the versions before 1:1.0.0, which were dates.
+var oldDevtools = whole(`20[0-9]{6}.*`)
+
+// startdirFiles returns mode, source and file name of each file beside the PKGBUILD.
+func startdirFiles(job Job) ([]string, error) {
+	var args []string
+	executable := strings.Fields(job.Recipe.Parameters["executable"])
+	for _, s := range job.Recipe.Sources {
+		if s.Name == buildenv.SourceName || s.Name == startdir.Config {
+			continue
+		}
+		mode, file := "644", s.Name
+		if slices.Contains(executable, s.Name) {
+			mode = "755"
+		}
+		if job.Recipe.Parameters["escaped"] != "" {
+			var err error
+			if file, err = startdir.Unescape(s.Name); err != nil {
+				return nil, refuse("%w", err)
+			}
+		}
+		args = append(args, mode, s.Name, file)
+	}
+	return args, nil
+}
+
+func (archlinux) Build(ctx context.Context, job Job, site *Site, log io.Writer) (sandbox.Result, error) {
+	build, start, check := job.Recipe.Parameters["builddir"], startdirOf(job), "--nocheck"
+	if job.Recipe.Parameters["check"] != "" {
+		check = "--check"
+	}
+	files, err := startdirFiles(job)
 	if err != nil {
 		return sandbox.Result{}, err
 	}
-	return site.run(ctx, log, archlinuxScript, []string{site.path(inPath), start, build}, func(spec *sandbox.Spec) {
+	dirs := []string{start, build}
+	if inDevtoolsDirectories(job) {
+		dirs = append(dirs, devtoolsLogs, devtoolsTarballs)
+	}
+	mounts, err := site.workMounts(dirs...)
+	if err != nil {
+		return sandbox.Result{}, err
+	}
+	return site.run(ctx, log, archlinuxScript, append([]string{site.path(inPath), start, build, check}, files...), func(spec *sandbox.Spec) {
 		spec.Mounts = append(spec.Mounts, mounts...)
-		spec.Env = map[string]string{"SOURCE_DATE_EPOCH": job.Recipe.Parameters["source_date_epoch"]}
+		if inDevtoolsDirectories(job) {
+			// Unless a packager sets SRCDEST, devtools shows the PKGBUILD's directory there too.
+			spec.Mounts = append(spec.Mounts, sandbox.Mount{Host: mounts[0].Host, Inside: devtoolsSources, Writable: true})
+			spec.Mounts[slices.IndexFunc(spec.Mounts, func(m sandbox.Mount) bool { return m.Host == site.Out })].Inside = devtoolsPackages
+		}
+		spec.Account = devtoolsAccount
+		spec.Env = map[string]string{
+			"SOURCE_DATE_EPOCH": job.Recipe.Parameters["source_date_epoch"], "LANG": localeOf(job), "PATH": "/usr/local/sbin:/usr/local/bin:/usr/bin",
+		}
+		if tool := job.Recipe.Parameters["buildtool"]; tool == "devtools" { // it exports them, so the build's programs see them
+			spec.Env["BUILDTOOL"], spec.Env["BUILDTOOLVER"] = tool, job.Recipe.Parameters["buildtoolver"]
+		}
 	})
 }
 

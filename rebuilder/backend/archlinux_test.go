@@ -23,10 +23,14 @@ func TestArchLinuxRecipesAreReadStrictly(t *testing.T) {
 		t.Fatalf("the good recipe: %v", err)
 	}
 	for name, change := range map[string]func(*attest.Recipe){
-		"no build environment":    func(r *attest.Recipe) { r.Sources = r.Sources[:1] },
-		"no PKGBUILD":             func(r *attest.Recipe) { r.Sources = r.Sources[1:] },
-		"no time":                 func(r *attest.Recipe) { delete(r.Parameters, "source_date_epoch") },
-		"unknown parameter":       func(r *attest.Recipe) { r.Parameters["pkgext"] = ".pkg.tar.gz" },
+		"no build environment":         func(r *attest.Recipe) { r.Sources = r.Sources[:1] },
+		"no PKGBUILD":                  func(r *attest.Recipe) { r.Sources = r.Sources[1:] },
+		"no time":                      func(r *attest.Recipe) { delete(r.Parameters, "source_date_epoch") },
+		"unknown parameter":            func(r *attest.Recipe) { r.Parameters["pkgext"] = ".pkg.tar.gz" },
+		"executable that is not there": func(r *attest.Recipe) { r.Parameters["executable"] = "run.sh" },
+		"file outside of startdir": func(r *attest.Recipe) {
+			r.Parameters["escaped"], r.Sources = "yes", append(r.Sources, attest.Source{Name: "escaped-..%2F.profile"})
+		},
 		"command in an option":    func(r *attest.Recipe) { r.Parameters["options"] = "strip $(id)" },
 		"directory of the system": func(r *attest.Recipe) { r.Parameters["startdir"] = "/usr/src/sesame" },
 		"directory that leads up": func(r *attest.Recipe) { r.Parameters["builddir"] = "/build/../usr" },
