@@ -1,11 +1,14 @@
 package archive
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"io/fs"
 	"maps"
+	"os"
 	"slices"
 
 	"github.com/reprosign/reprosign/attest/openpgp"
@@ -17,15 +20,18 @@ import (
 	"github.com/reprosign/reprosign/internal/fetch"
 )
 
-// pacmanKeyring is where Arch Linux and others install the keys of their packagers.
-const pacmanKeyring = "/usr/share/pacman/keyrings/archlinux.gpg"
+// pacmanKeyrings are where Arch Linux and Debian install the keys of Arch's packagers.
+var pacmanKeyrings = []string{"/usr/share/pacman/keyrings/archlinux.gpg", "/usr/share/keyrings/archlinux.gpg"}
 
 // Pacman is the [Catalog] of archives for pacman. As for pacman, an archive hides packages of the
 // same name in later ones.
 type Pacman struct {
 	config Config
 	client fetch.Client
-	keys   openpgp.Keyring
+	// keyring has the certificates of all archives, for the agents.
+	keyring []byte
+	// keys are those of each archive, by its name.
+	keys   map[string]openpgp.Keyring
 	places []pacmanPlace
 }
 
@@ -35,24 +41,54 @@ func OpenPacman(ctx context.Context, c Config) (*Pacman, error) {
 	if err != nil {
 		return nil, err
 	}
-	keyring, err := config.ReadFile(cmp.Or(c.Keyring, pacmanKeyring), openpgp.MaxKeyring)
-	if err != nil {
-		return nil, failure.Advise(err, "give --archive-keyring FILE, with the certificates of the packagers")
-	}
-	var keys []string
-	for _, archive := range c.Archives {
-		keys = append(keys, archive.Keys...)
-	}
 	a := &Pacman{config: c, client: c.client()}
-	if a.keys, err = openpgp.ReadKeyring(keyring, keys); err != nil {
+	if err := a.readKeys(); err != nil {
 		return nil, err
 	}
 	for _, archive := range c.Archives {
-		if err := a.addPlace(ctx, archive, "", archive.URLs); err != nil {
+		place := newPlace(onMirrors, archive, archive.URLs)
+		if err := a.readDatabase(ctx, &place); err != nil {
 			return nil, err
+		}
+		a.places = append(a.places, place)
+		if archive.Snapshots != "" {
+			a.places = append(a.places, newPlace(inAllVersions, archive, nil))
 		}
 	}
 	return a, errors.Join(forget(a.shared(), func(f fs.DirEntry) bool { return f.Type().IsRegular() }), forget(a.plans(), fs.DirEntry.IsDir))
+}
+
+func (a *Pacman) readKeys() error {
+	exists := func(file string) bool { _, err := os.Stat(file); return err == nil }
+	file := cmp.Or(a.config.Keyring, pacmanKeyrings[max(0, slices.IndexFunc(pacmanKeyrings, exists))])
+	data, err := config.ReadFile(file, openpgp.MaxKeyring)
+	if err != nil {
+		return failure.Advise(err, "install archlinux-keyring, or give --archive-keyring FILE with the certificates of the packagers")
+	}
+	var fingerprints []string
+	for _, archive := range a.config.Archives {
+		fingerprints = append(fingerprints, archive.Keys...)
+	}
+	all, err := openpgp.ReadKeyring(data, fingerprints)
+	if err != nil {
+		return fmt.Errorf("%s: %w", file, err)
+	}
+	var written bytes.Buffer
+	if err := all.Write(&written); err != nil {
+		return err
+	}
+	a.keyring, a.keys = written.Bytes(), map[string]openpgp.Keyring{}
+	for _, archive := range a.config.Archives {
+		keys := all // reading Arch's keyring takes a third of a second, and most archives share their keys
+		if slices.ContainsFunc(fingerprints, func(f string) bool { return !slices.Contains(archive.Keys, f) }) {
+			// An archive without any key in the file fails only if one of its packages is required.
+			if keys, err = openpgp.ReadKeyring(data, archive.Keys); err != nil && !errors.Is(err, openpgp.ErrNotVouched) {
+				return fmt.Errorf("%s: %w", file, err)
+			}
+		}
+		a.keys[archive.Name] = keys
+	}
+	return nil
 }
 
 // Close implements [Catalog].
@@ -60,9 +96,6 @@ func (a *Pacman) Close() { a.client.Close() }
 
 // Builds implements [Catalog]. makepkg makes all packages of a PKGBUILD together.
 func (*Pacman) Builds(Available, Packages) []Packages { return []Packages{Together} }
-
-// Next implements [Catalog]. A package says how it was built, so there is nothing else to try.
-func (*Pacman) Next(context.Context, Try) (*Plan, error) { return nil, ErrLastTry }
 
 // Available implements [Catalog]. The sources are PKGBUILDs.
 func (a *Pacman) Available() []Available {

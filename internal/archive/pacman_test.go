@@ -44,10 +44,7 @@ func newShop(t *testing.T) *shop {
 	r := pacmantest.New(t, t.TempDir())
 	r.List(
 		r.Pack("gcc", "15.1-1", "x86_64"), r.Pack("filesystem", "2026-1", "any"),
-		r.Pack("devtools", "1:1.3-1", "any",
-			pacmantest.Text("usr/share/devtools/makepkg.conf.d/x86_64.conf", "CFLAGS=-O2"),
-			pacmantest.Text("usr/share/devtools/makepkg.conf.d/x86_64.conf.d/rust.conf", "RUSTFLAGS=-g"),
-			pacmantest.Text("usr/share/devtools/makepkg.conf.d/aarch64.conf", "CFLAGS=-O1")),
+		r.Devtools("1:1.3-1", "CFLAGS=-O2", "RUSTFLAGS=-g", pacmantest.Text("usr/share/devtools/makepkg.conf.d/aarch64.conf", "CFLAGS=-O1")),
 		r.Pack("sesame", "1:2.0-1", "x86_64", pacmantest.Text(".BUILDINFO", buildInfo("gcc-15.1-1-x86_64", "filesystem-2026-1-any"))),
 	)
 	s := &shop{Repository: r, dir: t.TempDir()}
@@ -285,18 +282,21 @@ func TestThePackagingIsDownloadedByItsTag(t *testing.T) {
 	var packed bytes.Buffer
 	z := gzip.NewWriter(&packed)
 	w := tar.NewWriter(z)
-	for name, content := range map[string]string{"PKGBUILD": pkgbuild, "fix.patch": "a patch", ".SRCINFO": string(info), "keys/PKGBUILD": "evil"} {
+	for name, content := range map[string]string{"PKGBUILD": pkgbuild, "patches/1": "a patch", ".SRCINFO": string(info), "keys/PKGBUILD": "evil"} {
 		err = errors.Join(err, w.WriteHeader(&tar.Header{Name: "sesame-1-2.0-1/" + name, Mode: 0o644, Size: int64(len(content))}))
 		_, failed := io.WriteString(w, content)
 		err = errors.Join(err, failed)
 	}
-	if err := errors.Join(err, w.Close(), z.Close()); err != nil {
+	link := pacmantest.Link("sesame-1-2.0-1/fix.patch", "patches/1")
+	if err := errors.Join(err, w.WriteHeader(&link.Header), w.Close(), z.Close()); err != nil {
 		t.Fatal(err)
 	}
 	s.write(t, "sesame-1-2.0-1.tar.gz", packed.String())
 	s.Packaging = "file://" + s.dir + "/{base}-{tag}.tar.gz"
-	if plan, err := s.plan(t, sesame); err != nil || len(plan.Files) != 4 {
-		t.Errorf("got %v, %v", plan.Files, err)
+	for range 2 { // the second run finds the files of the first
+		if plan, err := s.plan(t, sesame); err != nil || len(plan.Files) != 4 {
+			t.Errorf("got %v, %v", plan.Files, err)
+		}
 	}
 	s.Packaging = ""
 	if _, err := s.plan(t, sesame); err == nil || !strings.Contains(err.Error(), "give --packaging") {
@@ -333,7 +333,7 @@ func TestOnlySourcesThatRebuildersCanDownloadAreDownloaded(t *testing.T) {
 	}
 	server := httptest.NewServer(http.FileServer(http.Dir(private)))
 	defer server.Close()
-	for url, refused := range map[string]bool{"file://" + private + "/key": true, server.URL + "/key#part": true, server.URL + "/key": false} {
+	for url, refused := range map[string]bool{"file://" + private + "/key": true, server.URL + "/key#part": false, server.URL + "/key": false} {
 		s.srcInfo(t, "source = key::"+url, "sha256sums = SKIP")
 		plan, err := s.plan(t, sesame)
 		if (err != nil) != refused {

@@ -20,17 +20,8 @@ import (
 	"github.com/reprosign/reprosign/attest/buildenv"
 	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/attest/repoindex"
 	"github.com/reprosign/reprosign/internal/fetch"
 )
-
-// pacmanPlace is an archive at one time: now, or as a snapshot.
-type pacmanPlace struct {
-	index buildenv.Index
-	urls  []string
-	// packages are those of the database, by name. A directory of old packages has no database.
-	packages map[string]repoindex.Entry
-}
 
 const (
 	maxPacmanSignature = 16 << 10 // bytes, pacman's own limit
@@ -40,43 +31,6 @@ const (
 // endings of packages, the newest first.
 var pacmanEndings = []string{".pkg.tar.zst", ".pkg.tar.xz", ".pkg.tar.gz"}
 
-// addPlace reads the database of an archive, from the first of the URLs that has one.
-func (a *Pacman) addPlace(ctx context.Context, archive policy.Archive, snapshot string, urls []string) error {
-	place := pacmanPlace{index: buildenv.Index{Archive: archive.Name, Snapshot: snapshot}, urls: urls}
-	err := a.client.Get(ctx, fetch.URLs(urls, archive.Release+".db"), repoindex.MaxDatabase, func(_ string, database io.Reader) error {
-		packages := map[string]repoindex.Entry{}
-		err := repoindex.ReadPacman(database, func(e repoindex.Entry) error {
-			if e.Irregular == "" { // else its names must not become paths or arguments
-				packages[e.Name] = e
-			}
-			return nil
-		})
-		if err == nil {
-			place.packages = packages
-		}
-		return err
-	})
-	if err != nil && !fetch.All(err, fetch.ErrNotFound) {
-		return fmt.Errorf("archive %s: %w", archive.Name, err)
-	}
-	a.places = append(a.places, place)
-	return nil
-}
-
-// addSnapshots adds the archives as they were at a time.
-func (a *Pacman) addSnapshots(ctx context.Context, at time.Time) error {
-	for _, archive := range a.config.Archives {
-		if archive.Snapshots == "" {
-			continue
-		}
-		snapshot := at.UTC().Format(buildenv.SnapshotForm)
-		if err := a.addPlace(ctx, archive, snapshot, []string{archive.Snapshots + "/" + snapshot}); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
 // pacmanCandidate is where a package may be. Its File is zero unless a database lists it.
 type pacmanCandidate struct {
 	buildenv.Package
@@ -85,33 +39,36 @@ type pacmanCandidate struct {
 }
 
 // candidates returns where to look for a package: first where a database lists it. A package
-// without architecture may be for any, or for this machine's.
+// without architecture may be for any, or for that of the machines that build.
 func (a *Pacman) candidates(wanted packaging.InstalledPackage) []pacmanCandidate {
 	if wanted.Architecture == "" {
 		forAny, forThis := wanted, wanted
-		forAny.Architecture, forThis.Architecture = "any", cmp.Or(pacmanArchitectures[runtime.GOARCH], runtime.GOARCH)
+		machine := packaging.Architecture(cmp.Or(a.config.Architecture, runtime.GOARCH))
+		forAny.Architecture, forThis.Architecture = "any", cmp.Or(pacmanArchitectures[machine], machine)
 		return append(a.candidates(forAny), a.candidates(forThis)...)
 	}
 	var listed, unlisted []pacmanCandidate
 	for i, place := range a.places {
 		p := buildenv.Package{Name: wanted.Name, Version: wanted.Version, Architecture: wanted.Architecture, Index: i}
-		unlisted = append(unlisted, pacmanCandidate{p, pacmanPaths(wanted)})
-		if e, ok := place.packages[p.Name]; ok && e.Version == p.Version && e.Architecture == p.Architecture {
+		unlisted = append(unlisted, pacmanCandidate{p, place.paths(wanted)})
+		if e, ok := place.entry(wanted); ok {
 			p.File = buildenv.File{SHA256: e.SHA256, Size: e.Size}
 			listed = append(listed, pacmanCandidate{p, []string{e.File}})
 		}
 	}
+	slices.SortStableFunc(unlisted, func(x, y pacmanCandidate) int { return cmp.Compare(a.places[x.Index].kind, a.places[y.Index].kind) })
 	return append(listed, unlisted...)
 }
 
-// pacmanArchitectures are pacman's names where they differ from Go's.
-var pacmanArchitectures = map[string]string{"amd64": "x86_64", "arm64": "aarch64"}
+// pacmanArchitectures are pacman's names where they differ from Debian's.
+var pacmanArchitectures = map[string]string{"amd64": "x86_64", "arm64": "aarch64", "i386": "i686", "armhf": "armv7h"}
 
 // find returns a package and its signature. Its Index is the number of the place.
 //
 // The place is part of the request. So a place whose mirrors fail is not skipped: the same
 // command would then open another release.
 func (a *Pacman) find(ctx context.Context, wanted packaging.InstalledPackage) (buildenv.Package, error) {
+	var refused error // another archive may permit the key
 	for _, c := range a.candidates(wanted) {
 		p, err := a.locate(ctx, c)
 		switch {
@@ -123,46 +80,49 @@ func (a *Pacman) find(ctx context.Context, wanted packaging.InstalledPackage) (b
 			return p, err
 		case err == nil:
 			return p, nil
+		case errors.Is(err, errSigner):
+			refused = cmp.Or(refused, err)
 		case !fetch.All(err, fetch.ErrNotFound):
 			return p, fmt.Errorf("package %s: %w", wanted, err)
 		}
 	}
-	return buildenv.Package{}, fmt.Errorf("package %s: %w", wanted, errNoPackage)
+	return buildenv.Package{}, fmt.Errorf("package %s: %w", wanted, cmp.Or(refused, errNoPackage))
 }
 
-var errNoPackage = errors.New("no archive of the suite has it; add the URL of a directory that has it to the policy")
+var (
+	errNoPackage = errors.New("no archive of the suite has it; for a removed version, the policy must name the Arch Linux Archive or a copy of it in snapshots")
+	errSigner    = errors.New("compare the archive's keys in the policy with the keyring")
+)
 
-// locate completes a candidate with the first of its paths that has a signature.
+// locate completes a candidate with the first of its paths that has a signature of a permitted key.
 func (a *Pacman) locate(ctx context.Context, c pacmanCandidate) (buildenv.Package, error) {
+	place := a.places[c.Index]
 	var urls []string
 	pathOf := map[string]string{}
-	for _, mirror := range a.places[c.Index].urls {
+	for _, directory := range place.directories(c.Name) {
 		for _, path := range c.paths {
-			url := fetch.URLs([]string{mirror}, path+".sig")[0]
+			url := fetch.URLs([]string{directory}, path+".sig")[0]
 			urls, pathOf[url] = append(urls, url), path
 		}
 	}
 	p := c.Package
+	var refused error
 	err := a.client.Get(ctx, urls, maxPacmanSignature, func(url string, body io.Reader) (err error) {
 		p.Path = pathOf[url]
-		if p.Signature, err = io.ReadAll(body); err == nil && len(p.Signature) == 0 {
-			err = errors.New("the signature is empty")
+		if p.Signature, err = io.ReadAll(body); err != nil {
+			return err
 		}
-		return err
+		// Otherwise only the agents would find out, and the release would fail.
+		if err = a.keys[place.archive.Name].CheckSigner(p.Signature); err != nil {
+			refused = fmt.Errorf("archive %s: %w; %w", place.archive.Name, err, errSigner)
+			return fetch.ErrNotFound
+		}
+		return nil
 	})
-	return p, err
-}
-
-// pacmanPaths are where a directory of old packages may have one: in the directory itself, or
-// as in b/bash.
-func pacmanPaths(p packaging.InstalledPackage) []string {
-	var paths []string
-	for _, directory := range []string{"", p.Name[:1] + "/" + p.Name + "/"} {
-		for _, ending := range pacmanEndings {
-			paths = append(paths, directory+p.String()+ending)
-		}
+	if refused != nil && fetch.All(err, fetch.ErrNotFound) {
+		return p, refused
 	}
-	return paths
+	return p, err
 }
 
 // shared is the directory for packages that many plans need.
@@ -171,9 +131,9 @@ func (a *Pacman) shared() string { return filepath.Join(a.config.Cache, "package
 // download saves a package in a directory unless it is there, and returns its path. It verifies
 // the signature either way.
 func (a *Pacman) download(ctx context.Context, p buildenv.Package, dir string) (string, error) {
-	name := path.Base(p.Path)
-	err := a.save(ctx, fetch.URLs(a.places[p.Index].urls, p.Path), dir, name, func(f *os.File) error {
-		return a.keys.VerifyFile(p.Signature, func() (io.Reader, error) {
+	name, place := path.Base(p.Path), a.places[p.Index]
+	err := a.save(ctx, fetch.URLs(place.directories(p.Name), p.Path), dir, name, func(f *os.File) error {
+		return a.keys[place.archive.Name].VerifyFile(p.Signature, func() (io.Reader, error) {
 			_, err := f.Seek(0, io.SeekStart)
 			return f, err
 		})
@@ -204,7 +164,7 @@ func (a *Pacman) save(ctx context.Context, urls []string, dir, name string, chec
 // no database lists any more.
 func (a *Pacman) Environment(ctx context.Context, architecture string, installed []packaging.InstalledPackage, at time.Time) (buildenv.List, error) {
 	then := a.clone()
-	if err := then.addSnapshots(ctx, at); err != nil {
+	if err := then.addSnapshots(ctx, architecture, installed, at); err != nil {
 		return buildenv.List{}, err
 	}
 	return then.environment(ctx, architecture, installed)
@@ -218,7 +178,7 @@ func (a *Pacman) clone() *Pacman {
 }
 
 func (a *Pacman) environment(ctx context.Context, architecture string, installed []packaging.InstalledPackage) (buildenv.List, error) {
-	list := buildenv.List{Architecture: architecture, Format: policy.IndexPacman, Packages: make([]buildenv.Package, len(installed))}
+	list := buildenv.List{Architecture: architecture, Format: policy.IndexPacman, Keyring: a.keyring, Packages: make([]buildenv.Package, len(installed))}
 	group, groupCtx := errgroup.WithContext(ctx)
 	group.SetLimit(pacmanRequests)
 	for i, wanted := range installed {
@@ -230,20 +190,14 @@ func (a *Pacman) environment(ctx context.Context, architecture string, installed
 	if err := group.Wait(); err != nil {
 		return buildenv.List{}, err
 	}
-	number := map[int]int{} // of an index, by the number of its place
-	for i := range list.Packages {
-		place := list.Packages[i].Index
-		if _, ok := number[place]; !ok {
-			number[place] = len(list.Indexes)
-			list.Indexes = append(list.Indexes, a.places[place].index)
+	for i, p := range list.Packages {
+		x := a.places[p.Index].index
+		number := slices.IndexFunc(list.Indexes, func(y buildenv.Index) bool { return x.Archive == y.Archive && x.Snapshot == y.Snapshot })
+		if number < 0 {
+			number, list.Indexes = len(list.Indexes), append(list.Indexes, x)
 		}
-		list.Packages[i].Index = number[place]
+		list.Packages[i].Index = number
 	}
 	slices.SortFunc(list.Packages, func(a, b buildenv.Package) int { return strings.Compare(a.Name+" ", b.Name+" ") })
-	var keyring strings.Builder
-	if err := a.keys.Write(&keyring); err != nil {
-		return buildenv.List{}, err
-	}
-	list.Keyring = []byte(keyring.String())
 	return list, list.Check()
 }

@@ -14,15 +14,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/packaging"
 )
 
-const (
-	maxPackaging = 64 << 20 // bytes of a PKGBUILD with the files beside it
-	maxConfig    = 1 << 20  // bytes of makepkg.conf
-	configName   = "makepkg.conf"
-)
+const maxPackaging = 64 << 20 // bytes of a PKGBUILD with the files beside it
 
 // fetchPackaging downloads the PKGBUILD of a package with the files beside it, and returns
 // their directory.
@@ -39,14 +34,30 @@ func (p *pacmanPlanner) fetchPackaging(ctx context.Context, build packaging.Buil
 	return dir, nil
 }
 
-// unpackPackaging takes the files of the archive's one directory. makepkg needs none below it.
+// unpackPackaging takes the content of the archive's one directory.
 func unpackPackaging(r io.Reader, dir string) error {
 	z, err := gzip.NewReader(r)
 	if err != nil {
 		return err
 	}
-	archive := tar.NewReader(io.LimitReader(z, maxPackaging))
-	for {
+	return unpackInside(tar.NewReader(io.LimitReader(z, maxPackaging)), dir, func(name string) (string, bool) {
+		_, inside, ok := strings.Cut(name, "/")
+		return inside, ok
+	})
+}
+
+// unpackInside writes the files and links of an archive to the paths below dir that choose returns.
+// Nothing is written outside of dir, but links may lead there: read the files through an [os.Root].
+func unpackInside(archive *tar.Reader, dir string, choose func(name string) (string, bool)) error {
+	if err := os.MkdirAll(dir, 0o750); err != nil {
+		return err
+	}
+	root, err := os.OpenRoot(dir)
+	if err != nil {
+		return err
+	}
+	defer root.Close()
+	for left := int64(maxPackaging); ; {
 		h, err := archive.Next()
 		if errors.Is(err, io.EOF) {
 			return nil
@@ -54,14 +65,44 @@ func unpackPackaging(r io.Reader, dir string) error {
 		if err != nil {
 			return err
 		}
-		name := path.Base(h.Name)
-		if h.Typeflag != tar.TypeReg || strings.Count(strings.TrimPrefix(h.Name, "./"), "/") != 1 || name != srcInfoName && attest.CheckArtifactName(name) != nil {
+		name, ok := choose(path.Clean(h.Name))
+		if !ok || !slices.Contains([]byte{tar.TypeReg, tar.TypeSymlink, tar.TypeLink}, h.Typeflag) {
 			continue
 		}
-		if err := store(filepath.Join(dir, name), archive); err != nil {
+		const block = 4096 // an empty file needs room too
+		if left -= max(h.Size, block); left < 0 {
+			return fmt.Errorf("it unpacks to more than %d bytes", maxPackaging)
+		}
+		if h.Typeflag == tar.TypeLink {
+			h.Linkname, _ = choose(path.Clean(h.Linkname))
+		}
+		if err := unpackMember(root, name, h, archive); err != nil {
 			return err
 		}
 	}
+}
+
+func unpackMember(root *os.Root, name string, h *tar.Header, content io.Reader) error {
+	if err := root.MkdirAll(path.Dir(name), 0o750); err != nil {
+		return err
+	}
+	if err := root.RemoveAll(name); err != nil { // of an earlier run
+		return err
+	}
+	switch {
+	case h.Typeflag == tar.TypeLink:
+		return root.Link(h.Linkname, name)
+	case h.Typeflag == tar.TypeSymlink && path.IsAbs(h.Linkname): // a package is installed at the top
+		return root.Symlink(strings.Repeat("../", strings.Count(name, "/"))+h.Linkname[1:], name)
+	case h.Typeflag == tar.TypeSymlink:
+		return root.Symlink(h.Linkname, name)
+	}
+	f, err := root.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600|h.FileInfo().Mode()&0o100)
+	if err != nil {
+		return err
+	}
+	_, err = io.Copy(f, content)
+	return errors.Join(err, f.Close())
 }
 
 // versionTag is how Arch Linux tags a version: git allows no colon and no tilde.
@@ -86,86 +127,4 @@ var projectRules = []struct {
 	{regexp.MustCompile(`[^a-zA-Z0-9_.-]`), "-"},
 	{regexp.MustCompile(`[_-]{2,}`), "-"},
 	{regexp.MustCompile(`^tree$`), "unix-tree"},
-}
-
-// addConfig adds the makepkg.conf that a package was built with. That of devtools is not in the
-// build environment: devtools is installed outside of it.
-func (p *pacmanPlanner) addConfig(ctx context.Context, plan *Plan, build packaging.BuildInfo) error {
-	if build.Tool != "devtools" {
-		return nil
-	}
-	text, err := p.devtoolsConfig(ctx, build.ToolVersion, plan.Architecture)
-	if err != nil {
-		return err
-	}
-	return p.addData(plan, configName, text)
-}
-
-// devtoolsConfig returns the makepkg.conf for an architecture from the package devtools. The
-// version is that of a .BUILDINFO, such as 1:1.3.2-1-any.
-func (a *Pacman) devtoolsConfig(ctx context.Context, version, architecture string) ([]byte, error) {
-	version, ok := strings.CutSuffix(version, "-any")
-	if !ok {
-		return nil, fmt.Errorf("its .BUILDINFO has the version %q of devtools, expected the form VERSION-any", version)
-	}
-	found, err := a.find(ctx, packaging.InstalledPackage{Name: "devtools", Version: version, Architecture: "any"})
-	if err != nil {
-		return nil, err
-	}
-	file, err := a.download(ctx, found, a.shared())
-	if err != nil {
-		return nil, err
-	}
-	f, err := os.Open(file)
-	if err != nil {
-		return nil, err
-	}
-	defer f.Close()
-	text, err := readDevtoolsConfig(f, architecture)
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", file, err)
-	}
-	return text, nil
-}
-
-// readDevtoolsConfig returns the file, and behind it those of its directory, as makepkg reads them.
-func readDevtoolsConfig(r io.Reader, architecture string) ([]byte, error) {
-	archive, closeArchive, err := packaging.OpenPacman(r)
-	if err != nil {
-		return nil, err
-	}
-	defer closeArchive()
-	const newer, older = "usr/share/devtools/makepkg.conf.d/", "usr/share/devtools/makepkg-"
-	parts := map[string][]byte{}
-	for {
-		h, err := archive.Next()
-		if errors.Is(err, io.EOF) {
-			break
-		}
-		if err != nil {
-			return nil, err
-		}
-		main := h.Name == newer+architecture+".conf" || h.Name == older+architecture+".conf"
-		if !main && !strings.HasPrefix(h.Name, newer+architecture+".conf.d/") || h.Typeflag != tar.TypeReg {
-			continue
-		}
-		part, err := io.ReadAll(io.LimitReader(archive, maxConfig))
-		if err != nil {
-			return nil, err
-		}
-		parts[h.Name] = append(part, '\n')
-	}
-	if len(parts) == 0 {
-		return nil, fmt.Errorf("it has no makepkg.conf for %s", architecture)
-	}
-	var names []string
-	for name := range parts {
-		names = append(names, name)
-	}
-	slices.Sort(names) // x86_64.conf stands before x86_64.conf.d/
-	var text []byte
-	for _, name := range names {
-		text = append(text, parts[name]...)
-	}
-	return text, nil
 }

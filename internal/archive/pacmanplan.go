@@ -5,10 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"net/url"
 	"os"
+	"path"
 	"path/filepath"
 	"reflect"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -16,6 +19,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/buildenv"
 	"github.com/reprosign/reprosign/attest/packaging"
+	"github.com/reprosign/reprosign/internal/startdir"
 )
 
 // Plan implements [Catalog]. It returns one plan for all packages of a PKGBUILD, and ignores the
@@ -44,10 +48,53 @@ func (a *Pacman) planPublished(ctx context.Context, wanted packaging.InstalledPa
 	if err != nil {
 		return Plan{}, err
 	}
-	if info, err := os.Stat(a.config.Packaging); err == nil && info.IsDir() {
-		return own.plan(ctx, published, a.config.Packaging)
+	build, err := buildOf(published)
+	if err != nil {
+		return Plan{}, err
 	}
-	return own.plan(ctx, published, "")
+	dir := a.config.Packaging
+	if info, err := os.Stat(dir); err != nil || !info.IsDir() {
+		if dir, err = own.fetchPackaging(ctx, build); err != nil {
+			return Plan{}, fmt.Errorf("%s %s: %w", build.Base, build.Version, err)
+		}
+	}
+	if err := own.addSnapshots(ctx, architectureOf(build.Installed), build.Installed, build.Date); err != nil {
+		return Plan{}, fmt.Errorf("%s %s: %w", build.Base, build.Version, err)
+	}
+	if published, err = own.withUnlisted(ctx, published, build, dir); err != nil {
+		return Plan{}, fmt.Errorf("%s %s: %w", build.Base, build.Version, err)
+	}
+	plan, err := own.plan(ctx, published, dir)
+	if err == nil && hasTests(dir) && !slices.Contains(build.BuildEnv, "!check") {
+		plan.Try = Try{Build{Packages: ofPKGBUILD}, wanted.Name, plan.Version}
+	}
+	return plan, err
+}
+
+// ofPKGBUILD marks the tries of this format.
+const ofPKGBUILD Packages = "makepkg"
+
+// checkFunction finds the tests of a PKGBUILD, which its .SRCINFO does not mention.
+var checkFunction = regexp.MustCompile(`(?m)^\s*(?:function\s+check\b|check\s*\(\s*\))`)
+
+func hasTests(dir string) bool {
+	script, err := readSmall(filepath.Join(dir, pkgbuildName), maxPackaging)
+	return err == nil && checkFunction.Match(script)
+}
+
+// Next implements [Catalog]. A package says how it was built, but for its tests: the first try
+// skips them, and some of them change files that are packed.
+func (a *Pacman) Next(ctx context.Context, last Try) (*Plan, error) {
+	if last.Packages != ofPKGBUILD || last.Way != Usual {
+		return nil, ErrLastTry
+	}
+	plan, err := a.planPublished(ctx, packaging.InstalledPackage{Name: last.Name, Version: last.Version})
+	if err != nil {
+		return nil, err
+	}
+	plan.Recipe.Parameters["check"], plan.Try = "yes", last
+	plan.Try.Way = WithTests
+	return &plan, nil
 }
 
 // planBuilt plans to rebuild the packages that makepkg made in a directory with a PKGBUILD.
@@ -60,7 +107,15 @@ func (a *Pacman) planBuilt(ctx context.Context, dir string) (Plan, error) {
 	if err != nil {
 		return Plan{}, err
 	}
-	plan, err := a.forSource(info.base, info.version).plan(ctx, built, dir)
+	build, err := buildOf(built)
+	if err != nil {
+		return Plan{}, err
+	}
+	own := a.forSource(info.base, info.version)
+	if err := own.addSnapshots(ctx, architectureOf(build.Installed), build.Installed, build.Date); err != nil {
+		return Plan{}, err
+	}
+	plan, err := own.plan(ctx, built, dir)
 	plan.private = true
 	return plan, err
 }
@@ -101,33 +156,88 @@ func builtIn(dir string, info srcInfo) ([]string, error) {
 	return built, nil
 }
 
-// published downloads a package, and the others of the same PKGBUILD and version. No database
-// lists an old version; then it is the package alone.
+// published downloads the packages of a PKGBUILD that the databases list. For another version it
+// downloads one package, which says how the others were built.
 func (p *pacmanPlanner) published(ctx context.Context, wanted packaging.InstalledPackage) ([]string, error) {
-	var all []packaging.InstalledPackage
-	for _, e := range p.listed(wanted.Name, wanted.Version) {
-		all = append(all, packaging.InstalledPackage{Name: e.Name, Version: e.Version, Architecture: e.Architecture})
-	}
-	if all == nil && wanted.Version == "" {
-		return nil, fmt.Errorf("no archive of the suite lists package %s; if it was removed, also give its version", wanted.Name)
-	}
-	if all == nil {
-		all = append(all, wanted)
-	}
-	slices.SortFunc(all, func(a, b packaging.InstalledPackage) int { return strings.Compare(a.Name, b.Name) })
+	listed := p.listed(wanted.Name, wanted.Version)
 	var files []string
-	for _, w := range all {
-		found, err := p.find(ctx, w)
-		if err != nil {
-			return nil, err
-		}
-		file, err := p.download(ctx, found, filepath.Join(p.scratch, "packages"))
+	for _, name := range slices.Sorted(maps.Keys(listed)) {
+		file, err := p.get(ctx, packaging.InstalledPackage{Name: name, Version: listed[name].Version, Architecture: listed[name].Architecture})
 		if err != nil {
 			return nil, err
 		}
 		files = append(files, file)
 	}
+	if files != nil {
+		return files, nil
+	}
+	if wanted.Version == "" {
+		return nil, fmt.Errorf("no archive of the suite lists package %s; if it was removed, also give its version", wanted.Name)
+	}
+	file, err := p.get(ctx, wanted)
+	// The name may be that of a PKGBUILD alone.
+	for _, name := range slices.Sorted(maps.Keys(p.listed(wanted.Name, ""))) {
+		if source, _ := p.Find(name, ""); errors.Is(err, errNoPackage) && source.Name == wanted.Name && name != wanted.Name {
+			file, err = p.get(ctx, packaging.InstalledPackage{Name: name, Version: wanted.Version})
+		}
+	}
+	if errors.Is(err, errNoPackage) {
+		err = fmt.Errorf("package %s %s: %w", wanted.Name, wanted.Version, errNoPackage)
+	}
+	return []string{file}, err
+}
+
+// withUnlisted adds the packages of a PKGBUILD that no database lists any more. Without a claim they
+// would be signed and never compared. Some are never published, so it is no error if one is missing.
+func (p *pacmanPlanner) withUnlisted(ctx context.Context, files []string, build packaging.BuildInfo, dir string) ([]string, error) {
+	info, err := readSrcInfo(dir, "")
+	if err != nil || info.base != build.Base || info.version != build.Version { // [pacmanPlanner.recipe] refuses the latter
+		return files, err
+	}
+	for _, name := range info.packages {
+		has := func(file string) bool {
+			f, _ := packaging.ParseFileName(filepath.Base(file))
+			return f.Name == name
+		}
+		if slices.ContainsFunc(files, has) {
+			continue
+		}
+		if err := attest.CheckArtifactName(name); err != nil {
+			return nil, fmt.Errorf("%s: pkgname: %w", srcInfoName, err)
+		}
+		file, err := p.get(ctx, packaging.InstalledPackage{Name: name, Version: build.Version})
+		switch {
+		case errors.Is(err, errNoPackage):
+			p.config.warn("no archive of the suite has package %s %s; it is compared only among the rebuilders", name, build.Version)
+		case err != nil:
+			return nil, err
+		default:
+			files = append(files, file)
+		}
+	}
+	slices.Sort(files)
 	return files, nil
+}
+
+// get downloads a package that is to be rebuilt.
+func (p *pacmanPlanner) get(ctx context.Context, wanted packaging.InstalledPackage) (string, error) {
+	found, err := p.find(ctx, wanted)
+	if err != nil {
+		return "", err
+	}
+	if !strings.HasSuffix(found.Path, pacmanEndings[0]) {
+		return "", fmt.Errorf("%s cannot be rebuilt: only packages that end in %s are supported", path.Base(found.Path), pacmanEndings[0])
+	}
+	file, err := p.download(ctx, found, filepath.Join(p.scratch, "packages"))
+	if err != nil {
+		return "", err
+	}
+	// A signature says nothing of the name: the key has signed other packages and versions too.
+	head, err := readHead(file)
+	if err == nil && (head.Name != found.Name || head.Version != found.Version) {
+		err = fmt.Errorf("package %s: its file is %s %s", found, head.Name, head.Version)
+	}
+	return file, err
 }
 
 func readHead(file string) (packaging.PacmanHead, error) {
@@ -143,15 +253,15 @@ func readHead(file string) (packaging.PacmanHead, error) {
 	return head, nil
 }
 
-// plan plans to rebuild packages that one call of makepkg made. Without dir it downloads the PKGBUILD.
+// plan plans to rebuild packages that one call of makepkg made. dir has their PKGBUILD.
 func (p *pacmanPlanner) plan(ctx context.Context, published []string, dir string) (Plan, error) {
 	plan := Plan{scratch: p.scratch}
-	for _, path := range published {
-		file, err := describe(path)
+	for _, name := range published {
+		file, err := describe(name)
 		if err != nil {
 			return plan, err
 		}
-		plan.Published = append(plan.Published, Published{File: file, Name: filepath.Base(path), path: path})
+		plan.Published = append(plan.Published, Published{File: file, Name: filepath.Base(name), path: name})
 	}
 	build, err := buildOf(published)
 	if err != nil {
@@ -163,14 +273,6 @@ func (p *pacmanPlanner) plan(ctx context.Context, published []string, dir string
 	}
 	if len(build.Installed) == 0 {
 		return fail(errors.New("its .BUILDINFO lists no installed packages; build it on a system whose packages pacman manages"))
-	}
-	if dir == "" {
-		if dir, err = p.fetchPackaging(ctx, build); err != nil {
-			return fail(err)
-		}
-	}
-	if err := p.addSnapshots(ctx, build.Date); err != nil {
-		return fail(err)
 	}
 	plan.Architecture = architectureOf(build.Installed)
 	if err := p.recipe(ctx, &plan, build, dir); err != nil {
@@ -262,9 +364,9 @@ func (p *pacmanPlanner) recipe(ctx context.Context, plan *Plan, build packaging.
 }
 
 // local adds a source that rebuilders get from the coordinators.
-func (p *Plan) local(s attest.Source, path string) {
+func (p *Plan) local(s attest.Source, file string) {
 	p.Recipe.Sources = append(p.Recipe.Sources, s)
-	p.Files = append(p.Files, File{buildenv.File{SHA256: s.SHA256, Size: s.Size}, path})
+	p.Files = append(p.Files, File{buildenv.File{SHA256: s.SHA256, Size: s.Size}, file})
 }
 
 // addData adds a source that is not a file yet.
@@ -289,7 +391,7 @@ func (p *pacmanPlanner) source(ctx context.Context, plan *Plan, s pacmanSource, 
 	case missing && !downloadable:
 		return fmt.Errorf("source %s has no plain https or http URL: put the file into %s", s.name, dir)
 	case missing:
-		err = p.save(ctx, []string{s.url}, filepath.Join(p.scratch, "sources", plan.Source+"-"+plan.Version), s.name, func(f *os.File) (err error) {
+		err = p.save(ctx, []string{s.url}, filepath.Join(p.scratch, "sources", plan.Source+"-"+plan.Version), startdir.Escape(s.name), func(f *os.File) (err error) {
 			found, err = s.verify(f)
 			return err
 		})
@@ -297,11 +399,18 @@ func (p *pacmanPlanner) source(ctx context.Context, plan *Plan, s pacmanSource, 
 	if err != nil {
 		return fmt.Errorf("source %s: %w", s.name, err)
 	}
+	if found.Name != s.name {
+		plan.Recipe.Parameters["escaped"] = "yes"
+	}
 	if downloadable {
 		found.URLs = []string{s.url}
 		plan.Recipe.Sources = append(plan.Recipe.Sources, found)
 		return nil
 	}
 	plan.local(found, filepath.Join(dir, s.name))
+	// A PKGBUILD may run such a file, or copy it with its mode.
+	if info, err := os.Stat(filepath.Join(dir, s.name)); err == nil && info.Mode()&0o100 != 0 {
+		plan.Recipe.Parameters["executable"] = strings.TrimSpace(plan.Recipe.Parameters["executable"] + " " + found.Name)
+	}
 	return nil
 }

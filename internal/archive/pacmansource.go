@@ -1,6 +1,7 @@
 package archive
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"crypto/sha512"
 	"encoding/hex"
@@ -15,14 +16,17 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"golang.org/x/crypto/blake2b"
+
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/startdir"
 )
 
 // srcInfo is what a file .SRCINFO says of its PKGBUILD. Reading the PKGBUILD itself would mean
 // running it.
 type srcInfo struct {
 	base, version string
-	architectures []string
+	packages      []string // names
 	sources       []pacmanSource
 }
 
@@ -43,7 +47,13 @@ const (
 )
 
 // checksums are the algorithms that are compared here. makepkg compares all that it knows.
-var checksums = map[string]func() hash.Hash{"sha256": sha256.New, "sha512": sha512.New}
+var checksums = map[string]func() hash.Hash{
+	"sha224": sha256.New224, "sha256": sha256.New, "sha384": sha512.New384, "sha512": sha512.New,
+	"b2": func() hash.Hash {
+		h, _ := blake2b.New512(nil) // only a key can be wrong
+		return h
+	},
+}
 
 // readSrcInfo reads .SRCINFO for builds on an architecture.
 func readSrcInfo(dir, architecture string) (srcInfo, error) {
@@ -81,29 +91,35 @@ func parseSrcInfo(text, architecture string) (srcInfo, error) {
 			return srcInfo{}, fmt.Errorf("%s is given %d times instead of once", name, len(values[name]))
 		}
 	}
-	s := srcInfo{base: values["pkgbase"][0], version: values["pkgver"][0] + "-" + values["pkgrel"][0], architectures: values["arch"]}
-	if epoch := values["epoch"]; len(epoch) == 1 && epoch[0] != "0" {
+	s := srcInfo{base: values["pkgbase"][0], version: values["pkgver"][0] + "-" + values["pkgrel"][0], packages: values["pkgname"]}
+	if epoch := values["epoch"]; len(epoch) == 1 && strings.Trim(epoch[0], "0") != "" {
 		s.version = epoch[0] + ":" + s.version
 	}
 	for _, name := range append(values["install"], values["changelog"]...) {
-		if err := attest.CheckArtifactName(name); err != nil {
+		if name == "" { // a package clears the value of its PKGBUILD
+			continue
+		}
+		if err := startdir.Check(name); err != nil {
 			return srcInfo{}, err
 		}
 		s.add(pacmanSource{name: name})
 	}
 	for _, end := range []string{"", "_" + architecture} {
 		for i, entry := range values["source"+end] {
+			if entry == "" {
+				continue
+			}
 			source, err := parsePacmanSource(entry)
 			if err != nil {
 				return srcInfo{}, err
 			}
-			if err := attest.CheckArtifactName(source.name); err != nil {
+			if err := startdir.Check(source.name); err != nil {
 				return srcInfo{}, fmt.Errorf("source %.200q: %w", entry, err)
 			}
 			for algorithm := range checksums {
 				// Those of a repository are not digests of its bundle.
 				if sums := values[algorithm+"sums"+end]; i < len(sums) && sums[i] != "SKIP" && !source.git {
-					source.sums[algorithm] = sums[i]
+					source.sums[algorithm] = strings.ToLower(sums[i])
 				}
 			}
 			s.add(source)
@@ -130,8 +146,9 @@ func parsePacmanSource(entry string) (pacmanSource, error) {
 		name, from = "", entry
 	}
 	scheme, _, remote := strings.Cut(from, "://")
+	last := from[strings.LastIndexByte(from, '/')+1:]
 	if !remote {
-		s.name = from
+		s.name = cmp.Or(name, last) // makepkg ignores the directories
 		return s, nil
 	}
 	kind, _, _ := strings.Cut(scheme, "+")
@@ -145,10 +162,8 @@ func parsePacmanSource(entry string) (pacmanSource, error) {
 		}
 		s.name = name + gitBundle
 	case "http", "https", "ftp", "file":
-		s.url = from
-		if s.name = name; name == "" {
-			s.name = from[strings.LastIndexByte(from, '/')+1:]
-		}
+		s.name = cmp.Or(name, last)
+		s.url, _, _ = strings.Cut(from, "#") // as in download#/name.tar.gz; no server gets it
 	default:
 		return s, fmt.Errorf("source %.200q: only files, git repositories and URLs with https, http, ftp or file can be used", entry)
 	}
@@ -185,7 +200,7 @@ func (s pacmanSource) verify(r io.Reader) (attest.Source, error) {
 			return attest.Source{}, fmt.Errorf("source %s does not match its checksum in the PKGBUILD: %s is %s, expected %s", s.name, algorithm, got, s.sums[algorithm])
 		}
 	}
-	return attest.Source{Name: s.name, SHA256: attest.Digest(all.Sum(nil)), Size: size}, nil
+	return attest.Source{Name: startdir.Escape(s.name), SHA256: attest.Digest(all.Sum(nil)), Size: size}, nil
 }
 
 // readSmall reads a regular file of at most so many bytes.

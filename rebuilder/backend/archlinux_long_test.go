@@ -40,34 +40,51 @@ pkgdesc='opens'
 arch=(any)
 license=(custom)
 url=https://example.org/
-source=(https://example.org/sesame-2.3.tar.gz open.sh manual::git+https://example.org/sesame.git#tag=v2)
+source=(https://example.org/sesame-2.3.tar.gz open.sh manual::git+https://example.org/sesame.git#tag=v2 _sesame makepkg.conf)
 sha256sums=(%v
             %v
-            SKIP)
+            SKIP SKIP SKIP)
+install=sesame.install
 
 build() {
   sed "s/@dir@/${PWD//\//_}/" sesame-2.3/sesame.in > sesame.txt
   date +%%Y >> sesame.txt
+  ./open.sh >> sesame.txt
+  cat _sesame makepkg.conf >> sesame.txt
+  getent passwd "$(id -un)" | cut -d: -f1,6,7 >> sesame.txt
+  echo "$startdir $SRCDEST $PKGDEST $SRCPKGDEST $LOGDEST $RUSTFLAGS" "$SRCDEST"/*.gz >> sesame.txt
+  env | grep -E '^(USER|LOGNAME|HOME|SHELL|PATH|TZ|LANG|LC_.*|BUILDTOOL.*)=' | sort >> sesame.txt
+}
+
+check() {
+  echo tested >> sesame.txt
 }
 
 package_sesame() {
-  install=sesame.install
   install -Dm755 open.sh "$pkgdir/usr/bin/sesame"
   install -Dm644 sesame.txt "$pkgdir/usr/share/sesame/sesame.txt"
 }
 
 package_sesame-doc() {
-  install -Dm644 manual/text "$pkgdir/usr/share/doc/sesame/manual"
+  install=
+  install -Dm644 manual/text "$pkgdir/usr/share/doc/sesame/sésame"
 }
 `
 
+// publishing does what makechrootpkg does.
 const publishing = `set -e
-cd /home/person/sesame
+cd /startdir
 cp /packaging/* .
 git clone --mirror manual.git.bundle manual
-(cat /etc/makepkg.conf; echo 'OPTIONS=(!strip docs !zipman)') >/build/makepkg.conf
-makepkg --config /build/makepkg.conf --holdver
-makepkg --config /build/makepkg.conf --printsrcinfo >/pkgdest/.SRCINFO
+cat /etc/makepkg.conf - >/tmp/makepkg.conf <<END
+OPTIONS=(!strip docs !zipman)
+RUSTFLAGS=-g
+BUILDDIR=/build PKGDEST=/pkgdest SRCPKGDEST=/srcpkgdest SRCDEST=/srcdest LOGDEST=/logdest PKGEXT=.pkg.tar.zst
+PACKAGER="Jérôme O'Person <person@example.org>"
+END
+env -i PATH=/usr/local/sbin:/usr/local/bin:/usr/bin HOME=/build USER=builduser LOGNAME=builduser SHELL=/bin/bash LANG=C.UTF-8 \
+	SOURCE_DATE_EPOCH=1700000000 BUILDTOOL=devtools BUILDTOOLVER=1:1.0-1-any makepkg --config /tmp/makepkg.conf --log --holdver --skipinteg
+makepkg --config /tmp/makepkg.conf --printsrcinfo >/pkgdest/.SRCINFO
 `
 
 // distribution is an archive of packages, with one agent's root directory made of them.
@@ -85,7 +102,7 @@ func newDistribution(t *testing.T) (*distribution, *roots.Root) {
 	installed := d.System()
 	server := httptest.NewServer(http.FileServer(http.Dir(d.Dir)))
 	t.Cleanup(server.Close)
-	d.Archive.URLs = []string{server.URL}
+	d.Archive.URLs, d.Archive.Snapshots = []string{server.URL}, server.URL+"/"+pacmantest.ArchiveDir
 	d.pacman = archive.Config{Archives: []policy.Archive{d.Archive}, Keyring: d.KeyringFile(), Cache: publicDir(t)}
 	archives, err := archive.OpenPacman(t.Context(), d.pacman)
 	if err != nil {
@@ -113,7 +130,7 @@ func newDistribution(t *testing.T) (*distribution, *roots.Root) {
 }
 
 // publish builds the PKGBUILD in dir as a distribution does, without any code of this project,
-// and lists the packages.
+// and signs the packages. It lists devtools, but not them: they are an old version.
 func (d *distribution) publish(t *testing.T, root *roots.Root, dir string) {
 	t.Helper()
 	slot, err := d.box.Acquire(t.Context())
@@ -122,22 +139,19 @@ func (d *distribution) publish(t *testing.T, root *roots.Root, dir string) {
 	}
 	defer slot.Close()
 	var mounts []sandbox.Mount
-	for _, inside := range []string{"/build", "/home/person/sesame", "/pkgdest"} {
+	for _, inside := range []string{"/build", "/startdir", "/pkgdest", "/srcpkgdest", "/logdest"} {
 		host, err := slot.Dir(filepath.Base(inside), sandbox.BuildWrites)
 		if err != nil {
 			t.Fatal(err)
 		}
 		mounts = append(mounts, sandbox.Mount{Host: host, Inside: inside, Writable: true})
 	}
-	mounts = append(mounts, sandbox.Mount{Host: dir, Inside: "/packaging"})
+	mounts = append(mounts, sandbox.Mount{Host: dir, Inside: "/packaging"}, sandbox.Mount{Host: mounts[1].Host, Inside: "/srcdest", Writable: true})
 	var log bytes.Buffer
 	result, err := slot.Run(t.Context(), sandbox.Spec{
 		Command: []string{"/bin/sh", "-c", publishing},
 		Root:    root.Dir, Mounts: mounts, Log: &log,
-		Env: map[string]string{
-			"BUILDDIR": "/build", "PKGDEST": "/pkgdest", "PKGEXT": ".pkg.tar.zst", "PACKAGER": "Jérôme O'Person <person@example.org>",
-			"SOURCE_DATE_EPOCH": "1700000000", "BUILDTOOL": "sesametools", "BUILDTOOLVER": "1:1.0-1-any",
-		},
+		Account: sandbox.Account{Name: "builduser", Home: "/build", Shell: "/bin/bash"},
 	})
 	if err != nil || !result.OK() {
 		t.Fatalf("%v, %+v\n%s", err, result, log.String())
@@ -146,12 +160,17 @@ func (d *distribution) publish(t *testing.T, root *roots.Root, dir string) {
 	if err != nil || len(built) != 2 {
 		t.Fatalf("%v, %v\n%s", built, err, log.String())
 	}
-	for i, from := range built {
-		built[i] = filepath.Join(d.Dir, filepath.Base(from))
-		copyFile(t, from, built[i])
-		d.Sign(built[i])
+	for _, from := range built {
+		to := filepath.Join(d.Dir, filepath.Base(from))
+		copyFile(t, from, to)
+		d.Sign(to)
+		d.Retire(to, time.Unix(1_700_000_000, 0))
 	}
-	d.List(built...)
+	system, err := os.ReadFile("/etc/makepkg.conf")
+	if err != nil {
+		t.Fatal(err)
+	}
+	d.List(d.Devtools("1:1.0-1", string(system), "RUSTFLAGS=-g"))
 	copyFile(t, mounts[2].Host+"/.SRCINFO", filepath.Join(dir, ".SRCINFO"))
 }
 
@@ -185,10 +204,14 @@ func sesame(t *testing.T) string {
 	for name, content := range map[string]string{
 		"PKGBUILD":          fmt.Sprintf(sesamePKGBUILD, attest.SHA256(source.Bytes()), attest.SHA256([]byte(open))),
 		"sesame-2.3.tar.gz": source.String(), "open.sh": open, "sesame.install": "post_install() {\n  true\n}\n",
+		"_sesame": "#compdef sesame\n", "makepkg.conf": "exit 1\n",
 	} {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(content), 0o644); err != nil {
 			t.Fatal(err)
 		}
+	}
+	if err := os.Chmod(filepath.Join(dir, "open.sh"), 0o755); err != nil {
+		t.Fatal(err)
 	}
 	bundle := exec.CommandContext(t.Context(), "/bin/sh", "-c", `set -e
 git init -q && git config user.name A && git config user.email a@example.org
@@ -209,11 +232,14 @@ func TestLongAPublishedPackageOfArchLinuxIsRebuiltFromItsBuildInfo(t *testing.T)
 	if err != nil {
 		t.Fatal(err)
 	}
-	plans, err := archives.Plan(t.Context(), archive.Target{Name: "sesame-doc"})
+	plans, err := archives.Plan(t.Context(), archive.Target{Name: "sesame-doc", Version: "1:2.3-1"})
 	if err != nil {
 		t.Fatal(err)
 	}
-	plan := plans[0]
+	plan, err := archives.Next(t.Context(), plans[0].Try) // its tests change a file
+	if err != nil {
+		t.Fatal(err)
+	}
 	for i, s := range plan.Recipe.Sources {
 		if len(s.URLs) > 0 { // the one that the PKGBUILD names by URL, which nobody serves
 			plan.Recipe.Sources[i].URLs = []string{"file://" + filepath.Join(dir, s.Name)}

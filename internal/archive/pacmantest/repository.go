@@ -11,12 +11,14 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/klauspost/compress/zstd"
 
 	"github.com/reprosign/reprosign/attest/openpgp"
+	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/repository"
 )
@@ -73,6 +75,11 @@ type File struct {
 // Text is a regular file with a text.
 func Text(name, content string) File {
 	return File{Header: tar.Header{Name: name, Mode: 0o644}, Content: content}
+}
+
+// Link is a symbolic link.
+func Link(name, target string) File {
+	return File{Header: tar.Header{Typeflag: tar.TypeSymlink, Name: name, Linkname: target, Mode: 0o777}}
 }
 
 // Pack writes a package file into the repository's directory and signs it. It does not list it.
@@ -137,4 +144,32 @@ func (r *Repository) List(packages ...string) {
 	_, err = index.Write(time.Time{}, 0)
 	r.must(err)
 	r.must(errors.Join(index.Publish(), index.Close()))
+}
+
+// ArchiveDir is the directory below Dir that has the layout of the Arch Linux Archive.
+const ArchiveDir = "archive"
+
+// Retire moves a package with its signature into the snapshot of a day, and links it from the
+// directory of all its versions, as the Arch Linux Archive does. It returns the new path.
+func (r *Repository) Retire(file string, day time.Time) string {
+	r.t.Helper()
+	name, _ := packaging.ParseFileName(filepath.Base(file))
+	snapshot := filepath.Join(r.Dir, ArchiveDir, "repos", day.UTC().Format("2006/01/02"), r.Archive.Release, "os", "x86_64")
+	versions := filepath.Join(r.Dir, ArchiveDir, "packages", strings.ToLower(name.Name[:1]), name.Name)
+	r.must(errors.Join(os.MkdirAll(snapshot, 0o755), os.MkdirAll(versions, 0o755)))
+	for _, from := range []string{file, file + ".sig"} {
+		to := filepath.Join(snapshot, filepath.Base(from))
+		r.must(errors.Join(os.Rename(from, to), os.Link(to, filepath.Join(versions, filepath.Base(from)))))
+	}
+	return filepath.Join(snapshot, filepath.Base(file))
+}
+
+// Devtools packs devtools with its settings for x86_64. Those for Rust are behind a link, as in the
+// real package. Further files are added.
+func (r *Repository) Devtools(version, settings, rust string, more ...File) string {
+	r.t.Helper()
+	const dir = "usr/share/devtools/makepkg.conf.d/"
+	return r.Pack("devtools", version, "any", append([]File{
+		Link(dir+"x86_64.conf.d/rust.conf", "../conf.d/rust.conf"), Text(dir+"conf.d/rust.conf", rust), Text(dir+"x86_64.conf", settings),
+	}, more...)...)
 }

@@ -77,9 +77,6 @@ func (r *Repository) System(only ...string) []packaging.InstalledPackage {
 
 // filesystem is what no Debian package holds, because its scripts make it.
 func filesystem() []File {
-	link := func(name, target string) File {
-		return File{Header: tar.Header{Typeflag: tar.TypeSymlink, Name: name, Linkname: target, Mode: 0o777}}
-	}
 	directory := func(name string, mode int64) File {
 		return File{Header: tar.Header{Typeflag: tar.TypeDir, Name: name + "/", Mode: mode}}
 	}
@@ -87,8 +84,8 @@ func filesystem() []File {
 		Text(".INSTALL", "post_install() {\n  echo filesystem > /etc/installed-by-script\n}\n"),
 		directory("etc", 0o755), directory("usr", 0o755), directory("usr/bin", 0o755), directory("usr/lib", 0o755), directory("usr/lib64", 0o755),
 		directory("usr/sbin", 0o755), directory("tmp", 0o1777), directory("var", 0o755), directory("var/tmp", 0o1777),
-		link("bin", "usr/bin"), link("lib", "usr/lib"), link("lib64", "usr/lib64"), link("sbin", "usr/sbin"),
-		link("usr/bin/awk", "mawk"), link("usr/bin/fakeroot", "fakeroot-sysv"),
+		Link("bin", "usr/bin"), Link("lib", "usr/lib"), Link("lib64", "usr/lib64"), Link("sbin", "usr/sbin"),
+		Link("usr/bin/awk", "mawk"), Link("usr/bin/fakeroot", "fakeroot-sysv"),
 		Text("etc/passwd", "root:x:0:0:root:/root:/bin/sh\n"), Text("etc/group", "root:x:0:\n"),
 	}
 }
