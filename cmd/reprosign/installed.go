@@ -18,9 +18,10 @@ type installedDocument struct {
 
 func (a *app) installedCommand() *cobra.Command {
 	var root, dpkgStatus, exportFile, output string
+	var statuses []string
 	var options installed.Options
 	cmd := &cobra.Command{
-		Use:   "installed",
+		Use:   "installed [PACKAGE|PATH…]",
 		Short: "Show which installed packages are signed, differ or were not rebuilt",
 		Long: `Show what is known about the packages that are installed on a Debian or Arch Linux machine:
 
@@ -30,35 +31,58 @@ func (a *app) installedCommand() *cobra.Command {
   not rebuilt  nothing is known about this version
   withdrawn    the package was signed or decided, and then withdrawn
 
-The first line has the totals, followed by the packages that are not signed. The command asks the dashboard once, or reads
-a file that it exported. It runs no other program and needs no privileges.
+The packages that are not signed are listed with links to their releases. Those that differ or were withdrawn come
+last, followed by the totals. The mark insecure says that the policy of a release is marked so.
+
+With arguments, only their packages are considered, and signed ones are listed too. PACKAGE is NAME[:ARCH][=VERSION]
+or a package URL. NAME may be a shell pattern, or name a source. PATH has a slash, and stands for the package that
+installed this file; for a symbolic link also for the package of its target.
+
+The command asks the dashboard once, or reads a file that it exported. It runs no other program and needs no privileges.
 
 It compares names and versions, since package managers do not keep the files that they install. It trusts the
 dashboard. To verify a package file and its evidence, use reprosign verify.`,
 		Example: `  reprosign installed --dashboard https://releases.example.org
+  reprosign installed --status differs,withdrawn
+  reprosign installed openssl 'libssl*' /usr/bin/ssh
   reprosign installed --all -o json
   curl -o export.jsonl https://releases.example.org/api/v1/export
   reprosign installed --export export.jsonl --root /mnt`,
-		Args: cobra.NoArgs,
-		RunE: a.do(func(ctx context.Context, _ []string) error {
+		Args: cobra.ArbitraryArgs,
+		RunE: a.do(func(ctx context.Context, args []string) error {
 			if err := oneOf("output", output, "text", "json"); err != nil {
 				return err
 			}
+			for _, text := range statuses {
+				status, err := installed.ParseStatus(text)
+				if err != nil {
+					return err
+				}
+				options.Only = append(options.Only, status)
+			}
+			options.All = options.All || len(args) > 0
 			read, from := installed.Read, root
 			if dpkgStatus != "" {
 				read, from = installed.ReadDpkg, dpkgStatus
 			}
-			packages, err := read(from)
+			system, err := read(from)
 			if err != nil {
 				return err
 			}
-			export, err := installed.LoadExport(ctx, exportFile, a.settings.Dashboard, options.Suite)
+			packages, err := system.Select(args, a.warn)
+			if err != nil {
+				return err
+			}
+			export, err := installed.LoadExport(ctx, exportFile, a.settings.Dashboard, options.Suite, packages)
 			if err != nil {
 				return err
 			}
 			report, err := installed.Compare(packages, export, options)
 			if err != nil {
 				return err
+			}
+			if report.Unrelated && len(args) == 0 {
+				a.hint("nothing is known about any installed package; is this the dashboard of your distribution?")
 			}
 			return a.printInstalled(report, output)
 		}),
@@ -69,31 +93,50 @@ dashboard. To verify a package file and its evidence, use reprosign verify.`,
 	flags.StringVar(&exportFile, "export", "", "file with the response of /api/v1/export, used instead of a dashboard; may be compressed with gzip")
 	flags.StringVar(&options.Suite, "suite", "", "compare only with packages of this suite")
 	flags.BoolVar(&options.All, "all", false, "list signed packages too")
+	flags.StringSliceVar(&statuses, "status", nil, "list only packages with one of these statuses, such as differs,not-rebuilt")
+	complete(cmd, "status", installed.StatusWords()...)
 	outputFlag(cmd, &output, "text", "json")
 	a.takes(cmd, "dashboard")
 	return cmd
 }
 
+// printInstalled prints what matters most at the end, where it stays on the screen.
 func (a *app) printInstalled(r installed.Report, output string) error {
-	if r.Unrelated {
-		a.hint("nothing is known about any installed package; is this the dashboard of your distribution?")
-	}
 	if output == "json" {
 		return a.printJSON(installedDocument{"reprosign/installed/v1", r})
 	}
 	var totals []string
-	for _, status := range []installed.Status{installed.Signed, installed.Decided, installed.Differs, installed.Withdrawn, installed.NotRebuilt} {
-		if n, ok := r.Counts[status]; ok {
+	for _, status := range installed.Statuses {
+		for _, p := range r.Packages {
+			if p.Status == status {
+				a.print("%s", installedLine(p))
+			}
+		}
+		switch n, ok := r.Counts[status]; {
+		case r.Insecure[status] > 0:
+			totals = append(totals, fmt.Sprintf("%d %s (%d insecure)", n, status, r.Insecure[status]))
+		case ok:
 			totals = append(totals, fmt.Sprintf("%d %s", n, status))
 		}
 	}
 	a.print("%s installed: %s", words.Count(r.Installed, "package"), strings.Join(totals, ", "))
-	for _, p := range r.Packages {
-		other := ""
-		if p.Other != "" {
-			other = fmt.Sprintf("  (version %s: %s)", p.Other, p.OtherStatus)
-		}
-		a.print("%-11s  %s %s %s%s", p.Status, p.Name, p.Version, p.Architecture, other)
-	}
 	return nil
+}
+
+func installedLine(p installed.Package) string {
+	line := fmt.Sprintf("%-11s  %s %s %s", p.Status, p.Name, p.Version, p.Architecture)
+	if p.Insecure {
+		line += "  (insecure)"
+	}
+	if p.OtherInsecure {
+		line += fmt.Sprintf("  (version %s: %s, insecure)", p.Other, p.OtherStatus)
+	} else if p.Other != "" {
+		line += fmt.Sprintf("  (version %s: %s)", p.Other, p.OtherStatus)
+	}
+	if p.URL != "" {
+		line += "  " + p.URL
+	} else if !p.Release.IsZero() {
+		line += "  release " + p.Release.Short()
+	}
+	return line
 }

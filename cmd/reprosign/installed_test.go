@@ -87,15 +87,28 @@ func TestInstalledReadsWhatDpkgAndPacmanInstalled(t *testing.T) {
 	url, asked := serveExport(t, exportOf(t,
 		"deb sesame 1:2.3-1 amd64 equal signed", "deb libsesame5 0.7-1+b1 amd64 differs conflict", "pkg.tar.zst sesame 2.3-1 x86_64 equal signed"))
 	status, out, errs := runInstalled(t, "--root", root, "--dashboard", url, "--suite", "stable")
-	want := `3 packages installed: 1 signed, 1 differs, 1 not rebuilt
-differs      libsesame5 5:0.7-1+b1 amd64
-not rebuilt  sesame 1:2.3-1 x86_64  (version 2.3-1: signed)
-`
+	want := fmt.Sprintf(`not rebuilt  sesame 1:2.3-1 x86_64  (version 2.3-1: signed)
+differs      libsesame5 5:0.7-1+b1 amd64  %s/releases/%v
+3 packages installed: 1 signed, 1 not rebuilt, 1 differs
+`, url, attest.SHA256([]byte("deb libsesame5 0.7-1+b1 amd64 differs conflict")))
 	if diff := cmp.Diff(want, out); diff != "" || status != failure.OK {
 		t.Errorf("exit status %d, %s (-want +got):\n%s", status, errs, diff)
 	}
 	if want := "/api/v1/export?suite=stable"; len(*asked) != 1 || (*asked)[0] != want {
 		t.Errorf("asked for %q, want %s once", *asked, want)
+	}
+
+	_, out, errs = runInstalled(t, "--root", root, "--dashboard", url, "/usr/share/sesame")
+	if !strings.HasSuffix(out, "1 package installed: 0 signed, 1 not rebuilt, 0 differs\n") {
+		t.Errorf("for a file that pacman installed:\n%s%s", out, errs)
+	}
+	_, out, errs = runInstalled(t, "--root", root, "--dashboard", url, "sesame:amd64=1:2.3-1")
+	if !strings.HasPrefix(out, "signed       sesame 1:2.3-1 amd64  "+url) {
+		t.Errorf("for a signed package:\n%s%s", out, errs)
+	}
+	_, out, errs = runInstalled(t, "--root", root, "--dashboard", url, "libsesame5")
+	if last := (*asked)[len(*asked)-1]; !strings.Contains(last, "name=libsesame5") || !strings.Contains(out, "1 package installed") {
+		t.Errorf("for one package, asked for %s:\n%s%s", last, out, errs)
 	}
 }
 
@@ -136,11 +149,11 @@ func TestInstalledWorksWithOrdinaryFilesAndNoNetwork(t *testing.T) {
 	if _, err := z.Write([]byte(export)); err != nil || z.Close() != nil {
 		t.Fatal(err)
 	}
-	want := `4 packages installed: 1 signed, 1 decided, 0 differs, 1 withdrawn, 1 not rebuilt
-withdrawn    bad 1.0 amd64
-not rebuilt  hello 2.12-1 amd64  (version 2.10-3: signed)
-decided      soon 1:3.0 all
-signed       bash 5.2-1 amd64
+	want := `signed       bash 5.2-1 amd64  release b3f5cf830383
+decided      soon 1:3.0 all  release 163b74412e6f
+not rebuilt  hello 2.12-1 amd64  (version 2.10-3: signed)  release 65f9b79dfa2f
+withdrawn    bad 1.0 amd64  release 666773e7a870
+4 packages installed: 1 signed, 1 decided, 1 not rebuilt, 0 differs, 1 withdrawn
 `
 	for name, files := range map[string][2]string{
 		"as written":      {statusFile, export},
@@ -157,6 +170,28 @@ signed       bash 5.2-1 amd64
 		status, out, errs := runInstalled(t, "--all", "--dpkg-status", filepath.Join(dir, "status"), "--export", filepath.Join(dir, "export"))
 		if diff := cmp.Diff(want, out); diff != "" || status != failure.OK || errs != "" {
 			t.Errorf("%s: exit status %d, %s (-want +got):\n%s", name, status, errs, diff)
+		}
+	}
+}
+
+func TestInstalledMarksInsecureResultsAndFiltersByStatus(t *testing.T) {
+	t.Parallel()
+	const export = `{"name":"bash","version":"5.2-1","architecture":"amd64","kind":"deb","result":"equal","state":"signed","insecure":true}
+{"name":"bad","version":"1.0","architecture":"amd64","kind":"deb","result":"differs","state":"conflict","insecure":true}
+{"name":"hello","version":"2.10-3","architecture":"amd64","kind":"deb","result":"equal","state":"signed","newest":true,"insecure":true}`
+	url, _ := serveExport(t, export)
+	file := filepath.Join(t.TempDir(), "status")
+	if err := os.WriteFile(file, []byte(statusFile), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	for statuses, want := range map[string]string{
+		"differs,signed": "signed       bash 5.2-1 amd64  (insecure)\ndiffers      bad 1.0 amd64  (insecure)\n",
+		"not-rebuilt":    "not rebuilt  hello 2.12-1 amd64  (version 2.10-3: signed, insecure)\nnot rebuilt  soon 1:3.0 all\n",
+		"withdrawn":      "",
+	} {
+		_, out, errs := runInstalled(t, "--dpkg-status", file, "--dashboard", url, "--status", statuses)
+		if diff := cmp.Diff(want+"4 packages installed: 1 signed (1 insecure), 2 not rebuilt, 1 differs (1 insecure)\n", out); diff != "" {
+			t.Errorf("--status %s: %s (-want +got):\n%s", statuses, errs, diff)
 		}
 	}
 }
@@ -183,6 +218,9 @@ func TestInstalledSaysWhatIsWrong(t *testing.T) {
 	}{
 		"no dashboard":        {[]string{"--dpkg-status", status}, failure.Usage, "give --dashboard URL, or --export FILE"},
 		"nothing installed":   {[]string{"--root", dir, "--export", export}, failure.Usage, "no installed packages in " + dir},
+		"unknown status":      {[]string{"--status", "bad"}, failure.Usage, "not-rebuilt, differs or withdrawn"},
+		"unknown package":     {[]string{"--dpkg-status", status, "gone"}, failure.Usage, "gone is not installed"},
+		"path without lists":  {[]string{"--dpkg-status", status, "/bin/bash"}, failure.Usage, "name the package, or use --root"},
 		"no status file":      {[]string{"--dpkg-status", export, "--export", export}, failure.Usage, "is it the status file of dpkg?"},
 		"another file":        {[]string{"--dpkg-status", status, "--export", status}, failure.Failed, "is not a dashboard's export: package 1"},
 		"other JSON":          {[]string{"--dpkg-status", status, "--export", file("json", `{"releases":[]}`)}, failure.Failed, "it has no name or no result"},

@@ -16,40 +16,53 @@ import (
 	"github.com/reprosign/reprosign/internal/failure"
 )
 
+// System is what is installed on a machine.
+type System struct {
+	Packages []Package
+
+	root string // its absolute directory; empty if only a status file is known
+}
+
+const pacmanDatabase = "var/lib/pacman/local"
+
 // databases are where package managers record what is installed, below the root of a system.
 var databases = []struct {
 	path string
 	read func(path string) ([]Package, error)
 }{
 	{"var/lib/dpkg/status", readDpkg},
-	{"var/lib/pacman/local", readPacman},
+	{pacmanDatabase, readPacman},
 }
 
 // Read lists the packages of the system in a directory, usually "/". It reads the databases of
 // all package managers, because a system can have several. No package at all is [failure.Usage].
-func Read(root string) ([]Package, error) {
+func Read(root string) (System, error) {
+	root, err := filepath.Abs(root)
+	if err != nil {
+		return System{}, err
+	}
 	var all []Package
 	var paths []string
 	for _, d := range databases {
 		found, err := d.read(filepath.Join(root, d.path))
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return nil, fmt.Errorf("reading the installed packages: %w", err)
+			return System{}, fmt.Errorf("reading the installed packages: %w", err)
 		}
 		all, paths = append(all, found...), append(paths, d.path)
 	}
 	if len(all) == 0 {
-		return nil, failure.Usagef("no installed packages in %s: none in %s; use --root to name another system", root, strings.Join(paths, " or "))
+		return System{}, failure.Usagef("no installed packages in %s: none in %s; use --root to name another system", root, strings.Join(paths, " or "))
 	}
-	return all, nil
+	return System{all, root}, nil
 }
 
 // ReadDpkg lists the packages in a status file of dpkg. No package at all is [failure.Usage].
-func ReadDpkg(file string) ([]Package, error) {
+func ReadDpkg(file string) (System, error) {
 	found, err := readDpkg(file)
 	if err == nil && len(found) == 0 {
 		err = failure.Usagef("%s has no installed package; is it the status file of dpkg?", file)
 	}
-	return found, err
+	return System{Packages: found}, err
 }
 
 // readDpkg reads the status file of dpkg, which also has packages that were removed.
@@ -73,6 +86,7 @@ func readDpkg(file string) ([]Package, error) {
 		}
 		p := Package{Name: fields.Get("Package"), Version: fields.Get("Version"), Architecture: fields.Get("Architecture"), kind: packaging.Deb}
 		p.fileVersion = p.Version[strings.Index(p.Version, ":")+1:] // names of Debian's files have no epoch
+		p.source, _, _ = strings.Cut(fields.Get("Source"), " ")     // a version may follow
 		found = append(found, p)
 	}
 }
@@ -100,6 +114,7 @@ func readPacman(dir string) ([]Package, error) {
 		if p.Name == "" || p.Version == "" {
 			return nil, fmt.Errorf("%s has no name or no version", file)
 		}
+		p.record = e.Name()
 		found = append(found, p)
 	}
 	return found, nil
@@ -108,7 +123,7 @@ func readPacman(dir string) ([]Package, error) {
 // parseDesc reads pacman's record of a package. A field is its name, its value and an empty line.
 func parseDesc(desc []byte) Package {
 	p := Package{kind: packaging.Pacman}
-	fields := map[string]*string{"%NAME%": &p.Name, "%VERSION%": &p.Version, "%ARCH%": &p.Architecture}
+	fields := map[string]*string{"%NAME%": &p.Name, "%VERSION%": &p.Version, "%ARCH%": &p.Architecture, "%BASE%": &p.source}
 	var value *string
 	for line := range bytes.Lines(desc) {
 		text := string(bytes.TrimSpace(line))

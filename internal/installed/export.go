@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/url"
 
 	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
@@ -23,14 +24,16 @@ import (
 type Export struct {
 	From string // file or URL, for errors
 	Data []byte
+	// Dashboard is the URL of the dashboard, for links. It may be empty.
+	Dashboard string
 }
 
-// LoadExport reads an export from a file. If file is "", it downloads the export of a suite, or
-// of all suites for "", from the dashboard at a URL.
-func LoadExport(ctx context.Context, file, dashboard, suite string) (Export, error) {
+// LoadExport reads an export from a file. If file is "", it downloads from the dashboard at a URL
+// the export of a suite, or of all suites for "", which has at least these packages.
+func LoadExport(ctx context.Context, file, dashboard, suite string, packages []Package) (Export, error) {
 	if file != "" {
 		data, err := config.ReadFile(file, query.MaxExport)
-		return Export{file, data}, err
+		return Export{file, data, dashboard}, err
 	}
 	if dashboard == "" {
 		return Export{}, failure.Usagef("setting dashboard is missing; give --dashboard URL, or --export FILE with the response of /api/v1/export")
@@ -39,11 +42,25 @@ func LoadExport(ctx context.Context, file, dashboard, suite string) (Export, err
 	if err != nil {
 		return Export{}, err
 	}
-	data, err := d.Export(ctx, suite)
+	name := ""
+	if len(packages) == 1 {
+		name = packages[0].Name
+	}
+	data, err := d.Export(ctx, suite, name)
 	if errors.Is(err, monitor.ErrUnreachable) {
 		err = failure.Advise(err, "check the URL and that the dashboard is running; on a slow connection, download /api/v1/export with another program, and give the file with --export")
 	}
-	return Export{d.String(), data}, err
+	return Export{d.String(), data, dashboard}, err
+}
+
+// page returns the URL of a release's page, or nothing.
+func (x Export) page(release attest.Digest) string {
+	base, err := url.Parse(x.Dashboard)
+	if err != nil || base.Host == "" || release.IsZero() {
+		return ""
+	}
+	base.User = nil
+	return base.JoinPath("releases", release.String()).String()
 }
 
 // exported is a package in an export, which has more members.
@@ -57,6 +74,7 @@ type exported struct {
 	State        string        `json:"state"`
 	Release      attest.Digest `json:"release"`
 	Newest       bool          `json:"newest"`
+	Insecure     bool          `json:"insecure"`
 }
 
 func (e exported) status() Status {

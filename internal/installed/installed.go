@@ -2,7 +2,7 @@
 // dashboard. It does the work of reprosign installed.
 //
 // It compares names and versions, because package managers do not keep the files that they
-// install, and it trusts the export. Call [Read] or [ReadDpkg], and then [Compare].
+// install, and it trusts the export. Call [Read] or [ReadDpkg], [System.Select], and then [Compare].
 package installed
 
 import (
@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/internal/words"
 )
 
@@ -27,11 +28,28 @@ const (
 )
 
 var (
-	// urgency is the order of a report.
-	urgency = []Status{Withdrawn, Differs, NotRebuilt, Decided, Signed}
+	// Statuses are all statuses, the most urgent one last.
+	Statuses = []Status{Signed, Decided, NotRebuilt, Differs, Withdrawn}
 	// precedence decides for a version that is in several suites: the later status wins.
 	precedence = []Status{NotRebuilt, Differs, Decided, Signed, Withdrawn}
 )
+
+// StatusWords returns [Statuses] without spaces, for a command line.
+func StatusWords() (all []string) {
+	for _, s := range Statuses {
+		all = append(all, strings.ReplaceAll(string(s), " ", "-"))
+	}
+	return all
+}
+
+// ParseStatus reads a status, also as in [StatusWords]. Its error is [failure.Usage].
+func ParseStatus(text string) (Status, error) {
+	s := Status(strings.ReplaceAll(text, "-", " "))
+	if !slices.Contains(Statuses, s) {
+		return "", failure.Usagef("--status is %q, must be %s", text, words.Or(StatusWords()))
+	}
+	return s, nil
+}
 
 // Package is an installed package. [Compare] sets the members from Status on.
 type Package struct {
@@ -39,32 +57,47 @@ type Package struct {
 	Version      string        `json:"version"`
 	Architecture string        `json:"architecture"`
 	Status       Status        `json:"status"`
-	Release      attest.Digest `json:"release,omitzero"`
+	Insecure     bool          `json:"insecure,omitzero"` // the policy of the release is marked so
+	Release      attest.Digest `json:"release,omitzero"`  // for NotRebuilt: one that ended without a result
+	URL          string        `json:"url,omitzero"`      // of the release's page
 	// Other is the newest version that was rebuilt, if the installed one was not.
-	Other       string `json:"otherVersion,omitzero"`
-	OtherStatus Status `json:"otherStatus,omitzero"`
+	Other         string `json:"otherVersion,omitzero"`
+	OtherStatus   Status `json:"otherStatus,omitzero"`
+	OtherInsecure bool   `json:"otherInsecure,omitzero"`
 
 	kind        string // of its file, as attest/packaging names it
 	fileVersion string // as in the name of its file
+	source      string // its name; may be empty if it is that of the package
+	record      string // for pacman, the name of its directory in the database
 }
 
-// Report is the result of [Compare].
+// Report is the result of [Compare]. Its numbers include the packages that are not listed.
 type Report struct {
-	Installed int            `json:"installed"` // number of packages
-	Counts    map[Status]int `json:"counts"`    // Decided and Withdrawn only if they occur
-	Packages  []Package      `json:"packages"`  // those that need attention first
+	Installed int            `json:"installed"`          // number of packages
+	Counts    map[Status]int `json:"counts"`             // Decided and Withdrawn only if they occur
+	Insecure  map[Status]int `json:"insecure,omitempty"` // how many of these are marked insecure
+	Packages  []Package      `json:"packages"`           // those that need attention first
 	// Unrelated says that the export has no result for any version of any installed package.
 	Unrelated bool `json:"-"`
 }
 
 // Options select what [Compare] considers and reports.
 type Options struct {
-	Suite string // compare only with this suite; "" means all
-	All   bool   // list signed packages too
+	Suite string   // compare only with this suite; "" means all
+	All   bool     // list signed packages too
+	Only  []Status // if there are any, list just the packages that have one of them
 }
 
-// Compare looks up packages in an export. It changes the packages.
+func (o Options) lists(s Status) bool {
+	if len(o.Only) > 0 {
+		return slices.Contains(o.Only, s)
+	}
+	return o.All || s != Signed
+}
+
+// Compare looks up packages in an export.
 func Compare(packages []Package, export Export, o Options) (Report, error) {
+	packages = slices.Clone(packages)
 	byName := map[string][]*Package{}
 	for i := range packages {
 		p := &packages[i]
@@ -81,37 +114,45 @@ func Compare(packages []Package, export Export, o Options) (Report, error) {
 	if err != nil {
 		return Report{}, err
 	}
-	return report(packages, o.All), nil
+	return report(packages, export, o), nil
 }
 
 // learn records what is known about the installed version, or about the newest other one.
 func (p *Package) learn(e exported) {
 	status := e.status()
-	switch same := e.Version == p.Version || e.Version == p.fileVersion; {
-	case same && slices.Index(precedence, status) > slices.Index(precedence, p.Status):
-		p.Status, p.Release = status, e.Release
-	case !same && e.Newest && status != NotRebuilt:
-		p.Other, p.OtherStatus = e.Version, status
+	if e.Version != p.Version && e.Version != p.fileVersion {
+		if e.Newest && status != NotRebuilt {
+			p.Other, p.OtherStatus, p.OtherInsecure = e.Version, status, e.Insecure
+		}
+		return
+	}
+	order := cmp.Compare(slices.Index(precedence, status), slices.Index(precedence, p.Status))
+	if order > 0 || order == 0 && (p.Release.IsZero() || p.Insecure && !e.Insecure) {
+		p.Status, p.Release, p.Insecure = status, e.Release, e.Insecure && status != NotRebuilt
 	}
 }
 
-func report(packages []Package, all bool) Report {
-	r := Report{Installed: len(packages), Counts: map[Status]int{Signed: 0, Differs: 0, NotRebuilt: 0}, Unrelated: true}
+func report(packages []Package, export Export, o Options) Report {
+	r := Report{Installed: len(packages), Counts: map[Status]int{Signed: 0, Differs: 0, NotRebuilt: 0}, Insecure: map[Status]int{}, Unrelated: true}
 	for _, p := range packages {
 		r.Counts[p.Status]++
+		if p.Insecure {
+			r.Insecure[p.Status]++
+		}
 		if p.Status != NotRebuilt || p.Other != "" {
 			r.Unrelated = false
 		}
 		if p.Status != NotRebuilt {
-			p.Other, p.OtherStatus = "", ""
+			p.Other, p.OtherStatus, p.OtherInsecure = "", "", false
 		}
-		if all || p.Status != Signed {
+		if o.lists(p.Status) {
 			p.Name, p.Version, p.Architecture, p.Other = words.Plain(p.Name), words.Plain(p.Version), words.Plain(p.Architecture), words.Plain(p.Other)
+			p.URL = export.page(p.Release)
 			r.Packages = append(r.Packages, p)
 		}
 	}
 	slices.SortStableFunc(r.Packages, func(a, b Package) int {
-		return cmp.Or(cmp.Compare(slices.Index(urgency, a.Status), slices.Index(urgency, b.Status)), strings.Compare(a.Name, b.Name))
+		return cmp.Or(cmp.Compare(slices.Index(Statuses, b.Status), slices.Index(Statuses, a.Status)), strings.Compare(a.Name, b.Name))
 	})
 	return r
 }

@@ -34,14 +34,30 @@ func TestAWithdrawalInAnySuiteOutweighsASignature(t *testing.T) {
 	for _, s := range [][2]string{{"old", "withdrawn"}, {"stable", "signed"}, {"new", "logged"}} {
 		export = fmt.Appendf(export, `{"name":"hello","version":"2.0","architecture":"all","kind":"deb","result":"equal","suite":%q,"state":%q}`+"\n", s[0], s[1])
 	}
-	packages, err := installed.Read(system(t, map[string]string{"var/lib/dpkg/status": dpkgStatus}))
+	s, err := installed.Read(system(t, map[string]string{"var/lib/dpkg/status": dpkgStatus}))
 	if err != nil {
 		t.Fatal(err)
 	}
 	for suite, want := range map[string]installed.Status{"": installed.Withdrawn, "stable": installed.Signed, "new": installed.Decided, "other": installed.NotRebuilt} {
-		r, err := installed.Compare(packages, installed.Export{Data: export}, installed.Options{Suite: suite})
+		r, err := installed.Compare(s.Packages, installed.Export{Data: export}, installed.Options{Suite: suite})
 		if err != nil || r.Counts[want] != 1 {
 			t.Errorf("suite %q: got %v, %v; want %s", suite, r.Counts, err, want)
+		}
+	}
+}
+
+func TestASecureResultOutweighsTheSameInsecureOne(t *testing.T) {
+	t.Parallel()
+	s, err := installed.Read(system(t, map[string]string{"var/lib/dpkg/status": dpkgStatus}))
+	if err != nil {
+		t.Fatal(err)
+	}
+	const line = `{"name":"hello","version":"2.0","architecture":"all","kind":"deb","result":"equal","state":"signed","release":"%064d","insecure":%v}`
+	for _, first := range []bool{true, false} {
+		export := fmt.Appendf(nil, line+line, 1, first, 2, !first)
+		r, err := installed.Compare(s.Packages, installed.Export{Data: export}, installed.Options{})
+		if err != nil || r.Counts[installed.Signed] != 1 || len(r.Insecure) > 0 {
+			t.Errorf("insecure one first: %v; got %+v, %v", first, r, err)
 		}
 	}
 }

@@ -41,9 +41,14 @@ func OpenDashboard(url string) (Dashboard, error) {
 // String returns the URL.
 func (d Dashboard) String() string { return d.source.String() }
 
-// Export downloads the packages of a suite, or of all suites for "", as lines of JSON.
-func (d Dashboard) Export(ctx context.Context, suite string) ([]byte, error) {
-	data, err := d.source.Get(ctx, "api/v1/export?"+url.Values{"suite": {suite}}.Encode(), MaxExport)
+// Export downloads the packages of a suite, or of all suites for "", as lines of JSON. With a
+// name, it downloads only the packages of that name.
+func (d Dashboard) Export(ctx context.Context, suite, name string) ([]byte, error) {
+	filter := url.Values{"suite": {suite}}
+	if name != "" {
+		filter.Set("name", name)
+	}
+	data, err := d.source.Get(ctx, "api/v1/export?"+filter.Encode(), MaxExport)
 	if errors.Is(err, monitor.ErrMissing) {
 		return nil, failure.Advise(err, "is %s the URL of a dashboard? Those of earlier versions export no packages", d)
 	}
