@@ -4,13 +4,16 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/program"
 	"github.com/reprosign/reprosign/internal/publisher/importer"
+	"github.com/reprosign/reprosign/internal/purl"
 	"github.com/reprosign/reprosign/internal/words"
 )
 
@@ -21,17 +24,21 @@ type importDocument struct {
 	Failed     int             `json:"failed"`     // sources, which the next run tries again
 	Remembered int             `json:"remembered"` // sources that were there before the first run
 	Releases   []attest.Digest `json:"releases"`
+	Tries      int             `json:"tries"` // further tries among the releases
+	// Requests say what each of the releases builds.
+	Requests []importer.Requested `json:"requests"`
 }
 
 func (a *app) importCommand() *cobra.Command {
 	var o importer.Options
 	var output string
 	cmd := &cobra.Command{
-		Use:   "import [ARCHIVE… | -] --suite SUITE",
+		Use:   "import [ARCHIVE… | PACKAGE-URL… | -] --suite SUITE",
 		Short: "Request that whole package archives are rebuilt",
 		Long: `Request a release for every source of a package archive, as reprosign submit does for one package URL. Name the
 archives as in the policy, optionally with a component (debian:main); without a name all archives of
-the suite are meant. With - the package URLs are read from standard input, one per line.
+the suite are meant. With - the package URLs are read from standard input, one per line; a # at
+the start of a line or after a space begins a comment. Each release is printed when it is requested.
 
 The command remembers in a file what it has requested. If you run it again, it continues where it was, and
 requests what the archives have published since. With --changed it requests only that: the first run then
@@ -55,6 +62,7 @@ submit --wait does.`,
 	f.StringVar(&o.BuildOptions, "build-options", "", "DEB_BUILD_OPTIONS for Debian's packages (default nocheck, and tests only after a conflict)")
 	archiveFlags(cmd, &o.Archives)
 	outputFlag(cmd, &output, "text", "json")
+	a.sourceCheckFlag(cmd)
 	a.takes(cmd, append(connection, "key", "trust")...)
 	program.Require(cmd, "suite")
 	return cmd
@@ -65,10 +73,16 @@ func (a *app) importArchives(ctx context.Context, o importer.Options, args []str
 		return err
 	}
 	o.Archives.Cache = cmp.Or(o.Archives.Cache, a.defaultCache())
-	if slices.Equal(args, []string{"-"}) {
+	switch {
+	case slices.Equal(args, []string{"-"}):
 		o.URLs = a.stdin
-	} else {
+	case slices.ContainsFunc(args, func(arg string) bool { return purl.Is(arg) && strings.Contains(arg, "/") }): // an archive may be called pkg
+		o.URLs = strings.NewReader(strings.Join(args, "\n"))
+	default:
 		o.From = args
+	}
+	if output == "text" {
+		o.Report = a.printRequested
 	}
 	c, err := a.newPublisher()
 	if err != nil {
@@ -83,19 +97,46 @@ func (a *app) importArchives(ctx context.Context, o importer.Options, args []str
 	return errors.Join(a.printImport(result, output), err)
 }
 
+func (a *app) printRequested(r importer.Requested) {
+	what := r.Source + " " + r.Version
+	if r.Build != "" {
+		what += ", build " + r.Build
+	}
+	if !r.Replaces.IsZero() {
+		what += ", further try " + string(r.Way)
+	}
+	a.print("%v  %s", r.Release, words.Plain(what))
+}
+
 // printImport prints what a run did. Without a result it prints nothing.
 func (a *app) printImport(r *importer.Result, output string) error {
 	switch {
 	case r == nil:
 	case output == "json":
-		return a.printJSON(importDocument{
-			Schema: "reprosign/import/v1", Requested: r.Requested, Failed: r.Failed, Remembered: r.Remembered,
-			Releases: append([]attest.Digest{}, r.Releases...),
-		})
+		d := importDocument{Schema: "reprosign/import/v1", Requested: r.Requested, Failed: r.Failed, Remembered: r.Remembered, Tries: r.Tries(), Requests: r.Releases}
+		for _, requested := range r.Releases {
+			d.Releases = append(d.Releases, requested.Release)
+		}
+		return a.printJSON(d)
 	case r.FirstRun:
 		a.print("Remembered %s in %s. The next run requests what is published after this one.", words.Count(r.Remembered, "source"), r.State)
 	default:
-		a.print("Requested %s, %d could not be requested.", words.Count(r.Requested, "source"), r.Failed)
+		a.print("Requested %s, %d could not be requested.", requestedInWords(r), r.Failed)
 	}
 	return nil
+}
+
+func requestedInWords(r *importer.Result) string {
+	var parts []string
+	if r.Requested > 0 || len(r.Releases) == 0 {
+		parts = append(parts, words.Count(r.Requested, "source"))
+	} else if builds := len(r.Releases) - r.Tries(); builds > 0 { // the run ended between two builds of a source
+		parts = append(parts, words.Count(builds, "build"))
+	}
+	if n := r.Tries(); n == 1 {
+		parts = append(parts, "1 further try")
+	} else if n > 1 {
+		parts = append(parts, fmt.Sprintf("%d further tries", n))
+	}
+	return strings.Join(parts, " and ")
 }

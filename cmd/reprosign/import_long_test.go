@@ -96,9 +96,41 @@ func TestLongWhatIsThereBeforeTheFirstRunIsNoChange(t *testing.T) {
 func TestLongPackageURLsAreImportedFromStandardInput(t *testing.T) {
 	t.Parallel()
 	p := newArchiveUser(t)
-	got, printed := p.imports(t, "\ufeffpkg:deb/debian/libfoo@1.0-1\r\n\r\n", "-")
+	got, printed := p.imports(t, "\ufeff# libraries\r\npkg:deb/debian/libfoo@1.0-1 # for bar\r\n\r\n", "-")
 	if diff := cmp.Diff([]string{"foo 1.0-1 any", "foo 1.0-1 all"}, got); diff != "" {
 		t.Errorf("-want +got:\n%s\n%s", diff, printed)
+	}
+	if want := fmt.Sprintf("%v  foo 1.0-1, build all\nRequested 1 source, 0 could", p.coordinator.world.first.ID); !strings.Contains(printed, want) {
+		t.Errorf("want %q in:\n%s", want, printed)
+	}
+}
+
+func TestLongTheFirstPackagesOfAnEmptyArchiveAreImported(t *testing.T) {
+	t.Parallel()
+	for _, changed := range []string{"--changed", "--changed=false"} {
+		p := newArchiveUser(t)
+		p.archive.Clear()
+		p.archive.Publish(t, time.Now())
+		if got, printed := p.imports(t, "", "trixie:main", changed); got != nil {
+			t.Errorf("requested %q\n%s", got, printed)
+		}
+		p.archive.Stock(t)
+		p.archive.AddSource(t, archivetest.Source{Name: "bar", Version: "2.0-1"})
+		p.archive.Add(t, archivetest.Package{Name: "bar", Version: "2.0-1"})
+		p.archive.Publish(t, time.Now())
+		if got, printed := p.imports(t, "", "trixie", "--changed"); !cmp.Equal(got, []string{"bar 2.0-1 any"}) {
+			t.Errorf("after %s, requested %q\n%s", changed, got, printed)
+		}
+	}
+}
+
+func TestLongAMistypedArchiveIsNotTakenForAnEmptyOne(t *testing.T) {
+	t.Parallel()
+	p := newArchiveUser(t)
+	for name, why := range map[string]string{"trixi": "unknown archive; the suite has trixie", "trixie:mian": "unknown component"} {
+		if status, _, printed := p.tryImport(t.Context(), t, "", name); status != failure.Usage || !strings.Contains(printed, why) {
+			t.Errorf("%s: status %d\n%s", name, status, printed)
+		}
 	}
 }
 
@@ -120,10 +152,10 @@ func TestLongUpdatesAreImportedUnlessAURLNamesAVersion(t *testing.T) {
 	}
 }
 
-func TestLongTypeAndArchitectureOfAnImportedURLCount(t *testing.T) {
+func TestLongTypeVendorAndArchitectureOfAnImportedURLCount(t *testing.T) {
 	t.Parallel()
 	p := newArchiveUser(t)
-	for url, why := range map[string]string{"pkg:alpm/arch/foo": `type "alpm"`, "pkg:deb/debian/foo?arch=s390x": "a package for s390x"} {
+	for url, why := range map[string]string{"pkg:alpm/arch/foo": `type "alpm"`, "pkg:deb/debian/foo?arch=s390x": "a package for s390x", "pkg:deb/ubuntu/foo": "the vendor of archive trixie"} {
 		if status, got, printed := p.tryImport(t.Context(), t, url, "-"); status != failure.Usage || got != nil || !strings.Contains(printed, why) {
 			t.Errorf("%s: status %d, requested %q\n%s", url, status, got, printed)
 		}

@@ -21,7 +21,9 @@ type driver struct {
 	template attest.Request // what requests say besides the source
 	until    string         // the state at which a release needs no further try
 
-	requested []attest.Digest // the releases that were requested through the driver
+	report func(Requested) // may be nil
+
+	requested []Requested // the releases that were requested through the driver
 }
 
 // tryError says that the next try could not be requested.
@@ -74,15 +76,23 @@ func (d *driver) next(ctx context.Context, status *bus.ReleaseStatus, last archi
 	if err != nil {
 		return publisher.Submitted{}, err
 	}
-	return d.submit(ctx, requests[0])
+	return d.submit(ctx, requests[0], status.Release)
 }
 
-func (d *driver) submit(ctx context.Context, r publisher.Request) (publisher.Submitted, error) {
+// submit requests a release. replaces is zero unless it is a further try.
+func (d *driver) submit(ctx context.Context, r publisher.Request, replaces attest.Digest) (publisher.Submitted, error) {
 	s, err := d.client.Submit(ctx, r)
-	if err == nil {
-		d.requested = append(d.requested, s.Release)
+	if err != nil {
+		return s, err
 	}
-	return s, err
+	requested := Requested{
+		Release: s.Release, Source: s.Statement.Source, Version: s.Statement.Version, Build: string(s.Try.Packages), Way: s.Try.Way, Replaces: replaces,
+	}
+	d.requested = append(d.requested, requested)
+	if d.report != nil {
+		d.report(requested)
+	}
+	return s, nil
 }
 
 // worthAnotherTry reports whether builds failed, or gave other files than the published ones. If

@@ -8,9 +8,9 @@ import (
 	"context"
 	"io"
 	"path"
-	"path/filepath"
 	"runtime"
 	"slices"
+	"sync"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/packaging"
@@ -39,6 +39,20 @@ type Options struct {
 	MaxOpen int
 	// State is the file that records what was requested. The default is import-SUITE in the cache.
 	State string
+
+	// Report, if set, is called for each release as soon as it is requested.
+	Report func(Requested)
+}
+
+// Requested is a release that a run has requested.
+type Requested struct {
+	Release attest.Digest `json:"release"`
+	Source  string        `json:"source"`
+	Version string        `json:"version"`
+	Build   string        `json:"build,omitzero"` // any or all, for a Debian source
+	Way     archive.Way   `json:"way,omitzero"`   // how it is built, unless in the usual way
+	// Replaces is the release whose conflict this one follows as a further try.
+	Replaces attest.Digest `json:"replaces,omitzero"`
 }
 
 // Check reports a usage error in the options. [Run] calls it too.
@@ -67,8 +81,8 @@ func (o Options) rank(s source) int {
 // Result is what a run did. The numbers count sources.
 type Result struct {
 	Requested int
-	Failed    int             // the next run retries them
-	Releases  []attest.Digest // all that were requested, further tries included
+	Failed    int         // the next run retries them
+	Releases  []Requested // further tries included
 
 	// FirstRun says that nothing was requested because of [Options.Changed]. The sources that are
 	// published were remembered in the file State.
@@ -77,10 +91,20 @@ type Result struct {
 	State      string
 }
 
+// Tries returns how many of the releases are further tries.
+func (r *Result) Tries() (n int) {
+	for _, release := range r.Releases {
+		if !release.Replaces.IsZero() {
+			n++
+		}
+	}
+	return n
+}
+
 // Run requests the sources that no earlier run has requested, and the next try of each earlier
 // release that has ended in conflict. It waits while too many releases are open, but not for the
-// last ones to end. A source that cannot be requested is a warning; if none can, there is an error
-// and also a result. The client needs its policy.
+// last ones to end. A source that cannot be requested is a warning; it is an error only if
+// nothing else was requested. With an error there may be a result too. The client needs its policy.
 func Run(ctx context.Context, c *publisher.Client, o Options) (*Result, error) {
 	if err := o.Check(); err != nil {
 		return nil, err
@@ -91,6 +115,7 @@ func Run(ctx context.Context, c *publisher.Client, o Options) (*Result, error) {
 	if err != nil {
 		return nil, err
 	}
+	conf.Warn = once(conf.Warn)
 	catalogs, err := archive.OpenAll(ctx, conf)
 	if err != nil {
 		return nil, err
@@ -100,30 +125,43 @@ func Run(ctx context.Context, c *publisher.Client, o Options) (*Result, error) {
 	if o.URLs != nil {
 		sources, err = sourcesOfURLs(catalogs, packaging.Architecture(template.Architecture), o.URLs)
 	} else {
-		sources, err = sourcesOfArchives(catalogs, o.From)
+		sources, err = sourcesOfArchives(catalogs, conf.Archives, o.From)
 	}
 	if err != nil {
 		return nil, err
 	}
-	state := cmp.Or(o.State, filepath.Join(o.Archives.Cache, "import-"+o.Suite))
+	state, err := o.statePath(packaging.Architecture(template.Architecture))
+	if err != nil {
+		return nil, err
+	}
 	m, fresh, err := openMemory(state)
 	if err != nil {
 		return nil, err
 	}
 	defer m.Close()
-	sources = slices.DeleteFunc(sources, m.has)
-	if o.Changed && fresh {
-		for _, s := range sources {
-			if err := m.add(s); err != nil {
-				return nil, err
-			}
+	if fresh && (o.Changed || len(sources) == 0) {
+		if err := m.start(sources); err != nil {
+			return nil, err
 		}
-		return &Result{FirstRun: true, Remembered: len(sources), State: state}, nil
+		if o.Changed {
+			return &Result{FirstRun: true, Remembered: len(sources), State: state}, nil
+		}
 	}
+	sources = slices.DeleteFunc(sources, m.has)
 	slices.SortStableFunc(sources, func(x, y source) int { return o.rank(x) - o.rank(y) })
 	s := &scheduler{
-		driver: driver{client: c, catalogs: catalogs, template: template, until: "signed"},
+		driver: driver{client: c, catalogs: catalogs, template: template, until: "signed", report: o.Report},
 		memory: m, maxOpen: o.MaxOpen, buildOptions: o.BuildOptions,
 	}
 	return s.run(ctx, sources)
+}
+
+// once leaves out a warning that was given before: each line of a list may cause the same one.
+func once(warn func(string)) func(string) {
+	var given sync.Map
+	return func(message string) {
+		if _, again := given.LoadOrStore(message, true); !again {
+			warn(message)
+		}
+	}
 }

@@ -18,13 +18,22 @@ import (
 
 // memory is a file with a line for each build that was requested: the source's name, its
 // version with that of a binary-only rebuild, and any, all or (for pacman) binary. A line without
-// the last word, as earlier versions wrote it, stands for both builds.
+// the last word, as earlier versions wrote it, stands for both builds. Lines that begin
+// with # are marks, which earlier versions take for unknown sources.
 type memory struct {
 	file *durable.Locked
 	seen map[string]bool
 }
 
-// openMemory opens the file, or makes it. fresh says that it remembers nothing yet.
+const (
+	markTorn = " # incomplete" // ends a line that a crash has cut off
+	// These two are around the lines of [memory.start].
+	markStarting = "# published before the first run:"
+	markStarted  = "# requested since:"
+)
+
+// openMemory opens the file, or makes it. fresh says that no run has left anything in it, or
+// only a part of what [memory.start] writes.
 func openMemory(path string) (m *memory, fresh bool, err error) {
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		return nil, false, err
@@ -40,23 +49,61 @@ func openMemory(path string) (m *memory, fresh bool, err error) {
 	lines := bufio.NewReader(file)
 	for {
 		line, err := durable.ReadLine(lines, maxLine)
-		if errors.Is(err, io.EOF) {
-			return m, len(m.seen) == 0, nil
+		if errors.Is(err, durable.ErrTorn) {
+			// A crash cut it off. Without its last word it would stand for both builds.
+			if _, err = file.WriteString(markTorn + "\n"); err == nil {
+				err = io.EOF
+			}
 		}
-		if errors.Is(err, durable.ErrTorn) { // a crash cut it off; what comes next needs a line of its own
-			_, err := file.WriteString("\n")
-			return m, false, err
+		if errors.Is(err, io.EOF) {
+			return m, len(m.seen) == 0 || m.seen[markStarting] && !m.seen[markStarted], nil
 		}
 		if err != nil {
 			return nil, false, errors.Join(fmt.Errorf("%s: %w", path, err), file.Close())
 		}
-		m.seen[strings.TrimSuffix(string(line), "\n")] = true
+		if text := strings.TrimRight(string(line), "\r\n"); !strings.HasSuffix(text, markTorn) {
+			m.seen[text] = true
+		}
 	}
+}
+
+// start remembers what is published before the first run, which may be nothing. Whatever is
+// published later is a change.
+func (m *memory) start(sources []source) error {
+	if err := m.write(markStarting); err != nil {
+		return err
+	}
+	for _, s := range sources {
+		if err := m.add(s, s.builds()...); err != nil {
+			return err
+		}
+	}
+	// The mark must not reach the disk before the lines.
+	if err := m.file.Sync(); err != nil {
+		return err
+	}
+	return m.write(markStarted)
+}
+
+func (m *memory) write(line string) error {
+	if m.seen[line] {
+		return nil
+	}
+	m.seen[line] = true
+	_, err := m.file.WriteString(line + "\n")
+	return err
 }
 
 func remembered(s source) string { return s.Name + " " + s.Version + s.Rebuild }
 
+// hasBuild reports whether a build was requested. A binary-only rebuild leaves the packages for
+// all architectures as they are.
 func (m *memory) hasBuild(s source, b archive.Packages) bool {
+	if plain := s; b == archive.Independent && s.Rebuild != "" {
+		if plain.Rebuild = ""; m.hasBuild(plain, b) {
+			return true
+		}
+	}
 	return m.seen[remembered(s)] || m.seen[remembered(s)+" "+string(b)]
 }
 
@@ -73,13 +120,15 @@ func (m *memory) has(s source) bool {
 	return len(m.missing(s)) == 0
 }
 
-// add remembers the builds of a source. What a crash loses of the last seconds is requested
+// add remembers builds of a source. What a crash loses of the last seconds is requested
 // again, and then is the same release if the archive has not changed.
-func (m *memory) add(s source) error {
-	for _, b := range m.missing(s) {
-		line := remembered(s) + " " + string(b)
-		m.seen[line] = true
-		if _, err := m.file.WriteString(line + "\n"); err != nil {
+func (m *memory) add(s source, builds ...archive.Packages) error {
+	for _, b := range builds {
+		of := s
+		if b == archive.Independent {
+			of.Rebuild = ""
+		}
+		if err := m.write(remembered(of) + " " + string(b)); err != nil {
 			return err
 		}
 	}
@@ -109,6 +158,9 @@ func (m *memory) openReleases() ([]publisher.Submitted, error) {
 	}
 	var releases []publisher.Submitted
 	for line := range strings.Lines(string(data)) {
+		if strings.TrimSpace(line) == "" {
+			continue
+		}
 		release, err := parseOpenRelease(line)
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w; remove the file to count open releases from zero", m.openPath(), err)

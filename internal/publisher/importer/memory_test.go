@@ -48,3 +48,28 @@ func TestTheFilesOfEarlierVersionsAreRead(t *testing.T) {
 		t.Errorf("written as %q, %v", got, err)
 	}
 }
+
+func TestAFirstRunCountsOnlyOnceItIsComplete(t *testing.T) {
+	t.Parallel()
+	for content, want := range map[string]bool{
+		"":                                       true,
+		markStarting + "\nfoo 1 any\n":           true,
+		markStarting + "\nfoo 1 any\nbar 1":      true,
+		markStarting + "\n" + markStarted + "\n": false,
+	} {
+		path := filepath.Join(t.TempDir(), "state")
+		if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		for range 2 { // the first opening ends a torn line
+			m, fresh, err := openMemory(path)
+			if err != nil {
+				t.Fatal(err)
+			}
+			torn := m.hasBuild(source{Available: archive.Available{Name: "bar", Version: "1"}}, archive.Dependent)
+			if err := m.Close(); err != nil || fresh != want || torn {
+				t.Errorf("%q: fresh %v, the torn line counts: %v, %v", content, fresh, torn, err)
+			}
+		}
+	}
+}

@@ -1,12 +1,15 @@
 package importer
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
+	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/archive"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/lookup"
@@ -31,45 +34,66 @@ type scheduler struct {
 	done, all int                   // sources
 }
 
+// run returns what was requested also if it ends early.
 func (r *scheduler) run(ctx context.Context, sources []source) (*Result, error) {
 	var err error
 	if r.open, err = r.memory.openReleases(); err != nil {
 		return nil, err
 	}
-	if err := r.look(ctx); err != nil {
+	result := &Result{}
+	if err = r.look(ctx); err == nil {
+		err = r.requestAll(ctx, sources, result)
+	}
+	result.Releases = r.requested
+	switch {
+	case len(result.Releases) > 0:
+	case err != nil:
 		return nil, err
+	case result.Failed > 0:
+		err = errors.New("none of the sources could be requested")
 	}
-	failed := 0
-	for i, s := range sources {
-		r.done, r.all = i, len(sources)
-		switch err := r.request(ctx, s); {
-		case ctx.Err() != nil:
-			return nil, ctx.Err()
-		case bus.KindOf(err) == bus.KindUnavailable || bus.KindOf(err) == bus.KindDenied:
-			return nil, fmt.Errorf("%s: %w", s.Name, err)
-		case err != nil: // of this source alone
-			failed++
-			r.client.Progress.Warnf("%s %s was not requested, the next run retries it: %v", s.Name, s.Version, err)
-		}
-	}
-	result := &Result{Requested: len(sources) - failed, Failed: failed, Releases: r.requested}
-	if failed > 0 && failed == len(sources) {
-		return result, errors.New("none of the sources could be requested")
-	}
-	return result, nil
+	return result, err
 }
 
-// request requests those builds of a source that were not requested before.
-func (r *scheduler) request(ctx context.Context, s source) error {
-	if r.memory.has(s) { // through another package URL of this run
-		return nil
+func (r *scheduler) requestAll(ctx context.Context, sources []source, result *Result) error {
+	for i, s := range sources {
+		if r.memory.has(s) { // through another argument or package URL of this run
+			continue
+		}
+		r.done, r.all = i, len(sources)
+		switch err := r.request(ctx, s); {
+		case err == nil:
+			result.Requested++
+		case ctx.Err() != nil:
+			return ctx.Err()
+		case bus.KindOf(err) == bus.KindUnavailable || bus.KindOf(err) == bus.KindDenied || errors.As(err, new(stateError)):
+			return fmt.Errorf("%s: %w", s.Name, err)
+		default: // of this source alone
+			result.Failed++
+			r.client.Progress.Warnf("%s was not requested, the next run retries it: %v", strings.TrimSpace(s.Name+" "+s.Version), err)
+		}
 	}
+	return nil
+}
+
+// stateError says that a request could not be recorded. Further ones would be forgotten too.
+type stateError struct{ error }
+
+// Unwrap implements errors.Unwrap.
+func (e stateError) Unwrap() error { return e.error }
+
+// request requests those builds of a source that were not requested before. It records each at
+// once, since the next one may wait long for room.
+func (r *scheduler) request(ctx context.Context, s source) error {
 	build := archive.Build{Packages: s.only, Options: r.buildOptions}
 	if missing := r.memory.missing(s); len(missing) == 1 {
 		build.Packages = missing[0]
 	}
 	plans, err := s.from.Plan(ctx, archive.Target{Name: s.Name, Version: s.Version, Build: build})
 	if err != nil {
+		return err
+	}
+	if err := r.mayRequest(plans[0]); err != nil {
 		return err
 	}
 	requests, err := r.client.RequestsFor(ctx, r.template, plans...)
@@ -80,16 +104,38 @@ func (r *scheduler) request(ctx context.Context, s source) error {
 		if err := r.awaitRoom(ctx, request.Statement.Source); err != nil {
 			return err
 		}
-		submitted, err := r.submit(ctx, request)
+		submitted, err := r.submit(ctx, request, attest.Digest{})
 		if err != nil {
 			return err
 		}
-		r.open = append(r.open, submitted)
-		if err := errors.Join(r.saveOpen(), plans[i].Discard()); err != nil {
+		if !slices.ContainsFunc(r.open, func(o publisher.Submitted) bool { return o.Release == submitted.Release }) {
+			r.open = append(r.open, submitted)
+		}
+		if err = r.saveOpen(); err == nil {
+			err = r.memory.add(s, cmp.Or(request.Try.Packages, archive.Together))
+		}
+		if err != nil {
+			return stateError{err}
+		}
+		if err := plans[i].Discard(); err != nil {
 			return err
 		}
 	}
-	return r.memory.add(s)
+	return r.memory.add(s, r.memory.missing(s)...)
+}
+
+// mayRequest checks the request of a publisher that is limited to some sources. A coordinator's
+// refusal would end the run, and every later run at the same source.
+func (r *scheduler) mayRequest(p archive.Plan) error {
+	own, err := r.client.Policy.Publisher(r.template.Publisher)
+	if err != nil || slices.Contains(own.Sources, "*") {
+		return nil //nolint:nilerr // the coordinator says what is wrong with the publisher
+	}
+	statement, err := p.Request(r.template)
+	if err != nil {
+		return err
+	}
+	return r.client.Policy.Admit(statement)
 }
 
 // awaitRoom waits until another release may be opened.
@@ -110,29 +156,47 @@ func (r *scheduler) awaitRoom(ctx context.Context, next string) error {
 	return nil
 }
 
-// look forgets the releases that have ended. A further try takes the place of its release.
-func (r *scheduler) look(ctx context.Context) error {
+// look forgets the releases that have ended. A further try takes the place of its release, also
+// if the run is interrupted afterwards.
+func (r *scheduler) look(ctx context.Context) (err error) {
 	var open []publisher.Submitted
 	for _, s := range r.open {
-		switch err := r.drive(ctx, &s, time.Time{}); {
-		case err == nil:
-		case ctx.Err() != nil || bus.KindOf(err) == bus.KindUnavailable:
-			return err
-		case errors.As(err, new(tryError)):
-			r.postponed = append(r.postponed, s)
-			r.client.Progress.Warnf("%s %s could not be requested with other build settings, the next run retries it: %v", s.Try.Name, s.Try.Version, err)
-		case errors.Is(err, lookup.ErrUnknown) || bus.KindOf(err) == bus.KindNotFound:
-			if slices.Contains(r.requested, s.Release) { // a new release is shown only once it is in the log
-				open = append(open, s)
-			}
-		case errors.Is(err, publisher.ErrPending):
+		stays := true
+		if err == nil {
+			stays, err = r.lookAt(ctx, &s)
+		}
+		if stays {
 			open = append(open, s)
-		default:
-			return err
 		}
 	}
 	r.open = open
-	return r.saveOpen()
+	return errors.Join(err, r.saveOpen())
+}
+
+// lookAt reports whether a release, or the try that replaces it, may still be open.
+func (r *scheduler) lookAt(ctx context.Context, s *publisher.Submitted) (open bool, err error) {
+	switch err := r.drive(ctx, s, time.Time{}); {
+	case err == nil:
+		return false, nil
+	case ctx.Err() != nil || bus.KindOf(err) == bus.KindUnavailable:
+		return true, err
+	case errors.As(err, new(tryError)):
+		r.postponed = append(r.postponed, *s)
+		r.client.Progress.Warnf("%s %s could not be requested with other build settings, the next run retries it: %v", s.Try.Name, s.Try.Version, err)
+		return false, nil
+	case errors.Is(err, lookup.ErrUnknown) || bus.KindOf(err) == bus.KindNotFound:
+		// A new release is shown only once it is in the log.
+		if slices.ContainsFunc(r.requested, func(q Requested) bool { return q.Release == s.Release }) {
+			return true, nil
+		}
+		r.client.Progress.Warnf("the coordinator does not know release %s; if it was restored from a backup, request its package again with reprosign submit",
+			strings.TrimSpace(s.Release.Short()+" "+s.Try.Name+" "+s.Try.Version))
+		return false, nil
+	case errors.Is(err, publisher.ErrPending):
+		return true, nil
+	default:
+		return true, err
+	}
 }
 
 func (r *scheduler) saveOpen() error {

@@ -1,7 +1,7 @@
 package importer
 
 import (
-	"bufio"
+	"cmp"
 	"fmt"
 	"io"
 	"maps"
@@ -9,12 +9,11 @@ import (
 	"strings"
 
 	"github.com/reprosign/reprosign/attest/packaging"
+	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/archive"
 	"github.com/reprosign/reprosign/internal/failure"
+	"github.com/reprosign/reprosign/internal/purl"
 )
-
-// maxLine is the longest package URL that is read, and the longest line of the memory, in bytes.
-const maxLine = 4096
 
 // source is a source package that is to be imported.
 type source struct {
@@ -28,12 +27,12 @@ type source struct {
 func (s source) builds() []archive.Packages { return s.from.Builds(s.Available, s.only) }
 
 // sourcesOfArchives returns the sources of archives, as [Options.From] names them and in that order.
-func sourcesOfArchives(catalogs archive.Catalogs, names []string) ([]source, error) {
+// An archive or a component may be empty.
+func sourcesOfArchives(catalogs archive.Catalogs, archives []policy.Archive, names []string) ([]source, error) {
 	var available []source
-	archives := map[string]bool{}
 	for _, format := range slices.Sorted(maps.Keys(catalogs)) {
 		for _, s := range catalogs[format].Available() {
-			available, archives[s.Archive] = append(available, source{Available: s, from: catalogs[format]}), true
+			available = append(available, source{Available: s, from: catalogs[format]})
 		}
 	}
 	if len(names) == 0 {
@@ -42,42 +41,48 @@ func sourcesOfArchives(catalogs archive.Catalogs, names []string) ([]source, err
 	var sources []source
 	for _, t := range names {
 		name, component, _ := strings.Cut(t, ":")
-		before := len(sources)
+		if err := checkArchive(catalogs, archives, name, component); err != nil {
+			return nil, fmt.Errorf("%s: %w", t, err)
+		}
 		for _, s := range available {
 			if s.Archive == name && (component == "" || s.Component == component) {
 				sources = append(sources, s)
 			}
 		}
-		if len(sources) == before {
-			return nil, failure.Usagef("%s: unknown or empty archive; archives with sources: %s", t, strings.Join(slices.Sorted(maps.Keys(archives)), ", "))
-		}
 	}
 	return sources, nil
+}
+
+// checkArchive tells a mistyped name from an archive that has no packages yet.
+func checkArchive(catalogs archive.Catalogs, archives []policy.Archive, name, component string) error {
+	var names []string
+	for _, a := range archives {
+		switch {
+		case a.Name != name:
+			names = append(names, a.Name)
+		case catalogs[a.Format] == nil:
+			return failure.Usagef("this archive was skipped; the warning above says why")
+		case component != "" && !slices.Contains(a.Components, component):
+			return failure.Usagef("unknown component; the policy lists for this archive: %s", cmp.Or(strings.Join(a.Components, ", "), "none"))
+		default:
+			return nil
+		}
+	}
+	return failure.Advise(failure.Usagef("unknown archive; the suite has %s", strings.Join(names, ", ")), "a list of package URLs is read with: reprosign import - < FILE")
 }
 
 // sourcesOfURLs reads package URLs, one on each line, and returns each of their sources once.
 func sourcesOfURLs(catalogs archive.Catalogs, architecture string, urls io.Reader) ([]source, error) {
 	seen := map[source]bool{}
 	var sources []source
-	lines := bufio.NewScanner(urls)
-	lines.Buffer(nil, maxLine)
-	for number := 1; lines.Scan(); number++ {
-		line := strings.TrimSpace(strings.TrimPrefix(lines.Text(), "\ufeff"))
-		if line == "" {
-			continue
-		}
-		s, err := sourceOfURL(catalogs, architecture, line)
-		if err != nil {
-			return nil, fmt.Errorf("line %d: %w", number, err)
-		}
-		if !seen[s] { // several packages may have one source
+	err := eachURL(urls, func(url string) error {
+		s, err := sourceOfURL(catalogs, architecture, url)
+		if err == nil && !seen[s] { // several packages may have one source
 			seen[s], sources = true, append(sources, s)
 		}
-	}
-	if err := lines.Err(); err != nil {
-		return nil, fmt.Errorf("reading package URLs: %w", err)
-	}
-	return sources, nil
+		return err
+	})
+	return sources, err
 }
 
 // sourceOfURL looks for the source that a package URL means. If the archives do not have it,
@@ -93,13 +98,16 @@ func sourceOfURL(catalogs archive.Catalogs, architecture, url string) (source, e
 	}
 	var only archive.Packages
 	switch packaging.Architecture(p.Architecture) {
-	case "", "source":
+	case "", purl.ArchSource:
 	case packaging.Independent:
 		only = archive.Independent
 	case architecture:
 		only = archive.Dependent
 	default:
-		return source{}, failure.Usagef("--arch is %s, but %s names a package for %s", architecture, url, p.Architecture)
+		return source{}, failure.Usagef("--arch is %s, but %s names a package for %s", architecture, p.URL, p.Architecture)
+	}
+	if p, err = from.Resolve(p); err != nil {
+		return source{}, err
 	}
 	s, found := from.Find(p.Name, p.Version)
 	if !found || p.Version != "" {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 
+	"github.com/reprosign/reprosign/internal/archive"
 	"github.com/reprosign/reprosign/internal/lookup"
 	"github.com/reprosign/reprosign/internal/publisher"
 )
@@ -22,7 +23,10 @@ func Wait(ctx context.Context, c *publisher.Client, b publisher.Batch, o publish
 		case s.Try.Name == "":
 			c.Progress.Hintf("submitted as release %v; if this is interrupted, continue with reprosign wait %[1]v", s.Release)
 		default:
-			if err := d.drive(ctx, &s, c.Deadline); errors.As(err, new(tryError)) { // c.Wait reports any other
+			switch err := d.drive(ctx, &s, c.Deadline); {
+			case errors.Is(err, archive.ErrUnavailable): // the last conflict and its cause are still of use
+				c.Progress.Warnf("%v; run the command again later", err)
+			case errors.As(err, new(tryError)): // c.Wait reports any other
 				return nil, err
 			}
 		}

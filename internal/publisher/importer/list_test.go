@@ -1,0 +1,43 @@
+package importer
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/reprosign/reprosign/internal/failure"
+)
+
+func urlsOf(list string) (urls []string, err error) {
+	err = eachURL(strings.NewReader(list), func(url string) error {
+		urls = append(urls, url)
+		return nil
+	})
+	return urls, err
+}
+
+func TestCommentsInAListAreSkipped(t *testing.T) {
+	t.Parallel()
+	for list, want := range map[string]string{
+		"# only a comment":               "",
+		"#a\n  # b\n\nc\t#d e\nf#part\n": "c f#part",
+		"\ufeff# a\r\nb\r\n\ufeffc":      "b c",
+		"# a\rb\rc\r":                    "b c",
+	} {
+		if got, err := urlsOf(list); err != nil || strings.Join(got, " ") != want {
+			t.Errorf("%q: got %q, %v; want %s", list, got, err, want)
+		}
+	}
+}
+
+func TestAMalformedListIsRefusedWithItsLine(t *testing.T) {
+	t.Parallel()
+	for list, want := range map[string]string{
+		"# a\nb c":                             `line 2: "c" follows "b"`,
+		"\xff\xfe#\x00\n\x00":                  "line 1: it has a zero byte",
+		"a\n" + strings.Repeat("b", maxLine+1): "line 2 has more than",
+	} {
+		if _, err := urlsOf(list); failure.StatusOf(err) != failure.Usage || !strings.Contains(err.Error(), want) {
+			t.Errorf("got %v, want a usage error with %q", err, want)
+		}
+	}
+}
