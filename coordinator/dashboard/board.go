@@ -140,6 +140,7 @@ func (b *Board) Handler() http.Handler {
 	b.serve(mux, "/api/v1/releases/{id}/anchor", download, b.anchor)
 	b.serve(mux, "/api/v1/artifacts/{sha256}", asJSON, b.artifact)
 	b.serve(mux, "/api/v1/artifacts/{sha256}/evidence", download, b.artifactEvidence)
+	b.serve(mux, "/api/v1/search", asJSON, b.matches)
 	b.serve(mux, "/api/v1/home", asJSON, b.home)
 	b.serve(mux, "/api/v1/sources/{name}", asJSON, b.packagePage)
 	b.serve(mux, "/api/v1/rebuilders", asJSON, b.rebuilders)
@@ -166,7 +167,7 @@ func (b *Board) Handler() http.Handler {
 
 	b.serve(mux, "/assets/{file}", download, b.looks.asset)
 	b.serve(mux, "/", b.page("list"), func(*http.Request) (any, error) { return nil, errNoPage })
-	return b.around(b.withRebuilderd(mux))
+	return b.around(b.withRebuilderd(b.withShortIDs(mux)))
 }
 
 // fill reads what a URL shows: the value of a page and of its JSON twin, or a

@@ -29,12 +29,16 @@ func (b *Board) matches(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	const schema = "reprosign.matches.v1"
+	if asked["q"] == "" { // as everywhere, an empty parameter is an absent one
+		return Matches{Schema: schema}, nil
+	}
 	q, err := search.Parse(asked["q"])
 	if err != nil {
 		return nil, badRequest("The parameter q is invalid: %v.", err)
 	}
 	found, err := b.match(r.Context(), q)
-	return Matches{Schema: "reprosign.matches.v1", Query: q.String(), Found: found}, err
+	return Matches{Schema: schema, Query: q.String(), Found: found}, err
 }
 
 // match finds nothing with a Reader that was written before there was a search.

@@ -27,13 +27,14 @@ type operation struct {
 
 // operations are all routes below /api/, and those elsewhere that answer with JSON.
 var operations = []operation{
-	{path: "/api/v1/home", summary: "What needs attention, and how many releases of each suite were signed recently", answer: Home{}},
+	{path: "/api/v1/home", summary: "What needs attention, and how many packages of each suite are equal", answer: Home{}},
 	{path: "/api/v1/releases", summary: "Releases, newest first, and how many are in each state", parameters: listParameters, answer: List{}},
 	{path: "/api/v1/releases/{id}", summary: "One release: its state, votes, files and decision", answer: Release{}},
 	{path: "/api/v1/releases/{id}/evidence", summary: "The evidence of a decided release, to be verified offline", parameters: evidenceParameters, answer: jsontext.Value{}},
 	{path: "/api/v1/releases/{id}/votes", summary: "The signed statements of all rebuilders, to be checked offline", answer: jsontext.Value{}},
 	{path: "/api/v1/releases/{id}/anchor", summary: "The proof that another log holds the decision", answer: jsontext.Value{}},
 	{path: "/api/v1/releases/{id}/differences", summary: "Why the builds of a release differ", answer: Differences{}},
+	{path: "/api/v1/search", summary: "The releases that a short id, a name with a version, or a package URL names", parameters: matchParameters, answer: Matches{}},
 	{path: "/api/v1/artifacts/{sha256}", summary: "The release of a file, and a warning if the rebuilders did not agree on the file", answer: Found{}},
 	{path: "/api/v1/artifacts/{sha256}/evidence", summary: "The evidence of the release of an agreed file", parameters: evidenceParameters, answer: jsontext.Value{}},
 	{path: "/api/v1/packages", summary: "Packages by name, and what is known of each", parameters: packagesParameters, answer: Packages{}},
@@ -42,7 +43,7 @@ var operations = []operation{
 	{path: "/api/v1/sources/{name}", summary: "The releases of a source, or of the source of a package, and who rebuilt the newest ones", answer: PackagePage{}},
 	{path: "/api/v1/rebuilders", summary: "What each rebuilder did for the newest releases", answer: Rebuilders{}},
 	{path: "/api/v1/rebuilders/{rebuilder}", summary: "One rebuilder: its answers, and how often it agrees with others", answer: Rebuilder{}},
-	{path: "/api/v1/suites/{suite}", summary: "One suite: its rule, its share of signed releases, and what is open", answer: Suite{}},
+	{path: "/api/v1/suites/{suite}", summary: "One suite: its rule, its packages by result, and what is open", answer: Suite{}},
 	{path: "/api/v1/policies", summary: "All policies with the signatures of their admins, oldest first", answer: Policies{}},
 	{path: "/api/v1/policies/{serial}", summary: "A policy in sentences, and what it changed", answer: PolicyPage{}},
 	{path: "/api/v1/events", summary: "A stream of the updates of releases, as server-sent events", parameters: parameters{"topic": "release/<id>, suite/<name> or all"}, contentType: typeEvents},
@@ -115,7 +116,7 @@ type schemas object
 // words are the values of types that have a fixed list of them.
 var words = map[reflect.Type]any{
 	reflect.TypeFor[coordinator.State]():  states,
-	reflect.TypeFor[coordinator.Result](): []coordinator.Result{coordinator.ResultEqual, coordinator.ResultDiffers, coordinator.ResultUnknown},
+	reflect.TypeFor[coordinator.Result](): []coordinator.Result{coordinator.ResultEqual, coordinator.ResultDiffers, coordinator.ResultUnknown, coordinator.ResultFailed, coordinator.ResultWaiting},
 }
 
 // of returns the schema of what a Go type is in JSON.

@@ -1,10 +1,12 @@
 package dashboard
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -155,7 +157,7 @@ func (b *Board) findReleases(r *http.Request, page Search, q search.Query, text 
 		return b.findName(r, page, text) // it may be a name that looks like digits
 	case len(found.Matches) == 0:
 		page.Found = &found
-		page.Similar, err = b.reader.NamesLike(r.Context(), q.Name, similarNames)
+		page.Similar, err = b.namesFor(r.Context(), q.Name)
 		return page, err
 	case len(found.Matches) > 1 || found.Matches[0].Doubtful:
 		page.Found = &found
@@ -166,6 +168,19 @@ func (b *Board) findReleases(r *http.Request, page Search, q search.Query, text 
 		return b.findDigest(r, page, m.Digest)
 	}
 	return link("/releases/" + m.Release.String()), nil
+}
+
+// namesFor returns the names of packages that begin with a name, and that of a source with it.
+func (b *Board) namesFor(ctx context.Context, name string) ([]string, error) {
+	names, err := b.reader.NamesLike(ctx, name, similarNames)
+	if err != nil || slices.Contains(names, name) {
+		return names, err
+	}
+	sources, err := b.reader.Listing(ctx, coordinator.Filter{Source: name}, 1)
+	if len(sources) > 0 {
+		names = slices.Insert(names, 0, name)
+	}
+	return names, err
 }
 
 // findDigest leads to the release, file or statement with a digest.
