@@ -48,7 +48,7 @@ together. Agents keep them until 7 days after the release's deadline, unless the
 			}
 			defer c.Conn.Close()
 			defer a.watchHealth(ctx, c.Conn)()
-			if err := lookup.ResolveAll(ctx, targets, c.Conn, lookup.ToWait, a.hint); err != nil {
+			if targets, err = lookup.ResolveAll(ctx, targets, c.Conn, lookup.ToWait, a.hint); err != nil {
 				return err
 			}
 			return a.printResults(w, a.explainResults(ctx, c, c.Wait(ctx, targets, w.WaitOptions)))

@@ -6,6 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/lookup"
 	"github.com/reprosign/reprosign/internal/query"
 	"github.com/reprosign/reprosign/internal/words"
@@ -50,27 +51,42 @@ This command prints what the coordinator answers. To verify the evidence, use re
 				return err
 			}
 			defer conn.Close()
-			r, err := t.Show(ctx, conn, a.hint)
-			if err != nil {
-				return err
+			targets := []lookup.Target{t}
+			if output == "text" { // JSON is one document, about one release
+				if targets, err = lookup.ResolveAll(ctx, targets, conn, lookup.ToShow, a.hint); err != nil {
+					return err
+				}
 			}
-			d, err := query.Describe(ctx, conn, r)
-			if err != nil {
-				return err
+			for _, t := range targets {
+				if err := a.status(ctx, conn, t, output); err != nil {
+					return err
+				}
 			}
-			if err := a.inquiry(conn).Complete(ctx, d); err != nil {
-				return err
-			}
-			if output == "json" {
-				return a.printJSON(d)
-			}
-			a.printRelease(d)
 			return nil
 		}),
 	}
 	outputFlag(cmd, &output, "text", "json")
 	a.takes(cmd, connection...)
 	return cmd
+}
+
+func (a *app) status(ctx context.Context, conn *bus.Conn, t lookup.Target, output string) error {
+	r, err := t.Show(ctx, conn, a.hint)
+	if err != nil {
+		return err
+	}
+	d, err := query.Describe(ctx, conn, r)
+	if err != nil {
+		return err
+	}
+	if err := a.inquiry(conn).Complete(ctx, d); err != nil {
+		return err
+	}
+	if output == "json" {
+		return a.printJSON(d)
+	}
+	a.printRelease(d)
+	return nil
 }
 
 func (a *app) printRelease(d *lookup.Release) {

@@ -72,7 +72,7 @@ $GITHUB_STEP_SUMMARY. For the exit status see reprosign help exit-codes.` + rele
 			}
 			defer c.Conn.Close()
 			defer a.watchHealth(ctx, c.Conn)()
-			if err := lookup.ResolveAll(ctx, targets.List, c.Conn, lookup.ToWait, a.hint); err != nil {
+			if targets.List, err = lookup.ResolveAll(ctx, targets.List, c.Conn, lookup.ToWait, a.hint); err != nil {
 				return err
 			}
 			return a.printResults(w, a.explainResults(ctx, c, c.Wait(ctx, targets.List, w.WaitOptions)))

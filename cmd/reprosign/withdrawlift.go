@@ -18,7 +18,7 @@ This requires as many admins as a new policy. The first admin names what is to b
 which is public. The result is a file, the approval, with one signature for each key. The next admin signs that
 file. With the last required signature, the command sends it to the coordinator, and it goes into the log.
 
-The command shows each admin which withdrawals are lifted. A withdrawal that is made later is not lifted.`,
+The command shows each admin which withdrawals are lifted. A withdrawal that is made later is not lifted.` + exactReleaseHelp,
 		Example: `  reprosign withdraw lift hello_1.7_amd64.deb --reason "a false alarm" --key alice.pem --out lift.json
   reprosign withdraw lift lift.json --key bob.pem`,
 		Args: cobra.ExactArgs(1),

@@ -39,6 +39,18 @@ func ParseRelease(s string) (Target, error) {
 	return Target{Given: s, query: q}, nil
 }
 
+// ParseName is [ParseRelease] for a command that takes no files.
+func ParseName(s string) (Target, error) {
+	if digest, err := ParseDigest(s); err == nil {
+		return Target{Given: s, Digest: digest}, nil
+	}
+	q, err := search.Parse(s)
+	if err != nil {
+		return Target{}, failure.Usagef("%s: %w", s, err)
+	}
+	return Target{Given: s, query: q}, nil
+}
+
 // ParseReleases is [ParseRelease] for several arguments. It stops at the first error.
 func ParseReleases(args []string) ([]Target, error) { return parseEach(args, ParseRelease) }
 
@@ -66,30 +78,61 @@ type Searcher interface {
 // It leaves a target alone that has a digest. If nothing matches, the error wraps [ErrUnknown]. If
 // several releases match, it is a usage error that lists them.
 func (t Target) Resolve(ctx context.Context, s Searcher, purpose Purpose, hint func(format string, args ...any)) (Target, error) {
-	if !t.Unresolved() {
-		return t, nil
-	}
-	found, err := s.Search(ctx, t.query.String())
-	if bus.KindOf(err) == bus.KindInvalid {
-		return t, failure.Advise(fmt.Errorf("%s: the coordinator is older than this program, and knows only ids of 64 digits", t.Given),
-			"give the whole id, which reprosign list prints, or upgrade the coordinator")
-	}
+	resolved, err := t.resolve(ctx, s, purpose, false, hint)
 	if err != nil {
 		return t, err
 	}
-	m, err := t.choose(found, purpose)
+	return resolved[0], nil
+}
+
+// ResolveAll is [Target.Resolve] for a command that takes several releases. A name may also mean
+// both builds of a Debian source, any and all, as it does for submit. It stops at the first error.
+func ResolveAll(ctx context.Context, targets []Target, s Searcher, purpose Purpose, hint func(format string, args ...any)) ([]Target, error) {
+	var all []Target
+	for _, t := range targets {
+		resolved, err := t.resolve(ctx, s, purpose, purpose != ToChange, hint)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, resolved...)
+	}
+	return all, nil
+}
+
+// resolve returns one target, or with bothParts perhaps more.
+func (t Target) resolve(ctx context.Context, s Searcher, purpose Purpose, bothParts bool, hint func(format string, args ...any)) ([]Target, error) {
+	if !t.Unresolved() {
+		return []Target{t}, nil
+	}
+	found, err := s.Search(ctx, t.query.String())
+	if bus.KindOf(err) == bus.KindInvalid {
+		return nil, failure.Advise(fmt.Errorf("%s: the coordinator is older than this program, and knows only ids of 64 digits", t.Given),
+			"give the whole id, which reprosign list prints, or upgrade the coordinator")
+	}
 	if err != nil {
-		return t, withNotes(err, found.Notes)
+		return nil, err
 	}
-	if t.query.Prefix != "" && !strings.HasPrefix(m.Digest.String(), t.query.Prefix) {
-		return t, fmt.Errorf("%s: the server answered with another digest, %v", t.Given, m.Digest)
+	matches, err := t.choose(found, purpose, bothParts)
+	if err != nil {
+		return nil, withNotes(err, found.Notes)
 	}
-	if m.Doubtful {
+	if matches[0].Doubtful {
 		hint("%s", words.Plain(strings.Join(found.Notes, "; ")))
 	}
-	if purpose == ToChange || m.By == bus.MatchedOther {
-		hint("%s is %s", t.Given, candidate(m))
+	var resolved []Target
+	for _, m := range matches {
+		if !strings.HasPrefix(m.Digest.String(), t.query.Prefix) {
+			return nil, fmt.Errorf("%s: the server answered with another digest, %v", t.Given, m.Digest)
+		}
+		if purpose == ToChange || m.By == bus.MatchedOther {
+			hint("%s is %s", t.Given, candidate(m))
+		}
+		resolved = append(resolved, t.matching(m, purpose))
 	}
+	return resolved, nil
+}
+
+func (t Target) matching(m bus.Match, purpose Purpose) Target {
 	switch {
 	case m.Release.IsZero(), purpose != ToShow && (m.By == bus.MatchedFile || m.By == bus.MatchedOther):
 		t.Digest = m.Digest
@@ -100,7 +143,7 @@ func (t Target) Resolve(ctx context.Context, s Searcher, purpose Purpose, hint f
 	default:
 		t.Digest, t.isRelease = m.Release, true
 	}
-	return t, nil
+	return t
 }
 
 // Show resolves a target and finds its release, for a command that only shows it.
@@ -121,15 +164,7 @@ func (t Target) Show(ctx context.Context, conn *bus.Conn, hint func(format strin
 	return nil, failure.Advise(err, "a release is found by its files only after it is decided; until then, use the id that submit printed")
 }
 
-// ResolveAll is [Target.Resolve] for several targets, in place. It stops at the first error.
-func ResolveAll(ctx context.Context, targets []Target, s Searcher, purpose Purpose, hint func(format string, args ...any)) (err error) {
-	for i := 0; i < len(targets) && err == nil; i++ {
-		targets[i], err = targets[i].Resolve(ctx, s, purpose, hint)
-	}
-	return err
-}
-
-func (t Target) choose(found bus.Found, purpose Purpose) (bus.Match, error) {
+func (t Target) choose(found bus.Found, purpose Purpose, bothParts bool) ([]bus.Match, error) {
 	same := search.SameBuild
 	if purpose == ToChange {
 		same = func(a, b bus.Match) bool { return a.Request == b.Request }
@@ -138,19 +173,20 @@ func (t Target) choose(found bus.Found, purpose Purpose) (bus.Match, error) {
 	q := t.query
 	switch {
 	case len(matches) == 0:
-		return bus.Match{}, failure.Advise(fmt.Errorf("%s: %w", t.Given, ErrUnknown),
+		return nil, failure.Advise(fmt.Errorf("%s: %w", t.Given, ErrUnknown),
 			"until a release is decided, it is found only by its id and by its source; reprosign list shows releases")
+	case bothParts && len(search.Distinct(matches, search.SameSource)) == 1:
 	case len(matches) > 1:
-		return bus.Match{}, ambiguous(matches, "%s has %d matches", t.Given, len(matches))
+		return nil, ambiguous(matches, "%s has %d matches", t.Given, len(matches))
 	case purpose != ToChange:
 	case q.Prefix != "" && len(q.Prefix) < search.ShortDigits:
-		return bus.Match{}, ambiguous(matches, "%s is too short for this command, which requires %d digits", t.Given, search.ShortDigits)
+		return nil, ambiguous(matches, "%s is too short for this command, which requires %d digits", t.Given, search.ShortDigits)
 	case q.Prefix == "" && q.Version == "":
-		return bus.Match{}, ambiguous(matches, "%s has no version, which this command requires", t.Given)
+		return nil, ambiguous(matches, "%s has no version, which this command requires", t.Given)
 	case found.More || matches[0].Doubtful:
-		return bus.Match{}, ambiguous(matches, "it is not certain that %s means this release", t.Given)
+		return nil, ambiguous(matches, "it is not certain that %s means this release", t.Given)
 	}
-	return matches[0], nil
+	return matches, nil
 }
 
 func ambiguous(matches []bus.Match, format string, args ...any) error {

@@ -125,8 +125,12 @@ func withOpenTries(ctx context.Context, x Index, rows []Row) ([]Row, error) {
 }
 
 // SameBuild reports whether two releases are tries to build the same packages.
-func SameBuild(a, b bus.Match) bool {
-	return a.Suite == b.Suite && a.Source == b.Source && a.Version == b.Version && a.Architecture == b.Architecture && a.Part == b.Part
+func SameBuild(a, b bus.Match) bool { return SameSource(a, b) && a.Part == b.Part }
+
+// SameSource reports whether two releases build the same version of a source for the same suite
+// and architecture, though perhaps other packages of it.
+func SameSource(a, b bus.Match) bool {
+	return a.Suite == b.Suite && a.Source == b.Source && a.Version == b.Version && a.Architecture == b.Architecture
 }
 
 // Distinct returns the first of each group of matches that are the same. Matches of different
