@@ -82,7 +82,7 @@ func TestFilesAreKnownByNameOnceTheirReleaseIsInTheLog(t *testing.T) {
 			File: "hello_1.0_amd64.deb", Kind: "deb", Name: "hello", Version: "1:1.0", Architecture: "amd64",
 			Result: coordinator.ResultEqual, SHA256: agreed.artifacts[0].SHA256,
 		},
-		Release: r.ID, Suite: suite, Source: "hello", State: coordinator.Logged, Newest: true,
+		Release: r.ID, Suite: suite, Source: "hello", State: coordinator.Logged, Newest: true, Policy: w.policy,
 	}}
 	if diff := cmp.Diff(want, w.packages(coordinator.PackageFilter{Name: "hello", Newest: true}), cmpopts.IgnoreFields(coordinator.PackageView{}, "ID", "Opened")); diff != "" {
 		t.Errorf("packages (-want +got):\n%s", diff)
