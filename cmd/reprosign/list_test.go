@@ -53,7 +53,7 @@ func TestListUnderstandsTheDashboard(t *testing.T) {
 	if status := run(t.Context(), []string{"list", "--dashboard", server.URL, "--source", "hello", "--state", "signed"}, nil, &out, &out, nil); status != failure.OK {
 		t.Fatalf("exit status %d:\n%s", status, &out)
 	}
-	if want := strings.Repeat("1970-01-01T00:00:01Z  text       text text text (text)  "+strings.Repeat("01", 32)+"\n", 2); out.String() != want {
+	if want := strings.Repeat("1970-01-01T00:00:01Z  text       text text text (text) insecure  "+strings.Repeat("01", 32)+"\n", 2); out.String() != want {
 		t.Errorf("got\n%s\nwant\n%s", &out, want)
 	}
 	if want := "/api/v1/releases?source=hello&state=signed&suite= /api/v1/releases?before=1.x"; strings.Join(asked, " ") != want {

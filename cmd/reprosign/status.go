@@ -80,7 +80,7 @@ func (a *app) status(ctx context.Context, conn *bus.Conn, t lookup.Target, outpu
 		return err
 	}
 	if err := a.inquiry(conn).Complete(ctx, d); err != nil {
-		return err
+		a.warn("the likely cause and the page of the release are not known: %v", err)
 	}
 	if output == "json" {
 		return a.printJSON(d)
