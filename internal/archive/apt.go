@@ -137,11 +137,12 @@ func (a *Apt) poolFor(x *index, withoutUpdates bool) (*pool, error) {
 			}
 		}
 	}
-	key := strings.Join(names, " ")
+	debians := x != nil && x.described().Origin == "Debian"
+	key := fmt.Sprint(names, debians)
 	if a.pools[key] == nil {
 		p, err := newPool(a.config.Architecture, lists)
 		if err == nil {
-			err = p.install("build-essential", "fakeroot")
+			err = p.installBuilder(debians)
 		}
 		if err != nil {
 			return nil, fmt.Errorf("archives %s: %w", strings.Join(names, ", "), err)

@@ -2,6 +2,7 @@ package archive
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"path"
@@ -31,6 +32,7 @@ type BuildInfo struct {
 	entry     string // what a binary-only rebuild has put before the changelog
 	options   string // of DEB_BUILD_OPTIONS
 	profiles  string // of DEB_BUILD_PROFILES
+	locale    string // empty for C.UTF-8, which agents use anyway
 	installed []relation
 }
 
@@ -94,23 +96,34 @@ func ReadBuildInfo(data []byte) (*BuildInfo, error) {
 	return b, nil
 }
 
-// profileName is the syntax of a build profile.
-var profileName = regexp.MustCompile(`^[a-z0-9][a-z0-9.+-]*$`)
+var (
+	profileName = regexp.MustCompile(`^[a-z0-9][a-z0-9.+-]*$`)
+	localeName  = regexp.MustCompile(`^[A-Za-z_]{1,16}(\.[A-Za-z0-9-]{1,16})?(@[a-z]{1,16})?$`)
+	// buildOptions are the words of DEB_BUILD_OPTIONS that change what is built. Others, such as
+	// parallel, describe the machine.
+	buildOptions = []string{"noautodbgsym", "nocheck", "noddebs", "nodoc", "noopt", "nostrip"}
+)
 
 // readVariables takes from the field Environment what changes a build.
 func (b *BuildInfo) readVariables(environment string) error {
+	locales := map[string]string{}
 	for line := range strings.Lines(environment) {
 		name, value, _ := strings.Cut(strings.TrimSpace(line), "=")
 		words := strings.Fields(strings.Trim(value, `"`))
 		switch name {
-		case "DEB_BUILD_OPTIONS": // other words, such as parallel, describe the machine that built
-			b.options = strings.Join(slices.DeleteFunc(words, func(w string) bool { return w != "nocheck" && w != "nodoc" && w != "noautodbgsym" }), " ")
+		case "LANG", "LC_ALL":
+			locales[name] = strings.Join(words, " ")
+		case "DEB_BUILD_OPTIONS":
+			b.options = strings.Join(slices.DeleteFunc(words, func(w string) bool { return !slices.Contains(buildOptions, w) }), " ")
 		case "DEB_BUILD_PROFILES":
 			if at := slices.IndexFunc(words, func(w string) bool { return !profileName.MatchString(w) }); at >= 0 {
 				return fmt.Errorf("field Environment: %.80q is not a build profile", words[at])
 			}
 			b.profiles = strings.Join(words, " ")
 		}
+	}
+	if locale := cmp.Or(locales["LC_ALL"], locales["LANG"]); localeName.MatchString(locale) && !strings.HasPrefix(locale, "C.") {
+		b.locale = locale
 	}
 	return nil
 }

@@ -1,6 +1,7 @@
 package archive_test
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -141,5 +142,31 @@ func TestArchivesVouchForTheListsMadeFromThem(t *testing.T) {
 	}
 	if err := plans[0].List.Vouch([]policy.Archive{a.Policy}, openFrom(plans[0].Files)); err != nil {
 		t.Error(err)
+	}
+}
+
+func TestDebian12IsBuiltWithoutMergingUsrAsByItsBuilders(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct{ origin, version, want string }{
+		{"Debian", "37~deb12u1", "usr-is-merged"},
+		{"Debian", "38", "usrmerge"},
+		{"Example", "37~deb12u1", "usrmerge"},
+	} {
+		a := stocked(t, "bookworm")
+		a.Fields = "Origin: " + c.origin + "\n"
+		a.Add(t, archivetest.Package{Name: "init-system-helpers", Version: "1", Fields: "Essential: yes\nDepends: usrmerge | usr-is-merged\n"})
+		a.Add(t, archivetest.Package{Name: "usrmerge", Version: c.version, Fields: "Provides: usr-is-merged\n"})
+		a.Add(t, archivetest.Package{Name: "usr-is-merged", Version: c.version})
+		a.Add(t, archivetest.Package{Name: "foo", Version: "1"})
+		a.AddSource(t, archivetest.Source{Name: "foo", Version: "1"})
+		a.Publish(t, time.Now())
+		plans, err := mustOpen(t, a).Plan(t.Context(), archive.Target{Name: "foo"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		got := slices.DeleteFunc(versions(plans[0].List), func(p string) bool { return !strings.HasPrefix(p, "usr") })
+		if !slices.Equal(got, []string{c.want + " " + c.version}) {
+			t.Errorf("%+v: got %v", c, got)
+		}
 	}
 }

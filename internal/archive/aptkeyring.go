@@ -33,6 +33,11 @@ func readKeyrings(file string, archives []policy.Archive) (keyrings, error) {
 		}
 	}
 	found := keyrings{}
+	for _, a := range archives {
+		for _, fingerprint := range slices.Concat(a.Keys, a.SnapshotKeys) {
+			found[fingerprint] = nil
+		}
+	}
 	for _, name := range files {
 		data, err := readKeyring(name)
 		if err != nil && file == "" {
@@ -41,21 +46,18 @@ func readKeyrings(file string, archives []policy.Archive) (keyrings, error) {
 		if err != nil {
 			return nil, fmt.Errorf("reading keyring: %w", err)
 		}
-		for _, a := range archives {
-			for _, fingerprint := range slices.Concat(a.Keys, a.SnapshotKeys) {
-				if found[fingerprint] != nil {
-					continue
-				}
-				var certificate bytes.Buffer
-				k, err := openpgp.ReadKeyring(data, []string{fingerprint})
-				if err == nil {
-					err = k.Write(&certificate)
-				}
-				if err == nil {
-					found[fingerprint] = certificate.Bytes()
-				} else if file != "" && !errors.Is(err, openpgp.ErrNotVouched) {
-					return nil, fmt.Errorf("%s: %w", file, err)
-				}
+		for fingerprint := range found {
+			var certificate bytes.Buffer
+			k, err := openpgp.ReadKeyring(data, []string{fingerprint})
+			if err == nil {
+				err = k.Write(&certificate)
+			}
+			if err != nil && file != "" && !errors.Is(err, openpgp.ErrNotVouched) {
+				return nil, fmt.Errorf("%s: %w", file, err)
+			}
+			// Readers merge the copies, so that an old one hides no renewal and no revocation.
+			if err == nil && !bytes.Contains(found[fingerprint], certificate.Bytes()) {
+				found[fingerprint] = append(found[fingerprint], certificate.Bytes()...)
 			}
 		}
 	}

@@ -64,7 +64,7 @@ func choose(architecture string, lists []*list, packages []string) ([]*binary, e
 		return nil, err
 	}
 	wanted := askingFor(packages)
-	if err := cmp.Or(p.lacks(wanted), p.install()); err != nil {
+	if err := cmp.Or(p.lacks(wanted), p.install(p.withEssential())); err != nil {
 		return nil, err
 	}
 	return p.forSource(wanted)

@@ -76,18 +76,30 @@ func poolOf(architecture string, packages map[string]*binary, others []*binary) 
 	return p, nil
 }
 
-// install chooses what every build has: the essential packages and the named ones.
-func (p *pool) install(names ...string) error {
+// installBuilder chooses what every build of a source package has. debians says that Debian's own
+// builders are meant. Those of Debian 12 have usr-is-merged where apt would take usrmerge, and so
+// keep /usr unmerged. Version 38 no longer allows that.
+func (p *pool) installBuilder(debians bool) error {
+	names := p.withEssential("build-essential", "fakeroot")
+	if b := p.packages["usr-is-merged"]; debians && b != nil && packaging.CompareVersions(b.version, "38~") < 0 {
+		names = slices.Insert(names, 0, b.name)
+	}
+	return p.install(names)
+}
+
+// withEssential returns the names with those of the essential packages, sorted.
+func (p *pool) withEssential(names ...string) []string {
 	for name, b := range p.packages {
 		if b.essential {
 			names = append(names, name)
 		}
 	}
 	slices.Sort(names)
-	return p.installOnly(names)
+	return names
 }
 
-func (p *pool) installOnly(names []string) error {
+// install chooses what every build has: the named packages, in their order.
+func (p *pool) install(names []string) error {
 	p.always = names
 	every := &binary{name: "every build", depends: strings.Join(names, ", ")}
 	base, err := (&selection{pool: p, chosen: map[string]*binary{}, fixed: map[*binary]bool{}, opposing: map[string][]opposition{}}).with(every)

@@ -79,7 +79,7 @@ func (p *pool) upgraded(cause error) (*pool, error) {
 		if err != nil {
 			return nil, err
 		}
-		if p, cause = next, next.installOnly(p.always); cause == nil {
+		if p, cause = next, next.install(p.always); cause == nil {
 			return p, nil
 		}
 	}

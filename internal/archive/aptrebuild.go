@@ -32,7 +32,9 @@ func (a *Apt) planRebuild(ctx context.Context, info *BuildInfo, s *source, optio
 	if err != nil {
 		return nil, err
 	}
-	for name, value := range map[string]string{"build_path": info.ownPath(), "build_profiles": info.profiles, "changelog_entry": info.entry} {
+	for name, value := range map[string]string{
+		"build_locale": info.locale, "build_path": info.ownPath(), "build_profiles": info.profiles, "changelog_entry": info.entry,
+	} {
 		if value != "" {
 			p.Recipe.Parameters[name] = value
 		}

@@ -39,6 +39,8 @@ Installed-Build-Depends:
  %[5]s
 Environment:
  DEB_BUILD_OPTIONS="parallel=4 nocheck"
+ LANG="C.UTF-8"
+ LC_ALL="POSIX"
 `, at.Format(time.RFC1123Z), attest.SHA256(deb), len(deb), path, strings.Join(installed, ",\n "))
 }
 
@@ -84,7 +86,7 @@ func TestABuildIsRepeatedWithItsOwnPackages(t *testing.T) {
 		t.Error(diff)
 	}
 	if diff := cmp.Diff(map[string]string{
-		"build": "any", "build_options": "nocheck", "build_path": "/build/foo-aB3dE/foo-1.0",
+		"build": "any", "build_locale": "POSIX", "build_options": "nocheck", "build_path": "/build/foo-aB3dE/foo-1.0",
 		"changelog_entry": `foo (1.0-1+b1) sid; urgency=low, binary-only=yes\n\n  * Rebuild.\n\n -- Builder <b@example.org>  ` + at.Format(time.RFC1123Z),
 	}, p.Recipe.Parameters); diff != "" {
 		t.Error(diff)

@@ -100,6 +100,7 @@ Installed-Build-Depends:
 Environment:
  DEB_BUILD_OPTIONS="parallel=4"
  DEB_BUILD_PROFILES="noudeb"
+ LC_ALL="C.UTF-8"
 
 -----BEGIN PGP SIGNATURE-----
 
@@ -189,8 +190,8 @@ func (r *release) wantRecorded(t *testing.T, p archive.Plan) {
 	if files, err := p.Download(t.Context(), t.TempDir()); err != nil || len(files) != 1 || filepath.Base(files[0]) != "libfoo1_1.0-1+b1_amd64.deb" {
 		t.Errorf("claims %v, %v", files, err)
 	}
-	if got := p.Recipe.Parameters["build_profiles"]; got != "noudeb" {
-		t.Errorf("profiles %q", got)
+	if got := p.Recipe.Parameters; got["build_profiles"] != "noudeb" || got["build_locale"] != "" {
+		t.Errorf("parameters %q", got)
 	}
 }
 
