@@ -68,11 +68,24 @@ func newSecurityUpdate(t *testing.T, program string) *securityUpdate {
 
 func (u *securityUpdate) command(t *testing.T, args ...string) *exec.Cmd {
 	t.Helper()
-	cmd := exec.CommandContext(t.Context(), u.program, append(args,
-		"--suite", evidencetest.Suite, "--arch=amd64", "--key=key", "--trust=trust", "--archive-keyring=keyring", "--cache=cache", "--name", u.Publisher.Name(),
+	return u.connected(t, append(args, "--suite", evidencetest.Suite, "--arch=amd64", "--key=key", "--trust=trust", "--archive-keyring=keyring", "--cache=cache")...)
+}
+
+// connected returns a command that has only the publisher's connection.
+func (u *securityUpdate) connected(t *testing.T, args ...string) *exec.Cmd {
+	t.Helper()
+	cmd := exec.CommandContext(t.Context(), u.program, append(args, "--name", u.Publisher.Name(),
 		"--nats-url", u.url, "--nats-seed", u.seeds[bus.Identity{Role: bus.RolePublisher, Name: u.Publisher.Name()}])...)
 	cmd.Dir = u.home
 	return cmd
+}
+
+// wantOutput runs a command, which must end with a status and print a text.
+func wantOutput(t *testing.T, cmd *exec.Cmd, status int, text string) {
+	t.Helper()
+	if out, err := cmd.CombinedOutput(); cmd.ProcessState.ExitCode() != status || !bytes.Contains(out, []byte(text)) {
+		t.Errorf("%q: %v, want status %d and %q in:\n%s", cmd.Args[1:3], err, status, text, out)
+	}
 }
 
 // imports runs import, which must request so many releases.
@@ -133,6 +146,19 @@ func TestLongAPublishedPackageIsTriedInOtherWaysAfterAConflict(t *testing.T) {
 		}
 		u.allBuild(t, third, u.other, coordinator.Conflict)
 		u.imports(t, 0)
+
+		for name, release := range map[string]attest.Digest{first.Short(): first, "hello=1.0": third, "pkg:deb/debian/hello@1.0?arch=amd64": third} {
+			wantOutput(t, u.connected(t, "status", name), 0, "release   "+release.String())
+		}
+		wantOutput(t, u.connected(t, "status", "pkg:deb/ubuntu/hello"), 1, "vendor")
+		wantOutput(t, u.connected(t, "retry", "hello=1.0", "--key=key"), 2, "has 3 matches")
+		wantOutput(t, u.connected(t, "retry", third.Short(), "--key=key"), 0, "is release "+third.String())
+	})
+	t.Run("which is no failure if nothing else can be requested", func(t *testing.T) {
+		t.Parallel()
+		u := newSecurityUpdate(t, program)
+		u.allBuild(t, u.imports(t, 1)[0], u.other, coordinator.Conflict)
+		wantOutput(t, u.command(t, "import", "pkg:deb/debian/unknown"), 0, "Requested 1 further try, 1 could not be requested.")
 	})
 	t.Run("also of a later attempt", func(t *testing.T) {
 		t.Parallel()

@@ -6,7 +6,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/internal/lookup"
 	"github.com/reprosign/reprosign/internal/publisher"
 )
@@ -20,13 +19,13 @@ func (a *app) retryCommand() *cobra.Command {
 cause. The new request has the same content as the old one, claim included. If you run the command again, it
 opens no further release, but prints the state of this one.
 
-Only the publisher who made the old request can do this, with the same key. A withdrawn release cannot be retried.`,
+Only the publisher who made the old request can do this, with the same key. A withdrawn release cannot be retried.` + exactReleaseHelp,
 		Example: `  reprosign retry "$RELEASE" --wait --trust policy.json`,
 		Args:    cobra.ExactArgs(1),
 		RunE: a.do(func(ctx context.Context, args []string) error {
-			release, err := lookup.ParseDigest(args[0])
+			t, err := lookup.ParseName(args[0])
 			if err != nil {
-				return failure.New(failure.Usage, fmt.Errorf("release id: %w", err))
+				return fmt.Errorf("release id: %w", err)
 			}
 			c, err := a.publisherFor(&w)
 			if err != nil {
@@ -38,7 +37,10 @@ Only the publisher who made the old request can do this, with the same key. A wi
 			}
 			defer c.Conn.Close()
 			defer a.watchHealth(ctx, c.Conn)()
-			s, err := c.Retry(ctx, release)
+			if t, err = t.Resolve(ctx, c.Conn, lookup.ToChange, a.hint); err != nil {
+				return err
+			}
+			s, err := c.Retry(ctx, t.Digest)
 			if err != nil {
 				return err
 			}
