@@ -130,7 +130,7 @@ func (b *Board) differences(r *http.Request) (any, error) {
 	if found == nil {
 		return nil, errNoPage
 	}
-	rules, err := b.policies.byDigest(r.Context(), v.Policy)
+	insecure, err := b.marks.insecure(r.Context(), v.Policy)
 	if err != nil {
 		return nil, err
 	}
@@ -140,7 +140,7 @@ func (b *Board) differences(r *http.Request) (any, error) {
 	}
 	return Differences{
 		Schema: "reprosign.differences.v1", Release: v.Release, Suite: v.Suite, Source: v.Source, Version: v.Version, Architecture: v.Architecture,
-		State: v.State, Reason: v.Reason, Git: git, Insecure: rules.Insecure, NextStep: nextStep(v, git != nil, found), Differences: *found,
+		State: v.State, Reason: v.Reason, Git: git, Insecure: insecure, NextStep: nextStep(v, git != nil, found), Differences: *found,
 	}, nil
 }
 

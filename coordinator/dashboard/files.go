@@ -142,6 +142,7 @@ type Found struct {
 	Suite    string            `json:"suite"`
 	Source   string            `json:"source"`
 	Version  string            `json:"version"`
+	Insecure bool              `json:"insecure"` // the policy of the release is marked so
 	Artifact Artifact          `json:"artifact"`
 	Evidence string            `json:"evidence,omitzero"`
 	// Warning says that this is not a file that the rebuilders agreed on. It is empty for
@@ -167,7 +168,10 @@ func (b *Board) artifact(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	out := foundIn(v)
+	out, err := b.foundIn(r.Context(), v)
+	if err != nil {
+		return nil, err
+	}
 	if v.HasEvidence {
 		out.Evidence = fmt.Sprintf("/api/v1/artifacts/%v/evidence", sum)
 	}
@@ -180,8 +184,11 @@ func (b *Board) artifact(r *http.Request) (any, error) {
 	return nil, errNotFound
 }
 
-func foundIn(v *coordinator.View) Found {
-	return Found{Schema: "reprosign.artifact.v1", State: v.State, Release: v.Release, Suite: v.Suite, Source: v.Source, Version: v.Version}
+func (b *Board) foundIn(ctx context.Context, v *coordinator.View) (Found, error) {
+	insecure, err := b.marks.insecure(ctx, v.Policy)
+	return Found{
+		Schema: "reprosign.artifact.v1", State: v.State, Release: v.Release, Suite: v.Suite, Source: v.Source, Version: v.Version, Insecure: insecure,
+	}, err
 }
 
 // differing answers for a file that somebody built or published, and that is not the agreed one.
@@ -212,10 +219,10 @@ func (b *Board) differing(ctx context.Context, sum attest.Digest) (any, error) {
 		if a.SHA256 != sum {
 			continue
 		}
-		out := foundIn(v)
+		out, err := b.foundIn(ctx, v)
 		out.Artifact = artifactOf(at.Release, coordinator.ArtifactView{Artifact: a})
 		out.Warning = fmt.Sprintf("%s for the release of %s %s (%s) in %s.", warning, v.Source, v.Version, v.Architecture, v.Suite)
-		return out, nil
+		return out, err
 	}
 	return nil, errNotFound
 }

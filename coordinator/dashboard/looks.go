@@ -133,6 +133,7 @@ func (l *looks) functions() template.FuncMap {
 		"file":     fileName,
 		"vote":     lookOfVote,
 		"fileRows": fileRows,
+		"prose":    prose,
 		"cell":     lookOfCell,
 		"version":  wholeVersion,
 		"quote":    quote,
@@ -222,21 +223,6 @@ func lookOfCell(c Cell) look {
 	default:
 		return lookOfView(c.View)
 	}
-}
-
-// wholeVersion marks a version, so that no line ends within it unless it is wider than the page.
-func wholeVersion(version string) template.HTML {
-	return template.HTML(`<span class="ver">` + template.HTMLEscapeString(version) + `</span>`) //nolint:gosec // it is escaped
-}
-
-// fileName marks the name of a file, so that lines end only after its underscores. A package's
-// version is between two of them.
-func fileName(name string) template.HTML {
-	var marked template.HTML
-	for part := range strings.SplitAfterSeq(name, "_") {
-		marked += wholeVersion(part)
-	}
-	return marked
 }
 
 // size writes a number of bytes for people.

@@ -1,6 +1,7 @@
 package dashboard
 
 import (
+	"context"
 	"fmt"
 	"net/http"
 	"slices"
@@ -164,8 +165,12 @@ func (b *Board) release(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	own, err := b.summaries(r.Context(), []*coordinator.View{v})
+	if err != nil {
+		return nil, err
+	}
 	out := Release{
-		Schema: "reprosign.release.v1", Summary: summarize(v), Head: headOf(v), Sentence: sentenceOf(v), Reason: v.Reason, Disclosed: v.Disclosed, Blind: v.Blind, Claimed: v.Claimed,
+		Schema: "reprosign.release.v1", Summary: own[0], Head: headOf(v), Sentence: sentenceOf(v), Reason: v.Reason, Disclosed: v.Disclosed, Blind: v.Blind, Claimed: v.Claimed,
 		Insecure: rules.Insecure, Unwitnessed: !rules.Witnessed(), Git: evidence.GitOf(rules, request),
 	}
 	var sets map[attest.Digest]attest.Artifacts
@@ -218,18 +223,22 @@ func (b *Board) release(r *http.Request) (any, error) {
 		out.Evidence = fmt.Sprintf("/api/v1/releases/%v/evidence", id)
 		out.EvidenceName = evidenceName(v)
 	}
-	if v.Attempts > 1 {
-		all, err := b.reader.Releases(r.Context(), coordinator.Filter{Request: v.Request}, maxAttempts)
-		if err != nil {
-			return nil, err
-		}
-		for _, other := range all {
-			if other.Release != id {
-				out.Attempted = append(out.Attempted, summarize(other))
-			}
-		}
+	if out.Attempted, err = b.otherAttempts(r.Context(), v); err != nil {
+		return nil, err
 	}
-	return out, nil
+	if out.Tries > 1 {
+		out.AllTries, err = b.triesOf(r.Context(), v)
+	}
+	return out, err
+}
+
+// otherAttempts returns the other releases of a release's request, newest first.
+func (b *Board) otherAttempts(ctx context.Context, v *coordinator.View) ([]Summary, error) {
+	if v.Attempts <= 1 {
+		return nil, nil
+	}
+	all, err := b.listed(ctx, coordinator.Filter{Request: v.Request}, maxAttempts)
+	return slices.DeleteFunc(all, func(s Summary) bool { return s.Release == v.Release }), err
 }
 
 // apart reports whether a rebuilder answered with anything but the agreed files.

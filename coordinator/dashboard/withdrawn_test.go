@@ -8,16 +8,23 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
+// withdrawFile has an admin withdraw a file.
+func (h *house) withdrawFile(file attest.Digest) attest.Withdrawal {
+	h.t.Helper()
+	w := attest.Withdrawal{Role: attest.RoleAdmin, By: "admin-1", File: file, Reason: "a <b>backdoor</b>", At: attest.At(time.Now())}
+	e, err := w.Seal(h.world.Admins[0])
+	must(h.t, err)
+	must(h.t, h.writer.WithdrawFile(h.t.Context(), w, e, h.recordAs(attest.RecordWithdrawal, e)))
+	h.publish()
+	return w
+}
+
 func TestAWithdrawnFileIsShownAsSuchAndNotAsExempt(t *testing.T) {
 	t.Parallel()
 	h := newHouse(t)
 	h.exempt("firmware", time.Hour)
 	file := attest.SHA256([]byte("firmware"))
-	w := attest.Withdrawal{Role: attest.RoleAdmin, By: "admin-1", File: file, Reason: "a <b>backdoor</b>", At: attest.At(time.Now())}
-	e, err := w.Seal(h.world.Admins[0])
-	must(t, err)
-	must(t, h.writer.WithdrawFile(t.Context(), w, e, h.recordAs(attest.RecordWithdrawal, e)))
-	h.publish()
+	w := h.withdrawFile(file)
 
 	wantText(t, h.page("/log"), "A file was withdrawn: "+file.Short())
 	wantText(t, h.page("/indexes"), "Withdrawn files", file.String(), w.Reason)

@@ -1,0 +1,75 @@
+package dashboard_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/coordinator/dashboard"
+)
+
+func TestThePagesOfTriesLinkToOneAnother(t *testing.T) {
+	t.Parallel()
+	h := newHouse(t)
+	path := func(n coordinator.NewRelease) string { return "/releases/" + n.ID.String() }
+	link := func(n coordinator.NewRelease) string { return `href="` + path(n) + `"` }
+	first := h.end(h.try("hello", "1.0", "first"), "hello.deb", coordinator.ResultDiffers)
+	refuseText(t, h.page(path(first)), "<dt>Attempt", "<dt>Try", `id="tries"`)
+
+	second := h.try("hello", "1.0", "second")
+	h.expire(second.ID)
+	third, other := h.attempt(h.requestOf(second.ID), nil, 2), h.open("hello", "2.0")
+	page := h.page(path(first))
+	wantText(t, page, "This is try 1 of 3.", `id="tries"`, "the builds differ", link(second), link(third))
+	refuseText(t, page, "<dt>Attempt", link(other))
+	wantText(t, h.page(path(third)), ">3 of 3</a>", "2 of 2 at this request", link(first), link(second))
+	if r := decode[dashboard.Release](h, "/api/v1"+path(second)); r.Try != 2 || len(r.AllTries) != 3 || len(r.Attempted) != 1 {
+		t.Errorf("try %d of %+v, other attempts %+v", r.Try, r.AllTries, r.Attempted)
+	}
+}
+
+func TestVerdictsOnOneReleaseOrFileHaveTheMarkOfAnInsecurePolicy(t *testing.T) {
+	t.Parallel()
+	h := houseOn(t, borrowDatabase(t), 0, func(p *policy.Policy) { p.Insecure = true })
+	signed := h.end(h.open("signed", "1.0"), "signed.deb", coordinator.ResultEqual)
+	split := h.end(h.open("split", "1.0"), "split.deb", coordinator.ResultDiffers)
+	h.catalogue()
+	for _, path := range []string{
+		"/releases/" + signed.ID.String(), "/releases/" + split.ID.String() + "/differences", "/api/v1/releases/" + split.ID.String() + "/differences",
+		"/api/v1/artifacts/" + build(t, "same", "signed.deb").artifacts[0].SHA256.String(),
+		"/api/v1/artifacts/" + build(t, "0", "split.deb").artifacts[0].SHA256.String(),
+	} {
+		if page := strings.ReplaceAll(h.page(path), " ", ""); !strings.Contains(page, ">insecure</span>") && !strings.Contains(page, `"insecure":true`) {
+			t.Errorf("%s has no mark", path)
+		}
+	}
+}
+
+func TestVersionsInSentencesAreMarkedAndStayText(t *testing.T) {
+	t.Parallel()
+	h := newHouse(t)
+	n := h.end(h.open("hello", "1.0"), "hello_1.0-1<b>_amd64.deb", coordinator.ResultEqual)
+	page := h.page("/releases/" + n.ID.String() + "?file=" + build(t, "same", "hello_1.0-1<b>_amd64.deb").artifacts[0].SHA256.String())
+	if want := `<span class="ver">1.0-1&lt;b&gt;_</span><span class="ver">amd64.deb</span> with this SHA-256`; !strings.Contains(page, want) {
+		t.Errorf("no %s in\n%s", want, page)
+	}
+}
+
+func TestAFailedDownloadIsShownWithFileAndStatus(t *testing.T) {
+	t.Parallel()
+	h := newHouse(t)
+	const found = "hello_1.0.orig.tar.gz: HTTP status 404"
+	n := h.open("hello", "1.0")
+	for i := range rebuilders {
+		h.ingest(i, attest.Rebuild{
+			Release: n.ID, Outcome: attest.FetchFailed, Source: attest.SHA256([]byte("source")), Environment: map[string]string{attest.EnvironmentFound: found},
+		}, built{})
+	}
+	h.evaluate()
+	page := h.page("/releases/" + n.ID.String())
+	wantText(t, page, found, ">download failed</span>")
+	refuseText(t, page, "network", "retry")
+	wantText(t, h.page("/releases"), `<p class="reason">`+found+"</p>")
+}
