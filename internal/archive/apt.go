@@ -137,7 +137,7 @@ func (a *Apt) poolFor(x *index, withoutUpdates bool) (*pool, error) {
 			}
 		}
 	}
-	debians := x != nil && x.described().Origin == "Debian"
+	debians := x != nil && x.isDebians()
 	key := fmt.Sprint(names, debians)
 	if a.pools[key] == nil {
 		p, err := newPool(a.config.Architecture, lists)

@@ -206,7 +206,7 @@ func (h *history) lacks(what string) error {
 	lacks := fmt.Sprintf("%s has no %s, and", h.apt, what)
 	switch {
 	case !h.apt.hasSnapshots():
-		return fmt.Errorf("%s the policy names no snapshots: the admins can add Debian's with reprosign policy edit --snapshots debian", lacks)
+		return fmt.Errorf("%s the policy names no snapshots: %s", lacks, addServices)
 	case h.skipped != nil:
 		return fmt.Errorf("%s %w", lacks, h.skipped)
 	case h.exhausted():

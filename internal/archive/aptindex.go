@@ -39,6 +39,9 @@ func (x *index) keys() []string {
 	return keys
 }
 
+// isDebians reports whether Debian's builders have built the packages.
+func (x *index) isDebians() bool { return x.described().Origin == "Debian" }
+
 // roots are the URLs of the directories that hold the archive as it was then.
 func (x *index) roots() []string {
 	if x.snapshot != "" {

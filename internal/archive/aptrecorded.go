@@ -16,6 +16,8 @@ import (
 
 var errNoService = errors.New("the policy names no service for .buildinfo files")
 
+const addServices = "the admins can add Debian's with reprosign policy edit --snapshots debian"
+
 // record names the .buildinfo of a build.
 type record struct {
 	source, version string // the version has that of a binary-only rebuild
@@ -27,6 +29,9 @@ type record struct {
 func (a *Apt) planRecorded(ctx context.Context, s *source, published []*binary, try Try) (*Plan, error) {
 	newest := slices.MaxFunc(published, func(x, y *binary) int { return packaging.CompareVersions(x.rebuild(), y.rebuild()) })
 	info, err := a.findRecord(ctx, s.list.index.archive.Buildinfo, record{s.name, s.version + newest.rebuild(), try.Packages, published})
+	if errors.Is(err, errNoService) && s.list.index.isDebians() {
+		return nil, fmt.Errorf("%w: %s", err, addServices)
+	}
 	if err != nil {
 		return nil, err
 	}

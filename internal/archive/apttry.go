@@ -12,6 +12,9 @@ import (
 // Next implements [Catalog]. The recorded environment comes before every guess, also if it was
 // unknown at the last try. While a service is unavailable, no try is the last one.
 func (a *Apt) Next(ctx context.Context, last Try) (*Plan, error) {
+	if last.Packages == ofPKGBUILD { // a suite may have both formats, and a name in both
+		return nil, ErrLastTry
+	}
 	recorded := last.Build
 	switch recorded.Way = RecordedWithoutTests; last.Way {
 	case Recorded:
