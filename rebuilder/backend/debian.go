@@ -8,7 +8,6 @@ import (
 	"path"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
 
 	"github.com/reprosign/reprosign/attest"
@@ -133,34 +132,11 @@ func dscOf(sources []attest.Source) (string, error) {
 
 // Fetch refuses a source that is not the requested one: its .dsc has the say, and nothing of it has run yet.
 func (d debian) Fetch(ctx context.Context, job Job, site *Site) (Inputs, error) {
-	inputs, err := d.fetcher.Sources(ctx, withSnapshots(job), site.In)
+	inputs, err := d.fetcher.Sources(ctx, archive.WithSnapshots(job.Recipe.Sources, job.Archives, job.Architecture, job.Opened), site.In)
 	if err != nil {
 		return nil, err
 	}
 	return inputs, checkDSC(job, site.In)
-}
-
-// withSnapshots returns the job's sources. Those in an archive of the policy also have the URLs of its snapshots.
-func withSnapshots(job Job) []attest.Source {
-	sources := slices.Clone(job.Recipe.Sources)
-	for i, s := range sources {
-		urls := slices.Clone(s.URLs)
-		for _, a := range job.Archives {
-			for _, from := range s.URLs {
-				file, ok := archive.PathBelow(a, from)
-				if !ok || a.Snapshots == "" {
-					continue
-				}
-				for _, place := range archive.Places(a, job.Architecture, file, job.Opened) {
-					if !slices.Contains(urls, place) {
-						urls = append(urls, place)
-					}
-				}
-			}
-		}
-		sources[i].URLs = urls
-	}
-	return sources
 }
 
 func checkDSC(job Job, dir string) error {
