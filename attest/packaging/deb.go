@@ -2,6 +2,7 @@ package packaging
 
 import (
 	"archive/tar"
+	"bufio"
 	"bytes"
 	"compress/gzip"
 	"errors"
@@ -144,7 +145,8 @@ func decompress(r io.Reader, end string) (unpacked io.Reader, closeUnpacked func
 		z, err := gzip.NewReader(r)
 		return z, func() {}, err
 	case ".xz":
-		z, err := xz.ReaderConfig{DictCap: maxWindow, SingleStream: true}.NewReader(r)
+		// The decoder reads one byte at a time.
+		z, err := xz.ReaderConfig{DictCap: maxWindow, SingleStream: true}.NewReader(bufio.NewReader(r))
 		return z, func() {}, err
 	case ".zst":
 		z, err := newZstd(r)
