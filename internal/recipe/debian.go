@@ -16,10 +16,9 @@ import (
 
 // DebianOptions are the parts of a recipe that a .dsc does not have. Each may be empty.
 type DebianOptions struct {
-	URLBase  string // where rebuilders download the files; the default is the directory of the .dsc
-	Build    string // which packages are built: binary, any or all
-	Options  string // DEB_BUILD_OPTIONS
-	Profiles string // DEB_BUILD_PROFILES
+	URLBase string // where rebuilders download the files; the default is the directory of the .dsc
+	Build   string // which packages are built: binary, any or all
+	Options string // DEB_BUILD_OPTIONS
 }
 
 // IsDSC tells a .dsc from a recipe. Files that are often taken for a .dsc count
@@ -58,7 +57,6 @@ func fromDSC(path string, o DebianOptions) (attest.Recipe, packaging.SourcePacka
 	r := attest.Recipe{Backend: "debian", Parameters: map[string]string{}}
 	set(r.Parameters, "build", o.Build)
 	set(r.Parameters, "build_options", o.Options)
-	set(r.Parameters, "build_profiles", o.Profiles)
 	base := o.URLBase
 	if base == "" {
 		base, err = directoryURL(filepath.Dir(path), says.Files)
