@@ -191,12 +191,14 @@ func TestDebianRecipesAreReadStrictly(t *testing.T) {
 	for name, change := range map[string]func(*attest.Recipe){
 		"free build options": func(r *attest.Recipe) { r.Parameters["build_options"] = "nocheck hardening=-all" },
 		"unknown parameter":  func(r *attest.Recipe) { r.Parameters["profiles"] = "nocheck" },
+		"option as profile":  func(r *attest.Recipe) { r.Parameters["build_profiles"] = "noudeb --hook-init=x" },
+		"path as locale":     func(r *attest.Recipe) { r.Parameters["build_locale"] = "../../in/locale" },
 		"no .dsc":            func(r *attest.Recipe) { r.Sources = r.Sources[1:] },
 		"two .dsc":           func(r *attest.Recipe) { r.Sources = append(r.Sources, attest.Source{Name: "x.dsc"}) },
 		"shell in a name":    func(r *attest.Recipe) { r.Sources[1].Name = "a;b.tar.xz" },
 	} {
 		job := good
-		job.Recipe.Parameters = map[string]string{"build": "binary", "build_options": "nocheck parallel=4"}
+		job.Recipe.Parameters = map[string]string{"build": "binary", "build_options": "nocheck parallel=4", "build_profiles": "noudeb pkg.x.y", "build_locale": "de_DE.UTF-8"}
 		job.Recipe.Sources = append([]attest.Source(nil), good.Recipe.Sources...)
 		if err := b.Check(job); err != nil {
 			t.Fatalf("the good recipe: %v", err)

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/internal/archive/pacmantest"
 	"github.com/reprosign/reprosign/rebuilder/roots"
 )
@@ -19,6 +20,13 @@ func TestLongPacmansPackagesAreInstalledByTheirOwnPacman(t *testing.T) {
 	t.Parallel()
 	repository := pacmantest.New(t, t.TempDir())
 	installed := repository.System("bash", "coreutils", "dash", "findutils", "pacman-package-manager", "util-linux")
+	for _, p := range installed {
+		repository.Depends = append(repository.Depends, p.Name+">="+p.Version)
+	}
+	for _, name := range []string{"base-devel", "library"} { // the second is in no base
+		repository.List(repository.Pack(name, "1-1", "any"))
+		installed = append(installed, packaging.InstalledPackage{Name: name, Version: "1-1", Architecture: "any"})
+	}
 	a := servePacman(t, repository, installed)
 	box, list := newSandbox(t), a.list
 	t.Run("unless they are too large", func(t *testing.T) {
@@ -40,6 +48,9 @@ func TestLongPacmansPackagesAreInstalledByTheirOwnPacman(t *testing.T) {
 	const want = "filesystem\nroot 755\nroot 755\n"
 	if packages, ok := strings.CutPrefix(said, want); !ok || strings.Count(packages, "\n") != len(installed) {
 		t.Errorf("got\n%s\nwant %q and %d packages", said, want, len(installed))
+	}
+	if got := namesIn(t, dir, "roots"); len(got) != 4 {
+		t.Errorf("kept %q, want the root directory and its base, with their marks", got)
 	}
 	// No pacman package lists the top directory, and an agent that is not root does not own it.
 	if info, err := os.Stat(filepath.Join(dir, "roots", attest.SHA256(a.data).String())); err != nil {

@@ -28,7 +28,8 @@ type Repository struct {
 	Dir     string
 	Archive policy.Archive // as a policy names it
 	Keyring []byte
-	Base    string // name of the PKGBUILD of what is packed next; empty: that of the package
+	Base    string   // name of the PKGBUILD of what is packed next; empty: that of the package
+	Depends []string // of what is packed next
 
 	t    testing.TB
 	key  ed25519.PrivateKey
@@ -88,6 +89,9 @@ func (r *Repository) Pack(name, version, architecture string, files ...File) str
 	path := filepath.Join(r.Dir, name+"-"+version+"-"+architecture+".pkg.tar.zst")
 	info := fmt.Sprintf("pkgname = %[1]s\npkgbase = %[4]s\npkgver = %[2]s\npkgdesc = %[1]s\nbuilddate = 1700000000\nsize = 1\narch = %[3]s\n",
 		name, version, architecture, cmp.Or(r.Base, name))
+	if r.Depends != nil {
+		info += "depend = " + strings.Join(r.Depends, "\ndepend = ") + "\n"
+	}
 	f, err := os.Create(path)
 	r.must(err)
 	z, err := zstd.NewWriter(f, zstd.WithEncoderLevel(zstd.SpeedFastest))
