@@ -64,7 +64,7 @@ func Is(s string) bool {
 }
 
 // slashAfterName is allowed by the specification, but not by the library.
-var slashAfterName = regexp.MustCompile(`^([^@?#]*[^@?#/])/+([@?#]|$)`)
+var slashAfterName = regexp.MustCompile(`^([^:]*:/*(?:[^@?#/]+/+){2}[^@?#/]+)/+([@?#]|$)`)
 
 // Parse reads a package URL. Besides the specification's qualifiers arch, distro and
 // repository_url, it knows two that SBOM tools write: epoch and upstream. Other qualifiers, a
