@@ -45,7 +45,7 @@ func (a *Agent) putOff(ctx context.Context, j *job, report backend.Report) (v bu
 	}
 	cause := attest.Cause(report.Environment[attest.EnvironmentCause])
 	a.metrics.faults.WithLabelValues(string(cause)).Inc()
-	log.WarnContext(ctx, "build failed because of a fault of this machine", slog.Any("cause", cause),
+	log.WarnContext(ctx, "build failed because of "+blamed(cause), slog.Any("cause", cause),
 		slog.String("remedy", report.Environment[attest.EnvironmentRemedy]), slog.Duration("again", again))
 
 	if t.Reports == 0 || again == 0 || t.Reports < maxReports && (cause != t.Cause || a.foundOther(j, report)) {
@@ -56,6 +56,14 @@ func (a *Agent) putOff(ctx context.Context, j *job, report backend.Report) (v bu
 		log.ErrorContext(ctx, "storing the record of attempts failed, it is lost at the next restart", slog.Any("reason", err))
 	}
 	return v, again
+}
+
+// blamed names a cause for people. A download often fails for a reason that is not the machine's.
+func blamed(cause attest.Cause) string {
+	if cause == attest.CauseDownload {
+		return "a failed download"
+	}
+	return "a fault of this machine"
 }
 
 // foundOther reports whether the stored statement names another finding than a report, such as

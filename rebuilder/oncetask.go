@@ -160,8 +160,8 @@ func (r *run) finish(ctx context.Context, j *job, by string) (ended bool, err er
 // once, whatever the number of runs: the coordinator takes only a few statements.
 func (r *run) leave(ctx context.Context, j *job, report backend.Report, reported []attest.Cause) error {
 	cause := attest.Cause(report.Environment[attest.EnvironmentCause])
-	r.note(&r.summary.Failed, j.String(), "left to the next run after a fault of this machine (%s): %v; fix: %s",
-		cause, report.Err, report.Environment[attest.EnvironmentRemedy])
+	r.note(&r.summary.Failed, j.String(), "left to the next run after %s (%s): %v; fix: %s",
+		blamed(cause), cause, report.Err, report.Environment[attest.EnvironmentRemedy])
 	if len(reported) >= maxReports || slices.Contains(reported, cause) {
 		return nil
 	}
