@@ -130,7 +130,7 @@ func attention(o *overview, findings []health.Finding, now attest.Time) []Notice
 	}
 	for _, r := range o.rebuilders {
 		if r.Status == StatusSilent {
-			add("Silent rebuilder", rebuilderURL(r.Name), "%s of %s %s.", r.Name, r.Operator, r.Sentence())
+			add("Silent rebuilder", rebuilderURL(r.Name), "%s %s.", r.title(), r.Sentence())
 		}
 	}
 	for _, w := range o.witnesses {

@@ -68,6 +68,16 @@ type Answer struct {
 	Now          Doing          `json:"now,omitzero"`   // what it does about a release that waits for it
 	Cause        attest.Cause   `json:"cause,omitzero"` // of a fault of its machine or a failed download
 	Compared     bool           `json:"-"`              // whether there is a page that compares the builds
+
+	ended bool // the release waits for nobody
+}
+
+// Look returns how the answer is shown.
+func (a Answer) Look() look { //nolint:revive // only templates call it
+	if a.View == policy.ViewPending && a.ended {
+		return look{"gap", "no answer", "calm"}
+	}
+	return lookOfVote(Vote{View: a.View, Cause: a.Cause, Now: a.Now})
 }
 
 func rebuilderURL(name string) string { return "/rebuilders/" + url.PathEscape(name) }
@@ -128,7 +138,7 @@ func (p *Rebuilder) fill(releases []coordinator.Listed, votes map[attest.Digest]
 			Release: r.Release, Source: r.Source, Version: r.Version, Architecture: r.Architecture, Suite: r.Suite,
 			View: own.View, Cause: own.Cause, Opened: r.Opened, At: own.At, Compared: !own.Statement.IsZero(),
 		}
-		open := r.State == coordinator.Building || r.State == coordinator.Held
+		a.ended = r.State != coordinator.Building && r.State != coordinator.Held
 		if !own.At.IsZero() {
 			a.Took = policy.Seconds(own.At - min(own.At, r.Opened))
 			day := own.At.Time().Format(time.DateOnly)
@@ -136,7 +146,7 @@ func (p *Rebuilder) fill(releases []coordinator.Listed, votes map[attest.Digest]
 		}
 		switch a.View {
 		case policy.ViewPending:
-			if open {
+			if !a.ended {
 				a.Now = doingOf(r.Release, p.Name, work)
 				p.Open = append(p.Open, a)
 			}

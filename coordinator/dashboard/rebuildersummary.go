@@ -179,6 +179,14 @@ func percentiles(values []policy.Seconds) (median, slow policy.Seconds) {
 	return values[(len(values)-1)/2], values[(len(values)-1)*95/per]
 }
 
+// title names a rebuilder with its operator, unless both have one name, as they do after init.
+func (s RebuilderSummary) title() string {
+	if s.Name == s.Operator {
+		return s.Name
+	}
+	return s.Name + " of " + s.Operator
+}
+
 // Sentence says what a rebuilder does at the moment. Its subject, the rebuilder, is left out.
 func (s RebuilderSummary) Sentence() string {
 	switch {
