@@ -17,8 +17,8 @@ import (
 const (
 	buildInfo   = "Format: 1.0\n<script>alert(1)</script>\n"
 	packageList = "gcc-12 12.2.0-14+deb12u1 amd64 debian\nlibc6<b> 2.36-9+deb12u13 amd64 security@20260131T120000Z\n"
-	onlyBuildID = `--- first
-+++ second
+	onlyBuildID = `--- /first/hello
++++ /second/hello
 ├── readelf --wide --notes {}
 │ @@ -1,4 +1,4 @@
 │  Displaying notes found in: .note.gnu.build-id

@@ -25,7 +25,7 @@ func fileName(name string) template.HTML {
 // names of packages' files have; date matches those of them that can stay as they are.
 var (
 	hyphenated = regexp.MustCompile(`\d\S*-\S`)
-	date       = regexp.MustCompile(`^\d{4}-\d\d-\d\d$`)
+	date       = regexp.MustCompile(`^\d{4}-\d\d-\d\d\W?$`)
 )
 
 // prose marks the versions and file names in a sentence, as [fileName] does.
