@@ -27,7 +27,8 @@
 // confirmed as counted, it publishes a complaint, and repeats it until the log shows it.
 //
 // When the embargo of a release is over and its builds differ or failed, the agent uploads
-// the end of its build log and the outputs that differ, if the coordinators ask for them.
+// the end of its build log, its .buildinfo, the outputs that differ and the published files that
+// they differ from, if the coordinators ask for them.
 package rebuilder
 
 import (

@@ -174,6 +174,8 @@ func clip(s string) string {
 func (k Kind) Advice(published bool) string {
 	const recorded = "; if the release was not made from its .buildinfo, submit that file"
 	switch {
+	case published && k == Date:
+		return "the package seems to record when it was built; a new version must take its dates from `SOURCE_DATE_EPOCH`"
 	case k == Date:
 		return "fix the build so that it takes dates from `SOURCE_DATE_EPOCH`, and submit a new version"
 	case k == FileOrder, k == LineOrder:

@@ -30,6 +30,8 @@ func TestTheCauseIsNamedWhereDiffoscopeShowsIt(t *testing.T) {
 		"buildid.240":         {cause.BuildID, "Only the build id differs, in usr/bin/demo."},
 		"dbgsym.240":          {cause.BuildID, "The build id differs, in the list of files and control. There may be more."},
 		"date-elf.240":        {cause.Date, `A date differs, in usr/bin/demo: rebuilt "Nov 25 2023 08:13:20", published "Dec  5 2023 18:13:20".`},
+		"hello.240":           {cause.Date, `A date differs, in usr/bin/hello: rebuilt "year 2026", published "year 2022".`},
+		"hello.297":           {cause.Date, `A date differs, in usr/bin/hello: rebuilt "year 2026", published "year 2022".`},
 		"date-gzip.240":       {cause.Date, "Only a date differs, in usr/share/doc/demo/f.gz: "},
 		"date-man.240":        {cause.Date, `Only a date differs, in usr/share/doc/demo/demo.1.gz: rebuilt "2024-01-11", published "2024-02-12".`},
 		"date-mtime.240":      {cause.Date, "Only a date differs, in the list of files: "},
@@ -82,6 +84,23 @@ func TestOnlyIsNotSaidIfThereMayBeMore(t *testing.T) {
 	}
 	if got := cause.Of([]byte(date), cause.Options{Cut: true}); strings.Contains(got.Sentence, "Only") {
 		t.Errorf("the beginning of a text: %s", got.Sentence)
+	}
+}
+
+func TestANumberIsAYearOnlyWhereThatIsLikely(t *testing.T) {
+	t.Parallel()
+	hello := recorded(t, "hello.240")
+	const notes = "--- a/notes\n+++ b/notes\n"
+	for text, want := range map[string]cause.Kind{
+		notes + "-Copyright 1992-2026 Example\n+Copyright 1992-2022 Example\n":  cause.Date,
+		notes + "-port 2026\n+port 2022\n":                                      "",
+		strings.ReplaceAll(hello, "mov    $0x7e", "mov    w2, #0x7e"):           cause.Date,
+		strings.ReplaceAll(hello, "mov    $0x7e", "sub    $0x7e"):               "",
+		strings.Replace(hello, " \tmov    %rax,%rsi", "+\tmov    %rax,%rsi", 1): "",
+	} {
+		if got := cause.Of([]byte(text), cause.Options{}); got.Kind != want {
+			t.Errorf("got %+v, want kind %q for:\n%s", got, want, text)
+		}
 	}
 }
 

@@ -3,6 +3,7 @@ package cause
 import (
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 )
 
@@ -36,6 +37,7 @@ var masks = []mask{
 		`20\d\d[01]\d[0-3]\d(?:T?\d{4,6}Z?)?\b`,
 		`1[2-9]\d{8}\b`, // seconds since 1970
 	}, "|") + `)`)},
+	{kind: Date, line: regexp.MustCompile(`(?i)copyright|\(c\)|©`), part: regexp.MustCompile(`\b(` + year + `)\b`)},
 	{kind: Path, part: regexp.MustCompile(`(?:\A|[\s"'=(\[,]|-[IL])((?:/[\w.+~@%-]+)+)`)},
 	{
 		kind: Tool, part: regexp.MustCompile(`(\d[\w.+~:-]*)`),
@@ -143,4 +145,26 @@ func firstDifferent(a, b []string, before int) example {
 		}
 	}
 	return example{}
+}
+
+// loadsYear matches an x86 or ARM instruction that loads a number from 2000 to 2047.
+var loadsYear = regexp.MustCompile(`\A[-+]\s*mov\w*\s+(?:\w+, #|\$)0x(7[d-f][0-9a-f])\b`)
+
+// yearInCode returns the years in a diff of machine code, if nothing else changes there. Programs
+// such as GNU hello compile the year of their build into their copyright notice.
+func yearInCode(lines []string) (e example, found bool) {
+	years := map[byte][]string{}
+	for _, line := range lines {
+		if line[0] == ' ' {
+			continue
+		}
+		m := loadsYear.FindStringSubmatch(line)
+		if m == nil {
+			return e, false
+		}
+		n, _ := strconv.ParseUint(m[1], 16, 16) // the pattern has three digits
+		years[line[0]] = append(years[line[0]], "year "+strconv.FormatUint(n, 10))
+	}
+	e = firstDifferent(years['-'], years['+'], 0)
+	return e, e != example{}
 }

@@ -111,6 +111,9 @@ func (r *report) take(s section) {
 		f.unclear = !r.examine(s, f) || f.unclear
 	case strings.Contains(title, "{}"):
 		f.unclear = true
+		if e, found := yearInCode(s.lines); found && f.examples[Date] == (example{}) {
+			f.examples[Date] = e
+		}
 	default:
 		f.other = !r.examine(s, f) || f.other
 	}
