@@ -44,6 +44,7 @@ type Coordinator interface {
 	DeliveryAPI
 	LogAPI
 	OnceAPI
+	SearchAPI
 }
 
 // ServeAPI answers requests until ctx ends; coordinators share them. If api is an [ExplainAPI]

@@ -1,0 +1,31 @@
+package main
+
+import (
+	"context"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
+	"github.com/reprosign/reprosign/internal/bus"
+)
+
+// Search implements bus.Coordinator. It finds the release of the scene by its id, and for
+// any name, as a coordinator that lies would.
+func (c *coordinator) Search(_ context.Context, text string) (bus.Found, *bus.Error) {
+	s, _ := c.now()
+	switch {
+	case s.older:
+		return bus.Found{}, bus.Errorf(bus.KindInvalid, `message is malformed: unknown object member name "search"`)
+	case s.release == nil:
+		return bus.Found{}, nil
+	}
+	m := bus.Match{
+		By: bus.MatchedSource, Release: s.release.ID, Request: s.release.Request.Digest(), State: s.state,
+		Suite: evidencetest.Suite, Source: evidencetest.Source, Version: evidencetest.Version, Architecture: evidencetest.Architecture,
+	}
+	if strings.HasPrefix(m.Release.String(), text) {
+		m.By, m.Digest = bus.MatchedRelease, m.Release
+	} else if !strings.ContainsAny(text, "=:") {
+		return bus.Found{}, nil
+	}
+	return bus.Found{Matches: []bus.Match{m}}, nil
+}
