@@ -123,11 +123,12 @@ func readDevtoolsConfig(dir, architecture string, dropIns bool) ([]byte, error) 
 	}
 	entries = slices.DeleteFunc(entries, func(e fs.DirEntry) bool { return path.Ext(e.Name()) != ".conf" })
 	if dropIns {
-		replaced := "'*.conf'" // what the pattern gives if there is no file
+		replaced := []string{"'*.conf'"} // what the pattern gives if there is no file
 		for _, e := range entries {
-			replaced += "|'" + strings.ReplaceAll(e.Name(), "'", `'\''`) + "'"
+			replaced = append(replaced, "'"+strings.ReplaceAll(e.Name(), "'", `'\''`)+"'")
 		}
-		text = fmt.Appendf(text, "for part in /etc/makepkg.conf.d/*.conf; do case ${part##*/} in %s) ;; *) source \"$part\" ;; esac; done\n", replaced)
+		text = fmt.Appendf(text, "for part in /etc/makepkg.conf.d/*.conf; do case ${part##*/} in %s) ;; *) source \"$part\" ;; esac; done\n",
+			strings.Join(replaced, "|"))
 	}
 	for _, e := range entries {
 		part, err := root.ReadFile(main + ".d/" + e.Name())

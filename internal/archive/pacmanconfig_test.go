@@ -136,3 +136,15 @@ func TestAPKGBUILDWithTestsIsTriedAgainWithThem(t *testing.T) {
 		}
 	}
 }
+
+func TestASrcInfoOutsideOfItsDirectoryIsNotRead(t *testing.T) {
+	t.Parallel()
+	s := newShop(t)
+	inside, outside := filepath.Join(s.dir, ".SRCINFO"), filepath.Join(t.TempDir(), "file")
+	if err := errors.Join(os.Rename(inside, outside), os.Symlink(outside, inside)); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := s.plan(t, sesame); err == nil || !strings.Contains(err.Error(), "escapes") {
+		t.Errorf("got %v", err)
+	}
+}

@@ -86,11 +86,19 @@ func (a *Pacman) find(ctx context.Context, wanted packaging.InstalledPackage) (b
 			return p, fmt.Errorf("package %s: %w", wanted, err)
 		}
 	}
-	return buildenv.Package{}, fmt.Errorf("package %s: %w", wanted, cmp.Or(refused, errNoPackage))
+	return buildenv.Package{}, fmt.Errorf("package %s: %w", wanted, cmp.Or(refused, a.noPackage()))
+}
+
+// noPackage wraps errNoPackage with what the policy lacks.
+func (a *Pacman) noPackage() error {
+	if slices.ContainsFunc(a.config.Archives, func(x policy.Archive) bool { return x.Snapshots != "" }) {
+		return fmt.Errorf("%w, on its mirrors or in its snapshots", errNoPackage)
+	}
+	return fmt.Errorf("%w; for removed versions, add snapshots with the URL of the Arch Linux Archive to the policy", errNoPackage)
 }
 
 var (
-	errNoPackage = errors.New("no archive of the suite has it; for a removed version, the policy must name the Arch Linux Archive or a copy of it in snapshots")
+	errNoPackage = errors.New("no archive of the suite has it")
 	errSigner    = errors.New("compare the archive's keys in the policy with the keyring")
 )
 

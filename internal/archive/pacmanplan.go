@@ -78,7 +78,7 @@ const ofPKGBUILD Packages = "makepkg"
 var checkFunction = regexp.MustCompile(`(?m)^\s*(?:function\s+check\b|check\s*\(\s*\))`)
 
 func hasTests(dir string) bool {
-	script, err := readSmall(filepath.Join(dir, pkgbuildName), maxPackaging)
+	script, err := readSmall(dir, pkgbuildName, maxPackaging)
 	return err == nil && checkFunction.Match(script)
 }
 
@@ -182,7 +182,7 @@ func (p *pacmanPlanner) published(ctx context.Context, wanted packaging.Installe
 		}
 	}
 	if errors.Is(err, errNoPackage) {
-		err = fmt.Errorf("package %s %s: %w", wanted.Name, wanted.Version, errNoPackage)
+		err = fmt.Errorf("package %s %s: %w", wanted.Name, wanted.Version, p.noPackage())
 	}
 	return []string{file}, err
 }

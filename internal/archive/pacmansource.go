@@ -57,7 +57,7 @@ var checksums = map[string]func() hash.Hash{
 
 // readSrcInfo reads .SRCINFO for builds on an architecture.
 func readSrcInfo(dir, architecture string) (srcInfo, error) {
-	text, err := readSmall(filepath.Join(dir, srcInfoName), maxSrcInfo)
+	text, err := readSmall(dir, srcInfoName, maxSrcInfo)
 	if errors.Is(err, os.ErrNotExist) {
 		err = fmt.Errorf("%w; create it with makepkg --printsrcinfo > %s", err, srcInfoName)
 	}
@@ -203,16 +203,17 @@ func (s pacmanSource) verify(r io.Reader) (attest.Source, error) {
 	return attest.Source{Name: startdir.Escape(s.name), SHA256: attest.Digest(all.Sum(nil)), Size: size}, nil
 }
 
-// readSmall reads a regular file of at most so many bytes.
-func readSmall(name string, most int64) ([]byte, error) {
-	f, err := os.Open(name)
+// readSmall reads a file of at most so many bytes. It follows no link out of the directory, which
+// may have been downloaded.
+func readSmall(dir, name string, most int64) ([]byte, error) {
+	f, err := os.OpenInRoot(dir, name)
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("%s: %w", dir, err)
 	}
 	defer f.Close()
 	data, err := io.ReadAll(io.LimitReader(f, most+1))
 	if err == nil && int64(len(data)) > most {
-		err = fmt.Errorf("%s has more than %d bytes", name, most)
+		err = fmt.Errorf("%s has more than %d bytes", filepath.Join(dir, name), most)
 	}
 	return data, err
 }
