@@ -17,7 +17,7 @@ type examined struct{ *machine }
 func newExamined(t *testing.T) examined {
 	t.Helper()
 	p := examined{newGuide(t, "one").machines["one"]}
-	p.run(t, "reprosign init --name log.example.org --user-id Example --hsm software --snapshots none --repository apt --dir /srv/r; mkdir apt")
+	p.run(t, "reprosign init --name log.example.org --user-id Example --hsm software --repository apt --dir /srv/r; mkdir apt")
 	p.env = []string{"REPROSIGN_CONFIG=/srv/r/config.toml", "admin=/srv/r/private/admin/example.pem"}
 	return p
 }
