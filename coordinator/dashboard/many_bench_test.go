@@ -114,6 +114,29 @@ func (h *house) fill(n int) {
 	must(h.t, err)
 }
 
+// formStatements gives the statements of some releases their real form, which their pages parse.
+// For all releases that would take several gigabytes more.
+func (h *house) formStatements(releases []attest.Digest) {
+	h.t.Helper()
+	b := &pgx.Batch{}
+	b.Queue(`SET LOCAL session_replication_role = replica`)
+	for _, release := range releases {
+		for i := 1; i <= 7; i++ {
+			r := attest.Rebuild{
+				Release: release, Rebuilder: fmt.Sprint("rebuilder-", i), Outcome: attest.Built, Set: release,
+				Isolation: attest.IsolationUID, Started: 1700000000, Finished: 1700000100,
+			}
+			if i == 7 {
+				r.Outcome, r.Set, r.Source = attest.BuildFailed, attest.Digest{}, release
+			}
+			payload, err := r.Encode()
+			must(h.t, err)
+			b.Queue(`UPDATE reprosign.statements SET payload = $3, digest = sha256($3) WHERE release = $1::bytea AND rebuilder = $2`, release[:], r.Rebuilder, payload)
+		}
+	}
+	must(h.t, pgx.BeginFunc(h.t.Context(), h.owner, func(tx pgx.Tx) error { return tx.SendBatch(h.t.Context(), b).Close() }))
+}
+
 // numbered puts the numbers into the text of a statement.
 func numbered(sql string, n int) string {
 	return strings.NewReplacer(":n", fmt.Sprint(n), ":sources", fmt.Sprint(sources)).Replace(sql)

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"net/http/httptest"
 	"os"
 	"slices"
 	"strconv"
@@ -16,6 +17,7 @@ import (
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/coordinator/dashboard"
 )
 
 // TestBenchPages asks for pages at a steady rate, as many users do, and prints how long the
@@ -30,11 +32,37 @@ func TestBenchPages(t *testing.T) {
 	h := newLargeHouse(t)
 	h.publish()
 	h.fill(n)
+	var asked []attest.Digest
+	for i := range rate * (warmUp + measured) {
+		asked = append(asked, releaseID(nth(i, n)))
+	}
+	h.formStatements(asked)
 	t.Logf("| Page | Median (ms) | 99 of 100 (ms) |")
 	for _, page := range measuredPages {
-		median, slow := h.load(func(i int) string { return aboutRelease(page, 1+i*7919%n, n) })
+		median, slow := h.load(func(i int) string { return aboutRelease(page, nth(i, n), n) })
 		t.Logf("| `%s` | %.1f | %.1f |", page, median, slow)
 	}
+	h.serveWhileChanging()
+	for _, page := range overviewPages {
+		median, slow := h.load(func(i int) string { return aboutRelease(page, nth(i, n), n) })
+		t.Logf("| `%s`, while the database changes | %.1f | %.1f |", page, median, slow)
+	}
+}
+
+// overviewPages show numbers about the newest releases, which are read again after each change.
+var overviewPages = []string{"/", "/rebuilders", "/rebuilders/REBUILDER", "/suites/stable"}
+
+// serveWhileChanging replaces the dashboard by one that is told of changes all the time.
+func (h *house) serveWhileChanging() {
+	changes := make(chan struct{})
+	close(changes)
+	board, err := dashboard.New(dashboard.Config{Reader: h.reader, Changes: changes})
+	must(h.t, err)
+	var running sync.WaitGroup
+	running.Go(func() { board.Run(h.t.Context()) })
+	h.t.Cleanup(running.Wait)
+	h.server = httptest.NewServer(board.Handler())
+	h.t.Cleanup(h.server.Close)
 }
 
 // measuredPages have words in capitals, which differ from one request to the next.
@@ -60,6 +88,8 @@ var measuredPages = []string{
 	"/search?q=NAME",
 	"/search?q=NAME-unknown",
 	"/search?q=DIGEST",
+	"/search?q=NAME%3DVERSION",
+	"/search?q=SHORT",
 	"/rebuilders",
 	"/rebuilders/REBUILDER",
 	"/suites/stable",
@@ -77,33 +107,43 @@ var measuredPages = []string{
 	"/api/v0/pkgs/list?name=NAME",
 }
 
-// aboutRelease completes a page with what fill has written about release g of n, or about a signed
-// one beside it.
-func aboutRelease(page string, g, n int) string {
-	g = max(50, min(g, n-1000))
+// nth returns which of n releases request i is about. It is a signed one.
+func nth(i, n int) int {
+	g := max(50, min(1+i*7919%n, n-1000))
 	if g%50 == 1 || g%50 == 2 {
 		g -= g % 50
 	}
+	return g
+}
+
+func releaseID(g int) attest.Digest { return attest.SHA256(fmt.Append(nil, "release ", g)) }
+
+// aboutRelease completes a page with what fill has written about release g of n.
+func aboutRelease(page string, g, n int) string {
 	opened := time.Now().Add(time.Duration(g-n) * 30 * time.Second)
 	return strings.NewReplacer(
 		"NAME", fmt.Sprint("package-", g%sources), "VERSION", fmt.Sprint("1.", g/sources), "REBUILDER", fmt.Sprint("rebuilder-", 1+g%7),
-		"RELEASE", attest.SHA256(fmt.Append(nil, "release ", g)).String(), "DIGEST", attest.SHA256(fmt.Append(nil, "file ", g)).String(),
-		"DAY", opened.Format(time.DateOnly), "TIME", fmt.Sprint(opened.Unix()), "ENTRY", fmt.Sprint(1024+g),
+		"RELEASE", releaseID(g).String(), "DIGEST", attest.SHA256(fmt.Append(nil, "file ", g)).String(),
+		"SHORT", releaseID(g).Short(), "DAY", opened.Format(time.DateOnly), "TIME", fmt.Sprint(opened.Unix()), "ENTRY", fmt.Sprint(1024+g),
 	).Replace(page)
 }
+
+const (
+	rate             = 50    // requests per second
+	warmUp, measured = 3, 10 // seconds
+)
 
 // load asks for a page 50 times a second, without waiting for answers, and returns the median
 // and the 99th percentile of the times in milliseconds. The first seconds do not count: then the
 // database plans its queries, once for each connection.
 func (h *house) load(path func(int) string) (median, slow float64) {
 	h.t.Helper()
-	h.ask(path, 3)
-	return h.ask(func(i int) string { return path(i + 1000) }, 10)
+	h.ask(path, warmUp)
+	return h.ask(func(i int) string { return path(i + rate*warmUp) }, measured)
 }
 
 func (h *house) ask(path func(int) string, seconds int) (median, slow float64) {
 	h.t.Helper()
-	const rate = 50
 	times := make([]time.Duration, rate*seconds)
 	client := &http.Client{CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
 	defer client.CloseIdleConnections()
