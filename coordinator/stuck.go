@@ -13,8 +13,9 @@ import (
 
 const (
 	// stuckExamined is how many of the oldest open releases are examined, and how many of the newest.
-	// Agents take tasks in order, so those in between are mostly queued.
-	stuckExamined = 250
+	// Agents take tasks in order, so those in between are mostly queued. The dashboard reads their
+	// votes for its first page, which must be fast.
+	stuckExamined = 100
 	// stuckListed is how many stuck releases are described.
 	stuckListed = 5
 	// unseenAfter is how long a release waits for a rebuilder that never sent a heartbeat, until
@@ -44,7 +45,7 @@ type StuckReader interface {
 	ReleasesOf(ctx context.Context, ids []attest.Digest) ([]*View, error)
 }
 
-// FindStuck examines the 250 oldest and the 250 newest open releases. One is stuck if it is held, or
+// FindStuck examines the 100 oldest and the 100 newest open releases. One is stuck if it is held, or
 // if too few operators have built it or are expected to. A rebuilder is not expected to if it has
 // no agent online, or has reported a failure other than a restart and is not building it again.
 //
@@ -75,13 +76,13 @@ func FindStuck(ctx context.Context, r StuckReader, p *policy.Policy, work map[st
 		if stuck.Count++; len(stuck.Releases) == stuckListed {
 			continue
 		}
-		why, err := whyStuck(ctx, r, release.Release, absent)
-		if err != nil {
-			return Stuck{}, err
+		why := ""
+		if len(absent) > 0 {
+			why = fmt.Sprintf("no agent of %s is running; ", strings.Join(absent, ", "))
 		}
 		stuck.Releases = append(stuck.Releases, StuckRelease{release, why})
 	}
-	return stuck, nil
+	return stuck, addReasons(ctx, r, stuck.Releases)
 }
 
 // oldestAndNewest returns open releases, and whether there may be others.
@@ -114,15 +115,18 @@ func prospects(release Listed, votes []VoteView, work map[string]WorkView, now a
 	return len(operators), absent
 }
 
-// whyStuck returns a release's reason, which names failures and dissent, after the absent rebuilders.
-func whyStuck(ctx context.Context, r StuckReader, release attest.Digest, absent []string) (string, error) {
-	var clauses []string
-	if len(absent) > 0 {
-		clauses = append(clauses, fmt.Sprintf("no agent of %s is running", strings.Join(absent, ", ")))
+// addReasons appends to the explanation of each release its reason, which names failures and dissent.
+func addReasons(ctx context.Context, r StuckReader, stuck []StuckRelease) error {
+	if len(stuck) == 0 {
+		return nil
 	}
-	views, err := r.ReleasesOf(ctx, []attest.Digest{release})
+	ids := make([]attest.Digest, len(stuck))
+	for i, release := range stuck {
+		ids[i] = release.Release
+	}
+	views, err := r.ReleasesOf(ctx, ids)
 	for _, v := range views {
-		clauses = append(clauses, v.Reason)
+		stuck[slices.Index(ids, v.Release)].Why += v.Reason
 	}
-	return strings.Join(clauses, "; "), err
+	return err
 }

@@ -36,8 +36,11 @@ func (o openReleases) VotesOf(_ context.Context, ids []attest.Digest, _ ...strin
 	return votes, nil
 }
 
-func (openReleases) ReleasesOf(context.Context, []attest.Digest) ([]*coordinator.View, error) {
-	return []*coordinator.View{{Reason: "its reason"}}, nil
+func (openReleases) ReleasesOf(_ context.Context, ids []attest.Digest) (views []*coordinator.View, _ error) {
+	for _, id := range ids {
+		views = append(views, &coordinator.View{Release: id, Reason: "its reason"})
+	}
+	return views, nil
 }
 
 var twoMustAgree = &policy.Policy{Suites: []policy.Suite{{Name: "stable", Threshold: 2}}}
@@ -93,7 +96,7 @@ func TestAReleaseIsStuckIfTooFewOperatorsCanBeExpectedToBuildIt(t *testing.T) {
 
 func TestStuckReleasesAreCountedOnceAndOnlyUpToALimit(t *testing.T) {
 	t.Parallel()
-	for open, want := range map[int]int{250: 250, 300: 300, 900: 500} {
+	for open, want := range map[int]int{100: 100, 150: 150, 900: 200} {
 		var all openReleases
 		for i := range open {
 			all.listed = append(all.listed, coordinator.Listed{Release: attest.SHA256([]byte(strconv.Itoa(i))), Suite: "stable"})

@@ -50,6 +50,7 @@ type Board struct {
 	looks        *looks
 	policies     policies
 	recent       remembered[overview]
+	concerning   remembered[concerns]
 	queued       remembered[[]queuedJob]
 	found        remembered[[]health.Finding]
 	readFindings func(context.Context) ([]health.Finding, error)
@@ -90,7 +91,8 @@ func New(c Config) (*Board, error) {
 		reader: reader, withdrawals: withdrawals, proofs: proofs, standings: standings, marks: &marks{reader: reader},
 		waiting: newWaiting(c.Changes), updates: newStream(reader), inventories: newInventories(reader), log: c.Logger, looks: looks,
 		policies: policies{read: c.Reader.Policies}, recent: remembered[overview]{fresh: overviewFresh, usable: overviewFresh},
-		queued: remembered[[]queuedJob]{fresh: queueFresh, usable: 2 * queueFresh}, sending: semaphore.NewWeighted(maxSending),
+		concerning: remembered[concerns]{fresh: overviewFresh, usable: overviewFresh},
+		queued:     remembered[[]queuedJob]{fresh: queueFresh, usable: 2 * queueFresh}, sending: semaphore.NewWeighted(maxSending),
 		found: remembered[[]health.Finding]{fresh: findingsFresh, usable: 2 * findingsFresh}, readFindings: findingsOf(c.Reader),
 		seconds: prometheus.NewHistogramVec(prometheus.HistogramOpts{
 			Name: "reprosign_dashboard_request_seconds", Help: "Time to answer a request, by route and status.",

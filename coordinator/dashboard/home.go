@@ -1,30 +1,24 @@
 package dashboard
 
 import (
-	"context"
+	"cmp"
 	"errors"
 	"fmt"
 	"net/http"
-	"slices"
-	"strings"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator"
-	"github.com/reprosign/reprosign/internal/health"
-	"github.com/reprosign/reprosign/internal/reason"
 )
 
 const (
-	// mostNotices bounds the notices of one kind on the first page.
-	mostNotices = 5
 	// mostCharts is how many suites have a chart on the first page. All have one on their own.
 	mostCharts = 4
 	// newestReleases is how many releases the first page lists.
 	newestReleases = 10
-	// noticesLast is how long something is worth a notice after it happened.
-	noticesLast = 7 * 24 * time.Hour
 )
 
 // Home holds the contents of the first page.
@@ -37,153 +31,39 @@ type Home struct {
 	Newest    []Summary    `json:"newest"`
 }
 
-// Notice points to something that needs attention.
-type Notice struct {
-	What string `json:"what"`
-	Text string `json:"text"`
-	Link string `json:"link"` // URL with the details
-	// Advice says what the operators have to do. Commands are in backquotes.
-	Advice string `json:"advice,omitzero"`
-}
-
 // home shows the first page. Links from before there was one show the list of releases.
 func (b *Board) home(r *http.Request) (any, error) {
 	if r.URL.Path == "/" && r.URL.RawQuery != "" {
 		return link("/releases?" + r.URL.RawQuery), nil
 	}
-	o, err := b.overview(r.Context())
-	if errors.Is(err, errNoPolicyYet) { // programs ask this page whether the dashboard works
-		o, err = &overview{policy: &policy.Policy{}}, nil
+	h, now := Home{Schema: "reprosign.home.v1", Charts: []Chart{}}, time.Now()
+	var o *overview
+	var c *concerns
+	// After a change everything is read again, which would take too long in sequence.
+	parts, ctx := errgroup.Group{}, r.Context()
+	parts.Go(func() (err error) { o, err = b.overview(ctx); return err })
+	parts.Go(func() (err error) { c, err = b.concerns(ctx); return err })
+	counts, err := b.counts(ctx, now)
+	var unsigned []Notice
+	if err == nil {
+		unsigned, err = b.unsigned(ctx, attest.At(now))
 	}
-	if err != nil {
+	if err == nil {
+		h.Newest, err = b.listed(ctx, coordinator.Filter{LastTries: true}, newestReleases)
+	}
+	switch err = cmp.Or(err, parts.Wait()); {
+	case errors.Is(err, errNoPolicyYet): // programs ask this page whether the dashboard works
+		h.Attention = []Notice{{What: "Policy", Text: errNoPolicyYet.Text, Link: "/log"}}
+	case err != nil:
 		return nil, err
+	default:
+		h.Insecure, h.Attention = o.policy.Insecure, append(attention(o, c, b.findings(ctx), attest.At(now)), unsigned...)
 	}
-	now := time.Now()
-	counts, err := b.counts(r.Context(), now)
-	if err != nil {
-		return nil, err
-	}
-	h := Home{
-		Schema: "reprosign.home.v1", Insecure: o.policy.Insecure, Attention: attention(o, b.findings(r.Context()), attest.At(now)),
-		Suites: sharesOf(counts), Charts: []Chart{},
-	}
+	h.Suites = sharesOf(counts)
 	for _, s := range h.Suites[:min(mostCharts, len(h.Suites))] {
 		h.Charts = append(h.Charts, chartOfDays(counts, s.Name, now))
 	}
-	unsigned, err := b.unsigned(r.Context(), attest.At(now))
-	if err != nil {
-		return nil, err
-	}
-	h.Attention = append(h.Attention, unsigned...)
-	h.Newest, err = b.listed(r.Context(), coordinator.Filter{LastTries: true}, newestReleases)
-	return h, err
-}
-
-// unsigned points to the packages whose newest version was opened lately, and differs or failed.
-func (b *Board) unsigned(ctx context.Context, now attest.Time) ([]Notice, error) {
-	var notices []Notice
-	for _, kind := range []struct {
-		result     coordinator.Result
-		what, text string
-	}{
-		{coordinator.ResultDiffers, "Builds differ", "does not reproduce yet"},
-		{coordinator.ResultFailed, "Rebuild failed", "was not built by enough rebuilders"},
-	} {
-		found, err := b.standings.Standings(ctx, coordinator.Filter{Result: kind.result}, mostNotices)
-		if err != nil {
-			return nil, err
-		}
-		for _, s := range found {
-			if s.Opened.Add(noticesLast) > now {
-				text := fmt.Sprintf("%s %s (%s) %s.", s.Source, s.Version, s.Architecture, kind.text)
-				notices = append(notices, Notice{What: kind.what, Text: text, Link: "/releases/" + s.Release.String()})
-			}
-		}
-	}
-	return notices, nil
-}
-
-// attention collects what somebody should look at, the most urgent first.
-func attention(o *overview, findings []health.Finding, now attest.Time) []Notice {
-	notices := []Notice{}
-	add := func(what, link, format string, args ...any) {
-		notices = append(notices, Notice{What: what, Text: fmt.Sprintf(format, args...), Link: link})
-	}
-	if o.policy.Serial == 0 {
-		add("Policy", "/log", "%s", errNoPolicyYet.Text)
-	} else {
-		for _, f := range health.Merge(health.OfPolicy(o.policy, now.Time()), findings) {
-			if f.ForEverybody() {
-				notices = append(notices, noticeOf(f, o.policy.Serial))
-			}
-		}
-	}
-	notices = append(notices, stuckNotices(o.stuck)...)
-	for _, c := range o.complaints {
-		if c.At.Add(noticesLast) > now {
-			about := "a release"
-			if i := slices.IndexFunc(o.releases, func(r coordinator.Listed) bool { return r.Release == c.Release }); i >= 0 {
-				about = o.releases[i].Source + " " + o.releases[i].Version
-			}
-			add("Complaint", "/releases/"+c.Release.String()+"#complaints", "%s of %s has proved that the decision on %s leaves out one of its statements.", c.Rebuilder, c.Operator, about)
-		}
-	}
-	for _, r := range o.rebuilders {
-		if r.Status == StatusSilent {
-			add("Silent rebuilder", rebuilderURL(r.Name), "%s %s.", r.title(), r.Sentence())
-		}
-	}
-	for _, w := range o.witnesses {
-		if w.Late() {
-			add("Late witness", "/log#witnesses", "%s of %s cosigned none of the last %d checkpoints.", w.Name, w.Operator, w.Checkpoints)
-		}
-	}
-	for _, r := range o.due {
-		stuck := slices.ContainsFunc(o.stuck.Releases, func(s coordinator.StuckRelease) bool { return s.Release == r.Release })
-		if left := r.Deadline - min(r.Deadline, now); !stuck && 4*left < r.Deadline-r.Opened {
-			add("Near deadline", "/releases/"+r.Release.String(), "%s %s (%s) needs more builds before %s.", r.Source, r.Version, r.Architecture,
-				r.Deadline.Time().Format("2006-01-02 15:04 UTC"))
-		}
-	}
-	return append(notices, dissent(o, now)...)
-}
-
-// stuckNotices points to the releases that wait in vain, with one short line for each.
-func stuckNotices(stuck coordinator.Stuck) []Notice {
-	var notices []Notice
-	for _, r := range stuck.Releases {
-		text := fmt.Sprintf("%s %s (%s): %s", r.Source, r.Version, r.Architecture, reason.Short(r.Why))
-		notices = append(notices, Notice{What: "Stuck", Text: text, Link: "/releases/" + r.Release.String()})
-	}
-	if more := stuck.Count - len(stuck.Releases); more > 0 {
-		text := plural(more, "more release is stuck.", "more releases are stuck.")
-		if stuck.More {
-			text = "At least " + text
-		}
-		notices = append(notices, Notice{What: "Stuck", Text: text, Link: "/releases?result=waiting"})
-	}
-	return notices
-}
-
-// dissent points to releases that were decided although some rebuilders built other files.
-func dissent(o *overview, now attest.Time) []Notice {
-	var notices []Notice
-	for _, r := range o.releases {
-		if r.State != coordinator.Signed && r.State != coordinator.Logged || r.Opened.Add(noticesLast) <= now {
-			continue
-		}
-		var others []string
-		for _, v := range o.votes[r.Release] {
-			if v.View == policy.ViewDiffers || v.View == policy.ViewEquivocated {
-				others = append(others, v.Rebuilder)
-			}
-		}
-		if len(others) > 0 && len(notices) < mostNotices {
-			text := fmt.Sprintf("%s %s (%s) was agreed on, but %s built other files.", r.Source, r.Version, r.Architecture, strings.Join(others, ", "))
-			notices = append(notices, Notice{What: "Dissent", Text: text, Link: "/releases/" + r.Release.String()})
-		}
-	}
-	return notices
+	return h, nil
 }
 
 // took writes a duration for people: seconds only where they matter.

@@ -2,6 +2,8 @@ package dashboard
 
 import (
 	"context"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
@@ -13,8 +15,9 @@ const (
 	// The overview is read again after every change, so it is as old as the rest of a page.
 	// overviewFresh bounds how long it is used without one, because time alone changes it too.
 	overviewFresh = 5 * time.Second
-	// recentReleases is how many releases these numbers are about.
-	recentReleases = 400
+	// recentReleases is how many releases these numbers are about. Their votes take most of the
+	// time of a page.
+	recentReleases = 200
 )
 
 // overview is what happened lately. Many pages show parts of it.
@@ -22,12 +25,8 @@ type overview struct {
 	policy     *policy.Policy
 	releases   []coordinator.Listed // newest first
 	votes      map[attest.Digest][]coordinator.VoteView
-	due        []coordinator.Listed // open, by deadline
-	complaints []coordinator.ComplaintView
-	witnesses  []WitnessRecord
 	work       map[string]coordinator.WorkView
 	rebuilders []RebuilderSummary
-	stuck      coordinator.Stuck
 }
 
 func (b *Board) overview(ctx context.Context) (*overview, error) {
@@ -43,23 +42,22 @@ func (b *Board) overview(ctx context.Context) (*overview, error) {
 		if o.votes, err = b.reader.VotesOf(ctx, idsOf(o.releases)); err != nil {
 			return nil, err
 		}
-		if o.due, err = b.reader.NextDeadlines(ctx, mostNotices); err != nil {
-			return nil, err
-		}
-		if o.complaints, err = b.reader.NewestComplaints(ctx, mostNotices); err != nil {
-			return nil, err
-		}
-		if o.witnesses, err = b.witnessRecords(ctx, o.policy.Witnesses); err != nil {
-			return nil, err
-		}
 		if o.work, err = b.reader.Work(ctx); err != nil {
 			return nil, err
 		}
-		now := attest.At(time.Now())
-		o.rebuilders = summarizeRebuilders(o, now)
-		o.stuck, err = coordinator.FindStuck(ctx, b.reader, o.policy, o.work, now)
-		return o, err
+		o.rebuilders = summarizeRebuilders(o, attest.At(time.Now()))
+		return o, nil
 	})
+}
+
+// votesOf returns the votes of releases. It reads only those that the overview lacks.
+func (o *overview) votesOf(ctx context.Context, r ListReader, releases []coordinator.Listed) (map[attest.Digest][]coordinator.VoteView, error) {
+	lacking := slices.DeleteFunc(idsOf(releases), func(id attest.Digest) bool { return o.votes[id] != nil })
+	others, err := r.VotesOf(ctx, lacking)
+	votes := make(map[attest.Digest][]coordinator.VoteView, len(o.votes)+len(others))
+	maps.Copy(votes, o.votes)
+	maps.Copy(votes, others)
+	return votes, err
 }
 
 func idsOf(releases []coordinator.Listed) []attest.Digest {

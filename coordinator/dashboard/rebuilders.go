@@ -115,7 +115,7 @@ func (b *Board) rebuilder(r *http.Request) (any, error) {
 			out.Key = known.Key
 		}
 	}
-	votes, err := b.reader.VotesOf(r.Context(), idsOf(releases))
+	votes, err := o.votesOf(r.Context(), b.reader, releases)
 	if err != nil {
 		return nil, err
 	}

@@ -78,6 +78,7 @@ func (b *Board) Run(ctx context.Context) {
 			return
 		case <-b.waiting.changes:
 			b.recent.forget()
+			b.concerning.forget()
 			b.found.forget()
 			b.kept.forget()
 			b.waiting.tell()

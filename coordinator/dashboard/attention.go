@@ -1,0 +1,168 @@
+package dashboard
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/health"
+	"github.com/reprosign/reprosign/internal/reason"
+)
+
+const (
+	// mostNotices bounds the notices of one kind on the first page.
+	mostNotices = 5
+	// noticesLast is how long something is worth a notice after it happened.
+	noticesLast = 7 * 24 * time.Hour
+)
+
+// Notice points to something that needs attention.
+type Notice struct {
+	What string `json:"what"`
+	Text string `json:"text"`
+	Link string `json:"link"` // URL with the details
+	// Advice says what the operators have to do. Commands are in backquotes.
+	Advice string `json:"advice,omitzero"`
+}
+
+// concerns is what the first page reads for its notices, beside the overview. It is remembered
+// as long as the overview.
+type concerns struct {
+	stuck      coordinator.Stuck
+	due        []coordinator.Listed // open, by deadline
+	complaints []coordinator.ComplaintView
+	witnesses  []WitnessRecord
+}
+
+func (b *Board) concerns(ctx context.Context) (*concerns, error) {
+	return b.concerning.get(ctx, func(ctx context.Context) (*concerns, error) {
+		rules, err := b.policies.newest(ctx)
+		if err != nil {
+			return nil, err
+		}
+		work, err := b.reader.Work(ctx)
+		if err != nil {
+			return nil, err
+		}
+		c, now := &concerns{}, attest.At(time.Now())
+		if c.stuck, err = coordinator.FindStuck(ctx, b.reader, rules, work, now); err != nil {
+			return nil, err
+		}
+		if c.due, err = b.reader.NextDeadlines(ctx, mostNotices); err != nil {
+			return nil, err
+		}
+		if c.complaints, err = b.reader.NewestComplaints(ctx, mostNotices); err != nil {
+			return nil, err
+		}
+		c.witnesses, err = b.witnessRecords(ctx, rules.Witnesses)
+		return c, err
+	})
+}
+
+// unsigned points to the packages whose newest version was opened lately, and differs or failed.
+func (b *Board) unsigned(ctx context.Context, now attest.Time) ([]Notice, error) {
+	var notices []Notice
+	for _, kind := range []struct {
+		result     coordinator.Result
+		what, text string
+	}{
+		{coordinator.ResultDiffers, "Builds differ", "does not reproduce yet"},
+		{coordinator.ResultFailed, "Rebuild failed", "was not built by enough rebuilders"},
+	} {
+		found, err := b.standings.Standings(ctx, coordinator.Filter{Result: kind.result}, mostNotices)
+		if err != nil {
+			return nil, err
+		}
+		for _, s := range found {
+			if s.Opened.Add(noticesLast) > now {
+				text := fmt.Sprintf("%s %s (%s) %s.", s.Source, s.Version, s.Architecture, kind.text)
+				notices = append(notices, Notice{What: kind.what, Text: text, Link: "/releases/" + s.Release.String()})
+			}
+		}
+	}
+	return notices, nil
+}
+
+// attention collects what somebody should look at, the most urgent first.
+func attention(o *overview, c *concerns, findings []health.Finding, now attest.Time) []Notice {
+	notices := []Notice{}
+	add := func(what, link, format string, args ...any) {
+		notices = append(notices, Notice{What: what, Text: fmt.Sprintf(format, args...), Link: link})
+	}
+	for _, f := range health.Merge(health.OfPolicy(o.policy, now.Time()), findings) {
+		if f.ForEverybody() {
+			notices = append(notices, noticeOf(f, o.policy.Serial))
+		}
+	}
+	notices = append(notices, stuckNotices(c.stuck)...)
+	for _, made := range c.complaints {
+		if made.At.Add(noticesLast) > now {
+			about := "a release"
+			if i := slices.IndexFunc(o.releases, func(r coordinator.Listed) bool { return r.Release == made.Release }); i >= 0 {
+				about = o.releases[i].Source + " " + o.releases[i].Version
+			}
+			add("Complaint", "/releases/"+made.Release.String()+"#complaints", "%s of %s has proved that the decision on %s leaves out one of its statements.", made.Rebuilder, made.Operator, about)
+		}
+	}
+	for _, r := range o.rebuilders {
+		if r.Status == StatusSilent {
+			add("Silent rebuilder", rebuilderURL(r.Name), "%s %s.", r.title(), r.Sentence())
+		}
+	}
+	for _, w := range c.witnesses {
+		if w.Late() {
+			add("Late witness", "/log#witnesses", "%s of %s cosigned none of the last %d checkpoints.", w.Name, w.Operator, w.Checkpoints)
+		}
+	}
+	for _, r := range c.due {
+		stuck := slices.ContainsFunc(c.stuck.Releases, func(s coordinator.StuckRelease) bool { return s.Release == r.Release })
+		if left := r.Deadline - min(r.Deadline, now); !stuck && 4*left < r.Deadline-r.Opened {
+			add("Near deadline", "/releases/"+r.Release.String(), "%s %s (%s) needs more builds before %s.", r.Source, r.Version, r.Architecture,
+				r.Deadline.Time().Format("2006-01-02 15:04 UTC"))
+		}
+	}
+	return append(notices, dissent(o, now)...)
+}
+
+// stuckNotices points to the releases that wait in vain, with one short line for each.
+func stuckNotices(stuck coordinator.Stuck) []Notice {
+	var notices []Notice
+	for _, r := range stuck.Releases {
+		text := fmt.Sprintf("%s %s (%s): %s", r.Source, r.Version, r.Architecture, reason.Short(r.Why))
+		notices = append(notices, Notice{What: "Stuck", Text: text, Link: "/releases/" + r.Release.String()})
+	}
+	if more := stuck.Count - len(stuck.Releases); more > 0 {
+		text := plural(more, "more release is stuck.", "more releases are stuck.")
+		if stuck.More {
+			text = "At least " + text
+		}
+		notices = append(notices, Notice{What: "Stuck", Text: text, Link: "/releases?result=waiting"})
+	}
+	return notices
+}
+
+// dissent points to releases that were decided although some rebuilders built other files.
+func dissent(o *overview, now attest.Time) []Notice {
+	var notices []Notice
+	for _, r := range o.releases {
+		if r.State != coordinator.Signed && r.State != coordinator.Logged || r.Opened.Add(noticesLast) <= now {
+			continue
+		}
+		var others []string
+		for _, v := range o.votes[r.Release] {
+			if v.View == policy.ViewDiffers || v.View == policy.ViewEquivocated {
+				others = append(others, v.Rebuilder)
+			}
+		}
+		if len(others) > 0 && len(notices) < mostNotices {
+			text := fmt.Sprintf("%s %s (%s) was agreed on, but %s built other files.", r.Source, r.Version, r.Architecture, strings.Join(others, ", "))
+			notices = append(notices, Notice{What: "Dissent", Text: text, Link: "/releases/" + r.Release.String()})
+		}
+	}
+	return notices
+}
