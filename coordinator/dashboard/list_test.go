@@ -66,7 +66,7 @@ func TestListIsNarrowedByItsQuery(t *testing.T) {
 		if len(l.Releases) != want {
 			t.Errorf("%q: %d releases, want %d", query, len(l.Releases), want)
 		}
-		if page := h.page("/releases" + query); strings.Count(page, `<th scope="row">`) != want {
+		if page := h.page("/releases" + query); strings.Count(page, `<th scope="row"`) != want {
 			t.Errorf("%q: the page has not %d releases", query, want)
 		}
 	}
