@@ -81,23 +81,18 @@ func doingOf(release attest.Digest, rebuilder string, work map[string]coordinato
 	return DoingQueued
 }
 
-// lookOfAnswer returns how the answer of a rebuilder is shown.
-func lookOfAnswer(view policy.View, now Doing) look {
-	switch now {
-	case DoingBuilds:
+// lookOfVote returns how the answer of a rebuilder is shown. A failed download is named, because
+// its cause is often not the rebuilder's machine.
+func lookOfVote(v Vote) look {
+	switch {
+	case v.View == policy.ViewInfraError && v.Cause == attest.CauseDownload:
+		return look{"gap", "download failed", "calm"}
+	case v.Now == DoingBuilds:
 		return look{"box", "building now", "near"}
-	case DoingQueued:
+	case v.Now == DoingQueued:
 		return look{"clock", "queued", "calm"}
 	}
-	return lookOfView(view)
-}
-
-// lookOfVote is [lookOfAnswer] with the cause of a failed download, which is often not the machine's.
-func lookOfVote(v Vote) look {
-	if v.View == policy.ViewInfraError && v.Cause == attest.CauseDownload {
-		return look{"gap", "download failed", "calm"}
-	}
-	return lookOfAnswer(v.View, v.Now)
+	return lookOfView(v.View)
 }
 
 // missing names the rebuilders that have not answered.

@@ -123,7 +123,6 @@ func (l *looks) functions() template.FuncMap {
 		"asset":    func(name string) string { return l.paths[name] },
 		"state":    lookOfState,
 		"view":     lookOfView,
-		"answer":   lookOfAnswer,
 		"signing":  lookOfIndex,
 		"short":    func(d attest.Digest) string { return d.Short() },
 		"minute":   func(t attest.Time) string { return t.Time().Format("2006-01-02 15:04 UTC") },
