@@ -55,7 +55,7 @@ func startBrowser(t testing.TB) *browser {
 	t.Cleanup(closeTab)
 	b := &browser{t: t, tab: tab, loaded: make(chan struct{}, 1)}
 	must(t, chromedp.Listen(tab, b.note))
-	b.do(command(accessibility.Enable, cdp.Empty{}))
+	b.resize(wide, "light")
 	return b
 }
 
@@ -108,11 +108,26 @@ func command[P any](c cdp.Command[P, cdp.Empty], params P) chromedp.Action[chrom
 	})
 }
 
-// open loads a page in a window of a size and a colour scheme.
-func (b *browser) open(url string, width, height int, scheme string) {
+// Widths of a phone and of a desktop, in pixels.
+const (
+	narrow = 360
+	wide   = 1280
+)
+
+// resize gives the window a width and a colour scheme. The page stays loaded.
+func (b *browser) resize(width int, scheme string) {
 	b.t.Helper()
-	b.do(chromedp.EmulateViewport(int64(width), int64(height)), command(emulation.SetEmulatedMedia,
-		emulation.SetEmulatedMediaParams{Features: []*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: scheme}}}))
+	const height = 800
+	b.do(chromedp.EmulateViewport(int64(width), height), command(emulation.SetEmulatedMedia,
+		emulation.SetEmulatedMediaParams{Features: []*emulation.MediaFeature{
+			{Name: "prefers-color-scheme", Value: scheme},
+			{Name: "prefers-reduced-motion", Value: "reduce"}, // colours are measured at once
+		}}))
+}
+
+// open loads a page.
+func (b *browser) open(url string) {
+	b.t.Helper()
 	b.mu.Lock()
 	b.console = nil
 	b.mu.Unlock()

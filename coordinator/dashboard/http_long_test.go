@@ -5,7 +5,6 @@ package dashboard_test
 import (
 	"bytes"
 	"compress/gzip"
-	"fmt"
 	"io"
 	"strings"
 	"testing"
@@ -15,13 +14,9 @@ import (
 	"github.com/reprosign/reprosign/coordinator/dashboard"
 )
 
-func TestLongLogIsServedAsTiles(t *testing.T) {
-	t.Parallel()
-	h := newHouse(t)
-	for i := range 300 {
-		h.open("hello", fmt.Sprint(i))
-	}
-	h.publish()
+// wantTiles checks how a log of 301 entries is served.
+func wantTiles(t *testing.T, h *house) {
+	t.Helper()
 	note := h.get("/checkpoint")
 	if got := note.header.Get("Content-Type") + "; " + note.header.Get("Cache-Control"); got != "text/plain; charset=utf-8; public, max-age=3" {
 		t.Errorf("checkpoint: %s", got)

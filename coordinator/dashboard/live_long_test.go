@@ -12,12 +12,14 @@ import (
 )
 
 func TestLongAnOpenPageFollowsItsReleaseWithoutBeingLoadedAgain(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t)
 	server := h.live()
 	n := h.open("hello", "1.0")
 	h.evaluate()
 	w := startBrowser(t)
-	w.open(server.URL+"/releases/"+n.ID.String(), 360, 400, "light")
+	w.resize(narrow, "light")
+	w.open(server.URL + "/releases/" + n.ID.String())
 	w.eval("window.first = true")
 	w.await("document.title.includes('Waiting')")
 	w.eval("document.querySelector('#facts').scrollIntoView()")
@@ -50,11 +52,12 @@ func TestLongAnOpenPageFollowsItsReleaseWithoutBeingLoadedAgain(t *testing.T) {
 }
 
 func TestLongAListThatGrowsKeepsWhatSomebodyTypes(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t)
 	server := h.live()
 	h.open("first", "1.0")
 	w := startBrowser(t)
-	w.open(server.URL+"/releases", 1280, 800, "light")
+	w.open(server.URL + "/releases")
 	w.await("document.querySelector('th a')")
 	w.eval("document.querySelector('input[name=source]').focus()")
 	w.do(chromedp.KeyEvent("typed"))
@@ -71,12 +74,13 @@ func TestLongAListThatGrowsKeepsWhatSomebodyTypes(t *testing.T) {
 }
 
 func TestLongPagesRefreshThemselvesWithoutScripts(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t)
 	server := h.live()
 	n := h.open("hello", "1.0")
 	w := startBrowser(t)
 	w.do(command(emulation.SetScriptExecutionDisabled, emulation.SetScriptExecutionDisabledParams{Value: true}))
-	w.open(server.URL+"/releases/"+n.ID.String(), 1280, 800, "light")
+	w.open(server.URL + "/releases/" + n.ID.String())
 	if outline := w.outline(); !strings.Contains(outline, "Waiting:") {
 		t.Fatalf("before: %s", outline)
 	}
@@ -89,6 +93,16 @@ func TestLongPagesRefreshThemselvesWithoutScripts(t *testing.T) {
 	h.sign()
 	h.publish()
 	for !strings.Contains(w.outline(), "Signed:") {
+		w.skipTime()
 		w.awaitLoad()
 	}
+}
+
+// skipTime lets the time pass after which a page without scripts is loaded again.
+func (b *browser) skipTime() {
+	b.t.Helper()
+	const milliseconds = 21_000
+	_, err := chromedp.Call(b.tab, emulation.SetVirtualTimePolicy,
+		emulation.SetVirtualTimePolicyParams{Policy: emulation.VirtualTimePolicyPauseIfNetworkFetchesPending, Budget: new(float64(milliseconds))})
+	must(b.t, err)
 }

@@ -11,11 +11,11 @@ import (
 	"github.com/reprosign/reprosign/attest/translog"
 )
 
-func TestLongEveryPublishedSizeStaysServedInFull(t *testing.T) {
+func TestLongTheLogIsServedAsTilesInEveryPublishedSize(t *testing.T) {
 	t.Parallel()
 	h := newHouse(t)
 	var published []translog.Checkpoint
-	for _, size := range []int{2, 3, 255, 256, 257, 300} {
+	for _, size := range []int{2, 3, 255, 256, 257, 301} {
 		for n := h.size(); n < size; n++ {
 			h.open("hello", fmt.Sprint(n))
 		}
@@ -27,6 +27,7 @@ func TestLongEveryPublishedSizeStaysServedInFull(t *testing.T) {
 		}
 		published = append(published, c)
 	}
+	wantTiles(t, h)
 	for _, c := range published {
 		var leaves [][]byte
 		for n := int64(0); n*translog.TileWidth < c.Size; n++ {

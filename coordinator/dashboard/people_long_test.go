@@ -43,24 +43,28 @@ func (b *browser) search(text string) {
 	b.enter()
 }
 
-// reads checks what a screen reader reads on the page, and that the page fits the window.
+// reads checks what a screen reader reads on the page, and that the page fits the window, on a
+// desktop and on a phone.
 func (b *browser) reads(step string, texts ...string) {
 	b.t.Helper()
-	b.screenshot(step)
-	var words []string
-	for _, n := range b.nodes() {
-		if n.role == "StaticText" {
-			words = append(words, strings.Fields(n.name)...)
+	for _, width := range []int{wide, narrow} {
+		b.resize(width, "light")
+		b.screenshot(fmt.Sprintf("%s-%d", step, width))
+		var words []string
+		for _, n := range b.nodes() {
+			if n.role == "StaticText" {
+				words = append(words, strings.Fields(n.name)...)
+			}
 		}
-	}
-	said := strings.Join(words, " ")
-	for _, text := range texts {
-		if !strings.Contains(said, text) {
-			b.t.Errorf("%s: nobody reads %q in\n%s", step, text, said)
+		said := strings.Join(words, " ")
+		for _, text := range texts {
+			if !strings.Contains(said, text) {
+				b.t.Errorf("%s at %d pixels: nobody reads %q in\n%s", step, width, text, said)
+			}
 		}
-	}
-	if got := b.eval("document.documentElement.scrollWidth <= innerWidth"); got != "true" {
-		b.t.Errorf("%s: the page is wider than the window", step)
+		if got := b.eval("document.documentElement.scrollWidth <= innerWidth"); got != "true" {
+			b.t.Errorf("%s: the page is wider than %d pixels", step, width)
+		}
 	}
 	for _, p := range b.problems() {
 		// A page that was left closes its stream, and logs have no icon.
@@ -70,16 +74,8 @@ func (b *browser) reads(step string, texts ...string) {
 	}
 }
 
-// everyLook runs a story in a narrow and a wide window, light and dark.
-func everyLook(story func(name string, width int, scheme string)) {
-	for _, width := range []int{360, 1280} {
-		for _, scheme := range []string{"light", "dark"} {
-			story(fmt.Sprintf("%d-%s", width, scheme), width, scheme)
-		}
-	}
-}
-
 func TestLongAPackagerSeesWhatAPackageWaitsForAndWhyBuildsDiffer(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t)
 	server := h.live()
 	differs := differing(t, h)
@@ -87,83 +83,83 @@ func TestLongAPackagerSeesWhatAPackageWaitsForAndWhyBuildsDiffer(t *testing.T) {
 	h.publish()
 	h.explain(differs.ID)
 	w := startBrowser(t)
-	everyLook(func(look string, width int, scheme string) {
-		source := "tool-" + look
-		n, b := h.open(source, "1.0"), build(t, look, source+"_1.0_amd64.deb")
-		h.vote(n.ID, 0, b)
-		h.evaluate()
-		w.open(server.URL, width, 800, scheme)
-		w.search(source)
-		w.reads("packager-waits-"+look, "Waiting: 1 of 4 operators has answered, 3 must agree; waiting for operator-2, operator-3, operator-4 until "+n.Opening.Deadline.Time().Format("15:04"))
+	const source = "tool"
+	n, b := h.open(source, "1.0"), build(t, "x", source+"_1.0_amd64.deb")
+	h.vote(n.ID, 0, b)
+	h.evaluate()
+	w.open(server.URL)
+	w.search(source)
+	w.reads("packager-waits", "Waiting: 1 of 4 operators has answered, 3 must agree; waiting for operator-2, operator-3, operator-4 until "+n.Opening.Deadline.Time().Format("15:04"))
 
-		// The page stays open.
-		w.eval("window.first = true")
-		h.vote(n.ID, 1, b)
-		h.vote(n.ID, 2, b)
-		h.decide()
-		h.announce()
-		w.await("document.querySelector('main').textContent.includes('Agreed:')")
-		h.publish()
-		h.sign()
-		h.publish()
-		h.announce()
-		w.await("document.querySelector('main').textContent.includes('Signed:')")
-		w.reads("packager-signed-"+look, "Signed: ", "Rebuilt identically by rebuilder-1, rebuilder-2, rebuilder-3.")
-		if w.eval("window.first") != "true" {
-			t.Errorf("%s: the page was loaded again", look)
-		}
+	// The page stays open.
+	w.eval("window.first = true")
+	h.vote(n.ID, 1, b)
+	h.vote(n.ID, 2, b)
+	h.decide()
+	h.announce()
+	w.await("document.querySelector('main').textContent.includes('Agreed:')")
+	h.publish()
+	h.sign()
+	h.publish()
+	h.announce()
+	w.await("document.querySelector('main').textContent.includes('Signed:')")
+	w.reads("packager-signed", "Signed: ", "Rebuilt identically by rebuilder-1, rebuilder-2, rebuilder-3.")
+	if w.eval("window.first") != "true" {
+		t.Error("the page was loaded again")
+	}
 
-		w.open(server.URL, width, 800, scheme)
-		w.search("hello")
-		w.reads("packager-differs-"+look, "operator-4 differs")
-		w.reach("Compare the builds and read their logs")
-		w.enter()
-		w.reads("packager-compares-"+look, "Version B", "what diffoscope says, run by rebuilder-4", "and more")
-		w.reach("Whole output")
-		w.enter()
-		w.reads("packager-diffoscope-"+look, "and more")
-		w.open(server.URL+"/releases/"+differs.ID.String()+"/differences", width, 800, scheme)
-		w.reach("Log of rebuilder-4")
-		w.enter()
-		w.reads("packager-log-"+look, "and more")
-	})
+	w.open(server.URL)
+	w.search("hello")
+	w.reads("packager-differs", "operator-4 differs")
+	w.reach("Compare the builds and read their logs")
+	w.enter()
+	w.reads("packager-compares", "Version B", "what diffoscope says, run by rebuilder-4", "and more")
+	w.reach("Whole output")
+	w.enter()
+	w.reads("packager-diffoscope", "and more")
+	w.open(server.URL + "/releases/" + differs.ID.String() + "/differences")
+	w.reach("Log of rebuilder-4")
+	w.enter()
+	w.reads("packager-log", "and more")
 }
 
 func TestLongAUserLearnsWhetherAFileIsTheAgreedOne(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t)
 	agreed, other := build(t, "agreed", "hello-doc_1.0_all.deb", "hello_1.0_amd64.deb"), build(t, "other", "hello_1.0_amd64.deb")
 	h.signed("1.0", agreed, func(id attest.Digest) { h.vote(id, 3, other) })
 	h.catalogue()
 	sum, wrong := agreed.artifacts[1].SHA256.String(), other.artifacts[0].SHA256.String()
-	pasted := map[string]string{
-		"360-light":  sum + "  /var/cache/apt/archives/hello_1.0_amd64.deb\n",
-		"360-dark":   sum[:40] + "\n" + sum[40:] + "  hello_1.0_amd64.deb",
-		"1280-light": strings.ToUpper(sum),
-		"1280-dark":  "SHA256 (hello_1.0_amd64.deb) = " + sum,
-	}
 	w := startBrowser(t)
-	everyLook(func(look string, width int, scheme string) {
-		w.open(h.server.URL, width, 800, scheme)
-		w.search(pasted[look])
-		w.reads("user-agreed-"+look, "This is the agreed file: hello_1.0_amd64.deb with this SHA-256 is exactly what the rebuilders agreed on.",
-			"reprosign verify hello_1.0_amd64.deb hello_1.0_amd64.evidence.json --trust policy.json", "gpg --verify hello_1.0_amd64.deb.sig hello_1.0_amd64.deb")
-		w.reach("Check it yourself")
-		w.do(chromedp.KeyEvent(kb.Enter))
-		if top := w.eval("Math.round(document.querySelector('#check').getBoundingClientRect().top)"); len(top) > 2 {
-			t.Errorf("%s: the commands are at %s after their link was followed", look, top)
+	for _, pasted := range []string{
+		sum + "  /var/cache/apt/archives/hello_1.0_amd64.deb\n", sum[:40] + "\n" + sum[40:] + "  hello_1.0_amd64.deb",
+		strings.ToUpper(sum), "SHA256 (hello_1.0_amd64.deb) = " + sum,
+	} {
+		w.open(h.server.URL)
+		w.search(pasted)
+		if got, want := w.eval("location.search"), "?file="+sum; got != want {
+			t.Errorf("%q leads to %s, want %s", pasted, w.eval("location"), want)
 		}
+	}
+	w.reads("user-agreed", "This is the agreed file: hello_1.0_amd64.deb with this SHA-256 is exactly what the rebuilders agreed on.",
+		"reprosign verify hello_1.0_amd64.deb hello_1.0_amd64.evidence.json --trust policy.json", "gpg --verify hello_1.0_amd64.deb.sig hello_1.0_amd64.deb")
+	w.reach("Check it yourself")
+	w.do(chromedp.KeyEvent(kb.Enter))
+	if top := w.eval("Math.round(document.querySelector('#check').getBoundingClientRect().top)"); len(top) > 2 {
+		t.Errorf("the commands are at %s after their link was followed", top)
+	}
 
-		w.open(h.server.URL, width, 800, scheme)
-		w.search(wrong + " *hello_1.0_amd64.deb")
-		w.reads("user-other-"+look, "This is not the agreed file: hello_1.0_amd64.deb with this SHA-256 was built only by rebuilder-4.")
+	w.open(h.server.URL)
+	w.search(wrong + " *hello_1.0_amd64.deb")
+	w.reads("user-other", "This is not the agreed file: hello_1.0_amd64.deb with this SHA-256 was built only by rebuilder-4.")
 
-		w.open(h.server.URL, width, 800, scheme)
-		w.search(attest.SHA256([]byte("/usr/bin/hello")).String() + "  /usr/bin/hello")
-		w.reads("user-unknown-"+look, "No file, release or statement here has this digest.", "reprosign installed --dashboard")
-	})
+	w.open(h.server.URL)
+	w.search(attest.SHA256([]byte("/usr/bin/hello")).String() + "  /usr/bin/hello")
+	w.reads("user-unknown", "No file, release or statement here has this digest.", "reprosign installed --dashboard")
 }
 
 func TestLongAnOperatorSeesWhatTheOwnRebuilderDoes(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t)
 	h.signed("1.0", build(t, "agreed", "hello_1.0_amd64.deb"), nil)
 	broken, split := h.open("broken", "2.0"), h.open("split", "2.1")
@@ -185,14 +181,12 @@ func TestLongAnOperatorSeesWhatTheOwnRebuilderDoes(t *testing.T) {
 	must(t, err)
 
 	w := startBrowser(t)
-	everyLook(func(look string, width int, scheme string) {
-		w.open(h.server.URL, width, 800, scheme)
-		w.reach("Rebuilders")
-		w.enter()
-		w.reads("operator-all-"+look, "rebuilder-3 builds 1 release now, and has 1 in its queue", "rebuilder-4 silent was last seen 3.0 h ago")
-		w.reach("rebuilder-3")
-		w.enter()
-		w.reads("operator-own-"+look, "This rebuilder builds 1 release now, and has 1 in its queue.", "Waiting for it", "building now builds-now", "queued builds-next",
-			"Failed or different", "did not build broken", "differs split", "1 of 2 releases")
-	})
+	w.open(h.server.URL)
+	w.reach("Rebuilders")
+	w.enter()
+	w.reads("operator-all", "rebuilder-3 builds 1 release now, and has 1 in its queue", "rebuilder-4 silent was last seen 3.0 h ago")
+	w.reach("rebuilder-3")
+	w.enter()
+	w.reads("operator-own", "This rebuilder builds 1 release now, and has 1 in its queue.", "Waiting for it", "building now builds-now", "queued builds-next",
+		"Failed or different", "did not build broken", "differs split", "1 of 2 releases")
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/chromedp/chromedp/kb"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator/dashboard"
 )
 
@@ -38,7 +39,7 @@ const contrast = `(() => {
 func axe(t testing.TB) string {
 	t.Helper()
 	dir := t.TempDir()
-	out, err := exec.CommandContext(t.Context(), "npm", "install", "--prefix", dir, "--no-package-lock", "--no-audit", "--no-fund", "--ignore-scripts", "axe-core@4.14.1").CombinedOutput()
+	out, err := exec.CommandContext(t.Context(), "npm", "install", "--prefix", dir, "--prefer-offline", "--no-package-lock", "--no-audit", "--no-fund", "--ignore-scripts", "axe-core@4.14.1").CombinedOutput()
 	if err != nil {
 		t.Fatalf("installing axe-core with npm, of the package npm: %v\n%s", err, out)
 	}
@@ -47,18 +48,95 @@ func axe(t testing.TB) string {
 	return string(source)
 }
 
-// check runs axe on the page and returns what it finds, a line for each element.
-func (b *browser) check(axe string) string {
+// layoutFaults lists what makes a page hard to read at its present width.
+const layoutFaults = `(() => {
+  const faults = [], lines = rects => new Set([...rects].map(r => Math.round(r.bottom))).size;
+  const name = e => e.tagName + '.' + e.className + ' ' + e.textContent.trim().slice(0, 40);
+  if (document.documentElement.scrollWidth !== innerWidth) faults.push('the page is ' + document.documentElement.scrollWidth + ' pixels wide');
+  for (const e of document.querySelectorAll('.votes, .matrix, .facts')) {
+    if (e.scrollWidth > e.parentElement.clientWidth) faults.push('cut off: ' + name(e));
+  }
+  const range = document.createRange();
+  for (const texts = document.createTreeWalker(document.querySelector('main'), NodeFilter.SHOW_TEXT); texts.nextNode();) {
+    const text = texts.currentNode, at = text.data.indexOf('` + longVersion + `');
+    if (at < 0 || text.parentElement.closest('pre, .unseen')) continue;
+    range.setStart(text, at);
+    range.setEnd(text, at + '` + longVersion + `'.length);
+    if (lines(range.getClientRects()) > 1) faults.push('a version is broken in ' + name(text.parentElement));
+  }
+  for (const e of document.querySelectorAll('.release .reason')) {
+    range.selectNodeContents(e);
+    if (lines(range.getClientRects()) > (innerWidth > 1000 ? 1 : 2)) faults.push('a reason is too long: ' + name(e));
+  }
+  for (const e of document.querySelectorAll('.cell')) {
+    const [red, green] = getComputedStyle(e).backgroundColor.match(/\d+/g).map(Number);
+    if (e.textContent.endsWith('equal') && red >= green) faults.push('an equal file has the colour of a warning: ' + name(e));
+  }
+  return faults.join('\n');
+})()`
+
+// longVersion is as long as the longer versions in Debian, and has every character at which a line could end.
+const longVersion = "1:128.14.0esr-1~deb12u1+b2"
+
+// violations runs rules of axe on the page and returns what it finds, a line for each element.
+func (b *browser) violations(options string) string {
 	b.t.Helper()
+	const lines = `.then(r => r.violations.flatMap(v => v.nodes.map(n => v.id + ': ' + v.help + ': ' + n.html.slice(0, 200))).join('\n'))`
+	return inBrowser(b, chromedp.Evaluate[string]("axe.run({resultTypes: ['violations'], "+options+"})"+lines, chromedp.EvalAwaitPromise))
+}
+
+// inspect checks a page in both widths and both colour schemes. It is loaded once.
+func (b *browser) inspect(name, url, axe string) {
+	b.t.Helper()
+	b.open(url)
 	b.do(chromedp.Evaluate[chromedp.Void](axe))
-	const violations = `axe.run().then(r => r.violations.flatMap(v => v.nodes.map(n => v.id + ': ' + v.help + ': ' + n.html.slice(0, 200))).join('\n'))`
-	return inBrowser(b, chromedp.Evaluate[string](violations, chromedp.EvalAwaitPromise))
+	// The contrast is measured below, in a tenth of the time. Only one other rule is about colours.
+	rules := map[string]string{"light": "rules: {'color-contrast': {enabled: false}}", "dark": "runOnly: ['link-in-text-block']"}
+	for _, look := range []struct {
+		width  int
+		scheme string
+	}{{wide, "light"}, {wide, "dark"}, {narrow, "dark"}, {narrow, "light"}} {
+		where := fmt.Sprintf("%s-%d-%s", name, look.width, look.scheme)
+		b.resize(look.width, look.scheme)
+		if faults := b.eval(layoutFaults); faults != "" {
+			b.t.Errorf("%s: %s", where, faults)
+		}
+		if got := b.eval(contrast); got != "enough" {
+			b.t.Errorf("%s: contrast %s", where, got)
+		}
+		if dark := b.eval("getComputedStyle(document.body).backgroundColor") == "rgb(20, 24, 23)"; dark != (look.scheme == "dark") {
+			b.t.Errorf("%s: dark is %v", where, dark)
+		}
+		if look.width == wide { // where tables are tables
+			if found := b.violations(rules[look.scheme]); found != "" {
+				b.t.Errorf("%s: axe finds\n%s", where, found)
+			}
+		}
+		b.screenshot(where)
+	}
+	for _, p := range b.problems() {
+		b.t.Errorf("%s: the console says %s", name, p)
+	}
+}
+
+// finds checks that a screen reader finds some elements on a page.
+func (b *browser) finds(url string, elements ...string) {
+	b.t.Helper()
+	b.resize(wide, "light")
+	b.open(url)
+	outline := b.outline()
+	for _, want := range elements {
+		if !strings.Contains(outline, want) {
+			b.t.Errorf("a screen reader finds no %s in\n%s", want, outline)
+		}
+	}
 }
 
 func TestLongPagesAreReadableInABrowser(t *testing.T) {
-	h := newHouse(t)
+	t.Parallel()
+	h := houseOn(t, borrowDatabase(t), 0, func(p *policy.Policy) { p.Insecure = true })
 	b := build(t, "content", "hello_1.0_amd64.deb", "libhello-dev_1.0_amd64.deb", "hello-doc_1.0_all.deb")
-	signed := h.signed("1.0", b, func(id attest.Digest) {
+	signed := h.signed(longVersion, b, func(id attest.Digest) {
 		h.vote(id, 3, build(t, "else", "hello_1.0_amd64.deb", "hello-doc_1.0_all.deb"))
 	})
 	h.complain(signed.ID, 3, decode[dashboard.Release](h, "/api/v1/releases/"+signed.ID.String()).Decision.Digest, b)
@@ -70,6 +148,8 @@ func TestLongPagesAreReadableInABrowser(t *testing.T) {
 	for i := range rebuilders {
 		h.vote(split.ID, i, build(t, fmt.Sprint(i%2), "split_1.0_amd64.deb"))
 	}
+	published := h.differsFromPublished("firefox-esr", longVersion)
+	dissent := differing(t, h)
 	var files []string
 	for i := range 500 {
 		files = append(files, fmt.Sprintf("module<b>-%03d-with-a-name-that-goes-on-and-on-and-on_1.0_amd64.deb", i))
@@ -82,6 +162,8 @@ func TestLongPagesAreReadableInABrowser(t *testing.T) {
 	h.publish()
 	h.sign()
 	h.publish()
+	h.explain(dissent.ID)
+	h.compareWithPublished(published)
 	h.catalogue()
 	h.loosen()
 	w, rules := startBrowser(t), axe(t)
@@ -89,44 +171,14 @@ func TestLongPagesAreReadableInABrowser(t *testing.T) {
 		"home": "/", "list": "/releases", "none": "/releases?state=held", "search": "/search?q=hell", "package": "/packages/hello", "source": "/packages/a-source-with-quite-a-long-name-to-break-lines",
 		"rebuilders": "/rebuilders", "rebuilder": "/rebuilders/rebuilder-4", "suite": "/suites/stable", "policy": "/policies/2", "asked": "/releases/" + signed.ID.String() + "?file=" + b.artifacts[0].SHA256.String(),
 		"indexes": "/indexes", "signed": "/releases/" + signed.ID.String(), "waiting": "/releases/" + waiting.ID.String(),
-		"crowd": "/releases/" + crowd.ID.String(), "differences": "/releases/" + split.ID.String() + "/differences",
-		"conflict": "/releases/" + split.ID.String(), "log": "/log", "entry": "/log/1",
+		"crowd": "/releases/" + crowd.ID.String(), "conflict": "/releases/" + split.ID.String(), "differences": "/releases/" + dissent.ID.String() + "/differences",
+		"published": published.path(), "environment": published.path() + "/environment", "log": "/log", "entry": "/log/1",
 	} {
-		for _, width := range []int{360, 1280} {
-			for _, scheme := range []string{"light", "dark"} {
-				where := fmt.Sprintf("%s-%d-%s", name, width, scheme)
-				w.open(h.server.URL+path, width, 800, scheme)
-				for _, p := range w.problems() {
-					t.Errorf("%s: the console says %s", where, p)
-				}
-				if got := w.eval("document.documentElement.scrollWidth"); got != fmt.Sprint(width) {
-					t.Errorf("%s: the page is %s pixels wide", where, got)
-				}
-				if got := w.eval(contrast); got != "enough" {
-					t.Errorf("%s: contrast %s", where, got)
-				}
-				dark := w.eval("getComputedStyle(document.body).backgroundColor") == "rgb(20, 24, 23)"
-				if dark != (scheme == "dark") {
-					t.Errorf("%s: dark is %v", where, dark)
-				}
-				if width > 360 { // where tables are tables
-					if found := w.check(rules); found != "" {
-						t.Errorf("%s: axe finds\n%s", where, found)
-					}
-				}
-				w.screenshot(where)
-			}
-		}
+		w.inspect(name, h.server.URL+path, rules)
 	}
-	w.open(h.server.URL+"/releases/"+signed.ID.String(), 1280, 800, "light")
-	outline := w.outline()
-	for _, want := range []string{
-		`heading "hello 1.0"`, `table "`, `columnheader "Rebuilder"`, `rowheader "rebuilder-4"`, `link ".asc"`, `main`, `navigation "Pages"`,
-	} {
-		if !strings.Contains(outline, want) {
-			t.Errorf("a screen reader finds no %s in\n%s", want, outline)
-		}
-	}
+	w.finds(h.server.URL+"/releases/"+dissent.ID.String()+"/differences", `heading "Files that differ"`, `rowheader "kernel"`, `link "Whole output"`, `columnheader "Build log"`)
+	w.finds(h.server.URL+"/releases/"+signed.ID.String(),
+		`heading "hello `+longVersion+`"`, `table "`, `columnheader "Rebuilder"`, `rowheader "rebuilder-4"`, `link ".asc"`, `main`, `navigation "Pages"`)
 	// The first key press reaches the link that skips the header, and it shows.
 	w.do(chromedp.KeyEvent(kb.Tab))
 	if got := w.eval("document.activeElement.textContent + ' ' + (document.activeElement.getBoundingClientRect().left >= 0)"); got != "Skip to the content true" {

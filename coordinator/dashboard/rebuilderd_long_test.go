@@ -20,8 +20,12 @@ import (
 
 // The rebuildctl of trixie speaks version 0 of the API, that of forky version 1.
 func TestLongProgramsForRebuilderdWork(t *testing.T) {
+	t.Parallel()
 	for _, suite := range []string{"trixie", "forky"} {
-		t.Run(suite, func(t *testing.T) { runClients(t, boxtest.DebianRoot(t, suite, "debian-repro-status", "rebuildctl")) })
+		t.Run(suite, func(t *testing.T) {
+			t.Parallel()
+			runClients(t, boxtest.DebianRoot(t, suite, "debian-repro-status", "rebuildctl"))
+		})
 	}
 }
 
