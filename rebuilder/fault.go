@@ -45,7 +45,7 @@ func (a *Agent) putOff(ctx context.Context, j *job, report backend.Report) (v bu
 	}
 	cause := attest.Cause(report.Environment[attest.EnvironmentCause])
 	a.metrics.faults.WithLabelValues(string(cause)).Inc()
-	log.WarnContext(ctx, "build failed because of "+blamed(cause), slog.Any("cause", cause),
+	log.WarnContext(ctx, "build not completed", slog.String("reason", blamed(cause)), slog.Any("cause", cause),
 		slog.String("remedy", report.Environment[attest.EnvironmentRemedy]), slog.Duration("again", again))
 
 	if t.Reports == 0 || again == 0 || t.Reports < maxReports && (cause != t.Cause || a.foundOther(j, report)) {
