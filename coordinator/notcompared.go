@@ -131,7 +131,8 @@ func (x Explained) whatLacks(name string, pair []bus.FileVersion) (reason string
 	case waiting != "":
 		return waiting, true
 	case x.Comparing:
-		return "Waiting for an agent to compare " + name + ".", true
+		return fmt.Sprintf("Waiting for an agent to compare %s. A large file takes minutes, and an interrupted comparison is repeated after %d hours.",
+			name, comparisonLease/time.Hour), true
 	}
 	return not + nobodyCompares, false
 }

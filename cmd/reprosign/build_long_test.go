@@ -95,10 +95,11 @@ func TestLongBuildOfAnUntaggedCommitHasTheVersionOfTheProject(t *testing.T) {
 
 func TestLongBuildShowsATimeStamp(t *testing.T) {
 	t.Parallel()
-	r := projectWith(t, `echo "built at $(($(date +%s) / 2))" >stamp.txt; echo a >same.txt; echo a >"at-$(date +%s).txt"`)
+	r := projectWith(t, `echo "built at $(date -d @$(($(date +%s) / 2 * 2)) +%T)" >stamp.txt; echo a >same.txt; echo a >"at-$(date +%s).txt"`)
 	out := filepath.Join(t.TempDir(), "dist")
 	buildLocally(t.Context(), t, io.Discard, r.Dir, "--out", out).
-		expect(t, failure.Refused, "-built at", "+built at", "differs: stamp.txt", "same: same.txt", "only in the second build: at-")
+		expect(t, failure.Refused, "-built at", "+built at", "differs: stamp.txt", "same: same.txt", "only in the second build: at-",
+			"likely cause: Only a date differs, in stamp.txt", "SOURCE_DATE_EPOCH")
 	if _, err := os.Stat(out); err == nil {
 		t.Error("files that do not reproduce were written to --out")
 	}
