@@ -45,6 +45,8 @@ func TestASignedPackageHasAnAttestationUntilItIsWithdrawn(t *testing.T) {
 		return true
 	}
 	h.eventually(t, "the attestation", attested)
+	counted := func() bool { return strings.Contains(h.fetch(t, "/"), "equal: 1 of 1 package") }
+	h.eventually(t, "the package in the share", counted)
 	signature, err := link.Sign(key, b.artifacts[1])
 	if err != nil {
 		t.Fatal(err)
@@ -61,4 +63,5 @@ func TestASignedPackageHasAnAttestationUntilItIsWithdrawn(t *testing.T) {
 		t.Fatal(err)
 	}
 	h.eventually(t, "the end of the attestation", func() bool { return !attested() })
+	h.eventually(t, "the share without the package", func() bool { return !counted() })
 }

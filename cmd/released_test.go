@@ -49,6 +49,13 @@ func TestTheDatabaseOfAReleasedVersionIsReadWhole(t *testing.T) {
 				wantEvidence(t, now, v, then.evidence(t, r.id))
 			}
 		}
+		for source, want := range map[string]coordinator.Result{
+			"hello": coordinator.ResultEqual, "second": coordinator.ResultEqual, "differs": coordinator.ResultDiffers, "flying": coordinator.ResultWaiting,
+		} {
+			if got, err := now.Standings(t.Context(), coordinator.Filter{Source: source}, 2); err != nil || len(got) != 1 || got[0].Result != want {
+				t.Errorf("%s counts as %+v, %v; want %s", source, got, err, want)
+			}
+		}
 		path, entries := then.entries(t)
 		tile, err := translog.ParseTilePath(path)
 		if err != nil {
@@ -61,7 +68,7 @@ func TestTheDatabaseOfAReleasedVersionIsReadWhole(t *testing.T) {
 }
 
 // tellAnew does what a coordinator does first on the database of an older one: it
-// says of each release what its evaluation makes of the votes.
+// says of each release what its evaluation makes of the votes, and counts the packages.
 func tellAnew(t *testing.T, dsn string) {
 	t.Helper()
 	w, err := store.OpenWriter(t.Context(), dsn, nil)
@@ -84,6 +91,9 @@ func tellAnew(t *testing.T, dsn string) {
 	if _, err := w.Reword(t.Context(), 100, func(c coordinator.Case, at attest.Time) coordinator.Transition {
 		return coordinator.Judge(versions[c.Opening.Policy], c, at)
 	}); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := w.Rank(t.Context(), 100); err != nil {
 		t.Fatal(err)
 	}
 }
