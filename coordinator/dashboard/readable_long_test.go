@@ -53,7 +53,7 @@ const layoutFaults = `(() => {
   const faults = [], lines = rects => new Set([...rects].map(r => Math.round(r.bottom))).size;
   const name = e => e.tagName + '.' + e.className + ' ' + e.textContent.trim().slice(0, 40);
   if (document.documentElement.scrollWidth !== innerWidth) faults.push('the page is ' + document.documentElement.scrollWidth + ' pixels wide');
-  for (const e of document.querySelectorAll('.votes, .matrix, .facts')) {
+  for (const e of document.querySelectorAll('table')) {
     if (e.scrollWidth > e.parentElement.clientWidth) faults.push('cut off: ' + name(e));
   }
   const range = document.createRange();
@@ -64,9 +64,9 @@ const layoutFaults = `(() => {
     range.setEnd(text, at + '` + longVersion + `'.length);
     if (lines(range.getClientRects()) > 1) faults.push('a version is broken in ' + name(text.parentElement));
   }
-  for (const e of document.querySelectorAll('.release .reason')) {
-    range.selectNodeContents(e);
-    if (lines(range.getClientRects()) > (innerWidth > 1000 ? 1 : 2)) faults.push('a reason is too long: ' + name(e));
+  for (const e of document.querySelectorAll('.reason')) {
+    const most = innerWidth > 1000 && e.closest('.release') ? 1 : 2;
+    if (Math.round(e.offsetHeight / parseFloat(getComputedStyle(e).lineHeight)) > most) faults.push('a reason is too long: ' + name(e));
   }
   for (const e of document.querySelectorAll('.cell')) {
     const [red, green] = getComputedStyle(e).backgroundColor.match(/\d+/g).map(Number);
