@@ -20,6 +20,7 @@ func TestLongFirstPackageIsInstalledWithLessThanTenCommandsAndVerifies(t *testin
 		t.Errorf("the page has %d commands", commands)
 	}
 	expect(t, printed, "ok: reprosign-sample 1.0 amd64 (stable): signed, verified", "Setting up reprosign-sample (1.0)")
+	expect(t, one.run(t, "reprosign --config reprosign/config.toml status reprosign-sample=1.0"), "(stable): signed (insecure)")
 	expect(t, one.run(t, "reprosign init --dir reprosign"), "Nothing to do: everything is installed")
 	// What init wrote passes the programs' own checks.
 	one.run(t, `reprosign policy check reprosign/policy.json

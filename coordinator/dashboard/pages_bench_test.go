@@ -90,6 +90,7 @@ var measuredPages = []string{
 	"/search?q=DIGEST",
 	"/search?q=NAME%3DVERSION",
 	"/search?q=SHORT",
+	"/search?q=pkg:deb/debian/NAME",
 	"/rebuilders",
 	"/rebuilders/REBUILDER",
 	"/suites/stable",

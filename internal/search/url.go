@@ -1,6 +1,7 @@
 package search
 
 import (
+	"cmp"
 	"fmt"
 
 	"github.com/reprosign/reprosign/attest/packaging"
@@ -39,7 +40,6 @@ func fitsSuite(u purl.URL, p *policy.Policy, name string) (fits bool, note strin
 	if len(archives) == 0 { // its name is all that is known
 		archives = []policy.Archive{{Name: name, Release: name, Format: u.Format()}}
 	}
-	note = fmt.Sprintf("suite %s has no archive with packages of type %s", name, u.Type)
 	for _, a := range archives {
 		if a.Format != u.Format() {
 			continue
@@ -49,9 +49,9 @@ func fitsSuite(u purl.URL, p *policy.Policy, name string) (fits bool, note strin
 			return true, ""
 		case err == nil:
 			fits, note = true, fmt.Sprintf("suite %s: %s", name, doubt)
-		case !fits:
+		case note == "":
 			note = fmt.Sprintf("suite %s does not match: %v", name, err)
 		}
 	}
-	return fits, note
+	return fits, cmp.Or(note, fmt.Sprintf("suite %s has no archive with packages of type %s", name, u.Type))
 }
