@@ -28,6 +28,7 @@ func TestReleasesAreFoundByShortIDVersionAndPackageURL(t *testing.T) {
 		search(signed.ID.Short()):                         "/releases/" + id,
 		search(strings.ToUpper(id[:12]) + "…"):            "/releases/" + id,
 		search(file.Short()):                              "/releases/" + id + "?file=" + file.String(),
+		search(h.requestOf(open.ID).Digest().Short()):     "/releases/" + open.ID.String(),
 		search("hello=1.0"):                               "/releases/" + id,
 		search("libhello1=1.0"):                           "/releases/" + id,
 		search("pkg:deb/debian/libhello1@1.0?arch=amd64"): "/releases/" + id,

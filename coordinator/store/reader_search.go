@@ -3,6 +3,7 @@ package store
 import (
 	"context"
 	"slices"
+	"time"
 
 	"github.com/jackc/pgx/v5"
 
@@ -13,24 +14,25 @@ import (
 
 var _ search.Index = (*Reader)(nil)
 
-// MatchDigests returns one row for each public digest from first to last that is the id of a
-// release, the digest of a request, or the SHA-256 of a file; at most limit of each kind.
+// MatchDigests returns the releases with an id from first to last. If there are none, it returns
+// one row for each public digest of a request or of a file in that range; at most limit of each kind.
 func (r *Reader) MatchDigests(ctx context.Context, first, last attest.Digest, limit int) ([]search.Row, error) {
+	found, err := r.matches(ctx, `SELECT 'release', id, id, '', '', '' FROM listing WHERE id BETWEEN $1::bytea AND $2::bytea LIMIT $3`, first[:], last[:], limit)
+	if err != nil || len(found) > 0 {
+		return found, err
+	}
 	return r.matches(ctx, `
 		SELECT DISTINCT ON (digest) kind, release, digest, file, '', '' FROM (
-			(SELECT 1 AS rank, 'release' AS kind, id::bytea AS release, id::bytea AS digest, '' AS file
-			   FROM listing WHERE id BETWEEN $1::bytea AND $2::bytea LIMIT $3)
-			UNION ALL
-			(SELECT DISTINCT ON (request) 2, 'request', id, request, ''
+			(SELECT DISTINCT ON (request) 1 AS rank, 'request' AS kind, id::bytea AS release, request::bytea AS digest, '' AS file
 			   FROM releases WHERE request BETWEEN $1::bytea AND $2::bytea ORDER BY request, attempt DESC LIMIT $3)
 			UNION ALL
-			(SELECT DISTINCT ON (sha256) 3, 'file', release, sha256, name
+			(SELECT DISTINCT ON (sha256) 2, 'file', release, sha256, name
 			   FROM artifacts a WHERE sha256 BETWEEN $1::bytea AND $2::bytea ORDER BY sha256, `+isWithdrawn+`, log_index LIMIT $3)
 			UNION ALL
-			(SELECT DISTINCT ON (sha256) 4, 'file', NULL, sha256, ''
+			(SELECT DISTINCT ON (sha256) 3, 'file', NULL, sha256, ''
 			   FROM file_withdrawals WHERE sha256 BETWEEN $1::bytea AND $2::bytea ORDER BY sha256 LIMIT $3)
 			UNION ALL
-			(SELECT DISTINCT ON (d.sha256) 5, 'other', d.release, d.sha256, d.name
+			(SELECT DISTINCT ON (d.sha256) 4, 'other', d.release, d.sha256, d.name
 			   FROM differing_files d JOIN listing l ON l.id = d.release
 			  WHERE d.sha256 BETWEEN $1::bytea AND $2::bytea ORDER BY d.sha256, l.opened_at DESC LIMIT $3)
 		) found ORDER BY digest, rank`, first[:], last[:], limit)
@@ -68,24 +70,33 @@ func (r *Reader) describeMatches(ctx context.Context, found []search.Row) error 
 	for i, m := range found {
 		ids[i] = m.Release
 	}
-	views, err := r.ReleasesOf(ctx, ids)
-	if err != nil {
-		return err
+	rows, err := r.pool.Query(ctx, `
+		SELECT id, request, suite, source, version, architecture, (SELECT part FROM parts p WHERE p.release = r.id), state, opened_at, policy, embargo_over,
+		       state IN ('logged', 'signed') AND EXISTS (SELECT FROM withdrawn_files w WHERE w.release = r.id)
+		  FROM releases r WHERE id = ANY($1) ORDER BY (SELECT turn FROM openings_in_turn o WHERE o.id = r.id)`, column(ids))
+	described, err := collect(rows, err, scanDescribed)
+	turn := map[attest.Digest]int{}
+	for i, d := range described {
+		turn[d.Release] = i + 1
 	}
-	parts, err := r.Parts(ctx, ids)
-	if err != nil {
-		return err
-	}
-	for i := range found {
-		m := &found[i]
-		if at := slices.IndexFunc(views, func(v *coordinator.View) bool { return v.Release == m.Release }); at >= 0 {
-			v := views[at]
-			m.Request, m.Suite, m.Source, m.Version, m.Architecture, m.Part = v.Request, v.Suite, v.Source, v.Version, v.Architecture, parts[v.Release]
-			m.State, m.Opened, m.Policy, m.Disclosed = string(v.State), v.Opened, v.Policy, v.Disclosed
+	for i, m := range found {
+		if at := turn[m.Release]; at > 0 {
+			d := described[at-1]
+			d.By, d.Digest, d.File, d.Package = m.By, m.Digest, m.File, m.Package
+			found[i] = d
 		}
 	}
-	rows, err := r.pool.Query(ctx, `SELECT id FROM openings_in_turn WHERE id = ANY($1) ORDER BY turn`, column(ids))
-	order, err := collect(rows, err, scanDigest)
-	slices.SortStableFunc(found, func(a, b search.Row) int { return slices.Index(order, b.Release) - slices.Index(order, a.Release) })
+	slices.SortStableFunc(found, func(a, b search.Row) int { return turn[b.Release] - turn[a.Release] })
 	return err
+}
+
+func scanDescribed(row pgx.CollectableRow) (m search.Row, err error) {
+	var opened time.Time
+	var withdrawn bool
+	err = row.Scan(digest{&m.Release}, digest{&m.Request}, &m.Suite, &m.Source, &m.Version, &m.Architecture, &m.Part, &m.State, &opened,
+		digest{&m.Policy}, &m.Disclosed, &withdrawn)
+	if m.Opened = attest.At(opened); withdrawn {
+		m.State = string(coordinator.Withdrawn)
+	}
+	return m, err
 }

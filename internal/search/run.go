@@ -28,8 +28,8 @@ type Row struct {
 // Index looks up public data. Both methods return the newest release first, and at most limit
 // rows for each kind of match.
 type Index interface {
-	// MatchDigests returns one row for each digest from first to last that is the id of a
-	// release, the digest of a request, or the SHA-256 of a file.
+	// MatchDigests returns the releases with an id from first to last. If there are none, it
+	// returns one row for each digest of a request or of a file in that range.
 	MatchDigests(ctx context.Context, first, last attest.Digest, limit int) ([]Row, error)
 	// MatchName returns the releases of a source with a name, and those with a package of that
 	// name. An empty version matches all.
@@ -106,7 +106,7 @@ func withOpenTries(ctx context.Context, x Index, rows []Row) ([]Row, error) {
 	var open []Row
 	asked := map[[2]string]bool{}
 	for _, r := range rows {
-		if r.By != bus.MatchedPackage || asked[[2]string{r.Source, r.Version}] {
+		if r.By != bus.MatchedPackage || r.State == "signed" || asked[[2]string{r.Source, r.Version}] {
 			continue
 		}
 		asked[[2]string{r.Source, r.Version}] = true
