@@ -45,7 +45,8 @@ func describe(t *testing.T, root string) (lines []string) {
 		target, _ := os.Readlink(path)
 		var data []byte
 		if info.Mode().IsRegular() {
-			data, _ = os.ReadFile(path) // an ordinary user cannot read dpkg's locks
+			// An ordinary user cannot read dpkg's locks.
+			data, _ = os.ReadFile(path) //nolint:gosec // nothing changes the directory meanwhile
 		}
 		owner, _ := info.Sys().(*syscall.Stat_t)
 		lines = append(lines, fmt.Sprintln(name, info.Mode(), owner.Uid, owner.Gid, target, attest.SHA256(data)))
