@@ -33,7 +33,7 @@ func TestASignedPartOfASourceDoesNotHideAConflictOfTheOther(t *testing.T) {
 	}
 	dependent, independent := part("1.0", "any"), part("1.0", "all")
 	h.signedAndConflict(independent, dependent, "hello-doc_1.0_all.deb", "hello_1.0_amd64.deb")
-	verdicts, table, _ := strings.Cut(h.page("/packages/hello"), "<table>")
+	verdicts, table, _ := strings.Cut(h.page("/packages/hello"), "<table")
 	wantText(t, verdicts, "Signed:", "Not signed:", "for amd64 (build any)", "for amd64 (build all)")
 	wantText(t, table, dependent.String(), independent.String())
 	wantText(t, h.page("/api/v1/packages/hello/badge.svg"), "does not reproduce yet")

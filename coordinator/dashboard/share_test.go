@@ -80,7 +80,7 @@ func TestTheShareCountsTheNewestVersionOfEachPackage(t *testing.T) {
 	wantText(t, h.page("/api/v1/export?version=1.10"), `"counted":"equal"`)
 
 	newer := h.open("hello", "2.0")
-	h.end(h.open("world", "1.0"), "", coordinator.ResultFailed)
+	h.end(h.try("world", "1.0", "first"), "", coordinator.ResultFailed)
 	h.wantShare("with a newer version", [4]int{0, 0, 1, 1})
 	wantText(t, h.badge("hello"), "rebuild waiting: 2.0")
 	wantText(t, h.badge("world"), "rebuild failed: 1.0")
