@@ -203,7 +203,11 @@ func (h *history) wantedNames() string {
 
 // lacks says that something was not found, and why the snapshots did not help.
 func (h *history) lacks(what string) error {
-	lacks := fmt.Sprintf("%s has no %s, and", h.apt, what)
+	have := "has"
+	if len(h.apt.current) > 1 {
+		have = "have"
+	}
+	lacks := fmt.Sprintf("%s %s no %s, and", h.apt, have, what)
 	switch {
 	case !h.apt.hasSnapshots():
 		return fmt.Errorf("%s the policy names no snapshots: %s", lacks, addServices)

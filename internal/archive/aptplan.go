@@ -40,7 +40,7 @@ func (a *Apt) Plan(ctx context.Context, t Target) ([]Plan, error) {
 		return nil, err
 	}
 	if len(p.Published) == 0 {
-		a.config.warn("%s has not published the files of this .buildinfo, so the rebuilders only have to agree with one another", a)
+		a.config.warn("the files of this .buildinfo are not published in %s, so the rebuilders only have to agree with one another", a)
 	}
 	return []Plan{*p}, nil
 }

@@ -77,7 +77,7 @@ func (a *Apt) repeat(ctx context.Context, info *BuildInfo, s *source, try Try) (
 		return nil, err
 	}
 	if len(p.Published) == 0 { // then nothing vouches for what the service says
-		return nil, fmt.Errorf("%s has never published the files of its .buildinfo", a)
+		return nil, fmt.Errorf("the files of its .buildinfo were never published in %s", a)
 	}
 	p.Try = try
 	return p, nil
