@@ -96,7 +96,7 @@ func (a *app) printRelease(d *lookup.Release) {
 		a.print("  newest    %v", d.Newest)
 	}
 	a.printGit(d.Git)
-	a.print("  policy    %d, %d of %d operators", d.Policy.Serial, d.Policy.N, d.Policy.M)
+	a.print("  policy    %d, %d of %s", d.Policy.Serial, d.Policy.N, words.Count(d.Policy.M, "operator"))
 	a.print("  reason    %s", d.Reason)
 	a.printOutcome(d)
 	a.print("  opened    %v, deadline %v", d.Opened, d.Deadline)

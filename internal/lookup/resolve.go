@@ -31,8 +31,7 @@ func ParseRelease(s string) (Target, error) {
 	case errors.Is(err, search.ErrNoQuery) && shortID.MatchString(s):
 		return Target{}, failure.Usagef("%s is not a file, and an id must have at least %d digits", s, search.MinDigits)
 	case errors.Is(err, search.ErrNoQuery):
-		t, err := ParseTarget(s)
-		return t, failure.Advise(err, "a package is named as NAME=VERSION, or by its package URL")
+		return parseFile(s, "name a release id, an artifact's SHA-256, a file, NAME=VERSION or a package URL")
 	case err != nil:
 		return Target{}, failure.Usagef("%s: %w", s, err)
 	}

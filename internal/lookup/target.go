@@ -54,12 +54,16 @@ func ParseTarget(s string) (Target, error) {
 	if digest, err := ParseDigest(s); err == nil {
 		return Target{Given: s, Digest: digest}, nil
 	}
+	return parseFile(s, "name a release id, an artifact's SHA-256 or a file")
+}
+
+func parseFile(s, advice string) (Target, error) {
 	digest, err := userfile.Digest(s)
 	if errors.Is(err, fs.ErrNotExist) && shortID.MatchString(s) {
 		err = fmt.Errorf("%s is not a file, and an id must be given in full, with all 64 digits", s)
 	}
 	if err != nil {
-		return Target{}, failure.Advise(failure.New(failure.Usage, err), "name a release id, an artifact's SHA-256 or a file")
+		return Target{}, failure.Advise(failure.New(failure.Usage, err), "%s", advice)
 	}
 	if userfile.IsPiped(s) {
 		return Target{Given: s, Digest: digest}, nil
