@@ -104,6 +104,17 @@ func TestANumberIsAYearOnlyWhereThatIsLikely(t *testing.T) {
 	}
 }
 
+// Without the bound, a text of the largest size keeps a coordinator busy for hours.
+func TestOnlyTheStartOfALongTitleIsRead(t *testing.T) {
+	t.Parallel()
+	long := "start" + strings.Repeat("x", 2<<10) + "end"
+	for _, text := range []string{"--- a\n+++ " + long + "\n-a\n+b\n", "--- a\n+++ b\n├── " + long + "\n│ ├── inner\n│ │ -a\n│ │ +b\n"} {
+		if got := cause.Of([]byte(text), cause.Options{}).Sentence; !strings.Contains(got, "start") || strings.Contains(got, "end") {
+			t.Errorf("got %q, want only the start of the title", got)
+		}
+	}
+}
+
 func FuzzAnyTextGivesOneCleanLine(f *testing.F) {
 	for _, name := range []string{"date-man.240", "order-tar.240", "tool-debhelper.240"} {
 		f.Add([]byte(recorded(f, name)))

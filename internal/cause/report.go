@@ -10,6 +10,9 @@ import (
 // some tenths of a second. Past it, the files are still named.
 const maxExamined = 256 << 10
 
+// maxTitle bounds the title of a section, in bytes. It is read again for each section below it.
+const maxTitle = 1 << 10
+
 // report is what a text shows about each file.
 type report struct {
 	files      []*file // in the order of the text
@@ -44,8 +47,8 @@ var (
 	missingTool = regexp.MustCompile(`\A'([^']+)' not available in path`)
 	// recompressed is diffoscope's comment on compressed files with equal contents.
 	recompressed = regexp.MustCompile(`\AFormat-specific differences are supported for (\S+ compressed files|Gzipped files|bzip2 archives) but no file-specific`)
-	// container matches the archives that a package consists of.
-	container = regexp.MustCompile(`\A(control|data)\.tar(\.\w+)?\z|\.tar\z`)
+	// debMember matches the archives that a Debian package consists of.
+	debMember = regexp.MustCompile(`\A(control|data)\.tar\.\w{1,8}\z`)
 	// layout matches the views of an ELF file that change when a section has another size.
 	layout = regexp.MustCompile(`\Areadelf .*--(file-header|program-header|sections) `)
 	// readable matches the views of a binary file whose lines are text.
@@ -66,12 +69,12 @@ func (r *report) read(text string) {
 		}
 		if s.titles == nil {
 			if name, ok := strings.CutPrefix(rest, "+++ "); ok {
-				s.titles = []string{name[strings.LastIndexByte(name, '/')+1:]}
+				s.titles = []string{bounded(name[strings.LastIndexByte(name, '/')+1:])}
 			}
 		} else if title, ok := strings.CutPrefix(rest, "├── "); ok {
 			s.leaf = depth+1 < len(s.titles)
 			r.take(s)
-			s = section{titles: append(s.titles[:min(depth+1, len(s.titles))], strings.TrimPrefix(title, "+++ "))}
+			s = section{titles: append(s.titles[:min(depth+1, len(s.titles))], bounded(strings.TrimPrefix(title, "+++ ")))}
 		} else if comment, ok := strings.CutPrefix(rest, "│┄ "); ok {
 			s.comments = append(s.comments, comment)
 		} else if rest != "" && strings.ContainsAny(rest[:1], "-+ ") && !strings.HasPrefix(rest, "  --- ") { // the last: a file's other name
@@ -82,6 +85,8 @@ func (r *report) read(text string) {
 		r.take(s)
 	}
 }
+
+func bounded(title string) string { return title[:min(len(title), maxTitle)] }
 
 // take notes what one section shows.
 func (r *report) take(s section) {
@@ -130,7 +135,7 @@ func (r *report) fileOf(s section) *file {
 		if strings.Contains(title, "{}") || title == "filetype from file(1)" || title == xzBlocks {
 			break
 		}
-		if i > 1 || !container.MatchString(title) {
+		if i > 1 || !strings.HasSuffix(title, ".tar") && !debMember.MatchString(title) {
 			name = strings.TrimPrefix(title, "./")
 			break
 		}
