@@ -148,6 +148,7 @@ type Agent struct {
 	wronged chan struct{} // there is a complaint to deliver
 
 	disclosed chan struct{} // the log shows a decision about a release that was built here
+	downloads downloads     // of published files
 }
 
 // New returns an agent that does nothing until [Agent.Run]. It adds the

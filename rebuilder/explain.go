@@ -1,6 +1,7 @@
 package rebuilder
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -99,25 +100,41 @@ func (a *Agent) explainOnce(ctx context.Context) error {
 	return a.explainSome(ctx, releases)
 }
 
+// explainSome uploads what is wanted of some releases. What is on this disk comes first, since a
+// download may take minutes. When the downloads have taken as long as one may, the rest is left
+// to the next call, so that a mirror that stalls cannot hold up other uploads or a single run for hours.
 func (a *Agent) explainSome(ctx context.Context, releases []attest.Digest) error {
+	var published []bus.BuildFile
 	for some := range slices.Chunk(releases, bus.MaxReleasesAsked) {
 		wanted, err := a.explainClient().WantedFiles(ctx, some)
 		if err != nil {
 			return fmt.Errorf("asking which files to upload: %w", err)
 		}
-		// What is on this disk comes first: a download may take minutes.
-		downloads := slices.DeleteFunc(slices.Clone(wanted), func(f bus.BuildFile) bool { return f.Kind != bus.FilePublished })
-		local := slices.DeleteFunc(wanted, func(f bus.BuildFile) bool { return f.Kind == bus.FilePublished })
-		for _, f := range append(local, downloads...) {
-			err := a.upload(ctx, f)
-			if kind := bus.KindOf(err); ctx.Err() != nil || kind == bus.KindUnavailable {
+		for _, f := range wanted {
+			if f.Kind == bus.FilePublished {
+				published = append(published, f)
+			} else if err := a.tryUpload(ctx, f); err != nil {
 				return err
 			}
-			if err != nil { // the others may do better
-				a.metrics.failures.WithLabelValues("explain").Inc()
-				a.Log.WarnContext(ctx, "uploading a build file failed", slog.Any("release", f.Release), slog.String("kind", f.Kind), slog.String("name", f.Name), slog.Any("reason", err))
-			}
 		}
+	}
+	for began := time.Now(); len(published) > 0 && time.Since(began) < publishedTimeout; published = published[1:] {
+		if err := a.tryUpload(ctx, published[0]); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// tryUpload returns only errors that other files would get too. It logs the rest.
+func (a *Agent) tryUpload(ctx context.Context, f bus.BuildFile) error {
+	err := a.upload(ctx, f)
+	if ctx.Err() != nil || bus.KindOf(err) == bus.KindUnavailable {
+		return cmp.Or(err, ctx.Err())
+	}
+	if err != nil {
+		a.metrics.failures.WithLabelValues("explain").Inc()
+		a.Log.WarnContext(ctx, "uploading a build file failed", slog.Any("release", f.Release), slog.String("kind", f.Kind), slog.String("name", f.Name), slog.Any("reason", err))
 	}
 	return nil
 }

@@ -2,6 +2,7 @@ package rebuilder_test
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"io"
 	"maps"
@@ -10,6 +11,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/reprosign/reprosign/attest"
@@ -23,7 +25,7 @@ type curious struct {
 	working map[attest.Digest]int // how often an agent said that it builds a release
 	wants   func(release attest.Digest) []bus.BuildFile
 	got     map[bus.BuildFile][]byte
-	missing map[string]string // reasons, by the name of the file
+	missing map[string]string // the first reasons, by the name of the file
 }
 
 func (h *house) WantedFiles(_ context.Context, _ string, releases []attest.Digest, _ bool) (wanted []bus.BuildFile, _ *bus.Error) {
@@ -47,7 +49,7 @@ func (h *house) UploadBuildPiece(_ context.Context, _ string, p bus.BuildPiece) 
 func (h *house) ReportMissingFile(_ context.Context, _ string, m bus.MissingFile) *bus.Error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.curious.missing[m.File.Name] = m.Reason
+	h.curious.missing[m.File.Name] = cmp.Or(h.curious.missing[m.File.Name], m.Reason)
 	return nil
 }
 
@@ -135,9 +137,11 @@ func TestAgentBringsTheLogsAndOutputsThatAreWantedAndNothingElse(t *testing.T) {
 func TestAgentDownloadsPublishedFilesSoonAfterItsStatementOrSaysWhyNot(t *testing.T) {
 	t.Parallel()
 	const pool = "/pool/main/t/thing/"
+	var notFound atomic.Int64
 	mirror := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		content, ok := map[string]string{pool + "there_1.1_all.deb": "published", pool + "other_1.1_all.deb": "different", pool + "unbuilt_1.1_all.deb": "published"}[r.URL.Path]
 		if !ok {
+			notFound.Add(1)
 			w.WriteHeader(http.StatusNotFound)
 		}
 		_, _ = io.WriteString(w, content)
@@ -151,7 +155,7 @@ func TestAgentDownloadsPublishedFilesSoonAfterItsStatementOrSaysWhyNot(t *testin
 	})
 	h.curious.got, h.curious.missing = map[bus.BuildFile][]byte{}, map[string]string{}
 	h.curious.wants = func(release attest.Digest) (wanted []bus.BuildFile) {
-		for _, name := range []string{"unbuilt_1.1_all.deb", "gone_1.1_all.deb", "other_1.1_all.deb", "notes.txt", "there_1.1_all.deb"} {
+		for _, name := range append(slices.Repeat([]string{"gone_1.1_all.deb"}, 5), "unbuilt_1.1_all.deb", "other_1.1_all.deb", "notes.txt", "there_1.1_all.deb") {
 			wanted = append(wanted, bus.BuildFile{Release: release, Kind: bus.FilePublished, Name: name, File: bus.RepositoryFile{SHA256: attest.SHA256([]byte("published")), Size: 9}})
 		}
 		return append(wanted, bus.BuildFile{Release: release, Kind: bus.FileBuildInfo, Name: name})
@@ -179,6 +183,9 @@ echo 'Format: 1.0' >$REPROSIGN_EVIDENCE/thing.buildinfo`
 		if got := h.curious.missing[file]; !strings.Contains(got, want) || strings.Contains(got, mirror.URL) {
 			t.Errorf("%s is missing because of %q, want %q and no address", file, got, want)
 		}
+	}
+	if n := notFound.Load(); n != 3 {
+		t.Errorf("a file that the coordinator keeps asking for was requested %d times from the mirror, want 3", n)
 	}
 	if len(h.curious.got) != 2 {
 		t.Errorf("uploaded %v, want only the published file with the claimed digest and the .buildinfo", slices.Collect(maps.Keys(h.curious.got)))

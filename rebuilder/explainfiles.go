@@ -27,6 +27,26 @@ import (
 // publishedTimeout bounds the search for a published file with its download. Other uploads wait for it.
 const publishedTimeout = 8 * time.Minute
 
+// maxDownloads is how often an agent downloads one published file within an hour. Coordinators that
+// keep asking, by mistake or on purpose, must not make an archive block this machine.
+const maxDownloads = 3
+
+// downloads counts the downloads of published files. It is not safe for concurrent use.
+type downloads struct {
+	since time.Time
+	count map[string]int // by release and name; coordinators could vary the rest
+}
+
+// allow counts one more download of a file, and reports whether it is within [maxDownloads].
+func (d *downloads) allow(f bus.BuildFile, now time.Time) bool {
+	if now.Sub(d.since) >= time.Hour {
+		*d = downloads{since: now, count: map[string]int{}}
+	}
+	key := f.Release.String() + f.Name
+	d.count[key]++
+	return d.count[key] <= maxDownloads
+}
+
 // missing is why a file cannot be uploaded, in words that may be published.
 type missing struct {
 	reason string
@@ -41,6 +61,9 @@ func (a *Agent) uploadPublished(ctx context.Context, f bus.BuildFile) error {
 	urls, err := a.publishedURLs(f)
 	if err != nil {
 		return err
+	}
+	if !a.downloads.allow(f, time.Now()) {
+		return &missing{reason: fmt.Sprintf("it was requested more than %d times within an hour; the agent's log says what failed", maxDownloads)}
 	}
 	file, err := os.CreateTemp(a.Spool.path(f.Release), fetch.Unfinished)
 	if err != nil {
@@ -163,5 +186,10 @@ func (s *Spool) buildInfo(release attest.Digest) ([]byte, error) {
 	if i < 0 {
 		return nil, err
 	}
-	return os.ReadFile(filepath.Join(s.Evidence(release), evidence[i].Name()))
+	f, err := os.OpenFile(filepath.Join(s.Evidence(release), evidence[i].Name()), os.O_RDONLY|unix.O_NOFOLLOW, 0)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	return io.ReadAll(io.LimitReader(f, bus.MaxBuildInfo+1)) // the build chose its size
 }
