@@ -231,6 +231,15 @@ func TestASubmissionHoldsExactlyOneThing(t *testing.T) {
 	}
 }
 
+func TestAHeartbeatHoldsOnlyPlainText(t *testing.T) {
+	t.Parallel()
+	for _, w := range []bus.Working{{Agent: "a\x1b[2J"}, {Agent: "a\u202e"}, {Agent: "a", State: &bus.AgentState{Version: "1\n", Slots: 1}}} {
+		if r := (bus.ExplainRequest{Working: &w}).Dispatch(t.Context(), naming{}, "alpha"); r.Error == nil || !strings.HasPrefix(r.Error.Message, "agent has") {
+			t.Errorf("%+v: got %v, want it refused", w, r.Error)
+		}
+	}
+}
+
 func TestSpecificationNamesEverySubjectAndFunction(t *testing.T) {
 	t.Parallel()
 	spec, err := os.ReadFile("../../docs/spec/bus.md")

@@ -11,7 +11,7 @@ import (
 // Working is what an agent builds at the moment. It says so from time to time, so that
 // people see which releases wait in its queue, and that it is there.
 type Working struct {
-	Agent    string          `json:"agent"`    // any name that no other agent of the rebuilder has, 1 to 64 bytes
+	Agent    string          `json:"agent"`    // any name that no other agent of the rebuilder has: one line of 1 to 64 bytes
 	Releases []attest.Digest `json:"releases"` // at most MaxWorking
 	// State is nil from older agents. Older coordinators refuse it, as [KindInvalid].
 	State *AgentState `json:"state,omitzero"`
@@ -45,6 +45,8 @@ func (w *Working) check() *Error {
 		return Errorf(KindInvalid, "agent has a name of %d bytes, 1 to %d allowed", n, longest)
 	}
 	switch s := w.State; {
+	case w.Agent != attest.CleanReason(w.Agent): // pages and commands show it
+		return Errorf(KindInvalid, "agent has a name with control characters")
 	case s == nil:
 	case len(s.Version) > longest || strings.ContainsFunc(s.Version, func(c rune) bool { return c < ' ' || c > '~' }):
 		return Errorf(KindInvalid, "agent has a version that is longer than %d bytes or not printable ASCII", longest)
