@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/retry"
 )
 
 // Standing is what became of the newest version of a source in one suite and architecture.
@@ -48,16 +49,15 @@ const (
 // pages show them beside the states of releases.
 func (c *Coordinator) rank(ctx context.Context) error {
 	store, ranks := c.store.(rankingStore)
-	for ranks {
-		n, err := store.Rank(ctx, rankBatch)
-		if err != nil || n == 0 {
+	if !ranks {
+		return nil
+	}
+	for {
+		if n, err := store.Rank(ctx, rankBatch); err != nil || n == 0 {
 			return err
 		}
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-time.After(rankPause):
+		if err := retry.Sleep(ctx, rankPause); err != nil {
+			return err
 		}
 	}
-	return nil
 }
