@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/buildenv"
 	"github.com/reprosign/reprosign/attest/deb822"
 	"github.com/reprosign/reprosign/attest/packaging"
 )
@@ -87,6 +88,9 @@ func ReadBuildInfo(data []byte) (*BuildInfo, error) {
 	if err != nil {
 		return nil, fmt.Errorf("field Installed-Build-Depends: %w", err)
 	}
+	if len(relations) > buildenv.MaxPackages {
+		return nil, fmt.Errorf("field Installed-Build-Depends has %d packages, at most %d allowed", len(relations), buildenv.MaxPackages)
+	}
 	for _, some := range relations {
 		if len(some) > 1 || some[0].operator != "=" {
 			return nil, fmt.Errorf("field Installed-Build-Depends: %s has no exact version", some)
@@ -128,6 +132,28 @@ func (b *BuildInfo) readVariables(environment string) error {
 	return nil
 }
 
+var (
+	rebuildNumber = regexp.MustCompile(`^\+b[0-9]+$`)
+	// rebuildEntryRest is an entry of sbuild after its name and version, as [encodeEntry] writes it.
+	rebuildEntryRest = regexp.MustCompile(`^[\w./-]+; urgency=[a-z]+, binary-only=yes(\\n(  ([^\\]|\\\\)*)?)*\\n -- [\pL\d ()/.,_-]+ <[\w.+@-]+>  [\w ,:+-]+$`)
+)
+
+// checkRebuild refuses a file that chooses another version of the source than the built one, or
+// that has more in its changelog entry than Debian's builders write. The entry is the only free
+// text that reaches a build, and debian/rules may pass its fields to the shell.
+func (b *BuildInfo) checkRebuild() error {
+	if b.built == b.Version && b.entry == "" {
+		return nil
+	}
+	if number, ok := strings.CutPrefix(b.built, b.Version); !ok || !rebuildNumber.MatchString(number) {
+		return fmt.Errorf("version %.80q is no binary-only rebuild of %.80q", b.built, b.Version)
+	}
+	if rest, ok := strings.CutPrefix(b.entry, b.Source+" ("+b.built+") "); !ok || !rebuildEntryRest.MatchString(rest) {
+		return errors.New("field Binary-Only-Changes is not the changelog entry of this rebuild")
+	}
+	return nil
+}
+
 // file returns the built file that has the name of a package's.
 func (b *BuildInfo) file(of *binary) (attest.Source, bool) {
 	at := slices.IndexFunc(b.Files, func(f attest.Source) bool { return f.Name == path.Base(of.path) })
@@ -139,7 +165,7 @@ func (b *BuildInfo) file(of *binary) (attest.Source, bool) {
 
 // covers reports whether a package of the source is of the version and the kind that were built.
 func (b *BuildInfo) covers(p *binary) bool {
-	return p.sourceVersion+p.rebuild() == b.built && b.Packages.includes(p)
+	return p.build() == b.built && b.Packages.includes(p)
 }
 
 // restrictTo leaves out the other kind of packages, if both were built together.

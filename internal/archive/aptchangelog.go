@@ -35,7 +35,7 @@ func (a *Apt) rebuildEntry(ctx context.Context, published []*binary) (string, er
 		if err != nil {
 			return "", fmt.Errorf("package %s: %w", b, err)
 		}
-		if entry := firstEntry(changelog); strings.HasPrefix(entry, b.source+" ("+b.sourceVersion+b.rebuild()+") ") {
+		if entry := firstEntry(changelog); strings.HasPrefix(entry, b.source+" ("+b.build()+") ") {
 			return encodeEntry(entry)
 		}
 	}

@@ -1,6 +1,7 @@
 package archive
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -23,6 +24,9 @@ type history struct {
 	source    *source
 	published []*binary
 	outdated  map[string]bool // names of built packages of which an archive has a later version
+	// whole says that an index had the build before any of its packages was replaced. Only there
+	// does it show whether the .buildinfo leaves out a published file.
+	whole bool
 
 	read    []*findings
 	looks   int   // at snapshots
@@ -77,7 +81,7 @@ func (h *history) missing() []string {
 	return all
 }
 
-// unpublished returns the name of a built file that is still to be found, if there is one. Not
+// unpublished names the built files that are still to be found, if there are any. Not
 // every file is published, but an archive may also keep one package of a build and replace the others.
 func (h *history) unpublished() string {
 	for _, f := range h.info.Files {
@@ -86,8 +90,11 @@ func (h *history) unpublished() string {
 			return f.Name
 		}
 	}
-	if h.published == nil {
+	switch {
+	case h.published == nil:
 		return h.info.Files[0].Name
+	case !h.whole:
+		return "complete set of the packages of " + h.info.Source + " " + h.info.built
 	}
 	return ""
 }
@@ -108,6 +115,7 @@ func (h *history) needs(l *list) bool {
 func (h *history) takeFrom(x *index) (*findings, error) {
 	f := &findings{release: x.release.SHA256, versions: map[string]int{}}
 	h.read = append(h.read, f)
+	var listed []*binary
 	for _, l := range x.lists {
 		for _, s := range l.sources {
 			if h.source != nil || s.name != h.info.Source {
@@ -125,7 +133,15 @@ func (h *history) takeFrom(x *index) (*findings, error) {
 				if err := h.takePublished(b, f); err != nil {
 					return nil, err
 				}
+				listed = append(listed, b)
 			}
+		}
+	}
+	if slices.ContainsFunc(listed, h.info.covers) {
+		if cmp.Or(h.source, &source{version: h.info.Version}).replacedBy(listed, h.info.built, h.info.Packages) == nil {
+			h.whole = true
+		} else {
+			f.note(thePublished, 1)
 		}
 	}
 	return f, nil
@@ -188,7 +204,7 @@ func (h *history) comparePublished(b *binary) int {
 	if !slices.ContainsFunc(h.info.Files, func(f attest.Source) bool { return strings.HasPrefix(f.Name, b.name+"_") }) {
 		return 0
 	}
-	return packaging.CompareVersions(b.sourceVersion+b.rebuild(), h.info.built)
+	return packaging.CompareVersions(b.build(), h.info.built)
 }
 
 // wantedNames names the missing packages for people.

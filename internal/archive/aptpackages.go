@@ -46,6 +46,9 @@ func (b *binary) rebuild() string {
 	return b.version[at:]
 }
 
+// build returns the version of the source with that of a binary-only rebuild.
+func (b *binary) build() string { return b.sourceVersion + b.rebuild() }
+
 // readBinaries reads a list of packages. It leaves out irregular ones, whose names must not
 // become paths or arguments, and for which no agent would vouch.
 func readBinaries(r io.Reader, of *list) ([]*binary, error) {

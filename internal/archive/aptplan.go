@@ -97,7 +97,7 @@ func (a *Apt) plan(ctx context.Context, s *source, published []*binary, try Try)
 	}
 	p, err := a.planNewest(ctx, s, published, try)
 	if err != nil {
-		if errors.Is(unrecorded, ErrUnavailable) {
+		if errors.Is(unrecorded, ErrUnavailable) || errors.Is(err, errReplaced) {
 			err = fmt.Errorf("%w; its recorded environment is unknown: %w", err, unrecorded)
 		}
 		return nil, err
@@ -108,6 +108,10 @@ func (a *Apt) plan(ctx context.Context, s *source, published []*binary, try Try)
 
 // planNewest plans a build with the packages that the archives have now.
 func (a *Apt) planNewest(ctx context.Context, s *source, published []*binary, try Try) (*Plan, error) {
+	listed := slices.DeleteFunc(slices.Clone(a.built[s.name]), func(b *binary) bool { return b.list.index != s.list.index })
+	if b := s.replacedBy(listed, newestBuild(published), try.Packages); b != nil {
+		return nil, fmt.Errorf("%w: %s has only %s", errReplaced, s.list.index, b)
+	}
 	e, err := a.environment(s.list.index, s.needs, s.String(), try.Build)
 	if err != nil {
 		return nil, err
@@ -233,6 +237,11 @@ func (a *Apt) publishedFrom(s *source) []*binary {
 // publishedAs returns those packages of a source that one kind of build makes.
 func (a *Apt) publishedAs(s *source, kind Packages) []*binary {
 	return slices.DeleteFunc(a.publishedFrom(s), func(p *binary) bool { return !kind.includes(p) })
+}
+
+// newestBuild returns the version of the last build that made some of the packages of a source.
+func newestBuild(published []*binary) string {
+	return slices.MaxFunc(published, func(x, y *binary) int { return packaging.CompareVersions(x.build(), y.build()) }).build()
 }
 
 // includes reports whether this kind of build makes a package.

@@ -3,6 +3,7 @@ package archive
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -66,6 +67,8 @@ func (h *history) claimIn(p *Plan) {
 	}
 }
 
+var errReplaced = errors.New("this version was replaced, and its published files are required for the comparison")
+
 // checkComplete refuses a build that cannot be repeated, or whose files were published and
 // cannot be compared.
 func (h *history) checkComplete() error {
@@ -74,8 +77,8 @@ func (h *history) checkComplete() error {
 		return h.lacks("source " + h.info.Source + " " + h.info.Version)
 	case len(h.wanted) > 0:
 		return h.lacks(h.wantedNames())
-	case h.unpublished() != "" && h.replaced():
-		return fmt.Errorf("this version was replaced, and its published files are required for the comparison: %w", h.lacks(h.unpublished()))
+	case h.unpublished() != "" && (h.published != nil || h.replaced()):
+		return fmt.Errorf("%w: %w", errReplaced, h.lacks(h.unpublished()))
 	}
 	return nil
 }

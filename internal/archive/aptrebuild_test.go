@@ -142,6 +142,7 @@ func TestFilesThatDescribeNoBuildAreRefused(t *testing.T) {
 		"no date":        {strings.Replace(good, "Build-Date: ", "Build-Date: on ", 1), "field Build-Date"},
 		"a long entry":   {strings.Replace(good, "* Rebuild.", strings.Repeat("x", 5000), 1), "at most 4096 allowed"},
 		"no digests":     {strings.Replace(good, "Checksums-Sha256", "Checksums-Md5", 1), "it lists no files"},
+		"many packages":  {strings.Replace(good, "gcc (= 1)", strings.Repeat("gcc (= 1), ", 4096)+"make (= 1)", 1), "4097 packages"},
 		"too long":       {good + strings.Repeat("#", archive.MaxBuildInfo), "is too large"},
 	} {
 		if _, err := archive.ReadBuildInfo([]byte(c.text)); err == nil || !strings.Contains(err.Error(), c.why) {

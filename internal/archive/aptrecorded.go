@@ -27,8 +27,7 @@ type record struct {
 
 // planRecorded plans to repeat the build of packages that the archives have.
 func (a *Apt) planRecorded(ctx context.Context, s *source, published []*binary, try Try) (*Plan, error) {
-	newest := slices.MaxFunc(published, func(x, y *binary) int { return packaging.CompareVersions(x.rebuild(), y.rebuild()) })
-	info, err := a.findRecord(ctx, s.list.index.archive.Buildinfo, record{s.name, s.version + newest.rebuild(), try.Packages, published})
+	info, err := a.findRecord(ctx, s.list.index.archive.Buildinfo, record{s.name, newestBuild(published), try.Packages, published})
 	if errors.Is(err, errNoService) && s.list.index.isDebians() {
 		return nil, fmt.Errorf("%w: %s", err, addServices)
 	}
@@ -122,6 +121,10 @@ func (a *Apt) findRecord(ctx context.Context, service string, r record) (*BuildI
 		// Further uploads of one name get a number, such as the build that replaced a maintainer's.
 		for _, number := range []string{"", ".0", ".1", ".2"} {
 			data, err := a.ask(ctx, service, file+number, MaxBuildInfo)
+			// Nothing proves an earlier answer right, so it must not hide a corrected one.
+			if earlier := a.kept(service, file+number); earlier != nil && errors.Is(err, ErrUnavailable) {
+				data, err = earlier, nil
+			}
 			if errors.Is(err, fetch.ErrNotFound) {
 				break
 			}
@@ -166,6 +169,9 @@ func (r record) read(data []byte) (*BuildInfo, error) {
 	}
 	if info.Source != r.source || info.built != r.version || info.Packages != r.kind && info.Packages != Together {
 		return nil, errors.New("it describes another build")
+	}
+	if err := info.checkRebuild(); err != nil {
+		return nil, err
 	}
 	if info.restrictTo(r.kind); len(info.Files) == 0 {
 		return nil, errors.New("it lists no such packages")

@@ -88,6 +88,10 @@ Architecture: amd64
 Version: 1:1.0-1+b1
 Binary-Only-Changes:
  libfoo (1:1.0-1+b1) sid; urgency=low, binary-only=yes
+ .
+   * Binary-only non-maintainer upload for amd64; no source changes.
+ .
+  -- amd64 / i386 Build Daemon (x86-01) <buildd_amd64-x86-01@example.org>  Fri, 01 Mar 2024 12:00:00 +0000
 Checksums-Sha256:
  %v %d %s
 Build-Architecture: amd64
@@ -389,5 +393,81 @@ func TestEveryPublishedFileOfARecordedBuildIsClaimed(t *testing.T) {
 	a.Policy.Snapshots = ""
 	if _, err := plan(whole); err == nil || !strings.Contains(err.Error(), "no foo_1.0-1+b1_amd64.deb") {
 		t.Errorf("the same without snapshots: %v", err)
+	}
+}
+
+func TestAServiceChoosesNeitherTheVersionNorTheChangelog(t *testing.T) {
+	t.Parallel()
+	r := newRelease(t)
+	for _, change := range [][2]string{
+		{"Source: libfoo (1:1.0-1)", "Source: libfoo (1:0.9-1)"},
+		{"Source: libfoo (1:1.0-1)", "Source: libfoo"},
+		{" libfoo (1:1.0-1+b1) sid", " libfoo (1:2.0-1) sid"},
+		{" sid;", " $(id);"},
+		{"Build Daemon", "`id`"},
+		{"   * Binary-only", " libfoo (1:1.0-1) sid"},
+	} {
+		r.record(t, libfooRecord, strings.Replace(r.buildinfo, change[0], change[1], 1))
+		if p := r.plan(t, archive.Target{Name: "libfoo"}); p.Try.Way != archive.Usual || !strings.Contains(p.Why, "cannot be used") {
+			t.Errorf("with %s: uses %s", change[1], p.Why)
+		}
+	}
+}
+
+func TestACachedRecordIsUsedOnlyWhileTheServiceIsUnavailable(t *testing.T) {
+	t.Parallel()
+	r := newRelease(t)
+	r.record(t, libfooRecord, strings.Replace(r.buildinfo, "4:13.1-2", "4:13.1-1", 1))
+	r.plan(t, archive.Target{Name: "libfoo"})
+	r.record(t, libfooRecord, r.buildinfo)
+	r.wantRecorded(t, r.plan(t, archive.Target{Name: "libfoo"}))
+	r.down.Store(true)
+	r.wantRecorded(t, r.plan(t, archive.Target{Name: "libfoo"}))
+}
+
+func TestAPartlyReplacedVersionIsNotBuiltWithASmallerClaim(t *testing.T) {
+	t.Parallel()
+	at := time.Date(2024, 3, 1, 12, 0, 0, 0, time.UTC)
+	a := archivetest.New(t, "sid")
+	deb := []byte("built")
+	publish := func(after time.Duration, more ...archivetest.Package) {
+		a.Clear()
+		a.Stock(t)
+		a.AddSource(t, archivetest.Source{Name: "foo", Version: "1.0-1", Fields: "Binary: libfoo1, foo\n"})
+		for _, p := range append(more, archivetest.Package{Name: "libfoo1", Version: "1.0-1"}) {
+			p.Source, p.Built = "foo", deb
+			a.Add(t, p)
+		}
+		a.Publish(t, at.Add(after))
+	}
+	record := func(names ...string) {
+		text := "Source: foo\nVersion: 1.0-1\nArchitecture: amd64\nBuild-Architecture: amd64\nBuild-Date: " + at.Format(time.RFC1123Z) +
+			"\nInstalled-Build-Depends: make (= 4.4-1)\nChecksums-Sha256:\n"
+		for _, name := range names {
+			text += fmt.Sprintf(" %v %d %s_1.0-1_amd64.deb\n", attest.SHA256(deb), len(deb), name)
+		}
+		a.Record(t, "f/foo/foo_1.0-1_amd64.buildinfo", []byte(text))
+	}
+	want := func(files int, why string) {
+		t.Helper()
+		plans, err := mustOpen(t, a).Plan(t.Context(), archive.Target{Name: "libfoo1", Version: "1.0-1"})
+		if err == nil && len(plans[0].Published) != files || err != nil && (files > 0 || !strings.Contains(err.Error(), why)) {
+			t.Errorf("got %+v, %v; want %d files, or …%s…", plans, err, files, why)
+		}
+	}
+	publish(time.Hour, archivetest.Package{Name: "foo", Version: "1.0-1"}, archivetest.Package{Name: "libfoo2", Version: "2.0-1"})
+	want(2, "")
+	a.Snapshot(t, at.Add(time.Hour))
+	publish(24*time.Hour, archivetest.Package{Name: "foo", Version: "2.0-1"})
+	want(0, "archive sid has only foo 2.0-1")
+	record("libfoo1")
+	want(0, "has also published foo_1.0-1_amd64.deb")
+	record("libfoo1", "foo")
+	want(2, "")
+	a.Policy.Snapshots = ""
+	want(0, "no foo_1.0-1_amd64.deb")
+	last := archive.Try{Build: archive.Build{Packages: archive.Dependent}, Name: "foo", Version: "1.0-1"}
+	if _, err := mustOpen(t, a).Next(t.Context(), last); !errors.Is(err, archive.ErrLastTry) {
+		t.Errorf("after a try from before it was replaced: %v", err)
 	}
 }

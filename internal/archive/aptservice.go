@@ -44,9 +44,6 @@ func (a *Apt) failed(ctx context.Context, service string, cause error) error {
 
 // ask returns a small file of a service. The error is [fetch.ErrNotFound], [ErrUnavailable] or that of ctx.
 func (a *Apt) ask(ctx context.Context, service, path string, limit int64) (data []byte, err error) {
-	if data, err := os.ReadFile(a.answerFile(service, path)); err == nil {
-		return data, nil
-	}
 	if o := a.outages[service]; o.err != nil && time.Since(o.since) < servicePause {
 		return nil, o.err
 	}
@@ -64,7 +61,16 @@ func (a *Apt) ask(ctx context.Context, service, path string, limit int64) (data 
 	return data, err
 }
 
-// keep caches an answer that was checked and will not change.
+// kept returns an answer from the cache, or nil.
+func (a *Apt) kept(service, path string) []byte {
+	data, err := os.ReadFile(a.answerFile(service, path))
+	if err != nil {
+		return nil
+	}
+	return data
+}
+
+// keep caches an answer.
 func (a *Apt) keep(service, path string, data []byte) error {
 	return store(a.answerFile(service, path), bytes.NewReader(data))
 }

@@ -193,7 +193,11 @@ var errNoSnapshot = errors.New("the release did not exist then")
 func (a *Apt) readSnapshot(ctx context.Context, line *timeline, at time.Time) (*index, error) {
 	x := &index{archive: line.archive, directory: line.release, snapshot: at.UTC().Format(buildenv.SnapshotForm)}
 	file := x.snapshot + "/dists/" + x.directory + "/InRelease"
-	message, err := a.ask(ctx, x.archive.Snapshots, file, 2*repoindex.MaxRelease)
+	var err error
+	message := a.kept(x.archive.Snapshots, file)
+	if message == nil {
+		message, err = a.ask(ctx, x.archive.Snapshots, file, 2*repoindex.MaxRelease)
+	}
 	if errors.Is(err, fetch.ErrNotFound) {
 		return nil, errNoSnapshot
 	}

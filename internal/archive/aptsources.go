@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"path"
+	"slices"
 	"strings"
 
 	"github.com/reprosign/reprosign/attest"
@@ -19,6 +20,7 @@ type source struct {
 	name, version string
 	directory     string // below the archive's URL
 	checksums     string // lines of digest, size and name
+	binaries      string // names of its packages for any architecture, with commas; empty if unknown
 	// kept says that it is in the archive only because packages contain parts of it.
 	kept bool
 	// installer says that some of its packages are for Debian's installer.
@@ -27,6 +29,21 @@ type source struct {
 
 // String returns name and version.
 func (s *source) String() string { return s.name + " " + s.version }
+
+// replacedBy returns a package that has taken the place of one that a build of the source made, or
+// nil. An archive keeps a library or a kernel for those who still use it, and replaces the rest.
+// listed are the packages of all versions of the source in one index.
+func (s *source) replacedBy(listed []*binary, build string, kind Packages) *binary {
+	names := strings.Fields(strings.ReplaceAll(s.binaries, ",", " "))
+	later := func(b *binary) bool { return packaging.CompareVersions(b.build(), build) > 0 }
+	for _, b := range listed {
+		remains := func(old *binary) bool { return old.name == b.name && old.sourceVersion == s.version && !later(old) }
+		if later(b) && kind.includes(b) && (len(names) == 0 || slices.Contains(names, b.name)) && !slices.ContainsFunc(listed, remains) {
+			return b
+		}
+	}
+	return nil
+}
 
 // filesOf returns the .dsc of a source and what it lists, with their URLs in every archive that
 // has the same files: a security update moves to the main archive at a point release.
@@ -64,7 +81,7 @@ func readSources(r io.Reader, of *list) ([]*source, error) {
 		all = append(all, &source{
 			list: of, name: p.Get("Package"), version: p.Get("Version"), directory: path.Clean(p.Get("Directory")), checksums: p.Get("Checksums-Sha256"),
 			kept: p.Get("Extra-Source-Only") == "yes", installer: strings.Contains(p.Get("Package-List"), " udeb "),
-			needs: needsOf(p.Get),
+			binaries: p.Get("Binary"), needs: needsOf(p.Get),
 		})
 		return nil
 	})

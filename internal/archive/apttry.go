@@ -59,6 +59,9 @@ func (a *Apt) nextGuess(ctx context.Context, last Try) (*Plan, error) {
 		return nil, ErrLastTry
 	}
 	plans, err := a.planPublished(ctx, last.Name, last.Version, next)
+	if errors.Is(err, errReplaced) {
+		return nil, fmt.Errorf("%w: %w", ErrLastTry, err)
+	}
 	if err != nil {
 		return nil, err
 	}
