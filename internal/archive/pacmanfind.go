@@ -137,14 +137,20 @@ func (a *Pacman) locate(ctx context.Context, c pacmanCandidate) (buildenv.Packag
 func (a *Pacman) shared() string { return filepath.Join(a.config.Cache, "packages") }
 
 // download saves a package in a directory unless it is there, and returns its path. It verifies
-// the signature either way.
+// the file either way.
 func (a *Pacman) download(ctx context.Context, p buildenv.Package, dir string) (string, error) {
 	name, place := path.Base(p.Path), a.places[p.Index]
 	err := a.save(ctx, fetch.URLs(place.directories(p.Name), p.Path), dir, name, func(f *os.File) error {
-		return a.keys[place.archive.Name].VerifyFile(p.Signature, func() (io.Reader, error) {
-			_, err := f.Seek(0, io.SeekStart)
-			return f, err
-		})
+		open := func() (io.Reader, error) { return io.NewSectionReader(f, 0, attest.MaxArtifactSize), nil }
+		if err := a.keys[place.archive.Name].VerifyFile(p.Signature, open); err != nil {
+			return err
+		}
+		// A signature says nothing of the name: the key has signed other packages and versions too.
+		head, err := packaging.ReadPacmanHead(io.NewSectionReader(f, 0, attest.MaxArtifactSize))
+		if err == nil && (head.Name != p.Name || head.Version != p.Version || head.Architecture != p.Architecture) {
+			err = fmt.Errorf("its file is %s %s %s", head.Name, head.Version, head.Architecture)
+		}
+		return err
 	})
 	if err != nil {
 		return "", fmt.Errorf("package %s: %w", p, err)

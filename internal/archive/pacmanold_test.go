@@ -78,17 +78,28 @@ func TestAnOldVersionIsClaimedFromTheArchLinuxArchive(t *testing.T) {
 	if err := errors.Join(os.RemoveAll(filepath.Join(s.Dir, pacmantest.ArchiveDir, "packages/s/sesame")), os.RemoveAll(filepath.Join(s.Dir, pacmantest.ArchiveDir, "repos"))); err != nil {
 		t.Fatal(err)
 	}
+	if _, err := s.plan(t, archive.Target{Name: "sesame-doc", Version: "1:2.0-1"}); err == nil || !strings.Contains(err.Error(), "required for the comparison: package sesame:") {
+		t.Errorf("one of the published packages is nowhere: %v", err)
+	}
+	later := t.TempDir() // the PKGBUILD no longer makes the package sesame
+	pacmantest.New(t, later).List(s.Pack("sesame-doc", "1:3.0-1", "any"))
+	if err := os.WriteFile(filepath.Join(s.Dir, "core.db"), contents(t, filepath.Join(later, "core.db")), 0o644); err != nil {
+		t.Fatal(err)
+	}
 	claims("sesame", manual) // by the name of its PKGBUILD
 	if _, err := s.plan(t, archive.Target{Name: "sesame", Version: "1:1.0-1"}); err == nil || !strings.Contains(err.Error(), "package sesame 1:1.0-1: no archive") {
 		t.Errorf("a version that nobody has: %v", err)
 	}
-	other := s.Retire(s.Pack("sesame", "1:1.0-1", "x86_64", built), buildTime)
-	renamed := filepath.Join(s.Dir, "sesame-1:0.9-1-x86_64.pkg.tar.zst")
-	if err := errors.Join(os.Rename(other, renamed), os.Rename(other+".sig", renamed+".sig")); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := s.plan(t, archive.Target{Name: "sesame", Version: "1:0.9-1"}); err == nil || !strings.Contains(err.Error(), "its file is sesame 1:1.0-1") {
-		t.Errorf("another version under this name: %v", err)
+	for version, architecture := range map[string]string{"1:1.0-1": "x86_64", "1:0.9-1": "aarch64"} {
+		other := s.Retire(s.Pack("sesame", version, architecture, built), buildTime)
+		renamed := filepath.Join(s.Dir, "sesame-1:0.9-1-x86_64.pkg.tar.zst")
+		if err := errors.Join(os.Rename(other, renamed), os.Rename(other+".sig", renamed+".sig")); err != nil {
+			t.Fatal(err)
+		}
+		_, err := s.plan(t, archive.Target{Name: "sesame", Version: "1:0.9-1", Architecture: "x86_64"})
+		if err == nil || !strings.Contains(err.Error(), "its file is sesame "+version+" "+architecture) {
+			t.Errorf("%s for %s under another name: %v", version, architecture, err)
+		}
 	}
 }
 

@@ -188,7 +188,8 @@ func (p *pacmanPlanner) published(ctx context.Context, wanted packaging.Installe
 }
 
 // withUnlisted adds the packages of a PKGBUILD that no database lists any more. Without a claim they
-// would be signed and never compared. Some are never published, so it is no error if one is missing.
+// would be signed and never compared. Some are never published, so one may be missing, unless a
+// database lists another version of it.
 func (p *pacmanPlanner) withUnlisted(ctx context.Context, files []string, build packaging.BuildInfo, dir string) ([]string, error) {
 	info, err := readSrcInfo(dir, "")
 	if err != nil || info.base != build.Base || info.version != build.Version { // [pacmanPlanner.recipe] refuses the latter
@@ -206,7 +207,10 @@ func (p *pacmanPlanner) withUnlisted(ctx context.Context, files []string, build 
 			return nil, fmt.Errorf("%s: pkgname: %w", srcInfoName, err)
 		}
 		file, err := p.get(ctx, packaging.InstalledPackage{Name: name, Version: build.Version})
+		lists := func(place pacmanPlace) bool { return place.packages[name].Source == build.Base }
 		switch {
+		case errors.Is(err, errNoPackage) && slices.ContainsFunc(p.places, lists):
+			return nil, fmt.Errorf("%w: package %s: %w", errReplaced, name, p.noPackage())
 		case errors.Is(err, errNoPackage):
 			p.config.warn("no archive of the suite has package %s %s; it is compared only among the rebuilders", name, build.Version)
 		case err != nil:
@@ -228,16 +232,7 @@ func (p *pacmanPlanner) get(ctx context.Context, wanted packaging.InstalledPacka
 	if !strings.HasSuffix(found.Path, pacmanEndings[0]) {
 		return "", fmt.Errorf("%s cannot be rebuilt: only packages that end in %s are supported", path.Base(found.Path), pacmanEndings[0])
 	}
-	file, err := p.download(ctx, found, filepath.Join(p.scratch, "packages"))
-	if err != nil {
-		return "", err
-	}
-	// A signature says nothing of the name: the key has signed other packages and versions too.
-	head, err := readHead(file)
-	if err == nil && (head.Name != found.Name || head.Version != found.Version) {
-		err = fmt.Errorf("package %s: its file is %s %s", found, head.Name, head.Version)
-	}
-	return file, err
+	return p.download(ctx, found, filepath.Join(p.scratch, "packages"))
 }
 
 func readHead(file string) (packaging.PacmanHead, error) {
