@@ -135,6 +135,15 @@ func (m *memory) add(s source, builds ...archive.Packages) error {
 	return nil
 }
 
+// addPart is add while other builds of the source may follow. It leaves out a version that no index
+// lists: [memory.has] would take one of its builds for all.
+func (m *memory) addPart(s source, b archive.Packages) error {
+	if len(s.builds()) == 0 {
+		return nil
+	}
+	return m.add(s, b)
+}
+
 // tryFormat is how a try follows the release on its line.
 const tryFormat = "%q %q %q %q %q"
 

@@ -73,3 +73,19 @@ func TestAFirstRunCountsOnlyOnceItIsComplete(t *testing.T) {
 		}
 	}
 }
+
+func TestOneBuildOfAReplacedVersionDoesNotCountForBoth(t *testing.T) {
+	t.Parallel()
+	m, _, err := openMemory(filepath.Join(t.TempDir(), "state"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer m.Close()
+	replaced := source{Available: archive.Available{Name: "foo", Version: "1"}, from: &archive.Apt{}}
+	if err := m.addPart(replaced, archive.Dependent); err != nil || m.has(replaced) {
+		t.Errorf("an interrupted run has lost the second build: %v", err)
+	}
+	if err := m.add(replaced, archive.Dependent, archive.Independent); err != nil || !m.has(replaced) {
+		t.Errorf("it is requested again: %v", err)
+	}
+}

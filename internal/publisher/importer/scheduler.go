@@ -100,6 +100,7 @@ func (r *scheduler) request(ctx context.Context, s source) error {
 	if err != nil {
 		return err
 	}
+	var requested []archive.Packages
 	for i, request := range requests {
 		if err := r.awaitRoom(ctx, request.Statement.Source); err != nil {
 			return err
@@ -111,8 +112,9 @@ func (r *scheduler) request(ctx context.Context, s source) error {
 		if !slices.ContainsFunc(r.open, func(o publisher.Submitted) bool { return o.Release == submitted.Release }) {
 			r.open = append(r.open, submitted)
 		}
+		requested = append(requested, cmp.Or(request.Try.Packages, archive.Together))
 		if err = r.saveOpen(); err == nil {
-			err = r.memory.add(s, cmp.Or(request.Try.Packages, archive.Together))
+			err = r.memory.addPart(s, requested[i])
 		}
 		if err != nil {
 			return stateError{err}
@@ -121,7 +123,7 @@ func (r *scheduler) request(ctx context.Context, s source) error {
 			return err
 		}
 	}
-	return r.memory.add(s, r.memory.missing(s)...)
+	return r.memory.add(s, append(r.memory.missing(s), requested...)...)
 }
 
 // mayRequest checks the request of a publisher that is limited to some sources. A coordinator's
