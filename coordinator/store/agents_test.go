@@ -2,6 +2,7 @@ package store_test
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -27,12 +28,12 @@ func TestAgentsAreListedWithTheirStatusExceptOldNamesOfOlderVersions(t *testing.
 
 	work, err := w.reader.Work(t.Context())
 	must(t, err)
-	var got string
+	var got strings.Builder
 	for _, a := range work["alpha"].Agents {
-		got += fmt.Sprintln(a.Name, a.Status(work["alpha"].Seen), a.Building, a.Version, a.Slots, a.FreeBytes)
+		fmt.Fprintln(&got, a.Name, a.Status(work["alpha"].Seen), a.Building, a.Version, a.Slots, a.FreeBytes)
 	}
 	const want = "frozen missing 0 v2 3 4\nnew-name running 1  0 0\nonce scheduled 0 v2 3 4\nrestarted running 0 v2 3 4\nstopped stopped 0 v2 3 4\n"
-	if got != want {
-		t.Errorf("agents:\n%swant:\n%s", got, want)
+	if got.String() != want {
+		t.Errorf("agents:\n%swant:\n%s", got.String(), want)
 	}
 }
