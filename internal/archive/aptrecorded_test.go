@@ -441,12 +441,12 @@ func TestAPartlyReplacedVersionIsNotBuiltWithASmallerClaim(t *testing.T) {
 		a.Publish(t, at.Add(after))
 	}
 	record := func(names ...string) {
-		text := "Source: foo\nVersion: 1.0-1\nArchitecture: amd64\nBuild-Architecture: amd64\nBuild-Date: " + at.Format(time.RFC1123Z) +
-			"\nInstalled-Build-Depends: make (= 4.4-1)\nChecksums-Sha256:\n"
+		text := []byte("Source: foo\nVersion: 1.0-1\nArchitecture: amd64\nBuild-Architecture: amd64\nBuild-Date: " + at.Format(time.RFC1123Z) +
+			"\nInstalled-Build-Depends: make (= 4.4-1)\nChecksums-Sha256:\n")
 		for _, name := range names {
-			text += fmt.Sprintf(" %v %d %s_1.0-1_amd64.deb\n", attest.SHA256(deb), len(deb), name)
+			text = fmt.Appendf(text, " %v %d %s_1.0-1_amd64.deb\n", attest.SHA256(deb), len(deb), name)
 		}
-		a.Record(t, "f/foo/foo_1.0-1_amd64.buildinfo", []byte(text))
+		a.Record(t, "f/foo/foo_1.0-1_amd64.buildinfo", text)
 	}
 	want := func(files int, why string) {
 		t.Helper()
