@@ -136,12 +136,23 @@ func TestAgentBringsTheLogsAndOutputsThatAreWantedAndNothingElse(t *testing.T) {
 
 func TestAgentDownloadsPublishedFilesSoonAfterItsStatementOrSaysWhyNot(t *testing.T) {
 	t.Parallel()
-	const pool = "/pool/main/t/thing/"
+	const (
+		pool   = "/pool/main/t/thing/"
+		listed = "listed-1-1-any.pkg.tar.zst"
+		stored = "stored-1-1-any.pkg.tar.zst"
+	)
+	files := map[string]string{
+		pool + "there_1.1_all.deb": "published", pool + "other_1.1_all.deb": "different", pool + "unbuilt_1.1_all.deb": "published",
+		"/snapshots/20230103T000000Z" + pool + "removed_1.1_all.deb": "published", // two days after it was made
+		"/core/" + listed: "published", "/archive/packages/s/stored/" + stored: "published",
+	}
 	var notFound atomic.Int64
 	mirror := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		content, ok := map[string]string{pool + "there_1.1_all.deb": "published", pool + "other_1.1_all.deb": "different", pool + "unbuilt_1.1_all.deb": "published"}[r.URL.Path]
-		if !ok {
+		if r.URL.Path == pool+"gone_1.1_all.deb" {
 			notFound.Add(1)
+		}
+		content, ok := files[r.URL.Path]
+		if !ok {
 			w.WriteHeader(http.StatusNotFound)
 		}
 		_, _ = io.WriteString(w, content)
@@ -150,12 +161,16 @@ func TestAgentDownloadsPublishedFilesSoonAfterItsStatementOrSaysWhyNot(t *testin
 	h := newHouse(t, func(p *policy.Policy) {
 		p.Archives = []policy.Archive{{
 			Name: "old", Format: policy.IndexApt, Release: "old", Components: []string{"main"}, Keys: []string{strings.Repeat("A1", 20)}, URLs: []string{mirror.URL},
+			Snapshots: mirror.URL + "/snapshots",
+		}, {
+			Name: "rolling", Format: policy.IndexPacman, Release: "core", Keys: []string{strings.Repeat("A1", 20)}, URLs: []string{mirror.URL + "/core"},
+			Snapshots: mirror.URL + "/archive",
 		}}
-		p.Suites[0].Archives = []string{"old"}
+		p.Suites[0].Archives = []string{"old", "rolling"}
 	})
 	h.curious.got, h.curious.missing = map[bus.BuildFile][]byte{}, map[string]string{}
 	h.curious.wants = func(release attest.Digest) (wanted []bus.BuildFile) {
-		for _, name := range append(slices.Repeat([]string{"gone_1.1_all.deb"}, 5), "unbuilt_1.1_all.deb", "other_1.1_all.deb", "notes.txt", "there_1.1_all.deb") {
+		for _, name := range append(slices.Repeat([]string{"gone_1.1_all.deb"}, 5), "unbuilt_1.1_all.deb", "other_1.1_all.deb", "notes.txt", "removed_1.1_all.deb", listed, stored, "there_1.1_all.deb") {
 			wanted = append(wanted, bus.BuildFile{Release: release, Kind: bus.FilePublished, Name: name, File: bus.RepositoryFile{SHA256: attest.SHA256([]byte("published")), Size: 9}})
 		}
 		return append(wanted, bus.BuildFile{Release: release, Kind: bus.FileBuildInfo, Name: name})
@@ -163,13 +178,21 @@ func TestAgentDownloadsPublishedFilesSoonAfterItsStatementOrSaysWhyNot(t *testin
 	w := h.workshop(t)
 	w.Explainer = w.line.Bus.(*bus.Conn) // with the usual pause of ten minutes
 	const script = `mkdir -p -m 755 /tmp/p/DEBIAN
-for p in there gone other; do
+for p in there gone other removed; do
 	printf 'Package: %s\nSource: thing\nVersion: 1.1\nArchitecture: all\nMaintainer: <p@example.org>\nDescription: p\n' $p >/tmp/p/DEBIAN/control
-	dpkg-deb -Zgzip --build /tmp/p $REPROSIGN_OUT
+	SOURCE_DATE_EPOCH=1672531200 dpkg-deb -Zgzip --build /tmp/p $REPROSIGN_OUT
 done
 echo notes >$REPROSIGN_OUT/notes.txt
 echo 'Format: 1.0' >$REPROSIGN_EVIDENCE/thing.buildinfo`
-	o := w.script(t, "good", script, func(o *order) { o.request.Claim, o.request.ClaimPublic = attest.Digest{1}, true })
+	const pacman = `cd /tmp
+for p in listed stored; do
+	printf 'pkgname = %s\npkgbase = thing\npkgver = 1-1\narch = any\n' $p >.PKGINFO
+	echo 'format = 2' >.BUILDINFO
+	tar --zstd -cf $REPROSIGN_OUT/$p-1-1-any.pkg.tar.zst .BUILDINFO .PKGINFO
+done`
+	public := func(o *order) { o.request.Claim, o.request.ClaimPublic = attest.Digest{1}, true }
+	o := w.script(t, "good", script, public)
+	ofPacman := w.script(t, "pacman", pacman, public, func(o *order) { o.request.Version = "1-1" })
 	w.start(t)
 	h.send(t, o)
 
@@ -177,6 +200,12 @@ echo 'Format: 1.0' >$REPROSIGN_EVIDENCE/thing.buildinfo`
 	if got := h.uploaded(t, bus.FileBuildInfo, name); !bytes.HasPrefix(got, []byte("Format: 1.0\n")) {
 		t.Errorf(".buildinfo: %q", got)
 	}
+	h.uploaded(t, bus.FilePublished, "removed_1.1_all.deb")
+
+	h.send(t, ofPacman)
+	h.uploaded(t, bus.FilePublished, listed)
+	h.uploaded(t, bus.FilePublished, stored)
+
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for file, want := range map[string]string{"gone_1.1_all.deb": "HTTP status 404", "other_1.1_all.deb": "wrong size or digest", "notes.txt": "only from the suite's archives"} {
@@ -187,8 +216,8 @@ echo 'Format: 1.0' >$REPROSIGN_EVIDENCE/thing.buildinfo`
 	if n := notFound.Load(); n != 3 {
 		t.Errorf("a file that the coordinator keeps asking for was requested %d times from the mirror, want 3", n)
 	}
-	if len(h.curious.got) != 2 {
-		t.Errorf("uploaded %v, want only the published file with the claimed digest and the .buildinfo", slices.Collect(maps.Keys(h.curious.got)))
+	if len(h.curious.got) != 6 {
+		t.Errorf("uploaded %v, want only the four published files with the claimed digest and a .buildinfo of each build", slices.Collect(maps.Keys(h.curious.got)))
 	}
 }
 

@@ -144,7 +144,7 @@ func TestThePageOfAReleaseShowsHowItDiffersFromThePublishedFile(t *testing.T) {
 	}
 }
 
-func TestUnsignedFilesAreOnlyDownloadedAndNotIfWithdrawn(t *testing.T) {
+func TestUnsignedFilesAreOnlyDownloadedAndNotIfEmbargoedOrWithdrawn(t *testing.T) {
 	t.Parallel()
 	h := newHouse(t)
 	m := h.differsFromPublished("hello", "1.0")
@@ -169,6 +169,14 @@ func TestUnsignedFilesAreOnlyDownloadedAndNotIfWithdrawn(t *testing.T) {
 		t.Errorf("several ranges: %q, want the whole file", parts.body)
 	}
 	h.wantStatus(http.StatusNotFound, m.download(attest.SHA256(nil)))
+
+	for _, another := range []bool{true, false} { // another attempt renews the embargo
+		_, err := h.owner.Exec(t.Context(), `UPDATE reprosign.request_progress SET open = $1, wanted = $1`, another)
+		must(t, err)
+		if another {
+			h.wantStatus(http.StatusNotFound, m.download(m.rebuilt), m.download(m.published), m.download(attest.SHA256([]byte(buildInfo))), m.path()+"/environment")
+		}
+	}
 
 	h.withdrawFile(m.published)
 	h.wantStatus(http.StatusGone, m.download(m.published))

@@ -9,6 +9,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/coordinator/store"
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
@@ -122,6 +123,37 @@ func TestAComparisonIsHandedOutThreeTimesAtMost(t *testing.T) {
 	}
 }
 
+func TestAReleaseExplainedBeforeTheUpgradeIsComparedWithThePublishedFile(t *testing.T) {
+	t.Parallel()
+	const publishedFilesCompared = 71
+	w := newWorld(t)
+	releases := []attest.Digest{w.ended("1.0", false)}
+	a, b, published := version(releases[0], "aaaa", "alpha"), version(releases[0], "bbbb", "alpha"), version(releases[0], "cccc", "alpha")
+	published.Kind = bus.FilePublished
+	built := coordinator.WantedPair{First: a, Second: b}
+	w.want(releases[0], 100, 100, built)
+	w.wantedFrom("alpha", releases...)
+	w.brings("alpha", a, "aaaa")
+
+	must(t, store.Unmigrate(t.Context(), w.dsn, publishedFilesCompared-1))
+	must(t, store.Migrate(t.Context(), w.dsn))
+	w.writer = openWriter(t, w.dsn)
+	if found, err := w.writer.Unexplained(t.Context(), releases); err != nil || len(found) != 1 {
+		t.Fatalf("releases to explain: %+v, %v; want it to be listed again", found, err)
+	}
+	w.want(releases[0], 100, 100, built, coordinator.WantedPair{First: a, Second: published})
+	if found, err := w.writer.Unexplained(t.Context(), releases); err != nil || len(found) != 0 {
+		t.Errorf("releases to explain: %+v, %v; want it to be listed only once more", found, err)
+	}
+	_, err := w.writer.AllWantedFrom(t.Context(), "alpha", releases)
+	must(t, err)
+	w.brings("alpha", published, "cccc")
+	c, err := w.writer.ClaimComparison(t.Context(), "alpha", 0)
+	if err != nil || c.First != a.File || c.Second != published.File {
+		t.Errorf("comparison: %+v, %v; want that of the stored output with the published file", c, err)
+	}
+}
+
 func TestAnotherRebuilderIsAskedForAFileThatDidNotCome(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
@@ -187,12 +219,13 @@ func TestWhatExplainsBuildsIsHiddenAgainWhenAnotherAttemptFollows(t *testing.T) 
 	for _, step := range []struct {
 		another bool // attempt is wanted
 		want    int
-	}{{false, 4}, {true, 0}} { // two statements, a log and a comparison
+	}{{false, 6}, {true, 0}} { // two statements, a log, a comparison and its two files
 		_, err := w.owner.Exec(t.Context(), `UPDATE request_progress SET open = $1, wanted = $1`, step.another)
 		must(t, err)
 		var rows int
 		must(t, public.QueryRow(t.Context(), `
-			SELECT (SELECT count(*) FROM public_face.builds) + (SELECT count(*) FROM public_face.logs) + (SELECT count(*) FROM public_face.comparisons)`).Scan(&rows))
+			SELECT (SELECT count(*) FROM public_face.builds) + (SELECT count(*) FROM public_face.logs) + (SELECT count(*) FROM public_face.comparisons)
+			     + (SELECT count(*) FROM public_face.build_files)`).Scan(&rows))
 		if rows != step.want {
 			t.Errorf("another attempt follows: %v; %d rows are public, want %d", step.another, rows, step.want)
 		}
