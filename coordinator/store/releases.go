@@ -38,6 +38,13 @@ func (w *Writer) Open(ctx context.Context, r coordinator.NewRelease) error {
 		} else if held.serial > o.PolicySerial {
 			return coordinator.ErrSuperseded
 		}
+		// Tries of one version open one after the other, so that each sees those that it replaces.
+		// Only Open takes this lock, and before any row, so it is part of no deadlock.
+		if _, err := tx.Exec(ctx, `
+			SELECT pg_advisory_xact_lock(hashtextextended(concat_ws(' ', 'tries of', source, version, architecture), 0))
+			  FROM requests WHERE digest = $1`, o.Request[:]); err != nil {
+			return err
+		}
 		var attempts int
 		var withdrawn, stored bool
 		if err := tx.QueryRow(ctx, `

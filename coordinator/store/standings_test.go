@@ -1,14 +1,51 @@
 package store_test
 
 import (
+	"strconv"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+	"golang.org/x/sync/errgroup"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/coordinator/store"
 )
+
+// anotherTry submits hello 1.0 with a recipe of its own, and returns the release to open.
+func (w *world) anotherTry(way string, r rules) coordinator.NewRelease {
+	w.t.Helper()
+	s := w.submission("hello", "1.0", nil)
+	s.Request.Recipe.Parameters = map[string]string{"way": way}
+	var err error
+	s.Envelope, err = s.Request.Seal(ed(w.t, s.Request.Publisher))
+	must(w.t, err)
+	s.Digest = s.Envelope.Digest()
+	_, _, err = w.writer.Submit(w.t.Context(), s, 1<<20)
+	must(w.t, err)
+	return w.newRelease(s, r)
+}
+
+func TestOfTriesThatOpenAtOnceOnlyTheLastIsListed(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	var tries []coordinator.NewRelease
+	for i := range 8 {
+		tries = append(tries, w.anotherTry(strconv.Itoa(i), rules{invited: operators("alpha", "beta"), threshold: 2}))
+	}
+	var group errgroup.Group
+	for _, try := range tries {
+		group.Go(func() error { return w.writer.Open(t.Context(), try) })
+	}
+	must(t, group.Wait())
+	inOrder, err := w.reader.Tries(t.Context(), []attest.Digest{tries[0].ID})
+	must(t, err)
+	last := inOrder[tries[0].ID][len(tries)-1]
+	listed, err := w.reader.Listing(t.Context(), coordinator.Filter{Source: "hello", LastTries: true}, len(tries))
+	if err != nil || len(listed) != 1 || listed[0].Release != last {
+		t.Errorf("last tries: %+v, %v; want only %v", listed, err, last)
+	}
+}
 
 func TestReleasesFromBeforeTheStandingsAreCounted(t *testing.T) {
 	t.Parallel()
@@ -16,15 +53,7 @@ func TestReleasesFromBeforeTheStandingsAreCounted(t *testing.T) {
 	w := newWorld(t)
 	r := rules{invited: operators("alpha", "beta"), threshold: 2}
 	w.expire("hello")
-	s := w.submission("hello", "1.0", nil)
-	s.Request.Recipe.Parameters = map[string]string{"way": "another"}
-	var err error
-	s.Envelope, err = s.Request.Seal(ed(t, s.Request.Publisher))
-	must(t, err)
-	s.Digest = s.Envelope.Digest()
-	_, _, err = w.writer.Submit(t.Context(), s, 1<<20)
-	must(t, err)
-	further := w.newRelease(s, r)
+	further := w.anotherTry("another", r)
 	must(t, w.writer.Open(t.Context(), further))
 	newest := w.open("world", "1.10", r)
 	w.open("world", "1.9", r)
@@ -32,7 +61,7 @@ func TestReleasesFromBeforeTheStandingsAreCounted(t *testing.T) {
 	must(t, store.Unmigrate(t.Context(), w.dsn, standings-1))
 	must(t, store.Migrate(t.Context(), w.dsn))
 	w.writer, w.reader = openWriter(t, w.dsn), openReader(t, w.dsn)
-	_, err = w.writer.Rank(t.Context(), 100)
+	_, err := w.writer.Rank(t.Context(), 100)
 	must(t, err)
 
 	found, err := w.reader.Standings(t.Context(), coordinator.Filter{Result: coordinator.ResultWaiting}, 10)
