@@ -26,9 +26,27 @@ type Rebuilders struct {
 	Rebuilders []RebuilderSummary `json:"rebuilders"`
 }
 
-// HasAgents reports whether any rebuilder has sent a heartbeat.
-func (r Rebuilders) HasAgents() bool {
-	return slices.ContainsFunc(r.Rebuilders, func(s RebuilderSummary) bool { return len(s.Agents) > 0 })
+// agentRow is a row in the table of agents.
+type agentRow struct {
+	Agent
+
+	Of string // its rebuilder; empty on that rebuilder's own page
+}
+
+func appendAgents(rows []agentRow, agents []Agent, of string) []agentRow {
+	for _, a := range agents {
+		rows = append(rows, agentRow{a, of})
+	}
+	return rows
+}
+
+// AgentRows returns the agents of all rebuilders.
+func (r Rebuilders) AgentRows() []agentRow { //nolint:revive // only templates call it
+	var rows []agentRow
+	for _, s := range r.Rebuilders {
+		rows = appendAgents(rows, s.Agents, s.Name)
+	}
+	return rows
 }
 
 // Rebuilder holds the contents of the page about one rebuilder.
@@ -44,6 +62,11 @@ type Rebuilder struct {
 	Newest   []Answer           `json:"newest"`
 	Chart    Chart              `json:"chart"` // its answers by day
 	Times    Chart              `json:"times"` // how long they took
+}
+
+// AgentRows returns the agents of the rebuilder.
+func (s RebuilderSummary) AgentRows() []agentRow { //nolint:revive // only templates call it
+	return appendAgents(nil, s.Agents, "")
 }
 
 // Agreement is how often two rebuilders got the same files from the same release.
