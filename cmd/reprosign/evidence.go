@@ -8,6 +8,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/internal/verify"
+	"github.com/reprosign/reprosign/internal/words"
 )
 
 func (a *app) evidenceCommand() *cobra.Command {
@@ -78,7 +79,7 @@ func (a *app) printBundle(d *verify.Contents, report *evidence.Report) {
 	a.print("  release   %v, attempt %d", d.Release, d.Attempt)
 	a.printGit(d.Git)
 	a.print("  opened    %v by %s, under policy %d", d.Opened, d.Coordinator, d.Policy)
-	a.print("  decided   %v by %s: %s, %d of %d operators", d.Decided, d.Signer, d.Ground, d.N, d.M)
+	a.print("  decided   %v by %s: %s, %d of %s", d.Decided, d.Signer, d.Ground, d.N, words.Count(d.M, "operator"))
 	var witnesses []string
 	for _, w := range d.Witnesses {
 		witnesses = append(witnesses, w.Name)
