@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"path/filepath"
 	"time"
 
 	"github.com/reprosign/reprosign/internal/bus"
@@ -48,7 +49,7 @@ func newComparer(s settings, box *sandbox.Sandbox, conn *bus.Conn, p *program.Pr
 	}
 	start := func() (*compare.Worker, error) {
 		c := s.comparer(box)
-		c.Bus, c.Log = conn, p.Log
+		c.Bus, c.Log, c.StateFile = conn, p.Log, filepath.Join(s.Spool, "comparison.json")
 		worker, err := compare.New(c)
 		if err == nil {
 			p.Measure(worker)

@@ -63,6 +63,9 @@ type Config struct {
 	Memory    uint64        // of each process, in bytes; zero means DefaultMemory
 	Pause     time.Duration // when there is nothing to do; zero means DefaultPause
 	Log       *slog.Logger  // nil discards
+	// StateFile holds the comparison in progress, so that a worker that was stopped repeats it at
+	// its next start. If it is empty, the comparison waits until the coordinators reassign it.
+	StateFile string
 }
 
 // Worker makes one comparison after the other.
@@ -121,28 +124,43 @@ func (w *Worker) Run(ctx context.Context) error {
 
 // next makes a comparison, if there is one to make.
 func (w *Worker) next(ctx context.Context) (found bool, err error) {
-	coordinators := bus.ExplainClient{Conn: w.Bus, Rebuilder: w.Rebuilder}
-	c, err := coordinators.ClaimComparison(ctx)
-	if err != nil || c == nil {
-		return false, err
+	c := w.interrupted()
+	if c == nil {
+		if c, err = w.coordinators().ClaimComparison(ctx); err != nil || c == nil {
+			return false, err
+		}
+		w.remember(ctx, c)
 	}
+	err = w.complete(ctx, c)
+	if err == nil || ctx.Err() == nil && bus.KindOf(err) != bus.KindUnavailable {
+		err = errors.Join(err, w.forget())
+	}
+	return true, err
+}
+
+func (w *Worker) coordinators() bus.ExplainClient {
+	return bus.ExplainClient{Conn: w.Bus, Rebuilder: w.Rebuilder}
+}
+
+// complete makes a claimed comparison and uploads its text.
+func (w *Worker) complete(ctx context.Context, c *bus.Comparison) error {
 	outcome, text, err := w.compare(ctx, c.Name, w.download(ctx, c.First), w.download(ctx, c.Second))
 	if err != nil {
-		return true, fmt.Errorf("comparison %d of release %s: %w", c.Number, c.Release, err)
+		return fmt.Errorf("comparison %d of release %s: %w", c.Number, c.Release, err)
 	}
 	result := bus.ComparisonResult{
 		Release: c.Release, Number: c.Number, Try: c.Try, Outcome: outcome,
 		Text: bus.RepositoryFile{SHA256: attest.SHA256(text), Size: int64(len(text))},
 	}
-	if err := coordinators.FinishComparison(ctx, result); err != nil {
-		return true, err
+	if err := w.coordinators().FinishComparison(ctx, result); err != nil {
+		return err
 	}
-	if err := coordinators.UploadBuildFile(ctx, result.TextFile(), bytes.NewReader(text)); err != nil {
-		return true, err
+	if err := w.coordinators().UploadBuildFile(ctx, result.TextFile(), bytes.NewReader(text)); err != nil {
+		return err
 	}
 	w.made.WithLabelValues(outcome).Inc()
 	w.Log.InfoContext(ctx, "comparison finished", slog.Any("release", c.Release), slog.Int("number", c.Number), slog.String("outcome", outcome), slog.Int("bytes", len(text)))
-	return true, nil
+	return nil
 }
 
 // Where diffoscope finds its files.

@@ -28,6 +28,7 @@ type desk struct {
 	result     bus.ComparisonResult
 	text       []byte
 	done       func() // called when the text is whole
+	interrupt  func() // if set, called in place of the next download
 }
 
 func (d *desk) Explain(_ context.Context, _ string, q bus.ExplainRequest) (bus.ExplainReply, error) {
@@ -50,10 +51,16 @@ func (d *desk) Explain(_ context.Context, _ string, q bus.ExplainRequest) (bus.E
 }
 
 func (d *desk) OpenFile(_ context.Context, f bus.RepositoryFile) (io.ReadCloser, error) {
+	if stop := d.interrupt; stop != nil {
+		d.interrupt = nil
+		stop()
+		return nil, context.Canceled
+	}
 	return io.NopCloser(bytes.NewReader(d.files[f.SHA256])), nil
 }
 
-// compared has a worker compare two files, and returns how it ended.
+// compared has a worker compare two files, and returns how it ended. The coordinator hands out the
+// comparison once, to a worker that is stopped at its first download. A second one has to repeat it.
 func compared(t *testing.T, program string, timeout time.Duration, name string, first, second []byte) *desk {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
@@ -70,14 +77,23 @@ func compared(t *testing.T, program string, timeout time.Duration, name string, 
 	if err != nil {
 		t.Fatal(err)
 	}
-	worker, err := compare.New(compare.Config{
-		Rebuilder: "alpha", Bus: d, Sandbox: box, Program: program, Timeout: timeout, Log: slog.New(slog.NewTextHandler(t.Output(), nil)),
-	})
-	if err != nil {
-		t.Fatal(err)
+	state := filepath.Join(t.TempDir(), "comparison.json")
+	stopped, stop := context.WithCancel(ctx)
+	defer stop()
+	d.interrupt = stop
+	for _, ctx := range []context.Context{stopped, ctx} {
+		worker, err := compare.New(compare.Config{
+			Rebuilder: "alpha", Bus: d, Sandbox: box, Program: program, Timeout: timeout, Log: slog.New(slog.NewTextHandler(t.Output(), nil)), StateFile: state,
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := worker.Run(ctx); err != nil {
+			t.Fatal(err)
+		}
 	}
-	if err := worker.Run(ctx); err != nil {
-		t.Fatal(err)
+	if _, err := os.Stat(state); !errors.Is(err, os.ErrNotExist) {
+		t.Errorf("the state file after the comparison: %v, want it removed", err)
 	}
 	if len(d.text) == 0 || attest.SHA256(d.text) != d.result.Text.SHA256 {
 		t.Fatalf("no text came, or another one than announced: %+v, %d bytes", d.result, len(d.text))

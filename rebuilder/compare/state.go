@@ -1,0 +1,49 @@
+package compare
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"io/fs"
+	"log/slog"
+	"os"
+	"time"
+
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/durable"
+)
+
+// remember writes a claimed comparison to the state file. The comparison can be made without that.
+func (w *Worker) remember(ctx context.Context, c *bus.Comparison) {
+	if w.StateFile == "" {
+		return
+	}
+	data, err := json.Marshal(c)
+	if err == nil {
+		err = durable.Replace(w.StateFile, data, 0o600)
+	}
+	if err != nil {
+		w.Log.WarnContext(ctx, "storing the comparison in progress failed; a restart would delay it", slog.Any("reason", err))
+	}
+}
+
+// interrupted returns the comparison in the state file, or nil. After [MaxTimeout] it is left to
+// the coordinators, so that one that crashes the agent is not repeated for ever.
+func (w *Worker) interrupted() *bus.Comparison {
+	if info, err := os.Stat(w.StateFile); err != nil || time.Since(info.ModTime()) > MaxTimeout {
+		return nil
+	}
+	var c bus.Comparison
+	if data, err := os.ReadFile(w.StateFile); err != nil || json.Unmarshal(data, &c) != nil {
+		return nil
+	}
+	return &c
+}
+
+// forget removes the state file, if there is one.
+func (w *Worker) forget() error {
+	if err := os.Remove(w.StateFile); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return nil
+}
