@@ -97,9 +97,12 @@ func (a *app) printWithdrawn(w attest.Withdrawal) {
 	case w.OnlyRelease:
 		a.hint("its files may be signed in other releases")
 	case w.Role == attest.RolePublisher:
-		a.hint("its files will not be signed in other releases that %s requests", w.By)
+		a.hint("if it was decided, its files will not be signed in other releases that %s requests", w.By)
 	default:
-		a.hint("its files will not be signed in any other release")
+		a.hint("if it was decided, its files will not be signed in any other release")
+	}
+	if !w.OnlyRelease {
+		a.hint("the files of an undecided release are unknown, so another request can still have them signed; an admin who has them blocks each with --only-file")
 	}
 	a.hint("if it is signed already, those signatures stay valid: remove its files from every repository, and publish again")
 }
