@@ -470,4 +470,10 @@ func TestAPartlyReplacedVersionIsNotBuiltWithASmallerClaim(t *testing.T) {
 	if _, err := mustOpen(t, a).Next(t.Context(), last); !errors.Is(err, archive.ErrLastTry) {
 		t.Errorf("after a try from before it was replaced: %v", err)
 	}
+	publish(48*time.Hour, archivetest.Package{Name: "foo", Version: "1.0-1"})
+	record("libfoo1")
+	plans, err := mustOpen(t, a).Plan(t.Context(), archive.Target{Name: "foo"})
+	if err != nil || len(plans[0].Published) != 2 || !strings.Contains(plans[0].Why, "does not list the published foo_1.0-1_amd64.deb") {
+		t.Errorf("the current version, whose record leaves out a file: %+v, %v", plans, err)
+	}
 }
