@@ -2,12 +2,13 @@ package compare
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"io/fs"
 	"log/slog"
 	"os"
 	"time"
+
+	"github.com/go-json-experiment/json"
 
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/durable"
