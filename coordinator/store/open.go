@@ -52,7 +52,7 @@ type Writer struct {
 
 	patience patience
 	diskFull atomic.Int64 // when a transaction last failed for that reason, Unix time
-	marks    sync.Map     // by the digest of a policy, whether it is insecure
+	marks    *sync.Map    // by the digest of a policy, whether it is insecure
 }
 
 var (
@@ -78,7 +78,7 @@ func openWriter(ctx context.Context, dsn string, logger *slog.Logger, p patience
 	if err != nil {
 		return nil, err
 	}
-	return &Writer{pool: pool, log: logger, patience: p}, nil
+	return &Writer{pool: pool, log: logger, patience: p, marks: new(sync.Map)}, nil
 }
 
 // Close ends all connections. It waits for those in use.
