@@ -30,8 +30,8 @@ func TestTheCauseIsNamedWhereDiffoscopeShowsIt(t *testing.T) {
 		"buildid.240":         {cause.BuildID, "Only the build id differs, in usr/bin/demo."},
 		"dbgsym.240":          {cause.BuildID, "The build id differs, in the list of files and control. There may be more."},
 		"date-elf.240":        {cause.Date, `A date differs, in usr/bin/demo: rebuilt "Nov 25 2023 08:13:20", published "Dec  5 2023 18:13:20".`},
-		"hello.240":           {cause.Date, `A date differs, in usr/bin/hello: rebuilt "year 2026", published "year 2022".`},
-		"hello.297":           {cause.Date, `A date differs, in usr/bin/hello: rebuilt "year 2026", published "year 2022".`},
+		"hello.240":           {cause.Date, `A date differs, in usr/bin/hello: rebuilt "0x7ea (year 2026)", published "0x7e6 (year 2022)".`},
+		"hello.297":           {cause.Date, `A date differs, in usr/bin/hello: rebuilt "0x7ea (year 2026)", published "0x7e6 (year 2022)".`},
 		"date-gzip.240":       {cause.Date, "Only a date differs, in usr/share/doc/demo/f.gz: "},
 		"date-man.240":        {cause.Date, `Only a date differs, in usr/share/doc/demo/demo.1.gz: rebuilt "2024-01-11", published "2024-02-12".`},
 		"date-mtime.240":      {cause.Date, "Only a date differs, in the list of files: "},
@@ -104,6 +104,38 @@ func TestANumberIsAYearOnlyWhereThatIsLikely(t *testing.T) {
 	}
 }
 
+func TestAUnixTimeIsADate(t *testing.T) {
+	t.Parallel()
+	for lines, want := range map[string]cause.Kind{
+		"-1798348886\n+1798349052\n":                     cause.Date,
+		"-1798348886.885636326\n+1798348886.888529982\n": cause.Date,
+		"-1798348886885\n+1798348886888\n":               cause.Date,
+		"-1798348886885636326\n+1798348886888529982\n":   cause.Date,
+		"-17983488861\n+17983488862\n":                   "",
+	} {
+		if got := cause.Of([]byte("--- a/built\n+++ b/built\n"+lines), cause.Options{}); got.Kind != want {
+			t.Errorf("got %+v, want kind %q for:\n%s", got, want, lines)
+		}
+	}
+}
+
+func TestAnExcerptBeginsWithTheFirstDifferenceInContent(t *testing.T) {
+	t.Parallel()
+	const visible = 20 // lines that the page shows without scrolling
+	for name, want := range map[string]string{"hello.240": "$0x7e6", "hello.297": "$0x7e6", "date-man.240": "2024-02-12", "usrmerge.240": "/usr/bin/sed"} {
+		got := string(cause.Excerpt([]byte(recorded(t, name))))
+		before, _, found := strings.Cut(got, want)
+		if !found || strings.Count(before, "\n") >= visible || !strings.HasPrefix(got, "--- ") || !strings.Contains(before, "left out.]\n├── data.tar") {
+			t.Errorf("%s: want titles, a note and %q at the beginning of:\n%s", name, want, got)
+		}
+	}
+	for _, text := range []string{"", "no diff\n", "--- a\n+++ b\n├── inner\n│ -a\n│ +b\n", recorded(t, "buildid.240")} {
+		if got := string(cause.Excerpt([]byte(text))); got != text {
+			t.Errorf("got:\n%s\nwant all of:\n%s", got, text)
+		}
+	}
+}
+
 // Without the bound, a text of the largest size keeps a coordinator busy for hours.
 func TestOnlyTheStartOfALongTitleIsRead(t *testing.T) {
 	t.Parallel()
@@ -121,6 +153,9 @@ func FuzzAnyTextGivesOneCleanLine(f *testing.F) {
 	}
 	f.Add([]byte("+++ \n│ │ ├── \x1b[2J\n-\n"))
 	f.Fuzz(func(t *testing.T, text []byte) {
+		if len(text) > 0 && len(cause.Excerpt(text)) == 0 {
+			t.Error("the excerpt is empty")
+		}
 		if got := cause.Of(text, cause.Options{}); got.Sentence != attest.CleanReason(got.Sentence) {
 			t.Errorf("sentence %q", got.Sentence)
 		}

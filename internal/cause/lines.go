@@ -1,6 +1,7 @@
 package cause
 
 import (
+	"fmt"
 	"regexp"
 	"slices"
 	"strconv"
@@ -35,7 +36,7 @@ var masks = []mask{
 		month + ` ` + year,
 		`\d\d:\d\d:\d\d`,
 		`20\d\d[01]\d[0-3]\d(?:T?\d{4,6}Z?)?\b`,
-		`1[2-9]\d{8}\b`, // seconds since 1970
+		`1[2-9]\d{8}(?:\.\d+|(?:\d{3}){1,3})?\b`, // seconds since 1970, down to nanoseconds
 	}, "|") + `)`)},
 	{kind: Date, line: regexp.MustCompile(`(?i)copyright|\(c\)|©`), part: regexp.MustCompile(`\b(` + year + `)\b`)},
 	{kind: Path, part: regexp.MustCompile(`(?:\A|[\s"'=(\[,]|-[IL])((?:/[\w.+~@%-]+)+)`)},
@@ -163,7 +164,7 @@ func yearInCode(lines []string) (e example, found bool) {
 			return e, false
 		}
 		n, _ := strconv.ParseUint(m[1], 16, 16) // the pattern has three digits
-		years[line[0]] = append(years[line[0]], "year "+strconv.FormatUint(n, 10))
+		years[line[0]] = append(years[line[0]], fmt.Sprintf("%#x (year %d)", n, n))
 	}
 	e = firstDifferent(years['-'], years['+'], 0)
 	return e, e != example{}

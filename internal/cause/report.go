@@ -20,6 +20,8 @@ type report struct {
 	incomplete bool   // differences may be missing from the text
 	lacks      string // a program that diffoscope did not find
 	budget     int    // what is left of maxExamined
+	// first is the first section whose difference does not just follow from others, if there is one.
+	first *section
 }
 
 // file is a file of a package, or the compared file itself.
@@ -40,6 +42,8 @@ type section struct {
 	comments []string
 	lines    []string // of the unified diff, each with its sign
 	leaf     bool
+	headings []string // the lines of its titles as they are in the text; the first includes all before it
+	start    int      // where the text continues after the last of them
 }
 
 var (
@@ -62,7 +66,9 @@ func (r *report) read(text string) {
 		r.incomplete = true
 	}
 	var s section
+	end := 0
 	for line := range strings.Lines(strings.TrimSuffix(text, CutNote)) {
+		end += len(line)
 		rest, depth := strings.TrimSuffix(line, "\n"), 0
 		for strings.HasPrefix(rest, "│ ") && depth < maxDepth {
 			rest, depth = rest[len("│ "):], depth+1
@@ -70,11 +76,16 @@ func (r *report) read(text string) {
 		if s.titles == nil {
 			if name, ok := strings.CutPrefix(rest, "+++ "); ok {
 				s.titles = []string{bounded(name[strings.LastIndexByte(name, '/')+1:])}
+				s.headings, s.start = []string{text[:end]}, end
 			}
 		} else if title, ok := strings.CutPrefix(rest, "├── "); ok {
 			s.leaf = depth+1 < len(s.titles)
 			r.take(s)
-			s = section{titles: append(s.titles[:min(depth+1, len(s.titles))], bounded(strings.TrimPrefix(title, "+++ ")))}
+			above := min(depth+1, len(s.titles))
+			s = section{
+				titles:   append(s.titles[:above], bounded(strings.TrimPrefix(title, "+++ "))),
+				headings: append(s.headings[:above], line), start: end,
+			}
 		} else if comment, ok := strings.CutPrefix(rest, "│┄ "); ok {
 			s.comments = append(s.comments, comment)
 		} else if rest != "" && strings.ContainsAny(rest[:1], "-+ ") && !strings.HasPrefix(rest, "  --- ") { // the last: a file's other name
@@ -122,6 +133,19 @@ func (r *report) take(s section) {
 	default:
 		f.other = !r.examine(s, f) || f.other
 	}
+	if r.first == nil && f.differsByItself() {
+		r.first = &section{headings: slices.Clone(s.headings), start: s.start}
+	}
+}
+
+// differsByItself reports whether more differs than sizes, addresses, digests and the build id.
+func (f *file) differsByItself() bool {
+	for kind := range f.examples {
+		if kind != BuildID {
+			return true
+		}
+	}
+	return f.other || f.unclear
 }
 
 // fileOf returns the file that a section is about: the outermost one in a package.
