@@ -85,6 +85,13 @@ func FindStuck(ctx context.Context, r StuckReader, p *policy.Policy, work map[st
 	return stuck, addReasons(ctx, r, stuck.Releases)
 }
 
+// Stuck reports whether a release that is being built is stuck in the sense of [FindStuck], and
+// names the rebuilders that it waits for and that have no agent online.
+func (v *View) Stuck(work map[string]WorkView, now attest.Time) (stuck bool, absent []string) {
+	expected, absent := prospects(Listed{Release: v.Release, Opened: v.Opened}, v.Votes, work, now)
+	return v.State == Building && expected < v.Threshold, absent
+}
+
 // oldestAndNewest returns open releases, and whether there may be others.
 func oldestAndNewest(ctx context.Context, r StuckReader) (open []Listed, more bool, err error) {
 	if open, err = r.NextDeadlines(ctx, stuckExamined); err != nil || len(open) < stuckExamined {

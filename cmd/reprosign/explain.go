@@ -11,6 +11,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/lookup"
 	"github.com/reprosign/reprosign/internal/query"
+	"github.com/reprosign/reprosign/internal/reason"
 )
 
 type explanation struct {
@@ -112,20 +113,27 @@ func (a *app) printExplanation(x query.Explanation) {
 func (a *app) printExplainedRelease(x query.Explanation) {
 	d := x.Release
 	state := lookup.Verdict(d.State, d.Insecure)
-	if d.State == "signed" {
+	switch {
+	case d.State == "signed", d.State == "withdrawn":
 		a.print("%s: %s", d.Title(), state)
-	} else {
-		a.print("%s: not published; its state is %s", d.Title(), state)
+	case d.State == "conflict" && reason.Ended{Reason: d.Reason, Differences: x.Differences}.BuildFailed():
+		a.print("%s: the build failed; its state is %s", d.Title(), state)
+	default:
+		a.print("%s: not signed; its state is %s", d.Title(), state)
 	}
 	if d.Reason != "" {
 		a.print("  %s", d.Reason)
 	}
 	a.printGit(d.Git)
+	pending := "no answer from"
+	if d.State == "building" || d.State == "held" {
+		pending = "waiting for"
+	}
 	for _, group := range []struct {
 		what  string
 		views []policy.View
 	}{
-		{"waiting for", []policy.View{policy.ViewPending}},
+		{pending, []policy.View{policy.ViewPending}},
 		{"answered", []policy.View{"reported"}}, // what, is secret until it is decided
 		{"agreed", []policy.View{policy.ViewAgrees}},
 		{"built different files", []policy.View{policy.ViewDiffers}},

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/reason"
 )
 
 func (a *app) printDifferences(d *bus.Differences) {
@@ -31,6 +32,9 @@ func (a *app) printDifferences(d *bus.Differences) {
 		for _, c := range f.Comparisons {
 			a.printComparison(c)
 		}
+	}
+	if why := reason.NoDownloads(d.Files); why != "" {
+		a.print("  %s", why)
 	}
 	if d.NotCompared != "" {
 		a.print("  %s", d.NotCompared)

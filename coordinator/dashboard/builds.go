@@ -95,6 +95,14 @@ func lookOfVote(v Vote) look {
 	return lookOfView(v.View)
 }
 
+// lookOfVoteIn returns how a vote is shown on the page of a release. One that has ended waits for nobody.
+func lookOfVoteIn(r Release, v Vote) look {
+	if v.View == policy.ViewPending && !r.Ended.IsZero() {
+		return look{"gap", "no answer", "calm"}
+	}
+	return lookOfVote(v)
+}
+
 // missing names the rebuilders that have not answered.
 func missing(votes []Vote) []string {
 	var names []string

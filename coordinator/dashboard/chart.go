@@ -3,6 +3,7 @@ package dashboard
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/reprosign/reprosign/coordinator"
@@ -34,6 +35,14 @@ type Chart struct {
 type ChartSeries struct {
 	Name string `json:"name"`
 	Tone string `json:"-"` // a class of the style sheet
+}
+
+// count writes a value with the name of its series. Two of the names are verbs.
+func (s ChartSeries) count(n int) string {
+	if s.Name == "agrees" || s.Name == "differs" {
+		return plural(n, s.Name, strings.TrimSuffix(s.Name, "s"))
+	}
+	return fmt.Sprintf("%d %s", n, s.Name)
 }
 
 // ChartColumn is a column of a chart. It has as many values as the chart has series.
@@ -107,7 +116,7 @@ func (c Chart) Row(column ChartColumn) []Bar {
 	x := 0
 	for s, value := range column.Values {
 		if value > 0 {
-			bars = append(bars, Bar{X: x, Width: value, Height: 1, Tone: c.Series[s].Tone, Title: fmt.Sprintf("%d %s", value, c.Series[s].Name)})
+			bars = append(bars, Bar{X: x, Width: value, Height: 1, Tone: c.Series[s].Tone, Title: c.Series[s].count(value)})
 			x += value
 		}
 	}
@@ -138,7 +147,7 @@ func (c Chart) Bars() []Bar {
 			y -= height
 			bars = append(bars, Bar{
 				X: left + 1, Y: y, Width: max(1, right-left-2), Height: height, Tone: c.Series[s].Tone,
-				Title: fmt.Sprintf("%s: %d %s", column.Label, value, c.Series[s].Name),
+				Title: column.Label + ": " + c.Series[s].count(value),
 			})
 		}
 	}

@@ -247,7 +247,7 @@ func TestChartsLeaveOutEmptyDaysAndHaveAScaleAndLabels(t *testing.T) {
 	h.differing("world")
 	h.catalogue()
 	page := h.page("/suites/stable")
-	wantText(t, page, "<td>2 differs</td>")
+	wantText(t, page, "<td>2 differ</td>")
 	refuseText(t, page, `class="bars"`)
 
 	_, err := h.owner.Exec(t.Context(), `

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"time"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence"
@@ -94,6 +95,11 @@ type Release struct {
 	Columns      []string `json:"-"` // artifacts in the vote matrix
 	More         int      `json:"-"` // artifacts that the matrix leaves out
 	EvidenceName string   `json:"-"` // file name of the bundle for downloads
+	Stuck        bool     `json:"-"` // it cannot reach its threshold unless somebody acts
+	Absent       []string `json:"-"` // rebuilders that it waits for, and that have no agent online
+	Failed       bool     `json:"-"` // nobody could build it
+	FailedBy     string   `json:"-"` // a rebuilder whose build failed
+	LogEnd       string   `json:"-"` // the last lines of its log
 
 	published attest.Artifacts // what a public claim names
 }
@@ -194,12 +200,16 @@ func (b *Board) release(r *http.Request) (any, error) {
 			return nil, err
 		}
 		showWork(id, out.Votes, work)
+		out.Stuck, out.Absent = v.Stuck(work, attest.At(time.Now()))
 	}
 	if out.Asked, err = askedFile(r, v, sets, out.published); err != nil {
 		return nil, err
 	}
 	if v.Disclosed && slices.ContainsFunc(v.Votes, apart) {
 		if out.Differences, err = b.differencesOf(r.Context(), v); err != nil {
+			return nil, err
+		}
+		if err := b.showFailure(r.Context(), &out); err != nil {
 			return nil, err
 		}
 	}

@@ -246,7 +246,10 @@ func TestWithdrawnReleaseSaysWhy(t *testing.T) {
 	h := newHouse(t)
 	n := h.open("hello", "1.0")
 	h.withdraw(n)
-	wantText(t, h.page("/releases/"+n.ID.String()), "<b>Withdrawn:</b>", "wrong branch")
+	h.publish()
+	page := h.page("/releases/" + n.ID.String())
+	wantText(t, page, "<b>Withdrawn:</b>", "wrong branch", ">no answer</span>")
+	refuseText(t, page, "not rebuilt yet", "signed its answer", "Compare the builds")
 }
 
 // A later version may refuse what an earlier one has opened.

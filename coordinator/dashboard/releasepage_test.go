@@ -8,6 +8,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/coordinator/dashboard"
+	"github.com/reprosign/reprosign/internal/bus"
 )
 
 func TestThePagesOfTriesLinkToOneAnother(t *testing.T) {
@@ -72,4 +73,48 @@ func TestAFailedDownloadIsShownWithFileAndStatus(t *testing.T) {
 	wantText(t, page, found, ">download failed</span>")
 	refuseText(t, page, "network", "retry")
 	wantText(t, h.page("/releases"), `<p class="reason">`+found+"</p>")
+}
+
+func TestAnOpenReleaseThatTooFewCanBuildIsMarkedAsStuck(t *testing.T) {
+	t.Parallel()
+	h := newHouse(t)
+	n := h.open("hello", "1.0")
+	h.report(n.ID, 0, attest.FetchFailed)
+	refuseText(t, h.page("/releases/"+n.ID.String()), "is stuck")
+	h.report(n.ID, 1, attest.FetchFailed)
+	wantText(t, h.page("/releases/"+n.ID.String()), "This release is stuck.", `class="verdict notice"`)
+}
+
+func TestThePageOfAFailedBuildSaysSoAndShowsTheEndOfALog(t *testing.T) {
+	t.Parallel()
+	h := newHouse(t)
+	n, log := h.open("hello", "1.0"), "first line\n"+strings.Repeat("compiling\n", 30)+hostileText
+	for i := range rebuilders {
+		h.say(n.ID, i, log, nil, built{})
+	}
+	h.evaluate()
+	h.publish()
+	path, name := "/releases/"+n.ID.String(), h.world.Rebuilders[1].Name()
+	wantText(t, h.page(path), "The build failed.")
+
+	file := bus.BuildFile{Release: n.ID, Kind: bus.FileLog, Name: name, File: bus.RepositoryFile{SHA256: attest.SHA256([]byte(log))}}
+	must(t, h.writer.WantFiles(t.Context(), coordinator.Explanation{
+		Release: n.ID, Statements: rebuilders, Logs: []coordinator.WantedFile{{BuildFile: file, Builders: []string{name}}},
+	}, 1<<30, 1<<30))
+	_, err := h.writer.WantedFrom(t.Context(), name, []attest.Digest{n.ID})
+	must(t, err)
+	h.bring(1, file, log)
+	page := h.page(path)
+	wantText(t, page, "The end of the log of "+name, "and more")
+	refuseText(t, page, "first line", "<script>", "\x1b")
+}
+
+func TestPagesSayWhyFilesWithoutAPublicClaimHaveNoLinks(t *testing.T) {
+	t.Parallel()
+	h := newHouse(t)
+	path := "/releases/" + h.end(h.open("hello", "1.0"), "hello.deb", coordinator.ResultDiffers).ID.String()
+	for _, page := range []string{h.page(path), h.page(path + "/differences")} {
+		wantText(t, page, "can be downloaded only if")
+		refuseText(t, page, "The build failed.")
+	}
 }

@@ -31,7 +31,7 @@ const (
 // differently. Commands are between backquotes, and there is no final period.
 func (e Ended) NextStep() string {
 	begins := func(words string) bool { return strings.HasPrefix(e.Reason, words) }
-	what, cause := failure(e.Reason)
+	_, cause := failure(e.Reason)
 	found := cmp.Or(e.Differences, &bus.Differences{})
 	switch {
 	case begins(headRefused), strings.Contains(e.Reason, clauseNoAttempt):
@@ -52,7 +52,7 @@ func (e Ended) NextStep() string {
 		return "correct the name, version or architecture in the request or in the source, and submit that"
 	case strings.HasPrefix(cause, causeLookalike):
 		return "change the built file as the report says: " + e.newVersion()
-	case begins(headOutOfReach) && what == "failed to build" && !slices.ContainsFunc(found.Builds, built):
+	case e.BuildFailed():
 		return e.whyFailed() + "; fix the source or the recipe, and submit that"
 	case found.RetryUseless:
 		return "the same request would end in the same way; change what the reason names, and submit that"
@@ -60,6 +60,25 @@ func (e Ended) NextStep() string {
 		return "the file is not at its URL; submit it again with a URL that has the file"
 	}
 	return "fix the cause; then its publisher can use " + e.retry()
+}
+
+// BuildFailed reports whether the release ended because its build failed, and nobody could build it.
+func (e Ended) BuildFailed() bool {
+	what, _ := failure(e.Reason)
+	return strings.HasPrefix(e.Reason, headOutOfReach) && what == "failed to build" &&
+		(e.Differences == nil || !slices.ContainsFunc(e.Differences.Builds, built))
+}
+
+// NoDownloads says why differing files have no links, if none of them is published or stored.
+// Otherwise it returns nothing.
+func NoDownloads(files []bus.DifferingFile) string {
+	public := func(f bus.DifferingFile) bool {
+		return slices.ContainsFunc(f.Versions, func(v bus.FileVersion) bool { return v.Published || v.Stored })
+	}
+	if len(files) == 0 || slices.ContainsFunc(files, public) {
+		return ""
+	}
+	return "Rebuilt files can be downloaded only if the release is compared with published ones. Other files may be confidential."
 }
 
 func built(b bus.BuildOf) bool { return b.Outcome == attest.Built }

@@ -78,3 +78,13 @@ func TestRetryIsRecommendedOnlyWhereItCanHelp(t *testing.T) {
 		}
 	}
 }
+
+func TestMissingDownloadsAreExplainedUnlessAFileIsPublic(t *testing.T) {
+	t.Parallel()
+	explained := func(v bus.FileVersion) bool {
+		return reason.NoDownloads([]bus.DifferingFile{{Versions: []bus.FileVersion{{}, v}}}) != ""
+	}
+	if !explained(bus.FileVersion{}) || explained(bus.FileVersion{Published: true}) || explained(bus.FileVersion{Stored: true}) || reason.NoDownloads(nil) != "" {
+		t.Error("want an explanation only for files that are neither published nor stored")
+	}
+}
