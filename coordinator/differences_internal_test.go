@@ -68,3 +68,13 @@ func TestHeadOfAComparisonIsWholeLinesThatNoTerminalObeys(t *testing.T) {
 		t.Errorf("got %d bytes of one long line", len(got))
 	}
 }
+
+func TestHeadOfAComparisonReachesADifferenceBehindManyDigests(t *testing.T) {
+	text := "--- a\n+++ b\n├── md5sums\n" + strings.Repeat("│ -1\n│ +2\n", headLines) + "├── notes\n│ -noon\n│ +night\n"
+	a, b := attest.Digest{1}, attest.Digest{2}
+	f := bus.DifferingFile{Versions: []bus.FileVersion{{Letter: "A", SHA256: a}, {Letter: "B", SHA256: b}}}
+	got := comparisonsOf(f, []ComparisonView{{First: a, Second: b, Outcome: bus.Compared, Head: []byte(text)}})
+	if len(got) != 1 || !strings.Contains(got[0].Head, "+night") {
+		t.Errorf("got %+v", got)
+	}
+}

@@ -3,6 +3,7 @@ package main
 import (
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"testing"
 
 	"github.com/go-json-experiment/json"
@@ -10,6 +11,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/query"
 )
 
 // differing is why the builds of a release differ, with words that attack a terminal.
@@ -75,4 +77,22 @@ func startDashboard(t *testing.T, release attest.Digest) string {
 	}))
 	t.Cleanup(server.Close)
 	return server.URL
+}
+
+func TestExplainSaysFirstThatABuildFailedAndWhyFilesHaveNoLinks(t *testing.T) {
+	t.Parallel()
+	for document, want := range map[string]string{
+		`{"release": {"state": "conflict", "reason": "at most 0 of 1 operator can agree, 1 needed; a failed to build"}}`: ": the build failed; its state is conflict\n",
+		`{"release": {"state": "conflict"}, "differences": {"files": [{"name": "hello.deb"}]}}`:                          "can be downloaded only if",
+	} {
+		var x query.Explanation
+		if err := json.Unmarshal([]byte(document), &x); err != nil {
+			t.Fatal(err)
+		}
+		var out strings.Builder
+		(&app{stdout: &out, stderr: &out}).printExplanation(x)
+		if !strings.Contains(out.String(), want) {
+			t.Errorf("no %q in:\n%s", want, &out)
+		}
+	}
 }
