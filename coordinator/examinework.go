@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
@@ -77,6 +78,16 @@ func ofStuck(s Stuck) health.Finding {
 	count, first := words.Count(s.Count, "release"), s.Releases[0]
 	if s.More {
 		count = "at least " + count
+	}
+	var others []string
+	for _, r := range s.Releases[1:] {
+		others = append(others, fmt.Sprintf("%s %s (release %s)", r.Source, r.Version, r.Release.Short()))
+	}
+	if len(others) > 0 {
+		first.Why += "; also " + strings.Join(others, ", ")
+	}
+	if more := s.Count - len(s.Releases); more > 0 {
+		first.Why += fmt.Sprintf(" and %d more", more)
 	}
 	return health.Finding{
 		Level: health.Warning, Topic: health.Releases, Name: "stuck",

@@ -16,6 +16,7 @@ import (
 	"github.com/reprosign/reprosign/internal/box/boxtest"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/config"
+	"github.com/reprosign/reprosign/internal/health"
 )
 
 // coordinator plays a coordinator on a real bus: scripts say in which scene it
@@ -56,6 +57,7 @@ type scene struct {
 	older    bool // knows neither requests with the member task nor claims about some files
 	noFiles  bool // knows no requests with files
 	compares bool // the files differ from the published ones, and their comparison comes with the second question
+	missing  bool // the agents of the first two rebuilders are missing
 	swapped  bool // hands back the request of another release
 }
 
@@ -136,6 +138,7 @@ func (c *coordinator) set(t testing.TB, name string) error {
 	scenes := map[string]scene{
 		"nothing":          {},
 		"building":         {release: first, state: "building", reason: "1 of 3 operators agrees, 2 needed; waiting for operator-2, operator-3"},
+		"agents-missing":   {release: first, state: "building", missing: true, reason: "waiting for operator-2, operator-3 until 12:00 UTC"},
 		"agreed":           {release: first, state: "agreed"},
 		"logged":           {release: first, state: "logged"},
 		"signed":           {release: first, state: "signed", final: true, evidence: bundle(first)},
@@ -176,6 +179,16 @@ func (c *coordinator) now() (scene, <-chan struct{}) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.scene, c.changed
+}
+
+// Health implements bus.HealthAPI.
+func (c *coordinator) Health(context.Context, bus.HealthRequest) (h bus.Health) {
+	if s, _ := c.now(); s.missing {
+		for _, name := range []string{"rebuilder-1", "rebuilder-2"} {
+			h.Findings = append(h.Findings, health.Finding{Level: health.Warning, Topic: health.Agent, Name: name + "/a", Text: "agent a of " + name + " is missing", Advice: "ask"})
+		}
+	}
+	return h
 }
 
 var errNotFound = bus.Errorf(bus.KindNotFound, "no such release, or none that may be shown yet")

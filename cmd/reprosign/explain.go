@@ -145,7 +145,7 @@ func (a *app) printExplainedRelease(x query.Explanation) {
 	if x.Differences != nil {
 		a.printDifferences(x.Differences)
 	}
-	if !d.Final && d.State == "building" {
+	if !d.Final && d.State == "building" && !strings.Contains(d.Reason, " until ") { // most reasons name the deadline
 		a.print("  until %v; then the release expires", d.Deadline)
 	}
 	a.printWithdrawals(x.Withdrawals)

@@ -112,11 +112,16 @@ func (a *app) printInstalled(r installed.Report, output string) error {
 				a.print("%s", installedLine(p))
 			}
 		}
-		switch n, ok := r.Counts[status]; {
+		n, ok := r.Counts[status]
+		word := string(status)
+		if status == installed.Differs && n != 1 {
+			word = "differ"
+		}
+		switch {
 		case r.Insecure[status] > 0:
-			totals = append(totals, fmt.Sprintf("%d %s (%d insecure)", n, status, r.Insecure[status]))
+			totals = append(totals, fmt.Sprintf("%d %s (%d insecure)", n, word, r.Insecure[status]))
 		case ok:
-			totals = append(totals, fmt.Sprintf("%d %s", n, status))
+			totals = append(totals, fmt.Sprintf("%d %s", n, word))
 		}
 	}
 	a.print("%s installed: %s", words.Count(r.Installed, "package"), strings.Join(totals, ", "))

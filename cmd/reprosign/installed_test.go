@@ -99,7 +99,7 @@ differs      libsesame5 5:0.7-1+b1 amd64  %s/releases/%v
 	}
 
 	_, out, errs = runInstalled(t, "--root", root, "--dashboard", url, "/usr/share/sesame")
-	if !strings.HasSuffix(out, "1 package installed: 0 signed, 1 not rebuilt, 0 differs\n") {
+	if !strings.HasSuffix(out, "1 package installed: 0 signed, 1 not rebuilt, 0 differ\n") {
 		t.Errorf("for a file that pacman installed:\n%s%s", out, errs)
 	}
 	_, out, errs = runInstalled(t, "--root", root, "--dashboard", url, "sesame:amd64=1:2.3-1")
@@ -153,7 +153,7 @@ func TestInstalledWorksWithOrdinaryFilesAndNoNetwork(t *testing.T) {
 decided      soon 1:3.0 all  release 163b74412e6f
 not rebuilt  hello 2.12-1 amd64  (version 2.10-3: signed)  release 65f9b79dfa2f
 withdrawn    bad 1.0 amd64  release 666773e7a870
-4 packages installed: 1 signed, 1 decided, 1 not rebuilt, 0 differs, 1 withdrawn
+4 packages installed: 1 signed, 1 decided, 1 not rebuilt, 0 differ, 1 withdrawn
 `
 	for name, files := range map[string][2]string{
 		"as written":      {statusFile, export},
@@ -211,6 +211,12 @@ func TestInstalledSaysWhatIsWrong(t *testing.T) {
 	defer old.Close()
 	busy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusServiceUnavailable) }))
 	defer busy.Close()
+	empty := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path != "/api/v1/export" && r.URL.Path != "/api/v1/suites/stable" {
+			http.NotFound(w, r)
+		}
+	}))
+	defer empty.Close()
 	for name, c := range map[string]struct {
 		args []string
 		code int
@@ -226,6 +232,10 @@ func TestInstalledSaysWhatIsWrong(t *testing.T) {
 		"other JSON":          {[]string{"--dpkg-status", status, "--export", file("json", `{"releases":[]}`)}, failure.Failed, "it has no name or no result"},
 		"cut off":             {[]string{"--dpkg-status", status, "--export", file("cut", exportOf(t, "deb other 1 amd64 equal signed")[:99])}, failure.Failed, "export: package 1"},
 		"other distribution":  {[]string{"--dpkg-status", status, "--export", export}, failure.OK, "is this the dashboard of your distribution?"},
+		"unknown suite":       {[]string{"--dpkg-status", status, "--dashboard", empty.URL, "--suite", "nope", "bash"}, failure.Usage, `has no suite "nope"`},
+		"empty suite":         {[]string{"--dpkg-status", status, "--dashboard", empty.URL, "--suite", "stable", "bash"}, failure.OK, ""},
+		"suite not exported":  {[]string{"--dpkg-status", status, "--export", export, "--suite", "nope"}, failure.Usage, `no package of suite "nope", only of stable`},
+		"no scheme":           {[]string{"--dpkg-status", status, "--dashboard", old.Listener.Addr().String()}, failure.Usage, "begin it with https:// or http://"},
 		"older dashboard":     {[]string{"--dpkg-status", status, "--dashboard", old.URL}, failure.Failed, "Those of earlier versions export no packages"},
 		"dashboard with rest": {[]string{"--dpkg-status", status, "--dashboard", busy.URL}, failure.Unavailable, "give the file with --export"},
 	} {

@@ -11,6 +11,7 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/config"
 	"github.com/reprosign/reprosign/internal/failure"
+	"github.com/reprosign/reprosign/internal/lookup"
 	"github.com/reprosign/reprosign/internal/publisher"
 )
 
@@ -39,7 +40,7 @@ func (a *app) newPublisher() (*publisher.Client, error) {
 
 // newClient returns a client without a key. It is not connected yet.
 func (a *app) newClient() *publisher.Client {
-	return &publisher.Client{Name: a.settings.Name, CheckRecipe: backends.Check, Progress: a.showProgress()}
+	return &publisher.Client{Name: a.settings.Name, CheckRecipe: backends.Check, Progress: a.showProgress(), Agents: new(lookup.MissingAgents)}
 }
 
 // connectClient connects a client, and downloads the newest policy if it is required. Close the

@@ -1,12 +1,18 @@
 package main
 
 import (
+	"cmp"
 	"context"
+	"errors"
+	"io/fs"
+	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/internal/lookup"
 	"github.com/reprosign/reprosign/internal/query"
 	"github.com/reprosign/reprosign/internal/words"
@@ -30,7 +36,7 @@ func (a *app) statusCommand() *cobra.Command {
 		Use:   "status RELEASE|SHA256|FILE",
 		Short: "Show the state of a release",
 		Long: `Show the state of a release: the result of each rebuilder, and why the release is not signed yet. You can
-name an artifact by its digest or its file once its release is decided.
+name an artifact by its digest or its file once its release is decided. The name of a source means its newest release.
 
 This command prints what the coordinator answers. To verify the evidence, use reprosign wait or reprosign verify.` + releaseHelp,
 		Example: `  reprosign status 2c26b46b68ff
@@ -42,15 +48,22 @@ This command prints what the coordinator answers. To verify the evidence, use re
 			if err := oneOf("output", output, "text", "json"); err != nil {
 				return err
 			}
-			t, err := lookup.ParseRelease(args[0])
-			if err != nil {
-				return err
+			t, noFile := lookup.ParseRelease(args[0])
+			if noFile != nil && (!errors.Is(noFile, fs.ErrNotExist) || strings.Contains(args[0], "/")) {
+				return noFile
 			}
 			conn, err := a.connect(ctx)
 			if err != nil {
 				return err
 			}
 			defer conn.Close()
+			if noFile != nil {
+				newest, err := query.NewestOf(ctx, conn, args[0])
+				if newest == nil {
+					return cmp.Or(err, failure.Advise(noFile, "no source of this name has a release either"))
+				}
+				t = lookup.Submitted(newest.Release, newest.Request)
+			}
 			targets := []lookup.Target{t}
 			if output == "text" { // JSON is one document, about one release
 				if targets, err = lookup.ResolveAll(ctx, targets, conn, lookup.ToShow, a.hint); err != nil {
@@ -86,6 +99,7 @@ func (a *app) status(ctx context.Context, conn *bus.Conn, t lookup.Target, outpu
 		return a.printJSON(d)
 	}
 	a.printRelease(d)
+	new(lookup.MissingAgents).Warn(ctx, conn, r, a.warn)
 	return nil
 }
 
@@ -101,6 +115,9 @@ func (a *app) printRelease(d *lookup.Release) {
 	a.printOutcome(d)
 	a.print("  opened    %v, deadline %v", d.Opened, d.Deadline)
 	for _, v := range d.Votes {
+		if d.Final && policy.View(v.View) == policy.ViewPending {
+			v.View = "no answer"
+		}
 		a.print("  %-12s %s (%s)", v.View, v.Rebuilder, v.Operator)
 	}
 	for _, f := range d.Artifacts {

@@ -61,9 +61,6 @@ func openApt(ctx context.Context, c Config, bare bool) (*Apt, error) {
 	}
 	for _, x := range a.current {
 		for _, l := range x.lists {
-			if l.path == "" {
-				c.warn("no mirror has the list %s of %s; packages for Debian's installer are not compared with the published ones", l.Name, x)
-			}
 			for _, s := range l.sources {
 				a.sources[s.name] = append(a.sources[s.name], s)
 			}

@@ -161,7 +161,7 @@ func TestIrregularEntriesAreLeftOut(t *testing.T) {
 func TestMirrorsMayLeaveOutTheInstaller(t *testing.T) {
 	t.Parallel()
 	a := stocked(t, "trixie")
-	a.AddSource(t, archivetest.Source{Name: "make", Version: "4.4-1"})
+	a.AddSource(t, archivetest.Source{Name: "make", Version: "4.4-1", Fields: "Package-List:\n make-udeb udeb debian-installer optional arch=any\n"})
 	a.Add(t, archivetest.Package{Name: "make-udeb", Version: "4.4-1", Source: "make", Installer: true})
 	a.Publish(t, time.Now())
 	if err := os.RemoveAll(filepath.Join(a.Dir, "dists/trixie/main/debian-installer")); err != nil {
@@ -173,6 +173,9 @@ func TestMirrorsMayLeaveOutTheInstaller(t *testing.T) {
 	apt, err := archive.OpenApt(t.Context(), c)
 	if err != nil {
 		t.Fatal(err)
+	}
+	if len(warnings) != 0 {
+		t.Errorf("warnings before a source needs the list: %q", warnings)
 	}
 	plans, err := apt.Plan(t.Context(), archive.Target{Name: "make"})
 	if err != nil || len(plans[0].Published) != 1 {

@@ -51,6 +51,11 @@ func (a *Apt) planPublished(ctx context.Context, name, version string, b Build) 
 	if err != nil {
 		return a.planOld(ctx, name, version, b, err)
 	}
+	for _, l := range s.list.index.lists {
+		if s.installer && l.path == "" {
+			a.config.warn("no mirror has the list %s of %s; the packages of %s for Debian's installer are not compared with the published ones", l.Name, l.index, s)
+		}
+	}
 	var plans []Plan
 	for _, kind := range b.kinds() {
 		files := a.publishedAs(s, kind)

@@ -125,6 +125,9 @@ func TestAPKGBUILDWithTestsIsTriedAgainWithThem(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	if part := first.Try.Part(); part != "" {
+		t.Errorf("the build is called %q", part)
+	}
 	second, err := s.open(t).Next(t.Context(), first.Try)
 	if err != nil || first.Recipe.Parameters["check"] != "" || second.Recipe.Parameters["check"] != "yes" || len(second.Published) != 1 {
 		t.Fatalf("got %+v, then %+v, %v", first.Recipe, second, err)

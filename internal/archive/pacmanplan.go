@@ -74,6 +74,15 @@ func (a *Pacman) planPublished(ctx context.Context, wanted packaging.InstalledPa
 // ofPKGBUILD marks the tries of this format.
 const ofPKGBUILD Packages = "makepkg"
 
+// Part returns which packages of its source a try builds, for people. It is empty if the format
+// always builds all of them.
+func (t Try) Part() string {
+	if t.Packages == ofPKGBUILD {
+		return ""
+	}
+	return string(t.Packages)
+}
+
 // checkFunction finds the tests of a PKGBUILD, which its .SRCINFO does not mention.
 var checkFunction = regexp.MustCompile(`(?m)^\s*(?:function\s+check\b|check\s*\(\s*\))`)
 

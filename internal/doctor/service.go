@@ -59,6 +59,8 @@ func (a answer) findings() []health.Finding {
 	case errors.Is(a.err, observe.ErrNoState):
 		f.Level = health.Problem
 		f.Text, f.Detail, f.Advice = "process "+a.name+" cannot be examined", a.err.Error(), "restart it if it was upgraded; otherwise see who listens at "+a.address
+	case errors.Is(a.err, context.DeadlineExceeded):
+		f.Text, f.Advice = "process "+a.name+" does not answer at "+a.address, "it is overloaded, suspended or hangs; if this lasts, restart it"
 	case a.err != nil:
 		f.Text, f.Advice = "process "+a.name+" does not answer at "+a.address, a.start
 	case !a.state.Started, len(a.state.Failing) > 0 && !explained:

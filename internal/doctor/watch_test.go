@@ -1,7 +1,9 @@
 package doctor
 
 import (
+	"context"
 	"slices"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -42,5 +44,13 @@ func TestWatchSaysWhatLastsOnceAndReadyAfterEachRepair(t *testing.T) {
 		if w.take([]answer{step.answer}, now); !slices.Equal(said, step.want) {
 			t.Errorf("step %d: said %q, want %q", i, said, step.want)
 		}
+	}
+}
+
+func TestAProcessThatHangsIsNotSaidNotToStart(t *testing.T) {
+	t.Parallel()
+	a := answer{service: service{name: rebuilder, start: "it does not start"}, err: context.DeadlineExceeded}
+	if f := a.findings()[0]; !strings.Contains(f.Advice, "hangs") {
+		t.Errorf("advice %q", f.Advice)
 	}
 }

@@ -7,6 +7,7 @@ package installed
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"strings"
 
@@ -95,7 +96,8 @@ func (o Options) lists(s Status) bool {
 	return o.All || s != Signed
 }
 
-// Compare looks up packages in an export.
+// Compare looks up packages in an export. It is a usage error if the export has packages, but none
+// of the suite.
 func Compare(packages []Package, export Export, o Options) (Report, error) {
 	packages = slices.Clone(packages)
 	byName := map[string][]*Package{}
@@ -104,7 +106,9 @@ func Compare(packages []Package, export Export, o Options) (Report, error) {
 		p.Status = NotRebuilt
 		byName[p.Name] = append(byName[p.Name], p)
 	}
+	suites := map[string]bool{}
 	err := export.each(func(e exported) {
+		suites[e.Suite] = true
 		for _, p := range byName[e.Name] {
 			if e.Kind == p.kind && e.Architecture == p.Architecture && (o.Suite == "" || e.Suite == o.Suite) {
 				p.learn(e)
@@ -113,6 +117,9 @@ func Compare(packages []Package, export Export, o Options) (Report, error) {
 	})
 	if err != nil {
 		return Report{}, err
+	}
+	if o.Suite != "" && len(suites) > 0 && !suites[o.Suite] {
+		return Report{}, failure.Usagef("%s has no package of suite %q, only of %s", export.From, o.Suite, words.Plain(strings.Join(slices.Sorted(maps.Keys(suites)), ", ")))
 	}
 	return report(packages, export, o), nil
 }

@@ -38,7 +38,7 @@ func TestAWithdrawalInAnySuiteOutweighsASignature(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for suite, want := range map[string]installed.Status{"": installed.Withdrawn, "stable": installed.Signed, "new": installed.Decided, "other": installed.NotRebuilt} {
+	for suite, want := range map[string]installed.Status{"": installed.Withdrawn, "stable": installed.Signed, "new": installed.Decided} {
 		r, err := installed.Compare(s.Packages, installed.Export{Data: export}, installed.Options{Suite: suite})
 		if err != nil || r.Counts[want] != 1 {
 			t.Errorf("suite %q: got %v, %v; want %s", suite, r.Counts, err, want)

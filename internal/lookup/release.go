@@ -165,5 +165,6 @@ type NotSignedError struct{ Release *Release }
 
 // Error implements error.
 func (e *NotSignedError) Error() string {
-	return fmt.Sprintf("%s will not be signed: %s: %s", e.Release.Title(), e.Release.State, e.Release.Reason)
+	state := e.Release.State + ": " // the reason of a withdrawal begins with it too
+	return e.Release.Title() + " will not be signed: " + state + strings.TrimPrefix(e.Release.Reason, state)
 }

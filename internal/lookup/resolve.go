@@ -12,6 +12,7 @@ import (
 	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/failure"
+	"github.com/reprosign/reprosign/internal/purl"
 	"github.com/reprosign/reprosign/internal/search"
 	"github.com/reprosign/reprosign/internal/words"
 )
@@ -171,6 +172,9 @@ func (t Target) choose(found bus.Found, purpose Purpose, bothParts bool) ([]bus.
 	matches := search.Distinct(found.Matches, same)
 	q := t.query
 	switch {
+	case len(matches) == 0 && q.URL.Type == purl.Deb && !slices.Contains([]string{"", purl.ArchSource, packaging.Independent}, q.URL.Arch):
+		return nil, failure.Advise(fmt.Errorf("%s: %w", t.Given, ErrUnknown),
+			"arch=%s leaves out packages for all architectures; try it without arch, or see reprosign list", q.URL.Arch)
 	case len(matches) == 0:
 		return nil, failure.Advise(fmt.Errorf("%s: %w", t.Given, ErrUnknown),
 			"until a release is decided, it is found only by its id and by its source; reprosign list shows releases")

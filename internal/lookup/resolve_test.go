@@ -106,3 +106,23 @@ func TestEvidenceMustBeAboutTheNameThatWasGiven(t *testing.T) {
 		}
 	}
 }
+
+func TestAnArchitectureWithoutMatchesIsNamedAsTheCause(t *testing.T) {
+	t.Parallel()
+	target, err := lookup.ParseRelease("pkg:deb/debian/tzdata?arch=amd64")
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, err = target.Resolve(t.Context(), finds(), lookup.ToShow, t.Logf)
+	if !errors.Is(err, lookup.ErrUnknown) || !strings.Contains(strings.Join(failure.Advice(err), " "), "try it without arch") {
+		t.Errorf("got %v with advice %q", err, failure.Advice(err))
+	}
+}
+
+func TestTheErrorOfAWithdrawnReleaseSaysSoOnce(t *testing.T) {
+	t.Parallel()
+	err := (&lookup.Release{State: "withdrawn", Reason: "withdrawn: wrong upload"}).NotSigned()
+	if !strings.HasSuffix(err.Error(), "will not be signed: withdrawn: wrong upload") {
+		t.Error(err)
+	}
+}

@@ -26,6 +26,7 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/lookup"
 	"github.com/reprosign/reprosign/internal/recipe"
 	"github.com/reprosign/reprosign/internal/retry"
 )
@@ -50,6 +51,8 @@ type Client struct {
 	AwaitPackages bool
 
 	Progress Progress
+	// Agents, if not nil, warns of missing agents that a release waits for.
+	Agents *lookup.MissingAgents
 }
 
 // SetTimeout sets the deadline. Until then, the client also retries if a server is unavailable.

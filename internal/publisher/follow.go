@@ -83,6 +83,9 @@ func (f *follower) await(ctx context.Context) error {
 		f.announce(ctx)
 	}
 	f.waiting(strings.TrimSuffix(fmt.Sprintf("%s, attempt %d: %s", f.last.State, f.last.Attempt, f.last.Reason), ": "))
+	if c := f.client; c.Agents != nil {
+		c.Agents.Warn(ctx, c.Conn, f.last, c.Progress.Warnf)
+	}
 	seconds := max(1, int(min(left, maxLongPoll)/time.Second))
 	return f.ask(ctx, bus.StatusRequest{Request: f.last.Request, WaitFor: f.until, WaitSeconds: seconds})
 }

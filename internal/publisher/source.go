@@ -2,6 +2,8 @@ package publisher
 
 import (
 	"context"
+	"errors"
+	"io/fs"
 	"os"
 	"strings"
 
@@ -86,6 +88,9 @@ func (c *Client) Prepare(s Source) (*Prepared, error) {
 		p.published, err = s.target()
 	default:
 		p.request, err = c.localRequest(p.source)
+		if missing, ok := errors.AsType[*fs.PathError](err); ok && missing.Path == s.Name && errors.Is(err, fs.ErrNotExist) {
+			err = failure.Advise(err, "a published package is named by its package URL, such as pkg:deb/debian/hello")
+		}
 	}
 	if err != nil {
 		return nil, err

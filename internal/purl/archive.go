@@ -110,7 +110,7 @@ func (u URL) checkDistro(a Archive) (doubt string, err error) {
 		!number && a.Codename == "" && slices.Contains(moving, release) != slices.Contains(moving, firstWord(a.Release)):
 		return fmt.Sprintf("distro=%s was not checked: archive %s is known only as %s", u.Distro, a.Name, a.Release), nil
 	}
-	return "", fmt.Errorf("archive %s is %s, not distro=%s", a.Name, cmp.Or(a.Codename, a.Release), u.Distro)
+	return "", fmt.Errorf("the release of archive %s is %s, not distro=%s", a.Name, cmp.Or(a.Codename, a.Release), u.Distro)
 }
 
 // majorVersion leaves out the point release: 12 for 12.5 and 12-updates, but 24.04 for Ubuntu's 24.04.1.

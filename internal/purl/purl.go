@@ -66,6 +66,9 @@ func Is(s string) bool {
 // slashAfterName is allowed by the specification, but not by the library.
 var slashAfterName = regexp.MustCompile(`^([^:]*:/*(?:[^@?#/]+/+){2}[^@?#/]+)/+([@?#]|$)`)
 
+// emptyVersion is what a script makes of a variable that is not set.
+var emptyVersion = regexp.MustCompile(`^[^?#]*@([?#]|$)`)
+
 // Parse reads a package URL. Besides the specification's qualifiers arch, distro and
 // repository_url, it knows two that SBOM tools write: epoch and upstream. Other qualifiers, a
 // subpath and other types are errors.
@@ -85,6 +88,10 @@ func Parse(s string) (URL, error) {
 	case u.Namespace == "" || strings.Contains(u.Namespace, "/"):
 		u.Namespace = k.vendors[0]
 		return URL{}, fmt.Errorf("the name must follow one vendor, as in %v", u)
+	case strings.Contains(u.Name, "="):
+		return URL{}, errors.New("the version of a package URL follows @, not =")
+	case u.Version == "" && emptyVersion.MatchString(s):
+		return URL{}, errors.New("the version after @ is empty; give one, or remove the @ for the newest")
 	case p.Subpath != "":
 		return URL{}, fmt.Errorf("the subpath %q is not supported: only whole packages are rebuilt; remove it", p.Subpath)
 	}

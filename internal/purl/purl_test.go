@@ -41,6 +41,9 @@ func TestWhatCannotBeHonouredIsRefused(t *testing.T) {
 		"pkg:deb/debian/hello?epoch=1":               "requires a version",
 		"pkg:deb/debian/hello%00":                    "not printable",
 		"pkg:deb/debian/hello@%ff":                   "not printable",
+		"pkg:deb/debian/hello@":                      "after @ is empty",
+		"pkg:deb/debian/hello@?arch=all":             "after @ is empty",
+		"pkg:deb/debian/hello=2.10-3":                "follows @",
 		"pkg:rpm/fedora/hello":                       `type "rpm"`,
 		"pkg:deb/a/" + strings.Repeat("a", 1024):     "at most 1024",
 	} {

@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
+	"strings"
 
 	"github.com/go-json-experiment/json"
 
@@ -32,6 +33,9 @@ type Dashboard struct{ source monitor.Source }
 // OpenDashboard returns a client of the dashboard at a URL. It sends no request.
 func OpenDashboard(url string) (Dashboard, error) {
 	source, err := monitor.Open(url)
+	if err != nil && url != "" && !strings.Contains(url, "://") {
+		return Dashboard{}, failure.Usagef("setting dashboard is not a URL; begin it with https:// or http://")
+	}
 	if err != nil {
 		return Dashboard{}, failure.Usagef("setting dashboard: %w", err)
 	}
@@ -42,7 +46,7 @@ func OpenDashboard(url string) (Dashboard, error) {
 func (d Dashboard) String() string { return d.source.String() }
 
 // Export downloads the packages of a suite, or of all suites for "", as lines of JSON. With a
-// name, it downloads only the packages of that name.
+// name, it downloads only the packages of that name. An unknown suite is a usage error.
 func (d Dashboard) Export(ctx context.Context, suite, name string) ([]byte, error) {
 	filter := url.Values{"suite": {suite}}
 	if name != "" {
@@ -51,6 +55,11 @@ func (d Dashboard) Export(ctx context.Context, suite, name string) ([]byte, erro
 	data, err := d.source.Get(ctx, "api/v1/export?"+filter.Encode(), MaxExport)
 	if errors.Is(err, monitor.ErrMissing) {
 		return nil, failure.Advise(err, "is %s the URL of a dashboard? Those of earlier versions export no packages", d)
+	}
+	if err == nil && len(data) == 0 && suite != "" { // the export of an unknown suite is empty too
+		if _, err := d.source.Get(ctx, "api/v1/suites/"+url.PathEscape(suite), maxPage); errors.Is(err, monitor.ErrMissing) {
+			return nil, failure.Advise(failure.Usagef("the dashboard has no suite %q", suite), "%s lists the suites", d)
+		}
 	}
 	return data, err
 }

@@ -71,7 +71,7 @@ func (q Inquiry) Explain(ctx context.Context, t lookup.Target) (Explanation, err
 // find returns the release that a target comes from, or nil, and notes its withdrawals.
 func (x *Explanation) find(ctx context.Context, conn *bus.Conn, t lookup.Target) (*bus.ReleaseStatus, error) {
 	if t.Digest.IsZero() {
-		return newestOf(ctx, conn, t.Given)
+		return NewestOf(ctx, conn, t.Given)
 	}
 	if err := x.findWithdrawals(ctx, conn, t.Digest); err != nil {
 		return nil, err
@@ -112,7 +112,7 @@ func (x *Explanation) findBySource(ctx context.Context, conn *bus.Conn, file str
 	if err != nil || d.Source == "" {
 		return nil, err
 	}
-	status, err := newestOf(ctx, conn, d.Source)
+	status, err := NewestOf(ctx, conn, d.Source)
 	found := ""
 	if status != nil {
 		found = " The newest release of that source:"
@@ -121,8 +121,8 @@ func (x *Explanation) findBySource(ctx context.Context, conn *bus.Conn, file str
 	return status, err
 }
 
-// newestOf returns the newest release of a source package, or nil.
-func newestOf(ctx context.Context, conn *bus.Conn, source string) (*bus.ReleaseStatus, error) {
+// NewestOf returns the newest release of a source package, or nil.
+func NewestOf(ctx context.Context, conn *bus.Conn, source string) (*bus.ReleaseStatus, error) {
 	if source == "" {
 		return nil, nil
 	}

@@ -86,7 +86,7 @@ func (d *driver) submit(ctx context.Context, r publisher.Request, replaces attes
 		return s, err
 	}
 	requested := Requested{
-		Release: s.Release, Source: s.Statement.Source, Version: s.Statement.Version, Build: string(s.Try.Packages), Way: s.Try.Way, Replaces: replaces,
+		Release: s.Release, Source: s.Statement.Source, Version: s.Statement.Version, Build: s.Try.Part(), Way: s.Try.Way, Replaces: replaces,
 	}
 	d.requested = append(d.requested, requested)
 	if d.report != nil {
