@@ -36,6 +36,13 @@ func kindLike[M any](full M, asked ...string) kind {
 	}, asked}
 }
 
+// details are the members of a status reply that only a request with details gets.
+var details = []string{
+	"differences.advice", "differences.builds[].buildInfo", "differences.cause", "differences.files[].comparisons[].cause",
+	"differences.files[].versions[].stored", "differences.files[].versions[].url", "differences.packages", "differences.pending",
+	"differences.retryUseless",
+}
+
 var kinds = []kind{
 	kindOf[bus.Task](),
 	kindOf[bus.Vote](),
@@ -48,8 +55,8 @@ var kinds = []kind{
 	kindOf[bus.SignReply]("index", "links", "second"), // links only under a policy of format 2, second of format 3
 	kindOf[bus.SubmitRequest]("files", "index", "piece", "claim.files", "deliver", "download"),
 	kindOf[bus.SubmitReply]("index", "missing", "delivery", "data"),
-	kindOf[bus.StatusRequest]("source", "index", "task", "list", "differences", "health", "proof", "requested"),
-	kindOf[bus.StatusReply]("task", "index", "list", "differences", "health", "requested"),
+	kindOf[bus.StatusRequest]("source", "index", "task", "list", "differences", "health", "proof", "requested", "search", "details", "dashboard"),
+	kindOf[bus.StatusReply](append(details, "task", "index", "list", "differences", "health", "requested", "found", "dashboard")...),
 	kindOf[bus.PolicyRequest](),
 	kindOf[bus.PolicyReply](),
 	kindOf[bus.ReceiptsRequest](),
@@ -58,7 +65,7 @@ var kinds = []kind{
 	kindOf[bus.WithdrawReply]("about", "about.exemption", "warning"), // a warning only for the withdrawal of a file
 	kindOf[bus.ComplainRequest](),
 	kindOf[bus.ComplainReply](),
-	kindOf[bus.ExplainRequest]("offer"),
+	kindOf[bus.ExplainRequest]("offer", "allKinds", "missing", "working.state"),
 	kindOf[bus.ExplainReply]("upload"),
 	kindOf[bus.LogRequest]("piece"),
 	kindOf[bus.LogReply]("piece"),
@@ -105,6 +112,23 @@ func TestMessagesOfAReleasedVersionAreReadAndWrittenAsThen(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestDifferencesWithoutDetailsLackExactlyTheLaterMembers(t *testing.T) {
+	t.Parallel()
+	encode := func(reply bus.StatusReply) []byte {
+		data, err := bus.Encode(&reply)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return data
+	}
+	reply := wiretest.Full[bus.StatusReply]()
+	full := encode(reply)
+	reply.Differences.RemoveDetails()
+	if diff := cmp.Diff(details, slices.Sorted(slices.Values(added(t, encode(reply), full)))); diff != "" {
+		t.Errorf("removed members (-expected +got):\n%s", diff)
+	}
 }
 
 // value returns a message as what its JSON means.
