@@ -15,7 +15,7 @@ const (
 	// stuckExamined is how many of the oldest open releases are examined, and how many of the newest.
 	// Agents take tasks in order, so those in between are mostly queued. The dashboard reads their
 	// votes for its first page, which must be fast.
-	stuckExamined = 100
+	stuckExamined = 50
 	// stuckListed is how many stuck releases are described.
 	stuckListed = 5
 	// unseenAfter is how long a release waits for a rebuilder that never sent a heartbeat, until
@@ -45,7 +45,7 @@ type StuckReader interface {
 	ReleasesOf(ctx context.Context, ids []attest.Digest) ([]*View, error)
 }
 
-// FindStuck examines the 100 oldest and the 100 newest open releases. One is stuck if it is held, or
+// FindStuck examines the 50 oldest and the 50 newest open releases. One is stuck if it is held, or
 // if too few operators have built it or are expected to. A rebuilder is not expected to if it has
 // no agent online, or has reported a failure other than a restart and is not building it again.
 //

@@ -96,7 +96,7 @@ func TestAReleaseIsStuckIfTooFewOperatorsCanBeExpectedToBuildIt(t *testing.T) {
 
 func TestStuckReleasesAreCountedOnceAndOnlyUpToALimit(t *testing.T) {
 	t.Parallel()
-	for open, want := range map[int]int{100: 100, 150: 150, 900: 200} {
+	for open, want := range map[int]int{50: 50, 75: 75, 900: 100} {
 		var all openReleases
 		for i := range open {
 			all.listed = append(all.listed, coordinator.Listed{Release: attest.SHA256([]byte(strconv.Itoa(i))), Suite: "stable"})

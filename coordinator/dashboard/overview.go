@@ -17,7 +17,7 @@ const (
 	overviewFresh = 5 * time.Second
 	// recentReleases is how many releases these numbers are about. Their votes take most of the
 	// time of a page.
-	recentReleases = 200
+	recentReleases = 100
 )
 
 // overview is what happened lately. Many pages show parts of it.

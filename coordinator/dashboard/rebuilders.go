@@ -14,7 +14,7 @@ import (
 
 const (
 	// rebuilderReleases is how many releases the page of a rebuilder looks at.
-	rebuilderReleases = 200
+	rebuilderReleases = 100
 	// rebuilderAnswers is how many of its answers that page lists.
 	rebuilderAnswers = 30
 )
