@@ -229,10 +229,10 @@ func TestChangesAreJudgedByWhatTheyPermit(t *testing.T) {
 		},
 		"an earlier format": {
 			func(p *policy.Policy) {
-				p.Stolen, p.Witnesses, p.Suites[0].Tags, p.Suites[0].Images = nil, policy.Witnesses{}, nil, nil
+				*p = policy.Policy{LinkKey: p.LinkKey, Suites: []policy.Suite{{Name: "word1", Indexes: p.Suites[0].Indexes}}}
 			},
 			func(p *policy.Policy) {
-				p.Stolen, p.Witnesses, p.Suites[0].Tags, p.Suites[0].Images, p.Suites[0].Indexes = nil, policy.Witnesses{}, nil, nil, nil
+				*p = policy.Policy{LinkKey: p.LinkKey, Suites: []policy.Suite{{Name: "word1"}}}
 			},
 			[]string{"suite word1: index word1 is removed", "format changes from 3 to 2, which all programs must support"},
 		},
