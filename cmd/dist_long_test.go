@@ -117,7 +117,7 @@ func TestLongPackages(t *testing.T) {
 		succeed(t, root, nil, "openssl", "verify", "-CAfile", "etc/ssl/certs/ca-certificates.crt", "etc/ssl/certs/ca-certificates.crt")
 	})
 
-	before := makeDist(t, source, "v0.8.9", "GOARCH=amd64")
+	before := makeDist(t, source, "v0.8.9", "GOARCH=amd64", "FORMATS=deb")
 	for _, suite := range []string{"bookworm", "trixie"} {
 		t.Run("InstallUpgradeRemoveAndSignOn/"+suite, func(t *testing.T) {
 			root := debianWithSystemd(t, suite)
