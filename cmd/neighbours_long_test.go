@@ -31,8 +31,8 @@ type neighbours struct {
 }
 
 // newNeighbouredEstate starts an estate whose neighbours are elsewhere. Its
-// programs are in a directory.
-func newNeighbouredEstate(t *testing.T, programs string) *estate {
+// programs are in a directory. Only an anchored one has a log of others.
+func newNeighbouredEstate(t *testing.T, programs string, anchored bool) *estate {
 	t.Helper()
 	e := layOut(t)
 	if err := os.Symlink(programs, e.path("bin")); err != nil {
@@ -51,14 +51,9 @@ func newNeighbouredEstate(t *testing.T, programs string) *estate {
 		n.witnesses = append(n.witnesses, map[string]any{"name": w.name, "url": "http://" + n.witness.address})
 	}
 
-	rekor := newRekor(t, careful)
-	n.log = newValve(t, "tcp", boxtest.Address(t), dialer("tcp", strings.TrimPrefix(rekor.url, "http://")))
-	der, err := x509.MarshalPKIXPublicKey(rekor.key.Public())
-	if err != nil {
-		t.Fatal(err)
+	if anchored {
+		n.startLog(t, e)
 	}
-	key := e.write(t, "rekor.pem", pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: der}), 0o644)
-	n.anchor = map[string]any{"url": "http://" + n.log.address, "key": key, "origin": rekorOrigin, "tiles": rekor.tiles}
 
 	postgres := boxtest.Postgres(t)
 	if err := postgres.EnsureDatabase(t.Context(), "reprosign"); err != nil {
@@ -73,6 +68,7 @@ func newNeighbouredEstate(t *testing.T, programs string) *estate {
 	sockets := e.mkdir(t, "database", 0o700)
 	n.database = newValve(t, "unix", filepath.Join(sockets, socket), dialer("unix", filepath.Join(host, socket)))
 	n.dsn = "host=" + sockets + " " + rest
+	var err error
 	if e.reader, err = store.OpenReader(t.Context(), dsn); err != nil {
 		t.Fatal(err)
 	}
@@ -89,6 +85,19 @@ func newNeighbouredEstate(t *testing.T, programs string) *estate {
 	return e
 }
 
+// startLog starts the log of others.
+func (n *neighbours) startLog(t *testing.T, e *estate) {
+	t.Helper()
+	rekor := newRekor(t, careful)
+	n.log = newValve(t, "tcp", boxtest.Address(t), dialer("tcp", strings.TrimPrefix(rekor.url, "http://")))
+	der, err := x509.MarshalPKIXPublicKey(rekor.key.Public())
+	if err != nil {
+		t.Fatal(err)
+	}
+	key := e.write(t, "rekor.pem", pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: der}), 0o644)
+	n.anchor = map[string]any{"url": "http://" + n.log.address, "key": key, "origin": rekorOrigin, "tiles": rekor.tiles}
+}
+
 func dialer(network, address string) func() (net.Conn, error) {
 	return func() (net.Conn, error) { return (&net.Dialer{}).Dial(network, address) }
 }
@@ -98,7 +107,9 @@ func (n *neighbours) join(settings map[string]any, seed string) {
 	settings["database"] = map[string]any{"dsn": n.dsn}
 	settings["nats"] = map[string]any{"url": n.url, "seed": seed}
 	settings["witnesses"] = n.witnesses
-	settings["anchor"] = n.anchor
+	if n.anchor != nil {
+		settings["anchor"] = n.anchor
+	}
 }
 
 // outage is one neighbour that is away for a while.
@@ -187,7 +198,7 @@ func (o outage) end(t *testing.T, e *estate, p *piece) {
 func TestLongSigningGoesOnAfterANeighbourWasAwayForASecond(t *testing.T) {
 	programs := t.TempDir()
 	buildPrograms(t, programs)
-	e := newNeighbouredEstate(t, programs)
+	e := newNeighbouredEstate(t, programs, true)
 	for i, o := range outages() {
 		p := o.begin(t, e, i+1)
 		<-time.After(time.Second)
@@ -209,7 +220,7 @@ func TestLongSigningGoesOnAfterANeighbourWasAwayForTenMinutes(t *testing.T) {
 	all := outages()
 	estates, pieces := make([]*estate, len(all)), make([]piece, len(all))
 	for i, o := range all {
-		estates[i] = newNeighbouredEstate(t, programs)
+		estates[i] = newNeighbouredEstate(t, programs, o.neighbour == "log of others")
 		first := estates[i].submitPiece(t, 1)
 		estates[i].wantSigned(t, &first)
 		pieces[i] = o.begin(t, estates[i], 2)
