@@ -76,7 +76,7 @@ func buildWithClock(t *testing.T, dir string) {
 		t.Fatal(err)
 	}
 	const linked = "../bin/.test-clock/" // see [linked]
-	succeed(t, "", nil, "go", "build", "-overlay", write("overlay.json", overlay), "-o", linked, "./...")
+	succeed(t, "", nil, "go", "build", noDebugger, "-overlay", write("overlay.json", overlay), "-o", linked, "./...")
 	succeed(t, "", nil, "cp", "-R", linked+".", dir)
 }
 

@@ -34,7 +34,7 @@ func TestLongGoInstallWorksWithoutTheSource(t *testing.T) {
 	cache := strings.TrimSpace(succeed(t, "", nil, "go", "env", "GOMODCACHE"))
 	succeed(t, home, []string{
 		"GOPROXY=file://" + proxy + ",file://" + cache + "/cache/download", "GOSUMDB=off", "GOFLAGS=-modcacherw -trimpath", "GOBIN=" + home + "/bin", "GOMODCACHE=" + home + "/mod",
-	}, "go", "install", module+"/cmd/...@latest")
+	}, "go", "install", noDebugger, module+"/cmd/...@latest")
 	if err := os.RemoveAll(home + "/mod"); err != nil {
 		t.Fatal(err)
 	}

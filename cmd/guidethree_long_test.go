@@ -38,7 +38,7 @@ cp ~/database-ca.pem .
 
 func TestLongSignerDatabaseAndBusMoveToOtherMachines(t *testing.T) {
 	g := newGuide(t, "one", "two", "three")
-	build := exec.CommandContext(t.Context(), "go", "build", "-o", filepath.Join(g.dir, "bin")+"/", "github.com/nats-io/nats-server/v2")
+	build := exec.CommandContext(t.Context(), "go", "build", noDebugger, "-o", filepath.Join(g.dir, "bin")+"/", "github.com/nats-io/nats-server/v2")
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("building the NATS server: %v\n%s", err, out)
 	}

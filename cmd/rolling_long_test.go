@@ -246,7 +246,7 @@ func (r released) build(t *testing.T) (dir string) {
 	t.Helper()
 	source, dir := t.TempDir(), t.TempDir()
 	r.unpack(t, "source.tar.gz", source)
-	build := exec.CommandContext(t.Context(), "go", "build", "-trimpath", "-o", dir+"/",
+	build := exec.CommandContext(t.Context(), "go", "build", "-trimpath", noDebugger, "-o", dir+"/",
 		"./cmd/reprosign", "./cmd/reprosign-coordinator", "./cmd/reprosign-signer", "./cmd/reprosign-rebuilder", "./cmd/reprosign-dashboard")
 	build.Dir = source
 	if out, err := build.CombinedOutput(); err != nil {

@@ -21,7 +21,7 @@ import (
 // published files and `reprosign verify`.
 func TestLongDemoOnceVerifiesEverything(t *testing.T) {
 	bin := t.TempDir()
-	command(t, "", "go", "build", "-trimpath", "-o", bin+"/", "../...")
+	command(t, "", "go", "build", "-trimpath", "-ldflags=-w", "-o", bin+"/", "../...")
 	dir := filepath.Join(t.TempDir(), "results")
 	command(t, "", filepath.Join(bin, "reprosign-demo"), "--once", "--dir", dir)
 
