@@ -18,7 +18,8 @@ LONG      = $(GO) test -tags long -vet=off -shuffle=on -timeout 70m
 # Under the race detector the cores are busy without that.
 OVERLAP   = -p $$(($$(nproc) + 1)) -parallel 4
 # The race detector requires cgo. The programs that tests build do not.
-RACING    = -race -exec 'env CGO_ENABLED=0'
+# By default it also sleeps a second at the end of each test binary.
+RACING    = -race -exec 'env CGO_ENABLED=0 GORACE=atexit_sleep_ms=0'
 
 # Every target compiles as make dist does. So they test what is shipped, and share the build cache.
 export CGO_ENABLED := 0
