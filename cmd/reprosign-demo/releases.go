@@ -78,7 +78,7 @@ func debianRebuild(codename string) *release {
 		story: "A Debian package. Four rebuilders build it from Debian's source. Only the coordinator gets the .deb that\n" +
 			"Debian published, and compares. (Rebuilders could have downloaded this file instead of building it, and the\n" +
 			"evidence says so.) In this suite, all rebuilders must get the same result. Each agent first installs its own\n" +
-			"build environment from Debian's packages, which takes about a minute.",
+			"build environment from Debian's packages, which takes a few minutes.",
 	}
 }
 

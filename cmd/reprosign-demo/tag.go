@@ -39,7 +39,7 @@ func taggedRelease() *release {
 		name: projectName, suite: "releases", version: projectVersion, end: "signed", backend: attest.GitBackend,
 		kinds: []string{packaging.Wheel, packaging.Sdist, packaging.File},
 		story: "A Python project in Git, without any recipe. The policy names the key of its maintainer, and each agent checks\n" +
-			"that this key signed the tag. Then each installs Python, which takes about a minute, and builds a source\n" +
+			"that this key signed the tag. Then each installs Python, which takes a few minutes, and builds a source\n" +
 			"tarball, an sdist and a wheel.",
 	}
 }
