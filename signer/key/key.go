@@ -3,7 +3,7 @@
 // A device is opened once; keys in it are opened by id; a key makes one kind of signature, over one size of
 // digest.
 //
-// Get a [Device] from package nethsm or softkey first. Then call its Open, and Sign of the [Key].
+// Get a [Device] from a package such as nethsm or softkey first. Then call its Open, and Sign of the [Key].
 //
 // Only Ed25519 and RSA keys exist here, and RSA signs with PKCS#1 v1.5 (docs/design/invariants.md, 3): both are deterministic, so
 // asking twice for the same digest gives the same bytes and a request may be repeated after a crash. ECDSA and PSS
@@ -60,6 +60,9 @@ type Device interface {
 	// Signatures returns how often the device itself says the key was used: a number the signer does not keep and can
 	// hold against the log (docs/design/invariants.md, 11). It counts attempts whose answer was lost as well. It never falls
 	// while the device keeps its state.
+	//
+	// It is also the signer's health check, so every call asks the device, and none makes a signature. A device without a
+	// count returns ErrNoCount, but only if it has answered, holds the key and knows of nothing that keeps it from signing.
 	Signatures(ctx context.Context, id string) (count uint64, err error)
 
 	// Close gives up connections. Calls made afterwards, on the device or on keys it opened, answer ErrClosed.

@@ -28,6 +28,7 @@ type Subject struct {
 	Ed25519 string // an Ed25519 key
 	RSA     string // an RSA key
 	Missing string // a well-formed id the device does not know
+	NoCount bool   // the device does not count signatures, and must answer key.ErrNoCount
 }
 
 // Run runs the suite. It calls open for each part, so that parts do not see each other's counts; open registers its own
@@ -42,7 +43,7 @@ func Run(t *testing.T, open func(t *testing.T) Subject) {
 		"an unknown id is a configuration error":              refusesUnknownKeys,
 		"a malformed id is a configuration error":             refusesMalformedIDs,
 		"a cancelled context ends the call":                   obeysContext,
-		"the device counts its signatures":                    countsSignatures,
+		"the device counts its signatures or says it cannot":  countsSignatures,
 		"concurrent signatures are all right and all counted": signsConcurrently,
 		"the crypto.Signer signs only what the key signs":     adaptsToCryptoSigner,
 		"a closed device answers ErrClosed":                   staysClosed,
@@ -77,9 +78,13 @@ func sign(t *testing.T, k key.Key, digest []byte) []byte {
 
 func count(t *testing.T, s Subject, id string) uint64 {
 	t.Helper()
+	var expected error
+	if s.NoCount {
+		expected = key.ErrNoCount
+	}
 	n, err := s.Device.Signatures(t.Context(), id)
-	if err != nil {
-		t.Fatalf("counting the signatures of %q: %v", id, err)
+	if !errors.Is(err, expected) {
+		t.Fatalf("counting the signatures of %q: got error %v, expected %v", id, err, expected)
 	}
 	return n
 }
@@ -171,6 +176,9 @@ func obeysContext(t *testing.T, s Subject) {
 	if _, err := s.Device.Open(ctx, s.Ed25519); !errors.Is(err, context.Canceled) {
 		t.Errorf("Open: got %v, want context.Canceled", err)
 	}
+	if _, err := s.Device.Signatures(ctx, s.Ed25519); !errors.Is(err, context.Canceled) {
+		t.Errorf("Signatures: got %v, expected context.Canceled", err)
+	}
 }
 
 func countsSignatures(t *testing.T, s Subject) {
@@ -179,7 +187,7 @@ func countsSignatures(t *testing.T, s Subject) {
 		before := count(t, s, id)
 		sign(t, k, digest("a"))
 		sign(t, open(t, s, id), digest("a"))
-		if after := count(t, s, id); after != before+2 {
+		if after := count(t, s, id); !s.NoCount && after != before+2 {
 			t.Errorf("key %q: count went from %d to %d after two signatures", id, before, after)
 		}
 	}
@@ -204,7 +212,7 @@ func signsConcurrently(t *testing.T, s Subject) {
 		})
 	}
 	group.Wait()
-	if after := count(t, s, s.Ed25519); after != before+workers*each {
+	if after := count(t, s, s.Ed25519); !s.NoCount && after != before+workers*each {
 		t.Errorf("count went from %d to %d after %d signatures", before, after, workers*each)
 	}
 }
