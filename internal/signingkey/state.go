@@ -12,6 +12,7 @@ import (
 
 	"github.com/go-json-experiment/json"
 
+	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/config"
 	"github.com/reprosign/reprosign/internal/durable"
 )
@@ -29,26 +30,39 @@ const (
 	usedDir   = "certificates"
 )
 
-// record is one line of the record.
+// record is one line of the record: a signature, or a step of a [Restore].
 type record struct {
 	Time    time.Time `json:"time"`
-	Key     string    `json:"key"` // id in the device
-	Purpose string    `json:"purpose"`
+	Key     string    `json:"key,omitzero"` // id in the device
+	Purpose string    `json:"purpose,omitzero"`
+
+	Restore string            `json:"restore,omitzero"`
+	Entries int64             `json:"entries,omitzero"`
+	Leaf    attest.Digest     `json:"leaf,omitzero"`
+	Counts  map[string]uint64 `json:"counts,omitzero"`
 }
 
 // Record notes that a key in the device is about to make one signature that will not be in the
 // log, and returns when that is on disk (docs/design/invariants.md, 11). It returns [ErrNoState]
 // if the directory does not exist.
 func (s State) Record(id, purpose string, now time.Time) error {
+	if err := s.write(record{Time: now, Key: id, Purpose: purpose}); err != nil {
+		return fmt.Errorf("recording the signature for the HSM's count: %w", err)
+	}
+	return nil
+}
+
+func (s State) write(r record) error {
 	if _, err := os.Stat(string(s)); errors.Is(err, fs.ErrNotExist) {
 		return ErrNoState
 	}
-	line, err := json.Marshal(record{now.UTC().Truncate(time.Second), id, purpose})
+	r.Time = r.Time.UTC().Truncate(time.Second)
+	line, err := json.Marshal(r, json.Deterministic(true))
 	if err == nil {
 		err = s.append(append(line, '\n'))
 	}
 	if err != nil {
-		return fmt.Errorf("recording the signature for the HSM's count: %w; run this as root or as the signer's user", err)
+		return fmt.Errorf("%w; run this as root or as the signer's user", err)
 	}
 	return nil
 }
@@ -82,16 +96,31 @@ func (s State) append(line []byte) error {
 	return errors.Join(f.Sync(), durable.SyncDirectory(string(s)))
 }
 
-// Recorded returns the number of recorded signatures by key id. A damaged line counts for nothing.
-func (s State) Recorded() (map[string]int, error) {
+// records returns the lines of the record that are not damaged.
+func (s State) records() ([]record, error) {
 	data, err := config.ReadFile(s.path(recordFile), maxRecord)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("reading the recorded signatures: %w", err)
 	}
-	counts := map[string]int{}
+	var records []record
 	for line := range bytes.Lines(data) {
 		var r record
-		if json.Unmarshal(line, &r) == nil && r.Key != "" {
+		if json.Unmarshal(line, &r) == nil {
+			records = append(records, r)
+		}
+	}
+	return records, nil
+}
+
+// Recorded returns the number of recorded signatures by key id. A damaged line counts for nothing.
+func (s State) Recorded() (map[string]int, error) {
+	records, err := s.records()
+	if err != nil {
+		return nil, err
+	}
+	counts := map[string]int{}
+	for _, r := range records {
+		if r.Key != "" {
 			counts[r.Key]++
 		}
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/go-json-experiment/json"
 
+	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/translog"
 	"github.com/reprosign/reprosign/internal/durable"
 )
@@ -40,4 +41,17 @@ func ReadFacts(directory string, take func(translog.Fact) error) error {
 			return fmt.Errorf("reading %s, line %d: %w", f.Name(), n, err)
 		}
 	}
+}
+
+// End returns how many entries the ledger in a directory has, and the leaf hash of the last one.
+// Both are zero if there is no ledger. Like [ReadFacts], it is only for reports.
+func End(directory string) (entries int64, leaf attest.Digest, err error) {
+	if begun, err := Begun(directory); !begun {
+		return 0, leaf, err
+	}
+	err = ReadFacts(directory, func(f translog.Fact) error {
+		entries, leaf = entries+1, f.Leaf
+		return nil
+	})
+	return entries, leaf, err
 }

@@ -1,0 +1,95 @@
+package signingkey
+
+import (
+	"fmt"
+	"maps"
+	"time"
+
+	"github.com/reprosign/reprosign/attest"
+)
+
+// Restore is what is recorded about restores of the device. A restored device has the counts of
+// signatures that were in its backup, and monitors need to know that (docs/design/invariants.md, 11).
+type Restore struct {
+	// Begun is when a restore began that is neither finished nor abandoned; zero if there is none.
+	Begun time.Time
+	// Finished is when the last restore was finished; zero if there was none. It is later for
+	// each one. The other fields are about that restore.
+	Finished time.Time
+	// Counts are the restored device's counts of signatures, by key id.
+	Counts map[string]uint64
+	// Recorded is what [State.Recorded] returned when it was finished.
+	Recorded map[string]int
+	// Entries is how many entries the log had before, and Leaf the hash of the last of them.
+	Entries int64
+	Leaf    attest.Digest
+}
+
+// The steps of a restore in the record.
+const (
+	restoreBegun     = "begun"
+	restoreAbandoned = "abandoned"
+	restoreFinished  = "finished"
+)
+
+// BeginRestore records that the device is about to get a backup. entries and leaf say where the
+// signer's copy of the log ends. If that is not known they are zero, and monitors are then less
+// exact for some hours. It returns [ErrNoState] if the directory does not exist.
+func (s State) BeginRestore(now time.Time, entries int64, leaf attest.Digest) error {
+	return s.recordRestore(record{Time: now, Restore: restoreBegun, Entries: entries, Leaf: leaf})
+}
+
+// AbandonRestore undoes the last [State.BeginRestore], if the device has refused the backup and is
+// unchanged.
+func (s State) AbandonRestore(now time.Time) error {
+	return s.recordRestore(record{Time: now, Restore: restoreAbandoned})
+}
+
+// FinishRestore records the restored device's counts of signatures, by key id. It does nothing if
+// no restore is begun, so a command that is run again cannot make monitors forget a signature.
+func (s State) FinishRestore(counts map[string]uint64, now time.Time) error {
+	r, err := s.Restore()
+	if err != nil || r.Begun.IsZero() {
+		return err
+	}
+	if next := r.Finished.Add(time.Second); now.Before(next) { // monitors tell restores apart by time
+		now = next
+	}
+	return s.recordRestore(record{Time: now, Restore: restoreFinished, Counts: counts})
+}
+
+func (s State) recordRestore(r record) error {
+	if err := s.write(r); err != nil {
+		return fmt.Errorf("recording the restore for the HSM's count: %w", err)
+	}
+	return nil
+}
+
+// Restore returns what is recorded about restores.
+func (s State) Restore() (Restore, error) {
+	records, err := s.records()
+	if err != nil {
+		return Restore{}, err
+	}
+	var last Restore
+	var begun []record // several, if a command was interrupted and run again
+	recorded := map[string]int{}
+	for _, r := range records {
+		switch {
+		case r.Key != "":
+			recorded[r.Key]++
+		case r.Restore == restoreBegun:
+			begun = append(begun, r)
+		case len(begun) == 0:
+		case r.Restore == restoreAbandoned:
+			begun = begun[:len(begun)-1]
+		case r.Restore == restoreFinished:
+			newest := begun[len(begun)-1]
+			last, begun = Restore{Finished: r.Time, Counts: r.Counts, Recorded: maps.Clone(recorded), Entries: newest.Entries, Leaf: newest.Leaf}, nil
+		}
+	}
+	if len(begun) > 0 {
+		last.Begun = begun[0].Time
+	}
+	return last, nil
+}
