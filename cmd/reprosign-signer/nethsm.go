@@ -16,6 +16,10 @@ type netHSMSettings struct {
 	User       string `toml:"user" help:"name of the operator on the NetHSM"`
 	Passphrase string `toml:"passphrase" help:"file with the operator's passphrase"`
 	Workers    int    `toml:"workers" help:"number of signatures at the same time, 1 to 4"`
+
+	// Only reprosign hsm reads these.
+	Tag  string `toml:"tag" help:"tag of the operator and its keys"`
+	Boot string `toml:"boot" help:"attended or unattended"`
 }
 
 func (s netHSMSettings) location() (setting, value string) { return "nethsm.url", s.URL }

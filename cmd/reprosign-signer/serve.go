@@ -42,6 +42,10 @@ type settings struct {
 type certificate struct {
 	File string `toml:"file"`
 	Key  string `toml:"key"`
+
+	// Only reprosign hsm reads these.
+	Type   string `toml:"type"`
+	UserID string `toml:"user_id"`
 }
 
 func defaults() settings {

@@ -54,7 +54,7 @@ func (i Installer) addKey(ctx context.Context, s *Signer, k SigningKey, old *old
 			return nil, err
 		}
 		defer hsm.Close()
-		return i.provide(ctx, revocable{hsm, s.place(), i.Hint}, k, old)
+		return i.provide(ctx, revocable{hsm, s.Place(), i.Hint}, k, old)
 	})
 	if err != nil {
 		return c, failure.Advise(err, "nothing is lost: run the command again, and it continues")

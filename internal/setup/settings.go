@@ -59,9 +59,9 @@ func (in Installation) coordinator() part {
 
 func (in Installation) signer() part {
 	health := in.own(in.Ports.Signer)
-	var certificates []heldCertificate
+	var certificates []HeldCertificate
 	for _, k := range in.Keys() {
-		certificates = append(certificates, heldCertificate{File: in.certificateOf(k.ID), Key: k.ID})
+		certificates = append(certificates, HeldCertificate{File: in.certificateOf(k.ID), Key: k.ID})
 	}
 	return part{
 		name: signerName, program: "reprosign-signer", file: in.Public(SignerFile), example: "signer.toml", health: health,

@@ -224,3 +224,10 @@ func replaceContent(f content) error {
 	}
 	return nil
 }
+
+// Rewrite gives a file its content in one step. If it exists, its mode and owner stay, and so does
+// a symbolic link to it.
+func Rewrite(f durable.File) error {
+	_, err := rewrite(f)
+	return err
+}

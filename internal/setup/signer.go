@@ -30,17 +30,21 @@ type Signer struct {
 		Trust      string `toml:"trust"`
 		User       string `toml:"user"`
 		Passphrase string `toml:"passphrase"`
+		Tag        string `toml:"tag"`
+		Boot       string `toml:"boot"`
 	} `toml:"nethsm"`
-	Certificates []heldCertificate `toml:"certificate"`
+	Certificates []HeldCertificate `toml:"certificate"`
 
 	file string
 	text []byte
 }
 
-// heldCertificate is a table [[certificate]] of the signer's settings.
-type heldCertificate struct {
-	File string `toml:"file"`
-	Key  string `toml:"key"`
+// HeldCertificate is a table [[certificate]] of the signer's settings.
+type HeldCertificate struct {
+	File   string `toml:"file"`
+	Key    string `toml:"key"`
+	Type   string `toml:"type,omitempty"`    // of the key; empty means any, and Ed25519 for a new one
+	UserID string `toml:"user_id,omitempty"` // for a certificate that is still to be created
 }
 
 // ReadSigner reads the settings of a signer that has a NetHSM.
@@ -62,13 +66,14 @@ func ReadSigner(file string) (*Signer, error) {
 	return s, nil
 }
 
-func (s *Signer) place() Place { return Place{Dir: filepath.Dir(s.file)} }
+// Place returns where the files beside the settings are.
+func (s *Signer) Place() Place { return Place{Dir: filepath.Dir(s.file)} }
 
 // OperatorPassphrase returns the file with the signer's passphrase in the HSM. For a credential,
 // which only the unit gets, this is the file that the unit loads it from.
 func (s *Signer) OperatorPassphrase() string {
 	if strings.HasPrefix(s.NetHSM.Passphrase, "credential:") {
-		return Installation{Place: s.place()}.HSMOperator()
+		return Installation{Place: s.Place()}.HSMOperator()
 	}
 	return s.NetHSM.Passphrase
 }
@@ -76,7 +81,7 @@ func (s *Signer) OperatorPassphrase() string {
 // AdminPassphrase returns the file in which init stored the passphrase of the user who manages
 // the signing keys, or "" if there is none.
 func (s *Signer) AdminPassphrase() string {
-	file := Installation{Place: s.place()}.HSMNamespaceAdmin()
+	file := Installation{Place: s.Place()}.HSMNamespaceAdmin()
 	if _, err := os.Stat(file); err != nil {
 		return ""
 	}
@@ -135,7 +140,7 @@ func (s *Signer) addKey(ctx context.Context, id, imported string, certify func(c
 	if c, ok := s.find(imported); ok {
 		return c, nil
 	}
-	entry := heldCertificate{File: s.place().certificateOf(id), Key: id}
+	entry := HeldCertificate{File: s.Place().certificateOf(id), Key: id}
 	for _, held := range s.Certificates {
 		if held.Key == id {
 			entry = held
@@ -165,8 +170,8 @@ func (s *Signer) addKey(ctx context.Context, id, imported string, certify func(c
 }
 
 // list appends a table to the settings. Comments, mode and owner of the file stay.
-func (s *Signer) list(entry heldCertificate) error {
-	added, err := toml.Marshal(table{"certificate": []heldCertificate{entry}})
+func (s *Signer) list(entry HeldCertificate) error {
+	added, err := toml.Marshal(table{"certificate": []HeldCertificate{entry}})
 	if err != nil {
 		return err
 	}

@@ -1,0 +1,17 @@
+package setup
+
+// HSMSecrets returns the sealed file with the unlock, backup and administrator passphrases of the NetHSM.
+func (p Place) HSMSecrets() string { return p.Private("hsm", "secrets.sealed") }
+
+// HSMBackupPassphrase returns the file with the passphrase that encrypts the NetHSM's backups,
+// in an installation without a sealed file.
+func (p Place) HSMBackupPassphrase() string { return p.Private("hsm", "backup-passphrase") }
+
+// HSMBackupUser returns the file with the passphrase of the NetHSM's user who makes backups.
+func (p Place) HSMBackupUser() string { return p.Private("hsm-backup", "passphrase") }
+
+// HSMBackupDue returns the file that exists from the start of a change of the NetHSM until its backup.
+func (p Place) HSMBackupDue() string { return p.Private("hsm", "backup-due") }
+
+// HSMDeviceID returns the file with the id of the NetHSM that was set up or restored.
+func (p Place) HSMDeviceID() string { return p.Public("hsm-device-id") }
