@@ -48,7 +48,7 @@ func TestACertificateIsLoadedOnceEvenBesideWrongOnes(t *testing.T) {
 	other := install(t)
 	write(t, other.lapsed, "damaged")
 	list := append([]certificate{
-		{other.stable, "deleted"}, {other.lapsed, "lapsed"}, {in.path("absent.asc"), "stable"}, {in.stable, "lapsed"},
+		{File: other.stable, Key: "deleted"}, {File: other.lapsed, Key: "lapsed"}, {File: in.path("absent.asc"), Key: "stable"}, {File: in.stable, Key: "lapsed"},
 	}, in.machine.settings.Certificates...)
 	for range 2 {
 		err := s.loadAll(t.Context(), list)
