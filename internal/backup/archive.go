@@ -22,6 +22,7 @@ const (
 	databaseArea = "database"
 	settingsArea = "settings"
 	hsmArea      = "softhsm"
+	deviceArea   = "hsm-backup"
 	signerArea   = "signer"
 	spoolArea    = "spool"
 )
@@ -124,7 +125,7 @@ func splitName(name string) (area, path string, err error) {
 	}
 	area, path, _ = strings.Cut(name, "/")
 	if len(name) > maxName || !fs.ValidPath(path) || path == "." || strings.ContainsRune(path, 0) ||
-		!slices.Contains([]string{databaseArea, settingsArea, hsmArea, signerArea, spoolArea}, area) ||
+		!slices.Contains([]string{databaseArea, settingsArea, hsmArea, deviceArea, signerArea, spoolArea}, area) ||
 		area == settingsArea && omittedSetting(path) {
 		return "", "", fmt.Errorf("file name %.200q is not allowed in a backup", name)
 	}

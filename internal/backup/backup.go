@@ -21,6 +21,7 @@ import (
 	"github.com/reprosign/reprosign/internal/box"
 	"github.com/reprosign/reprosign/internal/durable"
 	"github.com/reprosign/reprosign/internal/failure"
+	"github.com/reprosign/reprosign/internal/hsmbackup"
 	"github.com/reprosign/reprosign/internal/setup"
 )
 
@@ -60,6 +61,8 @@ type Written struct {
 	Bytes   int64  `json:"bytes"`
 	// Device is the address of an HSM whose keys are not in the backup.
 	Device string `json:"device,omitzero"`
+	// DeviceBackup is when that HSM's own backup was made, if the backup contains one.
+	DeviceBackup time.Time `json:"device_backup,omitzero"`
 }
 
 // Write makes a backup. The file is complete, or is as it was before.
@@ -87,7 +90,7 @@ func Write(ctx context.Context, o Options) (w Written, err error) {
 	}
 	w.Log, w.Entries = b.policies.Newest().Log.Origin, b.manifest.Entries
 	if b.in.HSM != setup.SoftwareHSM {
-		w.Device = b.in.HSM
+		w.Device, w.DeviceBackup = b.in.HSM, b.device.Time
 	}
 	return w, errors.Join(w.store(b.in.Data), b.target.prune(o.Keep))
 }
@@ -101,7 +104,8 @@ type writer struct {
 	database database
 	manifest manifest
 	policies *policy.Chain
-	promised int64 // size of the signer's promises before the dump, in bytes
+	promised int64            // size of the signer's promises before the dump, in bytes
+	device   hsmbackup.Stored // zero if the HSM has no backup
 }
 
 // check refuses bad options before anything changes.
@@ -159,6 +163,9 @@ func (b *writer) encrypt(ctx context.Context, file io.Writer, recipients []age.R
 	if err := b.addDatabase(ctx, archive); err != nil {
 		return err
 	}
+	if b.device, err = b.in.Data.HSMBackups.Newest(); unlessMissing(err) != nil {
+		return err
+	}
 	for _, a := range b.areas() {
 		if err := b.addArea(ctx, archive, a); err != nil {
 			return fmt.Errorf("copying %s: %w", a.dir, err)
@@ -206,6 +213,9 @@ func (b *writer) areas() []area {
 		}},
 		{spoolArea, b.in.Data.Spool, func(name string) bool {
 			return slices.Contains([]string{"lock", "out", "evidence", "log"}, path.Base(name))
+		}},
+		{deviceArea, string(b.in.Data.HSMBackups), func(name string) bool {
+			return name != "." && !slices.Contains(b.device.Files(), filepath.Join(string(b.in.Data.HSMBackups), name))
 		}},
 	}
 }

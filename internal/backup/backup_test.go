@@ -55,6 +55,9 @@ func newFixture(t *testing.T) *fixture {
 	for _, name := range []string{
 		"coordinator.toml", "private/coordinator/log.pem", "state/softhsm/keys.json", "state/signer/promises.jsonl", "state/signer/log.jsonl",
 		"state/rebuilder/spool/a/vote.json", "state/rebuilder/spool/a/out/a.deb", "state/rebuilder/cache/root", "state/coordinator/nats/stream",
+		"private/hsm/secrets.sealed", "private/hsm/backup-user", "state/signer/key-signatures.jsonl",
+		"state/hsm-backup/000001-20310704T091500Z-change.bkp", "state/hsm-backup/000001-20310704T091500Z-change.json",
+		"state/hsm-backup/000002-20310705T091500Z.bkp", "state/hsm-backup/000002-20310705T091500Z.json",
 	} {
 		put(t, filepath.Join(f.Dir, name), []byte("# secret\n"))
 	}
@@ -79,7 +82,9 @@ func TestABackupHasKeysAndPromisesAndNoCaches(t *testing.T) {
 	})
 	want := []string{
 		"settings/coordinator.toml", "settings/init.toml", "settings/policy.json", "settings/private/coordinator/log.pem",
-		"softhsm/keys.json", "signer/promises.jsonl", "spool/a/vote.json",
+		"settings/private/hsm/backup-user", "settings/private/hsm/secrets.sealed",
+		"softhsm/keys.json", "signer/key-signatures.jsonl", "signer/promises.jsonl", "spool/a/vote.json",
+		"hsm-backup/000002-20310705T091500Z.bkp", "hsm-backup/000002-20310705T091500Z.json",
 	}
 	if diff := cmp.Diff(want, got); err != nil || diff != "" {
 		t.Errorf("%v\n%s", err, diff)

@@ -20,15 +20,17 @@
 // It is a tar archive in age encryption, with only regular files:
 //
 //	database/N    pieces of the output of pg_dump --format=custom
-//	settings/…    settings, keys, certificates and policies
+//	settings/…    settings, keys, sealed passphrases, certificates and policies
 //	softhsm/…     keys of the software HSM
 //	signer/…      the signer's promises; for a move also its copy of the log
 //	spool/…       the agent's tasks and statements, without outputs
+//	hsm-backup/…  the newest backup of a NetHSM
 //	backup.json   what the backup is
 //
 // They are read in this order. Keys and statements are stored before the database
 // refers to them, and keys before the settings do. So the later parts have everything that the
-// earlier ones need, although the installation keeps running.
+// earlier ones need, although the installation keeps running. The backup of the HSM is chosen
+// first, because its passphrases are sealed before the device gets them.
 //
 // Promises refer to the database, so they are cut to their size before the dump. A promise whose
 // decision is not in the log would keep the signer from ever signing those bytes. Without a

@@ -19,7 +19,7 @@ import (
 func (r *restore) unpack(ctx context.Context) error {
 	in := r.result.Installation
 	data := in.DefaultData()
-	dirs := map[string]string{settingsArea: in.Public(""), hsmArea: data.HSM, signerArea: data.Signer, spoolArea: data.Spool}
+	dirs := map[string]string{settingsArea: in.Public(""), hsmArea: data.HSM, deviceArea: string(data.HSMBackups), signerArea: data.Signer, spoolArea: data.Spool}
 	r.progress = progress{Backup: r.manifest.Time, Moved: r.result.Moved}
 	if err := r.progress.store(in.Place); err != nil {
 		return err
@@ -62,6 +62,9 @@ func (e entry) extract(dir string) error {
 	mode, dirMode := private, privateDir
 	if e.area == settingsArea && !strings.HasPrefix(e.path, "private/") {
 		mode, dirMode = e.mode&publicDir|private, publicDir
+	}
+	if e.area == deviceArea { // everybody may see when the last one was made
+		dirMode = publicDir
 	}
 	if err := os.MkdirAll(dir, dirMode); err != nil {
 		return err

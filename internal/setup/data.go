@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/reprosign/reprosign/internal/failure"
+	"github.com/reprosign/reprosign/internal/hsmbackup"
 )
 
 // AnswersFile is the name of the file by which an [Installation] is recognized.
@@ -28,6 +29,8 @@ type Data struct {
 	Coordinator, Signer, Spool, HSM string
 	// Backup is where reprosign backup records its last run.
 	Backup string
+	// HSMBackups has the backups of a NetHSM.
+	HSMBackups hsmbackup.Dir
 }
 
 // Database returns the directory of the coordinator's own PostgreSQL.
@@ -37,7 +40,7 @@ func (d Data) Database() string { return filepath.Join(d.Coordinator, "postgresq
 func (p Place) DefaultData() Data {
 	return Data{
 		Coordinator: p.state(coordinatorName), Signer: p.state(signerName), Spool: p.agentState("spool"),
-		HSM: p.state(hsmName), Backup: p.state("backup"),
+		HSM: p.state(hsmName), Backup: p.state("backup"), HSMBackups: hsmbackup.Dir(p.state("hsm-backup")),
 	}
 }
 

@@ -1,0 +1,91 @@
+package hsmbackup
+
+import (
+	"errors"
+	"io/fs"
+	"strings"
+	"time"
+
+	"github.com/go-json-experiment/json"
+	"github.com/go-json-experiment/json/jsontext"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/config"
+	"github.com/reprosign/reprosign/internal/failure"
+)
+
+const (
+	schema = "reprosign/hsm-backup/v1"
+
+	// maxDescription is the largest size of a description, in bytes.
+	maxDescription = 1 << 20
+)
+
+// Backup is a backup of a device.
+type Backup struct {
+	Description
+
+	Data []byte // as the device wrote it
+}
+
+// Description says what is known about a backup without its passphrases. Nothing authenticates it,
+// and the device tells the user who makes backups nothing else. So it is for people, and a restore
+// checks the device.
+type Description struct {
+	Time time.Time `json:"time"` // zero if the backup has no description
+	URL  string    `json:"url"`
+	// Device, Firmware and Generation are as the last change of the device recorded them: its id,
+	// its version, and the number of the sealed passphrases that it had.
+	Device     string `json:"device,omitzero"`
+	Firmware   string `json:"firmware,omitzero"`
+	Generation int    `json:"generation,omitzero"`
+	// Keys are the ids of the keys that had a certificate.
+	Keys []string `json:"keys"`
+}
+
+// document is the file with a description.
+type document struct {
+	Schema string `json:"schema"`
+	Description
+
+	SHA256 attest.Digest `json:"sha256"` // of the backup
+}
+
+func descriptionOf(file string) string { return strings.TrimSuffix(file, extension) + ".json" }
+
+func (b Backup) describe() ([]byte, error) {
+	b.Time = b.Time.UTC().Truncate(time.Second)
+	data, err := json.Marshal(document{schema, b.Description, attest.SHA256(b.Data)}, jsontext.Multiline(true))
+	return append(data, '\n'), err
+}
+
+// Read reads a backup, and its description if one is beside it. It refuses a backup that is
+// incomplete or has changed: a device would store the first part before it noticed.
+func Read(file string) (Backup, error) {
+	data, err := config.ReadFile(file, MaxSize)
+	if err != nil {
+		return Backup{}, failure.Usagef("reading the backup: %w", err)
+	}
+	const advice = "copy the backup and its .json file again, or use an earlier backup; nothing was changed"
+	if err := checkComplete(data); err != nil {
+		return Backup{}, failure.Advise(failure.Usagef("%s: %w", file, err), advice)
+	}
+	text, err := config.ReadFile(descriptionOf(file), maxDescription)
+	if errors.Is(err, fs.ErrNotExist) { // another tool made it
+		return Backup{Data: data}, nil
+	}
+	var d document
+	if err == nil {
+		err = json.Unmarshal(text, &d)
+	}
+	switch {
+	case err != nil:
+		return Backup{}, failure.Advise(failure.Usagef("reading the description %s: %w", descriptionOf(file), err), advice)
+	case d.Schema != schema:
+		return Backup{}, failure.Advise(failure.Usagef("%s has format %.50q, expected %s", descriptionOf(file), d.Schema, schema),
+			"install the version of reprosign that wrote it, or move that file away")
+	case d.SHA256 != attest.SHA256(data):
+		return Backup{}, failure.Advise(failure.Usagef("%s: %w: its SHA-256 is not the one in %s", file, errDamaged, descriptionOf(file)), advice)
+	}
+	return Backup{d.Description, data}, nil
+}

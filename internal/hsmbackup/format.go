@@ -1,0 +1,63 @@
+package hsmbackup
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+)
+
+// MaxSize is the largest size of a backup, in bytes.
+const MaxSize = 256 << 20
+
+// A backup is the header, one byte with the version, and fields, each after its length. Some
+// fields describe the backup, and each later one is a key, a user or a setting.
+const (
+	header     = "_NETHSM_BACKUP_"
+	lengthSize = 3
+)
+
+// formats are the known versions. Firmware before 4.0 writes version 0, whose end is not marked.
+var formats = []struct {
+	firstFields int
+	end         string
+}{
+	{3, ""},
+	{5, "\x00\x00\x00_NETHSM_BACKUP_END_"},
+}
+
+var errDamaged = errors.New("the backup is truncated or damaged")
+
+// checkComplete checks all that can be checked without the backup passphrase. An unknown version
+// passes: after an update of the firmware, an unchecked backup is better than none.
+func checkComplete(data []byte) error {
+	rest, ok := bytes.CutPrefix(data, []byte(header))
+	switch {
+	case len(data) > MaxSize:
+		return fmt.Errorf("the backup has more than %d bytes", MaxSize)
+	case !ok && !bytes.HasPrefix([]byte(header), data):
+		return errors.New("not a backup of a NetHSM")
+	case !ok || len(rest) == 0:
+		return fmt.Errorf("%w: it ends in its header", errDamaged)
+	case int(rest[0]) >= len(formats):
+		return nil
+	}
+	format := formats[rest[0]]
+	if rest, ok = bytes.CutSuffix(rest[1:], []byte(format.end)); !ok {
+		return fmt.Errorf("%w: the mark at its end is missing", errDamaged)
+	}
+	fields := 0
+	for ; len(rest) > 0; fields++ {
+		size := 0
+		if len(rest) >= lengthSize {
+			size = int(rest[0])<<16 | int(rest[1])<<8 | int(rest[2])
+		}
+		if size == 0 || size > len(rest)-lengthSize {
+			return fmt.Errorf("%w: field %d is incomplete", errDamaged, fields+1)
+		}
+		rest = rest[lengthSize+size:]
+	}
+	if fields <= format.firstFields {
+		return fmt.Errorf("%w: it has no content", errDamaged)
+	}
+	return nil
+}
