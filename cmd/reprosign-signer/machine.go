@@ -38,8 +38,10 @@ func openMachine(file string, environ []string, stderr io.Writer) (*machine, err
 		return nil, &program.UsageError{Err: err}
 	}
 	// Only the unit gets its credentials. A person reads the file that the unit loads.
-	if _, err := config.SecretFile(s.NetHSM.Passphrase); err != nil {
-		s.NetHSM.Passphrase = filepath.Join(filepath.Dir(file), "private", "signer", "passphrase")
+	for _, secret := range []*string{&s.NetHSM.Passphrase} {
+		if _, err := config.SecretFile(*secret); err != nil {
+			*secret = filepath.Join(filepath.Dir(file), "private", "signer", "passphrase")
+		}
 	}
 	return &machine{file: file, settings: s, stderr: stderr}, nil
 }

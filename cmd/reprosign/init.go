@@ -26,6 +26,9 @@ With --repository the installation also signs the index of an apt or pacman repo
 of your repository's tool. The first rule is report, which accepts a repository as it is. --import-key uses the key that
 your users trust already: for apt it signs the index, for pacman index and packages, and without a repository the files.
 
+Instead of a NetHSM, --hsm can name gpg-agent, which reaches OpenPGP cards such as a YubiKey, or a PKCS #11 device.
+--certificate then uses a key that the device holds already, in the way of --import-key (docs/operate/other-devices.md).
+
 On Debian the policy names Debian's archives, and its services snapshot.debian.org and buildinfos.debian.net. With them,
 published packages are rebuilt in their recorded environments. --snapshots none declines both.
 
@@ -36,6 +39,7 @@ Run it again after an interruption: it continues. If nothing is missing, it chan
 		Example: `  reprosign init
   reprosign init --name log.example.org --user-id 'Example <packages@example.org>' --hsm https://192.168.1.1
   gpg --export-secret-keys FINGERPRINT | reprosign init --name log.example.org --user-id Example --hsm software --repository apt --import-key /dev/stdin
+  gpg --export FINGERPRINT | reprosign init --name log.example.org --hsm gpg-agent --certificate /dev/stdin
   reprosign init --name test --user-id Test --hsm software --dir ./reprosign --dry-run`,
 		Args: cobra.NoArgs,
 		RunE: a.do(func(ctx context.Context, _ []string) error {
@@ -59,17 +63,19 @@ Run it again after an interruption: it continues. If nothing is missing, it chan
 	flags := cmd.Flags()
 	flags.StringVar(&o.Answers.Name, "name", "", "host name by which the log is known, such as log.example.org")
 	flags.StringVar(&o.Answers.UserID, "user-id", "", "owner of the signing key, as users see it: Name <address>")
-	flags.StringVar(&o.Answers.HSM, "hsm", "", "https URL of a NetHSM, or software for a simulated HSM that protects nothing")
+	flags.StringVar(&o.Answers.HSM, "hsm", "", "https URL of a NetHSM, gpg-agent[:SOCKET], a pkcs11: URI, or software for a simulated HSM that protects nothing")
 	flags.StringVar(&o.Answers.Suite, "suite", "", "name of the first suite (default stable)")
 	flags.StringVar(&o.Answers.HSMTrust, "hsm-trust", "", "how to authenticate the NetHSM: sha256: and the digest of its TLS certificate")
 	flags.StringVar(&o.Answers.Address, "address", "", "IP address of this machine for bus and dashboard (default 127.0.0.1, which others cannot reach)")
 	hsm.deviceFlags(cmd)
+	flags.StringVar(&hsm.pin, "hsm-pin", "", "file with the PIN or passphrase for gpg-agent or PKCS #11 (default: ask at the terminal)")
 	flags.StringVar(&o.Answers.Repository, "repository", "", "sign the index of a repository too: "+setup.RepositoryChoices()+" (default none)")
 	flags.StringVar(&o.Answers.Rule, "rule", "", ruleHelp)
 	flags.StringVar(&o.Answers.PublishedAs, "published-as", "", publishedAsHelp+" (default for pacman the suite's name)")
 	flags.BoolVar(&o.Answers.Shared, "shared", false, "let one key sign both files and index; for pacman, --import-key includes this")
 	serviceFlags(cmd, &o.Answers.Services, " (default debian)")
 	importFlags(cmd, &o.Import)
+	heldKeyFlag(cmd, &o.Import)
 	flags.StringVar(&o.Dir, "dir", "", "directory for everything (default /etc/reprosign and systemd services for root, otherwise ./reprosign)")
 	flags.BoolVar(&o.DryRun, "dry-run", false, "show what would be created, and create nothing")
 	outputFlag(cmd, &output, "text", "json")

@@ -12,10 +12,11 @@ import (
 	"github.com/reprosign/reprosign/internal/words"
 )
 
-// installer returns an installer that talks to the person, and uses a NetHSM.
+// installer returns an installer that talks to the person, and has a driver for each kind of device.
 func (a *app) installer(f hsmFlags) setup.Installer {
 	i := setup.Installer{
-		Driver: netHSM{a, f},
+		Driver:  netHSM{a, f},
+		Devices: map[setup.Kind]setup.Device{},
 		KeyPassphrase: func(ctx context.Context, file, question string) ([]byte, error) {
 			return readPassphrase(ctx, file, "--import-passphrase", question, false)
 		},
@@ -28,6 +29,10 @@ func (a *app) installer(f hsmFlags) setup.Installer {
 		},
 		KeyRead: func(k *oldkey.Key) { k.Describe(a.stderr) },
 		KeyImported: func(k *oldkey.Key) {
+			if !k.HasSecret() {
+				a.hint("the device signs with key %s; whoever else can use this key can sign anything, and the log does not show it", k.Certificate().Fingerprint())
+				return
+			}
 			fmt.Fprintln(a.stderr, "The HSM signs with the imported key now. What you have to do:")
 			k.Advise(a.stderr)
 		},
@@ -44,4 +49,11 @@ func importFlags(cmd *cobra.Command, k *setup.KeyImport) {
 	f.StringVar(&k.File, "import-key", "", "use the key that users trust already: a file of mode 0600 from gpg --export-secret-keys, or /dev/stdin")
 	f.StringVar(&k.Fingerprint, "fingerprint", "", "key to import, if several keys in that file can sign")
 	f.StringVar(&k.PassphraseFile, "import-passphrase", "", "file with the passphrase of that key (default: ask at the terminal)")
+}
+
+// heldKeyFlag defines the flag for a key that the device holds already. Call it after [importFlags].
+func heldKeyFlag(cmd *cobra.Command, k *setup.KeyImport) {
+	cmd.Flags().StringVar(&k.Certificate, "certificate", "", "use a key that the device holds already: a file from gpg --export, or /dev/stdin")
+	cmd.MarkFlagsMutuallyExclusive("certificate", "import-key")
+	cmd.MarkFlagsMutuallyExclusive("certificate", "import-passphrase")
 }

@@ -20,8 +20,9 @@ import (
 	"github.com/reprosign/reprosign/signer/nethsm/ceremony"
 )
 
-// hsmFlags name files with the passphrases of a NetHSM. For an empty name the person is asked.
-type hsmFlags struct{ admin, unlock, namespace string }
+// hsmFlags name files with the passphrases of a NetHSM, or the PIN of another device. For an empty
+// name the person is asked.
+type hsmFlags struct{ admin, unlock, namespace, pin string }
 
 // deviceFlags defines the flags for the NetHSM's own administrator.
 func (f *hsmFlags) deviceFlags(cmd *cobra.Command) {

@@ -88,10 +88,11 @@ func (a *app) newKey(f newKeyFlags) setup.NewKey {
 func (a *app) signerAddKeyCommand() *cobra.Command {
 	var f newKeyFlags
 	cmd := &cobra.Command{
-		Use:   "add-key ID (--user-id TEXT | --import-key FILE)",
+		Use:   "add-key ID (--user-id TEXT | --import-key FILE | --certificate FILE)",
 		Short: "Give the signer one more signing key",
 		Long: `Have the HSM create a signing key and its OpenPGP certificate, or import a key that users trust already. Then add both
 to the signer's settings. A running signer loads them automatically. It signs nothing with the key until a policy names it.
+With --certificate the key is one that the device holds already, such as that of an OpenPGP card.
 
 ID is the name of the key in the HSM: SUITE for the files of a suite, SUITE.INDEX for an index. The certificate is written
 to certificates/ID.asc beside the settings, and its fingerprint is printed on standard output.
@@ -113,5 +114,7 @@ after an interruption: it continues.`,
 		}),
 	}
 	f.flags(cmd)
+	heldKeyFlag(cmd, &f.old)
+	cmd.MarkFlagsMutuallyExclusive("certificate", "user-id")
 	return cmd
 }

@@ -70,10 +70,25 @@ func ReadSecretFile(path string) ([]byte, error) {
 		}
 	}
 	if len(data) == 0 {
-		return nil, fmt.Errorf("reading a secret: %s is empty", path)
+		return nil, fmt.Errorf("reading a secret: %s %w", path, errEmpty)
 	}
 	return data, nil
 }
+
+// ReadOptionalSecret is [ReadSecretFile] for a secret that there need not be. It returns nil for an
+// empty path and for an empty file.
+func ReadOptionalSecret(path string) ([]byte, error) {
+	if path == "" {
+		return nil, nil
+	}
+	data, err := ReadSecretFile(path)
+	if errors.Is(err, errEmpty) {
+		return nil, nil
+	}
+	return data, err
+}
+
+var errEmpty = errors.New("is empty")
 
 // SecretFile returns the path of a secret file: path itself, or the file of the
 // credential that it names, see [ReadSecretFile].

@@ -50,6 +50,9 @@ func (k *Key) Certificate() *openpgp.Certificate { return k.chosen.Certificate }
 
 // Use hands the private key to use, after asking for its passphrase if it has one.
 func (k *Key) Use(ctx context.Context, use func(crypto.Signer) error) error {
+	if !k.HasSecret() {
+		return fmt.Errorf("the device does not have key %s, and a certificate has no secret to import; use --import-key", k.Certificate().Fingerprint())
+	}
 	var passphrase []byte
 	if k.chosen.Locked {
 		var err error

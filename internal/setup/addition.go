@@ -184,9 +184,12 @@ func (i Installer) add(ctx context.Context, a Addition, it item) (Added, error) 
 			"to keep their key, give --import-key FILE, and --shared if the policy has that key already", it.what)
 	}
 	if a.Certificate == "" {
-		if c, err = i.keyFor(ctx, a, it, old); err != nil {
-			return Added{}, err
-		}
+		c, err = i.keyFor(ctx, a, it, old)
+	} else {
+		c, err = i.heldKeyFor(ctx, a, it, c)
+	}
+	if err != nil {
+		return Added{}, err
 	}
 	if n := len(a.Proposal.Current.Signers); n > 1 {
 		i.Warn("the policy has %d signers; each needs %s in a table [[certificate]] of its settings", n, c.File)
@@ -266,4 +269,17 @@ func (i Installer) keyFor(ctx context.Context, a Addition, it item, old *oldkey.
 	}
 	return Certificate{}, failure.Advise(&RemoteSignerError{command, it.what},
 		"copy %s.asc from there, and run this command again with --certificate %[1]s.asc", k.ID)
+}
+
+// heldKeyFor gives a signer on this machine the key of a certificate, if its device is one whose
+// keys are made with other tools. Any other signer must have the certificate already.
+func (i Installer) heldKeyFor(ctx context.Context, a Addition, it item, c Certificate) (Certificate, error) {
+	s, err := ReadSigner(a.Signer)
+	if err != nil || s.Kind() == NetHSM {
+		return c, nil //nolint:nilerr // the signer is on another machine
+	}
+	if here, _ := s.here(); !here && !a.SignerIsHere {
+		return c, nil
+	}
+	return i.addKey(ctx, s, it.key(""), oldkey.Held(c.Certificate))
 }

@@ -47,9 +47,12 @@ func (i Installer) addKey(ctx context.Context, s *Signer, k SigningKey, old *old
 	} else if strings.TrimSpace(k.UserID) == "" {
 		return Certificate{}, failure.Usagef("a new key needs --user-id, such as 'Example <packages@example.org>'")
 	}
+	if d, ok := i.Devices[s.Kind()]; ok {
+		s.keyID = d.KeyID
+	}
 	defer syscall.Umask(syscall.Umask(umask))
 	c, err := s.addKey(ctx, k.ID, imported, func(ctx context.Context) ([]byte, error) {
-		hsm, err := i.Driver.Open(ctx, s)
+		hsm, err := i.openDevice(ctx, s)
 		if err != nil {
 			return nil, err
 		}

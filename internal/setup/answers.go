@@ -25,7 +25,7 @@ type Answers struct {
 	Name     string `toml:"name"`      // host name that the log is known by, such as log.example.org
 	UserID   string `toml:"user_id"`   // of the OpenPGP certificate
 	Suite    string `toml:"suite"`     // name of the first suite
-	HSM      string `toml:"hsm"`       // URL of a NetHSM, or SoftwareHSM
+	HSM      string `toml:"hsm"`       // URL of a NetHSM, SoftwareHSM, gpg-agent:SOCKET or a PKCS #11 URI
 	HSMTrust string `toml:"hsm_trust"` // how to recognize it
 	Address  string `toml:"address"`   // IP address for the bus and the pages
 
@@ -67,8 +67,11 @@ func (a Answers) Check() error {
 	if address, err := netip.ParseAddr(a.Address); err != nil || address.IsUnspecified() {
 		return fmt.Errorf("address %q is not a specific IP address of this machine", a.Address)
 	}
-	if a.HSM != SoftwareHSM && !strings.HasPrefix(a.HSM, "https://") {
-		return fmt.Errorf("HSM %q is neither the https URL of a NetHSM nor the word %s", a.HSM, SoftwareHSM)
+	if a.Kind() == NetHSM && a.HSM != SoftwareHSM && !strings.HasPrefix(a.HSM, "https://") {
+		return fmt.Errorf("HSM %q is neither the https URL of a NetHSM nor the word %s, nor gpg-agent or a pkcs11: URI", a.HSM, SoftwareHSM)
+	}
+	if a.Kind() != NetHSM && a.HSMTrust != "" {
+		return errors.New("--hsm-trust is only for a NetHSM")
 	}
 	return cmp.Or(a.Services.check(), a.checkRepository())
 }

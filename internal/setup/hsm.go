@@ -15,7 +15,7 @@ import (
 	"github.com/reprosign/reprosign/internal/signingkey"
 )
 
-// Driver is what an [Installer] needs of one kind of signing device. The command supplies it,
+// Driver is what an [Installer] needs of a NetHSM. The command supplies it,
 // because no package below internal imports a device.
 type Driver interface {
 	// Trust returns the setting by which the signer authenticates the device at a URL. Given is
@@ -50,10 +50,30 @@ type KeyImport struct {
 	File           string // from gpg --export-secret-keys
 	Fingerprint    string // required if several keys in the file can sign
 	PassphraseFile string // empty means that the person is asked
+	Certificate    string // instead of File: from gpg --export, for a key that the device holds already
+
+	held *oldkey.Key // what Certificate contains, once it is read
+}
+
+func (k KeyImport) given() bool { return k.File != "" || k.Certificate != "" }
+
+// readCertificate reads the certificate, if there is one. It does so once, since it may be a pipe.
+func (k *KeyImport) readCertificate() (err error) {
+	if k.Certificate != "" && k.held == nil {
+		k.held, err = oldkey.ReadCertificate(k.Certificate, k.Fingerprint)
+	}
+	return err
 }
 
 // readKey reads the key that is to be imported, or returns nil. Call [oldkey.Key.Forget] after use.
 func (i Installer) readKey(k KeyImport) (*oldkey.Key, error) {
+	if k.Certificate != "" {
+		err := k.readCertificate()
+		if err == nil {
+			i.KeyRead(k.held)
+		}
+		return k.held, err
+	}
 	if k.File == "" {
 		if k != (KeyImport{}) {
 			return nil, failure.Usagef("--fingerprint and --import-passphrase require --import-key")
@@ -103,6 +123,9 @@ func (in Installation) SignerState() signingkey.State { return signingkey.State(
 
 // startHSM has the driver prepare the HSM. The software HSM runs until it is closed.
 func (i Installer) startHSM(ctx context.Context, in Installation) (HSM, error) {
+	if in.device != nil {
+		return in.device.Open(ctx, Attachment{Location: in.location(), PIN: in.pin, State: in.SignerState(), Place: in.Place})
+	}
 	if in.HSM != SoftwareHSM {
 		return i.Driver.Prepare(ctx, in)
 	}

@@ -24,7 +24,13 @@ func (i Installer) Init(ctx context.Context, o InitOptions) (in Installation, ou
 	if in.Tools, err = findTools(); err != nil {
 		return in, out, err
 	}
+	if err := o.Import.readCertificate(); err != nil {
+		return in, out, err
+	}
 	if in.Answers, err = i.answers(ctx, in.Place, &o, in.Archives != nil); err != nil {
+		return in, out, err
+	}
+	if err := i.attach(ctx, &in); err != nil {
 		return in, out, err
 	}
 	if _, err := in.Services.addTo(in.Archives, keyrings); err != nil {
@@ -66,7 +72,7 @@ func (i Installer) install(ctx context.Context, in Installation, key KeyImport) 
 	}()
 	in.Certify = func(ctx context.Context, k SigningKey) ([]byte, error) {
 		if k.Imported && old == nil {
-			return nil, failure.Usagef("this installation was started with --import-key; give the flag again")
+			return nil, failure.Usagef("this installation was started with --import-key; give the flag again, or --certificate if the device has the key")
 		}
 		if hsm == nil {
 			prepared, err := i.prepareHSM(ctx, in)

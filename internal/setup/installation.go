@@ -34,6 +34,10 @@ type Installation struct {
 
 	// Certify has the HSM make or import a signing key, and returns its OpenPGP certificate.
 	Certify func(ctx context.Context, k SigningKey) ([]byte, error)
+
+	// These are set while init works with a device other than the NetHSM.
+	device Device
+	pin    func() ([]byte, error)
 }
 
 // AdminKey returns the file with the key that signs policies.
@@ -105,8 +109,10 @@ func (in Installation) Plan() Plan {
 	if in.HSM == SoftwareHSM {
 		add(in.HSMAdmin(), "passphrase of the HSM's administrator", private, newPassphrase)
 	}
-	add(in.HSMNamespaceAdmin(), "passphrase of the HSM user who manages the signing keys", private, newPassphrase)
-	add(in.HSMOperator(), "passphrase of the signer in the HSM", private, newPassphrase)
+	if in.Kind() == NetHSM {
+		add(in.HSMNamespaceAdmin(), "passphrase of the HSM user who manages the signing keys", private, newPassphrase)
+		add(in.HSMOperator(), "passphrase of the signer in the HSM", private, newPassphrase)
+	}
 	for _, k := range in.Keys() {
 		what := "OpenPGP certificate, for everybody who verifies packages"
 		if k != in.FilesKey() {
@@ -114,12 +120,16 @@ func (in Installation) Plan() Plan {
 		}
 		add(in.certificateOf(k.ID), what, public, func(ctx context.Context) ([]byte, error) { return in.Certify(ctx, k) })
 	}
+	if in.Kind() != NetHSM { // after the certificates, for which the device has accepted it
+		add(in.HSMOperator(), "PIN of the device, if it needs one", private, func(context.Context) ([]byte, error) { return in.pin() })
+	}
 
 	add(in.PolicyFile(), "policy, signed by you: who may do what", public, in.policy)
 	add(in.InvitationFile(), "invitation for other operators", public, in.invitation)
 	parts := in.parts()
-	for _, p := range parts {
-		add(p.file, "settings of "+p.program, public, p.encode)
+	for n, p := range parts {
+		// Made anew, because the ids of keys may depend on their certificates.
+		add(p.file, "settings of "+p.program, public, func(ctx context.Context) ([]byte, error) { return in.parts()[n].encode(ctx) })
 	}
 	files = append(files, in.sample()...)
 	if in.System() {

@@ -12,7 +12,8 @@ import (
 
 // Installer creates installations and adds to them. All fields but Ask are required.
 type Installer struct {
-	Driver Driver
+	Driver  Driver
+	Devices map[Kind]Device // other than the NetHSM
 
 	// Ask asks a question at the terminal. It is nil if nobody is there to answer.
 	Ask func(ctx context.Context, question string) (string, error)

@@ -22,7 +22,7 @@ const answerNone = "none"
 // the policy gets Debian's archives.
 func (i Installer) answers(ctx context.Context, place Place, o *InitOptions, debian bool) (Answers, error) {
 	a := o.Answers
-	a.Imported = o.Import.File != ""
+	a.Imported = o.Import.given()
 	earlier, err := readAnswers(place)
 	if err == nil {
 		return earlier, earlier.checkFlags(a)
@@ -30,13 +30,19 @@ func (i Installer) answers(ctx context.Context, place Place, o *InitOptions, deb
 	if !errors.Is(err, fs.ErrNotExist) {
 		return a, err
 	}
+	if held := o.Import.held; held != nil {
+		a.UserID = cmp.Or(a.UserID, held.Certificate().UserIDs()[0])
+	}
 	if err := i.askBasics(ctx, &a); err != nil {
 		return a, err
 	}
 	// With a flag for the repository the others have their defaults, so that nobody is asked
 	// who has said all that is required.
 	if a.Repository == "" && i.Ask != nil {
-		if err := i.askRepository(ctx, &a, &o.Import.File); err != nil {
+		if err := i.askCertificate(ctx, a, &o.Import); err != nil {
+			return a, err
+		}
+		if err := i.askRepository(ctx, &a, &o.Import); err != nil {
 			return a, err
 		}
 		if debian && a.Services.IsZero() {
@@ -53,13 +59,19 @@ func (i Installer) answers(ctx context.Context, place Place, o *InitOptions, deb
 	if a.Repository == answerNone {
 		a.Repository = ""
 	}
-	a.Imported, a.Address = o.Import.File != "", cmp.Or(a.Address, loopback)
+	a.Imported, a.Address = o.Import.given(), cmp.Or(a.Address, loopback)
 	if err := a.Check(); err != nil {
 		return a, failure.New(failure.Usage, err)
 	}
-	if a.HSM == SoftwareHSM {
-		a.HSMTrust = "insecure-plain-http" // within this machine
-	} else if a.HSMTrust, err = i.Driver.Trust(ctx, a.HSM, a.HSMTrust); err != nil {
+	switch {
+	case a.HSM == SoftwareHSM:
+		a.HSMTrust, err = "insecure-plain-http", nil // within this machine
+	case a.Kind() == NetHSM:
+		a.HSMTrust, err = i.Driver.Trust(ctx, a.HSM, a.HSMTrust)
+	default:
+		a.HSM, err = i.locate(ctx, a)
+	}
+	if err != nil {
 		return a, err
 	}
 	a.Ports, err = freePorts(ctx, a.Address)
@@ -68,6 +80,9 @@ func (i Installer) answers(ctx context.Context, place Place, o *InitOptions, deb
 
 // checkFlags refuses flags that contradict the answers of an installation that exists.
 func (a Answers) checkFlags(given Answers) error {
+	if given.Kind() == a.Kind() && given.location() == "" { // the location was completed
+		given.HSM = a.HSM
+	}
 	if given.Address != "" && given.Address != a.Address {
 		return failure.Advise(failure.Usagef("--address is %q, but this installation has %q", given.Address, a.Address), "reprosign address changes it")
 	}
@@ -129,7 +144,7 @@ func (i Installer) askBasics(ctx context.Context, a *Answers) error {
 		{"--user-id", "Owner of the signing key, as users see it", &a.UserID, func() string {
 			return fmt.Sprintf("%s packages <packages@%s>", a.Operator(), a.Name)
 		}},
-		{"--hsm", "URL of your NetHSM, or software for a simulated HSM that protects nothing", &a.HSM, func() string { return SoftwareHSM }},
+		{"--hsm", "URL of your NetHSM, gpg-agent, a pkcs11: URI, or software for a simulated HSM that protects nothing", &a.HSM, func() string { return SoftwareHSM }},
 		{"--suite", "Name of the first suite", &a.Suite, func() string { return firstSuite }},
 	} {
 		switch {
@@ -151,8 +166,20 @@ func (i Installer) askBasics(ctx context.Context, a *Answers) error {
 	return nil
 }
 
+// askCertificate asks for a key that a device other than the NetHSM holds already.
+func (i Installer) askCertificate(ctx context.Context, a Answers, k *KeyImport) error {
+	if a.Kind() == NetHSM || k.given() {
+		return nil
+	}
+	err := i.ask(ctx, &k.Certificate, "File with the certificate of a key in the device, from gpg --export, or none for a new key", answerNone)
+	if k.Certificate == answerNone {
+		k.Certificate = ""
+	}
+	return cmp.Or(err, k.readCertificate())
+}
+
 // askRepository asks whether an index is signed, and if so for its name and an existing key.
-func (i Installer) askRepository(ctx context.Context, a *Answers, keyFile *string) error {
+func (i Installer) askRepository(ctx context.Context, a *Answers, k *KeyImport) error {
 	ask := func(value *string, question, usual string) error {
 		err := i.ask(ctx, value, question, usual)
 		if *value == answerNone {
@@ -170,7 +197,10 @@ func (i Installer) askRepository(ctx context.Context, a *Answers, keyFile *strin
 	if err := ask(&a.PublishedAs, texts.nameQuestion, cmp.Or(a.Index().PublishedAs, "that of the first index")); err != nil {
 		return err
 	}
-	return ask(keyFile, "File with the secret key that your users trust already, from gpg --export-secret-keys", answerNone)
+	if k.given() || a.Kind() == GPGAgent {
+		return nil
+	}
+	return ask(&k.File, "File with the secret key that your users trust already, from gpg --export-secret-keys", answerNone)
 }
 
 // askServices proposes Debian's services.

@@ -61,18 +61,20 @@ func (in Installation) signer() part {
 	health := in.own(in.Ports.Signer)
 	var certificates []HeldCertificate
 	for _, k := range in.Keys() {
-		certificates = append(certificates, HeldCertificate{File: in.certificateOf(k.ID), Key: k.ID})
+		certificates = append(certificates, HeldCertificate{File: in.certificateOf(k.ID), Key: in.keyID(k)})
+	}
+	device := table{"url": in.HSMURL(), "trust": in.HSMTrust, "user": in.HSMUser(), "passphrase": in.secret(signerName, "passphrase", "passphrase")}
+	if in.Kind() != NetHSM {
+		device = in.deviceTable()
 	}
 	return part{
 		name: signerName, program: "reprosign-signer", file: in.Public(SignerFile), example: "signer.toml", health: health,
 		settings: table{
 			"name": signerName, "policy": in.PolicyFile(), "state": in.state(signerName), "listen": health,
-			"key":  in.secret(signerName, "statement.pem", "statement"),
-			"nats": table{"url": in.BusURL(), "seed": in.secret(signerName, seedFile, "nats"), "ca": in.busCertificate()},
-			"nethsm": table{
-				"url": in.HSMURL(), "trust": in.HSMTrust, "user": in.HSMUser(), "passphrase": in.secret(signerName, "passphrase", "passphrase"),
-			},
-			"certificate": certificates,
+			"key":             in.secret(signerName, "statement.pem", "statement"),
+			"nats":            table{"url": in.BusURL(), "seed": in.secret(signerName, seedFile, "nats"), "ca": in.busCertificate()},
+			string(in.Kind()): device,
+			"certificate":     certificates,
 		},
 	}
 }

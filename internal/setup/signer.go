@@ -1,6 +1,7 @@
 package setup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -33,10 +34,19 @@ type Signer struct {
 		Tag        string `toml:"tag"`
 		Boot       string `toml:"boot"`
 	} `toml:"nethsm"`
+	GPGAgent struct {
+		Socket string `toml:"socket"`
+		PIN    string `toml:"pin"`
+	} `toml:"gpg_agent"`
+	PKCS11 struct {
+		URI string `toml:"uri"`
+		PIN string `toml:"pin"`
+	} `toml:"pkcs11"`
 	Certificates []HeldCertificate `toml:"certificate"`
 
-	file string
-	text []byte
+	file  string
+	text  []byte
+	keyID func(name string, c *openpgp.Certificate) string // nil if the id of a key is its name
 }
 
 // HeldCertificate is a table [[certificate]] of the signer's settings.
@@ -47,7 +57,7 @@ type HeldCertificate struct {
 	UserID string `toml:"user_id,omitempty"` // for a certificate that is still to be created
 }
 
-// ReadSigner reads the settings of a signer that has a NetHSM.
+// ReadSigner reads the settings of a signer that has a device of any [Kind].
 func ReadSigner(file string) (*Signer, error) {
 	file, err := filepath.Abs(file)
 	if err != nil {
@@ -60,8 +70,8 @@ func ReadSigner(file string) (*Signer, error) {
 	if err := toml.Unmarshal(s.text, s); err != nil {
 		return nil, fmt.Errorf("reading the signer's settings %s: %w", file, err)
 	}
-	if s.NetHSM.URL == "" {
-		return nil, fmt.Errorf("%s names no HSM: set nethsm.url, or name the settings of the signer", file)
+	if s.Kind() == NetHSM && s.NetHSM.URL == "" {
+		return nil, fmt.Errorf("%s names no HSM: set nethsm.url, gpg_agent.socket or pkcs11.uri, or name the settings of the signer", file)
 	}
 	return s, nil
 }
@@ -69,13 +79,14 @@ func ReadSigner(file string) (*Signer, error) {
 // Place returns where the files beside the settings are.
 func (s *Signer) Place() Place { return Place{Dir: filepath.Dir(s.file)} }
 
-// OperatorPassphrase returns the file with the signer's passphrase in the HSM. For a credential,
+// OperatorPassphrase returns the file with the signer's passphrase or PIN. For a credential,
 // which only the unit gets, this is the file that the unit loads it from.
 func (s *Signer) OperatorPassphrase() string {
-	if strings.HasPrefix(s.NetHSM.Passphrase, "credential:") {
+	file := map[Kind]string{NetHSM: s.NetHSM.Passphrase, GPGAgent: s.GPGAgent.PIN, PKCS11: s.PKCS11.PIN}[s.Kind()]
+	if strings.HasPrefix(file, "credential:") {
 		return Installation{Place: s.Place()}.HSMOperator()
 	}
-	return s.NetHSM.Passphrase
+	return file
 }
 
 // AdminPassphrase returns the file in which init stored the passphrase of the user who manages
@@ -91,7 +102,7 @@ func (s *Signer) AdminPassphrase() string {
 // here reports whether the signer is on this machine. When it moves, its settings may stay
 // behind, but its secrets do not.
 func (s *Signer) here() (bool, error) {
-	_, err := os.Stat(s.OperatorPassphrase())
+	_, err := os.Stat(cmp.Or(s.OperatorPassphrase(), s.GPGAgent.Socket))
 	if errors.Is(err, fs.ErrNotExist) {
 		return false, nil
 	}
@@ -142,7 +153,7 @@ func (s *Signer) addKey(ctx context.Context, id, imported string, certify func(c
 	}
 	entry := HeldCertificate{File: s.Place().certificateOf(id), Key: id}
 	for _, held := range s.Certificates {
-		if held.Key == id {
+		if held.Key == id || s.keyID != nil && held.File == entry.File {
 			entry = held
 		}
 	}
@@ -163,8 +174,11 @@ func (s *Signer) addKey(ctx context.Context, id, imported string, certify func(c
 	if slices.Contains(s.Certificates, entry) {
 		return c, nil
 	}
+	if s.keyID != nil {
+		entry.Key = s.keyID(id, c.Certificate)
+	}
 	if err := s.list(entry); err != nil {
-		return c, fmt.Errorf("adding a table [[certificate]] with file = %q and key = %q to %s: %w", entry.File, id, s.file, err)
+		return c, fmt.Errorf("adding a table [[certificate]] with file = %q and key = %q to %s: %w", entry.File, entry.Key, s.file, err)
 	}
 	return c, nil
 }

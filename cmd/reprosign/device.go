@@ -1,0 +1,137 @@
+package main
+
+import (
+	"context"
+	"crypto"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/reprosign/reprosign/attest/openpgp"
+	"github.com/reprosign/reprosign/internal/durable"
+	"github.com/reprosign/reprosign/internal/oldkey"
+	"github.com/reprosign/reprosign/internal/pin"
+	"github.com/reprosign/reprosign/internal/setup"
+	"github.com/reprosign/reprosign/internal/signingkey"
+	"github.com/reprosign/reprosign/signer/key"
+)
+
+// heldKeyTest is what an existing key signs first. It says what it is, because users' tools accept
+// the signature.
+const heldKeyTest = "This is a test signature by a key that reprosign is going to use. It stands for nothing.\n"
+
+// attached is a device other than the NetHSM as a [setup.HSM].
+type attached struct {
+	*app
+	setup.Attachment
+
+	device key.Device
+	keyID  func(name string, c *openpgp.Certificate) string
+	// generate has the device create a key, unless it has one of this name, and returns its id.
+	generate func(ctx context.Context, name string) (id string, err error)
+	// store imports a key.
+	store func(ctx context.Context, id string, private crypto.Signer) error
+}
+
+// pinGuard returns the guard for the PIN of an attachment. It is the signer's if the PIN is.
+func pinGuard(at setup.Attachment) *pin.Guard {
+	if _, err := os.Stat(string(at.State)); err != nil || !at.Stored {
+		return pin.NewGuard("")
+	}
+	return pin.NewGuard(string(at.State))
+}
+
+// copyOf returns the file that keeps the first certificate of a key. A NetHSM stores that itself.
+// With it, a command that was interrupted continues with the same key and fingerprint.
+func (d *attached) copyOf(name string) string { return d.Place.Private("hsm", name+".asc") }
+
+// Certify implements [setup.HSM].
+func (d *attached) Certify(ctx context.Context, name, userID string, lifetime time.Duration) (*openpgp.Certificate, error) {
+	made, err := signingkey.Read(d.copyOf(name))
+	if err == nil {
+		return made.Certificate(), d.checkHolds(ctx, d.keyID(name, made.Certificate()), made.Certificate())
+	}
+	if !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
+	}
+	id, err := d.generate(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	k, err := d.signer(ctx, id, "certificate")
+	if err != nil {
+		return nil, err
+	}
+	c, err := openpgp.Certify(openpgp.NewCertificate{UserID: userID, Created: time.Now().Truncate(time.Second), Lifetime: lifetime}, k)
+	if err != nil {
+		return nil, fmt.Errorf("certifying key %s: %w", name, err)
+	}
+	if err := os.MkdirAll(filepath.Dir(d.copyOf(name)), 0o700); err != nil {
+		return nil, err
+	}
+	d.say("HSM", "key "+name+" signed its certificate")
+	return c, durable.Replace(d.copyOf(name), c.Armor(), 0o600)
+}
+
+// Import implements [setup.HSM].
+func (d *attached) Import(ctx context.Context, name string, old *oldkey.Key) error {
+	c := old.Certificate()
+	id := d.keyID(name, c)
+	if _, err := d.device.Open(ctx, id); errors.Is(err, key.ErrMisconfigured) && old.HasSecret() {
+		if err := old.Use(ctx, func(private crypto.Signer) error { return d.store(ctx, id, private) }); err != nil {
+			return err
+		}
+	}
+	if err := d.checkHolds(ctx, id, c); err != nil {
+		return err
+	}
+	k, err := d.signer(ctx, id, "test signature")
+	if err != nil {
+		return err
+	}
+	// No signature leaves package openpgp that the certificate does not verify.
+	if _, err := openpgp.SignBytes(c, k, []byte(heldKeyTest), openpgp.Options{Created: time.Now().Truncate(time.Second)}); err != nil {
+		return fmt.Errorf("testing key %s: %w", c.Fingerprint(), err)
+	}
+	d.say("HSM", "key "+c.Fingerprint()+" signed a test text")
+	return nil
+}
+
+// checkHolds fails unless the key with an id is the one that signs in a certificate.
+func (d *attached) checkHolds(ctx context.Context, id string, c *openpgp.Certificate) error {
+	k, err := d.device.Open(ctx, id)
+	if err != nil {
+		return fmt.Errorf("looking for key %s in the device: %w", c.Fingerprint(), err)
+	}
+	if held, ok := k.Public().(interface{ Equal(crypto.PublicKey) bool }); !ok || !held.Equal(c.SigningKey()) {
+		return fmt.Errorf("key %q in the device is not %s: choose another name", id, c.Fingerprint())
+	}
+	return nil
+}
+
+// Signer implements [setup.HSM], for a key that Certify has made.
+func (d *attached) Signer(ctx context.Context, name, purpose string) (crypto.Signer, error) {
+	made, err := signingkey.Read(d.copyOf(name))
+	if err != nil {
+		return nil, err
+	}
+	return d.signer(ctx, d.keyID(name, made.Certificate()), purpose)
+}
+
+func (d *attached) signer(ctx context.Context, id, purpose string) (crypto.Signer, error) {
+	// Now, because a request would time out while a person types.
+	if _, err := d.PIN(); err != nil {
+		return nil, err
+	}
+	k, err := d.device.Open(ctx, id)
+	if err != nil {
+		return nil, err
+	}
+	return key.Signer(ctx, k), record(d.State)(id, purpose)
+}
+
+// Close implements [setup.HSM].
+func (d *attached) Close() { _ = d.device.Close() } // it only gives up connections
