@@ -40,7 +40,7 @@ const (
 type Admin struct{ client *client }
 
 // OpenAdmin prepares access to a device; nothing is sent yet. User and Passphrase may be left out of the configuration
-// for [Admin.State], [Admin.Provision] and [Admin.Unlock].
+// for [Admin.State], [Admin.Clock], [Admin.Provision], [Admin.Unlock] and [Admin.Restore].
 func OpenAdmin(config Config) (*Admin, error) {
 	c, err := newClient(config)
 	if err != nil {
@@ -70,13 +70,13 @@ func (a *Admin) Provision(ctx context.Context, unlockPassphrase, adminPassphrase
 	}{unlockPassphrase, adminPassphrase, now.UTC().Format(time.RFC3339)})
 }
 
-// Unlock makes a locked device operational. A wrong passphrase is key.ErrMisconfigured, and for one second after it
+// Unlock makes a locked device operational. A wrong passphrase is [ErrWrongPassphrase], and for one second after it
 // every passphrase is key.ErrThrottled.
 func (a *Admin) Unlock(ctx context.Context, passphrase string) error {
 	if err := checkPassphrase(passphrase); err != nil {
 		return fmt.Errorf("unlocking: %w", err)
 	}
-	return a.send(ctx, request{name: "unlock", method: http.MethodPost, path: "unlock", public: true, secret: true}, struct {
+	return a.send(ctx, request{name: "unlock", method: http.MethodPost, path: "unlock", public: true, secret: true, explain: wrongPassphrase("unlock")}, struct {
 		Passphrase string `json:"passphrase"`
 	}{passphrase})
 }
@@ -151,16 +151,13 @@ func (a *Admin) GenerateKey(ctx context.Context, spec KeySpec) error {
 	if err := spec.check(); err != nil {
 		return fmt.Errorf("generating key %q: %w", spec.ID, err)
 	}
-	type restrictions struct {
-		Tags []string `json:"tags"`
-	}
 	return a.send(ctx, request{name: "generate_key", method: http.MethodPost, path: "keys/generate"}, struct {
 		Type         KeyType      `json:"type"`
 		Mechanisms   []string     `json:"mechanisms"`
 		Length       int          `json:"length,omitzero"`
 		ID           string       `json:"id"`
 		Restrictions restrictions `json:"restrictions"`
-	}{spec.Type, []string{kinds[string(spec.Type)].mechanism}, spec.Bits, spec.ID, restrictions{spec.Tags}})
+	}{spec.Type, []string{spec.Type.Mechanism()}, spec.Bits, spec.ID, restrictions{spec.Tags}})
 }
 
 func (s KeySpec) check() error {

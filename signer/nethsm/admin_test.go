@@ -17,7 +17,7 @@ import (
 )
 
 // as opens the device's administration as a user.
-func as(t *testing.T, c nethsm.Config, user, passphrase string) *nethsm.Admin {
+func as(t testing.TB, c nethsm.Config, user, passphrase string) *nethsm.Admin {
 	t.Helper()
 	c.User, c.Passphrase = user, func() (string, error) { return passphrase, nil }
 	admin, err := nethsm.OpenAdmin(c)

@@ -101,7 +101,8 @@ type request struct {
 	method      string
 	path        string // after /api/v1/, escaped
 	body        []byte
-	stream      *secretBody // in the place of body: sent once and overwritten
+	stream      io.Reader // in the place of body: sent once, and closed if it can be
+	streamBytes int64
 	contentType string
 	accept      string
 	limit       int64 // bytes of the answer's body; 0 is maxAnswerBytes
@@ -109,6 +110,9 @@ type request struct {
 	repeat      bool  // may be sent again after a network error: nothing but a count changes in the device
 	secret      bool  // the body holds a passphrase or key: the device's words, which could quote it, are not repeated
 	before      func() error
+	timeout     time.Duration         // if longer than the configured one
+	download    func(io.Reader) error // takes the body of a successful answer, and sets its own limit
+	explain     func(*answer) error   // knows what a refusal means for this request, or returns nil
 }
 
 // answer is a successful answer, status 2xx or 304.
@@ -144,16 +148,37 @@ func (c *client) do(ctx context.Context, r request) (*answer, error) {
 type networkError struct{ cause error }
 
 func (e *networkError) Error() string {
+	if errors.Is(e.cause, context.DeadlineExceeded) && !e.unsent() {
+		return fmt.Sprintf("%v: no answer: %v: it may be busy, as while it generates an RSA key: wait and retry, and check that this machine can reach it",
+			key.ErrUnavailable, e.cause)
+	}
 	return fmt.Sprintf("%v: no answer: %v: check that it is switched on and that this machine can reach it", key.ErrUnavailable, e.cause)
 }
 func (e *networkError) Unwrap() error { return key.ErrUnavailable }
+
+// unsent reports whether there was not even a connection.
+func (e *networkError) unsent() bool {
+	var dial *net.OpError
+	return errors.As(e.cause, &dial) && dial.Op == "dial"
+}
+
+// networkReader keeps a broken connection apart from the errors of whoever reads from it.
+type networkReader struct{ body io.Reader }
+
+func (r networkReader) Read(p []byte) (int, error) {
+	n, err := r.body.Read(p)
+	if err != nil && !errors.Is(err, io.EOF) {
+		err = &networkError{err}
+	}
+	return n, err
+}
 
 func (c *client) once(ctx context.Context, r request) (*answer, error) {
 	if err := c.takeSlot(ctx); err != nil {
 		return nil, err
 	}
 	defer func() { <-c.slots }()
-	attempt, cancel := context.WithTimeout(ctx, c.config.RequestTimeout)
+	attempt, cancel := context.WithTimeout(ctx, max(c.config.RequestTimeout, r.timeout))
 	defer cancel()
 	a, err := c.exchange(attempt, r)
 	if errors.Is(err, key.ErrLocked) || errors.Is(err, key.ErrUnauthorized) {
@@ -182,6 +207,11 @@ func (c *client) exchange(ctx context.Context, r request) (*answer, error) {
 		return nil, err
 	}
 	c.remember(ctx, a.status, passphrase)
+	if r.explain != nil {
+		if err := r.explain(a); err != nil {
+			return nil, err
+		}
+	}
 	secret := r.secret || passphrase != "" && bytes.Contains(a.body, []byte(passphrase))
 	if err := statusError(a, secret); err != nil {
 		return nil, err
@@ -213,12 +243,16 @@ func (c *client) takeSlot(ctx context.Context) error {
 }
 
 func (c *client) build(ctx context.Context, r request) (*http.Request, string, error) {
-	sent, err := http.NewRequestWithContext(ctx, r.method, c.base.Scheme+"://"+c.base.Host+apiPath+r.path, bytes.NewReader(r.body))
+	body := r.stream
+	if body == nil {
+		body = bytes.NewReader(r.body)
+	}
+	sent, err := http.NewRequestWithContext(ctx, r.method, c.base.Scheme+"://"+c.base.Host+apiPath+r.path, body)
 	if err != nil {
 		return nil, "", fmt.Errorf("%w: building the request: %w", key.ErrMisconfigured, err)
 	}
 	if r.stream != nil {
-		sent.Body, sent.GetBody, sent.ContentLength = r.stream, nil, int64(len(r.stream.data))
+		sent.ContentLength = r.streamBytes
 	}
 	if r.contentType != "" {
 		sent.Header.Set("Content-Type", r.contentType)
@@ -279,6 +313,12 @@ func (c *client) roundTrip(sent *http.Request, r request) (*answer, error) {
 		_, _ = io.CopyN(io.Discard, response.Body, maxDrainBytes) // a connection is reused only when its answer was read
 		_ = response.Body.Close()
 	}()
+	if r.download != nil && succeeded(response.StatusCode) {
+		if err := r.download(networkReader{response.Body}); err != nil {
+			return nil, err
+		}
+		return &answer{status: response.StatusCode, header: response.Header}, nil
+	}
 	limit := r.limit
 	if limit == 0 {
 		limit = maxAnswerBytes

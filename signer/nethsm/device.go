@@ -115,9 +115,14 @@ func (d *Device) open(ctx context.Context, id string) (*hsmKey, error) {
 
 // description is what the device says about a key. Later firmware may say more.
 type description struct {
-	Type       string   `json:"type"`
-	Mechanisms []string `json:"mechanisms"`
-	Operations uint64   `json:"operations"`
+	Type         string       `json:"type"`
+	Mechanisms   []string     `json:"mechanisms"`
+	Operations   uint64       `json:"operations"`
+	Restrictions restrictions `json:"restrictions"`
+}
+
+type restrictions struct {
+	Tags []string `json:"tags"`
 }
 
 func (c *client) describe(ctx context.Context, id string) (*description, error) {

@@ -46,7 +46,7 @@ func (a *Admin) importKey(ctx context.Context, k KeyImport) error {
 	sent := &secretBody{data: body}
 	defer sent.Close()
 	_, err = a.client.do(ctx, request{
-		name: "import_key", method: http.MethodPut, path: "keys/" + k.ID, contentType: typeJSON, secret: true, stream: sent,
+		name: "import_key", method: http.MethodPut, path: "keys/" + k.ID, contentType: typeJSON, secret: true, stream: sent, streamBytes: int64(len(body)),
 	})
 	return err
 }
@@ -63,14 +63,11 @@ func (k KeyImport) encode() ([]byte, error) {
 	if err := checkNewKey(k.ID, k.Tags); err != nil {
 		return nil, err
 	}
-	type restrictions struct {
-		Tags []string `json:"tags"`
-	}
 	public, err := json.Marshal(struct {
 		Type         KeyType      `json:"type"`
 		Mechanisms   []string     `json:"mechanisms"`
 		Restrictions restrictions `json:"restrictions"`
-	}{keyType, []string{kinds[string(keyType)].mechanism}, restrictions{k.Tags}})
+	}{keyType, []string{keyType.Mechanism()}, restrictions{k.Tags}})
 	if err != nil {
 		return nil, fmt.Errorf("%w: encoding the request: %w", key.ErrMisconfigured, err)
 	}

@@ -2,7 +2,6 @@ package nethsm
 
 import (
 	"errors"
-	"net"
 	"strconv"
 	"time"
 
@@ -52,11 +51,10 @@ func newMetrics(host string) *metrics {
 func (m *metrics) observe(request string, a *answer, err error, took time.Duration) {
 	status := noStatus
 	var network *networkError
-	var dial *net.OpError
 	switch {
 	case a != nil:
 		status = strconv.Itoa(a.status)
-	case errors.As(err, &network) && errors.As(network.cause, &dial) && dial.Op == "dial":
+	case errors.As(err, &network) && network.unsent():
 		status = unsent
 	}
 	m.requests.WithLabelValues(request, status).Inc()

@@ -15,6 +15,21 @@ import (
 	"github.com/reprosign/reprosign/signer/key"
 )
 
+// Reasons that a caller can act on. They come in addition to one of package key's kinds.
+var (
+	// ErrWrongPassphrase is an unlock or backup passphrase that the device refuses. A user's is key.ErrUnauthorized.
+	ErrWrongPassphrase = errors.New("wrong passphrase")
+
+	// ErrNoBackupPassphrase means that the device makes no backup until [Admin.SetBackupPassphrase] was called.
+	ErrNoBackupPassphrase = errors.New("the device has no backup passphrase")
+
+	// ErrBadBackup is a backup that is truncated or damaged, or something else in its place.
+	ErrBadBackup = errors.New("not a complete NetHSM backup")
+
+	// ErrNewerBackup is a backup in a format that the device, or this package, does not know yet.
+	ErrNewerBackup = errors.New("backup of newer firmware")
+)
+
 // maxMessageBytes bounds what is repeated of the device's own words.
 const maxMessageBytes = 200
 
@@ -25,8 +40,12 @@ func statusError(a *answer, secret bool) error {
 		return nil
 	}
 	advice, kind := meaning(a.status)
+	words := deviceMessage(a.body)
+	if a.status == http.StatusInternalServerError && strings.HasPrefix(words, "Could not write to") {
+		advice = "the device cannot write to its store, which is full or faulty: check its log, and delete keys that nobody needs"
+	}
 	err := fmt.Errorf("%w: status %d: %s", kind, a.status, advice)
-	if words := deviceMessage(a.body); words != "" && !secret {
+	if words != "" && !secret {
 		err = fmt.Errorf("%w (the device says: %q)", err, words)
 	}
 	return err

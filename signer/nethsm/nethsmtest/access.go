@@ -21,6 +21,7 @@ const (
 func administrator(c *call) bool     { return c.caller.Role == roleAdministrator }
 func rootAdministrator(c *call) bool { return administrator(c) && c.namespace() == "" }
 func operator(c *call) bool          { return c.caller.Role == roleOperator }
+func rootBackupUser(c *call) bool    { return c.caller.Role == roleBackup && c.namespace() == "" }
 func metricsReader(c *call) bool     { return c.caller.Role == roleMetrics }
 
 func administratorOrOperator(c *call) bool { return administrator(c) || operator(c) }

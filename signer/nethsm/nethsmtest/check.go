@@ -70,7 +70,7 @@ func (c *call) checkMethod() *reply {
 // authenticate evaluates the pause after a failed log-in before the passphrase: during it even the right one is refused.
 // A request without credentials is no log-in.
 func (c *call) authenticate() *reply {
-	if c.method.allow == nil {
+	if c.method.allow == nil || c.state() == unprovisioned {
 		return nil
 	}
 	unauthorized := empty(http.StatusUnauthorized)
@@ -93,7 +93,7 @@ func (c *call) authenticate() *reply {
 }
 
 func (c *call) checkRole() *reply {
-	if c.method.allow == nil {
+	if c.caller == nil {
 		return nil
 	}
 	if namespace := c.namespace(); namespace != "" && !c.contents.Namespaces[namespace] {

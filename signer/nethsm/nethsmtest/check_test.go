@@ -71,7 +71,7 @@ func TestEachStateServesItsPaths(t *testing.T) {
 		ask{method: "GET", path: "health/ready"}.want(t, s, ready, "-")
 		ask{method: "GET", path: "info"}.want(t, s, 200, "")
 		ask{method: "POST", path: "provision", body: "{}"}.want(t, s, provisioning, "")
-		ask{method: "POST", path: "unlock", body: "{}"}.want(t, s, unlocking, "")
+		ask{method: "POST", path: "unlock", body: "{}", address: "198.51.100.1"}.want(t, s, unlocking, "")
 		ask{method: "GET", path: "users", user: "admin"}.want(t, s, users, "")
 	}
 	states("Unprovisioned", 200, 412, 400, 412, 412)
@@ -130,7 +130,7 @@ func TestAFailedUnlockKeepsTheAddressOutForASecond(t *testing.T) {
 	s := device(t, nethsmtest.WithClock(clock.now))
 	ask{method: "POST", path: "lock", user: "admin"}.want(t, s, 204, "-")
 	right := ask{method: "POST", path: "unlock", body: `{"passphrase":"soft hsm passphrase"}`}
-	ask{method: "POST", path: "unlock", body: `{"passphrase":"a wrong passphrase"}`}.want(t, s, 403, "unlock passphrase is incorrect.")
+	ask{method: "POST", path: "unlock", body: `{"passphrase":"a wrong passphrase"}`}.want(t, s, 403, "not authenticated")
 	right.want(t, s, 429, "Service unavailable: too many requests")
 	elsewhere := right
 	elsewhere.address = "198.51.100.1"

@@ -44,6 +44,9 @@ type contents struct {
 	Namespaces map[string]bool            `json:"namespaces"` // the root namespace "" is not among them
 	Keys       map[string]map[string]*key `json:"keys"`       // by namespace, id
 	TLS        identity                   `json:"tls,omitzero"`
+	Backup     passphrase                 `json:"backup,omitzero"`     // its hash is the key of backups
+	DeviceID   string                     `json:"deviceId,omitzero"`   // made when it is first needed
+	ClockAhead int64                      `json:"clockAhead,omitzero"` // in seconds
 }
 
 type user struct {
@@ -62,7 +65,8 @@ type key struct {
 	Certificate []byte   `json:"certificate,omitzero"` // nil: none
 	Secret      []byte   `json:"secret"`               // PKCS#8, or the bytes of a Generic key
 
-	private crypto.Signer // Secret parsed, nil for a Generic key
+	private   crypto.Signer // Secret parsed, nil for a Generic key
+	unwritten uint64        // the part of Operations that the device would have in memory only
 }
 
 func newContents() contents {

@@ -29,7 +29,6 @@ func getState(c *call) reply {
 	return answer
 }
 
-// provision takes the system time only to check it: the soft HSM stays with its own clock.
 func provision(c *call) reply {
 	var request struct {
 		UnlockPassphrase string `json:"unlockPassphrase"`
@@ -39,9 +38,9 @@ func provision(c *call) reply {
 	if refusal := c.decode(&request); refusal != nil {
 		return *refusal
 	}
-	at, err := time.Parse(time.RFC3339, request.SystemTime)
-	if _, offset := at.Zone(); err != nil || offset != 0 {
-		return message(http.StatusBadRequest, "Invalid system time: RFC 3339 with offset 0 expected")
+	at, refusal := parseTime(request.SystemTime)
+	if refusal != nil {
+		return *refusal
 	}
 	for name, text := range map[string]string{"unlock": request.UnlockPassphrase, "admin": request.AdminPassphrase} {
 		if refusal := checkPassphrase(name, text); refusal != nil {
@@ -51,6 +50,7 @@ func provision(c *call) reply {
 	c.contents.Unlock = newPassphrase(request.UnlockPassphrase)
 	c.contents.Users["admin"] = &user{RealName: "admin", Role: roleAdministrator, Passphrase: newPassphrase(request.AdminPassphrase)}
 	c.contents.Keys[""] = make(map[string]*key)
+	c.setClock(at)
 	c.contents.State = operational
 	c.changed = true
 	return empty(http.StatusNoContent)
@@ -67,12 +67,13 @@ func unlock(c *call) reply {
 	if refusal := c.decode(&request); refusal != nil {
 		return *refusal
 	}
-	if refusal := checkPassphrase("unlock", request.Passphrase); refusal != nil {
+	if refusal := checkPassphrase("passphrase", request.Passphrase); refusal != nil {
+		c.attempts.fail(address, "")
 		return *refusal
 	}
 	if !c.contents.Unlock.matches(request.Passphrase) {
 		c.attempts.fail(address, "")
-		return message(http.StatusForbidden, "unlock passphrase is incorrect.")
+		return message(http.StatusForbidden, "not authenticated")
 	}
 	c.contents.State = operational
 	c.changed = true

@@ -2,6 +2,7 @@ package nethsmtest
 
 import (
 	"net/http"
+	"slices"
 	"time"
 )
 
@@ -12,8 +13,20 @@ type Fault struct {
 	Message          string        // the body's message with Status; sent as text with 503, as the device does
 	Drop             bool          // close the connection without doing anything
 	DropAnswer       bool          // do what was asked, then close the connection
+	CutAnswer        bool          // do what was asked, and send the first half of the answer's body as if it were all
 	CorruptSignature bool          // change one bit of the signature made
 	OtherKey         bool          // keep another key of the same type than the one imported
+}
+
+// Full is a function for [Server.SetFault]: the device's store is full, so that nothing can be changed. Reading, signing,
+// locking, unlocking and backups still work.
+func Full(r *http.Request) *Fault {
+	route, _ := match(r.URL.Path)
+	if route == nil || r.Method == http.MethodGet ||
+		slices.Contains([]string{"lock", "unlock", "random", "keys/{key}/sign", "system/backup"}, route.path) {
+		return nil
+	}
+	return &Fault{Status: http.StatusInternalServerError, Message: "Could not write to database. Check logs."}
 }
 
 // SetFault has f decide, for every request from now on, how the device misbehaves; nil from f is good behaviour, a nil f

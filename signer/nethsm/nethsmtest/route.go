@@ -14,7 +14,7 @@ type route struct {
 
 // method is what one HTTP method does on a path.
 type method struct {
-	allow    func(*call) bool // nil: public
+	allow    func(*call) bool // nil: public, as is everything that an unprovisioned device answers
 	body     bodyRule
 	produces string           // content type of success, "" for none
 	needs    func(*call) bool // whether the thing named exists; nil: not asked
@@ -33,7 +33,7 @@ const (
 )
 
 func (r *route) limit() int64 {
-	if r.path == "keys/{key}/sign" {
+	if r.path == "keys/{key}/sign" || r.path == "system/restore" { // the device has no limit for a restore
 		return maxSignBodyBytes
 	}
 	return maxBodyBytes
@@ -50,6 +50,15 @@ var routes = []route{
 	{"lock", operational, map[string]method{"POST": {allow: rootAdministrator, handle: lock}}},
 	{"random", operational, map[string]method{"POST": {allow: operator, produces: typeJSON, handle: random}}},
 	{"metrics", operational, map[string]method{"GET": {allow: metricsReader, produces: typeJSON, handle: getMetrics}}},
+
+	{"config/time", operational, map[string]method{"PUT": {allow: rootAdministrator, body: jsonBody, handle: putTime}}},
+	{"config/unlock-passphrase", operational, map[string]method{"PUT": {allow: rootAdministrator, body: jsonBody, handle: putUnlockPassphrase}}},
+	{"config/backup-passphrase", operational, map[string]method{"PUT": {allow: rootAdministrator, body: jsonBody, handle: putBackupPassphrase}}},
+	{"system/info", operational, map[string]method{"GET": {allow: rootAdministrator, produces: typeJSON, handle: getSystemInfo}}},
+	{"system/backup", operational, map[string]method{"POST": {allow: rootBackupUser, produces: typeBytes, handle: backup}}},
+	{"system/restore", unprovisioned | operational, map[string]method{
+		"POST": {allow: rootAdministrator, body: importBody, produces: typeJSON, handle: restore},
+	}},
 
 	{"users", operational, map[string]method{
 		"GET":  {allow: administrator, produces: typeJSON, handle: listUsers},

@@ -12,11 +12,12 @@
 //	url, pin := nethsmtest.Start(t, device)
 //
 // Covered are provisioning, lock and unlock, health, info, users, tags, passphrases, namespaces, keys (generation,
-// import, listing, certificates, restrictions), signing in all modes, random bytes and metrics, with the device's order
-// of checks, status codes, error bodies, roles and the one-second pause after a failed log-in. Not covered are CSRs,
-// moving keys, config, system, backup, decryption, encryption and clustering: their paths answer 404.
+// import, listing, certificates, restrictions), signing in all modes, random bytes, metrics, setting the clock, system
+// information, backup and restore, with the device's order of checks, status codes, error bodies, roles and the
+// one-second pause after a failed log-in. Not covered are CSRs, moving keys, the rest of config and system, decryption,
+// encryption and clustering: their paths answer 404.
 //
-// Faults ([Server.SetFault], [Server.LoseStore]) make it answer late, wrongly or not at all; [Server.Signatures] says what it
+// Faults ([Server.SetFault], [Full], [Server.LoseStore]) make it answer late, wrongly or not at all; [Server.Signatures] says what it
 // signed.
 package nethsmtest
 
@@ -39,13 +40,15 @@ const (
 // Server is one device. It is an [http.Handler], safe for concurrent use; like the device it works on one request at a
 // time.
 type Server struct {
-	now func() time.Time
+	now     func() time.Time
+	version string
 
 	mu        sync.Mutex // held while a request is answered: the device has one core and one event loop
 	file      string     // where contents are saved, or ""
 	contents  contents
 	attempts  attempts
 	started   time.Time
+	written   time.Time // when the device would have stored the counts of signatures last
 	responses map[int]int
 	generated int
 	fault     func(*http.Request) *Fault
@@ -60,14 +63,21 @@ func WithClock(now func() time.Time) Option {
 	return func(s *Server) { s.now = now }
 }
 
+// WithVersion has the device report another version of its firmware than 5.0. Before 4.0 it also writes and reads only
+// the first format of backups. Nothing else changes.
+func WithVersion(version string) Option {
+	return func(s *Server) { s.version = version }
+}
+
 // New returns an unprovisioned device that keeps its contents in memory.
 func New(options ...Option) *Server {
-	s := &Server{now: time.Now, contents: newContents(), responses: make(map[int]int)}
+	s := &Server{now: time.Now, version: "5.0", contents: newContents(), responses: make(map[int]int)}
 	for _, option := range options {
 		option(s)
 	}
 	s.attempts = attempts{now: s.now, failed: make(map[string]time.Time)}
 	s.started = s.now()
+	s.written = s.started
 	return s
 }
 
@@ -124,6 +134,9 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if fault != nil && fault.DropAnswer {
 		panic(http.ErrAbortHandler)
 	}
+	if fault != nil && fault.CutAnswer {
+		answer.body = answer.body[:len(answer.body)/2]
+	}
 	s.write(w, answer)
 }
 
@@ -134,7 +147,11 @@ func (s *Server) answer(c *call) reply {
 	if refusal := c.check(); refusal != nil {
 		return *refusal
 	}
+	s.writeCounts()
 	answer := c.method.handle(c)
+	if k := c.key(); c.changed && k != nil && c.r.Method != http.MethodPost {
+		k.unwritten = 0 // a key is stored as a whole, with its count
+	}
 	if c.changed {
 		if err := s.save(); err != nil {
 			return reply{status: http.StatusServiceUnavailable, contentType: "text/plain", body: []byte(err.Error())}
@@ -146,9 +163,10 @@ func (s *Server) answer(c *call) reply {
 func (s *Server) write(w http.ResponseWriter, answer reply) {
 	s.mu.Lock()
 	s.responses[answer.status]++
+	now := s.clock()
 	s.mu.Unlock()
 	header := w.Header()
-	header.Set("Date", s.now().UTC().Format(http.TimeFormat))
+	header.Set("Date", now.UTC().Format(http.TimeFormat))
 	for name, value := range answer.header {
 		header.Set(name, value)
 	}

@@ -10,6 +10,7 @@ import (
 type Setup struct {
 	UnlockPassphrase string // "" is DefaultPassphrase
 	AdminPassphrase  string // of the R-administrator "admin"; "" is DefaultPassphrase
+	BackupPassphrase string // "" is none: the device makes no backups
 	Namespaces       []string
 	Users            []User
 	Keys             []Key
@@ -41,6 +42,9 @@ func Provisioned(setup Setup, options ...Option) (*Server, error) {
 	s.contents.State = operational
 	s.contents.Unlock = newPassphrase(orDefault(setup.UnlockPassphrase))
 	s.contents.Users["admin"] = &user{RealName: "admin", Role: roleAdministrator, Passphrase: newPassphrase(orDefault(setup.AdminPassphrase))}
+	if setup.BackupPassphrase != "" {
+		s.contents.Backup = newPassphrase(setup.BackupPassphrase)
+	}
 	s.contents.Keys[""] = make(map[string]*key)
 	for _, namespace := range setup.Namespaces {
 		s.contents.Namespaces[namespace] = true

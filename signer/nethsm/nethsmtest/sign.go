@@ -51,6 +51,7 @@ func sign(c *call) reply {
 		return message(http.StatusBadRequest, "Signing failure: %v", err)
 	}
 	k.Operations++
+	k.unwritten++
 	c.changed = true
 	if c.corrupt {
 		signature[len(signature)-1] ^= 1

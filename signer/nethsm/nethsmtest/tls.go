@@ -27,6 +27,7 @@ type identity struct {
 
 // Certificate returns the device's TLS certificate, made when it is first asked for: self-signed for the name keyfender,
 // without alternative names, valid from the epoch to the year 9999. No client can verify it against a name; they pin it.
+// After a complete restore it is the one from the backup. As on the device, that takes effect with the next [Start].
 func (s *Server) Certificate() (tls.Certificate, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

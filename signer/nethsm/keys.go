@@ -1,0 +1,47 @@
+package nethsm
+
+import (
+	"context"
+	"crypto"
+	"errors"
+	"fmt"
+	"net/http"
+
+	"github.com/reprosign/reprosign/signer/key"
+)
+
+// Mechanism returns the one mechanism that a key of this type needs for signing, "" for a type that package key does not know.
+func (t KeyType) Mechanism() string { return kinds[string(t)].mechanism }
+
+// KeyInfo is what the device says about a key.
+type KeyInfo struct {
+	Type       KeyType
+	Mechanisms []string
+	Tags       []string         // without any, every Operator of the namespace may use the key
+	Public     crypto.PublicKey // nil unless the type is Curve25519 or RSA
+}
+
+// Key describes a key of the user's namespace. Operators may ask, also about keys that they cannot use.
+func (a *Admin) Key(ctx context.Context, id string) (KeyInfo, error) {
+	about, err := a.client.describe(ctx, id)
+	if err != nil {
+		return KeyInfo{}, fmt.Errorf("reading key %q: %w", id, err)
+	}
+	info := KeyInfo{Type: KeyType(about.Type), Mechanisms: about.Mechanisms, Tags: about.Restrictions.Tags}
+	if info.Type.Mechanism() == "" {
+		return info, nil
+	}
+	if info.Public, err = a.client.publicKey(ctx, id); err != nil {
+		return KeyInfo{}, fmt.Errorf("reading key %q: %w", id, err)
+	}
+	return info, nil
+}
+
+// RemoveKeyTag takes a tag from a key. Without its last tag, every Operator of the namespace may use the key. A tag that
+// it does not have is key.ErrMisconfigured.
+func (a *Admin) RemoveKeyTag(ctx context.Context, id, tag string) error {
+	if err := errors.Join(key.CheckID(id), key.CheckID(tag)); err != nil {
+		return fmt.Errorf("removing a tag from a key: %w", err)
+	}
+	return a.send(ctx, request{name: "remove_key_tag", method: http.MethodDelete, path: "keys/" + id + "/restrictions/tags/" + tag}, nil)
+}

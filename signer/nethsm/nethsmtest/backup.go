@@ -1,0 +1,124 @@
+package nethsmtest
+
+import (
+	"crypto/aes"
+	"crypto/cipher"
+	"maps"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/go-json-experiment/json"
+)
+
+// A backup has the device's framing, so that a client can check it. What is inside the encrypted fields is the soft HSM's
+// own, and their key is not derived slowly: neither can restore the other's backups.
+const (
+	backupMagic   = "_NETHSM_BACKUP_"
+	backupTrailer = "_NETHSM_BACKUP_END_"
+)
+
+// The names of the encrypted fields, which are authenticated with them and appear in refusals.
+const (
+	fieldVersion   = "backup-version"
+	fieldDomainKey = "domain-key" // here: the unlock passphrase's hash, which changes when the device's field does
+	fieldDeviceID  = "backup-device-id"
+	fieldStoreKey  = "backup-config-store-key"
+	fieldEntry     = "backup"
+)
+
+// entry is one thing in the device's store.
+type entry struct {
+	Name      string  `json:"name,omitzero"` // of the user or key
+	Namespace string  `json:"namespace,omitzero"`
+	User      *user   `json:"user,omitzero"`
+	Key       *key    `json:"key,omitzero"`
+	Config    *config `json:"config,omitzero"`
+}
+
+type config struct {
+	Backup     passphrase `json:"backup"`
+	TLS        identity   `json:"tls,omitzero"`
+	ClockAhead int64      `json:"clockAhead"`
+}
+
+// backupVersion is the format that the firmware writes, and the newest that it reads.
+func (s *Server) backupVersion() byte {
+	major, _, _ := strings.Cut(s.version, ".")
+	if n, err := strconv.Atoi(major); err == nil && n < 4 {
+		return 0
+	}
+	return 1
+}
+
+func backupCipher(secret []byte) (cipher.AEAD, error) {
+	block, err := aes.NewCipher(secret)
+	if err != nil {
+		return nil, err
+	}
+	return cipher.NewGCMWithRandomNonce(block)
+}
+
+func backup(c *call) reply {
+	if c.contents.Backup.Hash == nil {
+		return message(http.StatusPreconditionFailed, "Please configure backup key before doing a backup.")
+	}
+	file, err := c.encodeBackup()
+	if err != nil {
+		return message(http.StatusInternalServerError, "Corrupted database.")
+	}
+	return reply{status: http.StatusOK, contentType: typeBytes, body: file, header: map[string]string{"Cache-Control": "no-cache"}}
+}
+
+func (c *call) encodeBackup() ([]byte, error) {
+	aead, err := backupCipher(c.contents.Backup.Hash)
+	if err != nil {
+		return nil, err
+	}
+	unlock, err := json.Marshal(c.contents.Unlock)
+	if err != nil {
+		return nil, err
+	}
+	version := c.backupVersion()
+	file := appendField(append([]byte(backupMagic), version), c.contents.Backup.Salt)
+	seal := func(name string, data []byte) { file = appendField(file, aead.Seal(nil, nil, data, []byte(name))) }
+	seal(fieldVersion, []byte{version})
+	seal(fieldDomainKey, unlock)
+	if version > 0 {
+		seal(fieldDeviceID, []byte(c.deviceID()))
+		seal(fieldStoreKey, make([]byte, 32))
+	}
+	for _, e := range c.contents.entries() {
+		data, err := json.Marshal(e)
+		if err != nil {
+			return nil, err
+		}
+		seal(fieldEntry, data)
+	}
+	if version > 0 {
+		file = append(appendField(file, nil), backupTrailer...)
+	}
+	return file, nil
+}
+
+func appendField(file, field []byte) []byte {
+	n := len(field)
+	return append(append(file, byte(n>>16&0xff), byte(n>>8&0xff), byte(n&0xff)), field...)
+}
+
+func (c *contents) entries() []entry {
+	entries := []entry{{Config: &config{c.Backup, c.TLS, c.ClockAhead}}}
+	for _, name := range slices.Sorted(maps.Keys(c.Users)) {
+		entries = append(entries, entry{Name: name, User: c.Users[name]})
+	}
+	for _, namespace := range slices.Sorted(maps.Keys(c.Keys)) {
+		entries = append(entries, entry{Namespace: namespace})
+		for _, id := range slices.Sorted(maps.Keys(c.Keys[namespace])) {
+			stored := *c.Keys[namespace][id]
+			stored.Operations -= stored.unwritten
+			entries = append(entries, entry{Name: id, Namespace: namespace, Key: &stored})
+		}
+	}
+	return entries
+}

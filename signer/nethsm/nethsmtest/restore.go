@@ -1,0 +1,230 @@
+package nethsmtest
+
+import (
+	"bytes"
+	"crypto/cipher"
+	"errors"
+	"fmt"
+	"io"
+	"mime"
+	"mime/multipart"
+	"net/http"
+	"time"
+
+	"github.com/go-json-experiment/json"
+)
+
+const maxArgumentBytes = 1024
+
+// restore is complete on an unprovisioned device, and partial on an operational one.
+func restore(c *call) reply {
+	arguments, file, refusal := c.restoreParts()
+	if refusal != nil {
+		return *refusal
+	}
+	var request struct {
+		Passphrase *string `json:"backupPassphrase"`
+		Time       *string `json:"systemTime"`
+	}
+	if refusal := decode(arguments, &request); refusal != nil {
+		return *refusal
+	}
+	var at time.Time
+	if request.Time != nil {
+		if at, refusal = parseTime(*request.Time); refusal != nil {
+			return *refusal
+		}
+	}
+	r := &backupReader{rest: file}
+	unlock := r.header(c.Server, request.Passphrase)
+	entries := r.entries()
+	if r.refusal != nil {
+		if c.state() == operational {
+			c.store(entries, c.contents.Keys) // the device stores entries while it reads them
+		}
+		return *r.refusal
+	}
+
+	before := c.contents
+	c.contents.Users, c.contents.Namespaces, c.contents.Keys = map[string]*user{}, map[string]bool{}, map[string]map[string]*key{}
+	c.store(entries, before.Keys)
+	c.contents.Unlock = unlock
+	if !bytes.Equal(unlock.Hash, before.Unlock.Hash) {
+		c.contents.State = locked
+	}
+	if request.Time != nil {
+		c.setClock(at)
+	}
+	return empty(http.StatusNoContent)
+}
+
+// restoreParts takes the parts by their order, whatever their names.
+func (c *call) restoreParts() (arguments, file []byte, refusal *reply) {
+	_, parameters, _ := mime.ParseMediaType(c.r.Header.Get("Content-Type")) // checked before
+	form := multipart.NewReader(bytes.NewReader(c.body), parameters["boundary"])
+	next := func() ([]byte, error) {
+		part, err := form.NextPart()
+		if err != nil {
+			return nil, err
+		}
+		return io.ReadAll(part)
+	}
+	arguments, err := next()
+	if err != nil {
+		return nil, nil, new(message(http.StatusBadRequest, "Body cannot be empty."))
+	}
+	if len(arguments) > maxArgumentBytes {
+		return nil, nil, new(message(http.StatusBadRequest, "Meta data is too large."))
+	}
+	if file, err = next(); err != nil && !errors.Is(err, io.ErrUnexpectedEOF) {
+		return nil, nil, new(message(http.StatusBadRequest, "Backup data cannot be empty."))
+	}
+	return arguments, file, nil
+}
+
+// store adds entries to the contents. A count that is in memory only, in one of the keys before, hides the restored one.
+func (c *call) store(entries []entry, before map[string]map[string]*key) {
+	for _, e := range entries {
+		c.changed = true
+		switch {
+		case e.Config != nil:
+			c.contents.Backup = e.Config.Backup
+			if c.state() == unprovisioned {
+				c.contents.TLS, c.contents.ClockAhead = e.Config.TLS, e.Config.ClockAhead
+			}
+		case e.User != nil:
+			c.contents.Users[e.Name] = e.User
+		case e.Key != nil:
+			if live := before[e.Namespace][e.Name]; live != nil && live.unwritten > 0 && live.Operations > e.Key.Operations {
+				e.Key.Operations, e.Key.unwritten = live.Operations, live.Operations-e.Key.Operations
+			}
+			c.namespaceKeys(e.Namespace)[e.Name] = e.Key
+		default:
+			c.namespaceKeys(e.Namespace)
+		}
+	}
+}
+
+// namespaceKeys returns the keys of a namespace, which it creates if necessary.
+func (c *call) namespaceKeys(namespace string) map[string]*key {
+	if c.contents.Keys[namespace] == nil {
+		c.contents.Keys[namespace] = make(map[string]*key)
+	}
+	if namespace != "" {
+		c.contents.Namespaces[namespace] = true
+	}
+	return c.contents.Keys[namespace]
+}
+
+// backupReader keeps the first refusal, and reads nothing after it.
+type backupReader struct {
+	rest    []byte
+	version byte
+	aead    cipher.AEAD
+	refusal *reply
+}
+
+func (r *backupReader) refuse(format string, arguments ...any) {
+	if r.refusal == nil {
+		r.refusal = new(message(http.StatusBadRequest, format, arguments...))
+	}
+}
+
+// header returns the unlock passphrase of the backup.
+func (r *backupReader) header(s *Server, given *string) (unlock passphrase) {
+	start := r.take(len(backupMagic) + 1)
+	if !bytes.HasPrefix(start, []byte(backupMagic)) {
+		r.refuse("Not a NetHSM backup file")
+		return unlock
+	}
+	if r.version = start[len(backupMagic)]; r.version > s.backupVersion() {
+		expected := "0"
+		if s.backupVersion() > 0 {
+			expected = fmt.Sprintf("one of [ 0 %d]", s.backupVersion())
+		}
+		r.refuse("Version mismatch on restore, provided backup version is %d, server expects %s", r.version, expected)
+	}
+	salt, secret := r.field(), s.contents.Backup.Hash
+	if given != nil {
+		secret = passphraseHash(salt, *given)
+	} else if !bytes.Equal(salt, s.contents.Backup.Salt) {
+		secret = nil
+	}
+	var err error
+	if r.aead, err = backupCipher(secret); err != nil {
+		r.refuse("No backupPassphrase provided")
+	}
+	if !bytes.Equal(r.open(fieldVersion, r.field()), []byte{r.version}) {
+		r.refuse("Internal and external version mismatch.")
+	}
+	r.decode(r.open(fieldDomainKey, r.field()), &unlock)
+	if r.version > 0 {
+		r.open(fieldDeviceID, r.field())
+		r.open(fieldStoreKey, r.field())
+	}
+	return unlock
+}
+
+// entries returns those before the first fault.
+func (r *backupReader) entries() []entry {
+	var entries []entry
+	for len(r.rest) > 0 {
+		field := r.field()
+		if len(field) == 0 {
+			break
+		}
+		var e entry
+		r.decode(r.open(fieldEntry, field), &e)
+		if e.Key != nil && e.Key.parse() != nil {
+			r.refuse("Backup not readable, try another one.")
+		}
+		if r.refusal != nil {
+			break
+		}
+		entries = append(entries, e)
+	}
+	if r.version > 0 && string(r.take(len(backupTrailer))) != backupTrailer {
+		r.refuse("The backup file was truncated. Present keys were still restored.")
+	}
+	return entries
+}
+
+func (r *backupReader) take(n int) []byte {
+	if len(r.rest) < n {
+		r.refuse("Unexpected end of data")
+	}
+	if r.refusal != nil {
+		return nil
+	}
+	taken := r.rest[:n]
+	r.rest = r.rest[n:]
+	return taken
+}
+
+func (r *backupReader) field() []byte {
+	n := 0
+	for _, b := range r.take(3) {
+		n = n<<8 | int(b)
+	}
+	return r.take(n)
+}
+
+func (r *backupReader) open(name string, field []byte) []byte {
+	if r.refusal != nil {
+		return nil
+	}
+	if len(field) <= r.aead.Overhead() {
+		r.refuse("Could not decrypt %s. Backup incomplete, try another one.", name)
+	}
+	data, err := r.aead.Open(nil, nil, field, []byte(name))
+	if err != nil {
+		r.refuse("Could not decrypt %s, authentication failed. Is the passphrase correct?", name)
+	}
+	return data
+}
+
+func (r *backupReader) decode(data []byte, value any) {
+	if json.Unmarshal(data, value) != nil {
+		r.refuse("Backup not readable, try another one.")
+	}
+}

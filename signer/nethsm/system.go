@@ -1,0 +1,81 @@
+package nethsm
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"time"
+
+	"github.com/reprosign/reprosign/signer/key"
+)
+
+// SystemInfo says which device this is.
+type SystemInfo struct {
+	DeviceID        string `json:"deviceId"`        // stays over a factory reset, and is not restored from a backup
+	SoftwareVersion string `json:"softwareVersion"` // of the firmware that answers requests, like "4.0"
+	HardwareVersion string `json:"hardwareVersion"` // "N/A" without hardware
+}
+
+// SystemInfo asks an operational device. Only administrators outside of namespaces may.
+func (a *Admin) SystemInfo(ctx context.Context) (SystemInfo, error) {
+	info, err := ask[SystemInfo](ctx, a, "get_system_info", "system/info")
+	if err != nil {
+		return SystemInfo{}, fmt.Errorf("reading the device's id and version: %w", err)
+	}
+	return *info, nil
+}
+
+// Clock returns the device's time, in whole seconds. It needs no credentials, and works in every state.
+func (a *Admin) Clock(ctx context.Context) (time.Time, error) {
+	got, err := a.client.do(ctx, stateRequest)
+	if err != nil {
+		return time.Time{}, fmt.Errorf("reading the device's clock: %w", err)
+	}
+	now, err := http.ParseTime(got.header.Get("Date"))
+	if err != nil {
+		return time.Time{}, fmt.Errorf("reading the device's clock: %w: its answer has no valid date", key.ErrUnavailable)
+	}
+	return now, nil
+}
+
+// SetClock sets the device's time. Only administrators outside of namespaces may.
+func (a *Admin) SetClock(ctx context.Context, now time.Time) error {
+	return a.send(ctx, request{name: "set_time", method: http.MethodPut, path: "config/time"}, struct {
+		Time string `json:"time"`
+	}{now.UTC().Format(time.RFC3339)})
+}
+
+// SetUnlockPassphrase replaces the unlock passphrase. Earlier backups still need the earlier one. A wrong current
+// passphrase is [ErrWrongPassphrase]. Only administrators outside of namespaces may.
+func (a *Admin) SetUnlockPassphrase(ctx context.Context, current, next string) error {
+	return a.replacePassphrase(ctx, "unlock", current, next)
+}
+
+// SetBackupPassphrase is like [Admin.SetUnlockPassphrase], for the passphrase that encrypts backups. If the device has
+// none yet, current is "".
+func (a *Admin) SetBackupPassphrase(ctx context.Context, current, next string) error {
+	return a.replacePassphrase(ctx, "backup", current, next)
+}
+
+func (a *Admin) replacePassphrase(ctx context.Context, which, current, next string) error {
+	if err := checkPassphrase(next); err != nil {
+		return fmt.Errorf("setting the %s passphrase: %w", which, err)
+	}
+	return a.send(ctx, request{
+		name: "set_" + which + "_passphrase", method: http.MethodPut, path: "config/" + which + "-passphrase",
+		secret: true, explain: wrongPassphrase(which),
+	}, struct {
+		Next    string `json:"newPassphrase"`
+		Current string `json:"currentPassphrase"`
+	}{next, current})
+}
+
+// wrongPassphrase tells the two meanings of 403 apart: a refusal because of the user's role has no body.
+func wrongPassphrase(which string) func(*answer) error {
+	return func(a *answer) error {
+		if a.status != http.StatusForbidden || len(a.body) == 0 {
+			return nil
+		}
+		return fmt.Errorf("%w: %w: the device has another %s passphrase", key.ErrMisconfigured, ErrWrongPassphrase, which)
+	}
+}
