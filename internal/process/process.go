@@ -21,7 +21,10 @@ type Command struct {
 	// Program is its path; [Beside] finds a program of reprosign.
 	Program string
 	Args    []string
-	// Stdout and Stderr may be nil.
+	// Env has variables, as NAME=value, that the program gets beside those of the caller.
+	Env []string
+	// Stdin, Stdout and Stderr may be nil.
+	Stdin          io.Reader
 	Stdout, Stderr io.Writer
 }
 
@@ -38,7 +41,8 @@ const pipeGrace = 2 * time.Second
 // Start starts a program.
 func Start(c Command) (*Process, error) {
 	p := &Process{command: exec.Command(c.Program, c.Args...), exited: make(chan struct{})} //nolint:noctx // Stop ends it, in an order
-	p.command.Stdout, p.command.Stderr = c.Stdout, c.Stderr
+	p.command.Stdin, p.command.Stdout, p.command.Stderr = c.Stdin, c.Stdout, c.Stderr
+	p.command.Env = append(os.Environ(), c.Env...)
 	p.command.WaitDelay = pipeGrace
 	// Its own process group, so that an interrupt at the terminal reaches the caller
 	// alone, which then ends the programs in order; and no life beyond the caller.
