@@ -22,9 +22,10 @@ const maxMainLines = 60
 // An entry stands for the packages below it too.
 var owners = map[string][]string{
 	"database/sql":                           {"coordinator/store", "migrations"},
-	"filippo.io/age":                         {"internal/backup"},
+	"filippo.io/age":                         {"internal/backup", "internal/sealed"},
 	"filippo.io/mldsa":                       {"attest"},
 	"github.com/ProtonMail/go-crypto":        {"attest/openpgp"},
+	"github.com/cloudflare/circl":            {"internal/sealed"},
 	"github.com/hiddeco/sshsig":              {"internal/gitsource"},
 	"github.com/jackc/pgx/v5":                {"coordinator/store"},
 	"github.com/moby/go-archive":             {"internal/image"},
@@ -44,6 +45,7 @@ var owners = map[string][]string{
 	module + "/signer/nethsm/nethsmtest":     {"cmd/reprosign-demo", "cmd/reprosign-softhsm"},
 	module + "/internal/archive/archivetest": {}, // tests alone
 	module + "/internal/archive/pacmantest":  {},
+	module + "/internal/sealed/sealedtest":   {},
 	module + "/internal/image/imagetest":     {},
 	module + "/internal/fetch/fetchtest":     {},
 }
