@@ -1,0 +1,141 @@
+package main
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"github.com/reprosign/reprosign/internal/program"
+	"github.com/reprosign/reprosign/internal/sealed"
+)
+
+func (a *app) shareCommand() *cobra.Command {
+	return group("share", "Decrypt, check and replace the shares of a sealed file",
+		a.shareListCommand(), a.shareDecryptCommand(), a.shareCheckCommand(), a.shareExportCommand(), a.shareReplaceCommand())
+}
+
+func (a *app) shareDecryptCommand() *cobra.Command {
+	var (
+		key identityFlags
+		out secretOutput
+	)
+	cmd := &cobra.Command{
+		Use:   "decrypt SEALED",
+		Short: "Decrypt your share of a sealed file",
+		Long: `Decrypt your share of a sealed file. Run this on your own machine, so that your private key stays there. The share is one
+line of text. Give it only to the person who opens the file, and only over an encrypted connection. It stays valid until the
+shares are replaced.
+
+The command says which file the share opens. Compare the fingerprint with the one you were given.`,
+		Example: `  reprosign share decrypt primary.sealed --identity ~/.ssh/id_ed25519 --out first.share
+  reprosign share decrypt primary.sealed --identity key.txt --out -`,
+		Args: cobra.ExactArgs(1),
+		RunE: a.do(func(ctx context.Context, args []string) error {
+			if err := a.checkSecretOutput(out); err != nil {
+				return err
+			}
+			f, err := sealed.Read(args[0])
+			if err != nil {
+				return err
+			}
+			holder, line, err := key.decryptShare(ctx, f)
+			if err != nil {
+				return err
+			}
+			defer clear(line)
+			a.say("ok", describeShare(holder, f))
+			return a.writeSecret(out, line)
+		}),
+	}
+	key.define(cmd)
+	out.define(cmd)
+	program.Require(cmd, "identity")
+	return cmd
+}
+
+func (a *app) shareCheckCommand() *cobra.Command {
+	var (
+		key   identityFlags
+		share string
+	)
+	cmd := &cobra.Command{
+		Use:   "check SEALED",
+		Short: "Check that you can still decrypt your share, without showing it",
+		Long: `Check that your key decrypts your share, that the share is right, and that the file's header and content are not damaged.
+Nothing secret is shown or stored. Run this when you get a sealed file, and then once a year.
+
+If your key requires a plugin of age, decrypt the share with age and give it with --share.`,
+		Example: `  reprosign share check primary.sealed --identity ~/.ssh/id_ed25519
+  reprosign share export primary.sealed first | age -d -i yubikey.txt | reprosign share check primary.sealed --share -`,
+		Args: cobra.ExactArgs(1),
+		RunE: a.do(func(ctx context.Context, args []string) error {
+			f, err := sealed.Read(args[0])
+			if err != nil {
+				return err
+			}
+			var holder string
+			var line []byte
+			if key.file != "" {
+				holder, line, err = key.decryptShare(ctx, f)
+				clear(line)
+			} else {
+				holder, err = f.CheckShare(share)
+			}
+			if err == nil {
+				a.printStep("ok", describeShare(holder, f))
+			}
+			return err
+		}),
+	}
+	key.define(cmd)
+	cmd.Flags().StringVar(&share, "share", "", "`file` or pipe with a share that is decrypted already")
+	cmd.MarkFlagsOneRequired("identity", "share")
+	cmd.MarkFlagsMutuallyExclusive("identity", "share")
+	return cmd
+}
+
+func (a *app) shareExportCommand() *cobra.Command {
+	return &cobra.Command{
+		Use:   "export SEALED HOLDER",
+		Short: "Print a holder's share, still encrypted, for the age program",
+		Long: `Print a holder's share as an age file. It is encrypted to the holder and not secret. This is for keys that require a plugin of
+age, and for holders who do not have reprosign.`,
+		Example: `  reprosign share export primary.sealed first | age -d -i yubikey.txt`,
+		Args:    cobra.ExactArgs(2),
+		RunE: a.do(func(_ context.Context, args []string) error {
+			f, err := sealed.Read(args[0])
+			if err != nil {
+				return err
+			}
+			encrypted, err := f.EncryptedShare(args[1])
+			if err != nil {
+				return err
+			}
+			return a.writeOut("", encrypted, false)
+		}),
+	}
+}
+
+// describeShare says what a verified share opens.
+func describeShare(holder string, f *sealed.File) string {
+	return fmt.Sprintf("the share of %s is right for %q, generation %d, held by %s; fingerprint %s", holder, f.Label, f.Generation, f.Group, f.Fingerprint())
+}
+
+// identityFlags name a holder's private key.
+type identityFlags struct{ file, passphraseFile string }
+
+func (k *identityFlags) define(cmd *cobra.Command) {
+	cmd.Flags().StringVarP(&k.file, "identity", "i", "", "`file` of mode 0600, or pipe, with your private key of age or SSH")
+	cmd.Flags().StringVar(&k.passphraseFile, "passphrase-file", "", "`file` of mode 0600, or pipe, with the passphrase of the SSH key (default: ask at the terminal)")
+}
+
+func (k *identityFlags) decryptShare(ctx context.Context, f *sealed.File) (holder string, line []byte, err error) {
+	key, err := sealed.ReadPrivateKey(k.file, func() ([]byte, error) {
+		return readPassphrase(ctx, k.passphraseFile, "--passphrase-file", "Passphrase of "+k.file, false)
+	})
+	if err != nil {
+		return "", nil, err
+	}
+	return f.DecryptShare(key)
+}

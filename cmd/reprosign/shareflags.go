@@ -1,0 +1,89 @@
+package main
+
+import (
+	"cmp"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/reprosign/reprosign/internal/failure"
+	"github.com/reprosign/reprosign/internal/prompt"
+	"github.com/reprosign/reprosign/internal/sealed"
+)
+
+// shareFlags are the flags of commands that open a sealed file.
+type shareFlags struct{ files []string }
+
+func (f *shareFlags) define(cmd *cobra.Command) {
+	cmd.Flags().StringArrayVar(&f.files, "share", nil,
+		"`file` or pipe with a holder's share, from reprosign share decrypt; may be given several times (default: ask at the terminal)")
+}
+
+// shares returns the shares that the flags name. Missing ones are asked for at the terminal.
+func (a *app) shares(f shareFlags) sealed.Shares {
+	return sealed.Shares{Files: f.files, Ask: prompt.Secret, Warn: a.warn}
+}
+
+// holderFlags are the flags of commands that make shares.
+type holderFlags struct {
+	holders   []string
+	threshold int
+	cmd       *cobra.Command
+}
+
+func (f *holderFlags) define(cmd *cobra.Command) {
+	f.cmd = cmd
+	cmd.Flags().StringArrayVar(&f.holders, "holder", nil, "holder of a share, as `NAME=KEYFILE` with a public key of age or SSH; give it once for each holder")
+	cmd.Flags().IntVar(&f.threshold, "threshold", 0, "number of holders who together can open the sealed file")
+}
+
+func (f *holderFlags) given() bool { return len(f.holders) > 0 || f.hasThreshold() }
+
+func (f *holderFlags) hasThreshold() bool { return f.cmd != nil && f.cmd.Flags().Changed("threshold") }
+
+// holderGroup returns the old group, which is empty for a new file, as the flags change it. If holders are
+// named, they are all holders; a name without a file keeps its keys.
+func (a *app) holderGroup(f holderFlags, old sealed.Group) (sealed.Group, error) {
+	if len(old.Holders) == 0 && (len(f.holders) == 0 || !f.hasThreshold()) {
+		return sealed.Group{}, failure.Usagef("--holder NAME=KEYFILE is required for each holder, and --threshold for the number who must act together")
+	}
+	g := old
+	if f.hasThreshold() {
+		g.Threshold = f.threshold
+	}
+	if len(f.holders) > 0 {
+		g.Holders = nil
+	}
+	for _, flag := range f.holders {
+		h, err := a.holder(flag, old)
+		if err != nil {
+			return sealed.Group{}, err
+		}
+		g.Holders = append(g.Holders, h)
+	}
+	return g, g.Check()
+}
+
+func (a *app) holder(flag string, old sealed.Group) (sealed.Holder, error) {
+	if name, file, _ := strings.Cut(flag, "="); file != "" {
+		return sealed.ReadHolder(name, file, a.warn)
+	}
+	if h, err := old.Holder(flag); err == nil {
+		return h, nil
+	}
+	// The value is not repeated: it may be a private key.
+	return sealed.Holder{}, failure.Usagef("--holder requires NAME=KEYFILE, or the name of a present holder (%s)",
+		cmp.Or(strings.Join(old.Names(), ", "), "there is none"))
+}
+
+// explainSealed tells of a file that has new shares.
+func (a *app) explainSealed(path string, f *sealed.File) {
+	a.printStep("ok", "sealed "+path+" for "+f.Group.String()+"; fingerprint "+f.Fingerprint())
+	switch n := len(f.Holders); {
+	case f.Threshold == 1:
+		a.warn("the threshold is 1, so each holder can open the file alone")
+	case f.Threshold == n:
+		a.warn("all %d holders are required, so the content is lost if one of them loses their key", n)
+	}
+	a.hint("give each holder a copy of the file and its fingerprint; each then runs reprosign share check FILE --identity KEY")
+}
