@@ -3,8 +3,6 @@ package nethsm_test
 import (
 	"bytes"
 	"errors"
-	"io"
-	"net/http"
 	"strings"
 	"testing"
 	"time"
@@ -28,7 +26,7 @@ func must(tb testing.TB, err error) {
 }
 
 // backedUp is a device that can make backups.
-func backedUp(tb testing.TB, options ...nethsmtest.Option) (*nethsmtest.Server, nethsm.Config) {
+func backedUp(tb testing.TB, options ...nethsmtest.Option) nethsm.Config {
 	tb.Helper()
 	s, err := nethsmtest.Provisioned(nethsmtest.Setup{
 		BackupPassphrase: backupPassphrase,
@@ -41,7 +39,7 @@ func backedUp(tb testing.TB, options ...nethsmtest.Option) (*nethsmtest.Server, 
 		Keys: []nethsmtest.Key{{Namespace: "stable", ID: "ed", Tags: []string{"artifacts"}}},
 	}, options...)
 	must(tb, err)
-	return s, serve(tb, s)
+	return serve(tb, s)
 }
 
 func serve(tb testing.TB, s *nethsmtest.Server) nethsm.Config {
@@ -52,18 +50,14 @@ func serve(tb testing.TB, s *nethsmtest.Server) nethsm.Config {
 
 func backupOf(tb testing.TB, c nethsm.Config) []byte {
 	tb.Helper()
-	var file bytes.Buffer
-	info, err := as(tb, c, "backup", nethsmtest.DefaultPassphrase).Backup(tb.Context(), &file)
+	file, err := as(tb, c, "backup", nethsmtest.DefaultPassphrase).Backup(tb.Context())
 	must(tb, err)
-	if info.Size != int64(file.Len()) {
-		tb.Fatalf("size is %d, expected %d", info.Size, file.Len())
-	}
-	return file.Bytes()
+	return file
 }
 
 func TestABackupBringsTheKeysToAnotherDevice(t *testing.T) {
 	for _, version := range []string{"3.1", "4.0"} {
-		_, lost := backedUp(t, nethsmtest.WithVersion(version))
+		lost := backedUp(t, nethsmtest.WithVersion(version))
 		ctx := t.Context()
 		before, err := as(t, lost, operatorID, operatorPassphrase).Key(ctx, "ed")
 		must(t, err)
@@ -73,7 +67,7 @@ func TestABackupBringsTheKeysToAnotherDevice(t *testing.T) {
 		s := nethsmtest.New(frozen())
 		c := serve(t, s)
 		public := as(t, c, "", "")
-		must(t, public.Restore(ctx, bytes.NewReader(backupOf(t, lost)), backupPassphrase, someTime))
+		must(t, public.Restore(ctx, backupOf(t, lost), backupPassphrase, someTime))
 		must(t, public.Unlock(ctx, nethsmtest.DefaultPassphrase))
 
 		after, err := as(t, c, operatorID, operatorPassphrase).Key(ctx, "ed")
@@ -95,7 +89,7 @@ func TestABackupBringsTheKeysToAnotherDevice(t *testing.T) {
 }
 
 func TestARefusedBackupLeavesTheDeviceUnprovisioned(t *testing.T) {
-	_, lost := backedUp(t)
+	lost := backedUp(t)
 	file := backupOf(t, lost)
 	changed := bytes.Clone(file)
 	changed[len(changed)-40] ^= 1
@@ -107,10 +101,11 @@ func TestARefusedBackupLeavesTheDeviceUnprovisioned(t *testing.T) {
 	}{
 		"wrong passphrase": {file, "another passphrase", "4.0", nethsm.ErrWrongPassphrase},
 		"older firmware":   {file, backupPassphrase, "3.1", nethsm.ErrNewerBackup},
+		"truncated":        {file[:len(file)-1], backupPassphrase, "4.0", nethsm.ErrBadBackup},
 		"changed byte":     {changed, backupPassphrase, "4.0", nethsm.ErrBadBackup},
 	} {
 		public := as(t, serve(t, nethsmtest.New(nethsmtest.WithVersion(c.firmware))), "", "")
-		err := public.Restore(t.Context(), bytes.NewReader(c.file), c.passphrase, someTime)
+		err := public.Restore(t.Context(), c.file, c.passphrase, someTime)
 		if !errors.Is(err, c.expected) || !errors.Is(err, key.ErrMisconfigured) || strings.Contains(err.Error(), c.passphrase) {
 			t.Errorf("%s: got %v, expected %v", name, err, c.expected)
 		}
@@ -120,56 +115,26 @@ func TestARefusedBackupLeavesTheDeviceUnprovisioned(t *testing.T) {
 	}
 }
 
-func TestATruncatedBackupIsNotSent(t *testing.T) {
-	_, lost := backedUp(t)
-	file := backupOf(t, lost)
-	s := nethsmtest.New()
-	public := as(t, serve(t, s), "", "")
-	requests, _ := watch(s, func(*http.Request) *nethsmtest.Fault { return nil })
-	for n := range len(file) {
-		if err := public.Restore(t.Context(), bytes.NewReader(file[:n]), backupPassphrase, someTime); !errors.Is(err, nethsm.ErrBadBackup) {
-			t.Fatalf("%d of %d bytes: got %v, expected ErrBadBackup", n, len(file), err)
-		}
-	}
-	if requests() != 0 {
-		t.Errorf("%d requests, expected none", requests())
+func TestARestoreDoesNotTouchAnOperationalDevice(t *testing.T) {
+	other := backedUp(t)
+	c := backedUp(t)
+	err := as(t, c, "admin", nethsmtest.DefaultPassphrase).Restore(t.Context(), backupOf(t, other), backupPassphrase, someTime)
+	if !errors.Is(err, nethsm.ErrProvisioned) {
+		t.Errorf("got %v, expected ErrProvisioned", err)
 	}
 }
-
-func TestARestoreWithoutAUserDoesNotTouchAnOperationalDevice(t *testing.T) {
-	_, other := backedUp(t)
-	_, c := backedUp(t)
-	err := as(t, c, "", "").Restore(t.Context(), bytes.NewReader(backupOf(t, other)), backupPassphrase, someTime)
-	if !errors.Is(err, key.ErrUnauthorized) {
-		t.Errorf("got %v, expected ErrUnauthorized", err)
-	}
-}
-
-type fullDisk struct{}
-
-var errFullDisk = errors.New("no space left")
-
-func (fullDisk) Write([]byte) (int, error) { return 0, errFullDisk }
 
 func TestABackupThatFailsSaysWhy(t *testing.T) {
-	s, c := backedUp(t)
+	c := backedUp(t)
 	user := as(t, c, "backup", nethsmtest.DefaultPassphrase)
-	if _, err := user.Backup(t.Context(), fullDisk{}); !errors.Is(err, errFullDisk) || errors.Is(err, key.ErrUnavailable) {
-		t.Errorf("full disk: got %v, expected only that", err)
-	}
-	s.SetFault(func(*http.Request) *nethsmtest.Fault { return &nethsmtest.Fault{CutAnswer: true} })
-	if _, err := user.Backup(t.Context(), io.Discard); !errors.Is(err, nethsm.ErrBadBackup) || !errors.Is(err, key.ErrUnavailable) {
-		t.Errorf("half an answer: got %v, expected ErrBadBackup and ErrUnavailable", err)
-	}
-	s.SetFault(nil)
 	must(t, as(t, c, "admin", nethsmtest.DefaultPassphrase).Lock(t.Context()))
-	if _, err := user.Backup(t.Context(), io.Discard); !errors.Is(err, key.ErrLocked) {
+	if _, err := user.Backup(t.Context()); !errors.Is(err, key.ErrLocked) {
 		t.Errorf("locked: got %v, expected ErrLocked", err)
 	}
 
 	s, err := nethsmtest.Provisioned(nethsmtest.Setup{Users: []nethsmtest.User{{ID: "backup", Role: "Backup"}}})
 	must(t, err)
-	if _, err := as(t, serve(t, s), "backup", nethsmtest.DefaultPassphrase).Backup(t.Context(), io.Discard); !errors.Is(err, nethsm.ErrNoBackupPassphrase) {
+	if _, err := as(t, serve(t, s), "backup", nethsmtest.DefaultPassphrase).Backup(t.Context()); !errors.Is(err, nethsm.ErrNoBackupPassphrase) {
 		t.Errorf("got %v, expected ErrNoBackupPassphrase", err)
 	}
 }

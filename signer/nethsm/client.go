@@ -101,8 +101,7 @@ type request struct {
 	method      string
 	path        string // after /api/v1/, escaped
 	body        []byte
-	stream      io.Reader // in the place of body: sent once, and closed if it can be
-	streamBytes int64
+	stream      *secretBody // in the place of body: sent once and overwritten
 	contentType string
 	accept      string
 	limit       int64 // bytes of the answer's body; 0 is maxAnswerBytes
@@ -110,9 +109,8 @@ type request struct {
 	repeat      bool  // may be sent again after a network error: nothing but a count changes in the device
 	secret      bool  // the body holds a passphrase or key: the device's words, which could quote it, are not repeated
 	before      func() error
-	timeout     time.Duration         // if longer than the configured one
-	download    func(io.Reader) error // takes the body of a successful answer, and sets its own limit
-	explain     func(*answer) error   // knows what a refusal means for this request, or returns nil
+	timeout     time.Duration       // if longer than the configured one
+	explain     func(*answer) error // knows what a refusal means for this request, or returns nil
 }
 
 // answer is a successful answer, status 2xx or 304.
@@ -160,17 +158,6 @@ func (e *networkError) Unwrap() error { return key.ErrUnavailable }
 func (e *networkError) unsent() bool {
 	var dial *net.OpError
 	return errors.As(e.cause, &dial) && dial.Op == "dial"
-}
-
-// networkReader keeps a broken connection apart from the errors of whoever reads from it.
-type networkReader struct{ body io.Reader }
-
-func (r networkReader) Read(p []byte) (int, error) {
-	n, err := r.body.Read(p)
-	if err != nil && !errors.Is(err, io.EOF) {
-		err = &networkError{err}
-	}
-	return n, err
 }
 
 func (c *client) once(ctx context.Context, r request) (*answer, error) {
@@ -243,16 +230,12 @@ func (c *client) takeSlot(ctx context.Context) error {
 }
 
 func (c *client) build(ctx context.Context, r request) (*http.Request, string, error) {
-	body := r.stream
-	if body == nil {
-		body = bytes.NewReader(r.body)
-	}
-	sent, err := http.NewRequestWithContext(ctx, r.method, c.base.Scheme+"://"+c.base.Host+apiPath+r.path, body)
+	sent, err := http.NewRequestWithContext(ctx, r.method, c.base.Scheme+"://"+c.base.Host+apiPath+r.path, bytes.NewReader(r.body))
 	if err != nil {
 		return nil, "", fmt.Errorf("%w: building the request: %w", key.ErrMisconfigured, err)
 	}
 	if r.stream != nil {
-		sent.ContentLength = r.streamBytes
+		sent.Body, sent.GetBody, sent.ContentLength = r.stream, nil, int64(len(r.stream.data))
 	}
 	if r.contentType != "" {
 		sent.Header.Set("Content-Type", r.contentType)
@@ -313,12 +296,6 @@ func (c *client) roundTrip(sent *http.Request, r request) (*answer, error) {
 		_, _ = io.CopyN(io.Discard, response.Body, maxDrainBytes) // a connection is reused only when its answer was read
 		_ = response.Body.Close()
 	}()
-	if r.download != nil && succeeded(response.StatusCode) {
-		if err := r.download(networkReader{response.Body}); err != nil {
-			return nil, err
-		}
-		return &answer{status: response.StatusCode, header: response.Header}, nil
-	}
 	limit := r.limit
 	if limit == 0 {
 		limit = maxAnswerBytes

@@ -46,7 +46,7 @@ func (a *Admin) importKey(ctx context.Context, k KeyImport) error {
 	sent := &secretBody{data: body}
 	defer sent.Close()
 	_, err = a.client.do(ctx, request{
-		name: "import_key", method: http.MethodPut, path: "keys/" + k.ID, contentType: typeJSON, secret: true, stream: sent, streamBytes: int64(len(body)),
+		name: "import_key", method: http.MethodPut, path: "keys/" + k.ID, contentType: typeJSON, secret: true, stream: sent,
 	})
 	return err
 }

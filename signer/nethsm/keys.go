@@ -38,7 +38,8 @@ func (a *Admin) Key(ctx context.Context, id string) (KeyInfo, error) {
 }
 
 // RemoveKeyTag takes a tag from a key. Without its last tag, every Operator of the namespace may use the key. A tag that
-// it does not have is key.ErrMisconfigured.
+// it does not have is key.ErrMisconfigured. Never call it in a namespace with firmware before 3.0, which then copies the key
+// out of the namespace.
 func (a *Admin) RemoveKeyTag(ctx context.Context, id, tag string) error {
 	if err := errors.Join(key.CheckID(id), key.CheckID(tag)); err != nil {
 		return fmt.Errorf("removing a tag from a key: %w", err)

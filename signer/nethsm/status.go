@@ -23,11 +23,14 @@ var (
 	// ErrNoBackupPassphrase means that the device makes no backup until [Admin.SetBackupPassphrase] was called.
 	ErrNoBackupPassphrase = errors.New("the device has no backup passphrase")
 
-	// ErrBadBackup is a backup that is truncated or damaged, or something else in its place.
-	ErrBadBackup = errors.New("not a complete NetHSM backup")
+	// ErrBadBackup is a backup that the device began to read and then refused, as when it is truncated or damaged.
+	ErrBadBackup = errors.New("the device refuses the backup")
 
-	// ErrNewerBackup is a backup in a format that the device, or this package, does not know yet.
-	ErrNewerBackup = errors.New("backup of newer firmware")
+	// ErrNewerBackup is a backup in a format that the device does not know yet.
+	ErrNewerBackup = errors.New("the backup is of newer firmware than the device's")
+
+	// ErrProvisioned means that the device is in use, and so takes no backup.
+	ErrProvisioned = errors.New("the device is provisioned already")
 )
 
 // maxMessageBytes bounds what is repeated of the device's own words.

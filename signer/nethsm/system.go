@@ -45,6 +45,30 @@ func (a *Admin) SetClock(ctx context.Context, now time.Time) error {
 	}{now.UTC().Format(time.RFC3339)})
 }
 
+// boot is the device's setting for unattended boot.
+type boot struct {
+	Status string `json:"status"` // "on" or "off"
+}
+
+// UnattendedBoot reports whether the device is set to unlock itself when it starts. After a restore from another device the
+// setting has no effect until it is set again. Only administrators outside of namespaces may ask.
+func (a *Admin) UnattendedBoot(ctx context.Context) (bool, error) {
+	setting, err := ask[boot](ctx, a, "get_unattended_boot", "config/unattended-boot")
+	if err != nil {
+		return false, fmt.Errorf("reading how the device starts: %w", err)
+	}
+	return setting.Status == "on", nil
+}
+
+// SetUnattendedBoot says whether the device unlocks itself when it starts. Only administrators outside of namespaces may.
+func (a *Admin) SetUnattendedBoot(ctx context.Context, on bool) error {
+	setting := boot{"off"}
+	if on {
+		setting.Status = "on"
+	}
+	return a.send(ctx, request{name: "set_unattended_boot", method: http.MethodPut, path: "config/unattended-boot"}, setting)
+}
+
 // SetUnlockPassphrase replaces the unlock passphrase. Earlier backups still need the earlier one. A wrong current
 // passphrase is [ErrWrongPassphrase]. Only administrators outside of namespaces may.
 func (a *Admin) SetUnlockPassphrase(ctx context.Context, current, next string) error {

@@ -40,6 +40,7 @@ type entry struct {
 type config struct {
 	Backup     passphrase `json:"backup"`
 	TLS        identity   `json:"tls,omitzero"`
+	Unattended bool       `json:"unattended"`
 	ClockAhead int64      `json:"clockAhead"`
 }
 
@@ -108,7 +109,7 @@ func appendField(file, field []byte) []byte {
 }
 
 func (c *contents) entries() []entry {
-	entries := []entry{{Config: &config{c.Backup, c.TLS, c.ClockAhead}}}
+	entries := []entry{{Config: &config{c.Backup, c.TLS, c.Unattended, c.ClockAhead}}}
 	for _, name := range slices.Sorted(maps.Keys(c.Users)) {
 		entries = append(entries, entry{Name: name, User: c.Users[name]})
 	}

@@ -45,6 +45,7 @@ type contents struct {
 	Keys       map[string]map[string]*key `json:"keys"`       // by namespace, id
 	TLS        identity                   `json:"tls,omitzero"`
 	Backup     passphrase                 `json:"backup,omitzero"`     // its hash is the key of backups
+	Unattended bool                       `json:"unattended,omitzero"` // only the setting: see [Load]
 	DeviceID   string                     `json:"deviceId,omitzero"`   // made when it is first needed
 	ClockAhead int64                      `json:"clockAhead,omitzero"` // in seconds
 }

@@ -51,6 +51,7 @@ func restore(c *call) reply {
 	c.contents.Unlock = unlock
 	if !bytes.Equal(unlock.Hash, before.Unlock.Hash) {
 		c.contents.State = locked
+		c.contents.Unattended = c.contents.Unattended && before.State == unprovisioned
 	}
 	if request.Time != nil {
 		c.setClock(at)
@@ -90,7 +91,7 @@ func (c *call) store(entries []entry, before map[string]map[string]*key) {
 		case e.Config != nil:
 			c.contents.Backup = e.Config.Backup
 			if c.state() == unprovisioned {
-				c.contents.TLS, c.contents.ClockAhead = e.Config.TLS, e.Config.ClockAhead
+				c.contents.TLS, c.contents.Unattended, c.contents.ClockAhead = e.Config.TLS, e.Config.Unattended, e.Config.ClockAhead
 			}
 		case e.User != nil:
 			c.contents.Users[e.Name] = e.User

@@ -52,6 +52,10 @@ var routes = []route{
 	{"metrics", operational, map[string]method{"GET": {allow: metricsReader, produces: typeJSON, handle: getMetrics}}},
 
 	{"config/time", operational, map[string]method{"PUT": {allow: rootAdministrator, body: jsonBody, handle: putTime}}},
+	{"config/unattended-boot", operational, map[string]method{
+		"GET": {allow: rootAdministrator, produces: typeJSON, handle: getUnattendedBoot},
+		"PUT": {allow: rootAdministrator, body: jsonBody, handle: putUnattendedBoot},
+	}},
 	{"config/unlock-passphrase", operational, map[string]method{"PUT": {allow: rootAdministrator, body: jsonBody, handle: putUnlockPassphrase}}},
 	{"config/backup-passphrase", operational, map[string]method{"PUT": {allow: rootAdministrator, body: jsonBody, handle: putBackupPassphrase}}},
 	{"system/info", operational, map[string]method{"GET": {allow: rootAdministrator, produces: typeJSON, handle: getSystemInfo}}},

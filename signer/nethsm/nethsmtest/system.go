@@ -74,6 +74,30 @@ func putTime(c *call) reply {
 	return empty(http.StatusNoContent)
 }
 
+type boot struct {
+	Status string `json:"status"`
+}
+
+func getUnattendedBoot(c *call) reply {
+	setting := boot{"off"}
+	if c.contents.Unattended {
+		setting.Status = "on"
+	}
+	return c.tagged(encoded(http.StatusOK, setting))
+}
+
+func putUnattendedBoot(c *call) reply {
+	var request boot
+	if refusal := c.decode(&request); refusal != nil {
+		return *refusal
+	}
+	if request.Status != "on" && request.Status != "off" {
+		return message(http.StatusBadRequest, "Invalid data for JSON schema: Invalid status data, expected 'on' or 'off'..")
+	}
+	c.contents.Unattended, c.changed = request.Status == "on", true
+	return empty(http.StatusNoContent)
+}
+
 func putUnlockPassphrase(c *call) reply { return c.replacePassphrase("unlock", &c.contents.Unlock) }
 func putBackupPassphrase(c *call) reply { return c.replacePassphrase("backup", &c.contents.Backup) }
 
