@@ -88,6 +88,14 @@ const (
 	DeviceCount Kind = "hsm-count"
 	// DeviceUnreachable: the device's count cannot be read. It ends with an answer.
 	DeviceUnreachable Kind = "hsm-count-unreachable"
+	// DeviceUncounted: a certificate's key is in a device that does not count signatures. An announcement.
+	DeviceUncounted Kind = "hsm-without-count"
+	// DeviceCountLost: a certificate that had a count is now said to be in a device without one.
+	DeviceCountLost Kind = "hsm-count-lost"
+	// DeviceRestored: the signer has recorded that its device was restored from a backup. An announcement.
+	DeviceRestored Kind = "hsm-restored"
+	// RestoreUnfinished: a restore of the device began long ago. It ends when the restore does.
+	RestoreUnfinished Kind = "hsm-restore-unfinished"
 )
 
 // Breaks reports whether alarms of this kind are violations of the log's rules. The
@@ -102,7 +110,7 @@ func (k Kind) Breaks() bool {
 }
 
 // Announces reports whether the kind is only an announcement.
-func (k Kind) Announces() bool { return k == NewPolicy }
+func (k Kind) Announces() bool { return k == NewPolicy || k == DeviceUncounted || k == DeviceRestored }
 
 // Next says what to do about it.
 func (k Kind) Next() string {
@@ -173,6 +181,14 @@ func (k Kind) Next() string {
 		return "treat the HSM's operator credential as stolen until its audit log explains the difference"
 	case DeviceUnreachable:
 		return "check the signer's metrics listener"
+	case DeviceUncounted:
+		return "limit who can use the device, and watch the published indexes with the setting indexes"
+	case DeviceCountLost:
+		return "ask the operator whether the key was moved to another device; if not, treat the signer's machine as compromised"
+	case DeviceRestored:
+		return "ask the holders of the shares whether they agreed to it, and what became of the old device"
+	case RestoreUnfinished:
+		return "ask the operator to run reprosign hsm restore again"
 	}
 	return "inspect the log"
 }

@@ -1,125 +1,134 @@
 package monitor
 
 import (
-	"bytes"
-	"cmp"
 	"context"
 	"fmt"
-	"math"
+	"log/slog"
+	"maps"
+	"slices"
 	"time"
 
-	dto "github.com/prometheus/client_model/go"
-	"github.com/prometheus/common/expfmt"
-	"github.com/prometheus/common/model"
-
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/translog"
 )
 
-// Metrics of reprosign-signer that a monitor reads.
-const (
-	// deviceCount is the device's own count of a key's signatures, by certificate.
-	deviceCount = "reprosign_hsm_signatures"
-	// deviceRequests counts the signer's requests by what was asked and answered. Each
-	// one to sign that got no answer may be a signature that only the device knows of.
-	deviceRequests = "reprosign_hsm_requests_total"
-	// deviceRepeated counts signatures that a signer which was killed may have had made before.
-	deviceRepeated = "reprosign_signer_signatures_repeated_total"
-	// deviceRecorded counts signatures that are in no log by design, such as the extension of a
-	// certificate, by key. The signer's commands record them before they ask the device.
-	deviceRecorded = "reprosign_hsm_recorded_signatures"
-	// maxMetrics bounds the signer's answer, in bytes.
-	maxMetrics = 4 << 20
-)
+// restoreTime is how long a restore may take. The count is not compared meanwhile.
+const restoreTime = time.Hour
 
-// counts is what the signer's metrics say of its devices.
-type counts struct {
-	made     map[string]int64  // signatures by certificate
-	keys     map[string]string // ids in the device, by certificate
-	recorded map[string]int64  // signatures by id in the device
-	unseen   int64             // signatures that the device may count though the signer never saw them
-}
-
-// logged adds up the signatures of all certificates that have the same key as this one,
-// because a device counts by key. Recorded signatures count as logged: one that the device
-// never made then stops explaining others, like a logged one that the device forgot.
-func (c counts) logged(certificate string, signed map[string]int64) int64 {
-	n := c.recorded[c.keys[certificate]]
-	for other, key := range c.keys {
-		if key == c.keys[certificate] {
-			n += signed[other]
-		}
+// device balances what the signer's devices count against what the log explains. Errors are of
+// the memory.
+func (w *watch) device(ctx context.Context) error {
+	if w.Device == nil {
+		return nil
 	}
-	return n
-}
-
-// readCounts reads the metrics of a signer.
-func readCounts(ctx context.Context, source Source) (counts, error) {
-	data, err := source.Get(ctx, "metrics", maxMetrics)
+	c, err := readCounts(ctx, w.Device)
 	if err != nil {
-		return counts{}, err
+		w.miss(fmt.Errorf("the signer's count of signatures: %w", err))
+		w.stands(alarm(DeviceUnreachable, "metrics", "the signer's count of signatures cannot be read: %v", err))
+		return nil
 	}
-	return parseCounts(data)
+	w.over(DeviceUnreachable)
+	for _, certificate := range c.uncounted {
+		w.uncounted(certificate)
+	}
+	if begun := c.restore.begun; !begun.IsZero() {
+		w.restoring(ctx, begun)
+		return nil
+	}
+	w.over(RestoreUnfinished)
+	w.state.Restoring = 0
+	// While entries are unread, the log explains more than is known.
+	if seen, err := w.seen(); err != nil || w.auditor == nil || w.auditor.follower.Size() < seen.Size {
+		return nil //nolint:nilerr // a damaged checkpoint has its own alarm
+	}
+	for _, certificate := range slices.Sorted(maps.Keys(c.made)) {
+		if err := w.compareCount(ctx, c, certificate); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
-// parseCounts reads these metrics in the Prometheus text format.
-func parseCounts(data []byte) (counts, error) {
-	parser := expfmt.NewTextParser(model.UTF8Validation)
-	families, err := parser.TextToMetricFamilies(bytes.NewReader(data))
-	if err != nil {
-		return counts{}, fmt.Errorf("parsing the signer's metrics: %w", err)
+// uncounted tells once that a certificate's device has no count. It is an alarm if it had one:
+// otherwise a signer could hide a signature by saying so.
+func (w *watch) uncounted(certificate string) {
+	const lost = "signatures that are made with its key outside the signer cannot be detected"
+	if record, known := w.state.Device[certificate]; known {
+		w.note(alarm(DeviceCountLost, certificate, "the HSM counted %d signatures for certificate %s, and the signer's device now has no count: %s",
+			record.Count, certificate, lost), false)
+		delete(w.state.Device, certificate)
 	}
-	c := counts{made: map[string]int64{}, keys: map[string]string{}, recorded: map[string]int64{}}
-	for _, m := range families[deviceCount].GetMetric() {
-		certificate := label(m, "certificate")
-		if err := attest.CheckFingerprint(certificate); err != nil {
-			return counts{}, fmt.Errorf("parsing the signer's metrics: %s: %w", deviceCount, err)
-		}
-		c.keys[certificate] = cmp.Or(label(m, "key"), certificate) // earlier signers do not name the key
-		if c.made[certificate], err = whole(m); err != nil {
-			return counts{}, err
-		}
+	w.raise(alarm(DeviceUncounted, certificate, "the signing device of certificate %s does not count signatures: %s", certificate, lost))
+}
+
+// restoring waits for the end of a restore. Its own clock limits the wait too, so that a signer
+// cannot make it last by beginning again and again.
+func (w *watch) restoring(ctx context.Context, begun attest.Time) {
+	if w.state.Restoring.IsZero() {
+		w.logger.InfoContext(ctx, "the HSM is being restored, its signature count is not compared meanwhile")
+		w.state.Restoring = min(begun, w.time())
 	}
-	for _, m := range families[deviceRecorded].GetMetric() {
-		if c.recorded[label(m, "key")], err = whole(m); err != nil {
-			return counts{}, err
-		}
+	if w.time() >= w.state.Restoring.Add(restoreTime) {
+		w.stands(alarm(RestoreUnfinished, "restore", "a restore of the HSM began at %v and is not finished; until it is, the count of signatures is not compared",
+			w.state.Restoring))
 	}
-	unseen := families[deviceRepeated].GetMetric()
-	for _, m := range families[deviceRequests].GetMetric() {
-		if label(m, "request") == "sign" && label(m, "status") == "none" {
-			unseen = append(unseen, m)
-		}
-	}
-	for _, m := range unseen {
-		n, err := whole(m)
+}
+
+// compareCount takes a look at the count of one certificate.
+func (w *watch) compareCount(ctx context.Context, c counts, certificate string) error {
+	now, count, logged := w.time(), c.made[certificate], c.logged(certificate, w.auditor.signed, c.recorded)
+	record, known := w.state.Device[certificate]
+	switch {
+	case !known:
+		record = deviceRecord{Explained: count - logged, Retries: c.unseen, Restored: c.restore.finished}
+		w.logger.InfoContext(ctx, "first reading of the HSM's signature count", slog.String("certificate", certificate),
+			slog.Int64("device", count), slog.Int64("log", logged))
+	case c.restore.finished > record.Restored:
+		signed, err := w.signedBefore(c.restore)
 		if err != nil {
-			return counts{}, err
+			return err
 		}
-		c.unseen += n
+		restored, counted := c.restore.made[c.keys[certificate]]
+		loggedThen := c.logged(certificate, signed, c.restore.recorded)
+		// A released monitor ignores restores, and its last look may have been before this one or after.
+		if !counted || record.Looked.IsZero() {
+			restored, loggedThen = count, logged
+		}
+		w.note(alarm(DeviceRestored, fmt.Sprintf("%s at %v", certificate, c.restore.finished),
+			"the HSM was restored from a backup at %v: its count of signatures for certificate %s was last seen at %d, and is now compared from %d on",
+			c.restore.finished, certificate, record.Count, restored), false)
+		record.restore(c.restore.finished, restored, loggedThen, now)
 	}
-	if len(c.made) == 0 {
-		return counts{}, fmt.Errorf("the signer's metrics have no %s", deviceCount)
+	if count < record.Count {
+		w.logger.WarnContext(ctx, "the HSM's signature count decreased, possibly after a power loss", slog.String("certificate", certificate),
+			slog.Int64("before", record.Count), slog.Int64("device", count))
 	}
-	return c, nil
+	if a, bad := record.balance(certificate, count, c.unseen, logged, now, w.patience.Device); bad {
+		w.note(a, false) // the same numbers may come again
+	}
+	w.state.Device[certificate] = record
+	return nil
 }
 
-func label(m *dto.Metric, name string) string {
-	for _, l := range m.GetLabel() {
-		if l.GetName() == name {
-			return l.GetValue()
-		}
+// signedBefore returns the signatures, by certificate, that were in the log when a restore began.
+// It returns none if those entries are not known here, as after the log was ended. Too few
+// never cause an alarm.
+func (w *watch) signedBefore(r restore) (map[string]int64, error) {
+	signed := map[string]int64{}
+	if r.entries > w.state.Entries {
+		return signed, nil
 	}
-	return ""
-}
-
-// whole returns the value of a counter or gauge, which counts something.
-func whole(m *dto.Metric) (int64, error) {
-	v := m.GetCounter().GetValue() + m.GetGauge().GetValue() + m.GetUntyped().GetValue()
-	const most = 1 << 53 // above it floating point skips numbers
-	if v != math.Trunc(v) || v < 0 || v > most {
-		return 0, fmt.Errorf("parsing the signer's metrics: %v is not a valid count", v)
+	var last attest.Digest
+	err := w.memory.eachOf(r.entries, func(f translog.Fact) error {
+		certificate, made := signaturesOf(&f)
+		signed[certificate] += made
+		last = f.Leaf
+		return nil
+	})
+	if last.String() != r.leaf {
+		clear(signed)
 	}
-	return int64(v), nil
+	return signed, err
 }
 
 // unwritten is more than the longest time that a device's newest uses of a key are in its
@@ -160,6 +169,9 @@ type deviceRecord struct {
 	Needed int64       `json:"needed,omitzero"`
 	// Least is the count at the beginning of the period before: the device has written it.
 	Least int64 `json:"least,omitzero"`
+
+	Looked   attest.Time `json:"looked,omitzero"`   // the last look; zero if a released monitor took it
+	Restored attest.Time `json:"restored,omitzero"` // the last restore that is accounted for
 }
 
 // balance takes a look at the count of a certificate and returns the alarm that
@@ -170,7 +182,7 @@ func (d *deviceRecord) balance(certificate string, count, unseen, logged int64, 
 		attempts = unseen
 	}
 	before, least := d.Count, d.Least
-	d.Count, d.Retries = count, unseen
+	d.Count, d.Retries, d.Looked = count, unseen, now
 	if attempts > 0 {
 		d.Explained += attempts
 		d.Needed = max(d.Needed, d.Explained) // the device may still be at it
@@ -182,7 +194,7 @@ func (d *deviceRecord) balance(certificate string, count, unseen, logged int64, 
 	if count < least {
 		return alarm(DeviceCount, fmt.Sprintf("%s %d to %d", certificate, before, count),
 			"the HSM's count of signatures for certificate %s went back from %d to %d, but after a power loss it would be at least %d: "+
-				"an old backup was restored, or this is another HSM", certificate, before, count, least), true
+				"an old backup was restored, or this is another HSM, and no restore is recorded", certificate, before, count, least), true
 	}
 	if count-logged <= d.Explained {
 		d.Ahead, d.Since = 0, 0
@@ -201,6 +213,16 @@ func (d *deviceRecord) balance(certificate string, count, unseen, logged int64, 
 	d.Explained += excess // told once
 	d.Ahead, d.Since = 0, 0
 	return a, true
+}
+
+// restore continues with a device that was restored from a backup, and counted count when the log
+// explained logged. What the old device was seen to make beyond that still has to reach the log.
+func (d *deviceRecord) restore(finished attest.Time, count, logged int64, now attest.Time) {
+	owed := max(0, d.Count-d.Explained-logged)
+	d.Explained = count - logged - owed
+	d.Count, d.Restored = count, finished
+	d.Ahead, d.Since = 0, 0 // the signer could not finish its work without a device, so the wait begins again
+	d.Period, d.Begun, d.Needed, d.Least = now, count, d.Explained, min(d.Least, count)
 }
 
 // goBack takes from what is known what the device has lost. How much it needed before

@@ -221,39 +221,3 @@ func (w *watch) certificateEnd(ctx context.Context, fingerprint string) (until a
 	end, ends := c.Expires()
 	return attest.At(end), ends, nil
 }
-
-// device balances what the signer's devices count against what the log explains.
-func (w *watch) device(ctx context.Context) {
-	if w.Device == nil {
-		return
-	}
-	c, err := readCounts(ctx, w.Device)
-	if err != nil {
-		w.miss(fmt.Errorf("the signer's count of signatures: %w", err))
-		w.stands(alarm(DeviceUnreachable, "metrics", "the signer's count of signatures cannot be read: %v", err))
-		return
-	}
-	w.over(DeviceUnreachable)
-	// While entries are unread, the log explains more than is known.
-	if seen, err := w.seen(); err != nil || w.auditor == nil || w.auditor.follower.Size() < seen.Size {
-		return
-	}
-	now := w.time()
-	for certificate, count := range c.made {
-		logged := c.logged(certificate, w.auditor.signed)
-		record, known := w.state.Device[certificate]
-		if !known {
-			record = deviceRecord{Explained: count - logged, Retries: c.unseen}
-			w.logger.InfoContext(ctx, "first reading of the HSM's signature count", slog.String("certificate", certificate),
-				slog.Int64("device", count), slog.Int64("log", logged))
-		}
-		if count < record.Count {
-			w.logger.WarnContext(ctx, "the HSM's signature count decreased, possibly after a power loss", slog.String("certificate", certificate),
-				slog.Int64("before", record.Count), slog.Int64("device", count))
-		}
-		if a, bad := record.balance(certificate, count, c.unseen, logged, now, w.patience.Device); bad {
-			w.note(a, false) // the same numbers may come again
-		}
-		w.state.Device[certificate] = record
-	}
-}

@@ -70,6 +70,8 @@ type state struct {
 	Complaints []complaint             `json:"complaints,omitzero"`
 	Alarms     []raised                `json:"alarms"`
 	Device     map[string]deviceRecord `json:"device,omitzero"` // by certificate
+	// Restoring is since when the device is being restored; zero if it is not.
+	Restoring attest.Time `json:"restoring,omitzero"`
 }
 
 // forgetEntries has the log read again. What was seen and told stays.

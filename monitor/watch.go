@@ -78,7 +78,9 @@ func (w *watch) pass(ctx context.Context) (Pass, error) {
 		w.over(Unreachable)
 	}
 	w.expiries(ctx)
-	w.device(ctx)
+	if err := w.device(ctx); err != nil {
+		return w.found, err
+	}
 	w.repositories(ctx)
 	if err := w.memory.save(w.state, nil); err != nil {
 		return w.found, err

@@ -1,10 +1,13 @@
 package main
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"log/slog"
 	"maps"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -16,29 +19,46 @@ import (
 // countTime bounds the device's answer to one look at the metrics.
 const countTime = 5 * time.Second
 
+// The metrics of [deviceCounts]. Monitors of all versions read them by these names.
+var (
+	madeMetric = prometheus.NewDesc("reprosign_hsm_signatures",
+		"Signatures by the device's own count, by certificate. The log and recorded attempts explain all of them.", []string{"certificate", "key"}, nil)
+	uncountedMetric = prometheus.NewDesc("reprosign_hsm_uncounted",
+		"1 for each certificate whose device does not count signatures.", []string{"certificate", "key"}, nil)
+	recordedMetric = prometheus.NewDesc("reprosign_hsm_recorded_signatures",
+		"Signatures that commands have recorded because they are not in the log, such as extensions of certificates, by key.", []string{"key"}, nil)
+	restoreBegunMetric = prometheus.NewDesc("reprosign_hsm_restore_begun_seconds",
+		"Start of a restore of the device that is not finished, Unix time.", nil, nil)
+	restoreFinishedMetric = prometheus.NewDesc("reprosign_hsm_restore_finished_seconds",
+		"End of the last restore of the device, Unix time.", nil, nil)
+	restoreMadeMetric = prometheus.NewDesc("reprosign_hsm_restore_signatures",
+		"Signatures by the device's own count at the end of the last restore, by key.", []string{"key"}, nil)
+	restoreRecordedMetric = prometheus.NewDesc("reprosign_hsm_restore_recorded_signatures",
+		"Recorded signatures at the end of the last restore, by key.", []string{"key"}, nil)
+	restoreEntriesMetric = prometheus.NewDesc("reprosign_hsm_restore_log_entries",
+		"Entries of the log at the start of the last restore, with the leaf hash of the last one.", []string{"leaf"}, nil)
+)
+
 // deviceCounts is a metric: how often each certificate's key was used, by the
 // device's own count. `reprosign log monitor` compares it with the log and the recorded signatures
 // (docs/design/invariants.md, 11). The device is asked each time the metrics are read. If
 // it does not answer, the count is left out.
 type deviceCounts struct {
-	ctx            context.Context // ends with the program; collecting has none of its own
-	device         key.Device
-	state          signingkey.State
-	log            *slog.Logger
-	made, recorded *prometheus.Desc
+	ctx    context.Context // ends with the program; collecting has none of its own
+	device key.Device
+	state  signingkey.State
+	log    *slog.Logger
+
+	// uncounted is set once the device has said that it has no count. That stays true while it is
+	// unplugged or locked, so it is not asked again.
+	uncounted atomic.Bool
 
 	mu  sync.Mutex
 	ids map[string]string // of keys in the device, by certificate
 }
 
 func newDeviceCounts(ctx context.Context, device key.Device, state signingkey.State, log *slog.Logger) *deviceCounts {
-	return &deviceCounts{
-		ctx: ctx, device: device, state: state, ids: map[string]string{}, log: log,
-		made: prometheus.NewDesc("reprosign_hsm_signatures",
-			"Signatures by the device's own count, by certificate. The log and recorded attempts explain all of them.", []string{"certificate", "key"}, nil),
-		recorded: prometheus.NewDesc("reprosign_hsm_recorded_signatures",
-			"Signatures that commands have recorded because they are not in the log, such as extensions of certificates, by key.", []string{"key"}, nil),
-	}
+	return &deviceCounts{ctx: ctx, device: device, state: state, ids: map[string]string{}, log: log}
 }
 
 // keyOf returns the id of a certificate's key, or "" if it is not counted.
@@ -60,37 +80,77 @@ func (d *deviceCounts) Collectors() []prometheus.Collector { return []prometheus
 
 // Describe implements prometheus.Collector.
 func (d *deviceCounts) Describe(descs chan<- *prometheus.Desc) {
-	descs <- d.made
-	descs <- d.recorded
+	for _, desc := range []*prometheus.Desc{
+		madeMetric, uncountedMetric, recordedMetric,
+		restoreBegunMetric, restoreFinishedMetric, restoreMadeMetric, restoreRecordedMetric, restoreEntriesMetric,
+	} {
+		descs <- desc
+	}
 }
 
 // Collect implements prometheus.Collector.
 func (d *deviceCounts) Collect(metrics chan<- prometheus.Metric) {
 	ctx, cancel := context.WithTimeout(d.ctx, countTime)
 	defer cancel()
-	d.mu.Lock()
-	ids := maps.Clone(d.ids)
-	d.mu.Unlock()
-	var counted []prometheus.Metric
-	for certificate, id := range ids {
-		n, err := d.device.Signatures(ctx, id)
-		if err != nil {
-			d.log.WarnContext(ctx, "reading the device's signature count failed", slog.String("certificate", certificate), slog.Any("reason", err))
-			continue
-		}
-		counted = append(counted, prometheus.MustNewConstMetric(d.made, prometheus.GaugeValue, float64(n), certificate, id))
-	}
-	// Read after the counts, because a signature is recorded before it is made. Counts without
-	// the record would look like secret signatures.
-	recorded, err := d.state.Recorded()
-	if err != nil {
+	before, errBefore := d.state.Restore()
+	all := d.ask(ctx)
+	// Read after the counts, because a signature or a restore is recorded before it is made. Counts
+	// without the record would look like secret signatures.
+	recorded, errRecorded := d.state.Recorded()
+	restore, errRestore := d.state.Restore()
+	if err := cmp.Or(errBefore, errRecorded, errRestore); err != nil {
 		d.log.WarnContext(ctx, "reading the recorded signatures failed", slog.Any("reason", err))
 		return
 	}
-	for id, n := range recorded {
-		metrics <- prometheus.MustNewConstMetric(d.recorded, prometheus.GaugeValue, float64(n), id)
+	if !restore.Finished.Equal(before.Finished) { // the counts may be the old device's
+		restore.Begun = restore.Finished
 	}
-	for _, m := range counted {
+	for id, n := range recorded {
+		all = append(all, gauge(recordedMetric, n, id))
+	}
+	for _, m := range append(all, restoreMetrics(restore)...) {
 		metrics <- m
 	}
+}
+
+// ask returns what the device says about the key of each certificate.
+func (d *deviceCounts) ask(ctx context.Context) []prometheus.Metric {
+	d.mu.Lock()
+	ids := maps.Clone(d.ids)
+	d.mu.Unlock()
+	var all []prometheus.Metric
+	for certificate, id := range ids {
+		n, err := uint64(0), key.ErrNoCount
+		if !d.uncounted.Load() {
+			n, err = d.device.Signatures(ctx, id)
+		}
+		switch {
+		case errors.Is(err, key.ErrNoCount):
+			d.uncounted.Store(true)
+			all = append(all, gauge(uncountedMetric, 1, certificate, id))
+		case err != nil:
+			d.log.WarnContext(ctx, "reading the device's signature count failed", slog.String("certificate", certificate), slog.Any("reason", err))
+		default:
+			all = append(all, gauge(madeMetric, n, certificate, id))
+		}
+	}
+	return all
+}
+
+func restoreMetrics(r signingkey.Restore) []prometheus.Metric {
+	var all []prometheus.Metric
+	if !r.Begun.IsZero() {
+		all = append(all, gauge(restoreBegunMetric, r.Begun.Unix()))
+	}
+	if !r.Finished.IsZero() {
+		all = append(all, gauge(restoreFinishedMetric, r.Finished.Unix()), gauge(restoreEntriesMetric, r.Entries, r.Leaf.String()))
+	}
+	for id, n := range r.Counts {
+		all = append(all, gauge(restoreMadeMetric, n, id), gauge(restoreRecordedMetric, r.Recorded[id], id))
+	}
+	return all
+}
+
+func gauge[N int | int64 | uint64](desc *prometheus.Desc, n N, labels ...string) prometheus.Metric {
+	return prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, float64(n), labels...)
 }

@@ -1,0 +1,177 @@
+package monitor
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math"
+
+	dto "github.com/prometheus/client_model/go"
+	"github.com/prometheus/common/expfmt"
+	"github.com/prometheus/common/model"
+
+	"github.com/reprosign/reprosign/attest"
+)
+
+// Metrics of reprosign-signer that a monitor reads.
+const (
+	// deviceCount is the device's own count of a key's signatures, by certificate.
+	deviceCount = "reprosign_hsm_signatures"
+	// deviceUncounted stands in its place if the device has no count.
+	deviceUncounted = "reprosign_hsm_uncounted"
+	// deviceRequests counts the signer's requests by what was asked and answered. Each
+	// one to sign that got no answer may be a signature that only the device knows of.
+	deviceRequests = "reprosign_hsm_requests_total"
+	// deviceRepeated counts signatures that a signer which was killed may have had made before.
+	deviceRepeated = "reprosign_signer_signatures_repeated_total"
+	// deviceRecorded counts signatures that are in no log by design, such as the extension of a
+	// certificate, by key. The signer's commands record them before they ask the device.
+	deviceRecorded = "reprosign_hsm_recorded_signatures"
+
+	// The members of a [restore].
+	restoreBegun    = "reprosign_hsm_restore_begun_seconds"
+	restoreFinished = "reprosign_hsm_restore_finished_seconds"
+	restoreCount    = "reprosign_hsm_restore_signatures"
+	restoreRecorded = "reprosign_hsm_restore_recorded_signatures"
+	restoreEntries  = "reprosign_hsm_restore_log_entries"
+
+	// maxMetrics bounds the signer's answer, in bytes.
+	maxMetrics = 4 << 20
+)
+
+// counts is what the signer's metrics say of its devices.
+type counts struct {
+	made      map[string]int64  // signatures by certificate
+	uncounted []string          // certificates whose device has no count
+	keys      map[string]string // ids in the device, by certificate
+	recorded  map[string]int64  // signatures by id in the device
+	unseen    int64             // signatures that the device may count though the signer never saw them
+	restore   restore
+}
+
+// restore is what `reprosign hsm restore` has recorded on the signer's machine.
+type restore struct {
+	begun    attest.Time // of one that is not finished; zero if there is none
+	finished attest.Time // of the last one, which the rest is about; zero if there was none
+
+	made, recorded map[string]int64 // signatures when it was finished, by id in the device
+	entries        int64            // of the log when it began
+	leaf           string           // the hash of the last of them
+}
+
+// logged adds up the signatures of all certificates that have the same key as this one,
+// because a device counts by key. Recorded signatures count as logged: one that the device
+// never made then stops explaining others, like a logged one that the device forgot.
+func (c counts) logged(certificate string, signed, recorded map[string]int64) int64 {
+	n := recorded[c.keys[certificate]]
+	for other, key := range c.keys {
+		if key == c.keys[certificate] {
+			n += signed[other]
+		}
+	}
+	return n
+}
+
+// readCounts reads the metrics of a signer.
+func readCounts(ctx context.Context, source Source) (counts, error) {
+	data, err := source.Get(ctx, "metrics", maxMetrics)
+	if err != nil {
+		return counts{}, err
+	}
+	return parseCounts(data)
+}
+
+// parseCounts reads these metrics in the Prometheus text format.
+func parseCounts(data []byte) (counts, error) {
+	parser := expfmt.NewTextParser(model.UTF8Validation)
+	families, err := parser.TextToMetricFamilies(bytes.NewReader(data))
+	if err != nil {
+		return counts{}, fmt.Errorf("parsing the signer's metrics: %w", err)
+	}
+	r := metricsReader{families: families}
+	c := counts{made: map[string]int64{}, keys: map[string]string{}, recorded: r.byKey(deviceRecorded), unseen: r.sum(deviceRepeated)}
+	for _, m := range families[deviceCount].GetMetric() {
+		certificate := r.certificate(m)
+		c.keys[certificate] = cmp.Or(label(m, "key"), certificate) // earlier signers do not name the key
+		c.made[certificate] = r.whole(m)
+	}
+	for _, m := range families[deviceUncounted].GetMetric() {
+		c.uncounted = append(c.uncounted, r.certificate(m))
+	}
+	for _, m := range families[deviceRequests].GetMetric() {
+		if label(m, "request") == "sign" && label(m, "status") == "none" {
+			c.unseen += r.whole(m)
+		}
+	}
+	c.restore = restore{
+		begun: r.time(restoreBegun), finished: r.time(restoreFinished), made: r.byKey(restoreCount), recorded: r.byKey(restoreRecorded),
+	}
+	for _, m := range families[restoreEntries].GetMetric() {
+		c.restore.entries, c.restore.leaf = r.whole(m), label(m, "leaf")
+	}
+	switch {
+	case r.err != nil:
+		return counts{}, fmt.Errorf("parsing the signer's metrics: %w", r.err)
+	case len(c.made) == 0 && len(c.uncounted) == 0:
+		return counts{}, errors.New("the signer's metrics have no " + deviceCount)
+	}
+	return c, nil
+}
+
+// metricsReader reads values, and keeps the first error.
+type metricsReader struct {
+	families map[string]*dto.MetricFamily
+	err      error
+}
+
+// whole returns the value of a counter or gauge, which counts something.
+func (r *metricsReader) whole(m *dto.Metric) int64 {
+	v := m.GetCounter().GetValue() + m.GetGauge().GetValue() + m.GetUntyped().GetValue()
+	const most = 1 << 53 // above it floating point skips numbers
+	if v != math.Trunc(v) || v < 0 || v > most {
+		r.err = cmp.Or(r.err, fmt.Errorf("%v is not a valid count", v))
+		return 0
+	}
+	return int64(v)
+}
+
+func (r *metricsReader) sum(name string) (n int64) {
+	for _, m := range r.families[name].GetMetric() {
+		n += r.whole(m)
+	}
+	return n
+}
+
+// time refuses a time that the monitor's state cannot hold.
+func (r *metricsReader) time(name string) attest.Time {
+	t := attest.Time(r.sum(name))
+	if _, err := t.MarshalText(); err != nil && !t.IsZero() {
+		r.err = cmp.Or(r.err, fmt.Errorf("%s: %w", name, err))
+	}
+	return t
+}
+
+func (r *metricsReader) byKey(name string) map[string]int64 {
+	values := map[string]int64{}
+	for _, m := range r.families[name].GetMetric() {
+		values[label(m, "key")] = r.whole(m)
+	}
+	return values
+}
+
+func (r *metricsReader) certificate(m *dto.Metric) string {
+	certificate := label(m, "certificate")
+	r.err = cmp.Or(r.err, attest.CheckFingerprint(certificate))
+	return certificate
+}
+
+func label(m *dto.Metric, name string) string {
+	for _, l := range m.GetLabel() {
+		if l.GetName() == name {
+			return l.GetValue()
+		}
+	}
+	return ""
+}
