@@ -32,7 +32,9 @@ func (w *wire) RoundTrip(r *http.Request) (response *http.Response, err error) {
 	}
 	defer func() {
 		if recovered := recover(); recovered != nil {
-			response, err = nil, errCut
+			if response, err = nil, r.Context().Err(); err == nil {
+				err = errCut
+			}
 		}
 	}()
 	recorder := httptest.NewRecorder()

@@ -59,7 +59,7 @@ func (a ask) to(s *nethsmtest.Server) *http.Response {
 
 // want sends the request and checks status and, if says is not "", that the error body has exactly this message; "-"
 // stands for an empty body.
-func (a ask) want(t *testing.T, s *nethsmtest.Server, status int, says string) *http.Response {
+func (a ask) want(t testing.TB, s *nethsmtest.Server, status int, says string) *http.Response {
 	t.Helper()
 	response := a.to(s)
 	body, err := io.ReadAll(response.Body)
@@ -99,7 +99,7 @@ func decode[T any](t *testing.T, s *nethsmtest.Server, a ask) T {
 }
 
 // device is a provisioned device with a user of each role, and the same in namespace "ns".
-func device(t *testing.T, options ...nethsmtest.Option) *nethsmtest.Server {
+func device(t testing.TB, options ...nethsmtest.Option) *nethsmtest.Server {
 	t.Helper()
 	s, err := nethsmtest.Provisioned(nethsmtest.Setup{
 		Namespaces: []string{"ns"},
