@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/reprosign/reprosign/internal/config/configtest"
+	"github.com/reprosign/reprosign/internal/setup"
 )
 
 // exposed is the worst verdict that systemd-analyze security may give, times
@@ -20,6 +21,7 @@ var exposed = map[string]string{
 	"reprosign-coordinator.service": "15",
 	"reprosign-dashboard.service":   "15",
 	"reprosign-monitor.service":     "15",
+	backingUpHSM:                    "15",
 	migration:                       "15",
 	importing:                       "15",
 	"reprosign-rebuilder@.service":  "45",
@@ -32,9 +34,10 @@ var commands = map[string]string{"reprosign-monitor": "reprosign log monitor", "
 
 // Units that are no daemons: they end by themselves. Somebody starts the first, timers the others.
 const (
-	migration = "reprosign-migrate.service"
-	importing = "reprosign-import@.service"
-	backingUp = "reprosign-backup.service"
+	migration    = "reprosign-migrate.service"
+	importing    = "reprosign-import@.service"
+	backingUp    = "reprosign-backup.service"
+	backingUpHSM = "reprosign-hsm-backup.service"
 )
 
 // unit is the settings of a unit file in order, by section and name.
@@ -131,6 +134,21 @@ func TestATimerMakesBackupsWithoutANetwork(t *testing.T) {
 	}
 }
 
+func TestTheTimerForBackupsOfTheHSMGetsNothingThatSigns(t *testing.T) {
+	dir := t.TempDir()
+	write(t, filepath.Join(dir, backingUpHSM), strings.Replace(read(t, "systemd", backingUpHSM), "/usr/bin/reprosign", "/bin/true", 1))
+	timer := filepath.Join(dir, "reprosign-hsm-backup.timer")
+	write(t, timer, read(t, "systemd", "reprosign-hsm-backup.timer"))
+	if said := analyze(t, "verify", "--man=no", "--recursive-errors=no", timer); said != "" {
+		t.Errorf("systemd-analyze verify:\n%s", said)
+	}
+	u := parseUnit(t, read(t, "systemd", backingUpHSM))
+	got := slices.Concat(u["Service.User"], u["Service.LoadCredential"])
+	if expected := []string{program(backingUpHSM), "passphrase:" + (setup.Place{}).HSMBackupUser()}; !slices.Equal(got, expected) {
+		t.Errorf("%s has %q, expected %q", backingUpHSM, got, expected)
+	}
+}
+
 // analyze runs systemd-analyze, whose mistakes in a file are lines, not a status.
 func analyze(t *testing.T, arguments ...string) string {
 	t.Helper()
@@ -143,9 +161,9 @@ func analyze(t *testing.T, arguments ...string) string {
 
 func TestEveryDaemonHasAUnitOfItsOwnThatFitsIt(t *testing.T) {
 	users := declaredUsers(t)
-	taken := map[string]string{}
+	taken := map[string]string{program(backingUpHSM): backingUpHSM}
 	for name := range exposed {
-		if name == migration || name == importing || name == backingUp {
+		if name == migration || name == importing || name == backingUp || name == backingUpHSM {
 			continue
 		}
 		u := parseUnit(t, read(t, "systemd", name))

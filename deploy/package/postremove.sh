@@ -2,7 +2,7 @@
 # Runs after the files are removed. Settings, keys, state and users stay, so that reprosign continues
 # when it is installed again. Only dpkg --purge removes what the package and its programs made. What
 # people put into /etc/reprosign stays even then, because nobody else may have a copy of the keys. So do
-# the backups in /var/lib/reprosign-backup.
+# the backups in /var/lib/reprosign-backup and /var/lib/reprosign-hsm-backup.
 set -e
 if [ -d /run/systemd/system ]; then
 	systemctl daemon-reload
@@ -18,7 +18,11 @@ done
 if [ -d /etc/systemd/system ]; then
 	find /etc/systemd/system -lname '*/systemd/system/reprosign-*' -delete
 fi
-for user in coordinator dashboard monitor rebuilder-1 signer witness; do
+# The next user with the same id must not get them.
+if [ -d /var/lib/reprosign-hsm-backup ]; then
+	chown -hR 0:0 /var/lib/reprosign-hsm-backup
+fi
+for user in coordinator dashboard hsm-backup monitor rebuilder-1 signer witness; do
 	# dpkg may have removed the package with userdel by now.
 	if getent passwd "reprosign-$user" && command -v userdel; then
 		userdel "reprosign-$user"
