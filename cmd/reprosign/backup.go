@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -20,8 +21,8 @@ func (a *app) backupCommand() *cobra.Command {
 		Use:   "backup FILE",
 		Short: "Write an encrypted backup of the installation on this machine",
 		Long: `Write a backup of an installation that reprosign init created: database, settings, keys, the signer's promises and
-the agent's statements. The installation may be running. Caches, build outputs, the published repository and the keys in
-a real HSM are not included.
+the agent's statements, and the newest backup of a NetHSM. The installation may be running. Caches, build outputs, the
+published repository and the keys in other devices are not included.
 
 The file is encrypted with age. Create an identity on another machine with age-keygen, and name its public key here or in
 ` + backup.RecipientsFile + ` beside the settings. If FILE is a directory, the backup gets a name with the time.
@@ -72,7 +73,9 @@ func (a *app) settingsInstallation() string {
 
 func (a *app) explainBackup(w backup.Written, moved bool) {
 	a.printStep("ok", fmt.Sprintf("wrote %s: %d bytes, log %s with %d entries", w.File, w.Bytes, w.Log, w.Entries))
-	if w.Device != "" {
+	if !w.DeviceBackup.IsZero() {
+		a.hint("it contains the HSM's own backup of %s; reprosign hsm backup makes a newer one", w.DeviceBackup.Format(time.RFC3339))
+	} else if w.Device != "" {
 		a.hint("the signing keys stay in the HSM at %s, which needs its own backup", w.Device)
 	}
 	if moved {

@@ -92,8 +92,11 @@ func (a *app) startRestored(ctx context.Context, in setup.Installation) error {
 	if !in.HasAddress(ctx) {
 		a.warn("%s is not an address of this machine; give it that address, or run reprosign address IP%s", in.Address, dirFlag(in.Place))
 	}
+	if newest, err := in.DefaultData().HSMBackups.Newest(); err == nil && in.HSM != setup.SoftwareHSM {
+		a.hint("if the HSM is lost too, reprosign hsm restore gives a new one its backup of %s", newest.Time.Format(time.RFC3339))
+	}
 	if in.System() {
-		return a.installer(hsmFlags{}).Start(ctx, in, backup.Timers(in.Place)...)
+		return a.installer(hsmFlags{}).Start(ctx, in, backup.Timers(in)...)
 	}
 	a.hint("start it: reprosign run %s", shellWord(in.Dir))
 	return nil

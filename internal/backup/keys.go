@@ -109,11 +109,15 @@ func decrypt(file *os.File, identities []age.Identity) (io.Reader, error) {
 	return archive, nil
 }
 
-// Timers returns the units that make backups of an installation under systemd: none if it has no
-// [RecipientsFile].
-func Timers(p setup.Place) []string {
-	if _, err := os.Stat(p.Public(RecipientsFile)); err != nil {
-		return nil
+// Timers returns the units that make backups of an installation under systemd. One requires a
+// [RecipientsFile], and the other a NetHSM with a user for backups.
+func Timers(in setup.Installation) []string {
+	var units []string
+	if _, err := os.Stat(in.Public(RecipientsFile)); err == nil {
+		units = append(units, "reprosign-backup.timer")
 	}
-	return []string{"reprosign-backup.timer"}
+	if _, err := os.Stat(in.HSMBackupUser()); err == nil && in.HSM != setup.SoftwareHSM {
+		units = append(units, "reprosign-hsm-backup.timer")
+	}
+	return units
 }

@@ -28,17 +28,15 @@ type Backup struct {
 	Data []byte // as the device wrote it
 }
 
-// Description says what is known about a backup without its passphrases. Nothing authenticates it,
-// and the device tells the user who makes backups nothing else. So it is for people, and a restore
-// checks the device.
+// Description says what is known about a backup without its passphrases. Most of it comes from the
+// signer's settings, and nothing authenticates it. So it is for people: a restore asks the device.
 type Description struct {
-	Time time.Time `json:"time"` // zero if the backup has no description
-	URL  string    `json:"url"`
-	// Device, Firmware and Generation are as the last change of the device recorded them: its id,
-	// its version, and the number of the sealed passphrases that it had.
-	Device     string `json:"device,omitzero"`
-	Firmware   string `json:"firmware,omitzero"`
-	Generation int    `json:"generation,omitzero"`
+	Time   time.Time `json:"time"` // zero if the backup has no description
+	URL    string    `json:"url"`
+	Trust  string    `json:"trust"`           // as in the signer's settings
+	Device string    `json:"device,omitzero"` // its id
+	// Firmware is the device's version. It is known only if an administrator was logged in.
+	Firmware string `json:"firmware,omitzero"`
 	// Keys are the ids of the keys that had a certificate.
 	Keys []string `json:"keys"`
 }
@@ -62,7 +60,7 @@ func (b Backup) describe() ([]byte, error) {
 // Read reads a backup, and its description if one is beside it. It refuses a backup that is
 // incomplete or has changed: a device would store the first part before it noticed.
 func Read(file string) (Backup, error) {
-	data, err := config.ReadFile(file, MaxSize)
+	data, err := config.ReadFile(file, maxSize)
 	if err != nil {
 		return Backup{}, failure.Usagef("reading the backup: %w", err)
 	}

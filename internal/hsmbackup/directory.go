@@ -51,11 +51,10 @@ type Dir string
 type Stored struct {
 	File string    // path
 	Time time.Time // when it was made, to the second
-	// AfterChange says that it was made at the end of a change of the device.
-	AfterChange bool
 
-	number   int
-	complete bool // it is the device's file, and no description or unfinished file
+	afterChange bool
+	number      int
+	complete    bool // it is the device's file, and no description or unfinished file
 }
 
 // Files returns the paths of the backup's description and of the backup.
@@ -110,7 +109,7 @@ func (d Dir) Store(ctx context.Context, b Backup, afterChange bool, keep int) (S
 	if err != nil {
 		return Stored{}, err
 	}
-	s := Stored{Time: b.Time.UTC().Truncate(time.Second), AfterChange: afterChange, number: 1, complete: true}
+	s := Stored{Time: b.Time.UTC().Truncate(time.Second), afterChange: afterChange, number: 1, complete: true}
 	if len(before) > 0 {
 		s.number += before[0].number
 	}
@@ -135,10 +134,10 @@ func prune(before []Stored, afterChange bool, keep int) error {
 	var stay []string
 	others := 0
 	for _, s := range before {
-		if s.complete && s.AfterChange == afterChange {
+		if s.complete && s.afterChange == afterChange {
 			others++
 		}
-		if s.complete && (s.AfterChange != afterChange || keep == 0 || others < keep) {
+		if s.complete && (s.afterChange != afterChange || keep == 0 || others < keep) {
 			stay = append(stay, s.Files()...)
 		}
 	}

@@ -6,8 +6,8 @@ import (
 	"fmt"
 )
 
-// MaxSize is the largest size of a backup, in bytes.
-const MaxSize = 256 << 20
+// maxSize is the largest size of a backup, in bytes.
+const maxSize = 256 << 20
 
 // A backup is the header, one byte with the version, and fields, each after its length. Some
 // fields describe the backup, and each later one is a key, a user or a setting.
@@ -32,8 +32,8 @@ var errDamaged = errors.New("the backup is truncated or damaged")
 func checkComplete(data []byte) error {
 	rest, ok := bytes.CutPrefix(data, []byte(header))
 	switch {
-	case len(data) > MaxSize:
-		return fmt.Errorf("the backup has more than %d bytes", MaxSize)
+	case len(data) > maxSize:
+		return fmt.Errorf("the backup has more than %d bytes", maxSize)
 	case !ok && !bytes.HasPrefix([]byte(header), data):
 		return errors.New("not a backup of a NetHSM")
 	case !ok || len(rest) == 0:
