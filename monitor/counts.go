@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"math"
 
@@ -115,7 +114,7 @@ func parseCounts(data []byte) (counts, error) {
 	case r.err != nil:
 		return counts{}, fmt.Errorf("parsing the signer's metrics: %w", r.err)
 	case len(c.made) == 0 && len(c.uncounted) == 0:
-		return counts{}, errors.New("the signer's metrics have no " + deviceCount)
+		return counts{}, fmt.Errorf("the signer's metrics have no %s; it may be waiting for its device", deviceCount)
 	}
 	return c, nil
 }

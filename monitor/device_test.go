@@ -19,6 +19,7 @@ type metered struct {
 	asked        atomic.Int64 // looks at the count
 	recorded     atomic.Int64 // signatures that commands have recorded
 	away, absent atomic.Bool
+	more         atomic.Value // further lines
 }
 
 func (m *metered) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -33,6 +34,9 @@ func (m *metered) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		fmt.Fprintf(w, "reprosign_hsm_requests_total{device=\"hsm\",%s} %d\n", request, n)
 	}
 	fmt.Fprintf(w, "# TYPE reprosign_signer_signatures_repeated_total counter\nreprosign_signer_signatures_repeated_total %d\n", m.repeated.Load())
+	if more, ok := m.more.Load().(string); ok {
+		fmt.Fprint(w, more)
+	}
 	if !m.absent.Load() {
 		fmt.Fprintf(w, "# TYPE reprosign_hsm_signatures gauge\nreprosign_hsm_signatures{certificate=%q,key=\"stable\"} %d\n", m.certificate, m.made.Load())
 		fmt.Fprintf(w, "reprosign_hsm_recorded_signatures{key=\"stable\"} %d\nreprosign_hsm_recorded_signatures{key=\"other\"} %d\n", m.recorded.Load(), m.made.Load())
@@ -258,19 +262,58 @@ func TestACountThatIsNotToBeHadIsAnAlarm(t *testing.T) {
 	s.wants(t, "the signer's metrics have no reprosign_hsm_signatures", monitor.DeviceUnreachable)
 }
 
+func (m *metered) loseCount(lost bool) {
+	m.absent.Store(lost)
+	m.more.Store("")
+	if lost {
+		m.more.Store(fmt.Sprintf("reprosign_hsm_uncounted{certificate=%q,key=\"stable\"} 1\n", m.certificate))
+	}
+}
+
+func TestADeviceWithoutACountIsAnnouncedOnce(t *testing.T) {
+	t.Parallel()
+	s, m := counted(t)
+	m.loseCount(true)
+	p := s.pass(t)
+	if len(p.Raised) != 1 || p.Raised[0].Kind != monitor.DeviceUncounted || p.Alarming() || len(p.Missed) > 0 {
+		t.Errorf("got %+v, expected one announcement", p)
+	}
+	s.restart(t)
+	s.quiet(t)
+}
+
+func TestACountThatDisappearsIsAnAlarmEachTime(t *testing.T) {
+	t.Parallel()
+	s, m := counted(t)
+	s.quiet(t)
+	m.loseCount(true)
+	s.wants(t, "the HSM counted 4 signatures", monitor.DeviceCountLost, monitor.DeviceUncounted)
+	s.quiet(t)
+	m.loseCount(false)
+	s.quiet(t)
+	m.loseCount(true)
+	if p := s.pass(t); !p.Alarming() {
+		t.Errorf("got %+v, expected a second alarm", p)
+	}
+}
+
 func TestMetricsThatCountNothingAreRefused(t *testing.T) {
 	t.Parallel()
 	fingerprint := strings.Repeat("A", 40)
 	for text, lawful := range map[string]bool{
-		"reprosign_hsm_signatures{certificate=\"" + fingerprint + "\"} 3\n":    true,
-		"reprosign_hsm_signatures{certificate=\"" + fingerprint + "\"} 3.5\n":  false,
-		"reprosign_hsm_signatures{certificate=\"" + fingerprint + "\"} -3\n":   false,
-		"reprosign_hsm_signatures{certificate=\"" + fingerprint + "\"} NaN\n":  false,
-		"reprosign_hsm_signatures{certificate=\"" + fingerprint + "\"} +Inf\n": false,
-		"reprosign_hsm_signatures{certificate=\"x\"} 3\n":                      false,
-		"reprosign_hsm_signatures 3\n":                                         false,
-		"":                                                                     false,
-		"<html>":                                                               false,
+		"reprosign_hsm_signatures{certificate=\"" + fingerprint + "\"} 3\n":                                                true,
+		"reprosign_hsm_signatures{certificate=\"" + fingerprint + "\"} 3.5\n":                                              false,
+		"reprosign_hsm_signatures{certificate=\"" + fingerprint + "\"} -3\n":                                               false,
+		"reprosign_hsm_signatures{certificate=\"" + fingerprint + "\"} NaN\n":                                              false,
+		"reprosign_hsm_signatures{certificate=\"" + fingerprint + "\"} +Inf\n":                                             false,
+		"reprosign_hsm_signatures{certificate=\"x\"} 3\n":                                                                  false,
+		"reprosign_hsm_uncounted{certificate=\"" + fingerprint + "\"} 1\n":                                                 true,
+		"reprosign_hsm_uncounted{certificate=\"x\"} 1\n":                                                                   false,
+		"reprosign_hsm_uncounted{certificate=\"" + fingerprint + "\"} 1\nreprosign_hsm_restore_finished_seconds 1e15\n":    false,
+		"reprosign_hsm_uncounted{certificate=\"" + fingerprint + "\"} 1\nreprosign_hsm_restore_signatures{key=\"a\"} -1\n": false,
+		"reprosign_hsm_signatures 3\n":                                                                                     false,
+		"":                                                                                                                 false,
+		"<html>":                                                                                                           false,
 	} {
 		if _, _, err := monitor.ParseCounts([]byte(text)); (err == nil) != lawful {
 			t.Errorf("%q: %v", text, err)

@@ -30,6 +30,7 @@ type loader struct {
 	device  key.Device
 	replace func(signer.Certificate) error
 	counts  *deviceCounts
+	waiting *waitingSigner
 	log     *slog.Logger
 
 	loaded map[certificate][sha256.Size]byte // digests of the files
@@ -53,8 +54,14 @@ func (l *loader) watch(ctx context.Context) error {
 	}
 }
 
-// report logs an error once.
+// report logs an error once. If the device keeps all certificates from being loaded, as one with
+// another TLS key does, those who wait for signatures are told too.
 func (l *loader) report(ctx context.Context, err error) {
+	if len(l.loaded) == 0 && (passes(err) || errors.Is(err, key.ErrMisconfigured)) {
+		l.waiting.waitFor(err)
+	} else {
+		l.waiting.proceed()
+	}
 	if err == nil {
 		l.told = ""
 	} else if reason := err.Error(); reason != l.told && ctx.Err() == nil {

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/reprosign/reprosign/attest/openpgp"
-	"github.com/reprosign/reprosign/internal/retry"
 	"github.com/reprosign/reprosign/internal/signingkey"
 	"github.com/reprosign/reprosign/signer/key"
 )
@@ -56,44 +55,32 @@ func openDevice(s settings, log *slog.Logger) (key.Device, error) {
 	}
 }
 
-// checkDevice returns what is wrong with the device or the way to it. One key is enough to tell:
-// the others may be retired and deleted.
+// askDevice asks the device for a count, which makes no signature. One key is enough to tell how
+// the device is: the others may be retired and deleted.
+func askDevice(ctx context.Context, device key.Device, list []certificate) (err error) {
+	for _, c := range list {
+		if _, err = device.Signatures(ctx, c.Key); !errors.Is(err, key.ErrMisconfigured) {
+			break
+		}
+	}
+	if errors.Is(err, context.DeadlineExceeded) {
+		return fmt.Errorf("timeout: the device is busy or unreachable: %w", err)
+	}
+	return err
+}
+
+// checkDevice returns what is wrong with the device or the way to it.
 func checkDevice(device key.Device, list []certificate) func(context.Context) error {
-	return func(ctx context.Context) (err error) {
-		for _, c := range list {
-			if _, err = device.Signatures(ctx, c.Key); !errors.Is(err, key.ErrMisconfigured) {
-				break
-			}
+	return func(ctx context.Context) error {
+		if err := askDevice(ctx, device, list); !errors.Is(err, key.ErrNoCount) {
+			return err
 		}
-		if errors.Is(err, context.DeadlineExceeded) {
-			return fmt.Errorf("timeout: the device is busy or unreachable: %w", err)
-		}
-		return err
+		return nil
 	}
 }
 
 // devicePause is the longest time between two attempts to open a key.
 const devicePause = 3 * time.Second
-
-// awaitDevice waits for a device that is away, not operational or refuses the credentials: that
-// passes, or a person fixes it. It asks for a key, which need not exist. Its error is that of ctx.
-func awaitDevice(ctx context.Context, device key.Device, id string, log *slog.Logger) error {
-	told := ""
-	pauses := retry.Pauses{First: devicePause, Longest: devicePause}
-	for {
-		_, err := device.Open(ctx, id)
-		if !errors.Is(err, key.ErrUnavailable) && !errors.Is(err, key.ErrLocked) && !errors.Is(err, key.ErrThrottled) && !errors.Is(err, key.ErrUnauthorized) {
-			return ctx.Err()
-		}
-		if reason := err.Error(); reason != told {
-			log.WarnContext(ctx, "waiting for the device", slog.Any("reason", err))
-			told = reason
-		}
-		if err := pauses.Wait(ctx); err != nil {
-			return err
-		}
-	}
-}
 
 // readCertificate reads a certificate that the signer can sign with, unless it has expired.
 func readCertificate(file string, state signingkey.State) (*openpgp.Certificate, error) {

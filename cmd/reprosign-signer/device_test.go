@@ -51,13 +51,13 @@ func TestASignerThatStartsWaitsForItsDeviceAndSaysWhy(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var log bytes.Buffer
 		d := &troubled{device, []error{key.ErrUnavailable, key.ErrLocked, key.ErrLocked, key.ErrUnauthorized, key.ErrThrottled}}
-		if err := awaitDevice(t.Context(), d, "artifacts", slog.New(slog.NewTextHandler(&log, nil))); err != nil {
+		if err := awaitDevice(t.Context(), d, "artifacts", slog.New(slog.NewTextHandler(&log, nil)), func(error) {}); err != nil {
 			t.Errorf("after the device's troubles: %v", err)
 		}
 		if n := strings.Count(log.String(), "waiting for the device"); n != 4 {
 			t.Errorf("%d reasons in the log, want each of four once:\n%s", n, &log)
 		}
-		if err := awaitDevice(t.Context(), d, "another", slog.New(slog.DiscardHandler)); err != nil {
+		if err := awaitDevice(t.Context(), d, "another", slog.New(slog.DiscardHandler), nil); err != nil {
 			t.Errorf("a key that is not there: got %v, want no wait", err)
 		}
 	})

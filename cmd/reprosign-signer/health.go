@@ -63,7 +63,7 @@ func (e *examiner) examine(ctx context.Context) []health.Finding {
 		findings = slices.Concat(findings, health.OfPolicy(&newest.Policy, now), health.OfCertificates(&newest.Policy, held, now),
 			health.OfOwnKey("signer", e.key, newest.SignerKey))
 	}
-	return health.Merge(findings, unusable, []health.Finding{e.examineDevice(ctx, configured)})
+	return health.Merge(findings, unusable, ofDevice(askDevice(ctx, e.device, configured)))
 }
 
 // examineLog reads the log now. An idle ledger would notice an old database only when its
@@ -122,19 +122,38 @@ func (e *examiner) certificates(ctx context.Context, configured []certificate) (
 		if _, err := readCertificate(c.File, signingkey.State(e.settings.State)); err != nil {
 			unusable = append(unusable, health.Unusable(c.File, err)) // an earlier version may still sign
 		}
-		if _, err := e.device.Signatures(ctx, c.Key); i >= 0 && errors.Is(err, key.ErrMisconfigured) {
+		switch _, err := e.device.Signatures(ctx, c.Key); {
+		case i >= 0 && errors.Is(err, key.ErrMisconfigured):
 			held = slices.Delete(held, i, i+1) // its key was deleted from the device
+		case i < 0 && passes(err):
+			held = append(held, file) // it is loaded when the device is back
 		}
 	}
 	return held, unusable
 }
 
-func (e *examiner) examineDevice(ctx context.Context, configured []certificate) health.Finding {
-	if err := checkDevice(e.device, configured)(ctx); err != nil {
-		return health.Finding{
-			Level: health.Stopped, Topic: health.Device, Text: "the signing device is unavailable", Detail: err.Error(),
-			Advice: "docs/operate/troubleshooting.md, \"The HSM does not sign\", says what to do; signing then continues by itself",
-		}
+// ofDevice says what an answer of [askDevice] means. Everybody who waits sees the text.
+func ofDevice(err error) []health.Finding {
+	f := health.Finding{Level: health.OK, Topic: health.Device, Text: "the signing device answers"}
+	switch {
+	case err == nil:
+		return []health.Finding{f}
+	case errors.Is(err, key.ErrNoCount):
+		return []health.Finding{f, health.Uncounted}
+	case errors.Is(err, key.ErrLocked):
+		f.Text = "the signing device is locked, needs its PIN or is not set up"
+	case errors.Is(err, key.ErrUnauthorized):
+		f.Text = health.RefusedCredential
+	case errors.Is(err, key.ErrThrottled):
+		f.Text = "the signing device refuses requests after a failed login"
+	case errors.Is(err, context.DeadlineExceeded):
+		f.Text = "the signing device is unavailable: it is busy or does not answer"
+	case errors.Is(err, key.ErrMisconfigured):
+		f.Text = "the signing device is not the configured one, or the signer may use none of its keys"
+	default:
+		f.Text = "the signing device is unavailable"
 	}
-	return health.Finding{Level: health.OK, Topic: health.Device, Text: "the signing device answers"}
+	f.Level, f.Detail = health.Stopped, err.Error()
+	f.Advice = "docs/operate/troubleshooting.md, \"The HSM does not sign\", says what to do; signing then continues by itself"
+	return []health.Finding{f}
 }

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"log/slog"
+	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -98,9 +99,6 @@ func serve(ctx context.Context, s settings, from config.Source) error {
 			p.Measure(counted)
 		}
 		signing(checkDevice(device, s.Certificates))
-		if err := awaitDevice(ctx, device, s.Certificates[0].Key, p.Log); err != nil {
-			return err
-		}
 		conn, err := connect(ctx, s.NATS)
 		if err != nil {
 			return err
@@ -130,17 +128,30 @@ func serve(ctx context.Context, s settings, from config.Source) error {
 		state := signingkey.State(s.State)
 		counts := newDeviceCounts(ctx, device, state, p.Log)
 		p.Measure(service, memory, book, counts)
-		certificates := loader{from: from, state: state, device: device, replace: service.Replace, counts: counts, log: p.Log}
-		certificates.report(ctx, certificates.loadAll(ctx, s.Certificates))
+		waiting := &waitingSigner{Signer: service}
+		certificates := loader{from: from, state: state, device: device, replace: service.Replace, counts: counts, waiting: waiting, log: p.Log}
 		examiner := newExaminer(s, from, statementKey.VerifierKey, device, memory, service)
-		p.Diagnose(examiner.Findings)
-		p.Log.InfoContext(ctx, "signer ready", slog.Uint64("policy", trust.Newest().Serial), slog.Int("certificates", len(certificates.loaded)))
-		ready()
 		group, ctx := errgroup.WithContext(ctx)
-		group.Go(func() error { return memory.Run(ctx) })
-		group.Go(func() error { return book.Watch(ctx) })
-		group.Go(func() error { return conn.ServeSigner(ctx, bus.WithHealth(service, examiner.report)) })
-		group.Go(func() error { return certificates.watch(ctx) })
+		answer := sync.OnceFunc(func() {
+			p.Diagnose(examiner.Findings)
+			group.Go(func() error { return memory.Run(ctx) })
+			group.Go(func() error { return book.Watch(ctx) })
+			group.Go(func() error { return conn.ServeSigner(ctx, bus.WithHealth(waiting, examiner.report)) })
+		})
+		group.Go(func() error {
+			err := awaitDevice(ctx, device, s.Certificates[0].Key, p.Log, func(reason error) {
+				waiting.waitFor(reason)
+				answer()
+			})
+			if err != nil {
+				return err
+			}
+			certificates.report(ctx, certificates.loadAll(ctx, s.Certificates))
+			answer()
+			p.Log.InfoContext(ctx, "signer ready", slog.Uint64("policy", trust.Newest().Serial), slog.Int("certificates", len(certificates.loaded)))
+			ready()
+			return certificates.watch(ctx)
+		})
 		return group.Wait()
 	})
 }

@@ -1,0 +1,82 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"sync/atomic"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/retry"
+	"github.com/reprosign/reprosign/signer/key"
+)
+
+// passes reports whether a device's error ends by itself, or when a person has seen to the device.
+func passes(err error) bool {
+	return errors.Is(err, key.ErrUnavailable) || errors.Is(err, key.ErrLocked) || errors.Is(err, key.ErrThrottled) ||
+		errors.Is(err, key.ErrUnauthorized) || errors.Is(err, context.DeadlineExceeded)
+}
+
+// awaitDevice waits for a device that is away, not operational or refuses the credentials. It asks
+// for a key, which need not exist, and calls tell with each new reason. Its error is that of ctx.
+func awaitDevice(ctx context.Context, device key.Device, id string, log *slog.Logger, tell func(reason error)) error {
+	told := ""
+	pauses := retry.Pauses{First: devicePause, Longest: devicePause}
+	for {
+		_, err := device.Open(ctx, id)
+		if !passes(err) {
+			return ctx.Err()
+		}
+		if reason := err.Error(); reason != told {
+			log.WarnContext(ctx, "waiting for the device", slog.Any("reason", err))
+			tell(err)
+			told = reason
+		}
+		if err := pauses.Wait(ctx); err != nil {
+			return err
+		}
+	}
+}
+
+// waitingSigner is a signer that may have started without its device. It then holds no certificate
+// yet, and would give that as the reason; so it refuses with the device's error. It decides about
+// releases all the same, so that they do not miss their deadlines.
+type waitingSigner struct {
+	bus.Signer
+
+	refusal atomic.Pointer[bus.Error]
+}
+
+func (w *waitingSigner) waitFor(reason error) {
+	w.refusal.Store(bus.Errorf(bus.KindUnavailable, "the signer waits for its device: %v", reason))
+}
+
+func (w *waitingSigner) proceed() { w.refusal.Store(nil) }
+
+func (w *waitingSigner) unlessWaiting(answer func() bus.SignReply) bus.SignReply {
+	if refusal := w.refusal.Load(); refusal != nil {
+		return bus.SignReply{Error: refusal}
+	}
+	return answer()
+}
+
+// Sign implements [bus.Signer].
+func (w *waitingSigner) Sign(ctx context.Context, q bus.SignRequest) bus.SignReply {
+	return w.unlessWaiting(func() bus.SignReply { return w.Signer.Sign(ctx, q) })
+}
+
+// CheckIndex implements [bus.Signer].
+func (w *waitingSigner) CheckIndex(ctx context.Context, request *attest.Envelope) bus.SignReply {
+	return w.unlessWaiting(func() bus.SignReply { return w.Signer.CheckIndex(ctx, request) })
+}
+
+// DecideIndex implements [bus.Signer].
+func (w *waitingSigner) DecideIndex(ctx context.Context, request *attest.Envelope) bus.SignReply {
+	return w.unlessWaiting(func() bus.SignReply { return w.Signer.DecideIndex(ctx, request) })
+}
+
+// SignIndex implements [bus.Signer].
+func (w *waitingSigner) SignIndex(ctx context.Context, request *attest.Envelope, decision attest.Digest) bus.SignReply {
+	return w.unlessWaiting(func() bus.SignReply { return w.Signer.SignIndex(ctx, request, decision) })
+}
