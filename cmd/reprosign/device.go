@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/reprosign/reprosign/attest/openpgp"
+	"github.com/reprosign/reprosign/cmd/internal/hsm"
 	"github.com/reprosign/reprosign/internal/durable"
 	"github.com/reprosign/reprosign/internal/oldkey"
 	"github.com/reprosign/reprosign/internal/pin"
@@ -31,7 +32,7 @@ type attached struct {
 	device key.Device
 	keyID  func(name string, c *openpgp.Certificate) string
 	// generate has the device create a key, unless it has one of this name, and returns its id.
-	generate func(ctx context.Context, name string) (id string, err error)
+	generate func(ctx context.Context, name string, t setup.KeyType) (id string, err error)
 	// store imports a key.
 	store func(ctx context.Context, id string, private crypto.Signer) error
 }
@@ -49,7 +50,8 @@ func pinGuard(at setup.Attachment) *pin.Guard {
 func (d *attached) copyOf(name string) string { return d.Place.Private("hsm", name+".asc") }
 
 // Certify implements [setup.HSM].
-func (d *attached) Certify(ctx context.Context, name, userID string, lifetime time.Duration) (*openpgp.Certificate, error) {
+func (d *attached) Certify(ctx context.Context, wanted setup.SigningKey, lifetime time.Duration) (*openpgp.Certificate, error) {
+	name := wanted.ID
 	made, err := signingkey.Read(d.copyOf(name))
 	if err == nil {
 		return made.Certificate(), d.checkHolds(ctx, d.keyID(name, made.Certificate()), made.Certificate())
@@ -57,7 +59,7 @@ func (d *attached) Certify(ctx context.Context, name, userID string, lifetime ti
 	if !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
-	id, err := d.generate(ctx, name)
+	id, err := d.generate(ctx, name, wanted.Type)
 	if err != nil {
 		return nil, err
 	}
@@ -65,7 +67,7 @@ func (d *attached) Certify(ctx context.Context, name, userID string, lifetime ti
 	if err != nil {
 		return nil, err
 	}
-	c, err := openpgp.Certify(openpgp.NewCertificate{UserID: userID, Created: time.Now().Truncate(time.Second), Lifetime: lifetime}, k)
+	c, err := openpgp.Certify(openpgp.NewCertificate{UserID: wanted.UserID, Created: time.Now().Truncate(time.Second), Lifetime: lifetime}, k)
 	if err != nil {
 		return nil, fmt.Errorf("certifying key %s: %w", name, err)
 	}
@@ -130,8 +132,11 @@ func (d *attached) signer(ctx context.Context, id, purpose string) (crypto.Signe
 	if err != nil {
 		return nil, err
 	}
-	return key.Signer(ctx, k), record(d.State)(id, purpose)
+	return key.Signer(ctx, k), hsm.Recorder(d.State)(id, purpose)
 }
+
+// Finish implements [setup.HSM]. Only the device's own tools can back it up.
+func (*attached) Finish(context.Context) error { return nil }
 
 // Close implements [setup.HSM].
 func (d *attached) Close() { _ = d.device.Close() } // it only gives up connections

@@ -26,6 +26,9 @@ With --repository the installation also signs the index of an apt or pacman repo
 of your repository's tool. The first rule is report, which accepts a repository as it is. --import-key uses the key that
 your users trust already: for apt it signs the index, for pacman index and packages, and without a repository the files.
 
+With --holder and --threshold, the NetHSM's unlock, backup and administrator passphrases are generated and sealed, so that
+only several people together can use them (docs/operate/hsm.md). To continue after an interruption, add their --share.
+
 Instead of a NetHSM, --hsm can name gpg-agent, which reaches OpenPGP cards such as a YubiKey, or a PKCS #11 device.
 --certificate then uses a key that the device holds already, in the way of --import-key (docs/operate/other-devices.md).
 
@@ -44,6 +47,10 @@ Run it again after an interruption: it continues. If nothing is missing, it chan
 		Args: cobra.NoArgs,
 		RunE: a.do(func(ctx context.Context, _ []string) error {
 			return a.withResult(output, func() (any, error) {
+				if _, err := hsm.group(); err != nil {
+					return nil, err
+				}
+				o.Seal = hsm.holders.given()
 				in, outcome, err := a.installer(hsm).Init(ctx, o)
 				if err != nil {
 					return nil, err
@@ -67,7 +74,10 @@ Run it again after an interruption: it continues. If nothing is missing, it chan
 	flags.StringVar(&o.Answers.Suite, "suite", "", "name of the first suite (default stable)")
 	flags.StringVar(&o.Answers.HSMTrust, "hsm-trust", "", "how to authenticate the NetHSM: sha256: and the digest of its TLS certificate")
 	flags.StringVar(&o.Answers.Address, "address", "", "IP address of this machine for bus and dashboard (default 127.0.0.1, which others cannot reach)")
+	keyTypeFlag(cmd, &o.Answers.KeyType)
 	hsm.deviceFlags(cmd)
+	hsm.holders.define(cmd)
+	hsm.shares.define(cmd)
 	flags.StringVar(&hsm.pin, "hsm-pin", "", "file with the PIN or passphrase for gpg-agent or PKCS #11 (default: ask at the terminal)")
 	flags.StringVar(&o.Answers.Repository, "repository", "", "sign the index of a repository too: "+setup.RepositoryChoices()+" (default none)")
 	flags.StringVar(&o.Answers.Rule, "rule", "", ruleHelp)

@@ -4,38 +4,78 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"io/fs"
-	"os"
-	"sync"
-	"time"
+	"fmt"
 
 	"github.com/spf13/cobra"
 
+	"github.com/reprosign/reprosign/cmd/internal/hsm"
 	"github.com/reprosign/reprosign/internal/failure"
-	"github.com/reprosign/reprosign/internal/oldkey"
+	"github.com/reprosign/reprosign/internal/sealed"
 	"github.com/reprosign/reprosign/internal/setup"
-	"github.com/reprosign/reprosign/internal/signingkey"
 	"github.com/reprosign/reprosign/signer/key"
 	"github.com/reprosign/reprosign/signer/nethsm"
-	"github.com/reprosign/reprosign/signer/nethsm/ceremony"
 )
 
-// hsmFlags name files with the passphrases of a NetHSM, or the PIN of another device. For an empty
-// name the person is asked.
-type hsmFlags struct{ admin, unlock, namespace, pin string }
+// hsmFlags give access to a signing device.
+type hsmFlags struct {
+	// Files with the passphrases of a NetHSM, or the PIN of another device. For an empty name the
+	// person is asked, unless the passphrases are sealed.
+	admin, unlock, backup, namespace, pin string
+
+	shares              shareFlags
+	holders             holderFlags
+	newSignerPassphrase bool
+}
 
 // deviceFlags defines the flags for the NetHSM's own administrator.
 func (f *hsmFlags) deviceFlags(cmd *cobra.Command) {
-	cmd.Flags().StringVar(&f.admin, "hsm-admin-passphrase", "", "file with the passphrase of the NetHSM's user admin")
-	cmd.Flags().StringVar(&f.unlock, "hsm-unlock-passphrase", "", "file with the unlock passphrase for a new NetHSM")
+	cmd.Flags().StringVar(&f.admin, "hsm-admin-passphrase", "", "file with the passphrase of the NetHSM's user admin, unless it is sealed")
+	f.unlockFlag(cmd)
+	cmd.Flags().StringVar(&f.backup, "hsm-backup-passphrase", "", "file with the passphrase that encrypts the NetHSM's backups, unless it is sealed or generated")
 }
 
-// netHSM connects package setup with a NetHSM, and with the person who knows its passphrases.
+func (f *hsmFlags) unlockFlag(cmd *cobra.Command) {
+	cmd.Flags().StringVar(&f.unlock, "hsm-unlock-passphrase", "", "file with the NetHSM's unlock passphrase, unless it is sealed")
+}
+
+// changeFlags defines the flags of commands that change a NetHSM.
+func (f *hsmFlags) changeFlags(cmd *cobra.Command) {
+	cmd.Flags().BoolVar(&f.newSignerPassphrase, "new-signer-passphrase", false, "also give the signer a new passphrase in the NetHSM")
+}
+
+// group returns the holders of a new sealed file. It is empty if the flags name none.
+func (f *hsmFlags) group() (sealed.Group, error) {
+	if !f.holders.given() {
+		return sealed.Group{}, nil
+	}
+	return f.holders.group(sealed.Group{})
+}
+
+// netHSM connects a NetHSM with the person who has its passphrases or shares. It is a [setup.Driver].
 type netHSM struct {
 	*app
 
-	files hsmFlags
+	flags hsmFlags
 }
+
+// open returns the device of a signer's settings.
+func (n netHSM) open(s *setup.Signer) (*hsm.Device, error) {
+	f := n.flags
+	return hsm.Open(s, hsm.Access{
+		Files:  map[hsm.Kind]string{hsm.Admin: f.admin, hsm.Unlock: f.unlock, hsm.Backup: f.backup, hsm.NamespaceAdmin: f.namespace},
+		Shares: n.shares(f.shares), Holders: n.holders(), NewSignerPassphrase: f.newSignerPassphrase,
+		Read: readPassphrase, Sealed: n.explainSealed, Step: n.step, Hint: n.hint, Warn: n.warn,
+	})
+}
+
+func (n netHSM) holders() func(sealed.Group) (sealed.Group, error) {
+	if !n.flags.holders.given() {
+		return nil
+	}
+	return n.flags.holders.group
+}
+
+func (n netHSM) step(format string, args ...any) { n.say("HSM", fmt.Sprintf(format, args...)) }
 
 // Trust implements [setup.Driver]. If nothing is given, the person confirms the device's certificate.
 func (n netHSM) Trust(ctx context.Context, url, given string) (string, error) {
@@ -46,7 +86,7 @@ func (n netHSM) Trust(ctx context.Context, url, given string) (string, error) {
 		return given, nil
 	}
 	if !n.interactive() {
-		return "", failure.Usagef("--hsm-trust is required to authenticate the NetHSM at %s: sha256: and the digest of its TLS certificate", url)
+		return "", failure.Usagef("--hsm-trust is required to authenticate the NetHSM at %s: sha256: and the digest of its TLS certificate, which reprosign hsm pin shows", url)
 	}
 	trust, err := nethsm.Identify(ctx, url)
 	if err != nil {
@@ -65,123 +105,22 @@ func (netHSM) CheckID(id string) error { return key.CheckID(id) }
 
 // Prepare implements [setup.Driver].
 func (n netHSM) Prepare(ctx context.Context, in setup.Installation) (setup.HSM, error) {
-	trust, err := nethsm.ParseTrust(in.HSMTrust)
+	d, err := n.open(in.Signer())
 	if err != nil {
 		return nil, err
 	}
-	d := ceremony.Device{
-		URL: in.HSMURL(), Trust: trust, Namespace: in.HSMNamespace(), Step: n.step, Record: record(in.SignerState()),
-		NamespaceAdmin: nethsm.PassphraseFile(in.HSMNamespaceAdmin()), Operator: nethsm.PassphraseFile(in.HSMOperator()),
+	if err := d.Prepare(ctx); err != nil {
+		d.Close()
+		return nil, err
 	}
-	d.Unlock, d.Administrator = n.devicePassphrases(ctx)
-	if in.HSM == setup.SoftwareHSM { // nobody unlocks it, so one passphrase is enough
-		d.Administrator = nethsm.PassphraseFile(in.HSMAdmin())
-		d.Unlock = d.Administrator
-	}
-	return asHSM(ceremony.Hold(ctx, d))
+	return d, nil
 }
 
 // Open implements [setup.Driver].
-func (n netHSM) Open(ctx context.Context, s *setup.Signer) (setup.HSM, error) {
-	users, err := n.users(ctx, s, false)
+func (n netHSM) Open(_ context.Context, s *setup.Signer) (setup.HSM, error) {
+	d, err := n.open(s)
 	if err != nil {
 		return nil, err
 	}
-	return asHSM(ceremony.Enter(users))
-}
-
-// prepareFor is [netHSM.Prepare] for the device and the user that a signer's settings name.
-func (n netHSM) prepareFor(ctx context.Context, settings string) error {
-	s, err := setup.ReadSigner(settings)
-	if err != nil {
-		return err
-	}
-	d := ceremony.Device{URL: s.NetHSM.URL, Namespace: ceremony.Namespace(s.NetHSM.User), Step: n.step}
-	if d.Namespace == "" || d.OperatorName() != s.NetHSM.User {
-		return failure.Usagef("nethsm.user is %q in the signer's settings; set it to NAMESPACE~signer, such as releases~signer", s.NetHSM.User)
-	}
-	users, err := n.users(ctx, s, true)
-	if err != nil {
-		return err
-	}
-	if _, err := users.AdminPassphrase(); err != nil {
-		return err
-	}
-	d.Trust, d.Operator, d.NamespaceAdmin = users.Operator.Trust, users.Operator.Passphrase, users.AdminPassphrase
-	d.Unlock, d.Administrator = n.devicePassphrases(ctx)
-	held, err := ceremony.Hold(ctx, d)
-	if err == nil {
-		held.Close()
-	}
-	return err
-}
-
-func (n netHSM) step(what string) { n.say("HSM", what) }
-
-// record returns the function that records the signatures of a new key. Without a state directory
-// the signer has never run, and a monitor's first look at the count explains them.
-func record(state signingkey.State) func(id, purpose string) error {
-	return func(id, purpose string) error {
-		if err := state.Record(id, purpose, time.Now()); !errors.Is(err, signingkey.ErrNoState) {
-			return err
-		}
-		return nil
-	}
-}
-
-// devicePassphrases returns functions that read the files, or ask at the terminal, once each.
-func (n netHSM) devicePassphrases(ctx context.Context) (unlock, admin ceremony.Passphrase) {
-	isNew := false // only a new device needs the unlock passphrase, and it needs that one first
-	unlock = sync.OnceValues(func() (string, error) {
-		isNew = true
-		text, err := readPassphrase(ctx, n.files.unlock, "--hsm-unlock-passphrase", "New unlock passphrase of the NetHSM", isNew)
-		return string(text), err
-	})
-	admin = sync.OnceValues(func() (string, error) {
-		text, err := readPassphrase(ctx, n.files.admin, "--hsm-admin-passphrase", "Passphrase of the NetHSM's user admin", isNew)
-		return string(text), err
-	})
-	return unlock, admin
-}
-
-// users returns the users of the signer's namespace. Passphrases that are in no file are asked
-// for, twice if they are new.
-func (n netHSM) users(ctx context.Context, s *setup.Signer, isNew bool) (ceremony.Users, error) {
-	trust, err := nethsm.ParseTrust(s.NetHSM.Trust)
-	if err != nil {
-		return ceremony.Users{}, failure.Advise(err, "this is nethsm.trust in the signer's settings")
-	}
-	operator := s.OperatorPassphrase()
-	if _, err := os.Stat(operator); errors.Is(err, fs.ErrNotExist) { // it may be an encrypted credential
-		operator = ""
-	}
-	// Now, because a request would time out while a person types.
-	secret, err := readPassphrase(ctx, operator, "nethsm.passphrase", "Passphrase of the HSM's user "+s.NetHSM.User, isNew)
-	if err != nil {
-		return ceremony.Users{}, err
-	}
-	return ceremony.Users{
-		Operator: nethsm.Config{URL: s.NetHSM.URL, Trust: trust, User: s.NetHSM.User, Passphrase: func() (string, error) { return string(secret), nil }},
-		AdminPassphrase: sync.OnceValues(func() (string, error) {
-			question := "Passphrase of the HSM's user " + ceremony.Namespace(s.NetHSM.User) + "~admin"
-			text, err := readPassphrase(ctx, cmp.Or(n.files.namespace, s.AdminPassphrase()), "--namespace-passphrase", question, isNew)
-			return string(text), err
-		}),
-		Step: n.step, Record: record(s.State),
-	}, nil
-}
-
-// openNetHSM is a NetHSM as a [setup.HSM].
-type openNetHSM struct{ *ceremony.Held }
-
-func asHSM(held *ceremony.Held, err error) (setup.HSM, error) {
-	if err != nil {
-		return nil, err
-	}
-	return openNetHSM{held}, nil
-}
-
-// Import implements [setup.HSM].
-func (o openNetHSM) Import(ctx context.Context, id string, old *oldkey.Key) error {
-	return o.Held.Import(ctx, id, old, false)
+	return d, nil
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/reprosign/reprosign/cmd/internal/hsm"
 	"github.com/reprosign/reprosign/internal/config"
 	"github.com/reprosign/reprosign/internal/setup"
 )
@@ -21,8 +22,13 @@ type signerFlags struct {
 	hsm      hsmFlags
 }
 
-func (s *signerFlags) flags(cmd *cobra.Command) {
+func (s *signerFlags) settingsFlag(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&s.settings, "signer-config", "", "settings of the signer (default signer.toml beside the file of --config, or in /etc/reprosign)")
+}
+
+func (s *signerFlags) flags(cmd *cobra.Command) {
+	s.settingsFlag(cmd)
+	s.hsm.shares.define(cmd)
 	cmd.Flags().StringVar(&s.hsm.namespace, "namespace-passphrase", "", "file with the passphrase of the HSM's user NAMESPACE~admin (default the one of init, or ask)")
 }
 
@@ -46,24 +52,27 @@ func (a *app) signerPrepareCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "prepare",
 		Short: "Create the signer's namespace and users in its NetHSM",
-		Long: `Prepare the NetHSM that the signer's settings name, as reprosign init does on one machine. A new device is made
-operational. Then it gets the namespace and the operator of the setting nethsm.user, which must be NAMESPACE~signer, and
-the user NAMESPACE~admin, who adds keys. The operator gets the passphrase of the setting nethsm.passphrase. The others
-are asked for at the terminal, unless you name files of mode 0600.
+		Long: `Do what reprosign hsm setup does, but leave out the keys. A new device is made operational. Then it gets the namespace
+and the operator of the setting nethsm.user, the user NAMESPACE~admin, who adds keys, and a user who makes backups.
+The operator gets the passphrase of the setting nethsm.passphrase. The others are asked for at the terminal, unless you
+name files of mode 0600, or holders.
 
 Run it again after an interruption, with the same passphrases: it continues.`,
 		Example: `  reprosign signer prepare`,
 		Args:    cobra.NoArgs,
 		RunE: a.do(func(ctx context.Context, _ []string) error {
-			if err := (netHSM{a, f.hsm}).prepareFor(ctx, a.signerFile(f)); err != nil {
+			return a.withHSM(f, func(d *hsm.Device) error {
+				err := d.Setup(ctx, hsm.SetupOptions{UsersOnly: true})
+				if err == nil {
+					a.hint("the HSM is ready; reprosign signer add-key creates a signing key")
+				}
 				return err
-			}
-			a.hint("the HSM is ready; reprosign signer add-key creates a signing key")
-			return nil
+			})
 		}),
 	}
 	f.flags(cmd)
 	f.hsm.deviceFlags(cmd)
+	f.hsm.holders.define(cmd)
 	return cmd
 }
 
@@ -72,17 +81,25 @@ type newKeyFlags struct {
 	signer signerFlags
 	old    setup.KeyImport
 	userID string
+	keyType setup.KeyType
 }
 
 func (k *newKeyFlags) flags(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&k.userID, "user-id", "", "owner of a new key, as users see it: Name <address>")
 	importFlags(cmd, &k.old)
+	keyTypeFlag(cmd, &k.keyType)
 	k.signer.flags(cmd)
+	k.signer.hsm.changeFlags(cmd)
+	cmd.MarkFlagsMutuallyExclusive("key-type", "import-key")
 	cmd.MarkFlagsMutuallyExclusive("user-id", "import-key")
 }
 
+func keyTypeFlag(cmd *cobra.Command, t *setup.KeyType) {
+	cmd.Flags().StringVar((*string)(t), "key-type", "", "type of a new key: ed25519, or rsa4096 for clients that cannot verify that (default ed25519)")
+}
+
 func (a *app) newKey(f newKeyFlags) setup.NewKey {
-	return setup.NewKey{Signer: a.signerFile(f.signer), UserID: f.userID, Import: f.old}
+	return setup.NewKey{Signer: a.signerFile(f.signer), UserID: f.userID, Type: f.keyType, Import: f.old}
 }
 
 func (a *app) signerAddKeyCommand() *cobra.Command {

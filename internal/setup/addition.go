@@ -246,7 +246,7 @@ func (e *RemoteSignerError) Error() string {
 func (i Installer) keyFor(ctx context.Context, a Addition, it item, old *oldkey.Key) (Certificate, error) {
 	answers, _ := readAnswers(Place{Dir: filepath.Dir(a.Signer)}) // they are there only after init
 	k := it.key(answers.UserID)
-	k.UserID = cmp.Or(a.UserID, k.UserID)
+	k.UserID, k.Type = cmp.Or(a.UserID, k.UserID), a.Type
 	here := false
 	s, err := ReadSigner(a.Signer)
 	if err == nil {
@@ -263,6 +263,9 @@ func (i Installer) keyFor(ctx context.Context, a Addition, it item, old *oldkey.
 		command = append(command, "--import-key", "FILE", "--fingerprint", old.Certificate().Fingerprint())
 	} else {
 		command = append(command, "--user-id", cmp.Or(k.UserID, "NAME <ADDRESS>"))
+	}
+	if k.Type != "" {
+		command = append(command, "--key-type", string(k.Type))
 	}
 	if s != nil && s.file != (Place{}).Public(SignerFile) { // it has moved with its directory
 		command = append(command, "--signer-config", s.file)

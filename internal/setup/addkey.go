@@ -1,6 +1,7 @@
 package setup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"strings"
@@ -18,6 +19,7 @@ const signerTimeout = 15 * time.Second
 type NewKey struct {
 	Signer string // file with the signer's settings
 	UserID string // of a key that the HSM creates
+	Type   KeyType // of that key
 	Import KeyImport
 }
 
@@ -33,13 +35,18 @@ func (i Installer) AddKey(ctx context.Context, id string, k NewKey) (Certificate
 		return Certificate{}, err
 	}
 	defer old.Forget()
-	return i.addKey(ctx, s, SigningKey{ID: id, UserID: k.UserID}, old)
+	return i.addKey(ctx, s, SigningKey{ID: id, UserID: k.UserID, Type: k.Type}, old)
 }
 
 // addKey gives a signer the old key, or a new one if that is nil.
 func (i Installer) addKey(ctx context.Context, s *Signer, k SigningKey, old *oldkey.Key) (Certificate, error) {
-	if err := i.Driver.CheckID(k.ID); err != nil {
+	if err := cmp.Or(i.Driver.CheckID(k.ID), k.Type.Check()); err != nil {
 		return Certificate{}, failure.New(failure.Usage, err)
+	}
+	for _, held := range s.Certificates {
+		if held.Key == k.ID {
+			k.Type, k.UserID = cmp.Or(k.Type, held.Type), cmp.Or(k.UserID, held.UserID)
+		}
 	}
 	imported := ""
 	if k.Imported = old != nil; k.Imported {
@@ -71,4 +78,13 @@ func (i Installer) addKey(ctx context.Context, s *Signer, k SigningKey, old *old
 		i.Warn("the signer has not loaded the certificate (%v); its log says why, and an older version needs a restart", err)
 	}
 	return c, ctx.Err()
+}
+
+// CreateKey has an HSM create a key that the settings name, unless it has it. It writes the key's
+// revocation certificate, and then its certificate.
+func (s *Signer) CreateKey(ctx context.Context, hsm HSM, held HeldCertificate, hint func(format string, args ...any)) (Certificate, error) {
+	defer syscall.Umask(syscall.Umask(umask))
+	return s.addKey(ctx, held.Key, "", func(ctx context.Context) ([]byte, error) {
+		return certify(ctx, revocable{hsm, s.Place(), hint}, SigningKey{ID: held.Key, UserID: held.UserID, Type: held.Type})
+	})
 }

@@ -35,6 +35,8 @@ type Answers struct {
 	Imported    bool   `toml:"imported,omitempty"`     // a key that users trust already is used
 	Shared      bool   `toml:"shared,omitempty"`       // one key signs files and index
 
+	KeyType KeyType `toml:"key_type,omitempty"` // of the keys that the HSM creates
+
 	Services DebianServices `toml:"debian,omitempty"`
 
 	Ports Ports `toml:"ports"`
@@ -73,7 +75,7 @@ func (a Answers) Check() error {
 	if a.Kind() != NetHSM && a.HSMTrust != "" {
 		return errors.New("--hsm-trust is only for a NetHSM")
 	}
-	return cmp.Or(a.Services.check(), a.checkRepository())
+	return cmp.Or(a.KeyType.Check(), a.Services.check(), a.checkRepository())
 }
 
 // Operator returns the name of the organisation in the policy: example for log.example.org.

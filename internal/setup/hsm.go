@@ -34,11 +34,13 @@ type Driver interface {
 // HSM is a device that is open for new keys. Its methods can be called again after an interruption.
 type HSM interface {
 	// Certify creates a key and its certificate, unless the id has them already.
-	Certify(ctx context.Context, id, userID string, lifetime time.Duration) (*openpgp.Certificate, error)
+	Certify(ctx context.Context, k SigningKey, lifetime time.Duration) (*openpgp.Certificate, error)
 	// Import stores a key under an id, unless it is there already, and tests that it signs.
 	Import(ctx context.Context, id string, key *oldkey.Key) error
 	// Signer returns a key for one signature, which is recorded with its purpose.
 	Signer(ctx context.Context, id, purpose string) (crypto.Signer, error)
+	// Finish is called when a key is complete, before its certificate is written. A NetHSM is backed up.
+	Finish(context.Context) error
 	Close()
 }
 
@@ -92,17 +94,25 @@ func (i Installer) readKey(k KeyImport) (*oldkey.Key, error) {
 // provide has the HSM create a key, or import the old one, and returns its armored certificate.
 func (i Installer) provide(ctx context.Context, hsm HSM, k SigningKey, old *oldkey.Key) ([]byte, error) {
 	if !k.Imported {
-		certificate, err := hsm.Certify(ctx, k.ID, k.UserID, certificateLife)
-		if err != nil {
-			return nil, err
-		}
-		return certificate.Armor(), nil
+		return certify(ctx, hsm, k)
 	}
 	if err := hsm.Import(ctx, k.ID, old); err != nil {
 		return nil, err
 	}
+	if err := hsm.Finish(ctx); err != nil {
+		return nil, err
+	}
 	i.KeyImported(old)
 	return old.Certificate().Armor(), nil
+}
+
+// certify has the HSM create a key, and returns its armored certificate.
+func certify(ctx context.Context, hsm HSM, k SigningKey) ([]byte, error) {
+	certificate, err := hsm.Certify(ctx, k, certificateLife)
+	if err != nil {
+		return nil, err
+	}
+	return certificate.Armor(), hsm.Finish(ctx)
 }
 
 // prepareHSM prepares the HSM of a new installation.

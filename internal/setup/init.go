@@ -12,6 +12,7 @@ type InitOptions struct {
 	Answers Answers // empty where nothing was said
 	Import  KeyImport
 	Dir     string // empty means the system's directories for root under systemd, otherwise ./reprosign
+	Seal    bool   // the driver has holders for the NetHSM's passphrases
 	DryRun  bool
 }
 
@@ -28,6 +29,9 @@ func (i Installer) Init(ctx context.Context, o InitOptions) (in Installation, ou
 		return in, out, err
 	}
 	if in.Answers, err = i.answers(ctx, in.Place, &o, in.Archives != nil); err != nil {
+		return in, out, err
+	}
+	if err := in.chooseSealing(o.Seal); err != nil {
 		return in, out, err
 	}
 	if err := i.attach(ctx, &in); err != nil {
@@ -49,6 +53,21 @@ func (i Installer) Init(ctx context.Context, o InitOptions) (in Installation, ou
 		err = i.startServices(ctx, out.Plan)
 	}
 	return in, out, err
+}
+
+// chooseSealing sets Sealed. It refuses holders that init would ignore.
+func (in *Installation) chooseSealing(holders bool) error {
+	in.Sealed = exists(in.HSMSecrets())
+	switch {
+	case !holders || in.Sealed:
+		return nil
+	case in.Kind() != NetHSM:
+		return failure.Usagef("--holder is only for a NetHSM; reprosign seal seals any file, such as one with a PIN")
+	case exists(in.certificateOf(in.Keys()[0].ID)):
+		return failure.Advise(failure.Usagef("this installation was created without --holder"), "give --holder and --threshold to reprosign hsm setup")
+	}
+	in.Sealed = true
+	return nil
 }
 
 // install creates the files that are missing. The HSM is prepared only if a certificate is among them.

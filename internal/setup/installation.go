@@ -32,6 +32,8 @@ type Installation struct {
 	Answers
 	Tools
 
+	// Sealed says that the passphrases of the NetHSM's administrators are in a sealed file.
+	Sealed bool
 	// Certify has the HSM make or import a signing key, and returns its OpenPGP certificate.
 	Certify func(ctx context.Context, k SigningKey) ([]byte, error)
 
@@ -106,11 +108,13 @@ func (in Installation) Plan() Plan {
 		})
 	}
 
-	if in.HSM == SoftwareHSM {
+	if in.HSM == SoftwareHSM && !in.Sealed {
 		add(in.HSMAdmin(), "passphrase of the HSM's administrator", private, newPassphrase)
 	}
-	if in.Kind() == NetHSM {
+	if in.Kind() == NetHSM && !in.Sealed {
 		add(in.HSMNamespaceAdmin(), "passphrase of the HSM user who manages the signing keys", private, newPassphrase)
+	}
+	if in.Kind() == NetHSM {
 		add(in.HSMOperator(), "passphrase of the signer in the HSM", private, newPassphrase)
 	}
 	for _, k := range in.Keys() {

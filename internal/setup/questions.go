@@ -96,6 +96,7 @@ func (a Answers) checkFlags(given Answers) error {
 		{"hsm", a.HSM, given.HSM},
 		{"hsm-trust", a.HSMTrust, given.HSMTrust},
 		{"suite", a.Suite, given.Suite},
+		{"key-type", string(cmp.Or(a.KeyType, Ed25519)), string(given.KeyType)},
 	} {
 		if f.given != "" && f.given != f.stored {
 			return failure.Advise(failure.Usagef("--%s is %q, but this installation was created with %q", f.flag, f.given, f.stored),

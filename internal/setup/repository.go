@@ -65,6 +65,7 @@ func (a Answers) OneKey() bool {
 // key of the index, an imported key is for that, and the files get a new one.
 func (a Answers) FilesKey() SigningKey {
 	k := suiteKey(a.Suite, a.UserID)
+	k.Type = a.KeyType
 	k.Imported = a.Imported && (a.Repository == "" || a.OneKey())
 	return k
 }
@@ -75,6 +76,7 @@ func (a Answers) IndexKey() SigningKey {
 		return a.FilesKey()
 	}
 	k := indexKey(a.Suite, a.Index().Name, a.UserID)
+	k.Type = a.KeyType
 	k.Imported = a.Imported
 	return k
 }

@@ -2,6 +2,7 @@ package setup
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -68,4 +69,15 @@ func (i Installer) startServices(ctx context.Context, plan Plan) error {
 		i.Warn("not all services are ready; systemd keeps starting them, and journalctl -n 50 -u 'reprosign-*' says what is missing")
 	}
 	return ctx.Err()
+}
+
+// ErrNoService says that the signer is not the systemd service of this machine.
+var ErrNoService = errors.New("the signer is not a service of this machine")
+
+// Restart asks systemd to restart the signer if it runs, and does not wait for that. The error may be [ErrNoService].
+func (s *Signer) Restart(ctx context.Context) error {
+	if s.Place().Dir != SystemSettings || !exists(systemdRuns) {
+		return ErrNoService
+	}
+	return process.Run(ctx, process.Streams{}, "systemctl", "try-restart", "--no-block", "reprosign-signer.service")
 }

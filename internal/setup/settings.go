@@ -79,6 +79,13 @@ func (in Installation) signer() part {
 	}
 }
 
+// Signer returns what the settings of the installation's signer will say about its NetHSM, without the keys.
+func (in Installation) Signer() *Signer {
+	s := &Signer{State: in.SignerState(), file: in.Public(SignerFile)}
+	s.NetHSM.URL, s.NetHSM.Trust, s.NetHSM.User, s.NetHSM.Passphrase = in.HSMURL(), in.HSMTrust, in.HSMUser(), in.HSMOperator()
+	return s
+}
+
 func (in Installation) dashboard() part {
 	health := in.own(in.Ports.Pages)
 	return part{

@@ -53,7 +53,7 @@ type Signer struct {
 type HeldCertificate struct {
 	File   string `toml:"file"`
 	Key    string `toml:"key"`
-	Type   string `toml:"type,omitempty"`    // of the key; empty means any, and Ed25519 for a new one
+	Type   KeyType `toml:"type,omitempty"`    // of the key; empty means any, and Ed25519 for a new one
 	UserID string `toml:"user_id,omitempty"` // for a certificate that is still to be created
 }
 
@@ -85,16 +85,6 @@ func (s *Signer) OperatorPassphrase() string {
 	file := map[Kind]string{NetHSM: s.NetHSM.Passphrase, GPGAgent: s.GPGAgent.PIN, PKCS11: s.PKCS11.PIN}[s.Kind()]
 	if strings.HasPrefix(file, "credential:") {
 		return Installation{Place: s.Place()}.HSMOperator()
-	}
-	return file
-}
-
-// AdminPassphrase returns the file in which init stored the passphrase of the user who manages
-// the signing keys, or "" if there is none.
-func (s *Signer) AdminPassphrase() string {
-	file := Installation{Place: s.Place()}.HSMNamespaceAdmin()
-	if _, err := os.Stat(file); err != nil {
-		return ""
 	}
 	return file
 }

@@ -5,10 +5,28 @@ import (
 	"strings"
 )
 
+// KeyType is the type of a signing key. Empty means any type, and Ed25519 for a new key.
+type KeyType string
+
+// The types of keys that an HSM can be asked to create.
+const (
+	Ed25519 KeyType = "ed25519"
+	RSA4096 KeyType = "rsa4096"
+)
+
+// Check refuses other types.
+func (t KeyType) Check() error {
+	if t != "" && t != Ed25519 && t != RSA4096 {
+		return fmt.Errorf("key type %q is neither %s nor %s", t, Ed25519, RSA4096)
+	}
+	return nil
+}
+
 // SigningKey is an OpenPGP key in the HSM.
 type SigningKey struct {
 	ID       string // in the device; also the name of its certificate's file
 	UserID   string // of a new certificate
+	Type     KeyType
 	Imported bool   // it is a key that users trust already, with its certificate
 }
 

@@ -9,6 +9,7 @@
 package ceremony
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -22,8 +23,8 @@ import (
 // administrator is the user that a device has when it is provisioned.
 const administrator = "admin"
 
-// tag is shared by the operator and its keys: another operator of the namespace could not use them.
-const tag = "releases"
+// DefaultTag is shared by the operator and its keys: another operator of the namespace could not use them.
+const DefaultTag = "releases"
 
 // Passphrase returns a passphrase of 10 to 200 bytes. It is called only if it is needed.
 type Passphrase func() (string, error)
@@ -32,7 +33,9 @@ type Passphrase func() (string, error)
 type Device struct {
 	URL       string
 	Trust     nethsm.Trust
-	Namespace string // for the signer alone
+	Namespace string // for the signer alone; empty only if User is in none
+	User      string // that the signer logs in as; empty means NAMESPACE~signer
+	Tag       string // of that user and its keys; empty means [DefaultTag]
 
 	Unlock         Passphrase // opens the device after a power cut; needed if it is new
 	Administrator  Passphrase // of the user admin; if the device is new, it gets this one
@@ -46,7 +49,7 @@ type Device struct {
 }
 
 // OperatorName returns the user that the signer logs in as.
-func (d Device) OperatorName() string { return d.Namespace + "~signer" }
+func (d Device) OperatorName() string { return cmp.Or(d.User, d.Namespace+"~signer") }
 
 func (d Device) namespaceAdmin() string { return d.Namespace + "~admin" }
 
@@ -110,6 +113,9 @@ func (d Device) provision(ctx context.Context, outside *nethsm.Admin) error {
 }
 
 func (d Device) addNamespace(ctx context.Context, outside *nethsm.Admin) error {
+	if d.Namespace == "" && d.User != "" {
+		return nil
+	}
 	namespaces, err := outside.ListNamespaces(ctx)
 	if err != nil {
 		return err
@@ -156,6 +162,7 @@ func (d Device) addOperator(ctx context.Context, inside *nethsm.Admin) error {
 			return err
 		}
 	}
+	tag := cmp.Or(d.Tag, DefaultTag)
 	if err := inside.AddUserTag(ctx, d.OperatorName(), tag); err != nil {
 		return err
 	}

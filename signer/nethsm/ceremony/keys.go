@@ -97,24 +97,33 @@ func (h *Held) tags(ctx context.Context) ([]string, error) {
 	}
 	tags, err := h.inside.UserTags(ctx, operator)
 	if err == nil && len(tags) == 0 {
-		err = fmt.Errorf("operator %q has no tag, so every operator could use the key: give it one first (PUT /api/v1/users/%[1]s/tags/TAG)", operator)
+		err = fmt.Errorf("operator %q has no tag, so every operator could use the key: give it one first, with reprosign hsm setup", operator)
 	}
 	return tags, err
 }
 
-// Certify has the device make a key and certify it, and returns the certificate. The device
-// keeps a copy of it: a key that has a certificate already keeps it.
+// Certify is [Held.CertifyKey] for an Ed25519 key.
 func (h *Held) Certify(ctx context.Context, id, userID string, lifetime time.Duration) (*openpgp.Certificate, error) {
+	return h.CertifyKey(ctx, nethsm.KeySpec{ID: id, Type: nethsm.Curve25519}, userID, lifetime)
+}
+
+// CertifyKey has the device make a key and certify it, and returns the certificate. The key gets
+// the operator's tags, not those of spec. The device keeps a copy of the certificate: a key that has
+// one already keeps it, and its type.
+func (h *Held) CertifyKey(ctx context.Context, spec nethsm.KeySpec, userID string, lifetime time.Duration) (*openpgp.Certificate, error) {
+	id := spec.ID
 	has, err := h.has(ctx, id)
 	if err != nil {
 		return nil, err
 	}
 	if !has {
-		tags, err := h.tags(ctx)
-		if err != nil {
+		if spec.Tags, err = h.tags(ctx); err != nil {
 			return nil, err
 		}
-		if err := h.inside.GenerateKey(ctx, nethsm.KeySpec{ID: id, Type: nethsm.Curve25519, Tags: tags}); err != nil {
+		if spec.Type == nethsm.RSA {
+			h.users.Step("generating RSA key " + id + "; this can take minutes, in which the HSM signs nothing")
+		}
+		if err := h.inside.GenerateKey(ctx, spec); err != nil {
 			return nil, err
 		}
 		h.users.Step("the HSM generated key " + id + ", which never leaves it")

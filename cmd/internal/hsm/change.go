@@ -1,0 +1,95 @@
+package hsm
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"syscall"
+	"time"
+
+	"github.com/reprosign/reprosign/internal/failure"
+	"github.com/reprosign/reprosign/internal/retry"
+)
+
+// Lock keeps other commands from changing the device or its passphrases until [Device.Close].
+// It waits for one that does, and says so.
+func (d *Device) Lock(ctx context.Context) error {
+	if d.lock != nil {
+		return nil
+	}
+	lock, err := d.lockDirectory(ctx, filepath.Dir(d.place.HSMSecrets()))
+	if err != nil {
+		return fmt.Errorf("taking the lock for changes of the HSM: %w", err)
+	}
+	d.lock = lock
+	return nil
+}
+
+func (d *Device) lockDirectory(ctx context.Context, path string) (*os.File, error) {
+	if err := os.MkdirAll(path, privateDirMode); err != nil {
+		return nil, err
+	}
+	dir, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	pauses := retry.Pauses{First: 50 * time.Millisecond, Longest: time.Second}
+	for first := true; ; first = false {
+		if err = syscall.Flock(int(dir.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err == nil {
+			return dir, nil
+		}
+		if errors.Is(err, syscall.EWOULDBLOCK) {
+			if first {
+				d.access.Hint("waiting for another reprosign command that changes the HSM; it has locked %s", path)
+			}
+			err = pauses.Wait(ctx)
+		}
+		if err != nil {
+			return nil, errors.Join(err, dir.Close())
+		}
+	}
+}
+
+func (d *Device) unlockFiles() {
+	if d.lock != nil {
+		// Closing is not enough: a program that is being started shares the descriptor for a moment.
+		_ = errors.Join(syscall.Flock(int(d.lock.Fd()), syscall.LOCK_UN), d.lock.Close())
+		d.lock = nil
+	}
+}
+
+// changing is called before the device is changed. If the command is then interrupted, the next
+// one knows that a backup is due.
+func (d *Device) changing() error {
+	if err := writePrivate(d.place.HSMBackupDue(), "The HSM was changed after its last backup. Run reprosign hsm setup.\n"); err != nil {
+		return fmt.Errorf("noting that the HSM needs a backup: %w", err)
+	}
+	return nil
+}
+
+// Finish ends a change. It gives the signer a new passphrase if the person asked for that. Then it
+// makes a backup, unless nothing has changed since the last one.
+func (d *Device) Finish(ctx context.Context) error {
+	if d.access.NewSignerPassphrase {
+		if err := d.renewOperator(ctx); err != nil {
+			return err
+		}
+		d.access.NewSignerPassphrase = false
+	}
+	if !exists(d.place.HSMBackupDue()) {
+		return nil
+	}
+	if !exists(d.place.HSMBackupUser()) { // only the device's administrator can add that user
+		d.access.Warn("the HSM was changed and has no backup of that; run reprosign hsm setup, which sets up backups")
+		return nil
+	}
+	if err := patiently(ctx, func() error { return d.backUp(ctx) }); err != nil {
+		return failure.Advise(fmt.Errorf("the HSM was changed, but has no backup of that: %w", err), "run reprosign hsm setup when this is fixed")
+	}
+	return d.backedUp()
+}
+
+// backedUp is called after a backup that was made under the lock.
+func (d *Device) backedUp() error { return remove(d.place.HSMBackupDue()) }

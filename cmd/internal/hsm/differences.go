@@ -1,0 +1,270 @@
+package hsm
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/reprosign/reprosign/internal/failure"
+	"github.com/reprosign/reprosign/internal/setup"
+	"github.com/reprosign/reprosign/signer/key"
+	"github.com/reprosign/reprosign/signer/nethsm"
+)
+
+// maxClockError is how far the device's clock may be from this machine's.
+const maxClockError = time.Minute
+
+// The values of the setting nethsm.boot.
+const (
+	attended   = "attended"
+	unattended = "unattended"
+)
+
+// Difference is one way in which the device does not match the settings.
+type Difference struct {
+	Problem string
+	Change  string // what [Device.Setup] does about it; empty if it cannot do anything
+	Advice  string // what a person can do in that case
+
+	fix func(context.Context) error
+}
+
+// survey compares a device with the settings. It changes nothing. The fixes of its differences are
+// to be called in their order.
+type survey struct {
+	*Device
+	SetupOptions
+
+	asAdmin bool
+	found   []Difference
+
+	// What the device has. Without the administrator, everything is taken to be there.
+	isNew     bool
+	namespace bool
+	users     []string
+
+	// reader lists keys and tags. It is nil if there are none, or nobody can read them.
+	reader *nethsm.Admin
+	// sealsNow says that a fix writes the sealed file.
+	sealsNow bool
+	// hasHeld says that [survey.hold] has run, which fixes several differences at once.
+	hasHeld bool
+}
+
+// Differences compares the device with the settings. It changes nothing and makes no signature.
+// As the operator it sees the keys, the tags and the clock. As the administrator, for whom it may
+// ask for shares or passphrases, it also sees the device's id, the users and the boot mode.
+// A device that is locked or cannot be asked is an error.
+func (d *Device) Differences(ctx context.Context, asAdmin bool) ([]Difference, error) {
+	s := &survey{Device: d, asAdmin: asAdmin}
+	err := s.run(ctx)
+	if other, ok := errors.AsType[*otherDeviceError](err); ok {
+		return []Difference{{Problem: other.Error(), Advice: lostAdvice}}, nil
+	}
+	return s.found, err
+}
+
+func (s *survey) run(ctx context.Context) error {
+	if err := s.checkSettings(); err != nil {
+		return failure.Usagef("the signer's settings: %w", err)
+	}
+	for _, compare := range []func(context.Context) error{
+		s.identity, s.sealing, s.removals, s.namespaceAndOperator, s.clock, s.boot, s.backupUser, s.generation, s.tagsAndKeys,
+	} {
+		if err := compare(ctx); err != nil {
+			return err
+		}
+	}
+	if len(s.found) == 0 && exists(s.place.HSMBackupDue()) && s.asAdmin {
+		s.found = append(s.found, Difference{
+			Problem: "the HSM was changed after its last backup", Change: "make a backup",
+			fix: func(context.Context) error { return nil }, // every change ends with one
+		})
+	}
+	return nil
+}
+
+func (s *survey) checkSettings() error {
+	if boot := s.Settings.NetHSM.Boot; boot != "" && boot != attended && boot != unattended {
+		return fmt.Errorf("nethsm.boot is %q, expected %s or %s", boot, attended, unattended)
+	}
+	if s.Wanted.Operator == "" || s.Wanted.Operator == s.Wanted.NamespaceAdmin {
+		return fmt.Errorf("nethsm.user is %q; set it to NAMESPACE~signer, such as releases~signer", s.Wanted.Operator)
+	}
+	if err := key.CheckID(s.Wanted.Tag); err != nil {
+		return fmt.Errorf("nethsm.tag: %w", err)
+	}
+	if err := key.CheckID(s.Wanted.BackupUser); err != nil {
+		return fmt.Errorf("nethsm.user: %w", err)
+	}
+	for _, k := range s.keys() {
+		if err := cmp.Or(key.CheckID(k.Key), k.Type.Check()); err != nil {
+			return fmt.Errorf("certificate %s: %w", k.File, err)
+		}
+	}
+	return nil
+}
+
+// keys returns the keys to compare.
+func (s *survey) keys() []setup.HeldCertificate {
+	if s.UsersOnly {
+		return nil
+	}
+	return s.Wanted.Keys
+}
+
+// change notes a difference that setup fixes. The change is announced before it is made.
+func (s *survey) change(problem, change string, fix func(context.Context) error) {
+	s.found = append(s.found, Difference{Problem: problem, Change: change, fix: func(ctx context.Context) error {
+		s.step(change)
+		return fix(ctx)
+	}})
+}
+
+// changeAs is [survey.change] for a change that an administrator makes.
+func (s *survey) changeAs(logIn func(context.Context) (*nethsm.Admin, error), problem, change string, fix func(context.Context, *nethsm.Admin) error) {
+	s.change(problem, change, func(ctx context.Context) error {
+		c, err := logIn(ctx)
+		if err != nil {
+			return err
+		}
+		return fix(ctx, c)
+	})
+}
+
+// report notes a difference that only a person can fix.
+func (s *survey) report(problem, advice string) {
+	s.found = append(s.found, Difference{Problem: problem, Advice: advice})
+}
+
+// otherDeviceError says that a device is not the one that has the signer's keys.
+type otherDeviceError struct{ url, reason string }
+
+func (e *otherDeviceError) Error() string {
+	return fmt.Sprintf("the HSM at %s is not the expected device: %s", e.url, e.reason)
+}
+
+func (d *Device) otherDevice(format string, args ...any) error {
+	err := &otherDeviceError{d.Settings.NetHSM.URL, fmt.Sprintf(format, args...)}
+	return failure.Advise(err, lostAdvice+"; to use this device anyway, run reprosign hsm setup --new-device")
+}
+
+func (d *Device) deviceID(ctx context.Context) (string, error) {
+	admin, err := d.Admin(ctx)
+	if err != nil {
+		return "", err
+	}
+	info, err := admin.SystemInfo(ctx)
+	return info.DeviceID, err
+}
+
+// checkExpected fails if another device is recorded.
+func (d *Device) checkExpected(ctx context.Context) error {
+	expected, err := d.Expected()
+	if err != nil || expected == "" {
+		return err
+	}
+	id, err := d.deviceID(ctx)
+	if errors.Is(err, key.ErrUnauthorized) {
+		return failure.Advise(err, "if the passphrase is right, this is not device %s: check nethsm.url", expected)
+	}
+	if err == nil && id != expected {
+		return d.otherDevice("its id is %q, and %s has %q", id, d.place.HSMDeviceID(), expected)
+	}
+	return err
+}
+
+// identity finds out what the device has, and fails if it is not the expected one.
+func (s *survey) identity(ctx context.Context) error {
+	state, err := s.state(ctx)
+	if err != nil {
+		return err
+	}
+	if s.isNew = state == unprovisioned; !s.isNew && state != operational {
+		return s.stateError(state)
+	}
+	if s.asAdmin && !s.isNew {
+		if err := s.listUsers(ctx); err != nil {
+			return err
+		}
+	} else if !s.isNew {
+		s.namespace, s.users = true, []string{s.Wanted.Operator}
+	}
+	if s.NewDevice || s.Restored {
+		return nil
+	}
+	if s.isNew && exists(s.place.HSMDeviceID()) {
+		return s.otherDevice("it is new or was reset, and %s shows that one was set up", s.place.HSMDeviceID())
+	}
+	// An installation of an earlier version has no record.
+	if i := slices.IndexFunc(s.keys(), func(k setup.HeldCertificate) bool { return exists(k.File) }); i >= 0 && !s.namespace {
+		return s.otherDevice("it does not have the key of %s", s.keys()[i].File)
+	}
+	return nil
+}
+
+func (s *survey) listUsers(ctx context.Context) error {
+	if !s.NewDevice && !s.Restored {
+		if err := s.checkExpected(ctx); err != nil {
+			return err
+		}
+	}
+	admin, err := s.Admin(ctx)
+	if err != nil {
+		return err
+	}
+	namespaces, err := admin.ListNamespaces(ctx)
+	if err != nil {
+		return err
+	}
+	s.namespace = s.Wanted.Namespace == "" || slices.Contains(namespaces, s.Wanted.Namespace)
+	s.users, err = admin.ListUsers(ctx)
+	return err
+}
+
+func (s *survey) clock(ctx context.Context) error {
+	if s.isNew { // provisioning sets it
+		return nil
+	}
+	before := time.Now()
+	shown, err := s.public.Clock(ctx)
+	if err != nil {
+		return err
+	}
+	// The answer may have waited behind other work of the device.
+	if shown.Before(before.Add(-maxClockError)) || shown.After(time.Now().Add(maxClockError)) {
+		problem := fmt.Sprintf("the HSM's clock shows %s, and this machine's %s", shown.UTC().Format(time.RFC3339), before.UTC().Format(time.RFC3339))
+		s.changeAs(s.Admin, problem, "set the clock", func(ctx context.Context, c *nethsm.Admin) error { return c.SetClock(ctx, time.Now()) })
+	}
+	return nil
+}
+
+func (s *survey) boot(ctx context.Context) error {
+	wanted, has := s.Settings.NetHSM.Boot, attended
+	if wanted == "" || !s.asAdmin {
+		return nil
+	}
+	if !s.isNew {
+		admin, err := s.Admin(ctx)
+		if err != nil {
+			return err
+		}
+		on, err := admin.UnattendedBoot(ctx)
+		if err != nil {
+			return err
+		}
+		if on {
+			has = unattended
+		}
+	}
+	// What a backup says about unattended boot works only on the device that made it.
+	if has != wanted || s.Restored && wanted == unattended {
+		s.changeAs(s.Admin, "the HSM's boot is "+has, "switch to "+wanted+" boot", func(ctx context.Context, c *nethsm.Admin) error {
+			return c.SetUnattendedBoot(ctx, wanted == unattended)
+		})
+	}
+	return nil
+}

@@ -1,0 +1,111 @@
+package hsm
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/reprosign/reprosign/internal/config"
+	"github.com/reprosign/reprosign/internal/failure"
+	"github.com/reprosign/reprosign/internal/retry"
+	"github.com/reprosign/reprosign/signer/key"
+	"github.com/reprosign/reprosign/signer/nethsm"
+)
+
+// ErrNoBackupUser says that the device was never set up for backups.
+var ErrNoBackupUser = errors.New("the HSM has no user for backups yet")
+
+func (d *Device) config(user, passphrase string) nethsm.Config {
+	return nethsm.Config{URL: d.Settings.NetHSM.URL, Trust: d.trust, User: user, Passphrase: fixed(passphrase)}
+}
+
+func fixed(passphrase string) func() (string, error) {
+	return func() (string, error) { return passphrase, nil }
+}
+
+// client returns a new client, which [Device.Close] closes.
+func (d *Device) client(user, passphrase string) (*nethsm.Admin, error) {
+	c, err := nethsm.OpenAdmin(d.config(user, passphrase))
+	if err == nil {
+		d.clients = append(d.clients, c)
+	}
+	return c, err
+}
+
+// Public returns a client that does not log in.
+func (d *Device) Public() *nethsm.Admin { return d.public }
+
+// BackupUser returns a client for the user who makes backups, or [ErrNoBackupUser].
+func (d *Device) BackupUser() (*nethsm.Admin, error) {
+	file := d.place.HSMBackupUser()
+	if !exists(file) {
+		return nil, failure.Advise(ErrNoBackupUser, "reprosign hsm setup creates it")
+	}
+	passphrase, err := config.ReadSecretFile(file)
+	if err != nil {
+		return nil, err
+	}
+	return d.client(d.Wanted.BackupUser, string(passphrase))
+}
+
+// Admin returns a client that has logged in as the device's administrator.
+func (d *Device) Admin(ctx context.Context) (*nethsm.Admin, error) {
+	return d.logIn(ctx, administrator, Admin)
+}
+
+// NamespaceAdmin returns a client that has logged in as the one who manages the signer's keys.
+func (d *Device) NamespaceAdmin(ctx context.Context) (*nethsm.Admin, error) {
+	if d.Wanted.Namespace == "" {
+		return d.Admin(ctx)
+	}
+	return d.logIn(ctx, d.Wanted.NamespaceAdmin, NamespaceAdmin)
+}
+
+// logIn tries the passphrases of an administrator, the newest first. The device has an older one
+// after an interrupted rotation, or if it was restored from an old backup.
+func (d *Device) logIn(ctx context.Context, user string, kind Kind) (*nethsm.Admin, error) {
+	if passphrase, known := d.accepted[user]; known {
+		return d.client(user, passphrase)
+	}
+	list, err := d.Passphrases(ctx, kind)
+	if err != nil {
+		return nil, err
+	}
+	var c *nethsm.Admin
+	accepted, err := tryEach(ctx, list, key.ErrUnauthorized, func(passphrase string) (err error) {
+		if c, err = d.client(user, passphrase); err == nil {
+			_, err = c.ListUsers(ctx)
+		}
+		return err
+	})
+	if err != nil {
+		return nil, fmt.Errorf("logging in to the HSM as %s: %w", user, err)
+	}
+	d.accepted[user] = accepted
+	return c, nil
+}
+
+// tryEach returns the first passphrase for which try does not fail with the error wrong.
+func tryEach(ctx context.Context, list []string, wrong error, try func(passphrase string) error) (passphrase string, err error) {
+	for _, passphrase = range list {
+		if err = patiently(ctx, func() error { return try(passphrase) }); !errors.Is(err, wrong) {
+			break
+		}
+	}
+	return passphrase, err
+}
+
+// patiently calls try again while the device refuses it because of a failed login. That lasts a
+// second, unless another client keeps failing.
+func patiently(ctx context.Context, try func() error) error {
+	const tries = 3
+	for n := 1; ; n++ {
+		if err := try(); n == tries || !errors.Is(err, key.ErrThrottled) {
+			return err
+		}
+		if err := retry.Sleep(ctx, time.Second); err != nil {
+			return err
+		}
+	}
+}

@@ -1,0 +1,126 @@
+package hsm
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/reprosign/reprosign/internal/config"
+	"github.com/reprosign/reprosign/internal/setup"
+	"github.com/reprosign/reprosign/signer/key"
+	"github.com/reprosign/reprosign/signer/nethsm"
+)
+
+// Operator returns a client for the signer's user. It may ask for the passphrase.
+func (d *Device) Operator(ctx context.Context) (*nethsm.Admin, error) {
+	passphrase, err := d.operatorPassphrase(ctx, false)
+	if err != nil {
+		return nil, err
+	}
+	return d.client(d.Wanted.Operator, passphrase)
+}
+
+// operatorPassphrase returns the signer's passphrase; during a change, the one that the device has.
+func (d *Device) operatorPassphrase(ctx context.Context, isNew bool) (string, error) {
+	current, next, err := d.operatorPassphrases(ctx, isNew)
+	if err != nil || next == "" {
+		return current, err
+	}
+	return tryEach(ctx, []string{current, next}, key.ErrUnauthorized, func(passphrase string) error { return d.tryOperator(ctx, passphrase) })
+}
+
+// operatorPassphrases returns what the signer has, see [nethsm.Changing]. It asks if there is no
+// file: the signer may have an encrypted credential.
+func (d *Device) operatorPassphrases(ctx context.Context, isNew bool) (current, next string, err error) {
+	if file := d.Settings.OperatorPassphrase(); exists(file) {
+		text, err := config.ReadSecretFile(file)
+		current, next = nethsm.SplitChanging(string(text))
+		return current, next, err
+	}
+	if d.typed == "" {
+		text, err := d.access.Read(ctx, "", "nethsm.passphrase", "Passphrase of the HSM's user "+d.Wanted.Operator, isNew)
+		if err != nil {
+			return "", "", err
+		}
+		d.typed = string(text)
+	}
+	return d.typed, "", nil
+}
+
+func (d *Device) tryOperator(ctx context.Context, passphrase string) error {
+	c, err := d.client(d.Wanted.Operator, passphrase)
+	if err == nil {
+		_, err = c.ListKeys(ctx)
+	}
+	return err
+}
+
+// renewOperator gives the signer a new passphrase. Its file holds both the old and the new one
+// until the device has the new one, so an interruption at any point does not stop the signer.
+func (d *Device) renewOperator(ctx context.Context) error {
+	if _, err := d.NamespaceAdmin(ctx); err != nil { // before the signer is disturbed
+		return err
+	}
+	file := d.Settings.OperatorPassphrase()
+	if !exists(file) {
+		return d.renewTypedOperator(ctx)
+	}
+	current, err := d.operatorPassphrase(ctx, false)
+	if err != nil && !errors.Is(err, key.ErrUnauthorized) {
+		return err
+	}
+	next := rand.Text()
+	if err := writePrivate(file, nethsm.Changing(current, next)+"\n"); err != nil {
+		return fmt.Errorf("storing the signer's new passphrase: %w", err)
+	}
+	return d.finishOperator(ctx, next)
+}
+
+// finishOperator does the rest when the signer's file holds both passphrases.
+func (d *Device) finishOperator(ctx context.Context, next string) error {
+	if strings.HasPrefix(d.Settings.NetHSM.Passphrase, "credential:") {
+		switch err := d.Settings.Restart(ctx); {
+		case errors.Is(err, setup.ErrNoService):
+			d.access.Warn("restart the signer now: it reads the credential with its passphrase only when it starts")
+		case err != nil:
+			return fmt.Errorf("restarting the signer, which still signs with its old passphrase: %w", err)
+		default:
+			d.access.Hint("a running signer restarts, because it reads its credentials only when it starts")
+		}
+	}
+	if err := d.setOperator(ctx, next); err != nil {
+		return err
+	}
+	if err := writePrivate(d.Settings.OperatorPassphrase(), next+"\n"); err != nil {
+		return fmt.Errorf("removing the signer's old passphrase: %w", err)
+	}
+	d.access.Step("the signer has a new passphrase")
+	return nil
+}
+
+// renewTypedOperator is for a signer whose passphrase only the person can store.
+func (d *Device) renewTypedOperator(ctx context.Context) error {
+	text, err := d.access.Read(ctx, "", "nethsm.passphrase", "New passphrase of the HSM's user "+d.Wanted.Operator, true)
+	if err != nil {
+		return err
+	}
+	if err := d.setOperator(ctx, string(text)); err != nil {
+		return err
+	}
+	d.typed = string(text)
+	d.access.Warn("the signer cannot sign until you have put the new passphrase into its credential and restarted it")
+	return nil
+}
+
+func (d *Device) setOperator(ctx context.Context, passphrase string) error {
+	inside, err := d.NamespaceAdmin(ctx)
+	if err != nil {
+		return err
+	}
+	if err := d.changing(); err != nil {
+		return err
+	}
+	return inside.SetUserPassphrase(ctx, d.Wanted.Operator, passphrase)
+}

@@ -1,0 +1,99 @@
+package hsm
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/reprosign/reprosign/internal/setup"
+)
+
+// Kind is one of the passphrases that the signer does not need. Its value is its name in the sealed file.
+type Kind string
+
+// The passphrases of a device and its administrators.
+const (
+	Unlock         Kind = "unlock"          // opens the device after a restart
+	Backup         Kind = "backup"          // encrypts its backups
+	Admin          Kind = "admin"           // of the user admin
+	NamespaceAdmin Kind = "namespace_admin" // of the user NAMESPACE~admin
+)
+
+// source says where a passphrase comes from if there is no sealed file.
+type source struct {
+	file           string // named by the person, or written by reprosign; empty means that the person is asked
+	flag, question string
+}
+
+func (d *Device) sourceOf(kind Kind) source {
+	in := setup.Installation{Place: d.place}
+	s, stored := source{}, in.HSMAdmin() // only the software HSM has this file; it is its unlock passphrase too
+	switch kind {
+	case Unlock:
+		s.flag, s.question = "--hsm-unlock-passphrase", "Unlock passphrase of the NetHSM"
+	case Admin:
+		s.flag, s.question = "--hsm-admin-passphrase", "Passphrase of the NetHSM's user admin"
+	case Backup:
+		s.flag, s.question, stored = "--hsm-backup-passphrase", "Backup passphrase of the NetHSM", in.HSMBackupPassphrase()
+	case NamespaceAdmin:
+		s.flag, s.question, stored = "--namespace-passphrase", "Passphrase of the HSM's user "+d.Wanted.NamespaceAdmin, in.HSMNamespaceAdmin()
+	}
+	if !exists(stored) {
+		stored = ""
+	}
+	s.file = cmp.Or(d.access.Files[kind], stored)
+	return s
+}
+
+// isSealed reports whether the installation has a sealed file.
+func (d *Device) isSealed() bool { return exists(d.place.HSMSecrets()) }
+
+// HasAdmin reports whether the person has named shares, or the administrator's passphrase is in a file.
+func (d *Device) HasAdmin() bool {
+	if d.isSealed() {
+		return len(d.access.Shares.Files)+len(d.access.Shares.Lines) > 0
+	}
+	return d.sourceOf(Admin).file != ""
+}
+
+// Passphrases returns the passphrases of a kind that the device or one of its backups may have,
+// at least one. The first is the one that the device should have. It may ask the person for shares
+// or for the passphrase, once.
+func (d *Device) Passphrases(ctx context.Context, kind Kind) ([]string, error) {
+	return d.passphrases(ctx, kind, false)
+}
+
+// passphrases has a person type the passphrase twice if the device is about to get it.
+func (d *Device) passphrases(ctx context.Context, kind Kind, isNew bool) ([]string, error) {
+	var list []string
+	if d.isSealed() {
+		v, err := d.openVault(ctx)
+		if err != nil {
+			return nil, err
+		}
+		if list = v.all(kind); d.access.Files[kind] == "" {
+			return list, nil
+		}
+	}
+	given, err := d.read(ctx, kind, isNew)
+	if err != nil {
+		return nil, err
+	}
+	if !slices.Contains(list, given) {
+		list = append(list, given)
+	}
+	return list, nil
+}
+
+// read returns a passphrase from its file or from the terminal. A pipe can be read only once.
+func (d *Device) read(ctx context.Context, kind Kind, isNew bool) (string, error) {
+	if _, known := d.given[kind]; !known {
+		s := d.sourceOf(kind)
+		text, err := d.access.Read(ctx, s.file, s.flag, s.question, isNew)
+		if err != nil {
+			return "", err
+		}
+		d.given[kind] = string(text)
+	}
+	return d.given[kind], nil
+}

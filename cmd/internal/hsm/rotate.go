@@ -1,0 +1,90 @@
+package hsm
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/internal/failure"
+	"github.com/reprosign/reprosign/internal/sealed"
+	"github.com/reprosign/reprosign/signer/nethsm/ceremony"
+)
+
+// Rotate replaces everything that an administrator who has left may know: the sealed passphrases,
+// those of the signer and of the backup user, and the shares.
+//
+// The shares are replaced last. Until then the old ones open the file, with the old and the new
+// passphrases, so the same people can run an interrupted rotation again.
+func (d *Device) Rotate(ctx context.Context) error {
+	if !d.isSealed() {
+		return failure.Advise(errors.New("the HSM's passphrases are not sealed"),
+			"reprosign hsm setup --new-signer-passphrase, with --holder and --threshold, replaces and seals them")
+	}
+	if err := d.Lock(ctx); err != nil {
+		return err
+	}
+	holders, err := d.nextHolders()
+	if err != nil {
+		return err
+	}
+	s := &survey{Device: d, asAdmin: true}
+	if err := s.identity(ctx); err != nil {
+		return err
+	}
+	if !s.namespace || !s.has(d.Wanted.Operator) || !s.has(d.Wanted.BackupUser) {
+		return failure.Advise(errors.New("the HSM is not completely set up"), "run reprosign hsm setup first")
+	}
+	if err := d.rotate(ctx, holders); err != nil {
+		return failure.Advise(err, "nothing is lost: run reprosign hsm rotate again, with the same shares")
+	}
+	d.access.Sealed(d.place.HSMSecrets(), d.vault.File)
+	others := slices.DeleteFunc(s.users, func(user string) bool {
+		space := ceremony.Namespace(user)
+		return space != "" && space != d.Wanted.Namespace || slices.Contains([]string{administrator, d.Wanted.NamespaceAdmin, d.Wanted.Operator, d.Wanted.BackupUser}, user)
+	})
+	if slices.Sort(others); len(others) > 0 {
+		d.access.Warn("the HSM has other users, whose passphrases stay: %s; reprosign hsm setup --remove-user removes one", strings.Join(others, ", "))
+	}
+	return nil
+}
+
+func (d *Device) nextHolders() (sealed.Group, error) {
+	file, err := sealed.Read(d.place.HSMSecrets())
+	if err != nil {
+		return sealed.Group{}, err
+	}
+	if d.access.Holders == nil {
+		return file.Group, nil
+	}
+	return d.access.Holders(file.Group)
+}
+
+func (d *Device) rotate(ctx context.Context, holders sealed.Group) error {
+	// Now, while its newest passphrase is the device's: a failed login costs a second.
+	if _, err := d.NamespaceAdmin(ctx); err != nil {
+		return err
+	}
+	v, path := d.vault, d.place.HSMSecrets()
+	v.Generations, v.Rotating = slices.Insert(v.Generations, 0, newGeneration()), true
+	if err := errors.Join(d.changing(), v.save(path)); err != nil {
+		return err
+	}
+	if err := d.applyNewest(ctx); err != nil {
+		return err
+	}
+	d.step("the HSM has new unlock, backup and administrator passphrases")
+	admin, err := d.Admin(ctx)
+	if err != nil {
+		return err
+	}
+	if err := d.renewBackupUser(ctx, admin); err != nil {
+		return err
+	}
+	d.access.NewSignerPassphrase = true
+	if err := d.Finish(ctx); err != nil {
+		return err
+	}
+	v.Rotating = false
+	return v.write(path, func(content []byte) error { return v.Reseal(content, holders) })
+}

@@ -1,0 +1,245 @@
+package hsm
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/reprosign/reprosign/internal/failure"
+	"github.com/reprosign/reprosign/signer/key"
+	"github.com/reprosign/reprosign/signer/nethsm"
+	"github.com/reprosign/reprosign/signer/nethsm/ceremony"
+)
+
+func (s *survey) has(user string) bool { return slices.Contains(s.users, user) }
+
+// removals notes the users that the person wants removed. The rest of the survey takes them to be gone.
+func (s *survey) removals(context.Context) error {
+	for _, user := range s.RemoveUsers {
+		logIn := s.Admin
+		switch space := ceremony.Namespace(user); {
+		case user == administrator || user == s.Wanted.NamespaceAdmin:
+			return failure.Usagef("reprosign needs user %s; reprosign hsm rotate changes its passphrase", user)
+		case space != "" && space != s.Wanted.Namespace:
+			return failure.Usagef("user %s is in the namespace of another installation", user)
+		case !s.has(user):
+			s.access.Hint("the HSM has no user %s", user)
+			continue
+		case space != "" && s.namespace:
+			logIn = s.NamespaceAdmin
+		}
+		s.users = slices.DeleteFunc(s.users, func(u string) bool { return u == user })
+		s.changeAs(logIn, "the HSM has user "+user, "remove user "+user, func(ctx context.Context, c *nethsm.Admin) error { return c.DeleteUser(ctx, user) })
+	}
+	return nil
+}
+
+func (s *survey) namespaceAndOperator(ctx context.Context) (err error) {
+	missing := func(problem, change string) {
+		s.found = append(s.found, Difference{Problem: problem, Change: change, fix: s.hold})
+	}
+	w := s.Wanted
+	if s.isNew {
+		missing("the HSM is not provisioned", "provision the HSM, with the user "+administrator)
+	}
+	if !s.namespace && w.Namespace != "" {
+		missing("namespace "+w.Namespace+" is missing", "add namespace "+w.Namespace+" with its administrator "+w.NamespaceAdmin)
+	}
+	if s.namespace && s.asAdmin {
+		s.reader, err = s.NamespaceAdmin(ctx)
+		if errors.Is(err, key.ErrUnauthorized) {
+			return failure.Advise(err, "name its passphrase with --namespace-passphrase; if the namespace belongs to another installation, choose another namespace")
+		}
+		if err != nil {
+			return err
+		}
+	}
+	if !s.namespace || !s.has(w.Operator) {
+		missing("user "+w.Operator+" is missing", "add operator "+w.Operator+" with the tag "+w.Tag)
+		return nil
+	}
+	if s.asAdmin {
+		if err := s.checkRole(ctx, w.Operator, nethsm.Operator); err != nil {
+			return err
+		}
+	}
+	return s.operatorLogin(ctx)
+}
+
+// checkRole fails if a user has another role, which the device cannot change.
+func (s *survey) checkRole(ctx context.Context, user string, wanted nethsm.Role) error {
+	admin, err := s.Admin(ctx)
+	if err != nil {
+		return err
+	}
+	role, err := admin.UserRole(ctx, user)
+	if err == nil && role != wanted {
+		return failure.Advise(fmt.Errorf("the HSM's user %s has the role %.40q, expected %s", user, role, wanted),
+			"reprosign hsm setup --remove-user %s creates it anew", user)
+	}
+	return err
+}
+
+// hold provisions the device, and adds the namespace and its two users, as far as they are missing.
+func (s *survey) hold(ctx context.Context) error {
+	if s.hasHeld {
+		return nil
+	}
+	if file := s.Settings.OperatorPassphrase(); !exists(file) && !s.UsersOnly && !s.has(s.Wanted.Operator) && !exists(s.place.HSMDeviceID()) {
+		if err := writePrivate(file, rand.Text()+"\n"); err != nil {
+			return fmt.Errorf("storing the signer's passphrase: %w", err)
+		}
+	}
+	// All now, because a request would time out while a person types.
+	operator, _, err := s.operatorPassphrases(ctx, true)
+	if err != nil {
+		return err
+	}
+	inner, needed := NamespaceAdmin, []Kind{NamespaceAdmin, Admin}
+	if s.Wanted.Namespace == "" {
+		inner, needed = Admin, needed[1:]
+	}
+	if s.isNew {
+		needed = append(needed, Unlock)
+	}
+	use := map[Kind]string{Admin: s.accepted[administrator], inner: s.accepted[s.Wanted.NamespaceAdmin]}
+	for _, kind := range slices.Backward(needed) {
+		if use[kind] == "" {
+			list, err := s.passphrases(ctx, kind, true)
+			if err != nil {
+				return err
+			}
+			use[kind] = list[0]
+		}
+	}
+	held, err := ceremony.Hold(ctx, ceremony.Device{
+		URL: s.Settings.NetHSM.URL, Trust: s.trust, Namespace: s.Wanted.Namespace, User: s.Wanted.Operator, Tag: s.Wanted.Tag, Step: s.step,
+		Unlock: fixed(use[Unlock]), Administrator: fixed(use[Admin]), NamespaceAdmin: fixed(use[inner]), Operator: fixed(operator),
+	})
+	if err != nil {
+		return err
+	}
+	held.Close()
+	s.hasHeld = true
+	return nil
+}
+
+// operatorLogin compares the signer's passphrase with the device's.
+func (s *survey) operatorLogin(ctx context.Context) error {
+	if s.access.NewSignerPassphrase && s.asAdmin && !exists(s.Settings.OperatorPassphrase()) {
+		return nil // nobody needs to type the old one
+	}
+	current, next, err := s.operatorPassphrases(ctx, false)
+	if err != nil {
+		return err
+	}
+	if next != "" {
+		s.change("a change of the signer's passphrase was interrupted", "complete the change of the signer's passphrase", func(ctx context.Context) error {
+			return s.finishOperator(ctx, next)
+		})
+	} else {
+		err = patiently(ctx, func() error { return s.tryOperator(ctx, current) })
+	}
+	const refused = "the HSM refuses the signer's passphrase"
+	switch {
+	case err == nil && s.reader == nil:
+		s.reader, err = s.Operator(ctx)
+		return err
+	case !errors.Is(err, key.ErrUnauthorized):
+		return err
+	case s.Restored || s.access.NewSignerPassphrase:
+		s.change(refused, "give "+s.Wanted.Operator+" the signer's passphrase", func(ctx context.Context) error { return s.setOperator(ctx, current) })
+	default:
+		// The file may be outdated, and a running signer have the right one: replacing that would stop it.
+		s.report(refused, "check nethsm.url, nethsm.user and nethsm.passphrase; reprosign hsm setup --new-signer-passphrase sets a new one")
+	}
+	return nil
+}
+
+func (s *survey) backupUser(ctx context.Context) error {
+	user, file := s.Wanted.BackupUser, s.place.HSMBackupUser()
+	switch {
+	case s.asAdmin && !s.has(user), !s.asAdmin && !exists(file):
+		s.changeAs(s.Admin, "backups are not set up", "set up backups, with the user "+user, s.addBackupUser)
+		return nil
+	case !s.asAdmin:
+		return nil
+	}
+	if err := s.checkRole(ctx, user, nethsm.Backup); err != nil {
+		return err
+	}
+	c, err := s.BackupUser()
+	if err == nil {
+		// The role may ask for nothing but a backup. A refusal because of it shows that the login worked.
+		err = patiently(ctx, func() error { _, err := c.ListUsers(ctx); return err })
+		if errors.Is(err, key.ErrMisconfigured) {
+			return nil
+		}
+	}
+	if errors.Is(err, ErrNoBackupUser) || errors.Is(err, key.ErrUnauthorized) {
+		s.changeAs(s.Admin, file+" does not have the passphrase of user "+user, "give user "+user+" a new passphrase", s.renewBackupUser)
+		return nil
+	}
+	return err
+}
+
+// addBackupUser sets the backup passphrase first, so that a device with the user has one.
+func (d *Device) addBackupUser(ctx context.Context, admin *nethsm.Admin) error {
+	if err := d.setBackupPassphrase(ctx, admin); err != nil {
+		return err
+	}
+	passphrase, err := d.newBackupUserPassphrase()
+	if err != nil {
+		return err
+	}
+	return admin.AddUser(ctx, d.Wanted.BackupUser, "reprosign hsm backup", nethsm.Backup, passphrase)
+}
+
+func (d *Device) renewBackupUser(ctx context.Context, admin *nethsm.Admin) error {
+	passphrase, err := d.newBackupUserPassphrase()
+	if err != nil {
+		return err
+	}
+	return admin.SetUserPassphrase(ctx, d.Wanted.BackupUser, passphrase)
+}
+
+func (d *Device) newBackupUserPassphrase() (string, error) {
+	passphrase := rand.Text()
+	if err := writePrivate(d.place.HSMBackupUser(), passphrase+"\n"); err != nil {
+		return "", fmt.Errorf("storing the passphrase of user %s: %w", d.Wanted.BackupUser, err)
+	}
+	return passphrase, nil
+}
+
+// setBackupPassphrase makes sure that the device has a passphrase that encrypts its backups.
+func (d *Device) setBackupPassphrase(ctx context.Context, admin *nethsm.Admin) error {
+	if d.isSealed() {
+		return d.replacePassphrase(ctx, Backup, admin.SetBackupPassphrase)
+	}
+	file, generated := d.place.HSMBackupPassphrase(), d.sourceOf(Backup).file == ""
+	if generated {
+		if err := writePrivate(file, rand.Text()+"\n"); err != nil {
+			return fmt.Errorf("storing the backup passphrase: %w", err)
+		}
+	}
+	passphrase, err := d.read(ctx, Backup, false)
+	if err != nil {
+		return err
+	}
+	_, err = tryEach(ctx, []string{"", passphrase}, nethsm.ErrWrongPassphrase, func(current string) error {
+		return admin.SetBackupPassphrase(ctx, current, passphrase)
+	})
+	switch wrong := errors.Is(err, nethsm.ErrWrongPassphrase); {
+	case wrong && generated:
+		d.access.Warn("the HSM has a backup passphrase already, which stays; make sure that you have it, because a restore requires it")
+		delete(d.given, Backup)
+		return remove(file)
+	case wrong:
+		return failure.Advise(err, "name the one that it has with --hsm-backup-passphrase")
+	case err == nil && d.access.Files[Backup] == "":
+		d.access.Hint("a restore requires the unlock passphrase and %s; store a copy of that file elsewhere", file)
+	}
+	return err
+}

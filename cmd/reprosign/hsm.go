@@ -1,0 +1,177 @@
+package main
+
+import (
+	"context"
+	"errors"
+
+	"github.com/spf13/cobra"
+
+	"github.com/reprosign/reprosign/cmd/internal/hsm"
+	"github.com/reprosign/reprosign/internal/failure"
+	"github.com/reprosign/reprosign/internal/setup"
+	"github.com/reprosign/reprosign/signer/key"
+	"github.com/reprosign/reprosign/signer/nethsm"
+)
+
+func (a *app) hsmCommand() *cobra.Command {
+	return group("hsm", "Set up, check, back up and restore the NetHSM, on the signer's machine",
+		a.hsmPinCommand(),
+		a.hsmSetupCommand(),
+		a.hsmUnlockCommand(),
+		a.hsmRotateCommand(),
+	)
+}
+
+// withHSM calls work with the NetHSM of the signer's settings.
+func (a *app) withHSM(f signerFlags, work func(*hsm.Device) error) error {
+	s, err := setup.ReadSigner(a.signerFile(f))
+	if err != nil {
+		return err
+	}
+	if s.Kind() != setup.NetHSM {
+		return failure.Usagef("this command is for a NetHSM, but the signer's settings have the table [%s]; see docs/operate/other-devices.md", s.Kind())
+	}
+	d, err := netHSM{a, f.hsm}.open(s)
+	if err != nil {
+		return err
+	}
+	defer d.Close()
+	if err = work(d); errors.Is(err, key.ErrUnavailable) {
+		return failure.New(failure.Unavailable, err)
+	}
+	return err
+}
+
+func (a *app) hsmPinCommand() *cobra.Command {
+	return &cobra.Command{
+		Use:   "pin URL",
+		Short: "Print the pin of a NetHSM's TLS certificate",
+		Long: `Print the SHA-256 digest of the TLS certificate that a device presents, as the setting nethsm.trust and the flag
+--hsm-trust take it. No passphrase is sent.
+
+Whoever answers at the address gets your trust. Use a direct cable or a network that only you control.`,
+		Example: `  reprosign hsm pin https://192.168.1.1`,
+		Args:    cobra.ExactArgs(1),
+		RunE: a.do(func(ctx context.Context, args []string) error {
+			trust, err := nethsm.Identify(ctx, args[0])
+			switch {
+			case errors.Is(err, key.ErrUnavailable):
+				return failure.New(failure.Unavailable, err)
+			case err != nil:
+				return failure.New(failure.Usage, err)
+			}
+			a.print("%v", trust)
+			return nil
+		}),
+	}
+}
+
+func (a *app) hsmSetupCommand() *cobra.Command {
+	var f signerFlags
+	var o hsm.SetupOptions
+	var dryRun bool
+	cmd := &cobra.Command{
+		Use:   "setup",
+		Short: "Make the NetHSM match the signer's settings",
+		Long: `Make the NetHSM match the signer's settings: namespace, users, tags, clock, boot mode and keys. A new device is
+provisioned. A table [[certificate]] whose file is missing gets a key, a certificate and a revocation certificate.
+A change ends with a backup. No key is ever deleted, and a lost key is never replaced by a new one.
+
+With --holder and --threshold, the unlock, backup and administrator passphrases are generated and sealed in one file.
+A device that has passphrases gets new ones, and the files that held the old ones are removed. From then on, commands
+that need an administrator take --share. Without a sealed file they ask for passphrases, unless you name files.
+
+Run it again after an interruption: it continues. If nothing differs, it changes nothing.`,
+		Example: `  reprosign hsm setup --threshold 2 --holder first=first.pub --holder second=second.pub --holder third=third.pub
+  reprosign hsm setup --share first.share --share third.share --dry-run`,
+		Args: cobra.NoArgs,
+		RunE: a.do(func(ctx context.Context, _ []string) error {
+			return a.withHSM(f, func(d *hsm.Device) error {
+				if dryRun {
+					return a.printHSMPlan(ctx, d, o, f.hsm.newSignerPassphrase)
+				}
+				err := d.Setup(ctx, o)
+				if err == nil {
+					a.print("The HSM matches the settings.")
+				}
+				return err
+			})
+		}),
+	}
+	f.flags(cmd)
+	f.hsm.deviceFlags(cmd)
+	f.hsm.holders.define(cmd)
+	f.hsm.changeFlags(cmd)
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show what would be changed, and change nothing")
+	cmd.Flags().BoolVar(&o.NewDevice, "new-device", false, "accept a device that is not the expected one, although it may lack the keys")
+	cmd.Flags().StringArrayVar(&o.RemoveUsers, "remove-user", nil, "delete this user from the device; may be given several times")
+	return cmd
+}
+
+func (a *app) printHSMPlan(ctx context.Context, d *hsm.Device, o hsm.SetupOptions, newPassphrase bool) error {
+	list, err := d.Plan(ctx, o)
+	if err != nil {
+		return err
+	}
+	if newPassphrase {
+		list = append(list, hsm.Difference{Change: "give the signer a new passphrase"})
+	}
+	if len(list) == 0 {
+		a.print("Nothing to do: the HSM matches the settings.")
+	}
+	for _, difference := range list {
+		if difference.Change != "" {
+			a.print("Would %s.", difference.Change)
+		}
+	}
+	return hsm.Unfixed(list)
+}
+
+func (a *app) hsmUnlockCommand() *cobra.Command {
+	var f signerFlags
+	cmd := &cobra.Command{
+		Use:   "unlock",
+		Short: "Unlock the NetHSM after a restart",
+		Long: `Unlock a NetHSM that was restarted or locked. The signer then goes on by itself. The command takes shares if the
+passphrases are sealed, and otherwise the unlock passphrase. It asks at the terminal for what the flags omit.`,
+		Example: `  reprosign hsm unlock --share first.share --share third.share`,
+		Args:    cobra.NoArgs,
+		RunE: a.do(func(ctx context.Context, _ []string) error {
+			return a.withHSM(f, func(d *hsm.Device) error {
+				err := d.Unlock(ctx)
+				if err == nil {
+					a.print("The HSM is operational.")
+				}
+				return err
+			})
+		}),
+	}
+	f.settingsFlag(cmd)
+	f.hsm.shares.define(cmd)
+	f.hsm.unlockFlag(cmd)
+	return cmd
+}
+
+func (a *app) hsmRotateCommand() *cobra.Command {
+	var f signerFlags
+	cmd := &cobra.Command{
+		Use:   "rotate",
+		Short: "Replace all passphrases of the NetHSM, and the shares",
+		Long: `Replace the unlock, backup and administrator passphrases, and those of the signer and of the user who makes backups.
+Then make a backup, and seal the passphrases with new shares. The signing keys stay, and the signer goes on signing.
+
+Do this when an administrator has left. --holder is the whole new list of holders; a name alone keeps that holder's key.
+The sealed file keeps the old passphrases, because older backups need them.
+
+After an interruption, run it again with the same shares.`,
+		Example: `  reprosign hsm rotate --share first.share --share third.share --holder first --holder third --holder fourth=fourth.pub`,
+		Args:    cobra.NoArgs,
+		RunE: a.do(func(ctx context.Context, _ []string) error {
+			return a.withHSM(f, func(d *hsm.Device) error { return d.Rotate(ctx) })
+		}),
+	}
+	f.flags(cmd)
+	f.hsm.deviceFlags(cmd)
+	f.hsm.holders.define(cmd)
+	return cmd
+}
