@@ -1,0 +1,172 @@
+package pkcs11
+
+import (
+	"context"
+	"crypto"
+	"crypto/ed25519"
+	"crypto/rand"
+	"crypto/rsa"
+	"errors"
+	"fmt"
+	"math/big"
+	"slices"
+
+	"github.com/reprosign/reprosign/internal/cryptoki"
+	"github.com/reprosign/reprosign/signer/key"
+)
+
+// KeyType is a type of key that [Device.Generate] creates.
+type KeyType string
+
+// The types of keys.
+const (
+	Ed25519 KeyType = "Ed25519"
+	RSA4096 KeyType = "RSA-4096"
+)
+
+const rsaBits = 4096
+
+// Generate has the token create a key that only signs and never leaves it. If the token has a key
+// with this id, of whatever type, Generate keeps that one. It returns the public key.
+func (d *Device) Generate(ctx context.Context, id string, t KeyType) (crypto.PublicKey, error) {
+	if t != Ed25519 && t != RSA4096 {
+		return nil, fmt.Errorf("%w: key type %q, expected %s or %s", key.ErrMisconfigured, t, Ed25519, RSA4096)
+	}
+	return d.ensure(ctx, id, func(ctx context.Context, s *session, name template) error {
+		generate := func(mechanism, kind uint, parameters ...cryptoki.Attribute) error {
+			_, err := s.call(ctx, fmt.Sprintf("generating the %s key %q", t, id), cryptoki.Request{
+				Call: cryptoki.Generate, Mechanism: mechanism,
+				Public:   slices.Concat(publicTemplate(kind), name, parameters),
+				Template: slices.Concat(privateTemplate(kind), otherUses, name),
+			})
+			return err
+		}
+		if t == RSA4096 {
+			return generate(ckmRSAKeyPairGen, ckkRSA, number(ckaModulusBits, rsaBits), data(ckaPublicExponent, []byte{1, 0, 1}))
+		}
+		return withEitherCurve(func(curve cryptoki.Attribute) error { return generate(ckmECEdwardsKeyPairGen, ckkECEdwards, curve) })
+	})
+}
+
+// Import stores an ed25519.PrivateKey or an *rsa.PrivateKey, so that it only signs and never leaves
+// the token again. It does nothing if the token has this key under the id, and refuses to replace
+// another.
+func (d *Device) Import(ctx context.Context, id string, private crypto.Signer) error {
+	if err := key.CheckPublic(private.Public()); err != nil {
+		return err
+	}
+	held, err := d.ensure(ctx, id, func(ctx context.Context, s *session, name template) error {
+		return s.store(ctx, fmt.Sprintf("importing key %q", id), name, private)
+	})
+	if err == nil && !samePublic(held, private.Public()) {
+		return fmt.Errorf("%w: the token has another key with the label %q; choose another id", key.ErrMisconfigured, id)
+	}
+	return err
+}
+
+// ensure calls create, with the label and a new CKA_ID, unless the key exists.
+func (d *Device) ensure(ctx context.Context, id string, create func(context.Context, *session, template) error) (crypto.PublicKey, error) {
+	// First in a session that only reads: a token with existing keys may permit no other.
+	o, err := d.lookUp(ctx, id)
+	if !errors.Is(err, errNoKey) || nameOf(id).Type != ckaLabel {
+		return o.public, err
+	}
+	o, err = use(ctx, d, true, func(ctx context.Context, s *session) (object, error) {
+		// Again, because this is repeated if the answer to create is lost.
+		if o, err := s.findKey(ctx, id); !errors.Is(err, errNoKey) {
+			return o, err
+		}
+		unused, err := s.unusedID(ctx)
+		if err != nil {
+			return object{}, err
+		}
+		if err := create(ctx, s, template{nameOf(id), unused}); errors.Is(err, key.ErrMisconfigured) {
+			return object{}, fmt.Errorf("%w; create the key with the vendor's tool, under this label", err)
+		} else if err != nil {
+			return object{}, err
+		}
+		return s.findKey(ctx, id)
+	})
+	return o.public, err
+}
+
+// unusedID returns a CKA_ID of two bytes. A YubiHSM 2 needs a further object, and the right to store
+// it, for any other length, and takes 0 for none.
+func (s *session) unusedID(ctx context.Context) (cryptoki.Attribute, error) {
+	for range 16 {
+		id := data(ckaID, make([]byte, 2))
+		rand.Read(id.Value)
+		id.Value[0] |= 0x40
+		if found, err := s.find(ctx, ckoPrivateKey, id); err != nil || len(found) == 0 {
+			return id, err
+		}
+	}
+	return cryptoki.Attribute{}, fmt.Errorf("%w: the token has no unused CKA_ID", key.ErrMisconfigured)
+}
+
+func (s *session) store(ctx context.Context, doing string, name template, private crypto.Signer) error {
+	create := func(parts ...template) error {
+		_, err := s.call(ctx, doing, cryptoki.Request{Call: cryptoki.Create, Template: slices.Concat(append(parts, name)...)})
+		return err
+	}
+	createPrivate := func(kind uint, values template) error {
+		err := create(privateTemplate(kind), values, otherUses)
+		if answered(err, ckrAttributeTypeInvalid) {
+			// YubiHSM 2 refuses even the mention of uses that a type of key does not have.
+			err = create(privateTemplate(kind), values)
+		}
+		return err
+	}
+	switch private := private.(type) {
+	case ed25519.PrivateKey:
+		return withEitherCurve(func(curve cryptoki.Attribute) error {
+			// The public key first, so that an interruption leaves no private key without it. A token
+			// that derives it from the private key refuses it.
+			point := data(ckaECPoint, slices.Concat(octetString, private[ed25519.SeedSize:]))
+			if err := create(publicTemplate(ckkECEdwards), template{curve, point}); spoilsSession(err) {
+				return err
+			}
+			return createPrivate(ckkECEdwards, template{curve, data(ckaValue, private.Seed())})
+		})
+	case *rsa.PrivateKey:
+		private.Precompute()
+		if len(private.Primes) != 2 || private.Validate() != nil {
+			return fmt.Errorf("%w: %s: not a valid RSA key with two primes", key.ErrMisconfigured, doing)
+		}
+		return createPrivate(ckkRSA, template{
+			data(ckaModulus, private.N.Bytes()), data(ckaPublicExponent, big.NewInt(int64(private.E)).Bytes()),
+			data(ckaPrivateExponent, private.D.Bytes()), data(ckaPrime1, private.Primes[0].Bytes()), data(ckaPrime2, private.Primes[1].Bytes()),
+			data(ckaExponent1, private.Precomputed.Dp.Bytes()), data(ckaExponent2, private.Precomputed.Dq.Bytes()),
+			data(ckaCoefficient, private.Precomputed.Qinv.Bytes()),
+		})
+	default:
+		return fmt.Errorf("%w: %s: private key of type %T", key.ErrMisconfigured, doing, private)
+	}
+}
+
+// withEitherCurve names Ed25519 in both ways that the standard has. YubiHSM 2 knows only the first,
+// and other modules only the second.
+func withEitherCurve(create func(curve cryptoki.Attribute) error) error {
+	err := create(data(ckaECParams, curveName))
+	if answered(err, ckrCurveNotSupported, ckrDomainParamsInvalid, ckrAttributeValueInvalid, ckrTemplateInconsistent) {
+		err = create(data(ckaECParams, curveOID))
+	}
+	return err
+}
+
+func publicTemplate(kind uint) template {
+	return template{
+		number(ckaClass, ckoPublicKey), number(ckaKeyType, kind), yes(ckaToken), no(ckaPrivate),
+		yes(ckaVerify), no(ckaEncrypt), no(ckaWrap),
+	}
+}
+
+func privateTemplate(kind uint) template {
+	return template{
+		number(ckaClass, ckoPrivateKey), number(ckaKeyType, kind), yes(ckaToken), yes(ckaPrivate),
+		yes(ckaSensitive), no(ckaExtractable), yes(ckaSign), no(ckaDerive),
+	}
+}
+
+// otherUses forbids what SoftHSM 2 and others permit a private key by default.
+var otherUses = template{no(ckaDecrypt), no(ckaUnwrap), no(ckaSignRecover)}

@@ -1,0 +1,216 @@
+// Package pkcs11 implements [key.Device] for a token behind a PKCS #11 module, such as a YubiHSM 2,
+// SoftHSM 2 or a cloud key service.
+//
+// Call [ParseURI] and [Open]. A key's id is the label of its private key. A key whose label is not a
+// valid id can be named by its CKA_ID, as "id." and hexadecimal digits. PKCS #11 does not count
+// signatures.
+//
+// The package needs no cgo. The module runs in the separate [Program], which is started again
+// whenever the module has crashed, hung or lost its session. The device uses one session, and so
+// makes one signature at a time. A PIN that may be wrong is never sent twice.
+package pkcs11
+
+import (
+	"cmp"
+	"context"
+	"crypto"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"time"
+
+	"github.com/reprosign/reprosign/internal/pin"
+	"github.com/reprosign/reprosign/internal/process"
+	"github.com/reprosign/reprosign/signer/key"
+)
+
+const (
+	// Program is the name of the program that loads the module, and of its package.
+	Program = "reprosign-pkcs11"
+
+	// DefaultTimeout is the default of [Config].Timeout.
+	DefaultTimeout = time.Minute
+)
+
+// Config describes a device. Only URI is required.
+type Config struct {
+	URI URI
+	// PIN is called for each login, so the PIN can be corrected while the device is open. For a token
+	// without a PIN it is nil, or returns none.
+	PIN func() ([]byte, error)
+	// State is the directory in which a refused PIN is recorded. If it is empty, that is remembered
+	// only until the device is closed, which is not enough for a service.
+	State string
+	// Program is the path of [Program]. By default it is beside the running program, or in PATH.
+	Program string
+	// Timeout limits each call of the module, except the generation of a key.
+	Timeout time.Duration
+	Logger  *slog.Logger
+}
+
+// Device is a token. It is safe for concurrent use.
+type Device struct {
+	config Config
+	// A token may have another PIN for each signature than for the session. With one guard, the
+	// success of one would vouch for the other.
+	userPIN, signaturePIN *pin.Guard
+
+	life         context.Context // ends with Close
+	end          context.CancelFunc
+	turn         chan struct{} // full while the fields below are in use
+	session      *session      // nil until it is needed, and after a failure
+	outputLogged bool          // since the module last started
+}
+
+var _ key.Device = (*Device)(nil)
+
+// Open checks that the module and [Program] are installed. It does not yet ask the token, which may
+// be absent. The error is [key.ErrMisconfigured].
+func Open(c Config) (*Device, error) {
+	if c.Program == "" {
+		var err error
+		if c.Program, err = process.Beside(Program); err != nil {
+			return nil, fmt.Errorf("%w: the program %s is not installed; install the package of that name, or build it with a C compiler (make build)", key.ErrMisconfigured, Program)
+		}
+	}
+	if _, err := os.Stat(c.URI.Module); err != nil {
+		return nil, fmt.Errorf("%w: PKCS #11 module: %w; install it, or correct module-path in the URI", key.ErrMisconfigured, err)
+	}
+	c.Timeout = cmp.Or(c.Timeout, DefaultTimeout)
+	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
+	d := &Device{config: c, userPIN: pin.NewGuard(c.State), signaturePIN: pin.NewGuard(c.State), turn: make(chan struct{}, 1)}
+	d.life, d.end = context.WithCancel(context.Background())
+	return d, nil
+}
+
+// RequiresPIN finds the token of a configuration, and reports whether it requires a PIN. It sends none.
+func RequiresPIN(ctx context.Context, c Config) (bool, error) {
+	d, err := Open(c)
+	if err != nil {
+		return false, err
+	}
+	defer d.Close()
+	m, err := d.startModule(ctx)
+	if err != nil {
+		return false, cmp.Or(ctx.Err(), err)
+	}
+	defer m.stop()
+	token, err := m.findToken(ctx, c.URI)
+	return token.Flags&ckfLoginRequired != 0, cmp.Or(ctx.Err(), err)
+}
+
+// Open implements [key.Device]. It refuses an id that several keys have.
+func (d *Device) Open(ctx context.Context, id string) (key.Key, error) {
+	o, err := d.lookUp(ctx, id)
+	if err != nil {
+		return nil, err
+	}
+	return &tokenKey{device: d, id: id, public: o.public}, nil
+}
+
+// Signatures implements [key.Device]. For a key that can sign, it returns [key.ErrNoCount].
+func (d *Device) Signatures(ctx context.Context, id string) (uint64, error) {
+	o, err := d.lookUp(ctx, id)
+	if err != nil {
+		return 0, err
+	}
+	if o.alwaysAuthenticate {
+		if err := d.signaturePIN.Check(ctx); err != nil {
+			return 0, cmp.Or(ctx.Err(), guardError(err))
+		}
+	}
+	return 0, key.ErrNoCount
+}
+
+func (d *Device) lookUp(ctx context.Context, id string) (object, error) {
+	if err := key.CheckID(id); err != nil {
+		return object{}, err
+	}
+	return use(ctx, d, false, func(ctx context.Context, s *session) (object, error) { return s.findKey(ctx, id) })
+}
+
+// Close implements [key.Device]. It returns when [Program] has ended.
+func (d *Device) Close() error {
+	d.end()
+	d.turn <- struct{}{}
+	d.disconnect()
+	<-d.turn
+	return nil
+}
+
+// use runs work with the session. If ctx ends first, work goes on without the caller. An impatient
+// health check thus neither interrupts a login nor keeps a slow module from ever starting.
+func use[T any](ctx context.Context, d *Device, writable bool, work func(context.Context, *session) (T, error)) (T, error) {
+	type result struct {
+		value T
+		err   error
+	}
+	var none T
+	if err := ctx.Err(); err != nil {
+		return none, err
+	}
+	select {
+	case d.turn <- struct{}{}:
+	case <-ctx.Done():
+		return none, ctx.Err()
+	}
+	done := make(chan result, 1)
+	go func() {
+		defer func() { <-d.turn }()
+		var r result
+		r.err = d.withSession(writable, func(s *session) (err error) {
+			r.value, err = work(d.life, s)
+			return err
+		})
+		done <- r
+	}()
+	select {
+	case r := <-done:
+		return r.value, r.err
+	case <-ctx.Done():
+		return none, ctx.Err()
+	}
+}
+
+// withSession repeats work once if it fails in an old session. Sessions expire, and many modules
+// notice a token that was plugged in again only when they start.
+func (d *Device) withSession(writable bool, work func(*session) error) error {
+	if d.life.Err() != nil {
+		return key.ErrClosed
+	}
+	if s := d.session; s != nil && (s.writable || !writable) && s.loggedIn(d.life) {
+		err := work(s)
+		if !spoilsSession(err) {
+			return err
+		}
+		if !errors.Is(err, errStale) && !errors.Is(err, key.ErrClosed) {
+			d.config.Logger.WarnContext(d.life, "starting the PKCS #11 module again", slog.Any("reason", err))
+		}
+	}
+	d.disconnect()
+	var err error
+	if d.session, err = d.connect(d.life, writable); err != nil {
+		return err
+	}
+	if err = work(d.session); spoilsSession(err) {
+		d.disconnect()
+	}
+	return err
+}
+
+// spoilsSession is false for an answer that a new session would give as well.
+func spoilsSession(err error) bool { return err != nil && !errors.Is(err, key.ErrMisconfigured) }
+
+func (d *Device) disconnect() {
+	if d.session != nil {
+		d.session.stop()
+		d.session = nil
+	}
+}
+
+// samePublic reports whether two public keys, which [key.CheckPublic] accepts, are equal.
+func samePublic(a, b crypto.PublicKey) bool {
+	comparer, ok := a.(interface{ Equal(crypto.PublicKey) bool })
+	return ok && comparer.Equal(b)
+}

@@ -1,0 +1,61 @@
+package pkcs11
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/reprosign/reprosign/signer/key"
+)
+
+// moduleError is a call that the module answered with a failure. It wraps the kind of package key.
+type moduleError struct {
+	doing string
+	code  uint
+	name  string // of the code
+}
+
+func (e *moduleError) Error() string {
+	meaning, kind := e.meaning()
+	return fmt.Sprintf("%v: %s: %s (%s)", kind, e.doing, meaning, e.name)
+}
+
+func (e *moduleError) Unwrap() error {
+	_, kind := e.meaning()
+	return kind
+}
+
+func (e *moduleError) meaning() (string, error) {
+	switch e.code {
+	case ckrDeviceRemoved, ckrTokenNotPresent:
+		return "the token is unplugged or unreachable; connect it", key.ErrUnavailable
+	case ckrSessionCount:
+		return "the token is busy: other programs use all its sessions", key.ErrUnavailable
+	case ckrSessionClosed, ckrSessionHandleInvalid:
+		return "the token ended the session", key.ErrUnavailable
+	case ckrDeviceMemory:
+		return "the token is full; delete unused objects, or read out its audit log if it has one", key.ErrLocked
+	case ckrUserNotLoggedIn:
+		return "the token requires a PIN; give the file that holds it", key.ErrLocked
+	case ckrUserPINNotInitialized:
+		return "the token has no user PIN yet; set one with the vendor's tool", key.ErrLocked
+	case ckrPINLocked:
+		return "the PIN is locked; unlock it with the vendor's tool", key.ErrLocked
+	case ckrPINExpired:
+		return "the PIN has expired; change it with the vendor's tool", key.ErrLocked
+	case ckrMechanismInvalid, ckrKeySizeRange, ckrKeyTypeInconsistent, ckrCurveNotSupported, ckrFunctionNotSupported:
+		return "the token does not support this for this type of key", key.ErrMisconfigured
+	case ckrKeyFunctionNotPermitted, ckrFunctionRejected, ckrTokenWriteProtected, ckrSessionReadOnly:
+		return "the token does not permit it; check the rights of the user and of the key", key.ErrMisconfigured
+	case ckrAttributeTypeInvalid, ckrAttributeValueInvalid, ckrTemplateIncomplete, ckrTemplateInconsistent, ckrDomainParamsInvalid:
+		return "the token does not accept the attributes", key.ErrMisconfigured
+	default:
+		return "the module reports a failure; see its log", key.ErrUnavailable
+	}
+}
+
+// answered reports whether err is the module's answer, with one of the codes.
+func answered(err error, codes ...uint) bool {
+	e, ok := errors.AsType[*moduleError](err)
+	return ok && slices.Contains(codes, e.code)
+}

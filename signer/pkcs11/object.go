@@ -1,0 +1,175 @@
+package pkcs11
+
+import (
+	"bytes"
+	"context"
+	"crypto"
+	"crypto/ed25519"
+	"crypto/rsa"
+	"crypto/x509"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"math/big"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/reprosign/reprosign/internal/cryptoki"
+	"github.com/reprosign/reprosign/signer/key"
+)
+
+// The values of CKA_EC_PARAMS that mean Ed25519, in DER.
+var (
+	curveName     = []byte("\x13\x0cedwards25519")
+	curveOID      = []byte{0x06, 0x03, 0x2b, 0x65, 0x70}                                     // 1.3.101.112, RFC 8410
+	curveOfGnuPG  = []byte{0x06, 0x09, 0x2b, 0x06, 0x01, 0x04, 0x01, 0xda, 0x47, 0x0f, 0x01} // 1.3.6.1.4.1.11591.15.1, on OpenPGP cards
+	ed25519Curves = [][]byte{curveName, curveOID, curveOfGnuPG}
+)
+
+// What precedes the 32 bytes of an Ed25519 key in CKA_EC_POINT. The standard asks for nothing since
+// version 3.1, and was unclear before.
+var (
+	octetString   = []byte{0x04, 0x20}
+	bitString     = []byte{0x03, 0x21, 0x00}
+	pointPrefixes = [][]byte{nil, octetString, bitString}
+)
+
+// absenceTime is how long a session is believed when it says that a key does not exist. Modules list
+// their keys only when they start, or find nothing once their token has been unplugged.
+const absenceTime = time.Minute
+
+var (
+	errNoKey    = errors.New("no private key")
+	errStale    = fmt.Errorf("%w: the module no longer finds the key", key.ErrUnavailable)
+	errNoPublic = fmt.Errorf("%w: the token does not give its public key; store one public key with the same label and CKA_ID", key.ErrMisconfigured)
+)
+
+// object is a private key that can sign.
+type object struct {
+	handle             uint
+	public             crypto.PublicKey
+	alwaysAuthenticate bool // each signature requires the PIN
+}
+
+// attributes are values of an object. Those that the module does not give are empty.
+type attributes map[uint][]byte
+
+// nameOf returns the attribute by which an id names a key.
+func nameOf(id string) cryptoki.Attribute {
+	if digits, ok := strings.CutPrefix(id, "id."); ok {
+		if value, err := hex.DecodeString(digits); err == nil && len(value) > 0 {
+			return data(ckaID, value)
+		}
+	}
+	return data(ckaLabel, []byte(id))
+}
+
+func (s *session) findKey(ctx context.Context, id string) (object, error) {
+	// Not by CKA_SIGN or CKA_KEY_TYPE: with them, YubiHSM 2 finds no Ed25519 key.
+	found, err := s.find(ctx, ckoPrivateKey, nameOf(id))
+	switch {
+	case err != nil:
+		return object{}, err
+	case len(found) == 0 && (s.found[id] || time.Since(s.began) > absenceTime):
+		return object{}, errStale // so that a new session is asked
+	case len(found) == 0:
+		return object{}, fmt.Errorf("%w: token %q has %w %q; check the label and the token", key.ErrMisconfigured, s.token.Label, errNoKey, id)
+	case len(found) > 1:
+		return object{}, fmt.Errorf("%w: token %q has several private keys %q; give the others another label, or name the key as id.HEX by its CKA_ID", key.ErrMisconfigured, s.token.Label, id)
+	}
+	s.found[id] = true
+	private, err := s.read(ctx, found[0], ckaSign, ckaAlwaysAuthenticate, ckaKeyType, ckaLabel, ckaID)
+	if err != nil {
+		return object{}, err
+	}
+	if bytes.Equal(private[ckaSign], []byte{0}) {
+		return object{}, fmt.Errorf("%w: key %q is not permitted to sign (CKA_SIGN)", key.ErrMisconfigured, id)
+	}
+	public, err := s.findPublic(ctx, found[0], private)
+	if err == nil {
+		err = key.CheckPublic(public)
+	}
+	if err != nil {
+		return object{}, fmt.Errorf("key %q: %w", id, err)
+	}
+	return object{handle: found[0], public: public, alwaysAuthenticate: bytes.Equal(private[ckaAlwaysAuthenticate], []byte{1})}, nil
+}
+
+// findPublic asks the private key itself first. Some modules have no object for the public key, and
+// others give an Ed25519 point only there.
+func (s *session) findPublic(ctx context.Context, handle uint, private attributes) (crypto.PublicKey, error) {
+	var parts []uint
+	switch kind := private[ckaKeyType]; {
+	case bytes.Equal(kind, ulong(ckkRSA)):
+		parts = []uint{ckaModulus, ckaPublicExponent, ckaPublicKeyInfo}
+	case bytes.Equal(kind, ulong(ckkECEdwards)):
+		parts = []uint{ckaECParams, ckaECPoint, ckaPublicKeyInfo}
+	default:
+		return nil, fmt.Errorf("%w: neither an Ed25519 nor an RSA key; ECDSA is not supported", key.ErrMisconfigured)
+	}
+	values, err := s.read(ctx, handle, parts...)
+	if err != nil {
+		return nil, err
+	}
+	if public, err := parsePublic(values); !errors.Is(err, errNoPublic) {
+		return public, err
+	}
+	label, id := data(ckaLabel, private[ckaLabel]), data(ckaID, private[ckaID])
+	for _, like := range []template{{label, id}, {id}, {label}} {
+		if slices.ContainsFunc(like, func(a cryptoki.Attribute) bool { return len(a.Value) == 0 }) {
+			continue
+		}
+		found, err := s.find(ctx, ckoPublicKey, like...)
+		if err != nil {
+			return nil, err
+		}
+		if len(found) == 1 {
+			if values, err = s.read(ctx, found[0], parts...); err != nil {
+				return nil, err
+			}
+			return parsePublic(values)
+		}
+	}
+	return nil, errNoPublic
+}
+
+func parsePublic(values attributes) (crypto.PublicKey, error) {
+	curve, point := values[ckaECParams], values[ckaECPoint]
+	if len(curve) > 0 && !contains(ed25519Curves, curve) {
+		return nil, fmt.Errorf("%w: its curve is not Ed25519", key.ErrMisconfigured)
+	}
+	if start := len(point) - ed25519.PublicKeySize; start >= 0 && contains(pointPrefixes, point[:start]) {
+		return ed25519.PublicKey(point[start:]), nil
+	}
+	n, e := new(big.Int).SetBytes(values[ckaModulus]), new(big.Int).SetBytes(values[ckaPublicExponent])
+	if n.Sign() > 0 && e.Sign() > 0 && e.BitLen() < 32 {
+		return &rsa.PublicKey{N: n, E: int(e.Int64())}, nil
+	}
+	if public, err := x509.ParsePKIXPublicKey(values[ckaPublicKeyInfo]); err == nil {
+		return public, nil
+	}
+	return nil, errNoPublic
+}
+
+func contains(list [][]byte, value []byte) bool {
+	return slices.ContainsFunc(list, func(v []byte) bool { return bytes.Equal(v, value) })
+}
+
+func (s *session) find(ctx context.Context, class uint, like ...cryptoki.Attribute) ([]uint, error) {
+	a, err := s.call(ctx, "searching for a key", cryptoki.Request{Call: cryptoki.Find, Template: append(template{number(ckaClass, class)}, like...)})
+	return a.Objects, err
+}
+
+// read asks for one attribute at a time: many modules give none if they lack one.
+func (s *session) read(ctx context.Context, handle uint, types ...uint) (attributes, error) {
+	values := attributes{}
+	for _, t := range types {
+		a, err := s.call(ctx, "reading a key", cryptoki.Request{Call: cryptoki.Read, Object: handle, Attribute: t})
+		if err != nil && !answered(err, ckrAttributeTypeInvalid, ckrAttributeSensitive) {
+			return nil, err
+		}
+		values[t] = a.Data
+	}
+	return values, nil
+}

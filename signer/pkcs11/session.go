@@ -1,0 +1,170 @@
+package pkcs11
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/reprosign/reprosign/internal/cryptoki"
+	"github.com/reprosign/reprosign/internal/pin"
+	"github.com/reprosign/reprosign/signer/key"
+)
+
+// session is a module with a session on the token, logged in if there is a PIN.
+type session struct {
+	*module
+	token    cryptoki.Token
+	writable bool
+	began    time.Time
+	found    map[string]bool // ids of the keys that it has seen
+}
+
+// connect starts the module, finds the token and logs in.
+func (d *Device) connect(ctx context.Context, writable bool) (*session, error) {
+	secret, err := d.readPIN()
+	if err != nil {
+		return nil, err
+	}
+	if len(secret) > 0 {
+		if err := d.userPIN.Check(ctx); err != nil {
+			return nil, guardError(err)
+		}
+	}
+	m, err := d.startModule(ctx)
+	if err != nil {
+		return nil, err
+	}
+	s := &session{module: m, writable: writable, found: map[string]bool{}}
+	if s.token, err = m.findToken(ctx, d.config.URI); err == nil {
+		_, err = m.call(ctx, "opening a session", cryptoki.Request{Call: cryptoki.Open, Slot: s.token.Slot, Writable: writable})
+	}
+	if err == nil && (len(secret) > 0 || s.token.Flags&ckfLoginRequired != 0) {
+		err = d.login(ctx, s, ckuUser, d.userPIN)
+	}
+	if err != nil {
+		m.stop()
+		return nil, err
+	}
+	s.began = time.Now()
+	return s, nil
+}
+
+// findToken never chooses among several tokens: the PIN would go to the wrong one. Its errors have no
+// serial numbers, because they become the public reason why a release waits.
+func (m *module) findToken(ctx context.Context, u URI) (cryptoki.Token, error) {
+	a, err := m.call(ctx, "listing the tokens", cryptoki.Request{Call: cryptoki.Tokens})
+	if err != nil {
+		return cryptoki.Token{}, err
+	}
+	present := slices.DeleteFunc(a.Tokens, func(t cryptoki.Token) bool { return t.Flags&ckfTokenInitialized == 0 })
+	selected := slices.DeleteFunc(slices.Clone(present), func(t cryptoki.Token) bool { return !u.selects(t) })
+	switch {
+	case len(selected) == 1:
+		return selected[0], nil
+	case len(selected) > 1:
+		return cryptoki.Token{}, fmt.Errorf("%w: %d tokens match the URI; add serial= to it, as pkcs11-tool --list-slots shows it; their labels: %s", key.ErrLocked, len(selected), labels(selected))
+	case len(present) > 0:
+		return cryptoki.Token{}, fmt.Errorf("%w: no token matches the URI; connect it, or correct the URI; the module has: %s", key.ErrUnavailable, labels(present))
+	default:
+		return cryptoki.Token{}, fmt.Errorf("%w: the module has no initialized token; connect the token, and check that this user may access it", key.ErrUnavailable)
+	}
+}
+
+func labels(tokens []cryptoki.Token) string {
+	names := make([]string, len(tokens))
+	for i, t := range tokens {
+		names[i] = strconv.Quote(t.Label)
+	}
+	slices.Sort(names)
+	return strings.Join(names, ", ")
+}
+
+// loggedIn reports whether the session still sees private keys. A token can end a login at any time.
+func (s *session) loggedIn(ctx context.Context) bool {
+	if s.token.Flags&ckfLoginRequired == 0 {
+		return true
+	}
+	a, err := s.call(ctx, "checking the session", cryptoki.Request{Call: cryptoki.State})
+	return err == nil && (a.State == cksROUserFunctions || a.State == cksRWUserFunctions)
+}
+
+func (d *Device) readPIN() ([]byte, error) {
+	if d.config.PIN == nil {
+		return nil, nil
+	}
+	secret, err := d.config.PIN()
+	if err != nil {
+		// Not ErrMisconfigured: the signer waits for this, and does not take its keys for deleted.
+		return nil, fmt.Errorf("%w: PIN of the token: %w", key.ErrLocked, err)
+	}
+	return secret, nil
+}
+
+// login is the only place from which a PIN is sent.
+func (d *Device) login(ctx context.Context, s *session, user uint, guard *pin.Guard) error {
+	secret, err := d.readPIN()
+	if err != nil {
+		return err
+	}
+	switch flags := s.token.Flags; {
+	case flags&ckfUserPINLocked != 0:
+		return fmt.Errorf("%w: the PIN of token %q is locked; unlock it with the vendor's tool", key.ErrLocked, s.token.Label)
+	case flags&ckfUserPINFinalTry != 0:
+		return fmt.Errorf("%w: one more wrong PIN locks token %q, so none is sent; log in once with the vendor's tool or pkcs11-tool --login", key.ErrLocked, s.token.Label)
+	case len(secret) == 0:
+		return fmt.Errorf("%w: token %q requires a PIN; give the file that holds it", key.ErrLocked, s.token.Label)
+	case flags&ckfUserPINCountLow != 0 && user == ckuUser:
+		d.config.Logger.WarnContext(ctx, "the token has seen a wrong PIN since its last login", slog.String("token", s.token.Label))
+	}
+	try, err := guard.Begin(ctx, secret)
+	if err != nil {
+		return guardError(err)
+	}
+	// Closing the device waits for this answer: without it, a person would have to clear the mark.
+	_, err = s.call(context.WithoutCancel(ctx), "logging in", cryptoki.Request{Call: cryptoki.Login, User: user, Data: secret})
+	withheld := try.End(outcome(err))
+	switch e, ok := errors.AsType[*moduleError](err); {
+	case withheld == nil && answered(err, ckrUserAlreadyLoggedIn):
+		return nil
+	case withheld == nil:
+		return err
+	case answered(err, ckrPINLocked, ckrPINExpired):
+		return fmt.Errorf("%w; %w", err, withheld)
+	case ok:
+		return guardError(fmt.Errorf("token %q answered %s: %w", s.token.Label, e.name, withheld))
+	default:
+		return guardError(withheld)
+	}
+}
+
+// outcome says what the answer to a login means for the token's count of wrong PINs.
+func outcome(err error) pin.Outcome {
+	switch {
+	case err == nil:
+		return pin.Accepted
+	// YubiHSM 2 answers CKR_ARGUMENTS_BAD to a PIN of the wrong length.
+	case answered(err, ckrPINIncorrect, ckrPINInvalid, ckrPINLenRange, ckrPINLocked, ckrPINExpired, ckrArgumentsBad):
+		return pin.Refused
+	case answered(err, ckrUserAlreadyLoggedIn, ckrUserPINNotInitialized, ckrTokenNotPresent, ckrSessionCount, ckrSessionHandleInvalid):
+		return pin.Unchecked
+	default:
+		return pin.Unknown
+	}
+}
+
+// guardError gives an error of package pin its kind.
+func guardError(err error) error {
+	switch {
+	case errors.Is(err, pin.ErrWithheld):
+		return fmt.Errorf("%w: %w", key.ErrUnauthorized, err)
+	case errors.Is(err, context.Canceled):
+		return key.ErrClosed
+	default:
+		return fmt.Errorf("%w: %w", key.ErrUnavailable, err)
+	}
+}

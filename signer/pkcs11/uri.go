@@ -1,0 +1,158 @@
+package pkcs11
+
+import (
+	"errors"
+	"fmt"
+	"net/url"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/reprosign/reprosign/internal/cryptoki"
+)
+
+const (
+	// Scheme begins every URI.
+	Scheme = "pkcs11:"
+
+	// MaxURIBytes is the longest URI.
+	MaxURIBytes = 4096
+)
+
+// URI names a module and one of its tokens, in the form of RFC 7512:
+//
+//	pkcs11:token=signing?module-path=/usr/lib/softhsm/libsofthsm2.so
+//
+// The attributes token, manufacturer, model, serial and slot-id select the token. The query must
+// have module-path. It may have module-env=NAME=VALUE several times, which the RFC does not define.
+type URI struct {
+	// Module is the absolute path of the module.
+	Module string
+	// Env has the variables, as NAME=VALUE, by which the module finds its configuration.
+	Env []string
+
+	selection map[string]string
+}
+
+// selectors are the attributes that select a token, in the order in which they are written.
+var selectors = []string{"token", "manufacturer", "model", "serial", "slot-id"}
+
+var variable = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_]*=`)
+
+// ParseURI refuses a URI with a PIN or with an attribute that it would have to ignore. Errors quote no
+// value, which could be a PIN.
+func ParseURI(text string) (URI, error) {
+	rest, ok := strings.CutPrefix(text, Scheme)
+	if !ok || len(text) > MaxURIBytes {
+		return URI{}, fmt.Errorf("not a PKCS #11 URI of at most %d bytes, such as pkcs11:token=LABEL?module-path=/usr/lib/MODULE.so", MaxURIBytes)
+	}
+	// Also behind a wrong separator, where it would become a part of another value.
+	if lower := strings.ToLower(rest); strings.Contains(lower, "pin-value=") || strings.Contains(lower, "pin-source=") {
+		return URI{}, errors.New("PKCS #11 URI with pin-value or pin-source: remove it, and give the PIN in a file of its own")
+	}
+	u := URI{selection: map[string]string{}}
+	path, query, _ := strings.Cut(rest, "?")
+	if err := eachAttribute(path, ";", u.setSelector); err != nil {
+		return URI{}, fmt.Errorf("PKCS #11 URI: %w", err)
+	}
+	if err := eachAttribute(query, "&", u.setQuery); err != nil {
+		return URI{}, fmt.Errorf("PKCS #11 URI: %w", err)
+	}
+	if !filepath.IsAbs(u.Module) {
+		return URI{}, errors.New("PKCS #11 URI without the absolute path of the module: end it with ?module-path=/usr/lib/MODULE.so")
+	}
+	return u, nil
+}
+
+func eachAttribute(list, separator string, set func(name, value string) error) error {
+	for attribute := range strings.SplitSeq(list, separator) {
+		if attribute == "" {
+			continue
+		}
+		name, escaped, ok := strings.Cut(attribute, "=")
+		if !ok {
+			return errors.New("an attribute is not of the form NAME=VALUE")
+		}
+		value, err := url.PathUnescape(escaped)
+		if err != nil || !utf8.ValidString(value) || strings.ContainsFunc(value, unicode.IsControl) {
+			return fmt.Errorf("the value of %q has a control character or a wrong %% escape", name)
+		}
+		if err := set(name, value); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (u *URI) setSelector(name, value string) error {
+	_, repeated := u.selection[name]
+	switch {
+	case name == "object" || name == "id" || name == "type":
+		return fmt.Errorf("remove %q: the URI names only the token, and each key is named by its label", name)
+	case !slices.Contains(selectors, name):
+		return fmt.Errorf("attribute %q before the ?, expected %s", name, strings.Join(selectors, ", "))
+	case repeated:
+		return fmt.Errorf("%q is given twice", name)
+	case name == "slot-id":
+		slot, err := strconv.ParseUint(value, 10, 64)
+		if err != nil {
+			return errors.New("slot-id is not a decimal number")
+		}
+		value = strconv.FormatUint(slot, 10)
+	}
+	u.selection[name] = value
+	return nil
+}
+
+func (u *URI) setQuery(name, value string) error {
+	switch {
+	case name == "module-path" && u.Module != "":
+		return fmt.Errorf("%q is given twice", name)
+	case name == "module-path":
+		u.Module = value
+	case name == "module-env" && !variable.MatchString(value):
+		return errors.New("expected module-env=NAME=VALUE")
+	case name == "module-env":
+		u.Env = append(u.Env, value)
+	default:
+		return fmt.Errorf("attribute %q after the ?, expected module-path or module-env", name)
+	}
+	return nil
+}
+
+// String returns the URI in a form that [ParseURI] reads.
+func (u URI) String() string {
+	query := "?module-path=" + escapeQuery(u.Module)
+	for _, v := range u.Env {
+		name, value, _ := strings.Cut(v, "=")
+		query += "&module-env=" + name + "=" + escapeQuery(value)
+	}
+	var path []string
+	for _, name := range selectors {
+		if value, ok := u.selection[name]; ok {
+			path = append(path, name+"="+escape(value))
+		}
+	}
+	return Scheme + strings.Join(path, ";") + query
+}
+
+func escape(value string) string { return strings.ReplaceAll(url.QueryEscape(value), "+", "%20") }
+
+func escapeQuery(value string) string { return strings.ReplaceAll(escape(value), "%2F", "/") }
+
+func (u URI) selects(t cryptoki.Token) bool {
+	has := map[string]string{
+		"token": t.Label, "manufacturer": t.Manufacturer, "model": t.Model, "serial": t.Serial,
+		"slot-id": strconv.FormatUint(uint64(t.Slot), 10),
+	}
+	for name, value := range u.selection {
+		if has[name] != value {
+			return false
+		}
+	}
+	return true
+}
