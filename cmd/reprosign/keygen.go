@@ -24,11 +24,15 @@ of a witness's key must differ from that of all other witnesses; a host name is 
 Existing files are never replaced. Create each key on the machine that will use it.
 
 --public creates no key. It prints the public key that belongs to a private key. The file of the private key does not
-contain the name, so give the same --role and --name as when the key was created.`,
+contain the name, so give the same --role and --name as when the key was created.
+
+Admins, publishers and rebuilders can keep their keys in ssh-agent. Create such a key with ssh-keygen -t ed25519, and give
+its .pub file to --public, and wherever else a key or an nkey seed is named.`,
 		Example: `  reprosign keygen --role rebuilder --name gamma --out rebuilder.pem
   reprosign keygen --role log --name log.example.org --out log.pem
   reprosign keygen --nats --out nats.seed
-  reprosign keygen --public rebuilder.pem --role rebuilder --name gamma`,
+  reprosign keygen --public rebuilder.pem --role rebuilder --name gamma
+  reprosign keygen --public ~/.ssh/reprosign.pub --role admin --name gamma`,
 		Args: cobra.NoArgs,
 		RunE: a.do(func(context.Context, []string) error {
 			if err := oneOf("output", output, "text", "json"); err != nil {
@@ -63,7 +67,7 @@ contain the name, so give the same --role and --name as when the key was created
 	cmd.MarkFlagsMutuallyExclusive("role", "nats")
 	cmd.MarkFlagsMutuallyExclusive("name", "nats")
 	cmd.MarkFlagsRequiredTogether("role", "name")
-	cmd.Flags().StringVar(&private, "public", "", "file with a private key whose public key is printed")
+	cmd.Flags().StringVar(&private, "public", "", "file with a private key, or with an OpenSSH public key, whose public key is printed")
 	cmd.MarkFlagsOneRequired("out", "public")
 	cmd.MarkFlagsMutuallyExclusive("out", "public")
 	outputFlag(cmd, &output, "text", "json")

@@ -26,7 +26,7 @@ func (a *app) newPublisher() (*publisher.Client, error) {
 	if a.settings.Key == "" {
 		return nil, failure.Usagef("no publisher key; give --key FILE or put it into the configuration file")
 	}
-	key, err := config.LoadKey(a.settings.Key, a.settings.Name)
+	key, err := config.LoadPartyKey(a.settings.Key, a.settings.Name)
 	if err != nil {
 		return nil, err
 	}

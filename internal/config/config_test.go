@@ -251,7 +251,7 @@ func TestOtherKindsOfKeysAreCalledWhatTheyAre(t *testing.T) {
 	for text, want := range map[string]string{
 		block("ENCRYPTED PRIVATE KEY", nil): "decrypt it with openssl pkey",
 		block("RSA PRIVATE KEY", map[string]string{"Proc-Type": "4,ENCRYPTED", "DEK-Info": "AES"}): "decrypt it with openssl pkey",
-		block("OPENSSH PRIVATE KEY", nil):   "is an OpenSSH key; create a key with reprosign keygen",
+		block("OPENSSH PRIVATE KEY", nil):   "is an OpenSSH key; add it to ssh-agent",
 		block("PGP PRIVATE KEY BLOCK", nil): "is an OpenPGP key",
 		block("EC PRIVATE KEY", nil):        "convert it with openssl pkcs8",
 		block("PUBLIC KEY", nil):            "holds a public key, not the private one",

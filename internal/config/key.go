@@ -2,6 +2,7 @@ package config
 
 import (
 	"bytes"
+	"context"
 	"crypto"
 	"crypto/ecdsa"
 	"crypto/ed25519"
@@ -9,9 +10,12 @@ import (
 	"crypto/rand"
 	"crypto/x509"
 	"encoding/pem"
+	"errors"
 	"fmt"
+	"os"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/sshagent"
 )
 
 // pemType is the PEM block of an unencrypted PKCS#8 key (RFC 5958).
@@ -45,16 +49,22 @@ func PublicKey(alg attest.Algorithm, name string, private crypto.Signer) (attest
 // it signs with. The file is read with [ReadSecretFile]. It contains one PKCS#8 block in
 // PEM, with an Ed25519 or ECDSA P-256 key.
 func LoadKey(path, name string) (attest.SigningKey, error) {
-	return loadKey(path, name, attest.NewSigningKey)
+	return loadKey(path, name, loadFileKey, attest.NewSigningKey)
 }
 
 // LoadWitnessKey is [LoadKey] for the key of a witness, which must be Ed25519.
 func LoadWitnessKey(path, name string) (attest.SigningKey, error) {
-	return loadKey(path, name, attest.NewCosigningKey)
+	return loadKey(path, name, loadFileKey, attest.NewCosigningKey)
 }
 
-func loadKey(path, name string, named func(string, crypto.Signer) (attest.SigningKey, error)) (attest.SigningKey, error) {
-	private, err := LoadPrivateKey(path)
+// LoadPartyKey is [LoadKey] for an admin, a publisher or a rebuilder, whose key may be in
+// ssh-agent; see [LoadPrivateKey].
+func LoadPartyKey(path, name string) (attest.SigningKey, error) {
+	return loadKey(path, name, LoadPrivateKey, attest.NewSigningKey)
+}
+
+func loadKey(path, name string, load func(string) (crypto.Signer, error), named func(string, crypto.Signer) (attest.SigningKey, error)) (attest.SigningKey, error) {
+	private, err := load(path)
 	if err != nil {
 		return attest.SigningKey{}, fmt.Errorf("loading the key of %q: %w", name, err)
 	}
@@ -65,11 +75,65 @@ func loadKey(path, name string, named func(string, crypto.Signer) (attest.Signin
 	return key, nil
 }
 
-// LoadPrivateKey reads a private key that has no name yet, from a file as [LoadKey] does.
+func loadFileKey(path string) (crypto.Signer, error) {
+	key, err := OpenKey(path)
+	if _, inAgent := key.(*sshagent.Key); inAgent {
+		return nil, fmt.Errorf("%s %w", path, ErrNotForAgent)
+	}
+	return key, err
+}
+
+// ErrNotForAgent follows the name of a file that selects a key in ssh-agent, for a role whose key
+// must be in a file.
+var ErrNotForAgent = errors.New("is an OpenSSH public key, but only admins, publishers and rebuilders can keep their keys in ssh-agent")
+
+// LoadPrivateKey is [OpenKey] for a key that is about to sign: if it is in ssh-agent, the agent
+// must have it now.
 func LoadPrivateKey(path string) (crypto.Signer, error) {
-	data, err := ReadSecretFile(path)
+	key, err := OpenKey(path)
+	if held, inAgent := key.(*sshagent.Key); inAgent {
+		if err := held.Check(context.Background()); err != nil {
+			return nil, fmt.Errorf("%s: %w", path, err)
+		}
+	}
+	return key, err
+}
+
+// ReadKeyFile returns the content of a secret file, as [ReadSecretFile] does. If the file is an
+// OpenSSH public key, it returns that key in the agent of SSH_AUTH_SOCK instead, without asking
+// the agent. Such a file may have any mode.
+func ReadKeyFile(path string) (secret []byte, held *sshagent.Key, err error) {
+	data, err := readSecret(path, sshagent.IsPublicKey)
+	if err != nil || !sshagent.IsPublicKey(data) {
+		return data, nil, err
+	}
+	if held, err = sshagent.Select(data, os.Getenv(sshagent.SocketVariable)); err != nil {
+		return nil, nil, fmt.Errorf("%s: %w", path, err)
+	}
+	return nil, held, nil
+}
+
+// AgentKey returns the key in ssh-agent that a regular file selects, and nil for any other file.
+// It does not read a pipe, which can be read only once.
+func AgentKey(path string) *sshagent.Key {
+	file, _ := SecretFile(path)
+	if info, err := os.Stat(file); err != nil || !info.Mode().IsRegular() {
+		return nil
+	}
+	secret, held, _ := ReadKeyFile(path)
+	clear(secret)
+	return held
+}
+
+// OpenKey returns a private key that has no name yet. The file is one for [LoadKey], or an OpenSSH
+// public key, for which the result is a [*sshagent.Key]; see [ReadKeyFile].
+func OpenKey(path string) (crypto.Signer, error) {
+	data, held, err := ReadKeyFile(path)
 	if err != nil {
 		return nil, err
+	}
+	if held != nil {
+		return held, nil
 	}
 	defer clear(data)
 	block, rest := pem.Decode(data)
@@ -100,7 +164,7 @@ func notAKey(path string, data []byte, block *pem.Block) error {
 	case block.Type == "ENCRYPTED PRIVATE KEY" || block.Headers["DEK-Info"] != "":
 		return fmt.Errorf("%s is encrypted with a passphrase, which is not supported; decrypt it with openssl pkey -in %s -out NEW, and give NEW mode 0600", path, path)
 	case block.Type == "OPENSSH PRIVATE KEY":
-		is = "is an OpenSSH key"
+		return fmt.Errorf("%s is an OpenSSH key; add it to ssh-agent with ssh-add, and name its .pub file instead", path)
 	case block.Type == "PGP PRIVATE KEY BLOCK":
 		is = "is an OpenPGP key"
 	case block.Type == "EC PRIVATE KEY" || block.Type == "RSA PRIVATE KEY":

@@ -29,6 +29,11 @@ const (
 // systemd passed to this unit (LoadCredential= or LoadCredentialEncrypted=). The content
 // must have 1 to MaxSecret bytes. Errors never contain it.
 func ReadSecretFile(path string) ([]byte, error) {
+	return readSecret(path, func([]byte) bool { return false })
+}
+
+// readSecret is [ReadSecretFile], but others may read a file whose content is public.
+func readSecret(path string, isPublic func([]byte) bool) ([]byte, error) {
 	forbidden := ownerOnly
 	if strings.HasPrefix(path, credentialScheme) {
 		// systemd lets the unit's user in by an access list, which shows as
@@ -52,9 +57,6 @@ func ReadSecretFile(path string) ([]byte, error) {
 	if !info.Mode().IsRegular() && info.Mode()&os.ModeNamedPipe == 0 {
 		return nil, fmt.Errorf("reading a secret: %s is not a regular file", path)
 	}
-	if mode := info.Mode().Perm(); mode&forbidden != 0 {
-		return nil, fmt.Errorf("reading a secret: %s has mode %04o, others can read it: replace the secret, or if you are sure that nobody has read it, run chmod 600 %s", path, mode, path)
-	}
 	data, err := io.ReadAll(io.LimitReader(f, MaxSecret+1))
 	if err != nil {
 		return nil, fmt.Errorf("reading a secret: %w", err)
@@ -63,6 +65,10 @@ func ReadSecretFile(path string) ([]byte, error) {
 		return nil, fmt.Errorf("reading a secret: %s has more than %d bytes", path, MaxSecret)
 	}
 	data = bytes.TrimPrefix(data, []byte(byteOrderMark))
+	if mode := info.Mode().Perm(); mode&forbidden != 0 && !isPublic(data) {
+		clear(data)
+		return nil, fmt.Errorf("reading a secret: %s has mode %04o, others can read it: replace the secret, or if you are sure that nobody has read it, run chmod 600 %s", path, mode, path)
+	}
 	if n := len(data); n > 0 && data[n-1] == '\n' {
 		data = data[:n-1]
 		if n := len(data); n > 0 && data[n-1] == '\r' {

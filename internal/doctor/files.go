@@ -156,7 +156,7 @@ func (in installation) weaknesses(p *policy.Policy, current bool) []health.Findi
 		if s.settings.Softkey.Directory != "" || strings.HasPrefix(s.settings.NetHSM.URL, "http://") {
 			weak = append(weak, "the signing key is in a file, not in an HSM")
 		}
-		if keys, _ := filepath.Glob(in.Private("admin", "*.pem")); len(keys) > 0 {
+		if keys, _ := filepath.Glob(in.Private("admin", "*.pem")); slices.ContainsFunc(keys, func(file string) bool { return config.AgentKey(file) == nil }) {
 			weak = append(weak, "an admin key is on the signer's machine")
 		}
 	}

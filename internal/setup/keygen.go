@@ -9,6 +9,7 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/config"
 	"github.com/reprosign/reprosign/internal/failure"
+	"github.com/reprosign/reprosign/internal/sshagent"
 )
 
 // keyAlgorithms are the types of keys by role. Opening and statement keys are P-256, so that
@@ -56,7 +57,8 @@ func (k PartyKey) Create(file string) (string, error) {
 	return public.String(), config.WriteKey(file, key)
 }
 
-// Public returns the public key of the private key in a file, as it stands in a policy.
+// Public returns the public key of the private key in a file, or of the key in ssh-agent that the
+// file selects, as it stands in a policy.
 func (k PartyKey) Public(file string) (string, error) {
 	if k.Role == "" {
 		return publicSeed(file)
@@ -65,9 +67,12 @@ func (k PartyKey) Public(file string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	key, err := config.LoadPrivateKey(file)
+	key, err := config.OpenKey(file)
 	if err != nil {
 		return "", err
+	}
+	if _, inAgent := key.(*sshagent.Key); inAgent && !slices.Contains([]string{"admin", "publisher", "rebuilder"}, k.Role) {
+		return "", failure.Usagef("%s %w", file, config.ErrNotForAgent)
 	}
 	public, err := config.PublicKey(alg, k.Name, key)
 	if err != nil {

@@ -29,7 +29,7 @@ func (in Installation) policy(context.Context) ([]byte, error) {
 	if err := p.Check(); err != nil {
 		return nil, err
 	}
-	admin, err := config.LoadKey(in.AdminKey(), in.Operator())
+	admin, err := config.LoadPartyKey(in.AdminKey(), in.Operator())
 	if err != nil {
 		return nil, err
 	}
@@ -93,9 +93,14 @@ type publicHalves struct {
 }
 
 func (r *publicHalves) key(of, file, name string) attest.VerifierKey {
-	key, err := config.LoadKey(r.place.Private(of, file), name)
+	private, err := config.OpenKey(r.place.Private(of, file))
+	if err != nil {
+		r.keep(err)
+		return attest.VerifierKey{}
+	}
+	key, err := attest.NewVerifierKey(name, private.Public())
 	r.keep(err)
-	return key.VerifierKey
+	return key
 }
 
 func (r *publicHalves) seed(of string) string {
