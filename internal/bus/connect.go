@@ -17,6 +17,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/reprosign/reprosign/internal/retry"
+	"github.com/reprosign/reprosign/internal/sshagent"
 )
 
 const (
@@ -90,7 +91,7 @@ func Connect(ctx context.Context, cfg Config) (*Conn, error) {
 	if c.log == nil {
 		c.log = slog.New(slog.DiscardHandler)
 	}
-	options := append(c.options(), nats.Nkey(seed.Public(), seed.sign))
+	options := append(c.options(), nats.Nkey(seed.Public(), c.signer(seed)))
 	if cfg.CAFile != "" {
 		options = append(options, nats.RootCAs(cfg.CAFile))
 	}
@@ -105,6 +106,22 @@ func Connect(ctx context.Context, cfg Config) (*Conn, error) {
 	}
 	c.metrics.connected.Set(1)
 	return c, nil
+}
+
+// signer returns what answers the server's challenge. It logs a new reason for a failure, which
+// the library would drop when it reconnects.
+func (c *Conn) signer(seed Seed) nats.SignatureHandler {
+	told := "" // the library makes one call at a time
+	return func(nonce []byte) ([]byte, error) {
+		signature, err := seed.sign(nonce)
+		if err == nil {
+			told = ""
+		} else if told != err.Error() {
+			told = err.Error()
+			c.log.Warn("signing in to nats failed", slog.Any("error", err))
+		}
+		return signature, err
+	}
 }
 
 // checkURL refuses credentials in an address, since addresses are logged.
@@ -165,7 +182,10 @@ func (c *Conn) dial(ctx context.Context, cfg Config, public string, options []na
 		if errors.Is(err, nats.ErrAuthorization) {
 			return failed(err, KindDenied, "NATS at %s does not know the nkey %s of %s; the policy must name it, and the server must have loaded the configuration for that policy", addresses, public, c.id)
 		}
-		if cfg.Once || !away(err) {
+		if cfg.Once && errors.Is(err, sshagent.ErrUnavailable) {
+			return fmt.Errorf("signing in to NATS with %s: %w", cfg.SeedFile, err) // the server is there
+		}
+		if cfg.Once || !away(err) && !errors.Is(err, sshagent.ErrUnavailable) {
 			return failed(err, KindUnavailable, "connecting to NATS at %s", addresses)
 		}
 		c.repeats.tell(fmt.Sprintf("connecting to NATS at %s: %v", addresses, err))

@@ -2,12 +2,16 @@ package bus
 
 import (
 	"bytes"
+	"crypto"
+	"crypto/ed25519"
 	"errors"
 	"fmt"
+	"regexp"
 
 	"github.com/nats-io/nkeys"
 
 	"github.com/reprosign/reprosign/internal/config"
+	"github.com/reprosign/reprosign/internal/sshagent"
 )
 
 // GenerateNKey makes the key with which one party connects: a seed, to be
@@ -30,14 +34,24 @@ func GenerateNKey() (seed []byte, public string, err error) {
 }
 
 // Seed is a private nkey. It prints as its public key.
-type Seed struct{ pair nkeys.KeyPair }
+type Seed struct {
+	pair nkeys.KeyPair // only the public half if held is set
+	held *sshagent.Key
+}
 
 // LoadSeed reads a seed from a file that nobody but its owner may read, or
-// from a systemd credential (see [config.ReadSecretFile]).
+// from a systemd credential (see [config.ReadSecretFile]). An nkey is an Ed25519 key, so the
+// file may also select one in ssh-agent (see [config.ReadKeyFile]).
 func LoadSeed(path string) (Seed, error) {
-	data, err := config.ReadSecretFile(path)
+	data, held, err := config.ReadKeyFile(path)
 	if err != nil {
 		return Seed{}, fmt.Errorf("reading the NATS seed: %w", err)
+	}
+	if held != nil {
+		if config.AgentKey(path) == nil { // a rebuilder must know of the socket, to keep builds from it
+			return Seed{}, fmt.Errorf("reading the NATS seed: the OpenSSH public key in %s must be in a regular file", path)
+		}
+		return seedInAgent(held)
 	}
 	defer clear(data)
 	pair, err := nkeys.FromSeed(bytes.TrimSpace(data))
@@ -49,7 +63,17 @@ func LoadSeed(path string) (Seed, error) {
 	if err != nil || !nkeys.IsValidPublicUserKey(public) {
 		return Seed{}, fmt.Errorf("reading the NATS seed: %s is not the seed of a user nkey", path)
 	}
-	return Seed{pair}, nil
+	return Seed{pair: pair}, nil
+}
+
+func seedInAgent(held *sshagent.Key) (Seed, error) {
+	raw, _ := held.Public().(ed25519.PublicKey)
+	public, err := nkeys.Encode(nkeys.PrefixByteUser, raw)
+	if err != nil {
+		return Seed{}, fmt.Errorf("encoding the nkey of %v: %w", held, err)
+	}
+	pair, err := nkeys.FromPublicKey(string(public))
+	return Seed{pair, held}, err
 }
 
 // Public returns the public nkey, as the policy names it.
@@ -70,9 +94,19 @@ func (s Seed) String() string { return s.Public() }
 // GoString does so for %#v.
 func (s Seed) GoString() string { return s.Public() }
 
+// isNonce matches the challenges of NATS. A key in ssh-agent may have other uses, and the server
+// chooses what is signed. No statement, SSH login or digest has this form.
+var isNonce = regexp.MustCompile(`^[A-Za-z0-9_-]{8,24}$`).Match
+
 func (s Seed) sign(nonce []byte) ([]byte, error) {
 	if s.pair == nil {
 		return nil, errors.New("signing in to NATS without a seed")
 	}
-	return s.pair.Sign(nonce)
+	if s.held == nil {
+		return s.pair.Sign(nonce)
+	}
+	if !isNonce(nonce) {
+		return nil, errors.New("the server's challenge is not a nonce of NATS, so ssh-agent was not asked to sign it")
+	}
+	return s.held.Sign(nil, nonce, crypto.Hash(0))
 }
