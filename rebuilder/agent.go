@@ -38,6 +38,7 @@ import (
 	"fmt"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -144,8 +145,9 @@ type Agent struct {
 
 	halted halt
 
-	sealing sync.Mutex    // so that one complaint is signed once
-	wronged chan struct{} // there is a complaint to deliver
+	sealing    sync.Mutex    // so that one complaint is signed once
+	wronged    chan struct{} // there is a complaint to deliver
+	undisputed atomic.Bool   // a complaint waits for the key
 
 	disclosed chan struct{} // the log shows a decision about a release that was built here
 	downloads downloads     // of published files
@@ -214,10 +216,8 @@ func (a *Agent) serve(ctx context.Context) error {
 	if err := a.settleInterrupted(ctx); err != nil {
 		return err
 	}
-	for _, release := range a.Spool.Lacking() {
-		if err := a.dispute(release); err != nil {
-			return err
-		}
+	if err := a.disputeAll(); err != nil {
+		return err
 	}
 	defer a.heartbeats(ctx, a.agentName(ctx))()
 	builds, stop := a.outlasting(ctx)

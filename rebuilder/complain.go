@@ -13,6 +13,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/translog"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/sshagent"
 )
 
 // decided looks at a logged decision. If it is about a release that the spool
@@ -68,6 +69,16 @@ func (a *Agent) confirmed(statement attest.Digest) error {
 	return nil
 }
 
+// disputeAll disputes every decision that was kept.
+func (a *Agent) disputeAll() error {
+	for _, release := range a.Spool.Lacking() {
+		if err := a.dispute(release); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // dispute signs a complaint about a decision that was kept, if a receipt says
 // that the statement is counted and nothing excuses the decision. The complaint
 // is signed once and durable before anybody hears of it.
@@ -97,7 +108,12 @@ func (a *Agent) dispute(release attest.Digest) error {
 		Receipt: receipt.Digest(), Issued: attest.At(time.Now()),
 	}
 	q := bus.ComplainRequest{Receipt: receipt, Statement: v.Envelope}
-	if q.Complaint, err = c.Seal(a.Key); err != nil {
+	if q.Complaint, err = c.Seal(a.Key); errors.Is(err, sshagent.ErrUnavailable) {
+		a.undisputed.Store(true)
+		a.metrics.failures.WithLabelValues("key").Inc()
+		a.Log.Warn("waiting for ssh-agent to sign a complaint", slog.Any("release", release), slog.Any("reason", err))
+		return nil
+	} else if err != nil {
 		return err
 	}
 	if err := a.justified(release, decision, q); errors.Is(err, policy.ErrUnjustified) {
@@ -162,6 +178,12 @@ func (a *Agent) complain(ctx context.Context) error {
 
 func (a *Agent) deliver(ctx context.Context) error {
 	var undelivered []error
+	if a.undisputed.Swap(false) {
+		if err := a.disputeAll(); err != nil {
+			a.undisputed.Store(true)
+			undelivered = append(undelivered, err)
+		}
+	}
 	for _, release := range a.Spool.Unheard() {
 		q, err := a.Spool.Complaint(release)
 		if err == nil {

@@ -31,7 +31,7 @@ func newMetrics() *metrics {
 		unbuilt:  by("cause", "builds_without_artifacts_total", "Builds without artifacts, by cause: source and contradiction are faults of the package, the others of this machine. The log names the packages."),
 		faults:   by("cause", "faults_total", "Builds that failed because of a fault of this machine, by cause. Alarm when it grows: the log says what to do."),
 		receipts: by("kind", "receipts_total", "Statements acknowledged by the coordinator: received or rejected. Alarm on rejected."),
-		failures: by("what", "failures_total", "Failed operations that are retried or ignored: subscriptions, receipts, policies, the log, complaints, the spool, uploads of build files."),
+		failures: by("what", "failures_total", "Failed operations that are retried or ignored: subscriptions, receipts, policies, the log, complaints, a key in ssh-agent, the spool, uploads of build files."),
 		brought:  by("kind", "files_brought_total", "Files that were uploaded to the coordinators: of differing or failed builds, and for publishers."),
 
 		building: prometheus.NewGaugeVec(prometheus.GaugeOpts(opts("building_since_seconds", "Start time of each running build.")),

@@ -90,13 +90,16 @@ func (r *run) conclude(builds context.Context, j *job) (ended bool, err error) {
 	if !lasting(report.Outcome) {
 		return false, r.leave(ctx, j, report, stored.Faults)
 	}
-	v, err := r.sign(j, report)
+	var v bus.EncodedVote
+	var sealed []byte
+	err = r.withKey(builds, j, time.Now().Add(r.Patience), func() (err error) {
+		if v, err = r.sign(j, report); err == nil {
+			sealed, err = sealDeposit(r.Key, j.id, v)
+		}
+		return err
+	})
 	if err != nil {
 		return false, r.leave(ctx, j, r.fault(err), stored.Faults)
-	}
-	sealed, err := sealDeposit(r.Key, j.id, v)
-	if err != nil {
-		return false, err
 	}
 	// Until this succeeds the statement exists only in memory, so no later run can publish it by mistake.
 	if stored, err = r.bus.Deposit(ctx, r.Name, bus.Deposit{Release: j.id, Sealed: sealed}); err != nil {

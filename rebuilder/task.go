@@ -128,7 +128,11 @@ func (a *Agent) work(ctx context.Context, j *job) (again time.Duration, err erro
 		return 0, a.drop(ctx, j.id)
 	}
 	if lasting(report.Outcome) {
-		v, err := a.sign(j, report)
+		var v bus.EncodedVote
+		err := a.withKey(ctx, j, j.opening.Deadline.Time(), func() (err error) {
+			v, err = a.sign(j, report)
+			return err
+		})
 		if err == nil {
 			err = a.Spool.Put(j.id, v)
 		}

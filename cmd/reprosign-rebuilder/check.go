@@ -17,7 +17,6 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/config"
 	"github.com/reprosign/reprosign/internal/indexformat"
 	"github.com/reprosign/reprosign/internal/program"
 	"github.com/reprosign/reprosign/rebuilder"
@@ -38,7 +37,7 @@ func check(ctx context.Context, c *program.Checkup, s settings) {
 	}
 	trust := c.Policy(s.Policy, func(trust *policy.Chain) error { return rebuilder.RecallPolicies(s.Spool, trust) })
 	if trust != nil {
-		party(c, s, trust.Newest())
+		party(ctx, c, s, trust.Newest())
 	}
 	_, err := s.enabledBackends(nil)
 	c.Report("back-ends", "configured", err)
@@ -69,8 +68,11 @@ func levelOf(box *sandbox.Sandbox) string {
 }
 
 // party checks that the votes of this agent would count.
-func party(c *program.Checkup, s settings, version *policy.Version) {
-	key, err := config.LoadKey(s.Key, s.Name)
+func party(ctx context.Context, c *program.Checkup, s settings, version *policy.Version) {
+	key, available, err := s.loadKey()
+	if err == nil {
+		err = available(ctx)
+	}
 	var found string
 	if err == nil {
 		found, err = voter(version, key.VerifierKey, attest.At(time.Now()))

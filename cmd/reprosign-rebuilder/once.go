@@ -61,6 +61,9 @@ func once(ctx context.Context, out io.Writer, s settings) error {
 	if err != nil {
 		return err
 	}
+	if err := o.keyAvailable(ctx); err != nil { // before a task is taken and built
+		return err
+	}
 	o.config.Patience = time.Duration(s.Once.Patience)
 	return o.withAgent(ctx, o.connectPatiently, func(agent *rebuilder.Agent) error {
 		summary, err := agent.Once(ctx, rebuilder.OnceOptions{

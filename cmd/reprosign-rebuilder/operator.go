@@ -19,6 +19,8 @@ type operator struct {
 	program  *program.Program
 	config   rebuilder.Config
 	conn     *bus.Conn // there before anything is built
+
+	keyAvailable func(context.Context) error
 }
 
 // loadOperator reads the policy and the key. It opens nothing that must be closed.
@@ -34,7 +36,7 @@ func loadOperator(s settings, p *program.Program) (*operator, error) {
 	if o.config.Trust, err = config.LoadPolicy(s.Policy); err != nil {
 		return nil, err
 	}
-	if o.config.Key, err = config.LoadKey(s.Key, s.Name); err != nil {
+	if o.config.Key, o.keyAvailable, err = s.loadKey(); err != nil {
 		return nil, err
 	}
 	o.config.Backends, err = s.enabledBackends(func(ctx context.Context, f attest.Source) (io.ReadCloser, error) {

@@ -101,38 +101,45 @@ func openSandbox(ctx context.Context, s settings, log *slog.Logger) (*sandbox.Sa
 	if s.Sandbox.Level != "auto" {
 		level = attest.Isolation(s.Sandbox.Level)
 	}
-	secrets, err := s.secrets()
+	secrets, sockets, err := s.secrets()
 	if err != nil {
 		return nil, err
 	}
 	return sandbox.Open(ctx, sandbox.Config{
-		Level: level, Insecure: s.Sandbox.Insecure, WorkDir: s.Sandbox.WorkDir, Secrets: secrets,
+		Level: level, Insecure: s.Sandbox.Insecure, WorkDir: s.Sandbox.WorkDir, Secrets: secrets, Sockets: sockets,
 		ReadOnly: s.Sandbox.ReadOnly, UIDBase: uint32(s.Sandbox.UIDBase), UIDCount: uint32(s.Sandbox.UIDCount), Log: log,
 	})
 }
 
 // secrets are the files and directories that no build may read, by absolute
-// path: a build has another working directory, and would miss them.
-func (s settings) secrets() ([]string, error) {
-	secrets := append([]string{s.Spool}, s.Sandbox.Secrets...)
-	files := []string{s.Key, s.NATS.Seed}
+// path: a build has another working directory, and would miss them. For a key
+// in ssh-agent, the socket takes the place of the file.
+func (s settings) secrets() (secrets, sockets []string, err error) {
+	secrets = append([]string{s.Spool}, s.Sandbox.Secrets...)
+	var files []string
+	for _, file := range []string{s.Key, s.NATS.Seed} {
+		if held := config.AgentKey(file); held == nil {
+			files = append(files, file)
+		} else if held.Socket() != "" {
+			sockets = []string{held.Socket()}
+		}
+	}
 	if s.Packages.RegistryCredentials != "" {
 		files = append(files, s.Packages.RegistryCredentials)
 	}
 	for _, setting := range files {
 		file, err := config.SecretFile(setting)
 		if err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 		secrets = append(secrets, file)
 	}
 	for i, name := range secrets {
-		var err error
 		if secrets[i], err = filepath.Abs(name); err != nil {
-			return nil, fmt.Errorf("resolving the paths of secrets: %w", err)
+			return nil, nil, fmt.Errorf("resolving the paths of secrets: %w", err)
 		}
 	}
-	return secrets, nil
+	return secrets, sockets, nil
 }
 
 // enabledBackends returns what the agent builds with. open opens sources that the coordinators store.

@@ -22,7 +22,7 @@ import (
 type settings struct {
 	Name    string          `toml:"name" help:"the rebuilder's name in the policy"`
 	Policy  string          `toml:"policy" help:"file with the pinned, signed policy"`
-	Key     string          `toml:"key" help:"file with the attestation key"`
+	Key     string          `toml:"key" help:"file with the attestation key, or with the OpenSSH public key of one in ssh-agent"`
 	Spool   string          `toml:"spool" help:"directory of this agent's spool"`
 	Slots   int             `toml:"slots" help:"number of builds at the same time"`
 	Timeout config.Duration `toml:"timeout" help:"timeout of one build"`
@@ -95,6 +95,10 @@ func serve(ctx context.Context, s settings) error {
 		return err
 	}
 	connect, policies := p.Bus(bus.RoleRebuilder, s.Name), p.Expect("policy")
+	p.Expect("key")(o.keyAvailable)
+	if err := o.keyAvailable(ctx); err != nil {
+		p.Log.WarnContext(ctx, "votes will wait for ssh-agent", slog.Any("reason", err))
+	}
 	return p.Run(ctx, func(ctx context.Context, ready func()) error {
 		return o.withAgent(ctx, connect, func(agent *rebuilder.Agent) error {
 			comparer, err := newComparer(s, agent.Sandbox, o.conn, p)

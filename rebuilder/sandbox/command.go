@@ -51,6 +51,9 @@ func baseEnvironment(a Account) map[string]string {
 	}
 }
 
+// systemLinks are the directories beside /usr that hold programs and libraries.
+var systemLinks = []string{"/bin", "/lib", "/lib32", "/lib64", "/libx32", "/sbin"}
+
 // systemEtc are the files of /etc that compilers and packaging tools read. The rest of /etc stays out of sight.
 var systemEtc = []string{
 	"/etc/alternatives", "/etc/debian_version", "/etc/dpkg", "/etc/fonts", "/etc/ld.so.cache",
@@ -67,6 +70,9 @@ var systemState = []string{"/var/lib/dpkg", "/var/lib/pacman/local", "/var/lib/r
 
 // argv composes the whole command line, from the outermost program to the command.
 func (s *Slot) argv(spec Spec) ([]string, error) {
+	if err := s.box.checkSockets(spec); err != nil {
+		return nil, err
+	}
 	var argv []string
 	tools := s.box.tools
 	switch {
@@ -182,7 +188,7 @@ func (s *Slot) bwrapArgs(spec Spec) []string {
 // systemArgs show the host's programs and libraries.
 func systemArgs() []string {
 	args := []string{"--ro-bind", "/usr", "/usr"}
-	for _, dir := range []string{"/bin", "/lib", "/lib32", "/lib64", "/libx32", "/sbin"} {
+	for _, dir := range systemLinks {
 		// Merged-usr systems have symbolic links here, older ones directories.
 		if target, err := os.Readlink(dir); err == nil {
 			args = append(args, "--symlink", target, dir)

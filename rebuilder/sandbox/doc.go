@@ -5,6 +5,7 @@
 // ensures (docs/design/invariants.md, 10):
 //
 //   - a build cannot read or trace its agent: not the key files, the spool, the environment, the memory, the processes;
+//   - a build cannot connect to an ssh-agent that holds the agent's keys;
 //   - a build cannot read or change another build, nor anything else of the host;
 //   - a build that is not granted the network has none (levels userns and bwrap);
 //   - when [Slot.Run] returns, every process of the build is dead, also those that forked twice or changed their session,

@@ -38,6 +38,9 @@ type Config struct {
 	// Secrets are files and directories no build may read: keys, the spool, configuration with credentials. The probe
 	// tries each of them.
 	Secrets []string
+	// Sockets are Unix sockets that no build may connect to, such as that of an ssh-agent with the agent's key. They need
+	// not exist. A level that cannot ensure this is refused, and so is every command that could reach one.
+	Sockets []string
 	// ReadOnly are host paths that builds see in addition to the system's, at the same place: toolchains in /opt.
 	ReadOnly []string
 	// UIDBase and UIDCount are the range of uids a root agent takes for builds, each DefaultUID… if it is zero. No account
@@ -88,10 +91,13 @@ func Open(ctx context.Context, cfg Config) (*Sandbox, error) {
 	if cfg.Level != Auto && report.Level != cfg.Level {
 		return nil, fmt.Errorf("isolation level %v does not work here: %w", cfg.Level, report.Err())
 	}
+	box := newSandbox(cfg, report.Level)
+	if err := box.checkSockets(Spec{}); err != nil {
+		return nil, errors.Join(err, report.Err())
+	}
 	if report.Level == attest.IsolationNone {
 		cfg.Log.WarnContext(ctx, "builds are not isolated, votes of this agent never count")
 	}
-	box := newSandbox(cfg, report.Level)
 	box.report = report
 	return box, nil
 }

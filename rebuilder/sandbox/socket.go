@@ -1,0 +1,84 @@
+package sandbox
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest"
+)
+
+// checkSockets returns an error if a command could connect to one of Config.Sockets. It looks at
+// the directories, since a socket may be missing now and come back during the build. A read-only
+// mount does not prevent a connection.
+func (b *Sandbox) checkSockets(spec Spec) error {
+	for _, socket := range b.cfg.Sockets {
+		if !filepath.IsAbs(socket) { // an abstract socket has no permissions
+			return fmt.Errorf("socket %q is not an absolute path, so builds cannot be kept from it", socket)
+		}
+		target := resolve(socket)
+		switch {
+		case b.level == attest.IsolationNone:
+			return fmt.Errorf("without isolation a build could connect to the socket %s and sign with its keys", socket)
+		case !namespaces(b.level):
+			if !enclosed(target) {
+				return fmt.Errorf("a build could connect to the socket %s; put it into a directory with mode 0700 that always exists", target)
+			}
+		default:
+			for _, dir := range b.visible(spec) {
+				if strings.HasPrefix(target+"/", strings.TrimSuffix(resolve(dir), "/")+"/") {
+					return fmt.Errorf("a build could connect to the socket %s, because it sees %s; put it elsewhere", target, dir)
+				}
+			}
+		}
+	}
+	return nil
+}
+
+// visible returns the paths of the host that a command in namespaces may see.
+func (b *Sandbox) visible(spec Spec) []string {
+	paths := slices.Concat([]string{"/usr"}, systemLinks, systemEtc, networkEtc, systemState, b.cfg.ReadOnly)
+	if spec.Root != "" {
+		paths = append(paths, spec.Root)
+	}
+	for _, m := range spec.Mounts {
+		paths = append(paths, m.Host)
+	}
+	return paths
+}
+
+// resolve follows the links in an absolute path, also those whose target is missing.
+func resolve(path string) string {
+	links := 40 // as the kernel
+	var follow func(string) string
+	follow = func(path string) string {
+		if filepath.Dir(path) == path {
+			return path
+		}
+		dir := follow(filepath.Dir(path))
+		path = filepath.Join(dir, filepath.Base(path))
+		target, err := os.Readlink(path)
+		if err != nil || links == 0 {
+			return path
+		}
+		links--
+		if !filepath.IsAbs(target) {
+			target = filepath.Join(dir, target)
+		}
+		return follow(filepath.Clean(target))
+	}
+	return follow(filepath.Clean(path))
+}
+
+// enclosed reports whether a path is below a directory that no build's user can enter. An access
+// list shows as group bits.
+func enclosed(path string) bool {
+	for dir := filepath.Dir(path); dir != "/"; dir = filepath.Dir(dir) {
+		if info, err := os.Stat(dir); err == nil && info.Mode()&0o011 == 0 {
+			return true
+		}
+	}
+	return false
+}
