@@ -28,6 +28,7 @@ address of the bus. With a newer signed policy or trust file, a witness also cos
 After a restore it stops cosigning the log that has ended.`,
 		Example: `  reprosign join invitation.json --name gamma
   reprosign join invitation.json --name gamma --admin --dir ./reprosign
+  reprosign join invitation.json --name gamma --admin-key ~/.ssh/reprosign-admin.pub
   reprosign join invitation.json --witness --name witness.example.net --url https://witness.example.net
   reprosign join policy-7.json --dir ./witness`,
 		Args: cobra.ExactArgs(1),
@@ -53,6 +54,8 @@ After a restore it stops cosigning the log that has ended.`,
 	f := cmd.Flags()
 	f.StringVar(&o.Name, "name", "", "your name as an operator, such as gamma: lower-case letters, digits and hyphens; for a witness, a host name")
 	f.BoolVar(&o.Admin, "admin", false, "also create an admin key, which signs policies")
+	f.StringVar(&o.Key, "key", "", "OpenSSH public key file of the rebuilder's key in ssh-agent; no key file is created for it")
+	f.StringVar(&o.AdminKey, "admin-key", "", "OpenSSH public key file of your admin key in ssh-agent; implies --admin")
 	f.BoolVar(&o.Witness, "witness", false, "install a witness of the log instead of a rebuilder")
 	f.StringVar(&o.Listen, "listen", "", "IP address and port of the witness (default port 8081 of the address that reaches the bus; with --url, of 127.0.0.1)")
 	f.StringVar(&o.URL, "url", "", "URL at which coordinators reach the witness, such as that of a TLS proxy (default http:// and --listen)")

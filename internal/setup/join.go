@@ -24,6 +24,9 @@ type JoinOptions struct {
 	Admin      bool
 	Dir        string // as in [InitOptions]
 	DryRun     bool
+	// Key and AdminKey are files with OpenSSH public keys, for keys that are in ssh-agent. AdminKey
+	// implies Admin.
+	Key, AdminKey string
 
 	Witness bool
 	// Listen is the witness's address, HOST:PORT. URL is where coordinators reach it, if that is
@@ -59,7 +62,11 @@ func (i Installer) Join(ctx context.Context, o JoinOptions) (Joined, error) {
 	if err != nil {
 		return Joined{}, err
 	}
+	o.Admin = o.Admin || o.AdminKey != ""
 	if o.Witness || o.Name == "" && place.hasOnlyWitness() {
+		if o.Key+o.AdminKey != "" {
+			return Joined{}, failure.Usagef("--key and --admin-key are not for a witness, whose key must be in a file")
+		}
 		return i.joinWitness(ctx, place, o)
 	}
 	if o.Listen+o.URL+o.Operator != "" {
@@ -106,6 +113,9 @@ func planRebuilder(ctx context.Context, place Place, o JoinOptions) (op Operator
 	op.Name, op.Admin = cmp.Or(o.Name, earlier.Key.Name()), o.Admin || earlier.Admin != nil
 	if err := attest.CheckName(op.Name); err != nil {
 		return op, j, failure.Usagef("--name: %w", err)
+	}
+	if err := op.useAgent(o); err != nil {
+		return op, j, err
 	}
 	if op.Invitation, j.Trusted, err = readInvitation(o.Invitation); err != nil {
 		return op, j, err

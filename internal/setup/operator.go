@@ -13,6 +13,7 @@ import (
 	"github.com/reprosign/reprosign/internal/config"
 	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/internal/joining"
+	"github.com/reprosign/reprosign/internal/sshagent"
 )
 
 // Operator is the installation of a further operator: one rebuilder, which joins an [Installation].
@@ -24,6 +25,8 @@ type Operator struct {
 	Admin      bool   // whether the operator also signs policies
 	Port       int    // for health checks, on this machine only
 	Invitation Invitation
+
+	heldKey, heldAdminKey *sshagent.Key // nil unless the key is in ssh-agent
 }
 
 // AdminKey returns the file with the key that signs policies.
@@ -47,12 +50,12 @@ func (o Operator) Plan() Plan {
 	add := func(path, what string, mode fs.FileMode, make func(context.Context) ([]byte, error)) {
 		files = append(files, File{path, what, mode, make})
 	}
-	add(o.Private(rebuilderName, "attestation.pem"), "key of the rebuilder", private, newKey(attest.Ed25519))
+	add(o.Private(rebuilderName, "attestation.pem"), "key of the rebuilder", private, keyOrAgent(o.heldKey))
 	add(o.Private(rebuilderName, seedFile), "key of the rebuilder for the bus", private, newSeed)
 	directories := []Directory{{o.Public(""), publicDir}, {o.Public("private"), privateDir}, {o.Private(rebuilderName, ""), privateDir}}
 	if o.Admin {
 		directories = append(directories, Directory{o.Private("admin", ""), privateDir})
-		add(o.AdminKey(), "your admin key, which signs policies", private, newKey(attest.Ed25519))
+		add(o.AdminKey(), "your admin key, which signs policies", private, keyOrAgent(o.heldAdminKey))
 	}
 	add(o.Public(policyFile), "policy that you trust", public, func(context.Context) ([]byte, error) { return encodePolicy(o.Invitation.Policy) })
 	if file := o.caFile(); file != "" {
