@@ -109,6 +109,11 @@ linters:
           deny:
             - {pkg: github.com/ulikunitz/xz, desc: "attest/packaging, attest/repoindex and internal/lookalike bound the memory that it takes"}
 
+        sshagent:
+          files: ["$all", "!${config-path}/internal/sshagent/**", "!$test"]
+          deny:
+            - {pkg: golang.org/x/crypto/ssh/agent, desc: "only internal/sshagent talks to ssh-agent"}
+
         image:
           files: ["$all", "!${config-path}/internal/image/**"]
           deny:
@@ -139,6 +144,7 @@ linters:
             - "!${config-path}/rebuilder/sandbox/**"
             - "!${config-path}/internal/box/**"
             - "!${config-path}/internal/process/**"
+            - "!${config-path}/internal/sshagent/sshagenttest/**"
             - "!${config-path}/cmd/reprosign-demo/**"
             - "!$test"
           deny:
