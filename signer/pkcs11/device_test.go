@@ -166,7 +166,7 @@ func TestOnlyOneTokenMayMatch(t *testing.T) {
 	expect(t, health(t, open(t, config(t, hsm.URI("token=twin"))), "a"), key.ErrLocked, "2 tokens match")
 	expect(t, health(t, open(t, config(t, hsm.URI(""))), "a"), key.ErrLocked, "3 tokens match")
 	expect(t, health(t, open(t, config(t, hsm.URI("token=other"))), "a"), key.ErrUnavailable, `has: "twin", "twin", "with space"`)
-	serial := regexp.MustCompile(`(?s)token label +: twin.*?serial num +: (\w+)`).FindStringSubmatch(hsm.Tool(t, "--token-label", "twin", "--list-slots"))[1]
+	serial := regexp.MustCompile(`(?s)token label +: twin.*?serial num +: (\w+)`).FindStringSubmatch(hsm.Slots(t))[1]
 	for _, selection := range []string{"token=twin;serial=" + serial, "model=SoftHSM%20v2;manufacturer=SoftHSM%20project;token=with%20space"} {
 		if !must(pkcs11.RequiresPIN(t.Context(), config(t, hsm.URI(selection))))(t) {
 			t.Errorf("%s: expected that a PIN is required", selection)

@@ -78,10 +78,16 @@ func (s SoftHSM) URI(selection string) string {
 	return "pkcs11:" + selection + "?module-path=" + s.Module + "&module-env=SOFTHSM2_CONF=" + s.Config
 }
 
-// Tool runs OpenSC's pkcs11-tool, logged in to the first token or that of --token-label, and returns what it printed.
+// Tool runs OpenSC's pkcs11-tool, logged in to the first token, and returns what it printed.
 func (s SoftHSM) Tool(t *testing.T, args ...string) string {
 	t.Helper()
 	return s.run(t, "pkcs11-tool", append([]string{"--module", s.Module, "--login", "--pin", PIN}, args...)...)
+}
+
+// Slots returns the list of slots and tokens that pkcs11-tool prints.
+func (s SoftHSM) Slots(t *testing.T) string {
+	t.Helper()
+	return s.run(t, "pkcs11-tool", "--module", s.Module, "--list-slots")
 }
 
 func (s SoftHSM) run(t *testing.T, program string, args ...string) string {
