@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/reprosign/reprosign/internal/sealed"
 	"github.com/reprosign/reprosign/internal/setup"
 )
 
@@ -47,10 +48,11 @@ Run it again after an interruption: it continues. If nothing is missing, it chan
 		Args: cobra.NoArgs,
 		RunE: a.do(func(ctx context.Context, _ []string) error {
 			return a.withResult(output, func() (any, error) {
-				if _, err := hsm.group(); err != nil {
-					return nil, err
+				if o.Seal = hsm.holders.given(); o.Seal { // a mistake is found before anything is created
+					if _, err := a.holderGroup(hsm.holders, sealed.Group{}); err != nil {
+						return nil, err
+					}
 				}
-				o.Seal = hsm.holders.given()
 				in, outcome, err := a.installer(hsm).Init(ctx, o)
 				if err != nil {
 					return nil, err

@@ -43,14 +43,6 @@ func (f *hsmFlags) changeFlags(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&f.newSignerPassphrase, "new-signer-passphrase", false, "also give the signer a new passphrase in the NetHSM")
 }
 
-// group returns the holders of a new sealed file. It is empty if the flags name none.
-func (f *hsmFlags) group() (sealed.Group, error) {
-	if !f.holders.given() {
-		return sealed.Group{}, nil
-	}
-	return f.holders.group(sealed.Group{})
-}
-
 // netHSM connects a NetHSM with the person who has its passphrases or shares. It is a [setup.Driver].
 type netHSM struct {
 	*app
@@ -72,7 +64,7 @@ func (n netHSM) holders() func(sealed.Group) (sealed.Group, error) {
 	if !n.flags.holders.given() {
 		return nil
 	}
-	return n.flags.holders.group
+	return func(old sealed.Group) (sealed.Group, error) { return n.holderGroup(n.flags.holders, old) }
 }
 
 func (n netHSM) step(format string, args ...any) { n.say("HSM", fmt.Sprintf(format, args...)) }

@@ -78,9 +78,9 @@ Run it again after an interruption, with the same passphrases: it continues.`,
 
 // newKeyFlags say how the signer gets one more key.
 type newKeyFlags struct {
-	signer signerFlags
-	old    setup.KeyImport
-	userID string
+	signer  signerFlags
+	old     setup.KeyImport
+	userID  string
 	keyType setup.KeyType
 }
 

@@ -17,8 +17,8 @@ const signerTimeout = 15 * time.Second
 
 // NewKey says how a signer gets one more key.
 type NewKey struct {
-	Signer string // file with the signer's settings
-	UserID string // of a key that the HSM creates
+	Signer string  // file with the signer's settings
+	UserID string  // of a key that the HSM creates
 	Type   KeyType // of that key
 	Import KeyImport
 }

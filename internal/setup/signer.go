@@ -51,10 +51,10 @@ type Signer struct {
 
 // HeldCertificate is a table [[certificate]] of the signer's settings.
 type HeldCertificate struct {
-	File   string `toml:"file"`
-	Key    string `toml:"key"`
+	File   string  `toml:"file"`
+	Key    string  `toml:"key"`
 	Type   KeyType `toml:"type,omitempty"`    // of the key; empty means any, and Ed25519 for a new one
-	UserID string `toml:"user_id,omitempty"` // for a certificate that is still to be created
+	UserID string  `toml:"user_id,omitempty"` // for a certificate that is still to be created
 }
 
 // ReadSigner reads the settings of a signer that has a device of any [Kind].

@@ -27,7 +27,7 @@ type SigningKey struct {
 	ID       string // in the device; also the name of its certificate's file
 	UserID   string // of a new certificate
 	Type     KeyType
-	Imported bool   // it is a key that users trust already, with its certificate
+	Imported bool // it is a key that users trust already, with its certificate
 }
 
 // suiteKey returns the key that signs the files of a suite.

@@ -47,12 +47,13 @@ type client struct {
 	metrics *metrics
 	slots   chan struct{} // a token per request in flight
 
-	mu       sync.Mutex
-	closed   bool
-	resumeAt time.Time         // nothing is sent earlier
-	refused  [sha256.Size]byte // of the passphrase the device refused, zero for none
-	since    time.Time         // when it was refused first
-	loginAt  time.Time         // when one request may try it again, for all others
+	mu            sync.Mutex
+	closed        bool
+	resumeAt      time.Time         // nothing is sent earlier
+	refused       [sha256.Size]byte // of the passphrase the device refused, zero for none
+	refusedBefore [sha256.Size]byte // of another one that it refused before that, see [Changing]
+	since         time.Time         // when it was refused first
+	loginAt       time.Time         // when one request may try it again, for all others
 }
 
 func newClient(config Config) (*client, error) {
@@ -249,15 +250,16 @@ func (c *client) build(ctx context.Context, r request) (*http.Request, string, e
 	if err := c.config.checkUser(); err != nil {
 		return nil, "", err
 	}
-	passphrase, err := c.config.Passphrase()
+	text, err := c.config.Passphrase()
 	if err != nil {
 		return nil, "", fmt.Errorf("obtaining the passphrase of user %q: %w", c.config.User, err)
 	}
+	passphrase, err := c.choose(text)
+	if err != nil {
+		return nil, "", err
+	}
 	if err := checkPassphrase(passphrase); err != nil {
 		return nil, "", fmt.Errorf("user %q: %w", c.config.User, err)
-	}
-	if err := c.mayLogIn(passphrase); err != nil {
-		return nil, "", err
 	}
 	sent.SetBasicAuth(c.config.User, passphrase)
 	return sent, passphrase, nil
@@ -319,13 +321,15 @@ func (c *client) remember(ctx context.Context, status int, passphrase string) {
 	case status == http.StatusUnauthorized && passphrase != "":
 		now := time.Now()
 		if c.refused != sent {
-			c.refused, c.since = sent, now
+			c.refusedBefore, c.refused, c.since = c.refused, sent, now
 		}
 		c.loginAt = now.Add(loginPause)
 		c.logger.ErrorContext(ctx, "the device refuses the credentials, nothing is signed", slog.String("user", c.config.User),
 			slog.Time("since", c.since), slog.Time("again", c.loginAt))
 	case status == http.StatusTooManyRequests, status == http.StatusServiceUnavailable:
 		c.resumeAt = time.Now().Add(breather)
+	case succeeded(status) && c.refusedBefore == sent:
+		c.refusedBefore = [sha256.Size]byte{}
 	case succeeded(status) && c.refused == sent:
 		c.refused = [sha256.Size]byte{}
 		c.logger.InfoContext(ctx, "the device accepts the credentials again", slog.String("user", c.config.User))

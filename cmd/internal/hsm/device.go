@@ -75,9 +75,9 @@ type Device struct {
 	place   setup.Place
 	trust   nethsm.Trust
 	public  *nethsm.Admin
-	clients []*nethsm.Admin // to be closed
-	held []*ceremony.Held // to be closed
-	lock    *os.File        // nil until Lock
+	clients []*nethsm.Admin  // to be closed
+	held    []*ceremony.Held // to be closed
+	lock    *os.File         // nil until Lock
 
 	vault    *vault            // nil until the sealed file is opened
 	given    map[Kind]string   // passphrases from files or the terminal

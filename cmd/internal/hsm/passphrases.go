@@ -51,7 +51,7 @@ func (d *Device) isSealed() bool { return exists(d.place.HSMSecrets()) }
 // HasAdmin reports whether the person has named shares, or the administrator's passphrase is in a file.
 func (d *Device) HasAdmin() bool {
 	if d.isSealed() {
-		return len(d.access.Shares.Files)+len(d.access.Shares.Lines) > 0
+		return len(d.access.Shares.Files) > 0
 	}
 	return d.sourceOf(Admin).file != ""
 }

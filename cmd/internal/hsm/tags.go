@@ -84,7 +84,9 @@ func (s *survey) compareKeys(ctx context.Context, ids []string) (uncertified []s
 		if info != nil && !tagged[k.Key] {
 			tagged[k.Key] = true
 			s.addTag("key "+k.Key, info.Tags, func(ctx context.Context, c *nethsm.Admin) error { return c.AddKeyTag(ctx, k.Key, s.Wanted.Tag) })
-			s.removeTags("key "+k.Key, info.Tags, func(ctx context.Context, c *nethsm.Admin, other string) error { return c.RemoveKeyTag(ctx, k.Key, other) })
+			s.removeTags("key "+k.Key, info.Tags, func(ctx context.Context, c *nethsm.Admin, other string) error {
+				return c.RemoveKeyTag(ctx, k.Key, other)
+			})
 		}
 	}
 	return uncertified, nil
