@@ -19,9 +19,13 @@ func (f *shareFlags) define(cmd *cobra.Command) {
 		"`file` or pipe with a holder's share, from reprosign share decrypt; may be given several times (default: ask at the terminal)")
 }
 
-// shares returns the shares that the flags name. Missing ones are asked for at the terminal.
+// shares returns the shares that the flags name. A person is asked for missing ones; a script fails.
 func (a *app) shares(f shareFlags) sealed.Shares {
-	return sealed.Shares{Files: f.files, Ask: prompt.Secret, Warn: a.warn}
+	shares := sealed.Shares{Files: f.files, Warn: a.warn}
+	if a.interactive() {
+		shares.Ask = prompt.Secret
+	}
+	return shares
 }
 
 // holderFlags are the flags of commands that make shares.

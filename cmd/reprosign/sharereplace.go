@@ -47,6 +47,9 @@ func (a *app) replaceShares(ctx context.Context, path string, shares shareFlags,
 	if err != nil {
 		return err
 	}
+	if left := slices.DeleteFunc(old.Names(), func(name string) bool { return slices.Contains(g.Names(), name) }); len(left) > 0 {
+		a.warn("--holder does not name %s, who will get no new share", strings.Join(left, ", "))
+	}
 	o, err := old.Open(ctx, a.shares(shares))
 	if err != nil {
 		return err
@@ -59,9 +62,6 @@ func (a *app) replaceShares(ctx context.Context, path string, shares shareFlags,
 		return err
 	}
 	a.explainSealed(path, o.File)
-	if left := slices.DeleteFunc(old.Names(), func(name string) bool { return slices.Contains(g.Names(), name) }); len(left) > 0 {
-		a.printStep("ok", "removed as holders: "+strings.Join(left, ", "))
-	}
 	a.warn("old copies, also those in backups, have the same content and still open with the old shares of %s", old.Group)
 	a.hint("delete the old copies when the holders have checked the new file; if that is not enough, replace the secret itself")
 	return nil

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"slices"
 	"strings"
@@ -27,7 +28,7 @@ type Shares struct {
 	// Ask asks a person for a share if the files have too few. An empty answer or
 	// [prompt.ErrNoTerminal] ends the asking. It may be nil.
 	Ask func(ctx context.Context, question string) ([]byte, error)
-	// Warn is told of each bad share that is not named in an error. It may be nil.
+	// Warn is told of each bad share that is not named in a question or an error. It may be nil.
 	Warn func(format string, args ...any)
 }
 
@@ -44,14 +45,18 @@ func (f *File) Open(ctx context.Context, from Shares) (*Opened, error) {
 		c.read(path)
 	}
 	if from.Ask != nil {
-		if err := c.ask(ctx, from); err != nil {
+		if err := c.ask(ctx, from.Ask); err != nil {
 			return nil, err
 		}
 	}
 	if len(c.good) < f.Threshold {
 		return nil, c.tooFew()
 	}
-	c.warn(from)
+	if from.Warn != nil {
+		for _, err := range c.bad {
+			from.Warn("%v", err)
+		}
+	}
 	return f.openWith(slices.Collect(maps.Values(c.good)))
 }
 
@@ -107,13 +112,10 @@ func (c *collection) add(source string, line []byte) {
 }
 
 // ask asks until there are enough shares or the person gives up.
-func (c *collection) ask(ctx context.Context, from Shares) error {
-	for asked := false; len(c.good) < c.file.Threshold; asked = true {
-		if asked {
-			c.warn(from)
-		}
-		answer, err := from.Ask(ctx, fmt.Sprintf("Share %d of %d, from %s (not shown; Enter to stop)", len(c.good)+1, c.file.Threshold, words.Or(c.missing())))
-		if errors.Is(err, prompt.ErrNoTerminal) {
+func (c *collection) ask(ctx context.Context, ask func(context.Context, string) ([]byte, error)) error {
+	for len(c.good) < c.file.Threshold {
+		answer, err := ask(ctx, c.question())
+		if errors.Is(err, prompt.ErrNoTerminal) || errors.Is(err, io.EOF) {
 			return nil
 		}
 		if err != nil {
@@ -123,21 +125,21 @@ func (c *collection) ask(ctx context.Context, from Shares) error {
 		if len(line) == 0 {
 			return nil
 		}
-		c.add("typed", line)
+		c.bad = nil // the question named them
+		c.add("what you entered", line)
 		clear(answer)
 	}
 	return nil
 }
 
-// warn reports the bad shares that were not reported yet.
-func (c *collection) warn(to Shares) {
-	if to.Warn == nil {
-		return
-	}
+// question asks for the next share, after saying why the last ones did not count.
+func (c *collection) question() string {
+	var q strings.Builder
 	for _, err := range c.bad {
-		to.Warn("%v", err)
+		fmt.Fprintln(&q, "warning:", words.Plain(err.Error()))
 	}
-	c.bad = nil
+	fmt.Fprintf(&q, "Share %d of %d for %q, from %s (not shown; Enter to stop)", len(c.good)+1, c.file.Threshold, c.file.Label, words.Or(c.missing()))
+	return q.String()
 }
 
 // missing returns the holders from whom there is no good share.

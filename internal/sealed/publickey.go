@@ -3,6 +3,7 @@ package sealed
 import (
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -21,6 +22,9 @@ const MaxKeyFile = 256 << 10
 
 const keyAdvice = "a holder requires an age key (age-keygen), or an SSH key of type ssh-ed25519 or ssh-rsa"
 
+// keyStart matches the beginning of a public key.
+var keyStart = regexp.MustCompile(`(^|\s)age1\w{50}|ssh-(ed25519|rsa) AAAA`)
+
 // unusableError is about a well-formed SSH key that cannot hold a share.
 type unusableError struct{ error }
 
@@ -30,6 +34,9 @@ type unusableError struct{ error }
 func ReadHolder(name, keyFile string, warn func(format string, args ...any)) (Holder, error) {
 	if isPrivate(keyFile) || isPrivate(name) {
 		return Holder{}, failure.Usagef("a private key was given in place of a holder's file; replace that key, because others can see arguments")
+	}
+	if _, err := parseKey(keyFile); err == nil {
+		return Holder{}, failure.Usagef("the key of %s was given in place of a file; write it to a file, and name that", name)
 	}
 	text, err := config.ReadText(keyFile, MaxKeyFile)
 	if err != nil {
@@ -42,7 +49,28 @@ func ReadHolder(name, keyFile string, warn func(format string, args ...any)) (Ho
 	for _, reason := range unusable {
 		warn("a key of %s in %s is left out: %v", name, keyFile, reason)
 	}
-	return Holder{Name: name, Keys: keys}, nil
+	h := Holder{Name: name, Keys: keys}
+	if err := h.check(); err != nil {
+		return Holder{}, failure.New(failure.Usage, err)
+	}
+	// A missing plugin, or keys that age does not mix, are found before anyone has given a share.
+	if _, err := h.encrypt(nil); err != nil {
+		return Holder{}, failure.Usagef("encrypting to the keys of %s in %s: %w", name, keyFile, err)
+	}
+	return h, nil
+}
+
+// encrypt returns an armored age file that each of the holder's keys decrypts.
+func (h Holder) encrypt(plain []byte) ([]byte, error) {
+	var recipients []age.Recipient
+	for _, key := range h.Keys {
+		r, err := recipient(key)
+		if err != nil {
+			return nil, err
+		}
+		recipients = append(recipients, r)
+	}
+	return encrypt(plain, recipients...)
 }
 
 func isPrivate(text string) bool {
@@ -82,10 +110,11 @@ func parseKeys(text string) (keys []string, unusable []error, err error) {
 // parseKey returns the key of a line in the one form in which it is stored and compared.
 func parseKey(line string) (string, error) {
 	line = strings.TrimPrefix(line, "Public key: ") // as age-keygen prints it
-	if key := strings.Fields(line)[0]; strings.HasPrefix(key, "age1") {
-		if rest := strings.TrimSpace(line[len(key):]); strings.HasPrefix(rest, "age1") || strings.HasPrefix(rest, "ssh-") {
-			return "", errors.New("several keys; put each on its own line")
-		}
+	if len(keyStart.FindAllString(line, 2)) > 1 {   // the second would be taken for a comment
+		return "", errors.New("several keys; put each on its own line")
+	}
+	if strings.HasPrefix(line, "age1") {
+		key := strings.Fields(line)[0]
 		if _, err := recipient(key); err != nil {
 			return "", errors.New("the age key is mistyped or incomplete")
 		}

@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strconv"
 
-	"filippo.io/age"
 	"github.com/cloudflare/circl/group"
 	"github.com/cloudflare/circl/secretsharing"
 )
@@ -115,18 +114,10 @@ func (f *File) commitsTo(s secretsharing.Share) bool {
 // encryptShare returns a holder's share as an armored age file, and overwrites the value.
 func (f *File) encryptShare(h Holder, value group.Scalar) ([]byte, error) {
 	defer value.SetUint64(0)
-	var recipients []age.Recipient
-	for _, key := range h.Keys {
-		r, err := recipient(key)
-		if err != nil {
-			return nil, err
-		}
-		recipients = append(recipients, r)
-	}
 	line, err := share{f.ID, f.Generation, f.Fingerprint(), h.Name, value}.line()
 	if err != nil {
 		return nil, err
 	}
 	defer clear(line)
-	return encrypt(append(line, '\n'), recipients...)
+	return h.encrypt(append(line, '\n'))
 }

@@ -54,13 +54,12 @@ func (o *Opened) save(path string) error {
 	}
 	defer syscall.Flock(int(dir.Fd()), syscall.LOCK_UN) //nolint:errcheck // closing unlocks too, unless a child has just inherited it
 	old, err := os.Lstat(path)
-	if errors.Is(err, fs.ErrNotExist) {
-		return durable.Replace(path, o.File.Bytes(), 0o600)
-	}
-	if err != nil {
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return put(path, o.File.Bytes(), nil)
+	case err != nil:
 		return err
-	}
-	if o.stored == nil || !old.Mode().IsRegular() {
+	case o.stored == nil || !old.Mode().IsRegular():
 		return failure.Advise(errors.New("it exists already and is not replaced"), "choose another name")
 	}
 	current, err := config.ReadFile(path, MaxFile)
@@ -70,11 +69,26 @@ func (o *Opened) save(path string) error {
 	if !bytes.Equal(current, o.stored.Bytes()) {
 		return failure.Advise(errors.New("another command changed it after it was opened"), "run this command again")
 	}
-	if err := durable.Replace(path, o.File.Bytes(), 0o600); err != nil {
+	owner, _ := old.Sys().(*syscall.Stat_t)
+	return put(path, o.File.Bytes(), owner)
+}
+
+// put is [durable.Replace] for a directory that is not ours, where a file with the ending
+// [durable.Unfinished] may be the user's. Root gives the file to the owner, if that is not nil.
+func put(path string, data []byte, owner *syscall.Stat_t) error {
+	f, err := os.CreateTemp(filepath.Dir(path), ".sealed-*"+durable.Unfinished)
+	if err != nil {
 		return err
 	}
-	if owner, ok := old.Sys().(*syscall.Stat_t); ok && os.Geteuid() == 0 && owner.Uid != 0 {
-		return os.Lchown(path, int(owner.Uid), int(owner.Gid))
+	_, err = f.Write(data)
+	if err == nil && owner != nil && os.Geteuid() == 0 && owner.Uid != 0 {
+		err = f.Chown(int(owner.Uid), int(owner.Gid))
 	}
-	return nil
+	if err = errors.Join(err, f.Sync(), f.Close()); err == nil {
+		err = os.Rename(f.Name(), path)
+	}
+	if err != nil {
+		return errors.Join(err, os.Remove(f.Name()))
+	}
+	return durable.SyncDirectory(filepath.Dir(path))
 }
