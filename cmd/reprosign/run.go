@@ -83,6 +83,7 @@ setting url in the table [nats], for example, is the variable REPROSIGN_NATS_URL
 		a.doctorCommand(),
 		a.backupCommand(),
 		a.restoreCommand(),
+		a.sealCommand(), a.unsealCommand(), a.shareCommand(),
 		a.versionCommand(), exitCodesTopic(),
 	)
 	return root, nil
