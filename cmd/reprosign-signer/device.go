@@ -22,7 +22,9 @@ type deviceSettings interface {
 }
 
 // devices returns the settings of every kind of device.
-func (s settings) devices() []deviceSettings { return []deviceSettings{s.NetHSM, s.Softkey} }
+func (s settings) devices() []deviceSettings {
+	return []deviceSettings{s.NetHSM, s.Softkey, pkcs11Device{s.PKCS11, s.State}}
+}
 
 // deviceLocation returns where the configured device is, "" if there is none.
 func (s settings) deviceLocation() string {

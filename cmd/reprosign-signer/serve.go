@@ -33,6 +33,7 @@ type settings struct {
 
 	// Each kind of device has a table, and is listed in [settings.devices].
 	NetHSM  netHSMSettings  `toml:"nethsm"`
+	PKCS11  pkcs11Settings  `toml:"pkcs11"`
 	Softkey softkeySettings `toml:"softkey"`
 
 	// Certificates are in the file alone: a list of tables has no flag.

@@ -14,7 +14,6 @@ import (
 	"github.com/reprosign/reprosign/cmd/internal/hsm"
 	"github.com/reprosign/reprosign/internal/durable"
 	"github.com/reprosign/reprosign/internal/oldkey"
-	"github.com/reprosign/reprosign/internal/pin"
 	"github.com/reprosign/reprosign/internal/setup"
 	"github.com/reprosign/reprosign/internal/signingkey"
 	"github.com/reprosign/reprosign/signer/key"
@@ -37,12 +36,13 @@ type attached struct {
 	store func(ctx context.Context, id string, private crypto.Signer) error
 }
 
-// pinGuard returns the guard for the PIN of an attachment. It is the signer's if the PIN is.
-func pinGuard(at setup.Attachment) *pin.Guard {
+// pinDirectory returns where a refused PIN is recorded: in the signer's state if the PIN is the
+// signer's, and otherwise nowhere.
+func pinDirectory(at setup.Attachment) string {
 	if _, err := os.Stat(string(at.State)); err != nil || !at.Stored {
-		return pin.NewGuard("")
+		return ""
 	}
-	return pin.NewGuard(string(at.State))
+	return string(at.State)
 }
 
 // copyOf returns the file that keeps the first certificate of a key. A NetHSM stores that itself.

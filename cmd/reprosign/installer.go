@@ -15,8 +15,10 @@ import (
 // installer returns an installer that talks to the person, and has a driver for each kind of device.
 func (a *app) installer(f hsmFlags) setup.Installer {
 	i := setup.Installer{
-		Driver:  netHSM{a, f},
-		Devices: map[setup.Kind]setup.Device{},
+		Driver: netHSM{a, f},
+		Devices: map[setup.Kind]setup.Device{
+			setup.PKCS11: pkcs11Token{a, f.pin},
+		},
 		KeyPassphrase: func(ctx context.Context, file, question string) ([]byte, error) {
 			return readPassphrase(ctx, file, "--import-passphrase", question, false)
 		},

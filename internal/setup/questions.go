@@ -80,7 +80,8 @@ func (i Installer) answers(ctx context.Context, place Place, o *InitOptions, deb
 
 // checkFlags refuses flags that contradict the answers of an installation that exists.
 func (a Answers) checkFlags(given Answers) error {
-	if given.Kind() == a.Kind() && given.location() == "" { // the location was completed
+	// The location was completed: found, or given further attributes.
+	if given.Kind() == a.Kind() && (given.location() == "" || strings.HasPrefix(a.HSM, given.HSM+"&")) {
 		given.HSM = a.HSM
 	}
 	if given.Address != "" && given.Address != a.Address {

@@ -38,7 +38,7 @@ type URI struct {
 	selection map[string]string
 }
 
-// selectors are the attributes that select a token, in the order in which they are written.
+// selectors are the attributes that select a token.
 var selectors = []string{"token", "manufacturer", "model", "serial", "slot-id"}
 
 var variable = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_]*=`)
@@ -123,26 +123,6 @@ func (u *URI) setQuery(name, value string) error {
 	}
 	return nil
 }
-
-// String returns the URI in a form that [ParseURI] reads.
-func (u URI) String() string {
-	query := "?module-path=" + escapeQuery(u.Module)
-	for _, v := range u.Env {
-		name, value, _ := strings.Cut(v, "=")
-		query += "&module-env=" + name + "=" + escapeQuery(value)
-	}
-	var path []string
-	for _, name := range selectors {
-		if value, ok := u.selection[name]; ok {
-			path = append(path, name+"="+escape(value))
-		}
-	}
-	return Scheme + strings.Join(path, ";") + query
-}
-
-func escape(value string) string { return strings.ReplaceAll(url.QueryEscape(value), "+", "%20") }
-
-func escapeQuery(value string) string { return strings.ReplaceAll(escape(value), "%2F", "/") }
 
 func (u URI) selects(t cryptoki.Token) bool {
 	has := map[string]string{

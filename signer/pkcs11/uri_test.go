@@ -1,7 +1,8 @@
 package pkcs11_test
 
 import (
-	"reflect"
+	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -34,15 +35,19 @@ func TestBadURIsAreRefusedWithoutTheirValues(t *testing.T) {
 	}
 }
 
-func FuzzAURIIsReadAsItIsWritten(f *testing.F) {
-	f.Add("pkcs11:model=SoftHSM%20v2;token=a+b%3b;slot-id=07?module-path=/usr/lib/a%26b.so&module-env=A=/b=c")
+func TestTheQueryNamesTheModuleAndItsVariables(t *testing.T) {
+	u := must(pkcs11.ParseURI("pkcs11:token=a%3b;slot-id=07?module-path=/lib/a+b%26.so&module-env=A=/b=c&module-env=D="))(t)
+	if u.Module != "/lib/a+b&.so" || !slices.Equal(u.Env, []string{"A=/b=c", "D="}) {
+		t.Errorf("got %+v", u)
+	}
+}
+
+func FuzzAURICanBeGivenToAProcess(f *testing.F) {
+	f.Add("pkcs11:model=SoftHSM%20v2;slot-id=7?module-path=/usr/lib/a%26b.so&module-env=A=/b")
 	f.Fuzz(func(t *testing.T, text string) {
 		u, err := pkcs11.ParseURI(text)
-		if err != nil || len(u.String()) > pkcs11.MaxURIBytes {
-			return
-		}
-		if again, err := pkcs11.ParseURI(u.String()); err != nil || !reflect.DeepEqual(again, u) {
-			t.Errorf("%s: got %v, %v", u, again, err)
+		if err == nil && (!filepath.IsAbs(u.Module) || strings.ContainsAny(u.Module+strings.Join(u.Env, ""), "\x00\n")) {
+			t.Errorf("accepted %+v", u)
 		}
 	})
 }

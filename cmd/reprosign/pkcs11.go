@@ -1,0 +1,117 @@
+package main
+
+import (
+	"context"
+	"crypto/ed25519"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest/openpgp"
+	"github.com/reprosign/reprosign/internal/failure"
+	"github.com/reprosign/reprosign/internal/setup"
+	"github.com/reprosign/reprosign/signer/key"
+	"github.com/reprosign/reprosign/signer/pkcs11"
+)
+
+// moduleVariables name the configuration files of common PKCS #11 modules.
+var moduleVariables = []string{"KMS_PKCS11_CONFIG", "OPENSC_CONF", "SOFTHSM2_CONF", "YUBIHSM_PKCS11_CONF"}
+
+// pkcs11Token is the [setup.Device] for a token behind a PKCS #11 module.
+type pkcs11Token struct {
+	*app
+	pinFile string
+}
+
+// Locate implements [setup.Device]. It adds the [moduleVariables] that are set to the URI, because
+// the signer will not run in this shell.
+func (pkcs11Token) Locate(ctx context.Context, location string) (string, error) {
+	given, err := pkcs11.ParseURI(location)
+	if err != nil {
+		return "", failure.Usagef("--hsm: %w", err)
+	}
+	for _, name := range moduleVariables {
+		named := func(v string) bool { return strings.HasPrefix(v, name+"=") }
+		if file := os.Getenv(name); file != "" && !slices.ContainsFunc(given.Env, named) {
+			if file, err = filepath.Abs(file); err != nil {
+				return "", err
+			}
+			location += "&module-env=" + name + "=" + strings.NewReplacer("%", "%25", "&", "%26").Replace(file)
+		}
+	}
+	_, err = tokenRequiresPIN(ctx, location)
+	return location, err
+}
+
+// tokenRequiresPIN fails unless exactly one token is at a location.
+func tokenRequiresPIN(ctx context.Context, location string) (bool, error) {
+	uri, err := pkcs11.ParseURI(location)
+	if err != nil {
+		return false, err
+	}
+	return pkcs11.RequiresPIN(ctx, pkcs11.Config{URI: uri})
+}
+
+// PIN implements [setup.Device].
+func (t pkcs11Token) PIN(ctx context.Context, location string) ([]byte, error) {
+	if t.pinFile == "" {
+		if required, err := tokenRequiresPIN(ctx, location); err != nil || !required {
+			return nil, err
+		}
+	}
+	return readPassphrase(ctx, t.pinFile, "--hsm-pin", "The token's user PIN", false)
+}
+
+// KeyID implements [setup.Device]: a key's name is its label.
+func (pkcs11Token) KeyID(name string, _ *openpgp.Certificate) string { return name }
+
+// Open implements [setup.Device].
+func (t pkcs11Token) Open(_ context.Context, at setup.Attachment) (setup.HSM, error) {
+	uri, err := pkcs11.ParseURI(at.Location)
+	if err != nil {
+		return nil, err
+	}
+	// Now, so that a missing PIN is not reported as a fault of the token.
+	if _, err := at.PIN(); err != nil {
+		return nil, err
+	}
+	device, err := pkcs11.Open(pkcs11.Config{URI: uri, PIN: at.PIN, State: pinDirectory(at)})
+	if err != nil {
+		return nil, err
+	}
+	if at.Place.System() && !at.Stored {
+		t.hint("the signer loads the module as the user reprosign-signer, without access to USB devices and home directories; see docs/operate/pkcs11.md if the module needs more")
+	}
+	generate := func(ctx context.Context, name string, kind setup.KeyType) (string, error) {
+		return name, t.generate(ctx, device, name, kind)
+	}
+	return &attached{app: t.app, Attachment: at, device: device, keyID: t.KeyID, generate: generate, store: device.Import}, nil
+}
+
+// generate has the token create a key, unless it has one of this label and type.
+func (t pkcs11Token) generate(ctx context.Context, device *pkcs11.Device, label string, kind setup.KeyType) error {
+	held, err := device.Open(ctx, label)
+	if err == nil {
+		if _, isEd25519 := held.Public().(ed25519.PublicKey); kind != "" && isEd25519 != (kind == setup.Ed25519) {
+			return fmt.Errorf("the token has a key %s, and its type is not %s: omit --key-type, or choose another name", label, kind)
+		}
+		t.say("HSM", "the token has a key "+label+" already; it is used")
+		return nil
+	}
+	if !errors.Is(err, key.ErrMisconfigured) {
+		return err
+	}
+	wanted := pkcs11.Ed25519
+	if kind == setup.RSA4096 {
+		wanted = pkcs11.RSA4096
+		t.say("HSM", "generating an RSA key, which can take minutes")
+	}
+	if _, err := device.Generate(ctx, label, wanted); err != nil {
+		return err
+	}
+	t.say("HSM", "the token created key "+label)
+	return nil
+}
