@@ -31,6 +31,23 @@ const servedCertificate = `served() {
 }
 `
 
+// decryptShares lets holders decrypt their shares of the sealed file $1.
+const decryptShares = `shares() {
+	file=$1 && shift
+	for holder; do reprosign share decrypt $file --identity $holder.key --out $holder.share; done
+}
+`
+
+// followTheHolders follows the page on sealed files, which leaves four holders with their keys.
+func followTheHolders(t *testing.T, g *guide) {
+	t.Helper()
+	admin := g.machines["admin"]
+	admin.run(t, `for holder in second third fourth; do ssh-keygen -q -t ed25519 -N '' -f $holder.key && mv $holder.key.pub $holder.pub; done`)
+	_, printed := g.follow(t, "operate/sealed-secrets.md", func(*machine, string) {})
+	expect(t, printed, "the share of first is right", "for 2 of first, second, fourth", "does not name third")
+	expect(t, admin.run(t, "cat example.txt"), "an example\n")
+}
+
 func TestLongASigningKeyLivesAsThePageSays(t *testing.T) {
 	g := newGuide(t, "one", "offline", "admin")
 	for _, m := range g.machines {
@@ -45,8 +62,14 @@ func TestLongASigningKeyLivesAsThePageSays(t *testing.T) {
 	one := g.machines["one"]
 	one.env = append(one.env, "VERIFY="+python)
 	g.machines["admin"].run(t, "gpg --quick-generate-key alpha@example.org ed25519\ngpg --armor --export >admins.asc")
+	followTheHolders(t, g)
 	_, printed := g.follow(t, "operate/signing-key.md", func(_ *machine, text string) {
 		switch {
+		case strings.Contains(text, "unseal primary.sealed"):
+			g.machines["offline"].run(t, `test -z "$(gpg --list-secret-keys)"`)
+			g.machines["admin"].run(t, decryptShares+"shares primary.sealed first second third")
+		case strings.Contains(text, "unseal revocation.sealed"):
+			g.machines["admin"].run(t, decryptShares+"shares revocation.sealed first second")
 		case strings.Contains(text, "signer add-key"): // the index and the package are from before the extensions
 			one.run(t, aptUpdate+`update reprosign/certificates/stable.apt.asc
 sqv --keyring reprosign/certificates/stable.apt.asc apt/dists/stable/Release.gpg apt/dists/stable/Release`)
