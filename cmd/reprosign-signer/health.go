@@ -143,7 +143,7 @@ func ofDevice(err error) []health.Finding {
 	case errors.Is(err, key.ErrLocked):
 		f.Text = "the signing device is locked, needs its PIN or is not set up"
 	case errors.Is(err, key.ErrUnauthorized):
-		f.Text = health.RefusedCredential
+		f.Text = "the signing device has refused the signer's passphrase or PIN"
 	case errors.Is(err, key.ErrThrottled):
 		f.Text = "the signing device refuses requests after a failed login"
 	case errors.Is(err, context.DeadlineExceeded):

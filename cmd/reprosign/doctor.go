@@ -24,7 +24,7 @@ func (a *app) doctorCommand() *cobra.Command {
 		Use:   "doctor [DIRECTORY]",
 		Short: "Say what is wrong or ends soon, and what to do",
 		Long: `Say what is wrong with an installation or ends within 90 days, and what to do. The command checks processes,
-policy, certificates, log, witnesses, disks, the signing device, rebuilders and the last backup. It changes nothing.
+policy, certificates, log, witnesses, disks, the signing device, rebuilders and the last backups. It changes nothing.
 
 Without DIRECTORY it examines the installation that your settings file belongs to, or else that in /etc/reprosign or
 ./reprosign. With systemd, run it as root. If processes are down, it reads their files. On the machine of a

@@ -50,7 +50,8 @@ func Examine(ctx context.Context, o Options) ([]health.Finding, error) {
 			findings = append(findings, askCoordinator(ctx, o.Connect)...)
 		}
 	}
-	return health.Merge(findings, in.examineFiles(findings, time.Now())), nil
+	now := time.Now()
+	return health.Merge(findings, in.examineFiles(findings, now), in.examineDevice(ctx, now)), nil
 }
 
 func examineClient(ctx context.Context, o Options) ([]health.Finding, error) {

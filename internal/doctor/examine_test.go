@@ -24,7 +24,7 @@ func examine(t *testing.T, files map[string]string) string {
 		if err := os.MkdirAll(filepath.Dir(file), 0o755); err != nil {
 			t.Fatal(err)
 		}
-		if err := os.WriteFile(file, []byte(strings.ReplaceAll(text, "DIR", dir)), 0o644); err != nil {
+		if err := os.WriteFile(file, []byte(strings.ReplaceAll(text, "DIR", dir)), mode(name)); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -37,6 +37,14 @@ func examine(t *testing.T, files map[string]string) string {
 		fmt.Fprintf(&said, "%s: %s\n", f.Level, f.Summary())
 	}
 	return said.String()
+}
+
+// mode returns the mode of a file that [examine] writes.
+func mode(name string) os.FileMode {
+	if strings.HasPrefix(name, "private/") {
+		return 0o600
+	}
+	return 0o644
 }
 
 func want(t *testing.T, said string, texts ...string) {

@@ -153,7 +153,7 @@ func perhapsOutdated(file string, findings []health.Finding) []health.Finding {
 func (in installation) weaknesses(p *policy.Policy, current bool) []health.Finding {
 	var weak []string
 	if s, here := in.find(signer); here {
-		if s.settings.Softkey.Directory != "" || strings.HasPrefix(s.settings.NetHSM.URL, "http://") {
+		if s.settings.Softkey.Directory != "" || isSoftware(s.settings.NetHSM.URL) {
 			weak = append(weak, "the signing key is in a file, not in an HSM")
 		}
 		if keys, _ := filepath.Glob(in.Private("admin", "*.pem")); slices.ContainsFunc(keys, func(file string) bool { return config.AgentKey(file) == nil }) {

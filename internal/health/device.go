@@ -1,8 +1,5 @@
 package health
 
-// RefusedCredential is the text of the finding about a device that has refused the signer's login.
-const RefusedCredential = "the signing device has refused the signer's passphrase or PIN"
-
 // Uncounted is the finding about a device without a count of signatures.
 var Uncounted = Finding{
 	Level: Note, Topic: Device, Name: "count",
