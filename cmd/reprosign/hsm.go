@@ -19,6 +19,8 @@ func (a *app) hsmCommand() *cobra.Command {
 		a.hsmSetupCommand(),
 		a.hsmUnlockCommand(),
 		a.hsmRotateCommand(),
+		a.hsmBackupCommand(),
+		a.hsmRestoreCommand(),
 	)
 }
 

@@ -1,6 +1,125 @@
 package hsm
 
-import "context"
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"time"
+
+	"github.com/reprosign/reprosign/internal/config"
+	"github.com/reprosign/reprosign/internal/failure"
+	"github.com/reprosign/reprosign/internal/hsmbackup"
+	"github.com/reprosign/reprosign/signer/key"
+	"github.com/reprosign/reprosign/signer/nethsm"
+)
+
+// BackupOptions say what [Device.Backup] does.
+type BackupOptions struct {
+	// Passphrase is the file of the user who makes backups. Empty means the one that setup wrote.
+	Passphrase string
+	// Keep is how many backups stay, besides those that ended a change. Zero keeps all.
+	Keep int
+}
+
+// Backup stores a backup of the device. It needs no administrator, and no file that only root can
+// read other than the passphrase. If an interrupted change has left a backup due, this is that one.
+func (d *Device) Backup(ctx context.Context, o BackupOptions) (hsmbackup.Stored, error) {
+	if o.Keep < 0 {
+		return hsmbackup.Stored{}, failure.Usagef("--keep is %d, expected 0 or more", o.Keep)
+	}
+	// The timer's user can see neither this file nor the lock. A backup in the middle of a change can
+	// be restored too, because the passphrases of before and after are both stored.
+	if _, err := os.Stat(d.place.HSMBackupDue()); err != nil {
+		return d.storeBackup(ctx, o, false)
+	}
+	if err := d.Lock(ctx); err != nil {
+		return hsmbackup.Stored{}, err
+	}
+	stored, err := d.storeBackup(ctx, BackupOptions{o.Passphrase, hsmbackup.DefaultKeep}, true)
+	if err != nil {
+		return stored, err
+	}
+	return stored, d.backedUp()
+}
 
 // backUp makes the backup that ends a change.
-func (d *Device) backUp(context.Context) error { return nil }
+func (d *Device) backUp(ctx context.Context) error {
+	stored, err := d.storeBackup(ctx, BackupOptions{Keep: hsmbackup.DefaultKeep}, true)
+	if err == nil {
+		d.access.Step("backed up to %s", stored.File)
+	}
+	return err
+}
+
+func (d *Device) storeBackup(ctx context.Context, o BackupOptions, afterChange bool) (hsmbackup.Stored, error) {
+	user, err := d.backupUserWith(o.Passphrase)
+	if err != nil {
+		return hsmbackup.Stored{}, err
+	}
+	// Before the backup, so that it names no key that is newer.
+	description, err := d.describe(ctx)
+	if err != nil {
+		return hsmbackup.Stored{}, err
+	}
+	var data []byte
+	err = patiently(ctx, func() (err error) {
+		data, err = user.Backup(ctx)
+		return err
+	})
+	switch {
+	case errors.Is(err, nethsm.ErrNoBackupPassphrase):
+		return hsmbackup.Stored{}, failure.Advise(err, "reprosign hsm setup sets one")
+	case errors.Is(err, key.ErrUnauthorized):
+		return hsmbackup.Stored{}, failure.Advise(err, "reprosign hsm setup gives the user %s the passphrase in its file", d.Wanted.BackupUser)
+	case err != nil:
+		return hsmbackup.Stored{}, err
+	}
+	stored, err := d.Settings.HSMBackups().Store(ctx, hsmbackup.Backup{Description: description, Data: data}, afterChange, o.Keep)
+	if err != nil {
+		err = fmt.Errorf("storing the backup of the HSM: %w", err)
+	}
+	if errors.Is(err, fs.ErrPermission) {
+		err = failure.Advise(err, "run the command as the user who installed the signer")
+	}
+	return stored, err
+}
+
+func (d *Device) backupUserWith(file string) (*nethsm.Admin, error) {
+	if file == "" {
+		return d.BackupUser()
+	}
+	passphrase, err := config.ReadSecretFile(file)
+	if err != nil {
+		return nil, failure.New(failure.Usage, err)
+	}
+	return d.client(d.Wanted.BackupUser, string(passphrase))
+}
+
+// describe says what a backup of the device has now.
+func (d *Device) describe(ctx context.Context) (hsmbackup.Description, error) {
+	b := hsmbackup.Description{Time: time.Now(), URL: d.Settings.NetHSM.URL, Trust: d.Settings.NetHSM.Trust, Keys: d.certified()}
+	var err error
+	if b.Device, err = d.Expected(); err != nil {
+		return b, err
+	}
+	if _, loggedIn := d.accepted[administrator]; loggedIn {
+		if admin, err := d.Admin(ctx); err == nil {
+			info, _ := admin.SystemInfo(ctx) // a backup without the version is better than none
+			b.Firmware = info.SoftwareVersion
+		}
+	}
+	return b, nil
+}
+
+// certified returns the ids of the keys that have a certificate. The others are still to be made.
+func (d *Device) certified() []string {
+	var ids []string
+	for _, k := range d.Settings.Certificates {
+		if exists(k.File) {
+			ids = append(ids, k.Key)
+		}
+	}
+	return ids
+}

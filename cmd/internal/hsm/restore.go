@@ -1,0 +1,299 @@
+package hsm
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"net/url"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/failure"
+	"github.com/reprosign/reprosign/internal/hsmbackup"
+	"github.com/reprosign/reprosign/internal/signingkey"
+	"github.com/reprosign/reprosign/internal/words"
+	"github.com/reprosign/reprosign/signer/ledger"
+	"github.com/reprosign/reprosign/signer/nethsm"
+)
+
+// RestoreOptions say what [Device.Restore] does. What is empty is as in an interrupted restore, or
+// else as in the settings.
+type RestoreOptions struct {
+	File       string // by default the newest backup
+	URL, Trust string // of the new device
+	// DryRun checks the backup, the device and the shares, and changes nothing.
+	DryRun bool
+}
+
+// Restored is the result of a restore.
+type Restored struct {
+	File   string
+	Backup hsmbackup.Description
+	// Keys are the ids of the keys that match their certificates; empty after a dry run or an error.
+	Keys []string
+	// Moved says that the settings have another URL or trust now, so the signer needs a restart.
+	Moved bool
+}
+
+// Restore gives a backup to a new device, and makes that the signer's. It refuses a device that is
+// in use, where a restore would delete keys. After an interruption the same call continues.
+//
+// The device ends with the newest passphrases, however old the backup is. If it lacks keys of the
+// settings, all else is done, and the error names them; the result is then valid too.
+func (d *Device) Restore(ctx context.Context, o RestoreOptions) (Restored, error) {
+	if err := d.Lock(ctx); err != nil {
+		return Restored{}, err
+	}
+	p, backup, err := d.planRestore(ctx, o)
+	if err != nil {
+		return Restored{}, err
+	}
+	// All questions come before the first change.
+	for _, kind := range kinds {
+		if kind != NamespaceAdmin || d.Wanted.Namespace != "" {
+			if _, err := d.Passphrases(ctx, kind); err != nil {
+				return Restored{}, err
+			}
+		}
+	}
+	if o.DryRun {
+		return Restored{File: p.File, Backup: p.Backup}, nil
+	}
+	if backup != nil {
+		if err := d.upload(ctx, p, backup); err != nil {
+			return Restored{}, err
+		}
+	}
+	keys, found, err := d.adopt(ctx)
+	if err != nil {
+		return Restored{}, failure.Advise(err, "the restore is unfinished; run reprosign hsm restore again, and it continues")
+	}
+	d.warnOfRestart(p.Backup)
+	r := Restored{File: p.File, Backup: p.Backup, Moved: p.Moved}
+	if err := Unfixed(found); err != nil {
+		return r, failure.Advise(fmt.Errorf("the HSM is restored, but %w", err), "to restore a newer backup, reset the device to its factory state, and name that file")
+	}
+	r.Keys = keys
+	return r, nil
+}
+
+// planRestore turns to the new device, and returns the backup unless the device has it already.
+func (d *Device) planRestore(ctx context.Context, o RestoreOptions) (p restoring, backup []byte, err error) {
+	begun, err := d.readRestoring()
+	if err != nil {
+		return p, nil, err
+	}
+	old := d.Settings.NetHSM
+	p = begun
+	p.URL = cmp.Or(o.URL, begun.URL, old.URL)
+	p.Trust = joinPins(cmp.Or(o.Trust, begun.Trust, old.Trust), begun.Trust, old.Trust)
+	p.Moved = begun.Moved || p.URL != old.URL || p.Trust != old.Trust
+	if err := d.turnTo(p.URL, p.Trust); err != nil {
+		return p, nil, err
+	}
+	state, err := d.state(ctx)
+	switch {
+	case err != nil:
+		return p, nil, failure.Advise(err, "name the new device with --url and --hsm-trust; reprosign hsm pin URL shows its TLS certificate")
+	case state != unprovisioned && begun.File == "":
+		return p, nil, failure.Advise(
+			failure.Usagef("the NetHSM at %s is in use (state %.40q), and a restore would delete its keys; nothing was changed", p.URL, state),
+			"name a new device with --url, or reset this one to its factory state; if it is the signer's own, run reprosign hsm check")
+	case state != unprovisioned && o.File == "":
+		return p, nil, nil
+	}
+	b, err := d.chooseBackup(&p, cmp.Or(o.File, begun.File))
+	switch {
+	case err != nil:
+		return p, nil, err
+	case state == unprovisioned:
+		return p, b.Data, nil
+	case p.SHA256 != begun.SHA256:
+		return p, nil, failure.Advise(failure.Usagef("the NetHSM at %s has the backup %s already", p.URL, begun.File),
+			"finish that restore with reprosign hsm restore and no file, or reset the device to its factory state")
+	}
+	return p, nil, nil
+}
+
+// joinPins returns the first trust with the pins of the others. A restored device presents its own
+// TLS certificate until its next restart, and then the one from the backup.
+func joinPins(first string, others ...string) string {
+	if !isPinned(first) {
+		return first
+	}
+	pins := strings.Split(first, ",")
+	for _, other := range others {
+		for pin := range strings.SplitSeq(other, ",") {
+			if isPinned(pin) && !slices.Contains(pins, pin) {
+				pins = append(pins, pin)
+			}
+		}
+	}
+	return strings.Join(pins, ",")
+}
+
+func isPinned(trust string) bool { return strings.HasPrefix(trust, "sha256:") }
+
+// turnTo makes all further requests go to another device. The file of the settings stays.
+func (d *Device) turnTo(address, trust string) (err error) {
+	if d.trust, err = nethsm.ParseTrust(trust); err != nil {
+		return failure.Usagef("--hsm-trust: %w", err)
+	}
+	d.Settings.NetHSM.URL, d.Settings.NetHSM.Trust = address, trust
+	d.public, err = d.client("", "")
+	return failure.New(failure.Usage, err)
+}
+
+// chooseBackup reads a backup, or the newest one, and notes it in p.
+func (d *Device) chooseBackup(p *restoring, file string) (b hsmbackup.Backup, err error) {
+	if file == "" {
+		newest, err := d.Settings.HSMBackups().Newest()
+		if errors.Is(err, fs.ErrNotExist) {
+			err = failure.Advise(failure.Usagef("%s has no backup of the HSM", d.Settings.HSMBackups()), "name the file: reprosign hsm restore FILE")
+		}
+		if err != nil {
+			return b, err
+		}
+		file = newest.File
+	}
+	if b, err = hsmbackup.Read(file); err != nil {
+		return b, err
+	}
+	if p.File, err = filepath.Abs(file); err != nil {
+		return b, err
+	}
+	p.Backup, p.SHA256 = b.Description, attest.SHA256(b.Data)
+	for _, id := range d.certified() {
+		if !b.Time.IsZero() && !slices.Contains(b.Keys, id) {
+			d.access.Warn("the backup is older than the certificate of key %s, and may lack that key", id)
+		}
+	}
+	return b, nil
+}
+
+// upload gives the backup to a device that was new a moment ago. It sends no login, so a device that
+// is in use by now refuses it.
+func (d *Device) upload(ctx context.Context, p restoring, backup []byte) error {
+	passphrases, err := d.Passphrases(ctx, Backup)
+	if err != nil {
+		return err
+	}
+	if err := d.writeRestoring(p); err != nil {
+		return err
+	}
+	state := d.Settings.State
+	entries, leaf, _ := ledger.End(string(state)) // without them, monitors are only less exact for a while
+	if err := state.BeginRestore(time.Now(), entries, leaf); errors.Is(err, signingkey.ErrNoState) {
+		d.access.Warn("the signer has no state in %s to record the restore in; a monitor may report that the count of signatures went back", state)
+	} else if err != nil {
+		return errors.Join(err, remove(d.restoringFile()))
+	}
+	_, err = tryEach(ctx, passphrases, nethsm.ErrWrongPassphrase, func(passphrase string) error {
+		return d.public.Restore(ctx, backup, passphrase, time.Now())
+	})
+	switch {
+	case err == nil:
+		d.access.Step("restored %s", p.File)
+		return nil
+	case errors.Is(err, nethsm.ErrWrongPassphrase):
+		err = failure.Advise(err, "the backup is of another installation, or newer than the passphrases here: use the %s of its time or a later one, "+
+			"or name the passphrase with --hsm-backup-passphrase", filepath.Base(d.place.HSMSecrets()))
+	case errors.Is(err, nethsm.ErrNewerBackup):
+		err = failure.Advise(err, "only a provisioned device takes an update: provision it with its own tools, install version %s, and reset it to its factory state",
+			cmp.Or(words.Plain(p.Backup.Firmware), "of the lost device or a later one"))
+	case errors.Is(err, nethsm.ErrBadBackup):
+		err = failure.Advise(err, "reset the device to its factory state first")
+	case errors.Is(err, nethsm.ErrProvisioned):
+	default: // the device may have taken it
+		return failure.Advise(err, "run reprosign hsm restore again, and it continues")
+	}
+	return errors.Join(failure.New(failure.Usage, err), unlessNoState(state.AbandonRestore(time.Now())), remove(d.restoringFile()))
+}
+
+func unlessNoState(err error) error {
+	if errors.Is(err, signingkey.ErrNoState) {
+		return nil
+	}
+	return err
+}
+
+// adopt makes a device that has the backup the signer's. It returns the ids of the keys that the
+// settings name and the device has, and the differences that it found. Each step can be repeated.
+func (d *Device) adopt(ctx context.Context) (keys []string, found []Difference, err error) {
+	if err := d.Unlock(ctx); err != nil {
+		return nil, nil, err
+	}
+	asked := time.Now()
+	counts, err := d.restoredCounts(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	if err := unlessNoState(d.Settings.State.FinishRestore(counts, asked)); err != nil {
+		return nil, nil, err
+	}
+	if err := errors.Join(d.Settings.SaveDevice(), d.changing()); err != nil {
+		return nil, nil, err
+	}
+	if found, err = d.apply(ctx, SetupOptions{Restored: true}); err != nil {
+		return nil, nil, err
+	}
+	if err := d.Finish(ctx); err != nil {
+		return nil, nil, err
+	}
+	return slices.Sorted(maps.Keys(counts)), found, remove(d.restoringFile())
+}
+
+// restoredCounts returns the counts of signatures, by key. It asks as the administrator, because the
+// operator may still have an old passphrase. The device stores its counts only once an hour, so they
+// can be lower than they were when the backup was made.
+func (d *Device) restoredCounts(ctx context.Context) (map[string]uint64, error) {
+	admin, err := d.NamespaceAdmin(ctx)
+	if err != nil {
+		return nil, err
+	}
+	ids, err := admin.ListKeys(ctx)
+	if err != nil {
+		return nil, err
+	}
+	device, err := nethsm.Open(d.config(d.Wanted.NamespaceAdmin, d.accepted[d.Wanted.NamespaceAdmin]))
+	if err != nil {
+		return nil, err
+	}
+	defer device.Close()
+	counts := map[string]uint64{}
+	for _, k := range d.Wanted.Keys {
+		if slices.Contains(ids, k.Key) {
+			if counts[k.Key], err = device.Signatures(ctx, k.Key); err != nil {
+				return nil, err
+			}
+		}
+	}
+	return counts, nil
+}
+
+// warnOfRestart says what would keep the signer from reaching the device after its next restart,
+// which may be months away.
+func (d *Device) warnOfRestart(b hsmbackup.Description) {
+	now := d.Settings.NetHSM
+	if hostOf(b.URL) != hostOf(now.URL) {
+		d.access.Warn("at its next restart a NetHSM takes the address that it had in the backup (%s); restart it now, set nethsm.url to that address, and run reprosign hsm unlock",
+			cmp.Or(words.Plain(b.URL), "not recorded"))
+	}
+	if joinPins(now.Trust, b.Trust) != now.Trust || isPinned(now.Trust) != isPinned(b.Trust) && b.Trust != "" {
+		d.access.Warn("after its next restart the NetHSM presents the TLS certificate from the backup; nethsm.trust must then accept that one, and was %s", words.Plain(b.Trust))
+	}
+}
+
+func hostOf(address string) string {
+	u, err := url.Parse(address)
+	if err != nil {
+		return ""
+	}
+	return u.Hostname()
+}

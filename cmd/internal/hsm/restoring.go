@@ -1,0 +1,50 @@
+package hsm
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+
+	"github.com/go-json-experiment/json"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/config"
+	"github.com/reprosign/reprosign/internal/hsmbackup"
+)
+
+// restoring is on disk from just before a device gets a backup until the restore is finished. Only
+// with it does a restore go on with a device that is not new.
+type restoring struct {
+	URL    string                `json:"url"`
+	Trust  string                `json:"trust"`
+	Moved  bool                  `json:"moved"` // the settings had another URL or trust
+	File   string                `json:"file"`
+	SHA256 attest.Digest         `json:"sha256"` // of the file
+	Backup hsmbackup.Description `json:"backup"`
+}
+
+func (d *Device) restoringFile() string { return d.place.Private("hsm", "restoring.json") }
+
+// readRestoring returns the zero value if no restore is unfinished.
+func (d *Device) readRestoring() (p restoring, err error) {
+	const maxSize = 2 << 20
+	data, err := config.ReadFile(d.restoringFile(), maxSize)
+	if err == nil {
+		err = json.Unmarshal(data, &p)
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return p, fmt.Errorf("reading the unfinished restore in %s: %w", d.restoringFile(), err)
+	}
+	return p, nil
+}
+
+func (d *Device) writeRestoring(p restoring) error {
+	data, err := json.Marshal(p)
+	if err == nil {
+		err = writePrivate(d.restoringFile(), string(data)+"\n")
+	}
+	if err != nil {
+		return fmt.Errorf("noting the start of the restore: %w", err)
+	}
+	return nil
+}

@@ -1,0 +1,73 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/reprosign/reprosign/cmd/internal/hsm"
+)
+
+func (a *app) hsmRestoreCommand() *cobra.Command {
+	var f signerFlags
+	var o hsm.RestoreOptions
+	cmd := &cobra.Command{
+		Use:   "restore [FILE]",
+		Short: "Restore a backup to a new NetHSM, and let the signer use that one",
+		Long: `Restore FILE, or the newest backup, to a NetHSM that is new or was reset. A device that is in use is refused, so no key
+is ever deleted. The command unlocks the device, checks each key against its certificate, records the restore for monitors,
+and writes --url and --hsm-trust to the signer's settings. However old the backup is, the device ends with today's
+passphrases, and with a new backup.
+
+Run the command again after an interruption: it continues.`,
+		Example: `  reprosign hsm restore --url https://192.0.2.3 --share first.share --share second.share`,
+		Args:    cobra.MaximumNArgs(1),
+		RunE: a.do(func(ctx context.Context, args []string) error {
+			if len(args) > 0 {
+				o.File = args[0]
+			}
+			return a.withHSM(f, func(d *hsm.Device) (err error) {
+				if strings.HasPrefix(o.URL, "https:") { // a new device has a certificate of its own
+					if o.Trust, err = (netHSM{app: a}).Trust(ctx, o.URL, o.Trust); err != nil {
+						return err
+					}
+				}
+				r, err := d.Restore(ctx, o)
+				if r.File != "" {
+					a.explainHSMRestore(r, d, o.DryRun)
+				}
+				return err
+			})
+		}),
+	}
+	f.flags(cmd)
+	f.hsm.deviceFlags(cmd)
+	flags := cmd.Flags()
+	flags.StringVar(&o.URL, "url", "", "address of the new NetHSM (default nethsm.url of the settings)")
+	flags.StringVar(&o.Trust, "hsm-trust", "", "sha256: and the digest of the new NetHSM's TLS certificate (default nethsm.trust of the settings; with --url, ask)")
+	flags.BoolVar(&o.DryRun, "dry-run", false, "check the backup, the device and the shares, and change nothing")
+	return cmd
+}
+
+func (a *app) explainHSMRestore(r hsm.Restored, d *hsm.Device, dryRun bool) {
+	b, device := r.Backup, d.Settings.NetHSM
+	what := r.File
+	if !b.Time.IsZero() {
+		what = fmt.Sprintf("the backup of %s (%s)", b.Time.Format(time.RFC3339), r.File)
+	}
+	if dryRun {
+		a.printStep("ok", fmt.Sprintf("%s is complete, and the NetHSM at %s can take a backup; nothing was changed", what, device.URL))
+		return
+	}
+	a.printStep("ok", fmt.Sprintf("the NetHSM at %s has %s", device.URL, what))
+	if len(r.Keys) > 0 {
+		a.printStep("ok", "these keys match their certificates: "+strings.Join(r.Keys, ", "))
+	}
+	if r.Moved {
+		a.hint("the settings name the new device now; restart the signer")
+	}
+	a.hint("if the old device still exists, reset it to its factory state; if it was stolen, run reprosign hsm rotate")
+}
