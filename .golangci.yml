@@ -207,6 +207,7 @@ linters:
           files: ["${config-path}/signer/**", "!${config-path}/signer/nethsm/nethsmtest/**", "!${config-path}/signer/nethsm/ceremony/**", "!$test"]
           deny:
             - {pkg: github.com/reprosign/reprosign/signer/nethsm, desc: "devices meet in signer/key: cmd wires them"}
+            - {pkg: github.com/reprosign/reprosign/signer/gpgagent, desc: "devices meet in signer/key: cmd wires them"}
             - {pkg: github.com/reprosign/reprosign/signer/pkcs11, desc: "devices meet in signer/key: cmd wires them"}
             - {pkg: github.com/reprosign/reprosign/signer/softkey, desc: "devices meet in signer/key: cmd wires them"}
 

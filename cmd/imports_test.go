@@ -75,17 +75,18 @@ var closed = map[string][]string{
 	"coordinator/sequencer": {"coordinator/anchor", "coordinator/dashboard", "coordinator/webhook", "coordinator/store"},
 	"coordinator/store":     {"coordinator/anchor", "coordinator/dashboard", "coordinator/webhook", "coordinator/sequencer"},
 	// Devices of the signer know its key interface, not one another.
-	"signer/key":     {"signer/nethsm", "signer/pkcs11", "signer/softkey"},
-	"signer/nethsm":  {"signer/pkcs11", "signer/softkey"},
-	"signer/pkcs11":  {"signer/nethsm", "signer/softkey"},
-	"signer/softkey": {"signer/nethsm", "signer/pkcs11"},
+	"signer/key":      {"signer/gpgagent", "signer/nethsm", "signer/pkcs11", "signer/softkey"},
+	"signer/gpgagent": {"signer/nethsm", "signer/pkcs11", "signer/softkey"},
+	"signer/nethsm":   {"signer/gpgagent", "signer/pkcs11", "signer/softkey"},
+	"signer/pkcs11":   {"signer/gpgagent", "signer/nethsm", "signer/softkey"},
+	"signer/softkey":  {"signer/gpgagent", "signer/nethsm", "signer/pkcs11"},
 }
 
 // domains are packages that must not import the packages below them
 // that are named: adapters depend on the domain, never the other way round.
 var domains = map[string][]string{
 	"coordinator": {"coordinator/anchor", "coordinator/dashboard", "coordinator/webhook", "coordinator/sequencer", "coordinator/store"},
-	"signer":      {"signer/nethsm", "signer/pkcs11", "signer/softkey"},
+	"signer":      {"signer/gpgagent", "signer/nethsm", "signer/pkcs11", "signer/softkey"},
 }
 
 // nowhere are names of packages that say nothing about what is in them.

@@ -23,7 +23,7 @@ type deviceSettings interface {
 
 // devices returns the settings of every kind of device.
 func (s settings) devices() []deviceSettings {
-	return []deviceSettings{s.NetHSM, s.Softkey, pkcs11Device{s.PKCS11, s.State}}
+	return []deviceSettings{s.NetHSM, s.Softkey, gpgAgentDevice{s.GPGAgent, s.State}, pkcs11Device{s.PKCS11, s.State}}
 }
 
 // deviceLocation returns where the configured device is, "" if there is none.

@@ -38,7 +38,7 @@ func openMachine(file string, environ []string, stderr io.Writer) (*machine, err
 		return nil, &program.UsageError{Err: err}
 	}
 	// Only the unit gets its credentials. A person reads the file that the unit loads.
-	for _, secret := range []*string{&s.NetHSM.Passphrase, &s.PKCS11.PIN} {
+	for _, secret := range []*string{&s.NetHSM.Passphrase, &s.GPGAgent.PIN, &s.PKCS11.PIN} {
 		if _, err := config.SecretFile(*secret); err != nil {
 			*secret = filepath.Join(filepath.Dir(file), "private", "signer", "passphrase")
 		}

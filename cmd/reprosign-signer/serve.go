@@ -32,9 +32,10 @@ type settings struct {
 	NATS    program.Bus `toml:"nats"`
 
 	// Each kind of device has a table, and is listed in [settings.devices].
-	NetHSM  netHSMSettings  `toml:"nethsm"`
-	PKCS11  pkcs11Settings  `toml:"pkcs11"`
-	Softkey softkeySettings `toml:"softkey"`
+	NetHSM   netHSMSettings   `toml:"nethsm"`
+	GPGAgent gpgAgentSettings `toml:"gpg_agent"`
+	PKCS11   pkcs11Settings   `toml:"pkcs11"`
+	Softkey  softkeySettings  `toml:"softkey"`
 
 	// Certificates are in the file alone: a list of tables has no flag.
 	Certificates []certificate `toml:"certificate"`

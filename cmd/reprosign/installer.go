@@ -17,7 +17,8 @@ func (a *app) installer(f hsmFlags) setup.Installer {
 	i := setup.Installer{
 		Driver: netHSM{a, f},
 		Devices: map[setup.Kind]setup.Device{
-			setup.PKCS11: pkcs11Token{a, f.pin},
+			setup.GPGAgent: gpgAgent{a, f.pin},
+			setup.PKCS11:   pkcs11Token{a, f.pin},
 		},
 		KeyPassphrase: func(ctx context.Context, file, question string) ([]byte, error) {
 			return readPassphrase(ctx, file, "--import-passphrase", question, false)

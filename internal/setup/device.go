@@ -4,11 +4,13 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"path/filepath"
 	"strings"
 	"sync"
 
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/internal/config"
+	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/internal/signingkey"
 )
 
@@ -87,13 +89,35 @@ func (i Installer) device(kind Kind) (Device, error) {
 }
 
 // locate returns the answer about a device other than the NetHSM in its complete form.
-func (i Installer) locate(ctx context.Context, a Answers) (string, error) {
+func (i Installer) locate(ctx context.Context, place Place, a Answers) (string, error) {
 	d, err := i.device(a.Kind())
 	if err != nil {
 		return "", err
 	}
-	location, err := d.Locate(ctx, a.location())
+	location := a.location()
+	if a.Kind() == GPGAgent && place.System() {
+		if location, err = agentOfService(location); err != nil {
+			return "", err
+		}
+	}
+	location, err = d.Locate(ctx, location)
 	return kinds[a.Kind()].prefix + location, err
+}
+
+// serviceAgent is the socket of reprosign-gpg-agent.service.
+const serviceAgent = "/var/lib/reprosign-gpg-agent/S.gpg-agent"
+
+// agentOfService returns the socket of gpg-agent for a signer that systemd runs. That signer is
+// another user than the person, and its unit hides the places of a person's agent.
+func agentOfService(given string) (string, error) {
+	socket, err := filepath.Abs(cmp.Or(given, serviceAgent))
+	for _, hidden := range []string{"/root/", "/home/", "/run/user/", "/tmp/", "/var/tmp/"} {
+		if strings.HasPrefix(socket, hidden) {
+			return "", failure.Advise(failure.Usagef("the signer's service could not reach the gpg-agent at %s", socket),
+				"use reprosign-gpg-agent.service as docs/operate/other-devices.md describes, or install for your own user with --dir")
+		}
+	}
+	return socket, err
 }
 
 // attach gives an installation the driver of its device, unless that is a NetHSM.

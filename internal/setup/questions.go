@@ -69,7 +69,7 @@ func (i Installer) answers(ctx context.Context, place Place, o *InitOptions, deb
 	case a.Kind() == NetHSM:
 		a.HSMTrust, err = i.Driver.Trust(ctx, a.HSM, a.HSMTrust)
 	default:
-		a.HSM, err = i.locate(ctx, a)
+		a.HSM, err = i.locate(ctx, place, a)
 	}
 	if err != nil {
 		return a, err

@@ -1,0 +1,31 @@
+package main
+
+import (
+	"log/slog"
+
+	"github.com/reprosign/reprosign/internal/config"
+	"github.com/reprosign/reprosign/signer/gpgagent"
+	"github.com/reprosign/reprosign/signer/key"
+)
+
+// gpgAgentSettings is the table [gpg_agent].
+type gpgAgentSettings struct {
+	Socket string `toml:"socket" help:"socket of a gpg-agent that has the keys"`
+	PIN    string `toml:"pin" help:"file with the card's PIN or the keys' passphrase"`
+}
+
+// gpgAgentDevice is an agent, with the directory in which the signer records a refused PIN.
+type gpgAgentDevice struct {
+	gpgAgentSettings
+	state string
+}
+
+func (s gpgAgentDevice) location() (setting, value string) { return "gpg_agent.socket", s.Socket }
+
+func (s gpgAgentDevice) open(log *slog.Logger) (key.Device, error) {
+	return gpgagent.Open(gpgagent.Config{
+		Socket: s.Socket, State: s.state,
+		PIN:     func() ([]byte, error) { return config.ReadOptionalSecret(s.PIN) },
+		Waiting: func(reason string) { log.Warn("waiting for a signature", slog.String("reason", reason)) },
+	}), nil
+}

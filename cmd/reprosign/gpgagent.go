@@ -1,0 +1,90 @@
+package main
+
+import (
+	"context"
+	"crypto"
+	"errors"
+	"fmt"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/reprosign/reprosign/attest/openpgp"
+	"github.com/reprosign/reprosign/internal/failure"
+	"github.com/reprosign/reprosign/internal/setup"
+	"github.com/reprosign/reprosign/signer/gpgagent"
+)
+
+// agentPatience leaves a person the time to type a PIN, and the agent the time to create an RSA key.
+const agentPatience = 3 * time.Minute
+
+// gpgAgent is the [setup.Device] for the keys of a gpg-agent.
+type gpgAgent struct {
+	*app
+
+	pinFile string
+}
+
+// Locate implements [setup.Device]. Without a socket it takes that of the person's own agent.
+func (gpgAgent) Locate(ctx context.Context, socket string) (string, error) {
+	own, err := ownAgentSocket(ctx)
+	if socket == "" || socket == own { // Open starts that one
+		return own, failure.Advise(err, "install GnuPG, or name the socket: --hsm gpg-agent:SOCKET")
+	}
+	if socket, err = filepath.Abs(socket); err != nil {
+		return "", err
+	}
+	return socket, gpgagent.Open(gpgagent.Config{Socket: socket}).Ping(ctx)
+}
+
+func ownAgentSocket(ctx context.Context) (string, error) {
+	out, err := exec.CommandContext(ctx, "gpgconf", "--list-dirs", "agent-socket").Output()
+	if err != nil {
+		return "", fmt.Errorf("asking gpgconf for the socket of gpg-agent: %w", err)
+	}
+	return strings.TrimSuffix(string(out), "\n"), nil
+}
+
+// PIN implements [setup.Device].
+func (g gpgAgent) PIN(ctx context.Context, _ string) ([]byte, error) {
+	if g.pinFile == "" && !g.interactive() {
+		return nil, nil
+	}
+	return readPassphrase(ctx, g.pinFile, "--hsm-pin", "PIN of the card or passphrase of the key, which the signer stores; Enter for none", false)
+}
+
+// KeyID implements [setup.Device].
+func (gpgAgent) KeyID(_ string, c *openpgp.Certificate) string {
+	return gpgagent.Keygrip(c.SigningKey())
+}
+
+// Open implements [setup.Device].
+func (g gpgAgent) Open(ctx context.Context, at setup.Attachment) (setup.HSM, error) {
+	if own, err := ownAgentSocket(ctx); err == nil && own == at.Location {
+		// As gpg does. If it fails, Ping says that the agent is not running.
+		_ = exec.CommandContext(ctx, "gpgconf", "--launch", "gpg-agent").Run()
+	}
+	device := gpgagent.Open(gpgagent.Config{
+		Socket: at.Location, PIN: at.PIN, State: pinDirectory(at), Patience: agentPatience,
+		Waiting: func(reason string) { g.say("HSM", reason) },
+	})
+	if err := device.Ping(ctx); err != nil {
+		return nil, err
+	}
+	generate := func(ctx context.Context, name string, kind setup.KeyType) (string, error) {
+		bits := 0
+		if kind == setup.RSA4096 {
+			bits = openpgp.RSABits
+		}
+		id, err := device.Generate(ctx, bits)
+		if err == nil {
+			g.warn("the new key %s is not on a card, but in gpg-agent's file private-keys-v1.d/%s.key; reprosign backup does not include it", name, id)
+		}
+		return id, err
+	}
+	store := func(context.Context, string, crypto.Signer) error {
+		return errors.New("gpg-agent does not have this key; add it with gpg --import, and use --certificate instead of --import-key")
+	}
+	return &attached{app: g.app, Attachment: at, device: device, keyID: g.KeyID, generate: generate, store: store}, nil
+}

@@ -1,0 +1,176 @@
+package gpgagent
+
+import (
+	"bufio"
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/reprosign/reprosign/internal/words"
+)
+
+// Limits of what the agent sends.
+const (
+	maxLine  = 1002     // bytes with the line end, as in the Assuan protocol
+	maxLines = 256      // in the answer to one command
+	maxData  = 16 << 10 // bytes in the answer to one command; an RSA key has about 1 KiB
+)
+
+var errProtocol = errors.New("not an answer of gpg-agent")
+
+// session is one connection in the Assuan protocol. It is not safe for concurrent use.
+type session struct {
+	in  *bufio.Reader
+	out io.Writer
+}
+
+func newSession(conn io.ReadWriter) *session {
+	return &session{in: bufio.NewReaderSize(conn, maxLine), out: conn}
+}
+
+// reply is the answer to a command that succeeded.
+type reply struct {
+	data   []byte
+	status map[string]string // the last line for each keyword
+}
+
+// inquirer answers a question of the agent, such as "PASSPHRASE". An error cancels the command.
+type inquirer func(question string) ([]byte, error)
+
+// command sends one line and reads the answer. The error is the inquirer's if that failed, a
+// [refusal] if the agent sent one, and otherwise leaves the session unusable.
+func (s *session) command(line string, inquire inquirer) (reply, error) {
+	if _, err := io.WriteString(s.out, line+"\n"); err != nil {
+		return reply{}, err
+	}
+	return s.read(inquire)
+}
+
+// read reads an answer, or the greeting.
+func (s *session) read(inquire inquirer) (reply, error) {
+	r := reply{status: map[string]string{}}
+	var cancelled error
+	for range maxLines {
+		line, err := s.in.ReadSlice('\n')
+		if errors.Is(err, bufio.ErrBufferFull) {
+			return reply{}, fmt.Errorf("%w: line of more than %d bytes", errProtocol, maxLine)
+		}
+		if err != nil {
+			return reply{}, fmt.Errorf("reading the answer: %w", err)
+		}
+		switch word, rest, _ := strings.Cut(string(line[:len(line)-1]), " "); {
+		case (word == "OK" || word == "ERR") && cancelled != nil:
+			return reply{}, cancelled
+		case word == "OK":
+			return r, nil
+		case word == "ERR":
+			return reply{}, parseRefusal(rest)
+		case word == "S":
+			keyword, value, _ := strings.Cut(rest, " ")
+			r.status[keyword] = value
+		case word == "D":
+			data, err := url.PathUnescape(rest)
+			if r.data = append(r.data, data...); err != nil || len(r.data) > maxData {
+				return reply{}, fmt.Errorf("%w: data with a wrong escape, or of more than %d bytes", errProtocol, maxData)
+			}
+		case word == "INQUIRE":
+			var data []byte
+			if cancelled == nil {
+				data, cancelled = ask(inquire, rest)
+			}
+			if err := s.respond(data, cancelled == nil); err != nil {
+				return reply{}, err
+			}
+		case word != "" && word[0] != '#':
+			return reply{}, fmt.Errorf("%w: line that begins with %.20q", errProtocol, word)
+		}
+	}
+	return reply{}, fmt.Errorf("%w: more than %d lines", errProtocol, maxLines)
+}
+
+func ask(inquire inquirer, question string) ([]byte, error) {
+	if inquire == nil {
+		return nil, unexpected(question)
+	}
+	return inquire(question)
+}
+
+func unexpected(question string) error {
+	return fmt.Errorf("%w: unexpected question %.40q", errProtocol, question)
+}
+
+// respond answers an inquiry with at most [MaxPIN] bytes, which fit in a line, or cancels it.
+func (s *session) respond(data []byte, agree bool) error {
+	text := bytes.NewBuffer(make([]byte, 0, maxLine))
+	if len(data) > 0 {
+		text.WriteString("D ")
+		for _, c := range data {
+			if c == '%' || c < ' ' {
+				fmt.Fprintf(text, "%%%02X", c)
+			} else {
+				text.WriteByte(c)
+			}
+		}
+		text.WriteByte('\n')
+	}
+	if agree {
+		text.WriteString("END\n")
+	} else {
+		text.WriteString("CAN\n")
+	}
+	defer clear(text.Bytes())
+	_, err := s.out.Write(text.Bytes())
+	return err
+}
+
+// The codes of libgpg-error that change what happens next.
+const (
+	codeBadPassphrase = 11
+	codeNoSecretKey   = 17
+	codeNotFound      = 27
+	codeNotSupported  = 60
+	codeTimeout       = 62
+	codeNoPinentry    = 85
+	codePinentry      = 86
+	codeBadPIN        = 87
+	codeCancelled     = 99
+	codeNoSCDaemon    = 119
+	codePINBlocked    = 130
+	codeConditions    = 131
+	codeNoPassphrase  = 177
+	codeForbidden     = 251
+	codeNoFile        = 1<<15 | 81
+
+	sourcePinentry = 5
+)
+
+// refusal is a line ERR.
+type refusal struct {
+	source, code uint64
+	text         string
+}
+
+// Error implements error.
+func (r refusal) Error() string { return "gpg-agent says: " + r.text }
+
+func (r refusal) is(codes ...uint64) bool { return slices.Contains(codes, r.code) }
+
+func parseRefusal(line string) error {
+	number, text, _ := strings.Cut(line, " ")
+	n, err := strconv.ParseUint(number, 10, 32)
+	if err != nil {
+		return fmt.Errorf("%w: error with the number %.20q", errProtocol, number)
+	}
+	return refusal{source: n >> 24 & 0x7f, code: n & 0xffff, text: words.Plain(text)}
+}
+
+// refusalIn returns the agent's refusal in an error. Its code is 0 if there is none.
+func refusalIn(err error) refusal {
+	r, _ := errors.AsType[refusal](err)
+	return r
+}

@@ -1,0 +1,109 @@
+package gpgagent
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/reprosign/reprosign/signer/key"
+)
+
+// unknownTries is the number of tries of a key whose PIN has no counter that can be read.
+const unknownTries = -1
+
+var errBlocked = fmt.Errorf("%w: the card's PIN is blocked; unblock it with gpg --card-edit (admin, passwd)", key.ErrLocked)
+
+// holder says where the agent has a key, and what protects it.
+type holder struct {
+	token  bool // a card or a TPM, which locks after wrong PINs; otherwise the key is in a file
+	locked bool // it may ask for its PIN or passphrase
+	tries  int  // wrong PINs until the card locks, or unknownTries
+}
+
+// locate asks where a key is, and whether its card is there. Asked to sign without the card, the
+// agent would wait for a person.
+func (s *session) locate(grip string) (holder, error) {
+	r, err := s.command("KEYINFO "+grip, nil)
+	if err != nil {
+		return holder{}, explainLookup(err)
+	}
+	f := strings.Fields(r.status["KEYINFO"])
+	if len(f) < 6 {
+		return holder{}, fmt.Errorf("%w: KEYINFO with %d fields", errProtocol, len(f))
+	}
+	kind, serial, slot, cached, protection := f[1], f[2], f[3], f[4], f[5]
+	if kind != "T" {
+		return holder{locked: protection != "C" && cached != "1", tries: unknownTries}, nil
+	}
+	h := holder{token: true, locked: true, tries: unknownTries}
+	if !isHex(serial) { // a TPM
+		return h, nil
+	}
+	if err := s.findCard(grip, serial); err != nil {
+		return h, err
+	}
+	if strings.HasPrefix(slot, "OPENPGP.") {
+		h.tries = s.tries(grip)
+	}
+	if h.tries == 0 {
+		return h, errBlocked
+	}
+	return h, nil
+}
+
+// findCard fails unless a card with the key is inserted. SERIALNO also makes scdaemon notice a
+// card that was inserted again. The errors name no serial number, because they become public.
+func (s *session) findCard(grip, serial string) error {
+	r, err := s.command("SCD SERIALNO --demand="+serial, nil)
+	if refusalIn(err).code != 0 {
+		r, err = s.command("SCD SERIALNO", nil)
+	}
+	switch code := refusalIn(err).code; {
+	case code == codeNoSCDaemon:
+		return fmt.Errorf("%w: the key is on a card, but gpg-agent cannot start scdaemon; install it (%w)", key.ErrUnavailable, err)
+	case code != 0:
+		return fmt.Errorf("%w: the card is not inserted, or another program uses it; insert it, and check it with gpg --card-status (%w)", key.ErrUnavailable, err)
+	case err != nil:
+		return err
+	}
+	inserted, _, _ := strings.Cut(r.status["SERIALNO"], " ")
+	if inserted == serial {
+		return nil
+	}
+	// Since version 2.3, GnuPG uses any card that has the key.
+	if _, err := s.command("SCD KEYINFO "+grip, nil); refusalIn(err).code == 0 {
+		return err
+	}
+	return fmt.Errorf("%w: another card is inserted; insert the one whose number gpg --list-secret-keys shows", key.ErrUnavailable)
+}
+
+// tries returns how many wrong PINs an OpenPGP card accepts until it locks, or unknownTries.
+func (s *session) tries(grip string) int {
+	r, _ := s.command("SCD GETATTR CHV-STATUS "+grip, nil)
+	// Whether each signature needs the PIN, three lengths, and three counters.
+	f := strings.Fields(strings.ReplaceAll(r.status["CHV-STATUS"], "+", " "))
+	if len(f) != 7 {
+		return unknownTries
+	}
+	n, err := strconv.ParseUint(f[4], 10, 8)
+	if err != nil {
+		return unknownTries
+	}
+	return int(n)
+}
+
+// explainLookup explains the error of a command that looks for a key.
+func explainLookup(err error) error {
+	switch refusalIn(err).code {
+	case codeNoFile, codeNotFound, codeNoSecretKey:
+		return fmt.Errorf("%w: gpg-agent does not have this key; gpg --list-secret-keys --with-keygrip shows its keys, and gpg --card-status adds those of a card", key.ErrMisconfigured)
+	case codeForbidden:
+		return errRestricted
+	default:
+		return err
+	}
+}
+
+var errRestricted = fmt.Errorf("%w: this is a restricted socket of gpg-agent, which does not show keys; use the one that gpgconf --list-dirs agent-socket prints", key.ErrMisconfigured)
+
+func isHex(text string) bool { return text != "" && strings.Trim(text, "0123456789ABCDEFabcdef") == "" }

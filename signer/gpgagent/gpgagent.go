@@ -1,0 +1,235 @@
+// Package gpgagent signs with the keys of a running gpg-agent: keys in its files, and keys on
+// OpenPGP cards such as a YubiKey or a Nitrokey. It talks to the agent's socket, and starts no program.
+//
+// Call [Open] first, then [Device.Open] with a keygrip for each key. [Keygrip] computes one.
+//
+// Each call makes a new connection, so the agent may be restarted and the card inserted again at
+// any time. The device has no count of signatures.
+package gpgagent
+
+import (
+	"cmp"
+	"context"
+	"crypto"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/reprosign/reprosign/internal/pin"
+	"github.com/reprosign/reprosign/signer/key"
+)
+
+const (
+	// MaxPIN is the length in bytes of the longest PIN or passphrase. gpg-agent accepts no more.
+	MaxPIN = 254
+
+	// DefaultPatience is more than a card waits for a touch, and less than the coordinator waits
+	// for the signer.
+	DefaultPatience = 40 * time.Second
+
+	keygripLength = 40
+)
+
+// Config says how to reach an agent.
+type Config struct {
+	// Socket is the path that gpgconf --list-dirs agent-socket prints.
+	Socket string
+	// PIN returns the PIN of the card or the passphrase of the keys. It is called for each use, so
+	// the PIN can change. If it is nil or returns nothing, the agent asks a person with its pinentry.
+	PIN func() ([]byte, error)
+	// State is the directory for the file that stops further tries after a wrong PIN, usually the
+	// signer's state. If it is empty, only this Device remembers a wrong PIN.
+	State string
+	// Patience bounds each call. Zero means [DefaultPatience].
+	Patience time.Duration
+	// Waiting is told why a signature takes long, from another goroutine. It may be nil.
+	Waiting func(reason string)
+}
+
+// Device is a gpg-agent. It is safe for concurrent use.
+type Device struct {
+	config Config
+	guard  *pin.Guard
+	closed atomic.Bool
+	// turn is full during a signature. A card makes one at a time, and a person answers one question.
+	turn     chan struct{}
+	failures sync.Map // of type failure, by keygrip
+}
+
+var _ key.Device = (*Device)(nil)
+
+// Open returns the device. It does not connect, so the agent need not be running yet.
+func Open(config Config) *Device {
+	config.Patience = cmp.Or(config.Patience, DefaultPatience)
+	if config.PIN == nil {
+		config.PIN = func() ([]byte, error) { return nil, nil }
+	}
+	if config.Waiting == nil {
+		config.Waiting = func(string) {}
+	}
+	return &Device{config: config, guard: pin.NewGuard(config.State), turn: make(chan struct{}, 1)}
+}
+
+// Ping returns nil if the agent answers at a socket that is not restricted.
+func (d *Device) Ping(ctx context.Context) error {
+	return d.talk(ctx, func(_ context.Context, s *session) error {
+		_, err := s.command("GETINFO restricted", nil)
+		if err == nil {
+			return errRestricted
+		}
+		if refusalIn(err).code != 0 { // which means no
+			return nil
+		}
+		return err
+	})
+}
+
+// Open implements [key.Device]. The id is a keygrip. It needs neither the card nor its PIN.
+func (d *Device) Open(ctx context.Context, id string) (key.Key, error) {
+	k := &agentKey{device: d, grip: strings.ToUpper(id)}
+	err := d.talkAbout(ctx, id, func(_ context.Context, s *session) error {
+		r, err := s.command("READKEY "+k.grip, nil)
+		if err != nil {
+			return explainLookup(err)
+		}
+		k.public, err = parsePublicKey(r.data)
+		return err
+	})
+	if err != nil {
+		return nil, fmt.Errorf("opening key %q of gpg-agent: %w", id, err)
+	}
+	return k, nil
+}
+
+// Signatures implements [key.Device]. It returns key.ErrNoCount if the key can sign, as far as
+// that is known without a signature. It sends no PIN.
+func (d *Device) Signatures(ctx context.Context, id string) (uint64, error) {
+	grip := strings.ToUpper(id)
+	err := d.talkAbout(ctx, id, func(ctx context.Context, s *session) error {
+		h, err := s.locate(grip)
+		if err != nil || !h.locked {
+			return err
+		}
+		secret, err := d.readPIN()
+		if err != nil {
+			return err
+		}
+		if err := d.guard.Check(ctx); err != nil {
+			return withheld(err)
+		}
+		if h.tries == 1 && len(secret) > 0 {
+			return errLastTry
+		}
+		return d.recentFailure(grip, len(secret) > 0)
+	})
+	return 0, fmt.Errorf("key %q of gpg-agent: %w", id, cmp.Or(err, key.ErrNoCount))
+}
+
+// Generate has the agent create a key in its own directory, not on a card, and returns its keygrip.
+// The key is RSA with this many bits, or Ed25519 for 0. The PIN, if there is one, is its passphrase.
+func (d *Device) Generate(ctx context.Context, rsaBits int) (id string, err error) {
+	secret, err := d.readPIN()
+	if err != nil {
+		return "", err
+	}
+	command, parameters := "GENKEY --inq-passwd", "(genkey(ecc(curve Ed25519)(flags eddsa comp)))"
+	if len(secret) == 0 {
+		command = "GENKEY --no-protection"
+	}
+	if rsaBits != 0 {
+		parameters = fmt.Sprintf("(genkey(rsa(nbits \"%d\")))", rsaBits)
+	}
+	var public crypto.PublicKey
+	err = d.talk(ctx, func(_ context.Context, s *session) error {
+		r, err := s.command(command, func(question string) ([]byte, error) {
+			switch question {
+			case "KEYPARAM":
+				return []byte(parameters), nil
+			case "NEWPASSWD":
+				return secret, nil
+			default:
+				return nil, unexpected(question)
+			}
+		})
+		if err != nil {
+			return explainLookup(err)
+		}
+		public, err = parsePublicKey(r.data)
+		return err
+	})
+	if err != nil {
+		return "", fmt.Errorf("creating a key in gpg-agent: %w", err)
+	}
+	return Keygrip(public), nil
+}
+
+// Close implements [key.Device].
+func (d *Device) Close() error {
+	d.closed.Store(true)
+	return nil
+}
+
+func (d *Device) readPIN() ([]byte, error) {
+	secret, err := d.config.PIN()
+	if err == nil && len(secret) > MaxPIN {
+		err = fmt.Errorf("it has more than %d bytes", MaxPIN)
+	}
+	if err != nil { // not ErrMisconfigured, which would mean that the key is gone
+		return nil, fmt.Errorf("%w: reading the PIN: %w", key.ErrLocked, err)
+	}
+	return secret, nil
+}
+
+// talkAbout is talk, if id can be put into a command as a keygrip.
+func (d *Device) talkAbout(ctx context.Context, id string, f func(context.Context, *session) error) error {
+	if len(id) != keygripLength || !isHex(id) {
+		return fmt.Errorf("%w: the id of a key must be its keygrip, which gpg --list-secret-keys --with-keygrip shows", key.ErrMisconfigured)
+	}
+	return d.talk(ctx, f)
+}
+
+// talk calls f with a new connection, which ends with the device's patience. Its error wraps one
+// kind of package key, or the error of ctx.
+func (d *Device) talk(ctx context.Context, f func(context.Context, *session) error) error {
+	if d.closed.Load() {
+		return key.ErrClosed
+	}
+	within, cancel := context.WithTimeout(ctx, d.config.Patience)
+	defer cancel()
+	err := d.connect(within, f)
+	const causes = "it may wait for a touch of the card, or for a PIN in a pinentry"
+	switch kinds := []error{key.ErrUnavailable, key.ErrLocked, key.ErrUnauthorized, key.ErrMisconfigured, key.ErrWrongSignature}; {
+	case err == nil:
+		return nil
+	case errors.Is(ctx.Err(), context.Canceled):
+		return ctx.Err()
+	case ctx.Err() != nil:
+		return fmt.Errorf("gpg-agent has not answered; %s: %w", causes, ctx.Err())
+	case slices.ContainsFunc(kinds, func(kind error) bool { return errors.Is(err, kind) }):
+		return err
+	case within.Err() != nil:
+		return fmt.Errorf("%w: gpg-agent has not answered in %v; %s", key.ErrUnavailable, d.config.Patience, causes)
+	case refusalIn(err).code != 0, errors.Is(err, errProtocol):
+		return fmt.Errorf("%w: %w", key.ErrUnavailable, err)
+	default:
+		return fmt.Errorf("%w: gpg-agent has closed the connection; it may have been restarted: %w", key.ErrUnavailable, err)
+	}
+}
+
+func (d *Device) connect(ctx context.Context, f func(context.Context, *session) error) error {
+	conn, err := dial(ctx, d.config.Socket)
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
+	s := newSession(conn)
+	if _, err := s.read(nil); err != nil {
+		return err
+	}
+	return f(ctx, s)
+}

@@ -1,0 +1,251 @@
+package gpgagent
+
+import (
+	"cmp"
+	"context"
+	"crypto"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/reprosign/reprosign/internal/pin"
+	"github.com/reprosign/reprosign/signer/key"
+)
+
+const (
+	// quietTime is how long a signature may take before [Config].Waiting is told.
+	quietTime = 2 * time.Second
+	// failureTime is how long a signature that needed a person counts against the key's health,
+	// unless another one succeeds. The agent cannot be asked whether it would need one again.
+	failureTime = 10 * time.Minute
+	// minCardPIN is the length below which scdaemon refuses a PIN without asking the card.
+	minCardPIN = 6
+	// sha512ID is the number of SHA-512 in libgcrypt. For Ed25519 the agent and the card take the
+	// digest as the message.
+	sha512ID = 10
+)
+
+var (
+	errNeedsPIN = errors.New("the key needs its PIN or passphrase, and nobody has entered it")
+	errLastTry  = fmt.Errorf("%w: one more wrong PIN would block the card, so none is sent; enter the PIN with gpg --card-edit (verify)", key.ErrLocked)
+	errNoTouch  = errors.New("the card did not sign; if it requires a touch, touch it when it blinks")
+)
+
+// agentKey is one key of the agent.
+type agentKey struct {
+	device *Device
+	grip   string
+	public crypto.PublicKey
+}
+
+// Public implements [key.Key].
+func (k *agentKey) Public() crypto.PublicKey { return k.public }
+
+// Sign implements [key.Key]. It sends the PIN at most once, and only if the agent asks for it.
+func (k *agentKey) Sign(ctx context.Context, digest []byte) (signature []byte, err error) {
+	if err := key.CheckDigest(digest); err != nil {
+		return nil, err
+	}
+	d := k.device
+	err = d.talk(ctx, func(ctx context.Context, s *session) error {
+		select {
+		case d.turn <- struct{}{}:
+			defer func() { <-d.turn }()
+		case <-ctx.Done():
+			return errors.New("waiting for an earlier signature")
+		}
+		data, err := (&request{device: d, session: s, grip: k.grip}).sign(ctx, digest)
+		if err != nil {
+			return err
+		}
+		if signature, err = parseSignature(k.public, data); err != nil {
+			return err
+		}
+		return key.Verify(k.public, digest, signature)
+	})
+	if err != nil {
+		err = fmt.Errorf("signing with key %s of gpg-agent: %w", k.grip, err)
+		if errors.Is(err, errNeedsPIN) || errors.Is(err, errNoTouch) {
+			d.failures.Store(k.grip, failure{err, time.Now()})
+		}
+		return nil, err
+	}
+	d.failures.Delete(k.grip)
+	return signature, nil
+}
+
+// failure is a signature that a person has missed.
+type failure struct {
+	err  error
+	time time.Time
+}
+
+// recentFailure returns why the last signature of a key failed, if the next one may fail so too.
+func (d *Device) recentFailure(grip string, hasPIN bool) error {
+	stored, _ := d.failures.Load(grip)
+	f, ok := stored.(failure)
+	if !ok || time.Since(f.time) > failureTime || hasPIN && errors.Is(f.err, errNeedsPIN) {
+		return nil
+	}
+	return f.err
+}
+
+// request is the conversation about one signature.
+type request struct {
+	device  *Device
+	session *session
+	grip    string
+
+	holder holder
+	secret []byte   // the PIN; empty if a person enters it
+	try    *pin.Try // not nil once the PIN was sent
+}
+
+// sign returns the agent's answer.
+func (r *request) sign(ctx context.Context, digest []byte) ([]byte, error) {
+	if err := r.prepare(ctx); err != nil {
+		return nil, err
+	}
+	for _, line := range []string{"SIGKEY " + r.grip, fmt.Sprintf("SETHASH %d %X", sha512ID, digest)} {
+		if _, err := r.session.command(line, nil); err != nil {
+			return nil, err
+		}
+	}
+	reason := r.waitsFor()
+	defer time.AfterFunc(min(quietTime, r.device.config.Patience/2), func() { r.device.config.Waiting(reason) }).Stop()
+	answer, err := r.session.command("PKSIGN", func(question string) ([]byte, error) { return r.answer(ctx, question) })
+	return answer.data, r.conclude(ctx, err)
+}
+
+// prepare finds the key, and decides who gives the PIN.
+func (r *request) prepare(ctx context.Context) (err error) {
+	if r.holder, err = r.session.locate(r.grip); err != nil {
+		return err
+	}
+	if r.secret, err = r.device.readPIN(); err != nil {
+		return err
+	}
+	if len(r.secret) == 0 {
+		if !r.holder.locked {
+			return nil
+		}
+		// A pinentry may be a program that gives the same wrong PIN each time.
+		return withheld(r.device.guard.Check(ctx))
+	}
+	_, err = r.session.command("OPTION pinentry-mode=loopback", nil)
+	if refusalIn(err).code == codeNotSupported {
+		if !r.holder.locked {
+			return nil
+		}
+		return fmt.Errorf("%w: gpg-agent does not take a PIN from programs; remove no-allow-loopback-pinentry from its gpg-agent.conf", key.ErrLocked)
+	}
+	return err
+}
+
+func (r *request) waitsFor() string {
+	var causes []string
+	if r.holder.locked && len(r.secret) == 0 {
+		causes = append(causes, "a PIN in its pinentry")
+	}
+	if r.holder.token {
+		causes = append(causes, "a touch of the card")
+	}
+	if causes == nil {
+		return "gpg-agent is slow to sign"
+	}
+	return "gpg-agent has not signed yet; it may wait for " + strings.Join(causes, ", or for ")
+}
+
+// answer answers a question that the agent has during PKSIGN.
+func (r *request) answer(ctx context.Context, question string) (data []byte, err error) {
+	switch keyword, _, _ := strings.Cut(question, " "); {
+	case keyword == "PINENTRY_LAUNCHED", question == "CONFIRM 0": // only notices, such as "touch the card"
+		return nil, nil
+	case keyword == "CONFIRM":
+		return nil, fmt.Errorf("%w: gpg-agent asks a person to insert the card, or to confirm the use of the key", key.ErrUnavailable)
+	case keyword != "PASSPHRASE" || len(r.secret) == 0:
+		return nil, unexpected(question)
+	case r.try != nil: // it asks again, so the first answer was wrong
+		return nil, refusal{code: codeBadPassphrase}
+	}
+	if r.holder.tries == 1 {
+		return nil, cmp.Or(withheld(r.device.guard.Check(ctx)), errLastTry)
+	}
+	if r.try, err = r.device.guard.Begin(ctx, r.secret); err != nil {
+		return nil, withheld(err)
+	}
+	return r.secret, nil
+}
+
+// conclude records what became of the PIN, and explains the error of PKSIGN.
+func (r *request) conclude(ctx context.Context, failed error) (err error) {
+	outcome := r.outcome(failed)
+	if r.try == nil && outcome == pin.Refused { // in the pinentry
+		if r.try, err = r.device.guard.Begin(context.WithoutCancel(ctx), nil); err != nil {
+			return withheld(err)
+		}
+	}
+	if r.try != nil {
+		if err := r.try.End(outcome); err != nil {
+			if outcome == pin.Unknown {
+				err = fmt.Errorf("%w (%s)", err, failed.Error())
+			}
+			return withheld(err)
+		}
+	}
+	switch said := refusalIn(failed); {
+	case said.code == codePINBlocked:
+		return errBlocked
+	case said.source == sourcePinentry, len(r.secret) == 0 && said.is(codeNoPinentry, codePinentry, codeCancelled, codeNoPassphrase):
+		return fmt.Errorf("%w: %w; write it to the file of gpg_agent.pin (init: --hsm-pin), or sign once with gpg so that the agent has it (%w)", key.ErrLocked, errNeedsPIN, failed)
+	case r.holder.token && said.is(codeTimeout, codeBadPIN, codeConditions):
+		return fmt.Errorf("%w: %w (%w)", key.ErrUnavailable, errNoTouch, failed)
+	case r.holder.token && said.code != 0:
+		return fmt.Errorf("%w: the card did not sign; it may have been pulled out; check it with gpg --card-status (%w)", key.ErrUnavailable, failed)
+	default:
+		return failed
+	}
+}
+
+// outcome says what the agent or the card did with a PIN, if it got one.
+func (r *request) outcome(failed error) pin.Outcome {
+	said := refusalIn(failed)
+	wrong := said.is(codeBadPassphrase, codeBadPIN)
+	switch {
+	case failed == nil:
+		return pin.Accepted
+	case r.try == nil && len(r.secret) > 0:
+		return pin.Unchecked
+	case wrong && r.try != nil && len(r.secret) < minCardPIN:
+		return pin.Refused
+	}
+	// The card's counter knows best: some cards say "Bad PIN" when nobody touches them.
+	if r.holder.tries != unknownTries && said.code != 0 {
+		if left := r.session.tries(r.grip); left >= r.holder.tries {
+			return pin.Unchecked
+		} else if left != unknownTries {
+			return pin.Refused
+		}
+	}
+	switch {
+	case wrong:
+		return pin.Refused
+	case r.holder.token:
+		return pin.Unknown
+	default: // a file does not count wrong passphrases
+		return pin.Unchecked
+	}
+}
+
+// withheld gives an error of package pin its kind. It returns nil for nil.
+func withheld(err error) error {
+	switch {
+	case errors.Is(err, pin.ErrWithheld):
+		return fmt.Errorf("%w: %w", key.ErrUnauthorized, err)
+	case err == nil, errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded):
+		return err
+	default:
+		return fmt.Errorf("%w: %w", key.ErrUnavailable, err)
+	}
+}

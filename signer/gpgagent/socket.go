@@ -1,0 +1,51 @@
+package gpgagent
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net"
+	"os"
+	"strings"
+	"syscall"
+
+	"github.com/reprosign/reprosign/internal/config"
+	"github.com/reprosign/reprosign/signer/key"
+)
+
+// maxRedirect is the largest size in bytes of a file that names a socket, as in libassuan.
+const maxRedirect = 511
+
+// dial connects to the agent's socket. The error wraps key.ErrUnavailable.
+func dial(ctx context.Context, socket string) (net.Conn, error) {
+	socket, err := redirected(socket)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", key.ErrUnavailable, err)
+	}
+	conn, err := new(net.Dialer).DialContext(ctx, "unix", socket)
+	switch {
+	case err == nil:
+		return conn, nil
+	case errors.Is(err, fs.ErrNotExist), errors.Is(err, syscall.ECONNREFUSED):
+		return nil, fmt.Errorf("%w: gpg-agent is not running; start it with gpgconf --launch gpg-agent, or under systemd start reprosign-gpg-agent.service (%w)", key.ErrUnavailable, err)
+	case errors.Is(err, fs.ErrPermission):
+		return nil, fmt.Errorf("%w: this user may not open %s; run gpg-agent and the signer as the same user", key.ErrUnavailable, socket)
+	default:
+		return nil, fmt.Errorf("%w: connecting to gpg-agent: %w", key.ErrUnavailable, err)
+	}
+}
+
+// redirected returns the socket that a path stands for. On file systems without sockets, GnuPG
+// keeps a file in its place that names the real one.
+func redirected(path string) (string, error) {
+	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
+		return path, nil //nolint:nilerr // connecting gives the reason
+	}
+	data, err := config.ReadFile(path, maxRedirect)
+	target, found := strings.CutPrefix(string(data), "%Assuan%\nsocket=")
+	if target = strings.TrimSuffix(target, "\n"); err != nil || !found || target == "" || strings.Contains(target, "\n") {
+		return "", fmt.Errorf("%s is neither a socket nor a readable file that names one; gpgconf --list-dirs agent-socket prints the right path", path)
+	}
+	return os.ExpandEnv(target), nil
+}
