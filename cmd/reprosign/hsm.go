@@ -107,6 +107,7 @@ Run it again after an interruption: it continues. If nothing differs, it changes
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show what would be changed, and change nothing")
 	cmd.Flags().BoolVar(&o.NewDevice, "new-device", false, "accept a device that is not the expected one, although it may lack the keys")
 	cmd.Flags().StringArrayVar(&o.RemoveUsers, "remove-user", nil, "delete this user from the device; may be given several times")
+	cmd.Flags().StringArrayVar(&o.RetireKeys, "retire-key", nil, "take this key, which the settings no longer name, from the signer; it stays in the device")
 	return cmd
 }
 

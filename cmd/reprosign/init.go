@@ -49,9 +49,11 @@ Run it again after an interruption: it continues. If nothing is missing, it chan
 		RunE: a.do(func(ctx context.Context, _ []string) error {
 			return a.withResult(output, func() (any, error) {
 				if o.Seal = hsm.holders.given(); o.Seal { // a mistake is found before anything is created
-					if _, err := a.holderGroup(hsm.holders, sealed.Group{}); err != nil {
+					group, err := a.holderGroup(hsm.holders, sealed.Group{})
+					if err != nil {
 						return nil, err
 					}
+					hsm.group = &group
 				}
 				in, outcome, err := a.installer(hsm).Init(ctx, o)
 				if err != nil {

@@ -24,6 +24,7 @@ type hsmFlags struct {
 
 	shares              shareFlags
 	holders             holderFlags
+	group               *sealed.Group // of holders, if their keys were read already
 	newSignerPassphrase bool
 }
 
@@ -64,7 +65,12 @@ func (n netHSM) holders() func(sealed.Group) (sealed.Group, error) {
 	if !n.flags.holders.given() {
 		return nil
 	}
-	return func(old sealed.Group) (sealed.Group, error) { return n.holderGroup(n.flags.holders, old) }
+	return func(old sealed.Group) (sealed.Group, error) {
+		if n.flags.group != nil { // a pipe can be read only once
+			return *n.flags.group, nil
+		}
+		return n.holderGroup(n.flags.holders, old)
+	}
 }
 
 func (n netHSM) step(format string, args ...any) { n.say("HSM", fmt.Sprintf(format, args...)) }

@@ -10,12 +10,10 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
 
 	"github.com/pelletier/go-toml/v2"
 
 	"github.com/reprosign/reprosign/attest/openpgp"
-	"github.com/reprosign/reprosign/internal/durable"
 	"github.com/reprosign/reprosign/internal/signingkey"
 )
 
@@ -45,7 +43,6 @@ type Signer struct {
 	Certificates []HeldCertificate `toml:"certificate"`
 
 	file  string
-	text  []byte
 	keyID func(name string, c *openpgp.Certificate) string // nil if the id of a key is its name
 }
 
@@ -64,10 +61,11 @@ func ReadSigner(file string) (*Signer, error) {
 		return nil, err
 	}
 	s := &Signer{file: file}
-	if s.text, err = os.ReadFile(file); err != nil {
+	text, err := os.ReadFile(file)
+	if err != nil {
 		return nil, fmt.Errorf("reading the signer's settings: %w", err)
 	}
-	if err := toml.Unmarshal(s.text, s); err != nil {
+	if err := toml.Unmarshal(text, s); err != nil {
 		return nil, fmt.Errorf("reading the signer's settings %s: %w", file, err)
 	}
 	if s.Kind() == NetHSM && s.NetHSM.URL == "" {
@@ -179,24 +177,18 @@ func (s *Signer) list(entry HeldCertificate) error {
 	if err != nil {
 		return err
 	}
-	text := slices.Concat(s.text, []byte("\n"), added)
+	// Again: another command may have added a table while this one waited for the HSM.
+	text, err := os.ReadFile(s.file)
+	if err != nil {
+		return err
+	}
+	text = slices.Concat(text, []byte("\n"), added)
 	if err := toml.Unmarshal(text, &Signer{}); err != nil {
 		return err
 	}
-	file, err := filepath.EvalSymlinks(s.file)
-	if err != nil {
+	if err := Rewrite(content{Path: s.file, Data: text, Mode: public}); err != nil {
 		return err
 	}
-	info, err := os.Stat(file)
-	if err != nil {
-		return err
-	}
-	if err := durable.Replace(file, text, info.Mode().Perm()); err != nil {
-		return err
-	}
-	s.text, s.Certificates = text, append(s.Certificates, entry)
-	if owner, ok := info.Sys().(*syscall.Stat_t); ok {
-		return os.Chown(file, int(owner.Uid), int(owner.Gid))
-	}
+	s.Certificates = append(s.Certificates, entry)
 	return nil
 }

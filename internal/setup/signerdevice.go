@@ -29,6 +29,5 @@ func (s *Signer) SaveDevice() error {
 	if _, err := rewrite(f.content()); err != nil {
 		return err
 	}
-	s.text = f.text
 	return nil
 }

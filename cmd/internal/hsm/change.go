@@ -63,7 +63,7 @@ func (d *Device) unlockFiles() {
 // changing is called before the device is changed. If the command is then interrupted, the next
 // one knows that a backup is due.
 func (d *Device) changing() error {
-	if err := writePrivate(d.place.HSMBackupDue(), "The HSM was changed after its last backup. Run reprosign hsm setup.\n"); err != nil {
+	if err := writePrivate(d.place.HSMBackupDue(), "A change of the HSM was begun and has no backup yet. Run reprosign hsm setup.\n"); err != nil {
 		return fmt.Errorf("noting that the HSM needs a backup: %w", err)
 	}
 	return nil

@@ -82,6 +82,7 @@ type Device struct {
 	vault    *vault            // nil until the sealed file is opened
 	given    map[Kind]string   // passphrases from files or the terminal
 	typed    string            // the operator's passphrase, if it is in no file
+	added    []string          // ids of the keys that this command has created or imported
 	accepted map[string]string // by user: the passphrase with which an administrator has logged in
 }
 
@@ -104,7 +105,8 @@ func wantedBy(s *setup.Signer) Wanted {
 		Tag: cmp.Or(s.NetHSM.Tag, ceremony.DefaultTag), Keys: s.Certificates,
 	}
 	// Only users outside of namespaces can make backups. Installations that share a device have one each.
-	w.BackupUser = "backup-" + cmp.Or(w.Namespace, w.Operator)
+	// Before firmware 3.0, names have only letters and digits.
+	w.BackupUser = cmp.Or(w.Namespace, w.Operator) + "Backup"
 	if w.Namespace != "" {
 		w.NamespaceAdmin = w.Namespace + "~" + administrator
 	}

@@ -28,6 +28,7 @@ type Difference struct {
 	Problem string
 	Change  string // what [Device.Setup] does about it; empty if it cannot do anything
 	Advice  string // what a person can do in that case
+	Stops   bool   // the signer cannot sign, or not with one of its keys
 
 	fix func(context.Context) error
 }
@@ -45,6 +46,8 @@ type survey struct {
 	isNew     bool
 	namespace bool
 	users     []string
+	keyIDs    []string
+	firmware  string // empty without the administrator
 
 	// reader lists keys and tags. It is nil if there are none, or nobody can read them.
 	reader *nethsm.Admin
@@ -62,7 +65,7 @@ func (d *Device) Differences(ctx context.Context, asAdmin bool) ([]Difference, e
 	s := &survey{Device: d, asAdmin: asAdmin}
 	err := s.run(ctx)
 	if other, ok := errors.AsType[*otherDeviceError](err); ok {
-		return []Difference{{Problem: other.Error(), Advice: lostAdvice}}, nil
+		return []Difference{{Problem: other.Error(), Advice: lostAdvice, Stops: true}}, nil
 	}
 	return s.found, err
 }
@@ -72,7 +75,7 @@ func (s *survey) run(ctx context.Context) error {
 		return failure.Usagef("the signer's settings: %w", err)
 	}
 	for _, compare := range []func(context.Context) error{
-		s.identity, s.sealing, s.removals, s.namespaceAndOperator, s.clock, s.boot, s.backupUser, s.generation, s.tagsAndKeys,
+		s.identity, s.sealing, s.removals, s.namespaceAndOperator, s.clock, s.boot, s.backupUser, s.generation, s.tagsAndKeys, s.retirements,
 	} {
 		if err := compare(ctx); err != nil {
 			return err
@@ -96,6 +99,9 @@ func (s *survey) checkSettings() error {
 	}
 	if err := key.CheckID(s.Wanted.Tag); err != nil {
 		return fmt.Errorf("nethsm.tag: %w", err)
+	}
+	if s.Wanted.Tag == retiredTag {
+		return fmt.Errorf("nethsm.tag is %s, which is reserved for keys that nobody may use", retiredTag)
 	}
 	if err := key.CheckID(s.Wanted.BackupUser); err != nil {
 		return fmt.Errorf("nethsm.user: %w", err)
@@ -139,6 +145,9 @@ func (s *survey) changeAs(logIn func(context.Context) (*nethsm.Admin, error), pr
 func (s *survey) report(problem, advice string) {
 	s.found = append(s.found, Difference{Problem: problem, Advice: advice})
 }
+
+// stops marks the last difference as one that stops signing.
+func (s *survey) stops() { s.found[len(s.found)-1].Stops = true }
 
 // otherDeviceError says that a device is not the one that has the signer's keys.
 type otherDeviceError struct{ url, reason string }
@@ -216,6 +225,11 @@ func (s *survey) listUsers(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	info, err := admin.SystemInfo(ctx)
+	if err != nil {
+		return err
+	}
+	s.firmware = info.SoftwareVersion
 	namespaces, err := admin.ListNamespaces(ctx)
 	if err != nil {
 		return err

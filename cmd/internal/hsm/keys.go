@@ -67,7 +67,7 @@ func (d *Device) enter(ctx context.Context) (*ceremony.Held, error) {
 		return nil, err
 	}
 	d.held = append(d.held, held)
-	return held, d.changing()
+	return held, nil
 }
 
 // Certify implements [setup.HSM].
@@ -79,10 +79,14 @@ func (d *Device) Certify(ctx context.Context, k setup.SigningKey, lifetime time.
 	if err := d.checkCreatable(ctx, k); err != nil {
 		return nil, err
 	}
+	if err := d.changing(); err != nil {
+		return nil, err
+	}
 	spec := nethsm.KeySpec{ID: k.ID, Type: nethsm.Curve25519}
 	if k.Type == setup.RSA4096 {
 		spec.Type, spec.Bits = nethsm.RSA, 4096
 	}
+	d.added = append(d.added, k.ID)
 	return held.CertifyKey(ctx, spec, k.UserID, lifetime)
 }
 
@@ -127,6 +131,10 @@ func (d *Device) Import(ctx context.Context, id string, old *oldkey.Key) error {
 	if err != nil {
 		return err
 	}
+	if err := d.changing(); err != nil {
+		return err
+	}
+	d.added = append(d.added, id)
 	return held.Import(ctx, id, old, false)
 }
 

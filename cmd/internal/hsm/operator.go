@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/reprosign/reprosign/internal/config"
+	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/internal/setup"
 	"github.com/reprosign/reprosign/signer/key"
 	"github.com/reprosign/reprosign/signer/nethsm"
@@ -68,7 +69,13 @@ func (d *Device) renewOperator(ctx context.Context) error {
 		return d.renewTypedOperator(ctx)
 	}
 	current, err := d.operatorPassphrase(ctx, false)
-	if err != nil && !errors.Is(err, key.ErrUnauthorized) {
+	if err == nil { // a file that the device refuses may not be what the signer reads
+		err = patiently(ctx, func() error { return d.tryOperator(ctx, current) })
+	}
+	if errors.Is(err, key.ErrUnauthorized) {
+		return failure.Advise(fmt.Errorf("logging in with %s: %w", file, err), "first run reprosign hsm setup --new-signer-passphrase")
+	}
+	if err != nil {
 		return err
 	}
 	next := rand.Text()

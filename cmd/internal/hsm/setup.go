@@ -18,6 +18,8 @@ type SetupOptions struct {
 	Restored bool
 	// RemoveUsers are deleted. One that the settings need is created anew.
 	RemoveUsers []string
+	// RetireKeys stay in the device, but the operator can no longer use them. The settings must not name them.
+	RetireKeys []string
 }
 
 // Plan returns what [Device.Setup] would do, and the differences that it would leave. It changes nothing.

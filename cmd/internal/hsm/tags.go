@@ -5,11 +5,16 @@ import (
 	"crypto"
 	"fmt"
 	"slices"
+	"strings"
 
+	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/internal/setup"
 	"github.com/reprosign/reprosign/internal/signingkey"
 	"github.com/reprosign/reprosign/signer/nethsm"
 )
+
+// retiredTag is the tag of keys that nobody may use.
+const retiredTag = "retired"
 
 // tagsAndKeys adds the wanted tag everywhere before it removes others, so that the signer can use
 // its keys at every moment, and no key is ever without a tag. New keys come last, because they get
@@ -19,10 +24,9 @@ func (s *survey) tagsAndKeys(ctx context.Context) (err error) {
 		return nil // the operator cannot log in
 	}
 	operator, tag := s.Wanted.Operator, s.Wanted.Tag
-	var ids []string
 	operatorTags := []string{tag}
 	if s.namespace {
-		if ids, err = s.reader.ListKeys(ctx); err != nil {
+		if s.keyIDs, err = s.reader.ListKeys(ctx); err != nil {
 			return err
 		}
 	}
@@ -31,44 +35,75 @@ func (s *survey) tagsAndKeys(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	s.addTag("operator "+operator, operatorTags, func(ctx context.Context, c *nethsm.Admin) error { return c.AddUserTag(ctx, operator, tag) })
-	uncertified, err := s.compareKeys(ctx, ids)
+	if !slices.Contains(operatorTags, tag) {
+		s.changeAs(s.NamespaceAdmin, "operator "+operator+" lacks the tag "+tag, "give operator "+operator+" the tag "+tag,
+			func(ctx context.Context, c *nethsm.Admin) error { return c.AddUserTag(ctx, operator, tag) })
+	}
+	uncertified, err := s.compareKeys(ctx, operatorTags)
 	if err != nil {
 		return err
 	}
 	if !s.UsersOnly { // otherwise a key may still need them
-		s.removeTags("operator "+operator, operatorTags, func(ctx context.Context, c *nethsm.Admin, other string) error {
-			return c.RemoveUserTag(ctx, operator, other)
-		})
+		for _, other := range without(operatorTags, tag) {
+			s.changeAs(s.NamespaceAdmin, "operator "+operator+" has the tag "+other+", which the settings do not name", "remove the tag "+other+" from operator "+operator,
+				func(ctx context.Context, c *nethsm.Admin) error { return c.RemoveUserTag(ctx, operator, other) })
+		}
 	}
 	for _, k := range uncertified {
-		s.create(k, slices.Contains(ids, k.Key))
+		s.create(k, slices.Contains(s.keyIDs, k.Key))
 	}
 	return nil
 }
 
-func (s *survey) addTag(owner string, has []string, add func(context.Context, *nethsm.Admin) error) {
-	if tag := s.Wanted.Tag; !slices.Contains(has, tag) {
-		s.changeAs(s.NamespaceAdmin, owner+" lacks the tag "+tag, "give "+owner+" the tag "+tag, add)
-	}
-}
-
-func (s *survey) removeTags(owner string, has []string, remove func(context.Context, *nethsm.Admin, string) error) {
-	for _, other := range has {
-		if other != s.Wanted.Tag {
-			s.changeAs(s.NamespaceAdmin, owner+" has the tag "+other+", which the settings do not name", "remove the tag "+other+" from "+owner,
-				func(ctx context.Context, c *nethsm.Admin) error { return remove(ctx, c, other) })
+// retirements gives the keys that the person named a tag that no operator has.
+func (s *survey) retirements(ctx context.Context) error {
+	for _, id := range slices.Compact(slices.Sorted(slices.Values(s.RetireKeys))) {
+		if slices.ContainsFunc(s.Wanted.Keys, func(k setup.HeldCertificate) bool { return k.Key == id }) {
+			return failure.Usagef("the signer's settings name key %s; remove its table [[certificate]] first", id)
 		}
+		if !slices.Contains(s.keyIDs, id) {
+			return failure.Usagef("the HSM has no key %q to retire", id)
+		}
+		info, err := s.reader.Key(ctx, id)
+		if err != nil {
+			return err
+		}
+		s.addKeyTag(id, retiredTag, info.Tags)
+		s.removeKeyTags(id, retiredTag, info.Tags)
+	}
+	return nil
+}
+
+func (s *survey) addKeyTag(id, tag string, has []string) {
+	if !slices.Contains(has, tag) {
+		s.changeAs(s.NamespaceAdmin, "key "+id+" lacks the tag "+tag, "give key "+id+" the tag "+tag,
+			func(ctx context.Context, c *nethsm.Admin) error { return c.AddKeyTag(ctx, id, tag) })
 	}
 }
 
-// compareKeys compares the keys of the settings with those of the device, which has ids. It returns
+func (s *survey) removeKeyTags(id, keep string, has []string) {
+	for _, other := range without(has, keep) {
+		problem := "key " + id + " has the tag " + other + ", so operators with that tag can use it"
+		if major, _, _ := strings.Cut(s.firmware, "."); major == "1" || major == "2" {
+			s.report(problem, "update the firmware: before 3.0, removing a tag copies the key out of its namespace")
+			continue
+		}
+		s.changeAs(s.NamespaceAdmin, problem, "remove the tag "+other+" from key "+id,
+			func(ctx context.Context, c *nethsm.Admin) error { return c.RemoveKeyTag(ctx, id, other) })
+	}
+}
+
+func without(tags []string, tag string) []string {
+	return slices.DeleteFunc(slices.Clone(tags), func(t string) bool { return t == tag })
+}
+
+// compareKeys compares the keys of the settings with those of the device. It returns
 // those whose certificate is missing.
-func (s *survey) compareKeys(ctx context.Context, ids []string) (uncertified []setup.HeldCertificate, err error) {
+func (s *survey) compareKeys(ctx context.Context, operatorTags []string) (uncertified []setup.HeldCertificate, err error) {
 	tagged := map[string]bool{} // several certificates may name one key
 	for _, k := range s.keys() {
 		var info *nethsm.KeyInfo
-		if slices.Contains(ids, k.Key) {
+		if slices.Contains(s.keyIDs, k.Key) {
 			found, err := s.reader.Key(ctx, k.Key)
 			if err != nil {
 				return nil, err
@@ -81,11 +116,15 @@ func (s *survey) compareKeys(ctx context.Context, ids []string) (uncertified []s
 		if !exists(k.File) {
 			uncertified = append(uncertified, k)
 		}
-		if info != nil && !tagged[k.Key] {
-			tagged[k.Key] = true
-			s.addTag("key "+k.Key, info.Tags, func(ctx context.Context, c *nethsm.Admin) error { return c.AddKeyTag(ctx, k.Key, s.Wanted.Tag) })
-			s.removeTags("key "+k.Key, info.Tags, func(ctx context.Context, c *nethsm.Admin, other string) error {
-				return c.RemoveKeyTag(ctx, k.Key, other)
+		if info == nil || tagged[k.Key] {
+			continue
+		}
+		tagged[k.Key] = true
+		s.addKeyTag(k.Key, s.Wanted.Tag, info.Tags)
+		s.removeKeyTags(k.Key, s.Wanted.Tag, info.Tags)
+		if len(info.Tags) > 0 && !slices.ContainsFunc(info.Tags, func(tag string) bool { return slices.Contains(operatorTags, tag) }) {
+			s.found = append(s.found, Difference{
+				Problem: "the signer cannot use key " + k.Key + ", because it has none of its tags", Change: "let the signer use key " + k.Key, Stops: true,
 			})
 		}
 	}
@@ -95,19 +134,20 @@ func (s *survey) compareKeys(ctx context.Context, ids []string) (uncertified []s
 // matches reports whether a key, which is nil if the device lacks it, is that of its certificate.
 // If it is not, or has another type than the settings say, it notes that.
 func (s *survey) matches(k setup.HeldCertificate, info *nethsm.KeyInfo) bool {
-	if info != nil && k.Type != "" && typeOf(*info) != k.Type {
+	wrongType := info != nil && k.Type != "" && typeOf(*info) != k.Type
+	if wrongType {
 		s.report(fmt.Sprintf("key %s has the type %s, and the settings say %s", k.Key, typeOf(*info), k.Type),
 			"correct the type; for a key of another type, add a table [[certificate]] with a new id")
-		return exists(k.File) && s.matches(setup.HeldCertificate{File: k.File, Key: k.Key}, info)
 	}
 	if !exists(k.File) {
-		return true
+		return !wrongType
 	}
 	c, err := signingkey.Read(k.File)
 	switch {
 	case err != nil:
 		s.report(err.Error(), "restore the published certificate of key "+k.Key)
 	case info == nil && c.CheckNotRevoked() != nil: // it may well have been deleted
+		return false
 	case info == nil:
 		s.report(fmt.Sprintf("the HSM does not have key %s of %s", k.Key, k.File),
 			"reprosign hsm restore puts a backup on a new device; if the key is no longer used, remove its table [[certificate]]")
@@ -117,6 +157,7 @@ func (s *survey) matches(k setup.HeldCertificate, info *nethsm.KeyInfo) bool {
 		}
 		s.report(fmt.Sprintf("key %s in the HSM is not the key of %s", k.Key, k.File), "correct its table [[certificate]], or "+lostAdvice)
 	}
+	s.stops()
 	return false
 }
 

@@ -38,7 +38,7 @@ func (s *survey) removals(context.Context) error {
 
 func (s *survey) namespaceAndOperator(ctx context.Context) (err error) {
 	missing := func(problem, change string) {
-		s.found = append(s.found, Difference{Problem: problem, Change: change, fix: s.hold})
+		s.found = append(s.found, Difference{Problem: problem, Change: change, Stops: true, fix: s.hold})
 	}
 	w := s.Wanted
 	if s.isNew {
@@ -87,6 +87,7 @@ func (s *survey) hold(ctx context.Context) error {
 	if s.hasHeld {
 		return nil
 	}
+	// A signer that had a user and has no file has an encrypted credential, whose passphrase must be typed.
 	if file := s.Settings.OperatorPassphrase(); !exists(file) && !s.UsersOnly && !s.has(s.Wanted.Operator) && !exists(s.place.HSMDeviceID()) {
 		if err := writePrivate(file, rand.Text()+"\n"); err != nil {
 			return fmt.Errorf("storing the signer's passphrase: %w", err)
@@ -155,6 +156,7 @@ func (s *survey) operatorLogin(ctx context.Context) error {
 		// The file may be outdated, and a running signer have the right one: replacing that would stop it.
 		s.report(refused, "check nethsm.url, nethsm.user and nethsm.passphrase; reprosign hsm setup --new-signer-passphrase sets a new one")
 	}
+	s.stops()
 	return nil
 }
 
