@@ -120,6 +120,11 @@ linters:
             - {pkg: github.com/moby/go-archive, desc: "it has no limits and keeps privileges; internal/image filters what it gets"}
             - {pkg: oras.land/oras-go, desc: "only internal/image talks to container registries"}
 
+        pkcs11:
+          files: ["$all", "!${config-path}/cmd/reprosign-pkcs11/**"]
+          deny:
+            - {pkg: github.com/miekg/pkcs11, desc: "it requires cgo; all other programs are statically linked"}
+
         bus:
           files: ["$all", "!${config-path}/internal/bus/**"]
           deny:
@@ -146,6 +151,7 @@ linters:
             - "!${config-path}/internal/process/**"
             - "!${config-path}/internal/sshagent/sshagenttest/**"
             - "!${config-path}/cmd/reprosign-demo/**"
+            - "!${config-path}/signer/pkcs11/pkcs11test/**"
             - "!$test"
           deny:
             - {pkg: os/exec, desc: "only builds, their sandbox, the box, internal/process and the demo start programs"}

@@ -21,6 +21,9 @@ OVERLAP   = -p $$(($$(nproc) + 1)) -parallel 4
 # By default it also sleeps a second at the end of each test binary.
 RACING    = -race -exec 'env CGO_ENABLED=0 GORACE=atexit_sleep_ms=0'
 
+# The one program that requires cgo. Without cgo, patterns such as ./... leave it out.
+PKCS11   := ./cmd/reprosign-pkcs11
+
 # Every target compiles as make dist does. So they test what is shipped, and share the build cache.
 export CGO_ENABLED := 0
 export GOFLAGS     := $(shell $(GO) env GOFLAGS 2>/dev/null) -trimpath
@@ -30,18 +33,24 @@ help: ## Show this list
 	@sed -n 's/^\([a-z-]*\):.*## /\1\t/p' $(MAKEFILE_LIST) | column -t -s $$'\t'
 
 .PHONY: demo
-demo: build ## Run the whole signing cycle on this machine: make demo ARGS="…"
+demo: static ## Run the whole signing cycle on this machine: make demo ARGS="…"
 	@.ci/setup demo
 	@exec bin/reprosign-demo --cache /var/tmp/reprosign-demo-$$UID $(ARGS)
 
 .PHONY: build
-build: ## Build all programs into bin/
+build: static ## Build all programs into bin/; reprosign-pkcs11 only if there is a C compiler
+	@if $$($(GO) env CC) -E -include dlfcn.h - </dev/null &>/dev/null; then \
+		set -x; CGO_ENABLED=1 $(GO) build -ldflags "-X main.version=$$(.ci/version)" -o bin/ $(PKCS11); \
+	else echo "No C compiler with the headers of libc: reprosign-pkcs11 is not built. Only PKCS #11 devices need it."; fi
+
+.PHONY: static
+static:
 	@.ci/setup build
 	$(GO) build -ldflags "-X github.com/reprosign/reprosign/internal/program.version=$$(.ci/version)" -o bin/ ./cmd/...
 
 .PHONY: dist
 dist: ## Build packages, a tarball and a container image into dist/, for amd64 and arm64
-	@.ci/setup build
+	@.ci/setup dist
 	@rm -rf dist
 	@GO="$(GO)" .ci/dist dist
 
@@ -51,8 +60,12 @@ check: ## Check formatting, lint, and look for dead code and changed exported na
 	@out=$$($(TOOL) gofumpt -l .); test -z "$$out" || { echo "gofumpt would change:"; echo "$$out"; exit 1; }
 	$(GO) vet ./...
 	$(GO) vet -tags long,bench ./...
-	@out=$$($(GO) fix -diff ./... 2>&1) || true; test -z "$$out" || { echo "go fix would change:"; echo "$$out"; exit 1; }
+	CGO_ENABLED=1 $(GO) vet $(PKCS11)
+	@out=$$($(GO) fix -diff ./... 2>&1; CGO_ENABLED=1 $(GO) fix -diff $(PKCS11) 2>&1) || true; test -z "$$out" || { echo "go fix would change:"; echo "$$out"; exit 1; }
 	$(TOOL) golangci-lint run --allow-parallel-runners ./...
+	@# -n names the tool without running it: with cgo, go would compile it again.
+	lint=$$($(TOOL) -n golangci-lint); CGO_ENABLED=1 $$lint run --allow-parallel-runners $(PKCS11)
+	@deadcode=$$($(TOOL) -n deadcode); out=$$(CGO_ENABLED=1 $$deadcode $(PKCS11)); test -z "$$out" || { echo "$$out"; exit 1; }
 	@# Examples that need a server are compiled but never run.
 	@out=$$($(TOOL) deadcode -test -tags long,bench ./... | sed '/example_test\.go:.* unreachable func: Example$$/d'); test -z "$$out" || { echo "$$out"; exit 1; }
 	GO="$(GO)" .ci/api

@@ -4,6 +4,7 @@ package cmd_test
 
 import (
 	"bytes"
+	"debug/elf"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -61,18 +62,19 @@ func TestLongPackages(t *testing.T) {
 	t.Run("AreTheSameWhenBuiltElsewhere", func(t *testing.T) {
 		elsewhere := filepath.Join(t.TempDir(), "a directory with another name")
 		succeed(t, "", nil, "cp", "-r", source, elsewhere)
-		again := makeDist(t, elsewhere, "v0.9.0", "GOARCH=amd64", "TZ=Asia/Tokyo", "LC_ALL=C.UTF-8", "GOMAXPROCS=1", "GOAMD64=v3", "GOFLAGS=-buildvcs=true", "CGO_ENABLED=1")
+		again := makeDist(t, elsewhere, "v0.9.0", "GOARCH=amd64", "TZ=Asia/Tokyo", "LC_ALL=C.UTF-8", "GOMAXPROCS=1", "GOAMD64=v3", "GOFLAGS=-buildvcs=true", "CGO_ENABLED=1",
+			"CC=false", "CGO_CFLAGS=-O0", "CGO_CPPFLAGS=-DOTHER", "CGO_LDFLAGS=-s")
 		first, second := succeed(t, dist, nil, "cat", "SHA256SUMS"), succeed(t, again, nil, "cat", "SHA256SUMS")
 		differs := func(line string) bool { return !strings.Contains(first, line) }
 		lines := slices.Collect(strings.Lines(second))
-		if slices.ContainsFunc(lines, differs) || len(lines) != 5 || strings.Count(first, "\n") != 10 { // five for each architecture
+		if slices.ContainsFunc(lines, differs) || len(lines) != 9 || strings.Count(first, "\n") != 18 { // nine for each architecture
 			t.Errorf("got\n%s\nthe first time, and then\n%s", first, second)
 		}
 		succeed(t, dist, nil, "sha256sum", "--quiet", "-c", "SHA256SUMS")
 	})
 
 	t.Run("HoldTheSameFilesBelowUsrInEachFormat", func(t *testing.T) {
-		deb := succeed(t, dist, nil, "bash", "-c", `dpkg-deb --fsys-tarfile *_amd64.deb | tar -t`)
+		deb := succeed(t, dist, nil, "bash", "-c", `dpkg-deb --fsys-tarfile reprosign_*_amd64.deb | tar -t`)
 		files := packaged(deb)
 		if !slices.Contains(files, "/usr/bin/reprosign-signer") || !slices.Contains(files, "/usr/share/man/man1/reprosign.1.gz") {
 			t.Errorf("a program or a manual page is missing: %q", files)
@@ -82,18 +84,44 @@ func TestLongPackages(t *testing.T) {
 				t.Errorf("%s is not below /usr", file)
 			}
 		}
-		if rpm := packaged(succeed(t, dist, nil, "rpm", "-qlp", one(t, dist, "*.x86_64.rpm"))); !slices.Equal(rpm, files) {
+		if rpm := packaged(succeed(t, dist, nil, "rpm", "-qlp", one(t, dist, "reprosign-0*.x86_64.rpm"))); !slices.Equal(rpm, files) {
 			t.Errorf("the rpm has %q, the deb %q", rpm, files)
 		}
-		if pacman := packaged(succeed(t, dist, nil, "pacman", "-Qlqp", one(t, dist, "*-x86_64.pkg.tar.zst"))); !slices.Equal(pacman, files) {
+		if pacman := packaged(succeed(t, dist, nil, "pacman", "-Qlqp", one(t, dist, "reprosign-0*-x86_64.pkg.tar.zst"))); !slices.Equal(pacman, files) {
 			t.Errorf("the package for pacman has %q, the deb %q", pacman, files)
+		}
+	})
+
+	t.Run("AreStaticExceptForPKCS11", func(t *testing.T) {
+		tarballs, _ := filepath.Glob(dist + "/*_linux_*.tar.gz")
+		for _, tarball := range tarballs {
+			dir := t.TempDir()
+			succeed(t, dir, nil, "tar", "-xzf", tarball, "--wildcards", "*/bin/*")
+			programs, _ := filepath.Glob(dir + "/*/bin/*")
+			separate := strings.HasPrefix(filepath.Base(tarball), cgoProgram)
+			for _, program := range programs {
+				if libraries := librariesOf(t, program); slices.Contains(libraries, "libc.so.6") != separate || !separate && len(libraries) > 0 {
+					t.Errorf("%s needs the libraries %q", program, libraries)
+				}
+			}
+		}
+	})
+
+	t.Run("ShipPKCS11SeparatelyAndRequireLibc", func(t *testing.T) {
+		for script, requirement := range map[string]string{
+			`dpkg-deb -I $0_*_amd64.deb && dpkg-deb -c $0_*_amd64.deb`:       "libc6 (>= 2.",
+			`rpm -qp --requires --list $0-*.x86_64.rpm`:                      "libc.so.6(GLIBC_2.",
+			`pacman -Qip $0-*-x86_64.pkg.* && pacman -Qlp $0-*-x86_64.pkg.*`: "glibc>=2.",
+		} {
+			expect(t, succeed(t, dist, nil, "sh", "-c", script, cgoProgram), requirement, "/usr/bin/"+cgoProgram)
 		}
 	})
 
 	t.Run("RunFromTheTarball", func(t *testing.T) {
 		dir := t.TempDir()
-		succeed(t, dir, nil, "tar", "-xzf", one(t, dist, "*_linux_amd64.tar.gz"))
-		for _, program := range mains(t) {
+		succeed(t, dir, nil, "tar", "-xzf", one(t, dist, "reprosign_*_linux_amd64.tar.gz"))
+		succeed(t, dir, nil, "tar", "-xzf", one(t, dist, cgoProgram+"_*_linux_amd64.tar.gz"))
+		for _, program := range append(mains(t), cgoProgram) {
 			if got, want := succeed(t, dir, nil, one(t, dir, "*/bin/"+program), "--version"), program+" version v0.9.0\n"; got != want {
 				t.Errorf("got %q, want %q", got, want)
 			}
@@ -117,12 +145,13 @@ func TestLongPackages(t *testing.T) {
 		succeed(t, root, nil, "openssl", "verify", "-CAfile", "etc/ssl/certs/ca-certificates.crt", "etc/ssl/certs/ca-certificates.crt")
 	})
 
-	before := makeDist(t, source, "v0.8.9", "GOARCH=amd64", "FORMATS=deb")
+	before := makeDist(t, source, "v0.8.9", "GOARCH=amd64", "FORMATS=deb", "PACKAGES=reprosign")
 	for _, suite := range []string{"bookworm", "trixie"} {
 		t.Run("InstallUpgradeRemoveAndSignOn/"+suite, func(t *testing.T) {
 			root := debianWithSystemd(t, suite)
 			succeed(t, "", nil, "cp", one(t, before, "*.deb"), root+"/packages/old.deb")
-			succeed(t, "", nil, "cp", one(t, dist, "*_amd64.deb"), root+"/packages/new.deb")
+			succeed(t, "", nil, "cp", one(t, dist, "reprosign_*_amd64.deb"), root+"/packages/new.deb")
+			succeed(t, "", nil, "cp", one(t, dist, cgoProgram+"_*_amd64.deb"), root+"/packages/pkcs11.deb")
 			// Its systemd runs the scripts, and has its own network, so that nothing is fetched.
 			boot := exec.CommandContext(t.Context(), "systemd-nspawn", "--register=no", "--keep-unit", "--private-network", "--console=pipe",
 				"--directory="+root, "--boot", "--", "--unit=test.service")
@@ -149,7 +178,25 @@ func packaged(list string) []string {
 	return files
 }
 
-// mains returns the names of all programs.
+// librariesOf returns the shared libraries that a program needs.
+func librariesOf(t *testing.T, program string) []string {
+	t.Helper()
+	file, err := elf.Open(program)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer file.Close()
+	libraries, err := file.ImportedLibraries()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return libraries
+}
+
+// cgoProgram is the one program that requires cgo.
+const cgoProgram = "reprosign-pkcs11"
+
+// mains returns the names of all other programs.
 func mains(t *testing.T) []string {
 	t.Helper()
 	files, err := filepath.Glob("*/main.go")
@@ -159,7 +206,7 @@ func mains(t *testing.T) []string {
 	for i := range files {
 		files[i] = filepath.Dir(files[i])
 	}
-	return files
+	return slices.DeleteFunc(files, func(name string) bool { return name == cgoProgram })
 }
 
 // debianWithSystemd returns a new Debian system with what the package depends on, and the files of

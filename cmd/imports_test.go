@@ -21,6 +21,7 @@ const maxMainLines = 60
 // owners say which packages of ours alone may import a package of others.
 // An entry stands for the packages below it too.
 var owners = map[string][]string{
+	"C":                                        {"cmd/reprosign-pkcs11"}, // all other programs are statically linked
 	"database/sql":                             {"coordinator/store", "migrations"},
 	"filippo.io/age":                           {"internal/backup", "internal/sealed"},
 	"filippo.io/mldsa":                         {"attest"},
@@ -28,6 +29,7 @@ var owners = map[string][]string{
 	"github.com/cloudflare/circl":              {"internal/sealed"},
 	"github.com/hiddeco/sshsig":                {"internal/gitsource"},
 	"github.com/jackc/pgx/v5":                  {"coordinator/store"},
+	"github.com/miekg/pkcs11":                  {"cmd/reprosign-pkcs11"},
 	"github.com/moby/go-archive":               {"internal/image"},
 	"github.com/nats-io/nats-server/v2":        {"internal/box"},
 	"github.com/nats-io/nats.go":               {"internal/bus"},
@@ -39,9 +41,10 @@ var owners = map[string][]string{
 	"github.com/ulikunitz/xz":                  {"attest/packaging", "attest/repoindex", "internal/lookalike"},
 	"golang.org/x/crypto/ssh/agent":            {"internal/sshagent"},
 	"oras.land/oras-go/v2":                     {"internal/image"},
-	"os/exec":                                  {"cmd/reprosign-demo", "internal/box", "internal/process", "internal/sshagent/sshagenttest", "rebuilder/backend", "rebuilder/sandbox"},
+	"os/exec":                                  {"cmd/reprosign-demo", "internal/box", "internal/process", "internal/sshagent/sshagenttest", "rebuilder/backend", "rebuilder/sandbox", "signer/pkcs11/pkcs11test"},
 	module + "/internal/box/boxtest":           {}, // tests alone
 	module + "/monitor/monitortest":            {},
+	module + "/signer/pkcs11/pkcs11test":       {},
 	module + "/signer/key/keytest":             {},
 	module + "/signer/nethsm/nethsmtest":       {"cmd/reprosign-demo", "cmd/reprosign-softhsm"},
 	module + "/internal/archive/archivetest":   {}, // tests alone
@@ -136,6 +139,7 @@ func listPackages(t *testing.T) []listedPackage {
 	t.Helper()
 	// -e: what does not build is for the compiler to report.
 	cmd := exec.CommandContext(t.Context(), "go", "list", "-e", "-json=ImportPath,Imports", module+"/...")
+	cmd.Env = append(os.Environ(), "CGO_ENABLED=1") // or files that use cgo would be left out
 	out, err := cmd.Output()
 	if err != nil {
 		t.Fatalf("listing packages: %v", err)

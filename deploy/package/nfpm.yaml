@@ -40,6 +40,8 @@ overrides:
       - ca-certificates
       - diffoscope-minimal
       - postgresql (>= 15)
+    suggests:
+      - reprosign-pkcs11
   rpm: # files, because the names of packages differ between distributions
     depends:
       - /usr/bin/bwrap

@@ -42,6 +42,11 @@ journalctl -u reprosign-witness | grep '"version":"v0.9.0"'
 test "$(systemctl list-units --no-legend --plain 'reprosign-*.service' | cut -d' ' -f1)" = reprosign-witness.service
 test "$(files)" = "$before"
 
+# The program for PKCS #11 runs with this system's libc.
+apt-get install -y --no-install-recommends /packages/pkcs11.deb
+test "$(reprosign-pkcs11 --version)" = 'reprosign-pkcs11 version v0.9.0'
+apt-get purge -y reprosign-pkcs11
+
 # Removing stops it and leaves settings, state and users.
 apt-get remove -y reprosign
 test "$(systemctl is-active reprosign-witness)" = inactive
