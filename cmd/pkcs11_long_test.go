@@ -1,0 +1,51 @@
+//go:build long
+
+package cmd_test
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/reprosign/reprosign/signer/pkcs11/pkcs11test"
+)
+
+func TestLongAPKCS11TokenSignsAsThePageSays(t *testing.T) {
+	g := newGuide(t, "one")
+	one := g.machines["one"]
+	one.env = []string{"GNUPGHOME=/srv/gpg"}
+	one.run(t, keyring)
+	t.Cleanup(func() { one.run(t, "gpgconf --kill all") })
+	const again = `reprosign init --name log.example.org --user-id 'Example <packages@example.org>' --dir ./reprosign \
+	--hsm 'pkcs11:token=signing?module-path=/usr/lib/softhsm/libsofthsm2.so' `
+	_, printed := g.follow(t, "operate/pkcs11.md", func(_ *machine, text string) {
+		if !strings.Contains(text, "reprosign init") {
+			return
+		}
+		expect(t, one.run(t, "! "+again+"--hsm-pin pin && test ! -e reprosign"), "reprosign-pkcs11 is not installed")
+		if err := os.Symlink(pkcs11test.Program(t), filepath.Join(g.dir, "bin", "reprosign-pkcs11")); err != nil {
+			t.Fatal(err)
+		}
+		expect(t, one.run(t, "(umask 077 && echo wrong-pin >wrong)\n! "+again+"--hsm-pin wrong"), "refused the PIN")
+	})
+	expect(t, printed, "the token created key stable")
+	expect(t, one.run(t, `gpg --import reprosign/certificates/stable.asc && gpg --verify dist/*.deb.sig dist/*.deb`), "Good signature")
+	expect(t, one.run(t, again), "Nothing to do")
+
+	// Commands find the token without the variable, as a service does.
+	expect(t, one.run(t, `unset SOFTHSM2_CONF
+gpg --quick-generate-key old@example.org ed25519
+gpg --export-secret-keys old@example.org | reprosign signer add-key old --import-key /dev/stdin
+reprosign suite add testing --key reprosign/private/admin/example.pem
+reprosign-signer key extend reprosign/certificates/stable.asc`), "signed a test text", "the token created key testing")
+
+	// A wrong PIN is sent once. The running signer goes on when a person has removed the mark.
+	one.interrupt(t)
+	one.run(t, "cp wrong reprosign/private/signer/passphrase")
+	one.start(t, "reprosign run ./reprosign")
+	one.run(t, `timeout 120 sh -c 'until reprosign doctor 2>&1 | grep "refused the PIN"; do :; done'
+cp pin reprosign/private/signer/passphrase
+rm "$(find reprosign -name pin-withheld)"`)
+	one.ready(t)
+}
