@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"syscall"
 	"time"
 
+	"github.com/reprosign/reprosign/internal/durable"
 	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/internal/retry"
 )
@@ -19,44 +19,29 @@ func (d *Device) Lock(ctx context.Context) error {
 	if d.lock != nil {
 		return nil
 	}
-	lock, err := d.lockDirectory(ctx, filepath.Dir(d.place.HSMSecrets()))
-	if err != nil {
+	if err := d.awaitLock(ctx, d.place.Private("hsm", "lock")); err != nil {
 		return fmt.Errorf("taking the lock for changes of the HSM: %w", err)
 	}
-	d.lock = lock
 	return nil
 }
 
-func (d *Device) lockDirectory(ctx context.Context, path string) (*os.File, error) {
-	if err := os.MkdirAll(path, privateDirMode); err != nil {
-		return nil, err
-	}
-	dir, err := os.Open(path)
-	if err != nil {
-		return nil, err
+func (d *Device) awaitLock(ctx context.Context, file string) error {
+	if err := os.MkdirAll(filepath.Dir(file), privateDirMode); err != nil {
+		return err
 	}
 	pauses := retry.Pauses{First: 50 * time.Millisecond, Longest: time.Second}
 	for first := true; ; first = false {
-		if err = syscall.Flock(int(dir.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err == nil {
-			return dir, nil
+		lock, err := durable.OpenAppend(file, privateMode)
+		if !errors.Is(err, durable.ErrInUse) {
+			d.lock = lock
+			return err
 		}
-		if errors.Is(err, syscall.EWOULDBLOCK) {
-			if first {
-				d.access.Hint("waiting for another reprosign command that changes the HSM; it has locked %s", path)
-			}
-			err = pauses.Wait(ctx)
+		if first {
+			d.access.Hint("waiting for another reprosign command that changes the HSM; it has locked %s", file)
 		}
-		if err != nil {
-			return nil, errors.Join(err, dir.Close())
+		if err := pauses.Wait(ctx); err != nil {
+			return err
 		}
-	}
-}
-
-func (d *Device) unlockFiles() {
-	if d.lock != nil {
-		// Closing is not enough: a program that is being started shares the descriptor for a moment.
-		_ = errors.Join(syscall.Flock(int(d.lock.Fd()), syscall.LOCK_UN), d.lock.Close())
-		d.lock = nil
 	}
 }
 

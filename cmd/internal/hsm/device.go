@@ -77,7 +77,7 @@ type Device struct {
 	public  *nethsm.Admin
 	clients []*nethsm.Admin  // to be closed
 	held    []*ceremony.Held // to be closed
-	lock    *os.File         // nil until Lock
+	lock    *durable.Locked  // nil until Lock
 
 	vault    *vault            // nil until the sealed file is opened
 	given    map[Kind]string   // passphrases from files or the terminal
@@ -124,7 +124,9 @@ func (d *Device) Close() {
 	if d.vault != nil {
 		d.vault.Close()
 	}
-	d.unlockFiles()
+	if d.lock != nil {
+		_ = d.lock.Close() // nothing was written
+	}
 }
 
 // Expected returns the id of the device that was set up or restored, or "" if none is recorded.

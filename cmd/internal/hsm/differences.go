@@ -35,6 +35,9 @@ type Difference struct {
 
 // survey compares a device with the settings. It changes nothing. The fixes of its differences are
 // to be called in their order.
+//
+// As the operator it sees the keys, the tags and the clock. As the administrator, for whom it may
+// ask for shares or passphrases, it also sees the device's id, the users and the boot mode.
 type survey struct {
 	*Device
 	SetupOptions
@@ -57,26 +60,14 @@ type survey struct {
 	hasHeld bool
 }
 
-// Differences compares the device with the settings. It changes nothing and makes no signature.
-// As the operator it sees the keys, the tags and the clock. As the administrator, for whom it may
-// ask for shares or passphrases, it also sees the device's id, the users and the boot mode.
-// A device that is locked or cannot be asked is an error.
-func (d *Device) Differences(ctx context.Context, asAdmin bool) ([]Difference, error) {
-	s := &survey{Device: d, asAdmin: asAdmin}
-	err := s.run(ctx)
-	if other, ok := errors.AsType[*otherDeviceError](err); ok {
-		return []Difference{{Problem: other.Error(), Advice: lostAdvice, Stops: true}}, nil
-	}
-	return s.found, err
-}
-
 func (s *survey) run(ctx context.Context) error {
 	if err := s.checkSettings(); err != nil {
 		return failure.Usagef("the signer's settings: %w", err)
 	}
-	for _, compare := range []func(context.Context) error{
-		s.identity, s.sealing, s.removals, s.namespaceAndOperator, s.clock, s.boot, s.backupUser, s.generation, s.tagsAndKeys, s.retirements,
-	} {
+	if err := s.identity(ctx); err != nil {
+		return err
+	}
+	for _, compare := range s.comparisons() {
 		if err := compare(ctx); err != nil {
 			return err
 		}
@@ -88,6 +79,13 @@ func (s *survey) run(ctx context.Context) error {
 		})
 	}
 	return nil
+}
+
+// comparisons are the steps that follow [survey.identity], in their order.
+func (s *survey) comparisons() []func(context.Context) error {
+	return []func(context.Context) error{
+		s.sealing, s.removals, s.namespaceAndOperator, s.clock, s.boot, s.backupUser, s.generation, s.tagsAndKeys, s.retirements,
+	}
 }
 
 func (s *survey) checkSettings() error {

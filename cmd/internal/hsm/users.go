@@ -15,7 +15,12 @@ import (
 
 func (s *survey) has(user string) bool { return slices.Contains(s.users, user) }
 
-// removals notes the users that the person wants removed. The rest of the survey takes them to be gone.
+// drop has the rest of the survey take a user to be missing.
+func (s *survey) drop(user string) {
+	s.users = slices.DeleteFunc(s.users, func(u string) bool { return u == user })
+}
+
+// removals notes the users that the person wants removed.
 func (s *survey) removals(context.Context) error {
 	for _, user := range s.RemoveUsers {
 		logIn := s.Admin
@@ -30,7 +35,7 @@ func (s *survey) removals(context.Context) error {
 		case space != "" && s.namespace:
 			logIn = s.NamespaceAdmin
 		}
-		s.users = slices.DeleteFunc(s.users, func(u string) bool { return u == user })
+		s.drop(user)
 		s.changeAs(logIn, "the HSM has user "+user, "remove user "+user, func(ctx context.Context, c *nethsm.Admin) error { return c.DeleteUser(ctx, user) })
 	}
 	return nil
@@ -76,6 +81,7 @@ func (s *survey) checkRole(ctx context.Context, user string, wanted nethsm.Role)
 	}
 	role, err := admin.UserRole(ctx, user)
 	if err == nil && role != wanted {
+		s.drop(user)
 		return failure.Advise(fmt.Errorf("the HSM's user %s has the role %.40q, expected %s", user, role, wanted),
 			"reprosign hsm setup --remove-user %s creates it anew", user)
 	}
