@@ -1,0 +1,34 @@
+package main
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/signer/key"
+)
+
+func TestASignerThatCanLoadNoCertificateGivesTheDevicesReason(t *testing.T) {
+	t.Parallel()
+	in := install(t)
+	s := in.start(t)
+	for _, kind := range []error{key.ErrLocked, key.ErrMisconfigured} {
+		s.loaded, s.device = nil, &troubled{in.machine.device, []error{kind, kind}}
+		s.report(t.Context(), s.loadAll(t.Context(), in.machine.settings.Certificates))
+		for _, reply := range []bus.SignReply{
+			s.waiting.Sign(t.Context(), bus.SignRequest{}), s.waiting.CheckIndex(t.Context(), nil),
+			s.waiting.DecideIndex(t.Context(), nil), s.waiting.SignIndex(t.Context(), nil, attest.Digest{}),
+		} {
+			if reply.Error == nil || reply.Error.Kind != bus.KindUnavailable {
+				t.Fatalf("%v: got %+v, expected a refusal that is retried", kind, reply)
+			}
+			wantText(t, fmt.Sprint(reply.Error), kind.Error())
+		}
+	}
+	s.device = &troubled{in.machine.device, []error{key.ErrMisconfigured}}
+	s.report(t.Context(), s.loadAll(t.Context(), in.machine.settings.Certificates))
+	if refusal := s.waiting.refusal.Load(); refusal != nil {
+		t.Errorf("one deleted key stops the other: %v", refusal)
+	}
+}
