@@ -142,6 +142,7 @@ func (b *Board) Handler() http.Handler {
 	b.serve(mux, "/api/v1/releases/{id}/anchor", download, b.anchor)
 	b.serve(mux, "/api/v1/artifacts/{sha256}", asJSON, b.artifact)
 	b.serve(mux, "/api/v1/artifacts/{sha256}/evidence", download, b.artifactEvidence)
+	b.serve(mux, "/api/v1/sha512/{sha512}", asJSON, b.releasesWith)
 	b.serve(mux, "/api/v1/search", asJSON, b.matches)
 	b.serve(mux, "/api/v1/home", asJSON, b.home)
 	b.serve(mux, "/api/v1/sources/{name}", asJSON, b.packagePage)

@@ -112,6 +112,9 @@ func TestNothingServedTellsWhatAnUndecidedReleaseHolds(t *testing.T) {
 		if found := holding(pages, []string{"differs", "agrees", "operators agree"}); len(found) > 0 {
 			t.Errorf("%s: %q tell who agrees", when, found)
 		}
+		if got := decode[dashboard.FileReleases](h, "/api/v1/sha512/"+agreed.artifacts[0].SHA512.String()); len(got.Releases) > 0 {
+			t.Errorf("%s: the SHA-512 leads to %v", when, got.Releases)
+		}
 		unknown := attest.SHA256([]byte("nobody built this"))
 		for _, path := range []string{"/api/v1/artifacts/%v", "/api/v1/artifacts/%v/evidence", "/artifacts/%v", "/artifacts?sha256=%v", "/body/%v"} {
 			want := h.get(fmt.Sprintf(path, unknown))

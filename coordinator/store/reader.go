@@ -157,6 +157,18 @@ func (r *Reader) ByArtifact(ctx context.Context, sha256 attest.Digest) (attest.D
 	return r.one(ctx, "looking for an artifact", `SELECT release FROM artifacts a WHERE sha256 = $1 ORDER BY `+isWithdrawn+`, log_index LIMIT 1`, sha256[:])
 }
 
+// ReleasesWith returns at most limit releases whose logged decision holds a file with this SHA-512,
+// newest first, without their votes and artifacts. Unless suite is empty, they are of that suite.
+func (r *Reader) ReleasesWith(ctx context.Context, file attest.Digest512, suite string, limit int) ([]*coordinator.View, error) {
+	rows, err := r.pool.Query(ctx, `
+		SELECT release FROM artifacts WHERE sha512 = $1 AND ($2 = '' OR suite = $2) ORDER BY log_index DESC LIMIT $3`, file[:], suite, limit)
+	ids, err := collect(rows, err, scanDigest)
+	if err != nil || len(ids) == 0 {
+		return nil, wrap("looking for a file by its SHA-512", err)
+	}
+	return r.ReleasesOf(ctx, ids)
+}
+
 func (r *Reader) one(ctx context.Context, what, sql string, args ...any) (attest.Digest, error) {
 	var d attest.Digest
 	err := r.pool.QueryRow(ctx, sql, args...).Scan(digest{&d})

@@ -1,0 +1,65 @@
+package dashboard
+
+import (
+	"context"
+	"net/http"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/coordinator"
+)
+
+// sha512Reader finds files by the digest that an OpenPGP signature covers. If the Reader of a board
+// does not implement it, the route does not exist.
+type sha512Reader interface {
+	ReleasesWith(ctx context.Context, file attest.Digest512, suite string, limit int) ([]*coordinator.View, error)
+}
+
+// FileReleases are the decided releases that have a file, newest first.
+type FileReleases struct {
+	Schema   string        `json:"schema"`
+	Releases []FileRelease `json:"releases"`
+}
+
+// FileRelease is one of [FileReleases].
+type FileRelease struct {
+	Release      attest.Digest     `json:"release"`
+	Suite        string            `json:"suite"`
+	Source       string            `json:"source"`
+	Version      string            `json:"version"`
+	Architecture string            `json:"architecture"`
+	State        coordinator.State `json:"state"`
+	Reason       string            `json:"reason"`
+	Insecure     bool              `json:"insecure"` // the policy of the release is marked so
+}
+
+var sha512Parameters = parameters{"suite": "only releases of this suite"}
+
+// releasesWith answers for a file under embargo as for one that nobody has built.
+func (b *Board) releasesWith(r *http.Request) (any, error) {
+	reader, ok := b.reader.(sha512Reader)
+	if !ok {
+		return nil, errNoPage
+	}
+	q, err := sha512Parameters.read(r)
+	if err != nil {
+		return nil, err
+	}
+	var file attest.Digest512
+	if file.UnmarshalText([]byte(strings.ToLower(r.PathValue("sha512")))) != nil {
+		return nil, badRequest("A SHA-512 has 128 hexadecimal digits.")
+	}
+	views, err := reader.ReleasesWith(r.Context(), file, q["suite"], maxLimit)
+	if err != nil {
+		return nil, err
+	}
+	out := FileReleases{Schema: "reprosign.file-releases.v1", Releases: []FileRelease{}}
+	for _, v := range views {
+		insecure, err := b.marks.insecure(r.Context(), v.Policy)
+		if err != nil {
+			return nil, err
+		}
+		out.Releases = append(out.Releases, FileRelease{v.Release, v.Suite, v.Source, v.Version, v.Architecture, v.State, v.Reason, insecure})
+	}
+	return out, nil
+}
