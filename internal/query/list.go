@@ -34,6 +34,10 @@ type Listed struct {
 	Insecure     bool          `json:"insecure,omitzero"` // its policy is marked so
 }
 
+func (r *Listed) clean() {
+	clean(&r.Suite, &r.Source, &r.Version, &r.Architecture, &r.State, &r.Reason)
+}
+
 // List asks a coordinator for releases, newest first.
 func List(ctx context.Context, conn *bus.Conn, f Filter) ([]Listed, error) {
 	q := bus.ListRequest{Suite: f.Suite, Source: f.Source, State: f.State}
@@ -91,7 +95,7 @@ func (f Filter) collect(nextPage func() (page []Listed, more bool, err error)) (
 			if r.Opened < f.Since {
 				return all, nil
 			}
-			clean(&r.Suite, &r.Source, &r.Version, &r.Architecture, &r.State, &r.Reason)
+			r.clean()
 			if all = append(all, r); len(all) == f.Limit {
 				return all, nil
 			}

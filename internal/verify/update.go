@@ -29,6 +29,16 @@ type Updater struct {
 
 // NewUpdater downloads the policies of a dashboard, which is not trusted.
 func NewUpdater(ctx context.Context, dashboard query.Dashboard, trust evidence.Trust) (*Updater, error) {
+	trusts, err := Trusts(ctx, dashboard, trust)
+	if err != nil {
+		return nil, err
+	}
+	return &Updater{dashboard, trusts}, nil
+}
+
+// Trusts returns the trust in the newest policy of a dashboard that follows from a trust file, and
+// then that of the file. Evidence must verify with both.
+func Trusts(ctx context.Context, dashboard query.Dashboard, trust evidence.Trust) ([]evidence.Trust, error) {
 	policies, err := dashboard.Policies(ctx)
 	if err != nil {
 		return nil, unreachable(err)
@@ -38,7 +48,7 @@ func NewUpdater(ctx context.Context, dashboard query.Dashboard, trust evidence.T
 		return nil, failure.Advise(errors.Join(failure.Newf(failure.Unverified, "the policies of %s do not match the trust file", dashboard), err),
 			"check that dashboard and trust file belong to the same installation")
 	}
-	return &Updater{dashboard, []evidence.Trust{newest, trust}}, nil
+	return []evidence.Trust{newest, trust}, nil
 }
 
 func sharesPolicy(t evidence.Trust, policies []*attest.Envelope) bool {

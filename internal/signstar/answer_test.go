@@ -1,0 +1,168 @@
+package signstar_test
+
+import (
+	"bytes"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/go-json-experiment/json"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
+	"github.com/reprosign/reprosign/attest/openpgp"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/signstar"
+	"github.com/reprosign/reprosign/internal/signstar/signstartest"
+)
+
+func must[T any](v T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return v
+}
+
+// scene is a request, and a dashboard that calls every file signed in the suite that it is asked for.
+type scene struct {
+	world       *evidencetest.World
+	release     *evidencetest.Release
+	file        []byte
+	suite       string
+	certificate []byte
+	bundle      *evidence.Bundle
+	policies    []*attest.Envelope
+	now         time.Time
+	hangs       bool
+}
+
+// newScene has a suite in a rotation, and a second suite that shares the first certificate.
+func newScene(t *testing.T) *scene {
+	t.Helper()
+	w := evidencetest.New(t, evidencetest.Options{Change: func(p *policy.Policy) {
+		p.Suites[0].Certificates[0].Shared = true
+		second := p.Suites[0]
+		second.Name, second.Certificates = "testing", slices.Clone(second.Certificates)
+		p.Suites[0].Certificates = append(p.Suites[0].Certificates, policy.Certificate{Fingerprint: evidencetest.Certify(t, "next").Fingerprint(), Use: policy.UseArtifacts})
+		p.Suites = append(p.Suites, second)
+	}})
+	r := w.Release(t, 1)
+	return &scene{
+		world: w, release: r, file: r.Files[1], suite: evidencetest.Suite, certificate: w.Certificate.Armor(), bundle: r.Bundle(t),
+		policies: []*attest.Envelope{w.Envelope}, now: evidencetest.Opened.Time(),
+	}
+}
+
+func (s *scene) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	switch {
+	case s.hangs:
+		<-r.Context().Done()
+	case r.URL.Path == "/api/v1/policies":
+		_ = json.MarshalWrite(w, map[string]any{"policies": s.policies})
+	case strings.HasSuffix(r.URL.Path, "/evidence"):
+		_, _ = w.Write(must(s.bundle.Encode()))
+	default:
+		fmt.Fprintf(w, `{"releases":[{"release":"%v","state":"signed"}]}`, s.release.ID)
+	}
+}
+
+func (s *scene) answer(t *testing.T) (signstar.Response, error) {
+	t.Helper()
+	server := httptest.NewServer(s)
+	defer server.Close()
+	dir := t.TempDir()
+	service := signstar.Service{Dashboard: server.URL, Trust: filepath.Join(dir, "trust"), Suite: s.suite, Certificate: filepath.Join(dir, "key"), Timeout: time.Minute}
+	if s.hangs {
+		service.Timeout = time.Millisecond
+	}
+	for file, data := range map[string][]byte{service.Trust: must(s.world.Envelope.Encode()), service.Certificate: s.certificate} {
+		if err := os.WriteFile(file, data, 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	response, _, err := service.Answer(t.Context(), must(read(string(signstartest.Request(t, "", s.file)))), s.now)
+	return response, err
+}
+
+// follow adds a second policy.
+func (s *scene) follow(t *testing.T, change func(*policy.Policy)) {
+	t.Helper()
+	p := s.world.Policy
+	p.Serial, p.Previous, p.Issued, p.Suites = p.Serial+1, s.world.Version.Digest, p.Issued+1, slices.Clone(p.Suites)
+	change(&p)
+	s.policies = append(s.policies, s.world.Seal(t, p))
+}
+
+func TestInARotationEachCertificateGivesItsOwnSignature(t *testing.T) {
+	t.Parallel()
+	s := newScene(t)
+	next, parts := evidencetest.Certify(t, "next"), s.release.Parts()
+	parts.Certificates = append(parts.Certificates, next)
+	for i, signature := range s.release.Sign(t, "next", next) {
+		parts.Signatures = append(parts.Signatures, evidence.Signature{
+			Artifact: s.release.Artifacts[i].Name, Certificate: next.Fingerprint(), Kind: attest.DetachedBinary, Signature: signature,
+		})
+	}
+	s.bundle = must(evidence.Build(parts))
+	for _, c := range []*openpgp.Certificate{s.world.Certificate, next} {
+		s.certificate = c.Armor()
+		response, err := s.answer(t)
+		if err == nil {
+			_, err = openpgp.Verify(c, must(openpgp.Dearmor([]byte(response.Signature))), bytes.NewReader(s.file))
+		}
+		if err != nil {
+			t.Errorf("certificate %s: %v", c.Fingerprint(), err)
+		}
+	}
+}
+
+func TestNoSignatureIsHandedOutOnTheWordOfTheDashboard(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		kind, reason string
+		change       func(*scene)
+	}{
+		{"not verified", "not about this file", func(s *scene) { s.file = []byte("another file") }},
+		{"not verified", "about suite stable", func(s *scene) { s.suite = "testing" }},
+		{"not verified", "vote", func(s *scene) { s.bundle.Votes = s.bundle.Votes[1:] }},
+		{"not verified", "does not verify", func(s *scene) {
+			signature := s.bundle.Signatures[1].Signature
+			signature[len(signature)-1] ^= 1
+		}},
+		{"not verified", "policy 2", func(s *scene) {
+			s.follow(t, func(p *policy.Policy) {
+				p.Signers = slices.Clone(p.Signers)
+				p.Signers[0].Key = evidencetest.P256Key(t, "next", p.Signers[0].Key.Name()).VerifierKey
+			})
+		}},
+		{"not signed yet", "decided", func(s *scene) { s.bundle = s.release.UnsignedBundle(t) }},
+		{"another key", "not by certificate", func(s *scene) { s.certificate = evidencetest.Certify(t, "next").Armor() }},
+		{"service unavailable", "policy 2: certificate", func(s *scene) {
+			s.certificate = evidencetest.Certify(t, "next").Armor()
+			s.follow(t, func(p *policy.Policy) { p.Suites[0].Certificates = p.Suites[0].Certificates[:1] })
+		}},
+		{"service unavailable", "is revoked", func(s *scene) {
+			next := evidencetest.Certify(t, "next")
+			revocation := must(openpgp.Revoke(next, evidencetest.Ed25519("openpgp next"), openpgp.Revocation{Created: s.now}))
+			s.certificate = must(must(openpgp.ParsePublished(next.Armor())).Merge(revocation)).Armor()
+		}},
+		{"service unavailable", "expired", func(s *scene) { s.now = s.now.AddDate(50, 0, 0) }},
+		{"service unavailable", "nightly", func(s *scene) { s.suite = "nightly" }},
+		{"service unavailable", "do not match the trust file", func(s *scene) { s.policies = []*attest.Envelope{evidencetest.New(t, evidencetest.Options{}).Envelope} }},
+		{"service unavailable", "not reachable", func(s *scene) { s.hangs = true }},
+	} {
+		s := newScene(t)
+		c.change(s)
+		response, err := s.answer(t)
+		if response.Signature != "" || err == nil || !strings.HasPrefix(err.Error(), c.kind+": ") || !strings.Contains(err.Error(), c.reason) {
+			t.Errorf("error %v, expected %s: … %s", err, c.kind, c.reason)
+		}
+	}
+}

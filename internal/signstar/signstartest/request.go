@@ -1,0 +1,31 @@
+// Package signstartest writes requests as Signstar's client does.
+package signstartest
+
+import (
+	"bytes"
+	"crypto/sha512"
+	"encoding/binary"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/reprosign/reprosign/attest"
+)
+
+// Request returns the request for a file.
+func Request(tb testing.TB, name string, file []byte) []byte {
+	tb.Helper()
+	_, state, err := attest.HashArtifact(bytes.NewReader(file), "file", "file")
+	if err != nil {
+		tb.Fatal(err)
+	}
+	var content []byte
+	for at := 4; at < 68; at += 8 {
+		content = binary.LittleEndian.AppendUint64(content, binary.BigEndian.Uint64(state[at:]))
+	}
+	content = binary.LittleEndian.AppendUint64(content, uint64(len(file)/sha512.BlockSize))
+	content = append(binary.LittleEndian.AppendUint64(content, 0), byte(len(file)%sha512.BlockSize))
+	content = append(content, state[68:68+127]...)
+	return fmt.Appendf(nil, `{"version":"1.0.0","required":{"input":{"type":"sha2-0.11-SHA512-state","content":%s},"output":{"type":"OpenPGPv4"}},`+
+		`"optional":{"XHy1dHj":"ignored","file-name":%q}}`, strings.ReplaceAll(fmt.Sprint(content), " ", ","), name)
+}
