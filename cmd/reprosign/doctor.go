@@ -83,12 +83,7 @@ func (a *app) printFindings(findings []health.Finding, output string) error {
 			return err
 		}
 	} else {
-		for _, f := range doctor.Brief(findings) {
-			a.printStep(string(f.Level), f.Summary())
-			if f.Advice != "" {
-				a.print("  %s", f.Advice)
-			}
-		}
+		a.printBrief(findings)
 	}
 	switch worst {
 	case health.Stopped:
@@ -99,5 +94,14 @@ func (a *app) printFindings(findings []health.Finding, output string) error {
 		return failure.Newf(failure.Alarm, "the installation needs attention soon")
 	default:
 		return nil
+	}
+}
+
+func (a *app) printBrief(findings []health.Finding) {
+	for _, f := range doctor.Brief(findings) {
+		a.printStep(string(f.Level), f.Summary())
+		if f.Advice != "" {
+			a.print("  %s", f.Advice)
+		}
 	}
 }

@@ -17,6 +17,7 @@ func (a *app) hsmCommand() *cobra.Command {
 	return group("hsm", "Set up, check, back up and restore the NetHSM, on the signer's machine",
 		a.hsmPinCommand(),
 		a.hsmSetupCommand(),
+		a.hsmCheckCommand(),
 		a.hsmUnlockCommand(),
 		a.hsmRotateCommand(),
 		a.hsmBackupCommand(),

@@ -30,9 +30,13 @@ type hsmFlags struct {
 
 // deviceFlags defines the flags for the NetHSM's own administrator.
 func (f *hsmFlags) deviceFlags(cmd *cobra.Command) {
-	cmd.Flags().StringVar(&f.admin, "hsm-admin-passphrase", "", "file with the passphrase of the NetHSM's user admin, unless it is sealed")
+	f.adminFlag(cmd)
 	f.unlockFlag(cmd)
 	cmd.Flags().StringVar(&f.backup, "hsm-backup-passphrase", "", "file with the passphrase that encrypts the NetHSM's backups, unless it is sealed or generated")
+}
+
+func (f *hsmFlags) adminFlag(cmd *cobra.Command) {
+	cmd.Flags().StringVar(&f.admin, "hsm-admin-passphrase", "", "file with the passphrase of the NetHSM's user admin, unless it is sealed")
 }
 
 func (f *hsmFlags) unlockFlag(cmd *cobra.Command) {

@@ -34,7 +34,7 @@ func (in installation) examineDevice(ctx context.Context, now time.Time) []healt
 	if s.Kind() != setup.NetHSM {
 		return slices.Concat(findings, []health.Finding{health.Uncounted}, examinePIN(ctx, string(s.State)))
 	}
-	backup := examineHSMBackup(s, now)
+	backup := ExamineHSMBackup(s, now)
 	if isSoftware(s.NetHSM.URL) && backup.Level != health.OK { // reprosign backup has its keys
 		backup.Level = health.Note
 	}
@@ -49,8 +49,9 @@ func exists(file string) bool {
 	return err == nil
 }
 
-// examineHSMBackup warns also if there is no backup: the device has the only copy of the keys.
-func examineHSMBackup(s *setup.Signer, now time.Time) health.Finding {
+// ExamineHSMBackup reports the age of the last backup of a signer's NetHSM. It warns also if there
+// is none: the device has the only copy of the keys.
+func ExamineHSMBackup(s *setup.Signer, now time.Time) health.Finding {
 	f := health.Finding{Level: health.Warning, Topic: health.Backup, Name: "hsm", Advice: "run `reprosign hsm backup` every day (docs/operate/hsm-backup.md)"}
 	if s.Place().Dir == setup.SystemSettings {
 		f.Advice = "enable reprosign-hsm-backup.timer (docs/operate/hsm-backup.md); `journalctl -u reprosign-hsm-backup` says why it fails"

@@ -73,15 +73,20 @@ func (s *survey) namespaceAndOperator(ctx context.Context) (err error) {
 	return s.operatorLogin(ctx)
 }
 
-// checkRole fails if a user has another role, which the device cannot change.
+// checkRole fails if a user has another role, which the device cannot change. The rest of the
+// survey takes that user to be missing.
 func (s *survey) checkRole(ctx context.Context, user string, wanted nethsm.Role) error {
-	admin, err := s.Admin(ctx)
+	logIn := s.Admin
+	if !s.asAdmin {
+		logIn = s.Operator
+	}
+	c, err := logIn(ctx)
 	if err != nil {
 		return err
 	}
-	role, err := admin.UserRole(ctx, user)
+	role, err := c.UserRole(ctx, user)
 	if err == nil && role != wanted {
-		s.drop(user)
+		s.users = slices.DeleteFunc(s.users, func(u string) bool { return u == user })
 		return failure.Advise(fmt.Errorf("the HSM's user %s has the role %.40q, expected %s", user, role, wanted),
 			"reprosign hsm setup --remove-user %s creates it anew", user)
 	}
@@ -152,8 +157,10 @@ func (s *survey) operatorLogin(ctx context.Context) error {
 	const refused = "the HSM refuses the signer's passphrase"
 	switch {
 	case err == nil && s.reader == nil:
-		s.reader, err = s.Operator(ctx)
-		return err
+		if s.reader, err = s.Operator(ctx); err != nil {
+			return err
+		}
+		return s.checkRole(ctx, s.Wanted.Operator, nethsm.Operator)
 	case !errors.Is(err, key.ErrUnauthorized):
 		return err
 	case s.Restored || s.access.NewSignerPassphrase:

@@ -1,0 +1,185 @@
+package hsm
+
+import (
+	"context"
+	"crypto"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/internal/health"
+	"github.com/reprosign/reprosign/internal/setup"
+	"github.com/reprosign/reprosign/signer/nethsm"
+	"github.com/reprosign/reprosign/signer/nethsm/ceremony"
+)
+
+// heldKey is a key in the device.
+type heldKey struct {
+	nethsm.KeyInfo
+
+	id string
+}
+
+// usableWith is the device's rule for an operator with these tags.
+func (k heldKey) usableWith(tags []string) bool {
+	return len(k.Tags) == 0 || slices.ContainsFunc(k.Tags, func(tag string) bool { return slices.Contains(tags, tag) })
+}
+
+func (k heldKey) isCopyOf(other heldKey) bool {
+	public, ok := k.Public.(interface{ Equal(crypto.PublicKey) bool })
+	return ok && public.Equal(other.Public)
+}
+
+func readKeys(ctx context.Context, c *nethsm.Admin) ([]heldKey, error) {
+	ids, err := c.ListKeys(ctx)
+	if err != nil {
+		return nil, err
+	}
+	slices.Sort(ids)
+	keys := make([]heldKey, len(ids))
+	for i, id := range ids {
+		keys[i].id = id
+		if keys[i].KeyInfo, err = c.Key(ctx, id); err != nil {
+			return nil, err
+		}
+	}
+	return keys, nil
+}
+
+// rights looks for keys that the signer can use and does not need, and for others who can use its keys.
+func (c *check) rights(ctx context.Context) error {
+	if c.reader == nil {
+		if c.namespace {
+			c.unchecked("keys and tags, because no login to the signer's namespace worked")
+		}
+		return nil
+	}
+	keys, err := readKeys(ctx, c.reader)
+	if err != nil {
+		return err
+	}
+	var own, others []heldKey
+	for _, k := range keys {
+		if slices.ContainsFunc(c.Wanted.Keys, func(held setup.HeldCertificate) bool { return held.Key == k.id }) {
+			own = append(own, k)
+			c.mechanisms(k)
+		} else {
+			others = append(others, k)
+		}
+	}
+	c.copies(own, others, "")
+	err = c.needlessKeys(ctx, others)
+	if c.asAdmin {
+		err = errors.Join(err, c.otherUsers(ctx, own), c.copiesOutside(ctx, own))
+	}
+	return err
+}
+
+func (c *check) mechanisms(k heldKey) {
+	needed := k.Type.Mechanism()
+	if needed == "" { // its comparison with the certificate has failed
+		return
+	}
+	const advice = "the HSM cannot change the mechanisms of a key; a key from reprosign signer add-key has only the required one"
+	if !slices.Contains(k.Mechanisms, needed) {
+		c.add(health.Stopped, health.Device, fmt.Sprintf("key %s lacks the mechanism %s, so it cannot sign", k.id, needed), advice)
+	}
+	if more := slices.DeleteFunc(slices.Clone(k.Mechanisms), func(m string) bool { return m == needed }); len(more) > 0 {
+		c.add(health.Warning, health.Security, fmt.Sprintf("key %s also allows %s, which the signer does not need", k.id, strings.Join(more, ", ")), advice)
+	}
+}
+
+func (c *check) needlessKeys(ctx context.Context, others []heldKey) error {
+	operator := c.Wanted.Operator
+	if !c.has(operator) {
+		return nil
+	}
+	tags, err := c.reader.UserTags(ctx, operator)
+	if err != nil {
+		return err
+	}
+	for _, k := range others {
+		if !k.usableWith(tags) {
+			continue
+		}
+		text := fmt.Sprintf("operator %s can use key %s, which the settings do not name", operator, k.id)
+		advice := "if nobody signs with it, run reprosign hsm setup --retire-key " + k.id + "; otherwise give the signer a namespace of its own"
+		switch {
+		case len(k.Tags) == 0:
+			text += " and which has no tag"
+		case !slices.Contains(k.Tags, c.Wanted.Tag):
+			advice = "reprosign hsm setup removes the operator's other tags"
+		}
+		c.add(health.Problem, health.Security, text, advice)
+	}
+	return nil
+}
+
+// copies reports keys that sign like the signer's, but have other tags and another count.
+func (c *check) copies(own, others []heldKey, where string) {
+	for _, other := range others {
+		if i := slices.IndexFunc(own, other.isCopyOf); i >= 0 {
+			c.add(health.Problem, health.Security, fmt.Sprintf("key %s%s is a copy of key %s, and the monitor does not count its signatures", other.id, where, own[i].id),
+				"find out who could use it, and delete the copy with the HSM's own tools; if in doubt, rotate the key (docs/operate/signing-key.md)")
+		}
+	}
+}
+
+// copiesOutside finds what firmware before 3.0 leaves when a tag is removed from a key.
+func (c *check) copiesOutside(ctx context.Context, own []heldKey) error {
+	if c.Wanted.Namespace == "" {
+		return nil
+	}
+	admin, err := c.Admin(ctx)
+	if err != nil {
+		return err
+	}
+	outside, err := readKeys(ctx, admin)
+	c.copies(own, outside, " outside of the namespace")
+	return err
+}
+
+func (c *check) otherUsers(ctx context.Context, own []heldKey) error {
+	admin, err := c.Admin(ctx)
+	if err != nil {
+		return err
+	}
+	for _, user := range slices.Sorted(slices.Values(c.users)) {
+		namespace := ceremony.Namespace(user)
+		ours := slices.Contains([]string{administrator, c.Wanted.NamespaceAdmin, c.Wanted.Operator}, user)
+		if ours || namespace != "" && namespace != c.Wanted.Namespace {
+			continue
+		}
+		if err := c.otherUser(ctx, admin, user, own); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// otherUser examines a user in the signer's namespace, or in none.
+func (c *check) otherUser(ctx context.Context, admin *nethsm.Admin, user string, own []heldKey) error {
+	role, err := admin.UserRole(ctx, user)
+	if err != nil {
+		return err
+	}
+	advice := "unless it is needed, run reprosign hsm setup --remove-user " + user
+	switch inside := ceremony.Namespace(user) == c.Wanted.Namespace; {
+	case role == nethsm.Administrator && inside:
+		c.add(health.Problem, health.Security, "user "+user+" is another administrator of the signer's keys, and can let anybody use them", advice)
+	case role == nethsm.Administrator:
+		c.add(health.Warning, health.Security, "user "+user+" is another administrator of the HSM, and can delete the signer's keys", advice)
+	case role == nethsm.Operator && inside:
+		tags, err := admin.UserTags(ctx, user)
+		if err != nil {
+			return err
+		}
+		for _, k := range own {
+			if k.usableWith(tags) {
+				c.add(health.Problem, health.Security, fmt.Sprintf("operator %s can sign with key %s, without any rebuilder", user, k.id), advice)
+			}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,44 @@
+package hsm
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/internal/health"
+	"github.com/reprosign/reprosign/signer/nethsm"
+)
+
+// tlsKey compares the certificate that the device presents with the pins. It sends no passphrase.
+func (c *check) tlsKey(ctx context.Context) (trusted bool, err error) {
+	address, trust := c.Settings.NetHSM.URL, c.trust.String()
+	if u, err := url.Parse(address); err == nil && u.Scheme == "http" {
+		if host := u.Hostname(); host != "localhost" && !net.ParseIP(host).IsLoopback() {
+			c.add(health.Warning, health.Security, "the connection to the HSM is not encrypted, so passphrases can be read on the way",
+				"use https in nethsm.url, and set nethsm.trust to what reprosign hsm pin shows")
+		}
+		return true, nil
+	}
+	if !strings.HasPrefix(trust, "sha256:") {
+		c.unchecked("whether the TLS key has changed, because nethsm.trust accepts any that an authority has certified")
+		return true, nil
+	}
+	shown, err := nethsm.Identify(ctx, address)
+	if err != nil {
+		return false, err
+	}
+	pins := strings.Split(trust, ",")
+	if !slices.Contains(pins, shown.String()) {
+		c.add(health.Stopped, health.Device, fmt.Sprintf("the TLS key or certificate at %s has changed: it is %v, and nethsm.trust has %s", address, shown, trust),
+			"find out why before you change nethsm.trust, because somebody else may answer there; if the HSM was reset or replaced, see reprosign hsm restore")
+		return false, nil
+	}
+	if others := slices.DeleteFunc(pins, func(pin string) bool { return pin == shown.String() }); len(others) > 0 {
+		c.add(health.Note, health.Security, "nethsm.trust also accepts "+strings.Join(others, " and ")+", which the HSM does not present",
+			"a restored HSM changes its certificate when it restarts; after that restart, keep only the pin that it presents")
+	}
+	return true, nil
+}
