@@ -37,7 +37,8 @@ type Description struct {
 	Device string    `json:"device,omitzero"` // its id
 	// Firmware is the device's version. It is known only if an administrator was logged in.
 	Firmware string `json:"firmware,omitzero"`
-	// Keys are the ids of the keys that had a certificate.
+	// Keys are the ids of the keys in the signer's namespace if its administrator was logged in, and
+	// otherwise of those that had a certificate.
 	Keys []string `json:"keys"`
 }
 

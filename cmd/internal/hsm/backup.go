@@ -104,10 +104,18 @@ func (d *Device) describe(ctx context.Context) (hsmbackup.Description, error) {
 	if b.Device, err = d.Expected(); err != nil {
 		return b, err
 	}
-	if _, loggedIn := d.accepted[administrator]; loggedIn {
-		if admin, err := d.Admin(ctx); err == nil {
-			info, _ := admin.SystemInfo(ctx) // a backup without the version is better than none
+	// Nobody is asked to log in for this, and a backup with fewer details is better than none.
+	if passphrase, known := d.accepted[administrator]; known {
+		if admin, err := d.client(administrator, passphrase); err == nil {
+			info, _ := admin.SystemInfo(ctx)
 			b.Firmware = info.SoftwareVersion
+		}
+	}
+	if passphrase, known := d.accepted[d.Wanted.NamespaceAdmin]; known {
+		if admin, err := d.client(d.Wanted.NamespaceAdmin, passphrase); err == nil {
+			if ids, err := admin.ListKeys(ctx); err == nil { // a new key has no certificate yet
+				b.Keys = ids
+			}
 		}
 	}
 	return b, nil

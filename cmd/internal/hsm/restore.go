@@ -171,7 +171,7 @@ func (d *Device) chooseBackup(p *restoring, file string) (b hsmbackup.Backup, er
 	p.Backup, p.SHA256 = b.Description, attest.SHA256(b.Data)
 	for _, id := range d.certified() {
 		if !b.Time.IsZero() && !slices.Contains(b.Keys, id) {
-			d.access.Warn("the backup is older than the certificate of key %s, and may lack that key", id)
+			d.access.Warn("the backup probably lacks key %s: its description does not name it", id)
 		}
 	}
 	return b, nil
