@@ -34,8 +34,8 @@ An existing file is never replaced, and FILE is not deleted.`,
 			if err != nil {
 				return err
 			}
-			if out == "-" {
-				return failure.Usagef("--out must name a file, not standard output")
+			if out == "" || out == "-" {
+				return failure.Usagef("--out must name a file")
 			}
 			if err := checkNewFile(out); err != nil {
 				return err

@@ -54,15 +54,21 @@ func (a *app) openSealed(ctx context.Context, path string, shares shareFlags) (*
 }
 
 // secretOutput says where a command writes a secret.
-type secretOutput struct{ file string }
+type secretOutput struct {
+	file string
+	cmd  *cobra.Command
+}
 
 func (o *secretOutput) define(cmd *cobra.Command) {
+	o.cmd = cmd
 	cmd.Flags().StringVar(&o.file, "out", "", "new `file` of mode 0600, or - for standard output even if it is a terminal (default: standard output, unless it is a terminal)")
 }
 
 // checkSecretOutput fails before anyone has given a share or a passphrase in vain.
 func (a *app) checkSecretOutput(o secretOutput) error {
 	switch {
+	case o.file == "" && o.cmd.Flags().Changed("out"): // an unset variable must not send the secret to a job's log
+		return failure.Usagef("--out is empty; name a file")
 	case o.file == "" && isTerminal(a.stdout):
 		return failure.Advise(failure.Usagef("the result is secret, and standard output is a terminal"),
 			"use a pipe, or give --out FILE; --out - prints it here")

@@ -83,6 +83,7 @@ func TestAKeyThatCannotHoldAShareIsRefusedWithTheReason(t *testing.T) {
 	private := strings.TrimSpace(between(read(t, "testdata/first.key"), "AGE-SECRET", "\n"))
 	for _, c := range []struct{ file, expected string }{
 		{sshKey(t, "ecdsa") + ".pub", "age cannot encrypt to a key of type ecdsa-sha2-nistp256"},
+		{sshKey(t, "rsa", "-b", "1024") + ".pub", "less than 2048 bits"},
 		{write(t, fidoKey()), "is on a FIDO token"},
 		{"testdata/first.key", "it is a private key"},
 		{"testdata/second.key", "it is a private key"},

@@ -137,7 +137,7 @@ func parseKey(line string) (string, error) {
 	}
 	key := sshLine(public)
 	if _, err := recipient(key); err != nil {
-		return "", unusableError{err}
+		return "", unusableError{errors.New("it is an RSA key of less than 2048 bits, or not valid")}
 	}
 	return key, nil
 }
