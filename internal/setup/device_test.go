@@ -1,0 +1,26 @@
+package setup
+
+import "testing"
+
+func TestAServiceGetsOnlyAnAgentThatItCanReach(t *testing.T) {
+	for given, expected := range map[string]string{
+		"": serviceAgent, "/srv/gnupg/S.gpg-agent": "/srv/gnupg/S.gpg-agent",
+		"/root/.gnupg/S.gpg-agent": "", "/run/user/0/gnupg/S.gpg-agent": "", "/srv/../home/a/S.gpg-agent": "",
+	} {
+		if got, err := agentOfService(given); got != expected || (err == nil) != (expected != "") {
+			t.Errorf("%q: got %q and error %v, expected %q", given, got, err, expected)
+		}
+	}
+}
+
+func TestASecondRunMayNameOnlyTheKindOfItsDevice(t *testing.T) {
+	a := Answers{HSM: "gpg-agent:/srv/S.gpg-agent"}
+	for given, same := range map[string]bool{"": true, "gpg-agent": true, a.HSM: true, "gpg-agent:/other": false, "pkcs11": false, SoftwareHSM: false} {
+		if err := a.checkFlags(Answers{HSM: given}); (err == nil) != same {
+			t.Errorf("--hsm %q: got error %v, expected it to be accepted: %v", given, err, same)
+		}
+	}
+	if err := (Answers{HSM: SoftwareHSM}).checkFlags(Answers{HSM: "https://hsm.example.org"}); err == nil {
+		t.Error("another NetHSM was accepted")
+	}
+}
