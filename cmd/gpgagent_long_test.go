@@ -45,6 +45,10 @@ reprosign signer add-key testing --user-id Example
 reprosign-signer key extend reprosign/certificates/testing.asc --until "$(date -d '5 years' +%F)"
 reprosign-signer check --config reprosign/signer.toml`), `Good signature from "index@example.org"`, "the new key testing is not on a card")
 
+	expect(t, one.run(t, `rm reprosign/certificates/stable.asc
+if reprosign signer add-key stable --user-id Example; then exit 1; fi
+reprosign signer add-key stable --certificate packages.pgp`), "the settings name this file for another key")
+
 	expect(t, one.run(t, `mkdir -m 700 /srv/other
 export GNUPGHOME=/srv/other
 gpg --batch --disable-dirmngr --passphrase '' --quick-generate-key other@example.org ed25519

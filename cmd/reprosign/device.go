@@ -96,7 +96,7 @@ func (d *attached) Import(ctx context.Context, name string, old *oldkey.Key) err
 	}
 	// No signature leaves package openpgp that the certificate does not verify.
 	if _, err := openpgp.SignBytes(c, k, []byte(heldKeyTest), openpgp.Options{Created: time.Now().Truncate(time.Second)}); err != nil {
-		return fmt.Errorf("testing key %s: %w", c.Fingerprint(), err)
+		return err
 	}
 	d.say("HSM", "key "+c.Fingerprint()+" signed a test text")
 	return nil

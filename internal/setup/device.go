@@ -29,7 +29,6 @@ var kinds = map[Kind]struct {
 	scheme  string // of the answer [Answers].HSM, before the colon
 	prefix  string // of that answer, which is not part of the location
 	setting string // that holds the location
-	dropIn  string // for the signer's unit
 }{
 	GPGAgent: {scheme: "gpg-agent", prefix: "gpg-agent:", setting: "socket"},
 	PKCS11:   {scheme: "pkcs11", setting: "uri"},

@@ -145,6 +145,9 @@ func (s *Signer) addKey(ctx context.Context, id, imported string, certify func(c
 			entry = held
 		}
 	}
+	if s.keyID != nil && slices.Contains(s.Certificates, entry) {
+		certify = s.onlyFor(id, entry, certify)
+	}
 	plan := Plan{
 		Directories: []Directory{{filepath.Dir(entry.File), publicDir}},
 		Files:       []File{{entry.File, "OpenPGP certificate", public, certify}},
@@ -169,6 +172,21 @@ func (s *Signer) addKey(ctx context.Context, id, imported string, certify func(c
 		return c, fmt.Errorf("adding a table [[certificate]] with file = %q and key = %q to %s: %w", entry.File, entry.Key, s.file, err)
 	}
 	return c, nil
+}
+
+// onlyFor lets certify replace a lost certificate only by one of the key that its table names.
+func (s *Signer) onlyFor(name string, entry HeldCertificate, certify func(context.Context) ([]byte, error)) func(context.Context) ([]byte, error) {
+	return func(ctx context.Context) ([]byte, error) {
+		data, err := certify(ctx)
+		if err != nil {
+			return nil, err
+		}
+		c, err := signingkey.Parse(entry.File, data)
+		if err == nil && entry.Key != name && !strings.EqualFold(s.keyID(name, c.Certificate()), entry.Key) {
+			err = fmt.Errorf("the settings name this file for another key, %s; restore the file, or choose another name", entry.Key)
+		}
+		return data, err
+	}
 }
 
 // list appends a table to the settings. Comments, mode and owner of the file stay.

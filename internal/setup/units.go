@@ -15,9 +15,6 @@ const softHSMUnit = "reprosign-softhsm.service"
 // dropIn is the name of the file that changes a unit.
 const dropIn = "one-machine.conf"
 
-// deviceDropInFile lets the signer reach a device other than the NetHSM.
-const deviceDropInFile = unitPath + "/reprosign-signer.service.d/device.conf"
-
 // The units of the package are for an installation with its own database. These changes let the
 // coordinator run PostgreSQL.
 const coordinatorDropIn = `# The coordinator runs its own PostgreSQL and message bus. Remove this file when they run separately.
@@ -62,14 +59,10 @@ WantedBy=multi-user.target
 `
 
 func (in Installation) unitDirectories() []Directory {
-	list := []Directory{
+	return []Directory{
 		{filepath.Join(unitPath, "reprosign-coordinator.service.d"), publicDir},
 		{filepath.Join(unitPath, "reprosign-dashboard.service.d"), publicDir},
 	}
-	if kinds[in.Kind()].dropIn != "" {
-		list = append(list, Directory{filepath.Dir(deviceDropInFile), publicDir})
-	}
-	return list
 }
 
 // units returns what systemd needs beside the units of the package.
@@ -85,9 +78,6 @@ func (in Installation) units() []File {
 		{filepath.Join(unitPath, "reprosign-coordinator.service.d", dropIn), "systemd drop-in", public, text(coordinator + coordinatorPostgres)},
 		{readerDropInFile, "systemd drop-in", public, text(readerDropIn)},
 		{dashboardDropInFile, "systemd drop-in", public, text(dashboardDropIn)},
-	}
-	if device := kinds[in.Kind()].dropIn; device != "" {
-		files = append(files, File{deviceDropInFile, "systemd drop-in", public, text(device)})
 	}
 	if in.HSM == SoftwareHSM {
 		unit := fmt.Sprintf(softHSMText, softHSMProgram, strings.Join(in.softHSMArgs(), " "))
