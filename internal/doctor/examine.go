@@ -51,7 +51,7 @@ func Examine(ctx context.Context, o Options) ([]health.Finding, error) {
 		}
 	}
 	now := time.Now()
-	return health.Merge(findings, in.examineFiles(findings, now), in.examineDevice(ctx, now)), nil
+	return health.Merge(in.examineDevice(ctx, now), findings, in.examineFiles(findings, now)), nil
 }
 
 func examineClient(ctx context.Context, o Options) ([]health.Finding, error) {
