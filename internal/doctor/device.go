@@ -56,16 +56,15 @@ func ExamineHSMBackup(s *setup.Signer, now time.Time) health.Finding {
 	if s.Place().Dir == setup.SystemSettings {
 		f.Advice = "enable reprosign-hsm-backup.timer (docs/operate/hsm-backup.md); `journalctl -u reprosign-hsm-backup` says why it fails"
 	}
-	const setUp = "run `reprosign hsm setup`, which ends with a backup (docs/operate/hsm-backup.md)"
 	last, err := s.HSMBackups().Newest()
 	f.Text = "the last backup of the HSM was made on " + last.Time.UTC().Format(backupTime)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		f.Text, f.Advice = "the HSM has no backup on this machine", setUp
+		f.Text, f.Advice = "the HSM has no backup on this machine", "run `reprosign hsm backup` (docs/operate/hsm-backup.md)"
 	case err != nil:
 		f.Text, f.Detail = "the time of the HSM's last backup is not known", err.Error()
 	case exists(s.Place().HSMBackupDue()):
-		f.Text, f.Advice = "a change of the HSM has not ended with a backup", setUp
+		f.Text, f.Advice = "a change of the HSM has not ended with a backup", "run `reprosign hsm setup`, which ends with one (docs/operate/hsm-backup.md)"
 	case now.Sub(last.Time) <= oldBackup:
 		f.Level, f.Advice = health.OK, ""
 	}

@@ -77,7 +77,7 @@ func (c *check) device(ctx context.Context) error {
 		return err
 	}
 	if !c.asAdmin && !c.isNew {
-		c.unchecked("the device's id, firmware and boot mode, and its other users, because they require an administrator")
+		c.unchecked("the device's id, firmware and boot mode, because they require its administrator; use --share or --as-admin")
 	}
 	if !health.Worst(c.report.Findings).AtLeast(health.Problem) {
 		text := "the HSM at " + c.Settings.NetHSM.URL + c.about + " matches the settings"
@@ -90,15 +90,16 @@ func (c *check) device(ctx context.Context) error {
 }
 
 // compare takes an error of one step as a finding, so that it does not hide those of the others.
-// It gives up only if the device cannot be asked any more.
+// It gives up only if the device cannot be asked any more, or the person must correct the command.
 func (c *check) compare(ctx context.Context, list ...func(context.Context) error) error {
 	for _, step := range list {
 		err := step(ctx)
 		c.takeDifferences()
-		if ctx.Err() != nil || errors.Is(err, key.ErrUnavailable) || errors.Is(err, key.ErrLocked) {
+		switch {
+		case err == nil:
+		case ctx.Err() != nil, errors.Is(err, key.ErrUnavailable), errors.Is(err, key.ErrLocked), failure.StatusOf(err) == failure.Usage:
 			return err
-		}
-		if err != nil {
+		default:
 			c.addError(health.Problem, health.Device, err)
 		}
 	}

@@ -69,11 +69,7 @@ func (c *check) rights(ctx context.Context) error {
 		}
 	}
 	c.copies(own, others, "")
-	err = c.needlessKeys(ctx, others)
-	if c.asAdmin {
-		err = errors.Join(err, c.otherUsers(ctx, own), c.copiesOutside(ctx, own))
-	}
-	return err
+	return errors.Join(c.needlessKeys(ctx, others), c.otherUsers(ctx, own), c.copiesOutside(ctx, own))
 }
 
 func (c *check) mechanisms(k heldKey) {
@@ -107,7 +103,7 @@ func (c *check) needlessKeys(ctx context.Context, others []heldKey) error {
 		advice := "if nobody signs with it, run reprosign hsm setup --retire-key " + k.id + "; otherwise give the signer a namespace of its own"
 		switch {
 		case len(k.Tags) == 0:
-			text += " and which has no tag"
+			text += ", because it has no tag"
 		case !slices.Contains(k.Tags, c.Wanted.Tag):
 			advice = "reprosign hsm setup removes the operator's other tags"
 		}
@@ -128,7 +124,7 @@ func (c *check) copies(own, others []heldKey, where string) {
 
 // copiesOutside finds what firmware before 3.0 leaves when a tag is removed from a key.
 func (c *check) copiesOutside(ctx context.Context, own []heldKey) error {
-	if c.Wanted.Namespace == "" {
+	if !c.asAdmin || c.Wanted.Namespace == "" {
 		return nil
 	}
 	admin, err := c.Admin(ctx)
@@ -140,12 +136,26 @@ func (c *check) copiesOutside(ctx context.Context, own []heldKey) error {
 	return err
 }
 
+// otherUsers makes do with the administrator of the namespace if only that passphrase is in a file.
 func (c *check) otherUsers(ctx context.Context, own []heldKey) error {
-	admin, err := c.Admin(ctx)
+	logIn := c.Admin
+	if !c.asAdmin {
+		if c.isSealed() || c.Wanted.Namespace == "" || c.sourceOf(NamespaceAdmin).file == "" {
+			c.unchecked("who else can use the keys, because that requires an administrator")
+			return nil
+		}
+		logIn = c.NamespaceAdmin
+	}
+	admin, err := logIn(ctx)
 	if err != nil {
 		return err
 	}
-	for _, user := range slices.Sorted(slices.Values(c.users)) {
+	users, err := admin.ListUsers(ctx)
+	if err != nil {
+		return err
+	}
+	slices.Sort(users)
+	for _, user := range users {
 		namespace := ceremony.Namespace(user)
 		ours := slices.Contains([]string{administrator, c.Wanted.NamespaceAdmin, c.Wanted.Operator}, user)
 		if ours || namespace != "" && namespace != c.Wanted.Namespace {
@@ -177,7 +187,7 @@ func (c *check) otherUser(ctx context.Context, admin *nethsm.Admin, user string,
 		}
 		for _, k := range own {
 			if k.usableWith(tags) {
-				c.add(health.Problem, health.Security, fmt.Sprintf("operator %s can sign with key %s, without any rebuilder", user, k.id), advice)
+				c.add(health.Problem, health.Security, fmt.Sprintf("operator %s can sign anything with key %s", user, k.id), advice)
 			}
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/internal/health"
 	"github.com/reprosign/reprosign/signer/nethsm"
 )
@@ -28,7 +29,7 @@ func (c *check) tlsKey(ctx context.Context) (trusted bool, err error) {
 	}
 	shown, err := nethsm.Identify(ctx, address)
 	if err != nil {
-		return false, err
+		return false, failure.Advise(err, "check that the HSM is switched on and not busy generating a key; "+lostAdvice)
 	}
 	pins := strings.Split(trust, ",")
 	if !slices.Contains(pins, shown.String()) {

@@ -179,11 +179,10 @@ func (s *survey) backupUser(ctx context.Context) error {
 	case s.asAdmin && !s.has(user), !s.asAdmin && !exists(file):
 		s.changeAs(s.Admin, "backups are not set up", "set up backups, with the user "+user, s.addBackupUser)
 		return nil
-	case !s.asAdmin:
-		return nil
-	}
-	if err := s.checkRole(ctx, user, nethsm.Backup); err != nil {
-		return err
+	case s.asAdmin:
+		if err := s.checkRole(ctx, user, nethsm.Backup); err != nil {
+			return err
+		}
 	}
 	c, err := s.BackupUser()
 	if err == nil {
