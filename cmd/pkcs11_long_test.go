@@ -30,7 +30,7 @@ func TestLongAPKCS11TokenSignsAsThePageSays(t *testing.T) {
 		expect(t, one.run(t, "(umask 077 && echo wrong-pin >wrong)\n! "+again+"--hsm-pin wrong"), "refused the PIN")
 	})
 	expect(t, printed, "the token created key stable")
-	expect(t, one.run(t, `gpg --import reprosign/certificates/stable.asc && gpg --verify dist/*.deb.sig dist/*.deb`), "Good signature")
+	expect(t, one.run(t, `gpg --import reprosign/certificates/stable.asc && gpg --verify dist/*.deb.asc dist/*.deb`), "Good signature")
 	expect(t, one.run(t, again), "Nothing to do")
 
 	// Commands find the token without the variable, as a service does.
@@ -38,14 +38,14 @@ func TestLongAPKCS11TokenSignsAsThePageSays(t *testing.T) {
 gpg --quick-generate-key old@example.org ed25519
 gpg --export-secret-keys old@example.org | reprosign signer add-key old --import-key /dev/stdin
 reprosign suite add testing --key reprosign/private/admin/example.pem
-reprosign-signer key extend reprosign/certificates/stable.asc`), "signed a test text", "the token created key testing")
+reprosign-signer key extend reprosign/certificates/stable.asc --until $(date -d "+4 years" +%F)`), "signed a test text", "the token created key testing")
 
-	// A wrong PIN is sent once. The running signer goes on when a person has removed the mark.
-	one.interrupt(t)
-	one.run(t, "cp wrong reprosign/private/signer/passphrase")
-	one.start(t, "reprosign run ./reprosign")
-	one.run(t, `timeout 120 sh -c 'until reprosign doctor 2>&1 | grep "refused the PIN"; do :; done'
+	// After a wrong PIN the signer sends none, until a person has removed the mark.
+	expect(t, one.run(t, `check() { reprosign-signer check --config reprosign/signer.toml 2>&1 | grep stable.asc; }
+cp wrong reprosign/private/signer/passphrase
+check | grep 'refused the PIN'
 cp pin reprosign/private/signer/passphrase
-rm "$(find reprosign -name pin-withheld)"`)
-	one.ready(t)
+check | grep 'remove /home/reprosign/state/signer/pin-withheld'
+rm reprosign/state/signer/pin-withheld
+check`), `is key "stable" in the device`)
 }
