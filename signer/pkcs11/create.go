@@ -59,7 +59,7 @@ func (d *Device) Import(ctx context.Context, id string, private crypto.Signer) e
 		return s.store(ctx, fmt.Sprintf("importing key %q", id), name, private)
 	})
 	if err == nil && !samePublic(held, private.Public()) {
-		return fmt.Errorf("%w: the token has another key with the label %q; choose another id", key.ErrMisconfigured, id)
+		return fmt.Errorf("%w: the token has another key with the label %q; choose another id", key.ErrMisconfigured, d.config.URI.label(id))
 	}
 	return err
 }
@@ -68,24 +68,25 @@ func (d *Device) Import(ctx context.Context, id string, private crypto.Signer) e
 func (d *Device) ensure(ctx context.Context, id string, create func(context.Context, *session, template) error) (crypto.PublicKey, error) {
 	// First in a session that only reads: a token with existing keys may permit no other.
 	o, err := d.lookUp(ctx, id)
-	if !errors.Is(err, errNoKey) || nameOf(id).Type != ckaLabel {
+	label := d.config.URI.label(id)
+	if !errors.Is(err, errNoKey) || nameOf(label).Type != ckaLabel {
 		return o.public, err
 	}
 	o, err = use(ctx, d, true, func(ctx context.Context, s *session) (object, error) {
 		// Again, because this is repeated if the answer to create is lost.
-		if o, err := s.findKey(ctx, id); !errors.Is(err, errNoKey) {
+		if o, err := s.findKey(ctx, label); !errors.Is(err, errNoKey) {
 			return o, err
 		}
 		unused, err := s.unusedID(ctx)
 		if err != nil {
 			return object{}, err
 		}
-		if err := create(ctx, s, template{nameOf(id), unused}); errors.Is(err, key.ErrMisconfigured) {
-			return object{}, fmt.Errorf("%w; create the key with the vendor's tool, under this label", err)
+		if err := create(ctx, s, template{nameOf(label), unused}); errors.Is(err, key.ErrMisconfigured) {
+			return object{}, fmt.Errorf("%w; create the key with the vendor's tool, with the label %q", err, label)
 		} else if err != nil {
 			return object{}, err
 		}
-		return s.findKey(ctx, id)
+		return s.findKey(ctx, label)
 	})
 	return o.public, err
 }

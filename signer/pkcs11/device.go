@@ -1,8 +1,8 @@
 // Package pkcs11 implements [key.Device] for a token behind a PKCS #11 module, such as a YubiHSM 2,
 // SoftHSM 2 or a cloud key service.
 //
-// Call [ParseURI] and [Open]. A key's id is the label of its private key. A key whose label is not a
-// valid id can be named by its CKA_ID, as "id." and hexadecimal digits. PKCS #11 does not count
+// Call [ParseURI] and [Open]. A key's id is the label of its private key, unless the [URI] gives
+// another. In place of a label, "id." and hexadecimal digits name a CKA_ID. PKCS #11 does not count
 // signatures.
 //
 // The package needs no cgo. The module runs in the separate [Program], which is started again
@@ -106,7 +106,7 @@ func (d *Device) Open(ctx context.Context, id string) (key.Key, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &tokenKey{device: d, id: id, public: o.public}, nil
+	return &tokenKey{device: d, label: d.config.URI.label(id), public: o.public}, nil
 }
 
 // Signatures implements [key.Device]. For a key that can sign, it returns [key.ErrNoCount].
@@ -127,7 +127,9 @@ func (d *Device) lookUp(ctx context.Context, id string) (object, error) {
 	if err := key.CheckID(id); err != nil {
 		return object{}, err
 	}
-	return use(ctx, d, false, func(ctx context.Context, s *session) (object, error) { return s.findKey(ctx, id) })
+	return use(ctx, d, false, func(ctx context.Context, s *session) (object, error) {
+		return s.findKey(ctx, d.config.URI.label(id))
+	})
 }
 
 // Close implements [key.Device]. It returns when [Program] has ended.

@@ -136,8 +136,11 @@ func TestKeysOfOtherToolsAreUsedOnlyIfTheyAreSuitableAndUnambiguous(t *testing.T
 	hsm.Tool(t, "--delete-object", "--type", "pubkey", "--id", "05")
 	generate("EC:prime256v1", "--label", "ecdsa")
 	generate("rsa:1024", "--label", "short")
-	d := open(t, config(t, hsm.URI("token=signing")))
-	for _, id := range []string{"without-id", "id.02", "id.04"} {
+	d := open(t, config(t, hsm.URI("token=signing")+"&key-label=stable.apt=SIGN%20key&key-label=next=id.03"))
+	if held := must(d.Generate(t.Context(), "stable.apt", pkcs11.Ed25519))(t); !held.(ed25519.PublicKey).Equal(must(d.Open(t.Context(), "id.02"))(t).Public()) {
+		t.Error("a key was generated although the URI names one")
+	}
+	for _, id := range []string{"without-id", "stable.apt", "next", "id.04"} {
 		check(t, sign(t, d, id))
 	}
 	for id, reason := range map[string]string{

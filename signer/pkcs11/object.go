@@ -55,43 +55,43 @@ type object struct {
 // attributes are values of an object. Those that the module does not give are empty.
 type attributes map[uint][]byte
 
-// nameOf returns the attribute by which an id names a key.
-func nameOf(id string) cryptoki.Attribute {
-	if digits, ok := strings.CutPrefix(id, "id."); ok {
+// nameOf returns the attribute by which a label names a key.
+func nameOf(label string) cryptoki.Attribute {
+	if digits, ok := strings.CutPrefix(label, "id."); ok {
 		if value, err := hex.DecodeString(digits); err == nil && len(value) > 0 {
 			return data(ckaID, value)
 		}
 	}
-	return data(ckaLabel, []byte(id))
+	return data(ckaLabel, []byte(label))
 }
 
-func (s *session) findKey(ctx context.Context, id string) (object, error) {
+func (s *session) findKey(ctx context.Context, label string) (object, error) {
 	// Not by CKA_SIGN or CKA_KEY_TYPE: with them, YubiHSM 2 finds no Ed25519 key.
-	found, err := s.find(ctx, ckoPrivateKey, nameOf(id))
+	found, err := s.find(ctx, ckoPrivateKey, nameOf(label))
 	switch {
 	case err != nil:
 		return object{}, err
-	case len(found) == 0 && (s.found[id] || time.Since(s.began) > absenceTime):
+	case len(found) == 0 && (s.found[label] || time.Since(s.began) > absenceTime):
 		return object{}, errStale // so that a new session is asked
 	case len(found) == 0:
-		return object{}, fmt.Errorf("%w: token %q has %w %q; check the label and the token", key.ErrMisconfigured, s.token.Label, errNoKey, id)
+		return object{}, fmt.Errorf("%w: token %q has %w %q; check the token, or name the label with key-label in the URI", key.ErrMisconfigured, s.token.Label, errNoKey, label)
 	case len(found) > 1:
-		return object{}, fmt.Errorf("%w: token %q has several private keys %q; give the others another label, or name the key as id.HEX by its CKA_ID", key.ErrMisconfigured, s.token.Label, id)
+		return object{}, fmt.Errorf("%w: token %q has several private keys %q; give the others another label, or name the key as id.HEX by its CKA_ID", key.ErrMisconfigured, s.token.Label, label)
 	}
-	s.found[id] = true
+	s.found[label] = true
 	private, err := s.read(ctx, found[0], ckaSign, ckaAlwaysAuthenticate, ckaKeyType, ckaLabel, ckaID)
 	if err != nil {
 		return object{}, err
 	}
 	if bytes.Equal(private[ckaSign], []byte{0}) {
-		return object{}, fmt.Errorf("%w: key %q is not permitted to sign (CKA_SIGN)", key.ErrMisconfigured, id)
+		return object{}, fmt.Errorf("%w: key %q is not permitted to sign (CKA_SIGN)", key.ErrMisconfigured, label)
 	}
 	public, err := s.findPublic(ctx, found[0], private)
 	if err == nil {
 		err = key.CheckPublic(public)
 	}
 	if err != nil {
-		return object{}, fmt.Errorf("key %q: %w", id, err)
+		return object{}, fmt.Errorf("key %q: %w", label, err)
 	}
 	return object{handle: found[0], public: public, alwaysAuthenticate: bytes.Equal(private[ckaAlwaysAuthenticate], []byte{1})}, nil
 }

@@ -21,7 +21,7 @@ type session struct {
 	token    cryptoki.Token
 	writable bool
 	began    time.Time
-	found    map[string]bool // ids of the keys that it has seen
+	found    map[string]bool // labels of the keys that it has seen
 }
 
 // connect starts the module, finds the token and logs in.

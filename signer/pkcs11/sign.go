@@ -17,7 +17,7 @@ var sha512DigestInfo = []byte{0x30, 0x51, 0x30, 0x0d, 0x06, 0x09, 0x60, 0x86, 0x
 // tokenKey has no handle, because handles end with their session.
 type tokenKey struct {
 	device *Device
-	id     string
+	label  string
 	public crypto.PublicKey
 }
 
@@ -41,20 +41,20 @@ func (k *tokenKey) Sign(ctx context.Context, digest []byte) ([]byte, error) {
 		return nil, err
 	}
 	if err := key.Verify(k.public, digest, signature); err != nil {
-		return nil, fmt.Errorf("key %q: %w", k.id, err)
+		return nil, fmt.Errorf("key %q: %w", k.label, err)
 	}
 	return signature, nil
 }
 
 func (k *tokenKey) sign(ctx context.Context, s *session, mechanism uint, message []byte) ([]byte, error) {
-	o, err := s.findKey(ctx, k.id)
+	o, err := s.findKey(ctx, k.label)
 	if err != nil {
 		return nil, err
 	}
 	if !samePublic(k.public, o.public) {
-		return nil, fmt.Errorf("%w: token %q now has another key under the id %q; connect the right token", key.ErrMisconfigured, s.token.Label, k.id)
+		return nil, fmt.Errorf("%w: token %q now has another key with the label %q; connect the right token", key.ErrMisconfigured, s.token.Label, k.label)
 	}
-	doing := fmt.Sprintf("signing with key %q", k.id)
+	doing := fmt.Sprintf("signing with key %q", k.label)
 	if _, err := s.call(ctx, doing, cryptoki.Request{Call: cryptoki.BeginSign, Object: o.handle, Mechanism: mechanism}); err != nil {
 		return nil, err
 	}

@@ -1,6 +1,7 @@
 package pkcs11
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net/url"
@@ -13,6 +14,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/reprosign/reprosign/internal/cryptoki"
+	"github.com/reprosign/reprosign/signer/key"
 )
 
 const (
@@ -28,7 +30,8 @@ const (
 //	pkcs11:token=signing?module-path=/usr/lib/softhsm/libsofthsm2.so
 //
 // The attributes token, manufacturer, model, serial and slot-id select the token. The query must
-// have module-path. It may have module-env=NAME=VALUE several times, which the RFC does not define.
+// have module-path. It may repeat two attributes that the RFC does not define: module-env=NAME=VALUE,
+// and key-label=ID=LABEL for a key whose label is not its id.
 type URI struct {
 	// Module is the absolute path of the module.
 	Module string
@@ -36,6 +39,7 @@ type URI struct {
 	Env []string
 
 	selection map[string]string
+	labels    map[string]string // by id
 }
 
 // selectors are the attributes that select a token.
@@ -54,7 +58,7 @@ func ParseURI(text string) (URI, error) {
 	if lower := strings.ToLower(rest); strings.Contains(lower, "pin-value=") || strings.Contains(lower, "pin-source=") {
 		return URI{}, errors.New("PKCS #11 URI with pin-value or pin-source: remove it, and give the PIN in a file of its own")
 	}
-	u := URI{selection: map[string]string{}}
+	u := URI{selection: map[string]string{}, labels: map[string]string{}}
 	path, query, _ := strings.Cut(rest, "?")
 	if err := eachAttribute(path, ";", u.setSelector); err != nil {
 		return URI{}, fmt.Errorf("PKCS #11 URI: %w", err)
@@ -92,7 +96,7 @@ func (u *URI) setSelector(name, value string) error {
 	_, repeated := u.selection[name]
 	switch {
 	case name == "object" || name == "id" || name == "type":
-		return fmt.Errorf("remove %q: the URI names only the token, and each key is named by its label", name)
+		return fmt.Errorf("remove %q: select only the token; to use a key for the suite stable, end the URI with &key-label=stable=LABEL", name)
 	case !slices.Contains(selectors, name):
 		return fmt.Errorf("attribute %q before the ?, expected %s", name, strings.Join(selectors, ", "))
 	case repeated:
@@ -118,11 +122,19 @@ func (u *URI) setQuery(name, value string) error {
 		return errors.New("expected module-env=NAME=VALUE")
 	case name == "module-env":
 		u.Env = append(u.Env, value)
+	case name == "key-label":
+		id, label, _ := strings.Cut(value, "=")
+		if key.CheckID(id) != nil || label == "" || u.labels[id] != "" {
+			return errors.New("expected key-label=ID=LABEL, at most once for each id")
+		}
+		u.labels[id] = label
 	default:
-		return fmt.Errorf("attribute %q after the ?, expected module-path or module-env", name)
+		return fmt.Errorf("attribute %q after the ?, expected module-path, module-env or key-label", name)
 	}
 	return nil
 }
+
+func (u URI) label(id string) string { return cmp.Or(u.labels[id], id) }
 
 func (u URI) selects(t cryptoki.Token) bool {
 	has := map[string]string{

@@ -26,6 +26,7 @@ func TestBadURIsAreRefusedWithoutTheirValues(t *testing.T) {
 		"pkcs11:secret?module-path=/m.so":                "NAME=VALUE",
 		"pkcs11:token=secret%?module-path=/m.so":         "escape",
 		"pkcs11:token=secret%0a?module-path=/m.so":       "control character",
+		"pkcs11:?module-path=/m.so&key-label=secret":     "key-label=ID=LABEL",
 		"pkcs11:slot-id=secret?module-path=/m.so":        "decimal",
 		"pkcs11:?module-path=/m.so&module-env=secret":    "module-env=NAME=VALUE",
 	} {
