@@ -61,9 +61,10 @@ func exitCodesTopic() *cobra.Command {
        If its packages are still being rebuilt, retry later or give --wait.
        For build: the two builds differ
   4    denied: your keys, the policy or a quota do not permit it
-  5    the coordinator or the log is unavailable
+  5    the coordinator, the log or the HSM is unavailable
   6    evidence or log does not verify
-  7    log monitor --once: there is a new alarm, or an old one that is still active; doctor: there are only warnings
+  7    log monitor --once: there is a new alarm, or an old one that is still active.
+       For doctor and hsm check: there are only warnings
   124  timeout, still pending
   130  interrupted, for example by Ctrl-C
 

@@ -35,7 +35,7 @@ const (
 	RSA        KeyType = "RSA"
 )
 
-// Admin sets devices up: provisioning, users, keys. Nothing it sends is repeated on its own, except questions. Errors
+// Admin sets devices up: provisioning, users, keys, backups. Nothing it sends is repeated on its own, except questions. Errors
 // are of package key's kinds; a thing that exists already is key.ErrMisconfigured. It is safe for concurrent use.
 type Admin struct{ client *client }
 
@@ -151,7 +151,11 @@ func (a *Admin) GenerateKey(ctx context.Context, spec KeySpec) error {
 	if err := spec.check(); err != nil {
 		return fmt.Errorf("generating key %q: %w", spec.ID, err)
 	}
-	return a.send(ctx, request{name: "generate_key", method: http.MethodPost, path: "keys/generate"}, struct {
+	r := request{name: "generate_key", method: http.MethodPost, path: "keys/generate"}
+	if spec.Type == RSA {
+		r.timeout = longTimeout
+	}
+	return a.send(ctx, r, struct {
 		Type         KeyType      `json:"type"`
 		Mechanisms   []string     `json:"mechanisms"`
 		Length       int          `json:"length,omitzero"`

@@ -14,12 +14,7 @@ import (
 	"github.com/reprosign/reprosign/signer/key"
 )
 
-const (
-	maxBackupBytes = 256 << 20 // a key takes a few kilobytes
-
-	// transferTimeout is the least time that a backup or a restore is given: the device works through its whole store.
-	transferTimeout = 15 * time.Minute
-)
+const maxBackupBytes = 256 << 20 // a key takes a few kilobytes
 
 // Backup returns an encrypted backup of the whole device, with all namespaces, of at most 256 MiB. It requires a user with
 // the role Backup outside of namespaces. A device without a backup passphrase gives [ErrNoBackupPassphrase].
@@ -28,7 +23,7 @@ const (
 func (a *Admin) Backup(ctx context.Context) ([]byte, error) {
 	got, err := a.client.do(ctx, request{
 		name: "backup", method: http.MethodPost, path: "system/backup", contentType: typeJSON, accept: typeBytes,
-		limit: maxBackupBytes, repeat: true, timeout: transferTimeout, explain: explainBackup,
+		limit: maxBackupBytes, timeout: longTimeout, explain: explainBackup,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("backing up the NetHSM at %s: %w", a.client.base.Host, err)
@@ -62,7 +57,7 @@ func (a *Admin) Restore(ctx context.Context, backup []byte, backupPassphrase str
 	}
 	_, err = a.client.do(ctx, request{
 		name: "restore", method: http.MethodPost, path: "system/restore", body: body, contentType: contentType,
-		public: true, secret: true, timeout: transferTimeout, explain: explainRestore(backupPassphrase),
+		public: true, secret: true, timeout: longTimeout, explain: explainRestore(backupPassphrase),
 	})
 	if err != nil {
 		return fmt.Errorf("restoring a backup to the NetHSM at %s: %w", a.client.base.Host, err)

@@ -21,6 +21,9 @@ const (
 	// generation in front of it, can take that long.
 	MinRequestTimeout = 30 * time.Second
 
+	// longTimeout is the least time that is given to a backup, a restore and the generation of an RSA key.
+	longTimeout = 15 * time.Minute
+
 	defaultRequestTimeout = time.Minute
 	connectTimeout        = 3 * time.Second
 	idleTimeout           = time.Minute // shorter than any firewall forgets a connection
