@@ -86,7 +86,7 @@ func (a Answers) checkFlags(given Answers) error {
 	}
 	if given.Kind() == PKCS11 && given.HSM != a.HSM { // not quoted, because such a URI can hold a PIN
 		return failure.Advise(failure.Usagef("--hsm differs from %q, which this installation was created with", a.HSM),
-			"omit the flag; to create another installation, name another --dir")
+			"omit the flag; to correct a PKCS #11 URI, edit it in init.toml, and in signer.toml if that exists")
 	}
 	if given.Address != "" && given.Address != a.Address {
 		return failure.Advise(failure.Usagef("--address is %q, but this installation has %q", given.Address, a.Address), "reprosign address changes it")
