@@ -55,6 +55,7 @@ type Guard struct {
 	turn      chan struct{} // full during a try; guards the fields below
 	mark      string        // stands for the file if there is no directory
 	accepted  []byte        // the PIN of the last try that was checked, if it was right
+	wrong     []byte        // the last PIN that was refused
 }
 
 // NewGuard returns a guard that keeps its mark in directory, which it creates when needed. With an
@@ -71,13 +72,18 @@ type Try struct {
 }
 
 // Begin waits until no other try is running, and stores the mark. After an error the PIN must not
-// be sent. The error wraps [ErrWithheld] if an earlier try has left its mark.
+// be sent. The error wraps [ErrWithheld] if an earlier try has left its mark, or if the device has
+// refused this guard the same PIN: under systemd, a corrected file takes effect only at a restart.
 func (g *Guard) Begin(ctx context.Context, pin []byte) (*Try, error) {
 	release, err := g.lock(ctx)
 	if err != nil {
 		return nil, err
 	}
-	if err = g.withheld(); err == nil {
+	switch err = g.withheld(); {
+	case err != nil:
+	case same(g.wrong, pin):
+		err = fmt.Errorf("the device refused the PIN, and it has not changed; %w: correct the PIN, or restart the program if the file is right now", ErrWithheld)
+	default:
 		err = g.store(unanswered)
 	}
 	if err != nil {
@@ -94,13 +100,13 @@ func (g *Guard) Begin(ctx context.Context, pin []byte) (*Try, error) {
 func (t *Try) End(outcome Outcome) error {
 	defer t.release()
 	g := t.guard
-	known := g.accepted != nil && subtle.ConstantTimeCompare(g.accepted, t.pin) == 1
+	known := same(g.accepted, t.pin)
 	switch outcome {
 	case Accepted:
 		g.accepted = t.pin
 	case Unchecked:
 	case Refused:
-		g.accepted = nil
+		g.accepted, g.wrong = nil, t.pin
 		return errors.Join(g.store(refused), g.withheld())
 	case Unknown:
 		g.accepted = nil
@@ -120,6 +126,8 @@ func (g *Guard) Check(ctx context.Context) error {
 	defer release()
 	return g.withheld()
 }
+
+func same(known, pin []byte) bool { return known != nil && subtle.ConstantTimeCompare(known, pin) == 1 }
 
 func (g *Guard) path() string { return filepath.Join(g.directory, MarkFile) }
 

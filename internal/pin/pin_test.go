@@ -71,6 +71,21 @@ func TestTheMarkOutlastsARestartUntilAPersonRemovesIt(t *testing.T) {
 	}
 }
 
+func TestRemovingTheMarkDoesNotSendTheSameWrongPINAgain(t *testing.T) {
+	directory := t.TempDir()
+	g := pin.NewGuard(directory)
+	_ = begin(t, g, "1234").End(pin.Refused)
+	if err := os.Remove(filepath.Join(directory, pin.MarkFile)); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := g.Begin(t.Context(), []byte("1234")); !errors.Is(err, pin.ErrWithheld) {
+		t.Fatalf("got %v, expected ErrWithheld", err)
+	}
+	if err := begin(t, g, "5678").End(pin.Accepted); err != nil {
+		t.Error(err)
+	}
+}
+
 func TestACrashDuringATryLeavesTheMark(t *testing.T) {
 	directory, afterCrash := t.TempDir(), t.TempDir()
 	try := begin(t, pin.NewGuard(directory), "1234")
