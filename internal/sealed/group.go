@@ -115,9 +115,9 @@ func (g Group) String() string {
 }
 
 // degree returns the degree of the polynomial, which circl calls the threshold.
-func (g Group) degree() uint { return uint(g.Threshold - 1) } //nolint:gosec // Check has seen that it is positive
+func (g Group) degree() uint { return uint(g.Threshold - 1) }
 
 // position returns where the polynomial is evaluated for the holder with the index. At 0 is the key.
 func position(index int) group.Scalar {
-	return field.NewScalar().SetUint64(uint64(index + 1)) //nolint:gosec // an index is not negative
+	return field.NewScalar().SetUint64(uint64(index + 1))
 }

@@ -17,11 +17,11 @@ import (
 	"github.com/reprosign/reprosign/internal/sealed"
 )
 
-func run(t *testing.T, name string, args ...string) string {
+func sshKeygen(t *testing.T, args ...string) string {
 	t.Helper()
-	out, err := exec.Command(name, args...).CombinedOutput()
+	out, err := exec.Command("ssh-keygen", args...).CombinedOutput()
 	if err != nil {
-		t.Fatalf("%s %q: %v\n%s", name, args, err, out)
+		t.Fatalf("ssh-keygen %q: %v\n%s", args, err, out)
 	}
 	return string(out)
 }
@@ -30,7 +30,7 @@ func run(t *testing.T, name string, args ...string) string {
 func sshKey(t *testing.T, kind string, args ...string) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "id")
-	run(t, "ssh-keygen", append([]string{"-q", "-t", kind, "-f", path, "-N", "", "-C", "a comment"}, args...)...)
+	sshKeygen(t, append([]string{"-q", "-t", kind, "-f", path, "-N", "", "-C", "a comment"}, args...)...)
 	return path
 }
 
@@ -51,7 +51,7 @@ func goldenKeys(t *testing.T) (classic, ed, rsa, pq string) {
 func TestPublicKeysAreReadAsPeopleHaveThem(t *testing.T) {
 	classic, ed, rsa, pq := goldenKeys(t)
 	certified := write(t, ed)
-	run(t, "ssh-keygen", "-q", "-s", sshKey(t, "ed25519"), "-I", "holder", certified)
+	sshKeygen(t, "-q", "-s", sshKey(t, "ed25519"), "-I", "holder", certified)
 	token, err := ecdh.P256().GenerateKey(rand.Reader)
 	check(t, err)
 	point := token.PublicKey().Bytes()
@@ -89,7 +89,7 @@ func TestAKeyThatCannotHoldAShareIsRefusedWithTheReason(t *testing.T) {
 		{"testdata/second.key", "it is a private key"},
 		{private, "a private key was given in place"},
 		{classic, "was given in place of a file"},
-		{write(t, run(t, "ssh-keygen", "-e", "-f", write(t, ed))), "ssh-keygen -i"},
+		{write(t, sshKeygen(t, "-e", "-f", write(t, ed))), "ssh-keygen -i"},
 		{write(t, "-----BEGIN PGP PUBLIC KEY BLOCK-----\n"), "an OpenPGP key"},
 		{write(t, "# none\n"), "no usable key"},
 		{write(t, ed+"\n"+classic[:len(classic)-1]), "line 2: the age key is mistyped"},
@@ -131,7 +131,7 @@ func TestEachKeyOfAHolderDecryptsTheShare(t *testing.T) {
 	// Few rounds keep the passphrase cheap.
 	locked := sshKey(t, "ed25519", "-N", "the passphrase", "-a", "1")
 	oldFormat := write(t, read(t, "testdata/third.key"))
-	run(t, "ssh-keygen", "-q", "-p", "-m", "PEM", "-N", "the passphrase", "-f", oldFormat)
+	sshKeygen(t, "-q", "-p", "-m", "PEM", "-N", "the passphrase", "-f", oldFormat)
 	classic, ed, rsa, _ := goldenKeys(t)
 	h, err := sealed.ReadHolder("only", write(t, fmt.Sprintf("%s\n%s\n%s\n%s", classic, ed, rsa, read(t, locked+".pub"))), t.Errorf)
 	check(t, err)
