@@ -188,7 +188,7 @@ func (k Kind) Next() string {
 	case DeviceRestored:
 		return "ask the holders of the shares whether they agreed to it, and what became of the old device"
 	case RestoreUnfinished:
-		return "ask the operator to run reprosign hsm restore again"
+		return "ask the operator to run reprosign hsm restore again, or to restart the signer if that has ended"
 	}
 	return "inspect the log"
 }

@@ -48,6 +48,9 @@ type deviceCounts struct {
 	device key.Device
 	state  signingkey.State
 	log    *slog.Logger
+	// replaced reports whether the settings name another device by now. The signer goes on with
+	// the old one until it is restarted.
+	replaced func() bool
 
 	// uncounted is set once the device has said that it has no count. That stays true while it is
 	// unplugged or locked, so it is not asked again.
@@ -57,8 +60,8 @@ type deviceCounts struct {
 	ids map[string]string // of keys in the device, by certificate
 }
 
-func newDeviceCounts(ctx context.Context, device key.Device, state signingkey.State, log *slog.Logger) *deviceCounts {
-	return &deviceCounts{ctx: ctx, device: device, state: state, ids: map[string]string{}, log: log}
+func newDeviceCounts(ctx context.Context, device key.Device, state signingkey.State, replaced func() bool, log *slog.Logger) *deviceCounts {
+	return &deviceCounts{ctx: ctx, device: device, state: state, replaced: replaced, ids: map[string]string{}, log: log}
 }
 
 // keyOf returns the id of a certificate's key, or "" if it is not counted.
@@ -102,7 +105,8 @@ func (d *deviceCounts) Collect(metrics chan<- prometheus.Metric) {
 		d.log.WarnContext(ctx, "reading the recorded signatures failed", slog.Any("reason", err))
 		return
 	}
-	if !restore.Finished.Equal(before.Finished) { // the counts may be the old device's
+	// Monitors must not take the old device's counts for those of the restored one.
+	if !restore.Finished.Equal(before.Finished) || !restore.Finished.IsZero() && d.replaced() {
 		restore.Begun = restore.Finished
 	}
 	for id, n := range recorded {

@@ -87,7 +87,7 @@ func TestADeviceWithoutACountIsAMetricAlsoWhileItIsUnplugged(t *testing.T) {
 	var log bytes.Buffer
 	answer := key.ErrNoCount
 	device := answering{answer: func() (uint64, error) { return 0, answer }}
-	counts := newDeviceCounts(t.Context(), device, signingkey.State(t.TempDir()), slog.New(slog.NewTextHandler(&log, nil)))
+	counts := newDeviceCounts(t.Context(), device, signingkey.State(t.TempDir()), nil, slog.New(slog.NewTextHandler(&log, nil)))
 	counts.add("A", "stable")
 	values := gather(t, counts)
 	for _, answer = range []error{key.ErrNoCount, key.ErrUnavailable} {
@@ -100,8 +100,9 @@ func TestADeviceWithoutACountIsAMetricAlsoWhileItIsUnplugged(t *testing.T) {
 func TestTheStepsOfARestoreAreMetrics(t *testing.T) {
 	t.Parallel()
 	state, now, leaf := signingkey.State(t.TempDir()), time.Unix(1000, 0), attest.SHA256([]byte("entry"))
-	meanwhile := func() error { return nil }
-	counts := newDeviceCounts(t.Context(), answering{answer: func() (uint64, error) { return 9, meanwhile() }}, state, slog.New(slog.DiscardHandler))
+	meanwhile, replaced := func() error { return nil }, false
+	device := answering{answer: func() (uint64, error) { return 9, meanwhile() }}
+	counts := newDeviceCounts(t.Context(), device, state, func() bool { return replaced }, slog.New(slog.DiscardHandler))
 	counts.add("A", "stable")
 	values := gather(t, counts)
 	expected := map[string]float64{"signatures stable": 9}
@@ -127,7 +128,10 @@ func TestTheStepsOfARestoreAreMetrics(t *testing.T) {
 	expect("finished", errors.Join(state.Record("stable", "test", now), finish(), state.Record("stable", "test", now)))
 	expect("finished twice", finish())
 
-	meanwhile = func() error { return errors.Join(begin(), finish()) }
+	replaced, expected["restore_begun_seconds"] = true, 1000
+	expect("to another address, and the signer is not restarted yet", nil)
+
+	meanwhile, replaced = func() error { return errors.Join(begin(), finish()) }, false
 	expected["restore_begun_seconds"], expected["restore_finished_seconds"], expected["restore_recorded_signatures stable"] = 1001, 1001, 2
 	expect("another one in the same second, while the old device answers", nil)
 }

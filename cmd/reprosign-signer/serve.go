@@ -90,6 +90,7 @@ func serve(ctx context.Context, s settings, from config.Source) error {
 			return err
 		}
 	}
+	replaced := deviceReplaced(from)
 	connect, following, signing := p.Bus(bus.RoleSigner, s.Name), p.Expect("log"), p.Expect("hsm")
 	return p.Run(ctx, func(ctx context.Context, ready func()) error {
 		device, err := openDevice(s, p.Log)
@@ -128,7 +129,7 @@ func serve(ctx context.Context, s settings, from config.Source) error {
 			return err
 		}
 		state := signingkey.State(s.State)
-		counts := newDeviceCounts(ctx, device, state, p.Log)
+		counts := newDeviceCounts(ctx, device, state, replaced, p.Log)
 		p.Measure(service, memory, book, counts)
 		waiting := &waitingSigner{Signer: service}
 		certificates := loader{from: from, state: state, device: device, replace: service.Replace, counts: counts, waiting: waiting, log: p.Log}

@@ -234,10 +234,11 @@ func (d *Device) adopt(ctx context.Context) (keys []string, found []Difference, 
 	if err != nil {
 		return nil, nil, err
 	}
-	if err := unlessNoState(d.Settings.State.FinishRestore(counts, asked)); err != nil {
+	// The settings first: by them a running signer knows that the recorded counts are not its device's.
+	if err := errors.Join(d.Settings.SaveDevice(), d.changing()); err != nil {
 		return nil, nil, err
 	}
-	if err := errors.Join(d.Settings.SaveDevice(), d.changing()); err != nil {
+	if err := unlessNoState(d.Settings.State.FinishRestore(counts, asked)); err != nil {
 		return nil, nil, err
 	}
 	if found, err = d.apply(ctx, SetupOptions{Restored: true}); err != nil {
