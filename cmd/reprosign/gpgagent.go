@@ -5,13 +5,13 @@ import (
 	"crypto"
 	"errors"
 	"fmt"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"time"
 
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/internal/failure"
+	"github.com/reprosign/reprosign/internal/process"
 	"github.com/reprosign/reprosign/internal/setup"
 	"github.com/reprosign/reprosign/signer/gpgagent"
 )
@@ -39,11 +39,11 @@ func (gpgAgent) Locate(ctx context.Context, socket string) (string, error) {
 }
 
 func ownAgentSocket(ctx context.Context) (string, error) {
-	out, err := exec.CommandContext(ctx, "gpgconf", "--list-dirs", "agent-socket").Output()
-	if err != nil {
+	var out strings.Builder
+	if err := process.Run(ctx, process.Streams{Stdout: &out}, "gpgconf", "--list-dirs", "agent-socket"); err != nil {
 		return "", fmt.Errorf("asking gpgconf for the socket of gpg-agent: %w", err)
 	}
-	return strings.TrimSuffix(string(out), "\n"), nil
+	return strings.TrimSuffix(out.String(), "\n"), nil
 }
 
 // PIN implements [setup.Device].
@@ -63,7 +63,7 @@ func (gpgAgent) KeyID(_ string, c *openpgp.Certificate) string {
 func (g gpgAgent) Open(ctx context.Context, at setup.Attachment) (setup.HSM, error) {
 	if own, err := ownAgentSocket(ctx); err == nil && own == at.Location {
 		// As gpg does. If it fails, Ping says that the agent is not running.
-		_ = exec.CommandContext(ctx, "gpgconf", "--launch", "gpg-agent").Run()
+		_ = process.Run(ctx, process.Streams{}, "gpgconf", "--launch", "gpg-agent")
 	}
 	device := gpgagent.Open(gpgagent.Config{
 		Socket: at.Location, PIN: at.PIN, State: pinDirectory(at), Patience: agentPatience,

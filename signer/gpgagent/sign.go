@@ -65,7 +65,7 @@ func (k *agentKey) Sign(ctx context.Context, digest []byte) (signature []byte, e
 		return key.Verify(k.public, digest, signature)
 	})
 	if err != nil {
-		err = fmt.Errorf("signing with key %s of gpg-agent: %w", k.grip, err)
+		err = fmt.Errorf("gpg-agent: %w", err) // short, because it becomes part of a release's reason
 		if errors.Is(err, errNeedsPIN) || errors.Is(err, errNoTouch) {
 			d.failures.Store(k.grip, failure{err, time.Now()})
 		}
