@@ -2,7 +2,6 @@
 package sealedtest
 
 import (
-	"fmt"
 	"os"
 	"path/filepath"
 	"testing"
@@ -32,15 +31,6 @@ func NewHolders(tb testing.TB, threshold int, names ...string) *Holders {
 		h.Group.Holders = append(h.Group.Holders, sealed.Holder{Name: name, Keys: []string{public}})
 	}
 	return h
-}
-
-// Flags returns the arguments that name the group to a command.
-func (h *Holders) Flags() []string {
-	flags := []string{fmt.Sprintf("--threshold=%d", h.Group.Threshold)}
-	for _, name := range h.Group.Names() {
-		flags = append(flags, "--holder="+name+"="+filepath.Join(h.Dir, name+".pub"))
-	}
-	return flags
 }
 
 // Shares lets the named holders decrypt their shares of a sealed file, each into a new file.
