@@ -11,13 +11,13 @@ import (
 	"github.com/reprosign/reprosign/internal/sshagent"
 )
 
-// keyOrAgent makes the key file of a party: a new private key, or the OpenSSH public key of held,
-// if that is not nil. So units, settings and backups are the same for both.
-func keyOrAgent(held *sshagent.Key) func(context.Context) ([]byte, error) {
+// keyFile is the file of a party's key: a new private key, or the OpenSSH public key of held, if
+// that is not nil. The path is the same, so units, settings and backups are too.
+func keyFile(path, what string, held *sshagent.Key) File {
 	if held == nil {
-		return newKey(attest.Ed25519)
+		return File{path, what, private, newKey(attest.Ed25519)}
 	}
-	return func(context.Context) ([]byte, error) { return held.PublicFile(), nil }
+	return File{path, what + "; only its public half, the key is in ssh-agent", public, func(context.Context) ([]byte, error) { return held.PublicFile(), nil }}
 }
 
 // agentKey reads the OpenSSH public key that a flag names, and returns nil if it names none. It

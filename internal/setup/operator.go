@@ -50,12 +50,12 @@ func (o Operator) Plan() Plan {
 	add := func(path, what string, mode fs.FileMode, make func(context.Context) ([]byte, error)) {
 		files = append(files, File{path, what, mode, make})
 	}
-	add(o.Private(rebuilderName, "attestation.pem"), "key of the rebuilder", private, keyOrAgent(o.heldKey))
+	files = append(files, keyFile(o.Private(rebuilderName, "attestation.pem"), "key of the rebuilder", o.heldKey))
 	add(o.Private(rebuilderName, seedFile), "key of the rebuilder for the bus", private, newSeed)
 	directories := []Directory{{o.Public(""), publicDir}, {o.Public("private"), privateDir}, {o.Private(rebuilderName, ""), privateDir}}
 	if o.Admin {
 		directories = append(directories, Directory{o.Private("admin", ""), privateDir})
-		add(o.AdminKey(), "your admin key, which signs policies", private, keyOrAgent(o.heldAdminKey))
+		files = append(files, keyFile(o.AdminKey(), "your admin key, which signs policies", o.heldAdminKey))
 	}
 	add(o.Public(policyFile), "policy that you trust", public, func(context.Context) ([]byte, error) { return encodePolicy(o.Invitation.Policy) })
 	if file := o.caFile(); file != "" {

@@ -1,11 +1,13 @@
 package signstar
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
 	"time"
+	"unicode/utf8"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence"
@@ -95,9 +97,14 @@ func readCertificate(file string, now time.Time) (*openpgp.Certificate, error) {
 	if err != nil {
 		return nil, err
 	}
+	// The files of trust export begin with text for people.
+	armor := bytes.Index(data, []byte("\n-----BEGIN PGP PUBLIC KEY BLOCK-----"))
+	if !bytes.HasPrefix(data, []byte("-----BEGIN")) && utf8.Valid(data) {
+		data = data[armor+1:]
+	}
 	published, err := openpgp.ParsePublished(data)
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", file, err)
+		return nil, failure.Advise(fmt.Errorf("%s: %w", file, err), "the operator must name a file with one certificate, such as keys/FINGERPRINT.txt of reprosign trust export")
 	}
 	c := published.Certificate()
 	if _, revoked := published.Revocation(); revoked {

@@ -112,7 +112,7 @@ func TestInARotationEachCertificateGivesItsOwnSignature(t *testing.T) {
 	}
 	s.bundle = must(evidence.Build(parts))
 	for _, c := range []*openpgp.Certificate{s.world.Certificate, next} {
-		s.certificate = c.Armor()
+		s.certificate = append([]byte("Text, as in an export.\n\n"), c.Armor()...)
 		response, err := s.answer(t)
 		if err == nil {
 			_, err = openpgp.Verify(c, must(openpgp.Dearmor([]byte(response.Signature))), bytes.NewReader(s.file))

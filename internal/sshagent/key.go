@@ -67,10 +67,7 @@ func (k *Key) Sign(_ io.Reader, message []byte, opts crypto.SignerOpts) (signatu
 	if opts.HashFunc() != 0 {
 		return nil, errors.New("ssh-agent signs messages, not digests")
 	}
-	// crypto.Signer has no context, and Ctrl-C must end the wait for a confirmation.
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
-	defer stop()
-	err = k.ask(ctx, func(a agent.Agent) error {
+	err = k.ask(context.Background(), func(a agent.Agent) error {
 		made, err := a.Sign(k.wire, message)
 		if err != nil {
 			// The protocol has one answer for all failures.
@@ -106,6 +103,9 @@ func (k *Key) ask(ctx context.Context, requests func(agent.Agent) error) error {
 	if k.socket == "" {
 		return fmt.Errorf("%w: %s is not set; start ssh-agent, or keep the variable with sudo --preserve-env=%[2]s", ErrUnavailable, SocketVariable)
 	}
+	// crypto.Signer has no context, and Ctrl-C must end the wait for a confirmation.
+	ctx, stop := signal.NotifyContext(ctx, os.Interrupt)
+	defer stop()
 	ctx, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
 	conn, err := new(net.Dialer).DialContext(ctx, "unix", k.socket)

@@ -1,0 +1,45 @@
+package main
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/rogpeppe/go-internal/testscript"
+
+	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
+	"github.com/reprosign/reprosign/internal/setup"
+	"github.com/reprosign/reprosign/internal/sshagent"
+	"github.com/reprosign/reprosign/internal/sshagent/sshagenttest"
+)
+
+func TestAnOpenSSHPublicKeySelectsTheKeyInTheAgent(t *testing.T) {
+	t.Parallel()
+	w, agent := newWorld(t), sshagenttest.New(t)
+	agent.Add(evidencetest.Ed25519("admin admin-1"))
+	testscript.Run(t, testscript.Params{
+		Dir:  "testdata/sshagent",
+		Cmds: map[string]func(*testscript.TestScript, bool, []string){"status": wantStatus},
+		Setup: func(env *testscript.Env) error {
+			env.Setenv(sshagent.SocketVariable, agent.Socket)
+			invitation, err := setup.Invite(w.Envelope, "nats://"+refusing(t), "")
+			if err != nil {
+				return err
+			}
+			policy, err := w.Envelope.Encode()
+			if err != nil {
+				return err
+			}
+			for name, data := range map[string][]byte{
+				"invitation.json": invitation, "policy.json": policy,
+				"held.pub":  sshagenttest.PublicKey(t, evidencetest.Ed25519("admin admin-1")),
+				"other.pub": sshagenttest.PublicKey(t, evidencetest.Ed25519("admin admin-2")),
+			} {
+				if err := os.WriteFile(filepath.Join(env.WorkDir, name), data, 0o644); err != nil {
+					return err
+				}
+			}
+			return nil
+		},
+	})
+}
