@@ -172,7 +172,7 @@ func (m *machine) ready(t *testing.T) {
 }
 
 // started is what programs say when they can be used.
-var started = regexp.MustCompile(`all processes are ready|Server is ready|Serving HTTP`)
+var started = regexp.MustCompile(`all processes are ready|Server is ready|Serving HTTP|\nlistening https`)
 
 // said returns the ends of all logs.
 func (g *guide) said() string {

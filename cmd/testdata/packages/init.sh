@@ -19,6 +19,7 @@ reprosign list --state signed | grep 'reprosign-sample 1.0 amd64'
 # The timer's unit makes a backup, with the services running and stopped.
 age-keygen -o identity.txt
 age-keygen -y identity.txt >/etc/reprosign/backup-recipients.txt
+systemctl start reprosign-hsm-backup.service
 systemctl start reprosign-backup.service
 systemctl stop 'reprosign-*.service'
 systemctl start reprosign-backup.service
