@@ -91,6 +91,9 @@ func Write(ctx context.Context, o Options) (w Written, err error) {
 	w.Log, w.Entries = b.policies.Newest().Log.Origin, b.manifest.Entries
 	if b.in.HSM != setup.SoftwareHSM {
 		w.Device, w.DeviceBackup = b.in.HSM, b.device.Time
+		if s, err := setup.ReadSigner(b.in.Public(setup.SignerFile)); err == nil && s.Kind() == setup.NetHSM {
+			w.Device = s.NetHSM.URL // it may have been replaced
+		}
 	}
 	return w, errors.Join(w.store(b.in.Data), b.target.prune(o.Keep))
 }
@@ -126,6 +129,9 @@ func (b *writer) check() ([]age.Recipient, error) {
 	}
 	for _, file := range b.in.Outside {
 		b.Warn("%s is not in the backup, because it is outside %s; move it there, or keep a copy", file, place.Public(""))
+	}
+	if _, err := os.Stat(place.HSMBackupDue()); err == nil && b.in.HSM != setup.SoftwareHSM {
+		b.Warn("the last change of the HSM is in none of its backups; run reprosign hsm backup, and then this command again")
 	}
 	return b.recipients(place)
 }

@@ -73,6 +73,8 @@ func (d *Device) storeBackup(ctx context.Context, o BackupOptions, afterChange b
 		return hsmbackup.Stored{}, failure.Advise(err, "reprosign hsm setup sets one")
 	case errors.Is(err, key.ErrUnauthorized):
 		return hsmbackup.Stored{}, failure.Advise(err, "reprosign hsm setup gives the user %s the passphrase in its file", d.Wanted.BackupUser)
+	case errors.Is(err, key.ErrLocked):
+		return hsmbackup.Stored{}, failure.Advise(err, "reprosign hsm unlock unlocks a device, and reprosign hsm restore gives a new one the last backup")
 	case err != nil:
 		return hsmbackup.Stored{}, err
 	}

@@ -146,8 +146,10 @@ func (d *Device) turnTo(address, trust string) (err error) {
 		return failure.Usagef("--hsm-trust: %w", err)
 	}
 	d.Settings.NetHSM.URL, d.Settings.NetHSM.Trust = address, trust
-	d.public, err = d.client("", "")
-	return failure.New(failure.Usage, err)
+	if d.public, err = d.client("", ""); err != nil {
+		return failure.Advise(failure.New(failure.Usage, err), "check --url and --hsm-trust")
+	}
+	return nil
 }
 
 // chooseBackup reads a backup, or the newest one, and notes it in p.
@@ -205,8 +207,8 @@ func (d *Device) upload(ctx context.Context, p restoring, backup []byte) error {
 		err = failure.Advise(err, "the backup is of another installation, or newer than the passphrases here: use the %s of its time or a later one, "+
 			"or name the passphrase with --hsm-backup-passphrase", filepath.Base(d.place.HSMSecrets()))
 	case errors.Is(err, nethsm.ErrNewerBackup):
-		err = failure.Advise(err, "only a provisioned device takes an update: provision it with its own tools, install version %s, and reset it to its factory state",
-			cmp.Or(words.Plain(p.Backup.Firmware), "of the lost device or a later one"))
+		err = failure.Advise(err, "only a provisioned device takes an update: provision it with its maker's tools, install firmware %s, and reset it to its factory state",
+			cmp.Or(words.Plain(p.Backup.Firmware), "as new as the lost device's"))
 	case errors.Is(err, nethsm.ErrBadBackup):
 		err = failure.Advise(err, "reset the device to its factory state first")
 	case errors.Is(err, nethsm.ErrProvisioned):
@@ -283,8 +285,8 @@ func (d *Device) restoredCounts(ctx context.Context) (map[string]uint64, error) 
 func (d *Device) warnOfRestart(b hsmbackup.Description) {
 	now := d.Settings.NetHSM
 	if hostOf(b.URL) != hostOf(now.URL) {
-		d.access.Warn("at its next restart a NetHSM takes the address that it had in the backup (%s); restart it now, set nethsm.url to that address, and run reprosign hsm unlock",
-			cmp.Or(words.Plain(b.URL), "not recorded"))
+		d.access.Warn("at its next restart a NetHSM takes the network settings from the backup, which was made at %s; "+
+			"do not wait for a power cut: restart it, set nethsm.url to its address, and run reprosign hsm unlock", cmp.Or(words.Plain(b.URL), "an unknown address"))
 	}
 	if joinPins(now.Trust, b.Trust) != now.Trust || isPinned(now.Trust) != isPinned(b.Trust) && b.Trust != "" {
 		d.access.Warn("after its next restart the NetHSM presents the TLS certificate from the backup; nethsm.trust must then accept that one, and was %s", words.Plain(b.Trust))
