@@ -352,4 +352,4 @@ linters:
       # A test's local server and its client end with the test.
       - {path: '_test\.go$', linters: [noctx, bodyclose]}
       # Packages for tests (…test) are tests.
-      - {path: '/[a-z]+test/[a-z_0-9]+\.go$', linters: [gosec, noctx]}
+      - {path: '/[a-z0-9]+test/[a-z_0-9]+\.go$', linters: [gosec, noctx]}

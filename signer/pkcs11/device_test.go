@@ -78,7 +78,7 @@ func sign(t *testing.T, d *pkcs11.Device, id string) error {
 
 func rsaKey(t *testing.T) crypto.Signer {
 	t.Helper()
-	block, _ := pem.Decode([]byte(keytest.RSA4096PEM))
+	block, _ := pem.Decode(keytest.RSA4096PEM)
 	return must(x509.ParsePKCS8PrivateKey(block.Bytes))(t).(crypto.Signer)
 }
 
