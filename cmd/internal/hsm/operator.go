@@ -58,6 +58,19 @@ func (d *Device) tryOperator(ctx context.Context, passphrase string) error {
 	return err
 }
 
+// acceptedOperator returns the passphrase in the signer's file. It fails if the device refuses it:
+// the signer may then read another file, and would stop if its passphrase were replaced.
+func (d *Device) acceptedOperator(ctx context.Context) (string, error) {
+	current, err := d.operatorPassphrase(ctx, false)
+	if err == nil {
+		err = patiently(ctx, func() error { return d.tryOperator(ctx, current) })
+	}
+	if errors.Is(err, key.ErrUnauthorized) {
+		err = failure.Advise(fmt.Errorf("logging in with %s: %w", d.Settings.OperatorPassphrase(), err), "first run reprosign hsm setup --new-signer-passphrase")
+	}
+	return current, err
+}
+
 // renewOperator gives the signer a new passphrase. Its file holds both the old and the new one
 // until the device has the new one, so an interruption at any point does not stop the signer.
 func (d *Device) renewOperator(ctx context.Context) error {
@@ -68,13 +81,7 @@ func (d *Device) renewOperator(ctx context.Context) error {
 	if !exists(file) {
 		return d.renewTypedOperator(ctx)
 	}
-	current, err := d.operatorPassphrase(ctx, false)
-	if err == nil { // a file that the device refuses may not be what the signer reads
-		err = patiently(ctx, func() error { return d.tryOperator(ctx, current) })
-	}
-	if errors.Is(err, key.ErrUnauthorized) {
-		return failure.Advise(fmt.Errorf("logging in with %s: %w", file, err), "first run reprosign hsm setup --new-signer-passphrase")
-	}
+	current, err := d.acceptedOperator(ctx)
 	if err != nil {
 		return err
 	}

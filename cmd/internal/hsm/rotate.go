@@ -35,6 +35,11 @@ func (d *Device) Rotate(ctx context.Context) error {
 	if !s.namespace || !s.has(d.Wanted.Operator) || !s.has(d.Wanted.BackupUser) {
 		return failure.Advise(errors.New("the HSM is not completely set up"), "run reprosign hsm setup first")
 	}
+	if exists(d.Settings.OperatorPassphrase()) {
+		if _, err := d.acceptedOperator(ctx); err != nil {
+			return err
+		}
+	}
 	if err := d.rotate(ctx, holders); err != nil {
 		return failure.Advise(err, "nothing is lost: run reprosign hsm rotate again, with the same shares")
 	}

@@ -1,0 +1,180 @@
+package hsm_test
+
+import (
+	"errors"
+	"net/http"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/reprosign/reprosign/cmd/internal/hsm"
+	"github.com/reprosign/reprosign/internal/sealed"
+	"github.com/reprosign/reprosign/internal/sealed/sealedtest"
+	"github.com/reprosign/reprosign/internal/setup"
+	"github.com/reprosign/reprosign/signer/nethsm"
+	"github.com/reprosign/reprosign/signer/nethsm/nethsmtest"
+)
+
+func (s *site) rotate(flags ...func(*hsm.Access)) error {
+	return s.command(func(d *hsm.Device) error { return d.Rotate(s.Context()) }, flags...)
+}
+
+func (s *site) client(user, passphrase string) *nethsm.Admin {
+	c, err := nethsm.OpenAdmin(s.config(user, passphrase))
+	s.must(err)
+	s.Cleanup(func() { s.must(c.Close()) })
+	return c
+}
+
+func (s *site) logIn(user, passphrase string) error {
+	_, err := s.client(user, strings.TrimSpace(passphrase)).ListKeys(s.Context())
+	return err
+}
+
+// expectOnlyNewest fails unless the device has the newest sealed passphrases, and no file and no
+// message has any sealed one.
+func (s *site) expectOnlyNewest() {
+	s.Helper()
+	texts, ctx, newest := s.files(), s.Context(), map[hsm.Kind]string{}
+	texts["the output"] = strings.Join(s.said, "\n")
+	delete(texts, "known")
+	delete(texts, passphraseFile) // an earlier site has one passphrase for everything
+	s.must(s.command(func(d *hsm.Device) error {
+		for _, kind := range []hsm.Kind{hsm.Unlock, hsm.Backup, hsm.Admin, hsm.NamespaceAdmin} {
+			list, err := d.Passphrases(ctx, kind)
+			s.must(err)
+			newest[kind] = list[0]
+			for _, passphrase := range list {
+				for name, text := range texts {
+					// The backups of the soft HSM hide nothing.
+					if strings.Contains(text, passphrase) && !strings.HasSuffix(name, ".bkp") {
+						s.Errorf("%s has the %s passphrase", name, kind)
+					}
+				}
+			}
+		}
+		return nil
+	}))
+	admin := s.client("admin", newest[hsm.Admin])
+	s.must(admin.SetUnlockPassphrase(ctx, newest[hsm.Unlock], newest[hsm.Unlock]), admin.SetBackupPassphrase(ctx, newest[hsm.Backup], newest[hsm.Backup]),
+		s.logIn("releases~admin", newest[hsm.NamespaceAdmin]))
+}
+
+func TestAnEarlierInstallationGetsBackupsAndLaterSealedPassphrases(t *testing.T) {
+	t.Parallel()
+	s := newEarlierSite(t)
+	s.must(s.command(func(d *hsm.Device) error {
+		_, err := d.Certify(t.Context(), setup.SigningKey{ID: "testing", UserID: "Example"}, time.Hour)
+		return errors.Join(err, d.Finish(t.Context()))
+	}))
+	s.expectSaid("has no backup")
+	s.refused(s.rotate(), "not sealed", "--holder")
+	s.must(s.setup(hsm.SetupOptions{}, s.withKnown))
+	s.expectSaid("backup-passphrase; store a copy")
+
+	s.write("typo", "not the unlock passphrase")
+	s.refused(s.setup(hsm.SetupOptions{}, s.withHolders, s.withKnown, func(a *hsm.Access) { a.Files[hsm.Unlock] = s.path("typo") }), "another unlock passphrase")
+	if _, err := os.Stat(s.path(sealedFile)); err == nil {
+		t.Error("a wrong passphrase was sealed")
+	}
+	s.must(s.setup(hsm.SetupOptions{}, s.withHolders, s.withKnown))
+	s.expectOnlyNewest()
+	s.refused(s.logIn("admin", knownPassphrase), "401")
+	s.expectComplete()
+}
+
+func TestABackupPassphraseThatWasSetByHandStaysUntilItIsNamed(t *testing.T) {
+	t.Parallel()
+	s := newEarlierSite(t)
+	s.write("by hand", "set with another tool")
+	s.must(s.client("admin", knownPassphrase).SetBackupPassphrase(t.Context(), "", s.read("by hand")), s.setup(hsm.SetupOptions{}, s.withKnown))
+	s.expectSaid("has a backup passphrase already")
+	s.refused(s.setup(hsm.SetupOptions{}, s.withHolders, s.withKnown), "not a sealed one", "--hsm-backup-passphrase")
+	s.must(s.setup(hsm.SetupOptions{}, func(a *hsm.Access) { a.Files = map[hsm.Kind]string{hsm.Backup: s.path("by hand")} }))
+	s.must(os.Remove(s.path("by hand")))
+	s.expectOnlyNewest()
+}
+
+func TestARotationLeavesAnAdministratorWithNothing(t *testing.T) {
+	t.Parallel()
+	s := newSealedSite(t)
+	before, oldShares := s.files(), s.holders.Shares(t, s.path(sealedFile), "first", "second")
+	s.as((*hsm.Device).Admin, func(c *nethsm.Admin) error {
+		return c.AddUser(t.Context(), "own", "own", nethsm.Administrator, knownPassphrase)
+	})
+	next := sealedtest.NewHolders(t, 2, "first", "third", "fourth")
+	replace := func(a *hsm.Access) { a.Holders = func(sealed.Group) (sealed.Group, error) { return next.Group, nil } }
+	s.refused(s.setup(hsm.SetupOptions{}, replace), "sealed already", "hsm rotate")
+	s.must(s.rotate(replace))
+	s.expectSaid("other users, whose passphrases stay: own;")
+	s.holders = next
+	s.expectOnlyNewest()
+	s.refused(s.setup(hsm.SetupOptions{}, func(a *hsm.Access) { a.Shares = oldShares }), "first.share", "second.share")
+	s.refused(s.logIn("releases~signer", before[passphraseFile]), "401")
+	s.refused(s.logIn("releasesBackup", before["private/hsm-backup/passphrase"]), "401")
+	s.expectComplete()
+
+	s.write(sealedFile, before[sealedFile])
+	s.refused(s.command(func(d *hsm.Device) error { return d.Rotate(t.Context()) }, func(a *hsm.Access) { a.Shares = oldShares }), "logging in to the HSM as admin")
+}
+
+func TestSetupNamesARotationThatWasInterrupted(t *testing.T) {
+	t.Parallel()
+	s := newSealedSite(t)
+	s.device.SetFault(nethsmtest.Full)
+	s.refused(s.rotate(), "with the same shares")
+	s.device.SetFault(nil)
+	s.refused(s.setup(hsm.SetupOptions{}), "rotation was interrupted")
+	s.expectOnlyNewest()
+}
+
+// systemd copies a credential when the signer starts, which is before the device is changed.
+func TestASignerGoesOnWithItsCredentialWhateverBecomesOfANewPassphrase(t *testing.T) {
+	t.Parallel()
+	for name, fault := range map[string]nethsmtest.Fault{"request lost": {Drop: true}, "answer lost": {DropAnswer: true}} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := newSealedSite(t)
+			s.edit("passphrase = ", "passphrase = 'credential:passphrase' # ")
+			old := s.read(passphraseFile)
+			s.device.SetFault(func(r *http.Request) *nethsmtest.Fault {
+				if strings.HasSuffix(r.URL.Path, "~signer/passphrase") {
+					return &fault
+				}
+				return nil
+			})
+			s.refused(s.setup(hsm.SetupOptions{}, withNewPassphrase), "no answer")
+			s.expectSaid("restart the signer")
+			credential := s.read(passphraseFile)
+			s.expectSigning(credential)
+			s.device.SetFault(nil)
+			s.must(s.setup(hsm.SetupOptions{}))
+			s.expectSigning(credential)
+			s.refused(s.logIn("releases~signer", old), "401")
+			s.expectComplete()
+		})
+	}
+}
+
+func TestAPassphraseFileThatTheDeviceRefusesIsReplacedOnlyOnRequest(t *testing.T) {
+	t.Parallel()
+	s := newSealedSite(t)
+	s.write(passphraseFile, knownPassphrase)
+	s.unchanged(func() { s.refused(s.rotate(), "first run reprosign hsm setup --new-signer-passphrase") })
+	s.must(s.setup(hsm.SetupOptions{}, withNewPassphrase))
+	s.refused(s.logIn("releases~signer", knownPassphrase), "401")
+	s.expectComplete()
+}
+
+func TestUnlockNeedsEnoughSharesAndOnlyIfTheDeviceIsLocked(t *testing.T) {
+	t.Parallel()
+	s := newSealedSite(t)
+	unlock := func(d *hsm.Device) error { return d.Unlock(t.Context()) }
+	one := func(a *hsm.Access) { a.Shares.Files = a.Shares.Files[:1] }
+	s.must(s.command(unlock, one))
+	s.as((*hsm.Device).Admin, func(c *nethsm.Admin) error { return c.Lock(t.Context()) })
+	s.refused(s.command(unlock, one), "second", "third")
+	s.must(s.command(unlock))
+	s.expectComplete()
+}

@@ -1,0 +1,279 @@
+package hsm_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/reprosign/reprosign/cmd/internal/hsm"
+	"github.com/reprosign/reprosign/internal/config"
+	"github.com/reprosign/reprosign/internal/failure"
+	"github.com/reprosign/reprosign/internal/sealed"
+	"github.com/reprosign/reprosign/internal/sealed/sealedtest"
+	"github.com/reprosign/reprosign/internal/setup"
+	"github.com/reprosign/reprosign/signer/key"
+	"github.com/reprosign/reprosign/signer/nethsm"
+	"github.com/reprosign/reprosign/signer/nethsm/ceremony"
+	"github.com/reprosign/reprosign/signer/nethsm/nethsmtest"
+)
+
+const (
+	sealedFile     = "private/hsm/secrets.sealed"
+	passphraseFile = "private/signer/passphrase"
+	// knownPassphrase is that of every user of a site that an earlier version prepared.
+	knownPassphrase = "known to the administrators"
+)
+
+// site is the machine of a signer, with its device and the holders of shares.
+type site struct {
+	*testing.T
+
+	dir, url string
+	holders  *sealedtest.Holders
+	said     []string // by the last command
+
+	serving sync.Mutex // so that a command does not overtake the last request of one that has crashed
+	device  *nethsmtest.Server
+	ahead   atomic.Int64 // how far the device's clock is
+}
+
+// newSite has a new device, and settings with the key stable that is still to be created.
+func newSite(t *testing.T, options ...nethsmtest.Option) *site {
+	t.Helper()
+	s := &site{T: t, dir: t.TempDir(), holders: sealedtest.NewHolders(t, 2, "first", "second", "third")}
+	s.replaceDevice(options...)
+	server := httptest.NewServer(s)
+	t.Cleanup(server.Close)
+	s.url = server.URL
+	s.must(os.Mkdir(s.path("state"), 0o700))
+	s.write(setup.SignerFile, fmt.Sprintf("state = %q\n[nethsm]\nurl = %q\ntrust = 'insecure-plain-http'\nuser = 'releases~signer'\npassphrase = %q\n%s",
+		s.path("state"), s.url, s.path(passphraseFile), s.table("stable")))
+	return s
+}
+
+// newSealedSite is set up.
+func newSealedSite(t *testing.T, options ...nethsmtest.Option) *site {
+	t.Helper()
+	s := newSite(t, options...)
+	s.must(s.setup(hsm.SetupOptions{}, s.withHolders))
+	return s
+}
+
+// newEarlierSite is what init of a version without reprosign hsm has left. The file known has the
+// passphrases that a person had to remember.
+func newEarlierSite(t *testing.T) *site {
+	t.Helper()
+	s := newSite(t)
+	known := func() (string, error) { return knownPassphrase, nil }
+	c := s.config("", "")
+	held, err := ceremony.Hold(t.Context(), ceremony.Device{
+		URL: c.URL, Trust: c.Trust, Namespace: "releases", Unlock: known, Administrator: known, NamespaceAdmin: known, Operator: known,
+	})
+	s.must(err)
+	defer held.Close()
+	certificate, err := held.Certify(t.Context(), "stable", "Example", time.Hour)
+	s.must(err)
+	s.write("certificates/stable.asc", string(certificate.Armor()))
+	for _, name := range []string{"known", passphraseFile, "private/hsm/namespace-admin"} {
+		s.write(name, knownPassphrase+"\n")
+	}
+	return s
+}
+
+func (s *site) replaceDevice(options ...nethsmtest.Option) {
+	s.serving.Lock()
+	defer s.serving.Unlock()
+	clock := nethsmtest.WithClock(func() time.Time { return time.Now().Add(time.Duration(s.ahead.Load())) })
+	s.device = nethsmtest.New(append(options, clock)...)
+}
+
+// ServeHTTP implements [http.Handler].
+func (s *site) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	s.serving.Lock()
+	defer s.serving.Unlock()
+	s.device.ServeHTTP(noPause{w, &s.ahead}, r)
+}
+
+// noPause lets the second pass at once for which the device refuses a user after a failed login.
+type noPause struct {
+	http.ResponseWriter
+
+	ahead *atomic.Int64
+}
+
+// WriteHeader implements [http.ResponseWriter].
+func (w noPause) WriteHeader(status int) {
+	if status == http.StatusUnauthorized {
+		w.ahead.Add(int64(time.Second))
+	}
+	w.ResponseWriter.WriteHeader(status)
+}
+
+func (s *site) must(errs ...error) {
+	s.Helper()
+	if err := errors.Join(errs...); err != nil {
+		s.Fatalf("%v\n%s", err, strings.Join(s.said, "\n"))
+	}
+}
+
+// refused fails unless the text and the advice of an error contain all parts.
+func (s *site) refused(err error, parts ...string) {
+	s.Helper()
+	text := fmt.Sprint(err, failure.Advice(err))
+	for _, part := range parts {
+		if err == nil || !strings.Contains(text, part) {
+			s.Errorf("got %s, expected an error with %q", text, part)
+		}
+	}
+}
+
+func (s *site) expectSaid(part string) {
+	s.Helper()
+	if said := strings.Join(s.said, "\n"); !strings.Contains(said, part) {
+		s.Errorf("the command said\n%s\nexpected %q", said, part)
+	}
+}
+
+func (s *site) path(name string) string { return filepath.Join(s.dir, name) }
+
+func (s *site) read(name string) string {
+	s.Helper()
+	data, err := os.ReadFile(s.path(name))
+	s.must(err)
+	return string(data)
+}
+
+func (s *site) write(name, text string) {
+	s.Helper()
+	s.must(os.MkdirAll(filepath.Dir(s.path(name)), 0o700), os.WriteFile(s.path(name), []byte(text), 0o600))
+}
+
+// edit replaces the first old text in the settings.
+func (s *site) edit(old, text string) {
+	s.write(setup.SignerFile, strings.Replace(s.read(setup.SignerFile), old, text, 1))
+}
+
+func (s *site) table(id string) string {
+	return fmt.Sprintf("[[certificate]]\nfile = %q\nkey = %q\nuser_id = 'Example'\n", s.path("certificates/"+id+".asc"), id)
+}
+
+// files returns the content of all files, by path.
+func (s *site) files() map[string]string {
+	all := map[string]string{}
+	s.must(fs.WalkDir(os.DirFS(s.dir), ".", func(name string, entry fs.DirEntry, err error) error {
+		if err == nil && entry.Type().IsRegular() && entry.Name() != "lock" {
+			all[name] = s.read(name)
+		}
+		return err
+	}))
+	return all
+}
+
+// unchanged fails if work changes a file, or asks the device for more than reading.
+func (s *site) unchanged(work func()) {
+	s.Helper()
+	before := s.files()
+	s.device.SetFault(func(r *http.Request) *nethsmtest.Fault {
+		if r.Method != http.MethodGet {
+			s.Errorf("the device got %s %s, expected no change", r.Method, r.URL.Path)
+		}
+		return nil
+	})
+	work()
+	s.device.SetFault(nil)
+	if !maps.Equal(before, s.files()) {
+		s.Error("files were changed")
+	}
+}
+
+func (s *site) withHolders(a *hsm.Access) {
+	a.Holders = func(sealed.Group) (sealed.Group, error) { return s.holders.Group, nil }
+}
+
+func (s *site) withKnown(a *hsm.Access) {
+	a.Files = map[hsm.Kind]string{hsm.Admin: s.path("known"), hsm.Unlock: s.path("known")}
+}
+
+func withNewPassphrase(a *hsm.Access) { a.NewSignerPassphrase = true }
+
+// command runs work as a command without a terminal does. It has two shares if there is a sealed file.
+func (s *site) command(work func(*hsm.Device) error, flags ...func(*hsm.Access)) error {
+	s.said = nil
+	say := func(format string, args ...any) { s.said = append(s.said, fmt.Sprintf(format, args...)) }
+	access := hsm.Access{
+		Step: say, Hint: say, Warn: say, Sealed: func(string, *sealed.File) {},
+		Read: func(_ context.Context, file, flag, _ string, _ bool) ([]byte, error) {
+			if file == "" {
+				return nil, fmt.Errorf("%s is required", flag)
+			}
+			return config.ReadSecretFile(file)
+		},
+	}
+	if _, err := os.Stat(s.path(sealedFile)); err == nil {
+		access.Shares = s.holders.Shares(s, s.path(sealedFile), "first", "third")
+	}
+	for _, flag := range flags {
+		flag(&access)
+	}
+	settings, err := setup.ReadSigner(s.path(setup.SignerFile))
+	s.must(err)
+	d, err := hsm.Open(settings, access)
+	s.must(err)
+	defer d.Close()
+	return work(d)
+}
+
+func (s *site) setup(o hsm.SetupOptions, flags ...func(*hsm.Access)) error {
+	return s.command(func(d *hsm.Device) error { return d.Setup(s.Context(), o) }, flags...)
+}
+
+// as lets an administrator do something by hand.
+func (s *site) as(logIn func(*hsm.Device, context.Context) (*nethsm.Admin, error), work func(*nethsm.Admin) error) {
+	s.Helper()
+	s.must(s.command(func(d *hsm.Device) error {
+		c, err := logIn(d, s.Context())
+		if err != nil {
+			return err
+		}
+		return work(c)
+	}))
+}
+
+func (s *site) config(user, passphrase string) nethsm.Config {
+	trust, err := nethsm.ParseTrust("insecure-plain-http")
+	s.must(err)
+	return nethsm.Config{URL: s.url, Trust: trust, User: user, Passphrase: func() (string, error) { return passphrase, nil }}
+}
+
+// expectSigning fails unless a signer that starts now can sign. Its first login may be refused.
+func (s *site) expectSigning(passphrase string) {
+	s.Helper()
+	device, err := nethsm.Open(s.config("releases~signer", strings.TrimSpace(passphrase)))
+	s.must(err)
+	defer device.Close()
+	k, err := device.Open(s.Context(), "stable")
+	if errors.Is(err, key.ErrUnauthorized) {
+		k, err = device.Open(s.Context(), "stable")
+	}
+	s.must(err)
+	_, err = k.Sign(s.Context(), make([]byte, key.DigestSize))
+	s.must(err)
+}
+
+// expectComplete fails unless the signer can sign, and another setup has nothing to do.
+func (s *site) expectComplete() {
+	s.Helper()
+	s.unchanged(func() { s.must(s.setup(hsm.SetupOptions{})) })
+	s.expectSigning(s.read(passphraseFile))
+}
