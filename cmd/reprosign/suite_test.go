@@ -15,6 +15,7 @@ import (
 	"github.com/ProtonMail/go-crypto/openpgp/packet"
 	"github.com/rogpeppe/go-internal/testscript"
 
+	"github.com/reprosign/reprosign/internal/sealed/sealedtest"
 	"github.com/reprosign/reprosign/signer/nethsm"
 	"github.com/reprosign/reprosign/signer/nethsm/nethsmtest"
 )
@@ -41,6 +42,7 @@ func TestSuitesAndIndexesAreAdded(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	old, fingerprint := oldSecretKey(t)
+	holders := sealedtest.NewHolders(t, 2, "first", "second", "third")
 	eachScript(t, "setup", func(t *testing.T, script string) {
 		device := nethsmtest.New()
 		server := httptest.NewTLSServer(device)
@@ -66,6 +68,9 @@ func TestSuitesAndIndexesAreAdded(t *testing.T) {
 			Setup: func(env *testscript.Env) error {
 				w.write(t, env.WorkDir)
 				env.Setenv("OLD", fingerprint)
+				env.Setenv("HSM", server.URL)
+				env.Setenv("PIN", trust.String())
+				env.Setenv("HOLDERS", holders.Dir)
 				for name, text := range map[string]string{
 					"signer/signer.toml": fmt.Sprintf("# A comment.\n[nethsm]\nurl = %q\ntrust = %q\nuser = 'releases~signer'\npassphrase = 'credential:passphrase'\n", server.URL, trust),
 					"signer/config.toml": "name = 'publisher'\n", "signer/private/signer/passphrase": "of the operator",

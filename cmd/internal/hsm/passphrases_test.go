@@ -108,6 +108,7 @@ func TestARotationLeavesAnAdministratorWithNothing(t *testing.T) {
 	s.refused(s.setup(hsm.SetupOptions{}, replace), "sealed already", "hsm rotate")
 	s.must(s.rotate(replace))
 	s.expectSaid("other users, whose passphrases stay: own;")
+	old := s.holders
 	s.holders = next
 	s.expectOnlyNewest()
 	s.refused(s.setup(hsm.SetupOptions{}, func(a *hsm.Access) { a.Shares = oldShares }), "first.share", "second.share")
@@ -116,7 +117,8 @@ func TestARotationLeavesAnAdministratorWithNothing(t *testing.T) {
 	s.expectComplete()
 
 	s.write(sealedFile, before[sealedFile])
-	s.refused(s.command(func(d *hsm.Device) error { return d.Rotate(t.Context()) }, func(a *hsm.Access) { a.Shares = oldShares }), "logging in to the HSM as admin")
+	s.holders = old
+	s.refused(s.rotate(), "logging in to the HSM as admin")
 }
 
 func TestSetupNamesARotationThatWasInterrupted(t *testing.T) {

@@ -142,7 +142,7 @@ func TestBadInputIsRefusedWithItsReasonAndChangesNothing(t *testing.T) {
 		"administrator":  {func(s *site) { s.edit("~signer", "~admin") }, "NAMESPACE~signer"},
 		"id with slash":  {func(s *site) { s.edit(`key = "stable"`, `key = "../stable"`) }, "../stable"},
 		"no user id": {func(s *site) {
-			s.edit("[[certificate]]", strings.Replace(s.table("new"), "user_id", "# ", 1)+"[[certificate]]")
+			s.edit("[[certificate]]", strings.Replace(s.table("new"), "user_id =", "#", 1)+"[[certificate]]")
 		}, "set user_id"},
 		"another key": {func(s *site) {
 			s.write("certificates/stable.asc", newEarlierSite(s.T).read("certificates/stable.asc"))
@@ -157,7 +157,7 @@ func TestBadInputIsRefusedWithItsReasonAndChangesNothing(t *testing.T) {
 	}
 }
 
-func TestSetupContinuesWhenTheDeviceIsNoLongerFullAndMakesUpForAFailedBackup(t *testing.T) {
+func TestSetupContinuesWhenTheDeviceIsNoLongerFullAndWritesNoCertificateWithoutABackup(t *testing.T) {
 	t.Parallel()
 	s := newSealedSite(t)
 	s.write(setup.SignerFile, s.read(setup.SignerFile)+s.table("testing"))
@@ -167,6 +167,17 @@ func TestSetupContinuesWhenTheDeviceIsNoLongerFullAndMakesUpForAFailedBackup(t *
 		return &nethsmtest.Fault{CutAnswer: strings.HasSuffix(r.URL.Path, "/backup")}
 	})
 	s.refused(s.setup(hsm.SetupOptions{}), "has no backup")
+	s.expectPlan(hsm.SetupOptions{}, "write certificates/testing.asc for key testing") // not before the key has a backup
+	s.must(s.setup(hsm.SetupOptions{}))
+	s.expectSaid("backed up to")
+	s.expectComplete()
+}
+
+func TestAChangeThatWasNotBackedUpIsADifference(t *testing.T) {
+	t.Parallel()
+	s := newSealedSite(t)
+	s.edit("[nethsm]\n", "[nethsm]\nboot = 'unattended'\n")
+	s.must(s.command(func(d *hsm.Device) error { return d.Prepare(t.Context()) }))
 	s.expectPlan(hsm.SetupOptions{}, "make a backup")
 	s.must(s.setup(hsm.SetupOptions{}))
 	s.expectComplete()

@@ -135,7 +135,7 @@ func (s *survey) hold(ctx context.Context) error {
 	}
 	held.Close()
 	s.hasHeld = true
-	return nil
+	return s.record(ctx) // before a new key ends with a backup
 }
 
 // operatorLogin compares the signer's passphrase with the device's.
