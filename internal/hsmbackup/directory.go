@@ -153,7 +153,7 @@ func prune(before []Stored, afterChange bool, keep int) error {
 // lock creates the directory, and waits until nobody else writes in it. The lock is on the
 // directory itself, because root and the timer's user could not share a file.
 func (d Dir) lock(ctx context.Context) (unlock func(), err error) {
-	if err := os.MkdirAll(string(d), 0o755); err != nil {
+	if err := os.MkdirAll(string(d), 0o755); err != nil { //nolint:gosec // G301: everybody may see the names, for doctor
 		return nil, err
 	}
 	if err := durable.SyncDirectory(filepath.Dir(string(d))); err != nil {
