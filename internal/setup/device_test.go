@@ -1,6 +1,9 @@
 package setup
 
-import "testing"
+import (
+	"slices"
+	"testing"
+)
 
 func TestAServiceGetsOnlyAnAgentThatItCanReach(t *testing.T) {
 	for given, expected := range map[string]string{
@@ -22,5 +25,20 @@ func TestASecondRunMayNameOnlyTheKindOfItsDevice(t *testing.T) {
 	}
 	if err := (Answers{HSM: SoftwareHSM}).checkFlags(Answers{HSM: "https://hsm.example.org"}); err == nil {
 		t.Error("another NetHSM was accepted")
+	}
+}
+
+func TestAnExistingKeyChecksThePINBeforeANewKeyIsMadeAndBeforeItIsStored(t *testing.T) {
+	in := newInstallation(t)
+	in.HSM, in.Repository, in.Imported = "gpg-agent:/srv/S.gpg-agent", "apt", true
+	expected := []string{in.certificateOf("stable.apt"), in.certificateOf("stable"), in.HSMOperator()}
+	var got []string
+	for _, f := range in.Plan().Files {
+		if slices.Contains(expected, f.Path) {
+			got = append(got, f.Path)
+		}
+	}
+	if !slices.Equal(got, expected) {
+		t.Errorf("files are made in the order %q, expected %q", got, expected)
 	}
 }

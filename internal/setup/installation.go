@@ -4,6 +4,7 @@ import (
 	"context"
 	"io/fs"
 	"os"
+	"slices"
 
 	"github.com/reprosign/reprosign/attest"
 )
@@ -117,7 +118,11 @@ func (in Installation) Plan() Plan {
 	if in.Kind() == NetHSM {
 		add(in.HSMOperator(), "passphrase of the signer in the HSM", private, newPassphrase)
 	}
-	for _, k := range in.Keys() {
+	keys := in.Keys()
+	if in.Kind() == GPGAgent && in.IndexKey().Imported {
+		slices.Reverse(keys) // the existing key checks the PIN before that becomes a new key's passphrase
+	}
+	for _, k := range keys {
 		what := "OpenPGP certificate, for everybody who verifies packages"
 		if k != in.FilesKey() {
 			what = "OpenPGP certificate, for the clients of the repository"

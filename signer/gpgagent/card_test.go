@@ -80,10 +80,14 @@ func TestAWrongPINFromAPinentryReachesTheCardOnce(t *testing.T) {
 	a, id := withCard(t, card{Tries: 3})
 	expect(t, sign(t, a.device(""), id), key.ErrLocked, "needs its PIN")
 	a.write("typed", "654321")
-	for range 2 {
-		expect(t, sign(t, a.device(""), id), key.ErrUnauthorized, "refused the PIN")
+	d := a.device("")
+	for round := range 2 {
+		for range 2 {
+			expect(t, sign(t, d, id), key.ErrUnauthorized, "refused the PIN")
+		}
+		a.expectPINs(round + 1)
+		check(t, os.Remove(a.path("state/"+pin.MarkFile)))
 	}
-	a.expectPINs(1)
 }
 
 func TestTheLastTryOfACardIsLeftToAPerson(t *testing.T) {
