@@ -203,7 +203,7 @@ func TestWhatIsMissingForTheModuleIsNamed(t *testing.T) {
 		"file too short|invalid ELF header":    with(func(c *pkcs11.Config) { c.URI.Module = hsm.Config }),
 		"does not start .*module-env":          with(func(c *pkcs11.Config) { c.URI.Env = []string{"SOFTHSM2_CONF=" + hsm.Config + ".absent"} }),
 		"no such file.*correct module-path":    with(func(c *pkcs11.Config) { c.URI.Module += ".absent" }),
-		"exit status 1":                        with(func(c *pkcs11.Config) { c.Program = "/bin/false" }),
+		"exit status 2":                        with(func(c *pkcs11.Config) { c.Program = "/bin/sh" }),
 		"reprosign-pkcs11 is not installed; .": with(func(c *pkcs11.Config) { c.Program = "" }),
 	} {
 		t.Setenv("PATH", "")

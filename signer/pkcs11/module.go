@@ -93,11 +93,13 @@ func (m *module) call(ctx context.Context, doing string, r cryptoki.Request) (cr
 	interrupt := context.AfterFunc(within, func() {
 		_, _ = m.requests.SetDeadline(time.Now()), m.answers.SetDeadline(time.Now())
 	})
-	defer interrupt()
 	var a cryptoki.Answer
 	err := m.conn.Send(r)
 	if err == nil {
 		err = m.conn.Receive(&a)
+	}
+	if !interrupt() {
+		err = os.ErrDeadlineExceeded // even after an answer, because the pipes take no further call
 	}
 	switch {
 	case err != nil && ctx.Err() != nil:
