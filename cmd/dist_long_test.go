@@ -218,7 +218,7 @@ func debianWithSystemd(t *testing.T, suite string) string {
 		t.Fatal("apt of this machine knows no repository of Debian")
 	}
 	root := filepath.Join(t.TempDir(), "root")
-	succeed(t, "", nil, "mmdebstrap", "--variant=apt", "--dpkgopt=force-unsafe-io", "--include=age,init,bubblewrap,build-essential,passwd,postgresql,uidmap,xz-utils", suite, root, "deb "+repositories[0]+" "+suite+" main")
+	succeed(t, "", nil, "mmdebstrap", "--variant=apt", "--dpkgopt=force-unsafe-io", "--include=age,init,bubblewrap,build-essential,gpg-agent,passwd,postgresql,uidmap,xz-utils", suite, root, "deb "+repositories[0]+" "+suite+" main")
 	succeed(t, "", nil, "cp", "-r", "testdata/packages", root+"/packages")
 	succeed(t, "", nil, "mv", root+"/packages/test.service", root+"/etc/systemd/system/")
 	return root
