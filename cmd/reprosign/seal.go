@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"os"
 	"path/filepath"
 
 	"github.com/spf13/cobra"
@@ -10,7 +11,6 @@ import (
 	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/internal/program"
 	"github.com/reprosign/reprosign/internal/sealed"
-	"github.com/reprosign/reprosign/internal/userfile"
 )
 
 func (a *app) sealCommand() *cobra.Command {
@@ -29,7 +29,7 @@ An existing file is never replaced, and FILE is not deleted.`,
 		Example: `  gpg --export-secret-keys archive@example.org | reprosign seal - --out primary.sealed --label "primary key of the archive" \
       --threshold 2 --holder first=first.pub --holder second=second.pub --holder third=third.pub`,
 		Args: cobra.ExactArgs(1),
-		RunE: a.do(func(_ context.Context, args []string) error {
+		RunE: a.do(func(ctx context.Context, args []string) error {
 			g, err := a.holderGroup(holders, sealed.Group{})
 			if err != nil {
 				return err
@@ -53,6 +53,10 @@ An existing file is never replaced, and FILE is not deleted.`,
 				return err
 			}
 			defer o.Close()
+			// Ctrl-C also ends the command that writes to the pipe, which looks like the end of the content.
+			if err := ctx.Err(); err != nil {
+				return err
+			}
 			if err := o.Save(out); err != nil {
 				return err
 			}
@@ -73,9 +77,15 @@ func (a *app) readContent(path string) ([]byte, error) {
 		return nil, failure.Usagef("standard input is a terminal, which would show the secret; use a pipe or a file")
 	}
 	content, err := config.ReadFile(path, sealed.MaxContent)
-	if err == nil && len(content) == 0 && userfile.IsPiped(path) {
+	if err == nil && len(content) == 0 && isStream(path) {
 		// gpg exports nothing for an unknown key and succeeds. The owner might then delete the only copy.
 		return nil, failure.Advise(failure.Usagef("the pipe is empty, so nothing was sealed"), "check the command before it")
 	}
 	return content, err
+}
+
+// isStream reports whether a path names standard input, or something that exists and is no regular file.
+func isStream(path string) bool {
+	info, err := os.Stat(path)
+	return path == "-" || err == nil && !info.Mode().IsRegular()
 }

@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"fmt"
 
 	"github.com/spf13/cobra"
 
@@ -100,9 +99,13 @@ func (a *app) shareExportCommand() *cobra.Command {
 		Use:   "export SEALED HOLDER",
 		Short: "Print a holder's share, still encrypted, for the age program",
 		Long: `Print a holder's share as an age file. It is encrypted to the holder and not secret. This is for keys that require a plugin of
-age, and for holders who do not have reprosign.`,
-		Example: `  reprosign share export primary.sealed first | age -d -i yubikey.txt`,
-		Args:    cobra.ExactArgs(2),
+age, and for holders who do not have reprosign.
+
+Whoever can write the sealed file can put any other message for your key in the place of your share, and age decrypts that too.
+So give the result to nobody until reprosign share check --share has accepted it.`,
+		Example: `  (umask 077; reprosign share export primary.sealed first | age -d -i yubikey.txt >first.share)
+  reprosign share check primary.sealed --share first.share`,
+		Args: cobra.ExactArgs(2),
 		RunE: a.do(func(_ context.Context, args []string) error {
 			f, err := sealed.Read(args[0])
 			if err != nil {
@@ -112,6 +115,7 @@ age, and for holders who do not have reprosign.`,
 			if err != nil {
 				return err
 			}
+			a.hint("check what age decrypts with reprosign share check --share before you give it to anyone")
 			return a.writeOut("", encrypted, false)
 		}),
 	}
@@ -119,7 +123,7 @@ age, and for holders who do not have reprosign.`,
 
 // describeShare says what a verified share opens.
 func describeShare(holder string, f *sealed.File) string {
-	return fmt.Sprintf("the share of %s is right for %q, generation %d, held by %s; fingerprint %s", holder, f.Label, f.Generation, f.Group, f.Fingerprint())
+	return "the share of " + holder + " is right for " + describeSealed(f)
 }
 
 // identityFlags name a holder's private key.

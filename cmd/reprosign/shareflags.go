@@ -2,6 +2,7 @@ package main
 
 import (
 	"cmp"
+	"fmt"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -22,6 +23,7 @@ func (f *shareFlags) define(cmd *cobra.Command) {
 // shares returns the shares that the flags name. A person is asked for missing ones; a script fails.
 func (a *app) shares(f shareFlags) sealed.Shares {
 	shares := sealed.Shares{Files: f.files, Warn: a.warn}
+	shares.Opened = func(file *sealed.File) { a.say("ok", "opened "+describeSealed(file)) }
 	if a.interactive() {
 		shares.Ask = prompt.Secret
 	}
@@ -78,6 +80,11 @@ func (a *app) holder(flag string, old sealed.Group) (sealed.Holder, error) {
 	// The value is not repeated: it may be a private key.
 	return sealed.Holder{}, failure.Usagef("--holder requires NAME=KEYFILE, or the name of a present holder (%s)",
 		cmp.Or(strings.Join(old.Names(), ", "), "there is none"))
+}
+
+// describeSealed returns what a person needs to tell a sealed file from one that was put in its place.
+func describeSealed(f *sealed.File) string {
+	return fmt.Sprintf("%q, generation %d, held by %s; fingerprint %s", f.Label, f.Generation, f.Group, f.Fingerprint())
 }
 
 // explainSealed tells of a file that has new shares.

@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"os"
 	"slices"
 	"strings"
 
@@ -39,7 +38,10 @@ run reprosign hsm rotate.`,
 }
 
 func (a *app) replaceShares(ctx context.Context, path string, shares shareFlags, holders holderFlags) error {
-	old, err := readReplaceable(path)
+	if isStream(path) {
+		return failure.Usagef("%s is not a regular file, so it cannot be replaced", path)
+	}
+	old, err := sealed.Read(path)
 	if err != nil {
 		return err
 	}
@@ -65,12 +67,4 @@ func (a *app) replaceShares(ctx context.Context, path string, shares shareFlags,
 	a.warn("old copies, also those in backups, have the same content and still open with the old shares of %s", old.Group)
 	a.hint("delete the old copies when the holders have checked the new file; if that is not enough, replace the secret itself")
 	return nil
-}
-
-// readReplaceable reads a sealed file that the command will write again.
-func readReplaceable(path string) (*sealed.File, error) {
-	if info, err := os.Stat(path); path == "-" || err == nil && !info.Mode().IsRegular() {
-		return nil, failure.Usagef("%s is not a regular file, so it cannot be replaced", path)
-	}
-	return sealed.Read(path)
 }

@@ -24,7 +24,7 @@ func (a *app) unsealCommand() *cobra.Command {
 the shares as files or pipes, or paste them when the command asks. They are used in memory and not stored.
 
 A share that is wrong, repeated, mistyped, outdated or of another file is named, and does no harm if enough good ones remain.
-With too few the exit status is 4.`,
+With too few the exit status is 4. The command says which file it opened; compare the fingerprint with the one you were given.`,
 		Example: `  reprosign unseal primary.sealed | gpg --import
   reprosign unseal revocation.sealed --share first.share --share third.share --out revocation.asc`,
 		Args: cobra.ExactArgs(1),
@@ -32,7 +32,11 @@ With too few the exit status is 4.`,
 			if err := a.checkSecretOutput(out); err != nil {
 				return err
 			}
-			o, err := a.openSealed(ctx, args[0], shares)
+			f, err := sealed.Read(args[0])
+			if err != nil {
+				return err
+			}
+			o, err := f.Open(ctx, a.shares(shares))
 			if err != nil {
 				return err
 			}
@@ -43,14 +47,6 @@ With too few the exit status is 4.`,
 	shares.define(cmd)
 	out.define(cmd)
 	return cmd
-}
-
-func (a *app) openSealed(ctx context.Context, path string, shares shareFlags) (*sealed.Opened, error) {
-	f, err := sealed.Read(path)
-	if err != nil {
-		return nil, err
-	}
-	return f.Open(ctx, a.shares(shares))
 }
 
 // secretOutput says where a command writes a secret.

@@ -34,8 +34,8 @@ const (
 
 var validID = regexp.MustCompile(`^[0-9a-f]{16}$`)
 
-// File is a sealed file. Nothing in it is secret, and nothing is authentic before a share was checked
-// against it.
+// File is a sealed file. Nothing in it is secret. Anyone can write one, so its fields say nothing
+// until [File.Open] has succeeded with the shares of trusted holders, or the fingerprint was compared.
 type File struct {
 	// ID is random, and the same in all generations.
 	ID string
@@ -45,9 +45,9 @@ type File struct {
 	Label string
 	Group
 
-	commitments [][]byte // to the coefficients of the polynomial, the constant first
-	shares      [][]byte // an armored age file for each holder
-	content     []byte   // an armored age file
+	digests [][]byte // of each holder's share
+	shares  [][]byte // an armored age file for each holder
+	content []byte   // an armored age file
 }
 
 // Fingerprint identifies the header: the label, the holders, the threshold and the key. It does not
@@ -61,11 +61,8 @@ func (f *File) Fingerprint() string {
 // it, so that damage to one does not make the others useless.
 func (f *File) header() []byte {
 	b := fmt.Appendf(nil, "%s\nlabel %s\nid %s\ngeneration %d\nthreshold %d\n", format, f.Label, f.ID, f.Generation, f.Threshold)
-	for _, c := range f.commitments {
-		b = fmt.Appendf(b, "commitment %x\n", c)
-	}
-	for _, h := range f.Holders {
-		b = fmt.Appendf(b, "holder %s\n", h.Name)
+	for i, h := range f.Holders {
+		b = fmt.Appendf(b, "holder %s\ndigest %x\n", h.Name, f.digests[i])
 		for _, key := range h.Keys {
 			b = fmt.Appendf(b, "key %s\n", key)
 		}
@@ -90,11 +87,9 @@ func Parse(data []byte) (*File, error) {
 	r := reader{rest: data[len(format)+1:]}
 	f := &File{Label: r.value("label"), ID: r.value("id"), Generation: r.number("generation")}
 	f.Threshold = r.number("threshold")
-	for range min(f.Threshold, MaxHolders) {
-		f.commitments = append(f.commitments, r.element("commitment"))
-	}
 	for r.at("holder") && len(f.Holders) <= MaxHolders {
 		h := Holder{Name: r.value("holder")}
+		f.digests = append(f.digests, r.digest("digest"))
 		for r.at("key") && len(h.Keys) <= MaxKeys {
 			h.Keys = append(h.Keys, r.value("key"))
 		}
@@ -105,16 +100,16 @@ func Parse(data []byte) (*File, error) {
 		r.value("share")
 		f.shares = append(f.shares, r.armored())
 	}
-	digest := r.value("content")
+	checksum := r.digest("content")
 	f.content = r.armored()
-	if err := f.check(r.err, digest, data); err != nil {
+	if err := f.check(r.err, checksum, data); err != nil {
 		return nil, fmt.Errorf("the sealed file is damaged: %v", err) //nolint:errorlint // status and advice of the cause are for who makes a file
 	}
 	return f, nil
 }
 
 // check returns the first fault of a file that was read from data.
-func (f *File) check(reading error, digest string, data []byte) error {
+func (f *File) check(reading error, checksum, data []byte) error {
 	if reading != nil {
 		return reading
 	}
@@ -127,7 +122,7 @@ func (f *File) check(reading error, digest string, data []byte) error {
 	switch sum := sha256.Sum256(f.content); {
 	case !validID.MatchString(f.ID):
 		return errors.New("its id is not valid")
-	case hex.EncodeToString(sum[:]) != digest:
+	case !bytes.Equal(sum[:], checksum):
 		return errors.New("its content does not match its checksum")
 	case !bytes.Equal(f.Bytes(), data):
 		return errors.New("text was added or changed")
@@ -199,9 +194,9 @@ func (r *reader) number(name string) int {
 	return int(n)
 }
 
-func (r *reader) element(name string) []byte {
+func (r *reader) digest(name string) []byte {
 	b, err := hex.DecodeString(r.value(name))
-	r.expect(err == nil && field.NewElement().UnmarshalBinary(b) == nil, "a "+name)
+	r.expect(err == nil && len(b) == sha256.Size, "a SHA-256 digest")
 	return b
 }
 

@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"os"
+	"os/exec"
 	"strings"
 	"testing"
 
@@ -40,7 +41,7 @@ func between(text, from, to string) string {
 
 func TestAFileOfVersion1StillOpens(t *testing.T) {
 	f := parse(t, read(t, golden))
-	if expected := "22735fc14e3608e598dc3cbea6ed068a"; f.Fingerprint() != expected {
+	if expected := "25d8e61364f91d4cfddfb2c172b71213"; f.Fingerprint() != expected {
 		t.Errorf("the fingerprint is %s, expected %s", f.Fingerprint(), expected)
 	}
 	var files []string
@@ -68,8 +69,9 @@ func TestAFileThatIsNotIntactIsRefusedWithTheReason(t *testing.T) {
 		"does not match its checksum":      text[:len(text)-60] + "A" + text[len(text)-60:],
 		"text was added or changed":        text + "\n",
 		"the threshold is missing":         replace("threshold 3", "threshold 0"),
-		`a line "commitment" is missing`:   replace("threshold 3", "threshold 4"),
-		"a commitment is missing":          replace("commitment 14", "commitment 15"),
+		"the threshold is 5":               replace("threshold 3", "threshold 5"),
+		`a line "digest" is missing`:       replace(between(text, "digest ", "key "), ""),
+		"a SHA-256 digest is missing":      replace("digest ", "digest 00"),
 		"the holder first is named twice":  replace("holder second", "holder first"),
 		"is not one line of 1 to 255 byte": replace("label ", "label \x1b[2J"),
 	} {
@@ -85,6 +87,7 @@ func TestEachHolderNoticesAChangedHeader(t *testing.T) {
 	for _, changed := range []string{
 		strings.Replace(text, h.Group.Holders[2].Keys[0], three(t).Group.Holders[2].Keys[0], 1),
 		strings.Replace(text, "label a test", "label something harmless", 1),
+		strings.Replace(text, between(text, "holder third", "key "), "holder third\ndigest "+strings.Repeat("0", 64)+"\n", 1),
 	} {
 		_, _, err := parse(t, changed).DecryptShare(privateKey(t, h.Dir+"/first.key"))
 		expectError(t, err, "was made for another header")
@@ -109,6 +112,21 @@ func TestAHolderDoesNotDecryptTheShareOfOneFileForAnother(t *testing.T) {
 	expectError(t, err, "belongs to another sealed file")
 	if line != nil {
 		t.Errorf("got %q, expected no share", line)
+	}
+}
+
+func TestAHolderDoesNotDecryptAnotherMessageAsAShare(t *testing.T) {
+	h := three(t)
+	age := exec.Command("age", "-a", "-R", h.Dir+"/first.pub")
+	age.Stdin = strings.NewReader("a private letter\n")
+	letter, err := age.Output()
+	check(t, err)
+	text := read(t, seal(t, secret, h.Group))
+	mixed := strings.Replace(text, between(text, "share first", "share second"), "share first\n"+string(letter), 1)
+	_, line, err := parse(t, mixed).DecryptShare(privateKey(t, h.Dir+"/first.key"))
+	expectError(t, err, "not a share")
+	if line != nil || strings.Contains(err.Error(), "letter") {
+		t.Errorf("got %q and %v, expected nothing of the message", line, err)
 	}
 }
 

@@ -6,8 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/cloudflare/circl/group"
-
 	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/internal/words"
 )
@@ -112,12 +110,4 @@ func (g Group) members() []string {
 // String returns a text such as "2 of first, second, third".
 func (g Group) String() string {
 	return fmt.Sprintf("%d of %s", g.Threshold, strings.Join(g.Names(), ", "))
-}
-
-// degree returns the degree of the polynomial, which circl calls the threshold.
-func (g Group) degree() uint { return uint(g.Threshold - 1) }
-
-// position returns where the polynomial is evaluated for the holder with the index. At 0 is the key.
-func position(index int) group.Scalar {
-	return field.NewScalar().SetUint64(uint64(index + 1))
 }

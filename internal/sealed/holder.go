@@ -10,7 +10,8 @@ import (
 	"github.com/reprosign/reprosign/internal/failure"
 )
 
-// EncryptedShare returns a holder's share as an armored age file.
+// EncryptedShare returns a holder's share as an armored age file. Nothing shows that it is
+// one before it is decrypted and passes [File.CheckShare].
 func (f *File) EncryptedShare(holder string) ([]byte, error) {
 	if _, err := f.Holder(holder); err != nil {
 		return nil, err
@@ -22,23 +23,21 @@ func (f *File) EncryptedShare(holder string) ([]byte, error) {
 // of text. The share is verified, and with it the header: nobody can get a holder to decrypt the
 // share of one file by putting it into another. The caller should overwrite the line after use.
 func (f *File) DecryptShare(key *PrivateKey) (holder string, line []byte, err error) {
-	for i, h := range f.Holders {
-		line, err := decrypt(f.shares[i], key.identities...)
-		if err != nil && !key.belongsTo(h) {
-			continue
-		}
-		if err == nil {
-			err = f.isShareOf(h.Name, line)
-		}
-		if err != nil {
-			clear(line)
-			return "", nil, failure.Advise(fmt.Errorf("the sealed file has no usable share for %s: %w", h.Name, err),
-				"this copy is damaged or was changed; tell the other holders, and use another copy")
-		}
-		return h.Name, line, nil
+	i := slices.IndexFunc(f.Holders, key.belongsTo)
+	if i < 0 {
+		return "", nil, failure.Advise(failure.Newf(failure.Denied, "no holder of %q has the key %s", f.Label, DescribeKey(key.public[0])),
+			"reprosign share list shows the holders and their keys; if yours should be there, compare the fingerprint")
 	}
-	return "", nil, failure.Advise(failure.Newf(failure.Denied, "no holder of %q has the key %s", f.Label, DescribeKey(key.public[0])),
-		"reprosign share list shows the holders and their keys")
+	holder = f.Holders[i].Name
+	if line, err = decrypt(f.shares[i], key.identities...); err == nil {
+		err = f.isShareOf(holder, line)
+	}
+	if err != nil {
+		clear(line)
+		return "", nil, failure.Advise(fmt.Errorf("the sealed file has no usable share for %s: %w", holder, err),
+			"this copy is damaged or was changed; tell the other holders, and use another copy")
+	}
+	return holder, line, nil
 }
 
 // CheckShare returns whose share a file contains, or what is wrong with it. The file is named as in
@@ -61,11 +60,11 @@ func (f *File) CheckShare(path string) (holder string, err error) {
 
 // isShareOf returns an error unless the text is the holder's share.
 func (f *File) isShareOf(holder string, text []byte) error {
-	index, s, err := f.verify(bytes.TrimSpace(text))
+	index, value, err := f.verify(bytes.TrimSpace(text))
 	if err != nil {
 		return err
 	}
-	s.Value.SetUint64(0)
+	clear(value)
 	if name := f.Holders[index].Name; name != holder {
 		return fmt.Errorf("it is the share of %s", name)
 	}

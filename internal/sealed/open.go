@@ -6,11 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
-	"slices"
 	"strings"
-
-	"github.com/cloudflare/circl/secretsharing"
 
 	"github.com/reprosign/reprosign/internal/config"
 	"github.com/reprosign/reprosign/internal/failure"
@@ -30,6 +26,9 @@ type Shares struct {
 	Ask func(ctx context.Context, question string) ([]byte, error)
 	// Warn is told of each bad share that is not named in a question or an error. It may be nil.
 	Warn func(format string, args ...any)
+	// Opened is told of the file that the shares have opened. Show its fingerprint and threshold: one
+	// holder can write another file that their share opens alone. It may be nil.
+	Opened func(*File)
 }
 
 // Open decrypts the file. Bad shares do no harm if there are enough good ones. Otherwise the error is
@@ -43,6 +42,9 @@ func (f *File) Open(ctx context.Context, from Shares) (*Opened, error) {
 	defer c.forget()
 	for _, path := range from.Files {
 		c.read(path)
+		if err := ctx.Err(); err != nil { // reading a pipe can take long
+			return nil, err
+		}
 	}
 	if from.Ask != nil {
 		if err := c.ask(ctx, from.Ask); err != nil {
@@ -57,18 +59,22 @@ func (f *File) Open(ctx context.Context, from Shares) (*Opened, error) {
 			from.Warn("%v", err)
 		}
 	}
-	return f.openWith(slices.Collect(maps.Values(c.good)))
+	o, err := f.openWith(c.good)
+	if err == nil && from.Opened != nil {
+		from.Opened(f)
+	}
+	return o, err
 }
 
 // collection is the shares that were given for a file.
 type collection struct {
 	file *File
-	good map[int]secretsharing.Share // by the holder's index
+	good map[int][]byte // values, by the holder's index
 	bad  []error
 }
 
 func newCollection(f *File) *collection {
-	return &collection{file: f, good: map[int]secretsharing.Share{}}
+	return &collection{file: f, good: map[int][]byte{}}
 }
 
 func (c *collection) read(path string) {
@@ -99,16 +105,16 @@ func (c *collection) read(path string) {
 }
 
 func (c *collection) add(source string, line []byte) {
-	index, s, err := c.file.verify(line)
+	index, value, err := c.file.verify(line)
 	if _, repeated := c.good[index]; err == nil && repeated {
-		s.Value.SetUint64(0)
+		clear(value)
 		err = fmt.Errorf("the share of %s is repeated, and counts once", c.file.Holders[index].Name)
 	}
 	if err != nil {
 		c.bad = append(c.bad, fmt.Errorf("%s: %w", source, err))
 		return
 	}
-	c.good[index] = s
+	c.good[index] = value
 }
 
 // ask asks until there are enough shares or the person gives up.
@@ -161,7 +167,7 @@ func (c *collection) tooFew() error {
 }
 
 func (c *collection) forget() {
-	for _, s := range c.good {
-		s.Value.SetUint64(0)
+	for _, value := range c.good {
+		clear(value)
 	}
 }

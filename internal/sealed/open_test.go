@@ -111,3 +111,13 @@ func TestWithoutAnAnswerTheErrorNamesTheBadShares(t *testing.T) {
 		expectError(t, err, "is repeated", "from second or third")
 	}
 }
+
+func TestAnInterruptedCommandOpensNothing(t *testing.T) {
+	h := three(t)
+	path := seal(t, secret, h.Group)
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	if _, err := parse(t, read(t, path)).Open(ctx, h.Shares(t, path, "first", "second")); !errors.Is(err, context.Canceled) {
+		t.Errorf("got %v, expected the interruption", err)
+	}
+}

@@ -17,8 +17,10 @@ func TestAFileOpensWithoutReprosignAsTheSpecificationSays(t *testing.T) {
 		t.Fatalf("the page has %d blocks of code, expected 3", len(blocks))
 	}
 	h := three(t)
+	path := seal(t, "recovered\n", h.Group)
 	files := map[string]string{
-		"file.sealed":   read(t, seal(t, "recovered\n", h.Group)),
+		"file.sealed":   read(t, path),
+		"wrong.share":   forge(read(t, h.Shares(t, path, "second").Files[0]), valuePart, strings.Repeat("0", 64)),
 		"first.key":     read(t, h.Dir+"/first.key"),
 		"second.key":    read(t, h.Dir+"/second.key"),
 		"shares.sh":     blocks[0][1] + strings.ReplaceAll(blocks[0][1], "first", "second"),

@@ -21,7 +21,6 @@ import (
 	"filippo.io/age"
 	"filippo.io/age/armor"
 	"github.com/cloudflare/circl/group"
-	"github.com/cloudflare/circl/secretsharing"
 
 	"github.com/reprosign/reprosign/internal/failure"
 )
@@ -29,10 +28,6 @@ import (
 // workFactor is the binary logarithm of scrypt's cost. It can be low, because the passphrase is a
 // random key.
 const workFactor = 10
-
-// field is the group whose scalars are keys and shares. Of circl's groups it alone works in constant
-// time.
-var field = group.Ristretto255
 
 // Opened is a sealed file with its content and its key. Changes stay in memory until [Opened.Save].
 type Opened struct {
@@ -60,6 +55,9 @@ func Seal(label string, content []byte, g Group) (*Opened, error) {
 
 // Reseal seals the content with a new key for the group, as the file's next generation. Earlier
 // shares do not open the result. They still open earlier copies of the file.
+//
+// Take holders who stay from o.File, never from another reading of the file: their keys get the
+// content and name the plugins that run, and only o.File is authenticated.
 func (o *Opened) Reseal(content []byte, g Group) error {
 	if err := g.Check(); err != nil {
 		return err
@@ -68,21 +66,9 @@ func (o *Opened) Reseal(content []byte, g Group) error {
 		return err
 	}
 	key := field.RandomNonZeroScalar(rand.Reader)
-	sharing := secretsharing.New(rand.Reader, g.degree(), key)
 	f := &File{ID: o.File.ID, Generation: o.File.Generation + 1, Label: o.File.Label, Group: g}
-	for _, element := range sharing.CommitSecret() {
-		commitment, err := element.MarshalBinary()
-		if err != nil {
-			return fmt.Errorf("encoding a commitment: %w", err)
-		}
-		f.commitments = append(f.commitments, commitment)
-	}
-	for i, h := range g.Holders {
-		encrypted, err := f.encryptShare(h, sharing.ShareWithID(position(i)).Value)
-		if err != nil {
-			return fmt.Errorf("encrypting the share of %s: %w", h.Name, err)
-		}
-		f.shares = append(f.shares, encrypted)
+	if err := f.split(key); err != nil {
+		return err
 	}
 	return o.set(f, key, content)
 }
@@ -123,9 +109,9 @@ func (o *Opened) Close() {
 	o.Content, o.key = nil, nil
 }
 
-// openWith decrypts the content with enough shares that were verified.
-func (f *File) openWith(shares []secretsharing.Share) (*Opened, error) {
-	key, err := secretsharing.Recover(f.degree(), shares)
+// openWith decrypts the content with the values of enough verified shares.
+func (f *File) openWith(values map[int][]byte) (*Opened, error) {
+	key, err := f.combine(values)
 	if err != nil {
 		return nil, fmt.Errorf("combining the shares: %w", err)
 	}

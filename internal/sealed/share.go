@@ -8,14 +8,13 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
-
-	"github.com/cloudflare/circl/group"
-	"github.com/cloudflare/circl/secretsharing"
 )
 
 const (
 	sharePrefix  = "reprosign-share-v1:"
+	digestPrefix = "reprosign-share-digest-v1:"
 	maxShare     = 256 // bytes of a line
+	valueSize    = 32  // bytes
 	checksumSize = 4   // bytes
 )
 
@@ -25,20 +24,27 @@ type share struct {
 	generation  int
 	fingerprint string
 	holder      string
-	value       group.Scalar
+	value       []byte
 }
 
 // line returns the share as text, without a line end.
-func (s share) line() ([]byte, error) {
-	value, err := s.value.MarshalBinary()
-	if err != nil {
-		return nil, fmt.Errorf("encoding a share: %w", err)
-	}
-	defer clear(value)
+func (s share) line() []byte {
 	b := fmt.Appendf(make([]byte, 0, maxShare), "%s%s:%d:%s:%s:", sharePrefix, s.id, s.generation, s.fingerprint, s.holder)
-	b = append(hex.AppendEncode(b, value), ':')
+	b = append(hex.AppendEncode(b, s.value), ':')
 	sum := sha256.Sum256(b)
-	return hex.AppendEncode(b, sum[:checksumSize]), nil
+	return hex.AppendEncode(b, sum[:checksumSize])
+}
+
+// digest returns what the header records of the share. It leaves out the fingerprint, which depends on it.
+//
+// The commitments of package secretsharing would also identify a wrong share, but they are points on
+// a curve, from which a quantum computer gets the key.
+func (s share) digest() []byte {
+	b := fmt.Appendf(make([]byte, 0, maxShare), "%s%s:%d:%s:", digestPrefix, s.id, s.generation, s.holder)
+	b = hex.AppendEncode(b, s.value)
+	defer clear(b)
+	sum := sha256.Sum256(b)
+	return sum[:]
 }
 
 // parseShare reads what line returns, and nothing else.
@@ -47,16 +53,17 @@ func parseShare(line []byte) (share, bool) {
 	if len(parts) != 6 || len(line) > maxShare || !validID.Match(parts[0]) || !validName.Match(parts[3]) {
 		return share{}, false
 	}
-	s := share{id: string(parts[0]), fingerprint: string(parts[2]), holder: string(parts[3]), value: field.NewScalar()}
-	s.generation, _ = strconv.Atoi(string(parts[1])) // if it is no number, the comparison below fails
-	value, err := hex.AppendDecode(make([]byte, 0, maxShare), parts[4])
-	defer clear(value)
-	if err != nil || s.value.UnmarshalBinary(value) != nil {
+	s := share{id: string(parts[0]), fingerprint: string(parts[2]), holder: string(parts[3])}
+	// If one of these fails, so does the comparison.
+	s.generation, _ = strconv.Atoi(string(parts[1]))
+	s.value, _ = hex.AppendDecode(make([]byte, 0, maxShare), parts[4])
+	again := s.line()
+	defer clear(again)
+	if len(s.value) != valueSize || !bytes.Equal(again, line) {
+		clear(s.value)
 		return share{}, false
 	}
-	again, err := s.line()
-	defer clear(again)
-	return s, err == nil && bytes.Equal(again, line)
+	return s, true
 }
 
 // unreadable says what is wrong with a line that is no share. It quotes nothing: after a typing error,
@@ -73,14 +80,14 @@ func (f *File) unreadable(line []byte) error {
 	return fmt.Errorf("not a share, which is one line that begins with %q", sharePrefix)
 }
 
-// verify returns the share on a line and its holder's index, if it is a share of this file's key.
-func (f *File) verify(line []byte) (int, secretsharing.Share, error) {
+// verify returns the holder's index and the value of the share on a line, if it is a share of this
+// file's key. The caller should overwrite the value after use.
+func (f *File) verify(line []byte) (index int, value []byte, err error) {
 	s, ok := parseShare(line)
 	if !ok {
-		return 0, secretsharing.Share{}, f.unreadable(line)
+		return 0, nil, f.unreadable(line)
 	}
-	var err error
-	index := slices.Index(f.Names(), s.holder)
+	index = slices.Index(f.Names(), s.holder)
 	switch {
 	case s.id != f.ID:
 		err = fmt.Errorf("belongs to another sealed file: its id is %s, and this file's is %s", s.id, f.ID)
@@ -90,34 +97,11 @@ func (f *File) verify(line []byte) (int, secretsharing.Share, error) {
 		err = fmt.Errorf("is of generation %d, and this is an old copy of the sealed file (generation %d)", s.generation, f.Generation)
 	case s.fingerprint != f.Fingerprint():
 		err = errors.New("was made for another header: this copy of the sealed file was changed, or two copies got new shares separately")
-	case index < 0 || !f.commitsTo(secretsharing.Share{ID: position(index), Value: s.value}):
+	case index < 0 || !bytes.Equal(s.digest(), f.digests[index]):
 		err = errors.New("is wrong: it is not the share that this holder was given")
 	default:
-		return index, secretsharing.Share{ID: position(index), Value: s.value}, nil
+		return index, s.value, nil
 	}
-	s.value.SetUint64(0)
-	return 0, secretsharing.Share{}, fmt.Errorf("the share of %s %w", s.holder, err)
-}
-
-func (f *File) commitsTo(s secretsharing.Share) bool {
-	var commitments secretsharing.SecretCommitment
-	for _, c := range f.commitments {
-		element := field.NewElement()
-		if element.UnmarshalBinary(c) != nil {
-			return false
-		}
-		commitments = append(commitments, element)
-	}
-	return secretsharing.Verify(f.degree(), s, commitments)
-}
-
-// encryptShare returns a holder's share as an armored age file, and overwrites the value.
-func (f *File) encryptShare(h Holder, value group.Scalar) ([]byte, error) {
-	defer value.SetUint64(0)
-	line, err := share{f.ID, f.Generation, f.Fingerprint(), h.Name, value}.line()
-	if err != nil {
-		return nil, err
-	}
-	defer clear(line)
-	return h.encrypt(append(line, '\n'))
+	clear(s.value)
+	return 0, nil, fmt.Errorf("the share of %s %w", s.holder, err)
 }
