@@ -16,7 +16,8 @@ import (
 
 const maxArgumentBytes = 1024
 
-// restore is complete on an unprovisioned device, and partial on an operational one.
+// restore is complete on an unprovisioned device, and partial on an operational one. After a refusal an unprovisioned
+// soft HSM is unchanged, whereas the device keeps the entries that it has read.
 func restore(c *call) reply {
 	arguments, file, refusal := c.restoreParts()
 	if refusal != nil {

@@ -78,7 +78,7 @@ var routes = []route{
 		"POST": {allow: ownerOfPassphrase, needs: userExists, handle: postPassphrase},
 	}},
 	{"users/{user}/tags", operational, map[string]method{
-		"GET": {allow: readerOfUser, produces: typeJSON, needs: userExists, handle: getUserTags},
+		"GET": {allow: readerOfUser, produces: typeJSON, needs: operatorExists, handle: getUserTags},
 	}},
 	{"users/{user}/tags/{tag}", operational, map[string]method{
 		"PUT":    {allow: administratorOfUser, body: noBodyOrBytes, needs: userExists, handle: putUserTag},

@@ -39,6 +39,10 @@ func userExists(c *call) bool {
 	return ok
 }
 
+func operatorExists(c *call) bool {
+	return userExists(c) && c.contents.Users[c.arguments["user"]].Role == roleOperator
+}
+
 func listUsers(c *call) reply {
 	type item struct {
 		User string `json:"user"`

@@ -132,3 +132,9 @@ func TestANamespaceHidesItsKeysAndTakesThemAlong(t *testing.T) {
 	ask{method: "PUT", path: "namespaces/ns", user: "admin"}.want(t, s, 204, "-")
 	only.want(t, s, 404, "-") // its user is back, its key is gone
 }
+
+func TestOnlyAnOperatorHasAListOfTags(t *testing.T) {
+	s := device(t)
+	ask{method: "GET", path: "users/ns~operator/tags", user: "admin"}.want(t, s, 200, "")
+	ask{method: "GET", path: "users/ns~admin/tags", user: "admin"}.want(t, s, 404, "-")
+}
