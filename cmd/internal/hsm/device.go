@@ -82,7 +82,6 @@ type Device struct {
 	vault    *vault            // nil until the sealed file is opened
 	given    map[Kind]string   // passphrases from files or the terminal
 	typed    string            // the operator's passphrase, if it is in no file
-	added    []string          // ids of the keys that this command has created or imported
 	accepted map[string]string // by user: the passphrase with which an administrator has logged in
 }
 

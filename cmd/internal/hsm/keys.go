@@ -86,7 +86,6 @@ func (d *Device) Certify(ctx context.Context, k setup.SigningKey, lifetime time.
 	if k.Type == setup.RSA4096 {
 		spec.Type, spec.Bits = nethsm.RSA, 4096
 	}
-	d.added = append(d.added, k.ID)
 	return held.CertifyKey(ctx, spec, k.UserID, lifetime)
 }
 
@@ -134,7 +133,6 @@ func (d *Device) Import(ctx context.Context, id string, old *oldkey.Key) error {
 	if err := d.changing(); err != nil {
 		return err
 	}
-	d.added = append(d.added, id)
 	return held.Import(ctx, id, old, false)
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/signer/key"
@@ -22,10 +23,10 @@ const lostAdvice = "check nethsm.url; if the HSM was lost or reset, reprosign hs
 
 func (d *Device) state(ctx context.Context) (string, error) {
 	state, err := d.public.State(ctx)
-	if err != nil {
-		return "", fmt.Errorf("asking the HSM at %s: %w", d.Settings.NetHSM.URL, err)
+	if errors.Is(err, key.ErrUnavailable) && strings.HasPrefix(d.Settings.NetHSM.URL, "http://") {
+		err = failure.Advise(err, "a software HSM runs only while its installation does")
 	}
-	return state, nil
+	return state, err
 }
 
 // stateError says why a device that is not operational cannot be used.
