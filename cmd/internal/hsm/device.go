@@ -79,10 +79,11 @@ type Device struct {
 	held    []*ceremony.Held // to be closed
 	lock    *durable.Locked  // nil until Lock
 
-	vault    *vault            // nil until the sealed file is opened
-	given    map[Kind]string   // passphrases from files or the terminal
-	typed    string            // the operator's passphrase, if it is in no file
-	accepted map[string]string // by user: the passphrase with which an administrator has logged in
+	sealedFile *sealed.File      // nil until it is read
+	vault      *vault            // nil until the sealed file is opened
+	given      map[Kind]string   // passphrases from files or the terminal
+	typed      string            // the operator's passphrase, if it is in no file
+	accepted   map[string]string // by user: the passphrase with which an administrator has logged in
 }
 
 // Open prepares access to the device of a signer. It sends nothing, and reads no secret.

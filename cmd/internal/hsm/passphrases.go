@@ -89,6 +89,9 @@ func (d *Device) passphrases(ctx context.Context, kind Kind, isNew bool) ([]stri
 func (d *Device) read(ctx context.Context, kind Kind, isNew bool) (string, error) {
 	if _, known := d.given[kind]; !known {
 		s := d.sourceOf(kind)
+		if isNew && kind == Unlock {
+			s.question = "New unlock passphrase of the NetHSM"
+		}
 		text, err := d.access.Read(ctx, s.file, s.flag, s.question, isNew)
 		if err != nil {
 			return "", err

@@ -121,6 +121,21 @@ func TestARotationLeavesAnAdministratorWithNothing(t *testing.T) {
 	s.refused(s.rotate(), "logging in to the HSM as admin")
 }
 
+func TestARotationTakesItsHoldersOnlyFromTheFileThatTheSharesOpen(t *testing.T) {
+	t.Parallel()
+	s := newSealedSite(t)
+	own, other := s.read(sealedFile), newSealedSite(t).read(sealedFile)
+	err := s.rotate(func(a *hsm.Access) {
+		s.write(sealedFile, other)
+		a.Holders = func(old sealed.Group) (sealed.Group, error) {
+			s.write(sealedFile, own)
+			return old, nil
+		}
+	})
+	s.refused(err, "first.share")
+	s.expectComplete()
+}
+
 func TestSetupNamesARotationThatWasInterrupted(t *testing.T) {
 	t.Parallel()
 	s := newSealedSite(t)

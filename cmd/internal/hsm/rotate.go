@@ -55,7 +55,7 @@ func (d *Device) Rotate(ctx context.Context) error {
 }
 
 func (d *Device) nextHolders() (sealed.Group, error) {
-	file, err := sealed.Read(d.place.HSMSecrets())
+	file, err := d.readSealed()
 	if err != nil {
 		return sealed.Group{}, err
 	}

@@ -33,7 +33,7 @@ func (s *survey) sealing(context.Context) error {
 
 // checkSameHolders lets a command be run again with the same flags.
 func (d *Device) checkSameHolders() error {
-	file, err := sealed.Read(d.place.HSMSecrets())
+	file, err := d.readSealed()
 	if err != nil {
 		return err
 	}

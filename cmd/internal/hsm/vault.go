@@ -96,13 +96,22 @@ func (d *Device) createVault(s secrets, holders sealed.Group) error {
 	return nil
 }
 
+// readSealed reads the sealed file, once. Only shares authenticate its holders, so the file whose
+// holders get new shares must be the very one that is opened.
+func (d *Device) readSealed() (_ *sealed.File, err error) {
+	if d.sealedFile == nil {
+		d.sealedFile, err = sealed.Read(d.place.HSMSecrets())
+	}
+	return d.sealedFile, err
+}
+
 // openVault opens the sealed file with the person's shares, once.
 func (d *Device) openVault(ctx context.Context) (*vault, error) {
 	if d.vault != nil {
 		return d.vault, nil
 	}
 	path := d.place.HSMSecrets()
-	file, err := sealed.Read(path)
+	file, err := d.readSealed()
 	if err != nil {
 		return nil, err
 	}
