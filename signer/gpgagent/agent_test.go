@@ -81,7 +81,7 @@ func (a *agent) lines(name string) int {
 
 func (a *agent) run(program string, args ...string) string {
 	a.t.Helper()
-	cmd := exec.Command(program, args...) //nolint:noctx // it also runs when the test has ended
+	cmd := exec.Command(program, args...) // it also runs when the test has ended
 	cmd.Env = append(os.Environ(), "GNUPGHOME="+a.home, "LC_ALL=C")
 	out, err := cmd.Output()
 	if err != nil {

@@ -54,7 +54,9 @@ func readCard(home string) (c card) {
 
 func (c *card) write(home string) {
 	data, _ := json.Marshal(c)
-	_ = os.WriteFile(filepath.Join(home, "card"), data, 0o600)
+	file := filepath.Join(home, "card")
+	_ = os.WriteFile(file+".new", data, 0o600)
+	_ = os.Rename(file+".new", file) // other connections read it meanwhile
 }
 
 // insertCard gives the agent the note that gpg --card-status would leave, and returns the keygrip.
