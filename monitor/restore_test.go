@@ -147,12 +147,12 @@ func TestARestoreThatDoesNotEndIsAnAlarm(t *testing.T) {
 
 func TestTheStateOfAReleasedMonitorFollowsARestore(t *testing.T) {
 	t.Parallel()
-	for name, lookedAfter := range map[string]bool{"that it missed": false, "that it has seen as a power loss": true} {
+	for name, lookedAfter := range map[string]bool{"that it missed": false, "that it has looked past": true} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			s, m := counted(t)
 			s.quiet(t)
-			m.beginRestore(s, 1)()
+			m.beginRestore(s, 4)()
 			m.sign(t, s, 3)
 			if lookedAfter {
 				ignored := m.more.Swap("")
