@@ -116,8 +116,5 @@ func Timers(in setup.Installation) []string {
 	if _, err := os.Stat(in.Public(RecipientsFile)); err == nil {
 		units = append(units, "reprosign-backup.timer")
 	}
-	if _, err := os.Stat(in.HSMBackupUser()); err == nil && in.HSM != setup.SoftwareHSM {
-		units = append(units, "reprosign-hsm-backup.timer")
-	}
-	return units
+	return append(units, in.HSMTimers()...)
 }

@@ -1,6 +1,7 @@
 package setup
 
 import (
+	"os"
 	"slices"
 	"testing"
 )
@@ -41,4 +42,21 @@ func TestAnExistingKeyChecksThePINBeforeANewKeyIsMadeAndBeforeItIsStored(t *test
 	if !slices.Equal(got, expected) {
 		t.Errorf("files are made in the order %q, expected %q", got, expected)
 	}
+}
+
+func TestOnlyANetHSMWithAUserForBackupsGetsTheTimer(t *testing.T) {
+	in := Installation{Place: Place{Dir: t.TempDir()}}
+	expect := func(hsm string, expected ...string) {
+		t.Helper()
+		in.HSM = hsm
+		if got := in.HSMTimers(); !slices.Equal(got, expected) {
+			t.Errorf("%s: got %q, expected %q", hsm, got, expected)
+		}
+	}
+	expect("https://hsm.example.org")
+	if err := os.MkdirAll(in.HSMBackupUser(), privateDir); err != nil {
+		t.Fatal(err)
+	}
+	expect("https://hsm.example.org", "reprosign-hsm-backup.timer")
+	expect(SoftwareHSM)
 }

@@ -50,7 +50,7 @@ func (i Installer) Init(ctx context.Context, o InitOptions) (in Installation, ou
 		}
 	}
 	if in.System() {
-		err = i.startServices(ctx, out.Plan)
+		err = i.Start(ctx, in, in.HSMTimers()...)
 	}
 	return in, out, err
 }

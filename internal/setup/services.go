@@ -71,6 +71,15 @@ func (i Installer) startServices(ctx context.Context, plan Plan) error {
 	return ctx.Err()
 }
 
+// HSMTimers returns the unit that backs up the installation's NetHSM, if that has a user for backups.
+// The software HSM needs none, because a backup of the machine has its keys.
+func (in Installation) HSMTimers() []string {
+	if in.HSM == SoftwareHSM || !exists(in.HSMBackupUser()) {
+		return nil
+	}
+	return []string{"reprosign-hsm-backup.timer"}
+}
+
 // ErrNoService says that the signer is not the systemd service of this machine.
 var ErrNoService = errors.New("the signer is not a service of this machine")
 
