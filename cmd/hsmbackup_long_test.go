@@ -49,6 +49,12 @@ reprosign hsm restore --url https://192.0.2.2 --hsm-trust "$(reprosign hsm pin h
 reprosign hsm check $SHARES
 `
 
+// rehearsal leaves the signer with its device.
+const rehearsal = `export REPROSIGN_CONFIG=$D/config.toml
+reprosign hsm restore --rehearse --url https://192.0.2.3 --hsm-trust "$(reprosign hsm pin https://192.0.2.3)" $SHARES
+reprosign hsm check $SHARES
+`
+
 // startHSM starts a new device, and returns the pin of its certificate.
 func (m *machine) startHSM(t *testing.T, address string) string {
 	t.Helper()
@@ -88,4 +94,7 @@ func TestLongALostHSMIsReplacedAsThePageSaysWithoutAFalseAlarm(t *testing.T) {
 	g.machines["spare"].interrupt(t)
 	lost.startHSM(t, "192.0.2.2")
 	expect(t, holder.run(t, "D=/srv/restored\n"+withHolders+bothLost), "if the HSM is lost too", "these keys match their certificates: stable")
+
+	g.machines["spare"].startHSM(t, "192.0.2.3")
+	expect(t, holder.run(t, "D=/srv/restored\n"+withHolders+rehearsal), "match their certificates: stable", "to its factory state now")
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -14,6 +15,7 @@ import (
 func (a *app) hsmRestoreCommand() *cobra.Command {
 	var f signerFlags
 	var o hsm.RestoreOptions
+	var rehearse bool
 	cmd := &cobra.Command{
 		Use:   "restore [FILE]",
 		Short: "Restore a backup to a new NetHSM, and let the signer use that one",
@@ -22,7 +24,9 @@ is ever deleted. The command unlocks the device, checks each key against its cer
 and writes --url and --hsm-trust to the signer's settings. However old the backup is, the device ends with today's
 passphrases, and with a new backup.
 
-Run the command again after an interruption: it continues.`,
+Run the command again after an interruption: it continues.
+
+With --rehearse, the command only tests the backup and the shares on a spare device. The signer stays with its own.`,
 		Example: `  reprosign hsm restore --url https://192.0.2.3 --share first.share --share second.share`,
 		Args:    cobra.MaximumNArgs(1),
 		RunE: a.do(func(ctx context.Context, args []string) error {
@@ -34,6 +38,9 @@ Run the command again after an interruption: it continues.`,
 					if o.Trust, err = (netHSM{app: a}).Trust(ctx, o.URL, o.Trust); err != nil {
 						return err
 					}
+				}
+				if rehearse {
+					return a.rehearseHSMRestore(ctx, d, o)
 				}
 				r, err := d.Restore(ctx, o)
 				if r.File != "" {
@@ -49,7 +56,17 @@ Run the command again after an interruption: it continues.`,
 	flags.StringVar(&o.URL, "url", "", "address of the new NetHSM (default nethsm.url of the settings)")
 	flags.StringVar(&o.Trust, "hsm-trust", "", "sha256: and the digest of the new NetHSM's TLS certificate (default nethsm.trust of the settings; with --url, ask)")
 	flags.BoolVar(&o.DryRun, "dry-run", false, "check the backup, the device and the shares, and change nothing")
+	flags.BoolVar(&rehearse, "rehearse", false, "restore to the spare device at --url, check its keys and lock it; the settings stay")
+	cmd.MarkFlagsMutuallyExclusive("dry-run", "rehearse")
 	return cmd
+}
+
+func (a *app) rehearseHSMRestore(ctx context.Context, d *hsm.Device, o hsm.RestoreOptions) error {
+	r, err := d.Rehearse(ctx, o)
+	if err == nil {
+		a.printStep("ok", fmt.Sprintf("%s can be restored; these keys in it match their certificates: %s", r.File, cmp.Or(strings.Join(r.Keys, ", "), "none")))
+	}
+	return err
 }
 
 func (a *app) explainHSMRestore(r hsm.Restored, d *hsm.Device, dryRun bool) {

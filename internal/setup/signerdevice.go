@@ -15,6 +15,12 @@ func (s *Signer) HSMBackups() hsmbackup.Dir {
 	return p.DefaultData().HSMBackups
 }
 
+// DeviceReplaced reports whether the file of the settings has another nethsm.url or nethsm.trust by now.
+func (s *Signer) DeviceReplaced() bool {
+	now, err := ReadSigner(s.file)
+	return err == nil && (now.NetHSM.URL != s.NetHSM.URL || now.NetHSM.Trust != s.NetHSM.Trust)
+}
+
 // SaveDevice writes nethsm.url and nethsm.trust to the file of the settings. Everything else stays
 // as its operator wrote it.
 func (s *Signer) SaveDevice() error {

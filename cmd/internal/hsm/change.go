@@ -14,7 +14,7 @@ import (
 )
 
 // Lock keeps other commands from changing the device or its passphrases until [Device.Close].
-// It waits for one that does, and says so.
+// It waits for one that does, and says so. It fails if that one has replaced the device.
 func (d *Device) Lock(ctx context.Context) error {
 	if d.lock != nil {
 		return nil
@@ -33,7 +33,9 @@ func (d *Device) awaitLock(ctx context.Context, file string) error {
 	for first := true; ; first = false {
 		lock, err := durable.OpenAppend(file, privateMode)
 		if !errors.Is(err, durable.ErrInUse) {
-			d.lock = lock
+			if d.lock = lock; err == nil && !first && d.Settings.DeviceReplaced() {
+				return failure.Advise(errors.New("the settings name another device by now"), "run this command again")
+			}
 			return err
 		}
 		if first {
@@ -70,7 +72,7 @@ func (d *Device) Finish(ctx context.Context) error {
 		d.access.Warn("the HSM was changed and has no backup of that; run reprosign hsm setup, which sets up backups")
 		return nil
 	}
-	if err := patiently(ctx, func() error { return d.backUp(ctx) }); err != nil {
+	if err := d.backUp(ctx); err != nil {
 		return failure.Advise(fmt.Errorf("the HSM was changed, but has no backup of that: %w", err), "run reprosign hsm setup when this is fixed")
 	}
 	return d.backedUp()

@@ -83,6 +83,7 @@ type Device struct {
 	vault      *vault            // nil until the sealed file is opened
 	given      map[Kind]string   // passphrases from files or the terminal
 	typed      string            // the operator's passphrase, if it is in no file
+	typedNext  string            // the one that it is to get then
 	accepted   map[string]string // by user: the passphrase with which an administrator has logged in
 }
 

@@ -156,6 +156,9 @@ func (e *otherDeviceError) Error() string {
 
 func (d *Device) otherDevice(format string, args ...any) error {
 	err := &otherDeviceError{d.Settings.NetHSM.URL, fmt.Sprintf(format, args...)}
+	if exists(d.restoringFile()) {
+		return failure.Advise(err, "a restore is unfinished; run reprosign hsm restore again, and it continues")
+	}
 	return failure.Advise(err, lostAdvice+"; to use this device anyway, run reprosign hsm setup --new-device")
 }
 

@@ -79,6 +79,9 @@ func (d *Device) logIn(ctx context.Context, user string, kind Kind) (*nethsm.Adm
 		}
 		return err
 	})
+	if errors.Is(err, key.ErrUnauthorized) && d.isSealed() {
+		err = failure.Advise(err, "if %s is from before a rotation, replace it by a holder's newest copy", d.place.HSMSecrets())
+	}
 	if err != nil {
 		return nil, fmt.Errorf("logging in to the HSM as %s: %w", user, err)
 	}

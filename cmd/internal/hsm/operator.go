@@ -71,6 +71,29 @@ func (d *Device) acceptedOperator(ctx context.Context) (string, error) {
 	return current, err
 }
 
+// prepareRenewal finds what would stop [Device.renewOperator], and asks for what that needs. It changes nothing.
+func (d *Device) prepareRenewal(ctx context.Context) error {
+	if exists(d.Settings.OperatorPassphrase()) {
+		_, err := d.acceptedOperator(ctx)
+		return err
+	}
+	if d.typedNext != "" {
+		return nil
+	}
+	text, err := d.access.Read(ctx, "", "nethsm.passphrase", "New passphrase of the HSM's user "+d.Wanted.Operator, true)
+	if err != nil {
+		return err
+	}
+	switch err := patiently(ctx, func() error { return d.tryOperator(ctx, string(text)) }); {
+	case err == nil:
+		return failure.Usagef("user %s has this passphrase already; choose a new one", d.Wanted.Operator)
+	case !errors.Is(err, key.ErrUnauthorized):
+		return err
+	}
+	d.typedNext = string(text)
+	return nil
+}
+
 // renewOperator gives the signer a new passphrase. Its file holds both the old and the new one
 // until the device has the new one, so an interruption at any point does not stop the signer.
 func (d *Device) renewOperator(ctx context.Context) error {
@@ -95,6 +118,7 @@ func (d *Device) renewOperator(ctx context.Context) error {
 // finishOperator does the rest when the signer's file holds both passphrases.
 func (d *Device) finishOperator(ctx context.Context, next string) error {
 	if strings.HasPrefix(d.Settings.NetHSM.Passphrase, "credential:") {
+		d.access.Hint("if the signer's credential is encrypted, it cannot sign until you have encrypted %s again and restarted it", d.Settings.OperatorPassphrase())
 		switch err := d.Settings.Restart(ctx); {
 		case errors.Is(err, setup.ErrNoService):
 			d.access.Warn("restart the signer now: it reads the credential with its passphrase only when it starts")
@@ -116,14 +140,13 @@ func (d *Device) finishOperator(ctx context.Context, next string) error {
 
 // renewTypedOperator is for a signer whose passphrase only the person can store.
 func (d *Device) renewTypedOperator(ctx context.Context) error {
-	text, err := d.access.Read(ctx, "", "nethsm.passphrase", "New passphrase of the HSM's user "+d.Wanted.Operator, true)
-	if err != nil {
+	if err := d.prepareRenewal(ctx); err != nil {
 		return err
 	}
-	if err := d.setOperator(ctx, string(text)); err != nil {
-		return err
+	if err := d.setOperator(ctx, d.typedNext); err != nil {
+		return failure.Advise(err, "the device may have taken the new passphrase; if the signer no longer signs, put that into its credential")
 	}
-	d.typed = string(text)
+	d.typed = d.typedNext
 	d.access.Warn("the signer cannot sign until you have put the new passphrase into its credential and restarted it")
 	return nil
 }

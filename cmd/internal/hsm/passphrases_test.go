@@ -1,6 +1,7 @@
 package hsm_test
 
 import (
+	"context"
 	"errors"
 	"net/http"
 	"os"
@@ -84,6 +85,26 @@ func TestAnEarlierInstallationGetsBackupsAndLaterSealedPassphrases(t *testing.T)
 	s.expectComplete()
 }
 
+func TestABackupFromBeforeTheSealedFileIsRestoredWithAndWithoutIt(t *testing.T) {
+	t.Parallel()
+	s := newEarlierSite(t)
+	var o hsm.RestoreOptions
+	restore := func(d *hsm.Device) error {
+		s.replaceDevice()
+		r, err := d.Restore(t.Context(), o)
+		o.File = r.File
+		return err
+	}
+	s.must(s.setup(hsm.SetupOptions{}, s.withKnown))
+	s.must(s.command(restore, s.withKnown))
+	s.must(s.setup(hsm.SetupOptions{}, s.withHolders, s.withKnown))
+	s.must(s.rotate())
+	s.must(s.command(restore))
+	s.expectOnlyNewest()
+	s.must(s.rotate())
+	s.expectComplete()
+}
+
 func TestABackupPassphraseThatWasSetByHandStaysUntilItIsNamed(t *testing.T) {
 	t.Parallel()
 	s := newEarlierSite(t)
@@ -108,6 +129,7 @@ func TestARotationLeavesAnAdministratorWithNothing(t *testing.T) {
 	s.refused(s.setup(hsm.SetupOptions{}, replace), "sealed already", "hsm rotate")
 	s.must(s.rotate(replace))
 	s.expectSaid("other users, whose passphrases stay: own;")
+	s.expectSaid("still open the earlier backups")
 	old := s.holders
 	s.holders = next
 	s.expectOnlyNewest()
@@ -118,7 +140,7 @@ func TestARotationLeavesAnAdministratorWithNothing(t *testing.T) {
 
 	s.write(sealedFile, before[sealedFile])
 	s.holders = old
-	s.refused(s.rotate(), "logging in to the HSM as admin")
+	s.refused(s.rotate(), "logging in to the HSM as admin", "from before a rotation")
 }
 
 func TestARotationTakesItsHoldersOnlyFromTheFileThatTheSharesOpen(t *testing.T) {
@@ -163,6 +185,7 @@ func TestASignerGoesOnWithItsCredentialWhateverBecomesOfANewPassphrase(t *testin
 			})
 			s.refused(s.setup(hsm.SetupOptions{}, withNewPassphrase), "no answer")
 			s.expectSaid("restart the signer")
+			s.expectSaid("credential is encrypted")
 			credential := s.read(passphraseFile)
 			s.expectSigning(credential)
 			s.device.SetFault(nil)
@@ -171,6 +194,30 @@ func TestASignerGoesOnWithItsCredentialWhateverBecomesOfANewPassphrase(t *testin
 			s.refused(s.logIn("releases~signer", old), "401")
 			s.expectComplete()
 		})
+	}
+}
+
+func TestARotationAsksForThePassphraseOfAnEncryptedCredentialBeforeAnyChange(t *testing.T) {
+	t.Parallel()
+	s := newSealedSite(t)
+	s.edit("passphrase = ", "passphrase = 'credential:passphrase' # ")
+	old := strings.TrimSpace(s.read(passphraseFile))
+	s.must(os.Remove(s.path(passphraseFile)))
+	typing := func(text string) func(*hsm.Access) {
+		return func(a *hsm.Access) {
+			a.Read = func(context.Context, string, string, string, bool) ([]byte, error) { return []byte(text), nil }
+		}
+	}
+	s.unchanged(func() {
+		s.refused(s.rotate(), "nethsm.passphrase is required")
+		s.refused(s.rotate(typing(old)), "has this passphrase already")
+		s.refused(s.rotate(typing("short")), "passphrase")
+	})
+	s.must(s.rotate(typing(knownPassphrase)))
+	s.expectSaid("put the new passphrase into its credential")
+	s.expectSigning(knownPassphrase)
+	if _, err := os.Stat(s.path(passphraseFile)); err == nil {
+		t.Error("the passphrase is in a file")
 	}
 }
 

@@ -55,12 +55,11 @@ func (d *Device) Restore(ctx context.Context, o RestoreOptions) (Restored, error
 		return Restored{}, err
 	}
 	// All questions come before the first change.
-	for _, kind := range kinds {
-		if kind != NamespaceAdmin || d.Wanted.Namespace != "" {
-			if _, err := d.Passphrases(ctx, kind); err != nil {
-				return Restored{}, err
-			}
-		}
+	if err := d.readPassphrases(ctx); err != nil {
+		return Restored{}, err
+	}
+	if _, _, err := d.operatorPassphrases(ctx, false); err != nil {
+		return Restored{}, err
 	}
 	if o.DryRun {
 		return Restored{File: p.File, Backup: p.Backup}, nil
@@ -83,6 +82,18 @@ func (d *Device) Restore(ctx context.Context, o RestoreOptions) (Restored, error
 	return r, nil
 }
 
+// readPassphrases makes sure that nobody is asked for a share, or a passphrase of any [Kind], later.
+func (d *Device) readPassphrases(ctx context.Context) error {
+	for _, kind := range kinds {
+		if kind != NamespaceAdmin || d.Wanted.Namespace != "" {
+			if _, err := d.Passphrases(ctx, kind); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
 // planRestore turns to the new device, and returns the backup unless the device has it already.
 func (d *Device) planRestore(ctx context.Context, o RestoreOptions) (p restoring, backup []byte, err error) {
 	begun, err := d.readRestoring()
@@ -102,9 +113,7 @@ func (d *Device) planRestore(ctx context.Context, o RestoreOptions) (p restoring
 	case err != nil:
 		return p, nil, failure.Advise(err, "name the new device with --url and --hsm-trust; reprosign hsm pin URL shows its TLS certificate")
 	case state != unprovisioned && begun.File == "":
-		return p, nil, failure.Advise(
-			failure.Usagef("the NetHSM at %s is in use (state %.40q), and a restore would delete its keys; nothing was changed", p.URL, state),
-			"name a new device with --url, or reset this one to its factory state; if it is the signer's own, run reprosign hsm check")
+		return p, nil, inUse(p.URL, state)
 	case state != unprovisioned && o.File == "":
 		return p, nil, nil
 	}
@@ -119,6 +128,12 @@ func (d *Device) planRestore(ctx context.Context, o RestoreOptions) (p restoring
 			"finish that restore with reprosign hsm restore and no file, or reset the device to its factory state")
 	}
 	return p, nil, nil
+}
+
+func inUse(address, state string) error {
+	return failure.Advise(
+		failure.Usagef("the NetHSM at %s is in use (state %.40q), and a restore would delete its keys; nothing was changed", address, state),
+		"name a new device with --url, or reset this one to its factory state; if it is the signer's own, run reprosign hsm check")
 }
 
 // joinPins returns the first trust with the pins of the others. A restored device presents its own
@@ -179,13 +194,8 @@ func (d *Device) chooseBackup(p *restoring, file string) (b hsmbackup.Backup, er
 	return b, nil
 }
 
-// upload gives the backup to a device that was new a moment ago. It sends no login, so a device that
-// is in use by now refuses it.
+// upload notes the start of a restore, and gives the backup to the device.
 func (d *Device) upload(ctx context.Context, p restoring, backup []byte) error {
-	passphrases, err := d.Passphrases(ctx, Backup)
-	if err != nil {
-		return err
-	}
 	if err := d.writeRestoring(p); err != nil {
 		return err
 	}
@@ -196,9 +206,37 @@ func (d *Device) upload(ctx context.Context, p restoring, backup []byte) error {
 	} else if err != nil {
 		return errors.Join(err, remove(d.restoringFile()))
 	}
+	switch err := d.send(ctx, p, backup); {
+	case err == nil:
+		return nil
+	case failure.StatusOf(err) == failure.Usage:
+		return errors.Join(err, unlessNoState(state.AbandonRestore(time.Now())), remove(d.restoringFile()))
+	default:
+		return failure.Advise(err, "run reprosign hsm restore again, and it continues")
+	}
+}
+
+// send gives the backup to a device that was new a moment ago. It sends no login, so a device that
+// is in use by now refuses it. A refusal is a [failure.Usage]; after other errors the device may have the backup.
+func (d *Device) send(ctx context.Context, p restoring, backup []byte) error {
+	passphrases, err := d.Passphrases(ctx, Backup)
+	if err != nil {
+		return err
+	}
+	// Only the device's words tell a wrong passphrase from a damaged backup, and a firmware may change
+	// them. So every passphrase is tried in both cases. With a wrong one the device stores nothing.
+	var damaged error
 	_, err = tryEach(ctx, passphrases, nethsm.ErrWrongPassphrase, func(passphrase string) error {
-		return d.public.Restore(ctx, backup, passphrase, time.Now())
+		err := d.public.Restore(ctx, backup, passphrase, time.Now())
+		if errors.Is(err, nethsm.ErrBadBackup) {
+			damaged = err
+			return nethsm.ErrWrongPassphrase
+		}
+		return err
 	})
+	if errors.Is(err, nethsm.ErrWrongPassphrase) || errors.Is(err, nethsm.ErrProvisioned) {
+		err = cmp.Or(damaged, err)
+	}
 	switch {
 	case err == nil:
 		d.access.Step("restored %s", p.File)
@@ -210,12 +248,11 @@ func (d *Device) upload(ctx context.Context, p restoring, backup []byte) error {
 		err = failure.Advise(err, "only a provisioned device takes an update: provision it with its maker's tools, install firmware %s, and reset it to its factory state",
 			cmp.Or(words.Plain(p.Backup.Firmware), "as new as the lost device's"))
 	case errors.Is(err, nethsm.ErrBadBackup):
-		err = failure.Advise(err, "reset the device to its factory state first")
-	case errors.Is(err, nethsm.ErrProvisioned):
-	default: // the device may have taken it
-		return failure.Advise(err, "run reprosign hsm restore again, and it continues")
+		err = failure.Advise(err, "reset the device to its factory state before you try another backup")
+	case !errors.Is(err, nethsm.ErrProvisioned):
+		return err
 	}
-	return errors.Join(failure.New(failure.Usage, err), unlessNoState(state.AbandonRestore(time.Now())), remove(d.restoringFile()))
+	return failure.New(failure.Usage, err)
 }
 
 func unlessNoState(err error) error {
@@ -247,6 +284,10 @@ func (d *Device) adopt(ctx context.Context) (keys []string, found []Difference, 
 		return nil, nil, err
 	}
 	if err := d.Finish(ctx); err != nil {
+		return nil, nil, err
+	}
+	// The backup may have users that were removed since, such as those of an administrator who has left.
+	if err := d.warnOfOtherUsers(ctx); err != nil {
 		return nil, nil, err
 	}
 	return slices.Sorted(maps.Keys(counts)), found, remove(d.restoringFile())

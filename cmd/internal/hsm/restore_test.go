@@ -259,3 +259,74 @@ func TestABackupNeedsNoSharesAndCountsOnlyIfItIsComplete(t *testing.T) {
 		t.Errorf("got %+v, %v", b.Description, err)
 	}
 }
+
+func TestAnOlderPassphraseIsTriedWhateverTheDeviceSaysOfAWrongOne(t *testing.T) {
+	t.Parallel()
+	s, spare := newBackedUpSigner(t), listen(t, nethsmtest.New())
+	spare.File = s.newest(t)
+	succeed(t, s.command(t, func(d *Device) error { return d.Rotate(t.Context()) }, "first", "second"))
+	var tries atomic.Int32
+	spare.SetFault(func(r *http.Request) *nethsmtest.Fault {
+		if strings.HasSuffix(r.URL.Path, "/restore") && slices.Contains([]int32{1, 2, 3}, tries.Add(1)) {
+			return &nethsmtest.Fault{Status: http.StatusBadRequest, Message: "Other words."}
+		}
+		return nil
+	})
+	if _, err := s.restore(t, spare.RestoreOptions); !errors.Is(err, nethsm.ErrBadBackup) || !s.recorded(t).Begun.IsZero() {
+		t.Errorf("got %v and recorded %+v, expected the device's refusal of both passphrases", err, s.recorded(t))
+	}
+	_, err := s.restore(t, spare.RestoreOptions)
+	succeed(t, err)
+	s.expectRestored(t, spare)
+}
+
+func TestARestoreNamesTheUsersThatTheBackupBringsBack(t *testing.T) {
+	t.Parallel()
+	s, spare, ctx := newBackedUpSigner(t), listen(t, nethsmtest.New()), t.Context()
+	succeed(t, s.command(t, func(d *Device) error {
+		admin, err := d.Admin(ctx)
+		succeed(t, err)
+		succeed(t, admin.AddUser(ctx, "former", "former", nethsm.Administrator, "known to one who has left"))
+		stored, err := d.Backup(ctx, BackupOptions{})
+		spare.File = stored.File
+		return errors.Join(err, d.Setup(ctx, SetupOptions{RemoveUsers: []string{"former"}}))
+	}, "first", "second"))
+	if _, err := s.restore(t, spare.RestoreOptions); err != nil || !strings.Contains(strings.Join(s.warned, "\n"), "passphrases stay: former;") {
+		t.Errorf("got %v and the warnings %q, expected one about the user", err, s.warned)
+	}
+}
+
+func TestARehearsalChecksTheKeysLocksTheSpareAndLeavesTheSignerAlone(t *testing.T) {
+	t.Parallel()
+	s := newBackedUpSigner(t)
+	old := s.newest(t)
+	s.addKey(t, "testing")
+	settings, newest := s.text(t), s.newest(t)
+	rehearse := func(o RestoreOptions) (r Restored, err error) {
+		err = s.command(t, func(d *Device) error { r, err = d.Rehearse(t.Context(), o); return err }, "first", "third")
+		return r, err
+	}
+	good, lacking := listen(t, nethsmtest.New()), listen(t, nethsmtest.New())
+	if r, err := rehearse(good.RestoreOptions); err != nil || !slices.Equal(r.Keys, []string{"stable", "testing"}) || !strings.Contains(s.warned[0], "factory state") {
+		t.Errorf("got %+v, %v and the warnings %q", r, err, s.warned)
+	}
+	lacking.File = old
+	for _, c := range []struct {
+		RestoreOptions
+
+		expected string
+	}{
+		{RestoreOptions{}, "requires --url"},
+		{s.first.RestoreOptions, "is in use"},
+		{good.RestoreOptions, `state "Locked"`},
+		{lacking.RestoreOptions, "does not have key testing"},
+		{lacking.RestoreOptions, `state "Locked"`},
+	} {
+		if _, err := rehearse(c.RestoreOptions); err == nil || !strings.Contains(err.Error(), c.expected) {
+			t.Errorf("got %v, expected %q", err, c.expected)
+		}
+	}
+	if r := s.recorded(t); !r.Begun.IsZero() || !r.Finished.IsZero() || s.text(t) != settings || s.newest(t) != newest {
+		t.Errorf("recorded %+v, newest backup %s, settings:\n%s", r, s.newest(t), s.text(t))
+	}
+}

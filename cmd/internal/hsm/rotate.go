@@ -35,18 +35,35 @@ func (d *Device) Rotate(ctx context.Context) error {
 	if !s.namespace || !s.has(d.Wanted.Operator) || !s.has(d.Wanted.BackupUser) {
 		return failure.Advise(errors.New("the HSM is not completely set up"), "run reprosign hsm setup first")
 	}
-	if exists(d.Settings.OperatorPassphrase()) {
-		if _, err := d.acceptedOperator(ctx); err != nil {
-			return err
-		}
+	if err := d.prepareRenewal(ctx); err != nil {
+		return err
+	}
+	if err := d.warnOfOtherUsers(ctx); err != nil {
+		return err
 	}
 	if err := d.rotate(ctx, holders); err != nil {
 		return failure.Advise(err, "nothing is lost: run reprosign hsm rotate again, with the same shares")
 	}
 	d.access.Sealed(d.place.HSMSecrets(), d.vault.File)
-	others := slices.DeleteFunc(s.users, func(user string) bool {
+	d.access.Warn("the old passphrases still open the earlier backups, which contain the keys; when every holder has tested the new share, "+
+		"delete those in %s, and all copies", d.Settings.HSMBackups())
+	return nil
+}
+
+// warnOfOtherUsers names the users that the settings do not describe, except in other namespaces.
+func (d *Device) warnOfOtherUsers(ctx context.Context) error {
+	admin, err := d.Admin(ctx)
+	if err != nil {
+		return err
+	}
+	users, err := admin.ListUsers(ctx)
+	if err != nil {
+		return err
+	}
+	w := d.Wanted
+	others := slices.DeleteFunc(users, func(user string) bool {
 		space := ceremony.Namespace(user)
-		return space != "" && space != d.Wanted.Namespace || slices.Contains([]string{administrator, d.Wanted.NamespaceAdmin, d.Wanted.Operator, d.Wanted.BackupUser}, user)
+		return space != "" && space != w.Namespace || slices.Contains([]string{administrator, w.NamespaceAdmin, w.Operator, w.BackupUser}, user)
 	})
 	if slices.Sort(others); len(others) > 0 {
 		d.access.Warn("the HSM has other users, whose passphrases stay: %s; reprosign hsm setup --remove-user removes one", strings.Join(others, ", "))

@@ -12,6 +12,7 @@ import (
 
 	"github.com/reprosign/reprosign/cmd/internal/hsm"
 	"github.com/reprosign/reprosign/internal/setup"
+	"github.com/reprosign/reprosign/signer/key"
 	"github.com/reprosign/reprosign/signer/nethsm"
 	"github.com/reprosign/reprosign/signer/nethsm/nethsmtest"
 )
@@ -207,4 +208,47 @@ func TestAnOperatorOutsideOfNamespacesIsSetUpToo(t *testing.T) {
 	s.edit("releases~signer", "signer")
 	s.must(s.setup(hsm.SetupOptions{}, s.withHolders), s.rotate())
 	s.unchanged(func() { s.must(s.setup(hsm.SetupOptions{})) })
+}
+
+func TestAChangeThatWaitedForARestoreLeavesTheOldDeviceAlone(t *testing.T) {
+	t.Parallel()
+	s := newSite(t)
+	s.must(s.command(func(first *hsm.Device) error {
+		s.must(first.Lock(t.Context()))
+		s.refused(s.setup(hsm.SetupOptions{}, s.withHolders, func(a *hsm.Access) {
+			a.Hint = func(string, ...any) {
+				s.edit(s.url, s.url+"/")
+				first.Close()
+			}
+		}), "another device by now")
+		return nil
+	}))
+}
+
+// The device may create the key after the client has stopped waiting for its answer.
+func TestSetupSaysThatTheDeviceIsBusyAndCreatesOneKeyLater(t *testing.T) {
+	t.Parallel()
+	for reason, fault := range map[string]nethsmtest.Fault{"status 503": {Status: http.StatusServiceUnavailable}, "no answer": {DropAnswer: true}} {
+		t.Run(reason, func(t *testing.T) {
+			t.Parallel()
+			s := newSite(t)
+			s.device.SetFault(func(r *http.Request) *nethsmtest.Fault {
+				if strings.HasSuffix(r.URL.Path, "/keys/generate") {
+					return &fault
+				}
+				return nil
+			})
+			err := s.setup(hsm.SetupOptions{}, s.withHolders)
+			if s.refused(err, reason); !errors.Is(err, key.ErrUnavailable) {
+				t.Errorf("got %v, expected that the device is unavailable", err)
+			}
+			s.device.SetFault(nil)
+			s.must(s.setup(hsm.SetupOptions{}))
+			s.expectSaid("backed up to")
+			if keys := s.device.Signatures(); len(keys) != 1 {
+				t.Errorf("the device has %v, expected one key", keys)
+			}
+			s.expectComplete()
+		})
+	}
 }

@@ -102,13 +102,9 @@ func without(tags []string, tag string) []string {
 func (s *survey) compareKeys(ctx context.Context, operatorTags []string) (uncertified []setup.HeldCertificate, err error) {
 	tagged := map[string]bool{} // several certificates may name one key
 	for _, k := range s.keys() {
-		var info *nethsm.KeyInfo
-		if slices.Contains(s.keyIDs, k.Key) {
-			found, err := s.reader.Key(ctx, k.Key)
-			if err != nil {
-				return nil, err
-			}
-			info = &found
+		info, err := s.keyInfo(ctx, k.Key)
+		if err != nil {
+			return nil, err
 		}
 		if !s.matches(k, info) {
 			continue
@@ -129,6 +125,15 @@ func (s *survey) compareKeys(ctx context.Context, operatorTags []string) (uncert
 		}
 	}
 	return uncertified, nil
+}
+
+// keyInfo returns nil if the device lacks the key.
+func (s *survey) keyInfo(ctx context.Context, id string) (*nethsm.KeyInfo, error) {
+	if !slices.Contains(s.keyIDs, id) {
+		return nil, nil
+	}
+	info, err := s.reader.Key(ctx, id)
+	return &info, err
 }
 
 // matches reports whether a key, which is nil if the device lacks it, is that of its certificate.

@@ -57,7 +57,8 @@ func (d *Device) Unlock(ctx context.Context) error {
 	}
 	_, err = tryEach(ctx, list, nethsm.ErrWrongPassphrase, func(passphrase string) error { return d.public.Unlock(ctx, passphrase) })
 	if errors.Is(err, nethsm.ErrWrongPassphrase) {
-		return failure.Advise(err, "check that nethsm.url names the right device, and name its unlock passphrase with --hsm-unlock-passphrase")
+		return failure.Advise(err, "check that nethsm.url names the right device, and that a sealed file is not from before a rotation; "+
+			"or name the unlock passphrase with --hsm-unlock-passphrase")
 	}
 	if err == nil {
 		d.access.Step("unlocked the HSM")

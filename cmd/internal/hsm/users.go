@@ -86,7 +86,7 @@ func (s *survey) checkRole(ctx context.Context, user string, wanted nethsm.Role)
 	}
 	role, err := c.UserRole(ctx, user)
 	if err == nil && role != wanted {
-		s.users = slices.DeleteFunc(s.users, func(u string) bool { return u == user })
+		s.drop(user)
 		return failure.Advise(fmt.Errorf("the HSM's user %s has the role %.40q, expected %s", user, role, wanted),
 			"reprosign hsm setup --remove-user %s creates it anew", user)
 	}
