@@ -167,7 +167,7 @@ Then make a backup, and seal the passphrases with new shares. The signing keys s
 Do this when an administrator has left. --holder is the whole new list of holders; a name alone keeps that holder's key.
 The sealed file keeps the old passphrases, because older backups need them.
 
-After an interruption, run it again with the same shares.`,
+After an interruption, run it again with the same shares. It remembers the new holders.`,
 		Example: `  reprosign hsm rotate --share first.share --share third.share --holder first --holder third --holder fourth=fourth.pub`,
 		Args:    cobra.NoArgs,
 		RunE: a.do(func(ctx context.Context, _ []string) error {

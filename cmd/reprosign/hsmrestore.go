@@ -55,7 +55,7 @@ With --rehearse, the command only tests the backup and the shares on a spare dev
 	flags := cmd.Flags()
 	flags.StringVar(&o.URL, "url", "", "address of the new NetHSM (default nethsm.url of the settings)")
 	flags.StringVar(&o.Trust, "hsm-trust", "", "sha256: and the digest of the new NetHSM's TLS certificate (default nethsm.trust of the settings; with --url, ask)")
-	flags.BoolVar(&o.DryRun, "dry-run", false, "check the backup, the device and the shares, and change nothing")
+	flags.BoolVar(&o.DryRun, "dry-run", false, "check the device, the shares and that the backup is complete, and change nothing")
 	flags.BoolVar(&rehearse, "rehearse", false, "restore to the spare device at --url, check its keys and lock it; the settings stay")
 	cmd.MarkFlagsMutuallyExclusive("dry-run", "rehearse")
 	return cmd
@@ -76,7 +76,8 @@ func (a *app) explainHSMRestore(r hsm.Restored, d *hsm.Device, dryRun bool) {
 		what = fmt.Sprintf("the backup of %s (%s)", b.Time.Format(time.RFC3339), r.File)
 	}
 	if dryRun {
-		a.printStep("ok", fmt.Sprintf("%s is complete, and the NetHSM at %s can take a backup; nothing was changed", what, device.URL))
+		a.printStep("ok", fmt.Sprintf("%s is complete, and the NetHSM at %s is ready for the restore; nothing was changed", what, device.URL))
+		a.hint("not tested: whether the passphrases open this backup; only a device can tell, so use --rehearse for that")
 		return
 	}
 	a.printStep("ok", fmt.Sprintf("the NetHSM at %s has %s", device.URL, what))

@@ -38,7 +38,7 @@ func (in installation) examineDevice(ctx context.Context, now time.Time) []healt
 	if isSoftware(s.NetHSM.URL) && backup.Level != health.OK { // reprosign backup has its keys
 		backup.Level = health.Note
 	}
-	return slices.Concat(findings, []health.Finding{backup}, in.examineSealing(s), examineRestore(s.State))
+	return slices.Concat(findings, []health.Finding{backup}, in.examineSealing(s), examineRotation(s.Place()), examineRestore(s.State))
 }
 
 // isSoftware reports whether the address is that of the software HSM which init installs.
@@ -63,12 +63,24 @@ func ExamineHSMBackup(s *setup.Signer, now time.Time) health.Finding {
 		f.Text, f.Advice = "the HSM has no backup on this machine", "run `reprosign hsm backup` (docs/operate/hsm-backup.md)"
 	case err != nil:
 		f.Text, f.Detail = "the time of the HSM's last backup is not known", err.Error()
-	case exists(s.Place().HSMBackupDue()):
+	case exists(s.Place().HSMBackupDue()) && !exists(s.Place().HSMRotating()): // a rotation has its own finding
 		f.Text, f.Advice = "a change of the HSM has not ended with a backup", "run `reprosign hsm setup`, which ends with one (docs/operate/hsm-backup.md)"
 	case now.Sub(last.Time) <= oldBackup:
 		f.Level, f.Advice = health.OK, ""
 	}
 	return f
+}
+
+// examineRotation reports a rotation of the HSM's passphrases that has not ended with new shares.
+func examineRotation(p setup.Place) []health.Finding {
+	if !exists(p.HSMRotating()) {
+		return nil
+	}
+	return []health.Finding{{
+		Level: health.Problem, Topic: health.Security,
+		Text:   "a rotation of the HSM's passphrases is unfinished, so the old shares still open them",
+		Advice: "run `reprosign hsm rotate` again, with the same shares (docs/operate/hsm.md)",
+	}}
 }
 
 // adminFiles returns the files that may hold passphrases of the HSM's administrators.

@@ -34,6 +34,11 @@ func TestTheSignersFilesTellAboutItsDevice(t *testing.T) {
 		"passphrases in files":     {netHSM, files{admin: ""}, "note: administrator passphrases", "other users"},
 		"sealed":                   {netHSM, files{sealed: ""}, "no backup", "administrator passphrases"},
 		"sealed and left in files": {netHSM, files{sealed: "", admin: ""}, "warning: administrator passphrases", "other users"},
+		"unfinished rotation": {
+			netHSM,
+			files{backup(0): "", "private/hsm/backup-due": "", "private/hsm/rotating": ""},
+			"problem: a rotation of the HSM's passphrases is unfinished", "a change of the HSM",
+		},
 		"unfinished restore": {
 			netHSM,
 			files{"state/signer/key-signatures.jsonl": `{"time":"2040-01-02T03:04:05Z","restore":"begun"}`},

@@ -13,5 +13,8 @@ func (p Place) HSMBackupUser() string { return p.Private("hsm-backup", "passphra
 // HSMBackupDue returns the file that exists from the start of a change of the NetHSM until its backup.
 func (p Place) HSMBackupDue() string { return p.Private("hsm", "backup-due") }
 
+// HSMRotating returns the file that exists while a rotation of the NetHSM's passphrases is unfinished.
+func (p Place) HSMRotating() string { return p.Private("hsm", "rotating") }
+
 // HSMDeviceID returns the file with the id of the NetHSM that was set up or restored.
 func (p Place) HSMDeviceID() string { return p.Public("hsm-device-id") }

@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"github.com/reprosign/reprosign/internal/health"
-	"github.com/reprosign/reprosign/internal/setup"
 	"github.com/reprosign/reprosign/signer/nethsm"
 	"github.com/reprosign/reprosign/signer/nethsm/ceremony"
 )
@@ -61,7 +60,7 @@ func (c *check) rights(ctx context.Context) error {
 	}
 	var own, others []heldKey
 	for _, k := range keys {
-		if slices.ContainsFunc(c.Wanted.Keys, func(held setup.HeldCertificate) bool { return held.Key == k.id }) {
+		if c.Wanted.names(k.id) {
 			own = append(own, k)
 			c.mechanisms(k)
 		} else {
@@ -96,20 +95,25 @@ func (c *check) needlessKeys(ctx context.Context, others []heldKey) error {
 		return err
 	}
 	for _, k := range others {
-		if !k.usableWith(tags) {
-			continue
+		if k.usableWith(tags) {
+			text, advice := c.Wanted.needless(k)
+			c.add(health.Problem, health.Security, text, advice)
 		}
-		text := fmt.Sprintf("operator %s can use key %s, which the settings do not name", operator, k.id)
-		advice := "if nobody signs with it, run reprosign hsm setup --retire-key " + k.id + "; otherwise give the signer a namespace of its own"
-		switch {
-		case len(k.Tags) == 0:
-			text += ", because it has no tag"
-		case !slices.Contains(k.Tags, c.Wanted.Tag):
-			advice = "reprosign hsm setup removes the operator's other tags"
-		}
-		c.add(health.Problem, health.Security, text, advice)
 	}
 	return nil
+}
+
+// needless describes a key that the operator can use, although the settings do not name it.
+func (w Wanted) needless(k heldKey) (problem, advice string) {
+	problem = fmt.Sprintf("operator %s can use key %s, which the settings do not name", w.Operator, k.id)
+	advice = "if nobody signs with it, run reprosign hsm setup --retire-key " + k.id + "; otherwise give the signer a namespace of its own"
+	switch {
+	case len(k.Tags) == 0:
+		problem += ", because it has no tag"
+	case !slices.Contains(k.Tags, w.Tag):
+		advice = "reprosign hsm setup removes the operator's other tags"
+	}
+	return problem, advice
 }
 
 // copies reports keys that sign like the signer's, but have other tags and another count.

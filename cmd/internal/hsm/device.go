@@ -15,6 +15,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/reprosign/reprosign/internal/config"
@@ -44,6 +45,10 @@ type Wanted struct {
 	BackupUser     string
 	Tag            string // of the operator and its keys
 	Keys           []setup.HeldCertificate
+}
+
+func (w Wanted) names(id string) bool {
+	return slices.ContainsFunc(w.Keys, func(k setup.HeldCertificate) bool { return k.Key == id })
 }
 
 // Access connects a [Device] with the person who runs the command. All functions but Holders are required.
@@ -79,12 +84,11 @@ type Device struct {
 	held    []*ceremony.Held // to be closed
 	lock    *durable.Locked  // nil until Lock
 
-	sealedFile *sealed.File      // nil until it is read
-	vault      *vault            // nil until the sealed file is opened
-	given      map[Kind]string   // passphrases from files or the terminal
-	typed      string            // the operator's passphrase, if it is in no file
-	typedNext  string            // the one that it is to get then
-	accepted   map[string]string // by user: the passphrase with which an administrator has logged in
+	vault     *vault            // nil until the sealed file is opened
+	given     map[Kind]string   // passphrases from files or the terminal
+	typed     string            // the operator's passphrase, if it is in no file
+	typedNext string            // the one that it is to get then
+	accepted  map[string]string // by user: the passphrase with which an administrator has logged in
 }
 
 // Open prepares access to the device of a signer. It sends nothing, and reads no secret.

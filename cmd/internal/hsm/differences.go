@@ -67,7 +67,7 @@ func (s *survey) run(ctx context.Context) error {
 	if err := s.identity(ctx); err != nil {
 		return err
 	}
-	for _, compare := range s.comparisons() {
+	for _, compare := range append(s.comparisons(), s.unretired) {
 		if err := compare(ctx); err != nil {
 			return err
 		}
@@ -157,7 +157,7 @@ func (e *otherDeviceError) Error() string {
 func (d *Device) otherDevice(format string, args ...any) error {
 	err := &otherDeviceError{d.Settings.NetHSM.URL, fmt.Sprintf(format, args...)}
 	if exists(d.restoringFile()) {
-		return failure.Advise(err, "a restore is unfinished; run reprosign hsm restore again, and it continues")
+		return failure.Advise(err, unfinishedAdvice)
 	}
 	return failure.Advise(err, lostAdvice+"; to use this device anyway, run reprosign hsm setup --new-device")
 }
@@ -190,6 +190,9 @@ func (d *Device) checkExpected(ctx context.Context) error {
 // identity finds out what the device has, and fails if it is not the expected one.
 func (s *survey) identity(ctx context.Context) error {
 	state, err := s.state(ctx)
+	if errors.Is(err, key.ErrUnavailable) && exists(s.place.HSMDeviceID()) {
+		err = failure.Advise(err, lostAdvice)
+	}
 	if err != nil {
 		return err
 	}

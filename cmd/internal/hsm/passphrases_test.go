@@ -3,6 +3,7 @@ package hsm_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net/http"
 	"os"
 	"strings"
@@ -70,6 +71,7 @@ func TestAnEarlierInstallationGetsBackupsAndLaterSealedPassphrases(t *testing.T)
 		return errors.Join(err, d.Finish(t.Context()))
 	}))
 	s.expectSaid("has no backup")
+	s.write(setup.SignerFile, s.read(setup.SignerFile)+s.table("testing"))
 	s.refused(s.rotate(), "not sealed", "--holder")
 	s.must(s.setup(hsm.SetupOptions{}, s.withKnown))
 	s.expectSaid("backup-passphrase; store a copy")
@@ -150,22 +152,34 @@ func TestARotationTakesItsHoldersOnlyFromTheFileThatTheSharesOpen(t *testing.T) 
 	err := s.rotate(func(a *hsm.Access) {
 		s.write(sealedFile, other)
 		a.Holders = func(old sealed.Group) (sealed.Group, error) {
-			s.write(sealedFile, own)
+			t.Errorf("got the holders %v of a file that no share opens", old)
 			return old, nil
 		}
 	})
 	s.refused(err, "first.share")
+	s.write(sealedFile, own)
 	s.expectComplete()
 }
 
-func TestSetupNamesARotationThatWasInterrupted(t *testing.T) {
+func TestAnInterruptedRotationIsReportedAndRemembersItsHolders(t *testing.T) {
 	t.Parallel()
-	s := newSealedSite(t)
+	s, next := newSealedSite(t), sealedtest.NewHolders(t, 2, "first", "third", "fourth")
 	s.device.SetFault(nethsmtest.Full)
-	s.refused(s.rotate(), "with the same shares")
+	s.refused(s.rotate(func(a *hsm.Access) { a.Holders = func(sealed.Group) (sealed.Group, error) { return next.Group, nil } }), "with the same shares")
 	s.device.SetFault(nil)
 	s.refused(s.setup(hsm.SetupOptions{}), "rotation was interrupted")
 	s.expectOnlyNewest()
+	s.must(s.command(func(d *hsm.Device) error {
+		r, err := d.Check(t.Context(), false)
+		if !strings.Contains(fmt.Sprint(r), "rotation was interrupted") {
+			t.Errorf("without shares, the check found %v, expected the rotation", r)
+		}
+		return err
+	}))
+	s.must(s.rotate())
+	s.expectSaid("begun for 2 of first, third, fourth")
+	s.holders = next
+	s.expectComplete()
 }
 
 // systemd copies a credential when the signer starts, which is before the device is changed.

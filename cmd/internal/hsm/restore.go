@@ -47,6 +47,20 @@ type Restored struct {
 // The device ends with the newest passphrases, however old the backup is. If it lacks keys of the
 // settings, all else is done, and the error names them; the result is then valid too.
 func (d *Device) Restore(ctx context.Context, o RestoreOptions) (Restored, error) {
+	r, err := d.restore(ctx, o)
+	switch {
+	case err == nil || ctx.Err() == nil || r.File != "":
+		return r, err
+	case exists(d.restoringFile()):
+		return r, failure.Advise(ctx.Err(), unfinishedAdvice)
+	default:
+		return r, failure.Advise(ctx.Err(), "nothing was changed; run the same command again")
+	}
+}
+
+const unfinishedAdvice = "the restore is unfinished; run reprosign hsm restore again, and it continues"
+
+func (d *Device) restore(ctx context.Context, o RestoreOptions) (Restored, error) {
 	if err := d.Lock(ctx); err != nil {
 		return Restored{}, err
 	}
@@ -71,7 +85,7 @@ func (d *Device) Restore(ctx context.Context, o RestoreOptions) (Restored, error
 	}
 	keys, found, err := d.adopt(ctx)
 	if err != nil {
-		return Restored{}, failure.Advise(err, "the restore is unfinished; run reprosign hsm restore again, and it continues")
+		return Restored{}, failure.Advise(err, unfinishedAdvice)
 	}
 	d.warnOfRestart(p.Backup)
 	r := Restored{File: p.File, Backup: p.Backup, Moved: p.Moved}
@@ -212,7 +226,7 @@ func (d *Device) upload(ctx context.Context, p restoring, backup []byte) error {
 	case failure.StatusOf(err) == failure.Usage:
 		return errors.Join(err, unlessNoState(state.AbandonRestore(time.Now())), remove(d.restoringFile()))
 	default:
-		return failure.Advise(err, "run reprosign hsm restore again, and it continues")
+		return failure.Advise(err, unfinishedAdvice)
 	}
 }
 

@@ -330,3 +330,22 @@ func TestARehearsalChecksTheKeysLocksTheSpareAndLeavesTheSignerAlone(t *testing.
 		t.Errorf("recorded %+v, newest backup %s, settings:\n%s", r, s.newest(t), s.text(t))
 	}
 }
+
+func TestARestoreThatThePersonInterruptsSaysWhetherItHasBegun(t *testing.T) {
+	t.Parallel()
+	s, spare := newBackedUpSigner(t), listen(t, nethsmtest.New())
+	for _, c := range [][2]string{{"/state", "nothing was changed"}, {"/unlock", "unfinished"}, {"/state", "unfinished"}} {
+		ctx, interrupt := context.WithCancel(t.Context())
+		spare.SetFault(func(r *http.Request) *nethsmtest.Fault {
+			if !strings.HasSuffix(r.URL.Path, c[0]) {
+				return nil
+			}
+			interrupt()
+			return &nethsmtest.Fault{Drop: true}
+		})
+		err := s.command(t, func(d *Device) error { _, err := d.Restore(ctx, spare.RestoreOptions); return err }, "first", "second")
+		if advice := failure.Advice(err); !errors.Is(err, context.Canceled) || len(advice) != 1 || !strings.Contains(advice[0], c[1]) {
+			t.Errorf("at %s: got %v and the advice %q, expected %q", c[0], err, advice, c[1])
+		}
+	}
+}

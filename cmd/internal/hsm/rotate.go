@@ -15,17 +15,13 @@ import (
 // those of the signer and of the backup user, and the shares.
 //
 // The shares are replaced last. Until then the old ones open the file, with the old and the new
-// passphrases, so the same people can run an interrupted rotation again.
+// passphrases, so the same people can run an interrupted rotation again. It remembers the new holders.
 func (d *Device) Rotate(ctx context.Context) error {
 	if !d.isSealed() {
 		return failure.Advise(errors.New("the HSM's passphrases are not sealed"),
 			"reprosign hsm setup --new-signer-passphrase, with --holder and --threshold, replaces and seals them")
 	}
 	if err := d.Lock(ctx); err != nil {
-		return err
-	}
-	holders, err := d.nextHolders()
-	if err != nil {
 		return err
 	}
 	s := &survey{Device: d, asAdmin: true}
@@ -35,6 +31,10 @@ func (d *Device) Rotate(ctx context.Context) error {
 	if !s.namespace || !s.has(d.Wanted.Operator) || !s.has(d.Wanted.BackupUser) {
 		return failure.Advise(errors.New("the HSM is not completely set up"), "run reprosign hsm setup first")
 	}
+	holders, err := d.nextHolders()
+	if err != nil {
+		return err
+	}
 	if err := d.prepareRenewal(ctx); err != nil {
 		return err
 	}
@@ -42,12 +42,12 @@ func (d *Device) Rotate(ctx context.Context) error {
 		return err
 	}
 	if err := d.rotate(ctx, holders); err != nil {
-		return failure.Advise(err, "nothing is lost: run reprosign hsm rotate again, with the same shares")
+		return failure.Advise(err, "nothing is lost: run the same command again, with the same shares")
 	}
 	d.access.Sealed(d.place.HSMSecrets(), d.vault.File)
 	d.access.Warn("the old passphrases still open the earlier backups, which contain the keys; when every holder has tested the new share, "+
 		"delete those in %s, and all copies", d.Settings.HSMBackups())
-	return nil
+	return remove(d.place.HSMRotating())
 }
 
 // warnOfOtherUsers names the users that the settings do not describe, except in other namespaces.
@@ -71,15 +71,17 @@ func (d *Device) warnOfOtherUsers(ctx context.Context) error {
 	return nil
 }
 
+// nextHolders requires the opened file, because only shares authenticate its holders.
 func (d *Device) nextHolders() (sealed.Group, error) {
-	file, err := d.readSealed()
-	if err != nil {
-		return sealed.Group{}, err
+	holders := d.vault.File.Group
+	if next := d.vault.Next; next != nil {
+		holders = *next
+		d.access.Hint("continuing a rotation that was begun for %v", holders)
 	}
 	if d.access.Holders == nil {
-		return file.Group, nil
+		return holders, nil
 	}
-	return d.access.Holders(file.Group)
+	return d.access.Holders(holders)
 }
 
 func (d *Device) rotate(ctx context.Context, holders sealed.Group) error {
@@ -88,8 +90,11 @@ func (d *Device) rotate(ctx context.Context, holders sealed.Group) error {
 		return err
 	}
 	v, path := d.vault, d.place.HSMSecrets()
-	v.Generations, v.Rotating = slices.Insert(v.Generations, 0, newGeneration()), true
-	if err := errors.Join(d.changing(), v.save(path)); err != nil {
+	v.Generations, v.Next = slices.Insert(v.Generations, 0, newGeneration()), &holders
+	if err := v.save(path); err != nil {
+		return err
+	}
+	if err := errors.Join(writePrivate(d.place.HSMRotating(), "A rotation is unfinished. Run reprosign hsm rotate.\n"), d.changing()); err != nil {
 		return err
 	}
 	if err := d.applyNewest(ctx); err != nil {
@@ -107,6 +112,6 @@ func (d *Device) rotate(ctx context.Context, holders sealed.Group) error {
 	if err := d.Finish(ctx); err != nil {
 		return err
 	}
-	v.Rotating = false
+	v.Next = nil
 	return v.write(path, func(content []byte) error { return v.Reseal(content, holders) })
 }

@@ -33,7 +33,7 @@ func (s *survey) sealing(context.Context) error {
 
 // checkSameHolders lets a command be run again with the same flags.
 func (d *Device) checkSameHolders() error {
-	file, err := d.readSealed()
+	file, err := sealed.Read(d.place.HSMSecrets())
 	if err != nil {
 		return err
 	}
@@ -86,9 +86,9 @@ func (s *survey) generation(ctx context.Context) error {
 		}
 		inner, loggedIn := s.accepted[s.Wanted.NamespaceAdmin]
 		outdated = s.accepted[administrator] != v.Generations[0][Admin] || s.Wanted.Namespace != "" && loggedIn && inner != v.Generations[0][NamespaceAdmin]
-		if v.Rotating {
-			s.report("a rotation was interrupted, so the old shares still open the passphrases", "run reprosign hsm rotate again")
-		}
+	}
+	if exists(s.place.HSMRotating()) || s.vault != nil && s.vault.Next != nil {
+		s.report("a rotation was interrupted, so the old shares still open the passphrases", "run reprosign hsm rotate again")
 	}
 	if outdated {
 		s.change("the HSM does not have the newest sealed passphrases", "give the HSM the sealed passphrases", s.applyNewest)

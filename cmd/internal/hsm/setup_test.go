@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"net/http/httptest"
 	"os"
 	"slices"
 	"strings"
@@ -86,8 +87,9 @@ func TestAKeyThatLeavesTheSettingsStaysAndCanBeRetiredAndTakenBack(t *testing.T)
 	s, retire := newSealedSite(t), hsm.SetupOptions{RetireKeys: []string{"stable"}}
 	s.refused(s.setup(retire), "remove its table")
 	s.edit(s.table("stable"), "")
-	s.expectComplete()
-	s.must(s.setup(retire))
+	s.unchanged(func() { s.refused(s.setup(hsm.SetupOptions{}), "can use key stable", "--retire-key stable") })
+	s.expectSigning(s.read(passphraseFile))
+	s.must(s.setup(retire), s.setup(hsm.SetupOptions{}))
 	s.write(setup.SignerFile, s.read(setup.SignerFile)+s.table("stable"))
 	s.expectPlan(hsm.SetupOptions{}, "give key stable the tag releases", "remove the tag retired from key stable", "let the signer use key stable")
 }
@@ -132,8 +134,13 @@ func TestBadInputIsRefusedWithItsReasonAndChangesNothing(t *testing.T) {
 		spoil  func(*site)
 		reason string
 	}{
-		"locked":         {func(s *site) { s.as((*hsm.Device).Admin, func(c *nethsm.Admin) error { return c.Lock(s.Context()) }) }, "reprosign hsm unlock"},
-		"without store":  {func(s *site) { s.device.LoseStore(true) }, "cannot reach its store"},
+		"locked":        {func(s *site) { s.as((*hsm.Device).Admin, func(c *nethsm.Admin) error { return c.Lock(s.Context()) }) }, "reprosign hsm unlock"},
+		"without store": {func(s *site) { s.device.LoseStore(true) }, "cannot reach its store"},
+		"no answer": {func(s *site) {
+			gone := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }))
+			s.Cleanup(gone.Close)
+			s.edit(s.url, gone.URL)
+		}, "reprosign hsm restore"},
 		"another device": {func(s *site) { s.write("hsm-device-id", "OTHER\n") }, `hsm-device-id has "OTHER"`},
 		"readable":       {func(s *site) { s.must(os.Chmod(s.path(passphraseFile), 0o640)) }, "others can read it"},
 		"outdated file":  {func(s *site) { s.write(passphraseFile, knownPassphrase) }, "--new-signer-passphrase"},

@@ -58,7 +58,7 @@ func (s *survey) tagsAndKeys(ctx context.Context) (err error) {
 // retirements gives the keys that the person named a tag that no operator has.
 func (s *survey) retirements(ctx context.Context) error {
 	for _, id := range slices.Compact(slices.Sorted(slices.Values(s.RetireKeys))) {
-		if slices.ContainsFunc(s.Wanted.Keys, func(k setup.HeldCertificate) bool { return k.Key == id }) {
+		if s.Wanted.names(id) {
 			return failure.Usagef("the signer's settings name key %s; remove its table [[certificate]] first", id)
 		}
 		if !slices.Contains(s.keyIDs, id) {
@@ -70,6 +70,26 @@ func (s *survey) retirements(ctx context.Context) error {
 		}
 		s.addKeyTag(id, retiredTag, info.Tags)
 		s.removeKeyTags(id, retiredTag, info.Tags)
+	}
+	return nil
+}
+
+// unretired notes the keys that the settings do not name, and that the operator can use even after setup.
+func (s *survey) unretired(ctx context.Context) error {
+	if s.UsersOnly || s.Restored {
+		return nil
+	}
+	for _, id := range s.keyIDs {
+		if s.Wanted.names(id) || slices.Contains(s.RetireKeys, id) {
+			continue
+		}
+		info, err := s.reader.Key(ctx, id)
+		if err != nil {
+			return err
+		}
+		if k := (heldKey{info, id}); k.usableWith([]string{s.Wanted.Tag}) {
+			s.report(s.Wanted.needless(k))
+		}
 	}
 	return nil
 }

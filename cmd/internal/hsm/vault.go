@@ -20,8 +20,8 @@ type secrets struct {
 	// Generations are the passphrases that the device should have, then those that it had before.
 	// None is ever dropped: a backup has the passphrases of its time.
 	Generations []generation `json:"generations"`
-	// Rotating is true until a rotation has ended with new shares.
-	Rotating bool `json:"rotating,omitzero"`
+	// Next are the holders who get new shares at the end of an unfinished rotation; nil if there is none.
+	Next *sealed.Group `json:"next,omitzero"`
 }
 
 // generation is a set of passphrases. Only those from before the sealed file may be missing.
@@ -96,22 +96,13 @@ func (d *Device) createVault(s secrets, holders sealed.Group) error {
 	return nil
 }
 
-// readSealed reads the sealed file, once. Only shares authenticate its holders, so the file whose
-// holders get new shares must be the very one that is opened.
-func (d *Device) readSealed() (_ *sealed.File, err error) {
-	if d.sealedFile == nil {
-		d.sealedFile, err = sealed.Read(d.place.HSMSecrets())
-	}
-	return d.sealedFile, err
-}
-
 // openVault opens the sealed file with the person's shares, once.
 func (d *Device) openVault(ctx context.Context) (*vault, error) {
 	if d.vault != nil {
 		return d.vault, nil
 	}
 	path := d.place.HSMSecrets()
-	file, err := d.readSealed()
+	file, err := sealed.Read(path)
 	if err != nil {
 		return nil, err
 	}
