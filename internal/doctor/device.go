@@ -144,7 +144,7 @@ func examinePIN(ctx context.Context, state string) []health.Finding {
 	}
 	ctx, cancel := context.WithTimeout(ctx, pinTime)
 	defer cancel()
-	if err := pin.NewGuard(state).Check(ctx); errors.Is(err, pin.ErrWithheld) {
+	if err := pin.NewGuard(state).Check(ctx, nil); errors.Is(err, pin.ErrWithheld) {
 		return []health.Finding{{
 			Level: health.Stopped, Topic: health.Device, Text: "the signer does not send its PIN to the signing device", Detail: err.Error(),
 			Advice: "see docs/operate/troubleshooting.md, \"The HSM does not sign\"",

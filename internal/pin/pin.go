@@ -56,6 +56,7 @@ type Guard struct {
 	mark      string        // stands for the file if there is no directory
 	accepted  []byte        // the PIN of the last try that was checked, if it was right
 	wrong     []byte        // the last PIN that was refused
+	excused   *Try          // the last try, if it got no answer and left no mark
 }
 
 // NewGuard returns a guard that keeps its mark in directory, which it creates when needed. With an
@@ -68,21 +69,25 @@ func NewGuard(directory string) *Guard {
 type Try struct {
 	guard   *Guard
 	pin     []byte
+	left    int
 	release func()
 }
 
 // Begin waits until no other try is running, and stores the mark. After an error the PIN must not
-// be sent. The error wraps [ErrWithheld] if an earlier try has left its mark, or if the device has
-// refused this guard the same PIN: under systemd, a corrected file takes effect only at a restart.
-func (g *Guard) Begin(ctx context.Context, pin []byte) (*Try, error) {
+// be sent. The errors that wrap [ErrWithheld] are those of [Guard.Check], and one more: the last
+// try got no answer, and the device has counted a wrong PIN since.
+//
+// left is a number that falls when the device counts a wrong PIN, such as its remaining tries. For a
+// device that does not tell, it is always the same.
+func (g *Guard) Begin(ctx context.Context, pin []byte, left int) (*Try, error) {
 	release, err := g.lock(ctx)
 	if err != nil {
 		return nil, err
 	}
-	switch err = g.withheld(); {
+	switch err = g.check(pin); {
 	case err != nil:
-	case same(g.wrong, pin):
-		err = fmt.Errorf("the device refused the PIN, and it has not changed; %w: correct the PIN, or restart the program if the file is right now", ErrWithheld)
+	case g.excused != nil && left < g.excused.left && same(g.excused.pin, pin):
+		err = g.refuse(pin)
 	default:
 		err = g.store(unanswered)
 	}
@@ -90,41 +95,59 @@ func (g *Guard) Begin(ctx context.Context, pin []byte) (*Try, error) {
 		release()
 		return nil, err
 	}
-	return &Try{guard: g, pin: bytes.Clone(pin), release: release}, nil
+	return &Try{guard: g, pin: bytes.Clone(pin), left: left, release: release}, nil
 }
 
 // End records the outcome, and must be called exactly once. It returns nil if a PIN may be sent
 // again. The error wraps [ErrWithheld] after [Refused]. It also does after [Unknown], unless the
 // device accepted the same PIN at this guard's previous try: a card that is pulled out while it
-// checks a known PIN then needs no further step.
+// checks a known PIN then needs no further step. If the PIN was changed meanwhile, [Guard.Begin]
+// learns that from the device's count.
 func (t *Try) End(outcome Outcome) error {
 	defer t.release()
 	g := t.guard
 	known := same(g.accepted, t.pin)
+	g.excused = nil
 	switch outcome {
 	case Accepted:
 		g.accepted = t.pin
 	case Unchecked:
 	case Refused:
-		g.accepted, g.wrong = nil, t.pin
-		return errors.Join(g.store(refused), g.withheld())
+		return g.refuse(t.pin)
 	case Unknown:
 		g.accepted = nil
 		if !known {
 			return g.withheld()
 		}
+		g.excused = t
 	}
 	return g.clear()
 }
 
-// Check returns the error that [Guard.Begin] would return because of a mark, without beginning a try.
-func (g *Guard) Check(ctx context.Context) error {
+// Check returns an error that wraps [ErrWithheld] if an earlier try has left its mark, or if the
+// device has refused this guard the same PIN: under systemd, a corrected file takes effect only at a
+// restart. pin is nil if it is not known.
+func (g *Guard) Check(ctx context.Context, pin []byte) error {
 	release, err := g.lock(ctx)
 	if err != nil {
 		return err
 	}
 	defer release()
-	return g.withheld()
+	return g.check(pin)
+}
+
+func (g *Guard) check(pin []byte) error {
+	err := g.withheld()
+	if err == nil && same(g.wrong, pin) {
+		return fmt.Errorf("the device refused the PIN, and it has not changed; %w: correct the PIN, or restart the program if the file is right now", ErrWithheld)
+	}
+	return err
+}
+
+// refuse records a wrong PIN. Its result is never nil.
+func (g *Guard) refuse(pin []byte) error {
+	g.accepted, g.excused, g.wrong = nil, nil, bytes.Clone(pin)
+	return errors.Join(g.store(refused), g.check(pin))
 }
 
 func same(known, pin []byte) bool { return known != nil && subtle.ConstantTimeCompare(known, pin) == 1 }

@@ -13,9 +13,12 @@ import (
 	"github.com/reprosign/reprosign/internal/pin"
 )
 
+// tries is what a device has left before any wrong PIN.
+const tries = 3
+
 func begin(t *testing.T, g *pin.Guard, secret string) *pin.Try {
 	t.Helper()
-	try, err := g.Begin(t.Context(), []byte(secret))
+	try, err := g.Begin(t.Context(), []byte(secret), tries)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -46,7 +49,7 @@ func TestOnlyAPINThatMayBeWrongIsWithheld(t *testing.T) {
 			for _, try := range c.tries {
 				ended = begin(t, g, try.pin).End(try.outcome)
 			}
-			for _, err := range []error{ended, g.Check(t.Context())} {
+			for _, err := range []error{ended, g.Check(t.Context(), nil)} {
 				if c.withheld == "" && err != nil || c.withheld != "" && (!errors.Is(err, pin.ErrWithheld) || !strings.Contains(err.Error(), c.withheld)) {
 					t.Errorf("%s, directory %q: got %v, expected %q", name, directory, err, c.withheld)
 				}
@@ -60,7 +63,7 @@ func TestTheMarkOutlastsARestartUntilAPersonRemovesIt(t *testing.T) {
 	mark := filepath.Join(directory, pin.MarkFile)
 	_ = begin(t, pin.NewGuard(directory), "1234").End(pin.Refused)
 	restarted := pin.NewGuard(directory)
-	if _, err := restarted.Begin(t.Context(), []byte("5678")); !errors.Is(err, pin.ErrWithheld) || !strings.Contains(err.Error(), "remove "+mark) {
+	if _, err := restarted.Begin(t.Context(), []byte("5678"), tries); !errors.Is(err, pin.ErrWithheld) || !strings.Contains(err.Error(), "remove "+mark) {
 		t.Fatalf("got %v, expected an error that names the mark", err)
 	}
 	if err := os.Remove(mark); err != nil {
@@ -78,11 +81,28 @@ func TestRemovingTheMarkDoesNotSendTheSameWrongPINAgain(t *testing.T) {
 	if err := os.Remove(filepath.Join(directory, pin.MarkFile)); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := g.Begin(t.Context(), []byte("1234")); !errors.Is(err, pin.ErrWithheld) {
+	if _, err := g.Begin(t.Context(), []byte("1234"), tries); !errors.Is(err, pin.ErrWithheld) {
 		t.Fatalf("got %v, expected ErrWithheld", err)
+	}
+	if err := g.Check(t.Context(), []byte("1234")); !errors.Is(err, pin.ErrWithheld) {
+		t.Fatalf("the check gave %v, expected ErrWithheld", err)
 	}
 	if err := begin(t, g, "5678").End(pin.Accepted); err != nil {
 		t.Error(err)
+	}
+}
+
+func TestAKnownPINWithoutAnAnswerIsWithheldIfTheDeviceHasCountedIt(t *testing.T) {
+	directory := t.TempDir()
+	g := pin.NewGuard(directory)
+	if err := errors.Join(begin(t, g, "1234").End(pin.Accepted), begin(t, g, "1234").End(pin.Unknown)); err != nil {
+		t.Fatal(err)
+	}
+	_, err := g.Begin(t.Context(), []byte("1234"), tries-1)
+	for _, err := range []error{err, pin.NewGuard(directory).Check(t.Context(), nil)} {
+		if !errors.Is(err, pin.ErrWithheld) {
+			t.Errorf("got %v, expected ErrWithheld", err)
+		}
 	}
 }
 
@@ -93,7 +113,7 @@ func TestACrashDuringATryLeavesTheMark(t *testing.T) {
 		t.Fatal(err)
 	}
 	_ = try.End(pin.Accepted)
-	if err := pin.NewGuard(afterCrash).Check(t.Context()); !errors.Is(err, pin.ErrWithheld) {
+	if err := pin.NewGuard(afterCrash).Check(t.Context(), nil); !errors.Is(err, pin.ErrWithheld) {
 		t.Errorf("got %v, expected ErrWithheld", err)
 	}
 }
@@ -104,18 +124,18 @@ func TestOfManyAtOnceOneTriesAWrongPINAndAllARightOne(t *testing.T) {
 		directory := t.TempDir()
 		// Two guards stand for two processes.
 		guards := []*pin.Guard{pin.NewGuard(directory), pin.NewGuard(directory)}
-		var tries atomic.Int32
+		var sent atomic.Int32
 		var group sync.WaitGroup
 		for i := range workers {
 			group.Go(func() {
-				if try, err := guards[i%2].Begin(t.Context(), []byte("1234")); err == nil {
-					tries.Add(1)
+				if try, err := guards[i%2].Begin(t.Context(), []byte("1234"), tries); err == nil {
+					sent.Add(1)
 					_ = try.End(outcome)
 				}
 			})
 		}
 		group.Wait()
-		if got := tries.Load(); got != expected {
+		if got := sent.Load(); got != expected {
 			t.Errorf("outcome %d: %d tries, expected %d", outcome, got, expected)
 		}
 	}
@@ -128,7 +148,7 @@ func TestWaitingForTheTurnEndsWithTheContext(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	for _, other := range []*pin.Guard{g, pin.NewGuard(directory)} {
-		if _, err := other.Begin(ctx, []byte("1234")); !errors.Is(err, context.Canceled) {
+		if _, err := other.Begin(ctx, []byte("1234"), tries); !errors.Is(err, context.Canceled) {
 			t.Errorf("got %v, expected context.Canceled", err)
 		}
 	}
@@ -140,7 +160,7 @@ func TestNoPINIsSentIfTheMarkCannotBeStored(t *testing.T) {
 	if err := os.WriteFile(file, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := pin.NewGuard(file).Begin(t.Context(), []byte("1234")); err == nil {
+	if _, err := pin.NewGuard(file).Begin(t.Context(), []byte("1234"), tries); err == nil {
 		t.Error("a try was permitted")
 	}
 }

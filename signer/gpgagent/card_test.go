@@ -131,6 +131,27 @@ func TestACardThatIsPulledOutDuringASignature(t *testing.T) {
 	a.expectPINs(4)
 }
 
+func TestAChangedPINIsNotSentAgainThoughItsRefusalWasLost(t *testing.T) {
+	a, id := withCard(t, card{Tries: 3, ForceSig: true})
+	d := a.device(cardPIN)
+	check(t, sign(t, d, id))
+	a.changeCard(func(c *card) { c.PIN, c.Fault = "654321", "pull" })
+	expect(t, sign(t, d, id), key.ErrUnavailable, "pulled out")
+	a.changeCard(func(c *card) { c.Serial, c.Fault = ownSerial, "" })
+	expect(t, sign(t, d, id), key.ErrUnauthorized, "refused the PIN")
+	a.expectPINs(2)
+}
+
+func TestRemovingTheMarkWithoutCorrectingThePINLeavesTheKeyUnhealthy(t *testing.T) {
+	a, id := withCard(t, card{Tries: 3})
+	d := a.device("654321")
+	expect(t, sign(t, d, id), key.ErrUnauthorized, "refused the PIN")
+	check(t, os.Remove(a.path("state/"+pin.MarkFile)))
+	expect(t, health(t, d, id), key.ErrUnauthorized, "has not changed")
+	expect(t, sign(t, d, id), key.ErrUnauthorized, "has not changed")
+	a.expectPINs(1)
+}
+
 func TestAWaitForATouchIsExplainedAndCanBeEnded(t *testing.T) {
 	a, id := withCard(t, card{Tries: 3, Verified: true, Fault: "hang"})
 	ctx, cancel := context.WithCancel(t.Context())

@@ -118,7 +118,7 @@ func (d *Device) Signatures(ctx context.Context, id string) (uint64, error) {
 		if err != nil {
 			return err
 		}
-		if err := d.guard.Check(ctx); err != nil {
+		if err := d.guard.Check(ctx, secret); err != nil {
 			return withheld(err)
 		}
 		if h.tries == 1 && len(secret) > 0 {
@@ -221,6 +221,9 @@ func (d *Device) talk(ctx context.Context, f func(context.Context, *session) err
 }
 
 func (d *Device) connect(ctx context.Context, f func(context.Context, *session) error) error {
+	if err := ctx.Err(); err != nil {
+		return err
+	}
 	conn, err := dial(ctx, d.config.Socket)
 	if err != nil {
 		return err

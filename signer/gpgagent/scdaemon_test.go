@@ -2,6 +2,7 @@ package gpgagent_test
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"crypto/ed25519"
 	"encoding/hex"
@@ -40,6 +41,7 @@ var cardKey = ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))
 type card struct {
 	Serial   string // empty if no card is inserted
 	Tries    int
+	PIN      string // if it is no longer cardPIN
 	Verified bool
 	ForceSig bool   // each signature needs the PIN
 	Fault    string // after the PIN: a line ERR, "pull", "hang" or "garble"
@@ -145,7 +147,7 @@ func (s *scdaemon) sign(in *bufio.Scanner, out io.Writer, digest []byte) string 
 			return "ERR 100663573 IPC call has been cancelled <SCD>"
 		}
 		c.PINs++
-		if c.Verified = pin == cardPIN; c.Verified {
+		if c.Verified = pin == cmp.Or(c.PIN, cardPIN); c.Verified {
 			c.Tries = 3
 		} else if len(pin) >= len(cardPIN) {
 			c.Tries--

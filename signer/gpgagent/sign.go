@@ -131,7 +131,7 @@ func (r *request) prepare(ctx context.Context) (err error) {
 			return nil
 		}
 		// A pinentry may be a program that gives the same wrong PIN each time.
-		return withheld(r.device.guard.Check(ctx))
+		return withheld(r.device.guard.Check(ctx, nil))
 	}
 	_, err = r.session.command("OPTION pinentry-mode=loopback", nil)
 	if refusalIn(err).code == codeNotSupported {
@@ -170,9 +170,9 @@ func (r *request) answer(ctx context.Context, question string) (data []byte, err
 		return nil, refusal{code: codeBadPassphrase}
 	}
 	if r.holder.tries == 1 {
-		return nil, cmp.Or(withheld(r.device.guard.Check(ctx)), errLastTry)
+		return nil, cmp.Or(withheld(r.device.guard.Check(ctx, r.secret)), errLastTry)
 	}
-	if r.try, err = r.device.guard.Begin(ctx, r.secret); err != nil {
+	if r.try, err = r.device.guard.Begin(ctx, r.secret, r.holder.tries); err != nil {
 		return nil, withheld(err)
 	}
 	return r.secret, nil
@@ -182,7 +182,7 @@ func (r *request) answer(ctx context.Context, question string) (data []byte, err
 func (r *request) conclude(ctx context.Context, failed error) (err error) {
 	outcome := r.outcome(failed)
 	if r.try == nil && outcome == pin.Refused { // in the pinentry
-		if r.try, err = r.device.guard.Begin(context.WithoutCancel(ctx), nil); err != nil {
+		if r.try, err = r.device.guard.Begin(context.WithoutCancel(ctx), nil, r.holder.tries); err != nil {
 			return withheld(err)
 		}
 	}

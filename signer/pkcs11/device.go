@@ -116,8 +116,8 @@ func (d *Device) Signatures(ctx context.Context, id string) (uint64, error) {
 		return 0, err
 	}
 	if o.alwaysAuthenticate {
-		if err := d.signaturePIN.Check(ctx); err != nil {
-			return 0, cmp.Or(ctx.Err(), guardError(err))
+		if _, err := d.usablePIN(ctx, d.signaturePIN); err != nil {
+			return 0, cmp.Or(ctx.Err(), err)
 		}
 	}
 	return 0, key.ErrNoCount

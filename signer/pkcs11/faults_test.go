@@ -246,6 +246,26 @@ func TestAKeyThatRequiresThePINForEachSignatureGetsIt(t *testing.T) {
 	}
 	expect(t, health(t, d, "always"), key.ErrUnauthorized, "refused the PIN")
 	f.expectLogins(t, 1)
+	check(t, os.Remove(filepath.Join(f.config.State, pin.MarkFile)))
+	expect(t, health(t, d, "always"), key.ErrUnauthorized, "has not changed")
+}
+
+func TestAKnownPINWithoutAnAnswerIsSentAgainUnlessTheTokenHasCountedIt(t *testing.T) {
+	t.Parallel()
+	f := newFaulty(t)
+	d := open(t, f.config)
+	loseAnswer := func() {
+		check(t, sign(t, d, "release"))
+		f.order(t, "logout.once", 1)
+		f.order(t, "C_Login.once", 0x30)
+		expect(t, health(t, d, "release"), key.ErrUnavailable, "CKR_DEVICE_ERROR")
+		f.expectLogins(t, 2)
+	}
+	loseAnswer()
+	loseAnswer()
+	f.order(t, "flags", 0x10000) // CKF_USER_PIN_COUNT_LOW
+	expect(t, health(t, d, "release"), key.ErrUnauthorized, "refused the PIN")
+	f.expectLogins(t, 0)
 }
 
 func TestCreatingAKeyAdaptsToTheTokenAndSurvivesFailures(t *testing.T) {

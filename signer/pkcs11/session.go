@@ -26,14 +26,9 @@ type session struct {
 
 // connect starts the module, finds the token and logs in.
 func (d *Device) connect(ctx context.Context, writable bool) (*session, error) {
-	secret, err := d.readPIN()
+	secret, err := d.usablePIN(ctx, d.userPIN)
 	if err != nil {
 		return nil, err
-	}
-	if len(secret) > 0 {
-		if err := d.userPIN.Check(ctx); err != nil {
-			return nil, guardError(err)
-		}
 	}
 	m, err := d.startModule(ctx)
 	if err != nil {
@@ -105,6 +100,18 @@ func (d *Device) readPIN() ([]byte, error) {
 	return secret, nil
 }
 
+// usablePIN returns the PIN, which may be empty, unless the guard withholds it.
+func (d *Device) usablePIN(ctx context.Context, guard *pin.Guard) ([]byte, error) {
+	secret, err := d.readPIN()
+	if err != nil || len(secret) == 0 {
+		return nil, err
+	}
+	if err := guard.Check(ctx, secret); err != nil {
+		return nil, guardError(err)
+	}
+	return secret, nil
+}
+
 // login is the only place from which a PIN is sent.
 func (d *Device) login(ctx context.Context, s *session, user uint, guard *pin.Guard) error {
 	secret, err := d.readPIN()
@@ -121,7 +128,11 @@ func (d *Device) login(ctx context.Context, s *session, user uint, guard *pin.Gu
 	case flags&ckfUserPINCountLow != 0 && user == ckuUser:
 		d.config.Logger.WarnContext(ctx, "the token has seen a wrong PIN since its last login", slog.String("token", s.token.Label))
 	}
-	try, err := guard.Begin(ctx, secret)
+	left := 1 // a token says only whether it has counted a wrong PIN
+	if s.token.Flags&ckfUserPINCountLow != 0 {
+		left = 0
+	}
+	try, err := guard.Begin(ctx, secret, left)
 	if err != nil {
 		return guardError(err)
 	}
