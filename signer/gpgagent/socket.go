@@ -23,7 +23,8 @@ func dial(ctx context.Context, socket string) (net.Conn, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", key.ErrUnavailable, err)
 	}
-	conn, err := new(net.Dialer).DialContext(ctx, "unix", socket)
+	// A local socket never waits. The dialer would notice a deadline before ctx does, and blame the agent.
+	conn, err := new(net.Dialer).DialContext(context.WithoutCancel(ctx), "unix", socket)
 	switch {
 	case err == nil:
 		return conn, nil
