@@ -147,6 +147,7 @@ func TestLongSignstarClientsGetTheStoredSignatureOrTheReasonThroughSSH(t *testin
 	h.eventually(t, "the same answer for a file with a vote as for any other", func() bool { // the reason may change between the two
 		return s.refused(stable, requestFor(good), "waiting for votes") == s.refused(stable, requestFor(wrong), "waiting for votes")
 	})
+	s.refused(stable, signstartest.Request(t, "split_1.0_all.deb", good.files[1]), "waiting for votes")
 
 	h.device.fail(key.ErrUnavailable)
 	for _, rebuilder := range h.Rebuilders[1:] {

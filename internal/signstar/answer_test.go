@@ -41,6 +41,8 @@ type scene struct {
 	policies    []*attest.Envelope
 	now         time.Time
 	hangs       bool
+	name        string // of the file in the request
+	building    string // if not empty, no file is decided, and these releases are open, in JSON
 }
 
 // newScene has a suite in a rotation, and a second suite that shares the first certificate.
@@ -68,6 +70,10 @@ func (s *scene) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		_ = json.MarshalWrite(w, map[string]any{"policies": s.policies})
 	case strings.HasSuffix(r.URL.Path, "/evidence"):
 		_, _ = w.Write(must(s.bundle.Encode()))
+	case s.building != "" && r.URL.Query().Get("state") == "building" && r.URL.Query().Get("suite") == s.suite:
+		fmt.Fprintf(w, `{"releases":[%s]}`, s.building)
+	case s.building != "":
+		fmt.Fprint(w, "{}")
 	default:
 		fmt.Fprintf(w, `{"releases":[{"release":"%v","state":"signed"}]}`, s.release.ID)
 	}
@@ -87,7 +93,7 @@ func (s *scene) answer(t *testing.T) (signstar.Response, error) {
 			t.Fatal(err)
 		}
 	}
-	response, _, err := service.Answer(t.Context(), must(read(string(signstartest.Request(t, "", s.file)))), s.now)
+	response, _, err := service.Answer(t.Context(), must(read(string(signstartest.Request(t, s.name, s.file)))), s.now)
 	return response, err
 }
 
@@ -163,6 +169,25 @@ func TestNoSignatureIsHandedOutOnTheWordOfTheDashboard(t *testing.T) {
 		response, err := s.answer(t)
 		if response.Signature != "" || err == nil || !strings.HasPrefix(err.Error(), c.kind+": ") || !strings.Contains(err.Error(), c.reason) {
 			t.Errorf("error %v, expected %s: … %s", err, c.kind, c.reason)
+		}
+	}
+}
+
+func TestSplitPackagesAndEpochsWaitForTheirRelease(t *testing.T) {
+	t.Parallel()
+	s := newScene(t)
+	s.building = `{"source":"other","version":"2.3-1","state":"building"},{"source":"hello","version":"1:2.3-1","state":"building"}`
+	for name, expected := range map[string]string{
+		"hello_2.3-1_amd64.deb":                 "waiting for votes: by its version, the file may be of hello 1:2.3-1",
+		"libhello2_2.3-1_amd64.deb":             "waiting for votes: by its version, the file may be of hello 1:2.3-1",
+		"greeting-1:2.3-1-x86_64.pkg.tar.zst":   "waiting for votes: by its version, the file may be of hello 1:2.3-1",
+		"hello-docs-2:2.3-1-x86_64.pkg.tar.zst": "unknown file: no decision in the log",
+		"hello_2.4-1_amd64.deb":                 "unknown file: no decision in the log",
+		"":                                      "unknown file: no decision in the log",
+	} {
+		s.name = name
+		if _, err := s.answer(t); err == nil || !strings.HasPrefix(err.Error(), expected) {
+			t.Errorf("%q: error %v, expected %s", name, err, expected)
 		}
 	}
 }

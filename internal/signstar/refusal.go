@@ -69,12 +69,19 @@ func (a *answering) undecided(ctx context.Context) error {
 		return unsigned(elsewhere[own])
 	case named:
 		return a.explainByName(r)
+	}
+	open, err := a.openWithVersion(ctx)
+	switch {
+	case err != nil:
+		return err
+	case len(open) > 0:
+		return explainByVersion(open[0])
 	case len(elsewhere) > 0:
 		return failure.Advise(refusef(otherSuite, "the file was decided in suite %s, but this account is for suite %s", elsewhere[0].Suite, a.suite),
 			"use the account of that suite, or submit the source to suite %s", a.suite)
 	}
-	return failure.Advise(refusef(unknown, "no decided release has a file with SHA-512 %.16s…", a.SHA512.String()),
-		"a file is known only after the rebuilders agree on it; submit its source with reprosign submit --wait, and retry")
+	return failure.Advise(refusef(unknown, "no decision in the log has a file with SHA-512 %.16s…", a.SHA512.String()),
+		"a file is known only after the rebuilders agree on it; if its source is submitted, reprosign list shows the state; otherwise run reprosign submit --wait, and retry")
 }
 
 // explainByName says what became of the release that the name of the file points to. The answer is
@@ -100,19 +107,64 @@ func (a *answering) explainByName(r query.Listed) error {
 	return say(waiting, "retry when reprosign wait "+r.Release.Short()+" returns")
 }
 
+// explainByVersion is explainByName for an open release that has only the version of the file.
+func explainByVersion(r query.Listed) error {
+	kind := waiting
+	if r.State == "agreed" {
+		kind = notYet
+	}
+	return failure.Advise(refusef(kind, "by its version, the file may be of %s: %s", title(r), r.Reason), "retry when reprosign wait %s returns", r.Release.Short())
+}
+
 // isPublic reports whether a release is decided, and the embargo on its files is over.
 func isPublic(r query.Listed) bool { return r.State == "logged" || r.State == "signed" }
 
 // versioned matches names such as hello-1.2.tar.gz and hello_1.2_linux_amd64.
 var versioned = regexp.MustCompile(`^(.+?)[-_](v?[0-9]+(?:\.[0-9]+)*)`)
 
-// releaseByName returns the suite's newest release with the name and version in the name of the file.
-// Before a decision, nothing public leads from a digest to a release.
-func (a *answering) releaseByName(ctx context.Context) (_ query.Listed, found bool, err error) {
+// parseName returns what the name of the file says, which may be nothing.
+func (a *answering) parseName() packaging.FileName {
 	file, ok := packaging.ParseFileName(a.FileName)
 	if m := versioned.FindStringSubmatch(a.FileName); !ok && m != nil {
 		file.Name, file.Version = m[1], m[2]
 	}
+	return file
+}
+
+// maxOpen is how many of the newest releases in each state are compared with the version of a file.
+const maxOpen = 200
+
+// openWithVersion returns the suite's open releases that have the version in the name of
+// the file, first those whose source is a part of that name. It finds what releaseByName cannot: a
+// package may be named differently from its source, and the names of deb and rpm files omit the epoch.
+func (a *answering) openWithVersion(ctx context.Context) ([]query.Listed, error) {
+	file := a.parseName()
+	if file.Version == "" {
+		return nil, nil
+	}
+	var named, others []query.Listed
+	for _, state := range []string{"building", "held", "agreed"} { // in the order in which a release passes them
+		open, err := a.dashboard.List(ctx, query.Filter{Suite: a.suite, State: state, Limit: maxOpen})
+		if err != nil {
+			return nil, err
+		}
+		for _, r := range open {
+			switch {
+			case packaging.FullVersion(file.Version, r.Version) != r.Version:
+			case strings.Contains(file.Name, r.Source):
+				named = append(named, r)
+			default:
+				others = append(others, r)
+			}
+		}
+	}
+	return append(named, others...), nil
+}
+
+// releaseByName returns the suite's newest release with the name and version in the name of the file.
+// Before a decision, nothing public leads from a digest to a release.
+func (a *answering) releaseByName(ctx context.Context) (_ query.Listed, found bool, err error) {
+	file := a.parseName()
 	q, err := search.Parse(file.Name + "=" + file.Version)
 	if err != nil {
 		return query.Listed{}, false, nil //nolint:nilerr // the name says nothing
