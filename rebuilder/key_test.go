@@ -1,12 +1,14 @@
 package rebuilder_test
 
 import (
+	"errors"
 	"testing"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/internal/sshagent"
 	"github.com/reprosign/reprosign/internal/sshagent/sshagenttest"
+	"github.com/reprosign/reprosign/rebuilder"
 )
 
 // keyInAgent moves the party's key to an ssh-agent that is not running. back starts that.
@@ -49,4 +51,38 @@ func TestAVoteAndAComplaintWaitForTheSSHAgent(t *testing.T) {
 	eventually(t, "the reason", func() bool { return p.log.has("waiting for ssh-agent to sign a complaint") })
 	back()
 	eventually(t, "the complaint", func() bool { return len(h.complained()) > 0 })
+}
+
+func TestASingleRunFailsIfItCannotSignAComplaint(t *testing.T) {
+	t.Parallel()
+	h := newHouse(t, nil)
+	p := h.party(t)
+	p.Patience = moment
+	agent, back := p.keyInAgent(t)
+	back()
+	p.start(t)
+	o := h.sent(t)
+	vote := h.statement(t, o)
+	agent.Stop()
+	h.push(t, h.receipt(t, digest(t, vote)))
+	h.decide(t, o)
+	eventually(t, "the reason", func() bool { return p.log.has("waiting for ssh-agent to sign a complaint") })
+	p.stop()
+
+	var err error
+	if p.Spool, err = rebuilder.OpenSpool(p.spool); err != nil {
+		t.Fatal(err)
+	}
+	defer p.Spool.Close()
+	single, err := rebuilder.New(p.Config)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := single.ComplainOnce(t.Context()); !errors.Is(err, sshagent.ErrUnavailable) {
+		t.Errorf("got %v, expected an unavailable key", err)
+	}
+	back()
+	if err := single.ComplainOnce(t.Context()); err != nil || len(h.complained()) == 0 {
+		t.Errorf("got %v and %d complaints, expected one", err, len(h.complained()))
+	}
 }

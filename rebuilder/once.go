@@ -14,6 +14,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/sshagent"
 )
 
 // onceBus is what [Agent.Once] needs of the bus beside [Bus].
@@ -200,10 +201,8 @@ func (r *run) uploadWanted(ctx context.Context) error {
 
 // checkDecisions reads the log to its end, and complains about decisions that omit a statement.
 func (r *run) checkDecisions(ctx context.Context, log *reading) error {
-	for _, release := range r.Spool.Lacking() {
-		if err := r.dispute(release); err != nil {
-			return err
-		}
+	if err := r.disputeAll(); err != nil {
+		return err
 	}
 	for more := true; more; {
 		origin := log.kept.Origin
@@ -217,7 +216,21 @@ func (r *run) checkDecisions(ctx context.Context, log *reading) error {
 		// The entries may have reached the checkpoint: a busy log would always have more.
 		more = log.kept.Origin != origin || len(reply.Entries) > 0 && log.next.Size > 0
 	}
-	return r.deliver(ctx)
+	return r.deliverComplaints(ctx)
+}
+
+// deliverComplaints waits for a key in ssh-agent, because the next run may have a new spool.
+func (r *run) deliverComplaints(ctx context.Context) error {
+	waiting, cancel := context.WithTimeout(ctx, r.Patience)
+	defer cancel()
+	for pauses := r.resubscribe; ; {
+		if err := r.deliver(ctx); err != nil || !r.undisputed.Load() {
+			return err
+		}
+		if pauses.Wait(waiting) != nil {
+			return fmt.Errorf("a decision omits a statement, and the complaint is not signed: %w; run again with the same spool", sshagent.ErrUnavailable)
+		}
+	}
 }
 
 // note counts a task and reports what became of it.
