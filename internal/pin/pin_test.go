@@ -98,11 +98,11 @@ func TestAKnownPINWithoutAnAnswerIsWithheldIfTheDeviceHasCountedIt(t *testing.T)
 	if err := errors.Join(begin(t, g, "1234").End(pin.Accepted), begin(t, g, "1234").End(pin.Unknown)); err != nil {
 		t.Fatal(err)
 	}
-	_, err := g.Begin(t.Context(), []byte("1234"), tries-1)
-	for _, err := range []error{err, pin.NewGuard(directory).Check(t.Context(), nil)} {
-		if !errors.Is(err, pin.ErrWithheld) {
-			t.Errorf("got %v, expected ErrWithheld", err)
-		}
+	if _, err := g.Begin(t.Context(), []byte("1234"), tries-1); !errors.Is(err, pin.ErrWithheld) {
+		t.Fatalf("got %v, expected ErrWithheld", err)
+	}
+	if err := pin.NewGuard(directory).Check(t.Context(), nil); !errors.Is(err, pin.ErrWithheld) {
+		t.Errorf("after a restart: got %v, expected ErrWithheld", err)
 	}
 }
 
