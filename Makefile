@@ -23,6 +23,7 @@ RACING    = -race -exec 'env CGO_ENABLED=0 GORACE=atexit_sleep_ms=0'
 
 # The one program that requires cgo. Without cgo, patterns such as ./... leave it out.
 PKCS11   := ./cmd/reprosign-pkcs11
+BUILD_PKCS11 = CGO_ENABLED=1 $(GO) build -ldflags "-X main.version=$$(.ci/version)" -o bin/ $(PKCS11)
 
 # Every target compiles as make dist does. So they test what is shipped, and share the build cache.
 export CGO_ENABLED := 0
@@ -40,7 +41,7 @@ demo: static ## Run the whole signing cycle on this machine: make demo ARGS="…
 .PHONY: build
 build: static ## Build all programs into bin/; reprosign-pkcs11 only if there is a C compiler
 	@if $$($(GO) env CC) -E -include dlfcn.h - </dev/null &>/dev/null; then \
-		set -x; CGO_ENABLED=1 $(GO) build -ldflags "-X main.version=$$(.ci/version)" -o bin/ $(PKCS11); \
+		echo '$(BUILD_PKCS11)'; $(BUILD_PKCS11); \
 	else echo "No C compiler with the headers of libc: reprosign-pkcs11 is not built. Only PKCS #11 devices need it."; fi
 
 .PHONY: static
