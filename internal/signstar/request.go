@@ -35,6 +35,9 @@ const (
 	maxFileName = 255
 )
 
+// sendPrepared is the advice for input that is no request at all, such as the file itself.
+const sendPrepared = "send the output of signstar-request-signature prepare FILE on standard input"
+
 // The only types of input and output that version 1 defines.
 const (
 	inputType  = "sha2-0.11-SHA512-state"
@@ -91,15 +94,17 @@ func ReadRequest(ctx context.Context, input io.Reader) (Request, error) {
 func parse(data []byte) (Request, error) {
 	switch {
 	case len(bytes.TrimSpace(data)) == 0:
-		return Request{}, errors.New("it is empty; send the output of signstar-request-signature prepare on standard input")
+		return Request{}, errors.New("it is empty; " + sendPrepared)
 	case len(data) > MaxRequest:
-		return Request{}, fmt.Errorf("more than %d bytes; send the request, not the file", MaxRequest)
+		return Request{}, fmt.Errorf("more than %d bytes; %s", MaxRequest, sendPrepared)
+	case bytes.TrimSpace(data)[0] != '{':
+		return Request{}, errors.New("it is not a JSON object; " + sendPrepared)
 	}
 	var head struct {
 		Version string `json:"version"`
 	}
 	if err := json.Unmarshal(data, &head); err != nil {
-		return Request{}, err
+		return Request{}, fmt.Errorf("%w; %s", err, sendPrepared)
 	}
 	if !isVersion1(head.Version) { // first, since another version may have other members
 		return Request{}, fmt.Errorf("version %.40q, expected 1.x.y", head.Version)

@@ -50,6 +50,8 @@ func TestARequestIsReadStrictly(t *testing.T) {
 		{`"file-name":null`, `"file-name":7`, ""},
 		{sample, " \n", "empty"},
 		{sample, sample + strings.Repeat(" ", signstar.MaxRequest), "more than"},
+		{sample, "!<arch>\n", "not a JSON object; send the output of signstar-request-signature prepare"},
+		{sample, "{hello}", "signstar-request-signature prepare"},
 		{sample, sample + sample, "after top-level"},
 		{sample, sample[:99], "EOF"},
 		{`"1.0.0"`, `"2.0.0","new":1`, `version "2.0.0"`},
