@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/internal/joining"
 	"github.com/reprosign/reprosign/internal/setup"
 )
@@ -23,7 +24,7 @@ of a witness's key must differ from that of all other witnesses; a host name is 
 
 Existing files are never replaced. Create each key on the machine that will use it.
 
---public creates no key. It prints the public key that belongs to a private key. The file of the private key does not
+--public creates no key. It prints the public key that belongs to a private key, and its checksum. The file does not
 contain the name, so give the same --role and --name as when the key was created.
 
 Admins, publishers and rebuilders can keep their keys in ssh-agent. Create such a key with ssh-keygen -t ed25519, and give
@@ -34,6 +35,12 @@ its .pub file to --public, and wherever else a key or an nkey seed is named.`,
   reprosign keygen --public rebuilder.pem --role rebuilder --name gamma
   reprosign keygen --public ~/.ssh/reprosign.pub --role admin --name gamma`,
 		Args: cobra.NoArgs,
+		PreRunE: func(*cobra.Command, []string) error {
+			if private == "" || k.Role != "" || nats {
+				return nil
+			}
+			return failure.Usagef("--public requires --role and --name, or --nats: the public key and its checksum include the name, which is not in the file")
+		},
 		RunE: a.do(func(context.Context, []string) error {
 			if err := oneOf("output", output, "text", "json"); err != nil {
 				return err
@@ -46,15 +53,19 @@ its .pub file to --public, and wherever else a key or an nkey seed is named.`,
 			if err != nil {
 				return err
 			}
+			var checksum string
+			if k.Role != "" {
+				checksum = joining.KeyChecksum(public)
+			}
 			if output == "json" {
-				return a.printJSON(keyDocument{"reprosign/key/v1", public, k.Role, k.Name, file})
+				return a.printJSON(keyDocument{"reprosign/key/v1", public, checksum, k.Role, k.Name, file})
 			}
 			a.print("%s", public)
 			if out != "" {
 				a.hint("%s contains the private key; the line on standard output is for the policy", out)
 			}
-			if k.Role != "" && (out != "" || a.interactive()) {
-				a.hint("the key's checksum is %s; admins see it when they sign a policy that adds the key", joining.KeyChecksum(public))
+			if checksum != "" {
+				a.hint("the key's checksum is %s; admins see it when they sign a policy that adds the key", checksum)
 			}
 			return nil
 		}),
@@ -77,9 +88,10 @@ its .pub file to --public, and wherever else a key or an nkey seed is named.`,
 
 // keyDocument is a public key for programs.
 type keyDocument struct {
-	Schema string `json:"schema"`
-	Public string `json:"public"` // as it stands in the policy
-	Role   string `json:"role,omitzero"`
-	Name   string `json:"name,omitzero"`
-	File   string `json:"file"` // of the private key
+	Schema   string `json:"schema"`
+	Public   string `json:"public"`            // as it stands in the policy
+	Checksum string `json:"checksum,omitzero"` // as admins see it; not for an nkey
+	Role     string `json:"role,omitzero"`
+	Name     string `json:"name,omitzero"`
+	File     string `json:"file"` // of the private key
 }

@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/reprosign/reprosign/attest/policy"
@@ -57,14 +58,37 @@ func (a *app) signedAlready(admin string) { a.warn("%s has signed already", admi
 // missingSignatures returns a line for each group of admins of which too few have signed a policy.
 // The policy before may be nil.
 func missingSignatures(d policyedit.Draft, before *policyedit.Draft) (lines []string) {
-	add := func(admins policy.Admins, whose string) {
-		if t := policyedit.Count(admins, d.Envelope); t.Missing > 0 {
-			lines = append(lines, fmt.Sprintf("%s from %s: %s", words.Count(t.Missing, "more signature"), whose, strings.Join(t.Pending, ", ")))
-		}
-	}
-	add(d.Admins, "its own admins")
+	var replaced []string
 	if before != nil {
-		add(before.Admins, "the admins of the previous policy")
+		replaced = replacedAdmins(before.Admins, d.Admins)
+	}
+	add := func(admins policy.Admins, whose, which string) {
+		t := policyedit.Count(admins, d.Envelope)
+		if t.Missing == 0 {
+			return
+		}
+		for i, name := range t.Pending {
+			if slices.Contains(replaced, name) {
+				t.Pending[i] += " (with the " + which + " key)"
+			}
+		}
+		lines = append(lines, fmt.Sprintf("%s from %s: %s", words.Count(t.Missing, "more signature"), whose, strings.Join(t.Pending, ", ")))
+	}
+	add(d.Admins, "its own admins", "new")
+	if before != nil {
+		add(before.Admins, "the admins of the previous policy", "old")
 	}
 	return lines
+}
+
+// replacedAdmins returns the names of the admins who stay, but with another key.
+func replacedAdmins(before, after policy.Admins) (names []string) {
+	for _, old := range before.Keys {
+		for _, key := range after.Keys {
+			if key.Name() == old.Name() && key.Fingerprint() != old.Fingerprint() {
+				names = append(names, key.Name())
+			}
+		}
+	}
+	return names
 }
