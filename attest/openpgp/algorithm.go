@@ -19,6 +19,8 @@ const (
 	rsaExponent = 65537
 
 	algorithmRSA     = 1
+	algorithmDSA     = 17 // refused
+	algorithmECDSA   = 19 // refused
 	algorithmEd25519 = 22 // "EdDSALegacy"; gpg 2.2 and rpm 4.18 do not know 27
 )
 

@@ -19,7 +19,7 @@ const (
 	maxSelfSignatures = 32 // per user id or subkey; every extension adds one
 )
 
-var errSecretKey = malformed("this is a secret key; give the public certificate only, and consider the key exposed")
+var errSecretKey = unsuitable("this is a secret key; give the public certificate only, and consider the key exposed")
 
 // Certificate is a parsed and verified version 4 transferable public key: a
 // primary key and at most one subkey. If there is a subkey, it signs.

@@ -16,6 +16,21 @@ func malformed(format string, args ...any) error {
 	return fmt.Errorf("%w: %w", ErrMalformed, fmt.Errorf(format, args...))
 }
 
+// ErrUnsuitable is wrapped, beside [ErrMalformed], by errors about data that is not damaged, but is not
+// what is required: another algorithm, a key that cannot sign, a secret key, or several certificates.
+var ErrUnsuitable = errors.New("unsuitable OpenPGP data")
+
+// unsuitableError has only its reason as its text.
+type unsuitableError struct{ reason string }
+
+func (e *unsuitableError) Error() string { return e.reason }
+
+func (*unsuitableError) Unwrap() []error { return []error{ErrUnsuitable, ErrMalformed} }
+
+func unsuitable(format string, args ...any) error {
+	return &unsuitableError{fmt.Sprintf(format, args...)}
+}
+
 // Packet types (RFC 9580 §5).
 const (
 	tagSignature    = 2

@@ -83,6 +83,9 @@ func (p *parts) evaluate(raw []byte) (*Certificate, error) {
 		c.userIDs = append(c.userIDs, string(id.body))
 	}
 	if len(p.subkeys) == 0 {
+		if flags&flagSign == 0 {
+			return nil, unsuitable("no key that can sign (key flags 0x%02X); add a subkey with gpg --quick-add-key %s ed25519 sign", flags, primary.fingerprint)
+		}
 		return c, checkUse("the only key", flags, flagCertify|flagSign)
 	}
 	if err := checkUse("a primary key beside a signing subkey", flags, flagCertify); err != nil {
@@ -114,7 +117,7 @@ func (c *Certificate) adopt(subkey part) error {
 // beside its subkey. Signatures name the subkey then, as those of gpg do.
 func checkUse(key string, got, want byte) error {
 	if got&want != want {
-		return malformed("%s has key flags 0x%02X, which lack some of 0x%02X (certify 0x01, sign 0x02)", key, got, want)
+		return unsuitable("%s has key flags 0x%02X, which lack some of 0x%02X (certify 0x01, sign 0x02)", key, got, want)
 	}
 	return nil
 }

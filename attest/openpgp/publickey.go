@@ -58,7 +58,7 @@ func newPublicKey(key crypto.PublicKey, created uint32) (publicKey, error) {
 		material = appendMPI([]byte(ed25519Curve), append([]byte{nativePoint}, k...))
 	case *rsa.PublicKey:
 		if k == nil || k.N == nil || !slices.Contains(rsaLengths[:], k.N.BitLen()) || k.E != rsaExponent {
-			return publicKey{}, malformed("RSA key is not of %v bits with exponent %d", rsaLengths, rsaExponent)
+			return publicKey{}, unsuitable("RSA key is not of %v bits with exponent %d", rsaLengths, rsaExponent)
 		}
 		id = algorithmRSA
 		material = appendMPI(appendMPI(nil, k.N.Bytes()), big.NewInt(rsaExponent).Bytes())
@@ -84,6 +84,9 @@ func fingerprintOfBody(body []byte) fingerprint {
 // parsePublicKey accepts exactly the bodies that newPublicKey writes.
 func parsePublicKey(body []byte) (publicKey, error) {
 	const fixed = 6
+	if len(body) >= fixed && (body[0] == 5 || body[0] == 6) {
+		return publicKey{}, unsuitable("public key is of version %d; only version 4 is supported", body[0])
+	}
 	if len(body) < fixed || body[0] != version4 {
 		return publicKey{}, malformed("public key is not of version 4")
 	}
@@ -107,12 +110,14 @@ func parsePublicKey(body []byte) (publicKey, error) {
 			return publicKey{}, err
 		}
 		if e := new(big.Int).SetBytes(exponent); !e.IsInt64() || e.Int64() != rsaExponent {
-			return publicKey{}, malformed("RSA exponent is not %d", rsaExponent)
+			return publicKey{}, unsuitable("RSA exponent is not %d", rsaExponent)
 		}
 		key = &rsa.PublicKey{N: new(big.Int).SetBytes(modulus), E: rsaExponent}
+	case algorithmDSA, algorithmECDSA:
+		return publicKey{}, unsuitable("ECDSA and DSA keys (here algorithm %d) are not supported: their signatures are random, "+
+			"and a signer that repeats one after a crash must get the same bytes; use an Ed25519 or RSA key", id)
 	default:
-		_, err := algorithmByID(id)
-		return publicKey{}, err
+		return publicKey{}, unsuitable("public-key algorithm %d is not supported; use an Ed25519 (22) or RSA (1) key", id)
 	}
 	p, err := newPublicKey(key, binary.BigEndian.Uint32(body[1:]))
 	if err != nil {

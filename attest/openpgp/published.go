@@ -15,6 +15,8 @@ const (
 	MaxPublishedFile = 2 * MaxPublished
 )
 
+var errSeveral = unsuitable("several certificates; export one, by its fingerprint")
+
 // Published is a certificate as its users get it: a [Certificate] with its revocations and
 // with certifications by other keys. It never changes.
 type Published struct {
@@ -45,7 +47,13 @@ func ParsePublished(data []byte) (*Published, error) {
 }
 
 func parsePublished(data []byte) (*Published, error) {
-	if len(data) > 0 && data[0]&0x80 == 0 {
+	if len(bytes.TrimSpace(data)) == 0 {
+		return nil, unsuitable("it is empty; gpg --export writes nothing if no key has the name")
+	}
+	if data[0]&0x80 == 0 {
+		if bytes.Count(data, []byte(frame("BEGIN", blockCertificate))) > 1 {
+			return nil, errSeveral
+		}
 		decoded, err := decodeArmor(blockCertificate, data, MaxPublished)
 		if err != nil {
 			return nil, err
@@ -57,11 +65,11 @@ func parsePublished(data []byte) (*Published, error) {
 		return nil, err
 	}
 	if w.primary.raw == nil {
-		return nil, malformed("no primary key; a revocation certificate must be merged with its certificate")
+		return nil, unsuitable("no primary key; a revocation certificate must be merged with its certificate")
 	}
 	w.subkeys = slices.DeleteFunc(w.subkeys, func(s part) bool { return !slices.ContainsFunc(s.signatures, permitsSigning) })
 	if len(w.subkeys) > 1 {
-		return nil, malformed("%d signing subkeys; export one of them (gpg --export 'SUBKEY!')", len(w.subkeys))
+		return nil, unsuitable("%d signing subkeys; export one of them (gpg --export 'SUBKEY!')", len(w.subkeys))
 	}
 	return w.evaluate()
 }
@@ -88,7 +96,7 @@ func cutWhole(data []byte) (whole, error) {
 		case p.tag == tagPublicKey && place == 0:
 			w.primary.packet = p
 		case p.tag == tagPublicKey:
-			return whole{}, malformed("several certificates; export one, by its fingerprint")
+			return whole{}, errSeveral
 		case p.tag == tagUserID:
 			w.userIDs = append(w.userIDs, part{packet: p})
 			current = &w.userIDs[len(w.userIDs)-1]

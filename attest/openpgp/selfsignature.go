@@ -28,7 +28,7 @@ func parseSelfSignature(data []byte, issuer fingerprint) (*selfSignature, error)
 		return nil, err
 	}
 	if b.hash != hashSHA256 && b.hash != hashSHA384 && b.hash != hashSHA512 {
-		return nil, malformed("self-signature with hash %d; only SHA-2 is used", b.hash)
+		return nil, unsuitable("self-signature with hash %d; only SHA-2 is used", b.hash)
 	}
 	s := &selfSignature{body: *b}
 	seen := make(map[byte]bool)

@@ -1,6 +1,7 @@
 package signingkey
 
 import (
+	"errors"
 	"fmt"
 	"time"
 
@@ -27,6 +28,9 @@ func Read(file string) (Certificate, error) {
 // Parse is [Read] for the content of a file.
 func Parse(file string, data []byte) (Certificate, error) {
 	p, err := openpgp.ParsePublished(data)
+	if errors.Is(err, openpgp.ErrUnsuitable) {
+		return Certificate{}, fmt.Errorf("certificate %s: %w", file, err)
+	}
 	if err != nil {
 		return Certificate{}, fmt.Errorf("certificate %s: %w; use an intact copy, such as the one that you published", file, err)
 	}
