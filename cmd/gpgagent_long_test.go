@@ -19,6 +19,9 @@ func TestLongAKeyOfGPGAgentSignsAsThePageSays(t *testing.T) {
 gpgconf --kill gpg-agent
 while test -e "$(gpgconf --list-dirs agent-socket)"; do :; done
 ! gpg --export | `+again+"--certificate /dev/stdin --hsm-pin wrong"), "refused the PIN")
+			// also if the agent has the right one in its cache
+			expect(t, one.run(t, `gpg --passphrase-file pin --pinentry-mode loopback --sign </dev/null >/dev/null
+! gpg --export | `+again+"--certificate /dev/stdin --hsm-pin wrong"), "refused the PIN")
 		case 3: // the signer sends a wrong PIN once, and goes on when a person has corrected it
 			one.run(t, `export REPROSIGN_CONFIG=reprosign/config.toml
 cp wrong reprosign/private/signer/passphrase
@@ -31,6 +34,8 @@ rm reprosign/state/signer/pin-withheld`)
 	})
 	expect(t, printed, "signed a test text", `Good signature from "packages@example.org"`)
 	expect(t, one.run(t, again), "Nothing to do")
+	expect(t, one.run(t, again+"--hsm-pin pin"), "Nothing to do")
+	expect(t, one.run(t, "! "+again+"--hsm-pin wrong"), "differs from the stored PIN")
 
 	const admin = " --key reprosign/private/admin/example.pem"
 	expect(t, one.run(t, `gpg --quick-generate-key index@example.org ed25519 cert

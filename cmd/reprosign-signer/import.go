@@ -59,6 +59,9 @@ other copies of it are destroyed; docs/operate/hsm.md lists where they can be.`,
 	program.Require(cmd, "config", "key", "admin", "out")
 	cmd.RunE = func(cmd *cobra.Command, arguments []string) error {
 		m.secretKey = arguments[0]
+		if err := errors.Join(config.CheckSecretFlag("passphrase", m.passphrase), config.CheckSecretFlag("admin-passphrase", m.adminPassphrase)); err != nil {
+			return err
+		}
 		return m.run(cmd.Context(), environ, cmd.OutOrStdout(), cmd.ErrOrStderr())
 	}
 	return cmd

@@ -34,6 +34,8 @@ type attached struct {
 	generate func(ctx context.Context, name string, t setup.KeyType) (id string, err error)
 	// store imports a key.
 	store func(ctx context.Context, id string, private crypto.Signer) error
+	// confirmPIN reports whether the PIN is known to be right. It is nil if each signature proves that.
+	confirmPIN func(ctx context.Context, id string) (bool, error)
 }
 
 // pinDirectory returns where a refused PIN is recorded: in the signer's state if the PIN is the
@@ -98,8 +100,26 @@ func (d *attached) Import(ctx context.Context, name string, old *oldkey.Key) err
 	if _, err := openpgp.SignBytes(c, k, []byte(heldKeyTest), openpgp.Options{Created: time.Now().Truncate(time.Second)}); err != nil {
 		return err
 	}
+	if err := d.checkPIN(ctx, id); err != nil {
+		return err
+	}
 	d.say("HSM", "key "+c.Fingerprint()+" signed a test text")
 	return nil
+}
+
+// checkPIN checks a PIN that is about to be stored, or warns that it cannot.
+func (d *attached) checkPIN(ctx context.Context, id string) error {
+	if d.Stored || d.confirmPIN == nil {
+		return nil
+	}
+	if secret, err := d.PIN(); err != nil || len(secret) == 0 {
+		return err
+	}
+	confirmed, err := d.confirmPIN(ctx, id)
+	if err == nil && !confirmed {
+		d.warn("the PIN is stored unchecked, because the key is unlocked or needs none; if it is wrong, the signer stops when the device next asks for it")
+	}
+	return err
 }
 
 // checkHolds fails unless the key with an id is the one that signs in a certificate.

@@ -35,6 +35,6 @@ changes the device ends with a backup too; --keep does not delete those.`,
 	}
 	f.settingsFlag(cmd)
 	cmd.Flags().IntVar(&o.Keep, "keep", hsmbackup.DefaultKeep, "delete all but this many backups of this command; 0 keeps all")
-	cmd.Flags().StringVar(&o.Passphrase, "passphrase", "", "`file` or credential:NAME with the passphrase of the user who makes backups (default private/hsm-backup/passphrase beside the settings)")
+	secretFileFlag(cmd, &o.Passphrase, "passphrase", "`file` or credential:NAME with the passphrase of the user who makes backups (default private/hsm-backup/passphrase beside the settings)")
 	return cmd
 }

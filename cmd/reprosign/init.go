@@ -55,6 +55,7 @@ Run it again after an interruption: it continues. If nothing is missing, it chan
 					}
 					hsm.group = &group
 				}
+				o.PIN = hsm.pin != ""
 				in, outcome, err := a.installer(hsm).Init(ctx, o)
 				if err != nil {
 					return nil, err
@@ -82,7 +83,7 @@ Run it again after an interruption: it continues. If nothing is missing, it chan
 	hsm.deviceFlags(cmd)
 	hsm.holders.define(cmd)
 	hsm.shares.define(cmd)
-	flags.StringVar(&hsm.pin, "hsm-pin", "", "file with the PIN or passphrase for gpg-agent or PKCS #11 (default: ask at the terminal)")
+	secretFileFlag(cmd, &hsm.pin, "hsm-pin", "file with the PIN or passphrase for gpg-agent or PKCS #11 (default: ask at the terminal)")
 	flags.StringVar(&o.Answers.Repository, "repository", "", "sign the index of a repository too: "+setup.RepositoryChoices()+" (default none)")
 	flags.StringVar(&o.Answers.Rule, "rule", "", ruleHelp)
 	flags.StringVar(&o.Answers.PublishedAs, "published-as", "", publishedAsHelp+" (default for pacman the suite's name)")

@@ -96,6 +96,9 @@ func (a *app) do(action func(ctx context.Context, args []string) error) func(*co
 		if err := a.loadSettings(); err != nil {
 			return err
 		}
+		if err := checkSecretFiles(cmd); err != nil {
+			return err
+		}
 		a.begun = true
 		return action(cmd.Context(), args)
 	}

@@ -88,7 +88,7 @@ If your key requires a plugin of age, decrypt the share with age and give it wit
 		}),
 	}
 	key.define(cmd)
-	cmd.Flags().StringVar(&share, "share", "", "`file` or pipe with a share that is decrypted already")
+	secretFileFlag(cmd, &share, "share", "`file` or pipe with a share that is decrypted already")
 	cmd.MarkFlagsOneRequired("identity", "share")
 	cmd.MarkFlagsMutuallyExclusive("identity", "share")
 	return cmd
@@ -131,7 +131,7 @@ type identityFlags struct{ file, passphraseFile string }
 
 func (k *identityFlags) define(cmd *cobra.Command) {
 	cmd.Flags().StringVarP(&k.file, "identity", "i", "", "`file` of mode 0600, or pipe, with your private key of age or SSH")
-	cmd.Flags().StringVar(&k.passphraseFile, "passphrase-file", "", "`file` of mode 0600, or pipe, with the passphrase of the SSH key (default: ask at the terminal)")
+	secretFileFlag(cmd, &k.passphraseFile, "passphrase-file", "`file` of mode 0600, or pipe, with the passphrase of the SSH key (default: ask at the terminal)")
 }
 
 func (k *identityFlags) decryptShare(ctx context.Context, f *sealed.File) (holder string, line []byte, err error) {

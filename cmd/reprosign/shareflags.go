@@ -18,6 +18,7 @@ type shareFlags struct{ files []string }
 func (f *shareFlags) define(cmd *cobra.Command) {
 	cmd.Flags().StringArrayVar(&f.files, "share", nil,
 		"`file` or pipe with a holder's share, from reprosign share decrypt; may be given several times (default: ask at the terminal)")
+	markSecretFile(cmd, "share")
 }
 
 // shares returns the shares that the flags name. A person is asked for missing ones; a script fails.

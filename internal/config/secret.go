@@ -116,6 +116,25 @@ func SecretFile(path string) (string, error) {
 	return filepath.Join(dir, id), nil
 }
 
+// CheckSecretFlag fails if a value of a flag that takes the file of a secret names no file. The error
+// does not repeat the value, which may be the secret itself. Empty values and credentials pass.
+func CheckSecretFlag(flag string, values ...string) error {
+	for i, path := range values {
+		if path == "" || path == "-" || strings.HasPrefix(path, credentialScheme) {
+			continue
+		}
+		if _, err := os.Stat(path); err != nil {
+			which := "its value"
+			if len(values) > 1 {
+				which = fmt.Sprintf("value %d of %d", i+1, len(values))
+			}
+			return fmt.Errorf("--%s takes a file, but %s names none (%w); if you gave the secret itself, change it: others can see arguments",
+				flag, which, errors.Unwrap(err))
+		}
+	}
+	return nil
+}
+
 // WriteSecretFile writes a new file of mode 0600 and returns when it is on the
 // disk. An existing file is never replaced: it may be the only copy of a key.
 func WriteSecretFile(path string, data []byte) (err error) {

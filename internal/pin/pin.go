@@ -35,7 +35,7 @@ const (
 
 // ErrWithheld says that no PIN is sent until a person has acted. Errors that wrap it say why, and
 // what to do.
-var ErrWithheld = errors.New("no PIN is sent again")
+var ErrWithheld = errors.New("reprosign does not retry by itself")
 
 // Outcome is what a device did with a PIN.
 type Outcome int

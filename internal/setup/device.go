@@ -1,6 +1,7 @@
 package setup
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/internal/config"
 	"github.com/reprosign/reprosign/internal/failure"
+	"github.com/reprosign/reprosign/internal/pin"
 	"github.com/reprosign/reprosign/internal/signingkey"
 )
 
@@ -129,6 +131,24 @@ func (i Installer) attach(ctx context.Context, in *Installation) (err error) {
 	}
 	in.pin = sync.OnceValues(func() ([]byte, error) { return in.device.PIN(ctx, in.location()) })
 	return nil
+}
+
+// checkGivenPIN reads the file of --hsm-pin before anything is created. It refuses a PIN that init would ignore.
+func (in Installation) checkGivenPIN() error {
+	if in.Kind() == NetHSM {
+		return failure.Usagef("--hsm-pin is only for gpg-agent and PKCS #11; the certificate of a NetHSM is pinned with --hsm-trust")
+	}
+	given, err := in.pin()
+	if err != nil || !exists(in.HSMOperator()) {
+		return err
+	}
+	stored, err := config.ReadOptionalSecret(in.HSMOperator())
+	if err != nil || bytes.Equal(given, stored) {
+		return err
+	}
+	return failure.Advise(failure.Usagef("--hsm-pin differs from the stored PIN, which init does not replace"),
+		"copy the right PIN to %s, restart the signer if it runs, and then remove %s if it exists",
+		in.HSMOperator(), filepath.Join(string(in.SignerState()), pin.MarkFile))
 }
 
 // deviceTable returns the table of a device other than the NetHSM in the signer's settings.

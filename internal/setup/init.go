@@ -13,6 +13,7 @@ type InitOptions struct {
 	Import  KeyImport
 	Dir     string // empty means the system's directories for root under systemd, otherwise ./reprosign
 	Seal    bool   // the driver has holders for the NetHSM's passphrases
+	PIN     bool   // the devices have a file with a PIN
 	DryRun  bool
 }
 
@@ -36,6 +37,11 @@ func (i Installer) Init(ctx context.Context, o InitOptions) (in Installation, ou
 	}
 	if err := i.attach(ctx, &in); err != nil {
 		return in, out, err
+	}
+	if o.PIN {
+		if err := in.checkGivenPIN(); err != nil {
+			return in, out, err
+		}
 	}
 	if _, err := in.Services.addTo(in.Archives, keyrings); err != nil {
 		return in, out, err

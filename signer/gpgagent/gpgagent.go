@@ -55,6 +55,8 @@ type Device struct {
 	config Config
 	guard  *pin.Guard
 	closed atomic.Bool
+	// pinAccepted says that the agent has asked for the PIN of [Config], and it was right.
+	pinAccepted atomic.Bool
 	// turn is full during a signature. A card makes one at a time, and a person answers one question.
 	turn     chan struct{}
 	failures sync.Map // of type failure, by keygrip

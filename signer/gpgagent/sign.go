@@ -97,9 +97,10 @@ type request struct {
 	session *session
 	grip    string
 
-	holder holder
-	secret []byte   // the PIN; empty if a person enters it
-	try    *pin.Try // not nil once the PIN was sent
+	holder   holder
+	secret   []byte   // the PIN; empty if a person enters it
+	loopback bool     // the agent asks this program, not a pinentry
+	try      *pin.Try // not nil once the PIN was sent
 }
 
 // sign returns the agent's answer.
@@ -134,6 +135,7 @@ func (r *request) prepare(ctx context.Context) (err error) {
 		return withheld(r.device.guard.Check(ctx, nil))
 	}
 	_, err = r.session.command("OPTION pinentry-mode=loopback", nil)
+	r.loopback = err == nil
 	if refusalIn(err).code == codeNotSupported {
 		if !r.holder.locked {
 			return nil
@@ -181,6 +183,9 @@ func (r *request) answer(ctx context.Context, question string) (data []byte, err
 // conclude records what became of the PIN, and explains the error of PKSIGN.
 func (r *request) conclude(ctx context.Context, failed error) (err error) {
 	outcome := r.outcome(failed)
+	if r.try != nil && outcome == pin.Accepted {
+		r.device.pinAccepted.Store(true)
+	}
 	if r.try == nil && outcome == pin.Refused { // in the pinentry
 		if r.try, err = r.device.guard.Begin(context.WithoutCancel(ctx), nil, r.holder.tries); err != nil {
 			return withheld(err)
