@@ -52,16 +52,31 @@ type deviceCounts struct {
 	// the old one until it is restarted.
 	replaced func() bool
 
-	// uncounted is set once the device has said that it has no count. That stays true while it is
-	// unplugged or locked, so it is not asked again.
+	// uncounted is set if the settings or the device say that it has no count. That stays true while
+	// it is unplugged or locked, so it is not asked again.
 	uncounted atomic.Bool
+
+	// configured is like ids, for a device without a count that may never have answered. It is
+	// complete before the first collection.
+	configured map[string]string
 
 	mu  sync.Mutex
 	ids map[string]string // of keys in the device, by certificate
 }
 
 func newDeviceCounts(ctx context.Context, device key.Device, state signingkey.State, replaced func() bool, log *slog.Logger) *deviceCounts {
-	return &deviceCounts{ctx: ctx, device: device, state: state, replaced: replaced, ids: map[string]string{}, log: log}
+	return &deviceCounts{ctx: ctx, device: device, state: state, replaced: replaced, configured: map[string]string{}, ids: map[string]string{}, log: log}
+}
+
+// withoutCount says that the device has no count for these certificates. Monitors then learn that
+// also from a signer that has started without its device.
+func (d *deviceCounts) withoutCount(list []certificate) {
+	d.uncounted.Store(true)
+	for _, entry := range list {
+		if c, err := signingkey.Read(entry.File); err == nil { // else the loader reports it
+			d.configured[c.Fingerprint()] = entry.Key
+		}
+	}
 }
 
 // keyOf returns the id of a certificate's key, or "" if it is not counted.
@@ -119,8 +134,9 @@ func (d *deviceCounts) Collect(metrics chan<- prometheus.Metric) {
 
 // ask returns what the device says about the key of each certificate.
 func (d *deviceCounts) ask(ctx context.Context) []prometheus.Metric {
+	ids := maps.Clone(d.configured)
 	d.mu.Lock()
-	ids := maps.Clone(d.ids)
+	maps.Copy(ids, d.ids)
 	d.mu.Unlock()
 	var all []prometheus.Metric
 	for certificate, id := range ids {

@@ -135,3 +135,14 @@ func TestTheStepsOfARestoreAreMetrics(t *testing.T) {
 	expected["restore_begun_seconds"], expected["restore_finished_seconds"], expected["restore_recorded_signatures stable"] = 1001, 1001, 2
 	expect("another one in the same second, while the old device answers", nil)
 }
+
+func TestADeviceWithoutACountIsAMetricBeforeItHasEverAnswered(t *testing.T) {
+	t.Parallel()
+	in := install(t)
+	device := answering{answer: func() (uint64, error) { return 0, key.ErrUnavailable }}
+	counts := newDeviceCounts(t.Context(), device, signingkey.State(t.TempDir()), nil, slog.New(slog.DiscardHandler))
+	counts.withoutCount([]certificate{{File: in.stable, Key: "stable"}, {File: in.path("absent"), Key: "retired"}})
+	if got := gather(t, counts)(); !maps.Equal(got, map[string]float64{"uncounted stable": 1}) {
+		t.Errorf("got %v, expected that stable has no count", got)
+	}
+}

@@ -37,6 +37,9 @@ func (s settings) deviceLocation() string {
 	return ""
 }
 
+// deviceHasCount reports whether the configured kind of device can count its signatures.
+func (s settings) deviceHasCount() bool { return s.GPGAgent.Socket == "" && s.PKCS11.URI == "" }
+
 // deviceReplaced returns a function that reports whether the file of the settings names another
 // NetHSM than it does now.
 func deviceReplaced(from config.Source) func() bool {

@@ -130,6 +130,9 @@ func serve(ctx context.Context, s settings, from config.Source) error {
 		}
 		state := signingkey.State(s.State)
 		counts := newDeviceCounts(ctx, device, state, replaced, p.Log)
+		if !s.deviceHasCount() {
+			counts.withoutCount(s.Certificates)
+		}
 		p.Measure(service, memory, book, counts)
 		waiting := &waitingSigner{Signer: service}
 		certificates := loader{from: from, state: state, device: device, replace: service.Replace, counts: counts, waiting: waiting, log: p.Log}
