@@ -63,7 +63,7 @@ func TestLongReleasesUnderWayAreSignedAfterALaterPolicyIsPinned(t *testing.T) {
 	h.device.fail(errAway)
 	decided, open := h.submit(t, h.request(t, "1.0", nil)), h.submit(t, h.request(t, "2.0", nil))
 	h.voteAll(t, decided, build(t, "1.0", ""))
-	h.await(t, decided, "waiting for the device", func(s *bus.ReleaseStatus) bool { return strings.Contains(s.Reason, errAway.Error()) })
+	h.await(t, decided, "waiting for the device", func(s *bus.ReleaseStatus) bool { return strings.Contains(s.Reason, "device is unavailable") })
 
 	second := h.successor(t, func(*policy.Policy) {})
 	h.pin(t, second)

@@ -170,9 +170,9 @@ func TestLongTheNextPublishFinishesOneThatWasKilledOrTimedOut(t *testing.T) {
 	release, old := filepath.Join(w.dir, "apt/dists/stable/Release"), builtDeb(t, "hello", "1")
 	w.run(t, 0, "reprosign", "publish", "apt", old)
 
-	a.device.fail(fmt.Errorf("%w: its cable is out", key.ErrUnavailable))
-	w.killAt(t, "its cable is out", "publish", "apt", builtDeb(t, "hello", "2"), "--remove", old)
-	if out := w.run(t, 124, "reprosign", "publish", "apt", builtDeb(t, "never", "1"), "--timeout=0"); !strings.Contains(out, "its cable is out") {
+	a.device.fail(key.ErrLocked)
+	w.killAt(t, "device is locked", "publish", "apt", builtDeb(t, "hello", "2"), "--remove", old)
+	if out := w.run(t, 124, "reprosign", "publish", "apt", builtDeb(t, "never", "1"), "--timeout=0"); !strings.Contains(out, "device is locked") {
 		t.Errorf("the time-out does not say why:\n%s", out)
 	}
 	wantListed(t, release, "hello 1")
@@ -184,10 +184,10 @@ func TestLongTheNextPublishFinishesOneThatWasKilledOrTimedOut(t *testing.T) {
 	}
 
 	// The same reason reaches whoever waits for a release.
-	a.house.device.fail(fmt.Errorf("%w: its fuse is blown", key.ErrUnavailable))
+	a.house.device.fail(key.ErrUnavailable)
 	built := a.submit(t, a.request(t, "1.0", nil))
 	a.voteAll(t, built, build(t, "1.0", ""))
-	w.killAt(t, "its fuse is blown", "wait", built.String())
+	w.killAt(t, "not signed yet: the signing device is unavailable", "wait", built.String())
 }
 
 func TestLongARefusedPublishChangesNothingAndBlocksNothing(t *testing.T) {
@@ -301,7 +301,7 @@ func TestLongPublishFollowsThePolicy(t *testing.T) {
 
 	// This decision is never signed, because the next policy names another certificate.
 	a.device.fail(key.ErrUnavailable)
-	if _, err := p.client.Publish(p.interruptAt(t, key.ErrUnavailable.Error()), publisher.Publication{Dir: p.dir, Add: []string{builtDeb(t, "hello", "2")}}); err == nil {
+	if _, err := p.client.Publish(p.interruptAt(t, key.Fault(key.ErrUnavailable)), publisher.Publication{Dir: p.dir, Add: []string{builtDeb(t, "hello", "2")}}); err == nil {
 		t.Fatal("signed without the device")
 	}
 	swap := func(s *policy.Suite) {

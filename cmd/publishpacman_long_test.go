@@ -120,7 +120,7 @@ func TestLongTheFilesDatabaseOfRepoAddIsSignedWithItsDatabase(t *testing.T) {
 		return err
 	}
 	p.device.fail(key.ErrUnavailable)
-	if err := signAgain(key.ErrUnavailable.Error()); err == nil || errors.Is(err, publisher.ErrRefused) {
+	if err := signAgain(key.Fault(key.ErrUnavailable)); err == nil || errors.Is(err, publisher.ErrRefused) {
 		t.Fatalf("without the device: %v", err)
 	}
 	p.device.recover()

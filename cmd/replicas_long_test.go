@@ -47,7 +47,7 @@ func TestLongTheReasonTellsThatTheDeviceIsAway(t *testing.T) {
 	releases, builds := h.several(t, 1)
 	h.voteAll(t, releases[0], builds[0])
 	h.await(t, releases[0], "logged, with the reason", func(s *status) bool {
-		return s.State == string(coordinator.Logged) && strings.Contains(s.Reason, "device switched off")
+		return s.State == string(coordinator.Logged) && strings.HasSuffix(s.Reason, "not signed yet: the signing device is unavailable")
 	})
 	h.device.recover()
 	h.wantAllSigned(t, releases, builds)

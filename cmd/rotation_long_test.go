@@ -349,7 +349,7 @@ func TestLongADatabaseWhoseKeyWasReplacedAfterItsDecisionIsSignedByTheNextRun(t 
 		return err
 	}
 	k.device.fail(key.ErrUnavailable)
-	if err := sign(k.interruptAt(t, key.ErrUnavailable.Error())); err == nil {
+	if err := sign(k.interruptAt(t, key.Fault(key.ErrUnavailable))); err == nil {
 		t.Fatal("signed without the device")
 	}
 	k.addNext(t)

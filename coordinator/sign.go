@@ -274,6 +274,9 @@ func (c *Coordinator) askSignatures(ctx context.Context, req bus.SignRequest) (b
 	ctx, cancel := context.WithTimeout(ctx, min(signPatience+time.Duration(len(req.Only))*perSignature, bus.MaxSignerTime))
 	defer cancel()
 	reply, err := c.bus.Sign(ctx, req)
+	if refusal, ok := errors.AsType[*bus.Error](err); ok && bus.Answered(err) {
+		return reply, refusal // it becomes the release's reason, which needs no subject of the bus
+	}
 	if err != nil {
 		return reply, fmt.Errorf("asking the signer: %w", err)
 	}

@@ -14,6 +14,7 @@
 package signer
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -123,19 +124,18 @@ func (e *kindError) Error() string { return e.err.Error() }
 func (e *kindError) Unwrap() error { return e.err }
 
 // answer turns an error into what travels. Errors without a kind come from
-// checks of what was sent: the message is at fault.
+// checks of what was sent: the message is at fault. The answer becomes public, so
+// of a device's error it has only the kind.
 func answer(err error) *bus.Error {
 	var k *kindError
-	kind := bus.KindDenied
+	kind, fault := bus.KindDenied, key.Fault(err)
 	switch {
 	case errors.As(err, &k):
 		kind = k.kind
 	case errors.Is(err, attest.ErrMalformed):
 		kind = bus.KindInvalid
-	case errors.Is(err, key.ErrUnavailable), errors.Is(err, key.ErrLocked), errors.Is(err, key.ErrThrottled),
-		errors.Is(err, key.ErrUnauthorized), errors.Is(err, key.ErrMisconfigured), errors.Is(err, key.ErrWrongSignature),
-		errors.Is(err, key.ErrClosed):
+	case fault != "":
 		kind = bus.KindUnavailable
 	}
-	return bus.Errorf(kind, "%v", err)
+	return bus.Errorf(kind, "%s", cmp.Or(fault, err.Error()))
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto"
 	"crypto/ed25519"
+	"errors"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -596,12 +597,14 @@ func TestSignerSignsNothingThatTheNewestPolicyForbids(t *testing.T) {
 }
 
 func TestAFailingDeviceIsUnavailableAndLeavesNothing(t *testing.T) {
-	for _, fault := range []error{key.ErrLocked, key.ErrThrottled, key.ErrUnavailable, key.ErrWrongSignature} {
+	for _, fault := range []error{key.ErrLocked, key.ErrThrottled, key.ErrUnavailable, key.ErrUnauthorized, key.ErrMisconfigured, key.ErrWrongSignature} {
 		b := newBench(t, evidencetest.Options{})
-		b.device.fault = fault
+		b.device.fault = errors.Join(fault, errors.New("remove /var/lib/pin-withheld"))
 		reply := b.signer.Sign(t.Context(), b.signRequest(t))
 		if reply.Error == nil || reply.Error.Kind != bus.KindUnavailable || reply.Signatures != nil || reply.Made != nil {
 			t.Errorf("%v: got %+v, want unavailable and nothing else", fault, reply)
+		} else if said := reply.Error.Message; said != key.Fault(fault) || !strings.HasPrefix(said, "the signing device ") {
+			t.Errorf("%v: got %q, expected one sentence without details", fault, said)
 		}
 		b.device.fault = nil
 		if reply := b.signer.Sign(t.Context(), b.signRequest(t)); reply.Error != nil {

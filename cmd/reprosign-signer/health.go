@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -140,20 +141,20 @@ func ofDevice(err error) []health.Finding {
 		return []health.Finding{f}
 	case errors.Is(err, key.ErrNoCount):
 		return []health.Finding{f, health.Uncounted}
-	case errors.Is(err, key.ErrLocked):
-		f.Text = "the signing device is locked, needs its PIN or is not set up"
-	case errors.Is(err, key.ErrUnauthorized):
-		f.Text = "the signing device has refused the signer's passphrase or PIN"
-	case errors.Is(err, key.ErrThrottled):
-		f.Text = "the signing device refuses requests after a failed login"
-	case errors.Is(err, context.DeadlineExceeded):
-		f.Text = "the signing device is unavailable: it is busy or does not answer"
-	case errors.Is(err, key.ErrMisconfigured):
-		f.Text = "the signing device is not the configured one, or the signer may use none of its keys"
-	default:
-		f.Text = "the signing device is unavailable"
 	}
-	f.Level, f.Detail = health.Stopped, err.Error()
+	f.Level, f.Text, f.Detail = health.Stopped, deviceFault(err), err.Error()
 	f.Advice = "docs/operate/troubleshooting.md, \"The HSM does not sign\", says what to do; signing then continues by itself"
 	return []health.Finding{f}
+}
+
+// deviceFault says in a sentence for everybody why the device does not work.
+func deviceFault(err error) string {
+	unavailable := key.Fault(key.ErrUnavailable)
+	if errors.Is(err, context.DeadlineExceeded) {
+		unavailable += ": it is busy or does not answer"
+	}
+	if errors.Is(err, key.ErrUnavailable) {
+		return unavailable
+	}
+	return cmp.Or(key.Fault(err), unavailable)
 }

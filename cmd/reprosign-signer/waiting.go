@@ -40,7 +40,7 @@ func awaitDevice(ctx context.Context, device key.Device, id string, log *slog.Lo
 }
 
 // waitingSigner is a signer that may have started without its device. It then holds no certificate
-// yet, and would give that as the reason; so it refuses with the device's error. It decides about
+// yet, and would give that as the reason; so it refuses with the device's fault. It decides about
 // releases all the same, so that they do not miss their deadlines.
 type waitingSigner struct {
 	bus.Signer
@@ -49,7 +49,7 @@ type waitingSigner struct {
 }
 
 func (w *waitingSigner) waitFor(reason error) {
-	w.refusal.Store(bus.Errorf(bus.KindUnavailable, "the signer waits for its device: %v", reason))
+	w.refusal.Store(bus.Errorf(bus.KindUnavailable, "%s", deviceFault(reason)))
 }
 
 func (w *waitingSigner) proceed() { w.refusal.Store(nil) }

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"fmt"
 	"testing"
 
 	"github.com/reprosign/reprosign/attest"
@@ -23,7 +22,9 @@ func TestASignerThatCanLoadNoCertificateGivesTheDevicesReason(t *testing.T) {
 			if reply.Error == nil || reply.Error.Kind != bus.KindUnavailable {
 				t.Fatalf("%v: got %+v, expected a refusal that is retried", kind, reply)
 			}
-			wantText(t, fmt.Sprint(reply.Error), kind.Error())
+			if reply.Error.Message != key.Fault(kind) {
+				t.Errorf("%v: got %q, expected one sentence without details", kind, reply.Error)
+			}
 		}
 	}
 	s.device = &troubled{in.machine.device, []error{key.ErrMisconfigured}}

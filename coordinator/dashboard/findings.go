@@ -62,8 +62,11 @@ func noticeOf(f health.Finding, serial uint64) Notice {
 	return n
 }
 
-// capital makes the first letter upper case. Findings begin with an English word.
+// capital makes the first letter upper case, unless the text begins with a path. Findings are in English.
 func capital(text string) string {
+	if word, _, _ := strings.Cut(text, " "); strings.Contains(word, "/") {
+		return text
+	}
 	first := min(1, len(text))
 	return strings.ToUpper(text[:first]) + text[first:]
 }
