@@ -27,7 +27,9 @@ while test -e "$(gpgconf --list-dirs agent-socket)"; do :; done
 cp wrong reprosign/private/signer/passphrase
 gpgconf --reload gpg-agent
 reprosign submit reprosign/sample/reprosign-sample_1.0.dsc --suite stable
-timeout 120 sh -c 'until reprosign status reprosign-sample=1.0 2>&1 | grep "refused the PIN"; do sleep 0.2; done'
+timeout 120 sh -c 'until reprosign status reprosign-sample=1.0 2>&1 | grep "not signed yet: the signing device has refused"; do sleep 0.2; done'
+reprosign doctor | grep pin-withheld
+reprosign doctor | grep '1 wait for the signer'
 cp pin reprosign/private/signer/passphrase
 rm reprosign/state/signer/pin-withheld`)
 		}

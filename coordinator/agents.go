@@ -2,6 +2,7 @@ package coordinator
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
@@ -35,15 +36,27 @@ func (w WorkView) Online(now attest.Time) bool {
 	return slices.ContainsFunc(w.Agents, func(a AgentView) bool { return a.Status(now).Online() })
 }
 
+// Absence says that no agent of some rebuilders works, in words that follow "no agent of".
+func Absence(rebuilders []string, work map[string]WorkView, now attest.Time) string {
+	said := strings.Join(rebuilders, ", ") + " is running"
+	for _, name := range rebuilders {
+		if slices.ContainsFunc(work[name].Agents, func(a AgentView) bool { return a.Status(now) == AgentWrongKey }) {
+			return said + " with the policy's key"
+		}
+	}
+	return said
+}
+
 // AgentView is the last heartbeat of an agent. It is the agent's own word, and not signed.
 type AgentView struct {
 	Name     string
 	Seen     attest.Time
 	Next     attest.Time // of a scheduled agent: when it will run again
 	Stopped  bool        // it has said that it stops
+	WrongKey bool        // it has said that the policy has another key for its rebuilder
 	Building int         // releases
 
-	// Agents of earlier versions do not tell these. Slots is zero then.
+	// Agents of earlier versions do not tell these. Slots is zero then, and with WrongKey.
 	Version   string
 	Slots     int
 	FreeBytes int64 // on the fullest of its disks
@@ -57,13 +70,16 @@ const (
 	AgentRunning   AgentStatus = "running"
 	AgentScheduled AgentStatus = "scheduled" // between two runs
 	AgentStopped   AgentStatus = "stopped"   // it was shut down
+	AgentWrongKey  AgentStatus = "wrong-key" // it runs, but not with the key that the policy names
 	AgentMissing   AgentStatus = "missing"   // not seen for [MissingAfter], or a run is overdue
 )
 
 // Status returns the agent's status at a time.
 func (a AgentView) Status(now attest.Time) AgentStatus {
-	switch {
-	case !a.Stopped && now < a.Seen.Add(MissingAfter):
+	switch runs := !a.Stopped && now < a.Seen.Add(MissingAfter); {
+	case runs && a.WrongKey:
+		return AgentWrongKey
+	case runs:
 		return AgentRunning
 	case onSchedule(a.Next, now):
 		return AgentScheduled

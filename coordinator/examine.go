@@ -49,6 +49,8 @@ type ExaminerConfig struct {
 		// PublishFindings replaces those that the dashboard shows.
 		PublishFindings(ctx context.Context, findings []health.Finding) error
 		DiskFull() bool
+		// Signing counts the releases whose decisions are logged and that wait for signatures.
+		Signing(ctx context.Context) (int, error)
 	}
 	// Directories are those whose disks must not be full, by what is stored there.
 	Directories map[string]string

@@ -20,8 +20,12 @@ func (e *Examiner) examineWork(ctx context.Context) []health.Finding {
 	work, err := e.config.Reader.Work(ctx)
 	var counts map[string]map[State]int
 	var stuck Stuck
+	var signing int
 	if err == nil {
 		counts, err = e.config.Reader.Counts(ctx)
+	}
+	if err == nil {
+		signing, err = e.config.Store.Signing(ctx)
 	}
 	if err == nil {
 		stuck, err = FindStuck(ctx, e.config.Reader, p, work, now)
@@ -37,11 +41,11 @@ func (e *Examiner) examineWork(ctx context.Context) []health.Finding {
 		}
 	}
 	for i := range findings {
-		if f := &findings[i]; f.Level.AtLeast(health.Warning) && time.Since(e.started) < bus.WorkingPause {
+		if f := &findings[i]; f.Level.AtLeast(health.Warning) && f.Topic != health.RebuilderKey && time.Since(e.started) < bus.WorkingPause {
 			f.Level, f.Advice = health.Note, "the coordinator has just started, and may not have heard from them yet"
 		}
 	}
-	findings = append(findings, waitingReleases(counts))
+	findings = append(findings, waitingReleases(counts, signing))
 	if stuck.Count > 0 {
 		findings = append(findings, ofStuck(stuck))
 	}
@@ -62,6 +66,10 @@ func ofAgent(rebuilder string, a AgentView, online bool, now attest.Time) health
 		if !online && now >= a.Seen.Add(MissingAfter) {
 			f.Level, f.Advice = health.Warning, "ask its operator to start it"
 		}
+	case AgentWrongKey:
+		// With this topic, those who wait for a release are told too.
+		f.Level, f.Topic, said = health.Problem, health.RebuilderKey, "builds nothing, because its key is not the one in the policy"
+		f.Advice = "its operator must correct the setting `key` and restart it; it then builds the waiting releases"
 	case AgentMissing:
 		f.Level, said = health.Warning, "is missing: it "+said
 		f.Advice = "ask its operator to run `reprosign doctor`; if other agents of the rebuilder run, this one is forgotten after a day"
@@ -96,8 +104,10 @@ func ofStuck(s Stuck) health.Finding {
 	}
 }
 
-func waitingReleases(counts map[string]map[State]int) health.Finding {
-	var building, held, agreed int
+// waitingReleases gets those that wait for signatures apart from counts, because a release of a
+// suite that only observes stays [Logged] and waits for nothing.
+func waitingReleases(counts map[string]map[State]int, signing int) health.Finding {
+	building, held, agreed := 0, 0, signing
 	for _, of := range counts {
 		building, held, agreed = building+of[Building], held+of[Held], agreed+of[Agreed]
 	}

@@ -3,6 +3,8 @@ package coordinator
 import (
 	"strings"
 	"testing"
+
+	"github.com/reprosign/reprosign/internal/health"
 )
 
 func TestAllStuckReleasesAreNamedOrCounted(t *testing.T) {
@@ -10,5 +12,29 @@ func TestAllStuckReleasesAreNamedOrCounted(t *testing.T) {
 	s := Stuck{Count: 5, Releases: []StuckRelease{{Listed{Source: "a"}, "why"}, {Listed{Source: "b", Version: "2"}, "other"}}}
 	if text := ofStuck(s).Text; !strings.HasSuffix(text, ": why; also b 2 (release 000000000000) and 3 more") {
 		t.Error(text)
+	}
+}
+
+func TestAnAgentWithAWrongKeyIsNotOnlineAndEverybodyIsTold(t *testing.T) {
+	t.Parallel()
+	const now = 1000
+	a := AgentView{Name: "a", Seen: now, WrongKey: true}
+	work := map[string]WorkView{"alpha": {Agents: []AgentView{a}}}
+	if f := ofAgent("alpha", a, false, now); work["alpha"].Online(now) || !f.ForEverybody() || !strings.Contains(f.Text, "its key is not") {
+		t.Errorf("it is online, or the finding is %+v", f)
+	}
+	if said := Absence([]string{"alpha"}, work, now); said != "alpha is running with the policy's key" {
+		t.Error(said)
+	}
+}
+
+func TestALoggedReleaseWaitsOnlyIfItIsToBeSigned(t *testing.T) {
+	t.Parallel()
+	counts := map[string]map[State]int{"observed": {Logged: 3}, "stable": {Logged: 1}}
+	if f := waitingReleases(counts, 1); f.Level != health.Note || !strings.Contains(f.Text, "1 wait for the signer") {
+		t.Errorf("got %+v, expected one waiting release", f)
+	}
+	if f := waitingReleases(counts, 0); f.Level != health.OK {
+		t.Errorf("got %+v, expected no waiting release", f)
 	}
 }

@@ -2,9 +2,7 @@ package coordinator
 
 import (
 	"context"
-	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
@@ -78,7 +76,7 @@ func FindStuck(ctx context.Context, r StuckReader, p *policy.Policy, work map[st
 		}
 		why := ""
 		if len(absent) > 0 {
-			why = fmt.Sprintf("no agent of %s is running; ", strings.Join(absent, ", "))
+			why = "no agent of " + Absence(absent, work, now) + "; "
 		}
 		stuck.Releases = append(stuck.Releases, StuckRelease{release, why})
 	}

@@ -59,6 +59,7 @@ func (a *Agent) heartbeats(ctx context.Context, name string) (stop func()) {
 	running, cancel := context.WithCancel(sending)
 	send := func(stopped bool) error {
 		state := &bus.AgentState{Version: a.Version, Slots: a.Slots, FreeBytes: a.freeBytes(), Stopped: stopped}
+		state.WrongKey = !stopped && a.CheckKey(running) != nil
 		err := bus.ExplainClient{Conn: conn, Rebuilder: a.Name}.Heartbeat(sending, bus.Working{Agent: name, Releases: a.inWork(), State: state})
 		if err != nil {
 			a.Log.DebugContext(sending, "sending the heartbeat failed; older coordinators do not accept it", slog.Any("reason", err))

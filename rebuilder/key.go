@@ -3,14 +3,43 @@ package rebuilder
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/retry"
 	"github.com/reprosign/reprosign/internal/sshagent"
 	"github.com/reprosign/reprosign/rebuilder/backend"
 )
+
+// keyCheckTime bounds the question for newer policies in [Agent.CheckKey].
+const keyCheckTime = 5 * time.Second
+
+// CheckKey returns an error if the newest policy has another key for the agent's rebuilder. The
+// agent then leaves all tasks on the bus.
+func (a *Agent) CheckKey(ctx context.Context) error {
+	if a.wrongKey(a.Trust.Newest()) == nil {
+		return nil
+	}
+	// A new key may be in a policy that no task has brought yet.
+	ctx, cancel := context.WithTimeout(ctx, keyCheckTime)
+	defer cancel()
+	if err := a.refresh(ctx); err != nil {
+		a.Log.DebugContext(ctx, "asking for newer policies failed", slog.Any("reason", err))
+	}
+	return a.wrongKey(a.Trust.Newest())
+}
+
+// wrongKey returns an error if a policy has another key for the agent's rebuilder.
+func (a *Agent) wrongKey(p *policy.Version) error {
+	if r, err := p.Rebuilder(a.Name); err == nil && r.Key.String() != a.Key.VerifierKey.String() {
+		return fmt.Errorf("policy %d has the key %v for rebuilder %s, not this agent's %v; correct the setting key and restart the agent",
+			p.Serial, r.Key, a.Name, a.Key.VerifierKey)
+	}
+	return nil
+}
 
 // withKey calls sign until it no longer fails for a key in ssh-agent that is unavailable, so that a
 // finished build is not lost. It returns the last error when ctx or the release ends, or at until.

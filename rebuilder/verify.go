@@ -79,14 +79,14 @@ func (a *Agent) verify(ctx context.Context, t bus.Task) (*job, error) {
 	if err := p.InForce(attest.At(now)); err != nil {
 		return nil, err
 	}
-	if err := a.invited(p, suite, j.request.Architecture, attest.At(now)); err != nil {
-		return nil, err
-	}
 	if j.opening.Deadline > j.opening.Opened.Add(suite.Deadline.Duration()) {
 		return nil, fmt.Errorf("deadline %v is later than suite %s allows", j.opening.Deadline, suite.Name)
 	}
 	if !now.Before(j.opening.Deadline.Time()) {
 		return nil, fmt.Errorf("deadline %v has passed", j.opening.Deadline)
+	}
+	if err := a.invited(p, suite, j.request.Architecture, attest.At(now)); err != nil {
+		return nil, err
 	}
 	j.suite, j.archives = suite, p.SuiteArchives(suite)
 	j.source, err = j.request.Recipe.SourceDigest()
@@ -100,7 +100,9 @@ func (a *Agent) invited(p *policy.Version, s *policy.Suite, architecture string,
 		case r.Key.Name() != a.Name:
 			continue
 		case r.Key.String() != a.Key.VerifierKey.String():
-			return fmt.Errorf("policy %d has the key %v for rebuilder %s, not this agent's %v", p.Serial, a.Name, r.Key, a.Key.VerifierKey)
+			a.workChanged() // the next heartbeat says so
+			// The task is good: it is for this agent after a restart with the right key, or for another one.
+			return &notYet{a.wrongKey(p)}
 		case at < r.ValidFrom || at >= r.ValidUntil:
 			return fmt.Errorf("policy %d lets rebuilder %s vote from %v until %v only", p.Serial, a.Name, r.ValidFrom, r.ValidUntil)
 		}

@@ -148,9 +148,6 @@ func TestAnAgentRefusesWhatItsOwnKeyCannotVoteOn(t *testing.T) {
 		change func(*policy.Policy)
 		why    string
 	}{
-		"another key in the policy": {func(p *policy.Policy) {
-			p.Rebuilders[0].Key = evidencetest.Ed25519Key(t, "new", name).VerifierKey
-		}, "not this agent's"},
 		"key not valid any more": {func(p *policy.Policy) { p.Rebuilders[0].ValidUntil = now - 1 }, "lets rebuilder rebuilder-1 vote from"},
 		"policy expired":         {func(p *policy.Policy) { p.Expires = now - 1 }, "expired"},
 	} {
@@ -164,5 +161,35 @@ func TestAnAgentRefusesWhatItsOwnKeyCannotVoteOn(t *testing.T) {
 				t.Error("built all the same")
 			}
 		})
+	}
+}
+
+func TestAnAgentWithAReplacedKeySaysSoAndBuildsTheTaskWithTheNewOne(t *testing.T) {
+	t.Parallel()
+	h, key := newHouse(t, nil), evidencetest.Ed25519Key(t, "new", name)
+	successor := h.successor(t, func(p *policy.Policy) { p.Rebuilders[0].Key = key.VerifierKey })
+	h.serve(successor)
+	old := h.party(t).start(t)
+	o := h.sent(t, func(o *order) { o.opening.Policy, o.opening.PolicySerial = successor.Digest(), 2 })
+	eventually(t, "the postponed task", func() bool {
+		return old.log.has("task postponed", o.release.String(), key.VerifierKey.String()+" for rebuilder "+name)
+	})
+	old.stop() // at once: after a second delivery, the task would wait for long
+
+	fixed := h.party(t) // it has yet to learn of the policy
+	fixed.Key = key
+	fixed.start(t)
+	if err := fixed.agent.CheckKey(t.Context()); err != nil {
+		t.Error(err)
+	}
+	eventually(t, "the build", func() bool { return fixed.quick.count(o) == 1 })
+
+	again := h.partyOf(t, old.spool)
+	l := &listener{line: again.line}
+	again.Bus = l
+	again.start(t)
+	eventually(t, "a heartbeat", func() bool { return len(l.all()) > 0 })
+	if state := l.all()[0].State; !state.WrongKey || again.agent.CheckKey(t.Context()) == nil {
+		t.Errorf("the agent with the old key is ready, or does not say that it is not: %+v", state)
 	}
 }

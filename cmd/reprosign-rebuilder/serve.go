@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"time"
@@ -95,7 +96,8 @@ func serve(ctx context.Context, s settings) error {
 		return err
 	}
 	connect, policies := p.Bus(bus.RoleRebuilder, s.Name), p.Expect("policy")
-	p.Expect("key")(o.keyAvailable)
+	keys := p.Expect("key")
+	keys(o.keyAvailable)
 	if err := o.keyAvailable(ctx); err != nil {
 		p.Log.WarnContext(ctx, "votes will wait for ssh-agent", slog.Any("reason", err))
 	}
@@ -106,6 +108,7 @@ func serve(ctx context.Context, s settings) error {
 				return err
 			}
 			policies(agent.Ready)
+			keys(func(ctx context.Context) error { return cmp.Or(agent.CheckKey(ctx), o.keyAvailable(ctx)) })
 			p.Measure(agent)
 			p.Log.InfoContext(ctx, "agent ready", slog.String("rebuilder", s.Name), slog.Any("isolation", agent.Sandbox.Level()),
 				slog.Int("slots", s.Slots), slog.Uint64("policy", agent.Trust.Newest().Serial))

@@ -69,6 +69,8 @@ func (a Agent) Look() look { //nolint:revive // only templates call it
 		return look{"clock", "scheduled", "calm"}
 	case coordinator.AgentStopped:
 		return look{"gap", "stopped", "calm"}
+	case coordinator.AgentWrongKey:
+		return look{"gap", "wrong key", "notice"}
 	case coordinator.AgentMissing:
 	}
 	return look{"gap", "missing", "notice"}
@@ -210,7 +212,10 @@ func (s RebuilderSummary) Sentence() string {
 func (s RebuilderSummary) silence() string {
 	online := func(a Agent) bool { return a.Status.Online() }
 	stopped := func(a Agent) bool { return a.Status == coordinator.AgentStopped && a.Seen == s.Seen }
+	wrongKey := func(a Agent) bool { return a.Status == coordinator.AgentWrongKey }
 	switch offline := s.sendsHeartbeats() && !slices.ContainsFunc(s.Agents, online); {
+	case offline && slices.ContainsFunc(s.Agents, wrongKey):
+		return "does not run with the policy's key"
 	case offline && slices.ContainsFunc(s.Agents, stopped):
 		return "was stopped " + ago(s.Seen)
 	case offline:

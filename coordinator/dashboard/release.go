@@ -97,6 +97,7 @@ type Release struct {
 	EvidenceName string   `json:"-"` // file name of the bundle for downloads
 	Stuck        bool     `json:"-"` // it cannot reach its threshold unless somebody acts
 	Absent       []string `json:"-"` // rebuilders that it waits for, and that have no agent online
+	Absence      string   `json:"-"` // says so
 	Failed       bool     `json:"-"` // nobody could build it
 	FailedBy     string   `json:"-"` // a rebuilder whose build failed
 	LogEnd       string   `json:"-"` // the last lines of its log
@@ -200,7 +201,9 @@ func (b *Board) release(r *http.Request) (any, error) {
 			return nil, err
 		}
 		showWork(id, out.Votes, work)
-		out.Stuck, out.Absent = v.Stuck(work, attest.At(time.Now()))
+		now := attest.At(time.Now())
+		out.Stuck, out.Absent = v.Stuck(work, now)
+		out.Absence = coordinator.Absence(out.Absent, work, now)
 	}
 	if out.Asked, err = askedFile(r, v, sets, out.published); err != nil {
 		return nil, err

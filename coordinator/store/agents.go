@@ -21,8 +21,12 @@ func (w *Writer) NoteWork(ctx context.Context, rebuilder string, work bus.Workin
 			INSERT INTO agents (rebuilder, agent, releases) VALUES ($1, $2, $3)
 			ON CONFLICT (rebuilder, agent) DO UPDATE SET releases = EXCLUDED.releases, seen_at = now(), stopped = false`, rebuilder, work.Agent, column(work.Releases))
 		if s := work.State; s != nil {
+			slots := s.Slots
+			if s.WrongKey {
+				slots = 0 // it can use none, and no other agent has none
+			}
 			exec(b, `UPDATE agents SET version = $3, slots = $4, free_bytes = $5, stopped = $6 WHERE rebuilder = $1 AND agent = $2`,
-				rebuilder, work.Agent, s.Version, s.Slots, s.FreeBytes, s.Stopped)
+				rebuilder, work.Agent, s.Version, slots, s.FreeBytes, s.Stopped)
 		}
 		exec(b, `
 			DELETE FROM agents a

@@ -17,7 +17,7 @@ import (
 func (r *Reader) Work(ctx context.Context) (map[string]coordinator.WorkView, error) {
 	const doing = "reading what agents build"
 	rows, err := r.pool.Query(ctx, `
-		SELECT rebuilder, agent, seen_at, next_at, stopped, COALESCE(version, ''), COALESCE(slots, 0), COALESCE(free_bytes, 0),
+		SELECT rebuilder, agent, seen_at, next_at, stopped, COALESCE(slots = 0, false), COALESCE(version, ''), COALESCE(slots, 0), COALESCE(free_bytes, 0),
 		       CASE WHEN recent THEN releases ELSE '{}' END
 		  FROM (SELECT *, seen_at > now() - $1::interval AS recent, max(seen_at) OVER (PARTITION BY rebuilder) AS last FROM agents) a
 		 WHERE recent OR seen_at = last OR slots IS NOT NULL OR next_at IS NOT NULL
@@ -31,7 +31,7 @@ func (r *Reader) Work(ctx context.Context) (map[string]coordinator.WorkView, err
 	var seen time.Time
 	var next *time.Time
 	var releases [][]byte
-	_, err = pgx.ForEachRow(rows, []any{&rebuilder, &a.Name, &seen, &next, &a.Stopped, &a.Version, &a.Slots, &a.FreeBytes, &releases}, func() error {
+	_, err = pgx.ForEachRow(rows, []any{&rebuilder, &a.Name, &seen, &next, &a.Stopped, &a.WrongKey, &a.Version, &a.Slots, &a.FreeBytes, &releases}, func() error {
 		a.Seen, a.Next, a.Building = attest.At(seen), atOrZero(next), len(releases)
 		w := all[rebuilder]
 		w.Seen, w.Next, w.Agents = max(w.Seen, a.Seen), max(w.Next, a.Next), append(w.Agents, a)

@@ -19,10 +19,11 @@ type Working struct {
 
 // AgentState is what an agent says about itself. It is public.
 type AgentState struct {
-	Version   string `json:"version"`          // of the program: printable ASCII, at most 64 bytes
-	Slots     int    `json:"slots"`            // 1 to MaxWorking
-	FreeBytes int64  `json:"freeBytes"`        // on the fullest of its disks
-	Stopped   bool   `json:"stopped,omitzero"` // this is its last heartbeat
+	Version   string `json:"version"`           // of the program: printable ASCII, at most 64 bytes
+	Slots     int    `json:"slots"`             // 1 to MaxWorking
+	FreeBytes int64  `json:"freeBytes"`         // on the fullest of its disks
+	Stopped   bool   `json:"stopped,omitzero"`  // this is its last heartbeat
+	WrongKey  bool   `json:"wrongKey,omitzero"` // the policy has another key for its rebuilder, so it builds nothing
 }
 
 // ScheduledAgent is the name of every agent that runs on a schedule. Such an agent may have no
