@@ -2,8 +2,6 @@ package openpgp_test
 
 import (
 	"errors"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -14,26 +12,17 @@ import (
 func TestAnIntactFileThatCannotBeUsedIsNotCalledMalformed(t *testing.T) {
 	home := gpgHome(t)
 	ecdsa, certifying := gpgKey(t, home, "", "nistp256", "sign")[0], gpgKey(t, home, "", "ed25519", "cert")[0]
-	output := func(args ...string) []byte {
-		file := filepath.Join(t.TempDir(), "out")
-		mustGPG(t, home, append([]string{"--output", file}, args...)...)
-		data, err := os.ReadFile(file)
-		if err != nil {
-			t.Fatal(err)
-		}
-		return data
-	}
 	_, good := otherKey(t)
 	for _, c := range []struct {
 		data   []byte
 		reason string
 	}{
 		{nil, "it is empty"},
-		{output("--export", ecdsa), "ECDSA"},
-		{output("--export", certifying), "no key that can sign"},
-		{output("--export-secret-keys", certifying), "this is a secret key"},
-		{output("--armor", "--export-secret-keys", certifying), "this is a secret key"},
-		{output("--export"), "several certificates"},
+		{export(t, home, "--export", ecdsa), "ECDSA"},
+		{export(t, home, "--export", certifying), "no key that can sign"},
+		{export(t, home, "--export-secret-keys", certifying), "this is a secret key"},
+		{export(t, home, "--armor", "--export-secret-keys", certifying), "this is a secret key"},
+		{export(t, home, "--export"), "several certificates"},
 		{slices.Concat(good.Armor(), good.Armor()), "several certificates"},
 	} {
 		_, err := openpgp.ParsePublished(c.data)
