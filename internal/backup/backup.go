@@ -108,7 +108,7 @@ type writer struct {
 	manifest manifest
 	policies *policy.Chain
 	promised int64            // size of the signer's promises before the dump, in bytes
-	device   hsmbackup.Stored // zero if the HSM has no backup
+	device   hsmbackup.Stored // zero if the HSM has no intact backup
 }
 
 // check refuses bad options before anything changes.
@@ -169,7 +169,10 @@ func (b *writer) encrypt(ctx context.Context, file io.Writer, recipients []age.R
 	if err := b.addDatabase(ctx, archive); err != nil {
 		return err
 	}
-	if b.device, err = b.in.Data.HSMBackups.Newest(); unlessMissing(err) != nil {
+	b.device, err = b.in.Data.HSMBackups.NewestIntact(func(why error) {
+		b.Warn("a backup of the HSM is left out, and earlier ones may lack keys: %v; run reprosign hsm backup, and then this command again", why)
+	})
+	if err != nil {
 		return err
 	}
 	for _, a := range b.areas() {

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"filippo.io/age"
 	"github.com/google/go-cmp/cmp"
@@ -19,6 +20,7 @@ import (
 	"github.com/reprosign/reprosign/internal/box"
 	"github.com/reprosign/reprosign/internal/durable"
 	"github.com/reprosign/reprosign/internal/failure"
+	"github.com/reprosign/reprosign/internal/hsmbackup"
 	"github.com/reprosign/reprosign/internal/setup"
 )
 
@@ -56,12 +58,19 @@ func newFixture(t *testing.T) *fixture {
 		"coordinator.toml", "private/coordinator/log.pem", "state/softhsm/keys.json", "state/signer/promises.jsonl", "state/signer/log.jsonl",
 		"state/rebuilder/spool/a/vote.json", "state/rebuilder/spool/a/out/a.deb", "state/rebuilder/cache/root", "state/coordinator/nats/stream",
 		"private/hsm/secrets.sealed", "private/hsm/backup-user", "state/signer/key-signatures.jsonl",
-		"state/hsm-backup/000001-20310704T091500Z-change.bkp", "state/hsm-backup/000001-20310704T091500Z-change.json",
-		"state/hsm-backup/000002-20310705T091500Z.bkp", "state/hsm-backup/000002-20310705T091500Z.json",
 	} {
 		put(t, filepath.Join(f.Dir, name), []byte("# secret\n"))
 	}
+	for day := range 2 {
+		b := hsmbackup.Backup{Data: []byte("_NETHSM_BACKUP_\x00" + strings.Repeat("\x00\x00\x06secret", 5))}
+		b.Time = time.Date(2031, 7, 4+day, 9, 15, 0, 0, time.UTC)
+		must(f.deviceBackups().Store(t.Context(), b, day == 0, 0))
+	}
 	return f
+}
+
+func (f *fixture) deviceBackups() hsmbackup.Dir {
+	return setup.Place{Dir: f.Dir}.DefaultData().HSMBackups
 }
 
 func TestABackupHasKeysAndPromisesAndNoCaches(t *testing.T) {

@@ -24,7 +24,7 @@
 //	softhsm/…     keys of the software HSM
 //	signer/…      the signer's promises; for a move also its copy of the log
 //	spool/…       the agent's tasks and statements, without outputs
-//	hsm-backup/…  the newest backup of a NetHSM
+//	hsm-backup/…  the newest intact backup of a NetHSM
 //	backup.json   what the backup is
 //
 // They are read in this order. Keys and statements are stored before the database

@@ -15,6 +15,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/box"
 	"github.com/reprosign/reprosign/internal/failure"
+	"github.com/reprosign/reprosign/internal/hsmbackup"
 	"github.com/reprosign/reprosign/internal/setup"
 )
 
@@ -170,15 +171,26 @@ func (r *restore) readIdentities(place setup.Place) (string, error) {
 // verify reads the backup without storing it, and returns the answers of its installation.
 func (r *restore) verify(ctx context.Context) (answers []byte, err error) {
 	r.Hint("checking the backup")
+	device := hsmbackup.Copies{}
 	r.manifest, err = r.read(ctx, func(io.Reader) error { return nil }, func(e entry) (err error) {
-		if e.area == settingsArea && e.path == setup.AnswersFile {
-			if answers, err = io.ReadAll(io.LimitReader(e.content, maxAnswers)); err != nil {
-				return fmt.Errorf("%w: %w", errDamaged, err)
-			}
+		switch {
+		case e.area == settingsArea && e.path == setup.AnswersFile:
+			answers, err = io.ReadAll(io.LimitReader(e.content, maxAnswers))
+		case e.area == deviceArea:
+			err = device.Add(e.path, e.content)
+		}
+		if err != nil {
+			return fmt.Errorf("%w: %w", errDamaged, err)
 		}
 		return nil
 	})
-	return answers, err
+	if err != nil {
+		return nil, err
+	}
+	if err := device.Check(); err != nil { // the rest is of use as long as the HSM works
+		r.Warn("the HSM cannot be restored from this backup: %v; run reprosign hsm backup while the HSM works, or use an earlier backup", err)
+	}
+	return answers, nil
 }
 
 func (r *restore) read(ctx context.Context, database func(io.Reader) error, file func(entry) error) (manifest, error) {

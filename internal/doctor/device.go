@@ -34,7 +34,7 @@ func (in installation) examineDevice(ctx context.Context, now time.Time) []healt
 	if s.Kind() != setup.NetHSM {
 		return slices.Concat(findings, []health.Finding{health.Uncounted}, examinePIN(ctx, string(s.State)))
 	}
-	backup := ExamineHSMBackup(s, now)
+	backup := health.Merge(examineHSMBackupContent(s), []health.Finding{ExamineHSMBackup(s, now)})[0]
 	if isSoftware(s.NetHSM.URL) && backup.Level != health.OK { // reprosign backup has its keys
 		backup.Level = health.Note
 	}
@@ -80,6 +80,21 @@ func examineRotation(p setup.Place) []health.Finding {
 		Level: health.Problem, Topic: health.Security,
 		Text:   "a rotation of the HSM's passphrases is unfinished, so the old shares still open them",
 		Advice: "run `reprosign hsm rotate` again, with the same shares (docs/operate/hsm.md)",
+	}}
+}
+
+// examineHSMBackupContent reports a last backup that a restore would refuse, if this user may read it.
+func examineHSMBackupContent(s *setup.Signer) []health.Finding {
+	last, err := s.HSMBackups().Newest()
+	if err != nil { // see ExamineHSMBackup
+		return nil
+	}
+	if err = last.Check(); err == nil || errors.Is(err, fs.ErrPermission) {
+		return nil
+	}
+	return []health.Finding{{
+		Level: health.Warning, Topic: health.Backup, Name: "hsm", Text: "the last backup of the HSM cannot be used", Detail: err.Error(),
+		Advice: "run `reprosign hsm backup`, and check the disk",
 	}}
 }
 

@@ -16,6 +16,7 @@ func TestTheSignersFilesTellAboutItsDevice(t *testing.T) {
 		agent    = "gpg_agent = {socket = 'DIR/socket'}"
 		admin    = "private/hsm/namespace-admin"
 		sealed   = "private/hsm/secrets.sealed"
+		intact   = "_NETHSM_BACKUP_\x00\x00\x00\x01a\x00\x00\x01b\x00\x00\x01c\x00\x00\x01d"
 	)
 	backup := func(ago time.Duration) string {
 		return "state/hsm-backup/000001-" + time.Now().Add(-ago).UTC().Format("20060102T150405Z") + ".bkp"
@@ -28,9 +29,10 @@ func TestTheSignersFilesTellAboutItsDevice(t *testing.T) {
 	}{
 		"no backup":                {netHSM, nil, "warning: the HSM has no backup", "count"},
 		"no backup, software":      {software, files{admin: ""}, "note: the HSM has no backup", "passphrases"},
-		"new backup":               {netHSM, files{backup(oldBackup - time.Hour): ""}, "ok: the last backup of the HSM", "warning"},
-		"old backup":               {netHSM, files{backup(oldBackup + time.Hour): ""}, "warning: the last backup of the HSM", "restore"},
-		"change without a backup":  {netHSM, files{backup(0): "", "private/hsm/backup-due": ""}, "warning: a change of the HSM", "ok: the last"},
+		"new backup":               {netHSM, files{backup(oldBackup - time.Hour): intact}, "ok: the last backup of the HSM", "warning"},
+		"old backup":               {netHSM, files{backup(oldBackup + time.Hour): intact}, "warning: the last backup of the HSM", "restore"},
+		"change without a backup":  {netHSM, files{backup(0): intact, "private/hsm/backup-due": ""}, "warning: a change of the HSM", "ok: the last"},
+		"truncated backup":         {netHSM, files{backup(0): intact[:len(intact)-1]}, "warning: the last backup of the HSM cannot be used", "ok: the last"},
 		"passphrases in files":     {netHSM, files{admin: ""}, "note: administrator passphrases", "other users"},
 		"sealed":                   {netHSM, files{sealed: ""}, "no backup", "administrator passphrases"},
 		"sealed and left in files": {netHSM, files{sealed: "", admin: ""}, "warning: administrator passphrases", "other users"},

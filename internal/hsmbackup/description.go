@@ -2,6 +2,7 @@ package hsmbackup
 
 import (
 	"errors"
+	"io"
 	"io/fs"
 	"strings"
 	"time"
@@ -60,8 +61,10 @@ func (b Backup) describe() ([]byte, error) {
 
 // Read reads a backup, and its description if one is beside it. It refuses a backup that is
 // incomplete or has changed: a device would store the first part before it noticed.
-func Read(file string) (Backup, error) {
-	data, err := config.ReadFile(file, maxSize)
+func Read(file string) (Backup, error) { return read(file, config.ReadFile) }
+
+func read(file string, readFile func(file string, limit int64) ([]byte, error)) (Backup, error) {
+	data, err := readFile(file, maxSize)
 	if err != nil {
 		return Backup{}, failure.Usagef("reading the backup: %w", err)
 	}
@@ -69,7 +72,7 @@ func Read(file string) (Backup, error) {
 	if err := checkComplete(data); err != nil {
 		return Backup{}, failure.Advise(failure.Usagef("%s: %w", file, err), advice)
 	}
-	text, err := config.ReadFile(descriptionOf(file), maxDescription)
+	text, err := readFile(descriptionOf(file), maxDescription)
 	if errors.Is(err, fs.ErrNotExist) { // another tool made it
 		return Backup{Data: data}, nil
 	}
@@ -87,4 +90,35 @@ func Read(file string) (Backup, error) {
 		return Backup{}, failure.Advise(failure.Usagef("%s: %w: its SHA-256 is not the one in %s", file, errDamaged, descriptionOf(file)), advice)
 	}
 	return Backup{d.Description, data}, nil
+}
+
+// Copies are the files of a [Dir] that were found elsewhere, as in an archive, by their names.
+type Copies map[string][]byte
+
+// Add reads a file, unless it is no part of a backup.
+func (c Copies) Add(name string, content io.Reader) (err error) {
+	if ownName.MatchString(name) {
+		c[name], err = io.ReadAll(io.LimitReader(content, maxSize+1))
+	}
+	return err
+}
+
+// Check returns an error if [Read] would refuse one of the backups.
+func (c Copies) Check() error {
+	for name := range c {
+		if !strings.HasSuffix(name, extension) {
+			continue
+		}
+		if _, err := read(name, c.readFile); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (c Copies) readFile(name string, _ int64) ([]byte, error) {
+	if data, ok := c[name]; ok {
+		return data, nil
+	}
+	return nil, fs.ErrNotExist
 }

@@ -89,6 +89,37 @@ func (d Dir) Newest() (Stored, error) {
 	return Stored{}, fmt.Errorf("looking for a backup of the HSM in %s: %w", d, cmp.Or(err, fs.ErrNotExist))
 }
 
+// NewestIntact returns the last backup that passes [Stored.Check], or zero if none does. It calls
+// skipped with the error of each newer one.
+func (d Dir) NewestIntact(skipped func(error)) (Stored, error) {
+	list, err := d.list()
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return Stored{}, fmt.Errorf("looking for a backup of the HSM in %s: %w", d, err)
+	}
+	for _, s := range list {
+		if !s.complete {
+			continue
+		}
+		if err = s.Check(); err == nil {
+			return s, nil
+		}
+		skipped(err)
+	}
+	return Stored{}, nil
+}
+
+// Check returns an error if [Read] refuses the backup, or if it is not in regular files: root
+// checks here what the timer's user wrote.
+func (s Stored) Check() error {
+	for _, file := range s.Files() {
+		if info, err := os.Lstat(file); err == nil && !info.Mode().IsRegular() {
+			return fmt.Errorf("%s is not a regular file", file)
+		}
+	}
+	_, err := Read(s.File)
+	return err
+}
+
 // Store adds a backup, unless it is incomplete, and returns when it is on the disk. It then deletes
 // all but the newest keep backups of the same kind; zero keeps all. So the daily backups of a device
 // that has lost a key never displace the one that was made when the key was new.
