@@ -39,7 +39,8 @@ published packages are rebuilt in their recorded environments. --snapshots none 
 With one operator there is no quorum, so the policy is marked as insecure. The command says what else is weak, and how
 other operators join.
 
-Run it again after an interruption: it continues. If nothing is missing, it changes nothing.`,
+Run it again after an interruption: it continues. If nothing is missing, it changes nothing. Until the device has
+a signing key, flags can correct its address and pin, and the user id and type of the key.`,
 		Example: `  reprosign init
   reprosign init --name log.example.org --user-id 'Example <packages@example.org>' --hsm https://192.168.1.1
   gpg --export-secret-keys FINGERPRINT | reprosign init --name log.example.org --user-id Example --hsm software --repository apt --import-key /dev/stdin

@@ -25,7 +25,7 @@ func (i Installer) answers(ctx context.Context, place Place, o *InitOptions, deb
 	a.Imported = o.Import.given()
 	earlier, err := readAnswers(place)
 	if err == nil {
-		return earlier, earlier.checkFlags(a)
+		return i.resume(ctx, place, earlier, a, o.DryRun)
 	}
 	if !errors.Is(err, fs.ErrNotExist) {
 		return a, err
@@ -86,7 +86,7 @@ func (a Answers) checkFlags(given Answers) error {
 	}
 	if given.Kind() == PKCS11 && given.HSM != a.HSM { // not quoted, because such a URI can hold a PIN
 		return failure.Advise(failure.Usagef("--hsm differs from %q, which this installation was created with", a.HSM),
-			"omit the flag; to correct a PKCS #11 URI, edit it in init.toml, and in signer.toml if that exists")
+			"omit the flag; if the token has moved, edit its URI in init.toml, and in signer.toml if that exists")
 	}
 	if given.Address != "" && given.Address != a.Address {
 		return failure.Advise(failure.Usagef("--address is %q, but this installation has %q", given.Address, a.Address), "reprosign address changes it")
