@@ -65,7 +65,8 @@ func TestBadInputIsRefusedBeforeTheDeviceSignsOrAFileChanges(t *testing.T) {
 	raw[len(raw)-1] ^= 1
 	write(t, damaged, string(raw))
 	keyRun(t, "revoke", in.stable, "--reason", "compromised", "--out", revoked)
-	stable := content(t, in.stable)
+	stable, empty := content(t, in.stable), in.path("empty")
+	write(t, empty, "")
 	for _, c := range []struct {
 		want      string
 		arguments []string
@@ -92,6 +93,9 @@ func TestBadInputIsRefusedBeforeTheDeviceSignsOrAFileChanges(t *testing.T) {
 		{"--reason must be", []string{"revoke", in.stable, "--out", out}},
 		{"exists already", []string{"revoke", in.stable, "--reason", "retired", "--out", revoked}},
 		{"already; --list", []string{"revoke", revoked, "--reason", "retired", "--out", out}},
+		{"is empty", []string{"revoke", in.stable, "--revocation", empty, "--out", out}},
+		{"is empty", []string{"merge", in.stable, empty}},
+		{"is empty", []string{"merge", empty, in.stable}},
 		{"contains no revocation", []string{"revoke", in.stable, "--revocation", in.stable, "--out", out}},
 		{"about another key", []string{"revoke", in.lapsed, "--revocation", revoked, "--out", out}},
 	} {
@@ -264,4 +268,5 @@ func TestThePrintedCommandsExtendAnExpiredCertificateWithAnOfflinePrimaryKey(t *
 	if err := in.sqv(t, "signed", in.path("old.pgp")); err != nil {
 		t.Error(err)
 	}
+	wantText(t, keyRun(t, "merge", in.path("old.pgp"), in.path("extended.asc")), "certificate "+k.fingerprints[0]+" (signing subkey ")
 }

@@ -1,6 +1,7 @@
 package signingkey
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"time"
@@ -27,6 +28,9 @@ func Read(file string) (Certificate, error) {
 
 // Parse is [Read] for the content of a file.
 func Parse(file string, data []byte) (Certificate, error) {
+	if err := checkNotEmpty(file, data); err != nil {
+		return Certificate{}, err
+	}
 	p, err := openpgp.ParsePublished(data)
 	if errors.Is(err, openpgp.ErrUnsuitable) {
 		return Certificate{}, fmt.Errorf("certificate %s: %w", file, err)
@@ -35,6 +39,13 @@ func Parse(file string, data []byte) (Certificate, error) {
 		return Certificate{}, fmt.Errorf("certificate %s: %w; use an intact copy, such as the one that you published", file, err)
 	}
 	return Certificate{p, file}, nil
+}
+
+func checkNotEmpty(file string, data []byte) error {
+	if len(bytes.TrimSpace(data)) == 0 {
+		return fmt.Errorf("file %q is empty; if it is a pipe, see why the command before it wrote nothing", file)
+	}
+	return nil
 }
 
 // Fingerprint returns that of the signing key, which the policy names.
@@ -71,11 +82,22 @@ func (c Certificate) primary() string { return c.Certificate().PrimaryFingerprin
 // offline reports whether the device has only a subkey of the certificate.
 func (c Certificate) offline() bool { return c.Fingerprint() != c.primary() }
 
+// name returns the fingerprint that gpg and the errors use, and the policy's if that is another.
+func (c Certificate) name() string {
+	if c.offline() {
+		return fmt.Sprintf("%s (signing subkey %s)", c.primary(), c.Fingerprint())
+	}
+	return c.primary()
+}
+
 // merge adds what a file says about the certificate.
 func (c Certificate) merge(file string) (Certificate, error) {
 	data, err := config.ReadFile(file, openpgp.MaxKeyring)
 	if err != nil {
 		return Certificate{}, fmt.Errorf("reading certificate: %w", err)
+	}
+	if err := checkNotEmpty(file, data); err != nil {
+		return Certificate{}, err
 	}
 	merged, err := c.Merge(data)
 	if err != nil {

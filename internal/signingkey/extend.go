@@ -46,7 +46,7 @@ func (y Ceremony) Extend(ctx context.Context, file string, until time.Time, out 
 	if err := write(extended.asFile(public)); err != nil {
 		return err
 	}
-	y.notef("%s: certificate %s is %s. Earlier signatures stay valid.", out, c.Fingerprint(), extended.Validity())
+	y.notef("%s: certificate %s is %s. Earlier signatures stay valid.", out, c.name(), extended.Validity())
 	y.advisePublishing(extended)
 	return nil
 }

@@ -48,7 +48,7 @@ func (y Ceremony) Merge(m Merging) error {
 			return err
 		}
 	}
-	y.notef("%s: certificate %s is %s.", merged.File, c.Fingerprint(), merged.Validity())
+	y.notef("%s: certificate %s is %s.", merged.File, c.name(), merged.Validity())
 	y.reportAttestations(merged, admins)
 	y.warnOfLapse(merged, c)
 	if changed {

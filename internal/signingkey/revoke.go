@@ -43,7 +43,7 @@ func (y Ceremony) Revoke(ctx context.Context, r Revoking) error {
 	if err := y.listSigned(c); err != nil { // the revocation may be urgent
 		y.notef("warning: %v", err)
 	}
-	y.notef("%s: certificate %s is %s.\n%s", c.File, c.Fingerprint(), c.Validity(), consequences(revocation.Reason))
+	y.notef("%s: certificate %s is %s.\n%s", c.File, c.name(), c.Validity(), consequences(revocation.Reason))
 	y.notef("Nothing has changed yet. Keep the file private until you revoke the key: a revocation cannot be undone.")
 	y.advisePublishing(c)
 	y.notef("If the policy still names the key, remove it, or new releases will wait for it:\n  reprosign policy edit --remove-certificate %s", c.Fingerprint())
