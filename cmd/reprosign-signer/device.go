@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/reprosign/reprosign/attest/openpgp"
-	"github.com/reprosign/reprosign/internal/config"
 	"github.com/reprosign/reprosign/internal/signingkey"
 	"github.com/reprosign/reprosign/signer/key"
 )
@@ -39,16 +38,6 @@ func (s settings) deviceLocation() string {
 
 // deviceHasCount reports whether the configured kind of device can count its signatures.
 func (s settings) deviceHasCount() bool { return s.GPGAgent.Socket == "" && s.PKCS11.URI == "" }
-
-// deviceReplaced returns a function that reports whether the file of the settings names another
-// NetHSM than it does now.
-func deviceReplaced(from config.Source) func() bool {
-	first, _ := config.Load(from, defaults()) // the signer has just read it
-	return func() bool {
-		s, err := config.Load(from, defaults())
-		return err == nil && s.NetHSM.URL != first.NetHSM.URL
-	}
-}
 
 // openDevice opens the one device that is configured.
 func openDevice(s settings, log *slog.Logger) (key.Device, error) {

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/translog"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/config"
 	"github.com/reprosign/reprosign/internal/health"
 	"github.com/reprosign/reprosign/internal/signingkey"
 	"github.com/reprosign/reprosign/signer"
@@ -24,7 +24,7 @@ type examiner struct {
 	*health.Recent
 
 	settings settings
-	from     config.Source
+	file     settingsFile
 	key      attest.VerifierKey // the statement key
 	device   key.Device
 	memory   *ledger.Ledger
@@ -33,8 +33,8 @@ type examiner struct {
 	checkpoint atomic.Pointer[[]byte] // the newest that the ledger has verified
 }
 
-func newExaminer(s settings, from config.Source, own attest.VerifierKey, device key.Device, memory *ledger.Ledger, service *signer.Signer) *examiner {
-	e := &examiner{settings: s, from: from, key: own, device: device, memory: memory, service: service}
+func newExaminer(s settings, file settingsFile, own attest.VerifierKey, device key.Device, memory *ledger.Ledger, service *signer.Signer) *examiner {
+	e := &examiner{settings: s, file: file, key: own, device: device, memory: memory, service: service}
 	e.Recent = health.NewRecent(e.examine)
 	return e
 }
@@ -51,10 +51,18 @@ func (e *examiner) report(ctx context.Context) bus.Health {
 func (e *examiner) examine(ctx context.Context) []health.Finding {
 	findings := []health.Finding{e.examineLog(ctx), health.OfDisk(health.SignerDisk, e.settings.State)}
 	configured := e.settings.Certificates
-	if s, err := config.Load(e.from, defaults()); err == nil { // else the signer has logged why
-		configured = s.Certificates
+	current, err := e.file.read()
+	if err == nil {
+		configured = current.Certificates
 	}
-	held, unusable := e.certificates(ctx, configured)
+	outdated := e.file.examine(current, err)
+	deviceErr := askDevice(ctx, e.device, configured)
+	device := ofDevice(deviceErr, e.settings.NetHSM.URL != "")
+	works := health.Worst(device) != health.Stopped
+	if !works && err == nil && len(outdated) > 0 {
+		device[0].Advice = outdated[0].Advice // it does not continue by itself
+	}
+	held, unusable := e.certificates(ctx, e.service.Held(), configured, works)
 	// A signer that has halted, or is still reading the log, may not know the newest policy.
 	checkpoint, newest, err := e.memory.Verified(ctx)
 	if err == nil {
@@ -64,7 +72,7 @@ func (e *examiner) examine(ctx context.Context) []health.Finding {
 		findings = slices.Concat(findings, health.OfPolicy(&newest.Policy, now), health.OfCertificates(&newest.Policy, held, now),
 			health.OfOwnKey("signer", e.key, newest.SignerKey))
 	}
-	return health.Merge(findings, unusable, ofDevice(askDevice(ctx, e.device, configured)))
+	return health.Merge(findings, unusable, device, outdated)
 }
 
 // examineLog reads the log now. An idle ledger would notice an old database only when its
@@ -99,9 +107,10 @@ func (e *examiner) examineLog(ctx context.Context) health.Finding {
 }
 
 // certificates returns those that the signer can sign with or knows to be revoked, and findings
-// about configured files that it does not use.
-func (e *examiner) certificates(ctx context.Context, configured []certificate) (held []health.Held, unusable []health.Finding) {
-	for _, c := range e.service.Held() {
+// about configured files that it does not use. A device that fails as a whole says nothing about
+// single keys, so their certificates then count as held.
+func (e *examiner) certificates(ctx context.Context, loaded []*openpgp.Certificate, configured []certificate, deviceWorks bool) (held []health.Held, unusable []health.Finding) {
+	for _, c := range loaded {
 		held = append(held, health.Held{Certificate: c})
 	}
 	for _, c := range configured {
@@ -123,7 +132,11 @@ func (e *examiner) certificates(ctx context.Context, configured []certificate) (
 		if _, err := readCertificate(c.File, signingkey.State(e.settings.State)); err != nil {
 			unusable = append(unusable, health.Unusable(c.File, err)) // an earlier version may still sign
 		}
-		switch _, err := e.device.Signatures(ctx, c.Key); {
+		err = key.ErrUnavailable
+		if deviceWorks {
+			_, err = e.device.Signatures(ctx, c.Key)
+		}
+		switch {
 		case i >= 0 && errors.Is(err, key.ErrMisconfigured):
 			held = slices.Delete(held, i, i+1) // its key was deleted from the device
 		case i < 0 && passes(err):
@@ -134,7 +147,7 @@ func (e *examiner) certificates(ctx context.Context, configured []certificate) (
 }
 
 // ofDevice says what an answer of [askDevice] means. Everybody who waits sees the text.
-func ofDevice(err error) []health.Finding {
+func ofDevice(err error, isNetHSM bool) []health.Finding {
 	f := health.Finding{Level: health.OK, Topic: health.Device, Text: "the signing device answers"}
 	switch {
 	case err == nil:
@@ -144,11 +157,17 @@ func ofDevice(err error) []health.Finding {
 	}
 	f.Level, f.Text, f.Detail = health.Stopped, deviceFault(err), err.Error()
 	f.Advice = "docs/operate/troubleshooting.md, \"The HSM does not sign\", says what to do; signing then continues by itself"
+	if isNetHSM && errors.Is(err, key.ErrLocked) {
+		f.Advice = "if it is locked, run `reprosign hsm unlock` on the signer's machine; otherwise " + f.Advice
+	}
 	return []health.Finding{f}
 }
 
 // deviceFault says in a sentence for everybody why the device does not work.
 func deviceFault(err error) string {
+	if errors.Is(err, errPassphraseFile) {
+		return "the signer cannot use the file with its passphrase for the signing device"
+	}
 	unavailable := key.Fault(key.ErrUnavailable)
 	if errors.Is(err, context.DeadlineExceeded) {
 		unavailable += ": it is busy or does not answer"

@@ -3,9 +3,11 @@ package main
 import (
 	"context"
 	"fmt"
+	"os"
 	"strings"
 	"testing"
 
+	"github.com/reprosign/reprosign/internal/config"
 	"github.com/reprosign/reprosign/internal/health"
 	"github.com/reprosign/reprosign/signer/key"
 )
@@ -17,7 +19,7 @@ func TestEverybodyIsToldWhyTheDeviceDoesNotSign(t *testing.T) {
 		key.ErrUnavailable: "unavailable", context.DeadlineExceeded: "busy", key.ErrMisconfigured: "not the configured one",
 	} {
 		device := answering{answer: func() (uint64, error) { return 0, fmt.Errorf("at /run/socket: %w", kind) }}
-		f := ofDevice(askDevice(t.Context(), device, []certificate{{Key: "stable"}}))[0]
+		f := ofDevice(askDevice(t.Context(), device, []certificate{{Key: "stable"}}), false)[0]
 		if !f.ForEverybody() || !strings.Contains(f.Text, expected) || strings.Contains(f.Text, "/run") || !strings.Contains(f.Detail, "/run/socket") {
 			t.Errorf("%v: got %+v, expected %q", kind, f, expected)
 		}
@@ -30,7 +32,49 @@ func TestADeviceWithoutACountIsReadyWithANote(t *testing.T) {
 	if err := checkDevice(device, list)(t.Context()); err != nil {
 		t.Error(err)
 	}
-	if findings := ofDevice(askDevice(t.Context(), device, list)); health.Worst(findings) != health.Note {
+	if findings := ofDevice(askDevice(t.Context(), device, list), false); health.Worst(findings) != health.Note {
 		t.Errorf("got %+v, expected a note", findings)
+	}
+}
+
+func TestOnlyALockedNetHSMIsToBeUnlockedWithACommand(t *testing.T) {
+	t.Parallel()
+	for _, isNetHSM := range []bool{true, false} {
+		if advice := ofDevice(key.ErrLocked, isNetHSM)[0].Advice; strings.Contains(advice, "reprosign hsm unlock") != isNetHSM {
+			t.Errorf("NetHSM: %v, advice %q", isNetHSM, advice)
+		}
+	}
+}
+
+func TestAReadablePassphraseIsNotTakenForMissingKeys(t *testing.T) {
+	t.Parallel()
+	in := install(t)
+	if err := os.Chmod(in.path("private/signer/passphrase"), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	e := examiner{settings: in.machine.settings, device: in.machine.device}
+	list := e.settings.Certificates
+	wantText(t, ofDevice(askDevice(t.Context(), e.device, list), true)[0].Text, "file with its passphrase")
+	if held, unusable := e.certificates(t.Context(), nil, list, false); len(held) != len(list) || len(unusable) > 0 {
+		t.Errorf("got %d certificates and %v, expected all and no finding", len(held), unusable)
+	}
+}
+
+func TestChangedSettingsOfTheDeviceAreReported(t *testing.T) {
+	t.Parallel()
+	in := install(t)
+	file, first := watchSettings(config.Source{File: in.settings}), content(t, in.settings)
+	for _, test := range []struct{ before, after, expected string }{
+		{"https://127.0.0.1", "https://hsm.invalid", "other settings for its device"},
+		{"sha256:", "sha256:0", "other settings for its device"},
+		{"user =", "usr =", "cannot read its settings"},
+		{"user =", "boot = 'attended', user =", ""},
+		{`"lapsed"`, `"other"`, ""},
+	} {
+		write(t, in.settings, strings.Replace(first, test.before, test.after, 1))
+		got := file.examine(file.read())
+		if (len(got) == 0) != (test.expected == "") || !strings.Contains(fmt.Sprint(got), test.expected) {
+			t.Errorf("%s: got %v, expected %q", test.after, got, test.expected)
+		}
 	}
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"log/slog"
 
@@ -44,12 +45,15 @@ func (s netHSMSettings) config(log *slog.Logger) (nethsm.Config, error) {
 	return nethsm.Config{URL: s.URL, Trust: trust, User: s.User, Passphrase: s.readPassphrase, Workers: s.Workers, Logger: log}, nil
 }
 
+// errPassphraseFile marks an error about the file, with which the device has nothing to do.
+var errPassphraseFile = errors.New("passphrase of the device's operator")
+
 // readPassphrase is called each time the passphrase is needed, so that it can be replaced while
 // the signer runs.
 func (s netHSMSettings) readPassphrase() (string, error) {
 	data, err := config.ReadSecretFile(s.Passphrase)
 	if err != nil {
-		return "", fmt.Errorf("%w: passphrase of the device's operator: %w", key.ErrMisconfigured, err)
+		return "", fmt.Errorf("%w: %w: %w", key.ErrMisconfigured, errPassphraseFile, err)
 	}
 	return string(data), nil
 }

@@ -90,7 +90,7 @@ func serve(ctx context.Context, s settings, from config.Source) error {
 			return err
 		}
 	}
-	replaced := deviceReplaced(from)
+	file := watchSettings(from)
 	connect, following, signing := p.Bus(bus.RoleSigner, s.Name), p.Expect("log"), p.Expect("hsm")
 	return p.Run(ctx, func(ctx context.Context, ready func()) error {
 		device, err := openDevice(s, p.Log)
@@ -129,14 +129,14 @@ func serve(ctx context.Context, s settings, from config.Source) error {
 			return err
 		}
 		state := signingkey.State(s.State)
-		counts := newDeviceCounts(ctx, device, state, replaced, p.Log)
+		counts := newDeviceCounts(ctx, device, state, file.deviceReplaced, p.Log)
 		if !s.deviceHasCount() {
 			counts.withoutCount(s.Certificates)
 		}
 		p.Measure(service, memory, book, counts)
 		waiting := &waitingSigner{Signer: service}
 		certificates := loader{from: from, state: state, device: device, replace: service.Replace, counts: counts, waiting: waiting, log: p.Log}
-		examiner := newExaminer(s, from, statementKey.VerifierKey, device, memory, service)
+		examiner := newExaminer(s, file, statementKey.VerifierKey, device, memory, service)
 		group, ctx := errgroup.WithContext(ctx)
 		answer := sync.OnceFunc(func() {
 			p.Diagnose(examiner.Findings)

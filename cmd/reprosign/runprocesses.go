@@ -16,6 +16,9 @@ func (a *app) runCommand() *cobra.Command {
 		Long: `Run the processes of an installation that reprosign init or reprosign join created in a directory. The command
 restarts them if they exit, and writes their logs to standard output. Ctrl-C stops all of them in order.
 
+To restart one process, such as the signer after a change of its settings, end it with kill PID. Its log line
+"program started" has the PID.
+
 It says when all are ready, or else why nothing can be signed. It keeps running then, so that you can repair that.
 
 The file processes.toml in the directory lists the processes. Name some of them if the others run on another machine.`,
