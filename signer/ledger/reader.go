@@ -35,6 +35,9 @@ type overBus struct{ Bus }
 func (o overBus) Read(ctx context.Context, from int64, wait time.Duration) ([]byte, []translog.Entry, error) {
 	seconds := min(int((wait+time.Second-1)/time.Second), bus.MaxLogWait)
 	r, err := o.ReadLog(ctx, bus.LogRequest{From: from, WaitSeconds: seconds})
+	if len(r.Checkpoint) == 0 { // on the bus, none is an empty string
+		r.Checkpoint = nil
+	}
 	return r.Checkpoint, r.Entries, err
 }
 
