@@ -41,6 +41,7 @@ type config struct {
 	Backup     passphrase `json:"backup"`
 	TLS        identity   `json:"tls,omitzero"`
 	Unattended bool       `json:"unattended"`
+	Attended   bool       `json:"attended,omitzero"`
 	ClockAhead int64      `json:"clockAhead"`
 }
 
@@ -109,7 +110,7 @@ func appendField(file, field []byte) []byte {
 }
 
 func (c *contents) entries() []entry {
-	entries := []entry{{Config: &config{c.Backup, c.TLS, c.Unattended, c.ClockAhead}}}
+	entries := []entry{{Config: &config{c.Backup, c.TLS, c.Unattended, c.Attended, c.ClockAhead}}}
 	for _, name := range slices.Sorted(maps.Keys(c.Users)) {
 		entries = append(entries, entry{Name: name, User: c.Users[name]})
 	}

@@ -45,7 +45,8 @@ type contents struct {
 	Keys       map[string]map[string]*key `json:"keys"`       // by namespace, id
 	TLS        identity                   `json:"tls,omitzero"`
 	Backup     passphrase                 `json:"backup,omitzero"`     // its hash is the key of backups
-	Unattended bool                       `json:"unattended,omitzero"` // only the setting: see [Load]
+	Unattended bool                       `json:"unattended,omitzero"` // only the setting
+	Attended   bool                       `json:"attended,omitzero"`   // the setting was switched off, and is not just new: see [Load]
 	DeviceID   string                     `json:"deviceId,omitzero"`   // made when it is first needed
 	ClockAhead int64                      `json:"clockAhead,omitzero"` // in seconds
 }
@@ -81,7 +82,8 @@ func newContents() contents {
 
 // Load returns a device that keeps its contents in the file, which is created with mode 0600 when there is something to
 // keep. They include every private key, unencrypted: the file protects nothing. A device comes back in the state in
-// which it was left, so one that was killed while Operational does not want to be unlocked. The counts of signatures
+// which it was left, so one that was killed while Operational does not want to be unlocked, and it reports unattended
+// boot. Only after a client has switched that off does it come back Locked, as the real device does. The counts of signatures
 // survive the end of the process, but not necessarily a crash of the host.
 func Load(file string, options ...Option) (*Server, error) {
 	s := New(options...)
@@ -95,6 +97,9 @@ func Load(file string, options ...Option) (*Server, error) {
 	}
 	if err := json.Unmarshal(data, &s.contents, json.RejectUnknownMembers(true)); err != nil {
 		return nil, fmt.Errorf("parsing the soft HSM's state in %s: %w", file, err)
+	}
+	if s.contents.Attended && s.contents.State == operational {
+		s.contents.State = locked
 	}
 	for namespace, keys := range s.contents.Keys {
 		for id, k := range keys {

@@ -91,3 +91,21 @@ func TestAStateThatCannotBeSavedIsAnswered503(t *testing.T) {
 	s := load(t, filepath.Join(t.TempDir(), "absent", "state"))
 	ask{method: "POST", path: "provision", body: `{"unlockPassphrase":"unlock passphrase","adminPassphrase":"soft hsm passphrase","systemTime":"2026-01-02T03:04:05Z"}`}.want(t, s, 503, "")
 }
+
+func TestADeviceComesBackLockedOnlyIfAttendedBootWasChosen(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "state")
+	s := load(t, file)
+	ask{method: "POST", path: "provision", body: `{"unlockPassphrase":"unlock passphrase","adminPassphrase":"soft hsm passphrase","systemTime":"2026-01-02T03:04:05Z"}`}.want(t, s, 204, "-")
+	if got := decode[map[string]string](t, s, ask{method: "GET", path: "config/unattended-boot", user: "admin"})["status"]; got != "on" {
+		t.Errorf("unattended boot is %q, expected on", got)
+	}
+	for _, test := range []struct{ unattended, expected string }{{"", "Operational"}, {"on", "Operational"}, {"off", "Locked"}} {
+		if test.unattended != "" {
+			ask{method: "PUT", path: "config/unattended-boot", user: "admin", body: `{"status":"` + test.unattended + `"}`}.want(t, s, 204, "-")
+		}
+		s = load(t, file)
+		if got := decode[map[string]string](t, s, ask{method: "GET", path: "health/state"})["state"]; got != test.expected {
+			t.Errorf("unattended boot %q: the state is %s, expected %s", test.unattended, got, test.expected)
+		}
+	}
+}

@@ -92,7 +92,8 @@ func (c *call) store(entries []entry, before map[string]map[string]*key) {
 		case e.Config != nil:
 			c.contents.Backup = e.Config.Backup
 			if c.state() == unprovisioned {
-				c.contents.TLS, c.contents.Unattended, c.contents.ClockAhead = e.Config.TLS, e.Config.Unattended, e.Config.ClockAhead
+				c.contents.TLS, c.contents.ClockAhead = e.Config.TLS, e.Config.ClockAhead
+				c.contents.Unattended, c.contents.Attended = e.Config.Unattended, e.Config.Attended
 			}
 		case e.User != nil:
 			c.contents.Users[e.Name] = e.User

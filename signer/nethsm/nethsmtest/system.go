@@ -80,7 +80,7 @@ type boot struct {
 
 func getUnattendedBoot(c *call) reply {
 	setting := boot{"off"}
-	if c.contents.Unattended {
+	if c.contents.Unattended || c.file != "" && !c.contents.Attended { // see Load
 		setting.Status = "on"
 	}
 	return c.tagged(encoded(http.StatusOK, setting))
@@ -94,7 +94,7 @@ func putUnattendedBoot(c *call) reply {
 	if request.Status != "on" && request.Status != "off" {
 		return message(http.StatusBadRequest, "Invalid data for JSON schema: Invalid status data, expected 'on' or 'off'..")
 	}
-	c.contents.Unattended, c.changed = request.Status == "on", true
+	c.contents.Unattended, c.contents.Attended, c.changed = request.Status == "on", request.Status == "off", true
 	return empty(http.StatusNoContent)
 }
 
