@@ -261,7 +261,7 @@ func (s *survey) clock(ctx context.Context) error {
 }
 
 func (s *survey) boot(ctx context.Context) error {
-	wanted, has := s.Settings.NetHSM.Boot, attended
+	wanted, has := s.Settings.NetHSM.Boot, "not set"
 	if wanted == "" || !s.asAdmin {
 		return nil
 	}
@@ -274,7 +274,7 @@ func (s *survey) boot(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if on {
+		if has = attended; on {
 			has = unattended
 		}
 	}

@@ -181,6 +181,15 @@ func TestSetupContinuesWhenTheDeviceIsNoLongerFullAndWritesNoCertificateWithoutA
 	s.expectComplete()
 }
 
+func TestANewDeviceIsToldOfAttendedBoot(t *testing.T) {
+	t.Parallel()
+	s := newSite(t)
+	s.edit("[nethsm]\n", "[nethsm]\nboot = 'attended'\n")
+	s.must(s.setup(hsm.SetupOptions{}, s.withHolders))
+	s.expectSaid("switch to attended boot") // the software HSM is not locked after a restart otherwise
+	s.expectComplete()
+}
+
 func TestAChangeThatWasNotBackedUpIsADifference(t *testing.T) {
 	t.Parallel()
 	s := newSealedSite(t)
