@@ -43,7 +43,7 @@ func Parse(file string, data []byte) (Certificate, error) {
 
 func checkNotEmpty(file string, data []byte) error {
 	if len(bytes.TrimSpace(data)) == 0 {
-		return fmt.Errorf("file %q is empty; if it is a pipe, see why the command before it wrote nothing", file)
+		return fmt.Errorf("file %q is empty; see why the command before it wrote nothing: gpg --export does so if no key has the name", file)
 	}
 	return nil
 }
