@@ -59,9 +59,6 @@ other copies of it are destroyed; docs/operate/hsm.md lists where they can be.`,
 	program.Require(cmd, "config", "key", "admin", "out")
 	cmd.RunE = func(cmd *cobra.Command, arguments []string) error {
 		m.secretKey = arguments[0]
-		if err := errors.Join(config.CheckSecretFlag("passphrase", m.passphrase), config.CheckSecretFlag("admin-passphrase", m.adminPassphrase)); err != nil {
-			return err
-		}
 		return m.run(cmd.Context(), environ, cmd.OutOrStdout(), cmd.ErrOrStderr())
 	}
 	return cmd
@@ -81,7 +78,7 @@ func (m move) run(ctx context.Context, environ []string, stdout, stderr io.Write
 		return err
 	}
 	old, err := oldkey.Read(oldkey.Source{File: m.secretKey, Fingerprint: m.fingerprint, Passphrase: func(ctx context.Context, question string) ([]byte, error) {
-		return readPassphrase(ctx, m.passphrase, question)
+		return readPassphrase(ctx, m.passphrase, "passphrase", question)
 	}})
 	if err != nil {
 		return err
@@ -93,7 +90,7 @@ func (m move) run(ctx context.Context, environ []string, stdout, stderr io.Write
 	}
 	old.Describe(stderr)
 	held, err := ceremony.Enter(ceremony.Users{Operator: c, Admin: m.admin, Record: here.ceremony(stdout).Record, AdminPassphrase: func() (string, error) {
-		text, err := readPassphrase(ctx, m.adminPassphrase, "Passphrase of "+m.admin+" on the device")
+		text, err := readPassphrase(ctx, m.adminPassphrase, "admin-passphrase", "Passphrase of "+m.admin+" on the device")
 		return string(text), err
 	}})
 	if err != nil {
@@ -133,8 +130,11 @@ func (m move) isWritten(c *openpgp.Certificate) (bool, error) {
 
 // readPassphrase reads a passphrase from a file, or asks for it on the terminal,
 // which need not be standard input: the key may come from there.
-func readPassphrase(ctx context.Context, file, question string) ([]byte, error) {
+func readPassphrase(ctx context.Context, file, flag, question string) ([]byte, error) {
 	if file != "" {
+		if err := config.CheckSecretFlag(flag, file); err != nil {
+			return nil, err
+		}
 		return config.ReadSecretFile(file)
 	}
 	text, err := prompt.Secret(ctx, question)

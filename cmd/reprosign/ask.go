@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"strings"
 
 	"github.com/reprosign/reprosign/internal/config"
 	"github.com/reprosign/reprosign/internal/failure"
@@ -30,6 +31,9 @@ func confirm(ctx context.Context, question, usual string) (bool, error) {
 // one that names the file. A new passphrase is typed twice.
 func readPassphrase(ctx context.Context, file, flag, question string, isNew bool) ([]byte, error) {
 	if file != "" {
+		if err := config.CheckSecretFlag(strings.TrimPrefix(flag, "--"), file); err != nil {
+			return nil, failure.New(failure.Usage, err)
+		}
 		return config.ReadSecretFile(file)
 	}
 	text, err := prompt.Secret(ctx, question)

@@ -51,7 +51,7 @@ func importFlags(cmd *cobra.Command, k *setup.KeyImport) {
 	f := cmd.Flags()
 	f.StringVar(&k.File, "import-key", "", "use the key that users trust already: a file of mode 0600 from gpg --export-secret-keys, or /dev/stdin")
 	f.StringVar(&k.Fingerprint, "fingerprint", "", "key to import, if several keys in that file can sign")
-	secretFileFlag(cmd, &k.PassphraseFile, "import-passphrase", "file with the passphrase of that key (default: ask at the terminal)")
+	f.StringVar(&k.PassphraseFile, "import-passphrase", "", "file with the passphrase of that key (default: ask at the terminal)")
 }
 
 // heldKeyFlag defines the flag for a key that the device holds already. Call it after [importFlags].

@@ -32,15 +32,15 @@ type hsmFlags struct {
 func (f *hsmFlags) deviceFlags(cmd *cobra.Command) {
 	f.adminFlag(cmd)
 	f.unlockFlag(cmd)
-	secretFileFlag(cmd, &f.backup, "hsm-backup-passphrase", "file with the passphrase that encrypts the NetHSM's backups, unless it is sealed or generated")
+	cmd.Flags().StringVar(&f.backup, "hsm-backup-passphrase", "", "file with the passphrase that encrypts the NetHSM's backups, unless it is sealed or generated")
 }
 
 func (f *hsmFlags) adminFlag(cmd *cobra.Command) {
-	secretFileFlag(cmd, &f.admin, "hsm-admin-passphrase", "file with the passphrase of the NetHSM's user admin, unless it is sealed")
+	cmd.Flags().StringVar(&f.admin, "hsm-admin-passphrase", "", "file with the passphrase of the NetHSM's user admin, unless it is sealed")
 }
 
 func (f *hsmFlags) unlockFlag(cmd *cobra.Command) {
-	secretFileFlag(cmd, &f.unlock, "hsm-unlock-passphrase", "file with the NetHSM's unlock passphrase, unless it is sealed")
+	cmd.Flags().StringVar(&f.unlock, "hsm-unlock-passphrase", "", "file with the NetHSM's unlock passphrase, unless it is sealed")
 }
 
 // changeFlags defines the flags of commands that change a NetHSM.

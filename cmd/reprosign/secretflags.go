@@ -11,7 +11,8 @@ import (
 // secretFile is the annotation of flags that name a file with a secret.
 const secretFile = "reprosign-secret-file"
 
-// secretFileFlag defines a flag that names a file with a secret.
+// secretFileFlag defines a flag that names a file with a secret, which must exist when the command
+// starts. It does not suit a passphrase that only a first run needs: people delete that file.
 func secretFileFlag(cmd *cobra.Command, file *string, name, help string) {
 	cmd.Flags().StringVar(file, name, "", help)
 	markSecretFile(cmd, name)

@@ -29,7 +29,7 @@ func (s *signerFlags) settingsFlag(cmd *cobra.Command) {
 func (s *signerFlags) flags(cmd *cobra.Command) {
 	s.settingsFlag(cmd)
 	s.hsm.shares.define(cmd)
-	secretFileFlag(cmd, &s.hsm.namespace, "namespace-passphrase", "file with the passphrase of the HSM's user NAMESPACE~admin (default the one of init, or ask)")
+	cmd.Flags().StringVar(&s.hsm.namespace, "namespace-passphrase", "", "file with the passphrase of the HSM's user NAMESPACE~admin (default the one of init, or ask)")
 }
 
 // signerFile returns the file with the signer's settings. It may not exist.
