@@ -124,7 +124,7 @@ func (o outage) String() string { return o.neighbour + " " + o.fault }
 func outages() (all []outage) {
 	for _, fault := range []string{"stops", "freezes"} {
 		all = append(all,
-			outage{"database", fault, "database"}, outage{"bus", fault, "nats"}, outage{"HSM", fault, "HSM"},
+			outage{"database", fault, "database"}, outage{"bus", fault, "nats"}, outage{"HSM", fault, "the signing device is unavailable"},
 			outage{"witness", fault, "witness"}, outage{"log of others", fault, ""})
 	}
 	return all
