@@ -41,6 +41,7 @@ type scene struct {
 	policies    []*attest.Envelope
 	now         time.Time
 	hangs       bool
+	withdrawn   bool   // the dashboard says so, and still serves the evidence
 	name        string // of the file in the request
 	building    string // if not empty, no file is decided, and these releases are open, in JSON
 }
@@ -74,6 +75,8 @@ func (s *scene) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		fmt.Fprintf(w, `{"releases":[%s]}`, s.building)
 	case s.building != "":
 		fmt.Fprint(w, "{}")
+	case s.withdrawn:
+		fmt.Fprintf(w, `{"releases":[{"release":"%v","state":"withdrawn","reason":"withdrawn: it is broken"}]}`, s.release.ID)
 	default:
 		fmt.Fprintf(w, `{"releases":[{"release":"%v","state":"signed"}]}`, s.release.ID)
 	}
@@ -170,6 +173,16 @@ func TestNoSignatureIsHandedOutOnTheWordOfTheDashboard(t *testing.T) {
 		if response.Signature != "" || err == nil || !strings.HasPrefix(err.Error(), c.kind+": ") || !strings.Contains(err.Error(), c.reason) {
 			t.Errorf("error %v, expected %s: … %s", err, c.kind, c.reason)
 		}
+	}
+}
+
+func TestAWithdrawnFileIsRefusedThoughItsEvidenceVerifies(t *testing.T) {
+	t.Parallel()
+	s := newScene(t)
+	s.withdrawn = true
+	response, err := s.answer(t)
+	if response.Signature != "" || err == nil || !strings.HasPrefix(err.Error(), "withdrawn: ") || !strings.HasSuffix(err.Error(), "it is broken") {
+		t.Errorf("error %v, expected a refusal with the reason of the withdrawal", err)
 	}
 }
 
