@@ -276,7 +276,7 @@ func TestAClientIsToldOfEachIndexHoweverSoonItFollows(t *testing.T) {
 	}
 }
 
-// tampered changes files and runs a client; afterwards they are as before.
+// tampered changes files and runs a client; afterwards they are as before, their times too.
 func tampered(t *testing.T, pattern string, change func([]byte) []byte, client func()) {
 	t.Helper()
 	files, err := filepath.Glob(pattern)
@@ -284,16 +284,20 @@ func tampered(t *testing.T, pattern string, change func([]byte) []byte, client f
 		t.Fatalf("no files %s: %v", pattern, err)
 	}
 	for _, file := range files {
-		data, err := os.ReadFile(file)
+		data := read(t, file)
+		info, err := os.Stat(file)
 		if err != nil {
 			t.Fatal(err)
 		}
-		write(t, file, string(change(bytes.Clone(data))))
-		later := time.Now().Add(time.Minute) // a client asks only for what is newer
-		if err := os.Chtimes(file, later, later); err != nil {
-			t.Fatal(err)
+		// A client asks only for what is newer than its copy.
+		set := func(data []byte, modified time.Time) {
+			write(t, file, string(data))
+			if err := os.Chtimes(file, modified, modified); err != nil {
+				t.Fatal(err)
+			}
 		}
-		defer write(t, file, string(data))
+		set(change(bytes.Clone(data)), time.Now().Add(time.Minute))
+		defer set(data, info.ModTime())
 	}
 	client()
 }
@@ -343,7 +347,9 @@ func TestAptRefusesWhatTheKeyDidNotSign(t *testing.T) {
 		t.Fatal(err)
 	}
 	change(t, dir, policy.IndexApt, s, []string{deb(t, "hello", "2", "amd64")})
-	client.offers(t)
+	if got := client.offers(t); !slices.Equal(got, []string{"hello 2"}) {
+		t.Fatalf("after an update apt offers %q", got)
+	}
 	tampered(t, suite+"/InRelease", func([]byte) []byte { return old }, func() {
 		if got := client.offers(t); !slices.Equal(got, []string{"hello 2"}) {
 			t.Errorf("after an old index apt offers %q", got)
