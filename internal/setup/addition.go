@@ -278,11 +278,16 @@ func (i Installer) keyFor(ctx context.Context, a Addition, it item, old *oldkey.
 // keys are made with other tools. Any other signer must have the certificate already.
 func (i Installer) heldKeyFor(ctx context.Context, a Addition, it item, c Certificate) (Certificate, error) {
 	s, err := ReadSigner(a.Signer)
-	if err != nil || s.Kind() == NetHSM {
-		return c, nil //nolint:nilerr // the signer is on another machine
+	held := err == nil && s.Kind() != NetHSM
+	if held && !a.SignerIsHere {
+		held, err = s.here()
 	}
-	if here, _ := s.here(); !here && !a.SignerIsHere {
-		return c, nil
+	if held {
+		return i.addKey(ctx, s, it.key(""), oldkey.Held(c.Certificate))
 	}
-	return i.addKey(ctx, s, it.key(""), oldkey.Held(c.Certificate))
+	// Only a warning: an admin who brings a certificate need not have access to the signer's files.
+	if err != nil && (a.SignerIsHere || !errors.Is(err, fs.ErrNotExist)) {
+		i.Warn("%v; the signer cannot sign for %s unless its settings have %s in a table [[certificate]]", err, it.what, c.File)
+	}
+	return c, nil
 }
