@@ -1,10 +1,10 @@
 package signer
 
 import (
-	"crypto"
 	"fmt"
 
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/signer/key"
 )
 
 // Hold adds a certificate to those that the signer signs for, also while it runs. It returns
@@ -34,8 +34,7 @@ func (c Certificate) check() error {
 	if c.Revoked {
 		return nil
 	}
-	held, ok := c.Key.Public().(interface{ Equal(x crypto.PublicKey) bool })
-	if !ok || !held.Equal(c.Certificate.SigningKey()) {
+	if !key.SamePublic(c.Key.Public(), c.Certificate.SigningKey()) {
 		return fmt.Errorf("certificate %s: the key in the device is not the key of this certificate", c.Certificate.Fingerprint())
 	}
 	return nil

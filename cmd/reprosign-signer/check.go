@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"crypto"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -91,7 +90,7 @@ func checkCertificate(ctx context.Context, device key.Device, configured certifi
 	if err != nil {
 		return "", err
 	}
-	if held, ok := k.Public().(interface{ Equal(crypto.PublicKey) bool }); !ok || !held.Equal(c.SigningKey()) {
+	if !key.SamePublic(k.Public(), c.SigningKey()) {
 		return "", fmt.Errorf("key %q in the device is not the key of this certificate", configured.Key)
 	}
 	if version != nil && !slices.ContainsFunc(version.Suites, func(s policy.Suite) bool { return names(s, c) }) {

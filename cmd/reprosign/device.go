@@ -128,7 +128,7 @@ func (d *attached) checkHolds(ctx context.Context, id string, c *openpgp.Certifi
 	if err != nil {
 		return fmt.Errorf("looking for key %s in the device: %w", c.Fingerprint(), err)
 	}
-	if held, ok := k.Public().(interface{ Equal(crypto.PublicKey) bool }); !ok || !held.Equal(c.SigningKey()) {
+	if !key.SamePublic(k.Public(), c.SigningKey()) {
 		return fmt.Errorf("key %q in the device is not %s: choose another name", id, c.Fingerprint())
 	}
 	return nil

@@ -89,6 +89,12 @@ func CheckPublic(public crypto.PublicKey) error {
 	}
 }
 
+// SamePublic reports whether a and b are the same public key. Nil equals nothing.
+func SamePublic(a, b crypto.PublicKey) bool {
+	comparer, ok := a.(interface{ Equal(crypto.PublicKey) bool })
+	return ok && comparer.Equal(b)
+}
+
 // CheckDigest refuses digests that are not [DigestSize] bytes long. The error is ErrMisconfigured.
 func CheckDigest(digest []byte) error {
 	if len(digest) != DigestSize {

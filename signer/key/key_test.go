@@ -44,6 +44,25 @@ func TestOnlyEd25519AndSufficientRSAKeysAreAccepted(t *testing.T) {
 	}
 }
 
+func TestAPublicKeyIsTheSameOnlyAsACopyOfItself(t *testing.T) {
+	keys := func() []crypto.PublicKey {
+		return []crypto.PublicKey{
+			ed25519.PublicKey(strings.Repeat("a", ed25519.PublicKeySize)),
+			ed25519.PublicKey(strings.Repeat("b", ed25519.PublicKeySize)),
+			&rsa.PublicKey{N: big.NewInt(35), E: 65537},
+			&rsa.PublicKey{N: big.NewInt(35), E: 5},
+			nil,
+		}
+	}
+	for i, a := range keys() {
+		for j, b := range keys() {
+			if got, want := key.SamePublic(a, b), i == j && a != nil; got != want {
+				t.Errorf("SamePublic(%v, %v) = %t, expected %t", a, b, got, want)
+			}
+		}
+	}
+}
+
 func TestIDsAreThoseOfNetHSM(t *testing.T) {
 	for id, ok := range map[string]bool{
 		"a": true, "0": true, "a_b.c-D9": true, "a..": true, strings.Repeat("a", 128): true,

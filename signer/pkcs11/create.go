@@ -58,7 +58,7 @@ func (d *Device) Import(ctx context.Context, id string, private crypto.Signer) e
 	held, err := d.ensure(ctx, id, func(ctx context.Context, s *session, name template) error {
 		return s.store(ctx, fmt.Sprintf("importing key %q", id), name, private)
 	})
-	if err == nil && !samePublic(held, private.Public()) {
+	if err == nil && !key.SamePublic(held, private.Public()) {
 		return fmt.Errorf("%w: the token has another key with the label %q; choose another id", key.ErrMisconfigured, d.config.URI.label(id))
 	}
 	return err

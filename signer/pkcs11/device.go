@@ -13,7 +13,6 @@ package pkcs11
 import (
 	"cmp"
 	"context"
-	"crypto"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -209,10 +208,4 @@ func (d *Device) disconnect() {
 		d.session.stop()
 		d.session = nil
 	}
-}
-
-// samePublic reports whether two public keys, which [key.CheckPublic] accepts, are equal.
-func samePublic(a, b crypto.PublicKey) bool {
-	comparer, ok := a.(interface{ Equal(crypto.PublicKey) bool })
-	return ok && comparer.Equal(b)
 }

@@ -51,7 +51,7 @@ func (k *tokenKey) sign(ctx context.Context, s *session, mechanism uint, message
 	if err != nil {
 		return nil, err
 	}
-	if !samePublic(k.public, o.public) {
+	if !key.SamePublic(k.public, o.public) {
 		return nil, fmt.Errorf("%w: token %q now has another key with the label %q; connect the right token", key.ErrMisconfigured, s.token.Label, k.label)
 	}
 	doing := fmt.Sprintf("signing with key %q", k.label)

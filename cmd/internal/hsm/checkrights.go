@@ -2,13 +2,13 @@ package hsm
 
 import (
 	"context"
-	"crypto"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/reprosign/reprosign/internal/health"
+	"github.com/reprosign/reprosign/signer/key"
 	"github.com/reprosign/reprosign/signer/nethsm"
 	"github.com/reprosign/reprosign/signer/nethsm/ceremony"
 )
@@ -26,8 +26,7 @@ func (k heldKey) usableWith(tags []string) bool {
 }
 
 func (k heldKey) isCopyOf(other heldKey) bool {
-	public, ok := k.Public.(interface{ Equal(crypto.PublicKey) bool })
-	return ok && public.Equal(other.Public)
+	return key.SamePublic(k.Public, other.Public)
 }
 
 func readKeys(ctx context.Context, c *nethsm.Admin) ([]heldKey, error) {

@@ -2,7 +2,6 @@ package hsm
 
 import (
 	"context"
-	"crypto"
 	"fmt"
 	"slices"
 	"strings"
@@ -10,6 +9,7 @@ import (
 	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/internal/setup"
 	"github.com/reprosign/reprosign/internal/signingkey"
+	"github.com/reprosign/reprosign/signer/key"
 	"github.com/reprosign/reprosign/signer/nethsm"
 )
 
@@ -177,7 +177,7 @@ func (s *survey) matches(k setup.HeldCertificate, info *nethsm.KeyInfo) bool {
 		s.report(fmt.Sprintf("the HSM does not have key %s of %s", k.Key, k.File),
 			"reprosign hsm restore puts a backup on a new device; if the key is no longer used, remove its table [[certificate]]")
 	default:
-		if public, ok := info.Public.(interface{ Equal(crypto.PublicKey) bool }); ok && public.Equal(c.Certificate().SigningKey()) {
+		if key.SamePublic(info.Public, c.Certificate().SigningKey()) {
 			return true
 		}
 		s.report(fmt.Sprintf("key %s in the HSM is not the key of %s", k.Key, k.File), "correct its table [[certificate]], or "+lostAdvice)

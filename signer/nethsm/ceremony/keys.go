@@ -192,8 +192,7 @@ func (h *Held) Import(ctx context.Context, id string, old OldKey, tried bool) er
 		return err
 	}
 	c := old.Certificate()
-	held, ok := k.Public().(interface{ Equal(crypto.PublicKey) bool })
-	switch same := ok && held.Equal(c.SigningKey()); {
+	switch same := key.SamePublic(k.Public(), c.SigningKey()); {
 	case !same && had:
 		return fmt.Errorf("key %q in the device is not %s: choose another id", id, c.Fingerprint())
 	case !same:
