@@ -88,6 +88,8 @@ type SignRequest struct {
 	OpeningProof LogProof `json:"openingProof"`
 	// Index asks about a repository index instead; everything else is empty then.
 	Index *IndexTask `json:"index,omitzero"`
+	// Approved asks about an approved file or tag instead, in the same way.
+	Approved *ApprovedTask `json:"approved,omitzero"`
 }
 
 // LogProof shows an entry under a checkpoint.
@@ -106,6 +108,7 @@ type SignReply struct {
 	Made        *attest.Envelope `json:"made,omitzero"`
 	Certificate []byte           `json:"certificate,omitzero"`
 	Index       *IndexAnswer     `json:"index,omitzero"`
+	Approved    *ApprovedAnswer  `json:"approved,omitzero"`
 	Second      *IndexSignatures `json:"second,omitzero"` // if two certificates have signed an index
 	Error       *Error           `json:"error,omitzero"`
 }
@@ -157,6 +160,8 @@ type StatusRequest struct {
 	Artifact attest.Digest `json:"artifact,omitzero"`
 	Source   string        `json:"source,omitzero"`
 	Index    attest.Digest `json:"index,omitzero"`
+	// Approved asks instead for an approval of a file or tag, see [ApprovedAPI].
+	Approved attest.Digest `json:"approved,omitzero"`
 	// List asks for many releases instead, without their votes and artifacts.
 	List *ListRequest `json:"list,omitzero"`
 	// Search asks instead for the releases that a text names; see [Conn.Search].
@@ -213,6 +218,7 @@ type StatusReply struct {
 	Differences *Differences     `json:"differences,omitzero"` // if it was asked for
 	Dashboard   string           `json:"dashboard,omitzero"`   // if it was asked for, and the coordinator knows it
 	Index       *IndexStatus     `json:"index,omitzero"`       // if it was asked for
+	Approved    *ApprovedStatus  `json:"approved,omitzero"`    // if it was asked for
 	List        []*ReleaseStatus `json:"list,omitzero"`        // if it was asked for
 	Found       *Found           `json:"found,omitzero"`       // if it was asked for
 	Health      *Health          `json:"health,omitzero"`      // if it was asked for
@@ -300,6 +306,8 @@ type WithdrawRequest struct {
 	Approval   *attest.Envelope `json:"approval,omitzero"`
 	About      attest.Digest    `json:"about,omitzero"`
 	Exemption  bool             `json:"exemption,omitzero"` // with About: asks for [Withdrawable].Exemption too
+	// Approved, alone, submits an approval of a file or tag instead, see [ApprovedAPI].
+	Approved *ApprovedSubmission `json:"approved,omitzero"`
 }
 
 // WithdrawReply says whether the withdrawal stands, or is lifted.

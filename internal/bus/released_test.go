@@ -51,17 +51,17 @@ var kinds = []kind{
 	kindLike(bus.DecideReply{Results: []bus.DecideResult{ // each is a decision or an error
 		{Decision: wiretest.Full[*attest.Envelope]()}, {Error: wiretest.Full[*bus.Error]()},
 	}}),
-	kindOf[bus.SignRequest]("index", "claim.files"),
-	kindOf[bus.SignReply]("index", "links", "second"), // links only under a policy of format 2, second of format 3
+	kindOf[bus.SignRequest]("index", "claim.files", "approved"),
+	kindOf[bus.SignReply]("index", "links", "second", "approved"), // links only under a policy of format 2, second of format 3
 	kindOf[bus.SubmitRequest]("files", "index", "piece", "claim.files", "deliver", "download"),
 	kindOf[bus.SubmitReply]("index", "missing", "delivery", "data"),
-	kindOf[bus.StatusRequest]("source", "index", "task", "list", "differences", "health", "proof", "requested", "search", "details", "dashboard"),
-	kindOf[bus.StatusReply](append(details, "task", "index", "list", "differences", "health", "requested", "found", "dashboard")...),
+	kindOf[bus.StatusRequest]("source", "index", "task", "list", "differences", "health", "proof", "requested", "search", "details", "dashboard", "approved"),
+	kindOf[bus.StatusReply](append(details, "task", "index", "list", "differences", "health", "requested", "found", "dashboard", "approved")...),
 	kindOf[bus.PolicyRequest](),
 	kindOf[bus.PolicyReply](),
 	kindOf[bus.ReceiptsRequest](),
 	kindOf[bus.ReceiptsReply](),
-	kindOf[bus.WithdrawRequest]("approval", "about", "exemption"),
+	kindOf[bus.WithdrawRequest]("approval", "about", "exemption", "approved"),
 	kindOf[bus.WithdrawReply]("about", "about.exemption", "warning"), // a warning only for the withdrawal of a file
 	kindOf[bus.ComplainRequest](),
 	kindOf[bus.ComplainReply](),

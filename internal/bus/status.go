@@ -41,6 +41,8 @@ func (q StatusRequest) Dispatch(ctx context.Context, api StatusAPI) (r StatusRep
 		r.Found, r.Error = dispatchSearch(ctx, api, q.Search)
 	case q.List != nil:
 		r.List, r.Error = api.ListReleases(ctx, *q.List)
+	case !q.Approved.IsZero():
+		r = q.dispatchApproved(ctx, api)
 	case !q.Index.IsZero():
 		r.Index, r.Error = api.IndexStatus(ctx, q.Index, q.WaitSeconds)
 		if r.Error == nil && q.Evidence && r.Index.State == IndexSigned {
@@ -54,9 +56,10 @@ func (q StatusRequest) Dispatch(ctx context.Context, api StatusAPI) (r StatusRep
 
 // check reports why the request asks for nothing or for too much.
 func (q StatusRequest) check() *Error {
-	keys := countTrue(!q.Release.IsZero(), !q.Request.IsZero(), !q.Artifact.IsZero(), q.Source != "", !q.Index.IsZero(), q.List != nil, q.Search != "", q.Health != nil, q.Proof != nil, q.Requested)
+	keys := countTrue(!q.Release.IsZero(), !q.Request.IsZero(), !q.Artifact.IsZero(), q.Source != "", !q.Index.IsZero(), !q.Approved.IsZero(),
+		q.List != nil, q.Search != "", q.Health != nil, q.Proof != nil, q.Requested)
 	if keys != 1 {
-		return Errorf(KindInvalid, "status request names %d of release, request, artifact, source, index, list, search, health, proof and requested, must name one", keys)
+		return Errorf(KindInvalid, "status request names %d of release, request, artifact, source, index, approved, list, search, health, proof and requested, must name one", keys)
 	}
 	if q.WaitSeconds < 0 || q.WaitSeconds > MaxWait {
 		return Errorf(KindInvalid, "status request waits %d seconds, at most %d allowed", q.WaitSeconds, MaxWait)
@@ -130,24 +133,32 @@ func (c *Conn) IndexEvidence(ctx context.Context, request attest.Digest) ([]byte
 // [Config.Waiting] what the index waits for. A coordinator that is away for a while does not
 // end the waiting.
 func (c *Conn) AwaitIndex(ctx context.Context, request attest.Digest) (IndexStatus, error) {
+	return await(ctx, c, "an index",
+		func(waitSeconds int) (IndexStatus, error) { return c.IndexStatus(ctx, request, waitSeconds) },
+		func(s IndexStatus) (string, bool) { return s.Reason, s.State == IndexWaiting })
+}
+
+// await asks for the status of something that is to be signed, until it waits no longer.
+func await[S any](ctx context.Context, c *Conn, what string, ask func(waitSeconds int) (S, error), waits func(S) (reason string, waiting bool)) (none S, _ error) {
 	pauses := newPauses()
 	// The reason may change between two questions, so the first one after a change is short.
-	for wait, reason := 1, ""; ; {
-		status, err := c.IndexStatus(ctx, request, wait)
+	for wait, told := 1, ""; ; {
+		status, err := ask(wait)
+		reason, waiting := waits(status)
 		switch {
 		case KindOf(err) == KindUnavailable && ctx.Err() == nil:
 			if pauses.Wait(ctx) != nil {
-				return IndexStatus{}, c.explain(ctx, ctx.Err(), "waiting for an index to be signed")
+				return none, c.explain(ctx, ctx.Err(), "waiting for %s to be signed", what)
 			}
 			continue
 		case err != nil:
-			return IndexStatus{}, err
-		case status.State != IndexWaiting:
+			return none, err
+		case !waiting:
 			return status, nil
 		}
 		pauses.Reset()
-		if wait = min(2*wait, questionWait); status.Reason != reason {
-			wait, reason = 1, status.Reason
+		if wait = min(2*wait, questionWait); reason != told {
+			wait, told = 1, reason
 		}
 		c.repeats.tell(reason)
 	}

@@ -34,7 +34,7 @@ type Holder struct {
 // WithdrawAPI is what a coordinator answers on api.v1.withdraw. The methods of [Conn] with the
 // same names call it.
 type WithdrawAPI interface {
-	// Withdraw gets a request that has neither Approval nor About. Withdrawal may be nil.
+	// Withdraw gets a request that has none of Approval, Approved and About. Withdrawal may be nil.
 	Withdraw(ctx context.Context, q WithdrawRequest) WithdrawReply
 	SubmitApproval(ctx context.Context, approval *attest.Envelope) *Error
 	// Withdrawable leaves the member Exemption empty.
@@ -45,6 +45,10 @@ type WithdrawAPI interface {
 // Dispatch calls the method of api that the request is for.
 func (q WithdrawRequest) Dispatch(ctx context.Context, api WithdrawAPI) (r WithdrawReply) {
 	switch {
+	case q.Approved != nil && countTrue(q.Withdrawal != nil, q.Approval != nil, !q.About.IsZero()) > 0:
+		r.Error = Errorf(KindInvalid, "an approval of a file or tag must be alone in its request")
+	case q.Approved != nil:
+		r.Error = q.Approved.dispatch(ctx, api)
 	case q.Approval != nil:
 		r.Error = api.SubmitApproval(ctx, q.Approval)
 	case !q.About.IsZero():
