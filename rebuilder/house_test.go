@@ -136,7 +136,23 @@ func newHouse(t *testing.T, change func(*policy.Policy)) *house {
 	serve(t, func(ctx context.Context) error { return h.conn.ServeAPI(ctx, h) })
 	serve(t, func(ctx context.Context) error { return h.conn.Votes(ctx, 100, h.collect) })
 	serve(t, func(ctx context.Context) error { return h.conn.ServeLog(ctx, h) })
+	h.awaitAPI(t)
 	return h
+}
+
+// awaitAPI returns when the house answers. An agent that asked earlier would ask again only
+// when its patience ends.
+func (h *house) awaitAPI(t *testing.T) {
+	t.Helper()
+	conn := h.connect(t, bus.Identity{Role: bus.RoleRebuilder, Name: name})
+	defer conn.Close()
+	eventually(t, "the first answer of the house", func() bool {
+		_, err := conn.Policies(t.Context(), bus.PolicyRequest{})
+		return err == nil
+	})
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.polled = 0
 }
 
 // serve runs a call until the test ends.
