@@ -53,6 +53,18 @@ BEGIN
 END
 $$;
 
+CREATE FUNCTION reprosign.checkpoint_wakes_approvals() RETURNS trigger
+    LANGUAGE plpgsql
+    SET search_path TO 'reprosign', 'pg_temp'
+    AS $$
+BEGIN
+    IF EXISTS (SELECT FROM approval_progress WHERE state = 'waiting') THEN
+        PERFORM pg_notify('reprosign', 'approval');
+    END IF;
+    RETURN NULL;
+END
+$$;
+
 CREATE FUNCTION reprosign.checkpoint_wakes_indexes() RETURNS trigger
     LANGUAGE plpgsql
     SET search_path TO 'reprosign', 'pg_temp'
@@ -373,6 +385,31 @@ BEGIN
 END
 $$;
 
+CREATE FUNCTION reprosign.webhooks_hear_of_approvals() RETURNS trigger
+    LANGUAGE plpgsql
+    SET search_path TO 'reprosign', 'pg_temp'
+    AS $$
+DECLARE
+    changed bytea[];
+BEGIN
+    IF TG_TABLE_NAME = 'approval_progress' THEN
+        changed := ARRAY(SELECT NEW.approval WHERE NOT EXISTS (SELECT FROM withdrawn_approvals WHERE approval = NEW.approval));
+    ELSE
+        changed := ARRAY(SELECT digest FROM signing_approvals WHERE sha256 = NEW.sha256);
+    END IF;
+    IF cardinality(changed) = 0 THEN
+        RETURN NULL;
+    END IF;
+    INSERT INTO webhook_notices (webhook, approval, state, at)
+    SELECT w.id, a.approval, a.state, now()
+      FROM public_face.approved a
+      JOIN webhooks w ON w.suites = '{}' OR a.suite = ANY (w.suites)
+     WHERE a.approval = ANY (changed) AND w.wanted_at > now() - interval '3 days';
+    PERFORM pg_notify('reprosign', 'approval');
+    RETURN NULL;
+END
+$$;
+
 CREATE FUNCTION reprosign.withdrawal_covers_files() RETURNS trigger
     LANGUAGE plpgsql
     SET search_path TO 'reprosign', 'pg_temp'
@@ -505,6 +542,320 @@ CREATE VIEW public_face.anchors WITH (security_barrier='true') AS
   WHERE ((a.bundle IS NOT NULL) AND (r.logged_at IS NOT NULL));
 GRANT SELECT ON TABLE public_face.anchors TO reprosign_dashboard;
 
+CREATE TABLE reprosign.approval_progress (
+    approval reprosign.sha256_digest NOT NULL,
+    envelope bytea NOT NULL,
+    hash_state bytea,
+    state text DEFAULT 'waiting'::text NOT NULL,
+    reason text NOT NULL,
+    decision reprosign.sha256_digest,
+    signed_under reprosign.sha256_digest,
+    waits_since timestamp with time zone DEFAULT now() NOT NULL,
+    claimable_at timestamp with time zone DEFAULT now(),
+    fence bigint DEFAULT 0 NOT NULL,
+    attempts integer DEFAULT 0 NOT NULL,
+    CONSTRAINT state_fits CHECK (
+CASE state
+    WHEN 'waiting'::text THEN ((claimable_at IS NOT NULL) AND (signed_under IS NULL))
+    WHEN 'signed'::text THEN ((claimable_at IS NULL) AND (hash_state IS NULL) AND (signed_under IS NOT NULL))
+    WHEN 'refused'::text THEN ((claimable_at IS NULL) AND (hash_state IS NULL) AND (signed_under IS NULL))
+    ELSE false
+END)
+)
+WITH (fillfactor='70');
+ALTER TABLE ONLY reprosign.approval_progress
+    ADD CONSTRAINT approval_progress_pkey PRIMARY KEY (approval);
+CREATE INDEX approval_progress_waiting ON reprosign.approval_progress USING btree (waits_since) WHERE (state = 'waiting'::text);
+CREATE TRIGGER signed_stays BEFORE UPDATE ON reprosign.approval_progress FOR EACH ROW WHEN ((old.state = 'signed'::text)) EXECUTE FUNCTION reprosign.refuse_change();
+CREATE TRIGGER stays BEFORE DELETE OR TRUNCATE ON reprosign.approval_progress FOR EACH STATEMENT EXECUTE FUNCTION reprosign.refuse_change();
+CREATE TRIGGER tell_webhooks AFTER UPDATE OF state ON reprosign.approval_progress FOR EACH ROW WHEN (((old.state = 'waiting'::text) AND (new.state <> 'waiting'::text))) EXECUTE FUNCTION reprosign.webhooks_hear_of_approvals();
+GRANT SELECT,INSERT,UPDATE ON TABLE reprosign.approval_progress TO reprosign_coordinator;
+
+CREATE TABLE reprosign.approved_decisions (
+    digest reprosign.sha256_digest NOT NULL,
+    approval reprosign.sha256_digest NOT NULL,
+    approvers text[] NOT NULL,
+    threshold integer NOT NULL,
+    eligible integer NOT NULL,
+    certificate text NOT NULL,
+    policy reprosign.sha256_digest NOT NULL,
+    body reprosign.sha256_digest NOT NULL,
+    leaf bigint NOT NULL,
+    stored_at timestamp with time zone DEFAULT now() NOT NULL
+);
+ALTER TABLE ONLY reprosign.approved_decisions
+    ADD CONSTRAINT approved_decisions_leaf_key UNIQUE (leaf);
+ALTER TABLE ONLY reprosign.approved_decisions
+    ADD CONSTRAINT approved_decisions_pkey PRIMARY KEY (digest);
+CREATE INDEX approved_decisions_newest ON reprosign.approved_decisions USING btree (approval, leaf);
+CREATE TRIGGER append_only BEFORE DELETE OR UPDATE OR TRUNCATE ON reprosign.approved_decisions FOR EACH STATEMENT EXECUTE FUNCTION reprosign.refuse_change();
+GRANT SELECT,INSERT ON TABLE reprosign.approved_decisions TO reprosign_coordinator;
+
+CREATE TABLE reprosign.approved_signatures (
+    decision reprosign.sha256_digest NOT NULL,
+    sha256 reprosign.sha256_digest NOT NULL,
+    certificate text NOT NULL,
+    signature bytea NOT NULL,
+    leaf bigint NOT NULL,
+    evidence bytea NOT NULL,
+    stored_at timestamp with time zone DEFAULT now() NOT NULL
+);
+ALTER TABLE ONLY reprosign.approved_signatures
+    ADD CONSTRAINT approved_signatures_leaf_key UNIQUE (leaf);
+ALTER TABLE ONLY reprosign.approved_signatures
+    ADD CONSTRAINT approved_signatures_pkey PRIMARY KEY (decision);
+ALTER TABLE ONLY reprosign.approved_signatures
+    ADD CONSTRAINT one_signature UNIQUE (sha256, certificate);
+CREATE TRIGGER append_only BEFORE DELETE OR UPDATE OR TRUNCATE ON reprosign.approved_signatures FOR EACH STATEMENT EXECUTE FUNCTION reprosign.refuse_change();
+GRANT SELECT,INSERT ON TABLE reprosign.approved_signatures TO reprosign_coordinator;
+
+CREATE TABLE reprosign.lifted_withdrawals (
+    withdrawal reprosign.sha256_digest NOT NULL,
+    approval reprosign.sha256_digest NOT NULL,
+    reason text NOT NULL,
+    leaf bigint NOT NULL,
+    stored_at timestamp with time zone DEFAULT now() NOT NULL
+);
+ALTER TABLE ONLY reprosign.lifted_withdrawals
+    ADD CONSTRAINT lifted_withdrawals_pkey PRIMARY KEY (withdrawal);
+CREATE TRIGGER append_only BEFORE DELETE OR UPDATE OR TRUNCATE ON reprosign.lifted_withdrawals FOR EACH STATEMENT EXECUTE FUNCTION reprosign.refuse_change();
+CREATE TRIGGER list_changes AFTER INSERT ON reprosign.lifted_withdrawals REFERENCING NEW TABLE AS added FOR EACH STATEMENT EXECUTE FUNCTION reprosign.package_list_changes();
+CREATE TRIGGER tell_standings AFTER INSERT ON reprosign.lifted_withdrawals FOR EACH ROW EXECUTE FUNCTION reprosign.standings_are_due();
+GRANT SELECT,INSERT ON TABLE reprosign.lifted_withdrawals TO reprosign_coordinator;
+
+CREATE TABLE reprosign.openings (
+    id reprosign.sha256_digest NOT NULL,
+    request reprosign.sha256_digest NOT NULL,
+    attempt integer NOT NULL,
+    suite text NOT NULL,
+    policy reprosign.sha256_digest NOT NULL,
+    policy_serial bigint NOT NULL,
+    envelope bytea NOT NULL,
+    leaf bigint NOT NULL,
+    rebuilders text[] NOT NULL,
+    operators text[] NOT NULL,
+    operator_count integer NOT NULL,
+    threshold integer NOT NULL,
+    max_dissent integer DEFAULT 0 NOT NULL,
+    retries integer NOT NULL,
+    opened_at timestamp with time zone NOT NULL,
+    settles_at timestamp with time zone DEFAULT now() NOT NULL,
+    deadline timestamp with time zone NOT NULL,
+    CONSTRAINT openings_attempt_check CHECK (((attempt >= 1) AND (attempt <= 100))),
+    CONSTRAINT openings_check CHECK ((cardinality(operators) = cardinality(rebuilders))),
+    CONSTRAINT openings_check1 CHECK (((threshold >= 1) AND (threshold <= operator_count))),
+    CONSTRAINT openings_check2 CHECK ((deadline > opened_at)),
+    CONSTRAINT openings_max_dissent_check CHECK ((max_dissent >= 0)),
+    CONSTRAINT openings_operator_count_check CHECK ((operator_count >= 1)),
+    CONSTRAINT openings_retries_check CHECK ((retries >= 0))
+);
+ALTER TABLE ONLY reprosign.openings
+    ADD CONSTRAINT openings_leaf_key UNIQUE (leaf);
+ALTER TABLE ONLY reprosign.openings
+    ADD CONSTRAINT openings_pkey PRIMARY KEY (id);
+ALTER TABLE ONLY reprosign.openings
+    ADD CONSTRAINT openings_request_attempt_key UNIQUE (request, attempt);
+CREATE INDEX openings_newest ON reprosign.openings USING btree (opened_at DESC, id DESC);
+CREATE INDEX openings_of_suite ON reprosign.openings USING btree (suite, opened_at DESC, id DESC);
+CREATE TRIGGER append_only BEFORE DELETE OR UPDATE OR TRUNCATE ON reprosign.openings FOR EACH STATEMENT EXECUTE FUNCTION reprosign.refuse_change();
+GRANT SELECT,INSERT ON TABLE reprosign.openings TO reprosign_coordinator;
+
+CREATE TABLE reprosign.requests (
+    digest reprosign.sha256_digest NOT NULL,
+    envelope bytea NOT NULL,
+    publisher text NOT NULL,
+    suite text NOT NULL,
+    source text NOT NULL,
+    version text NOT NULL,
+    architecture text NOT NULL,
+    claimed boolean NOT NULL,
+    claim_public boolean NOT NULL,
+    stored_at timestamp with time zone DEFAULT now() NOT NULL,
+    build text DEFAULT ''::text NOT NULL,
+    git_source text DEFAULT ''::text NOT NULL,
+    git_commit text DEFAULT ''::text NOT NULL,
+    CONSTRAINT requests_check CHECK ((claimed OR (NOT claim_public)))
+);
+ALTER TABLE ONLY reprosign.requests
+    ADD CONSTRAINT requests_pkey PRIMARY KEY (digest);
+CREATE INDEX requests_by_source ON reprosign.requests USING btree (suite, source);
+CREATE INDEX requests_from_git ON reprosign.requests USING btree (suite, git_source) WHERE (git_source <> ''::text);
+CREATE TRIGGER append_only BEFORE DELETE OR UPDATE OR TRUNCATE ON reprosign.requests FOR EACH STATEMENT EXECUTE FUNCTION reprosign.refuse_change();
+GRANT SELECT,INSERT ON TABLE reprosign.requests TO reprosign_coordinator;
+
+CREATE TABLE reprosign.withdrawals (
+    digest reprosign.sha256_digest NOT NULL,
+    release reprosign.sha256_digest,
+    reason text NOT NULL,
+    envelope bytea NOT NULL,
+    leaf bigint NOT NULL,
+    stored_at timestamp with time zone DEFAULT now() NOT NULL
+);
+ALTER TABLE ONLY reprosign.withdrawals
+    ADD CONSTRAINT withdrawals_leaf_key UNIQUE (leaf);
+ALTER TABLE ONLY reprosign.withdrawals
+    ADD CONSTRAINT withdrawals_pkey PRIMARY KEY (digest);
+CREATE INDEX withdrawals_of_release ON reprosign.withdrawals USING btree (release);
+CREATE TRIGGER append_only BEFORE DELETE OR UPDATE OR TRUNCATE ON reprosign.withdrawals FOR EACH STATEMENT EXECUTE FUNCTION reprosign.refuse_change();
+CREATE TRIGGER covers_files AFTER INSERT ON reprosign.withdrawals FOR EACH ROW EXECUTE FUNCTION reprosign.withdrawal_covers_files();
+CREATE TRIGGER list_changes AFTER INSERT ON reprosign.withdrawals REFERENCING NEW TABLE AS added FOR EACH STATEMENT EXECUTE FUNCTION reprosign.package_list_changes();
+GRANT SELECT,INSERT ON TABLE reprosign.withdrawals TO reprosign_coordinator;
+
+CREATE TABLE reprosign.withdrawn_files (
+    sha256 reprosign.sha256_digest NOT NULL,
+    withdrawal reprosign.sha256_digest NOT NULL,
+    role text NOT NULL,
+    author text NOT NULL,
+    CONSTRAINT withdrawn_files_role_check CHECK ((role = ANY (ARRAY['admin'::text, 'publisher'::text])))
+);
+ALTER TABLE ONLY reprosign.withdrawn_files
+    ADD CONSTRAINT withdrawn_files_pkey PRIMARY KEY (sha256, withdrawal);
+CREATE TRIGGER append_only BEFORE DELETE OR UPDATE OR TRUNCATE ON reprosign.withdrawn_files FOR EACH STATEMENT EXECUTE FUNCTION reprosign.refuse_change();
+CREATE TRIGGER tell_standings AFTER INSERT ON reprosign.withdrawn_files FOR EACH ROW EXECUTE FUNCTION reprosign.standings_are_due();
+CREATE TRIGGER tell_webhooks AFTER INSERT ON reprosign.withdrawn_files FOR EACH ROW WHEN ((new.role = 'admin'::text)) EXECUTE FUNCTION reprosign.webhooks_hear_of_approvals();
+GRANT SELECT,INSERT ON TABLE reprosign.withdrawn_files TO reprosign_coordinator;
+
+CREATE VIEW reprosign.covered_files AS
+ SELECT f.sha256,
+    f.withdrawal,
+    f.role,
+    f.author,
+    w.reason,
+    w.stored_at,
+    COALESCE(q.source, ''::text) AS source,
+    COALESCE(q.version, ''::text) AS version
+   FROM (((reprosign.withdrawn_files f
+     JOIN reprosign.withdrawals w ON (((w.digest)::bytea = (f.withdrawal)::bytea)))
+     LEFT JOIN reprosign.openings o ON (((o.id)::bytea = (w.release)::bytea)))
+     LEFT JOIN reprosign.requests q ON (((q.digest)::bytea = (o.request)::bytea)))
+  WHERE (NOT (EXISTS ( SELECT
+           FROM reprosign.lifted_withdrawals l
+          WHERE ((l.withdrawal)::bytea = (f.withdrawal)::bytea))));
+GRANT SELECT ON TABLE reprosign.covered_files TO reprosign_coordinator;
+
+CREATE TABLE reprosign.log_checkpoints (
+    size bigint NOT NULL,
+    root reprosign.sha256_digest NOT NULL,
+    note bytea NOT NULL,
+    stored_at timestamp with time zone DEFAULT now() NOT NULL,
+    seen_at timestamp with time zone,
+    CONSTRAINT log_checkpoints_size_check CHECK ((size >= 0))
+);
+ALTER TABLE ONLY reprosign.log_checkpoints
+    ADD CONSTRAINT log_checkpoints_pkey PRIMARY KEY (size);
+CREATE INDEX log_checkpoints_seen ON reprosign.log_checkpoints USING btree (size) WHERE (seen_at IS NOT NULL);
+CREATE INDEX log_checkpoints_stored ON reprosign.log_checkpoints USING btree (stored_at);
+CREATE TRIGGER append_only BEFORE DELETE OR UPDATE OR TRUNCATE ON reprosign.log_checkpoints FOR EACH STATEMENT EXECUTE FUNCTION reprosign.refuse_change();
+CREATE TRIGGER wakes_approvals AFTER INSERT ON reprosign.log_checkpoints FOR EACH ROW EXECUTE FUNCTION reprosign.checkpoint_wakes_approvals();
+CREATE TRIGGER wakes_indexes AFTER INSERT ON reprosign.log_checkpoints FOR EACH ROW EXECUTE FUNCTION reprosign.checkpoint_wakes_indexes();
+GRANT SELECT,INSERT ON TABLE reprosign.log_checkpoints TO reprosign_coordinator;
+
+CREATE TABLE reprosign.log_entries (
+    index bigint NOT NULL,
+    leaf bigint NOT NULL,
+    CONSTRAINT log_entries_index_check CHECK ((index >= 0))
+);
+ALTER TABLE ONLY reprosign.log_entries
+    ADD CONSTRAINT log_entries_leaf_key UNIQUE (leaf);
+ALTER TABLE ONLY reprosign.log_entries
+    ADD CONSTRAINT log_entries_pkey PRIMARY KEY (index);
+CREATE TRIGGER append_only BEFORE DELETE OR UPDATE OR TRUNCATE ON reprosign.log_entries FOR EACH STATEMENT EXECUTE FUNCTION reprosign.refuse_change();
+GRANT SELECT,INSERT ON TABLE reprosign.log_entries TO reprosign_coordinator;
+
+CREATE TABLE reprosign.signing_approvals (
+    digest reprosign.sha256_digest NOT NULL,
+    kind text NOT NULL,
+    suite text NOT NULL,
+    name text NOT NULL,
+    source text NOT NULL,
+    tag_text text NOT NULL,
+    size bigint NOT NULL,
+    sha256 reprosign.sha256_digest NOT NULL,
+    reason text NOT NULL,
+    approved_at timestamp with time zone NOT NULL,
+    ends_at timestamp with time zone NOT NULL,
+    stored_at timestamp with time zone DEFAULT now() NOT NULL,
+    CONSTRAINT signing_approvals_kind_check CHECK ((kind = ANY (ARRAY['file'::text, 'tag'::text])))
+);
+ALTER TABLE ONLY reprosign.signing_approvals
+    ADD CONSTRAINT signing_approvals_pkey PRIMARY KEY (digest);
+CREATE INDEX signing_approvals_by_file ON reprosign.signing_approvals USING btree (sha256);
+CREATE INDEX signing_approvals_by_tag ON reprosign.signing_approvals USING btree (suite, source, name) WHERE (kind = 'tag'::text);
+CREATE TRIGGER append_only BEFORE DELETE OR UPDATE OR TRUNCATE ON reprosign.signing_approvals FOR EACH STATEMENT EXECUTE FUNCTION reprosign.refuse_change();
+GRANT SELECT,INSERT ON TABLE reprosign.signing_approvals TO reprosign_coordinator;
+
+CREATE VIEW reprosign.withdrawn_approvals AS
+ SELECT a.digest AS approval,
+    c.author,
+    c.reason
+   FROM (reprosign.signing_approvals a
+     CROSS JOIN LATERAL ( SELECT covered_files.author,
+            covered_files.reason
+           FROM reprosign.covered_files
+          WHERE (((covered_files.sha256)::bytea = (a.sha256)::bytea) AND (covered_files.role = 'admin'::text))
+          ORDER BY covered_files.stored_at
+         LIMIT 1) c);
+GRANT SELECT ON TABLE reprosign.withdrawn_approvals TO reprosign_coordinator;
+
+CREATE VIEW public_face.approved WITH (security_barrier='true') AS
+ SELECT a.digest AS approval,
+    a.kind,
+    a.suite,
+    a.name,
+    a.source,
+    a.tag_text,
+    a.size,
+    a.sha256,
+    a.reason,
+    a.approved_at,
+    a.ends_at,
+        CASE
+            WHEN (w.approval IS NULL) THEN p.state
+            ELSE 'withdrawn'::text
+        END AS state,
+    COALESCE(((('withdrawn by admin '::text || w.author) || ': '::text) || w.reason), p.reason) AS state_reason,
+    d.digest AS decision,
+    d.approvers,
+    d.threshold,
+    d.eligible,
+    d.certificate,
+    d.policy,
+    d.log_index,
+    d.stored_at AS decided_at,
+    s.stored_at AS signed_at,
+    first.approval AS signed_for
+   FROM (((((reprosign.signing_approvals a
+     JOIN reprosign.approval_progress p ON (((p.approval)::bytea = (a.digest)::bytea)))
+     CROSS JOIN LATERAL ( SELECT d_1.digest,
+            d_1.approval,
+            d_1.approvers,
+            d_1.threshold,
+            d_1.eligible,
+            d_1.certificate,
+            d_1.policy,
+            d_1.body,
+            d_1.leaf,
+            d_1.stored_at,
+            i.index AS log_index
+           FROM (reprosign.approved_decisions d_1
+             JOIN reprosign.log_entries i ON ((i.leaf = d_1.leaf)))
+          WHERE (((d_1.approval)::bytea = (a.digest)::bytea) AND (i.index < ( SELECT max(log_checkpoints.size) AS max
+                   FROM reprosign.log_checkpoints)))
+          ORDER BY (NOT ((d_1.digest)::bytea IS DISTINCT FROM (p.signed_under)::bytea)) DESC, d_1.leaf DESC
+         LIMIT 1) d)
+     LEFT JOIN reprosign.approved_signatures s ON (((s.decision)::bytea = (p.signed_under)::bytea)))
+     LEFT JOIN reprosign.approved_decisions first ON (((first.digest)::bytea = (s.decision)::bytea)))
+     LEFT JOIN reprosign.withdrawn_approvals w ON (((w.approval)::bytea = (a.digest)::bytea)));
+GRANT SELECT ON TABLE public_face.approved TO reprosign_dashboard;
+
+CREATE VIEW public_face.approved_evidence WITH (security_barrier='true') AS
+ SELECT p.approval,
+    s.signature,
+    s.evidence
+   FROM (reprosign.approval_progress p
+     JOIN reprosign.approved_signatures s ON (((s.decision)::bytea = (p.signed_under)::bytea)));
+GRANT SELECT ON TABLE public_face.approved_evidence TO reprosign_dashboard;
+
 CREATE TABLE reprosign.artifacts (
     release reprosign.sha256_digest NOT NULL,
     "position" smallint NOT NULL,
@@ -553,18 +904,6 @@ CREATE TRIGGER append_only BEFORE DELETE OR UPDATE OR TRUNCATE ON reprosign.deci
 CREATE TRIGGER are_due AFTER INSERT ON reprosign.decisions REFERENCING NEW TABLE AS added FOR EACH STATEMENT EXECUTE FUNCTION reprosign.decisions_are_due();
 GRANT SELECT,INSERT ON TABLE reprosign.decisions TO reprosign_coordinator;
 
-CREATE TABLE reprosign.log_entries (
-    index bigint NOT NULL,
-    leaf bigint NOT NULL,
-    CONSTRAINT log_entries_index_check CHECK ((index >= 0))
-);
-ALTER TABLE ONLY reprosign.log_entries
-    ADD CONSTRAINT log_entries_leaf_key UNIQUE (leaf);
-ALTER TABLE ONLY reprosign.log_entries
-    ADD CONSTRAINT log_entries_pkey PRIMARY KEY (index);
-CREATE TRIGGER append_only BEFORE DELETE OR UPDATE OR TRUNCATE ON reprosign.log_entries FOR EACH STATEMENT EXECUTE FUNCTION reprosign.refuse_change();
-GRANT SELECT,INSERT ON TABLE reprosign.log_entries TO reprosign_coordinator;
-
 CREATE VIEW public_face.artifacts WITH (security_barrier='true') AS
  SELECT a.release,
     a."position",
@@ -596,22 +935,6 @@ ALTER TABLE ONLY reprosign.log_bodies
 CREATE INDEX log_bodies_by_leaf ON reprosign.log_bodies USING btree (leaf);
 CREATE TRIGGER append_only BEFORE DELETE OR UPDATE OR TRUNCATE ON reprosign.log_bodies FOR EACH STATEMENT EXECUTE FUNCTION reprosign.refuse_change();
 GRANT SELECT,INSERT ON TABLE reprosign.log_bodies TO reprosign_coordinator;
-
-CREATE TABLE reprosign.log_checkpoints (
-    size bigint NOT NULL,
-    root reprosign.sha256_digest NOT NULL,
-    note bytea NOT NULL,
-    stored_at timestamp with time zone DEFAULT now() NOT NULL,
-    seen_at timestamp with time zone,
-    CONSTRAINT log_checkpoints_size_check CHECK ((size >= 0))
-);
-ALTER TABLE ONLY reprosign.log_checkpoints
-    ADD CONSTRAINT log_checkpoints_pkey PRIMARY KEY (size);
-CREATE INDEX log_checkpoints_seen ON reprosign.log_checkpoints USING btree (size) WHERE (seen_at IS NOT NULL);
-CREATE INDEX log_checkpoints_stored ON reprosign.log_checkpoints USING btree (stored_at);
-CREATE TRIGGER append_only BEFORE DELETE OR UPDATE OR TRUNCATE ON reprosign.log_checkpoints FOR EACH STATEMENT EXECUTE FUNCTION reprosign.refuse_change();
-CREATE TRIGGER wakes_indexes AFTER INSERT ON reprosign.log_checkpoints FOR EACH ROW EXECUTE FUNCTION reprosign.checkpoint_wakes_indexes();
-GRANT SELECT,INSERT ON TABLE reprosign.log_checkpoints TO reprosign_coordinator;
 
 CREATE VIEW public_face.bodies WITH (security_barrier='true') AS
  SELECT b.digest,
@@ -661,43 +984,6 @@ CREATE INDEX build_files_by_digest ON reprosign.build_files USING btree (sha256)
 CREATE INDEX build_files_kept ON reprosign.build_files USING btree (id) WHERE (NOT dropped);
 GRANT SELECT,INSERT,UPDATE ON TABLE reprosign.build_files TO reprosign_coordinator;
 
-CREATE TABLE reprosign.openings (
-    id reprosign.sha256_digest NOT NULL,
-    request reprosign.sha256_digest NOT NULL,
-    attempt integer NOT NULL,
-    suite text NOT NULL,
-    policy reprosign.sha256_digest NOT NULL,
-    policy_serial bigint NOT NULL,
-    envelope bytea NOT NULL,
-    leaf bigint NOT NULL,
-    rebuilders text[] NOT NULL,
-    operators text[] NOT NULL,
-    operator_count integer NOT NULL,
-    threshold integer NOT NULL,
-    max_dissent integer DEFAULT 0 NOT NULL,
-    retries integer NOT NULL,
-    opened_at timestamp with time zone NOT NULL,
-    settles_at timestamp with time zone DEFAULT now() NOT NULL,
-    deadline timestamp with time zone NOT NULL,
-    CONSTRAINT openings_attempt_check CHECK (((attempt >= 1) AND (attempt <= 100))),
-    CONSTRAINT openings_check CHECK ((cardinality(operators) = cardinality(rebuilders))),
-    CONSTRAINT openings_check1 CHECK (((threshold >= 1) AND (threshold <= operator_count))),
-    CONSTRAINT openings_check2 CHECK ((deadline > opened_at)),
-    CONSTRAINT openings_max_dissent_check CHECK ((max_dissent >= 0)),
-    CONSTRAINT openings_operator_count_check CHECK ((operator_count >= 1)),
-    CONSTRAINT openings_retries_check CHECK ((retries >= 0))
-);
-ALTER TABLE ONLY reprosign.openings
-    ADD CONSTRAINT openings_leaf_key UNIQUE (leaf);
-ALTER TABLE ONLY reprosign.openings
-    ADD CONSTRAINT openings_pkey PRIMARY KEY (id);
-ALTER TABLE ONLY reprosign.openings
-    ADD CONSTRAINT openings_request_attempt_key UNIQUE (request, attempt);
-CREATE INDEX openings_newest ON reprosign.openings USING btree (opened_at DESC, id DESC);
-CREATE INDEX openings_of_suite ON reprosign.openings USING btree (suite, opened_at DESC, id DESC);
-CREATE TRIGGER append_only BEFORE DELETE OR UPDATE OR TRUNCATE ON reprosign.openings FOR EACH STATEMENT EXECUTE FUNCTION reprosign.refuse_change();
-GRANT SELECT,INSERT ON TABLE reprosign.openings TO reprosign_coordinator;
-
 CREATE TABLE reprosign.request_progress (
     request reprosign.sha256_digest NOT NULL,
     publisher text NOT NULL,
@@ -728,29 +1014,6 @@ CREATE VIEW reprosign.embargoes AS
      JOIN reprosign.openings latest ON ((((latest.request)::bytea = (o.request)::bytea) AND (latest.attempt = p.attempts))))
      JOIN reprosign.releases newest ON (((newest.id)::bytea = (latest.id)::bytea)));
 GRANT SELECT ON TABLE reprosign.embargoes TO reprosign_coordinator;
-
-CREATE TABLE reprosign.requests (
-    digest reprosign.sha256_digest NOT NULL,
-    envelope bytea NOT NULL,
-    publisher text NOT NULL,
-    suite text NOT NULL,
-    source text NOT NULL,
-    version text NOT NULL,
-    architecture text NOT NULL,
-    claimed boolean NOT NULL,
-    claim_public boolean NOT NULL,
-    stored_at timestamp with time zone DEFAULT now() NOT NULL,
-    build text DEFAULT ''::text NOT NULL,
-    git_source text DEFAULT ''::text NOT NULL,
-    git_commit text DEFAULT ''::text NOT NULL,
-    CONSTRAINT requests_check CHECK ((claimed OR (NOT claim_public)))
-);
-ALTER TABLE ONLY reprosign.requests
-    ADD CONSTRAINT requests_pkey PRIMARY KEY (digest);
-CREATE INDEX requests_by_source ON reprosign.requests USING btree (suite, source);
-CREATE INDEX requests_from_git ON reprosign.requests USING btree (suite, git_source) WHERE (git_source <> ''::text);
-CREATE TRIGGER append_only BEFORE DELETE OR UPDATE OR TRUNCATE ON reprosign.requests FOR EACH STATEMENT EXECUTE FUNCTION reprosign.refuse_change();
-GRANT SELECT,INSERT ON TABLE reprosign.requests TO reprosign_coordinator;
 
 CREATE VIEW public_face.build_files WITH (security_barrier='true') AS
  SELECT f.id,
@@ -1079,69 +1342,6 @@ CREATE VIEW public_face.explained WITH (security_barrier='true') AS
    FROM (reprosign.releases r
      JOIN reprosign.embargoes e ON ((((e.release)::bytea = (r.id)::bytea) AND e.over)));
 GRANT SELECT ON TABLE public_face.explained TO reprosign_dashboard;
-
-CREATE TABLE reprosign.lifted_withdrawals (
-    withdrawal reprosign.sha256_digest NOT NULL,
-    approval reprosign.sha256_digest NOT NULL,
-    reason text NOT NULL,
-    leaf bigint NOT NULL,
-    stored_at timestamp with time zone DEFAULT now() NOT NULL
-);
-ALTER TABLE ONLY reprosign.lifted_withdrawals
-    ADD CONSTRAINT lifted_withdrawals_pkey PRIMARY KEY (withdrawal);
-CREATE TRIGGER append_only BEFORE DELETE OR UPDATE OR TRUNCATE ON reprosign.lifted_withdrawals FOR EACH STATEMENT EXECUTE FUNCTION reprosign.refuse_change();
-CREATE TRIGGER list_changes AFTER INSERT ON reprosign.lifted_withdrawals REFERENCING NEW TABLE AS added FOR EACH STATEMENT EXECUTE FUNCTION reprosign.package_list_changes();
-CREATE TRIGGER tell_standings AFTER INSERT ON reprosign.lifted_withdrawals FOR EACH ROW EXECUTE FUNCTION reprosign.standings_are_due();
-GRANT SELECT,INSERT ON TABLE reprosign.lifted_withdrawals TO reprosign_coordinator;
-
-CREATE TABLE reprosign.withdrawals (
-    digest reprosign.sha256_digest NOT NULL,
-    release reprosign.sha256_digest,
-    reason text NOT NULL,
-    envelope bytea NOT NULL,
-    leaf bigint NOT NULL,
-    stored_at timestamp with time zone DEFAULT now() NOT NULL
-);
-ALTER TABLE ONLY reprosign.withdrawals
-    ADD CONSTRAINT withdrawals_leaf_key UNIQUE (leaf);
-ALTER TABLE ONLY reprosign.withdrawals
-    ADD CONSTRAINT withdrawals_pkey PRIMARY KEY (digest);
-CREATE INDEX withdrawals_of_release ON reprosign.withdrawals USING btree (release);
-CREATE TRIGGER append_only BEFORE DELETE OR UPDATE OR TRUNCATE ON reprosign.withdrawals FOR EACH STATEMENT EXECUTE FUNCTION reprosign.refuse_change();
-CREATE TRIGGER covers_files AFTER INSERT ON reprosign.withdrawals FOR EACH ROW EXECUTE FUNCTION reprosign.withdrawal_covers_files();
-CREATE TRIGGER list_changes AFTER INSERT ON reprosign.withdrawals REFERENCING NEW TABLE AS added FOR EACH STATEMENT EXECUTE FUNCTION reprosign.package_list_changes();
-GRANT SELECT,INSERT ON TABLE reprosign.withdrawals TO reprosign_coordinator;
-
-CREATE TABLE reprosign.withdrawn_files (
-    sha256 reprosign.sha256_digest NOT NULL,
-    withdrawal reprosign.sha256_digest NOT NULL,
-    role text NOT NULL,
-    author text NOT NULL,
-    CONSTRAINT withdrawn_files_role_check CHECK ((role = ANY (ARRAY['admin'::text, 'publisher'::text])))
-);
-ALTER TABLE ONLY reprosign.withdrawn_files
-    ADD CONSTRAINT withdrawn_files_pkey PRIMARY KEY (sha256, withdrawal);
-CREATE TRIGGER append_only BEFORE DELETE OR UPDATE OR TRUNCATE ON reprosign.withdrawn_files FOR EACH STATEMENT EXECUTE FUNCTION reprosign.refuse_change();
-CREATE TRIGGER tell_standings AFTER INSERT ON reprosign.withdrawn_files FOR EACH ROW EXECUTE FUNCTION reprosign.standings_are_due();
-GRANT SELECT,INSERT ON TABLE reprosign.withdrawn_files TO reprosign_coordinator;
-
-CREATE VIEW reprosign.covered_files AS
- SELECT f.sha256,
-    f.withdrawal,
-    f.role,
-    f.author,
-    w.reason,
-    w.stored_at,
-    COALESCE(q.source, ''::text) AS source,
-    COALESCE(q.version, ''::text) AS version
-   FROM (((reprosign.withdrawn_files f
-     JOIN reprosign.withdrawals w ON (((w.digest)::bytea = (f.withdrawal)::bytea)))
-     LEFT JOIN reprosign.openings o ON (((o.id)::bytea = (w.release)::bytea)))
-     LEFT JOIN reprosign.requests q ON (((q.digest)::bytea = (o.request)::bytea)))
-  WHERE (NOT (EXISTS ( SELECT
-           FROM reprosign.lifted_withdrawals l
-          WHERE ((l.withdrawal)::bytea = (f.withdrawal)::bytea))));
-GRANT SELECT ON TABLE reprosign.covered_files TO reprosign_coordinator;
 
 CREATE VIEW public_face.file_withdrawals WITH (security_barrier='true') AS
  SELECT c.sha256,
@@ -2410,11 +2610,13 @@ GRANT SELECT,INSERT,UPDATE ON TABLE reprosign.names TO reprosign_coordinator;
 CREATE TABLE reprosign.webhook_notices (
     sequence bigint NOT NULL,
     webhook text NOT NULL,
-    release reprosign.sha256_digest NOT NULL,
+    release reprosign.sha256_digest,
     state text NOT NULL,
     at timestamp with time zone NOT NULL,
     attempts integer DEFAULT 0 NOT NULL,
-    due_at timestamp with time zone DEFAULT now() NOT NULL
+    due_at timestamp with time zone DEFAULT now() NOT NULL,
+    approval reprosign.sha256_digest,
+    CONSTRAINT about_one CHECK ((num_nulls(release, approval) = 1))
 )
 WITH (autovacuum_vacuum_scale_factor='0', autovacuum_vacuum_threshold='2000');
 ALTER TABLE reprosign.webhook_notices ALTER COLUMN sequence ADD GENERATED ALWAYS AS IDENTITY (
@@ -2429,6 +2631,7 @@ ALTER TABLE ONLY reprosign.webhook_notices
     ADD CONSTRAINT webhook_notices_pkey PRIMARY KEY (sequence);
 CREATE INDEX webhook_notices_due ON reprosign.webhook_notices USING btree (webhook, due_at, sequence);
 CREATE INDEX webhook_notices_in_turn ON reprosign.webhook_notices USING btree (webhook, release, sequence);
+CREATE INDEX webhook_notices_of_approvals ON reprosign.webhook_notices USING btree (webhook, approval, sequence) WHERE (approval IS NOT NULL);
 CREATE INDEX webhook_notices_old ON reprosign.webhook_notices USING btree (at);
 GRANT SELECT,INSERT,DELETE ON TABLE reprosign.webhook_notices TO reprosign_coordinator;
 GRANT UPDATE(attempts) ON TABLE reprosign.webhook_notices TO reprosign_coordinator;
@@ -2441,13 +2644,29 @@ CREATE VIEW reprosign.next_notices AS
     n.state,
     n.at,
     n.attempts,
-    n.due_at
+    n.due_at,
+    n.approval
    FROM reprosign.webhook_notices n
-  WHERE (NOT (EXISTS ( SELECT
+  WHERE ((NOT (EXISTS ( SELECT
            FROM reprosign.webhook_notices before
           WHERE ((before.webhook = n.webhook) AND ((before.release)::bytea = (n.release)::bytea) AND (before.sequence < n.sequence))
-         OFFSET 0)));
+         OFFSET 0))) AND ((n.approval IS NULL) OR (NOT (EXISTS ( SELECT
+           FROM reprosign.webhook_notices before
+          WHERE ((before.webhook = n.webhook) AND ((before.approval)::bytea = (n.approval)::bytea) AND (before.sequence < n.sequence))
+         OFFSET 0)))));
 GRANT SELECT ON TABLE reprosign.next_notices TO reprosign_coordinator;
+
+CREATE VIEW reprosign.ready_approvals AS
+ SELECT p.approval,
+    p.claimable_at
+   FROM reprosign.approval_progress p
+  WHERE ((p.state = 'waiting'::text) AND ((p.decision IS NULL) OR (EXISTS ( SELECT
+           FROM (reprosign.approved_decisions d
+             JOIN reprosign.log_entries i ON ((i.leaf = d.leaf)))
+          WHERE (((d.digest)::bytea = (p.decision)::bytea) AND (i.index < ( SELECT max(log_checkpoints.size) AS max
+                   FROM reprosign.log_checkpoints)))
+         OFFSET 0))));
+GRANT SELECT ON TABLE reprosign.ready_approvals TO reprosign_coordinator;
 
 CREATE VIEW reprosign.ready_indexes AS
  SELECT p.request,
@@ -2566,6 +2785,30 @@ GRANT USAGE ON SCHEMA reprosign TO reprosign_coordinator;
 
 ALTER TABLE ONLY reprosign.anchors
     ADD CONSTRAINT anchors_release_fkey FOREIGN KEY (release) REFERENCES reprosign.decisions(release);
+
+ALTER TABLE ONLY reprosign.approval_progress
+    ADD CONSTRAINT approval_progress_approval_fkey FOREIGN KEY (approval) REFERENCES reprosign.signing_approvals(digest);
+
+ALTER TABLE ONLY reprosign.approval_progress
+    ADD CONSTRAINT approval_progress_decision_fkey FOREIGN KEY (decision) REFERENCES reprosign.approved_decisions(digest);
+
+ALTER TABLE ONLY reprosign.approval_progress
+    ADD CONSTRAINT approval_progress_signed_under_fkey FOREIGN KEY (signed_under) REFERENCES reprosign.approved_signatures(decision);
+
+ALTER TABLE ONLY reprosign.approved_decisions
+    ADD CONSTRAINT approved_decisions_approval_fkey FOREIGN KEY (approval) REFERENCES reprosign.signing_approvals(digest);
+
+ALTER TABLE ONLY reprosign.approved_decisions
+    ADD CONSTRAINT approved_decisions_body_leaf_fkey FOREIGN KEY (body, leaf) REFERENCES reprosign.log_bodies(digest, leaf);
+
+ALTER TABLE ONLY reprosign.approved_signatures
+    ADD CONSTRAINT approved_signatures_certificate_fkey FOREIGN KEY (certificate) REFERENCES reprosign.certificates(fingerprint);
+
+ALTER TABLE ONLY reprosign.approved_signatures
+    ADD CONSTRAINT approved_signatures_decision_fkey FOREIGN KEY (decision) REFERENCES reprosign.approved_decisions(digest);
+
+ALTER TABLE ONLY reprosign.approved_signatures
+    ADD CONSTRAINT approved_signatures_leaf_fkey FOREIGN KEY (leaf) REFERENCES reprosign.log_leaves(id);
 
 ALTER TABLE ONLY reprosign.artifacts
     ADD CONSTRAINT artifacts_release_fkey FOREIGN KEY (release) REFERENCES reprosign.decisions(release);
@@ -2749,6 +2992,9 @@ ALTER TABLE ONLY reprosign.standings
 
 ALTER TABLE ONLY reprosign.uncatalogued
     ADD CONSTRAINT uncatalogued_release_fkey FOREIGN KEY (release) REFERENCES reprosign.releases(id);
+
+ALTER TABLE ONLY reprosign.webhook_notices
+    ADD CONSTRAINT webhook_notices_approval_fkey FOREIGN KEY (approval) REFERENCES reprosign.signing_approvals(digest);
 
 ALTER TABLE ONLY reprosign.withdrawals
     ADD CONSTRAINT withdrawals_leaf_fkey FOREIGN KEY (leaf) REFERENCES reprosign.log_leaves(id);

@@ -21,6 +21,7 @@ var appendOnly = []string{
 	"logged_equivocations", "artifact_sets", "rejections", "dead_letters", "decisions", "artifacts",
 	"signatures", "signatures_made", "complaints", "log_leaves", "log_bodies", "log_entries", "log_checkpoints",
 	"index_requests", "index_decisions", "index_signed", "index_exemptions",
+	"signing_approvals", "approved_decisions", "approved_signatures",
 }
 
 // refusedWith runs a statement and wants it refused with an SQLSTATE.
