@@ -5,6 +5,8 @@
 //
 // An agent calls [Open], [CheckVersion] and [Tree.VerifyTag], and then [Tree.Checkout]. They
 // trust nothing in the packs, and run no program. docs/spec/git-source.md has the rules.
+//
+// [OpenLocal] reads and creates tags in the user's repository, for signatures by approval.
 package gitsource
 
 import (

@@ -12,7 +12,6 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/failure"
-	"github.com/reprosign/reprosign/internal/process"
 )
 
 // Options are the choices of [Fetch].
@@ -52,8 +51,8 @@ func Fetch(ctx context.Context, t Target, dir string, o Options) (*Source, error
 	if o.Commit != "" && !objectID.MatchString(o.Commit) {
 		return nil, failure.Advise(failure.Usagef("%q is not the full id of a commit", o.Commit), "git rev-parse 'TAG^{commit}' prints it.")
 	}
-	if process.Find("git") == "" {
-		return nil, failure.Advise(errors.New("the program git is not in PATH"), "Install git.")
+	if err := requireGit(); err != nil {
+		return nil, err
 	}
 	dir, err := filepath.Abs(dir)
 	if err != nil {

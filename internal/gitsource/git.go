@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/term"
 
+	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/internal/process"
 	"github.com/reprosign/reprosign/internal/words"
 )
@@ -34,8 +35,17 @@ type repository struct {
 	dir string
 	// temporary is true for a bare repository that a download made, and false for the user's checkout.
 	temporary bool
+	// byGitDir says that dir is the user's .git directory, or a bare repository of the user.
+	byGitDir bool
 	// url is where it came from. Relative URLs of submodules start there.
 	url string
+}
+
+func requireGit() error {
+	if process.Find("git") == "" {
+		return failure.Advise(errors.New("the program git is not in PATH"), "Install git.")
+	}
+	return nil
 }
 
 // gitError is a failure of git, with what it printed.
@@ -63,7 +73,7 @@ func gitSaid(err error, texts ...string) bool {
 // maintenance. Git asks for passwords only if a person is at the terminal.
 func (r *repository) run(ctx context.Context, stdin io.Reader, stdout io.Writer, env []string, args ...string) error {
 	where := []string{"-C", r.dir}
-	if r.temporary {
+	if r.temporary || r.byGitDir {
 		where = []string{"--git-dir", r.dir}
 	}
 	complaint := &cappedBuffer{limit: maxComplaint}

@@ -12,23 +12,29 @@ import (
 // openCheckout returns the repository of a checkout.
 func openCheckout(ctx context.Context, dir string) (*repository, error) {
 	r := &repository{dir: dir}
-	// Unlike git config, this fails if git cannot use the repository, and says why.
-	remotes, err := r.output(ctx, "remote")
-	if err != nil {
-		return nil, failure.Usagef("reading the checkout %q: %w", dir, err)
-	}
-	origin := "origin"
-	if names := strings.Fields(remotes); len(names) == 1 {
-		origin = names[0]
-	}
-	// git remote get-url would apply url.*.insteadOf, which adds tokens and private mirrors.
-	if r.url, err = r.output(ctx, "config", "--default=", "--get", "remote."+origin+".url"); err != nil {
+	var err error
+	if r.url, err = r.origin(ctx); err != nil {
 		return nil, err
 	}
 	if _, remote := parseAddress(r.url); !remote && !filepath.IsAbs(r.url) {
 		r.url = filepath.Join(dir, r.url)
 	}
 	return r, nil
+}
+
+// origin returns the URL of the only remote or of origin, and is empty without one.
+func (r *repository) origin(ctx context.Context) (string, error) {
+	// Unlike git config, this fails if git cannot use the repository, and says why.
+	remotes, err := r.output(ctx, "remote")
+	if err != nil {
+		return "", failure.Usagef("reading the checkout %q: %w", r.dir, err)
+	}
+	origin := "origin"
+	if names := strings.Fields(remotes); len(names) == 1 {
+		origin = names[0]
+	}
+	// git remote get-url would apply url.*.insteadOf, which adds tokens and private mirrors.
+	return r.output(ctx, "config", "--default=", "--get", "remote."+origin+".url")
 }
 
 // pin is a commit with its tag. tagObject is empty for a lightweight tag.
