@@ -33,9 +33,8 @@ var ErrTooFewSigned = errors.New("too few admins signed")
 // MaxApproved is the largest number of digests in one approval.
 const MaxApproved = 64
 
-// Approval permits something that one admin alone may not permit. It is the only
-// statement with several signatures: as many admins must sign it as the newest policy
-// requires.
+// Approval permits something that one admin alone may not permit. As many admins must
+// sign it as the newest policy requires. To have something signed, see [SigningApproval].
 //
 // It lists digests, not names of releases or files. So nobody can use an old approval
 // again for something newer. Some fields belong to one kind only, such as Until.

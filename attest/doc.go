@@ -17,9 +17,11 @@
 //   - a publisher signs [Request] and [IndexRequest];
 //   - the coordinator signs [Opening], [Receipt], [Rejection] and [Record];
 //   - a rebuilder signs [Rebuild] and [Complaint];
-//   - the signer signs [Decision], [SignaturesMade], [IndexDecision] and [IndexSigned];
+//   - the signer signs [Decision], [SignaturesMade], [IndexDecision], [IndexSigned],
+//     [ApprovedDecision] and [ApprovedSigned];
 //   - an admin or a publisher signs [Withdrawal];
-//   - several admins sign an [Approval] together.
+//   - several admins sign an [Approval] together;
+//   - several approvers sign a [SigningApproval] together.
 //
 // A statement is an in-toto Statement v1 (docs/spec/envelope-and-statements.md).
 // It names its author. The key must come from the policy, by role and name, and

@@ -156,7 +156,7 @@ func (e *Envelope) Verify(key VerifierKey) error {
 }
 
 // SignedBy returns those of keys that signed the envelope, in their order. It is for
-// policies and approvals, which several admins sign.
+// policies and approvals, which several people sign.
 func (e *Envelope) SignedBy(keys []VerifierKey) []VerifierKey {
 	pae := e.PAE()
 	var by []VerifierKey

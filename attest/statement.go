@@ -27,6 +27,10 @@ const (
 	IndexRequestType   = specBase + "index-request/v1"
 	IndexDecisionType  = specBase + "index-decision/v1"
 	IndexSignedType    = specBase + "index-signed/v1"
+
+	SigningApprovalType  = specBase + "signing-approval/v1"
+	ApprovedDecisionType = specBase + "approved-decision/v1"
+	ApprovedSignedType   = specBase + "approved-signed/v1"
 )
 
 // Keys returns the verifier key of the party with this name, in one role. For an

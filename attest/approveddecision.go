@@ -1,0 +1,135 @@
+package attest
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest/canonical"
+)
+
+// GroundApproval says that enough people approved a file or a Git tag. Nobody rebuilt it.
+const GroundApproval Ground = "approval"
+
+// ApprovedDecision says that what a [SigningApproval] names may be signed. The signer signs
+// it. The decision determines every byte of the OpenPGP signature.
+//
+// Its in-toto subject is the approval, never the file. So a tool that only compares subjects
+// cannot take it for a [Decision] about a reproduced file.
+type ApprovedDecision struct {
+	Signer    string    // name of the statement key
+	Approval  *Envelope // with the approvers' signatures
+	Approvers []string  // names of those whose signatures count, sorted
+	// Threshold is how many of the Eligible people had to sign.
+	Threshold int
+	Eligible  int
+	// Certificate is the fingerprint of the key that is to sign, 40 upper-case hexadecimal digits.
+	Certificate string
+	// Decided is when the signer evaluated the approval. It is also the creation time of the
+	// OpenPGP signature.
+	Decided      Time
+	Policy       Digest // in force when it was decided
+	PolicySerial uint64
+}
+
+// Approved returns the approval in the decision. It is the zero value only if
+// [ApprovedDecision.Check] fails.
+func (d ApprovedDecision) Approved() SigningApproval {
+	a, _ := d.approved()
+	return a
+}
+
+func (d ApprovedDecision) approved() (SigningApproval, error) {
+	if d.Approval == nil || d.Approval.PayloadType != StatementType {
+		return SigningApproval{}, malformed("approval missing")
+	}
+	if err := d.Approval.Check(); err != nil {
+		return SigningApproval{}, fmt.Errorf("approval: %w", err)
+	}
+	return ParseSigningApproval(d.Approval.Payload)
+}
+
+// Sentence returns the words with which signatures, evidence and pages state the ground, such
+// as "approved by 2 of 3, not rebuilt". They are signed, so they can never change.
+func (d ApprovedDecision) Sentence() string {
+	return fmt.Sprintf("approved by %d of %d, not rebuilt", len(d.Approvers), d.Eligible)
+}
+
+// Check returns nil if the decision is well-formed, else an error that wraps [ErrMalformed].
+func (d ApprovedDecision) Check() error {
+	if err := d.check(); err != nil {
+		return fmt.Errorf("approved decision: %w", err)
+	}
+	return nil
+}
+
+func (d ApprovedDecision) check() error {
+	if err := CheckName(d.Signer); err != nil {
+		return fmt.Errorf("signer: %w", err)
+	}
+	if err := CheckFingerprint(d.Certificate); err != nil {
+		return err
+	}
+	a, err := d.approved()
+	if err != nil {
+		return err
+	}
+	for _, name := range d.Approvers {
+		if err := CheckName(name); err != nil {
+			return fmt.Errorf("approver: %w", err)
+		}
+	}
+	switch n := len(d.Approvers); {
+	case d.Policy.IsZero() || d.PolicySerial < 1 || d.PolicySerial > maxSerial || d.Decided.IsZero():
+		return malformed("policy or time missing")
+	case d.Decided >= a.Until:
+		return malformed("decided at %v, but the approval ended at %v", d.Decided, a.Until)
+	case d.Threshold < 1 || n < d.Threshold || n > d.Eligible || n > len(d.Approval.Signatures):
+		return malformed("%d of %d approvers with %d signatures, %d required", n, d.Eligible, len(d.Approval.Signatures), d.Threshold)
+	case !ascending(d.Approvers, strings.Compare):
+		return malformed("approvers are not sorted or listed twice")
+	}
+	return nil
+}
+
+// Encode returns the decision in canonical JSON: the payload of its envelope. It fails if [ApprovedDecision.Check] does.
+func (d ApprovedDecision) Encode() ([]byte, error) {
+	if err := d.Check(); err != nil {
+		return nil, err
+	}
+	return writeStatement(d.walk)
+}
+
+func (d *ApprovedDecision) walk(w *canonical.Walk) {
+	w.Text(beginStatement + `{"approval":`)
+	approval := canonical.Present(w, &d.Approval)
+	approval.Walk(w)
+	canonical.List(w, `,"approvers":`, &d.Approvers, func(name *string) { canonical.Word(w, "", name) })
+	canonical.Word(w, `,"certificate":`, &d.Certificate)
+	moment(w, `,"decided":`, &d.Decided)
+	canonical.Number(w, `,"eligible":`, &d.Eligible)
+	w.Text(`,"ground":"` + string(GroundApproval) + `"`)
+	w.Hex(`,"policy":`, d.Policy[:])
+	canonical.Number(w, `,"policySerial":`, &d.PolicySerial)
+	canonical.Word(w, `,"signer":`, &d.Signer)
+	canonical.Number(w, `,"threshold":`, &d.Threshold)
+	subject := approval.Digest()
+	w.HexAgain(`},"predicateType":"`+ApprovedDecisionType+oneSubject+`"`, subject[:])
+	w.Text(`},"name":"approval"}]}`)
+}
+
+// Seal signs the decision with a statement key.
+func (d ApprovedDecision) Seal(key SigningKey) (*Envelope, error) {
+	return seal("approved decision", d.Signer, key, d.Encode)
+}
+
+// ParseApprovedDecision reads a payload and verifies no signature.
+func ParseApprovedDecision(payload []byte) (ApprovedDecision, error) {
+	return parse[ApprovedDecision]("approved decision", payload)
+}
+
+// OpenApprovedDecision verifies the signature with the statement key of the signer that the
+// decision names, and returns the decision. It does not verify the approvers' signatures;
+// policy.Policy.Approve does.
+func OpenApprovedDecision(e *Envelope, signers Keys) (ApprovedDecision, error) {
+	return open("approved decision", e, ParseApprovedDecision, func(d ApprovedDecision) string { return d.Signer }, signers)
+}

@@ -1,0 +1,178 @@
+package attest
+
+import (
+	"crypto/sha512"
+	"fmt"
+	"time"
+
+	"github.com/reprosign/reprosign/attest/canonical"
+)
+
+// ApprovedKind says what a [SigningApproval] is about.
+type ApprovedKind string
+
+// The kinds of things that can be signed by approval.
+const (
+	ApprovedFile ApprovedKind = "file"
+	ApprovedTag  ApprovedKind = "tag" // a Git tag
+)
+
+// ApprovedKinds returns all kinds.
+func ApprovedKinds() []ApprovedKind { return []ApprovedKind{ApprovedFile, ApprovedTag} }
+
+// MaxApprovalAge is the longest time from [SigningApproval].At to [SigningApproval].Until.
+const MaxApprovalAge = 30 * 24 * time.Hour
+
+// maxOrigin is the length of the longest host name.
+const maxOrigin = 253
+
+// SigningApproval permits the signature of one file or Git tag that nobody has rebuilt. Each
+// approver adds a signature to the same envelope. It names no policy, so that it survives a
+// change of the policy while it goes from one approver to the next. policy.Policy.Approve
+// says whether enough of the right people signed it.
+type SigningApproval struct {
+	Kind  ApprovedKind
+	Log   string // origin of the log, so that no other installation accepts it
+	Suite string
+	Name  string // of the file, see [CheckArtifactName], or of the tag
+	// Size, SHA256 and SHA512 are those of the file, or of Text.
+	Size   int64
+	SHA256 Digest
+	SHA512 Digest512
+	Reason string // for people, public
+	At     Time   // by the clock of the first approver
+	Until  Time   // the first second in which it is no longer valid, at most [MaxApprovalAge] after At
+
+	Source string // of a tag: the project, as in [Request]
+	Text   string // of a tag: its object without a signature, see [Tag]
+}
+
+// SetTag makes a an approval of the tag with this text, in the project source.
+func (a *SigningApproval) SetTag(source, text string) error {
+	tag, err := ParseTag(text)
+	if err != nil {
+		return err
+	}
+	a.Kind, a.Name, a.Source, a.Text = ApprovedTag, tag.Name, source, text
+	a.Size, a.SHA256, a.SHA512 = int64(len(text)), SHA256([]byte(text)), sha512.Sum512([]byte(text))
+	return nil
+}
+
+// Artifact returns the approved bytes as an artifact of the kind "file" or "tag".
+func (a SigningApproval) Artifact() Artifact {
+	return Artifact{Kind: string(a.Kind), Name: a.Name, SHA256: a.SHA256, SHA512: a.SHA512, Size: a.Size}
+}
+
+// Subject names what is approved, for people: "file image.iso" or "tag v1.2 of hello".
+func (a SigningApproval) Subject() string {
+	if a.Kind == ApprovedTag {
+		return "tag " + a.Name + " of " + a.Source
+	}
+	return "file " + a.Name
+}
+
+// State returns the SHA-512 state of the approved bytes. For a file that is delivered, if it
+// fits the approval. A tag comes without a state, since its text is there. Errors wrap
+// [ErrBadState].
+func (a SigningApproval) State(delivered State) (State, error) {
+	if a.Kind != ApprovedTag {
+		if err := delivered.Check(a.Artifact()); err != nil {
+			return nil, err
+		}
+		return delivered, nil
+	}
+	if len(delivered) > 0 {
+		return nil, fmt.Errorf("%w %q: a tag is delivered without a state", ErrBadState, a.Name)
+	}
+	h := sha512.New()
+	h.Write([]byte(a.Text))
+	return stateOf(h)
+}
+
+// Check returns nil if the approval is well-formed, else an error that wraps [ErrMalformed].
+func (a SigningApproval) Check() error {
+	if err := a.check(); err != nil {
+		return fmt.Errorf("signing approval: %w", err)
+	}
+	return nil
+}
+
+func (a SigningApproval) check() error {
+	if err := CheckName(a.Suite); err != nil {
+		return fmt.Errorf("suite: %w", err)
+	}
+	switch {
+	case a.Log == "" || len(a.Log) > maxOrigin || !printableASCII(a.Log):
+		return malformed("log %q is not a host name", clip(a.Log))
+	case a.At.IsZero() || a.Reason == "":
+		return malformed("time or reason missing")
+	case a.Until <= a.At || a.Until > a.At.Add(MaxApprovalAge):
+		return malformed("from %v until %v: it must end later, by at most %d days", a.At, a.Until, MaxApprovalAge/(24*time.Hour))
+	}
+	if err := checkReason(a.Reason); err != nil {
+		return err
+	}
+	switch a.Kind {
+	case ApprovedFile:
+		if a.Source != "" || a.Text != "" {
+			return malformed("only a tag has a source and a text")
+		}
+		return a.Artifact().check()
+	case ApprovedTag:
+		return a.checkTag()
+	}
+	return malformed("kind %q", clip(string(a.Kind)))
+}
+
+func (a SigningApproval) checkTag() error {
+	if err := checkText("source name", a.Source); err != nil {
+		return err
+	}
+	fromText := a
+	if err := fromText.SetTag(a.Source, a.Text); err != nil {
+		return err
+	}
+	if fromText != a {
+		return malformed("name, size or digests are not those of the tag's text")
+	}
+	return nil
+}
+
+// Encode returns the approval in canonical JSON: the payload of its envelope. It fails if [SigningApproval.Check] does.
+func (a SigningApproval) Encode() ([]byte, error) {
+	if err := a.Check(); err != nil {
+		return nil, err
+	}
+	return writeStatement(a.walk)
+}
+
+func (a *SigningApproval) walk(w *canonical.Walk) {
+	moment(w, beginStatement+`{"at":`, &a.At)
+	canonical.Word(w, `,"kind":`, &a.Kind)
+	canonical.Word(w, `,"log":`, &a.Log)
+	canonical.Word(w, `,"reason":`, &a.Reason)
+	canonical.Number(w, `,"size":`, &a.Size)
+	if a.Kind == ApprovedTag {
+		canonical.Word(w, `,"source":`, &a.Source)
+	}
+	canonical.Word(w, `,"suite":`, &a.Suite)
+	if a.Kind == ApprovedTag {
+		canonical.Word(w, `,"text":`, &a.Text)
+	}
+	moment(w, `,"until":`, &a.Until)
+	w.Hex(`},"predicateType":"`+SigningApprovalType+oneSubject, a.SHA256[:])
+	w.Hex(`,"sha512":`, a.SHA512[:])
+	canonical.Word(w, `},"name":`, &a.Name)
+	w.Text(`}]}`)
+}
+
+// Seal signs the approval as the first approver. Others add their signatures with
+// [Envelope.AddSignature].
+func (a SigningApproval) Seal(key SigningKey) (*Envelope, error) {
+	return seal("signing approval", key.Name(), key, a.Encode)
+}
+
+// ParseSigningApproval reads a payload and verifies no signature; policy.Policy.Approve does both.
+func ParseSigningApproval(payload []byte) (SigningApproval, error) {
+	return parse[SigningApproval]("signing approval", payload)
+}
