@@ -167,9 +167,14 @@ func (a *SigningApproval) walk(w *canonical.Walk) {
 }
 
 // Seal signs the approval as the first approver. Others add their signatures with
-// [Envelope.AddSignature].
+// [Envelope.AddSignature]. Each signature has a key id, since the payload names no author.
 func (a SigningApproval) Seal(key SigningKey) (*Envelope, error) {
-	return seal("signing approval", key.Name(), key, a.Encode)
+	e, err := seal("signing approval", key.Name(), key, a.Encode)
+	if err != nil {
+		return nil, err
+	}
+	e.Signatures[0].KeyID = key.String()
+	return e, nil
 }
 
 // ParseSigningApproval reads a payload and verifies no signature; policy.Policy.Approve does both.

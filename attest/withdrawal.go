@@ -7,7 +7,7 @@ import (
 	"github.com/reprosign/reprosign/attest/canonical"
 )
 
-// Role is the role of a withdrawal's author.
+// Role is the role of a person who signs withdrawals or approvals.
 type Role string
 
 // The roles that may withdraw a release: any admin, and the publisher that requested it.
@@ -15,6 +15,9 @@ const (
 	RoleAdmin     Role = "admin"
 	RolePublisher Role = "publisher"
 )
+
+// RoleApprover is the role of those who sign a [SigningApproval]. It does not allow withdrawals.
+const RoleApprover Role = "approver"
 
 // Withdrawal stops a release and all later attempts at the same request. One admin alone
 // can sign it, or the publisher of the request.
