@@ -8,7 +8,7 @@ import (
 	"github.com/reprosign/reprosign/attest/openpgp"
 )
 
-// Names of the notations in every OpenPGP signature, by which it points to its
+// Names of the notations in OpenPGP signatures, by which they point to their
 // evidence. The domain is a name space, not an address.
 const (
 	// NotationEvidence is the log's origin and the decision's digest, with a space between them.
@@ -17,6 +17,8 @@ const (
 	NotationGround = "ground@reprosign.github.io"
 	// NotationDataDigest is the file's own SHA-512: "sha512:" and hexadecimal digits.
 	NotationDataDigest = "data-digest@reprosign.github.io"
+	// NotationApproval is only in signatures by approval: "approved by 2 of 3, not rebuilt".
+	NotationApproval = "approval@reprosign.github.io"
 )
 
 // Notations returns what a signature over a file says besides who and when.
@@ -28,6 +30,12 @@ func Notations(origin string, decision attest.Digest, ground attest.Ground, sha5
 		{Name: NotationGround, Value: string(ground)},
 		{Name: NotationDataDigest, Value: "sha512:" + sha512.String()},
 	}
+}
+
+// ApprovedNotations is [Notations] for a signature by approval. The decision is given with its
+// digest, and the SHA-512 is the one that the approval names.
+func ApprovedNotations(origin string, digest attest.Digest, d attest.ApprovedDecision, sha512 attest.Digest512) []openpgp.Notation {
+	return append(Notations(origin, digest, attest.GroundApproval, sha512), openpgp.Notation{Name: NotationApproval, Value: d.Sentence()})
 }
 
 // DecisionNamed returns the digest of the decision that a signature says it was
