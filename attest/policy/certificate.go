@@ -7,22 +7,59 @@ import (
 
 // MaySign reports why the certificate with this fingerprint may not sign
 // artifacts of the suite.
-func (s *Suite) MaySign(fingerprint string) error {
+func (s *Suite) MaySign(fingerprint string) error { return s.maySign(fingerprint, UseArtifacts) }
+
+// MaySignApproved reports why the certificate with this fingerprint may not sign what is
+// approved for the suite.
+func (s *Suite) MaySignApproved(fingerprint string) error { return s.maySign(fingerprint, UseApproved) }
+
+func (s *Suite) maySign(fingerprint string, use Use) error {
 	err := fmt.Errorf("certificate %s: %w of suite %s", clip(fingerprint), ErrUnknown, s.Name)
 	for _, c := range s.Certificates { // a shared one has several entries
 		switch {
 		case c.Fingerprint != fingerprint:
-		case c.Use == UseArtifacts:
+		case c.Use == use:
 			return nil
 		default:
-			err = fmt.Errorf("certificate %s is for %s in suite %s, not for %s", fingerprint, c.Use, s.Name, UseArtifacts)
+			err = fmt.Errorf("certificate %s is for %s in suite %s, not for %s", fingerprint, c.Use.object(), s.Name, use.object())
 		}
 	}
 	return err
 }
 
+// object names what is signed with a use.
+func (u Use) object() string {
+	if u == UseApproved {
+		return "approved files and tags"
+	}
+	return string(u)
+}
+
+// ApprovedCertificates returns the certificates that sign what is approved for the suite, in
+// the policy's order. The first one that a signer can use signs.
+func (s *Suite) ApprovedCertificates() []Certificate {
+	var signing []Certificate
+	for _, c := range s.Certificates {
+		if c.Use == UseApproved {
+			signing = append(signing, c)
+		}
+	}
+	return signing
+}
+
+// ApprovedUses returns for how many suites a certificate signs what is approved. If there
+// are any, it has none of [Policy.Uses].
+func (p *Policy) ApprovedUses(fingerprint string) (suites int) {
+	for i := range p.Suites {
+		if p.Suites[i].MaySignApproved(fingerprint) == nil {
+			suites++
+		}
+	}
+	return suites
+}
+
 // Uses returns of how many suites a certificate signs the artifacts, and how many
-// indexes it signs. Only a shared certificate has more than one use.
+// indexes it signs. Only a shared certificate has more than one use. See also [Policy.ApprovedUses].
 func (p *Policy) Uses(fingerprint string) (suites, indexes int) {
 	for i := range p.Suites {
 		for _, c := range p.Suites[i].Certificates {
@@ -30,7 +67,7 @@ func (p *Policy) Uses(fingerprint string) (suites, indexes int) {
 			case c.Fingerprint != fingerprint:
 			case c.Use == UseArtifacts:
 				suites++
-			default:
+			case c.Use == UseIndex:
 				indexes++
 			}
 		}

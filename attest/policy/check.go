@@ -11,7 +11,7 @@ import (
 // Check reports why the policy is not valid (docs/spec/policy.md, "Validity").
 // The error says which entry to change.
 func (p Policy) Check() error {
-	for _, check := range []func() error{p.checkHead, p.checkAdmins, p.checkLog, p.checkWitnesses, p.checkParties, p.checkKeys, p.checkStolen, p.checkArchives, p.checkSuites} {
+	for _, check := range []func() error{p.checkHead, p.checkAdmins, p.checkLog, p.checkWitnesses, p.checkParties, p.checkApprovers, p.checkKeys, p.checkStolen, p.checkArchives, p.checkSuites} {
 		if err := check(); err != nil {
 			return fmt.Errorf("policy: %w", err)
 		}

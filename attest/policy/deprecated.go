@@ -46,6 +46,9 @@ func (p *Policy) namedKeys() []namedKey {
 	for _, k := range p.Admins.Keys {
 		add("admin", k, "")
 	}
+	for _, k := range p.Approvers {
+		add("approver", k, "")
+	}
 	for _, w := range p.Witnesses.Keys {
 		add("witness", w.Key, "")
 	}

@@ -22,10 +22,10 @@ var later = []func(*Policy) bool{
 	},
 	// 3: the name and the architecture that tie a file to an index; shared certificates for artifacts;
 	// two certificates for an index; stolen keys; addresses of witnesses; tag rules and images;
-	// recorded builds and more keys of an archive.
+	// recorded builds and more keys of an archive; approvers, rules for approvals and their certificates.
 	func(p *Policy) bool {
 		return p.tiesIndexes() || p.sharesArtifacts() || p.signsAnIndexTwice() || p.Stolen != nil || p.locatesWitnesses() || p.usesGit() ||
-			p.extendsArchives()
+			p.extendsArchives() || p.usesApprovals()
 	},
 }
 

@@ -18,10 +18,11 @@ type holder struct {
 
 // Roles whose keys sign nothing on NATS.
 const (
-	roleLog     = "log"
-	roleWitness = "witness"
-	roleAdmin   = "admin"
-	roleLink    = "link"
+	roleLog      = "log"
+	roleWitness  = "witness"
+	roleAdmin    = "admin"
+	roleApprover = "approver"
+	roleLink     = "link"
 )
 
 // holders lists every key of the policy.
@@ -32,6 +33,9 @@ func (p Policy) holders() []holder {
 	}
 	for _, k := range p.Admins.Keys {
 		list = append(list, holder{roleAdmin, k, attest.Ed25519, ""})
+	}
+	for _, k := range p.Approvers {
+		list = append(list, holder{roleApprover, k, attest.Ed25519, ""})
 	}
 	for _, c := range p.Coordinators {
 		list = append(list, holder{"coordinator", c.Key, attest.ECDSAP256, c.NATS})
@@ -81,7 +85,7 @@ func (p Policy) checkKeys() error {
 		if err := once(h.key.Fingerprint(), who); err != nil {
 			return err
 		}
-		if h.role == roleLog || h.role == roleWitness || h.role == roleAdmin || h.role == roleLink {
+		if h.role == roleLog || h.role == roleWitness || h.role == roleAdmin || h.role == roleApprover || h.role == roleLink {
 			continue
 		}
 		nkey, err := parseNKey(h.nats)

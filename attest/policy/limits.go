@@ -13,6 +13,8 @@ const (
 	MaxPolicy = 256 << 10
 	// MaxAdmins bounds the admins: each may put one signature on the envelope.
 	MaxAdmins = attest.MaxSignatures
+	// MaxApprovers bounds the approvers who are no admins.
+	MaxApprovers = 256
 	// MaxParties bounds the coordinators, and the signers.
 	MaxParties    = 64
 	MaxPublishers = 1024
@@ -25,6 +27,8 @@ const (
 	// MaxIndexCertificates bounds the certificates of an index: the old and the new one
 	// while its key is replaced.
 	MaxIndexCertificates = 2
+	// MaxApprovedCertificates bounds a suite's certificates with [UseApproved] in the same way.
+	MaxApprovedCertificates = 2
 	// MaxTagKeys bounds the keys of one tag rule.
 	MaxTagKeys = 64
 	// MaxTagKey bounds an OpenPGP key of a tag rule, in bytes. An RSA key of 4,096 bits

@@ -11,7 +11,7 @@
 //
 // [Evaluate] judges a release from its verified statements. [Follows] checks a decision
 // against them. Coordinator, signer and offline verifiers call the same functions, so they
-// come to the same result.
+// come to the same result. [Policy.Approve] does the same for what is signed by approval.
 package policy
 
 import (
@@ -24,19 +24,20 @@ import (
 // Policy is one version of the rules. Admins type it as YAML; what is signed
 // is its canonical JSON.
 type Policy struct {
-	Admins       Admins             `json:"admins"`
-	Archives     []Archive          `json:"archives,omitzero"` // from which build environments are made
-	Coordinators []Party            `json:"coordinators"`      // opening keys, ECDSA P-256
-	Expires      attest.Time        `json:"expires"`           // at most a year after Issued; afterwards nothing is signed
-	Insecure     bool               `json:"insecure,omitzero"`
-	Issued       attest.Time        `json:"issued"`
-	LinkKey      attest.VerifierKey `json:"linkKey,omitzero"` // Ed25519; signers attest files with it for rebuilderd's clients
-	Log          Log                `json:"log"`
-	Previous     attest.Digest      `json:"previous,omitzero"` // digest of the policy before; zero for the first
-	Publishers   []Publisher        `json:"publishers"`
-	Rebuilders   []Rebuilder        `json:"rebuilders"`
-	Serial       uint64             `json:"serial"`  // counts from 1
-	Signers      []Party            `json:"signers"` // statement keys, ECDSA P-256
+	Admins       Admins               `json:"admins"`
+	Approvers    []attest.VerifierKey `json:"approvers,omitzero"` // no admins; Ed25519; see [ApprovalRule]
+	Archives     []Archive            `json:"archives,omitzero"`  // from which build environments are made
+	Coordinators []Party              `json:"coordinators"`       // opening keys, ECDSA P-256
+	Expires      attest.Time          `json:"expires"`            // at most a year after Issued; afterwards nothing is signed
+	Insecure     bool                 `json:"insecure,omitzero"`
+	Issued       attest.Time          `json:"issued"`
+	LinkKey      attest.VerifierKey   `json:"linkKey,omitzero"` // Ed25519; signers attest files with it for rebuilderd's clients
+	Log          Log                  `json:"log"`
+	Previous     attest.Digest        `json:"previous,omitzero"` // digest of the policy before; zero for the first
+	Publishers   []Publisher          `json:"publishers"`
+	Rebuilders   []Rebuilder          `json:"rebuilders"`
+	Serial       uint64               `json:"serial"`  // counts from 1
+	Signers      []Party              `json:"signers"` // statement keys, ECDSA P-256
 	// SLSAProperties has decisions name verified properties of SLSA 1.2 where they apply.
 	SLSAProperties bool      `json:"slsaProperties,omitzero"`
 	Stolen         []Stolen  `json:"stolen,omitzero"` // keys of earlier policies
@@ -99,11 +100,13 @@ type Use string
 const (
 	UseArtifacts Use = "artifacts" // they sign built files
 	UseIndex     Use = "index"     // they sign one repository index
+	UseApproved  Use = "approved"  // they sign approved files and Git tags, and nothing else even if shared
 )
 
 // Suite is one repository line with its own rules. Durations are in seconds.
 type Suite struct {
-	Archives         []string         `json:"archives,omitzero"` // names of those that its packages may be built with
+	Approvals        []ApprovalRule   `json:"approvals,omitzero"` // what is signed without a rebuild, and who approves it
+	Archives         []string         `json:"archives,omitzero"`  // names of those that its packages may be built with
 	Backends         []string         `json:"backends"`
 	Certificates     []Certificate    `json:"certificates"`
 	Deadline         Seconds          `json:"deadline"`

@@ -16,6 +16,9 @@ func (p *Policy) Sentences() []string {
 	say("Policy %d is in force from %v until %v.", p.Serial, p.Issued, p.Expires)
 	say("Programs must support policy format %d to use it.", p.Format())
 	say("A change takes %d of %s: %s.", p.Admins.Threshold, number(len(p.Admins.Keys), "admin", "admins"), keyNames(p.Admins.Keys))
+	if p.Approvers != nil {
+		say("Approvers who are no admins: %s.", keyNames(p.Approvers))
+	}
 	say("Decisions are logged at %s%s.", p.Log.Origin, p.witnesses())
 	for _, w := range p.Witnesses.Keys {
 		if w.URL != "" {
@@ -72,6 +75,9 @@ func (p *Policy) Sentences() []string {
 		for j := range s.Indexes {
 			say("  %s", s.Indexes[j].sentence())
 		}
+		for j := range s.Approvals {
+			say("  %s", p.approvalSentence(&s.Approvals[j]))
+		}
 		for _, c := range s.Certificates {
 			say("  %s", c.sentence())
 		}
@@ -103,8 +109,12 @@ func (x *Index) sentence() string {
 
 func (c Certificate) sentence() string {
 	what := "Its artifacts are"
-	if c.Use == UseIndex {
+	switch c.Use {
+	case UseIndex:
 		what = "Index " + c.Index + " is"
+	case UseApproved:
+		what = "What is approved is"
+	case UseArtifacts:
 	}
 	if c.Shared {
 		return fmt.Sprintf("%s signed with OpenPGP key %s. The key is shared: clients cannot tell its uses apart.", what, c.Fingerprint)

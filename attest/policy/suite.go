@@ -11,6 +11,7 @@ import (
 
 func (p Policy) checkSuites() error {
 	names, fingerprints := map[string]bool{}, map[string]Certificate{}
+	checks := []func(*Suite) error{(*Suite).checkRules, (*Suite).checkGit, (*Suite).checkTimes, p.checkQuorum, p.checkIndexes, p.checkApprovals, p.checkBuildsWith}
 	for i := range p.Suites {
 		s := &p.Suites[i]
 		if err := attest.CheckName(s.Name); err != nil {
@@ -20,13 +21,18 @@ func (p Policy) checkSuites() error {
 			return malformed("two suites are named %q", s.Name)
 		}
 		names[s.Name] = true
-		for _, check := range []func() error{s.checkRules, s.checkGit, s.checkTimes, func() error { return p.checkQuorum(s) }, func() error { return p.checkIndexes(s) }, func() error { return p.checkBuildsWith(s) }} {
-			if err := check(); err != nil {
+		for _, check := range checks {
+			if err := check(s); err != nil {
 				return fmt.Errorf("suite %q: %w", s.Name, err)
 			}
 		}
 		for _, c := range s.Certificates {
-			if other, taken := fingerprints[c.Fingerprint]; taken && !(other.Shared && c.Shared) {
+			other, taken := fingerprints[c.Fingerprint]
+			if taken && (other.Use == UseApproved) != (c.Use == UseApproved) {
+				return malformed("suite %q: certificate %s has the uses %s and %s; one with use %s has no other, so that users can tell by the key what was not rebuilt",
+					s.Name, c.Fingerprint, other.Use, c.Use, UseApproved)
+			}
+			if taken && !(other.Shared && c.Shared) {
 				return malformed("suite %q: certificate %s serves another suite or use already; to permit this, set shared: true wherever it is listed", s.Name, c.Fingerprint)
 			}
 			fingerprints[c.Fingerprint] = c
@@ -76,8 +82,11 @@ func (c Certificate) check() error {
 	if err := attest.CheckFingerprint(c.Fingerprint); err != nil {
 		return fmt.Errorf("certificate: %w", err)
 	}
-	if c.Use != UseArtifacts && c.Use != UseIndex {
-		return malformed("certificate %s: use %q, expected %q or %q", c.Fingerprint, clip(string(c.Use)), UseArtifacts, UseIndex)
+	if c.Use != UseArtifacts && c.Use != UseIndex && c.Use != UseApproved {
+		return malformed("certificate %s: use %q, expected %q, %q or %q", c.Fingerprint, clip(string(c.Use)), UseArtifacts, UseIndex, UseApproved)
+	}
+	if c.Use == UseApproved && c.Index != "" {
+		return malformed("certificate %s signs what is approved, so it names no index", c.Fingerprint)
 	}
 	if c.Use == UseArtifacts && c.Index != "" {
 		return malformed("certificate %s signs artifacts, so it names no index", c.Fingerprint)

@@ -16,23 +16,24 @@ import (
 // spells, so this struct is decoded as strictly as everything else: unknown or
 // repeated keys, 1.5 or "2" for a number and null are errors.
 type document struct {
-	Serial       uint64              `json:"serial"`
-	Previous     attest.Digest       `json:"previous,omitzero"`
-	Issued       attest.Time         `json:"issued"`
-	Expires      attest.Time         `json:"expires"`
-	Insecure     bool                `json:"insecure,omitzero"`
-	Admins       Admins              `json:"admins"`
-	Log          Log                 `json:"log"`
-	Witnesses    Witnesses           `json:"witnesses,omitzero"`
-	Coordinators []Party             `json:"coordinators"`
-	Signers      []Party             `json:"signers"`
-	LinkKey      attest.VerifierKey  `json:"link_key,omitzero"`
-	Publishers   []Publisher         `json:"publishers"`
-	Rebuilders   []rebuilderDocument `json:"rebuilders"`
-	Stolen       []stolenDocument    `json:"stolen,omitzero"`
-	Archives     []archiveDocument   `json:"archives,omitzero"`
-	SLSA         bool                `json:"slsa_properties,omitzero"`
-	Suites       []suiteDocument     `json:"suites"`
+	Serial       uint64               `json:"serial"`
+	Previous     attest.Digest        `json:"previous,omitzero"`
+	Issued       attest.Time          `json:"issued"`
+	Expires      attest.Time          `json:"expires"`
+	Insecure     bool                 `json:"insecure,omitzero"`
+	Admins       Admins               `json:"admins"`
+	Approvers    []attest.VerifierKey `json:"approvers,omitzero"`
+	Log          Log                  `json:"log"`
+	Witnesses    Witnesses            `json:"witnesses,omitzero"`
+	Coordinators []Party              `json:"coordinators"`
+	Signers      []Party              `json:"signers"`
+	LinkKey      attest.VerifierKey   `json:"link_key,omitzero"`
+	Publishers   []Publisher          `json:"publishers"`
+	Rebuilders   []rebuilderDocument  `json:"rebuilders"`
+	Stolen       []stolenDocument     `json:"stolen,omitzero"`
+	Archives     []archiveDocument    `json:"archives,omitzero"`
+	SLSA         bool                 `json:"slsa_properties,omitzero"`
+	Suites       []suiteDocument      `json:"suites"`
 }
 
 type rebuilderDocument struct {
@@ -65,25 +66,26 @@ type stolenDocument struct {
 }
 
 type suiteDocument struct {
-	Name             string           `json:"name"`
-	Mode             Mode             `json:"mode"`
-	Threshold        int              `json:"threshold"`
-	Rebuilders       []string         `json:"rebuilders"`
-	MaxDissent       int              `json:"max_dissent"`
-	Settle           *duration        `json:"settle"` // what has no safe default is required
-	Deadline         duration         `json:"deadline"`
-	Retries          int              `json:"retries"`
-	MaxCheckpointAge *duration        `json:"max_checkpoint_age,omitzero"`
-	MinIsolation     attest.Isolation `json:"min_isolation"`
-	Backends         []string         `json:"backends"`
-	Recipes          []attest.Digest  `json:"recipes,omitzero"`
-	Kinds            []string         `json:"kinds"`
-	Certificates     []Certificate    `json:"certificates"`
-	Indexes          []indexDocument  `json:"indexes,omitzero"`
-	Archives         []string         `json:"archives,omitzero"`
-	KeepPackages     duration         `json:"keep_packages,omitzero"`
-	Images           []string         `json:"images,omitzero"`
-	Tags             []tagDocument    `json:"tags,omitzero"`
+	Name             string             `json:"name"`
+	Mode             Mode               `json:"mode"`
+	Threshold        int                `json:"threshold"`
+	Rebuilders       []string           `json:"rebuilders"`
+	MaxDissent       int                `json:"max_dissent"`
+	Settle           *duration          `json:"settle"` // what has no safe default is required
+	Deadline         duration           `json:"deadline"`
+	Retries          int                `json:"retries"`
+	MaxCheckpointAge *duration          `json:"max_checkpoint_age,omitzero"`
+	MinIsolation     attest.Isolation   `json:"min_isolation"`
+	Backends         []string           `json:"backends"`
+	Recipes          []attest.Digest    `json:"recipes,omitzero"`
+	Kinds            []string           `json:"kinds"`
+	Certificates     []Certificate      `json:"certificates"`
+	Indexes          []indexDocument    `json:"indexes,omitzero"`
+	Approvals        []approvalDocument `json:"approvals,omitzero"`
+	Archives         []string           `json:"archives,omitzero"`
+	KeepPackages     duration           `json:"keep_packages,omitzero"`
+	Images           []string           `json:"images,omitzero"`
+	Tags             []tagDocument      `json:"tags,omitzero"`
 }
 
 func (d *suiteDocument) suite() (Suite, error) {
@@ -99,6 +101,18 @@ func (d *suiteDocument) suite() (Suite, error) {
 	for _, x := range d.Indexes {
 		suite.Indexes = append(suite.Indexes, x.index())
 	}
+	if d.Approvals != nil { // an empty list is an error
+		suite.Approvals = make([]ApprovalRule, len(d.Approvals))
+	}
+	for i, a := range d.Approvals {
+		suite.Approvals[i] = ApprovalRule{Approvers: a.Approvers, Kind: a.Kind}
+		if a.Threshold == nil {
+			continue
+		}
+		if suite.Approvals[i].Threshold = *a.Threshold; *a.Threshold == 0 {
+			return Suite{}, malformed("approvals: threshold 0; leave it out for the threshold of the admins")
+		}
+	}
 	for _, t := range d.Tags {
 		rule, err := t.rule()
 		if err != nil {
@@ -112,6 +126,20 @@ func (d *suiteDocument) suite() (Suite, error) {
 		}
 	}
 	return suite, nil
+}
+
+type approvalDocument struct {
+	Kind      attest.ApprovedKind `json:"kind"`
+	Approvers []string            `json:"approvers,omitzero"`
+	Threshold *int                `json:"threshold,omitzero"`
+}
+
+func approvalDocumentOf(rule ApprovalRule) approvalDocument {
+	d := approvalDocument{Kind: rule.Kind, Approvers: rule.Approvers}
+	if rule.Threshold != 0 {
+		d.Threshold = &rule.Threshold
+	}
+	return d
 }
 
 type indexDocument struct {
@@ -196,7 +224,7 @@ func ParseYAML(data []byte) (Policy, error) {
 		return Policy{}, fmt.Errorf("reading policy: %w", lines.explain(err))
 	}
 	p := Policy{
-		Admins: d.Admins, Coordinators: d.Coordinators, Expires: d.Expires, Insecure: d.Insecure, Issued: d.Issued,
+		Admins: d.Admins, Approvers: d.Approvers, Coordinators: d.Coordinators, Expires: d.Expires, Insecure: d.Insecure, Issued: d.Issued,
 		Log: d.Log, Previous: d.Previous, Publishers: d.Publishers, Serial: d.Serial, Signers: d.Signers,
 		LinkKey: d.LinkKey, SLSAProperties: d.SLSA, Witnesses: d.Witnesses,
 	}
@@ -236,7 +264,7 @@ func ParseYAML(data []byte) (Policy, error) {
 func (p Policy) YAML() ([]byte, error) {
 	d := document{
 		Serial: p.Serial, Previous: p.Previous, Issued: p.Issued, Expires: p.Expires, Insecure: p.Insecure,
-		Admins: p.Admins, Log: p.Log, Witnesses: p.Witnesses, Coordinators: p.Coordinators, Signers: p.Signers, Publishers: p.Publishers,
+		Admins: p.Admins, Approvers: p.Approvers, Log: p.Log, Witnesses: p.Witnesses, Coordinators: p.Coordinators, Signers: p.Signers, Publishers: p.Publishers,
 		LinkKey: p.LinkKey, SLSA: p.SLSAProperties,
 	}
 	for _, r := range p.Rebuilders {
@@ -264,6 +292,9 @@ func (p Policy) YAML() ([]byte, error) {
 		}
 		for _, x := range s.Indexes {
 			suite.Indexes = append(suite.Indexes, documentOf(x))
+		}
+		for _, rule := range s.Approvals {
+			suite.Approvals = append(suite.Approvals, approvalDocumentOf(rule))
 		}
 		for _, rule := range s.Tags {
 			suite.Tags = append(suite.Tags, tagDocumentOf(rule))

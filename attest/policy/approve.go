@@ -1,0 +1,162 @@
+package policy
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest"
+)
+
+// Errors of [Policy.Approve] that its callers act on.
+var (
+	// ErrOtherLog says that an approval was made for another installation.
+	ErrOtherLog = errors.New("the approval is for another log")
+	// ErrApprovalEnded says that the end of an approval has come.
+	ErrApprovalEnded = errors.New("the approval has ended")
+	// ErrApprovalEarly says that an approval is dated later than a clock can be ahead.
+	ErrApprovalEarly = errors.New("the approval is dated in the future")
+	// ErrTooFewApprovers says that not enough of those who may approve have signed.
+	ErrTooFewApprovers = errors.New("too few approvers")
+)
+
+// Approved is an approval, and who of those that a policy asks for signed it.
+type Approved struct {
+	Approval  attest.SigningApproval
+	Approvers []string             // sorted, each once
+	Keys      []attest.VerifierKey // of Approvers, in their order
+	Threshold int                  // how many must sign
+	Eligible  int                  // how many may sign
+	// Envelope has only the signatures of Keys, one each and in their order. Whoever delivers an
+	// approval can add others and change key ids, so this is the one to publish.
+	Envelope *attest.Envelope
+}
+
+// Approve reports why the policy does not permit, at a time, to sign what an envelope
+// approves. Coordinator, signer and offline verifier call it, so they come to the same result.
+// It knows nothing of withdrawals.
+//
+// Signatures that do not count do no harm if enough others do. With an error, the result has
+// what is known by then: the approval if it can be read, and the rest if the suite has a rule.
+// An error wraps [ErrNotInForce] only if nothing else is wrong.
+func (p *Policy) Approve(e *attest.Envelope, at attest.Time) (Approved, error) {
+	if e == nil || e.PayloadType != attest.StatementType {
+		return Approved{}, malformed("the envelope does not contain an approval")
+	}
+	if err := e.Check(); err != nil {
+		return Approved{}, fmt.Errorf("envelope of the approval: %w", err)
+	}
+	a, err := attest.ParseSigningApproval(e.Payload)
+	if err != nil {
+		return Approved{}, err
+	}
+	if a.Log != p.Log.Origin {
+		return Approved{Approval: a}, fmt.Errorf("%w: it names %q, and the log of policy %d is %s; approve it again with this policy",
+			ErrOtherLog, clip(a.Log), p.Serial, p.Log.Origin)
+	}
+	eligible, err := p.Eligible(a.Suite, a.Kind)
+	if err != nil {
+		return Approved{Approval: a}, err
+	}
+	found := countApprovers(a, e, eligible)
+	switch {
+	case at >= a.Until:
+		return found, fmt.Errorf("%w: it was valid until %v, and the time is %v; the approvers must make a new one", ErrApprovalEnded, a.Until, at)
+	case len(found.Keys) < max(found.Threshold, 1):
+		return found, p.tooFew(e, found, eligible.Keys)
+	case at.Add(Grace) < a.At:
+		return found, fmt.Errorf("%w: its date is %v, and the time is %v; check the clock of the first approver", ErrApprovalEarly, a.At, at)
+	}
+	return found, p.InForce(at)
+}
+
+func countApprovers(a attest.SigningApproval, e *attest.Envelope, eligible Admins) Approved {
+	found := Approved{
+		Approval: a, Threshold: eligible.Threshold, Eligible: len(eligible.Keys),
+		Envelope: &attest.Envelope{Payload: e.Payload, PayloadType: e.PayloadType},
+	}
+	message := e.PAE()
+	byName := func(x, y attest.VerifierKey) int { return strings.Compare(x.Name(), y.Name()) }
+	for _, k := range slices.SortedFunc(slices.Values(eligible.Keys), byName) {
+		if i := slices.IndexFunc(e.Signatures, func(s attest.Signature) bool { return k.Verify(message, s.Sig) == nil }); i >= 0 {
+			found.Approvers, found.Keys = append(found.Approvers, k.Name()), append(found.Keys, k)
+			found.Envelope.Signatures = append(found.Envelope.Signatures, attest.Signature{KeyID: k.String(), Sig: e.Signatures[i].Sig})
+		}
+	}
+	return found
+}
+
+// FollowsApproval reports why a decision does not follow from the approval in it under a policy:
+// a signer that has both decides something else at the decision's time, or nothing. It is what
+// [Follows] is for releases. The time of the witnesses is not looked at; call [Policy.Approve]
+// with it too.
+func FollowsApproval(v *Version, d attest.ApprovedDecision) (Approved, error) {
+	if d.Policy != v.Digest || d.PolicySerial != v.Serial {
+		return Approved{}, fmt.Errorf("it was made under policy %d with digest %s, not under policy %d with digest %s",
+			d.PolicySerial, d.Policy.Short(), v.Serial, v.Digest.Short())
+	}
+	found, err := v.Approve(d.Approval, d.Decided)
+	switch {
+	case err != nil:
+		return found, err
+	case !slices.Equal(found.Approvers, d.Approvers):
+		return found, fmt.Errorf("the decision names the approvers %s, but those that count are %s", strings.Join(d.Approvers, ", "), keyNames(found.Keys))
+	case found.Threshold != d.Threshold || found.Eligible != d.Eligible:
+		return found, fmt.Errorf("decided as %d of %d approvers, the policy says %d of %d", d.Threshold, d.Eligible, found.Threshold, found.Eligible)
+	}
+	suite, err := v.Suite(found.Approval.Suite)
+	if err != nil {
+		return found, err
+	}
+	return found, suite.MaySignApproved(d.Certificate)
+}
+
+// tooFew says who signed, why the other signatures do not count, and who can still sign.
+func (p *Policy) tooFew(e *attest.Envelope, found Approved, eligible []attest.VerifierKey) error {
+	count := fmt.Sprintf("%d of the %d required signed", len(found.Keys), found.Threshold)
+	if len(found.Keys) > 0 {
+		count += " (" + keyNames(found.Keys) + ")"
+	}
+	parts := []string{count}
+	message, counted := e.PAE(), map[string]bool{}
+	for _, s := range e.Signatures {
+		var why string
+		switch i := slices.IndexFunc(found.Keys, func(k attest.VerifierKey) bool { return k.Verify(message, s.Sig) == nil }); {
+		case i < 0:
+			why = p.notCounted(found.Approval, message, s)
+		case counted[found.Approvers[i]]:
+			why = found.Approvers[i] + " signed more than once and counts once"
+		default:
+			counted[found.Approvers[i]] = true
+			continue
+		}
+		if !slices.Contains(parts, why) {
+			parts = append(parts, why)
+		}
+	}
+	others := slices.DeleteFunc(eligible, func(k attest.VerifierKey) bool { return counted[k.Name()] })
+	return fmt.Errorf("%w: %s; it needs %d more of: %s", ErrTooFewApprovers, strings.Join(parts, "; "), found.Threshold-len(found.Keys), keyNames(others))
+}
+
+// notCounted explains a signature that no eligible key made. Its key id only chooses the words.
+func (p *Policy) notCounted(a attest.SigningApproval, message []byte, s attest.Signature) string {
+	key, err := attest.ParseVerifierKey(s.KeyID)
+	if err != nil {
+		return "a signature is by an unknown key"
+	}
+	name := clip(key.Name())
+	isKey := func(k attest.VerifierKey) bool { return k.Fingerprint() == key.Fingerprint() }
+	people := slices.Concat(p.Admins.Keys, p.Approvers)
+	switch {
+	case key.Verify(message, s.Sig) != nil:
+		return fmt.Sprintf("the signature of %q is not valid, so it was made for another approval or this one was changed", name)
+	case slices.ContainsFunc(people, isKey):
+		return fmt.Sprintf("%q may not approve %ss for suite %s in policy %d", name, a.Kind, a.Suite, p.Serial)
+	case slices.ContainsFunc(p.Stolen, func(s Stolen) bool { return isKey(s.Key) }):
+		return fmt.Sprintf("policy %d declares the key of %q stolen", p.Serial, name)
+	case hasName(people, key.Name()):
+		return fmt.Sprintf("policy %d has another key for %q", p.Serial, name)
+	}
+	return fmt.Sprintf("%q was removed or never was an approver: policy %d does not have the key", name, p.Serial)
+}

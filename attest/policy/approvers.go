@@ -1,0 +1,149 @@
+package policy
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/reprosign/reprosign/attest"
+)
+
+// ApprovalRule says who may have something signed that nobody rebuilt, and how many of them
+// must approve it. The certificates whose use is [UseApproved] sign it.
+type ApprovalRule struct {
+	Approvers []string            `json:"approvers,omitzero"` // names of admins or approvers; absent: all admins
+	Kind      attest.ApprovedKind `json:"kind"`
+	Threshold int                 `json:"threshold,omitzero"` // absent: that of the admins
+}
+
+// ErrNoApprovalRule says that a suite signs nothing of some kind by approval.
+var ErrNoApprovalRule = errors.New("no rule for approvals")
+
+// ApprovalRule returns the suite's rule for a kind, or nil if it has none.
+func (s *Suite) ApprovalRule(kind attest.ApprovedKind) *ApprovalRule {
+	if i := slices.IndexFunc(s.Approvals, func(r ApprovalRule) bool { return r.Kind == kind }); i >= 0 {
+		return &s.Approvals[i]
+	}
+	return nil
+}
+
+// Eligible returns the keys of those who may approve something of a kind for a suite, and how
+// many of them must. Errors wrap [ErrUnknown] or [ErrNoApprovalRule].
+func (p *Policy) Eligible(suite string, kind attest.ApprovedKind) (Admins, error) {
+	s, err := p.Suite(suite)
+	if err != nil {
+		return Admins{}, err
+	}
+	rule := s.ApprovalRule(kind)
+	if rule == nil {
+		return Admins{}, fmt.Errorf("suite %s has %w of %ss in policy %d; the admins add one with: reprosign approvals enable --suite %s --%ss",
+			s.Name, ErrNoApprovalRule, kind, p.Serial, s.Name, kind)
+	}
+	return p.eligible(rule), nil
+}
+
+// eligible applies the defaults of a rule. It passes over names that the policy does not have.
+func (p *Policy) eligible(rule *ApprovalRule) Admins {
+	keys := slices.Clone(p.Admins.Keys)
+	if rule.Approvers != nil {
+		keys = slices.DeleteFunc(append(keys, p.Approvers...), func(k attest.VerifierKey) bool { return !slices.Contains(rule.Approvers, k.Name()) })
+	}
+	return Admins{Keys: keys, Threshold: cmp.Or(rule.Threshold, p.Admins.Threshold)}
+}
+
+// usesApprovals reports whether the policy has approvers, rules for approvals or their certificates.
+func (p *Policy) usesApprovals() bool {
+	return p.Approvers != nil || slices.ContainsFunc(p.Suites, func(s Suite) bool { return s.Approvals != nil || s.ApprovedCertificates() != nil })
+}
+
+// checkApprovers checks what [Policy.checkKeys] does not: rules name admins and approvers alike.
+func (p Policy) checkApprovers() error {
+	if p.Approvers == nil {
+		return nil
+	}
+	if err := checkCount("approvers", len(p.Approvers), 1, MaxApprovers); err != nil {
+		return err
+	}
+	for _, k := range p.Approvers {
+		if hasName(p.Admins.Keys, k.Name()) {
+			return malformed("approver %q has the name of an admin; a rule can name an admin who is not listed under approvers", clip(k.Name()))
+		}
+	}
+	return nil
+}
+
+// checkApprovals checks a suite's rules for approvals with their certificates.
+func (p Policy) checkApprovals(s *Suite) error {
+	signing := s.ApprovedCertificates()
+	switch {
+	case len(signing) > MaxApprovedCertificates:
+		return malformed("%d certificates have use %s, must be one, or two while its key is replaced", len(signing), UseApproved)
+	case len(signing) > 1 && signing[0].Fingerprint == signing[1].Fingerprint:
+		return malformed("certificate %s is listed twice for use %s", signing[0].Fingerprint, UseApproved)
+	case s.Approvals == nil:
+		return nil
+	case len(s.Approvals) == 0:
+		return malformed("approvals has no rule; leave it out")
+	case len(signing) == 0:
+		return malformed("approvals require a certificate with use: %s, which signs nothing else", UseApproved)
+	}
+	for i := range s.Approvals {
+		rule := &s.Approvals[i]
+		if rule.Kind != attest.ApprovedFile && rule.Kind != attest.ApprovedTag {
+			return malformed("approvals: kind %q, expected %q or %q", clip(string(rule.Kind)), attest.ApprovedFile, attest.ApprovedTag)
+		}
+		if s.ApprovalRule(rule.Kind) != rule {
+			return malformed("approvals: two rules are of kind %s", rule.Kind)
+		}
+		if err := p.checkApprovalRule(rule); err != nil {
+			return fmt.Errorf("approval of %ss: %w", rule.Kind, err)
+		}
+	}
+	return nil
+}
+
+func (p Policy) checkApprovalRule(rule *ApprovalRule) error {
+	eligible := p.eligible(rule)
+	if rule.Approvers != nil {
+		// Each of them may put one signature on the envelope.
+		if err := checkCount("approvers", len(rule.Approvers), 1, attest.MaxSignatures); err != nil {
+			return err
+		}
+		if err := checkList("approver", rule.Approvers, attest.CheckName); err != nil {
+			return err
+		}
+	}
+	for _, name := range rule.Approvers {
+		if !hasName(eligible.Keys, name) {
+			return malformed("%q is neither an admin nor an approver of the policy", name)
+		}
+	}
+	k, n := eligible.Threshold, len(eligible.Keys)
+	switch {
+	case k > n && rule.Threshold == 0:
+		return malformed("the admins' threshold of %d applies, but the rule names %s; give it a threshold", k, plural(n, "approver", "approvers"))
+	case k < 1 || k > n:
+		return malformed("threshold %d of %s", k, plural(n, "approver", "approvers"))
+	case k < secureThreshold && !p.Insecure:
+		return malformed("threshold %d, at least %d needed unless the policy is insecure", k, secureThreshold)
+	}
+	return nil
+}
+
+func hasName(keys []attest.VerifierKey, name string) bool {
+	return slices.ContainsFunc(keys, func(k attest.VerifierKey) bool { return k.Name() == name })
+}
+
+func (p *Policy) approvalSentence(rule *ApprovalRule) string {
+	eligible, who := p.eligible(rule), "approver"
+	if rule.Approvers == nil {
+		who = "admin"
+	}
+	what := "A file"
+	if rule.Kind == attest.ApprovedTag {
+		what = "A Git tag"
+	}
+	return fmt.Sprintf("%s is signed without a rebuild when it is approved by %d of %s: %s.",
+		what, eligible.Threshold, plural(len(eligible.Keys), who, who+"s"), keyNames(eligible.Keys))
+}
