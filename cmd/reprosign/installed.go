@@ -27,6 +27,7 @@ func (a *app) installedCommand() *cobra.Command {
 
   signed       enough rebuilders built the same file, and it was signed
   decided      enough rebuilders built the same file, and it will be signed
+  approved     a file of this version was signed because people approved it, and was not rebuilt
   differs      the rebuilders did not get the same file, or not the published one
   not rebuilt  nothing is known about this version
   withdrawn    the package was signed or decided, and then withdrawn
@@ -38,7 +39,8 @@ With arguments, only their packages are considered, and signed ones are listed t
 or a package URL. NAME may be a shell pattern, or name a source. PATH has a slash, and stands for the package that
 installed this file; for a symbolic link also for the package of its target.
 
-The command asks the dashboard once, or reads a file that it exported. It runs no other program and needs no privileges.
+The command downloads the dashboard's export and its list of approved files. With --export it reads only that file, and
+approved packages are shown as not rebuilt. It runs no other program and needs no privileges.
 
 It compares names and versions, since package managers do not keep the files that they install. It trusts the
 dashboard. To verify a package file and its evidence, use reprosign verify.`,
@@ -132,6 +134,11 @@ func installedLine(p installed.Package) string {
 	line := fmt.Sprintf("%-11s  %s %s %s", p.Status, p.Name, p.Version, p.Architecture)
 	if p.Insecure {
 		line += "  (insecure)"
+	}
+	if p.Status == installed.Approved {
+		line += "  (" + p.Ground + ")"
+	} else if p.Ground != "" {
+		line += "  (a file of this version was " + p.Ground + ")"
 	}
 	if p.OtherInsecure {
 		line += fmt.Sprintf("  (version %s: %s, insecure)", p.Other, p.OtherStatus)

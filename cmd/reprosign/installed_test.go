@@ -45,6 +45,10 @@ func serveExport(t *testing.T, export string) (url string, asked *[]string) {
 	t.Helper()
 	asked = &[]string{}
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/api/v1/approvals" { // as a dashboard from before signatures by approval
+			http.NotFound(w, r)
+			return
+		}
 		*asked = append(*asked, r.URL.String())
 		fmt.Fprint(w, export)
 	}))
@@ -224,7 +228,7 @@ func TestInstalledSaysWhatIsWrong(t *testing.T) {
 	}{
 		"no dashboard":        {[]string{"--dpkg-status", status}, failure.Usage, "give --dashboard URL, or --export FILE"},
 		"nothing installed":   {[]string{"--root", dir, "--export", export}, failure.Usage, "no installed packages in " + dir},
-		"unknown status":      {[]string{"--status", "bad"}, failure.Usage, "not-rebuilt, differs or withdrawn"},
+		"unknown status":      {[]string{"--status", "bad"}, failure.Usage, "not-rebuilt, approved, differs or withdrawn"},
 		"unknown package":     {[]string{"--dpkg-status", status, "gone"}, failure.Usage, "gone is not installed"},
 		"path without lists":  {[]string{"--dpkg-status", status, "/bin/bash"}, failure.Usage, "name the package, or use --root"},
 		"no status file":      {[]string{"--dpkg-status", export, "--export", export}, failure.Usage, "is it the status file of dpkg?"},

@@ -40,6 +40,7 @@ type Board struct {
 	reader       ListReader
 	withdrawals  WithdrawalReader
 	standings    standingReader
+	approved     approvedReader
 	marks        *marks
 	proofs       EvidenceReader // nil if the reader is none
 	waiting      *waiting
@@ -82,13 +83,17 @@ func New(c Config) (*Board, error) {
 	if !ok {
 		standings = withoutStandings{reader}
 	}
+	approved, ok := c.Reader.(approvedReader)
+	if !ok {
+		approved = withoutApprovals{}
+	}
 	proofs, _ := c.Reader.(EvidenceReader)
 	looks, err := loadLooks()
 	if err != nil {
 		return nil, fmt.Errorf("loading the dashboard's pages: %w", err)
 	}
 	return &Board{
-		reader: reader, withdrawals: withdrawals, proofs: proofs, standings: standings, marks: &marks{reader: reader},
+		reader: reader, withdrawals: withdrawals, proofs: proofs, standings: standings, approved: approved, marks: &marks{reader: reader},
 		waiting: newWaiting(c.Changes), updates: newStream(reader), inventories: newInventories(reader), log: c.Logger, looks: looks,
 		policies: policies{read: c.Reader.Policies}, recent: remembered[overview]{fresh: overviewFresh, usable: overviewFresh},
 		concerning: remembered[concerns]{fresh: overviewFresh, usable: overviewFresh},
@@ -123,6 +128,9 @@ func (b *Board) Handler() http.Handler {
 	b.serve(mux, "/releases/{id}/environment", b.page("environment"), b.environment)
 	b.serve(mux, "/releases/{id}/files/{sha256}", b.buildFile, nothing)
 	b.serve(mux, "/indexes", b.page("indexes"), b.indexes)
+	b.serve(mux, "/approvals", b.page("approvals"), b.approvals)
+	b.serve(mux, "/approvals/{approval}", b.page("approval"), b.approval)
+	b.serve(mux, "/approvals/{approval}/{file}", download, b.approvalSignature)
 	b.serve(mux, "/log", b.page("log"), b.logPage)
 	b.serve(mux, "/log/{index}", b.page("entry"), b.entry)
 	b.serve(mux, "/artifacts", redirect, b.artifactPage)
@@ -157,6 +165,9 @@ func (b *Board) Handler() http.Handler {
 	b.serve(mux, "/api/v1/openapi.json", asJSON, b.description)
 	b.serve(mux, "/api/v1/indexes", asJSON, b.indexes)
 	b.serve(mux, "/api/v1/indexes/{request}/evidence", download, b.indexEvidence)
+	b.serve(mux, "/api/v1/approvals", asJSON, b.approvals)
+	b.serve(mux, "/api/v1/approvals/{approval}", asJSON, b.approval)
+	b.serve(mux, "/api/v1/approvals/{approval}/evidence", download, b.approvalEvidence)
 	b.serve(mux, "/api/v1/log", asJSON, b.logPage)
 	b.serve(mux, "/api/v1/log/{index}", asJSON, b.entry)
 	b.serve(mux, "/api/v1/log/{index}/proof", download, b.proof)

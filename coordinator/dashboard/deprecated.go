@@ -146,3 +146,18 @@ func (withoutStandings) Tries(context.Context, []attest.Digest) (map[attest.Dige
 func (r withoutStandings) LastTryCounts(ctx context.Context) (map[string]map[coordinator.State]int, error) {
 	return r.Counts(ctx)
 }
+
+// withoutApprovals stands in for a Reader that was written before there were signatures by approval.
+type withoutApprovals struct{}
+
+func (withoutApprovals) Approved(context.Context, coordinator.ApprovedFilter, int) ([]coordinator.ApprovedView, error) {
+	return nil, nil
+}
+
+func (withoutApprovals) ApprovedSignature(context.Context, attest.Digest) ([]byte, error) {
+	return nil, coordinator.ErrNotFound
+}
+
+func (withoutApprovals) ApprovedEvidence(context.Context, attest.Digest) ([]byte, error) {
+	return nil, coordinator.ErrNotFound
+}

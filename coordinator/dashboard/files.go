@@ -56,14 +56,18 @@ func (b *Board) signature(r *http.Request) (any, error) {
 				continue
 			}
 			// One artifact, one certificate, one kind: one signature, ever.
-			f := file{data: s.Signature, contentType: typeBinary, cache: cacheForever, name: name + endBinary}
-			if armored {
-				f.data, f.contentType, f.name = openpgp.Armor(s.Signature), typeArmored, name+endArmored
-			}
-			return f, nil
+			return signatureFile(s.Signature, name, armored, cacheForever), nil
 		}
 	}
 	return nil, errNotFound
+}
+
+// signatureFile is the download of the binary signature over the file with this name.
+func signatureFile(signature []byte, name string, armored bool, cache string) file {
+	if armored {
+		return file{data: openpgp.Armor(signature), contentType: typeArmored, cache: cache, name: name + endArmored}
+	}
+	return file{data: signature, contentType: typeBinary, cache: cache, name: name + endBinary}
 }
 
 // certificate serves an OpenPGP certificate.
@@ -125,13 +129,17 @@ func evidenceName(v *coordinator.View) string {
 
 // plainName names a release in a way that every file system takes.
 func plainName(v *coordinator.View) string {
+	return plainFileName(v.Source + "_" + v.Version + "_" + v.Architecture)
+}
+
+func plainFileName(name string) string {
 	plain := func(r rune) rune {
 		if r == '/' || r == '\\' || r < ' ' {
 			return '_'
 		}
 		return r
 	}
-	return strings.Map(plain, v.Source+"_"+v.Version+"_"+v.Architecture)
+	return strings.Map(plain, name)
 }
 
 // Found is the answer to a search for a file: the artifact and its release.
@@ -240,7 +248,7 @@ func (b *Board) artifactEvidence(r *http.Request) (any, error) {
 }
 
 // artifactPage leads from a file's SHA-256, in the path or sent by the form of the list, to
-// the page of its release. If the file differs from the agreed one, that page marks it.
+// the page of its release, or else of its approval. If the file differs from the agreed one, that page marks it.
 func (b *Board) artifactPage(r *http.Request) (any, error) {
 	if r.PathValue("sha256") == "" {
 		r.SetPathValue("sha256", r.URL.Query().Get("sha256"))
@@ -255,6 +263,9 @@ func (b *Board) artifactPage(r *http.Request) (any, error) {
 	}
 	if !errors.Is(err, coordinator.ErrNotFound) {
 		return nil, err
+	}
+	if found, err := b.approved.Approved(r.Context(), coordinator.ApprovedFilter{SHA256: sum.String()}, 1); len(found) > 0 || err != nil {
+		return link("/search?q=" + sum.String()), err
 	}
 	if w, err := b.withdrawalOf(r.Context(), sum); w != nil || err != nil {
 		return link("/search?q=" + sum.String()), err

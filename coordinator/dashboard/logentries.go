@@ -157,6 +157,17 @@ func describeStatement(e *attest.Envelope) (line LogLine, about attest.Digest, e
 		return LogLine{What: "The signer decided about a repository index", Link: "/indexes"}, about, nil
 	case attest.IndexSignedType:
 		return LogLine{What: "A repository index was signed", Link: "/indexes"}, about, nil
+	case attest.ApprovedDecisionType:
+		d, err := attest.ParseApprovedDecision(e.Payload)
+		if err != nil {
+			return line, about, err
+		}
+		what := fmt.Sprintf("%s decided to sign %s: %s", d.Signer, d.Approved().Subject(), d.Sentence())
+		return LogLine{What: what, Link: approvalURL(d.Approval.Digest())}, about, nil
+	case attest.ApprovedSignedType:
+		s, err := attest.ParseApprovedSigned(e.Payload)
+		what := fmt.Sprintf("%s signed the file or tag of entry %d: approved, not rebuilt", s.Signer, s.LogIndex)
+		return LogLine{What: what, Link: fmt.Sprintf("/log/%d", s.LogIndex)}, about, err
 	default:
 		return LogLine{What: "A statement of type " + t}, about, nil
 	}

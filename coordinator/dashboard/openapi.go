@@ -50,6 +50,9 @@ var operations = []operation{
 	{path: "/api/v1/events", summary: "A stream of the updates of releases, as server-sent events", parameters: parameters{"topic": "release/<id>, suite/<name> or all"}, contentType: typeEvents},
 	{path: "/api/v1/indexes", summary: "The newest repository indexes, and the files that are exempt from their rules", answer: Indexes{}},
 	{path: "/api/v1/indexes/{request}/evidence", summary: "The evidence of a signed index", parameters: evidenceParameters, answer: jsontext.Value{}},
+	{path: "/api/v1/approvals", summary: "Files and tags that are signed by approval, not rebuilt, newest first", parameters: approvalsParameters, answer: Approvals{}},
+	{path: "/api/v1/approvals/{approval}", summary: "One approval: what was approved, by whom and why, and its state", answer: ApprovalPage{}},
+	{path: "/api/v1/approvals/{approval}/evidence", summary: "The evidence of a signature by approval", parameters: evidenceParameters, answer: jsontext.Value{}},
 	{path: "/api/v1/log", summary: "The newest checkpoint of the log, and its witnesses", answer: Log{}},
 	{path: "/api/v1/log/{index}", summary: "One entry of the log", answer: Entry{}},
 	{path: "/api/v1/log/{index}/proof", summary: "The proof that an entry was logged before the next policy", answer: jsontext.Value{}},
@@ -61,6 +64,7 @@ var operations = []operation{
 var inPath = map[string]object{
 	"id":        {"description": "id of a release", "schema": object{"type": "string"}},
 	"request":   {"description": "digest of the request of an index", "schema": object{"type": "string"}},
+	"approval":  {"description": "id of an approval", "schema": object{"type": "string"}},
 	"sha256":    {"description": "SHA-256 of a file, in hexadecimal", "schema": object{"type": "string"}},
 	"sha512":    {"description": "SHA-512 of a file, in hexadecimal", "schema": object{"type": "string"}},
 	"name":      {"description": "name of a package", "schema": object{"type": "string"}},

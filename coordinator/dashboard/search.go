@@ -31,6 +31,8 @@ type Search struct {
 	Withdrawn *coordinator.FileWithdrawal `json:"withdrawn,omitzero"`
 	// Found has the releases that the query names, if it does not surely name one.
 	Found *bus.Found `json:"found,omitzero"`
+	// Approvals are the newest ones that the query names, if there are several.
+	Approvals []Approved `json:"approvals,omitzero"`
 }
 
 // StateOf returns the state of a match as templates need it.
@@ -153,6 +155,9 @@ func (b *Board) findReleases(r *http.Request, page Search, q search.Query, text 
 	found.Matches = search.Distinct(found.Matches, search.SameBuild)
 	switch {
 	case len(found.Matches) == 0 && q.Prefix != "":
+		if answer, err := b.findApproved(r.Context(), page, withDigest(q.Prefix)...); answer != nil || err != nil {
+			return answer, err
+		}
 		page.Digest = true
 		return b.findName(r, page, text) // it may be a name that looks like digits
 	case len(found.Matches) == 0:
@@ -183,13 +188,16 @@ func (b *Board) namesFor(ctx context.Context, name string) ([]string, error) {
 	return names, err
 }
 
-// findDigest leads to the release, file or statement with a digest.
+// findDigest leads to the release, file, approval or statement with a digest.
 func (b *Board) findDigest(r *http.Request, page Search, digest attest.Digest) (any, error) {
 	if _, err := b.reader.View(r.Context(), digest); !errors.Is(err, coordinator.ErrNotFound) {
 		return link("/releases/" + digest.String()), err
 	}
 	if release, err := b.reader.ByArtifact(r.Context(), digest); !errors.Is(err, coordinator.ErrNotFound) {
 		return link("/releases/" + release.String() + "?file=" + digest.String()), err
+	}
+	if answer, err := b.findApproved(r.Context(), page, withDigest(digest.String())...); answer != nil || err != nil {
+		return answer, err
 	}
 	var err error
 	if page.Withdrawn, err = b.withdrawalOf(r.Context(), digest); page.Withdrawn != nil || err != nil {
@@ -205,7 +213,7 @@ func (b *Board) findDigest(r *http.Request, page Search, digest attest.Digest) (
 	return page, nil
 }
 
-// findName leads to a file or package, or lists those whose names begin alike.
+// findName leads to a file, package or approved tag, or lists those whose names begin alike.
 func (b *Board) findName(r *http.Request, page Search, name string) (any, error) {
 	files, err := b.reader.Packages(r.Context(), coordinator.PackageFilter{File: name}, 1)
 	if err != nil {
@@ -226,6 +234,9 @@ func (b *Board) findName(r *http.Request, page Search, name string) (any, error)
 	}
 	if len(files) > 0 {
 		return link(packageURL(name)), nil
+	}
+	if answer, err := b.findApproved(r.Context(), page, coordinator.ApprovedFilter{Name: name}); answer != nil || err != nil {
+		return answer, err
 	}
 	page.Similar, err = b.reader.NamesLike(r.Context(), name, similarNames)
 	return page, err

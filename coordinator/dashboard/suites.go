@@ -11,8 +11,11 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 )
 
-// openOfSuite bounds the open releases on the page of a suite.
-const openOfSuite = 50
+// Bounds of the lists on the page of a suite.
+const (
+	openOfSuite      = 50
+	approvalsOfSuite = 5
+)
 
 // Suite holds the contents of the page about a suite.
 type Suite struct {
@@ -24,6 +27,9 @@ type Suite struct {
 	Open   []Summary `json:"open"`   // releases that are not decided, newest first
 	Causes []Cause   `json:"causes"` // why builds of the newest releases do not count
 	Chart  Chart     `json:"chart"`
+	// ApprovalCertificates are the fingerprints of the certificates that sign by approval, and nothing else.
+	ApprovalCertificates []string   `json:"approvalCertificates,omitzero"`
+	Approvals            []Approved `json:"approvals,omitempty"` // the newest ones, newest first
 }
 
 // Cause counts the answers of one kind.
@@ -55,10 +61,16 @@ func (b *Board) suite(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := checkWord(name); err != nil {
+		return nil, errNoSuite
+	}
+	if s.Approvals, err = b.listApproved(r.Context(), coordinator.ApprovedFilter{Suite: name}, approvalsOfSuite); err != nil {
+		return nil, err
+	}
 	shares := sharesOf(counts)
 	if i := slices.IndexFunc(shares, func(s SuiteShare) bool { return s.Name == name }); i >= 0 {
 		s.SuiteShare = shares[i]
-	} else if s.Rules == nil {
+	} else if s.Rules == nil && len(s.Approvals) == 0 {
 		if releases, err := b.reader.Listing(r.Context(), coordinator.Filter{Suite: name}, 1); len(releases) == 0 {
 			return nil, cmp.Or[error](err, errNoSuite)
 		}

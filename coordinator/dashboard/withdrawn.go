@@ -2,6 +2,7 @@ package dashboard
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 
@@ -30,10 +31,13 @@ func (b *Board) undecided(ctx context.Context, sum attest.Digest) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	if w == nil {
-		return b.differing(ctx, sum)
+	if w != nil {
+		return nil, &problem{http.StatusNotFound, "Withdrawn", fmt.Sprintf("This file was withdrawn by admin %s (log entry %d): %s", w.By, w.LogIndex, w.Reason)}
 	}
-	return nil, &problem{http.StatusNotFound, "Withdrawn", fmt.Sprintf("This file was withdrawn by admin %s (log entry %d): %s", w.By, w.LogIndex, w.Reason)}
+	if found, err := b.differing(ctx, sum); !errors.Is(err, coordinator.ErrNotFound) {
+		return found, err
+	}
+	return nil, b.onlyApproved(ctx, sum)
 }
 
 // describeWithdrawal says what the withdrawal with this digest is about.

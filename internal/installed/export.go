@@ -26,14 +26,17 @@ type Export struct {
 	Data []byte
 	// Dashboard is the URL of the dashboard, for links. It may be empty.
 	Dashboard string
+	// Approved are the files that are signed by approval. They are in no export, so a file has none.
+	Approved []query.ApprovedFile
 }
 
 // LoadExport reads an export from a file. If file is "", it downloads from the dashboard at a URL
-// the export of a suite, or of all suites for "", which has at least these packages.
+// the export of a suite, or of all suites for "", which has at least these packages, and the
+// list of approved files.
 func LoadExport(ctx context.Context, file, dashboard, suite string, packages []Package) (Export, error) {
 	if file != "" {
 		data, err := config.ReadFile(file, query.MaxExport)
-		return Export{file, data, dashboard}, err
+		return Export{From: file, Data: data, Dashboard: dashboard}, err
 	}
 	if dashboard == "" {
 		return Export{}, failure.Usagef("setting dashboard is missing; give --dashboard URL, or --export FILE with the response of /api/v1/export")
@@ -50,17 +53,21 @@ func LoadExport(ctx context.Context, file, dashboard, suite string, packages []P
 	if errors.Is(err, monitor.ErrUnreachable) {
 		err = failure.Advise(err, "check the URL and that the dashboard is running; on a slow connection, download /api/v1/export with another program, and give the file with --export")
 	}
-	return Export{d.String(), data, dashboard}, err
+	if err != nil {
+		return Export{}, err
+	}
+	approved, err := d.ApprovedFiles(ctx, suite)
+	return Export{d.String(), data, dashboard, approved}, err
 }
 
-// page returns the URL of a release's page, or nothing.
-func (x Export) page(release attest.Digest) string {
+// page returns the URL of the page of a release or an approval, or nothing.
+func (x Export) page(kind string, id attest.Digest) string {
 	base, err := url.Parse(x.Dashboard)
-	if err != nil || base.Host == "" || release.IsZero() {
+	if err != nil || base.Host == "" || id.IsZero() {
 		return ""
 	}
 	base.User = nil
-	return base.JoinPath("releases", release.String()).String()
+	return base.JoinPath(kind, id.String()).String()
 }
 
 // exported is a package in an export, which has more members.

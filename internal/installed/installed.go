@@ -22,7 +22,8 @@ type Status string
 // The statuses.
 const (
 	Signed     Status = "signed"
-	Decided    Status = "decided" // and not signed yet
+	Decided    Status = "decided"  // and not signed yet
+	Approved   Status = "approved" // signed by approval, and not rebuilt
 	Differs    Status = "differs"
 	Withdrawn  Status = "withdrawn"
 	NotRebuilt Status = "not rebuilt"
@@ -30,9 +31,9 @@ const (
 
 var (
 	// Statuses are all statuses, the most urgent one last.
-	Statuses = []Status{Signed, Decided, NotRebuilt, Differs, Withdrawn}
+	Statuses = []Status{Signed, Decided, NotRebuilt, Approved, Differs, Withdrawn}
 	// precedence decides for a version that is in several suites: the later status wins.
-	precedence = []Status{NotRebuilt, Differs, Decided, Signed, Withdrawn}
+	precedence = []Status{NotRebuilt, Approved, Differs, Decided, Signed, Withdrawn}
 )
 
 // StatusWords returns [Statuses] without spaces, for a command line.
@@ -60,7 +61,11 @@ type Package struct {
 	Status       Status        `json:"status"`
 	Insecure     bool          `json:"insecure,omitzero"` // the policy of the release is marked so
 	Release      attest.Digest `json:"release,omitzero"`  // for NotRebuilt: one that ended without a result
-	URL          string        `json:"url,omitzero"`      // of the release's page
+	URL          string        `json:"url,omitzero"`      // of the page of the release, or else of the approval
+	// Approval is the id of an approval of a file of this version, whatever the status. Ground says how
+	// many approved it, such as "approved by 2 of 3, not rebuilt".
+	Approval attest.Digest `json:"approval,omitzero"`
+	Ground   string        `json:"ground,omitzero"`
 	// Other is the newest version that was rebuilt, if the installed one was not.
 	Other         string `json:"otherVersion,omitzero"`
 	OtherStatus   Status `json:"otherStatus,omitzero"`
@@ -75,7 +80,7 @@ type Package struct {
 // Report is the result of [Compare]. Its numbers include the packages that are not listed.
 type Report struct {
 	Installed int            `json:"installed"`          // number of packages
-	Counts    map[Status]int `json:"counts"`             // Decided and Withdrawn only if they occur
+	Counts    map[Status]int `json:"counts"`             // Decided, Approved and Withdrawn only if they occur
 	Insecure  map[Status]int `json:"insecure,omitempty"` // how many of these are marked insecure
 	Packages  []Package      `json:"packages"`           // those that need attention first
 	// Unrelated says that the export has no result for any version of any installed package.
@@ -118,16 +123,21 @@ func Compare(packages []Package, export Export, o Options) (Report, error) {
 	if err != nil {
 		return Report{}, err
 	}
+	learnApproved(byName, export.Approved)
 	if o.Suite != "" && len(suites) > 0 && !suites[o.Suite] {
 		return Report{}, failure.Usagef("%s has no package of suite %q, only of %s", export.From, o.Suite, words.Plain(strings.Join(slices.Sorted(maps.Keys(suites)), ", ")))
 	}
 	return report(packages, export, o), nil
 }
 
+func (p *Package) hasVersion(version string) bool {
+	return version == p.Version || version == p.fileVersion
+}
+
 // learn records what is known about the installed version, or about the newest other one.
 func (p *Package) learn(e exported) {
 	status := e.status()
-	if e.Version != p.Version && e.Version != p.fileVersion {
+	if !p.hasVersion(e.Version) {
 		if e.Newest && status != NotRebuilt {
 			p.Other, p.OtherStatus, p.OtherInsecure = e.Version, status, e.Insecure
 		}
@@ -154,7 +164,7 @@ func report(packages []Package, export Export, o Options) Report {
 		}
 		if o.lists(p.Status) {
 			p.Name, p.Version, p.Architecture, p.Other = words.Plain(p.Name), words.Plain(p.Version), words.Plain(p.Architecture), words.Plain(p.Other)
-			p.URL = export.page(p.Release)
+			p.URL = cmp.Or(export.page("releases", p.Release), export.page("approvals", p.Approval))
 			r.Packages = append(r.Packages, p)
 		}
 	}

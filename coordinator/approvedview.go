@@ -1,0 +1,44 @@
+package coordinator
+
+import "github.com/reprosign/reprosign/attest"
+
+// ApprovedView is what anybody may know of a file or tag that is signed by approval, once a
+// decision about it is in the published log.
+type ApprovedView struct {
+	ID       attest.Digest       `json:"id"` // of the approval's payload
+	Kind     attest.ApprovedKind `json:"kind"`
+	Suite    string              `json:"suite"`
+	Name     string              `json:"name"`
+	Source   string              `json:"source,omitzero"` // the project of a tag
+	Text     string              `json:"text,omitzero"`   // the tag object without its signature
+	Size     int64               `json:"size"`
+	SHA256   attest.Digest       `json:"sha256"` // of the file, or of Text
+	Why      string              `json:"why"`    // the approvers' reason
+	Approved attest.Time         `json:"approved"`
+	Until    attest.Time         `json:"until"`
+
+	State  string `json:"state"`  // waiting, signed, refused or withdrawn
+	Reason string `json:"reason"` // for the state
+
+	// The decision is the one that was signed, or else the newest one.
+	Decision    attest.Digest `json:"decision"`
+	Approvers   []string      `json:"approvers"`
+	Threshold   int           `json:"threshold"`
+	Eligible    int           `json:"eligible"` // how many could have approved
+	Certificate string        `json:"certificate"`
+	Policy      attest.Digest `json:"policy"`
+	LogIndex    int64         `json:"logIndex"`
+	Decided     attest.Time   `json:"decided"`
+
+	Signed attest.Time `json:"signed,omitzero"` // stays after a withdrawal
+	// SignedFor is the approval that the signature names: this one, or an earlier one of the same bytes.
+	SignedFor attest.Digest `json:"signedFor,omitzero"`
+}
+
+// ApprovedFilter selects approvals. An empty member matches all.
+type ApprovedFilter struct {
+	ID, SHA256  string // the digest or its start, in lower-case hexadecimal
+	Kind        attest.ApprovedKind
+	Suite, Name string
+	Before      int64 // only decisions with a lower index in the log
+}

@@ -1,0 +1,45 @@
+package store
+
+import (
+	"context"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/coordinator"
+)
+
+// Approved lists at most limit approvals whose decision is in the published log, newest first.
+func (r *Reader) Approved(ctx context.Context, f coordinator.ApprovedFilter, limit int) ([]coordinator.ApprovedView, error) {
+	// Planned each time: only the values tell the planner how few rows match.
+	rows, err := r.pool.Query(ctx, `
+		SELECT approval, kind, suite, name, source, tag_text, size, sha256, reason, approved_at, ends_at, state, state_reason,
+		       decision, approvers, threshold, eligible, certificate, policy, log_index, decided_at, signed_at, signed_for
+		  FROM approved
+		 WHERE approval BETWEEN decode(rpad($1, 64, '0'), 'hex') AND decode(rpad($1, 64, 'f'), 'hex')
+		   AND sha256 BETWEEN decode(rpad($2, 64, '0'), 'hex') AND decode(rpad($2, 64, 'f'), 'hex')
+		   AND ($3 = '' OR kind = $3) AND ($4 = '' OR suite = $4) AND ($5 = '' OR name = $5) AND ($6::bigint = 0 OR log_index < $6)
+		 ORDER BY log_index DESC LIMIT $7`, pgx.QueryExecModeCacheDescribe, f.ID, f.SHA256, f.Kind, f.Suite, f.Name, f.Before, limit)
+	found, err := collect(rows, err, scanApproved)
+	return found, wrap("listing signatures by approval", err)
+}
+
+func scanApproved(row pgx.CollectableRow) (v coordinator.ApprovedView, err error) {
+	var approved, until, decided time.Time
+	var signed *time.Time
+	err = row.Scan(digest{&v.ID}, &v.Kind, &v.Suite, &v.Name, &v.Source, &v.Text, &v.Size, digest{&v.SHA256}, &v.Why, &approved, &until, &v.State, &v.Reason,
+		digest{&v.Decision}, &v.Approvers, &v.Threshold, &v.Eligible, &v.Certificate, digest{&v.Policy}, &v.LogIndex, &decided, &signed, digest{&v.SignedFor})
+	v.Approved, v.Until, v.Decided, v.Signed = attest.At(approved), attest.At(until), attest.At(decided), atOrZero(signed)
+	return v, err
+}
+
+// ApprovedSignature returns the binary signature of a signed approval, also if it is withdrawn.
+func (r *Reader) ApprovedSignature(ctx context.Context, approval attest.Digest) ([]byte, error) {
+	return r.bytes(ctx, "reading the signature of approval "+approval.Short(), `SELECT signature FROM approved_evidence WHERE approval = $1`, approval[:])
+}
+
+// ApprovedEvidence returns the evidence of a signed approval, also if it is withdrawn.
+func (r *Reader) ApprovedEvidence(ctx context.Context, approval attest.Digest) ([]byte, error) {
+	return r.bytes(ctx, "reading the evidence of approval "+approval.Short(), `SELECT evidence FROM approved_evidence WHERE approval = $1`, approval[:])
+}

@@ -1,0 +1,58 @@
+package query
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/url"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/monitor"
+)
+
+// A list of approvals is read in at most maxApprovedParts parts of the longest length.
+const (
+	approvedPart     = "200"
+	maxApprovedParts = 500
+)
+
+// ApprovedFile is a file that people approved, and that nobody rebuilt.
+type ApprovedFile struct {
+	ID       attest.Digest `json:"id"` // of the approval
+	Name     string        `json:"name"`
+	State    string        `json:"state"`
+	Sentence string        `json:"sentence"` // such as "approved by 2 of 3, not rebuilt"
+	Insecure bool          `json:"insecure"`
+}
+
+// ApprovedFiles returns the approved files of a suite, or of all suites for "", newest first. A
+// dashboard from before signatures by approval has none.
+func (d Dashboard) ApprovedFiles(ctx context.Context, suite string) (all []ApprovedFile, _ error) {
+	next := "?" + url.Values{"kind": {string(attest.ApprovedFile)}, "suite": {suite}, "limit": {approvedPart}}.Encode()
+	for range maxApprovedParts {
+		var part struct {
+			Approvals []ApprovedFile `json:"approvals"`
+			Next      string         `json:"next"`
+		}
+		err := d.get(ctx, "api/v1/approvals"+next, maxPage, &part)
+		if errors.Is(err, monitor.ErrMissing) && all == nil {
+			return nil, nil
+		}
+		if err != nil {
+			return nil, err
+		}
+		for _, f := range part.Approvals {
+			clean(&f.Name, &f.Sentence)
+			all = append(all, f)
+		}
+		if part.Next == "" {
+			return all, nil
+		}
+		filter, err := url.Parse(part.Next)
+		if err != nil {
+			return nil, fmt.Errorf("unexpected response from %s: %w", d, err)
+		}
+		next = "?" + filter.Query().Encode()
+	}
+	return nil, fmt.Errorf("the list of approvals of %s has more than %d parts", d, maxApprovedParts)
+}
