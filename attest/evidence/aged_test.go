@@ -20,6 +20,9 @@ func encodeAged(tb testing.TB, c evidencetest.Aged) []byte {
 	if c.Index != nil {
 		b = c.Index
 	}
+	if c.Approved != nil {
+		b = c.Approved
+	}
 	data, err := attest.MarshalCanonical(b)
 	if err != nil {
 		tb.Fatal(err)
@@ -27,8 +30,15 @@ func encodeAged(tb testing.TB, c evidencetest.Aged) []byte {
 	return data
 }
 
-// verdictOn verifies evidence of either kind. It returns the policy that the verdict names, and its caveats.
+// verdictOn verifies evidence of any kind. It returns the policy that the verdict names, and its caveats.
 func verdictOn(c evidencetest.Aged) (*policy.Version, []string, error) {
+	if c.Approved != nil {
+		r, err := evidence.VerifyApproved(c.Approved, c.Trust)
+		if err != nil {
+			return nil, nil, err
+		}
+		return r.Policy, r.Caveats(), nil
+	}
 	if c.Index != nil {
 		r, err := evidence.VerifyIndex(c.Index, c.Trust)
 		if err != nil {
@@ -54,7 +64,7 @@ func checkMarks(t *testing.T, c evidencetest.Aged, caveats []string) {
 
 func TestALaterTrustFileVerifiesWhatWasDecidedInTimeAndNothingElse(t *testing.T) {
 	t.Parallel()
-	for _, c := range evidencetest.Ageds(t) {
+	for _, c := range slices.Concat(evidencetest.Ageds(t), evidencetest.ApprovedAgeds(t)) {
 		under, caveats, err := verdictOn(c)
 		switch {
 		case c.Refused != nil:
@@ -66,7 +76,7 @@ func TestALaterTrustFileVerifiesWhatWasDecidedInTimeAndNothingElse(t *testing.T)
 			}
 		case err != nil:
 			t.Errorf("%s: %v", c.Name, err)
-		case c.Bundle != nil && under.Digest != c.Bundle.Policies[len(c.Bundle.Policies)-1].Digest(), c.Index != nil && under.Serial != 1:
+		case c.Bundle != nil && under.Digest != c.Bundle.Policies[len(c.Bundle.Policies)-1].Digest(), c.Bundle == nil && under.Serial != 1:
 			t.Errorf("%s: the verdict names policy %d", c.Name, under.Serial)
 		default:
 			checkMarks(t, c, caveats)

@@ -58,10 +58,7 @@ type Signature struct {
 // writes, and verifies nothing.
 func Parse(data []byte) (*Bundle, error) {
 	var b Bundle
-	if err := attest.UnmarshalStrict(data, MaxBundle, &b); err != nil {
-		return nil, fmt.Errorf("parsing evidence bundle: %w", err)
-	}
-	if err := b.check(); err != nil {
+	if err := decode(data, &b); err != nil {
 		return nil, fmt.Errorf("parsing evidence bundle: %w", err)
 	}
 	return &b, nil
@@ -69,15 +66,9 @@ func Parse(data []byte) (*Bundle, error) {
 
 // Encode returns the bundle's bytes; equal bundles have equal bytes.
 func (b *Bundle) Encode() ([]byte, error) {
-	if err := b.check(); err != nil {
-		return nil, fmt.Errorf("encoding evidence bundle: %w", err)
-	}
-	data, err := attest.MarshalCanonical(b)
+	data, err := encode(b)
 	if err != nil {
 		return nil, fmt.Errorf("encoding evidence bundle: %w", err)
-	}
-	if len(data) > MaxBundle {
-		return nil, fmt.Errorf("encoding evidence bundle: %d bytes, at most %d allowed", len(data), MaxBundle)
 	}
 	return data, nil
 }
@@ -124,8 +115,8 @@ func (b *Bundle) check() error {
 		if s.Kind != attest.DetachedBinary {
 			return malformed("signature of kind %.40q, expected %q", s.Kind, attest.DetachedBinary)
 		}
-		if len(s.Signature) == 0 || len(s.Signature) > openpgp.MaxSignature {
-			return malformed("signature of %d bytes, 1 to %d allowed", len(s.Signature), openpgp.MaxSignature)
+		if err := checkSize("signature", s.Signature, openpgp.MaxSignature); err != nil {
+			return err
 		}
 	}
 	return b.Proof.check()
@@ -141,8 +132,4 @@ func compareSignatures(a, b Signature) int {
 func compareEnvelopes(a, b *attest.Envelope) int {
 	da, db := a.Digest(), b.Digest()
 	return bytes.Compare(da[:], db[:])
-}
-
-func malformed(format string, args ...any) error {
-	return fmt.Errorf("%w: %w", attest.ErrMalformed, fmt.Errorf(format, args...))
 }

@@ -1,5 +1,5 @@
 // Package evidence verifies offline why a file was signed. It reads and writes evidence
-// bundles, one per release or repository index (docs/spec/evidence-bundle.md).
+// bundles, one per release, repository index or approval (docs/spec/evidence-bundle.md).
 //
 // A bundle holds everything that led to a signature: the policies, the request, the
 // opening, every vote, the artifact list, the signer's decision with the proof that it is
@@ -8,6 +8,9 @@
 //
 // Call [ParseTrust], [Parse] and [Verify], then [Report.CheckFile] for each file. For a
 // repository index the functions are [ParseIndex], [VerifyIndex] and [IndexReport.CheckFile].
+//
+// These functions refuse the evidence of a file or a tag that was approved and not rebuilt. A
+// program that is to accept it calls [ParseApproved] and [VerifyApproved] (docs/spec/approved-evidence.md).
 //
 // The trusted policy may be later than the bundle's. The bundle must then satisfy its keys and
 // rules too, or have a [Proof] that it was decided before its own policy ended.

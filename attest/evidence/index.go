@@ -1,7 +1,6 @@
 package evidence
 
 import (
-	"bytes"
 	"cmp"
 	"fmt"
 	"slices"
@@ -128,11 +127,7 @@ func buildIndex(p IndexParts) (*IndexBundle, error) {
 // [IndexBundle.Encode] writes, and verifies nothing.
 func ParseIndex(data []byte) (*IndexBundle, error) {
 	var b IndexBundle
-	err := attest.UnmarshalStrict(data, MaxBundle, &b)
-	if err == nil {
-		err = b.check()
-	}
-	if err != nil {
+	if err := decode(data, &b); err != nil {
 		return nil, fmt.Errorf("parsing evidence of an index: %w", err)
 	}
 	return &b, nil
@@ -140,20 +135,11 @@ func ParseIndex(data []byte) (*IndexBundle, error) {
 
 // IsIndex reports whether evidence calls itself that of a repository index, and not
 // that of a release.
-func IsIndex(data []byte) bool {
-	return bytes.Contains(data, []byte(`"mediaType":"`+IndexMediaType+`"`)) // its form is canonical
-}
+func IsIndex(data []byte) bool { return hasMediaType(data, IndexMediaType) }
 
 // Encode returns the bundle's bytes; equal bundles have equal bytes.
 func (b *IndexBundle) Encode() ([]byte, error) {
-	err := b.check()
-	var data []byte
-	if err == nil {
-		data, err = attest.MarshalCanonical(b)
-	}
-	if err == nil && len(data) > MaxBundle {
-		err = malformed("%d bytes, at most %d allowed", len(data), MaxBundle)
-	}
+	data, err := encode(b)
 	if err != nil {
 		return nil, fmt.Errorf("encoding evidence of an index: %w", err)
 	}
@@ -165,11 +151,11 @@ func (b *IndexBundle) check() error {
 	if b.MediaType != IndexMediaType {
 		return malformed("media type %.80q, expected %q", b.MediaType, IndexMediaType)
 	}
-	if b.Request == nil || b.Decision == nil || b.Decision.Envelope == nil || slices.Contains(b.Policies, nil) {
-		return malformed("request, decision or policy missing")
+	if b.Request == nil || b.Decision == nil || b.Decision.Envelope == nil {
+		return malformed("request or decision missing")
 	}
-	if n := len(b.Policies); n < 1 || n > MaxPolicies {
-		return malformed("%d policies, 1 to %d allowed", n, MaxPolicies)
+	if err := checkPolicies(b.Policies); err != nil {
+		return err
 	}
 	for _, s := range b.signers() {
 		if err := s.check(); err != nil {
@@ -180,8 +166,8 @@ func (b *IndexBundle) check() error {
 }
 
 func (by IndexSigner) check() error {
-	if n := len(by.Certificate); n < 1 || n > openpgp.MaxCertificate {
-		return malformed("certificate of %d bytes, 1 to %d allowed", n, openpgp.MaxCertificate)
+	if err := checkSize("certificate", by.Certificate, openpgp.MaxCertificate); err != nil {
+		return err
 	}
 	if len(by.Signatures) == 0 {
 		return malformed("no signature")
@@ -193,8 +179,8 @@ func (by IndexSigner) check() error {
 		if i > 0 && by.Signatures[i-1].Kind >= s.Kind {
 			return malformed("signature of kind %s is out of order or listed twice", s.Kind)
 		}
-		if n := len(s.Signature); n < 1 || n > openpgp.MaxSignature {
-			return malformed("signature of %d bytes, 1 to %d allowed", n, openpgp.MaxSignature)
+		if err := checkSize("signature", s.Signature, openpgp.MaxSignature); err != nil {
+			return err
 		}
 	}
 	return nil

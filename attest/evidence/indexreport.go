@@ -155,14 +155,5 @@ func (r *IndexReport) CheckFile(name string, file io.Reader) ([]FileSignature, e
 // CheckDetached reports why a detached signature, binary or armored, is not the
 // one in the evidence: Release.gpg, or the file beside a pacman database.
 func (r *IndexReport) CheckDetached(signature []byte) error {
-	if bytes.HasPrefix(signature, []byte("-----BEGIN")) {
-		var err error
-		if signature, err = openpgp.Dearmor(signature); err != nil {
-			return notVerified("detached signature", err)
-		}
-	}
-	if r.format == nil || !bytes.Equal(signature, r.detached) {
-		return notVerified("detached signature", errors.New("it is not the one in the evidence, by "+strings.Join(r.Fingerprints(), " and ")))
-	}
-	return nil
+	return checkDetached(signature, r.detached, strings.Join(r.Fingerprints(), " and "))
 }

@@ -1,14 +1,12 @@
 package evidence
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/indexformat"
 )
@@ -41,7 +39,7 @@ func (v *indexVerifier) verify() (*IndexReport, error) {
 		{"policy chain", v.extend},
 		{"request", v.request},
 		{"decision in the log", v.decision},
-		{"policy in force", v.inForce},
+		{"policy in force", func() (string, error) { return v.inForceAt(v.report.Decision.Decided, v.report.Seen) }},
 		{"rule", v.rule},
 		{"dates", v.dates},
 		{"certificate", v.certificates},
@@ -95,7 +93,7 @@ func (v *indexVerifier) decision() (string, error) {
 	if err != nil {
 		return "", err
 	}
-	proof, err := sealed.open(d.Signer, p.SignerKey, p.Log.Key)
+	e, err := v.logged(sealed, d.Signer)
 	if err != nil {
 		return "", err
 	}
@@ -107,28 +105,8 @@ func (v *indexVerifier) decision() (string, error) {
 	case d.PolicySerial != p.Serial:
 		return "", fmt.Errorf("it says policy %d, but its digest is that of policy %d", d.PolicySerial, p.Serial)
 	}
-	if r.Seen, r.Witnesses, err = v.witnessed(proof.Checkpoint); err != nil {
-		return "", err
-	}
-	r.Decision, r.LogIndex, r.TreeSize = d, proof.Index, sealed.Material.Entries[0].InclusionProof.TreeSize
-	return fmt.Sprintf("signer %s decided at %v: entry %d of %s, in a tree of %d%s",
-		d.Signer, d.Decided, r.LogIndex, r.Origin, r.TreeSize, cosigners(r.Witnesses)), nil
-}
-
-// inForce asks by the signer's clock, and by the witnesses' if there are any: whoever
-// gets hold of an old statement key can date a decision back, but not have it cosigned then.
-func (v *indexVerifier) inForce() (string, error) {
-	p := v.report.Policy
-	if err := p.InForce(v.report.Decision.Decided); err != nil {
-		return "", err
-	}
-	if v.witnesses.IsZero() {
-		return fmt.Sprintf("policy %d was in force when it was decided, by the signer's clock alone", p.Serial), nil
-	}
-	if err := p.InForce(v.report.Seen); err != nil {
-		return "", fmt.Errorf("when the witnesses saw the decision: %w", err)
-	}
-	return fmt.Sprintf("policy %d was in force when it was decided, and when the witnesses saw that", p.Serial), nil
+	r.Decision, r.LogIndex, r.TreeSize, r.Seen, r.Witnesses = d, e.index, e.treeSize, e.seen, e.by
+	return e.describe(d.Decided), nil
 }
 
 // rule holds the numbers in the decision against the policy's rule.
@@ -179,12 +157,9 @@ func (v *indexVerifier) certificates() (string, error) {
 	var found []string
 	previous := -1
 	for _, s := range v.bundle.signers() {
-		c, err := openpgp.ParseCertificate(s.Certificate)
+		c, err := binaryCertificate(s.Certificate)
 		if err != nil {
 			return "", err
-		}
-		if !bytes.Equal(c.Binary(), s.Certificate) {
-			return "", malformed("certificate %s is armored", c.Fingerprint())
 		}
 		i := slices.IndexFunc(named, func(n policy.Certificate) bool { return n.Fingerprint == c.Fingerprint() })
 		if i < 0 {
@@ -242,12 +217,8 @@ func (v *indexVerifier) signaturesOf(by indexSigner) error {
 		if err != nil {
 			return err
 		}
-		if parsed.IssuerFingerprint != by.certificate.Fingerprint() {
-			return fmt.Errorf("%w: signature of kind %s is by %s", openpgp.ErrOtherKey, s.Kind, parsed.IssuerFingerprint)
-		}
-		if attest.At(parsed.Created) != r.Decision.Decided || !slices.Equal(parsed.Notations, said) {
-			return fmt.Errorf("time and notations of the signature of kind %s do not name this decision; it says %v, created %v",
-				s.Kind, parsed.Notations, attest.At(parsed.Created))
+		if err := signatureSays(parsed, by.certificate, r.Decision.Decided, said); err != nil {
+			return fmt.Errorf("of kind %s: %w", s.Kind, err)
 		}
 	}
 	return nil

@@ -14,7 +14,7 @@ import (
 // do with one another.
 var ErrOtherInstallation = errors.New("the trust file is of another installation than the evidence")
 
-// path leads from the pinned policy to the one that a release or an index belongs to.
+// path leads from the pinned policy to the one that a decision belongs to.
 type path struct {
 	trust Trust
 	proof *Proof // of the evidence; may be nil

@@ -14,13 +14,13 @@ import (
 // the decision's entry of the log. No proof changes that.
 var ErrStolen = errors.New("the decision depends on a stolen key")
 
-// decidedCase is a release or an index that was verified under its own policy. What is
-// left is to hold it against the pinned one.
+// decidedCase is a release, an index or an approval that was verified under its own policy.
+// What is left is to hold it against the pinned one.
 type decidedCase interface {
 	footing() footing
 	// holds reports why the decision does not follow from the rules of a policy, by the
-	// time of some witnesses, and with only the keys of rebuilders that count. The dates
-	// of the policy do not matter.
+	// time of some witnesses, and with only the keys of rebuilders or approvers that count and
+	// that these rules have under the same name. The dates of the policy do not matter.
 	holds(rules *policy.Policy, witnesses policy.Witnesses, counts func(attest.VerifierKey) bool) error
 }
 
@@ -113,9 +113,7 @@ func (p *path) satisfiesPinned(c decidedCase) error {
 	if !sameKey(p.own.Log.Key, p.pinned.Log.Key) {
 		return errors.New("the log has another key")
 	}
-	return c.holds(&p.pinned.Policy, p.trusted, func(key attest.VerifierKey) bool {
-		return p.kept(author{name: key.Name(), key: (*policy.Policy).RebuilderKey})
-	})
+	return c.holds(&p.pinned.Policy, p.trusted, func(attest.VerifierKey) bool { return true })
 }
 
 // kept reports whether a party has the same key in its own and in the pinned policy.

@@ -39,7 +39,8 @@ func (v *verifier) holds(rules *policy.Policy, witnesses policy.Witnesses, count
 	c.Policy = v.backdated(rules, *suite)
 	c.Votes = slices.DeleteFunc(slices.Clone(c.Votes), func(vote policy.Vote) bool {
 		key, err := v.own.RebuilderKey(vote.Rebuilder)
-		return err != nil || !counts(key)
+		now, gone := rules.RebuilderKey(vote.Rebuilder)
+		return err != nil || gone != nil || !sameKey(key, now) || !counts(key)
 	})
 	if err := agreed(policy.Evaluate(c, v.decided.Decided), v.decided.Set); err != nil {
 		return err

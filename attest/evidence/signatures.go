@@ -16,14 +16,23 @@ type certificate struct {
 	used bool // by a signature
 }
 
+// binaryCertificate parses a certificate in the only form that evidence allows.
+func binaryCertificate(raw []byte) (*openpgp.Certificate, error) {
+	c, err := openpgp.ParseCertificate(raw)
+	if err != nil {
+		return nil, err
+	}
+	if !bytes.Equal(c.Binary(), raw) {
+		return nil, malformed("certificate %s is armored", c.Fingerprint())
+	}
+	return c, nil
+}
+
 func (v *verifier) openCertificates() (string, error) {
 	for i, raw := range v.bundle.Certificates {
-		c, err := openpgp.ParseCertificate(raw)
+		c, err := binaryCertificate(raw)
 		if err != nil {
 			return "", err
-		}
-		if !bytes.Equal(c.Binary(), raw) {
-			return "", malformed("certificate %s is armored", c.Fingerprint())
 		}
 		if i > 0 && v.certificates[i-1].Fingerprint() >= c.Fingerprint() {
 			return "", malformed("certificate %s is out of order or listed twice", c.Fingerprint())
@@ -110,4 +119,30 @@ func (v *verifier) openSignature(s Signature) (signature, error) {
 func (d *decided) explains(s *openpgp.Signature, a attest.Artifact) bool {
 	return d.agreedOn(a) && attest.At(s.Created) == d.Decided &&
 		slices.Equal(s.Notations, Notations(d.origin, d.digest, d.Ground, a.SHA512))
+}
+
+// signatureSays reports why a signature does not say exactly what its decision makes it say.
+func signatureSays(s *openpgp.Signature, by *openpgp.Certificate, decided attest.Time, notations []openpgp.Notation) error {
+	if s.IssuerFingerprint != by.Fingerprint() {
+		return fmt.Errorf("%w: it is by %s", openpgp.ErrOtherKey, s.IssuerFingerprint)
+	}
+	if attest.At(s.Created) != decided || !slices.Equal(s.Notations, notations) {
+		return fmt.Errorf("its time and notations do not name this decision; it says %v, created %v", s.Notations, attest.At(s.Created))
+	}
+	return nil
+}
+
+// checkDetached reports why a signature, binary or armored, is not the packets in the evidence. A
+// report that no verification made has none.
+func checkDetached(signature, packets []byte, by string) error {
+	if bytes.HasPrefix(signature, []byte("-----BEGIN")) {
+		var err error
+		if signature, err = openpgp.Dearmor(signature); err != nil {
+			return notVerified("detached signature", err)
+		}
+	}
+	if packets == nil || !bytes.Equal(signature, packets) {
+		return notVerified("detached signature", fmt.Errorf("it is not the one in the evidence, by %s", by))
+	}
+	return nil
 }

@@ -1,5 +1,5 @@
-// Package evidencefile treats the evidence of a release and that of a repository index alike, to
-// add the proof that a decision was logged before its policy ended.
+// Package evidencefile treats the evidence of a release, a repository index and an approval alike,
+// to add the proof that a decision was logged before its policy ended.
 package evidencefile
 
 import (
@@ -10,7 +10,7 @@ import (
 	"github.com/reprosign/reprosign/attest/translog"
 )
 
-// File is parsed evidence of either kind. Nothing in it is verified.
+// File is parsed evidence of any kind. Nothing in it is verified.
 type File struct {
 	Policy   attest.Digest // of the decision
 	LogIndex int64         // of the decision
@@ -23,6 +23,14 @@ type File struct {
 
 // Parse reads evidence in canonical form.
 func Parse(data []byte) (*File, error) {
+	if evidence.IsApproved(data) {
+		b, err := evidence.ParseApproved(data)
+		if err != nil {
+			return nil, err
+		}
+		f := &File{proof: &b.Proof, encode: b.Encode, verify: func(t evidence.Trust) error { return errorOf(evidence.VerifyApproved(b, t)) }}
+		return f, f.locate(b.Decision, b.Policies)
+	}
 	if evidence.IsIndex(data) {
 		b, err := evidence.ParseIndex(data)
 		if err != nil {

@@ -13,10 +13,11 @@ import (
 // verifier must reach, whoever wrote it.
 type Aged struct {
 	Name string
-	// Bundle or Index is the evidence.
-	Bundle *evidence.Bundle
-	Index  *evidence.IndexBundle
-	Trust  evidence.Trust
+	// Bundle, Index or Approved is the evidence.
+	Bundle   *evidence.Bundle
+	Index    *evidence.IndexBundle
+	Approved *evidence.ApprovedBundle
+	Trust    evidence.Trust
 
 	Refused error  // what the error wraps; nil if the evidence verifies
 	Why     string // in the error
@@ -24,10 +25,12 @@ type Aged struct {
 	Insecure, Unwitnessed bool // what the verdict must say
 }
 
-// Ageds returns evidence of all ages. It is shared by all who ask: nobody changes it.
+// Ageds returns evidence of releases and indexes of all ages. It is shared by all who ask: nobody changes it.
 func Ageds(tb testing.TB) []Aged {
 	tb.Helper()
-	return once("aged", func() []Aged { return slices.Concat(agedByChanges(tb), agedProofs(tb), agedChains(tb)) })
+	return once("aged", func() []Aged {
+		return slices.Concat(agedByChanges(tb, slices.Concat(releaseChanges(), gitChanges(), indexChanges())), agedProofs(tb), agedChains(tb))
+	})
 }
 
 // decidedAt is the entry of the decision in every past.
@@ -43,10 +46,11 @@ type past struct {
 	records  []int64 // the entry of each
 	bundle   *evidence.Bundle
 	index    *evidence.IndexBundle
+	approved *evidence.ApprovedBundle
 }
 
-// newPast decides about the world's index if it has one, else about a release. There are three
-// witnesses, unless the policy is changed.
+// newPast decides about the world's index or approved file if it has one, else about a release.
+// There are three witnesses, unless the policy is changed.
 func newPast(tb testing.TB, o Options, steps ...step) *past {
 	tb.Helper()
 	o.Witnesses, o.Artifacts = 3, 1
@@ -60,11 +64,15 @@ func newPast(tb testing.TB, o Options, steps ...step) *past {
 
 func (p *past) decide(tb testing.TB, w *World, attempt int) {
 	tb.Helper()
-	if w.Options.Index == "" {
+	if w.Options.Index == "" && !w.Options.Approvals {
 		p.bundle = w.Release(tb, attempt).Bundle(tb)
 		return
 	}
-	w.Open(tb, Suite, Source, attempt) // as a release does, so that both are decided at the same entry
+	w.Open(tb, Suite, Source, attempt) // as a release does, so that all are decided at the same entry
+	if w.Options.Approvals {
+		p.approved = w.NewApprovedFile().Sign(tb).Bundle(tb)
+		return
+	}
 	p.index = w.NewIndex().Sign(tb).Bundle(tb)
 }
 
@@ -96,8 +104,11 @@ func (p *past) forge(tb testing.TB) {
 }
 
 func (p *past) entry() int64 {
-	if p.index != nil {
+	switch {
+	case p.index != nil:
 		return p.index.Decision.Material.Entries[0].LogIndex
+	case p.approved != nil:
+		return p.approved.Decision.Material.Entries[0].LogIndex
 	}
 	return p.bundle.Decision.Material.Entries[0].LogIndex
 }
@@ -124,10 +135,14 @@ func (p *past) exported() evidence.Trust {
 // aged returns the evidence with a proof, which may be nil, as one that verifies.
 func (p *past) aged(name string, proof *evidence.Proof, trust evidence.Trust) Aged {
 	a := Aged{Name: name, Trust: trust}
-	if p.index != nil {
+	switch {
+	case p.index != nil:
 		b := *p.index
 		b.Proof, a.Index, a.Name = proof, &b, "index: "+name
-	} else {
+	case p.approved != nil:
+		b := *p.approved
+		b.Proof, a.Approved, a.Name = proof, &b, "approved: "+name
+	default:
 		b := *p.bundle
 		b.Proof, a.Bundle = proof, &b
 	}

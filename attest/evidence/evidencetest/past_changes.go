@@ -174,9 +174,9 @@ func indexChanges() []change {
 }
 
 // agedByChanges has for each change the evidence as it is, and where that matters with a proof.
-func agedByChanges(tb testing.TB) (all []Aged) {
+func agedByChanges(tb testing.TB, changes []change) (all []Aged) {
 	tb.Helper()
-	for _, c := range slices.Concat(releaseChanges(), gitChanges(), indexChanges()) {
+	for _, c := range changes {
 		p := newPast(tb, c.world, c.step)
 		plain, proven := p.aged(c.name, nil, p.exported()), p.aged(c.name+", with a proof", p.prove(tb, 1), p.bare())
 		plain.Insecure, proven.Unwitnessed = c.insecure, c.unwitnessed

@@ -46,6 +46,8 @@ type Options struct {
 	MLDSA44 bool
 	// Index is the format of the suite's index [IndexName], if it has one.
 	Index policy.IndexFormat
+	// Approvals gives the suite rules for files and tags: two of three approvers must agree.
+	Approvals bool
 	// Recipe is that of each release; by default one of the back-end command.
 	Recipe attest.Recipe
 	// Change is called with the policy before it is signed.
@@ -67,6 +69,7 @@ type World struct {
 	Signer      attest.SigningKey
 	Rebuilders  []attest.SigningKey // rebuilder-1, rebuilder-2, …
 	Witnesses   []attest.SigningKey // witness-1, witness-2, …
+	Approvers   []attest.SigningKey // approver-1, approver-2, approver-3; with [Options].Approvals
 	Certificate *openpgp.Certificate
 
 	Policy   policy.Policy
@@ -124,6 +127,9 @@ func New(tb testing.TB, o Options) *World {
 	w.Policy = w.policy()
 	if o.Index != "" {
 		w.addIndex(tb)
+	}
+	if o.Approvals {
+		w.addApprovals(tb)
 	}
 	if o.Change != nil {
 		o.Change(&w.Policy)

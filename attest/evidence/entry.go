@@ -1,0 +1,46 @@
+package evidence
+
+import (
+	"fmt"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/translog"
+)
+
+// entry is where the log holds a signer's decision about an index or an approval.
+type entry struct {
+	signer, origin  string
+	index, treeSize int64
+	seen            attest.Time // by the witnesses that count; zero if there are none
+	by              []translog.Cosignature
+}
+
+// logged verifies that the log of the decision's own policy holds it, and that the witnesses saw that.
+func (p *path) logged(decision *Sigstore, signer string) (entry, error) {
+	proof, err := decision.open(signer, p.own.SignerKey, p.own.Log.Key)
+	if err != nil {
+		return entry{}, err
+	}
+	e := entry{signer: signer, origin: p.own.Log.Origin, index: proof.Index, treeSize: decision.Material.Entries[0].InclusionProof.TreeSize}
+	e.seen, e.by, err = p.witnessed(proof.Checkpoint)
+	return e, err
+}
+
+func (e entry) describe(decided attest.Time) string {
+	return fmt.Sprintf("signer %s decided at %v: entry %d of %s, in a tree of %d%s", e.signer, decided, e.index, e.origin, e.treeSize, cosigners(e.by))
+}
+
+// inForceAt asks by the signer's clock, and by the witnesses' if there are any: whoever
+// gets hold of an old statement key can date a decision back, but not have it cosigned then.
+func (p *path) inForceAt(decided, seen attest.Time) (string, error) {
+	if err := p.own.InForce(decided); err != nil {
+		return "", err
+	}
+	if p.witnesses.IsZero() {
+		return fmt.Sprintf("policy %d was in force when it was decided, by the signer's clock alone", p.own.Serial), nil
+	}
+	if err := p.own.InForce(seen); err != nil {
+		return "", fmt.Errorf("when the witnesses saw the decision: %w", err)
+	}
+	return fmt.Sprintf("policy %d was in force when it was decided, and when the witnesses saw that", p.own.Serial), nil
+}

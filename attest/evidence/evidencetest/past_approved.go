@@ -1,0 +1,69 @@
+package evidencetest
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/attest/policy"
+)
+
+// ApprovedAgeds is [Ageds] for the evidence of an approved file.
+func ApprovedAgeds(tb testing.TB) []Aged {
+	tb.Helper()
+	return once("approved aged", func() []Aged {
+		p := newPast(tb, Options{Approvals: true}, replace(approverKeys(0, 1)))
+		p.forge(tb)
+		forged := p.aged("forged after the end", p.prove(tb, 1), p.exported()).refused(evidence.ErrEnded, "policy 2 replaced policy 1 at entry 3")
+		return append(agedByChanges(tb, approvedChanges()), forged, lateWithoutAWitness(tb))
+	})
+}
+
+// approverKeys replaces the keys of some approvers, by their places.
+func approverKeys(places ...int) replacement {
+	return func(tb testing.TB, w *World, p *policy.Policy) (old []attest.VerifierKey) {
+		w.Approvers = slices.Clone(w.Approvers)
+		for _, i := range places {
+			k := w.Approvers[i]
+			w.Approvers[i] = Ed25519Key(tb, "next approver", k.Name())
+			old, p.Approvers[i] = append(old, k.VerifierKey), w.Approvers[i].VerifierKey
+		}
+		return old
+	}
+}
+
+func approvedChanges() []change {
+	const few = "too few approvers"
+	all := []change{
+		{name: "dates", step: nextYear},
+		{name: "a spare approver stolen before", step: steal(approverKeys(2), 0)},
+		{name: "an approver's key", step: replace(approverKeys(0)), proof: few},
+		{name: "the admins instead", step: rules(func(_ *policy.Policy, s *policy.Suite) {
+			s.Approvals[0] = policy.ApprovalRule{Kind: attest.ApprovedFile}
+		}), proof: few},
+		{name: "a higher threshold", step: rules(func(_ *policy.Policy, s *policy.Suite) { s.Approvals[0].Threshold = 3 }), proof: few},
+		{name: "only tags", step: rules(func(_ *policy.Policy, s *policy.Suite) { s.Approvals = s.Approvals[1:] }), proof: "rule"},
+		{name: "the certificate", step: edit(replaceCertificates), proof: "certificate"},
+		{name: "the signer's key", step: replace(signerKey), proof: "key of signer"},
+		{name: "two witnesses", step: replace(witnessKeys(2)), proof: "not cosigned by enough"},
+		{name: "an approver stolen afterwards", step: steal(approverKeys(1), decidedAt+1), proof: few},
+		{name: "an approver stolen before", step: steal(approverKeys(1), decidedAt), stolen: few},
+		{name: "the signer stolen before", step: steal(signerKey, decidedAt), stolen: "its signer"},
+	}
+	for i := range all {
+		all[i].world.Approvals = true
+	}
+	return all
+}
+
+// lateWithoutAWitness is in time only by the word of a witness whose key was stolen.
+func lateWithoutAWitness(tb testing.TB) Aged {
+	tb.Helper()
+	p := newPast(tb, Options{Approvals: true})
+	x := p.NewApprovedFile()
+	p.Log.Now = x.Approval.Until - 2 // the third witness cosigns two seconds later
+	p.approved = x.Sign(tb).Bundle(tb)
+	p.then(tb, steal(witnessKeys(1), 0))
+	return p.aged("seen in time only by a stolen witness", nil, p.exported()).refused(evidence.ErrStolen, "witnesses saw")
+}

@@ -1,0 +1,62 @@
+package evidence
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+
+	"github.com/reprosign/reprosign/attest"
+)
+
+// form is a bundle of any kind.
+type form interface{ check() error }
+
+// decode accepts exactly the bytes that encode writes.
+func decode(data []byte, into form) error {
+	err := attest.UnmarshalStrict(data, MaxBundle, into)
+	if err == nil {
+		return into.check()
+	}
+	// Otherwise the error would name a member that the other kinds lack.
+	if _, expected := into.(*ApprovedBundle); !expected && IsApproved(data) {
+		return malformed("it is the evidence of a file or a tag that was approved, not rebuilt")
+	}
+	return err
+}
+
+func encode(b form) ([]byte, error) {
+	if err := b.check(); err != nil {
+		return nil, err
+	}
+	data, err := attest.MarshalCanonical(b)
+	if err == nil && len(data) > MaxBundle {
+		return nil, malformed("%d bytes, at most %d allowed", len(data), MaxBundle)
+	}
+	return data, err
+}
+
+// hasMediaType needs no parser: the form of evidence is canonical, and no string in it has a bare quote.
+func hasMediaType(data []byte, mediaType string) bool {
+	return bytes.Contains(data, []byte(`"mediaType":"`+mediaType+`"`))
+}
+
+func checkPolicies(policies []*attest.Envelope) error {
+	if slices.Contains(policies, nil) {
+		return malformed("policy missing")
+	}
+	if n := len(policies); n < 1 || n > MaxPolicies {
+		return malformed("%d policies, 1 to %d allowed", n, MaxPolicies)
+	}
+	return nil
+}
+
+func checkSize(what string, data []byte, most int) error {
+	if n := len(data); n < 1 || n > most {
+		return malformed("%s of %d bytes, 1 to %d allowed", what, n, most)
+	}
+	return nil
+}
+
+func malformed(format string, args ...any) error {
+	return fmt.Errorf("%w: %w", attest.ErrMalformed, fmt.Errorf(format, args...))
+}

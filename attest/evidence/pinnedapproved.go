@@ -1,0 +1,50 @@
+package evidence
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
+)
+
+func (v *approvedVerifier) footing() footing {
+	return footing{decision: v.bundle.Decision, entry: v.report.LogIndex, authors: []author{
+		{"signer", v.report.Decision.Signer, (*policy.Policy).SignerKey},
+	}}
+}
+
+func (v *approvedVerifier) holds(rules *policy.Policy, witnesses policy.Witnesses, counts func(attest.VerifierKey) bool) error {
+	a := v.report.Approval
+	eligible, err := rules.Eligible(a.Suite, a.Kind)
+	if err != nil {
+		return err
+	}
+	left := 0
+	for _, key := range v.approvers {
+		if counts(key) && slices.ContainsFunc(eligible.Keys, func(k attest.VerifierKey) bool { return sameKey(k, key) }) {
+			left++
+		}
+	}
+	if left < eligible.Threshold {
+		return fmt.Errorf("too few approvers are left: %d of the %d needed", left, eligible.Threshold)
+	}
+	suite, err := rules.Suite(a.Suite)
+	if err != nil {
+		return err
+	}
+	if err := suite.MaySignApproved(v.report.Decision.Certificate); err != nil {
+		return err
+	}
+	if witnesses.IsZero() {
+		return nil
+	}
+	at, err := seenBy(witnesses, v.bundle.Decision)
+	if err != nil {
+		return err
+	}
+	if err := v.own.InForce(at); err != nil {
+		return err
+	}
+	return v.beforeEnd(at)
+}
