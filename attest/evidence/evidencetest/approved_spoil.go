@@ -97,8 +97,8 @@ func spoiledApprovals() []ApprovedSpoil {
 			x.Decision.Approval = x.Approve(tb)
 			x.Decision.Approval.Signatures = genuine
 		}},
-		{Name: "a lower threshold", Why: "threshold", Before: func(_ testing.TB, x *Approved) { x.Decision.Threshold = 1 }},
-		{Name: "fewer eligible approvers", Why: "eligible", Before: func(_ testing.TB, x *Approved) { x.Decision.Eligible = 2 }},
+		{Name: "a lower threshold", Why: "decided as 1 of 3", Before: func(_ testing.TB, x *Approved) { x.Decision.Threshold = 1 }},
+		{Name: "fewer eligible approvers", Why: "decided as 2 of 2", Before: func(_ testing.TB, x *Approved) { x.Decision.Eligible = 2 }},
 		{Name: "decision with another serial", Why: "policy 2", Before: func(_ testing.TB, x *Approved) { x.Decision.PolicySerial = 2 }},
 		{Name: "approval for another installation", Why: "log.example.com", Before: func(_ testing.TB, x *Approved) { x.Approval.Log = "log.example.com" }},
 		{Name: "approval for another suite", Why: "testing", Before: func(_ testing.TB, x *Approved) { x.Approval.Suite = "testing" }},
