@@ -21,6 +21,10 @@ const (
 	// KindIndexDecision and KindIndexSigned are about repository indexes.
 	KindIndexDecision Kind = "index-decision"
 	KindIndexSigned   Kind = "index-signed"
+	// KindApprovedDecision and KindApprovedSigned are about files and Git tags that people
+	// approved and nobody rebuilt.
+	KindApprovedDecision Kind = "approved-decision"
+	KindApprovedSigned   Kind = "approved-signed"
 
 	KindPolicy       = Kind(attest.RecordPolicy)
 	KindWithdrawal   = Kind(attest.RecordWithdrawal)
@@ -44,6 +48,7 @@ type Fact struct {
 	// Late says of a decision about a release or an index that its policy had ended, and how.
 	// Sign nothing on it. Released coordinators could log one by accident, so it keeps its file
 	// names and its place among the decisions about an index (docs/spec/log.md, "Late decisions").
+	// A decision by approval can be late too, and then keeps no name.
 	Late string `json:"late,omitzero"`
 
 	Opening    *OpeningFact    `json:"opening,omitzero"`
@@ -51,6 +56,12 @@ type Fact struct {
 	Signatures *SignaturesFact `json:"signatures,omitzero"`
 	Record     *RecordFact     `json:"record,omitzero"`
 	Index      *IndexFact      `json:"index,omitzero"`
+	Approved   *ApprovedFact   `json:"approved,omitzero"`
+}
+
+// ApprovedFact is a statement about an approved file or Git tag.
+type ApprovedFact struct {
+	Payload []byte `json:"payload"`
 }
 
 // IndexFact is a statement about a repository index.

@@ -42,6 +42,8 @@ type index struct {
 	indexes map[indexName]*history      // repository indexes
 	listed  map[attest.Digest]*indexed  // their decisions, by statement
 	exempt  map[attest.Digest]Exemption // by SHA-256
+
+	approvals approvals
 }
 
 // entryRelease is a release as the index holds it.
@@ -93,6 +95,7 @@ func newIndex() index {
 		withdrawals: map[attest.Digest][]withdrawal{}, reopened: map[attest.Digest]turn{}, equivocators: map[attest.Digest][]string{}, complainants: map[attest.Digest][]string{}, refused: map[attest.Digest]string{},
 		indexes: map[indexName]*history{}, listed: map[attest.Digest]*indexed{}, exempt: map[attest.Digest]Exemption{},
 		shared: map[attest.Digest]attest.Digest512{}, attempts: map[attest.Digest]uint32{}, fileWithdrawals: map[attest.Digest][]withdrawal{},
+		approvals: newApprovals(),
 	}
 }
 
@@ -123,6 +126,10 @@ func (x *index) learn(p *policies, at int64, fact *Fact) error {
 		return x.decidedIndex(at, fact)
 	case KindIndexSigned:
 		return x.signedIndex(fact)
+	case KindApprovedDecision:
+		return x.approvals.learnDecision(at, fact)
+	case KindApprovedSigned:
+		return x.approvals.learnSigned(fact)
 	case KindForeign:
 		return errFact // it is foreign for a reason
 	case KindPolicy, KindWithdrawal, KindEquivocation, KindComplaint, KindApproval:
@@ -176,7 +183,8 @@ func (x *index) recorded(p *policies, at int64, kind Kind, record *RecordFact) e
 		x.equivocators[r.id] = append(x.equivocators[r.id], record.By)
 	case KindComplaint:
 		x.complainants[r.id] = append(x.complainants[r.id], record.By)
-	case KindOpening, KindDecision, KindSignatures, KindIndexDecision, KindIndexSigned, KindPolicy, KindApproval, KindForeign:
+	case KindOpening, KindDecision, KindSignatures, KindIndexDecision, KindIndexSigned, KindApprovedDecision, KindApprovedSigned,
+		KindPolicy, KindApproval, KindForeign:
 	}
 	return nil
 }

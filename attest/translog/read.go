@@ -72,6 +72,9 @@ func (f *Follower) read(e *Entry, fact *Fact) error {
 		attest.RecordType:         r.record,
 		attest.IndexDecisionType:  r.indexDecision,
 		attest.IndexSignedType:    r.indexSigned,
+
+		attest.ApprovedDecisionType: r.approvedDecision,
+		attest.ApprovedSignedType:   r.approvedSigned,
 	}[attest.PredicateType(e.Envelope.Payload)]
 	if parse == nil || e.Envelope.PayloadType != attest.StatementType {
 		return problemf("statement of a type that does not belong in the log")

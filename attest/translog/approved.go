@@ -1,0 +1,227 @@
+package translog
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
+)
+
+// ErrTagTaken says that the name of a Git tag stands for another text.
+var ErrTagTaken = errors.New("tag name is taken")
+
+// ApprovedState is a decision about an approved file or Git tag.
+type ApprovedState struct {
+	Index     int64 // number of the decision's log entry, from 0
+	Statement attest.Digest
+	Decision  attest.ApprovedDecision
+	Approval  attest.SigningApproval // the one in Decision
+	Signed    bool                   // whether the log has a signature on it
+	Signature attest.Digest          // SHA-256 of that signature's packet
+	Late      bool                   // its policy had ended, see [Fact].Late
+}
+
+// approvals are the decisions by approval. They are kept apart from releases, so that no
+// question about reproduced files can find them.
+type approvals struct {
+	decisions  map[attest.Digest]*ApprovedState   // by their statement
+	byApproval map[attest.Digest][]*ApprovedState // in the log's order
+	byTag      map[tagName][]*ApprovedState       // without the late ones, which are never signed
+	signed     map[signedBytes]*ApprovedState
+}
+
+// tagName is the name of a tag in a project of a suite.
+type tagName struct{ suite, source, name string }
+
+// signedBytes are bytes that a certificate has signed.
+type signedBytes struct {
+	sha512      attest.Digest512
+	certificate string
+}
+
+func newApprovals() approvals {
+	return approvals{
+		decisions: map[attest.Digest]*ApprovedState{}, byApproval: map[attest.Digest][]*ApprovedState{},
+		byTag: map[tagName][]*ApprovedState{}, signed: map[signedBytes]*ApprovedState{},
+	}
+}
+
+func tagNameOf(a attest.SigningApproval) tagName {
+	return tagName{a.Suite, policy.NormalName(a.Source), a.Name}
+}
+
+func stateOf(s *ApprovedState) (ApprovedState, bool) {
+	if s == nil {
+		return ApprovedState{}, false
+	}
+	return *s, true
+}
+
+func statesOf(list []*ApprovedState) (all []ApprovedState) {
+	for _, s := range list {
+		all = append(all, *s)
+	}
+	return all
+}
+
+// ApprovedDecision returns the decision by approval with this digest, or false if the log does
+// not contain it.
+func (f *Follower) ApprovedDecision(statement attest.Digest) (ApprovedState, bool) {
+	return stateOf(f.index.approvals.decisions[statement])
+}
+
+// DecisionsOn returns the decisions on the approval with this digest, in the log's order. There
+// are several if the policy changed before it was signed.
+func (f *Follower) DecisionsOn(approval attest.Digest) []ApprovedState {
+	return statesOf(f.index.approvals.byApproval[approval])
+}
+
+// DecisionsOnTag returns the decisions about the tag name of an approval, whatever their text,
+// in the log's order. Late ones are left out. Sources are compared by [policy.NormalName]. A
+// file has no source, so there are none for it.
+func (f *Follower) DecisionsOnTag(a attest.SigningApproval) []ApprovedState {
+	return statesOf(f.index.approvals.byTag[tagNameOf(a)])
+}
+
+// SignedByApproval returns the one decision on which a certificate has signed the bytes with
+// this SHA-512, or false if the log has no such signature.
+func (f *Follower) SignedByApproval(sha512 attest.Digest512, certificate string) (ApprovedState, bool) {
+	return stateOf(f.index.approvals.signed[signedBytes{sha512, certificate}])
+}
+
+// WithdrawnApproval returns the withdrawal because of which the bytes of an approval may not be
+// signed: one that names them, or an admin's withdrawal of a release that contains them. It
+// returns false if there is none.
+func (f *Follower) WithdrawnApproval(a attest.SigningApproval) (Withdrawal, bool) {
+	if w, withdrawn := f.WithdrawnFile(a.SHA256); withdrawn {
+		return w, true
+	}
+	return f.Covered(a.SHA512, "") // no publisher asks, so no publisher's withdrawal applies
+}
+
+// CheckTag returns an error that wraps [ErrTagTaken] if a decision holds the name of an approved
+// tag for another text. A text gives up its name when it is withdrawn, or when its approval ends
+// before it is signed. For the approval of a file the result is nil.
+func (f *Follower) CheckTag(a attest.SigningApproval, now attest.Time) error {
+	var waiting error
+	for _, s := range f.DecisionsOnTag(a) {
+		if _, withdrawn := f.WithdrawnApproval(s.Approval); withdrawn || s.Approval.SHA256 == a.SHA256 {
+			continue
+		}
+		switch {
+		case s.Signed:
+			return fmt.Errorf("%w: %s was signed with other content (log entry %d); choose another name, or have an admin withdraw file %s",
+				ErrTagTaken, a.Subject(), s.Index, s.Approval.SHA256)
+		case now < s.Approval.Until:
+			waiting = fmt.Errorf("%w: %s is approved with other content until %v (log entry %d); choose another name, or have an admin withdraw file %s",
+				ErrTagTaken, a.Subject(), s.Approval.Until, s.Index, s.Approval.SHA256)
+		}
+	}
+	return waiting
+}
+
+// approvedDecision reads a decision about an approved file or tag.
+func (r *reader) approvedDecision() error {
+	d, err := attest.ParseApprovedDecision(r.entry.Envelope.Payload)
+	if err != nil {
+		return problemf("%w", err)
+	}
+	version, err := r.under("decision by approval", d.Policy, d.PolicySerial)
+	if err != nil {
+		return err
+	}
+	if err := r.by(KindApprovedDecision, d.Signer, (*policy.Policy).SignerKey, &version.Policy); err != nil {
+		return err
+	}
+	r.fact.Approved = &ApprovedFact{r.entry.Envelope.Payload}
+	a := d.Approved()
+	if known, twice := r.f.ApprovedDecision(r.fact.Statement); twice {
+		return problemf("decision about %s is in the log already, at entry %d", a.Subject(), known.Index)
+	}
+	if _, err := policy.FollowsApproval(version, d); err != nil {
+		return problemf("policy %d does not allow the decision about %s: %w", version.Serial, a.Subject(), err)
+	}
+	if r.fact.Late = r.f.policies.ended(version, d.Decided); r.fact.Late != "" {
+		return nil
+	}
+	if err := r.f.CheckTag(a, d.Decided); err != nil {
+		return problemf("%w", err)
+	}
+	return nil
+}
+
+// approvedSigned reads that the signature of a decision by approval was made. A device that
+// signed in secret could hide behind any statement that this refuses.
+func (r *reader) approvedSigned() error {
+	s, err := attest.ParseApprovedSigned(r.entry.Envelope.Payload)
+	if err != nil {
+		return problemf("%w", err)
+	}
+	if err := r.by(KindApprovedSigned, s.Signer, (*policy.Policy).SignerKey, r.anyPolicy()...); err != nil {
+		return err
+	}
+	r.fact.Approved = &ApprovedFact{r.entry.Envelope.Payload}
+	d, known := r.f.ApprovedDecision(s.Decision)
+	switch {
+	case !known || d.Index != s.LogIndex:
+		return problemf("signature on a decision by approval that is not at log entry %d", s.LogIndex)
+	case d.Late:
+		return problemf("signature on the late decision at log entry %d", d.Index)
+	case s.Certificate != d.Decision.Certificate:
+		return problemf("signature by certificate %s, but the decision at log entry %d names %s", s.Certificate, d.Index, d.Decision.Certificate)
+	}
+	if first, twice := r.f.SignedByApproval(d.Approval.SHA512, s.Certificate); twice {
+		return problemf("certificate %s has signed %s already, on the decision at log entry %d", s.Certificate, d.Approval.Subject(), first.Index)
+	}
+	return nil
+}
+
+// ApprovedDecision returns the decision in a fact of [KindApprovedDecision].
+func (f *Fact) ApprovedDecision() (attest.ApprovedDecision, error) {
+	if f.Approved == nil {
+		return attest.ApprovedDecision{}, errFact
+	}
+	return attest.ParseApprovedDecision(f.Approved.Payload)
+}
+
+// ApprovedSigned returns the statement in a fact of [KindApprovedSigned].
+func (f *Fact) ApprovedSigned() (attest.ApprovedSigned, error) {
+	if f.Approved == nil {
+		return attest.ApprovedSigned{}, errFact
+	}
+	return attest.ParseApprovedSigned(f.Approved.Payload)
+}
+
+func (x *approvals) learnDecision(at int64, fact *Fact) error {
+	d, err := fact.ApprovedDecision()
+	if err != nil {
+		return err
+	}
+	if x.decisions[fact.Statement] != nil {
+		return errFact
+	}
+	s := &ApprovedState{Index: at, Statement: fact.Statement, Decision: d, Approval: d.Approved(), Late: fact.Late != ""}
+	x.decisions[s.Statement] = s
+	id := d.Approval.Digest()
+	x.byApproval[id] = append(x.byApproval[id], s)
+	if s.Approval.Kind == attest.ApprovedTag && !s.Late {
+		name := tagNameOf(s.Approval)
+		x.byTag[name] = append(x.byTag[name], s)
+	}
+	return nil
+}
+
+func (x *approvals) learnSigned(fact *Fact) error {
+	signed, err := fact.ApprovedSigned()
+	if err != nil {
+		return err
+	}
+	s := x.decisions[signed.Decision]
+	if s == nil {
+		return errFact
+	}
+	s.Signed, s.Signature = true, signed.Signature
+	x.signed[signedBytes{s.Approval.SHA512, signed.Certificate}] = s
+	return nil
+}
