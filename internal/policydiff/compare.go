@@ -30,6 +30,7 @@ type Change struct {
 func Compare(before, after *policy.Policy) []Change {
 	c := comparison{before: before, after: after}
 	c.members("", reflect.ValueOf(*before), reflect.ValueOf(*after))
+	c.approvals()
 	if was, is := before.Format(), after.Format(); was != is {
 		c.changes = append(c.changes, Change{Text: fmt.Sprintf("format changes from %d to %d, which all programs must support", was, is)})
 	}
@@ -68,7 +69,7 @@ func (c *comparison) add(place string, e edit, text string, details ...string) {
 // members compares two structs.
 func (c *comparison) members(place string, before, after reflect.Value) {
 	for m := range membersOf(before.Type()) {
-		e := edit{member: m, before: m.of(before), after: m.of(after), earlier: c.before}
+		e := edit{member: m, before: m.of(before), after: m.of(after), earlier: c.before, later: c.after}
 		switch {
 		case isGroup(m.Type):
 			c.members(within(place, ", ", m.name()), e.before, e.after)
@@ -169,6 +170,8 @@ func nameOf(item reflect.Value, at int) string {
 	switch v := item.Interface().(type) {
 	case attest.VerifierKey:
 		return v.Name()
+	case policy.ApprovalRule:
+		return string(v.Kind) + "s"
 	case policy.TagRule:
 		return v.Source
 	case policy.TagKey:

@@ -108,19 +108,19 @@ func directions() map[string][2]bool {
 	for direction, paths := range map[[2]bool]string{
 		{false, false}: `Serial Previous Issued Expires SLSAProperties Suites[].KeepPackages Witnesses.Keys[].URL`,
 		{false, true}: `Admins.Threshold Stolen Witnesses.Quorum Rebuilders[].ValidFrom
-			Suites[].Tags Suites[].Threshold Suites[].Settle Suites[].MinIsolation Suites[].Indexes[].Rule`,
+			Suites[].Approvals[].Threshold Suites[].Tags Suites[].Threshold Suites[].Settle Suites[].MinIsolation Suites[].Indexes[].Rule`,
 		{true, false}: `Insecure Stolen[].Since Admins.Keys Coordinators Signers Witnesses.Keys
 			Archives Archives[].Components Archives[].Keys Archives[].URLs Archives[].With Archives[].BuiltIn Archives[].SnapshotKeys
 			Publishers Publishers[].Quota Publishers[].Sources Publishers[].Suites Rebuilders Rebuilders[].Architectures Rebuilders[].ValidUntil
 			Suites Suites[].Archives Suites[].Backends Suites[].Deadline Suites[].Kinds Suites[].MaxCheckpointAge Suites[].MaxDissent
-			Suites[].Images Suites[].Tags[].Keys
+			Suites[].Images Suites[].Tags[].Keys Approvers Suites[].Approvals Suites[].Approvals[].Approvers
 			Suites[].Rebuilders Suites[].Recipes Suites[].Retries Suites[].Certificates Suites[].Certificates[].Shared Suites[].Indexes
 			Suites[].Indexes[].Also Suites[].Indexes[].Publishers Suites[].Indexes[].Unchecked Suites[].Indexes[].Validity`,
 		{true, true}: `LinkKey Stolen[].Key Log.Key Log.Operator Log.Origin Admins.Keys[] Witnesses.Keys[].Key Witnesses.Keys[].Operator
 			Coordinators[].Key Coordinators[].NATS Signers[].Key Signers[].NATS Publishers[].Key Publishers[].NATS
 			Rebuilders[].Key Rebuilders[].NATS Rebuilders[].Operator Archives[].Format Archives[].Name Archives[].Release Archives[].Snapshots
 			Archives[].Buildinfo
-			Suites[].Tags[].Source Suites[].Tags[].Keys[]
+			Approvers[] Suites[].Approvals[].Kind Suites[].Tags[].Source Suites[].Tags[].Keys[]
 			Suites[].Mode Suites[].Name Suites[].Certificates[].Fingerprint Suites[].Certificates[].Index Suites[].Certificates[].Use
 			Suites[].Indexes[].Architecture Suites[].Indexes[].Format Suites[].Indexes[].Name Suites[].Indexes[].PublishedAs`,
 	} {

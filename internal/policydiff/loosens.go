@@ -1,6 +1,7 @@
 package policydiff
 
 import (
+	"cmp"
 	"fmt"
 	"reflect"
 	"slices"
@@ -22,10 +23,10 @@ const (
 
 // edit is one change of one member.
 type edit struct {
-	member        member
-	kind          kind
-	before, after reflect.Value // the member's values; for a list, the whole list
-	earlier       *policy.Policy
+	member         member
+	kind           kind
+	before, after  reflect.Value // the member's values; for a list, the whole list
+	earlier, later *policy.Policy
 }
 
 func (e edit) as(k kind) edit {
@@ -46,6 +47,10 @@ func (e edit) loosens() bool {
 		return false
 	case "Admins.Threshold", "Witnesses.Quorum", "Suite.Threshold", "Suite.Settle", "Rebuilder.ValidFrom":
 		return e.after.Int() < e.before.Int()
+	case "ApprovalRule.Threshold":
+		return cmp.Or(int(e.after.Int()), e.later.Admins.Threshold) < cmp.Or(int(e.before.Int()), e.earlier.Admins.Threshold)
+	case "ApprovalRule.Approvers": // without a list all admins approve
+		return e.kind == added || e.after.Len() == 0
 	case "Publisher.Quota", "Suite.Deadline", "Suite.MaxDissent", "Suite.Retries", "Stolen.Since":
 		return e.after.Int() > e.before.Int()
 	case "Rebuilder.ValidUntil": // a key that was to last as long as the policy is renewed with it
@@ -64,10 +69,10 @@ func (e edit) loosens() bool {
 		return !e.after.IsZero()
 	case "Log.Operator", "Index.PublishedAs", "Index.Architecture":
 		return !e.before.IsZero()
-	case "Policy.Archives", "Policy.Coordinators", "Policy.Publishers", "Policy.Rebuilders", "Policy.Signers", "Policy.Suites",
+	case "Policy.Approvers", "Policy.Archives", "Policy.Coordinators", "Policy.Publishers", "Policy.Rebuilders", "Policy.Signers", "Policy.Suites",
 		"Admins.Keys", "Publisher.Suites", "Rebuilder.Architectures",
 		"Archive.BuiltIn", "Archive.Components", "Archive.Keys", "Archive.SnapshotKeys", "Archive.URLs", "Archive.With",
-		"Suite.Archives", "Suite.Backends", "Suite.Certificates", "Suite.Images", "Suite.Indexes", "Suite.Kinds", "Suite.Rebuilders", "TagRule.Keys",
+		"Suite.Approvals", "Suite.Archives", "Suite.Backends", "Suite.Certificates", "Suite.Images", "Suite.Indexes", "Suite.Kinds", "Suite.Rebuilders", "TagRule.Keys",
 		"Index.Also", "Index.Publishers", "Index.Unchecked":
 		return e.kind == added || e.kind == replaced
 	case "Policy.Stolen":

@@ -46,6 +46,8 @@ func (m member) name() string {
 // item returns the word for one item of the member's list.
 func (m member) item() string {
 	switch m.Name {
+	case "Approvals":
+		return "approval of"
 	case "Indexes":
 		return "index"
 	case "Stolen":
@@ -68,6 +70,8 @@ func (m member) omitted(v reflect.Value) bool {
 
 // defaults say what applies without a member, where "none" would mislead.
 var defaults = map[string]string{
+	"ApprovalRule.Approvers": "all admins",
+	"ApprovalRule.Threshold": "that of the admins",
 	"Suite.Recipes":          "any",
 	"Suite.KeepPackages":     fmt.Sprintf("the default of %v", policy.Seconds(policy.DefaultKeepPackages/time.Second)),
 	"Suite.MaxCheckpointAge": fmt.Sprintf("the default of %v", policy.Seconds(policy.DefaultMaxCheckpointAge/time.Second)),
