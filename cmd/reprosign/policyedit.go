@@ -22,11 +22,12 @@ type editFlags struct {
 	since     string // as it was typed
 	rotation  setup.Rotation
 	git       gitFlags
+	approvals policyedit.Approvals
 	services  setup.DebianServices
 }
 
 func (e editFlags) isZero() bool {
-	return !e.renew && e.operators.IsZero() && e.theft.Keys == nil && e.rotation.IsZero() && e.git.IsZero() && e.services.IsZero()
+	return !e.renew && e.operators.IsZero() && e.theft.Keys == nil && e.rotation.IsZero() && e.git.IsZero() && e.approvals.IsZero() && e.services.IsZero()
 }
 
 // parseSince completes the theft.
@@ -53,8 +54,12 @@ If there are no settings, those of the directory in which reprosign init or repr
 When operators or witnesses are added or removed, more than half of them must agree from then on. A policy stays marked as
 insecure only as long as its rules require it.
 
---stolen declares that a key of this or an earlier policy does not count from an entry of the log on. A rebuilder, admin or
-witness who still has that key is removed, unless --replace-key gives a new one.
+--stolen declares that a key of this or an earlier policy does not count from an entry of the log on. A rebuilder, admin,
+approver or witness who still has that key is removed, unless --replace-key or --replace-approver gives a new one.
+
+--approval says who may have a file or a Git tag signed without a rebuild, in a suite that reprosign approvals enable has
+prepared. With KIND alone the admins approve, as many as must sign a policy. With names, more than half of these must, unless a
+threshold is given. An admin or approver who is removed leaves all rules, and their thresholds stay.
 
 --tag-key adds keys that may sign the Git tags of a source. A key with the same fingerprint is replaced in the whole policy,
 so give a renewed or revoked key again, without SOURCE. Only the narrowest rule for a source counts: a key for hello takes
@@ -81,6 +86,7 @@ func (a *app) policyEditCommand() *cobra.Command {
   reprosign policy edit --stolen gamma --since 1200 --replace-key request.txt --key alice.pem
   reprosign policy edit --add-certificate stable-2.asc --beside stable.asc --key alice.pem
   reprosign policy edit --suite releases --tag-key hello=maintainer.asc --key alice.pem
+  reprosign policy edit --approver dave.pub --approval tag=2:alice,carol,dave --key alice.pem
   reprosign policy edit --snapshots debian --key alice.pem
   reprosign policy edit --remove-rebuilder gamma --policy policy.json --key alice.pem
   reprosign policy edit`,
@@ -90,8 +96,8 @@ func (a *app) policyEditCommand() *cobra.Command {
 		if err := e.git.read(); err != nil {
 			return err
 		}
-		if e.git.Suite != "" && e.git.IsZero() {
-			return failure.Usagef("--suite is only for the flags that change tag keys and images")
+		if e.approvals.Suite = e.git.Suite; e.git.Suite != "" && e.git.IsZero() && e.approvals.IsZero() {
+			return failure.Usagef("--suite is only for the flags that change tag keys, images and rules for approvals")
 		}
 		if len(args) == 1 && !e.isZero() {
 			return failure.Usagef("%s is signed, so it cannot be changed; omit the file to create another policy", args[0])
@@ -125,6 +131,11 @@ func (e *editFlags) define(cmd *cobra.Command) {
 	f.StringArrayVar(&o.RemoveRebuilders, "remove-rebuilder", nil, "name of a rebuilder to remove"+several)
 	f.StringArrayVar(&o.RemoveAdmins, "remove-admin", nil, "name of an admin to remove"+several)
 	f.StringArrayVar(&o.RemoveWitnesses, "remove-witness", nil, "name of a witness to remove"+several)
+	f.StringArrayVar(&o.AddApprovers, "approver", nil, "public key of a new approver, as reprosign keygen prints it, or a file with it"+several)
+	f.StringArrayVar(&o.ReplaceApprovers, "replace-approver", nil, "new public key of an approver who is in the policy, or a file with it"+several)
+	f.StringArrayVar(&o.RemoveApprovers, "remove-approver", nil, "name of an approver to remove"+several)
+	f.StringArrayVar(&e.approvals.Set, "approval", nil, "KIND[=[THRESHOLD:]NAME,NAME]: who approves what is of the kind file or tag"+several)
+	f.StringArrayVar(&e.approvals.Remove, "remove-approval", nil, "kind, file or tag, that is no longer signed by approval"+several)
 	f.IntVar(&o.Threshold, "threshold", 0, "operators that must agree, in every suite (default more than half, when operators change)")
 	f.IntVar(&o.WitnessQuorum, "witness-quorum", 0, "witnesses that must cosign the log (default more than half, when witnesses change)")
 	f.StringVar(&o.LogOperator, "log-operator", "", "who runs the log; that operator's witnesses are not independent (default as it is, or example for log.example.org)")
@@ -134,7 +145,7 @@ func (e *editFlags) define(cmd *cobra.Command) {
 	f.StringVar(&e.rotation.Beside, "beside", "", "file or fingerprint of a certificate in the policy")
 	f.StringArrayVar(&e.rotation.Remove, "remove-certificate", nil, "file or fingerprint of a certificate that is to sign no more"+several)
 	e.git.define(cmd)
-	f.StringVar(&e.git.Suite, "suite", "", "suite whose tag keys or images change (default the only one with the back-end git)")
+	f.StringVar(&e.git.Suite, "suite", "", "suite whose tag keys, images or rules for approvals change (default the only one that can have them)")
 	f.StringArrayVar(&e.git.RemoveTagKeys, "remove-tag-key", nil, "[SOURCE=]FINGERPRINT of a key that is to sign no more tags"+several)
 	f.StringArrayVar(&e.git.RemoveTagRules, "remove-tag-rule", nil, "source or pattern whose tag keys are all removed"+several)
 	f.StringArrayVar(&e.git.RemoveImages, "remove-image", nil, "container image that is no longer allowed"+several)
@@ -155,7 +166,7 @@ func (a *app) changeOf(ctx context.Context, e editFlags, next policyedit.Proposa
 		a.print("A stolen key still counts for all entries of the log before entry %d, also for those that are not written yet.", e.theft.Since)
 	}
 	known, err := next.Known()
-	return policyedit.All(e.theft.Change(e.operators, known), e.rotation.Apply, e.git.Apply, e.services.Apply), err
+	return policyedit.All(e.theft.Change(e.operators, known), e.approvals.Apply, e.rotation.Apply, e.git.Apply, e.services.Apply), err
 }
 
 // editor returns the person's text editor.

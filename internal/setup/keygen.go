@@ -16,6 +16,7 @@ import (
 // stock cosign can check what they sign.
 var keyAlgorithms = map[string]attest.Algorithm{
 	"admin":       attest.Ed25519,
+	"approver":    attest.Ed25519,
 	"coordinator": attest.ECDSAP256,
 	"link":        attest.Ed25519,
 	"log":         attest.Ed25519,
@@ -71,7 +72,7 @@ func (k PartyKey) Public(file string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	if _, inAgent := key.(*sshagent.Key); inAgent && !slices.Contains([]string{"admin", "publisher", "rebuilder"}, k.Role) {
+	if _, inAgent := key.(*sshagent.Key); inAgent && !slices.Contains([]string{"admin", "approver", "publisher", "rebuilder"}, k.Role) {
 		return "", failure.Usagef("%s %w", file, config.ErrNotForAgent)
 	}
 	public, err := config.PublicKey(alg, k.Name, key)

@@ -10,11 +10,11 @@ import (
 // AddCertificate gives a certificate all uses of an old one. Both are fingerprints of signing keys.
 // The new one is listed after the old one, because the first is the one that all clients have.
 func AddCertificate(p *policy.Policy, added, old string) error {
-	suites, indexes := p.Uses(old)
-	if suites+indexes == 0 {
+	n := uses(p, old)
+	if n == 0 {
 		return unknownCertificate(p, "--beside", old)
 	}
-	if s, x := p.Uses(added); s+x > 0 {
+	if uses(p, added) > 0 {
 		return failure.Advise(failure.Usagef("--add-certificate: the policy has certificate %s already", added),
 			"a certificate that was extended keeps its fingerprint, and needs no new policy")
 	}
@@ -23,7 +23,7 @@ func AddCertificate(p *policy.Policy, added, old string) error {
 		for _, c := range p.Suites[i].Certificates {
 			list = append(list, c)
 			if c.Fingerprint == old {
-				c.Fingerprint, c.Shared = added, suites+indexes > 1
+				c.Fingerprint, c.Shared = added, n > 1
 				list = append(list, c)
 			}
 		}
@@ -32,17 +32,24 @@ func AddCertificate(p *policy.Policy, added, old string) error {
 	return nil
 }
 
+// uses returns how many entries of a policy have a fingerprint.
+func uses(p *policy.Policy, fingerprint string) int {
+	suites, indexes := p.Uses(fingerprint)
+	return suites + indexes + p.ApprovedUses(fingerprint)
+}
+
 // RemoveCertificate takes all uses from the certificate with this fingerprint. For each use
-// another certificate must remain, for which canSign returns nil.
+// another certificate must remain, for which canSign returns nil. A suite without rules for
+// approvals needs none for what is approved.
 func RemoveCertificate(p *policy.Policy, old string, canSign func(fingerprint string) error) error {
-	if suites, indexes := p.Uses(old); suites+indexes == 0 {
+	if uses(p, old) == 0 {
 		return unknownCertificate(p, "--remove-certificate", old)
 	}
 	isOld := func(c policy.Certificate) bool { return c.Fingerprint == old }
 	for i := range p.Suites {
 		s := &p.Suites[i]
 		for _, c := range s.Certificates {
-			if !isOld(c) {
+			if !isOld(c) || c.Use == policy.UseApproved && s.Approvals == nil {
 				continue
 			}
 			if err := checkSuccessor(s, c, canSign); err != nil {
@@ -56,10 +63,7 @@ func RemoveCertificate(p *policy.Policy, old string, canSign func(fingerprint st
 
 // checkSuccessor reports why no other certificate of a suite can take over a use.
 func checkSuccessor(s *policy.Suite, old policy.Certificate, canSign func(string) error) error {
-	what := "the files of suite " + s.Name
-	if old.Use == policy.UseIndex {
-		what = "index " + old.Index + " of suite " + s.Name
-	}
+	what := signedWith(old, "the") + " of suite " + s.Name
 	err := failure.Advise(failure.Usagef("--remove-certificate: %s is the only certificate for %s", old.Fingerprint, what),
 		"first add its successor: --add-certificate NEW.asc --beside %s", old.Fingerprint)
 	for _, c := range s.Certificates {
@@ -78,14 +82,22 @@ func unknownCertificate(p *policy.Policy, flag, fingerprint string) error {
 	err := failure.Usagef("%s: the policy has no certificate %s", flag, fingerprint)
 	for _, s := range p.Suites {
 		for _, c := range s.Certificates {
-			use := "its files"
-			if c.Use == policy.UseIndex {
-				use = "index " + c.Index
-			}
-			err = failure.Advise(err, "suite %s has %s for %s", s.Name, c.Fingerprint, use)
+			err = failure.Advise(err, "suite %s has %s for %s", s.Name, c.Fingerprint, signedWith(c, "its"))
 		}
 	}
 	return err
+}
+
+// signedWith names what a certificate signs in its suite, such as "the files".
+func signedWith(c policy.Certificate, article string) string {
+	switch c.Use {
+	case policy.UseIndex:
+		return "index " + c.Index
+	case policy.UseApproved:
+		return article + " approved files and tags"
+	default:
+		return article + " files"
+	}
 }
 
 // IndexKeysDiffer reports whether an index of both policies has other certificates in the later one.

@@ -121,6 +121,7 @@ func warnings(p policy.Policy, now attest.Time) []string {
 	}
 	w = append(w, endingKeys(p)...)
 	w = append(w, tagWarnings(&p, now)...)
+	w = append(w, approvalWarnings(&p)...)
 	for i := range p.Suites {
 		s := &p.Suites[i]
 		if m := p.Operators(s); m == s.Threshold {
@@ -132,7 +133,7 @@ func warnings(p policy.Policy, now attest.Time) []string {
 
 // ChangeWarnings returns what may surprise the admins who sign the later of two policies.
 func ChangeWarnings(before, after policy.Policy) []string {
-	all := append(endingKeys(after), tagWarnings(&after, after.Issued)...)
+	all := slices.Concat(endingKeys(after), tagWarnings(&after, after.Issued), approvalWarnings(&after), changedUses(&before, &after))
 	if reflect.DeepEqual(before.Witnesses, after.Witnesses) {
 		return all
 	}

@@ -70,7 +70,8 @@ func (g Git) IsZero() bool {
 
 // Apply is a [Change]. A key replaces each key with its fingerprint in the whole policy, so
 // that a renewal or a revocation counts everywhere. A key that signs files or indexes is
-// refused: the format allows it, but it gets into a file of tag keys only by mistake.
+// refused: the format allows it, but it gets into a file of tag keys only by mistake. One that
+// signs what is approved is accepted, because it signs tags.
 func (g Git) Apply(p *policy.Policy) error {
 	if g.IsZero() {
 		return nil

@@ -12,10 +12,12 @@ import (
 	"github.com/reprosign/reprosign/internal/words"
 )
 
-// Operators is a change of who rebuilds, who witnesses and who administers.
+// Operators is a change of who rebuilds, who witnesses, who administers and who approves.
 type Operators struct {
 	Add, ReplaceKey                                 []string // files with requests, as reprosign join writes them
 	RemoveRebuilders, RemoveAdmins, RemoveWitnesses []string // names
+	AddApprovers, ReplaceApprovers                  []string // for [ReadApprover]
+	RemoveApprovers                                 []string // names
 	// Threshold is the number of operators that must agree, in every suite. If it is 0, a suite
 	// that required a simple majority still does. WitnessQuorum is the same for the witnesses.
 	Threshold, WitnessQuorum int
@@ -29,7 +31,7 @@ type Operators struct {
 
 // IsZero reports whether nothing is to be changed.
 func (o Operators) IsZero() bool {
-	names := slices.Concat(o.Add, o.ReplaceKey, o.RemoveRebuilders, o.RemoveAdmins, o.RemoveWitnesses)
+	names := slices.Concat(o.Add, o.ReplaceKey, o.RemoveRebuilders, o.RemoveAdmins, o.RemoveWitnesses, o.AddApprovers, o.ReplaceApprovers, o.RemoveApprovers)
 	return len(names) == 0 && o.Threshold == 0 && o.WitnessQuorum == 0 && o.LogOperator == ""
 }
 
@@ -51,8 +53,11 @@ func (o Operators) Apply(p *policy.Policy) error {
 		{o.RemoveRebuilders, removeRebuilder},
 		{o.RemoveAdmins, removeAdmin},
 		{o.RemoveWitnesses, removeWitness},
+		{o.RemoveApprovers, removeApprover},
 		{o.ReplaceKey, o.replaceKey},
+		{o.ReplaceApprovers, replaceApprover},
 		{o.Add, o.add},
+		{o.AddApprovers, addApprover},
 	} {
 		for _, arg := range step.args {
 			if err := step.apply(p, arg); err != nil {
@@ -179,6 +184,7 @@ func removeAdmin(p *policy.Policy, name string) error {
 		return failure.Usagef("--remove-admin: the policy has no admin %q; it has %s", name, words.Names(p.Admins.Keys))
 	}
 	p.Admins.Keys = slices.Delete(p.Admins.Keys, i, i+1)
+	removeFromRules(p, name)
 	return nil
 }
 

@@ -55,6 +55,7 @@ func holders(p *policy.Policy) (all []holder) {
 	}
 	add("rebuilder", rebuilderKeys(p)...)
 	add("admin", p.Admins.Keys...)
+	add("approver", p.Approvers...)
 	add("witness", witnessKeys(p)...)
 	add("log", p.Log.Key)
 	for _, c := range p.Coordinators {
@@ -69,7 +70,7 @@ func holders(p *policy.Policy) (all []holder) {
 	return all
 }
 
-// Change returns the declaration, made after a change of the operators. A rebuilder, admin or
+// Change returns the declaration, made after a change of the operators. A rebuilder, admin, approver or
 // witness who then still has a stolen key is removed. Known are the policies so far, oldest first.
 func (t Theft) Change(o Operators, known []*policy.Version) Change {
 	return func(p *policy.Policy) error {
@@ -112,7 +113,9 @@ func (t Theft) declare(p *policy.Policy, key attest.VerifierKey) bool {
 
 // remove adds a party to those who leave.
 func (o *Operators) remove(h holder) error {
-	names, ok := map[string]*[]string{"rebuilder": &o.RemoveRebuilders, "admin": &o.RemoveAdmins, "witness": &o.RemoveWitnesses}[h.role]
+	names, ok := map[string]*[]string{
+		"rebuilder": &o.RemoveRebuilders, "admin": &o.RemoveAdmins, "approver": &o.RemoveApprovers, "witness": &o.RemoveWitnesses,
+	}[h.role]
 	if ok {
 		*names = append(*names, h.key.Name())
 		return nil

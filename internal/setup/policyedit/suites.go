@@ -21,8 +21,11 @@ type Signing struct {
 
 // entry returns the certificate's entry for one more use. If it has others, all are marked as shared.
 func (s Signing) entry(p *policy.Policy, use policy.Use, index string) (policy.Certificate, error) {
-	suites, indexes := p.Uses(s.Fingerprint)
-	c := policy.Certificate{Fingerprint: s.Fingerprint, Use: use, Index: index, Shared: suites+indexes > 0}
+	c := policy.Certificate{Fingerprint: s.Fingerprint, Use: use, Index: index, Shared: uses(p, s.Fingerprint) > 0}
+	if approved := p.ApprovedUses(s.Fingerprint) > 0; c.Shared && approved != (use == policy.UseApproved) {
+		return c, failure.Advise(failure.Usagef("certificate %s: one key cannot sign both what is approved and anything else, even with --shared", s.Fingerprint),
+			"use another key; users then choose by their keyring whether they accept what was not rebuilt")
+	}
 	if c.Shared && !s.Shared {
 		return c, failure.Advise(failure.Usagef("certificate %s: the policy has another use for this key", s.Fingerprint),
 			"give --shared to permit this; clients then cannot tell from the key what a signature is for")
@@ -36,14 +39,14 @@ func (s Signing) entry(p *policy.Policy, use policy.Use, index string) (policy.C
 	return c, nil
 }
 
-// AddSuite adds a suite that has the rules of another one, but neither its certificates nor its
-// indexes. The publishers that are named may request its releases.
+// AddSuite adds a suite that has the rules of another one, but not its certificates, indexes
+// and approvals. The publishers that are named may request its releases.
 func AddSuite(p *policy.Policy, name string, like policy.Suite, publishers []string, key Signing) error {
 	c, err := key.entry(p, policy.UseArtifacts, "")
 	if err != nil {
 		return err
 	}
-	like.Name, like.Certificates, like.Indexes = name, []policy.Certificate{c}, nil
+	like.Name, like.Certificates, like.Indexes, like.Approvals = name, []policy.Certificate{c}, nil, nil
 	like.Tags = slices.Clone(like.Tags) // so that a key for the new suite does not reach the other
 	for i := range like.Tags {
 		like.Tags[i].Keys = slices.Clone(like.Tags[i].Keys)

@@ -1,0 +1,68 @@
+package policyedit
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
+)
+
+// approvalWarnings returns what may surprise about approvers and their rules.
+func approvalWarnings(p *policy.Policy) (warnings []string) {
+	add := func(format string, args ...any) { warnings = append(warnings, fmt.Sprintf(format, args...)) }
+	named := map[string]bool{}
+	for s, rule := range approvalRules(p) {
+		for _, name := range rule.Approvers {
+			named[name] = true
+		}
+		// A rule with both defaults is covered by the warning about the admins.
+		if e := eligible(p, s, rule); len(e.Keys) == e.Threshold && e.Threshold > 1 && (rule.Approvers != nil || rule.Threshold != 0) {
+			add("suite %s requires all %d approvers of %ss: if one is unavailable, no %[3]s is approved", s.Name, e.Threshold, rule.Kind)
+		}
+		for other, way := range approvalRules(p) {
+			if bypasses(p, other, way, s, rule) {
+				add("those who approve %ss for suite %s can obtain a signature that gpg and git accept for a %s of suite %s, whose rule is stricter; "+
+					"give both the same rule, or use suites with keys of their own", way.Kind, other.Name, rule.Kind, s.Name)
+			}
+		}
+	}
+	for _, k := range p.Approvers {
+		if !named[k.Name()] {
+			add("approver %s can approve nothing, because no rule has that name; reprosign policy edit --approval sets a rule", k.Name())
+		}
+	}
+	return warnings
+}
+
+// bypasses reports whether the approvers of one rule can obtain a signature by the key of another
+// rule that they do not satisfy. The signer sees only the hash state of a file, so a file may be
+// the text of a tag. Those who can change the policy need no such way.
+func bypasses(p *policy.Policy, from *policy.Suite, way *policy.ApprovalRule, to *policy.Suite, rule *policy.ApprovalRule) bool {
+	sameKey := slices.ContainsFunc(from.ApprovedCertificates(), func(c policy.Certificate) bool { return to.MaySignApproved(c.Fingerprint) == nil })
+	if !sameKey || way.Kind != rule.Kind && way.Kind != attest.ApprovedFile {
+		return false
+	}
+	group := eligible(p, from, way)
+	return !satisfies(group, eligible(p, to, rule)) && !satisfies(group, p.Admins)
+}
+
+// satisfies reports whether every quorum of one group is a quorum of the other.
+func satisfies(group, other policy.Admins) bool {
+	strangers := slices.DeleteFunc(slices.Clone(group.Keys), func(k attest.VerifierKey) bool { return indexOf(other.Keys, k.Name()) >= 0 })
+	return group.Threshold-len(strangers) >= other.Threshold
+}
+
+// changedUses returns a warning for each certificate that gets or loses the use approved and stays in the policy.
+func changedUses(before, after *policy.Policy) (warnings []string) {
+	for i := range after.Suites {
+		for _, c := range after.Suites[i].Certificates {
+			was := before.ApprovedUses(c.Fingerprint) > 0
+			if uses(before, c.Fingerprint) > 0 && was != (c.Use == policy.UseApproved) {
+				warnings = append(warnings, fmt.Sprintf("certificate %s changes its use to %s: those who trust it can no longer tell by the key "+
+					"what was rebuilt and what was only approved; use a new key instead", c.Fingerprint, c.Use))
+			}
+		}
+	}
+	return slices.Compact(warnings)
+}
