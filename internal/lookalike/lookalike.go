@@ -27,6 +27,11 @@ func (e *Error) Error() string { return e.Reason + "; " + e.Remedy }
 // Check returns an *[Error] if apt, pacman or Git would read the file as an index or an object,
 // or if that cannot be ruled out. size is in bytes. Any other error is one of ctx or of r.
 func Check(ctx context.Context, r io.ReaderAt, size int64) error {
+	return check(ctx, r, size, func([]byte) error { return nil })
+}
+
+// check also passes the beginning of the file and of each compressed stream in it to checkHead.
+func check(ctx context.Context, r io.ReaderAt, size int64, checkHead func([]byte) error) error {
 	file := &source{r: r}
 	open := func() io.Reader { return io.NewSectionReader(file, 0, size) }
 	err := checkGit(bufio.NewReader(open()))
@@ -34,7 +39,7 @@ func Check(ctx context.Context, r io.ReaderAt, size int64) error {
 		err = checkApt(bufio.NewReader(open()))
 	}
 	if err == nil {
-		err = checkPacman(ctx, file, size)
+		err = checkPacman(&search{ctx: ctx, left: maxUnpacked, checkHead: checkHead}, file, size)
 	}
 	// A parser cannot tell a broken file from a broken disk.
 	if fault := errors.Join(file.err, ctx.Err()); fault != nil {

@@ -27,8 +27,7 @@ const fileNameField = "%FILENAME%"
 // checkPacman refuses a file from which pacman would install a package. pacman opens a database
 // with libarchive, in any format and any number of compressions. A file can have several formats
 // at once, and libarchive chooses one of them. Here all of them are tried.
-func checkPacman(ctx context.Context, r io.ReaderAt, size int64) error {
-	s := &search{ctx: ctx, left: maxUnpacked}
+func checkPacman(s *search, r io.ReaderAt, size int64) error {
 	file := func(use func(*bufio.Reader) error) error {
 		return use(s.buffer(io.NewSectionReader(r, 0, size)))
 	}
@@ -52,6 +51,8 @@ type layer func(use func(*bufio.Reader) error) error
 type search struct {
 	ctx  context.Context
 	left int64 // bytes that may still be read
+
+	checkHead func([]byte) error
 }
 
 // layer looks for a database in a layer, and in those within it.
@@ -62,6 +63,9 @@ func (s *search) layer(l layer, depth int) error {
 		head, err = io.ReadAll(io.LimitReader(r, headSize))
 		return err
 	}); err != nil {
+		return err
+	}
+	if err := s.checkHead(head); err != nil {
 		return err
 	}
 	if name := unreadFormat(head); name != "" {

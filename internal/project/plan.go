@@ -60,7 +60,7 @@ func NewPlan(ctx context.Context, src *gitsource.Source, o Options) (*Plan, erro
 		return nil, cmp.Or(context.Cause(ctx), failure.New(failure.Usage, err))
 	}
 	plan := &Plan{
-		Source:       cmp.Or(o.Source, p.name, p.likelyName, src.Name),
+		Source:       cmp.Or(o.Source, p.Name(), src.Name),
 		Version:      cmp.Or(o.Version, gitsource.TagVersion(src.Tag)),
 		Architecture: o.Architecture,
 		Image:        p.Image, Packages: p.Packages(), Builds: p.builds(), project: p,

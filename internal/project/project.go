@@ -84,6 +84,9 @@ func read(tree fs.FS) (*Project, error) {
 	return p, nil
 }
 
+// Name returns what the tree calls itself, or is likely to be called. It is empty if nothing says so.
+func (p *Project) Name() string { return cmp.Or(p.name, p.likelyName) }
+
 // wants reports whether a built-in rule applies. Unless its setting says otherwise, a command replaces it.
 func (f buildFile) wants(setting *bool) bool {
 	if setting != nil {

@@ -1,0 +1,53 @@
+package lookalike
+
+import (
+	"bufio"
+	"bytes"
+	"compress/zlib"
+	"context"
+	"io"
+	"regexp"
+)
+
+var (
+	// storedObject matches the beginning of an object as Git hashes and stores it.
+	storedObject = regexp.MustCompile(`^(?:blob|commit|tag|tree) \d+\x00`)
+	// repomd matches the beginning of the index of an rpm repository.
+	repomd = regexp.MustCompile(`(?s)^\x{feff}?\s*(?:<\?.*?\?>\s*|<!.*?>\s*)*<(?:\w+:)?repomd[\s>]`)
+)
+
+// CheckStrictly is [Check] for a file that nobody rebuilds. It also refuses dnf's repomd.xml, objects
+// as Git stores them, and indexes and objects that are compressed. For these it only reads the
+// beginning of the file.
+func CheckStrictly(ctx context.Context, r io.ReaderAt, size int64) error {
+	return check(ctx, r, size, checkHead)
+}
+
+// checkHead judges the beginning of a file, or of what it unpacks to.
+func checkHead(head []byte) error {
+	const remedy = "approve the file that is published, not an index or an object"
+	if storedObject.Match(head) || storedObject.Match(inflatedStart(head)) {
+		return &Error{"Git would read it as a stored object", remedy}
+	}
+	// The headers of an archive have zero bytes. Its members are not what is signed.
+	text, _, _ := bytes.Cut(head, []byte{0})
+	switch {
+	case repomd.Match(text):
+		return &Error{"dnf would read it as the index repomd.xml", remedy}
+	case checkGit(bufio.NewReader(bytes.NewReader(text))) != nil:
+		return &Error{"it is a compressed Git object", remedy}
+	case checkApt(bufio.NewReader(bytes.NewReader(text))) != nil:
+		return &Error{"it is a compressed Release file of apt", remedy}
+	}
+	return nil
+}
+
+// inflatedStart returns the first bytes of a zlib stream, and nothing for other data.
+func inflatedStart(data []byte) []byte {
+	z, err := zlib.NewReader(bytes.NewReader(data))
+	if err != nil {
+		return nil
+	}
+	start, _ := io.ReadAll(io.LimitReader(z, longestHeader)) // what came before an error counts
+	return start
+}
