@@ -3,7 +3,9 @@ package publisher
 import (
 	"errors"
 	"fmt"
+	"regexp"
 
+	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/failure"
 )
 
@@ -28,4 +30,24 @@ func (r refusal) Unwrap() []error { return []error{ErrRefused, r.error} }
 
 func refusedf(format string, args ...any) error {
 	return failure.New(failure.Refused, refusal{fmt.Errorf(format, args...)})
+}
+
+// IsRefusal reports whether a server has answered that it does not accept a request.
+func IsRefusal(err error) bool {
+	kind := bus.KindOf(err)
+	return bus.Answered(err) && (kind == bus.KindDenied || kind == bus.KindInvalid || kind == bus.KindConflict)
+}
+
+// whoAsked begins a refusal that a coordinator passes on from the signer.
+var whoAsked = regexp.MustCompile(`^(asking [^:]+: )+`)
+
+// WithoutAskers returns the cause of a refusal, without who passed it on.
+func WithoutAskers(reason string) string { return whoAsked.ReplaceAllString(reason, "") }
+
+// AdviseRetry adds what a publisher can do if a server did not answer in time.
+func AdviseRetry(err error) error {
+	if bus.KindOf(err) != bus.KindUnavailable {
+		return err
+	}
+	return failure.Advise(err, "it is safe to run the command again; --timeout sets how long it retries")
 }

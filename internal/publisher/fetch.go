@@ -97,7 +97,7 @@ func (c *Client) download(ctx context.Context, out *outDir, missing []attest.Art
 			continue
 		case d.Uploaded >= uploaded+bus.MaxPiece && d.Uploaded <= sizeOf(missing): // so no answer can postpone the deadline for ever
 			advanced, uploaded = time.Now(), d.Uploaded
-			c.Progress.transfer("a rebuilder uploads the files", d.Uploaded, sizeOf(missing))
+			c.Progress.Transfer("a rebuilder uploads the files", d.Uploaded, sizeOf(missing))
 		case time.Since(advanced) > uploadPatience:
 			if err := c.stalled(out, d); err != nil {
 				return err
@@ -228,7 +228,7 @@ func (m *metered) Read(b []byte) (int, error) {
 	n, err := m.from.Read(b)
 	before := m.done
 	if m.done += int64(n); n > 0 && (before == 0 || before/step != m.done/step) {
-		m.progress.transfer(m.what, m.done, m.size)
+		m.progress.Transfer(m.what, m.done, m.size)
 	}
 	return n, err
 }

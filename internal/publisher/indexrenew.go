@@ -95,7 +95,7 @@ func (q *indexRequest) evidenceSoFar(ctx context.Context, status *bus.IndexStatu
 	if status != nil && status.State == bus.IndexSigned {
 		data, err := q.Conn.IndexEvidence(ctx, q.digest)
 		if err != nil {
-			return nil, adviseRetry(err)
+			return nil, AdviseRetry(err)
 		}
 		bundle, err := evidence.ParseIndex(data)
 		if err != nil {

@@ -3,7 +3,6 @@ package publisher
 import (
 	"context"
 	"errors"
-	"regexp"
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
@@ -15,9 +14,6 @@ import (
 
 // askAgain bounds the pause before an index is requested again whose packages are not decided.
 const askAgain = 4 * time.Second
-
-// whoAsked begins a refusal that a coordinator passes on from the signer.
-var whoAsked = regexp.MustCompile(`^(asking [^:]+: )+`)
 
 // indexRequest is a file that is to be signed as an index.
 type indexRequest struct {
@@ -42,20 +38,12 @@ func (c *Client) newIndexRequest(x *Index, as IndexName) (*indexRequest, error) 
 func (q *indexRequest) send(ctx context.Context, call func(context.Context, string, bus.IndexSubmission) (bus.IndexSubmitted, error)) (reply bus.IndexSubmitted, err error) {
 	err = q.withFiles(ctx, q.index.files, func() ([]attest.Digest, error) {
 		reply, err = call(ctx, q.Name, q.submission)
-		if kind := bus.KindOf(err); bus.Answered(err) && (kind == bus.KindDenied || kind == bus.KindInvalid || kind == bus.KindConflict) {
+		if IsRefusal(err) {
 			return nil, refusedf("%v is refused: %w", q.as, err)
 		}
 		return reply.Missing, err
 	})
-	return reply, adviseRetry(err)
-}
-
-// adviseRetry adds what a publisher can do if a server did not answer in time.
-func adviseRetry(err error) error {
-	if bus.KindOf(err) != bus.KindUnavailable {
-		return err
-	}
-	return failure.Advise(err, "it is safe to run the command again; --timeout sets how long it retries")
+	return reply, AdviseRetry(err)
 }
 
 // check returns what the signer makes of the index. The verdict may come with [ErrRefused].
@@ -84,7 +72,7 @@ func (q *indexRequest) status(ctx context.Context) (*bus.IndexStatus, error) {
 		return nil, nil
 	}
 	if err != nil {
-		return nil, adviseRetry(err)
+		return nil, AdviseRetry(err)
 	}
 	return &status, nil
 }
@@ -138,7 +126,7 @@ func (q *indexRequest) await(ctx context.Context) (*bus.IndexStatus, error) {
 	case refusesPackages(status):
 		return status, q.listsRefused(status.Verdict)
 	}
-	return status, refusedf("%v is refused: %s", q.as, whoAsked.ReplaceAllString(status.Reason, ""))
+	return status, refusedf("%v is refused: %s", q.as, WithoutAskers(status.Reason))
 }
 
 // resume is decide for a request that may have been made before. It takes a signature that is

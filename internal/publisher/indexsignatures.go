@@ -36,11 +36,11 @@ func (q *indexRequest) write(ctx context.Context, kind string) ([]string, error)
 	x := q.index
 	data, err := q.Conn.IndexEvidence(ctx, q.digest)
 	if err != nil {
-		return nil, adviseRetry(err)
+		return nil, AdviseRetry(err)
 	}
 	var bundle *evidence.IndexBundle
 	var report *evidence.IndexReport
-	data, err = q.withProof(ctx, data, func(data []byte) (err error) {
+	data, err = q.WithProof(ctx, data, func(data []byte) (err error) {
 		bundle, report, err = q.verify(data)
 		return err
 	})
@@ -120,7 +120,7 @@ func VerifyDatabase(ctx context.Context, path string, trust evidence.Trust, conn
 	}
 	c, err := connect(ctx)
 	if err == nil {
-		_, err = c.withProof(ctx, data, check)
+		_, err = c.WithProof(ctx, data, check)
 	}
 	return err
 }

@@ -41,12 +41,14 @@ func (p Progress) Activityf(format string, args ...any) {
 	p.send(Activity, "", fmt.Sprintf(format, args...))
 }
 
-// transfer sends a [Transfer]. The numbers are bytes.
-func (p Progress) transfer(what string, done, size int64) {
+// Transfer sends a [Transfer] event. The numbers are bytes.
+func (p Progress) Transfer(what string, done, size int64) {
 	const step, percent = 1024, 100
 	total, unit := float64(size)/step, "KiB"
-	if total >= step {
-		total, unit = total/step, "MiB"
+	for _, larger := range []string{"MiB", "GiB"} {
+		if total >= step {
+			total, unit = total/step, larger
+		}
 	}
 	p.send(Transfer, what, fmt.Sprintf("%s: %d%% of %.1f %s", what, percent*min(done, size)/max(size, 1), total, unit))
 }

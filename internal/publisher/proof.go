@@ -11,10 +11,10 @@ import (
 	"github.com/reprosign/reprosign/internal/verify"
 )
 
-// withProof calls check, which verifies evidence against Client.Trust. If the evidence is of an
+// WithProof calls check, which verifies evidence against Client.Trust. If the evidence is of an
 // older policy and needs a proof, it gets that from the coordinator and calls check again. It
 // returns the evidence that was accepted.
-func (c *Client) withProof(ctx context.Context, data []byte, check func(data []byte) error) ([]byte, error) {
+func (c *Client) WithProof(ctx context.Context, data []byte, check func(data []byte) error) ([]byte, error) {
 	unproven := check(data)
 	if !errors.Is(unproven, evidence.ErrNeedsProof) {
 		return data, verify.Explain(unproven)

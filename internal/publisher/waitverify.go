@@ -25,7 +25,7 @@ func (c *Client) verifyRelease(ctx context.Context, t lookup.Target, status *bus
 	}
 	var bundle *evidence.Bundle
 	var report *evidence.Report
-	data, err := c.withProof(ctx, reply.Evidence, func(data []byte) (err error) {
+	data, err := c.WithProof(ctx, reply.Evidence, func(data []byte) (err error) {
 		if bundle, err = evidence.Parse(data); err != nil {
 			return failure.New(failure.Unverified, err)
 		}
