@@ -17,5 +17,6 @@
 //
 //   - A state is shown by icon, word and colour together, for readers who cannot see colours.
 //   - A build that is missing or failed is never called different from the others.
+//   - What is signed by approval never has the word, icon or colour of a reproduced file.
 //   - Next to each verdict the page says what it does not prove.
 package dashboard

@@ -51,6 +51,9 @@ var errNoSuite = &problem{http.StatusNotFound, "No such suite", "No policy or re
 
 func (b *Board) suite(r *http.Request) (any, error) {
 	name := r.PathValue("suite")
+	if checkWord(name) != nil {
+		return nil, errNoSuite
+	}
 	o, err := b.overview(r.Context())
 	if err != nil {
 		return nil, err
@@ -61,11 +64,13 @@ func (b *Board) suite(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := checkWord(name); err != nil {
-		return nil, errNoSuite
-	}
 	if s.Approvals, err = b.listApproved(r.Context(), coordinator.ApprovedFilter{Suite: name}, approvalsOfSuite); err != nil {
 		return nil, err
+	}
+	if rules, err := o.policy.Suite(name); err == nil {
+		for _, c := range rules.ApprovedCertificates() {
+			s.ApprovalCertificates = append(s.ApprovalCertificates, c.Fingerprint)
+		}
 	}
 	shares := sharesOf(counts)
 	if i := slices.IndexFunc(shares, func(s SuiteShare) bool { return s.Name == name }); i >= 0 {
