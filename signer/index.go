@@ -92,16 +92,12 @@ func (s *Signer) indexCase(ctx context.Context, sealed *attest.Envelope, ready f
 		return nil, refusal(bus.KindInvalid, "request missing")
 	}
 	c := &indexCase{digest: sealed.Digest(), at: attest.At(s.now()), made: &s.signedIndexes}
-	var refused error
-	err := s.recall(ctx, ready, func(v ledger.View) {
-		if refused = c.bind(sealed, v); refused == nil && use != nil {
-			refused = use(c, v)
+	return c, s.judge(ctx, ready, func(v ledger.View) error {
+		if err := c.bind(sealed, v); err != nil || use == nil {
+			return err
 		}
+		return use(c, v)
 	})
-	if err == nil {
-		err = refused
-	}
-	return c, err
 }
 
 func (c *indexCase) bind(sealed *attest.Envelope, v ledger.View) error {
@@ -266,9 +262,9 @@ func (c *indexCase) unsigned(v ledger.View, e earlier, check bool) error {
 
 // canSign reports why this signer cannot sign the index. A decision would be of no use then.
 func (s *Signer) canSign(c *indexCase, format *indexformat.Format) error {
-	if key, err := c.version.SignerKey(s.key.Name()); err != nil || key.Fingerprint() != s.key.Fingerprint() {
-		return refusal(bus.KindUnavailable, "statement key %q of this signer is not in policy %d", s.key.Name(), c.version.Serial)
+	if err := mayState(s.key, c.version); err != nil {
+		return err
 	}
-	_, err := s.indexCertificates(format, c.suite.IndexCertificates(c.rules.Name), c.at)
+	_, err := s.usableCertificates(c.suite.IndexCertificates(c.rules.Name), format.SeveralSigners, c.at)
 	return err
 }

@@ -56,16 +56,13 @@ func (s *Signer) signIndex(ctx context.Context, request *attest.Envelope, decisi
 // promiseIndex makes durable which decision the signatures of a certificate will name.
 func (s *Signer) promiseIndex(w *indexWarrant, c Certificate) error {
 	d := w.decision.Decision
-	err := s.promises.Give(c.Certificate.Fingerprint(), []promise.Promise{{
+	err := s.give(c.Certificate.Fingerprint(), promise.Promise{
 		SHA512: d.File.SHA512, Decision: promise.Decision{Release: d.Request, Statement: w.decision.Statement},
-	}})
-	switch {
-	case errors.Is(err, promise.ErrOther):
+	})
+	if errors.Is(err, promise.ErrOther) {
 		return refusal(bus.KindDenied, "%w: %w", errSignedBefore, err)
-	case err != nil:
-		return refusal(bus.KindUnavailable, "%w", err)
 	}
-	return nil
+	return err
 }
 
 // signIndexWith returns the signatures of one certificate, and the statement about them.
@@ -155,7 +152,7 @@ func (s *Signer) indexWarrant(ctx context.Context, request *attest.Envelope, dec
 	if err != nil {
 		return nil, err
 	}
-	w.certificates, err = s.indexCertificates(now.index.Format, named, w.decision.Decision.Decided)
+	w.certificates, err = s.usableCertificates(named, now.index.Format.SeveralSigners, w.decision.Decision.Decided)
 	return w, err
 }
 

@@ -13,11 +13,19 @@ func (m *recollection) mayDecide(own attest.SigningKey) error {
 	if newest.Digest != m.Policy.Digest {
 		return refusal(bus.KindDenied, "policy %d is superseded by policy %d; open the release again", m.Policy.Serial, newest.Serial)
 	}
-	if key, err := newest.SignerKey(own.Name()); err != nil || key.Fingerprint() != own.Fingerprint() {
-		return refusal(bus.KindUnavailable, "statement key %q of this signer is not in policy %d", own.Name(), newest.Serial)
+	if err := mayState(own, newest); err != nil {
+		return err
 	}
 	if d := m.Decision; d != nil {
 		return refusal(bus.KindDenied, "release %s is decided already, at log entry %d", d.Release.Short(), d.Index)
+	}
+	return nil
+}
+
+// mayState refuses a statement key that a policy does not list.
+func mayState(own attest.SigningKey, v *policy.Version) error {
+	if key, err := v.SignerKey(own.Name()); err != nil || key.Fingerprint() != own.Fingerprint() {
+		return refusal(bus.KindUnavailable, "statement key %q of this signer is not in policy %d", own.Name(), v.Serial)
 	}
 	return nil
 }

@@ -64,6 +64,22 @@ func (m *made) signature(ctx context.Context, subject string, make func() ([]byt
 	}
 }
 
+// has reports whether the signature about a subject is made and still remembered.
+func (m *made) has(subject string) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	s, known := m.signatures[subject]
+	if !known {
+		return false
+	}
+	select {
+	case <-s.done:
+		return true // a failure is forgotten when it is settled
+	default:
+		return false
+	}
+}
+
 // join returns the making of a subject, and whether it is the caller's to do.
 func (m *made) join(subject string) (s *making, own bool) {
 	m.mu.Lock()

@@ -29,7 +29,7 @@ func newMetrics() *metrics {
 		asked:      counter("signatures_asked_total", "Signatures that the device was asked for; its own count may not grow faster."),
 		signatures: counter("signatures_total", "Signatures that the device made and that verified."),
 		repeated:   counter("signatures_repeated_total", "Signatures that an earlier process of this signer may have had made too: the device counts them twice."),
-		failed:     counter("signing_failures_total", "Releases that could not be signed because the device failed."),
+		failed:     counter("signing_failures_total", "Releases, indexes and approvals that could not be signed because the device failed."),
 	}
 }
 

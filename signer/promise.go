@@ -10,6 +10,10 @@ import (
 	"github.com/reprosign/reprosign/signer/promise"
 )
 
+// notInThisLog ends the refusal of bytes whose promised decision is lost.
+const notInThisLog = "which is not in this log, and another signature over the same bytes is never made; " +
+	"docs/operate/troubleshooting.md, \"The signer keeps another promise\", says what to do"
+
 // naming is the decision that the one signature over some bytes names, or why
 // there can be none.
 type naming struct {
@@ -31,9 +35,8 @@ func (s *Signer) named(v ledger.View, certificate string, sha512 attest.Digest51
 	}
 	r, opened := v.Release(promised.Release)
 	if !opened || r.Decision == nil || r.Decision.Statement != promised.Statement {
-		return naming{problem: refusal(bus.KindDenied, "its one signature by certificate %s names decision %s about release %s, which is not in this log, "+
-			"and another signature over the same bytes is never made; docs/operate/troubleshooting.md, \"The signer keeps another promise\", says what to do",
-			certificate, promised.Statement, promised.Release)}
+		return naming{problem: refusal(bus.KindDenied, "its one signature by certificate %s names decision %s about release %s, %s",
+			certificate, promised.Statement, promised.Release, notInThisLog)}
 	}
 	return naming{decision: *r.Decision}
 }
@@ -45,11 +48,16 @@ func (s *Signer) promise(w *warrant) error {
 	for i, a := range w.artifacts {
 		promises[i] = promise.Promise{SHA512: a.SHA512, Decision: promise.Decision{Release: w.named[i].Release, Statement: w.named[i].Statement}}
 	}
-	err := s.promises.Give(w.certificate.Certificate.Fingerprint(), promises)
-	switch {
-	case errors.Is(err, promise.ErrOther): // between the look at the log and now
+	err := s.give(w.certificate.Certificate.Fingerprint(), promises...)
+	if errors.Is(err, promise.ErrOther) { // between the look at the log and now
 		return refusal(bus.KindNotReady, "the same bytes are being signed for another release: %w", err)
-	case err != nil:
+	}
+	return err
+}
+
+// give stores promises. What an error that wraps [promise.ErrOther] means is for the caller to say.
+func (s *Signer) give(certificate string, promises ...promise.Promise) error {
+	if err := s.promises.Give(certificate, promises); err != nil {
 		return refusal(bus.KindUnavailable, "%w", err)
 	}
 	return nil

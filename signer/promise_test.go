@@ -123,6 +123,12 @@ func TestACrashWhileTheDeviceIsAskedBreaksNoPromise(t *testing.T) {
 // repeated is what the signer says of signatures that an earlier one may have had made.
 func (b *bench) repeated(t *testing.T) float64 {
 	t.Helper()
+	return b.counter(t, "signatures_repeated_total")
+}
+
+// counter returns the sum of one of the signer's counters over its labels.
+func (b *bench) counter(t *testing.T, name string) (sum float64) {
+	t.Helper()
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(b.signer.Collectors()...)
 	families, err := registry.Gather()
@@ -130,11 +136,14 @@ func (b *bench) repeated(t *testing.T) float64 {
 		t.Fatal(err)
 	}
 	for _, f := range families {
-		if f.GetName() == "reprosign_signer_signatures_repeated_total" {
-			return f.GetMetric()[0].GetCounter().GetValue()
+		if f.GetName() == "reprosign_signer_"+name {
+			for _, m := range f.GetMetric() {
+				sum += m.GetCounter().GetValue()
+			}
+			return sum
 		}
 	}
-	t.Fatal("no metric reprosign_signer_signatures_repeated_total")
+	t.Fatalf("no metric reprosign_signer_%s", name)
 	return 0
 }
 

@@ -55,6 +55,15 @@ func (s *Signer) recall(ctx context.Context, ready func(ledger.View) bool, use f
 	return nil
 }
 
+// judge is [Signer.recall] for a use of the log that may end in a refusal.
+func (s *Signer) judge(ctx context.Context, ready func(ledger.View) bool, use func(ledger.View) error) error {
+	var refused error
+	if err := s.recall(ctx, ready, func(v ledger.View) { refused = use(v) }); err != nil {
+		return err
+	}
+	return refused
+}
+
 // recollect picks out of a view what is about a release and its artifacts.
 func recollect(v ledger.View, opening *attest.Envelope, artifacts attest.Artifacts) *recollection {
 	m := &recollection{newest: v.Chain().Newest(), seen: v.Seen, problem: v.Contradiction()}

@@ -26,7 +26,7 @@ const maxParallel = 8
 // depends only on decision, artifact and certificate, and which decision it names is
 // stored before (package promise). So the same request gives the same bytes again.
 func (s *Signer) Sign(ctx context.Context, req bus.SignRequest) bus.SignReply {
-	if req.Index != nil { // released versions took indexes here; the bus calls their own methods
+	if req.Index != nil || req.Approved != nil { // released versions took indexes here; the bus calls their own methods
 		return req.Dispatch(ctx, s)
 	}
 	w, err := s.warrant(ctx, req)

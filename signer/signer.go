@@ -6,6 +6,8 @@
 // its statement key. It asks the device for signatures only after that decision is in the
 // log. So every signature has a public reason.
 //
+// Repository indexes, and files and Git tags that enough people approved, go the same way.
+//
 // Open a ledger and a book of promises, then call [New].
 //
 // Two signers that have read the same log give the same answers. A new signer learns
@@ -67,12 +69,13 @@ type Config struct {
 
 // Signer decides and signs. It is safe for concurrent use.
 type Signer struct {
-	ledger   Ledger
-	promises *promise.Book
-	pending  pending
-	made     *made
-	files    Files
-	listings listings
+	ledger      Ledger
+	promises    *promise.Book
+	pending     pending
+	pendingTags pendingTags
+	made        *made
+	files       Files
+	listings    listings
 	// signedIndexes has the decision that was signed last, by suite and index. The next index
 	// can be requested before the published log says so.
 	signedIndexes sync.Map
@@ -100,7 +103,7 @@ func New(c Config) (*Signer, error) {
 	}
 	s := &Signer{
 		ledger: c.Ledger, promises: c.Promises, pending: pending{names: map[suiteName]claimed{}}, made: newMade(), files: c.Files, key: c.Key,
-		linkKey: c.LinkKey, now: c.Now, log: c.Log, metrics: newMetrics(),
+		pendingTags: pendingTags{names: map[tagName]pendingTag{}}, linkKey: c.LinkKey, now: c.Now, log: c.Log, metrics: newMetrics(),
 	}
 	for _, cert := range c.Certificates {
 		if err := s.Hold(cert); err != nil {

@@ -80,3 +80,13 @@ func (w *waitingSigner) DecideIndex(ctx context.Context, request *attest.Envelop
 func (w *waitingSigner) SignIndex(ctx context.Context, request *attest.Envelope, decision attest.Digest) bus.SignReply {
 	return w.unlessWaiting(func() bus.SignReply { return w.Signer.SignIndex(ctx, request, decision) })
 }
+
+// DecideApproved implements [bus.Signer].
+func (w *waitingSigner) DecideApproved(ctx context.Context, approval *attest.Envelope, state attest.State) bus.SignReply {
+	return w.unlessWaiting(func() bus.SignReply { return w.Signer.DecideApproved(ctx, approval, state) })
+}
+
+// SignApproved implements [bus.Signer].
+func (w *waitingSigner) SignApproved(ctx context.Context, decision *attest.Envelope, state attest.State) bus.SignReply {
+	return w.unlessWaiting(func() bus.SignReply { return w.Signer.SignApproved(ctx, decision, state) })
+}

@@ -18,6 +18,7 @@ func TestASignerThatCanLoadNoCertificateGivesTheDevicesReason(t *testing.T) {
 		for _, reply := range []bus.SignReply{
 			s.waiting.Sign(t.Context(), bus.SignRequest{}), s.waiting.CheckIndex(t.Context(), nil),
 			s.waiting.DecideIndex(t.Context(), nil), s.waiting.SignIndex(t.Context(), nil, attest.Digest{}),
+			s.waiting.DecideApproved(t.Context(), nil, nil), s.waiting.SignApproved(t.Context(), nil, nil),
 		} {
 			if reply.Error == nil || reply.Error.Kind != bus.KindUnavailable {
 				t.Fatalf("%v: got %+v, expected a refusal that is retried", kind, reply)

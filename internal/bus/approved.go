@@ -82,6 +82,16 @@ func (q StatusRequest) dispatchApproved(ctx context.Context, api StatusAPI) (r S
 	return r
 }
 
+func (t *ApprovedTask) dispatch(ctx context.Context, signer Signer) SignReply {
+	switch {
+	case (t.Approval == nil) == (t.Decision == nil):
+		return SignReply{Error: Errorf(KindInvalid, "expected exactly one of: an approval, a decision about one")}
+	case t.Approval != nil:
+		return signer.DecideApproved(ctx, t.Approval, t.State)
+	}
+	return signer.SignApproved(ctx, t.Decision, t.State)
+}
+
 // SubmitApproved asks to have what an approval names signed. [Conn.AwaitApproved] tells what
 // becomes of it.
 func (c *Conn) SubmitApproved(ctx context.Context, q ApprovedSubmission) error {

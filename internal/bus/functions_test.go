@@ -127,6 +127,21 @@ func (n naming) IndexStatus(_ context.Context, d attest.Digest, wait int) (*bus.
 	return nil, named("IndexStatus", d, wait)
 }
 
+func (naming) SubmitApproved(_ context.Context, q bus.ApprovedSubmission) *bus.Error {
+	return named("SubmitApproved", q.Approval.Digest(), q.State)
+}
+
+func (n naming) ApprovedStatus(_ context.Context, d attest.Digest, wait int) (*bus.ApprovedStatus, *bus.Error) {
+	if d == n.known {
+		return &bus.ApprovedStatus{State: bus.ApprovedSigned}, nil
+	}
+	return nil, named("ApprovedStatus", d, wait)
+}
+
+func (naming) ApprovedEvidence(_ context.Context, d attest.Digest) ([]byte, *bus.Error) {
+	return nil, named("ApprovedEvidence", d)
+}
+
 func (n naming) Withdrawable(_ context.Context, d attest.Digest) (*bus.Withdrawable, *bus.Error) {
 	if d == n.known {
 		return &bus.Withdrawable{}, nil
@@ -153,6 +168,14 @@ func (namingSigner) SignIndex(_ context.Context, e *attest.Envelope, d attest.Di
 	return bus.SignReply{Error: named("SignIndex", e.Digest(), d)}
 }
 
+func (namingSigner) DecideApproved(_ context.Context, e *attest.Envelope, state attest.State) bus.SignReply {
+	return bus.SignReply{Error: named("DecideApproved", e.Digest(), state)}
+}
+
+func (namingSigner) SignApproved(_ context.Context, e *attest.Envelope, state attest.State) bus.SignReply {
+	return bus.SignReply{Error: named("SignApproved", e.Digest(), state)}
+}
+
 func errorOf[R any](_ R, err error) error { return err }
 
 func TestFunctionsThatShareASubjectReachTheirOwnMethods(t *testing.T) {
@@ -168,7 +191,7 @@ func TestFunctionsThatShareASubjectReachTheirOwnMethods(t *testing.T) {
 		caller.RepeatUntil(deadline) // until the services are there
 	}
 	agent, signer := bus.ExplainClient{Conn: a, Rebuilder: "alpha"}, bus.SignerClient{Conn: c}
-	file := bus.RepositoryFile{SHA256: d, Size: 1}
+	file, state := bus.RepositoryFile{SHA256: d, Size: 1}, attest.State{1, 2}
 	for _, call := range []struct {
 		got  error
 		want *bus.Error
@@ -185,6 +208,9 @@ func TestFunctionsThatShareASubjectReachTheirOwnMethods(t *testing.T) {
 		{errorOf(p.IndexEvidence(ctx, known)), named("IndexEvidence", known)},
 		{errorOf(p.Withdraw(ctx, bus.WithdrawRequest{Withdrawal: e})), named("Withdraw")},
 		{p.SubmitApproval(ctx, e), named("SubmitApproval", e.Digest())},
+		{a.SubmitApproved(ctx, bus.ApprovedSubmission{Approval: e, State: state}), named("SubmitApproved", e.Digest(), state)},
+		{errorOf(p.ApprovedStatus(ctx, d, 3)), named("ApprovedStatus", d, 3)},
+		{errorOf(p.ApprovedEvidence(ctx, known)), named("ApprovedEvidence", known)},
 		{errorOf(p.Withdrawable(ctx, d)), named("Withdrawable", d)},
 		{errorOf(p.Exemption(ctx, known)), named("Exemption", known)},
 		{errorOf(agent.WantedFiles(ctx, []attest.Digest{d})), named("WantedFiles", "alpha")},
@@ -203,6 +229,8 @@ func TestFunctionsThatShareASubjectReachTheirOwnMethods(t *testing.T) {
 		{errorOf(signer.CheckIndex(ctx, e)), named("CheckIndex", e.Digest())},
 		{errorOf(signer.DecideIndex(ctx, e)), named("DecideIndex", e.Digest())},
 		{errorOf(signer.SignIndex(ctx, e, d)), named("SignIndex", e.Digest(), d)},
+		{errorOf(signer.DecideApproved(ctx, e, state)), named("DecideApproved", e.Digest(), state)},
+		{errorOf(signer.SignApproved(ctx, e, state)), named("SignApproved", e.Digest(), state)},
 	} {
 		if call.got == nil || !strings.HasSuffix(call.got.Error(), call.want.Message) {
 			t.Errorf("got %v, want %v", call.got, call.want)

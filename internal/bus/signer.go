@@ -12,11 +12,13 @@ import (
 // Nothing in a request is verified here, and any envelope may be nil.
 type Signer interface {
 	Decide(ctx context.Context, q DecideRequest) DecideReply
-	// Sign gets a request without Index.
+	// Sign gets a request without Index and Approved.
 	Sign(ctx context.Context, q SignRequest) SignReply
 	CheckIndex(ctx context.Context, request *attest.Envelope) SignReply
 	DecideIndex(ctx context.Context, request *attest.Envelope) SignReply
 	SignIndex(ctx context.Context, request *attest.Envelope, decision attest.Digest) SignReply
+	DecideApproved(ctx context.Context, approval *attest.Envelope, state attest.State) SignReply
+	SignApproved(ctx context.Context, decision *attest.Envelope, state attest.State) SignReply
 }
 
 // maxSignerRequests bounds the requests that a signer handles at one time.
@@ -50,6 +52,10 @@ func decide(ctx context.Context, signer Signer, q DecideRequest) DecideReply {
 // Dispatch calls the method of the signer that the request is for.
 func (q SignRequest) Dispatch(ctx context.Context, signer Signer) SignReply {
 	switch task := q.Index; {
+	case q.Approved != nil && task != nil:
+		return SignReply{Error: Errorf(KindInvalid, "request is about an index and an approval, must be about one")}
+	case q.Approved != nil:
+		return q.Approved.dispatch(ctx, signer)
 	case task == nil:
 		return signer.Sign(ctx, q)
 	case !task.Decision.IsZero():

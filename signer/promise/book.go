@@ -33,7 +33,7 @@ var (
 // Decision is what a promise names. The statement fixes all that a signature says:
 // the time, the ground and, by the policy that it names, the log's origin.
 type Decision struct {
-	Release   attest.Digest // that it is about
+	Release   attest.Digest // that it is about; or the request of an index, or an approval
 	Statement attest.Digest // the decision's own digest
 }
 

@@ -1,0 +1,149 @@
+package signer
+
+import (
+	"context"
+	"log/slog"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/attest/translog"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/signer/ledger"
+)
+
+// DecideApproved judges the approval of a file or a Git tag under the newest policy. state is that
+// of the file, and empty for a tag. If the approval holds, the reply has the decision that it may
+// be signed, or names the logged decision on which the same bytes were signed.
+func (s *Signer) DecideApproved(ctx context.Context, approval *attest.Envelope, state attest.State) bus.SignReply {
+	var reply bus.SignReply
+	err := s.judge(ctx, nil, func(v ledger.View) (err error) {
+		reply.Approved, err = s.decideApproved(v, approval, state)
+		return err
+	})
+	if err != nil {
+		return s.refuseApproved(ctx, err)
+	}
+	if decision := reply.Approved.Decision; decision != nil {
+		s.ledger.Own(translog.OwnLeaf(decision, s.key.VerifierKey))
+		s.metrics.decisions.Inc()
+		s.log.InfoContext(ctx, "approval decided", slog.Any("approval", approval.Digest()), slog.Any("decision", decision.Digest()))
+	}
+	return reply
+}
+
+func (s *Signer) refuseApproved(ctx context.Context, err error) bus.SignReply {
+	e := answer(err)
+	s.metrics.refused.WithLabelValues("approval", string(e.Kind)).Inc()
+	s.log.WarnContext(ctx, "approval refused", slog.Any("reason", err))
+	return bus.SignReply{Error: e}
+}
+
+func (s *Signer) decideApproved(v ledger.View, envelope *attest.Envelope, state attest.State) (*bus.ApprovedAnswer, error) {
+	c, err := s.approvedCase(v, envelope, state)
+	if err != nil {
+		return nil, err
+	}
+	for _, d := range v.DecisionsOn(envelope.Digest()) {
+		if d.Signed { // its end does not undo a signature
+			return &bus.ApprovedAnswer{Signed: d.Statement}, nil
+		}
+	}
+	approved, err := s.stillApproved(v, c)
+	if err != nil {
+		return nil, err
+	}
+	certificate, err := s.approvedCertificate(c.suite, c.at)
+	if err != nil {
+		return nil, err
+	}
+	fingerprint := certificate.Certificate.Fingerprint()
+	if d, signed := v.SignedByApproval(c.approval.SHA512, fingerprint); signed {
+		return &bus.ApprovedAnswer{Signed: d.Statement}, nil
+	}
+	// A decision would be of no use if these keep it from being signed.
+	if _, _, err := s.promisedApproved(v, fingerprint, c.approval); err != nil {
+		return nil, err
+	}
+	if err := mayState(s.key, c.version); err != nil {
+		return nil, err
+	}
+	decision, err := attest.ApprovedDecision{
+		Signer: s.key.Name(), Approval: approved.Envelope,
+		Approvers: approved.Approvers, Threshold: approved.Threshold, Eligible: approved.Eligible,
+		Certificate: fingerprint, Decided: c.at, Policy: c.version.Digest, PolicySerial: c.version.Serial,
+	}.Seal(s.key)
+	if err != nil {
+		return nil, err
+	}
+	if err := s.pendingTags.claim(v, c.approval, decision.Digest(), c.at); err != nil {
+		return nil, err
+	}
+	return &bus.ApprovedAnswer{Decision: decision}, nil
+}
+
+// approvedCase is an approval with its suite in the newest policy. Its signatures are not judged yet.
+type approvedCase struct {
+	envelope *attest.Envelope
+	approval attest.SigningApproval
+	state    attest.State // of the approved bytes
+	version  *policy.Version
+	suite    *policy.Suite
+	at       attest.Time
+}
+
+// approvedCase makes the checks that hold also for an approval that was signed before.
+func (s *Signer) approvedCase(v ledger.View, envelope *attest.Envelope, state attest.State) (*approvedCase, error) {
+	if envelope == nil {
+		return nil, refusal(bus.KindInvalid, "approval missing")
+	}
+	c := &approvedCase{envelope: envelope, version: v.Chain().Newest(), at: attest.At(s.now())}
+	var err error
+	if c.approval, err = attest.ParseSigningApproval(envelope.Payload); err != nil {
+		return nil, err
+	}
+	if c.state, err = c.approval.State(state); err != nil {
+		return nil, err
+	}
+	if c.suite, err = c.version.Suite(c.approval.Suite); err != nil {
+		return nil, refusal(bus.KindDenied, "policy %d: %w", c.version.Serial, err)
+	}
+	if w, withdrawn := v.WithdrawnApproval(c.approval); withdrawn {
+		return nil, refusal(bus.KindDenied, "%s was withdrawn by %s %s at log entry %d; approve other content, or have the admins lift the withdrawal",
+			c.approval.Subject(), w.Role, w.By, w.Index)
+	}
+	m := recollection{newest: c.version, seen: v.Seen, problem: v.Contradiction()}
+	return c, m.inForce(c.suite, c.at)
+}
+
+// stillApproved reports why the approval permits no new signature now.
+func (s *Signer) stillApproved(v ledger.View, c *approvedCase) (policy.Approved, error) {
+	approved, err := c.version.Approve(c.envelope, c.at)
+	if err != nil {
+		return approved, err
+	}
+	// Verifiers go by the witnesses' time, which may be ahead of this clock.
+	if v.Seen > c.at {
+		if _, err := c.version.Approve(c.envelope, v.Seen); err != nil {
+			return approved, refusal(bus.KindDenied, "by the witnesses' time, %w", err)
+		}
+	}
+	return approved, s.checkTag(v, c.approval, c.at)
+}
+
+// approvedCertificate returns the certificate that signs by approval in a suite at a time.
+func (s *Signer) approvedCertificate(suite *policy.Suite, at attest.Time) (Certificate, error) {
+	named := suite.ApprovedCertificates()
+	if len(named) == 0 {
+		return Certificate{}, refusal(bus.KindDenied, "suite %s has no certificate with use %s", suite.Name, policy.UseApproved)
+	}
+	usable, err := s.usableCertificates(named, false, at)
+	if err != nil {
+		return Certificate{}, err
+	}
+	// Found only when signing, this would leave a promise that can never be kept.
+	if c := usable[0].Certificate; at.Time().Before(c.KeyCreated()) {
+		return Certificate{}, refusal(bus.KindNotReady, "the key of certificate %s is from %v, which is later than %v; check the signer's clock",
+			c.Fingerprint(), attest.At(c.KeyCreated()), at)
+	}
+	return usable[0], nil
+}
