@@ -47,6 +47,12 @@ const (
 	LoneSignature Kind = "signature-without-decision"
 	// LoneDecision: a decision that does not follow from its votes.
 	LoneDecision Kind = "decision-without-votes"
+	// Approved: a file or a Git tag may be signed because people approved it; nobody rebuilt it. An announcement.
+	Approved Kind = "approved"
+	// Unapproved: a decision by approval that its policy does not allow, or about a tag name that is taken.
+	Unapproved Kind = "decision-without-approval"
+	// Repurposed: a policy lets a certificate sign by approval that had another use before.
+	Repurposed Kind = "certificate-repurposed"
 	// LateDecision: a decision was logged after its policy had ended. Released coordinators could do
 	// that by accident, so it does not count as a violation; no signer signs on it.
 	LateDecision Kind = "late-decision"
@@ -102,7 +108,8 @@ const (
 // others are announcements, or about conditions that end.
 func (k Kind) Breaks() bool {
 	switch k {
-	case Fork, Damaged, Unsigned, Unwitnessed, MissingBody, OldPolicy, OtherChain, ForeignEntry, LoneSignature, LoneDecision, NameTwice, MissingEvidence, TwoPolicies:
+	case Fork, Damaged, Unsigned, Unwitnessed, MissingBody, OldPolicy, OtherChain, ForeignEntry, LoneSignature, LoneDecision, Unapproved,
+		NameTwice, MissingEvidence, TwoPolicies:
 		return true
 	default:
 		return false
@@ -110,7 +117,9 @@ func (k Kind) Breaks() bool {
 }
 
 // Announces reports whether the kind is only an announcement.
-func (k Kind) Announces() bool { return k == NewPolicy || k == DeviceUncounted || k == DeviceRestored }
+func (k Kind) Announces() bool {
+	return k == NewPolicy || k == Approved || k == DeviceUncounted || k == DeviceRestored
+}
 
 // Next says what to do about it.
 func (k Kind) Next() string {
@@ -147,6 +156,12 @@ func (k Kind) Next() string {
 		return "assume that the signing key was used without a decision: stop the signer and check the HSM's audit log"
 	case LoneDecision:
 		return "do not install its artifacts, stop the signer, and ask the admins to withdraw the release"
+	case Approved:
+		return "if it is unexpected, ask the approvers; an admin can stop it with reprosign withdraw"
+	case Unapproved:
+		return "do not use the file or tag, stop the signer, and ask the admins to withdraw it"
+	case Repurposed:
+		return "remove the certificate from keyrings that must accept only reproduced files, and ask the admins to use a new key"
 	case LateDecision:
 		return "ask the operator whether an older coordinator logged it while the policy changed; if not, ask the admins to withdraw its files"
 	case NameTwice:
@@ -200,10 +215,12 @@ type Alarm struct {
 	// Cause names what it is about within its kind: one cause is told once.
 	Cause   string        `json:"cause"`
 	Release attest.Digest `json:"release,omitzero"`
-	Entry   *int64        `json:"entry,omitzero"` // index in the log
-	What    string        `json:"what"`           // happened, and to which release
-	Next    string        `json:"next"`           // what to do
-	At      attest.Time   `json:"at"`
+	// Approval is the digest of the approval of a file or Git tag.
+	Approval attest.Digest `json:"approval,omitzero"`
+	Entry    *int64        `json:"entry,omitzero"` // index in the log
+	What     string        `json:"what"`           // happened, and to which release
+	Next     string        `json:"next"`           // what to do
+	At       attest.Time   `json:"at"`
 }
 
 // String is the alarm in one sentence.

@@ -58,10 +58,13 @@ func (a *auditor) learn(fact translog.Fact) error {
 	return nil
 }
 
-// signaturesOf returns how many signatures a fact says were made, over files or an index.
+// signaturesOf returns how many signatures a fact says were made, over files, an index or what was approved.
 func signaturesOf(fact *translog.Fact) (certificate string, made int64) {
 	if s := fact.Signatures; s != nil {
 		return s.Certificate, int64(s.Count)
+	}
+	if fact.Kind == translog.KindApprovedSigned {
+		return approvedSignatures(fact)
 	}
 	return indexSignatures(fact)
 }
@@ -87,6 +90,9 @@ func (a *auditor) halted(err error) (Alarm, bool) {
 // examine says what is wrong with an entry, or worth telling. It is asked before
 // the follower learns of it.
 func (a *auditor) examine(index int64, fact *translog.Fact) []Alarm {
+	if fact.Approved != nil {
+		return a.examineApproved(index, fact)
+	}
 	cause := fmt.Sprintf("entry %d", index)
 	about := func(kind Kind, release attest.Digest, format string, args ...any) []Alarm {
 		return []Alarm{alarm(kind, cause, format, args...).at(index, release)}
@@ -139,6 +145,10 @@ func (a *auditor) announce(fact *translog.Fact, about func(Kind, attest.Digest, 
 		if ways := looser(a.follower.Policies(), &p); len(ways) > 0 {
 			alarms = append(alarms, about(LooserIndex, attest.Digest{}, "policy %d permits more: %s", p.Serial, strings.Join(ways, "; "))...)
 		}
+		if reused := repurposed(a.follower.Policies(), &p); len(reused) > 0 {
+			alarms = append(alarms, about(Repurposed, attest.Digest{}, "policy %d lets certificates sign by approval that clients trust for something else: %s",
+				p.Serial, strings.Join(reused, ", "))...)
+		}
 		return alarms
 	default:
 		return nil
@@ -167,6 +177,14 @@ func (a *auditor) name(release attest.Digest) string {
 		return "release " + release.Short() + ", which is not in the log"
 	}
 	return fmt.Sprintf("release %s of %s in suite %s", release.Short(), r.Source, r.Suite)
+}
+
+// check compares a decision with its evidence.
+func (a *auditor) check(ctx context.Context, p pending) error {
+	if !p.Approved.IsZero() {
+		return a.checkApproved(ctx, p.Approved)
+	}
+	return a.reevaluate(ctx, p.Release, p.Signed)
 }
 
 // reevaluate evaluates a release's decision again, from the votes in its
@@ -229,17 +247,20 @@ func (a *auditor) trustIn(bundle *evidence.Bundle, own *policy.Version) evidence
 	return t
 }
 
-// judge turns the outcome of reevaluate into an alarm, if it is one. Evidence
-// that is missing or out of reach is for the caller to wait for.
-func (a *auditor) judge(release attest.Digest, err error) (Alarm, bool) {
-	if err == nil || errors.Is(err, ErrMissing) || errors.Is(err, ErrUnreachable) || errors.Is(err, context.Canceled) {
-		return Alarm{}, false
-	}
-	if errors.Is(err, policy.ErrTooLate) {
+// judge turns an error of [auditor.check] into an alarm. One of the kind [MissingEvidence] is
+// for the caller to wait with.
+func (a *auditor) judge(p pending, err error) Alarm {
+	switch release := p.Release; {
+	case !p.Approved.IsZero():
+		return a.judgeApproved(p.Approved, err)
+	case errors.Is(err, ErrMissing), errors.Is(err, ErrUnreachable), errors.Is(err, context.Canceled):
+		return missingEvidence(a, release, p.Signed, err)
+	case errors.Is(err, policy.ErrTooLate):
 		return alarm(LoneSignature, release.String(), "%s is signed, but its decision does not count: %v", a.name(release), err).
-			at(a.decidedAt(release), release), true
+			at(a.decidedAt(release), release)
+	default:
+		return alarm(LoneDecision, release.String(), "decision on %s: %v", a.name(release), err).at(a.decidedAt(release), release)
 	}
-	return alarm(LoneDecision, release.String(), "decision on %s: %v", a.name(release), err).at(a.decidedAt(release), release), true
 }
 
 // decidedAt returns the index of the entry with a release's decision, -1 if there is none.

@@ -14,6 +14,8 @@
 //   - The new tree contains the tree of the last checkpoint.
 //   - Each entry is in the tree, and is valid under the policy in force at that point.
 //   - Each decision follows from its votes, whether or not anything was signed.
+//   - Each decision by approval has the approvers that its policy requires. It is announced,
+//     and its evidence is verified when it is signed.
 //
 // [Kind] lists the alarms. docs/spec/log.md defines the rules of the log.
 //

@@ -25,12 +25,15 @@ const (
 )
 
 // await notes that a release's decision is to be evaluated again: when it is
-// seen in the log, and, as its evidence grows then, when the signatures are.
+// seen in the log, and, as its evidence grows then, when the signatures are. A
+// decision by approval has evidence only when it is signed.
 func (w *watch) await(fact *translog.Fact) {
 	switch {
 	case fact.Problem != "":
 	case fact.Decision != nil:
 		w.state.Pending = append(w.state.Pending, pending{Release: fact.Decision.Release, Since: w.time(), Next: w.time()})
+	case fact.Kind == translog.KindApprovedSigned:
+		w.state.Pending = append(w.state.Pending, pending{Approved: signedDecision(fact), Signed: true, Since: w.time(), Next: w.time()})
 	case fact.Signatures != nil:
 		for i := range w.state.Pending {
 			if p := &w.state.Pending[i]; p.Release == fact.Signatures.Release {
@@ -96,8 +99,7 @@ func (w *watch) askInOrder(ctx context.Context, now attest.Time) ([]error, error
 				if !more {
 					return
 				}
-				p := w.state.Pending[i]
-				outcomes[i] = w.auditor.reevaluate(ctx, p.Release, p.Signed)
+				outcomes[i] = w.auditor.check(ctx, w.state.Pending[i])
 				if errors.Is(outcomes[i], ErrUnreachable) {
 					gone.Store(true)
 				}
@@ -149,20 +151,20 @@ func again(since, now attest.Time) time.Duration {
 // keep settles what came of one evaluation that the log answered, and reports
 // whether it is to be tried again.
 func (w *watch) keep(p *pending, outcome error, now attest.Time) bool {
-	if a, bad := w.auditor.judge(p.Release, outcome); bad {
-		w.raise(a)
+	if outcome == nil {
+		w.overOf(MissingEvidence, p.cause())
+		w.logger.Debug("decision re-evaluated", slog.String("of", p.cause()))
 		return false
 	}
-	missing := missingEvidence(w.auditor, p.Release, p.Signed, outcome)
-	if outcome == nil {
-		w.overOf(MissingEvidence, missing.Cause)
-		w.logger.Debug("decision re-evaluated", slog.String("release", p.Release.String()))
+	a := w.auditor.judge(*p, outcome)
+	if a.Kind != MissingEvidence {
+		w.raise(a)
 		return false
 	}
 	// Also of a decision that nothing was signed on: a log shows why it decides,
 	// whatever comes of it.
 	if now >= p.Since.Add(w.patience.Evidence) {
-		w.stands(missing)
+		w.stands(a)
 	}
 	p.Next = now.Add(again(p.Since, now))
 	return true

@@ -66,6 +66,15 @@ func (l *Log) Evidence(ctx context.Context, release attest.Digest) (*evidence.Bu
 	return evidence.Parse(data)
 }
 
+// approvedEvidence returns the evidence of an approval that was signed, unverified.
+func (l *Log) approvedEvidence(ctx context.Context, approval attest.Digest) (*evidence.ApprovedBundle, error) {
+	data, err := l.source.Get(ctx, "api/v1/approvals/"+approval.String()+"/evidence", evidence.MaxBundle)
+	if err != nil {
+		return nil, err
+	}
+	return evidence.ParseApproved(data)
+}
+
 // Chain begins the chain of policies with the pinned one, preceded by as many
 // older ones as the log serves: entries from before it are read with their keys.
 func (l *Log) Chain(ctx context.Context, pinned *attest.Envelope) (*policy.Chain, error) {

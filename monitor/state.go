@@ -3,6 +3,7 @@ package monitor
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -77,13 +78,18 @@ type state struct {
 // forgetEntries has the log read again. What was seen and told stays.
 func (s *state) forgetEntries() { s.Facts, s.Entries, s.Pending, s.Complaints = 0, 0, nil, nil }
 
-// pending is a decided release whose decision was not evaluated again yet.
+// pending is a decision whose evidence was not checked yet.
 type pending struct {
 	Release attest.Digest `json:"release"`
-	Signed  bool          `json:"signed"`
-	Since   attest.Time   `json:"since"` // when the decision, or that it is signed, was seen in the log
-	Next    attest.Time   `json:"next"`  // when to ask for its evidence again
+	// Approved is the digest of a signed decision by approval; Release is zero then.
+	Approved attest.Digest `json:"approved,omitzero"`
+	Signed   bool          `json:"signed"`
+	Since    attest.Time   `json:"since"` // when the decision, or that it is signed, was seen in the log
+	Next     attest.Time   `json:"next"`  // when to ask for its evidence again
 }
+
+// cause names the decision in alarms about its evidence.
+func (p pending) cause() string { return cmp.Or(p.Approved, p.Release).String() }
 
 // raised is an alarm with what became of it.
 type raised struct {

@@ -35,9 +35,10 @@ type Report struct {
 	Steps       []evidence.Step
 	Findings    []Alarm // in the order of the log
 	Broken      int     // findings that violate the log's rules, also those not listed
-	Decisions   int
-	Evaluated   int   // decisions that were evaluated again
-	Signatures  int64 // that the log explains
+	Decisions   int     // about releases
+	Evaluated   int     // decisions that were evaluated again
+	Approved    int     // decisions by approval; each is a finding of the kind [Approved]
+	Signatures  int64   // that the log explains
 }
 
 // VerifyOptions are the options of [Verify]; zero values mean the defaults.
@@ -71,6 +72,7 @@ func Verify(ctx context.Context, l *Log, trust evidence.Trust, o VerifyOptions) 
 		{"tree", v.tree},
 		{"entries", v.entries},
 		{"decisions", v.decisions},
+		{"approvals", v.approvals},
 		{"signatures", v.signatures},
 	} {
 		detail, err := step.check(ctx)
@@ -83,6 +85,9 @@ func Verify(ctx context.Context, l *Log, trust evidence.Trust, o VerifyOptions) 
 		if v.report.Broken > v.told {
 			v.told = v.report.Broken
 			continue // its findings say more
+		}
+		if detail == "" {
+			continue // the log has nothing for it
 		}
 		s := evidence.Step{What: step.what, Detail: detail}
 		v.report.Steps = append(v.report.Steps, s)
@@ -110,6 +115,7 @@ type verification struct {
 	kinds     map[translog.Kind]int
 	decided   []attest.Digest        // releases
 	mustShow  map[attest.Digest]bool // releases with signatures
+	approved  []attest.Digest        // decisions by approval that are signed
 	raised    []Alarm                // by the entries, not reported yet
 }
 
@@ -238,7 +244,7 @@ func (v *verification) entries(ctx context.Context) (string, error) {
 			return "", err
 		}
 		if err := v.read(ctx, n*translog.TileWidth, leaves); err != nil {
-			v.foundOf(ForeignEntry, TwoPolicies, NewPolicy, LooserIndex, Equivocation)
+			v.foundOf(ForeignEntry, TwoPolicies, NewPolicy, LooserIndex, Repurposed, Equivocation)
 			if a, halted := v.auditor.halted(err); halted {
 				v.found(a)
 				return "", fmt.Errorf("entry %d of %d: %w", v.auditor.follower.Size(), v.report.Checkpoint.Size, err)
@@ -246,7 +252,7 @@ func (v *verification) entries(ctx context.Context) (string, error) {
 			return "", err
 		}
 	}
-	v.foundOf(ForeignEntry, TwoPolicies, NewPolicy, LooserIndex, Equivocation)
+	v.foundOf(ForeignEntry, TwoPolicies, NewPolicy, LooserIndex, Repurposed, Equivocation)
 	if err := v.auditor.follower.Pending(); err != nil {
 		v.found(alarm(PinMissing, "pin", "%v", err))
 	}
@@ -283,6 +289,11 @@ func (v *verification) read(ctx context.Context, first int64, leaves [][]byte) e
 		case fact.Kind == translog.KindIndexSigned:
 			_, made := indexSignatures(&fact)
 			v.report.Signatures += made
+		case fact.Kind == translog.KindApprovedDecision && fact.Late == "":
+			v.report.Approved++
+		case fact.Kind == translog.KindApprovedSigned:
+			v.approved = append(v.approved, signedDecision(&fact))
+			v.report.Signatures++
 		}
 	}
 	return err
@@ -299,34 +310,26 @@ func (v *verification) decisions(ctx context.Context) (string, error) {
 		}
 		return fmt.Sprintf("%d, not re-evaluated: their evidence was skipped", len(v.decided)), nil
 	}
-	outcomes := make([]error, len(v.decided))
-	group, within := errgroup.WithContext(ctx)
-	group.SetLimit(parallel)
+	releases := make([]pending, len(v.decided))
 	for i, release := range v.decided {
-		group.Go(func() error {
-			outcomes[i] = v.auditor.reevaluate(within, release, v.mustShow[release])
-			if errors.Is(outcomes[i], ErrUnreachable) {
-				return outcomes[i]
-			}
-			return within.Err()
-		})
+		releases[i] = pending{Release: release, Signed: v.mustShow[release]}
 	}
-	if err := group.Wait(); err != nil {
+	outcomes, err := v.checkAll(ctx, releases)
+	if err != nil {
 		return "", err
 	}
 	fresh, from := 0, attest.At(v.options.Now().Add(-DefaultEvidence))
-	for i, release := range v.decided {
-		a, bad := v.auditor.judge(release, outcomes[i])
-		switch {
-		case bad:
-			v.found(a)
-		case outcomes[i] == nil:
+	for i, p := range releases {
+		if outcomes[i] == nil {
 			v.report.Evaluated++
-		case !v.mustShow[release] && v.auditor.decidedTime(release) > from:
-			fresh++
-		default:
-			v.found(missingEvidence(v.auditor, release, v.mustShow[release], outcomes[i]))
+			continue
 		}
+		a := v.auditor.judge(p, outcomes[i])
+		if a.Kind == MissingEvidence && !p.Signed && v.auditor.decidedTime(p.Release) > from {
+			fresh++
+			continue
+		}
+		v.found(a)
 	}
 	if err := v.complaints(ctx); err != nil {
 		return "", err
@@ -336,6 +339,51 @@ func (v *verification) decisions(ctx context.Context) (string, error) {
 		detail += fmt.Sprintf("; %d are so new that their evidence is not served yet", fresh)
 	}
 	return detail, nil
+}
+
+// checkAll compares decisions with their evidence, and returns an outcome for each.
+func (v *verification) checkAll(ctx context.Context, all []pending) ([]error, error) {
+	outcomes := make([]error, len(all))
+	group, within := errgroup.WithContext(ctx)
+	group.SetLimit(parallel)
+	for i, p := range all {
+		group.Go(func() error {
+			outcomes[i] = v.auditor.check(within, p)
+			if errors.Is(outcomes[i], ErrUnreachable) {
+				return outcomes[i]
+			}
+			return within.Err()
+		})
+	}
+	err := group.Wait()
+	return outcomes, err
+}
+
+// approvals checks the evidence of all that was signed by approval. It has no detail for a log
+// without such decisions.
+func (v *verification) approvals(ctx context.Context) (string, error) {
+	v.foundOf(Unapproved)
+	if v.report.Approved == 0 {
+		return "", nil
+	}
+	detail := fmt.Sprintf("%d decisions about files or tags that were approved as the policy requires, and not rebuilt", v.report.Approved)
+	if v.options.WithoutEvidence {
+		return detail + "; their evidence was skipped", nil
+	}
+	signed := make([]pending, len(v.approved))
+	for i, decision := range v.approved {
+		signed[i] = pending{Approved: decision, Signed: true}
+	}
+	outcomes, err := v.checkAll(ctx, signed)
+	if err != nil {
+		return "", err
+	}
+	for i, p := range signed {
+		if outcomes[i] != nil {
+			v.found(v.auditor.judge(p, outcomes[i]))
+		}
+	}
+	return fmt.Sprintf("%s; %d are signed, and their evidence verifies", detail, len(signed)), nil
 }
 
 var errWithoutEvidence = errors.New("evidence was skipped")
@@ -357,5 +405,6 @@ func (v *verification) complaints(ctx context.Context) error {
 
 func (v *verification) signatures(context.Context) (string, error) {
 	v.foundOf(LoneSignature)
+	v.foundOf(Approved) // last, so that many of them cannot keep a violation from being listed
 	return fmt.Sprintf("%d by %d certificates, each for a decision earlier in the log", v.report.Signatures, len(v.auditor.signed)), nil
 }

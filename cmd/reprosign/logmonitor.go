@@ -45,6 +45,7 @@ func (a *app) logMonitorCommand() *cobra.Command {
 histories, a log that became shorter, a missing statement, a signature without a decision, a decision without enough
 votes, a file name that was decided twice, and a rebuilder that signed two different results. There are also alarms for
 an unexpected policy, a policy or key that expires soon, an old checkpoint, and a weaker rule for a repository index.
+Each file or Git tag that was approved and not rebuilt is announced, with its approvers and the reason.
 
 With the setting hsm_count, the monitor compares the HSM's own count of signatures with the log. With indexes, it checks
 published repository indexes against the log.

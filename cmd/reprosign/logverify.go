@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"fmt"
 
 	"github.com/spf13/cobra"
 	"golang.org/x/mod/sumdb/tlog"
@@ -29,6 +30,7 @@ type logVerifyDocument struct {
 	Policy     uint64           `json:"policy"`
 	Decisions  int              `json:"decisions"`
 	Evaluated  int              `json:"evaluated"`
+	Approved   int              `json:"approved"`
 	Signatures int64            `json:"signatures"`
 	Steps      []verify.Step    `json:"steps"`
 	Caveats    []string         `json:"caveats"`
@@ -44,7 +46,8 @@ func (a *app) logVerifyCommand() *cobra.Command {
 		Short: "Check a whole evidence log",
 		Long: `Check a whole evidence log, over HTTP or in a directory with a copy of it, and print each check: the signature of the
 checkpoint, the cosignatures of the witnesses, every tile and entry, the root of the tree, the statement behind every
-entry, the votes behind every decision, the decision behind every signature, and the complaints of rebuilders.
+entry, the votes or approvers behind every decision, the decision behind every signature, and the complaints of
+rebuilders. Each file or Git tag that was approved and not rebuilt is listed as a note.
 
 Nothing that the server sends is trusted without a check, and nothing is written. The command sends one request for
 each statement. To watch a large log, use reprosign log monitor, which reads only what is new.`,
@@ -90,7 +93,11 @@ func (a *app) printLogVerified(log, output string, r *monitor.Report, err error)
 			a.printStep(word, f.String())
 		}
 		if err == nil {
-			a.print("%s: %s, %d entries, %d decisions, %d signatures", verdict(r.Unwitnessed), r.Checkpoint.Origin, r.Checkpoint.Size, r.Decisions, r.Signatures)
+			decisions := fmt.Sprintf("%d decisions", r.Decisions)
+			if r.Approved > 0 {
+				decisions += fmt.Sprintf(" by rebuilds, %d by approval", r.Approved)
+			}
+			a.print("%s: %s, %d entries, %s, %d signatures", verdict(r.Unwitnessed), r.Checkpoint.Origin, r.Checkpoint.Size, decisions, r.Signatures)
 		}
 	}
 	if exitCode(err) == failure.Unverified {
@@ -103,7 +110,7 @@ func documentOfLog(log string, r *monitor.Report, err error) logVerifyDocument {
 	doc := logVerifyDocument{
 		Schema: "reprosign/log-verify/v1", Verified: err == nil, Log: words.Plain(log),
 		Origin: r.Checkpoint.Origin, Size: r.Checkpoint.Size, Root: r.Checkpoint.Root, Policy: r.Policy,
-		Decisions: r.Decisions, Evaluated: r.Evaluated, Signatures: r.Signatures,
+		Decisions: r.Decisions, Evaluated: r.Evaluated, Approved: r.Approved, Signatures: r.Signatures,
 		Steps: verify.StepsOf(r.Steps), Witnesses: verify.WitnessesOf(r.Witnesses), Findings: r.Findings,
 	}
 	if err != nil {
