@@ -188,5 +188,7 @@ func kinds(tb testing.TB) []kind {
 			Signer: "signer", Decision: attest.Digest{31}, LogIndex: 57, Certificate: "0123456789ABCDEF0123456789ABCDEF01234567",
 			Signatures: []attest.IndexSignature{{Kind: attest.Cleartext, Signature: attest.Digest{32}}, {Kind: attest.DetachedBinary, Signature: attest.Digest{33}}},
 		}, attest.OpenIndexSigned, attest.ParseIndexSigned),
+		kindOf("approved-decision", signer, approvedDecision(tb), attest.OpenApprovedDecision, attest.ParseApprovedDecision),
+		kindOf("approved-signed", signer, approvedSigned(), attest.OpenApprovedSigned, attest.ParseApprovedSigned),
 	}
 }

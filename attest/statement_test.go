@@ -171,7 +171,7 @@ func TestPredicateTypeTellsWhichParserToTry(t *testing.T) {
 		"receipt": attest.ReceiptType, "rejection": attest.RejectionType, "decision": attest.DecisionType,
 		"signatures-made": attest.SignaturesMadeType, "record": attest.RecordType, "withdrawal": attest.WithdrawalType,
 		"complaint": attest.ComplaintType, "index-request": attest.IndexRequestType, "index-decision": attest.IndexDecisionType,
-		"index-signed": attest.IndexSignedType,
+		"index-signed": attest.IndexSignedType, "approved-decision": attest.ApprovedDecisionType, "approved-signed": attest.ApprovedSignedType,
 	}
 	for _, k := range kinds(t) {
 		e, err := k.seal(k.key)
@@ -235,6 +235,8 @@ func TestContradictingMembersAreRefused(t *testing.T) {
 		{"index-decision", `"ground":"coverage"`, `"ground":"quorum"`},
 		{"index-decision", `"rule":"new"`, `"rule":"none"`},
 		{"index-signed", `"kind":"cleartext"`, `"kind":"clear"`},
+		{"approved-decision", `"ground":"approval"`, `"ground":"quorum"`},
+		{"approved-decision", `"name":"approval"`, `"name":"image.iso"`},
 	} {
 		k := all[c.kind]
 		e, err := k.seal(k.key)

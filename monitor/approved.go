@@ -132,7 +132,10 @@ func (a *auditor) judgeApproved(decision attest.Digest, err error) Alarm {
 func repurposed(before []*policy.Version, next *policy.Policy) (fingerprints []string) {
 	for i := range next.Suites {
 		for _, c := range next.Suites[i].ApprovedCertificates() {
-			other := func(v *policy.Version) bool { return v.Uses(c.Fingerprint) > 0 }
+			other := func(v *policy.Version) bool {
+				suites, indexes := v.Uses(c.Fingerprint)
+				return suites+indexes > 0
+			}
 			if slices.ContainsFunc(before, other) && before[len(before)-1].ApprovedUses(c.Fingerprint) == 0 {
 				fingerprints = append(fingerprints, c.Fingerprint)
 			}

@@ -366,7 +366,7 @@ func (v *verification) approvals(ctx context.Context) (string, error) {
 	if v.report.Approved == 0 {
 		return "", nil
 	}
-	detail := fmt.Sprintf("%d decisions about files or tags that were approved as the policy requires, and not rebuilt", v.report.Approved)
+	detail := fmt.Sprintf("%d decided by approval, not rebuilt, each with the approvers that its policy requires", v.report.Approved)
 	if v.options.WithoutEvidence {
 		return detail + "; their evidence was skipped", nil
 	}

@@ -31,7 +31,7 @@ type repository struct {
 func newRepository(t *testing.T, rule attest.IndexRule) *repository {
 	t.Helper()
 	certificate := evidencetest.Certify(t, "archive").Fingerprint()
-	w := evidencetest.New(t, evidencetest.Options{Change: func(p *policy.Policy) {
+	w := evidencetest.New(t, evidencetest.Options{Approvals: true, Change: func(p *policy.Policy) {
 		p.Suites[0].Indexes = []policy.Index{{Name: "main", Format: policy.IndexApt, Rule: rule, Publishers: []string{"publisher"}}}
 		p.Suites[0].Certificates = append(p.Suites[0].Certificates, policy.Certificate{Fingerprint: certificate, Use: policy.UseIndex, Index: "main"})
 	}})

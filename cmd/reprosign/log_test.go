@@ -18,7 +18,7 @@ import (
 func TestLogs(t *testing.T) {
 	t.Parallel()
 	eachScript(t, "log", func(t *testing.T, script string) {
-		l := monitortest.New(t, evidencetest.New(t, evidencetest.Options{}))
+		l := monitortest.New(t, evidencetest.New(t, evidencetest.Options{Approvals: true}))
 		first := l.Release(t, 1)
 		l.Publish(t)
 		url := l.Serve(t)
@@ -56,13 +56,21 @@ func happen(t *testing.T, l *monitortest.Log, first *evidencetest.Release, what 
 	case "lies": // of signatures on a decision that is none
 		l.Made(t, attest.SignaturesMade{Release: first.ID, Decision: attest.SHA256(nil), LogIndex: 1}, first)
 		l.Publish(t)
+	case "approves":
+		l.SignApproved(t, l.NewApprovedFile())
+		l.Publish(t)
+	case "oversteps": // with an approver whom the policy does not name
+		x := l.NewApprovedTag()
+		x.Approvers[1] = l.Admins[0]
+		x.Sign(t)
+		l.Publish(t)
 	case "rots":
 		path := translog.EntriesPath(0, len(l.World.Log.Leaves))
 		data := append([]byte(nil), l.File(path)...)
 		data[40] ^= 1
 		l.Set(path, data)
 	case "forks":
-		other := monitortest.New(t, evidencetest.New(t, evidencetest.Options{}))
+		other := monitortest.New(t, evidencetest.New(t, evidencetest.Options{Approvals: true}))
 		other.Release(t, 3)
 		other.Publish(t)
 		l.Swap(other.Files())

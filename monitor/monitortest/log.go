@@ -160,6 +160,23 @@ func (l *Log) Made(tb testing.TB, m attest.SignaturesMade, r *evidencetest.Relea
 	return l.Append(tb, l.Signer, statement)
 }
 
+// SignApproved logs the decision about an approved file or tag and its signature, and serves
+// the evidence.
+func (l *Log) SignApproved(tb testing.TB, x *evidencetest.Approved) {
+	tb.Helper()
+	data, err := x.Sign(tb).Bundle(tb).Encode()
+	if err != nil {
+		tb.Fatal(err)
+	}
+	l.Set(ApprovedEvidencePath(x), data)
+	x.Made(tb)
+}
+
+// ApprovedEvidencePath is where the evidence of an approved file or tag is served.
+func ApprovedEvidencePath(x *evidencetest.Approved) string {
+	return "api/v1/approvals/" + x.SealedApproval.Digest().String() + "/evidence"
+}
+
 // Publish signs a checkpoint over what was logged, and serves it with the tiles,
 // entry bundles and bodies that it covers. Those of earlier sizes stay.
 func (l *Log) Publish(tb testing.TB) {
