@@ -10,9 +10,9 @@ import (
 )
 
 // Follower reads a log from its first entry on, and answers questions about what it has read:
-// which releases were opened, decided and withdrawn, which file names are taken, and which
-// policies are in force. It verifies each entry by the policy in force at its place in the log.
-// An entry that breaks a rule has no effect; its [Fact].Problem says why.
+// which releases were opened, decided and withdrawn, which file names are taken, what was signed
+// by approval, and which policies are in force. It verifies each entry by the policy in force
+// at its place in the log. An entry that breaks a rule has no effect; its [Fact].Problem says why.
 //
 // Call [Follower.Append] with new entries, then [Follower.Advance] with a checkpoint, which
 // verifies that the log signed these entries. Ask no questions between the two calls.
