@@ -157,7 +157,7 @@ func (k Kind) Next() string {
 	case LoneDecision:
 		return "do not install its artifacts, stop the signer, and ask the admins to withdraw the release"
 	case Approved:
-		return "if it is unexpected, ask the approvers; an admin can stop it with reprosign withdraw"
+		return "if it is unexpected, ask the approvers why, and an admin to withdraw it"
 	case Unapproved:
 		return "do not use the file or tag, stop the signer, and ask the admins to withdraw it"
 	case Repurposed:
