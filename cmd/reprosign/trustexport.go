@@ -26,6 +26,7 @@ func (a *app) trustExportCommand() *cobra.Command {
   SUITE.INDEX.pgp        those that sign an index, for apt and pacman
   retired/               the same for keys that are no longer in use
   keys/FINGERPRINT.txt   each key with its dates of use
+  approved/SUITE.pgp     those that sign what was approved and not rebuilt; no other keyring or package has them
   openpgpkey/            a Web Key Directory
   debian/, pacman/       the sources of keyring packages, with which clients get new and extended keys
   trusted_root.json      the log's key, for cosign

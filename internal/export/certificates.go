@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/openpgp"
@@ -129,8 +130,9 @@ func (k *keys) readGiven(files []string, ofBundle [][]byte) error {
 // readExported takes the certificates of the export before. A damaged file is an error, because
 // it may hold the only copy of a revocation.
 func (k *keys) readExported(dir string) error {
-	for _, file := range filesIn(filepath.Join(dir, "keys"), "", ".txt") {
-		if !slices.ContainsFunc(k.history.fingerprints(), func(f string) bool { return filepath.Join(dir, keyFile(f)) == file }) {
+	// Both places: the file of a key moves when a policy first names it for approvals.
+	for _, file := range slices.Concat(filesIn(filepath.Join(dir, "keys"), "", ".txt"), filesIn(filepath.Join(dir, approvedDir, "keys"), "", ".txt")) {
+		if !slices.Contains(k.history.fingerprints(), strings.TrimSuffix(filepath.Base(file), ".txt")) {
 			continue
 		}
 		if err := k.readKeyring(file, nil); err != nil {

@@ -10,10 +10,25 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// purpose is what a key signs: one index of a suite, or the suite's files if index is empty.
-type purpose struct{ suite, index string }
+// approvedDir has all files with keys that sign on an approval. No pattern such as *.pgp or keys/*
+// then adds them to a keyring by accident.
+const approvedDir = "approved/"
 
-// name is unique, because the names of suites and indexes contain no dots.
+// purpose is what a key signs in a suite.
+type purpose struct {
+	use          policy.Use
+	suite, index string
+}
+
+// dir returns the start of the paths of its keyrings.
+func (p purpose) dir() string {
+	if p.use == policy.UseApproved {
+		return approvedDir
+	}
+	return ""
+}
+
+// name is unique in dir, because the names of suites and indexes contain no dots.
 func (p purpose) name() string {
 	if p.index == "" {
 		return p.suite
@@ -23,10 +38,14 @@ func (p purpose) name() string {
 
 // String implements fmt.Stringer.
 func (p purpose) String() string {
-	if p.index == "" {
+	switch p.use {
+	case policy.UseApproved:
+		return "approved, not rebuilt, files and tags of suite " + p.suite
+	case policy.UseIndex:
+		return fmt.Sprintf("index %s of suite %s", p.index, p.suite)
+	default:
 		return "files of suite " + p.suite
 	}
-	return fmt.Sprintf("index %s of suite %s", p.index, p.suite)
 }
 
 // period is a time in which the policies gave a key one purpose.
@@ -47,7 +66,7 @@ func historyOf(policies []*policy.Version) history {
 		var named history
 		for i := range v.Suites {
 			for _, c := range v.Suites[i].Certificates {
-				named = append(named, period{Fingerprint: c.Fingerprint, Purpose: purpose{v.Suites[i].Name, c.Index}, From: v})
+				named = append(named, period{Fingerprint: c.Fingerprint, Purpose: purpose{c.Use, v.Suites[i].Name, c.Index}, From: v})
 			}
 		}
 		for i, p := range h {
@@ -81,6 +100,27 @@ func (h history) fingerprints() []string {
 // inUse returns the periods that have not ended.
 func (h history) inUse() history {
 	return slices.DeleteFunc(slices.Clone(h), func(p period) bool { return p.Until != nil })
+}
+
+// split returns the periods of keys for approvals, and all others.
+func (h history) split() (approved, others history) {
+	for _, p := range h {
+		if p.Purpose.use == policy.UseApproved {
+			approved = append(approved, p)
+		} else {
+			others = append(others, p)
+		}
+	}
+	return approved, others
+}
+
+// keyFile returns the file that describes a key.
+func (h history) keyFile(fingerprint string) string {
+	file := "keys/" + fingerprint + ".txt"
+	if approved, _ := h.split(); slices.Contains(approved.fingerprints(), fingerprint) {
+		return approvedDir + file
+	}
+	return file
 }
 
 // keyring is the keys of one purpose, by fingerprint. Keys of different purposes are never in
@@ -118,13 +158,13 @@ func appendOnce(list []string, s string) []string {
 func (k *keys) addKeyrings(to *collection) (first string) {
 	for _, r := range k.history.keyrings() {
 		if current := k.certificates.join(r.current); len(current) > 0 {
-			to.add(r.name()+".pgp", current)
-			if r.index == "" {
+			to.add(r.dir()+r.name()+".pgp", current)
+			if r.use == policy.UseArtifacts {
 				first = cmp.Or(first, r.name()+".pgp")
 			}
 		}
 		if retired := k.certificates.join(r.retired); len(retired) > 0 {
-			to.add("retired/"+r.name()+".pgp", retired)
+			to.add(r.dir()+"retired/"+r.name()+".pgp", retired)
 		}
 	}
 	return first
@@ -134,7 +174,7 @@ func (k *keys) addKeyrings(to *collection) (first string) {
 func (k *keys) addKeyFiles(to *collection) {
 	for _, fingerprint := range k.history.fingerprints() {
 		c := k.certificates[fingerprint]
-		to.render(keyFile(fingerprint), "key", struct {
+		to.render(k.history.keyFile(fingerprint), "key", struct {
 			Fingerprint, Validity string
 			Published             *openpgp.Published
 			Periods               history
@@ -144,8 +184,6 @@ func (k *keys) addKeyFiles(to *collection) {
 		})
 	}
 }
-
-func keyFile(fingerprint string) string { return "keys/" + fingerprint + ".txt" }
 
 // validity describes a certificate, which may be missing.
 func validity(c *openpgp.Published) string {

@@ -81,7 +81,7 @@ func Trust(ctx context.Context, trust evidence.Trust, o Options) (*Exported, err
 	var c collection
 	k.addFiles(&c, o.LogURL)
 	result, now := &Exported{Policy: k.policy}, before.Packages
-	if p := k.packages(cmp.Or(o.Keyring, now.Name), o.Warn); p != nil {
+	if p := k.withoutApproved().packages(cmp.Or(o.Keyring, now.Name), o.Warn); p != nil {
 		now = p.add(&c, now)
 		result.Version = now.Version.String()
 	}
@@ -144,6 +144,7 @@ func collect(ctx context.Context, trust evidence.Trust, o Options) (*keys, error
 		}
 	}
 	k.review(o)
+	k.reviewApproved(o.Warn)
 	return k, nil
 }
 
@@ -188,7 +189,7 @@ func (k *keys) addFiles(c *collection, logURL string) {
 	c.encode("tlog-policy", k.tlogPolicy(logURL).Marshal)
 	k.addReadme(c, signer, k.addKeyrings(c))
 	k.addKeyFiles(c)
-	k.addWebKeyDirectory(c)
+	k.withoutApproved().addWebKeyDirectory(c)
 }
 
 // packages returns the keyring packages, or nil if they would break their clients.
@@ -217,6 +218,7 @@ func (k *keys) tlogPolicy(logURL string) translog.TLogPolicy {
 
 // addReadme uses the names of a signer's file and of a keyring in its examples, if there are any.
 func (k *keys) addReadme(to *collection, signer, keyring string) {
+	approved, _ := k.history.split()
 	to.render("README", "README", struct {
 		Origin          string
 		Serial          uint64
@@ -226,12 +228,14 @@ func (k *keys) addReadme(to *collection, signer, keyring string) {
 		Quorum          int
 		Independent     bool
 		OneKey          bool
+		Approved        bool
 		Signer, Keyring string
 	}{
 		Origin: k.policy.Log.Origin, Serial: k.policy.Serial, Digest: k.policy.Digest, Expires: k.policy.Expires,
 		Witnesses: k.witnesses.Names(), Quorum: k.witnesses.Quorum,
 		Independent: k.witnesses.Independent(k.policy.Log.Operator),
 		OneKey:      k.oneKey(),
+		Approved:    len(approved) > 0,
 		Signer:      cmp.Or(signer, "statement-SIGNER.pub"), Keyring: cmp.Or(keyring, "SUITE.pgp"),
 	})
 }
