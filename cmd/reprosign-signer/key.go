@@ -141,8 +141,8 @@ func (k *keyCommands) revoke() *cobra.Command {
 		Use:   "revoke CERTIFICATE (--reason REASON | --revocation FILE | --list) [--out FILE]",
 		Short: "Write a revoked certificate, and list what its key signed",
 		Long: `Write a certificate with its revocation to a new file of mode 0600, and list what the key signed: the time, the suite,
-the SHA-256 and the name of each file and index. The key is revoked when you give that file to the signer and to your
-users. The command prints how. This cannot be undone.
+the SHA-256 and the name of each file, index and tag. The key is revoked when you give that file to the signer and to
+your users. The command prints how. This cannot be undone.
 
   superseded, retired        signatures from before the revocation stay valid for sqv
   compromised, unspecified   all signatures are invalid

@@ -12,9 +12,11 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 
+	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/translog"
 	"github.com/reprosign/reprosign/internal/config"
 	"github.com/reprosign/reprosign/internal/program"
@@ -129,8 +131,18 @@ func (m *machine) keys() []signingkey.Key {
 func (m *machine) ceremony(stdout io.Writer) signingkey.Ceremony {
 	return signingkey.Ceremony{
 		Settings: m.file, Keys: m.keys(), State: signingkey.State(m.settings.State), Open: m.openKey, Facts: m.facts,
-		Now: time.Now().Truncate(time.Second), Out: stdout, Notes: m.stderr,
+		Policy: sync.OnceValue(m.newestPolicy),
+		Now:    time.Now().Truncate(time.Second), Out: stdout, Notes: m.stderr,
 	}
+}
+
+// newestPolicy returns an empty policy if none can be read: that must not stop a revocation.
+func (m *machine) newestPolicy() *policy.Policy {
+	trust, err := config.LoadPolicy(m.settings.Policy)
+	if err != nil || ledger.RecallPolicies(m.settings.State, trust) != nil {
+		return &policy.Policy{}
+	}
+	return &trust.Newest().Policy
 }
 
 func (m *machine) openKey(ctx context.Context, id string) (crypto.Signer, error) {

@@ -47,7 +47,8 @@ func Unusable(file string, why error) Finding {
 
 // OfCertificates reports on each certificate that a policy names: when it ends, or that it is
 // revoked, or that the signer lacks it. One that cannot sign is a [Problem] while some suite can
-// still sign its files and all its indexes, and [Stopped] otherwise.
+// still sign its files and all its indexes, and [Stopped] otherwise. It also reports outdated
+// copies of held certificates among the tag keys.
 func OfCertificates(p *policy.Policy, held []Held, now time.Time) []Finding {
 	holds := map[string]Held{}
 	for _, h := range held {
@@ -71,26 +72,34 @@ func OfCertificates(p *policy.Policy, held []Held, now time.Time) []Finding {
 		}
 		findings = append(findings, f)
 	}
+	for _, h := range held {
+		findings = append(findings, h.asTagKey(p, now)...)
+	}
 	return Merge(findings)
 }
 
 // signs reports whether a suite can sign. Its files need all their certificates. An index needs
-// the first of its own that is neither expired nor revoked.
+// the first of its own that is neither expired nor revoked. Neither needs one for approvals.
 func signs(s *policy.Suite, holds map[string]Held, found map[string]Finding) bool {
 	signed := map[string]bool{} // by index
 	for _, c := range s.Certificates {
 		usable := found[c.Fingerprint].Level != Problem
 		_, held := holds[c.Fingerprint]
 		switch {
-		case c.Use != policy.UseIndex && !usable, c.Use == policy.UseIndex && !held && !signed[c.Index]:
+		case c.Use == policy.UseArtifacts && !usable, c.Use == policy.UseIndex && !held && !signed[c.Index]:
 			return false
 		case c.Use == policy.UseIndex && usable:
 			signed[c.Index] = true
 		}
 	}
-	return len(s.Certificates) > 0 && !slices.ContainsFunc(s.Certificates, func(c policy.Certificate) bool {
+	return len(s.Certificates) > len(s.ApprovedCertificates()) && !slices.ContainsFunc(s.Certificates, func(c policy.Certificate) bool {
 		return c.Use == policy.UseIndex && !signed[c.Index]
 	})
+}
+
+// fileName returns how findings name a certificate. They are public, so it has no directory.
+func fileName(file, fingerprint string) string {
+	return filepath.Base(cmp.Or(file, fingerprint+".asc"))
 }
 
 // at reports on a certificate of users. h is zero if the signer lacks it.
@@ -102,7 +111,7 @@ func (h Held) at(fingerprint, users string, now time.Time) Finding {
 		f.Advice = "it needs a table [[certificate]] in the signer's settings, and its key in the device; or have an admin run " + remove
 		return f
 	}
-	file := filepath.Base(cmp.Or(h.File, fingerprint+".asc"))
+	file := fileName(h.File, fingerprint)
 	what := fmt.Sprintf("certificate %s of %s", file, users)
 	ends, expires := h.Expires()
 	switch {

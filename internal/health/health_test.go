@@ -97,6 +97,9 @@ func TestCertificatesStopTheInstallationOnlyIfNoSuiteCanSign(t *testing.T) {
 	index := func(h health.Held) policy.Certificate {
 		return policy.Certificate{Fingerprint: h.Fingerprint(), Use: policy.UseIndex, Index: "apt"}
 	}
+	approved := func(h health.Held) policy.Certificate {
+		return policy.Certificate{Fingerprint: h.Fingerprint(), Use: policy.UseApproved}
+	}
 	for name, test := range map[string]struct {
 		suites [][]policy.Certificate
 		want   health.Level
@@ -111,6 +114,8 @@ func TestCertificatesStopTheInstallationOnlyIfNoSuiteCanSign(t *testing.T) {
 		"index without a certificate":  {[][]policy.Certificate{{files(good), index(expired)}}, health.Stopped},
 		"second of an index is valid":  {[][]policy.Certificate{{index(expired), index(good)}}, health.Problem},
 		"second of an index is absent": {[][]policy.Certificate{{index(good), index(missing)}}, health.Problem},
+		"only approvals cannot sign":   {[][]policy.Certificate{{files(good), approved(expired)}}, health.Problem},
+		"only approvals can sign":      {[][]policy.Certificate{{files(expired)}, {approved(good)}}, health.Stopped},
 		"first of an index is absent":  {[][]policy.Certificate{{index(missing), index(good)}}, health.Stopped},
 	} {
 		var p policy.Policy

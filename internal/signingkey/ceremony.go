@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/reprosign/reprosign/attest/openpgp"
+	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/translog"
 )
 
@@ -30,6 +31,8 @@ type Ceremony struct {
 	KeyID string
 	// Open opens a key in the signer's device. It is called only if there are settings.
 	Open func(ctx context.Context, id string) (crypto.Signer, error)
+	// Policy returns the newest one that the signer knows, or an empty one. It is only for advice.
+	Policy func() *policy.Policy
 	// Facts hands each entry in the signer's copy of the log to take, oldest first.
 	Facts func(take func(translog.Fact) error) error
 
@@ -168,4 +171,7 @@ func (y Ceremony) advisePublishing(c Certificate) {
 		y.notef("The signer loads it within seconds.")
 	}
 	y.notef("Then publish it to your users (docs/operate/trust-files.md):\n  %s", exportCommand)
+	if copies := TagKeys(y.Policy(), c.Fingerprint()); len(copies) > 0 {
+		y.notef("The policy has a copy of it as a tag key, which is all that agents see. Have the admins replace it:\n  %s --key KEY", copies[0].RenewCommand(c.File))
+	}
 }

@@ -46,7 +46,11 @@ func (y Ceremony) Revoke(ctx context.Context, r Revoking) error {
 	y.notef("%s: certificate %s is %s.\n%s", c.File, c.name(), c.Validity(), consequences(revocation.Reason))
 	y.notef("Nothing has changed yet. Keep the file private until you revoke the key: a revocation cannot be undone.")
 	y.advisePublishing(c)
-	y.notef("If the policy still names the key, remove it, or new releases will wait for it:\n  reprosign policy edit --remove-certificate %s", c.Fingerprint())
+	why := "If the policy still names the key, remove it, or new releases will wait for it"
+	if y.Policy().ApprovedUses(c.Fingerprint()) > 0 {
+		why = "When the policy has the next key for approvals (docs/operate/approvals.md), remove this one"
+	}
+	y.notef("%s:\n  reprosign policy edit --remove-certificate %s", why, c.Fingerprint())
 	return nil
 }
 

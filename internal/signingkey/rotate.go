@@ -144,7 +144,14 @@ Then, here:
 			y.notef("Key %s has certified key %s.", by.primary(), subject.primary())
 		}
 	}
-	y.notef(`Next steps (docs/operate/signing-key.md). KEY is the file with an admin's key, and REPOSITORY is each
+	steps := rotationSteps
+	if y.Policy().ApprovedUses(old.Fingerprint()) > 0 {
+		steps = approvedRotationSteps
+	}
+	y.notef(steps, y.install(old), y.install(next), quote(next.File), quote(old.File), announcement, exportCommand)
+}
+
+const rotationSteps = `Next steps (docs/operate/signing-key.md). KEY is the file with an admin's key, and REPOSITORY is each
 repository whose index the old key signs.
 1. Store the certificates, and have both keys sign:
   %s
@@ -155,6 +162,14 @@ repository whose index the old key signs.
   %s
 3. When your users have the new key, and before the old one expires:
   reprosign policy edit --remove-certificate %[4]s --key KEY
-  reprosign publish REPOSITORY`,
-		y.install(old), y.install(next), quote(next.File), quote(old.File), announcement, exportCommand)
-}
+  reprosign publish REPOSITORY`
+
+const approvedRotationSteps = `Next steps (docs/operate/approvals.md). KEY is the file with an admin's key.
+1. Store the certificates, and add the new one to the policy. The old key still signs:
+  %s
+  %s
+  reprosign policy edit --add-certificate %s --beside %s --key KEY
+2. Publish both keys and %s:
+  %s
+3. When your users have the new key, and before the old one expires:
+  reprosign policy edit --remove-certificate %[4]s --key KEY`

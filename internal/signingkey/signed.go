@@ -9,7 +9,7 @@ import (
 	"github.com/reprosign/reprosign/internal/words"
 )
 
-// ListSigned lists the files and indexes that the key of a certificate signed, by the log: one
+// ListSigned lists the files, indexes and tags that the key of a certificate signed, by the log: one
 // line for each, with the time of the decision, the suite, the SHA-256 and the name.
 func (y Ceremony) ListSigned(file string) error {
 	c, err := Read(file)
@@ -32,7 +32,11 @@ func (y Ceremony) listSigned(c Certificate) error {
 	if err != nil {
 		return fmt.Errorf("listing what the key signed: %w", err)
 	}
-	y.notef("By the signer's copy of the log, key %s signed %s and %s.", l.certificate, words.Count(l.files, "file"), words.Count(l.indexes, "index file"))
+	total := words.Count(l.files, "file") + " and " + words.Count(l.indexes, "index file")
+	if l.approved > 0 {
+		total += ", and made " + words.Count(l.approved, "signature") + " by approval"
+	}
+	y.notef("By the signer's copy of the log, key %s signed %s.", l.certificate, total)
 	return nil
 }
 
@@ -40,9 +44,9 @@ func (y Ceremony) listSigned(c Certificate) error {
 type listing struct {
 	Ceremony
 
-	certificate    string
-	suites         map[attest.Digest]string // by signed release or decision about an index
-	files, indexes int
+	certificate              string
+	suites                   map[attest.Digest]string // by signed release, or by decision about an index or an approval
+	files, indexes, approved int
 }
 
 func (l *listing) collect(f translog.Fact) error {
@@ -51,6 +55,14 @@ func (l *listing) collect(f translog.Fact) error {
 		l.suites[f.Signatures.Release] = ""
 	case f.Kind == translog.KindIndexSigned && f.Index != nil:
 		signed, err := attest.ParseIndexSigned(f.Index.Payload)
+		if err != nil {
+			return err
+		}
+		if signed.Certificate == l.certificate {
+			l.suites[signed.Decision] = ""
+		}
+	case f.Kind == translog.KindApprovedSigned && f.Approved != nil:
+		signed, err := attest.ParseApprovedSigned(f.Approved.Payload)
 		if err != nil {
 			return err
 		}
@@ -74,6 +86,14 @@ func (l *listing) print(f translog.Fact) error {
 		}
 		l.indexes++
 		fmt.Fprintf(l.Out, "%v  %s  %v  index %s\n", d.Decided, d.Suite, d.File.SHA256, d.Index)
+	case signed && f.Approved != nil:
+		d, err := attest.ParseApprovedDecision(f.Approved.Payload)
+		if err != nil {
+			return err
+		}
+		l.approved++
+		a := d.Approved()
+		fmt.Fprintf(l.Out, "%v  %s  %v  approved %s\n", d.Decided, a.Suite, a.SHA256, words.Plain(a.Subject()))
 	case f.Decision != nil && l.suites[f.Decision.Release] != "":
 		for _, a := range f.Decision.Artifacts {
 			l.files++

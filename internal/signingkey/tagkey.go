@@ -1,0 +1,38 @@
+package signingkey
+
+import (
+	"github.com/reprosign/reprosign/attest/openpgp"
+	"github.com/reprosign/reprosign/attest/policy"
+)
+
+// TagKey is a copy of a certificate among the tag keys of a policy. Agents verify tags with this
+// copy, so an extension or a revocation reaches them only with the next policy.
+type TagKey struct {
+	*openpgp.Published
+
+	Key   policy.TagKey
+	Suite string
+	Rule  *policy.TagRule // in the policy
+}
+
+// TagKeys returns the copies of the certificate whose signing key has this fingerprint.
+func TagKeys(p *policy.Policy, fingerprint string) []TagKey {
+	var copies []TagKey
+	for i := range p.Suites {
+		s := &p.Suites[i]
+		for j := range s.Tags {
+			for _, key := range s.Tags[j].Keys {
+				// Most tag keys are people's, and need not be fit for a signer.
+				if c, err := openpgp.ParsePublished(key.OpenPGP); err == nil && c.Certificate().Fingerprint() == fingerprint {
+					copies = append(copies, TagKey{c, key, s.Name, &s.Tags[j]})
+				}
+			}
+		}
+	}
+	return copies
+}
+
+// RenewCommand returns the command that replaces all copies by the version in a file.
+func (k TagKey) RenewCommand(file string) string {
+	return "reprosign policy edit --suite " + k.Suite + " --tag-key " + quote(file)
+}
