@@ -16,7 +16,7 @@ changes, signs with the keys of --key, and submits the policy when enough admins
 If the signer is on another machine, the command prints what to run there. Copy the certificate back, and run the
 command again with --certificate. After an interruption, run it again: it continues.`
 
-// additionFlags are the flags that suite add and index add have in common.
+// additionFlags are the flags of the commands that add a key to the signer and to the policy.
 type additionFlags struct {
 	key      newKeyFlags
 	addition setup.Addition
@@ -27,8 +27,11 @@ func (a *app) additionFlags(cmd *cobra.Command, f *additionFlags) {
 	f.key.flags(cmd)
 	cmd.Flags().StringVar(&f.addition.Certificate, "certificate", "", "file with the certificate of a key that the signer has already")
 	cmd.Flags().BoolVar(&f.addition.Shared, "shared", false, "permit a key that has another use in the policy; verdicts then say what that weakens")
-	cmd.Flags().StringArrayVar(&f.addition.Publishers, "publisher", nil, "who may request it; may be given several times (default the setting name)")
 	a.proposalFlags(cmd, &f.proposal)
+}
+
+func (f *additionFlags) publisherFlag(cmd *cobra.Command) {
+	cmd.Flags().StringArrayVar(&f.addition.Publishers, "publisher", nil, "who may request it; may be given several times (default the setting name)")
 }
 
 // withAddition calls add with what the flags describe, and prints its result: first what becomes

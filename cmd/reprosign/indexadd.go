@@ -55,6 +55,7 @@ policy. For pacman it is also the name of the database, unless you give --publis
 	flags.StringVar(&x.PublishedAs, "published-as", "", publishedAsHelp)
 	flags.StringVar(&x.Architecture, "architecture", "", "architecture of a pacman database, such as x86_64 (default that of the first one)")
 	a.additionFlags(cmd, &f)
+	f.publisherFlag(cmd)
 	return cmd
 }
 

@@ -104,6 +104,7 @@ func (a *app) newKey(f newKeyFlags) setup.NewKey {
 
 func (a *app) signerAddKeyCommand() *cobra.Command {
 	var f newKeyFlags
+	var approved bool
 	cmd := &cobra.Command{
 		Use:   "add-key ID (--user-id TEXT | --import-key FILE | --certificate FILE)",
 		Short: "Give the signer one more signing key",
@@ -111,27 +112,33 @@ func (a *app) signerAddKeyCommand() *cobra.Command {
 to the signer's settings. A running signer loads them automatically. It signs nothing with the key until a policy names it.
 With --certificate the key is one that the device holds already, such as that of an OpenPGP card.
 
-ID is the name of the key in the HSM: SUITE for the files of a suite, SUITE.INDEX for an index. The certificate is written
-to certificates/ID.asc beside the settings, and its fingerprint is printed on standard output.
+ID is the name of the key in the HSM: SUITE for the files of a suite, SUITE.INDEX for an index, SUITE_approved for
+approvals. The certificate is written to certificates/ID.asc beside the settings, and its fingerprint is printed on
+standard output.
 
-reprosign suite add and reprosign index add do this themselves if the signer is on their machine. Run the command again
-after an interruption: it continues.`,
+reprosign suite add, index add and approvals enable do this themselves if the signer is on their machine. Run the command
+again after an interruption: it continues.`,
 		Example: `  reprosign signer add-key testing --user-id 'Example testing <packages@example.org>'
   gpg --export-secret-keys FINGERPRINT | reprosign signer add-key stable.apt --import-key /dev/stdin`,
 		Args: cobra.ExactArgs(1),
 		RunE: a.do(func(ctx context.Context, args []string) error {
-			c, err := a.installer(f.signer.hsm).AddKey(ctx, args[0], a.newKey(f))
+			k, next := a.newKey(f), "reprosign suite add or reprosign index add"
+			if k.Approved = approved; approved {
+				next = "reprosign approvals enable"
+			}
+			c, err := a.installer(f.signer.hsm).AddKey(ctx, args[0], k)
 			if err != nil {
 				return err
 			}
 			a.print("%s", c.Fingerprint())
-			a.hint("the certificate is in %s; give this file to reprosign suite add or reprosign index add with --certificate", c.File)
+			a.hint("the certificate is in %s; give this file to %s with --certificate", c.File, next)
 			a.hint("if it is to replace a key: reprosign-signer key rotate OLD.asc %s", shellWord(c.File))
 			return nil
 		}),
 	}
 	f.flags(cmd)
 	heldKeyFlag(cmd, &f.old)
+	cmd.Flags().BoolVar(&approved, "approved", false, "the key is for approvals; the user id of a new one gets the comment (approved, not rebuilt)")
 	cmd.MarkFlagsMutuallyExclusive("certificate", "user-id")
 	return cmd
 }

@@ -61,6 +61,7 @@ Without --key, it signs with the admin's key that reprosign init or reprosign jo
 	cmd.Flags().BoolVar(&fromGit, "git", false, "release from Git tags")
 	git.define(cmd)
 	a.additionFlags(cmd, &f)
+	f.publisherFlag(cmd)
 	return cmd
 }
 

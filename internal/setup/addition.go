@@ -10,14 +10,15 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/internal/oldkey"
 	"github.com/reprosign/reprosign/internal/setup/policyedit"
 )
 
-// Addition is how a suite or an index comes into the policy, with one key. The key is that of
-// Certificate if that is set, otherwise the one to import, otherwise a new one.
+// Addition is how a suite, an index or approvals come into the policy, with one key. The key is that
+// of Certificate if that is set, otherwise the one to import, otherwise a new one.
 type Addition struct {
 	NewKey
 
@@ -68,12 +69,12 @@ func suiteItem(a Addition, name, like string) (item, error) {
 	}
 	it := item{
 		what: "suite " + name, suite: name, key: func(owner string) SigningKey { return suiteKey(name, owner) },
-		apply: func(next *policy.Policy, key policyedit.Signing) error {
+		apply: func(next *policy.Policy, key additionKey) error {
 			rules, err := next.Suite(like) // of the copy, whose lists may be changed
 			if err != nil {
 				return err
 			}
-			return policyedit.AddSuite(next, name, *rules, a.Publishers, key)
+			return policyedit.AddSuite(next, name, *rules, a.Publishers, key.Signing)
 		},
 	}
 	if s, err := current.Suite(name); err == nil {
@@ -86,18 +87,15 @@ func suiteItem(a Addition, name, like string) (item, error) {
 // policy has only one. It can be called again after an interruption.
 func (i Installer) AddIndex(ctx context.Context, a Addition, suite string, x policy.Index) (Added, error) {
 	current := a.Proposal.Current
-	if suite == "" && len(current.Suites) > 1 {
-		return Added{}, failure.Usagef("policy %d has %d suites; name one with --suite", current.Serial, len(current.Suites))
-	}
-	s, err := current.Suite(cmp.Or(suite, current.Suites[0].Name))
+	s, err := chooseSuite(current, suite)
 	if err != nil {
-		return Added{}, failure.Usagef("--suite: %w", err)
+		return Added{}, err
 	}
 	it := item{
 		what: fmt.Sprintf("index %s of suite %s", x.Name, s.Name), suite: s.Name,
 		key: func(owner string) SigningKey { return indexKey(s.Name, x.Name, owner) },
-		apply: func(next *policy.Policy, key policyedit.Signing) error {
-			return policyedit.AddIndex(next, s.Name, x, key)
+		apply: func(next *policy.Policy, key additionKey) error {
+			return policyedit.AddIndex(next, s.Name, x, key.Signing)
 		},
 	}
 	if existing, err := s.Index(x.Name); err != nil {
@@ -123,6 +121,18 @@ func (i Installer) AddIndex(ctx context.Context, a Addition, suite string, x pol
 	return added, err
 }
 
+// chooseSuite returns the suite with a name, which may be empty if the policy has only one.
+func chooseSuite(current *policy.Version, name string) (*policy.Suite, error) {
+	if name == "" && len(current.Suites) > 1 {
+		return nil, failure.Usagef("policy %d has %d suites; name one with --suite", current.Serial, len(current.Suites))
+	}
+	s, err := current.Suite(cmp.Or(name, current.Suites[0].Name))
+	if err != nil {
+		return nil, failure.Usagef("--suite: %w", err)
+	}
+	return s, nil
+}
+
 // matches reports whether an index has all settings that are not empty in the flags.
 func matches(x, flags policy.Index) bool {
 	return x.Format == flags.Format && x.Rule == cmp.Or(flags.Rule, x.Rule) &&
@@ -143,17 +153,24 @@ func fileKeys(s *policy.Suite) []string {
 // inUse reports whether a policy has a use for the key of a certificate.
 func inUse(p *policy.Version, c Certificate) bool {
 	suites, indexes := p.Uses(c.Fingerprint())
-	return suites+indexes > 0
+	return suites+indexes+p.ApprovedUses(c.Fingerprint()) > 0
 }
 
-// item is the suite or index that is added.
+// item is what is added.
 type item struct {
-	what    string // for people
-	suite   string
-	present []string // fingerprints of its certificates, if the policy in force has it
-	fromGit bool     // a suite that releases from Git tags, which takes over no repository
-	key     func(owner string) SigningKey
-	apply   func(*policy.Policy, policyedit.Signing) error
+	what      string // for people
+	suite     string
+	present   []string // fingerprints of its certificates, if the policy in force has it
+	noClients bool     // it takes over no repository
+	key       func(owner string) SigningKey
+	apply     func(*policy.Policy, additionKey) error
+}
+
+// additionKey is the key of an item.
+type additionKey struct {
+	policyedit.Signing
+
+	certificate *openpgp.Certificate // nil while the change is tried without a key
 }
 
 // add gives the signer the key, then proposes the next policy.
@@ -166,20 +183,18 @@ func (i Installer) add(ctx context.Context, a Addition, it item) (Added, error) 
 	if it.present != nil {
 		return addedBefore(a, it, c)
 	}
-	change := func(fingerprint string) policyedit.Change {
-		return func(next *policy.Policy) error {
-			return it.apply(next, policyedit.Signing{Fingerprint: fingerprint, Shared: a.Shared})
+	change := func(c Certificate) policyedit.Change {
+		key := additionKey{policyedit.Signing{Fingerprint: strings.Repeat("0", 40), Shared: a.Shared}, c.Certificate}
+		if c.Certificate != nil {
+			key.Fingerprint = c.Fingerprint()
 		}
+		return func(next *policy.Policy) error { return it.apply(next, key) }
 	}
 	// Mistakes are found before the HSM gets a key that nothing would use.
-	trial := strings.Repeat("0", 40)
-	if a.hasKey() {
-		trial = c.Fingerprint()
-	}
-	if err := a.Proposal.Try(change(trial)); err != nil {
+	if err := a.Proposal.Try(change(c)); err != nil {
 		return Added{}, err
 	}
-	if !a.hasKey() && !it.fromGit {
+	if !a.hasKey() && !it.noClients {
 		i.Warn("%s gets a new key, which the clients of an existing repository do not trust; "+
 			"to keep their key, give --import-key FILE, and --shared if the policy has that key already", it.what)
 	}
@@ -194,7 +209,7 @@ func (i Installer) add(ctx context.Context, a Addition, it item) (Added, error) 
 	if n := len(a.Proposal.Current.Signers); n > 1 {
 		i.Warn("the policy has %d signers; each needs %s in a table [[certificate]] of its settings", n, c.File)
 	}
-	result, err := a.Proposal.Apply(ctx, change(c.Fingerprint()))
+	result, err := a.Proposal.Apply(ctx, change(c))
 	return Added{Result: result, Certificate: c}, err
 }
 
@@ -239,7 +254,7 @@ type RemoteSignerError struct {
 
 // Error implements error.
 func (e *RemoteSignerError) Error() string {
-	return fmt.Sprintf("the signer is not on this machine, so %s has no key yet", e.what)
+	return fmt.Sprintf("the signer is not on this machine, so there is no key for %s yet", e.what)
 }
 
 // keyFor gives the signer the key of an item, or returns a [RemoteSignerError].
@@ -263,6 +278,9 @@ func (i Installer) keyFor(ctx context.Context, a Addition, it item, old *oldkey.
 		command = append(command, "--import-key", "FILE", "--fingerprint", old.Certificate().Fingerprint())
 	} else {
 		command = append(command, "--user-id", cmp.Or(k.UserID, "NAME <ADDRESS>"))
+		if k.Approved {
+			command = append(command, "--approved")
+		}
 	}
 	if k.Type != "" {
 		command = append(command, "--key-type", string(k.Type))

@@ -20,7 +20,9 @@ type NewKey struct {
 	Signer string  // file with the signer's settings
 	UserID string  // of a key that the HSM creates
 	Type   KeyType // of that key
-	Import KeyImport
+	// Approved says that this key is for approvals. Its user id then says so.
+	Approved bool
+	Import   KeyImport
 }
 
 // AddKey has the HSM of the signer on this machine create or import a key with an id, adds its
@@ -35,7 +37,7 @@ func (i Installer) AddKey(ctx context.Context, id string, k NewKey) (Certificate
 		return Certificate{}, err
 	}
 	defer old.Forget()
-	return i.addKey(ctx, s, SigningKey{ID: id, UserID: k.UserID, Type: k.Type}, old)
+	return i.addKey(ctx, s, SigningKey{ID: id, UserID: k.UserID, Type: k.Type, Approved: k.Approved}, old)
 }
 
 // addKey gives a signer the old key, or a new one if that is nil.
@@ -53,6 +55,8 @@ func (i Installer) addKey(ctx context.Context, s *Signer, k SigningKey, old *old
 		imported = old.Certificate().Fingerprint()
 	} else if strings.TrimSpace(k.UserID) == "" {
 		return Certificate{}, failure.Usagef("a new key needs --user-id, such as 'Example <packages@example.org>'")
+	} else if k.Approved {
+		k.UserID = withComment(k.UserID, approvedComment)
 	}
 	if d, ok := i.Devices[s.Kind()]; ok {
 		s.keyID = d.KeyID

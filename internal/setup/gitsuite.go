@@ -31,9 +31,9 @@ func (i Installer) AddGitSuite(ctx context.Context, a Addition, git policyedit.G
 			return Added{}, err
 		}
 	}
-	it.fromGit = true
+	it.noClients = true
 	addSuite := it.apply
-	it.apply = func(next *policy.Policy, key policyedit.Signing) error {
+	it.apply = func(next *policy.Policy, key additionKey) error {
 		if err := addSuite(next, key); err != nil {
 			return err
 		}

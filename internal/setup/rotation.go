@@ -3,10 +3,12 @@ package setup
 import (
 	"errors"
 	"io/fs"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/internal/setup/policyedit"
@@ -42,10 +44,17 @@ func (r Rotation) Apply(p *policy.Policy) error {
 		if err != nil {
 			return err
 		}
+		refused := "the repository"
+		if p.ApprovedUses(old) > 0 {
+			refused = "what is approved from now on"
+		}
 		if err := policyedit.RemoveCertificate(p, old, canSign); err != nil {
 			return err
 		}
-		r.Warn("clients that trust only %s will refuse the repository; make sure that they have its successor", old)
+		if err := r.removeTagKeys(p, old); err != nil {
+			return err
+		}
+		r.Warn("clients that trust only %s will refuse %s; make sure that they have its successor", old, refused)
 	}
 	return nil
 }
@@ -65,7 +74,41 @@ func (r Rotation) add(p *policy.Policy) error {
 	if err := policyedit.AddCertificate(p, c.Fingerprint(), old); err != nil {
 		return err
 	}
+	if p.ApprovedUses(old) > 0 {
+		reviewApprovedKey(c.Certificate(), r.Warn)
+	}
+	if err := addTagKeysBeside(p, c.Certificate(), old); err != nil {
+		return err
+	}
 	return r.checkSigner(c.Fingerprint(), p.Issued)
+}
+
+// addTagKeysBeside makes a certificate a tag key wherever an old one is. Otherwise no release
+// could be made from the tags that it signs.
+func addTagKeysBeside(p *policy.Policy, c *openpgp.Certificate, old string) error {
+	for _, k := range signingkey.TagKeys(p, old) {
+		keys, err := tagKeysOf(c)
+		if err != nil {
+			return err
+		}
+		if !slices.ContainsFunc(k.Rule.Keys, keys[0].Equal) {
+			k.Rule.Keys = append(k.Rule.Keys, keys[0])
+		}
+	}
+	return nil
+}
+
+// removeTagKeys removes the copies of a certificate from the tag keys. One that stayed would go on
+// admitting tags, even if its key was stolen.
+func (r Rotation) removeTagKeys(p *policy.Policy, old string) error {
+	for _, k := range signingkey.TagKeys(p, old) {
+		if k.Rule.Keys = slices.DeleteFunc(k.Rule.Keys, k.Key.Equal); len(k.Rule.Keys) == 0 {
+			return failure.Advise(failure.Usagef("--remove-certificate: %s is the only tag key for %s in suite %s", old, k.Rule.Source, k.Suite),
+				"first add another key with --suite %[1]s --tag-key '%[2]s=FILE', or remove the rule with --suite %[1]s --remove-tag-rule '%[2]s'", k.Suite, k.Rule.Source)
+		}
+		r.Warn("suite %s will release %s from no tag that %s has signed", k.Suite, k.Rule.Source, old)
+	}
+	return nil
 }
 
 // checkSigner reports why the signer could not sign with a certificate at a time.

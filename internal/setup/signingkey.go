@@ -27,6 +27,7 @@ type SigningKey struct {
 	ID       string // in the device; also the name of its certificate's file
 	UserID   string // of a new certificate
 	Type     KeyType
+	Approved bool // it signs what was approved and not rebuilt; the user id of a new one says so
 	Imported bool // it is a key that users trust already, with its certificate
 }
 
@@ -38,12 +39,30 @@ func suiteKey(suite, owner string) SigningKey { return SigningKey{ID: suite, Use
 func indexKey(suite, index, owner string) SigningKey {
 	k := SigningKey{ID: suite + "." + index}
 	if owner != "" {
-		name, address, found := strings.Cut(owner, " <")
-		if k.UserID = fmt.Sprintf("%s (index %s of %s)", name, index, suite); found {
-			k.UserID += " <" + address
-		}
+		k.UserID = withComment(owner, "index "+index+" of "+suite)
 	}
 	return k
+}
+
+// approvedComment is in the user id of a key for approvals. gpg and git show it with each signature.
+const approvedComment = "approved, not rebuilt"
+
+// approvedKey returns the key that signs on an approval. Names have no underscores, so no other
+// key has its id, not even that of an index with the name approved.
+func approvedKey(suite, owner string) SigningKey {
+	return SigningKey{ID: suite + "_approved", UserID: owner, Approved: true}
+}
+
+// withComment returns a user id that has a comment before its address.
+func withComment(userID, comment string) string {
+	if strings.Contains(userID, "("+comment+")") {
+		return userID
+	}
+	name, address, found := strings.Cut(userID, " <")
+	if found {
+		address = " <" + address
+	}
+	return name + " (" + comment + ")" + address
 }
 
 // certificateOf returns the file with the certificate of a key in the HSM.

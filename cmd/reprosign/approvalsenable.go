@@ -1,0 +1,61 @@
+package main
+
+import (
+	"context"
+
+	"github.com/spf13/cobra"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/setup"
+)
+
+func (a *app) approvalsCommand() *cobra.Command {
+	return group("approvals", "Let a suite sign files and Git tags that people approve, and nobody rebuilds", a.approvalsEnableCommand())
+}
+
+func (a *app) approvalsEnableCommand() *cobra.Command {
+	var f additionFlags
+	var x setup.Approvals
+	var files, tags bool
+	cmd := &cobra.Command{
+		Use:   "enable [--files] [--tags]",
+		Short: "Allow approvals in a suite, with a signing key of their own",
+		Long: `Let a suite sign files or Git tags that enough people have approved with reprosign approve. Nobody rebuilds them, so
+they get a key of their own, whose user id says "approved, not rebuilt". Users decide whether they accept that key.
+
+The admins approve, with their threshold, unless --approver names others. --approver and --threshold apply to what this
+call names. So run the command twice to give files and tags different approvers; both get the same key. To end approvals,
+use reprosign policy edit --remove-approval.
+
+` + additionHelp + `
+
+Without --key, it signs with the admin's key that reprosign init or reprosign join has put beside the settings.`,
+		Example: `  reprosign approvals enable --suite stable --files --key alice.pem
+  reprosign approvals enable --suite releases --tags --tag-key-for hello --approver carol.pub --approver dave.pub --key alice.pem`,
+		Args: cobra.NoArgs,
+		RunE: a.do(func(ctx context.Context, _ []string) error {
+			if files {
+				x.Kinds = append(x.Kinds, attest.ApprovedFile)
+			}
+			if tags {
+				x.Kinds = append(x.Kinds, attest.ApprovedTag)
+			}
+			f.proposal.ownKey = true
+			return a.withAddition(ctx, f, func(i setup.Installer, addition setup.Addition) (setup.Added, error) {
+				return i.EnableApprovals(ctx, addition, x)
+			}, func(added setup.Added) {
+				a.print("Users who accept what is approved and not rebuilt verify it with %s.", shellWord(added.Certificate.File))
+			})
+		}),
+	}
+	flags := cmd.Flags()
+	flags.StringVar(&x.Suite, "suite", "", "suite that signs on approvals (default the only one)")
+	flags.BoolVar(&files, "files", false, "files may be approved")
+	flags.BoolVar(&tags, "tags", false, "Git tags may be approved")
+	flags.StringArrayVar(&x.Approvers, "approver", nil,
+		"who may approve: a name in the policy, a public key as reprosign keygen prints it, or a file with one; may be given several times (default as before, or the admins)")
+	flags.IntVar(&x.Threshold, "threshold", 0, "how many must approve (default more than half of --approver)")
+	flags.StringArrayVar(&x.TagKeyFor, "tag-key-for", nil, "source that the suite releases from approved tags: a name, or a prefix and *; may be given several times")
+	a.additionFlags(cmd, &f)
+	return cmd
+}
