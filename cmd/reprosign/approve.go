@@ -1,0 +1,207 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/approve"
+	"github.com/reprosign/reprosign/internal/failure"
+	"github.com/reprosign/reprosign/internal/program"
+	"github.com/reprosign/reprosign/internal/setup/policyedit"
+	"github.com/reprosign/reprosign/internal/words"
+)
+
+func (a *app) approveCommand() *cobra.Command {
+	p := approve.Approver{Dir: "."}
+	var q approve.Request
+	var yes bool
+	var output string
+	cmd := &cobra.Command{
+		Use:   "approve (FILE | --tag NAME --commit COMMIT | APPROVAL [FILE]) --key KEY",
+		Short: "Approve that a file or a Git tag is signed without a rebuild",
+		Long: `Approve that a file or a Git tag is signed although nobody rebuilds it. The policy says who may approve for a
+suite, and how many must. When enough have, reprosign sign gets the signature. Approval, reason and names become public.
+
+The first person names the file or the tag, and gives --suite, --reason and --out. Each further person names that
+approval and their own copy of the file; for a tag they run the command in their own clone. Their signature is added to
+the approval's file. If they give --suite or --commit, the approval must be about these.
+
+The command shows what is approved before it uses a key, and asks at a terminal. It refuses a copy that differs, a file
+that reads as a Git object or a repository index, and a tag whose name exists with other content.
+
+No network is required. The first person needs a trust file, which names the installation. If the settings name a bus
+that answers at once, the newest policy says who may approve; otherwise the trust file does.`,
+		Example: `  reprosign approve image.iso --suite stable --reason "monthly image" --key alice.pem --out a.json
+  reprosign approve a.json image.iso --key bob.pem
+  reprosign approve --tag v1.2 --commit HEAD --suite stable --reason "release" --key alice.pem --out t.json
+  reprosign approve t.json --key bob.pem`,
+		Args: cobra.MaximumNArgs(2),
+	}
+	cmd.RunE = a.do(func(ctx context.Context, args []string) error {
+		first, err := checkApproveFlags(cmd, args)
+		if err != nil {
+			return err
+		}
+		return a.withResult(output, func() (any, error) {
+			if first || a.settings.Trust != "" {
+				if p.Policy, p.Newest, err = a.knownPolicy(ctx); err != nil {
+					return nil, err
+				}
+			}
+			p.Progress, p.Confirm = a.showProgress(), a.confirmApproval(yes)
+			var r *approve.Result
+			if first {
+				q.File = argument(args, 0)
+				r, err = p.Begin(ctx, q)
+			} else {
+				r, err = p.Join(ctx, args[0], approve.Copy{File: argument(args, 1), Suite: q.Suite, Commit: q.Tag.Commit})
+			}
+			if err != nil {
+				return nil, err
+			}
+			return a.reportApproved(r), nil
+		})
+	})
+	f := cmd.Flags()
+	f.StringVar(&q.Suite, "suite", "", "suite of the policy whose certificate signs")
+	f.StringVar(&q.Reason, "reason", "", "the reason, which is public")
+	durationFlag(cmd, &q.ValidFor, "valid-for", 7*24*time.Hour, "how long the approval can be used, at most 30d")
+	f.StringVar(&q.Tag.Name, "tag", "", "name of the tag to approve")
+	f.StringVar(&q.Tag.Commit, "commit", "", "commit of the tag, such as HEAD")
+	f.StringVar(&q.Tag.Message, "message", "", "message of the tag (default its name)")
+	f.StringVar(&q.Tag.Source, "source", "", "name of the tag's project (default the one that submit would use)")
+	f.StringArrayVar(&p.Keys, "key", nil, "file with the key of an admin or approver; may be given several times")
+	f.StringVar(&p.Out, "out", "", "file for the approval (default for further people: the one that they name)")
+	f.BoolVar(&p.Force, "force", false, "replace the file of --out if it exists")
+	f.BoolVar(&yes, "yes", false, "sign without asking; without a terminal, the command never asks")
+	outputFlag(cmd, &output, "text", "json")
+	a.takes(cmd, append(connection, "trust")...)
+	program.Require(cmd, "key")
+	return cmd
+}
+
+// argument returns an optional argument.
+func argument(args []string, i int) string {
+	if i < len(args) {
+		return args[i]
+	}
+	return ""
+}
+
+// checkApproveFlags reports whether the command line is that of the first approver.
+func checkApproveFlags(cmd *cobra.Command, args []string) (first bool, err error) {
+	given := cmd.Flags().Changed
+	who, required, excluded := "a further approver", []string{}, []string{"reason", "valid-for", "message", "source"}
+	switch {
+	case given("tag") == (len(args) > 0):
+		return false, failure.Usagef("name either a file, or an approval, or a tag with --tag")
+	case given("tag"):
+		first, who, required, excluded = true, "the first approver of a tag", []string{"commit", "suite", "reason", "out"}, nil
+	case given("reason") && len(args) == 1:
+		first, who, required, excluded = true, "the first approver of a file", []string{"suite", "reason", "out"}, []string{"commit", "message", "source"}
+	}
+	for _, name := range required {
+		if cmd.Flags().Lookup(name).Value.String() == "" {
+			return false, failure.Usagef("%s must give --%s", who, name)
+		}
+	}
+	for _, name := range excluded {
+		if given(name) {
+			return false, failure.Usagef("--%s is not for %s", name, who)
+		}
+	}
+	return first, nil
+}
+
+// knownPolicy returns the newest policy if the coordinator answers at once, and else the trusted one.
+func (a *app) knownPolicy(ctx context.Context) (p *policy.Version, newest bool, err error) {
+	const patience = 3 * time.Second
+	trust, err := a.trust()
+	if err != nil {
+		return nil, false, err
+	}
+	chain, err := policy.Pin(trust.Policy)
+	if err != nil {
+		return nil, false, err
+	}
+	if a.settings.NATS.URL == "" {
+		return chain.Newest(), false, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	a.settings.NATS.Patience = 0
+	conn, err := a.connect(ctx)
+	if err == nil {
+		defer conn.Close()
+		p, err = policyedit.Newest(ctx, conn, trust.Policy)
+	}
+	if err != nil {
+		a.hint("working offline, with policy %d of your trust file: %v", chain.Newest().Serial, err)
+		return chain.Newest(), false, nil
+	}
+	return p, true, nil
+}
+
+// confirmApproval returns the function that shows what is approved, and asks a person at a terminal.
+func (a *app) confirmApproval(yes bool) func(context.Context, []string) error {
+	return func(ctx context.Context, lines []string) error {
+		for _, line := range lines {
+			a.print("%s", line)
+		}
+		if yes || !a.interactive() {
+			return nil
+		}
+		approved, err := confirm(ctx, "Approve this?", "no")
+		if err == nil && !approved {
+			err = errors.New("not approved; nothing was written")
+		}
+		return err
+	}
+}
+
+// approveDocument tells programs how far an approval has come.
+type approveDocument struct {
+	Schema   string              `json:"schema"`
+	Approval attest.Digest       `json:"approval"`
+	File     string              `json:"file"` // of the approval
+	Kind     attest.ApprovedKind `json:"kind"`
+	Suite    string              `json:"suite"`
+	Name     string              `json:"name"`
+	SHA256   attest.Digest       `json:"sha256"`
+	Until    attest.Time         `json:"until"`
+	// Only if it is known who may approve:
+	Approvers []string `json:"approvers,omitzero"`
+	Missing   *int     `json:"missing,omitzero"`
+}
+
+// reportApproved says what is still missing, and returns the result for programs.
+func (a *app) reportApproved(r *approve.Result) approveDocument {
+	doc := approveDocument{
+		Schema: "reprosign/approve/v1", Approval: r.Envelope.Digest(), File: r.File,
+		Kind: r.Kind, Suite: r.Suite, Name: r.Name, SHA256: r.SHA256, Until: r.Until,
+	}
+	file := shellWord(r.File)
+	arguments, where := file+" "+shellWord(r.Name), ""
+	if r.Kind == attest.ApprovedTag {
+		arguments, where = file, ", in a clone of "+r.Source
+	}
+	if r.Tally != nil {
+		doc.Approvers, doc.Missing = r.Tally.Signed, &r.Tally.Missing
+	}
+	switch {
+	case r.Tally == nil:
+		a.print("%s has %s now. Only a policy with the suite's rule says how many it needs.", file, words.Count(len(r.Envelope.Signatures), "signature"))
+		a.print("When it has enough%s: reprosign sign %s", where, arguments)
+	case r.Tally.Missing > 0:
+		a.print("%s is written. Nothing is signed yet: it needs %s.", file, r.Tally)
+		a.print("Send it to them. Each runs%s: reprosign approve %s --key KEY", where, arguments)
+	default:
+		a.print("%s has enough signatures. Next%s: reprosign sign %s", file, where, arguments)
+	}
+	return doc
+}

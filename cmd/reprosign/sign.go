@@ -1,0 +1,106 @@
+package main
+
+import (
+	"context"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/approve"
+)
+
+func (a *app) signCommand() *cobra.Command {
+	s := approve.Signing{Dir: "."}
+	var output string
+	cmd := &cobra.Command{
+		Use:   "sign APPROVAL [FILE]",
+		Short: "Have an approved file or Git tag signed",
+		Long: `Have a file or a Git tag signed that enough people have approved with reprosign approve. The signer checks the
+approval, logs its decision, and signs when the witnesses have seen it. The command verifies signature and evidence
+against the trust file before it writes anything. It needs access to the bus, but no key.
+
+For a file it writes FILE.asc and FILE.evidence.json. The file is hashed here and not uploaded. A signature or evidence
+that was not made by approval, such as that of a reproduced file, is replaced only with --force.
+
+For a tag, run the command in the repository. It creates the tag there, and writes NAME.evidence.json into the current
+directory. It does not push the tag, and never replaces one.
+
+If the command is interrupted or times out, run it again. It always gives the same signature, also after the approval
+has ended, but not after a withdrawal.`,
+		Example: `  reprosign sign a.json image.iso
+  reprosign sign t.json`,
+		Args: cobra.RangeArgs(1, 2),
+		RunE: a.do(func(ctx context.Context, args []string) error {
+			s.File = argument(args, 1)
+			return a.withResult(output, func() (any, error) { return a.signApproved(ctx, args[0], s) })
+		}),
+	}
+	cmd.Flags().BoolVar(&s.Force, "force", false, "replace a signature or evidence that was not made by approval")
+	durationFlag(cmd, &s.Timeout, "timeout", 30*time.Minute, "how long to wait for the signature, and for a server that is unavailable")
+	outputFlag(cmd, &output, "text", "json")
+	a.takes(cmd, append(connection, "trust")...)
+	return cmd
+}
+
+func (a *app) signApproved(ctx context.Context, file string, s approve.Signing) (*signDocument, error) {
+	approval, err := approve.Read(file)
+	if err != nil {
+		return nil, err
+	}
+	c := a.newClient()
+	if c.Trust, err = a.trust(); err != nil {
+		return nil, err
+	}
+	a.waitAtMost(&s.Timeout)
+	if err := a.connectClient(ctx, c, true); err != nil {
+		return nil, err
+	}
+	defer c.Conn.Close()
+	defer a.watchHealth(ctx, c.Conn)()
+	signed, err := approve.Sign(ctx, c, approval, s)
+	if err != nil {
+		return nil, err
+	}
+	return a.reportSigned(approval, signed), nil
+}
+
+// signDocument is a signature by approval, for programs.
+type signDocument struct {
+	Schema string `json:"schema"`
+	// Approval is the one in the evidence. It is an earlier one if these bytes were signed already.
+	Approval    attest.Digest       `json:"approval"`
+	Kind        attest.ApprovedKind `json:"kind"`
+	Name        string              `json:"name"`
+	SHA256      attest.Digest       `json:"sha256"`
+	Approvers   []string            `json:"approvers"`
+	Certificate string              `json:"certificate"`
+	LogIndex    int64               `json:"log_index"`
+	Written     []string            `json:"written"`
+	Caveats     []string            `json:"caveats"`
+}
+
+// reportSigned says what was signed and written, and returns the result for programs.
+func (a *app) reportSigned(asked *approve.Approval, signed *approve.Signed) *signDocument {
+	r := signed.Report
+	a.print("%s: signed, verified; %s (%s)", asked.Subject(), r.Decision.Sentence(), strings.Join(r.Decision.Approvers, ", "))
+	for _, file := range signed.Written {
+		a.print("wrote %s", file)
+	}
+	if r.ID != asked.Envelope.Digest() {
+		a.hint("these bytes were signed before, so this is the signature and evidence of that approval: %s for the suite %s, of %v, with the reason %q",
+			r.Approval.Subject(), r.Approval.Suite, r.Approval.At, r.Approval.Reason)
+	}
+	a.printNotes(r.Caveats())
+	if asked.Kind == attest.ApprovedTag {
+		a.hint("the tag is in this repository; publish it with: git push origin tag %s", shellQuoted(asked.Name))
+	}
+	if a.settings.Dashboard != "" {
+		a.hint("its page is %s/approvals/%v", strings.TrimRight(a.settings.Dashboard, "/"), r.ID)
+	}
+	return &signDocument{
+		"reprosign/sign/v1", r.ID, asked.Kind, asked.Name, asked.SHA256,
+		r.Decision.Approvers, r.Decision.Certificate, r.LogIndex, signed.Written, append([]string{}, r.Caveats()...),
+	}
+}

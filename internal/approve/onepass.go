@@ -1,0 +1,90 @@
+package approve
+
+import (
+	"context"
+	"errors"
+	"io"
+
+	"github.com/reprosign/reprosign/attest"
+)
+
+// chunkSize is how much of a file is in memory, in bytes.
+const chunkSize = 1 << 20
+
+// hashOnce hashes the size bytes of r, and lets inspect read them, if it is not nil. Whatever inspect
+// reads in order is hashed at the same time, so an image that it searches to its end is read once.
+func hashOnce(ctx context.Context, r io.ReaderAt, size int64, name string, inspect inspection, report func(done int64)) (attest.Artifact, attest.State, error) {
+	fromPass, toHash := io.Pipe()
+	p := &pass{ctx: ctx, file: r, size: size, hash: toHash, report: report, chunk: make([]byte, 0, chunkSize)}
+	read := make(chan error, 1)
+	go func() {
+		var err error
+		if inspect != nil {
+			err = inspect(ctx, p, size)
+		}
+		for err == nil && p.end() < size {
+			err = p.advance()
+		}
+		toHash.CloseWithError(err)
+		read <- err
+	}()
+	a, state, err := attest.HashArtifact(fromPass, name, string(attest.ApprovedFile))
+	fromPass.CloseWithError(err)
+	if readErr := <-read; readErr != nil {
+		err = readErr // the hash's error only repeats it
+	}
+	return a, state, err
+}
+
+// pass is a file that is hashed as far as it was read in order.
+type pass struct {
+	ctx    context.Context // ReadAt takes none
+	file   io.ReaderAt
+	size   int64
+	hash   io.Writer
+	report func(done int64)
+
+	chunk []byte // the last bytes that were hashed
+	start int64  // of chunk in the file
+}
+
+func (p *pass) end() int64 { return p.start + int64(len(p.chunk)) }
+
+// advance reads and hashes the next chunk.
+func (p *pass) advance() error {
+	if err := context.Cause(p.ctx); err != nil {
+		return err
+	}
+	p.start = p.end()
+	p.report(p.start)
+	p.chunk = p.chunk[:min(chunkSize, p.size-p.start)]
+	if n, err := p.file.ReadAt(p.chunk, p.start); n < len(p.chunk) {
+		if errors.Is(err, io.EOF) {
+			return errors.New("it became shorter while it was read")
+		}
+		return err
+	}
+	_, err := p.hash.Write(p.chunk)
+	return err
+}
+
+// ReadAt implements io.ReaderAt, but not for concurrent calls.
+func (p *pass) ReadAt(b []byte, at int64) (done int, err error) {
+	for done < len(b) && err == nil {
+		var n int
+		switch rest, next := b[done:], at+int64(done); {
+		case next >= p.size:
+			err = io.EOF
+		case next < p.start:
+			n, err = p.file.ReadAt(rest[:min(int64(len(rest)), p.start-next)], next)
+		case next < p.end():
+			n = copy(rest, p.chunk[next-p.start:])
+		case next == p.end():
+			err = p.advance()
+		default:
+			n, err = p.file.ReadAt(rest, next)
+		}
+		done += n
+	}
+	return done, err
+}

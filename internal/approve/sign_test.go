@@ -1,0 +1,225 @@
+package approve_test
+
+import (
+	"context"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
+	"github.com/reprosign/reprosign/attest/openpgp"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/approve"
+	"github.com/reprosign/reprosign/internal/box/boxtest"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/failure"
+	"github.com/reprosign/reprosign/internal/gitsource/gitsourcetest"
+	"github.com/reprosign/reprosign/internal/publisher"
+)
+
+// coordinator says what a test tells it to, also what a real one would not.
+type coordinator struct {
+	bus.Coordinator // nil: Sign asks for nothing else
+
+	mu        sync.Mutex
+	status    bus.ApprovedStatus // without a state the approval is unknown
+	evidence  []byte
+	delivered int
+	meanwhile func() // is called on delivery
+}
+
+func (c *coordinator) SubmitApproved(context.Context, bus.ApprovedSubmission) *bus.Error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.delivered++; c.meanwhile != nil {
+		c.meanwhile()
+	}
+	return nil
+}
+
+func (c *coordinator) ApprovedStatus(context.Context, attest.Digest, int) (*bus.ApprovedStatus, *bus.Error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.status.State == "" {
+		return nil, bus.Errorf(bus.KindNotFound, "no such approval")
+	}
+	return new(c.status), nil
+}
+
+func (c *coordinator) ApprovedEvidence(context.Context, attest.Digest) ([]byte, *bus.Error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.evidence, nil
+}
+
+// office is a desk with a coordinator on a real bus.
+type office struct {
+	*desk
+
+	coordinator coordinator
+	client      *publisher.Client
+}
+
+func newOffice(t *testing.T) *office {
+	t.Helper()
+	seeds := map[bus.Role][]byte{}
+	o := &office{desk: newDesk(t, evidencetest.Options{Change: func(p *policy.Policy) {
+		for role, public := range map[bus.Role]*string{bus.RolePublisher: &p.Publishers[0].NATS, bus.RoleCoordinator: &p.Coordinators[0].NATS} {
+			var err error
+			seeds[role], *public, err = bus.GenerateNKey()
+			must(t, err)
+		}
+	}})}
+	settings, err := bus.ServerConfig(&o.Policy, bus.ServerOptions{})
+	must(t, err)
+	url := boxtest.NATS(t, settings).ClientURL()
+	connect := func(role bus.Role) *bus.Conn {
+		seed := o.write(string(role)+".seed", string(seeds[role]))
+		conn, err := bus.Connect(t.Context(), bus.Config{URL: url, SeedFile: seed, Patience: time.Minute, Identity: bus.Identity{Role: role, Name: string(role)}})
+		must(t, err)
+		t.Cleanup(conn.Close)
+		return conn
+	}
+	var serving sync.WaitGroup
+	conn := connect(bus.RoleCoordinator)
+	serving.Go(func() { _ = conn.ServeAPI(t.Context(), &o.coordinator) })
+	t.Cleanup(serving.Wait)
+	o.client = &publisher.Client{Conn: connect(bus.RolePublisher), Trust: evidence.Trust{Policy: o.Envelope}, Policy: o.Version}
+	return o
+}
+
+// answer sets what the coordinator says from now on. It has the evidence of signed, which may be nil.
+func (o *office) answer(state, reason string, signed *evidencetest.Approved, meanwhile func()) {
+	o.t.Helper()
+	c := &o.coordinator
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.status, c.delivered, c.meanwhile = bus.ApprovedStatus{State: state, Reason: reason}, 0, meanwhile
+	if signed != nil {
+		var err error
+		c.evidence, err = signed.Bundle(o.t).Encode()
+		must(o.t, err)
+	}
+}
+
+func (o *office) expectNothingDelivered() {
+	o.t.Helper()
+	o.coordinator.mu.Lock()
+	defer o.coordinator.mu.Unlock()
+	if o.coordinator.delivered > 0 {
+		o.t.Error("the approval was delivered")
+	}
+}
+
+func (o *office) sign(x *evidencetest.Approved, s approve.Signing) error {
+	if x.Approval.Kind == attest.ApprovedFile {
+		s.File = o.path(evidencetest.ImageName)
+	}
+	if s.Timeout == 0 {
+		s.Timeout = time.Minute
+	}
+	_, err := approve.Sign(o.t.Context(), o.client, &approve.Approval{SigningApproval: x.Approval, Envelope: x.Approve(o.t)}, s)
+	return err
+}
+
+const (
+	signatureFile = evidencetest.ImageName + ".asc"
+	evidenceFile  = evidencetest.ImageName + ".evidence.json"
+)
+
+func TestNothingIsWrittenWithoutVerifiedEvidenceOfTheseBytes(t *testing.T) {
+	t.Parallel()
+	o := newOffice(t)
+	x := o.NewApprovedFile().Sign(t)
+	other, forged := o.NewApprovedFile(), o.NewApprovedFile()
+	other.SetFile([]byte("other bytes"))
+	forged.Holder = "stranger"
+	for _, wrong := range []*evidencetest.Approved{other, forged, o.NewApprovedTag()} {
+		o.answer(bus.ApprovedSigned, "", wrong.Sign(t), nil)
+		expectError(t, o.sign(x, approve.Signing{}), failure.Unverified, "")
+	}
+	o.answer(bus.ApprovedRefused, "asking the signer: it is withdrawn", nil, nil)
+	expectError(t, o.sign(x, approve.Signing{}), failure.Refused, "image.iso is refused: it is withdrawn")
+	o.answer(bus.ApprovedWaiting, "no witness has answered", nil, nil)
+	expectError(t, o.sign(x, approve.Signing{Timeout: time.Nanosecond}), failure.Timeout, "no witness has answered")
+	o.answer(bus.ApprovedSigned, "", x, func() { o.write(evidencetest.ImageName, "the next image") })
+	expectError(t, o.sign(x, approve.Signing{}), failure.Failed, "changed while")
+	if written := o.read(signatureFile) + o.read(evidenceFile); written != "" {
+		t.Errorf("written: %.100s", written)
+	}
+}
+
+func TestOnlyWhatWasMadeByApprovalIsReplacedWithoutForce(t *testing.T) {
+	t.Parallel()
+	o := newOffice(t)
+	release := o.Release(t, 1)
+	reproduced, err := release.Bundle(t).Encode()
+	must(t, err)
+	x := o.NewApprovedFile().Sign(t)
+	for name, content := range map[string][]byte{signatureFile: openpgp.Armor(release.Signatures[0]), evidenceFile: reproduced} {
+		o.answer(bus.ApprovedSigned, "", x, nil)
+		o.write(name, string(content))
+		expectError(t, o.sign(x, approve.Signing{}), failure.Usage, name+" exists")
+		o.expectNothingDelivered()
+		must(t, o.sign(x, approve.Signing{Force: true}))
+	}
+
+	next := o.NewApprovedFile()
+	next.SetFile([]byte("the image of the next month"))
+	o.write(evidencetest.ImageName, string(next.Content))
+	o.answer(bus.ApprovedSigned, "", next.Sign(t), nil)
+	must(t, o.sign(next, approve.Signing{}))
+	if a := approve.Find(o.path(evidenceFile)); a.SigningApproval != next.Approval || o.read(signatureFile) != string(openpgp.Armor(next.Signature)) {
+		t.Error("signature and evidence are not those of the next image")
+	}
+
+	o.answer(bus.ApprovedSigned, "", nil, func() { o.write(signatureFile, "written during the wait") })
+	expectError(t, o.sign(next, approve.Signing{}), failure.Usage, signatureFile+" exists")
+}
+
+func TestAnApprovalThatCannotBeSignedIsNotDelivered(t *testing.T) {
+	t.Parallel()
+	o := newOffice(t)
+	x := o.NewApprovedFile()
+	x.Approval.At = attest.At(time.Now())
+	x.Approval.Until, x.Approvers = x.Approval.At.Add(time.Hour), o.Approvers[:1]
+	expectError(t, o.sign(x, approve.Signing{}), failure.Refused, "too few")
+	x.Approvers = o.Approvers
+	o.write(evidencetest.ImageName, strings.ToUpper(string(x.Content)))
+	expectError(t, o.sign(x, approve.Signing{}), failure.Refused, "differs from the approved file")
+	o.expectNothingDelivered()
+}
+
+func TestATagIsCreatedOnceAndNeverReplaced(t *testing.T) {
+	t.Parallel()
+	o := newOffice(t)
+	repository := gitsourcetest.New(t, nil, "--object-format=sha256")
+	in := approve.Signing{Dir: repository.Dir}
+	x, other := o.NewApprovedTag(), o.NewApprovedTag()
+	other.SetTag(repository.Head())
+	x.SetTag(repository.Commit(nil))
+	o.answer(bus.ApprovedSigned, "", other.Sign(t), nil)
+	expectError(t, o.sign(x, in), failure.Unverified, "the evidence is about the tag")
+
+	o.answer(bus.ApprovedSigned, "", x.Sign(t), nil)
+	for range 2 {
+		must(t, o.sign(x, in))
+	}
+	o.answer(bus.ApprovedSigned, "", other, nil)
+	expectError(t, o.sign(other, in), failure.Refused, "exists in "+repository.Dir+" with other content")
+	o.expectNothingDelivered()
+	if object := repository.Git("cat-file", "tag", evidencetest.TagName); object+"\n" != x.Approval.Text+string(openpgp.Armor(x.Signature)) {
+		t.Errorf("the tag is:\n%s", object)
+	}
+
+	again := approve.Tag{Name: evidencetest.TagName, Commit: "HEAD", Message: "release"}
+	if r, err := o.begin(repository.Dir, approve.Request{Tag: again}); err != nil || r.Text != x.Approval.Text {
+		t.Errorf("approving the same tag again: %+v, %v", r, err)
+	}
+	again.Message = "another message"
+	_, err := o.begin(repository.Dir, approve.Request{Tag: again})
+	expectError(t, err, failure.Refused, "another tagger, time or message")
+}
