@@ -7,7 +7,6 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/admin"
-	"github.com/reprosign/reprosign/internal/lookup"
 	"github.com/reprosign/reprosign/internal/program"
 	"github.com/reprosign/reprosign/internal/words"
 )
@@ -16,7 +15,7 @@ func (a *app) withdrawCommand() *cobra.Command {
 	var q admin.Withdrawal
 	var output string
 	cmd := &cobra.Command{
-		Use:   "withdraw RELEASE|SHA256|FILE --reason TEXT --as admin|publisher --key FILE",
+		Use:   "withdraw RELEASE|SHA256|FILE|APPROVAL --reason TEXT --as admin|publisher --key FILE",
 		Short: "Stop a release or a file, so that it is never signed",
 		Long: `Stop a release and all further attempts at its request. One admin can do this alone, and so can the publisher
 who requested the release. The reason is public. You can also name a file of a decided release, or its digest.
@@ -28,6 +27,8 @@ An admin can also withdraw a file that no release decided, such as an exempt one
 whatever its rule, and no release with it is signed. An unknown digest may be a mistyped release id, so it needs
 --only-file. For a decided file, this flag leaves the other files of its release alone.
 
+If an admin names the approval of a file or a tag, or its evidence, what it approves is withdrawn.
+
 A withdrawn release is never signed. Signatures that were made before stay valid for everybody who has a copy.
 The admins together can allow the files again: reprosign withdraw lift.
 
@@ -38,14 +39,14 @@ Without --by, the name is found by the key, in the policy of --trust and those a
   reprosign withdraw "$SHA256" --only-file --reason "malware" --as admin --key alice.pem
   reprosign withdraw "$RELEASE" --reason "wrong suite" --only-release --as publisher --by press --key press.pem`,
 		Args: cobra.ExactArgs(1),
-		RunE: a.do(func(ctx context.Context, args []string) (err error) {
+		RunE: a.do(func(ctx context.Context, args []string) error {
 			if err := oneOf("output", output, "text", "json"); err != nil {
 				return err
 			}
 			if err := oneOf("as", string(q.Role), string(attest.RoleAdmin), string(attest.RolePublisher)); err != nil {
 				return err
 			}
-			if q.Target, err = lookup.ParseRelease(args[0]); err != nil {
+			if err := q.SetTarget(args[0]); err != nil {
 				return err
 			}
 			q.Key = a.settings.Key
@@ -56,7 +57,7 @@ Without --by, the name is found by the key, in the policy of --trust and those a
 			if output == "json" {
 				return a.printJSON(withdrawDocument{"reprosign/withdraw/v1", w.Release, w.File, string(w.Role), w.By, words.Plain(w.Reason), w.OnlyRelease})
 			}
-			a.printWithdrawn(w)
+			a.printWithdrawn(w, q.Approved)
 			return nil
 		}),
 	}
@@ -84,7 +85,14 @@ type withdrawDocument struct {
 	OnlyRelease bool          `json:"only_release"`
 }
 
-func (a *app) printWithdrawn(w attest.Withdrawal) {
+// printWithdrawn says what a withdrawal does. approved is what it is about if it was named by an approval.
+func (a *app) printWithdrawn(w attest.Withdrawal, approved string) {
+	if approved != "" {
+		a.print("%v", w.File)
+		a.hint("the %s is withdrawn by %s %s; no approval has these bytes signed, and reprosign sign refuses them", approved, w.Role, w.By)
+		a.hint("if it is signed already, copies of that signature stay valid: remove it wherever it is published")
+		return
+	}
 	if !w.File.IsZero() {
 		a.print("%v", w.File)
 		a.hint("the file with this SHA-256 is withdrawn by %s %s; no index may list it, and no release with it is signed", w.Role, w.By)

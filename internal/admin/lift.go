@@ -43,7 +43,7 @@ func (c Client) Lift(ctx context.Context, what, reason string, keys []string) (*
 
 // newLift returns the approval that lifts all withdrawals of a target.
 func (c Client) newLift(ctx context.Context, conn *bus.Conn, what, reason string) (*Approval, error) {
-	t, err := lookup.ParseRelease(what)
+	t, _, err := parseTarget(what)
 	if err == nil {
 		t, err = t.Resolve(ctx, conn, lookup.ToChange, c.Hint)
 	}

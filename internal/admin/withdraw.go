@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/approve"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/config"
 	"github.com/reprosign/reprosign/internal/failure"
@@ -18,7 +19,9 @@ import (
 // Withdrawal says what to withdraw, and who does so.
 type Withdrawal struct {
 	Target lookup.Target
-	Reason string // it is public
+	// Approved names the file or tag for people, if the target was given as its approval.
+	Approved string
+	Reason   string // it is public
 
 	Role attest.Role // admin or publisher
 	Key  string      // file with the author's key
@@ -26,6 +29,30 @@ type Withdrawal struct {
 
 	OnlyRelease bool // the files may be signed in other releases
 	OnlyFile    bool // the target is a file, and no release is withdrawn; for admins only
+}
+
+// SetTarget sets the target from an argument. Call it after the role is set.
+func (q *Withdrawal) SetTarget(arg string) (err error) {
+	if q.Target, q.Approved, err = parseTarget(arg); q.Approved == "" {
+		return err
+	}
+	if q.Role != attest.RoleAdmin || q.OnlyRelease {
+		return failure.Usagef("%s approves the %s; withdrawing that requires --as admin, and excludes --only-release", arg, q.Approved)
+	}
+	q.OnlyFile = true
+	return nil
+}
+
+// parseTarget is [lookup.ParseRelease], but an approval or its evidence stands for what it approves.
+// Then approved names that.
+func parseTarget(arg string) (t lookup.Target, approved string, err error) {
+	if _, err := lookup.ParseDigest(arg); err != nil { // a digest is never taken for a file's name
+		if a := approve.Find(arg); a != nil {
+			return lookup.Target{Given: arg, Digest: a.SHA256}, a.Subject(), nil
+		}
+	}
+	t, err = lookup.ParseRelease(arg)
+	return t, "", err
 }
 
 // Withdraw withdraws the release that a target names or is a file of, or else the file itself.
