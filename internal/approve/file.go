@@ -43,18 +43,15 @@ func (f *file) hash(ctx context.Context, name string, inspect inspection, progre
 	defer progress.Idle()
 	size := f.opened.Size()
 	a, state, err := hashOnce(ctx, f, size, name, inspect, func(done int64) { progress.Transfer("reading "+f.path, done, size) })
-	if _, refused := errors.AsType[*lookalike.Error](err); refused {
-		return a, nil, refuseLookalike(f.path, err)
+	if refusal, refused := errors.AsType[*lookalike.Error](err); refused {
+		// Its remedy is for those who build a file.
+		return a, nil, failure.Advise(failure.Newf(failure.Refused, "%s cannot be approved as a file: %s", f.path, refusal.Reason),
+			"approve a tag with --tag, and have an index signed with reprosign index sign; put any other such file into a tar archive")
 	}
 	if err != nil {
 		return a, nil, fmt.Errorf("reading %s: %w", f.path, err)
 	}
 	return a, state, f.unchanged(f.Stat())
-}
-
-func refuseLookalike(path string, err error) error {
-	return failure.Advise(failure.Newf(failure.Refused, "%s cannot be approved as a file: %w", path, err),
-		"a tag is approved with --tag, and an index is signed with reprosign index sign")
 }
 
 // unchanged compares what is known of the file now with what it was when it was opened.
