@@ -7,6 +7,7 @@
 package approve
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -46,11 +47,26 @@ func Read(path string) (*Approval, error) {
 
 // Find is [Read] for an argument that may be something else. It returns nil then.
 func Find(path string) *Approval {
-	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() { // a pipe can be read only once
+	if !mayBeJSON(path) {
 		return nil
 	}
 	a, _ := Read(path)
 	return a
+}
+
+// mayBeJSON keeps an image from being read into memory, and a pipe from being used up.
+func mayBeJSON(path string) bool {
+	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
+		return false
+	}
+	f, err := os.Open(path)
+	if err != nil {
+		return false
+	}
+	defer f.Close()
+	start := make([]byte, 64)
+	_, _ = f.Read(start) // after an error it has no brace
+	return bytes.HasPrefix(bytes.TrimLeft(start, "\ufeff \t\r\n"), []byte("{"))
 }
 
 // parse reads an approval, or takes it out of its evidence.

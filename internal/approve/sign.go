@@ -69,7 +69,7 @@ func (q *request) precheck(ctx context.Context) error {
 	_, err := q.Conn.ApprovedStatus(ctx, q.id, 0)
 	switch kind := bus.KindOf(err); {
 	case kind == bus.KindInvalid:
-		return failure.Advise(err, "a coordinator that is older than this program does not sign by approval; upgrade the signer, then the coordinator")
+		return failure.Advise(err, "the coordinator is older than this program; upgrade the signer, then the coordinator")
 	case kind != bus.KindNotFound:
 		return publisher.AdviseRetry(err)
 	}
