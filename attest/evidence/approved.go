@@ -93,6 +93,10 @@ func (b *ApprovedBundle) Approval() (*attest.Envelope, error) {
 	return d.Approval, err
 }
 
+// SigstoreBundle is [Bundle.SigstoreBundle] for the approved decision. Its subject is the approval,
+// so cosign does not accept it for the file.
+func (b *ApprovedBundle) SigstoreBundle() ([]byte, error) { return b.Decision.file() }
+
 // check settles what is there and in which number; what it means is for [VerifyApproved].
 func (b *ApprovedBundle) check() error {
 	if b.MediaType != ApprovedMediaType {

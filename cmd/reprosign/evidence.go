@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/internal/verify"
 	"github.com/reprosign/reprosign/internal/words"
@@ -27,15 +28,22 @@ func (a *app) evidenceShowCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "show BUNDLE",
 		Short: "Show what a bundle contains",
-		Long: `Show what an evidence bundle contains. With --trust the bundle is verified first, except for the files. Without
---trust nothing is checked.`,
+		Long: `Show what the evidence of a release or of an approval contains. With --trust the bundle is verified first, except for
+the files. Without --trust nothing is checked.`,
 		Example: `  reprosign evidence show hello.evidence.json --trust policy.json`,
 		Args:    cobra.ExactArgs(1),
 		RunE: a.do(func(_ context.Context, args []string) error {
 			if err := oneOf("output", output, "text", "json"); err != nil {
 				return err
 			}
-			b, report, err := a.readBundle(args[0])
+			b, approved, err := verify.ReadEither(args[0])
+			if err != nil {
+				return err
+			}
+			if approved != nil {
+				return a.showApproved(approved, args[0], output)
+			}
+			report, err := verifyIfTrusted(a, evidence.Verify, b, args[0])
 			if err != nil {
 				return err
 			}
@@ -55,23 +63,30 @@ func (a *app) evidenceShowCommand() *cobra.Command {
 	return cmd
 }
 
-// readBundle reads the evidence of a release, and verifies it if there is a trust file.
-// Otherwise it warns, and the report is nil.
-func (a *app) readBundle(path string) (*evidence.Bundle, *evidence.Report, error) {
-	b, err := verify.ReadBundle(path)
-	if err != nil {
-		return nil, nil, err
-	}
+// verifyIfTrusted verifies the evidence from a file if there is a trust file. Otherwise it warns, and
+// the report is nil.
+func verifyIfTrusted[B, R any](a *app, check func(B, evidence.Trust) (*R, error), bundle B, path string) (report *R, err error) {
 	if a.settings.Trust == "" {
 		a.warn("nothing was verified; use --trust FILE to verify it")
-		return b, nil, nil
+		return report, nil
 	}
 	trust, err := a.trust()
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
-	report, err := evidence.Verify(b, trust)
-	return b, report, a.explainEvidence(err, path)
+	report, err = check(bundle, trust)
+	return report, a.explainEvidence(err, path)
+}
+
+// printWitnesses prints who saw a decision, if anybody did.
+func (a *app) printWitnesses(seen attest.Time, by []verify.Witness) {
+	var names []string
+	for _, w := range by {
+		names = append(names, w.Name)
+	}
+	if len(names) > 0 {
+		a.print("  witnessed %v by %s", seen, strings.Join(names, ", "))
+	}
 }
 
 func (a *app) printBundle(d *verify.Contents, report *evidence.Report) {
@@ -80,12 +95,8 @@ func (a *app) printBundle(d *verify.Contents, report *evidence.Report) {
 	a.printGit(d.Git)
 	a.print("  opened    %v by %s, under policy %d", d.Opened, d.Coordinator, d.Policy)
 	a.print("  decided   %v by %s: %s, %d of %s", d.Decided, d.Signer, d.Ground, d.N, words.Count(d.M, "operator"))
-	var witnesses []string
-	for _, w := range d.Witnesses {
-		witnesses = append(witnesses, w.Name)
-	}
-	if len(witnesses) > 0 {
-		a.print("  witnessed %v by %s", report.Seen.Decision, strings.Join(witnesses, ", "))
+	if report != nil {
+		a.printWitnesses(report.Seen.Decision, d.Witnesses)
 	}
 	for _, r := range d.Votes {
 		a.print("  %-12s %s, isolation %s, finished %v", r.Outcome, r.Rebuilder, r.Isolation, r.Finished)

@@ -5,7 +5,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/internal/export"
+	"github.com/reprosign/reprosign/internal/verify"
 )
 
 func (a *app) evidenceExtractCommand() *cobra.Command {
@@ -25,6 +27,14 @@ func (a *app) evidenceExtractCommand() *cobra.Command {
   request.json, opening.json  the signed statements; votes/REBUILDER-DIGEST.json, policies/SERIAL.json
   artifacts.json              the artifact set
 
+The parts of an approval's evidence have other names, so that no check of a rebuilt file passes with them:
+
+  approved/NAME.sig, .asc     the OpenPGP signature over the approved file
+  approved/tag                or the signed tag object, for git mktag
+  approved/certificate.pgp, approved/decision.sigstore.json, .tlog-proof, .leaf, policies/SERIAL.json
+                              as above
+  approved/approval.json      the approval with the approvers' signatures
+
 reprosign trust export writes a README, which says what each check with other tools proves and what it does
 not. Existing files are replaced only with --force.`,
 		Example: `  reprosign evidence extract hello.evidence.json --dir hello.evidence --trust policy.json
@@ -36,7 +46,14 @@ not. Existing files are replaced only with --force.`,
 			if err := oneOf("output", to.output, "text", "json"); err != nil {
 				return err
 			}
-			b, report, err := a.readBundle(args[0])
+			b, approved, err := verify.ReadEither(args[0])
+			if err != nil {
+				return err
+			}
+			if approved != nil {
+				return a.extractApproved(approved, args[0], to)
+			}
+			report, err := verifyIfTrusted(a, evidence.Verify, b, args[0])
 			if err != nil {
 				return err
 			}

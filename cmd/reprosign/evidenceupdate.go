@@ -31,9 +31,9 @@ func (a *app) evidenceUpdateCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "update BUNDLE… --dashboard URL --trust FILE",
 		Short: "Make old evidence verify with the newest trust file",
-		Long: `Add to the evidence of a release or an index the proof that its decision was logged before its policy ended.
-Evidence needs this proof after keys or rules have changed, because the old keys may have been stolen since. It needs
-a new one after the log's key or witnesses have changed.
+		Long: `Add to the evidence of a release, an index or an approval the proof that its decision was logged before its policy
+ended. Evidence needs this proof after keys or rules have changed, because the old keys may have been stolen since. It
+needs a new one after the log's key or witnesses have changed.
 
 The dashboard is not trusted. A file is replaced only if it then verifies with your trust file, and with the newest
 policy that follows from it. A file that verifies already stays as it is.`,

@@ -1,13 +1,18 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"io"
+	"os"
 
 	"github.com/spf13/cobra"
 
+	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/internal/failure"
+	"github.com/reprosign/reprosign/internal/publisher"
 	"github.com/reprosign/reprosign/internal/userfile"
 	"github.com/reprosign/reprosign/internal/verify"
 )
@@ -24,12 +29,17 @@ type verifiedFiles struct {
 	Files    []verifyDocument `json:"files"`
 }
 
+// verifyFlags say what to verify, and what to expect of it.
+type verifyFlags struct {
+	options                    verify.Options
+	want                       verify.Expected
+	dir, tag, evidence, output string
+}
+
 func (a *app) verifyCommand() *cobra.Command {
-	var options verify.Options
-	var want verify.Expected
-	var dir, output string
+	var f verifyFlags
 	cmd := &cobra.Command{
-		Use:   "verify (FILE… BUNDLE | --dir DIRECTORY) --trust FILE",
+		Use:   "verify (FILE | FILE… BUNDLE | --dir DIRECTORY | --tag NAME) --trust FILE",
 		Short: "Verify files and their evidence, offline",
 		Long: `Verify a file and its evidence, offline, and print each check: the pinned policy, the request, the opening, every
 vote, the decision, its entry in the log, and the OpenPGP signature over the file. Nothing in the bundle is trusted
@@ -37,7 +47,8 @@ without a check, and no network is used.
 
 BUNDLE is the evidence of one release, and all files must be of that release. A file must have the name under which it
 was decided, or the name that apt gives it. If yours has another name, give the right one with --name.
---signature compares a detached signature, binary or armored, with the one in the evidence.
+--signature compares a detached signature, binary or armored, with the one in the evidence. Without BUNDLE, the evidence
+is FILE.evidence.json.
 
 --dir is the gate before an upload. Every file in and below the directory must be an artifact with its signature
 NAME.asc beside it, such a signature, or the evidence *.evidence.json of these artifacts. Anything else fails, also
@@ -46,6 +57,10 @@ other releases from passing. If a file of a release is missing, that is a warnin
 
 With the evidence of a repository index, the file is an InRelease or Release file of apt, or a pacman database. The
 last line then says how many of its packages were reproduced.
+
+A file or a tag that was approved and not rebuilt is refused, unless you give --accept-approved. The last line then
+says how many approved it. --tag checks such a tag of the current Git repository against NAME.evidence.json, with _ for
+each / in the name. With --dir, an approved file needs NAME.asc and NAME.evidence.json beside it.
 
 If the trust file names witnesses of the log, enough of them must have cosigned it in time. The verdict is
 "unwitnessed" if these could all belong to the log's operator and one other.
@@ -56,58 +71,115 @@ rules have changed since, the evidence needs a proof, which reprosign evidence u
   reprosign verify hello_2.10-3_amd64.deb hello.evidence.json --trust trust.json --signature hello_2.10-3_amd64.deb.sig -o json
   reprosign verify *.deb hello.evidence.json --trust trust.json
   reprosign verify --dir dist --trust policy.json --source hello --version 1.2
-  reprosign verify dists/stable/InRelease InRelease.evidence.json --trust trust.json`,
-		Args: func(cmd *cobra.Command, args []string) error {
-			for _, flag := range []string{"dir", "suite", "source", "version"} {
-				if f := cmd.Flags().Lookup(flag); f.Changed && f.Value.String() == "" { // a variable that is not set
-					return fmt.Errorf("--%s is empty", flag)
-				}
-			}
-			switch {
-			case dir != "" && (len(args) > 0 || options != verify.Options{}):
-				return errors.New("--dir verifies all files in the directory; give no file, --name or --signature with it")
-			case dir == "" && want != verify.Expected{}:
-				return errors.New("--suite, --source and --version are for --dir")
-			case dir == "" && len(args) < 2:
-				return errors.New("name a file and its evidence; get the evidence with reprosign wait --evidence, or from the release's page")
-			}
-			return nil
-		},
-		RunE: a.do(func(_ context.Context, args []string) error {
-			if err := oneOf("output", output, "text", "json"); err != nil {
+  reprosign verify dists/stable/InRelease InRelease.evidence.json --trust trust.json
+  reprosign verify image.iso --accept-approved --trust trust.json
+  reprosign verify --tag v1.2 --accept-approved --trust trust.json`,
+		Args: f.check,
+		RunE: a.do(func(ctx context.Context, args []string) error {
+			if err := oneOf("output", f.output, "text", "json"); err != nil {
 				return err
 			}
 			trust, err := a.trust()
 			if err != nil {
 				return err
 			}
-			if dir != "" {
-				gate, err := verify.Directory(dir, trust, want)
+			progress := a.showProgress()
+			f.options.Approvals.Watch = watchReading(ctx, progress)
+			switch {
+			case f.dir != "":
+				gate, err := verify.Directory(f.dir, trust, f.want, f.options.Approvals)
+				if progress.Idle(); ctx.Err() != nil {
+					return failure.Newf(failure.Interrupted, "interrupted")
+				}
 				if err != nil {
 					return err
 				}
-				return a.printGate(gate, dir, output)
+				return a.printGate(gate, f.dir, f.output)
+			case f.tag != "":
+				bundle := cmp.Or(f.evidence, verify.TagEvidence(f.tag))
+				result := verify.Tag(ctx, ".", f.tag, bundle, trust, f.want, f.options.Approvals)
+				return a.printVerified([]verify.Result{result}, bundle, false, f.output)
 			}
-			last := len(args) - 1
-			files, err := userfile.Expand(args[:last])
-			if err != nil {
-				return err
-			}
-			if len(files) > 1 && options != (verify.Options{}) {
-				return failure.Usagef("--name and --signature are for one file; %d are given", len(files))
-			}
-			return a.printVerified(verify.Files(files, args[last], trust, options), args[last], len(files) > 1, output)
+			return a.verifyFiles(ctx, &f, args, trust, progress)
 		}),
 	}
-	cmd.Flags().StringVar(&options.Name, "name", "", "name under which the file is published (default its file name)")
-	cmd.Flags().StringVar(&options.Signature, "signature", "", "detached signature to compare with the one in the evidence")
-	cmd.Flags().StringVar(&dir, "dir", "", "directory in which every file must have a valid signature and evidence")
-	cmd.Flags().StringVar(&want.Suite, "suite", "", "with --dir: the suite that every file must belong to")
-	cmd.Flags().StringVar(&want.Source, "source", "", "with --dir: the source that every file must be built from")
-	cmd.Flags().StringVar(&want.Version, "version", "", "with --dir: the version, or the Git tag, that every file must belong to")
-	outputFlag(cmd, &output, "text", "json")
+	cmd.Flags().StringVar(&f.options.Name, "name", "", "name under which the file is published (default its file name)")
+	cmd.Flags().StringVar(&f.options.Signature, "signature", "", "detached signature to compare with the one in the evidence")
+	cmd.Flags().BoolVar(&f.options.Approvals.Accept, "accept-approved", false, "accept a file or a tag that was approved, not rebuilt")
+	cmd.Flags().StringVar(&f.dir, "dir", "", "directory in which every file must have a valid signature and evidence")
+	cmd.Flags().StringVar(&f.tag, "tag", "", "approved tag of the current Git repository")
+	cmd.Flags().StringVar(&f.evidence, "evidence", "", "with --tag: its evidence (default NAME.evidence.json)")
+	cmd.Flags().StringVar(&f.want.Suite, "suite", "", "with --dir or --tag: the suite that every file, or the tag, must belong to")
+	cmd.Flags().StringVar(&f.want.Source, "source", "", "with --dir or --tag: the source that every file must be built from, or that the tag is of")
+	cmd.Flags().StringVar(&f.want.Version, "version", "", "with --dir: the version, or the Git tag, that every file must belong to")
+	outputFlag(cmd, &f.output, "text", "json")
 	a.takes(cmd, "trust")
 	return cmd
+}
+
+// check refuses flags and arguments that do not go together.
+func (f *verifyFlags) check(cmd *cobra.Command, args []string) error {
+	for _, name := range []string{"dir", "tag", "evidence", "suite", "source", "version"} {
+		if flag := cmd.Flags().Lookup(name); flag.Changed && flag.Value.String() == "" { // a variable that is not set
+			return fmt.Errorf("--%s is empty", name)
+		}
+	}
+	aboutFiles := len(args) > 0 || f.forOneFile()
+	switch {
+	case f.tag != "" && (aboutFiles || f.dir != "" || f.want.Version != ""):
+		return errors.New("--tag verifies one tag; give no file, --dir, --name, --signature or --version with it, and name its evidence with --evidence")
+	case f.tag != "":
+		return nil
+	case f.evidence != "":
+		return errors.New("--evidence is for --tag; name the evidence of a file after the file")
+	case f.dir != "" && aboutFiles:
+		return errors.New("--dir verifies all files in the directory; give no file, --name or --signature with it")
+	case f.dir != "":
+		return nil
+	case f.want != verify.Expected{}:
+		return errors.New("--suite, --source and --version are for --dir; --suite and --source also for --tag")
+	case len(args) == 0:
+		return errors.New(nameEvidence)
+	case len(args) == 1:
+		if _, err := os.Stat(verify.ApprovedEvidenceOf(args[0])); err != nil {
+			return fmt.Errorf("%s; there is no %s", nameEvidence, verify.ApprovedEvidenceOf(args[0]))
+		}
+	}
+	return nil
+}
+
+const nameEvidence = "name a file and its evidence; get the evidence with reprosign wait --evidence, or from the page of the release or approval"
+
+func (f *verifyFlags) forOneFile() bool { return f.options.Name != "" || f.options.Signature != "" }
+
+func (a *app) verifyFiles(ctx context.Context, f *verifyFlags, args []string, trust evidence.Trust, progress publisher.Progress) error {
+	if len(args) == 1 {
+		args = append(args, verify.ApprovedEvidenceOf(args[0]))
+	}
+	last := len(args) - 1
+	files, err := userfile.Expand(args[:last])
+	if err != nil {
+		return err
+	}
+	if len(files) > 1 && f.forOneFile() {
+		return failure.Usagef("--name and --signature are for one file; %d are given", len(files))
+	}
+	results := verify.Files(files, args[last], trust, f.options)
+	if progress.Idle(); ctx.Err() != nil {
+		return failure.Newf(failure.Interrupted, "interrupted")
+	}
+	return a.printVerified(results, args[last], len(files) > 1, f.output)
+}
+
+// watchReading shows how much of a large file was read, and lets a person interrupt that.
+func watchReading(ctx context.Context, progress publisher.Progress) func(path string, size int64, file io.Reader) io.Reader {
+	const large = 64 << 20 // bytes; a smaller file takes less than a second
+	return func(path string, size int64, file io.Reader) io.Reader {
+		if size < large {
+			return file
+		}
+		return progress.Reading(ctx, "reading "+path, size, file)
+	}
 }
 
 // printVerified prints the results and all errors but the worst one, which it returns.
@@ -115,7 +187,11 @@ func (a *app) printVerified(results []verify.Result, bundle string, several bool
 	doc := verifiedFiles{Schema: "reprosign/verify-files/v1"}
 	var failures []error
 	for _, r := range results {
-		doc.Files = append(doc.Files, verifyDocument{"reprosign/verify/v1", r})
+		schema := "reprosign/verify/v1"
+		if r.Approval != nil {
+			schema = "reprosign/verify-approved/v1" // a program that knows only the other one must not take it for that
+		}
+		doc.Files = append(doc.Files, verifyDocument{schema, r})
 		if r.Err() != nil {
 			failures = append(failures, a.adviseUpdate(r.Err(), bundle))
 		}
@@ -167,17 +243,33 @@ func (a *app) printChecks(r *verify.Result, first bool) {
 	if serial := r.DecidedUnder(); serial != r.TrustedSerial {
 		under = fmt.Sprintf("; decided under policy %d", serial)
 	}
-	if r.Index != nil {
+	switch {
+	case r.Approval != nil:
+		a.printReason(r.Approval)
+		a.print("%s: %s%s", approvedVerdict(r.Approval, r.Unwitnessed()), r.Approval.Title(), under)
+	case r.Index != nil:
 		a.print("%s: %s%s", verdict(r.Unwitnessed()), r.Index.Summary, under)
-	} else {
+	default:
 		a.print("%s: %s of %s %s %s (%s)%s", verdict(r.Unwitnessed()), r.Artifact.Name, r.Source, r.Version, r.Architecture, r.Suite, under)
 	}
 }
 
-// verdict is the start of every line that reports a successful verification.
+// verdict is the start of every line that reports a successful verification of what was rebuilt.
 func verdict(unwitnessed bool) string {
 	if unwitnessed {
 		return "verified, unwitnessed"
 	}
 	return "verified"
+}
+
+// approvedVerdict is [verdict] for what was approved. No script takes the one for the other.
+func approvedVerdict(a *verify.Approval, unwitnessed bool) string {
+	if unwitnessed {
+		return "verified as " + a.Summary + ", unwitnessed"
+	}
+	return "verified as " + a.Summary
+}
+
+func (a *app) printReason(of *verify.Approval) {
+	a.printStep("note", fmt.Sprintf("the approvers' reason: %q", of.Reason))
 }

@@ -65,6 +65,17 @@ func (a *app) printGateChecks(g *verify.Gate) {
 		}
 		verdicts = append(verdicts, verdict(r.Unwitnessed())+": "+words.Count(r.Present(), "file")+" of "+r.Title())
 	}
+	for _, approval := range g.Approvals {
+		a.print("approval %v: %s, %s", approval.ID, approval.Title(), approval.Summary)
+		for _, f := range g.Files {
+			if f.Approval == approval.ID && f.Kind == verify.KindApproved && f.Verified {
+				a.printStep("ok", "file: "+f.Path+" has the approved bytes and a valid signature, SHA-256 "+approval.SHA256.String())
+			}
+		}
+		a.printNotes(approval.Caveats)
+		a.printReason(approval.Approval)
+		verdicts = append(verdicts, approvedVerdict(approval.Approval, approval.Unwitnessed())+": "+approval.Title())
+	}
 	if g.Verified {
 		for _, line := range verdicts {
 			a.print("%s", line)

@@ -40,7 +40,7 @@ type years struct {
 }
 
 func newYears(t *testing.T) *years {
-	y := &years{t: t, world: evidencetest.New(t, evidencetest.Options{Witnesses: 2, Index: policy.IndexApt})}
+	y := &years{t: t, world: evidencetest.New(t, evidencetest.Options{Witnesses: 2, Index: policy.IndexApt, Approvals: true})}
 	y.entries = []coordinator.PolicyEntry{{Policy: y.world.Envelope, LogIndex: -1}}
 	var err error
 	y.release, err = y.world.Release(t, 1).Bundle(t).Encode()
@@ -205,10 +205,12 @@ func TestAnUpdateAddsTheProofAndReplacesAnOutdatedOne(t *testing.T) {
 	t.Parallel()
 	y := newYears(t)
 	first := evidence.Trust{Policy: y.world.Envelope}
-	saved := []string{string(y.release), string(y.index)}
+	approved, err := y.world.NewApprovedFile().Sign(t).Bundle(t).Encode()
+	must(t, err)
+	saved := []string{string(y.release), string(y.index), string(approved)}
 	for _, change := range []func(*policy.Policy){y.replaceWitnesses, y.logKey("next.example.org")} {
 		newest := y.next(change)
-		for i, trust := range []evidence.Trust{first, newest} {
+		for i, trust := range []evidence.Trust{first, newest, first} {
 			if err := verifies(saved[i], newest); !errors.Is(err, evidence.ErrNeedsProof) {
 				t.Fatalf("before the update: %v", err)
 			}

@@ -33,16 +33,10 @@ func (c *collection) addBundle(b *evidence.Bundle, report *evidence.Report) erro
 	c.encode("request.json", b.Request.Encode)
 	c.encode("opening.json", b.Opening.Encode)
 	c.add("opening.tlog-proof", []byte(b.OpeningProof))
-	c.encode("decision.sigstore.json", b.SigstoreBundle)
-	c.encode("decision.tlog-proof", b.Decision.TLogProof)
-	c.encode("decision.leaf", b.Decision.Leaf)
-	var last policy.Policy // the release's own
-	for _, e := range b.Policies {
-		var err error
-		if last, err = policy.Parse(e.Payload); err != nil {
-			return err
-		}
-		c.encode(fmt.Sprintf("policies/%d.json", last.Serial), e.Encode)
+	c.addDecision("", b.Decision, b.SigstoreBundle)
+	last, err := c.addPolicies(b.Policies)
+	if err != nil {
+		return err
 	}
 	for _, e := range b.Votes {
 		r, err := attest.ParseRebuild(e.Payload)
@@ -62,6 +56,24 @@ func (c *collection) addBundle(b *evidence.Bundle, report *evidence.Report) erro
 		c.addTrustedRoot(report.Policy)
 	}
 	return c.err
+}
+
+// addDecision adds a decision with its place in the log. The names begin with prefix.
+func (c *collection) addDecision(prefix string, decision *evidence.Sigstore, bundle func() ([]byte, error)) {
+	c.encode(prefix+"decision.sigstore.json", bundle)
+	c.encode(prefix+"decision.tlog-proof", decision.TLogProof)
+	c.encode(prefix+"decision.leaf", decision.Leaf)
+}
+
+// addPolicies adds the policies of a bundle, and returns the last one, which is the decision's own.
+func (c *collection) addPolicies(policies []*attest.Envelope) (last policy.Policy, err error) {
+	for _, e := range policies {
+		if last, err = policy.Parse(e.Payload); err != nil {
+			return last, err
+		}
+		c.encode(fmt.Sprintf("policies/%d.json", last.Serial), e.Encode)
+	}
+	return last, nil
 }
 
 // addSignatures adds the signatures over each artifact. Those by several certificates are

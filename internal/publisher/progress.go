@@ -1,6 +1,10 @@
 package publisher
 
-import "fmt"
+import (
+	"context"
+	"fmt"
+	"io"
+)
 
 // EventKind says how an [Event] is meant to be shown.
 type EventKind int
@@ -51,6 +55,11 @@ func (p Progress) Transfer(what string, done, size int64) {
 		}
 	}
 	p.send(Transfer, what, fmt.Sprintf("%s: %d%% of %.1f %s", what, percent*min(done, size)/max(size, 1), total, unit))
+}
+
+// Reading returns a reader that sends a [Transfer] from time to time, and ends with the context.
+func (p Progress) Reading(ctx context.Context, what string, size int64, from io.Reader) io.Reader {
+	return &metered{ctx: ctx, from: from, progress: p, what: what, size: size}
 }
 
 // Idle ends the last [Activity].

@@ -8,6 +8,8 @@ import (
 	"github.com/reprosign/reprosign/internal/words"
 )
 
+const nothingVerified = "nothing was verified"
+
 // Contents is what the statements in the evidence of a release say.
 type Contents struct {
 	Verified     bool              `json:"verified"` // the evidence, but no file
@@ -80,7 +82,7 @@ func parseContents(b *evidence.Bundle) (Contents, error) {
 	}
 	plain := words.Plain
 	c := Contents{
-		Signed: len(b.Signatures) > 0, Caveats: []string{"nothing was verified"}, Release: b.Opening.Digest(), Artifacts: b.Artifacts,
+		Signed: len(b.Signatures) > 0, Caveats: []string{nothingVerified}, Release: b.Opening.Digest(), Artifacts: b.Artifacts,
 		Suite: plain(q.Suite), Source: plain(q.Source), Version: plain(q.Version), Architecture: plain(q.Architecture), Publisher: plain(q.Publisher),
 		Attempt: o.Attempt, Coordinator: plain(o.Coordinator), Opened: o.Opened, Policy: o.PolicySerial,
 		Signer: plain(d.Signer), Decided: d.Decided, Ground: string(d.Ground), N: d.Threshold, M: d.Operators, Git: evidence.GitOf(nil, q),

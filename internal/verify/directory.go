@@ -33,11 +33,13 @@ const (
 //   - an artifact, with the name and bytes of a signed release whose evidence is in the directory,
 //     and with NAME.asc beside it;
 //   - NAME.asc or NAME.sig beside such an artifact, with its signatures from the evidence;
-//   - valid evidence of an expected release, in a file *.evidence.json, of which there is an artifact.
+//   - valid evidence of an expected release, in a file *.evidence.json, of which there is an artifact;
+//   - if approvals are accepted: an approved file with NAME.asc and NAME.evidence.json beside it, or
+//     one of these. It counts as an artifact.
 //
 // Each artifact is hashed once, in constant memory. The error says that the directory cannot be
 // listed; all other faults are in the result.
-func Directory(dir string, trust evidence.Trust, want Expected) (*Gate, error) {
+func Directory(dir string, trust evidence.Trust, want Expected, approvals Approvals) (*Gate, error) {
 	d := &directory{path: dir, entries: map[string]*GateFile{}, gate: &Gate{Releases: []*GateRelease{}, Files: []*GateFile{}}}
 	if err := d.list(); err != nil {
 		return nil, err
@@ -53,6 +55,12 @@ func Directory(dir string, trust evidence.Trust, want Expected) (*Gate, error) {
 		if f.Kind != KindOther && len(d.naming(f)) > 0 {
 			f.Kind = KindArtifact
 		}
+	}
+	for _, a := range d.gate.Approvals {
+		a.file.Kind = KindApproved
+	}
+	for _, a := range d.gate.Approvals {
+		a.file.err = adviseOnFile(d.checkApproved(a, want, approvals))
 	}
 	for _, f := range d.gate.Files {
 		if f.Kind == KindArtifact {
@@ -111,10 +119,19 @@ func (d *directory) list() error {
 	})
 }
 
-// readEvidence adds the release of a file of evidence, or the reason why it does not verify.
+// readEvidence adds the release or approval of a file of evidence, or the reason why it does not verify.
 func (d *directory) readEvidence(f *GateFile, trust evidence.Trust, want Expected) {
 	f.Kind = KindEvidence
-	bundle, err := ReadBundle(d.pathOf(f))
+	data, err := readEvidence(d.pathOf(f))
+	if err != nil {
+		f.err = err
+		return
+	}
+	if evidence.IsApproved(data) {
+		f.err = d.readApproved(f, data, trust)
+		return
+	}
+	bundle, err := parseBundle(d.pathOf(f), data)
 	if err != nil {
 		f.err = err
 		return
@@ -163,11 +180,18 @@ func (d *directory) checkArtifact(f *GateFile) error {
 		return err
 	}
 	f.Artifact, f.Signatures, f.Caveats = result.Artifact, result.Signatures, result.Caveats
-	if armored == nil {
-		return failure.Advise(refusedf("its signature %s is missing", name+ArmoredEnding), "reprosign fetch %v --out %s writes it", r.Release, filepath.Dir(d.pathOf(f)))
-	}
-	if armored.Kind != KindSignature {
-		return failure.Advise(refusedf("%s is another file, not its signature", name+ArmoredEnding), "move that file away, and run reprosign fetch %v again", r.Release)
+	return requireArmored(f, armored, fmt.Sprintf("reprosign fetch %v --out %s writes it", r.Release, filepath.Dir(d.pathOf(f))))
+}
+
+// requireArmored reports why the file that has the name of an armored signature, if there is one,
+// is no signature. The remedy says how to get it.
+func requireArmored(of, armored *GateFile, remedy string) error {
+	name := path.Base(of.name) + ArmoredEnding
+	switch {
+	case armored == nil:
+		return failure.Advise(refusedf("its signature %s is missing", name), "%s", remedy)
+	case armored.Kind != KindSignature:
+		return failure.Advise(refusedf("%s is another file, not its signature", name), "move that file away; then %s", remedy)
 	}
 	return nil
 }
@@ -175,26 +199,49 @@ func (d *directory) checkArtifact(f *GateFile) error {
 // checkSignature compares the detached signature beside an artifact with those in the evidence, which
 // are verified with the artifact. It returns the release that has it, and the file; each may be nil.
 func (d *directory) checkSignature(of *GateFile, ending string, releases []*GateRelease) (*GateRelease, *GateFile) {
+	var has *GateRelease
+	f := d.checkBeside(of, ending, func(f *GateFile, data []byte) error {
+		for _, r := range releases {
+			if r.hasSignature(path.Base(of.name), ending, data) {
+				has, f.Release = r, r.Release
+				return nil
+			}
+		}
+		return failure.Advise(errOtherSignature(of), "remove it; reprosign fetch %v --out %s writes the right one", releases[0].Release, filepath.Dir(d.pathOf(f)))
+	})
+	return has, f
+}
+
+// checkBeside returns the file that has the name of another one with an ending, or nil. Unless that is
+// known to be something else, it is a signature, and compare gives the verdict on it. A file that is
+// too long is compared as an empty one.
+func (d *directory) checkBeside(of *GateFile, ending string, compare func(f *GateFile, data []byte) error) *GateFile {
 	f := d.entries[of.name+ending]
 	if f == nil || f.Kind != "" {
-		return nil, f
+		return f
 	}
 	f.Kind = KindSignature
-	data, err := config.ReadFile(d.pathOf(f), maxSignatureFile)
-	if errors.Is(err, fs.ErrPermission) {
+	switch data, err := config.ReadFile(d.pathOf(f), maxSignatureFile); {
+	case errors.Is(err, fs.ErrPermission):
 		f.err = err
-		return nil, f
+	case err != nil:
+		f.err = compare(f, nil)
+	default:
+		f.err = compare(f, data)
 	}
-	name := path.Base(of.name)
-	for _, r := range releases {
-		if err == nil && r.hasSignature(name, ending, data) {
-			f.Release = r.Release
-			return r, f
-		}
+	return f
+}
+
+func errOtherSignature(of *GateFile) error {
+	return refusedf("it is not the signature over %s that the evidence has", path.Base(of.name))
+}
+
+// isSignature reports whether data is a signature in the form that the ending of its file stands for.
+func isSignature(data []byte, ending string, signature []byte) bool {
+	if ending == ArmoredEnding {
+		signature = openpgp.Armor(signature)
 	}
-	f.err = failure.Advise(refusedf("it is not the signature over %s that the evidence has", name),
-		"remove it; reprosign fetch %v --out %s writes the right one", releases[0].Release, filepath.Dir(d.pathOf(f)))
-	return nil, f
+	return bytes.Equal(signature, data)
 }
 
 // hasSignature reports whether data is one signature over an artifact, or all of them, with nothing else.
@@ -206,10 +253,7 @@ func (r *GateRelease) hasSignature(artifact, ending string, data []byte) bool {
 		}
 	}
 	return each != nil && slices.ContainsFunc(append(each, bytes.Join(each, nil)), func(signature []byte) bool {
-		if ending == ArmoredEnding {
-			signature = openpgp.Armor(signature)
-		}
-		return bytes.Equal(signature, data)
+		return isSignature(data, ending, signature)
 	})
 }
 

@@ -15,7 +15,7 @@ import (
 	"github.com/reprosign/reprosign/internal/verify"
 )
 
-func encoded(t *testing.T, b *evidence.Bundle) []byte {
+func encoded(t *testing.T, b interface{ Encode() ([]byte, error) }) []byte {
 	t.Helper()
 	data, err := b.Encode()
 	if err != nil {
@@ -50,10 +50,16 @@ func dist(t *testing.T, r *evidencetest.Release, changes map[string][]byte) stri
 // wantFailing requires that exactly these files fail, with these reasons.
 func wantFailing(t *testing.T, dir string, r *evidencetest.Release, e verify.Expected, failing map[string]string) *verify.Gate {
 	t.Helper()
-	g, err := verify.Directory(dir, evidence.Trust{Policy: r.World.Envelope}, e)
+	g, err := verify.Directory(dir, evidence.Trust{Policy: r.World.Envelope}, e, verify.Approvals{})
 	if err != nil {
 		t.Fatal(err)
 	}
+	expectFailing(t, g, failing)
+	return g
+}
+
+func expectFailing(t *testing.T, g *verify.Gate, failing map[string]string) {
+	t.Helper()
 	failed := 0
 	for _, f := range g.Files {
 		why, fails := failing[f.Path]
@@ -67,7 +73,6 @@ func wantFailing(t *testing.T, dir string, r *evidencetest.Release, e verify.Exp
 	if passes := len(failing) == 0; failed != len(failing) || g.Verified != passes || !passes && failure.StatusOf(g.Err()) != failure.Unverified {
 		t.Errorf("%d files fail, want %d; verified %v, error %v", failed, len(failing), g.Verified, g.Err())
 	}
-	return g
 }
 
 func TestEveryFileOfADirectoryNeedsSignatureAndEvidence(t *testing.T) {
@@ -130,7 +135,7 @@ func TestLinksAndSpecialFilesFailTheDirectory(t *testing.T) {
 
 func TestAnEmptyDirectoryIsNotVerified(t *testing.T) {
 	t.Parallel()
-	g, err := verify.Directory(t.TempDir(), evidence.Trust{}, verify.Expected{})
+	g, err := verify.Directory(t.TempDir(), evidence.Trust{}, verify.Expected{}, verify.Approvals{})
 	if err != nil || g.Verified || failure.StatusOf(g.Err()) != failure.Unverified {
 		t.Errorf("got %+v, %v", g, err)
 	}

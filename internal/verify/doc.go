@@ -4,7 +4,8 @@
 // The rules of evidence are in attest/evidence. This package reads the files that a person names,
 // compares a package's metadata with the request, and adds exit statuses and advice to errors.
 //
-// Read a trust file with [ReadTrust], then call [Files] or [Directory]. An [Updater] adds to old evidence the proof
+// Read a trust file with [ReadTrust], then call [Files], [Directory] or [Tag]. They refuse what was approved
+// and not rebuilt, unless their [Approvals] accept it. An [Updater] adds to old evidence the proof
 // that a newer trust file requires; only that uses the network.
 //
 // Texts in the results contain no control

@@ -24,7 +24,7 @@ func adviceOn(err error) string {
 		return "use the trust file of the installation that published the file; get it from its admins, not with the evidence"
 	case errors.Is(err, evidence.ErrStolen):
 		return "the admins have declared this key stolen, so the thief may have made the evidence; no proof changes that; " +
-			"do not use the file unless it is rebuilt and signed again"
+			"do not use the file unless it is rebuilt or approved, and signed again"
 	case errors.Is(err, evidence.ErrNeedsProof):
 		return ""
 	case errors.Is(err, evidence.ErrEnded):
@@ -41,9 +41,10 @@ func adviceOn(err error) string {
 
 const adviceOnLateDecision = "do not use the file; tell the admins, because keys of that policy may have been stolen"
 
-// adviseOnEvidence adds what to do when the evidence does not verify. Nothing is known of the file then.
-func adviseOnEvidence(err error) error {
-	const unchecked = "the file itself was not checked"
+// adviseOnEvidence adds what to do when the evidence does not verify. Nothing is known of the file or
+// the tag then.
+func adviseOnEvidence(err error, what string) error {
+	unchecked := "the " + what + " itself was not checked"
 	switch advice := adviceOn(err); {
 	case advice != "":
 		return failure.Advise(err, "%s; %s", unchecked, advice)

@@ -14,12 +14,13 @@ import (
 // maxSignatureFile bounds a detached signature, in bytes. An armored one has a few thousand.
 const maxSignatureFile = 1 << 20
 
-// Options are further inputs for a single file.
+// Options are further inputs. Name and Signature are for a single file.
 type Options struct {
 	// Name is the name under which an artifact was decided. Empty means the file's own.
 	Name string
 	// Signature is a file with a detached signature, which must be the one in the evidence.
 	Signature string
+	Approvals Approvals
 }
 
 // Files verifies the evidence in the file bundle, and then each file against it. It returns a
@@ -27,9 +28,7 @@ type Options struct {
 func Files(files []string, bundle string, trust evidence.Trust, o Options) []Result {
 	e, err := Open(bundle, trust)
 	if err != nil {
-		r := Result{Caveats: []string{Unwitnessed}}
-		r.end(adviseOnEvidence(err))
-		return []Result{r}
+		return []Result{unverified(adviseOnEvidence(err, "file"))}
 	}
 	results := make([]Result, len(files))
 	for i, file := range files {
@@ -42,7 +41,14 @@ func Files(files []string, bundle string, trust evidence.Trust, o Options) []Res
 	return results
 }
 
-// Evidence is verified evidence of a release or of a repository index.
+// unverified is the result if there is no valid evidence.
+func unverified(err error) Result {
+	r := Result{Caveats: []string{Unwitnessed}}
+	r.end(err)
+	return r
+}
+
+// Evidence is verified evidence of a release, a repository index or an approval.
 type Evidence struct {
 	Policies     []*attest.Envelope // oldest first; those before the trusted one are not verified
 	Certificates [][]byte           // OpenPGP certificates, binary
@@ -51,13 +57,16 @@ type Evidence struct {
 	check  func(r *Result, file string, o Options) error
 }
 
-// Open reads and verifies the evidence of a release or of a repository index.
+// Open reads and verifies evidence of any kind.
 func Open(path string, trust evidence.Trust) (*Evidence, error) {
 	data, err := readEvidence(path)
 	if err != nil {
 		return nil, err
 	}
-	if evidence.IsIndex(data) {
+	switch {
+	case evidence.IsApproved(data):
+		return openApproved(path, data, trust)
+	case evidence.IsIndex(data):
 		return openIndex(path, data, trust)
 	}
 	return openRelease(path, data, trust)

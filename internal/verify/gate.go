@@ -6,11 +6,12 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/internal/words"
 )
 
-// Expected says which releases a directory may hold. An empty member allows any.
+// Expected says which releases a directory may hold, or what a tag must be of. An empty member allows any.
 type Expected struct {
 	Suite, Source string
 	Version       string // or the Git tag that the release was built from
@@ -29,12 +30,28 @@ func (e Expected) check(q attest.Request) error {
 	return nil
 }
 
+// checkApproval returns why an approval is not an expected one. A file names no source and no
+// version, so nothing could keep an old one from passing as the expected one.
+func (e Expected) checkApproval(a attest.SigningApproval) error {
+	switch {
+	case e.Suite != "" && a.Suite != e.Suite:
+		return failure.Advise(refusedf("it was approved for suite %q, expected %q", a.Suite, e.Suite), "its signature does not count for another suite")
+	case a.Kind == attest.ApprovedFile && (e.Source != "" || e.Version != ""):
+		return failure.Advise(refusedf("it was approved, not rebuilt, so it belongs to no source and no version"),
+			"verify approved files on their own, or in a directory without --source and --version")
+	case e.Source != "" && policy.NormalName(a.Source) != policy.NormalName(e.Source):
+		return failure.Advise(refusedf("it was approved for source %q, expected %q", a.Source, e.Source), "its signature does not count for another source")
+	}
+	return nil
+}
+
 // Gate is the verdict of [Directory].
 type Gate struct {
-	Verified bool           `json:"verified"` // every file, and there is one
-	Error    string         `json:"error,omitzero"`
-	Releases []*GateRelease `json:"releases"` // one for each file of valid evidence
-	Files    []*GateFile    `json:"files"`    // sorted by path
+	Verified  bool            `json:"verified"` // every file, and there is one
+	Error     string          `json:"error,omitzero"`
+	Releases  []*GateRelease  `json:"releases"`           // one for each file of valid evidence
+	Approvals []*GateApproval `json:"approvals,omitzero"` // the same for files that were not rebuilt
+	Files     []*GateFile     `json:"files"`              // sorted by path
 
 	err error
 }
@@ -73,6 +90,7 @@ type FileKind string
 // The kinds of files. One of [KindOther] is never verified.
 const (
 	KindArtifact  FileKind = "artifact"
+	KindApproved  FileKind = "approved" // and not rebuilt
 	KindSignature FileKind = "signature"
 	KindEvidence  FileKind = "evidence"
 	KindOther     FileKind = "other"
@@ -85,6 +103,7 @@ type GateFile struct {
 	Verified   bool             `json:"verified"`
 	Error      string           `json:"error,omitzero"`
 	Release    attest.Digest    `json:"release,omitzero"`
+	Approval   attest.Digest    `json:"approval,omitzero"`
 	Artifact   *attest.Artifact `json:"artifact,omitzero"`
 	Signatures []Signature      `json:"signatures,omitzero"`
 	Caveats    []string         `json:"caveats,omitzero"` // beyond those of its release

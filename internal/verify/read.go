@@ -34,11 +34,41 @@ func ReadBundle(path string) (*evidence.Bundle, error) {
 	if err != nil {
 		return nil, err
 	}
+	return parseBundle(path, data)
+}
+
+// ReadEither is [ReadBundle] for the evidence of a release or of an approval. The other one is nil.
+func ReadEither(path string) (*evidence.Bundle, *evidence.ApprovedBundle, error) {
+	data, err := readEvidence(path)
+	if err != nil {
+		return nil, nil, err
+	}
+	if !evidence.IsApproved(data) {
+		b, err := parseBundle(path, data)
+		return b, nil, err
+	}
+	b, err := evidence.ParseApproved(data)
+	if err != nil {
+		return nil, nil, invalid(path, err)
+	}
+	return nil, b, nil
+}
+
+func parseBundle(path string, data []byte) (*evidence.Bundle, error) {
+	if evidence.IsApproved(data) {
+		return nil, errNoRelease(path)
+	}
 	b, err := evidence.Parse(data)
 	if err != nil {
 		return nil, invalid(path, err)
 	}
 	return b, nil
+}
+
+// errNoRelease refuses the evidence of an approval where only a release will do.
+func errNoRelease(path string) error {
+	return failure.Advise(refusedf("%s is the evidence of a file or a tag that was approved, not rebuilt: it has no release and no votes", path),
+		"reprosign evidence show prints it, and reprosign verify --accept-approved checks it")
 }
 
 // readEvidence returns a file of evidence in canonical form.

@@ -30,9 +30,10 @@ type Result struct {
 	Ground        string           `json:"ground,omitzero"`
 	Log           *Entry           `json:"log,omitzero"`
 	Witnesses     []Witness        `json:"witnesses,omitzero"`
-	Artifact      *attest.Artifact `json:"artifact,omitzero"` // nil for an index
+	Artifact      *attest.Artifact `json:"artifact,omitzero"` // nil for an index or an approval
 	Signatures    []Signature      `json:"signatures,omitzero"`
-	Index         *Index           `json:"index,omitzero"` // nil for an artifact
+	Index         *Index           `json:"index,omitzero"`    // nil for an artifact
+	Approval      *Approval        `json:"approval,omitzero"` // nil unless it was approved, not rebuilt
 	Contradiction *Contradiction   `json:"contradiction,omitzero"`
 
 	err                        error
@@ -48,8 +49,11 @@ func (r *Result) Unwitnessed() bool { return r.unwitnessed }
 
 // DecidedUnder returns the serial of the policy under which the file was decided.
 func (r *Result) DecidedUnder() uint64 {
-	if r.Index != nil {
+	switch {
+	case r.Index != nil:
 		return r.Index.PolicySerial
+	case r.Approval != nil:
+		return r.Approval.PolicySerial
 	}
 	return r.Policy.Serial
 }
@@ -63,7 +67,7 @@ func (r *Result) stepf(what, format string, args ...any) {
 	r.Steps = append(r.Steps, Step{what, words.Plain(fmt.Sprintf(format, args...))})
 }
 
-// addSignature records a valid signature over the file or the index.
+// addSignature records a valid signature over the file, the index or the tag.
 func (r *Result) addSignature(over, certificate, userID string, created time.Time) {
 	r.Signatures = append(r.Signatures, Signature{certificate, words.Plain(userID), created})
 	r.stepf("OpenPGP signature", "over the %s, by %s (%s), created %v", over, certificate, userID, attest.At(created))

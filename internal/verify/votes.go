@@ -25,6 +25,9 @@ func Votes(path string, trust evidence.Trust) (release attest.Digest, votes []Vo
 	if err != nil {
 		return release, nil, err
 	}
+	if evidence.IsApproved(data) {
+		return release, nil, errNoRelease(path)
+	}
 	file, err := evidence.ParseVotes(bytes.TrimSpace(data))
 	if err != nil {
 		return release, nil, invalid(path, err)
