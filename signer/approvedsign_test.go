@@ -4,10 +4,12 @@ import (
 	"bytes"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
+	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/signer"
@@ -271,4 +273,38 @@ func TestApprovedBytesWhosePromisedDecisionIsLostGetNoOtherSignature(t *testing.
 	b.expectDeviceAsked(t, 1)
 	b.log(t, lost)
 	wantSameBytes(t, "with the decision back", first.Signatures, b.signApproved(t, x).Signatures)
+}
+
+func TestNothingIsSignedByApprovalWithoutAPromise(t *testing.T) {
+	b := newApprovedBench(t, evidencetest.Options{})
+	x := b.NewApprovedFile()
+	b.decideApproved(t, x)
+	if err := b.book.Close(); err != nil {
+		t.Fatal(err)
+	}
+	wantRefusal(t, b.askToSign(t, x).Error, bus.KindUnavailable, "promises cannot be written")
+	b.expectDeviceAsked(t, 0)
+}
+
+func TestAnApprovalIsNotDecidedForACertificateThatCannotSignIt(t *testing.T) {
+	young := certificateOf(t, evidencetest.ApprovedHolder)
+	var err error
+	young.Certificate, err = openpgp.Certify(openpgp.NewCertificate{UserID: "young", Created: (evidencetest.Opened + 3600).Time(), Lifetime: time.Hour},
+		evidencetest.Ed25519("openpgp "+evidencetest.ApprovedHolder))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for reason, test := range map[string]struct {
+		certificate signer.Certificate
+		kind        bus.Kind
+	}{"has expired": {expired(t, evidencetest.ApprovedHolder), bus.KindDenied}, "check the signer's clock": {young, bus.KindNotReady}} {
+		b := newApprovedBench(t, evidencetest.Options{Change: func(p *policy.Policy) {
+			named := p.Suites[0].Certificates
+			named[len(named)-1].Fingerprint = test.certificate.Certificate.Fingerprint()
+		}})
+		if err := b.signer.Replace(test.certificate); err != nil {
+			t.Fatal(err)
+		}
+		wantRefusal(t, b.submit(t, b.NewApprovedFile()).Error, test.kind, reason)
+	}
 }
