@@ -86,7 +86,8 @@ type Coordinator struct {
 	unsignedAfter time.Duration
 	retryAfter    time.Duration // the first pause after an attempt that machines failed
 	jobs          jobs
-	indexes       indexes
+	indexes       *queue
+	approved      *queue
 	checks        *semaphore.Weighted // indexes that are to be checked
 	checking      *semaphore.Weighted // the one of them that the signer has
 	reading       *semaphore.Weighted // answers about the log
@@ -113,7 +114,8 @@ func New(c Config) (*Coordinator, error) {
 		unsignedAfter: cmp.Or(c.UnsignedAfter, UnsignedAfter), dashboard: c.Dashboard,
 		retryAfter: cmp.Or(c.RetryAfter, RetryAfter),
 		jobs:       jobs{room: semaphore.NewWeighted(signAtOnce)},
-		indexes:    indexes{jobs: jobs{room: semaphore.NewWeighted(indexesAtOnce)}, changed: newBroadcast(), silent: map[attest.Digest]int{}},
+		indexes:    newQueue(indexesAtOnce),
+		approved:   newQueue(approvedAtOnce),
 		checks:     semaphore.NewWeighted(checksWaiting),
 		checking:   semaphore.NewWeighted(1),
 		reading:    semaphore.NewWeighted(readsAtOnce),
@@ -135,6 +137,7 @@ func (c *Coordinator) Prepare(ctx context.Context) error {
 func (c *Coordinator) Run(ctx context.Context) error {
 	defer c.jobs.running.Wait()
 	defer c.indexes.running.Wait()
+	defer c.approved.running.Wait()
 	group, ctx := errgroup.WithContext(ctx)
 	topics, err := c.store.Listen(ctx)
 	if err != nil {
@@ -151,6 +154,7 @@ func (c *Coordinator) Run(ctx context.Context) error {
 		TopicUnsigned:  {work: c.showUnsigned, due: true}, // time alone makes a decision due
 		TopicReword:    {work: c.reword, due: true},
 		TopicIndex:     {work: c.signIndexes, due: true},
+		TopicApproval:  {work: c.signApproved, due: true},
 		TopicCatalogue: {work: c.catalogue, due: true},
 		topicRank:      {work: c.rank, due: true},
 	}
@@ -175,6 +179,8 @@ func (c *Coordinator) Run(ctx context.Context) error {
 					c.grown.tell()
 				case TopicIndex:
 					c.indexes.changed.tell()
+				case TopicApproval:
+					c.approved.changed.tell()
 				case TopicDelivery:
 					c.deliveries.requested.tell()
 				default:

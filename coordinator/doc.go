@@ -15,5 +15,8 @@
 //     decisions. Package sequencer brings them into the log.
 //   - sign.go has the signer sign what is in the log, and builds the evidence.
 //
+// Repository indexes (index.go, indexsign.go) and approved files and tags (approved.go,
+// approvedsign.go) have no votes. queue.go has the steps that they share.
+//
 // Call [New] first, then [Coordinator.Prepare] and [Coordinator.Run].
 package coordinator

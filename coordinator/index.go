@@ -1,7 +1,6 @@
 package coordinator
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -280,33 +279,22 @@ func (c api) DownloadPiece(ctx context.Context, p bus.PieceOf) ([]byte, *bus.Err
 // IndexStatus answers what is known of a requested index and, if asked to, waits
 // until it is signed or refused, or waits for another reason.
 func (c api) IndexStatus(ctx context.Context, request attest.Digest, waitSeconds int) (*bus.IndexStatus, *bus.Error) {
-	timer := time.NewTimer(time.Duration(waitSeconds) * time.Second)
-	defer timer.Stop()
-	reason := ""
-	for over := waitSeconds == 0; ; {
-		changed := c.indexes.changed.wait() // before reading, so that no change falls between
-		status, err := c.store.Index(ctx, request)
+	var status *bus.IndexStatus
+	err := c.indexes.await(ctx, waitSeconds, func() (waitsFor string, err error) {
+		status, err = c.store.Index(ctx, request)
 		if errors.Is(err, ErrNotFound) {
 			err = bus.Errorf(bus.KindNotFound, "unknown index request %s", request.Short())
 		}
-		if err != nil {
-			return nil, answer(err)
+		if err != nil || status.State != bus.IndexWaiting {
+			return "", err
 		}
-		if delay := c.prover.Delay(); delay != "" && status.State == bus.IndexWaiting {
-			status.Reason += "; the log is " + delay
-		}
-		reason = cmp.Or(reason, status.Reason)
-		if over || status.State != bus.IndexWaiting || status.Reason != reason {
-			return status, nil
-		}
-		select {
-		case <-changed:
-		case <-timer.C:
-			over = true
-		case <-ctx.Done():
-			return nil, bus.Errorf(bus.KindUnavailable, "coordinator is stopping; try again")
-		}
+		status.Reason = c.withDelay(status.Reason)
+		return status.Reason, nil
+	})
+	if err != nil {
+		return nil, answer(err)
 	}
+	return status, nil
 }
 
 // IndexEvidence answers with the evidence bundle of a signed index.

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"sync"
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
@@ -14,7 +13,6 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/indexformat"
-	"github.com/reprosign/reprosign/internal/retry"
 )
 
 // Bounds of the talk with the signer about repository indexes.
@@ -26,11 +24,6 @@ const (
 	checksWaiting = 4
 	// indexPatience is for one answer: the signer may have to read all of two large indexes.
 	indexPatience = time.Minute
-	// indexAttempts bounds the attempts at a step that fails for no reason that time mends.
-	indexAttempts = 5
-	// silentAttempts bounds how often the signer may take a request and not answer. The
-	// request may be what crashes it, and others wait behind it.
-	silentAttempts = 3
 	// overtakenOften is when others came before the decision about an index so often
 	// that somebody must look why.
 	overtakenOften = 3
@@ -38,59 +31,19 @@ const (
 
 var errNoVerdict = errors.New("signer answered without a verdict on the index")
 
-// indexes are the requested indexes in hand, and who waits for one.
-type indexes struct {
-	jobs
-
-	changed *broadcast
-
-	mu     sync.Mutex
-	silent map[attest.Digest]int // by request, see [silentAttempts]
-}
-
-// givesUp counts the end of an attempt, and reports whether it was the last one that the signer
-// may leave unanswered. A signer that is not running takes no request, and does not count.
-func (x *indexes) givesUp(request attest.Digest, err error) bool {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	_, silent := errors.AsType[bus.Unanswered](err)
-	switch {
-	case silent && x.silent[request]+1 < silentAttempts:
-		x.silent[request]++
-		return false
-	case !silent && bus.KindOf(err) == bus.KindUnavailable: // such as while it starts again
-		return false
-	}
-	delete(x.silent, request)
-	return silent
-}
-
 // signIndexes has the signer decide about requested indexes and, when the log shows
 // the decision, sign them.
 func (c *Coordinator) signIndexes(ctx context.Context) error {
-	for {
-		room, err := c.indexes.take(ctx)
-		if err != nil {
-			return err
+	err := workOff(ctx, &c.indexes.jobs, c.store.ClaimIndexes, func(j IndexJob) {
+		if err := c.indexJob(ctx, j); err != nil && ctx.Err() == nil {
+			c.metrics.failures.WithLabelValues(string(TopicIndex)).Inc()
+			c.log.WarnContext(ctx, "signing of an index interrupted, retrying when the lease ends", slog.Any("request", j.Request), slog.Any("reason", err))
 		}
-		claimed, err := c.store.ClaimIndexes(ctx, room, signLease)
-		c.indexes.room.Release(int64(room - len(claimed)))
-		if err != nil {
-			return err
-		}
-		if len(claimed) == 0 {
-			return c.store.DropFiles(ctx)
-		}
-		for _, j := range claimed {
-			c.indexes.running.Go(func() {
-				defer c.indexes.room.Release(1)
-				if err := c.indexJob(ctx, j); err != nil && ctx.Err() == nil {
-					c.metrics.failures.WithLabelValues(string(TopicIndex)).Inc()
-					c.log.WarnContext(ctx, "signing of an index interrupted, retrying when the lease ends", slog.Any("request", j.Request), slog.Any("reason", err))
-				}
-			})
-		}
+	})
+	if err != nil {
+		return err
 	}
+	return c.store.DropFiles(ctx)
 }
 
 // indexJob does one step for an index. Only a store that is away is an error;
@@ -132,9 +85,7 @@ func (c *Coordinator) indexJob(ctx context.Context, j IndexJob) error {
 	c.metrics.unsigned.WithLabelValues(string(kind)).Inc()
 	log.WarnContext(ctx, "index not signed", slog.Any("kind", kind), slog.Any("reason", err))
 	anew := kind == bus.KindConflict && j.Decision != nil && j.Overtaken < overtakenOften
-	passes := kind == bus.KindNotReady || kind == bus.KindUnavailable
-	final := kind == bus.KindDenied || kind == bus.KindInvalid || kind == bus.KindConflict
-	if !anew && !passes && (final || j.Attempts >= indexAttempts) {
+	if !anew && isFinal(kind, j.Attempts) {
 		return c.unlessFenced(c.store.RefuseIndex(ctx, j, err.Error(), nil))
 	}
 	now, timeErr := c.store.Now(ctx)
@@ -142,7 +93,7 @@ func (c *Coordinator) indexJob(ctx context.Context, j IndexJob) error {
 		return timeErr
 	}
 	if !anew {
-		now = now.Add(retry.Jitter(min(firstPause<<min(j.Attempts, 2*retryDoubling), longestRetry)))
+		now = now.Add(stepPause(j.Attempts))
 	}
 	return c.unlessFenced(c.store.RetryIndex(ctx, j, "not signed yet: "+err.Error(), now, anew))
 }
@@ -161,23 +112,7 @@ func (r *refusedIndex) Error() string {
 
 // askIndex makes one of the signer's calls about a requested index.
 func (c *Coordinator) askIndex(ctx context.Context, request *attest.Envelope, call func(context.Context, *attest.Envelope) (bus.SignReply, error)) (bus.SignReply, error) {
-	// The signer learns policies from the published log, and would judge by the one before.
-	switch serial, err := c.store.UnpublishedPolicy(ctx); {
-	case err != nil:
-		return bus.SignReply{}, err
-	case serial > 0:
-		return bus.SignReply{}, bus.Errorf(bus.KindNotReady, "policy %d is not in the published log yet", serial)
-	}
-	ctx, cancel := context.WithTimeout(ctx, indexPatience)
-	defer cancel()
-	reply, err := call(ctx, request)
-	if refusal, ok := errors.AsType[*bus.Error](err); ok && bus.Answered(err) {
-		return reply, refusal // the publisher reads it, and needs no subject of the bus
-	}
-	if err != nil {
-		return reply, fmt.Errorf("asking the signer about the index: %w", err)
-	}
-	return reply, nil
+	return c.askSigner(ctx, "the index", indexPatience, func(ctx context.Context) (bus.SignReply, error) { return call(ctx, request) })
 }
 
 // decideIndex gets a decision from the signer, and stores it if it is about what
@@ -202,18 +137,7 @@ func (c *Coordinator) decideIndex(ctx context.Context, j IndexJob, request attes
 	if d.Request != j.Request || d.Suite != request.Suite || d.Index != request.Index || d.File != request.File {
 		return fmt.Errorf("signer decided about index %s of %s by request %s, was asked about another", d.Index, d.Suite, d.Request.Short())
 	}
-	now, err := c.store.Now(ctx)
-	if err != nil {
-		return err
-	}
-	if err := fromTheFuture(d.Decided, now); err != nil {
-		return err
-	}
-	key, err := version.SignerKey(d.Signer)
-	if err != nil {
-		return err
-	}
-	logged, err := entry(sealed, key)
+	logged, err := c.decisionEntry(ctx, sealed, version, d.Signer, d.Decided)
 	if err != nil {
 		return err
 	}
@@ -232,14 +156,8 @@ func (c *Coordinator) readIndexDecision(ctx context.Context, e *attest.Envelope)
 	if d, err = attest.ParseIndexDecision(e.Payload); err != nil {
 		return d, nil, err
 	}
-	var known bool
-	if version, known = c.trust.ByDigest(d.Policy); !known {
-		if err := c.refresh(ctx); err != nil { // the signer may have read it in the log before us
-			return d, nil, err
-		}
-		if version, known = c.trust.ByDigest(d.Policy); !known {
-			return d, nil, bus.Errorf(bus.KindNotReady, "policy %d, under which the signer decided, is not loaded yet", d.PolicySerial)
-		}
+	if version, err = c.decidedUnder(ctx, d.Policy, d.PolicySerial); err != nil {
+		return d, nil, err
 	}
 	d, err = attest.OpenIndexDecision(e, version.SignerKey)
 	return d, version, err
@@ -257,7 +175,7 @@ func (c *Coordinator) finishIndex(ctx context.Context, j IndexJob) error {
 		return bus.Errorf(bus.KindDenied, "the witnesses or the log key of policy %d were replaced before the decision was cosigned; %s", version.Serial, indexformat.LaterDate)
 	}
 	if errors.Is(err, ErrNotFound) {
-		return bus.Errorf(bus.KindNotReady, "no checkpoint over entry %d, the decision, is witnessed as policy %d requires", j.LogIndex, version.Serial)
+		return errNotWitnessed(j.LogIndex, version)
 	}
 	if err != nil {
 		return err
@@ -308,12 +226,9 @@ func indexEvidence(s SignedIndex, parts evidence.IndexParts) (data []byte, err e
 
 // parts returns the certificate and its signatures for the evidence.
 func (s *SignedIndex) parts() (*openpgp.Certificate, []evidence.IndexSignature, error) {
-	certificate, err := openpgp.ParseCertificate(s.Certificate)
+	certificate, err := certificateOf(s.Certificate, s.Fingerprint)
 	if err != nil {
-		return nil, nil, fmt.Errorf("certificate of the index: %w", err)
-	}
-	if certificate.Fingerprint() != s.Fingerprint {
-		return nil, nil, fmt.Errorf("signer's statement is about certificate %s, but it sent %s", s.Fingerprint, certificate.Fingerprint())
+		return nil, nil, err
 	}
 	signatures := make([]evidence.IndexSignature, len(s.Kinds))
 	for i, kind := range s.Kinds {

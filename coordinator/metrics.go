@@ -6,6 +6,7 @@ import "github.com/prometheus/client_golang/prometheus"
 type metrics struct {
 	opened, decided, signed, withdrawn, equivocations, entriesRead prometheus.Counter
 	votes, rejected, undecided, unsigned, failures, complaints     *prometheus.CounterVec
+	approved                                                       *prometheus.CounterVec
 	policyExpires                                                  prometheus.Gauge
 }
 
@@ -35,6 +36,7 @@ func newMetrics() *metrics {
 		undecided:     by("kind", "decisions_refused_total", "Closed releases that the signer did not decide, by kind. Alarm on denied."),
 		unsigned:      by("kind", "signing_failures_total", "Signing jobs postponed for a retry, by kind. Alarm on denied and on a growing unavailable."),
 		complaints:    by("verdict", "complaints_total", "Complaints of rebuilders that a decision lacks a counted statement, accepted or refused. Alarm on any."),
+		approved:      by("result", "approvals_total", "Accepted approvals of files and tags that were signed, or refused afterwards."),
 		failures:      by("topic", "loop_failures_total", "Failed rounds of work, by loop. Alarm when growing."),
 		policyExpires: prometheus.NewGauge(prometheus.GaugeOpts{
 			Namespace: "reprosign", Name: "policy_expires_seconds", Help: "When the newest policy expires, Unix time. Nothing is signed afterwards.",
@@ -47,6 +49,6 @@ func (c *Coordinator) Collectors() []prometheus.Collector {
 	m := c.metrics
 	return []prometheus.Collector{
 		m.opened, m.decided, m.signed, m.withdrawn, m.equivocations, m.entriesRead,
-		m.votes, m.rejected, m.undecided, m.unsigned, m.failures, m.complaints, m.policyExpires,
+		m.votes, m.rejected, m.undecided, m.unsigned, m.failures, m.complaints, m.approved, m.policyExpires,
 	}
 }

@@ -57,29 +57,36 @@ func (j *jobs) take(ctx context.Context) (n int, err error) {
 	return n, nil
 }
 
-// sign has the signer make the signatures of logged decisions. A slow job holds
+// workOff leases jobs while there is room, and starts each, until none is due. A slow job holds
 // up nobody else: when one is done, the next is claimed.
-func (c *Coordinator) sign(ctx context.Context) error {
+func workOff[J any](ctx context.Context, in *jobs, claim func(ctx context.Context, limit int, lease time.Duration) ([]J, error), do func(J)) error {
 	for {
-		room, err := c.jobs.take(ctx)
+		room, err := in.take(ctx)
 		if err != nil {
 			return err
 		}
-		claimed, err := c.store.ClaimJobs(ctx, room, signLease)
-		c.jobs.room.Release(int64(room - len(claimed)))
+		claimed, err := claim(ctx, room, signLease)
+		in.room.Release(int64(room - len(claimed)))
 		if err != nil || len(claimed) == 0 {
 			return err
 		}
 		for _, j := range claimed {
-			c.jobs.running.Go(func() {
-				defer c.jobs.room.Release(1)
-				if err := c.signJob(ctx, j); err != nil && ctx.Err() == nil {
-					c.metrics.failures.WithLabelValues(string(TopicSign)).Inc()
-					c.log.WarnContext(ctx, "signing interrupted, retrying when the lease ends", slog.Any("release", j.Release), slog.Any("reason", err))
-				}
+			in.running.Go(func() {
+				defer in.room.Release(1)
+				do(j)
 			})
 		}
 	}
+}
+
+// sign has the signer make the signatures of logged decisions.
+func (c *Coordinator) sign(ctx context.Context) error {
+	return workOff(ctx, &c.jobs, c.store.ClaimJobs, func(j Job) {
+		if err := c.signJob(ctx, j); err != nil && ctx.Err() == nil {
+			c.metrics.failures.WithLabelValues(string(TopicSign)).Inc()
+			c.log.WarnContext(ctx, "signing interrupted, retrying when the lease ends", slog.Any("release", j.Release), slog.Any("reason", err))
+		}
+	})
 }
 
 // signJob does one job. Only a store that is away is an error; everything else

@@ -49,6 +49,7 @@ const (
 	TopicUnsigned Topic = "unsigned" // decisions in the log without evidence; nobody notifies of it
 	TopicReword   Topic = "reword"   // releases that got statements after their votes were closed
 	TopicIndex    Topic = "index"    // repository indexes that wait for the signer, or that no longer do
+	TopicApproval Topic = "approval" // the same for approvals of files and tags
 	// TopicCatalogue: releases whose files are not known by name yet; nobody notifies of it.
 	TopicCatalogue Topic = "catalogue"
 	// TopicDelivery: a publisher waits for artifacts. It has no loop.
@@ -64,6 +65,7 @@ type Store interface {
 	UnsignedStore
 	WithdrawalStore
 	IndexStore
+	ApprovedStore
 	CatalogueStore
 	ExplainStore
 

@@ -21,6 +21,17 @@ type Notice struct {
 	Reason       string // why it is in that state; empty if it has left it
 	At           attest.Time
 	Insecure     bool // the policy of the release is marked so
+	// Approved is set instead of Release, Version and Architecture if the notice is about a
+	// file or a tag that was approved. State is then signed, refused or withdrawn.
+	Approved *ApprovedNotice
+}
+
+// ApprovedNotice says which approval a [Notice] is about.
+type ApprovedNotice struct {
+	Approval attest.Digest
+	Kind     attest.ApprovedKind
+	Name     string
+	SHA256   attest.Digest
 }
 
 // Delivery is what came of notices that were claimed together.
@@ -41,7 +52,7 @@ type WebhookStore interface {
 	// what is older than WebhookPatience and returns how many notices that were.
 	KeepWebhook(ctx context.Context, receiver string, suites []string) (lost int, err error)
 	// ClaimNotices leases a receiver, and returns what it is to get now: of each
-	// release the oldest notice, and only one if the receiver failed last. If there is none,
+	// release or approval the oldest notice, and only one if the receiver failed last. If there is none,
 	// or another replica is at it, wait says when to look again; zero if nothing is known.
 	ClaimNotices(ctx context.Context, receiver string, limit int, lease time.Duration) (notices []Notice, failures int, wait time.Duration, err error)
 	// Delivered ends the lease.

@@ -13,13 +13,14 @@ CREATE TABLE signing_approvals (
     tag_text    text NOT NULL, -- empty for a file
     size        bigint NOT NULL,
     sha256      sha256_digest NOT NULL,
+    sha512      sha512_digest NOT NULL,
     reason      text NOT NULL,
     approved_at timestamptz NOT NULL,
     ends_at     timestamptz NOT NULL,
     stored_at   timestamptz NOT NULL DEFAULT now()
 );
 CREATE INDEX signing_approvals_by_file ON signing_approvals (sha256);
-CREATE INDEX signing_approvals_by_tag ON signing_approvals (suite, source, name) WHERE kind = 'tag';
+CREATE INDEX signing_approvals_by_tag ON signing_approvals (suite, name) WHERE kind = 'tag';
 CALL append_only('signing_approvals');
 
 -- An approval has several if the policy changed before it was signed. The envelope is a body
@@ -42,13 +43,13 @@ CALL append_only('approved_decisions');
 
 CREATE TABLE approved_signatures (
     decision    sha256_digest PRIMARY KEY REFERENCES approved_decisions,
-    sha256      sha256_digest NOT NULL,
+    sha512      sha512_digest NOT NULL, -- the digest that the signer checks
     certificate text NOT NULL REFERENCES certificates,
     signature   bytea NOT NULL,
     leaf        bigint NOT NULL UNIQUE REFERENCES log_leaves, -- of the signer's statement about it
     evidence    bytea NOT NULL,
     stored_at   timestamptz NOT NULL DEFAULT now(),
-    CONSTRAINT one_signature UNIQUE (sha256, certificate)
+    CONSTRAINT one_signature UNIQUE (sha512, certificate)
 );
 CALL append_only('approved_signatures');
 
@@ -70,7 +71,7 @@ CREATE TABLE approval_progress (
         WHEN 'refused' THEN claimable_at IS NULL AND hash_state IS NULL AND signed_under IS NULL
         ELSE false END)
 ) WITH (fillfactor = 70);
-CREATE INDEX approval_progress_waiting ON approval_progress (waits_since) WHERE state = 'waiting';
+CREATE INDEX approval_progress_waiting ON approval_progress (claimable_at) WHERE state = 'waiting';
 GRANT SELECT, INSERT, UPDATE ON approval_progress TO reprosign_coordinator;
 CREATE TRIGGER stays BEFORE DELETE OR TRUNCATE ON approval_progress FOR EACH STATEMENT EXECUTE FUNCTION refuse_change();
 CREATE TRIGGER signed_stays BEFORE UPDATE ON approval_progress FOR EACH ROW WHEN (OLD.state = 'signed') EXECUTE FUNCTION refuse_change();
@@ -170,7 +171,7 @@ END
 $$;
 -- +goose StatementEnd
 CREATE TRIGGER tell_webhooks AFTER UPDATE OF state ON approval_progress FOR EACH ROW
-    WHEN (OLD.state = 'waiting' AND NEW.state <> 'waiting') EXECUTE FUNCTION webhooks_hear_of_approvals();
+    WHEN (NEW.state NOT IN (OLD.state, 'waiting')) EXECUTE FUNCTION webhooks_hear_of_approvals();
 CREATE TRIGGER tell_webhooks AFTER INSERT ON withdrawn_files FOR EACH ROW
     WHEN (NEW.role = 'admin') EXECUTE FUNCTION webhooks_hear_of_approvals();
 

@@ -565,10 +565,10 @@ END)
 WITH (fillfactor='70');
 ALTER TABLE ONLY reprosign.approval_progress
     ADD CONSTRAINT approval_progress_pkey PRIMARY KEY (approval);
-CREATE INDEX approval_progress_waiting ON reprosign.approval_progress USING btree (waits_since) WHERE (state = 'waiting'::text);
+CREATE INDEX approval_progress_waiting ON reprosign.approval_progress USING btree (claimable_at) WHERE (state = 'waiting'::text);
 CREATE TRIGGER signed_stays BEFORE UPDATE ON reprosign.approval_progress FOR EACH ROW WHEN ((old.state = 'signed'::text)) EXECUTE FUNCTION reprosign.refuse_change();
 CREATE TRIGGER stays BEFORE DELETE OR TRUNCATE ON reprosign.approval_progress FOR EACH STATEMENT EXECUTE FUNCTION reprosign.refuse_change();
-CREATE TRIGGER tell_webhooks AFTER UPDATE OF state ON reprosign.approval_progress FOR EACH ROW WHEN (((old.state = 'waiting'::text) AND (new.state <> 'waiting'::text))) EXECUTE FUNCTION reprosign.webhooks_hear_of_approvals();
+CREATE TRIGGER tell_webhooks AFTER UPDATE OF state ON reprosign.approval_progress FOR EACH ROW WHEN (((new.state <> old.state) AND (new.state <> 'waiting'::text))) EXECUTE FUNCTION reprosign.webhooks_hear_of_approvals();
 GRANT SELECT,INSERT,UPDATE ON TABLE reprosign.approval_progress TO reprosign_coordinator;
 
 CREATE TABLE reprosign.approved_decisions (
@@ -593,7 +593,7 @@ GRANT SELECT,INSERT ON TABLE reprosign.approved_decisions TO reprosign_coordinat
 
 CREATE TABLE reprosign.approved_signatures (
     decision reprosign.sha256_digest NOT NULL,
-    sha256 reprosign.sha256_digest NOT NULL,
+    sha512 reprosign.sha512_digest NOT NULL,
     certificate text NOT NULL,
     signature bytea NOT NULL,
     leaf bigint NOT NULL,
@@ -605,7 +605,7 @@ ALTER TABLE ONLY reprosign.approved_signatures
 ALTER TABLE ONLY reprosign.approved_signatures
     ADD CONSTRAINT approved_signatures_pkey PRIMARY KEY (decision);
 ALTER TABLE ONLY reprosign.approved_signatures
-    ADD CONSTRAINT one_signature UNIQUE (sha256, certificate);
+    ADD CONSTRAINT one_signature UNIQUE (sha512, certificate);
 CREATE TRIGGER append_only BEFORE DELETE OR UPDATE OR TRUNCATE ON reprosign.approved_signatures FOR EACH STATEMENT EXECUTE FUNCTION reprosign.refuse_change();
 GRANT SELECT,INSERT ON TABLE reprosign.approved_signatures TO reprosign_coordinator;
 
@@ -771,6 +771,7 @@ CREATE TABLE reprosign.signing_approvals (
     tag_text text NOT NULL,
     size bigint NOT NULL,
     sha256 reprosign.sha256_digest NOT NULL,
+    sha512 reprosign.sha512_digest NOT NULL,
     reason text NOT NULL,
     approved_at timestamp with time zone NOT NULL,
     ends_at timestamp with time zone NOT NULL,
@@ -780,7 +781,7 @@ CREATE TABLE reprosign.signing_approvals (
 ALTER TABLE ONLY reprosign.signing_approvals
     ADD CONSTRAINT signing_approvals_pkey PRIMARY KEY (digest);
 CREATE INDEX signing_approvals_by_file ON reprosign.signing_approvals USING btree (sha256);
-CREATE INDEX signing_approvals_by_tag ON reprosign.signing_approvals USING btree (suite, source, name) WHERE (kind = 'tag'::text);
+CREATE INDEX signing_approvals_by_tag ON reprosign.signing_approvals USING btree (suite, name) WHERE (kind = 'tag'::text);
 CREATE TRIGGER append_only BEFORE DELETE OR UPDATE OR TRUNCATE ON reprosign.signing_approvals FOR EACH STATEMENT EXECUTE FUNCTION reprosign.refuse_change();
 GRANT SELECT,INSERT ON TABLE reprosign.signing_approvals TO reprosign_coordinator;
 

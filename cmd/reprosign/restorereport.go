@@ -76,7 +76,7 @@ func (a *app) explainLoss(r backup.Restored) {
 		a.print("How many later entries are lost is not known; no witness or evidence has shown a checkpoint.")
 	}
 	for _, file := range lost.Evidence {
-		a.warn("the decision in %s is lost: submit its release or publish its index again", file)
+		a.warn("the decision in %s is lost: submit its release, publish its index, or approve its file or tag again", file)
 	}
 	for _, id := range lost.Unsigned {
 		a.warn("release %s is decided and now gets no signature: withdraw it with --only-release, and submit a changed request", id)

@@ -25,6 +25,8 @@ func (w *Writer) NextDue(ctx context.Context, topic coordinator.Topic) (time.Tim
 		query = `SELECT min(next_at) FROM request_progress WHERE wanted`
 	case coordinator.TopicIndex:
 		query = `SELECT min(claimable_at) FROM ready_indexes`
+	case coordinator.TopicApproval:
+		query = `SELECT min(claimable_at) FROM ready_approvals`
 	default:
 		return time.Time{}, nil
 	}

@@ -27,6 +27,7 @@ var topics = []coordinator.Topic{
 	coordinator.TopicTasks, coordinator.TopicEvaluate, coordinator.TopicDecide, coordinator.TopicOutbox,
 	coordinator.TopicSign, coordinator.TopicRetry, coordinator.TopicEvents, coordinator.TopicPolicy, coordinator.TopicLog,
 	coordinator.TopicUnsigned, coordinator.TopicReword, coordinator.TopicIndex, coordinator.TopicCatalogue, coordinator.TopicDelivery,
+	coordinator.TopicApproval,
 }
 
 // Listen sends topics as they are notified, and every topic once after each

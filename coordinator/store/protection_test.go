@@ -74,7 +74,7 @@ func TestPublicFaceReachesNothingButItsViews(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	role := w.connect("reprosign_dashboard")
-	for _, table := range append(appendOnly, "releases", "names", "embargoes", "request_progress", "request_files", "log_pending", "evidence_wanted", "evidence_progress", "schema_version", "explained_releases", "build_files", "build_pieces", "comparisons") {
+	for _, table := range append(appendOnly, "releases", "names", "embargoes", "request_progress", "request_files", "log_pending", "evidence_wanted", "evidence_progress", "schema_version", "explained_releases", "build_files", "build_pieces", "comparisons", "approval_progress") {
 		refusedWith(t, role, insufficientPrivilege, "SELECT * FROM reprosign."+table)
 	}
 	for _, sql := range []string{

@@ -60,30 +60,47 @@ func (w *Writer) ClaimNotices(ctx context.Context, receiver string, limit int, l
 		if failures > 0 {
 			limit = 1
 		}
-		rows, err := tx.Query(ctx, `
-			SELECT n.sequence, n.attempts, n.release, r.suite, r.source, r.version, r.architecture, n.state,
-			       CASE WHEN r.state = n.state THEN r.reason ELSE '' END, n.at, r.policy
-			  FROM next_notices n JOIN public_face.releases r ON r.id = n.release
-			 WHERE n.webhook = $1 AND n.due_at <= now()
-			 ORDER BY n.due_at, n.sequence LIMIT $2`, receiver, limit)
-		var policies []attest.Digest
-		notices, err = collect(rows, err, func(row pgx.CollectableRow) (coordinator.Notice, error) {
-			var n coordinator.Notice
-			var at time.Time
-			var policy attest.Digest
-			err := row.Scan(&n.Sequence, &n.Attempts, digest{&n.Release}, &n.Suite, &n.Source, &n.Version, &n.Architecture, &n.State, &n.Reason, &at, digest{&policy})
-			n.At, policies = attest.At(at), append(policies, policy)
-			return n, err
-		})
-		for i := 0; i < len(notices) && err == nil; i++ {
-			notices[i].Insecure, err = w.insecure(ctx, tx, policies[i])
-		}
+		notices, err = w.dueNotices(ctx, tx, receiver, limit)
 		return err
 	})
 	if err != nil {
 		return nil, 0, 0, err
 	}
 	return notices, failures, wait, nil
+}
+
+// dueNotices returns the notices that are due, with what is public of their releases and approvals.
+func (w *Writer) dueNotices(ctx context.Context, tx pgx.Tx, receiver string, limit int) ([]coordinator.Notice, error) {
+	rows, err := tx.Query(ctx, `
+		SELECT n.sequence, n.attempts, n.state, n.at, CASE WHEN about.state = n.state THEN about.reason ELSE '' END, about.suite, about.policy,
+		       n.release, about.source, about.version, about.architecture, n.approval, about.kind, about.name, about.sha256
+		  FROM next_notices n
+		 CROSS JOIN LATERAL (
+		       SELECT state, reason, suite, policy, source, version, architecture, '' AS kind, '' AS name, NULL::bytea AS sha256
+		         FROM public_face.releases WHERE id = n.release
+		        UNION ALL
+		       SELECT state, state_reason, suite, policy, source, '', '', kind, name, sha256
+		         FROM public_face.approved WHERE approval = n.approval) about
+		 WHERE n.webhook = $1 AND n.due_at <= now()
+		 ORDER BY n.due_at, n.sequence LIMIT $2`, receiver, limit)
+	var policies []attest.Digest
+	notices, err := collect(rows, err, func(row pgx.CollectableRow) (coordinator.Notice, error) {
+		var n coordinator.Notice
+		var a coordinator.ApprovedNotice
+		var at time.Time
+		var policy attest.Digest
+		err := row.Scan(&n.Sequence, &n.Attempts, &n.State, &at, &n.Reason, &n.Suite, digest{&policy},
+			digest{&n.Release}, &n.Source, &n.Version, &n.Architecture, digest{&a.Approval}, &a.Kind, &a.Name, digest{&a.SHA256})
+		if n.Release.IsZero() {
+			n.Approved = &a
+		}
+		n.At, policies = attest.At(at), append(policies, policy)
+		return n, err
+	})
+	for i := 0; i < len(notices) && err == nil; i++ {
+		notices[i].Insecure, err = w.insecure(ctx, tx, policies[i])
+	}
+	return notices, err
 }
 
 // Delivered ends the lease of a receiver.

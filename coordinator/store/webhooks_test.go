@@ -48,6 +48,12 @@ type notice struct {
 	At           attest.Time   `json:"at"`
 	Link         string        `json:"link"`
 
+	Approval attest.Digest `json:"approval"`
+	Kind     string        `json:"kind"`
+	Name     string        `json:"name"`
+	SHA256   attest.Digest `json:"sha256"`
+	Result   string        `json:"result"`
+
 	id, text string
 }
 

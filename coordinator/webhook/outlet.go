@@ -32,24 +32,6 @@ const (
 	maxAnswer   = 4 << 10 // read, so that the connection can be used again
 )
 
-// schema names the form of a notice.
-const schema = "reprosign.notice.v1"
-
-// body is what a receiver gets.
-type body struct {
-	Schema       string            `json:"schema"`
-	Release      attest.Digest     `json:"release"`
-	Suite        string            `json:"suite"`
-	Source       string            `json:"source"`
-	Version      string            `json:"version"`
-	Architecture string            `json:"architecture"`
-	State        coordinator.State `json:"state"`
-	Reason       string            `json:"reason,omitzero"`
-	At           attest.Time       `json:"at"`
-	Insecure     bool              `json:"insecure,omitzero"`
-	Link         string            `json:"link,omitzero"`
-}
-
 // outlet posts notices to one URL, signed as Standard Webhooks says.
 type outlet struct {
 	http     *http.Client
@@ -109,19 +91,13 @@ func checkURL(s string) (*url.URL, error) {
 
 // send delivers one notice. Any status of the 200s says that it was taken.
 func (o *outlet) send(ctx context.Context, n coordinator.Notice) error {
-	b := body{
-		Schema: schema, Release: n.Release, Suite: n.Suite, Source: n.Source, Version: n.Version, Architecture: n.Architecture,
-		State: n.State, Reason: n.Reason, At: n.At, Insecure: n.Insecure,
-	}
-	if o.public != nil {
-		b.Link = o.public.JoinPath("releases", n.Release.String()).String()
-	}
+	about, b := o.bodyOf(n)
 	data, err := json.Marshal(b, json.Deterministic(true))
 	if err != nil {
 		return err
 	}
 	// The same at each attempt, so that receivers know what they have.
-	id := fmt.Sprintf("%v-%d", n.Release, n.Sequence)
+	id := fmt.Sprintf("%v-%d", about, n.Sequence)
 	at := strconv.FormatInt(time.Now().Unix(), 10)
 	signatures, err := o.sign(id, at, data)
 	if err != nil {

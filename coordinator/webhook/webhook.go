@@ -41,7 +41,7 @@ type Store interface {
 	Listen(ctx context.Context) (<-chan coordinator.Topic, error)
 }
 
-// Receiver is somebody who wants to hear of releases.
+// Receiver is somebody who wants to hear of releases, and of approved files and tags.
 type Receiver struct {
 	URL string // https, or http on this machine
 	// Key is an Ed25519 key that signs what is sent.
@@ -114,7 +114,7 @@ func (s *Sender) Run(ctx context.Context) error {
 		all.Go(func() { r.run(ctx) })
 	}
 	for topic := range topics {
-		if topic != coordinator.TopicEvents {
+		if topic != coordinator.TopicEvents && topic != coordinator.TopicApproval {
 			continue
 		}
 		for _, r := range s.receivers {
@@ -204,7 +204,7 @@ func (r *receiver) sum(ctx context.Context, notices []coordinator.Notice, errs [
 			d.Taken = append(d.Taken, n.Sequence)
 		case !errors.Is(errs[i], context.Canceled) || ctx.Err() == nil:
 			d.Aside[n.Sequence] = backOff(n.Attempts, longAside)
-			r.log.WarnContext(ctx, "webhook delivery failed, retrying", slog.Any("release", n.Release), slog.Any("state", n.State), slog.Any("reason", errs[i]))
+			r.log.WarnContext(ctx, "webhook delivery failed, retrying", subjectOf(n), slog.Any("state", n.State), slog.Any("reason", errs[i]))
 		}
 	}
 	if len(d.Taken) == 0 && len(d.Aside) > 0 {

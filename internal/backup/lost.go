@@ -117,7 +117,7 @@ func (o RestoreOptions) evidenceFiles() (files []string) {
 	return files
 }
 
-// readDecision returns the decision in the evidence of a release or an index. Nothing is verified.
+// readDecision returns the decision in the evidence of a release, an index or an approval. Nothing is verified.
 func readDecision(file string) (*evidence.Sigstore, error) {
 	data, err := config.ReadFile(file, evidence.MaxBundle)
 	if err != nil {
@@ -126,6 +126,9 @@ func readDecision(file string) (*evidence.Sigstore, error) {
 	data = bytes.TrimSpace(data)
 	if index, err := evidence.ParseIndex(data); err == nil {
 		return index.Decision, nil
+	}
+	if approved, err := evidence.ParseApproved(data); err == nil {
+		return approved.Decision, nil
 	}
 	bundle, err := evidence.Parse(data)
 	if err != nil {

@@ -40,6 +40,7 @@ type API interface {
 // Coordinator is all that a coordinator answers, for [Conn.ServeAPI] and [Conn.ServeLog].
 type Coordinator interface {
 	API
+	ApprovedAPI
 	ExplainAPI
 	DeliveryAPI
 	LogAPI

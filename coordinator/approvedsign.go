@@ -1,0 +1,259 @@
+package coordinator
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"time"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/bus"
+)
+
+const (
+	// approvedAtOnce leaves room at the signer for releases and indexes.
+	approvedAtOnce = 1
+	// decidedOften is when an approval was decided so often without a signature that somebody
+	// must look why. Each decision is a log entry that monitors announce.
+	decidedOften = 5
+)
+
+// signApproved has the signer decide about approvals and, when the log shows the decision, sign
+// what they name.
+func (c *Coordinator) signApproved(ctx context.Context) error {
+	return workOff(ctx, &c.approved.jobs, c.store.ClaimApproved, func(j ApprovedJob) {
+		if err := c.approvedJob(ctx, j); err != nil && ctx.Err() == nil {
+			c.metrics.failures.WithLabelValues(string(TopicApproval)).Inc()
+			c.log.WarnContext(ctx, "signing by approval interrupted, retrying when the lease ends", slog.Any("approval", j.Envelope.Digest()), slog.Any("reason", err))
+		}
+	})
+}
+
+// approvedJob does one step for an approval. Only an unavailable store is an error; everything
+// else puts the approval back, or ends it, with a reason.
+func (c *Coordinator) approvedJob(ctx context.Context, j ApprovedJob) error {
+	id := j.Envelope.Digest()
+	log := c.log.With(slog.Any("approval", id))
+	held, release := c.holdLease(ctx, func(ctx context.Context, until time.Time) error {
+		return c.store.RetryApproved(ctx, j, "", until, false)
+	})
+	err := c.approvedStep(held, j)
+	lost := errors.Is(context.Cause(held), ErrFenced)
+	release()
+	if c.approved.givesUp(id, err) {
+		err = bus.Errorf(bus.KindDenied, "the signer did not answer about this approval %d times; check its log for a crash, then run reprosign sign again", silentAttempts)
+	}
+	switch {
+	case err == nil:
+		return nil
+	case lost, errors.Is(err, ErrFenced):
+		log.WarnContext(ctx, "lease of the approval lost to another worker", slog.Any("reason", err))
+		return nil
+	case errors.Is(err, ErrUnavailable) || ctx.Err() != nil:
+		return err
+	}
+	refusal := answer(err)
+	log.WarnContext(ctx, "approval not signed", slog.Any("kind", refusal.Kind), slog.Any("reason", err))
+	anew := refusal.Kind == bus.KindConflict && j.Decisions < decidedOften
+	if !anew && isFinal(refusal.Kind, j.Attempts) {
+		c.metrics.approved.WithLabelValues(bus.ApprovedRefused).Inc()
+		return c.unlessFenced(c.store.RefuseApproved(ctx, j, refusal.Message))
+	}
+	c.metrics.unsigned.WithLabelValues(string(refusal.Kind)).Inc()
+	now, timeErr := c.store.Now(ctx)
+	if timeErr != nil {
+		return timeErr
+	}
+	return c.unlessFenced(c.store.RetryApproved(ctx, j, "not signed yet: "+err.Error(), now.Add(stepPause(j.Attempts)), anew))
+}
+
+func (c *Coordinator) approvedStep(ctx context.Context, j ApprovedJob) error {
+	switch {
+	case j.Withdrawn != "": // the signer learns of it only from the published log
+		return bus.Errorf(bus.KindDenied, "%s", j.Withdrawn)
+	case j.Decision.IsZero():
+		return c.decideApproved(ctx, j)
+	default:
+		// Not judged here: the signer may have signed before the approval ended.
+		return c.finishApproved(ctx, j, j.Decision)
+	}
+}
+
+// decideApproved gets a decision from the signer, and stores it if it is about what was asked.
+func (c *Coordinator) decideApproved(ctx context.Context, j ApprovedJob) error {
+	if _, err := c.judgeApproval(ctx, j.Envelope); err != nil {
+		return err
+	}
+	reply, err := c.askSigner(ctx, "the approval", signPatience, func(ctx context.Context) (bus.SignReply, error) {
+		return c.signer.DecideApproved(ctx, j.Envelope, j.State)
+	})
+	switch {
+	case err != nil:
+		return err
+	case reply.Approved != nil && !reply.Approved.Signed.IsZero():
+		return c.shareApproved(ctx, j, reply.Approved.Signed)
+	case reply.Approved == nil || reply.Approved.Decision == nil:
+		return errors.New("signer answered without a decision about the approval")
+	}
+	sealed := reply.Approved.Decision
+	d, version, err := c.readApprovedDecision(ctx, sealed)
+	if err != nil {
+		return err
+	}
+	if d.Approval.Digest() != j.Envelope.Digest() {
+		return fmt.Errorf("signer decided about approval %s, was asked about another", d.Approval.Digest().Short())
+	}
+	if _, err := policy.FollowsApproval(version, d); err != nil {
+		return bus.Errorf(bus.KindDenied, "the signer's decision does not follow policy %d: %v", version.Serial, err)
+	}
+	logged, err := c.decisionEntry(ctx, sealed, version, d.Signer, d.Decided)
+	if err != nil {
+		return err
+	}
+	err = c.store.DecideApproved(ctx, j, ApprovedDecision{sealed, d, logged, version.Expires})
+	if errors.Is(err, ErrSuperseded) { // the signer is asked again, and decides under the next policy
+		return bus.Errorf(bus.KindNotReady, "policy %d ended while the approval was decided", version.Serial)
+	}
+	if err == nil {
+		c.log.InfoContext(ctx, "approval decided", slog.Any("approval", j.Envelope.Digest()), slog.Any("approvers", d.Approvers))
+	}
+	return err
+}
+
+// readApprovedDecision opens a decision under the policy that it names.
+func (c *Coordinator) readApprovedDecision(ctx context.Context, e *attest.Envelope) (d attest.ApprovedDecision, version *policy.Version, err error) {
+	if d, err = attest.ParseApprovedDecision(e.Payload); err != nil {
+		return d, nil, err
+	}
+	if version, err = c.decidedUnder(ctx, d.Policy, d.PolicySerial); err != nil {
+		return d, nil, err
+	}
+	d, err = attest.OpenApprovedDecision(e, version.SignerKey)
+	return d, version, err
+}
+
+// shareApproved gives an approval the signature that its bytes got on an earlier decision.
+func (c *Coordinator) shareApproved(ctx context.Context, j ApprovedJob, decision attest.Digest) error {
+	err := c.store.ShareApproved(ctx, j.Envelope.Digest(), decision)
+	if errors.Is(err, ErrNotFound) { // the signer's answer with that signature was lost
+		return c.finishApproved(ctx, j, decision)
+	}
+	return err
+}
+
+// provenApproved is a logged decision about an approval, with its policy.
+type provenApproved struct {
+	evidence.Logged
+
+	under *policy.Version
+}
+
+// proveApproved proves that a decision about the bytes of an approval is in the log.
+func (c *Coordinator) proveApproved(ctx context.Context, approval *attest.Envelope, decision attest.Digest) (p provenApproved, err error) {
+	a, err := attest.ParseSigningApproval(approval.Payload)
+	if err != nil {
+		return p, err
+	}
+	sealed, index, err := c.store.ApprovedDecision(ctx, decision)
+	if errors.Is(err, ErrNotFound) {
+		return p, bus.Errorf(bus.KindDenied, "the signer has signed %s on decision %s, which is not in this log; "+
+			"if a backup was restored, use the signature and the evidence from before", a.Subject(), decision.Short())
+	}
+	if err != nil {
+		return p, err
+	}
+	d, version, err := c.readApprovedDecision(ctx, sealed)
+	if err != nil {
+		return p, err
+	}
+	if d.Approved().SHA512 != a.SHA512 {
+		return p, fmt.Errorf("signer names the decision at log entry %d, which is about other bytes", index)
+	}
+	proof, err := c.prover.Proof(ctx, index, version)
+	switch {
+	case errors.Is(err, ErrNotFound) && version.Digest != c.trust.Newest().Digest: // no such checkpoint may ever come
+		return p, bus.Errorf(bus.KindConflict, "the witnesses or the log key of policy %d were replaced before the decision was cosigned", version.Serial)
+	case errors.Is(err, ErrNotFound):
+		return p, errNotWitnessed(index, version)
+	}
+	return provenApproved{evidence.Logged{Envelope: sealed, Proof: proof}, version}, err
+}
+
+// finishApproved gets the signature on a logged decision, and stores it with its evidence. While
+// the database is unavailable it keeps it: see [Coordinator.untilStored].
+func (c *Coordinator) finishApproved(ctx context.Context, j ApprovedJob, decision attest.Digest) error {
+	p, err := c.proveApproved(ctx, j.Envelope, decision)
+	if err != nil {
+		return err
+	}
+	reply, err := c.askSigner(ctx, "the approval", signPatience, func(ctx context.Context) (bus.SignReply, error) {
+		return c.signer.SignApproved(ctx, p.Envelope, j.State)
+	})
+	if err != nil {
+		return err
+	}
+	if reply.Made == nil || len(reply.Signatures) != 1 {
+		return errors.New("signer answered without exactly one signature and its statement")
+	}
+	made, err := attest.ParseApprovedSigned(reply.Made.Payload)
+	if err != nil {
+		return err
+	}
+	err = c.untilStored(ctx, func() error {
+		if made.Decision != decision { // the signature names an earlier decision about the same bytes
+			if p, err = c.proveApproved(ctx, j.Envelope, made.Decision); err != nil {
+				return err
+			}
+		}
+		signed, err := c.readSignedApproved(reply, made, p)
+		if err != nil {
+			return err
+		}
+		return c.store.FinishApproved(ctx, j.Envelope.Digest(), signed)
+	})
+	if err == nil {
+		c.metrics.approved.WithLabelValues(bus.ApprovedSigned).Inc()
+		c.log.InfoContext(ctx, "signed by approval", slog.Any("approval", j.Envelope.Digest()), slog.Any("certificate", made.Certificate))
+	}
+	return err
+}
+
+// readSignedApproved checks that the signer's statement is about the decision and the signature
+// beside it, and builds the evidence, which verifies the signature.
+func (c *Coordinator) readSignedApproved(reply bus.SignReply, made attest.ApprovedSigned, p provenApproved) (SignedApproved, error) {
+	s := SignedApproved{Decision: made.Decision, Certificate: reply.Certificate, Signature: reply.Signatures[0]}
+	if made.LogIndex != p.Proof.Index || made.Signature != attest.SHA256(s.Signature) {
+		return s, fmt.Errorf("signer's statement is not about this signature on the decision at log entry %d", p.Proof.Index)
+	}
+	signers := p.under.SignerKey
+	_, err := attest.OpenApprovedSigned(reply.Made, signers)
+	if err != nil { // the decision may be older than the signer's key
+		signers = c.trust.Newest().SignerKey
+		_, err = attest.OpenApprovedSigned(reply.Made, signers)
+	}
+	if err != nil {
+		return s, err
+	}
+	key, err := signers(made.Signer)
+	if err != nil {
+		return s, err
+	}
+	if s.Entry, err = entry(reply.Made, key); err != nil {
+		return s, err
+	}
+	certificate, err := certificateOf(s.Certificate, made.Certificate)
+	if err != nil {
+		return s, err
+	}
+	bundle, err := evidence.BuildApproved(evidence.ApprovedParts{
+		Policies: c.trust.To(p.under.Digest), Decision: p.Logged, Certificate: certificate, Signature: s.Signature,
+	})
+	if err != nil {
+		return s, err
+	}
+	s.Evidence, err = bundle.Encode()
+	return s, err
+}

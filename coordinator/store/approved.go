@@ -1,0 +1,152 @@
+package store
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/bus"
+)
+
+var _ coordinator.ApprovedStore = (*Writer)(nil)
+
+// Reasons of an approval that waits.
+const (
+	awaitsDecision = "waiting for the signer's decision"
+	awaitsLog      = "decided, waiting for the log"
+)
+
+// withdrawnBecause is the reason of a withdrawn approval, for a query that has withdrawn_approvals as w.
+const withdrawnBecause = `'withdrawn by admin ' || w.author || ': ' || w.reason`
+
+// lockApprovals puts the transaction in one order with all others that begin, decide or sign an
+// approval. There are few, and they compete for names of tags and for signatures.
+func lockApprovals(ctx context.Context, tx pgx.Tx) error {
+	_, err := tx.Exec(ctx, `SELECT pg_advisory_xact_lock(hashtextextended('approvals', 0))`)
+	return err
+}
+
+// RequestApproved stores a verified approval, unless it is withdrawn or its tag's name is held.
+func (w *Writer) RequestApproved(ctx context.Context, e *attest.Envelope, a attest.SigningApproval, state attest.State) error {
+	encoded, err := e.Encode()
+	if err != nil {
+		return err
+	}
+	id := e.Digest()
+	return w.tx(ctx, "storing approval "+id.Short(), func(tx pgx.Tx) error {
+		if err := lockApprovals(ctx, tx); err != nil {
+			return err
+		}
+		var now time.Time
+		if err := tx.QueryRow(ctx, `SELECT clock_timestamp()`).Scan(&now); err != nil {
+			return err
+		}
+		if err := maySign(ctx, tx, a, attest.At(now)); err != nil {
+			return err
+		}
+		b := &pgx.Batch{}
+		exec(b, `
+			INSERT INTO signing_approvals (digest, kind, suite, name, source, tag_text, size, sha256, sha512, reason, approved_at, ends_at)
+			VALUES ($1::bytea, $2, $3, $4, $5, $6, $7, $8::bytea, $9::bytea, $10, $11, $12) ON CONFLICT DO NOTHING`,
+			id[:], string(a.Kind), a.Suite, a.Name, a.Source, a.Text, a.Size, a.SHA256[:], a.SHA512[:], a.Reason, a.At.Time(), a.Until.Time())
+		exec(b, `
+			UPDATE approval_progress SET state = 'waiting', reason = $2, decision = NULL, attempts = 0, waits_since = now(), claimable_at = now()
+			 WHERE approval = $1 AND state = 'refused'`, id[:], awaitsDecision)
+		exec(b, `
+			INSERT INTO approval_progress AS p (approval, envelope, hash_state, reason) VALUES ($1::bytea, $2, $3, $4)
+			ON CONFLICT (approval) DO UPDATE SET envelope = excluded.envelope, hash_state = excluded.hash_state WHERE p.state = 'waiting'`,
+			id[:], encoded, []byte(state), awaitsDecision)
+		if err := send(ctx, tx, b); err != nil {
+			return err
+		}
+		return notify(ctx, tx, coordinator.TopicApproval)
+	})
+}
+
+// maySign refuses what is withdrawn, and a tag whose name another text holds at a time. The signer
+// checks both too, but does not know what is still on its way into the published log.
+func maySign(ctx context.Context, tx pgx.Tx, a attest.SigningApproval, at attest.Time) error {
+	var author, reason string
+	switch err := tx.QueryRow(ctx, `SELECT author, reason FROM covered_files WHERE sha256 = $1 AND role = 'admin' ORDER BY stored_at LIMIT 1`,
+		a.SHA256[:]).Scan(&author, &reason); {
+	case err == nil:
+		return bus.Errorf(bus.KindDenied, "%s was withdrawn by admin %s: %s", a.Subject(), author, reason)
+	case !errors.Is(err, pgx.ErrNoRows):
+		return err
+	case a.Kind == attest.ApprovedTag:
+		return tagIsFree(ctx, tx, a, at)
+	}
+	return nil
+}
+
+func tagIsFree(ctx context.Context, tx pgx.Tx, a attest.SigningApproval, at attest.Time) error {
+	rows, err := tx.Query(ctx, `
+		SELECT a.digest, a.source, a.ends_at, p.state = 'signed'
+		  FROM signing_approvals a JOIN approval_progress p ON p.approval = a.digest
+		 WHERE a.kind = 'tag' AND a.suite = $1 AND a.name = $2 AND a.sha256 <> $3
+		   AND (p.state = 'signed' OR a.ends_at > $4 AND EXISTS (SELECT FROM approved_decisions WHERE approval = a.digest))
+		   AND NOT EXISTS (SELECT FROM withdrawn_approvals WHERE approval = a.digest)
+		 ORDER BY p.state = 'signed' DESC, a.ends_at DESC`, a.Suite, a.Name, a.SHA256[:], at.Time())
+	if err != nil {
+		return err
+	}
+	var holder attest.Digest
+	var source string
+	var ends time.Time
+	var signed bool
+	_, err = pgx.ForEachRow(rows, []any{digest{&holder}, &source, &ends, &signed}, func() error {
+		switch {
+		case policy.NormalName(source) != policy.NormalName(a.Source):
+			return nil
+		case signed:
+			return bus.Errorf(bus.KindDenied, "%s is signed with other content, by approval %s; choose another name, or withdraw that approval",
+				a.Subject(), holder.Short())
+		}
+		return bus.Errorf(bus.KindDenied, "%s is decided with other content, by approval %s, which ends at %v; choose another name, or withdraw that approval",
+			a.Subject(), holder.Short(), attest.At(ends))
+	})
+	return err
+}
+
+// ApprovedStatus returns what is known of an approval.
+func (w *Writer) ApprovedStatus(ctx context.Context, approval attest.Digest) (*bus.ApprovedStatus, error) {
+	s := &bus.ApprovedStatus{Approval: approval}
+	err := w.pool.QueryRow(ctx, `
+		SELECT CASE WHEN w.approval IS NULL THEN p.state ELSE 'refused' END, COALESCE(`+withdrawnBecause+`, p.reason),
+		       i.index, NULLIF(d.approval, p.approval)
+		  FROM approval_progress p
+		  LEFT JOIN withdrawn_approvals w ON w.approval = p.approval
+		  LEFT JOIN approved_decisions d ON d.digest = COALESCE(p.signed_under, p.decision)
+		  LEFT JOIN log_entries i ON i.leaf = d.leaf
+		 WHERE p.approval = $1`, approval[:]).Scan(&s.State, &s.Reason, &s.LogIndex, digest{&s.Earlier})
+	if err != nil {
+		return nil, wrap("reading approval "+approval.Short(), err)
+	}
+	return s, nil
+}
+
+// ApprovedEvidence returns the evidence bundle of a signed approval.
+func (w *Writer) ApprovedEvidence(ctx context.Context, approval attest.Digest) ([]byte, error) {
+	var bundle []byte
+	err := w.pool.QueryRow(ctx, `SELECT evidence FROM public_face.approved_evidence WHERE approval = $1`, approval[:]).Scan(&bundle)
+	return bundle, wrap("reading the evidence of approval "+approval.Short(), err)
+}
+
+// ApprovedDecision returns a decision about an approval that is in the log; ErrNotFound if none is.
+func (w *Writer) ApprovedDecision(ctx context.Context, decision attest.Digest) (e *attest.Envelope, logIndex int64, err error) {
+	var encoded []byte
+	err = w.pool.QueryRow(ctx, `
+		SELECT b.envelope, i.index FROM approved_decisions d
+		  JOIN log_bodies b ON b.digest = d.body AND b.leaf = d.leaf
+		  JOIN log_entries i ON i.leaf = d.leaf
+		 WHERE d.digest = $1`, decision[:]).Scan(&encoded, &logIndex)
+	if err == nil {
+		e, err = attest.ParseEnvelope(encoded)
+	}
+	return e, logIndex, wrap("reading decision "+decision.Short(), err)
+}

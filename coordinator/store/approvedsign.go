@@ -1,0 +1,223 @@
+package store
+
+import (
+	"context"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/translog"
+	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/bus"
+)
+
+// ClaimApproved leases approvals for the signer, those first that have been due longest.
+func (w *Writer) ClaimApproved(ctx context.Context, limit int, lease time.Duration) ([]coordinator.ApprovedJob, error) {
+	var jobs []coordinator.ApprovedJob
+	err := w.mark(ctx, "leasing approvals", func(tx pgx.Tx) error {
+		rows, err := tx.Query(ctx, `
+			WITH u AS MATERIALIZED (
+			       SELECT k.approval FROM approval_progress k
+			        WHERE k.state = 'waiting' AND k.claimable_at <= `+asOf+`
+			          AND EXISTS (SELECT FROM ready_approvals r WHERE r.approval = k.approval OFFSET 0)
+			        ORDER BY k.claimable_at LIMIT $1 FOR NO KEY UPDATE OF k SKIP LOCKED)
+			UPDATE approval_progress p SET claimable_at = clock_timestamp() + $2, fence = p.fence + 1, attempts = p.attempts + 1,
+			       reason = CASE WHEN p.reason = $3 THEN 'logged, waiting for the signature' ELSE p.reason END
+			  FROM u
+			  LEFT JOIN withdrawn_approvals w ON w.approval = u.approval
+			 WHERE p.approval = u.approval
+			RETURNING p.envelope, p.hash_state, p.fence, p.attempts, p.decision, COALESCE(`+withdrawnBecause+`, ''),
+			          (SELECT count(*) FROM approved_decisions d WHERE d.approval = p.approval AND d.stored_at >= p.waits_since)`, limit, lease, awaitsLog)
+		jobs, err = collect(rows, err, func(row pgx.CollectableRow) (j coordinator.ApprovedJob, err error) {
+			var encoded []byte
+			if err := row.Scan(&encoded, (*[]byte)(&j.State), &j.Fence, &j.Attempts, digest{&j.Decision}, &j.Withdrawn, &j.Decisions); err != nil {
+				return j, err
+			}
+			j.Envelope, err = attest.ParseEnvelope(encoded)
+			return j, err
+		})
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	return jobs, nil
+}
+
+// lockApproved locks a leased approval. ErrFenced if the lease was lost.
+func lockApproved(ctx context.Context, tx pgx.Tx, approval attest.Digest, fence int64) error {
+	return fenced(tx.QueryRow(ctx, `
+		SELECT FROM approval_progress WHERE approval = $1 AND fence = $2 AND state = 'waiting' FOR NO KEY UPDATE`, approval[:], fence).Scan())
+}
+
+// DecideApproved stores a decision with its log entry. ErrSuperseded if its policy has ended.
+func (w *Writer) DecideApproved(ctx context.Context, j coordinator.ApprovedJob, d coordinator.ApprovedDecision) error {
+	id, decision := j.Envelope.Digest(), d.Envelope.Digest()
+	return w.tx(ctx, "storing the decision about approval "+id.Short(), func(tx pgx.Tx) error {
+		held, err := holdPolicy(ctx, tx)
+		if err != nil {
+			return err
+		}
+		if held.ended(d.Decision.PolicySerial, d.Expires) != "" {
+			return coordinator.ErrSuperseded
+		}
+		if err := lockApprovals(ctx, tx); err != nil {
+			return err
+		}
+		if err := lockApproved(ctx, tx, id, j.Fence); err != nil {
+			return err
+		}
+		if err := maySign(ctx, tx, d.Decision.Approved(), d.Decision.Decided); err != nil {
+			return err
+		}
+		if err := logApprovedDecision(ctx, tx, d); err != nil {
+			return err
+		}
+		// The new fence ends the lease: extending it late must not delay the next step.
+		if _, err := tx.Exec(ctx, `
+			UPDATE approval_progress SET decision = $2::bytea, reason = $3, claimable_at = now(), attempts = 0, fence = fence + 1
+			 WHERE approval = $1`, id[:], decision[:], awaitsLog); err != nil {
+			return err
+		}
+		return notify(ctx, tx, coordinator.TopicOutbox, coordinator.TopicApproval)
+	})
+}
+
+// logApprovedDecision logs a decision once. A signer that is asked twice in one second makes the
+// same statement, and monitors alarm if it is in the log twice.
+func logApprovedDecision(ctx context.Context, tx pgx.Tx, d coordinator.ApprovedDecision) error {
+	decision, body, approval := d.Envelope.Digest(), translog.BodyDigest(d.Envelope), d.Decision.Approval.Digest()
+	var logged bool
+	if err := tx.QueryRow(ctx, `SELECT EXISTS (SELECT FROM approved_decisions WHERE digest = $1)`, decision[:]).Scan(&logged); err != nil || logged {
+		return err
+	}
+	leaf, err := appendEntry(ctx, tx, d.Entry, attest.Digest{})
+	if err != nil {
+		return err
+	}
+	_, err = tx.Exec(ctx, `
+		INSERT INTO approved_decisions (digest, approval, approvers, threshold, eligible, certificate, policy, body, leaf)
+		VALUES ($1::bytea, $2::bytea, $3, $4, $5, $6, $7::bytea, $8::bytea, $9)`,
+		decision[:], approval[:], d.Decision.Approvers, d.Decision.Threshold, d.Decision.Eligible, d.Decision.Certificate, d.Decision.Policy[:], body[:], leaf)
+	return err
+}
+
+// RetryApproved has the signer asked again at a time; with anew for another decision.
+// An empty reason keeps the last one.
+func (w *Writer) RetryApproved(ctx context.Context, j coordinator.ApprovedJob, reason string, again time.Time, anew bool) error {
+	id := j.Envelope.Digest()
+	return w.mark(ctx, "ending the lease of approval "+id.Short(), func(tx pgx.Tx) error {
+		if err := lockApproved(ctx, tx, id, j.Fence); err != nil {
+			return err
+		}
+		if _, err := tx.Exec(ctx, `
+			UPDATE approval_progress SET reason = CASE WHEN $5 THEN reason ELSE $2 END, claimable_at = $3, decision = CASE WHEN NOT $4 THEN decision END
+			 WHERE approval = $1`, id[:], attest.CleanReason(reason), again, anew, reason == ""); err != nil {
+			return err
+		}
+		return notify(ctx, tx, coordinator.TopicApproval) // who waits is told the reason
+	})
+}
+
+// RefuseApproved ends an approval that will not be signed. If it was delivered with other
+// signatures since it was leased, the refusal is not about those, and it begins again.
+func (w *Writer) RefuseApproved(ctx context.Context, j coordinator.ApprovedJob, reason string) error {
+	judged, err := j.Envelope.Encode()
+	if err != nil {
+		return err
+	}
+	id := j.Envelope.Digest()
+	return w.tx(ctx, "refusing approval "+id.Short(), func(tx pgx.Tx) error {
+		if err := lockApproved(ctx, tx, id, j.Fence); err != nil {
+			return err
+		}
+		b := &pgx.Batch{}
+		exec(b, `
+			UPDATE approval_progress SET state = 'refused', reason = $3, claimable_at = NULL, hash_state = NULL
+			 WHERE approval = $1 AND envelope = $2`, id[:], judged, attest.CleanReason(reason))
+		exec(b, `
+			UPDATE approval_progress SET reason = $3, decision = NULL, attempts = 0, claimable_at = now()
+			 WHERE approval = $1 AND envelope <> $2`, id[:], judged, awaitsDecision)
+		if err := send(ctx, tx, b); err != nil {
+			return err
+		}
+		return notify(ctx, tx, coordinator.TopicApproval)
+	})
+}
+
+// FinishApproved stores a signature with what comes with it, whoever has the lease, unless its
+// file is withdrawn. Storing it again changes nothing.
+func (w *Writer) FinishApproved(ctx context.Context, approval attest.Digest, s coordinator.SignedApproved) error {
+	return w.tx(ctx, "storing the signature of approval "+approval.Short(), func(tx pgx.Tx) error {
+		if _, err := holdPolicy(ctx, tx); err != nil { // withdrawals of files wait for it too
+			return err
+		}
+		if err := lockApprovals(ctx, tx); err != nil {
+			return err
+		}
+		if err := logApprovedSignature(ctx, tx, s); err != nil {
+			return err
+		}
+		return giveSignature(ctx, tx, approval, s.Decision)
+	})
+}
+
+// logApprovedSignature stores a signature and logs the statement about it, once.
+func logApprovedSignature(ctx context.Context, tx pgx.Tx, s coordinator.SignedApproved) error {
+	var sha512 []byte
+	var certificate string
+	var stored bool
+	var withdrawn *string
+	switch err := tx.QueryRow(ctx, `
+		SELECT a.sha512, d.certificate, EXISTS (SELECT FROM approved_signatures WHERE decision = d.digest), `+withdrawnBecause+`
+		  FROM approved_decisions d
+		  JOIN signing_approvals a ON a.digest = d.approval
+		  LEFT JOIN withdrawn_approvals w ON w.approval = a.digest
+		 WHERE d.digest = $1`, s.Decision[:]).Scan(&sha512, &certificate, &stored, &withdrawn); {
+	case err != nil || stored:
+		return err
+	case withdrawn != nil:
+		return bus.Errorf(bus.KindDenied, "%s", *withdrawn)
+	}
+	leaf, err := appendEntry(ctx, tx, s.Entry, attest.Digest{})
+	if err != nil {
+		return err
+	}
+	b := &pgx.Batch{}
+	keepCertificate(b, certificate, s.Certificate)
+	exec(b, `
+		INSERT INTO approved_signatures (decision, sha512, certificate, signature, leaf, evidence) VALUES ($1::bytea, $2::bytea, $3, $4, $5, $6)`,
+		s.Decision[:], sha512, certificate, s.Signature, leaf, s.Evidence)
+	return send(ctx, tx, b)
+}
+
+// ShareApproved gives an approval the signature on a decision about the same bytes; ErrNotFound
+// if none is stored.
+func (w *Writer) ShareApproved(ctx context.Context, approval, decision attest.Digest) error {
+	return w.tx(ctx, "giving an earlier signature to approval "+approval.Short(), func(tx pgx.Tx) error {
+		if err := lockApprovals(ctx, tx); err != nil {
+			return err
+		}
+		return giveSignature(ctx, tx, approval, decision)
+	})
+}
+
+// giveSignature gives the signature on a decision to an approval of the same bytes, and to the
+// one that was decided.
+func giveSignature(ctx context.Context, tx pgx.Tx, approval, decision attest.Digest) error {
+	var decided attest.Digest
+	if err := tx.QueryRow(ctx, `
+		SELECT d.approval FROM approved_signatures s
+		  JOIN approved_decisions d ON d.digest = s.decision
+		  JOIN signing_approvals a ON a.sha512 = s.sha512
+		 WHERE s.decision = $1 AND a.digest = $2`, decision[:], approval[:]).Scan(digest{&decided}); err != nil {
+		return err
+	}
+	if _, err := tx.Exec(ctx, `
+		UPDATE approval_progress SET state = 'signed', reason = 'signed', signed_under = $2::bytea, claimable_at = NULL, hash_state = NULL
+		 WHERE approval = ANY ($1) AND state <> 'signed'`, column([]attest.Digest{approval, decided}), decision[:]); err != nil {
+		return err
+	}
+	return notify(ctx, tx, coordinator.TopicOutbox, coordinator.TopicApproval)
+}

@@ -1,0 +1,76 @@
+package webhook
+
+import (
+	"log/slog"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/coordinator"
+)
+
+// The forms of a notice.
+const (
+	releaseSchema  = "reprosign.notice.v1"
+	approvedSchema = "reprosign.approved-notice.v1"
+)
+
+// releaseBody is what a receiver gets about a release.
+type releaseBody struct {
+	Schema       string            `json:"schema"`
+	Release      attest.Digest     `json:"release"`
+	Suite        string            `json:"suite"`
+	Source       string            `json:"source"`
+	Version      string            `json:"version"`
+	Architecture string            `json:"architecture"`
+	State        coordinator.State `json:"state"`
+	Reason       string            `json:"reason,omitzero"`
+	At           attest.Time       `json:"at"`
+	Insecure     bool              `json:"insecure,omitzero"`
+	Link         string            `json:"link,omitzero"`
+}
+
+// approvedBody is what a receiver gets about an approved file or tag. It has no member "state",
+// so that a receiver that ignores the schema does not take it for a signed release.
+type approvedBody struct {
+	Schema   string              `json:"schema"`
+	Approval attest.Digest       `json:"approval"`
+	Suite    string              `json:"suite"`
+	Kind     attest.ApprovedKind `json:"kind"`
+	Name     string              `json:"name"`
+	Source   string              `json:"source,omitzero"`
+	SHA256   attest.Digest       `json:"sha256"`
+	Result   coordinator.State   `json:"result"`
+	Reason   string              `json:"reason,omitzero"`
+	At       attest.Time         `json:"at"`
+	Insecure bool                `json:"insecure,omitzero"`
+	Link     string              `json:"link,omitzero"`
+}
+
+// bodyOf returns the id of the release or the approval, and the body of the notice.
+func (o *outlet) bodyOf(n coordinator.Notice) (about attest.Digest, body any) {
+	if a := n.Approved; a != nil {
+		return a.Approval, approvedBody{
+			Schema: approvedSchema, Approval: a.Approval, Suite: n.Suite, Kind: a.Kind, Name: a.Name, Source: n.Source, SHA256: a.SHA256,
+			Result: n.State, Reason: n.Reason, At: n.At, Insecure: n.Insecure, Link: o.link("approvals", a.Approval),
+		}
+	}
+	return n.Release, releaseBody{
+		Schema: releaseSchema, Release: n.Release, Suite: n.Suite, Source: n.Source, Version: n.Version, Architecture: n.Architecture,
+		State: n.State, Reason: n.Reason, At: n.At, Insecure: n.Insecure, Link: o.link("releases", n.Release),
+	}
+}
+
+// link returns the address of a page of the dashboard, "" if that is not known.
+func (o *outlet) link(below string, id attest.Digest) string {
+	if o.public == nil {
+		return ""
+	}
+	return o.public.JoinPath(below, id.String()).String()
+}
+
+// subjectOf names in the log what a notice is about.
+func subjectOf(n coordinator.Notice) slog.Attr {
+	if n.Approved != nil {
+		return slog.Any("approval", n.Approved.Approval)
+	}
+	return slog.Any("release", n.Release)
+}
