@@ -3,10 +3,8 @@ package main
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"io"
-	"os"
 
 	"github.com/spf13/cobra"
 
@@ -27,13 +25,6 @@ type verifiedFiles struct {
 	Schema   string           `json:"schema"`
 	Verified bool             `json:"verified"` // all of them
 	Files    []verifyDocument `json:"files"`
-}
-
-// verifyFlags say what to verify, and what to expect of it.
-type verifyFlags struct {
-	options                    verify.Options
-	want                       verify.Expected
-	dir, tag, evidence, output string
 }
 
 func (a *app) verifyCommand() *cobra.Command {
@@ -103,54 +94,10 @@ rules have changed since, the evidence needs a proof, which reprosign evidence u
 			return a.verifyFiles(ctx, &f, args, trust, progress)
 		}),
 	}
-	cmd.Flags().StringVar(&f.options.Name, "name", "", "name under which the file is published (default its file name)")
-	cmd.Flags().StringVar(&f.options.Signature, "signature", "", "detached signature to compare with the one in the evidence")
-	cmd.Flags().BoolVar(&f.options.Approvals.Accept, "accept-approved", false, "accept a file or a tag that was approved, not rebuilt")
-	cmd.Flags().StringVar(&f.dir, "dir", "", "directory in which every file must have a valid signature and evidence")
-	cmd.Flags().StringVar(&f.tag, "tag", "", "approved tag of the current Git repository")
-	cmd.Flags().StringVar(&f.evidence, "evidence", "", "with --tag: its evidence (default NAME.evidence.json)")
-	cmd.Flags().StringVar(&f.want.Suite, "suite", "", "with --dir or --tag: the suite that every file, or the tag, must belong to")
-	cmd.Flags().StringVar(&f.want.Source, "source", "", "with --dir or --tag: the source that every file must be built from, or that the tag is of")
-	cmd.Flags().StringVar(&f.want.Version, "version", "", "with --dir: the version, or the Git tag, that every file must belong to")
-	outputFlag(cmd, &f.output, "text", "json")
+	f.define(cmd)
 	a.takes(cmd, "trust")
 	return cmd
 }
-
-// check refuses flags and arguments that do not go together.
-func (f *verifyFlags) check(cmd *cobra.Command, args []string) error {
-	for _, name := range []string{"dir", "tag", "evidence", "suite", "source", "version"} {
-		if flag := cmd.Flags().Lookup(name); flag.Changed && flag.Value.String() == "" { // a variable that is not set
-			return fmt.Errorf("--%s is empty", name)
-		}
-	}
-	aboutFiles := len(args) > 0 || f.forOneFile()
-	switch {
-	case f.tag != "" && (aboutFiles || f.dir != "" || f.want.Version != ""):
-		return errors.New("--tag verifies one tag; give no file, --dir, --name, --signature or --version with it, and name its evidence with --evidence")
-	case f.tag != "":
-		return nil
-	case f.evidence != "":
-		return errors.New("--evidence is for --tag; name the evidence of a file after the file")
-	case f.dir != "" && aboutFiles:
-		return errors.New("--dir verifies all files in the directory; give no file, --name or --signature with it")
-	case f.dir != "":
-		return nil
-	case f.want != verify.Expected{}:
-		return errors.New("--suite, --source and --version are for --dir; --suite and --source also for --tag")
-	case len(args) == 0:
-		return errors.New(nameEvidence)
-	case len(args) == 1:
-		if _, err := os.Stat(verify.ApprovedEvidenceOf(args[0])); err != nil {
-			return fmt.Errorf("%s; there is no %s", nameEvidence, verify.ApprovedEvidenceOf(args[0]))
-		}
-	}
-	return nil
-}
-
-const nameEvidence = "name a file and its evidence; get the evidence with reprosign wait --evidence, or from the page of the release or approval"
-
-func (f *verifyFlags) forOneFile() bool { return f.options.Name != "" || f.options.Signature != "" }
 
 func (a *app) verifyFiles(ctx context.Context, f *verifyFlags, args []string, trust evidence.Trust, progress publisher.Progress) error {
 	if len(args) == 1 {
