@@ -50,7 +50,7 @@ func TestEveryTestNamedForAnInvariantExists(t *testing.T) {
 			}
 		}
 	}
-	if lines != 17 {
-		t.Errorf("%d invariants are listed, the design has 17", lines)
+	if lines != 18 {
+		t.Errorf("%d invariants are listed, the design has 18", lines)
 	}
 }
