@@ -5,17 +5,17 @@ import "github.com/reprosign/reprosign/attest"
 // ApprovedView is what anybody may know of a file or tag that is signed by approval, once a
 // decision about it is in the published log.
 type ApprovedView struct {
-	ID       attest.Digest       `json:"id"` // of the approval's payload
-	Kind     attest.ApprovedKind `json:"kind"`
-	Suite    string              `json:"suite"`
-	Name     string              `json:"name"`
-	Source   string              `json:"source,omitzero"` // the project of a tag
-	Text     string              `json:"text,omitzero"`   // the tag object without its signature
-	Size     int64               `json:"size"`
-	SHA256   attest.Digest       `json:"sha256"` // of the file, or of Text
-	Why      string              `json:"why"`    // the approvers' reason
-	Approved attest.Time         `json:"approved"`
-	Until    attest.Time         `json:"until"`
+	ID     attest.Digest       `json:"id"` // of the approval's payload
+	Kind   attest.ApprovedKind `json:"kind"`
+	Suite  string              `json:"suite"`
+	Name   string              `json:"name"`
+	Source string              `json:"source,omitzero"` // the project of a tag
+	Text   string              `json:"text,omitzero"`   // the tag object without its signature
+	Size   int64               `json:"size"`
+	SHA256 attest.Digest       `json:"sha256"` // of the file, or of Text
+	Why    string              `json:"why"`    // the approvers' reason
+	At     attest.Time         `json:"approved"`
+	Until  attest.Time         `json:"until"`
 
 	State  string `json:"state"`  // waiting, signed, refused or withdrawn
 	Reason string `json:"reason"` // for the state

@@ -248,3 +248,29 @@ func TestInstalledSaysWhatIsWrong(t *testing.T) {
 		}
 	}
 }
+
+func TestInstalledPrintsAnApprovedPackageAsNotRebuilt(t *testing.T) {
+	t.Parallel()
+	id := attest.SHA256([]byte("approval"))
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch {
+		case r.URL.Path != "/api/v1/approvals":
+		case r.URL.Query().Get("before") == "":
+			fmt.Fprint(w, `{"approvals":[{"name":"image.iso","state":"signed"}],"next":"?before=7"}`)
+		default:
+			fmt.Fprintf(w, `{"approvals":[{"id":"%v","name":"bash_5.2-1_amd64.deb","state":"signed","sentence":"approved by 2 of 3,\u001bnot rebuilt"}]}`, id)
+		}
+	}))
+	defer server.Close()
+	status := filepath.Join(t.TempDir(), "status")
+	if err := os.WriteFile(status, []byte(statusFile), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	_, out, errs := runInstalled(t, "--dpkg-status", status, "--dashboard", server.URL, "bash")
+	expected := fmt.Sprintf(`approved     bash 5.2-1 amd64  (approved by 2 of 3, not rebuilt)  %s/approvals/%v
+1 package installed: 0 signed, 0 not rebuilt, 1 approved, 0 differ
+`, server.URL, id)
+	if out != expected {
+		t.Errorf("got\n%s%sexpected\n%s", out, errs, expected)
+	}
+}

@@ -81,20 +81,23 @@ func newHouseWith(t testing.TB, witnesses int) *house {
 func newLargeHouse(t testing.TB) *house { return houseOn(t, openDatabase(t), 0) }
 
 func houseOn(t testing.TB, db database, witnesses int, changes ...func(*policy.Policy)) *house {
+	return houseOf(t, db, evidencetest.Options{Witnesses: witnesses}, changes...)
+}
+
+func houseOf(t testing.TB, db database, o evidencetest.Options, changes ...func(*policy.Policy)) *house {
 	now := attest.At(time.Now())
-	h := &house{
-		t: t, database: db, logged: &lockedBuffer{},
-		world: evidencetest.New(t, evidencetest.Options{Rebuilders: rebuilders, Threshold: threshold, Witnesses: witnesses, Change: func(p *policy.Policy) {
-			p.Issued, p.Expires = now-3600, now+30*24*3600
-			p.Suites[0].MaxDissent, p.Suites[0].Settle = 1, 1800
-			for i := range p.Rebuilders {
-				p.Rebuilders[i].ValidFrom, p.Rebuilders[i].ValidUntil = p.Issued, p.Expires
-			}
-			for _, change := range changes {
-				change(p)
-			}
-		}}),
+	o.Rebuilders, o.Threshold = rebuilders, threshold
+	o.Change = func(p *policy.Policy) {
+		p.Issued, p.Expires = now-3600, now+30*24*3600
+		p.Suites[0].MaxDissent, p.Suites[0].Settle = 1, 1800
+		for i := range p.Rebuilders {
+			p.Rebuilders[i].ValidFrom, p.Rebuilders[i].ValidUntil = p.Issued, p.Expires
+		}
+		for _, change := range changes {
+			change(p)
+		}
 	}
+	h := &house{t: t, database: db, logged: &lockedBuffer{}, world: evidencetest.New(t, o)}
 	var err error
 	h.sequencer, err = sequencer.New(h.writer, h.world.Log.Key, nil)
 	must(t, err)

@@ -25,7 +25,8 @@ type described struct {
 
 func TestTheDescriptionOfTheAPIFitsEveryAnswer(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newApprovingHouse(t)
+	file, tag := h.signApproval(h.approvedFile("image.iso", "monthly image")), h.signApproval(h.approvedTag("v1.0", "release"))
 	other := build(t, "other", "hello_1.0_amd64.deb")
 	n := h.signed("1.0", build(t, "x", "hello_1.0_amd64.deb"), func(r attest.Digest) { h.vote(r, 3, other) })
 	failed := h.open("world", "1.0")
@@ -45,7 +46,8 @@ func TestTheDescriptionOfTheAPIFitsEveryAnswer(t *testing.T) {
 	examples := map[string][]string{
 		"{id}": {n.ID.String(), failed.ID.String()}, "{sha256}": {build(t, "x", "hello_1.0_amd64.deb").artifacts[0].SHA256.String(), other.artifacts[0].SHA256.String()},
 		"{name}": {"hello"}, "{rebuilder}": {"rebuilder-4"}, "{suite}": {"stable"}, "{serial}": {"1"}, "{file}": {"badge.svg"}, "{index}": {"0", "1"},
-		"{request}": {n.ID.String()}, "{sha512}": {build(t, "x", "hello_1.0_amd64.deb").artifacts[0].SHA512.String(), other.artifacts[0].SHA512.String()},
+		"{approval}": {file.id.String(), tag.id.String()},
+		"{request}":  {n.ID.String()}, "{sha512}": {build(t, "x", "hello_1.0_amd64.deb").artifacts[0].SHA512.String(), other.artifacts[0].SHA512.String()},
 	}
 	without := map[string]bool{ // releases without an anchor or a decision, and files that were not agreed on
 		"/api/v1/releases/" + n.ID.String() + "/anchor": true, "/api/v1/releases/" + failed.ID.String() + "/anchor": true,

@@ -27,16 +27,17 @@ import (
 	"github.com/reprosign/reprosign/internal/verify"
 )
 
-// years is a reader of a log in memory, with real evidence of a release and of an index under policy 1.
+// years is a reader of a log in memory, with real evidence of a release, an index and an approval
+// under policy 1.
 type years struct {
 	dashboard.Reader
 
-	t              *testing.T
-	world          *evidencetest.World
-	release, index []byte
-	entries        []coordinator.PolicyEntry
-	checkpoints    []coordinator.CheckpointView
-	server         *httptest.Server
+	t                        *testing.T
+	world                    *evidencetest.World
+	release, index, approved []byte
+	entries                  []coordinator.PolicyEntry
+	checkpoints              []coordinator.CheckpointView
+	server                   *httptest.Server
 }
 
 func newYears(t *testing.T) *years {
@@ -46,6 +47,8 @@ func newYears(t *testing.T) *years {
 	y.release, err = y.world.Release(t, 1).Bundle(t).Encode()
 	must(t, err)
 	y.index, err = y.world.NewIndex().Sign(t).Bundle(t).Encode()
+	must(t, err)
+	y.approved, err = y.world.NewApprovedFile().Sign(t).Bundle(t).Encode()
 	must(t, err)
 	y.server = serve(t, y, io.Discard)
 	return y
@@ -127,6 +130,18 @@ func (y *years) Evidence(context.Context, attest.Digest) ([]byte, error) { retur
 
 func (y *years) IndexEvidence(context.Context, attest.Digest) ([]byte, error) { return y.index, nil }
 
+func (y *years) Approved(context.Context, coordinator.ApprovedFilter, int) ([]coordinator.ApprovedView, error) {
+	return []coordinator.ApprovedView{{Name: evidencetest.ImageName}}, nil
+}
+
+func (y *years) ApprovedSignature(context.Context, attest.Digest) ([]byte, error) {
+	return nil, coordinator.ErrNotFound
+}
+
+func (y *years) ApprovedEvidence(context.Context, attest.Digest) ([]byte, error) {
+	return y.approved, nil
+}
+
 // get asks for evidence as curl does.
 func (y *years) get(kind, parameters string) answer {
 	return ask(y.t, y.server, http.MethodGet, evidencePath(kind)+parameters, "Accept", "*/*")
@@ -156,7 +171,7 @@ func TestServedEvidenceVerifiesWithTheTrustFileOfEveryYear(t *testing.T) {
 	for _, change := range []func(*policy.Policy){y.replaceWitnesses, y.logKey(evidencetest.Origin), y.logKey("next.example.org")} {
 		before := y.get("artifacts", "").header.Get("ETag")
 		trusts = append(trusts, y.next(change))
-		for _, kind := range []string{"releases", "artifacts", "indexes"} {
+		for _, kind := range []string{"releases", "artifacts", "indexes", "approvals"} {
 			for i, trust := range trusts {
 				if err := verifies(y.get(kind, "").body, trust); err != nil {
 					t.Errorf("%s after policy %d, with policy %d: %v", kind, len(trusts), i+1, err)

@@ -134,7 +134,7 @@ func (b *browser) finds(url string, elements ...string) {
 
 func TestLongPagesAreReadableInABrowser(t *testing.T) {
 	t.Parallel()
-	h := houseOn(t, borrowDatabase(t), 0, func(p *policy.Policy) { p.Insecure = true })
+	h := newApprovingHouse(t, func(p *policy.Policy) { p.Insecure = true })
 	b := build(t, "content", "hello_1.0_amd64.deb", "libhello-dev_1.0_amd64.deb", "hello-doc_1.0_all.deb")
 	signed := h.signed(longVersion, b, func(id attest.Digest) {
 		h.vote(id, 3, build(t, "else", "hello_1.0_amd64.deb", "hello-doc_1.0_all.deb"))
@@ -165,6 +165,12 @@ func TestLongPagesAreReadableInABrowser(t *testing.T) {
 	h.explain(dissent.ID)
 	h.compareWithPublished(published)
 	h.catalogue()
+	image := h.signApproval(h.approvedFile("debian-live-13.1.0-amd64-gnome.iso", "monthly image"))
+	hostile := h.approvedTag("release/"+strings.Repeat("v1", 50), markup+"\n\t"+strings.Repeat("W", 300)+"\nשלום")
+	hostile.Approval.Reason = markup + strings.Repeat("W", 200)
+	tag := h.signApproval(hostile)
+	h.withdrawFile(h.signApproval(h.approvedFile("fix_1.0_amd64.deb", "cannot wait")).Approval.SHA256)
+	h.decideApproval(h.approvedTag("v1.3", "release"))
 	h.loosen()
 	w, rules := startBrowser(t), axe(t)
 	for name, path := range map[string]string{
@@ -173,6 +179,7 @@ func TestLongPagesAreReadableInABrowser(t *testing.T) {
 		"indexes": "/indexes", "signed": "/releases/" + signed.ID.String(), "waiting": "/releases/" + waiting.ID.String(),
 		"crowd": "/releases/" + crowd.ID.String(), "conflict": "/releases/" + split.ID.String(), "differences": "/releases/" + dissent.ID.String() + "/differences",
 		"published": published.path(), "environment": published.path() + "/environment", "log": "/log", "entry": "/log/1",
+		"approvals": "/approvals", "image": image.path(), "tag": tag.path(),
 	} {
 		w.inspect(name, h.server.URL+path, rules)
 	}

@@ -30,7 +30,7 @@ func scanApproved(row pgx.CollectableRow) (v coordinator.ApprovedView, err error
 	var signed *time.Time
 	err = row.Scan(digest{&v.ID}, &v.Kind, &v.Suite, &v.Name, &v.Source, &v.Text, &v.Size, digest{&v.SHA256}, &v.Why, &approved, &until, &v.State, &v.Reason,
 		digest{&v.Decision}, &v.Approvers, &v.Threshold, &v.Eligible, &v.Certificate, digest{&v.Policy}, &v.LogIndex, &decided, &signed, digest{&v.SignedFor})
-	v.Approved, v.Until, v.Decided, v.Signed = attest.At(approved), attest.At(until), attest.At(decided), atOrZero(signed)
+	v.At, v.Until, v.Decided, v.Signed = attest.At(approved), attest.At(until), attest.At(decided), atOrZero(signed)
 	return v, err
 }
 

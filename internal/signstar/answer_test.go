@@ -38,6 +38,7 @@ type scene struct {
 	suite       string
 	certificate []byte
 	bundle      *evidence.Bundle
+	approved    *evidence.ApprovedBundle // if not nil, it is served in place of the bundle
 	policies    []*attest.Envelope
 	now         time.Time
 	hangs       bool
@@ -49,10 +50,10 @@ type scene struct {
 // newScene has a suite in a rotation, and a second suite that shares the first certificate.
 func newScene(t *testing.T) *scene {
 	t.Helper()
-	w := evidencetest.New(t, evidencetest.Options{Change: func(p *policy.Policy) {
+	w := evidencetest.New(t, evidencetest.Options{Approvals: true, Change: func(p *policy.Policy) {
 		p.Suites[0].Certificates[0].Shared = true
 		second := p.Suites[0]
-		second.Name, second.Certificates = "testing", slices.Clone(second.Certificates)
+		second.Name, second.Certificates, second.Approvals = "testing", slices.Clone(second.Certificates[:1]), nil
 		p.Suites[0].Certificates = append(p.Suites[0].Certificates, policy.Certificate{Fingerprint: evidencetest.Certify(t, "next").Fingerprint(), Use: policy.UseArtifacts})
 		p.Suites = append(p.Suites, second)
 	}})
@@ -69,6 +70,8 @@ func (s *scene) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		<-r.Context().Done()
 	case r.URL.Path == "/api/v1/policies":
 		_ = json.MarshalWrite(w, map[string]any{"policies": s.policies})
+	case strings.HasSuffix(r.URL.Path, "/evidence") && s.approved != nil:
+		_, _ = w.Write(must(s.approved.Encode()))
 	case strings.HasSuffix(r.URL.Path, "/evidence"):
 		_, _ = w.Write(must(s.bundle.Encode()))
 	case s.building != "" && r.URL.Query().Get("state") == "building" && r.URL.Query().Get("suite") == s.suite:
@@ -151,11 +154,15 @@ func TestNoSignatureIsHandedOutOnTheWordOfTheDashboard(t *testing.T) {
 				p.Signers[0].Key = evidencetest.P256Key(t, "next", p.Signers[0].Key.Name()).VerifierKey
 			})
 		}},
+		{"not verified", "approv", func(s *scene) {
+			x := s.world.NewApprovedFile().Sign(t)
+			s.file, s.approved = x.Content, x.Bundle(t)
+		}},
 		{"not signed yet", "decided", func(s *scene) { s.bundle = s.release.UnsignedBundle(t) }},
 		{"another key", "not by certificate", func(s *scene) { s.certificate = evidencetest.Certify(t, "next").Armor() }},
 		{"service unavailable", "policy 2: certificate", func(s *scene) {
 			s.certificate = evidencetest.Certify(t, "next").Armor()
-			s.follow(t, func(p *policy.Policy) { p.Suites[0].Certificates = p.Suites[0].Certificates[:1] })
+			s.follow(t, func(p *policy.Policy) { p.Suites[0].Certificates = p.Suites[0].Certificates[:2] })
 		}},
 		{"service unavailable", "is revoked", func(s *scene) {
 			next := evidencetest.Certify(t, "next")
