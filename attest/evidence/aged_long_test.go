@@ -5,6 +5,7 @@ package evidence_test
 import (
 	"encoding/json"
 	"errors"
+	"slices"
 	"strings"
 	"testing"
 
@@ -15,8 +16,8 @@ import (
 func TestLongIndependentVerifierReachesTheSameVerdictsOnOldEvidence(t *testing.T) {
 	t.Parallel()
 	p := startPython(t)
-	for _, c := range evidencetest.Ageds(t) {
-		answer, err := p.verdict(t, question{What: "evidence", Data: encodeAged(t, c), Trust: encodeTrust(t, c.Trust)})
+	for _, c := range slices.Concat(evidencetest.Ageds(t), evidencetest.ApprovedAgeds(t)) {
+		answer, err := p.verdict(t, question{What: "evidence", Data: encodeAged(t, c), Trust: encodeTrust(t, c.Trust), AcceptApproved: true})
 		if (err == nil) != (c.Refused == nil) {
 			t.Errorf("%s: want %v, but independently %v", c.Name, c.Refused, err)
 			continue

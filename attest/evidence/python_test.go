@@ -60,11 +60,14 @@ type python struct {
 
 // question asks for a verdict on evidence, with a file or without, or on one document.
 type question struct {
-	What  string `json:"what"` // evidence, evaluate, policy, trust, request, opening, rebuild, decision, index request, index decision or artifacts
+	What  string `json:"what"` // one of the driver's READERS
 	Data  []byte `json:"data"`
 	Trust []byte `json:"trust,omitempty"`
 	Name  string `json:"name,omitempty"`
 	File  []byte `json:"file,omitempty"`
+	Tag   bool   `json:"tag,omitempty"` // File is a tag object
+
+	AcceptApproved bool `json:"acceptApproved,omitempty"`
 }
 
 func startPython(t *testing.T) *python {
@@ -312,7 +315,7 @@ func verifyWithMLDSA44(t *testing.T, python, before string) (string, error) {
 func TestIndependentVerifierRunsAsACommand(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	r := evidencetest.New(t, evidencetest.Options{Witnesses: 3}).Release(t, 1)
+	r := evidencetest.New(t, evidencetest.Options{Witnesses: 3, Approvals: true}).Release(t, 1)
 	write := func(name string, data []byte) string {
 		path := filepath.Join(dir, name)
 		if err := os.WriteFile(path, data, 0o600); err != nil {
@@ -329,6 +332,9 @@ func TestIndependentVerifierRunsAsACommand(t *testing.T) {
 	bundle := write("bundle.json", encode(t, r.Bundle(t)))
 	unsigned := write("unsigned.json", encode(t, r.UnsignedBundle(t)))
 	file := write(r.Artifacts[0].Name, r.Files[0])
+	image, tag := r.World.NewApprovedFile().Sign(t), r.World.NewApprovedTag().Sign(t)
+	ofImage, ofTag := write("image.json", encodeApproved(t, image)), write("tag.json", encodeApproved(t, tag))
+	imageFile, tagFile := write(evidencetest.ImageName, image.Content), write("tag", approvedReport(t, tag).Tag())
 	for _, c := range []struct {
 		args []string
 		code int
@@ -342,6 +348,9 @@ func TestIndependentVerifierRunsAsACommand(t *testing.T) {
 		{[]string{"--trust", trust, bundle, bundle, "--name", r.Artifacts[0].Name}, 1, "has other bytes than were decided"},
 		{[]string{"--trust", bundle, trust}, 1, "not verified: "},
 		{[]string{"--trust", later, bundle}, 1, fmt.Sprintf("a reprosign that reads policy format %d, CHANGELOG.md says which", evidencetest.LaterFormat())},
+		{[]string{"--trust", trust, ofImage, imageFile}, 1, "not verified: the file was approved by 2 of 3, not rebuilt; to accept that, give --accept-approved"},
+		{[]string{"--trust", trust, "--accept-approved", ofImage, imageFile}, 0, "\nverified: file image.iso in suite stable, approved by 2 of 3, not rebuilt"},
+		{[]string{"--trust", trust, "--accept-approved", "--tag", "v1.2", ofTag, tagFile}, 0, "\nverified: tag v1.2 of "},
 		{[]string{bundle}, 2, "usage: "},
 		{[]string{"--trust", filepath.Join(dir, "absent"), bundle}, 2, "error: "},
 	} {

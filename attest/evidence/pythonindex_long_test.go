@@ -37,15 +37,7 @@ func TestLongIndependentVerifierReachesTheSameVerdictsOnIndexes(t *testing.T) {
 		if want := evidence.IndexSummary(report.Decision); err != nil || verdict.Summary != want {
 			t.Errorf("%s: independently %q, %v, want %q", o.Index, verdict.Summary, err, want)
 		}
-		about := func(caveats []string) (words []string) {
-			for _, c := range caveats {
-				if word, _, _ := strings.Cut(c, ":"); word != "not checked here" {
-					words = append(words, word)
-				}
-			}
-			return words
-		}
-		if got, want := about(verdict.Caveats), about(report.Caveats()); !slices.Equal(got, want) {
+		if got, want := caveatNames(verdict.Caveats), caveatNames(report.Caveats()); !slices.Equal(got, want) {
 			t.Errorf("%s: caveats %q, but independently %q", o.Index, want, got)
 		}
 		if o.Index == policy.IndexApt {
@@ -69,4 +61,14 @@ func TestLongIndependentVerifierReachesTheSameVerdictsOnIndexes(t *testing.T) {
 			t.Errorf("%s: the independent verifier accepts another index", o.Index)
 		}
 	}
+}
+
+// caveatNames returns the words before the colon of each caveat that both verifiers can have.
+func caveatNames(caveats []string) (words []string) {
+	for _, c := range caveats {
+		if word, _, _ := strings.Cut(c, ":"); word != "not checked here" {
+			words = append(words, word)
+		}
+	}
+	return words
 }

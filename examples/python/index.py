@@ -7,10 +7,10 @@ import re
 from collections.abc import Callable
 
 from bundle import FILES_AND_INDEXES, Trust
-from forms import Object, b64, items, need, sha256, shape, stamp, string, unbase64
+from forms import Object, items, need, sha256, shape, stamp, string, unbase64
 from keys import Envelope, Key
 from log import Decision, seen_at
-from openpgp import Signature, signing_keys
+from openpgp import ARMOR, END, Signature, armor, signing_keys
 from pinned import Decided
 from policy import Policy, Witnesses, index_format
 from statements import RULES, read_index_decision, read_index_request
@@ -159,7 +159,7 @@ def signed_text(text: bytes) -> bytes:
     return b"\r\n".join(line.rstrip(b" \t\r") for line in text[:-1].split(b"\n"))
 
 
-HEAD, ARMOR, END = b"-----BEGIN PGP SIGNED MESSAGE-----\nHash: SHA512\n\n", b"-----BEGIN PGP SIGNATURE-----\n", b"-----END PGP SIGNATURE-----\n"
+HEAD = b"-----BEGIN PGP SIGNED MESSAGE-----\nHash: SHA512\n\n"
 
 
 def read_cleartext(message: bytes) -> tuple[bytes, bytes]:
@@ -170,19 +170,6 @@ def read_cleartext(message: bytes) -> tuple[bytes, bytes]:
     lines = [line.removeprefix(b"- ") for line in (body + b"\n").split(b"\n")]
     string(armored.decode("latin-1"), r"\n([A-Za-z0-9+/=]{1,64}\n)+=[A-Za-z0-9+/]{4}\n" + END.decode(), "InRelease: signature")
     packet = unbase64("".join(armored.decode().split("\n")[1:-3]), "InRelease: signature")
-    again = HEAD + b"\n".join(b"- " + line if line.startswith(b"-") else line for line in lines) + ARMOR + armor(packet)
+    again = HEAD + b"\n".join(b"- " + line if line.startswith(b"-") else line for line in lines) + armor(packet)
     need(again == message, "InRelease: another spelling than the signer's")
     return b"\n".join(lines), packet
-
-
-def armor(packet: bytes) -> bytes:
-    """Returns the armored form of data after its first line: base64 in lines of 64 characters,
-    and a checksum (RFC 9580, section 6.1)."""
-    checksum = 0xB704CE
-    for octet in packet:
-        checksum ^= octet << 16
-        for _ in range(8):
-            checksum = (checksum << 1) ^ (0x1864CFB if checksum & 0x800000 else 0)
-    text = b64(packet)
-    lines = [text[i:i + 64] for i in range(0, len(text), 64)]
-    return "\n".join(["", *lines, "=" + b64(checksum.to_bytes(3, "big"))]).encode() + b"\n" + END

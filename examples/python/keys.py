@@ -93,7 +93,8 @@ class Envelope:
         self.type = value["payloadType"]
         self.signatures = []
         for s in items(value["signatures"], f"{what}: signatures", 1, 64):
-            shape(s, f"{what}: signature", ["sig"], ["keyid"])
+            # A key id is any text, also 64 zeros, which other optional members must not be.
+            shape(s, f"{what}: signature", ["keyid", "sig"] if isinstance(s, dict) and "keyid" in s else ["sig"])
             string(s.get("keyid", "x"), r"[!-~]{1,320}", f"{what}: keyid")
             self.signatures.append(unbase64(s["sig"], f"{what}: signature", 1, 256))
         self.digest = sha256(self.payload)
@@ -107,6 +108,10 @@ class Envelope:
         need(s["_type"] == "https://in-toto.io/Statement/v1", f"{self.what}: statement type")
         need(s["predicateType"] == predicate_type, f"{self.what}: predicate type {s['predicateType']!r:.80}")
         return s["predicate"], s["subject"]
+
+    def signers(self, keys: list[Key]) -> list[Key]:
+        """Returns those of the keys that have signed. Each counts once."""
+        return [k for k in keys if any(k.verifies(self.pae, s) for s in self.signatures)]
 
     def signed_by(self, key: Key) -> None:
         """Verifies that the envelope has exactly one signature, and that it is by this key."""

@@ -8,11 +8,12 @@ from cryptography.hazmat.primitives import hashes
 from cryptography.hazmat.primitives.asymmetric import padding, rsa, utils
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PublicKey
 
-from forms import Object, Refused, need
+from forms import Object, Refused, b64, need
 from log import Decision
 
 
 PublicKey = Union[Ed25519PublicKey, rsa.RSAPublicKey]
+ARMOR, END = b"-----BEGIN PGP SIGNATURE-----\n", b"-----END PGP SIGNATURE-----\n"
 
 
 def packets(data: bytes) -> list[tuple[int, bytes]]:
@@ -107,6 +108,7 @@ class Signature:
         self.head, rest = body[:6 + size], body[6 + size:]
         need(len(rest) > 4 and rest[:2] == b"\0\0", "OpenPGP signature: unhashed subpackets")
         self.left, self.numbers, self.key = rest[2:4], mpis(rest[4:]), key
+        self.trailer = self.head + b"\4\xff" + len(self.head).to_bytes(4, "big")  # is hashed after the file
         self.artifact = artifact
         for d in decisions:
             value = d.value
@@ -116,6 +118,7 @@ class Signature:
                 ("evidence@reprosign.github.io", f"{d.origin} {value['digest']}"),
                 ("ground@reprosign.github.io", value["ground"]),
                 ("data-digest@reprosign.github.io", "sha512:" + artifact["sha512"]),
+                *([("approval@reprosign.github.io", value["sentence"])] if value["ground"] == "approval" else []),
             ])
             if self.head[6:] == area:
                 self.decision = d
@@ -124,7 +127,10 @@ class Signature:
 
     def verify(self, file: bytes) -> None:
         """Verifies the signature over the file."""
-        digest = hashlib.sha512(file + self.head + b"\4\xff" + len(self.head).to_bytes(4, "big")).digest()
+        self.verify_digest(hashlib.sha512(file + self.trailer).digest())
+
+    def verify_digest(self, digest: bytes) -> None:
+        """Verifies the signature, given the SHA-512 of the file and the trailer."""
         need(digest[:2] == self.left, "OpenPGP signature: it is over another file")
         try:
             if isinstance(self.key, Ed25519PublicKey):
@@ -136,3 +142,16 @@ class Signature:
                 self.key.verify(self.numbers[0].rjust(size, b"\0"), digest, padding.PKCS1v15(), utils.Prehashed(hashes.SHA512()))
         except InvalidSignature:
             raise Refused("OpenPGP signature: it does not verify") from None
+
+
+def armor(packet: bytes) -> bytes:
+    """Returns the armored form of a signature: base64 in lines of 64 characters,
+    and a checksum (RFC 9580, section 6.1)."""
+    checksum = 0xB704CE
+    for octet in packet:
+        checksum ^= octet << 16
+        for _ in range(8):
+            checksum = (checksum << 1) ^ (0x1864CFB if checksum & 0x800000 else 0)
+    text = b64(packet)
+    lines = [text[i:i + 64] for i in range(0, len(text), 64)]
+    return ARMOR + "\n".join(["", *lines, "=" + b64(checksum.to_bytes(3, "big"))]).encode() + b"\n" + END

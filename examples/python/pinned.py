@@ -16,7 +16,7 @@ from statements import read_record
 
 
 class Decided(Bundle, ABC):
-    """The evidence of a decision, about a release or about an index."""
+    """The evidence of a decision, about a release, an index or an approval."""
 
     decision: Decision
 
@@ -27,8 +27,12 @@ class Decided(Bundle, ABC):
     @abstractmethod
     def holds(self, rules: Policy, witnesses: Witnesses | None, counts: Callable[[Key], bool]) -> None:
         """Verifies that the decision follows from the rules of a policy, by the time of some
-        witnesses, and with only the keys of rebuilders that count. The dates of the policy do
-        not matter."""
+        witnesses, and with only the keys of rebuilders or approvers that count. The dates of
+        the policy do not matter."""
+
+    def still_counts(self, key: Key) -> bool:
+        """Returns whether the pinned policy has a key that the decision rests on."""
+        return self.pinned.has("rebuilder", key)
 
     def against_pinned(self) -> None:
         if self.pinned.stolen:
@@ -65,7 +69,7 @@ class Decided(Bundle, ABC):
         for role, who in self.authors():
             need(self.pinned.has(role, self.policy.party(role, who)), f"the key of {role} {who} is no longer valid")
         need(self.policy.log.vkey == self.pinned.log.vkey, "the log has another key")
-        self.holds(self.pinned, self.trusted, lambda key: self.pinned.has("rebuilder", key))
+        self.holds(self.pinned, self.trusted, self.still_counts)
 
     def trusts(self, checkpoint: bytes) -> bool:
         try:

@@ -1,5 +1,5 @@
-"""Reads a policy and checks that it is valid (docs/spec/policy.md, "Members", "Validity" and
-"Witnesses")."""
+"""Reads a policy and checks that it is valid (docs/spec/policy.md, "Members", "Validity",
+"Witnesses" and "Approvals")."""
 
 import base64
 import binascii
@@ -53,7 +53,7 @@ class Policy:
              f"install the version of it that comes with a reprosign that reads policy format {later}, CHANGELOG.md says which")
         v = shape(v, "policy", [
             "admins", "coordinators", "expires", "issued", "log", "publishers", "rebuilders", "serial", "signers", "suites",
-        ], ["archives", "format", "insecure", "linkKey", "previous", "slsaProperties", "stolen", "witnesses"])
+        ], ["approvers", "archives", "format", "insecure", "linkKey", "previous", "slsaProperties", "stolen", "witnesses"])
         self.serial = number(v["serial"], "policy: serial", 1)
         self.previous = digest(v["previous"]) if "previous" in v else None
         need((self.serial == 1) == (self.previous is None), "policy: only policy 1 has none before it")
@@ -66,6 +66,9 @@ class Policy:
         a = shape(v["admins"], "admins", ["keys", "threshold"])
         self.admins = [self.key("admin", k, ED25519) for k in items(a["keys"], "admins", 1, 64)]
         self.k = number(a["threshold"], "admins: threshold", 1 if self.insecure else 2, len(self.admins))
+        approvers = [self.key("approver", k, ED25519) for k in items(v.get("approvers", []), "approvers", 0, 256)]
+        self.people = {k.name: k for k in [*self.admins, *approvers]}  # whom a rule for approvals can name
+        need(len(self.people) == len(self.admins) + len(approvers), "policy: an approver has the name of an admin")
 
         log = shape(v["log"], "log", ["key", "origin"], ["operator"])
         self.origin = string(log["origin"], r"(?=.{1,128}$)[a-z0-9-]{1,64}(\.[a-z0-9-]{1,64})*", "log: origin")
@@ -95,7 +98,7 @@ class Policy:
         need(not any(raw in self.stolen and not role.startswith("nats") for raw, (role, _) in self.keys.items()), "policy: a stolen key is in use")
         self.archives = archives(v["archives"]) if "archives" in v else []
         self.suites: dict[str, Object] = {}
-        fingerprints: dict[str, bool] = {}
+        fingerprints: dict[str, Object] = {}  # an entry of each certificate
         for s in items(v["suites"], "suites", 1, 128):
             self.suite(s, fingerprints)
         for s in self.suites.values():
@@ -113,6 +116,8 @@ class Policy:
         if any(c["use"] == "artifacts" and "shared" in c for s in suites for c in s["certificates"]):
             return 3
         if any(len([c for c in s["certificates"] if c["use"] == "index"]) > len(s.get("indexes", [])) for s in suites):
+            return 3
+        if "approvers" in v or any(c["use"] == "approved" for s in suites for c in s["certificates"]):
             return 3
         if any({"images", "tags"} & set(s) for s in suites):
             return 3
@@ -144,10 +149,10 @@ class Policy:
             found[k.name] = {**p, "key": k}
         return found
 
-    def suite(self, s: JSON, fingerprints: dict[str, bool]) -> None:
+    def suite(self, s: JSON, fingerprints: dict[str, Object]) -> None:
         shape(s, "suite", [
             "backends", "certificates", "deadline", "kinds", "maxDissent", "minIsolation", "mode", "name", "rebuilders", "retries", "settle", "threshold",
-        ], ["archives", "images", "indexes", "keepPackages", "maxCheckpointAge", "recipes", "tags"])
+        ], ["approvals", "archives", "images", "indexes", "keepPackages", "maxCheckpointAge", "recipes", "tags"])
         need(name(s["name"]) not in self.suites, "two suites of one name")
         need(s["mode"] == "enforce", "suite: mode")
         words(s["backends"], "backends", name)
@@ -155,17 +160,23 @@ class Policy:
         words(s.get("recipes", ["0" * 63 + "1"]), "recipes", digest)
         tags.check(s)
         signed = []  # indexes, with their certificates
-        for c in items(s["certificates"], "certificates", 1, 8 + 2 * 32):
+        for c in items(s["certificates"], "certificates", 1, 8 + 2 * 32 + 2):
             shape(c, "certificate", ["fingerprint", "use"], ["index", "shared"])
             f, shared = string(c["fingerprint"], r"[0-9A-F]{40}", "fingerprint"), c.get("shared", False)
-            need(type(shared) is bool and c["use"] in ("artifacts", "index"), "certificate: shared or use")
-            need(fingerprints.get(f) is None or shared and fingerprints[f], "suite: certificates")
-            fingerprints[f] = shared
+            need(type(shared) is bool and c["use"] in ("approved", "artifacts", "index"), "certificate: shared or use")
+            if f in fingerprints:
+                need(shared and "shared" in fingerprints[f], "suite: certificates")
+                need((c["use"] == "approved") == (fingerprints[f]["use"] == "approved"), "certificate: it signs what is approved, and something else")
+            fingerprints[f] = c
             if c["use"] == "index":
                 signed.append((name(c.get("index"), "certificate: index"), f))
             else:
-                need("index" not in c and s["certificates"].count(c) == 1, "certificate: it signs artifacts")
-        need(1 <= len(s["certificates"]) - len(signed) <= 8, "suite: certificates")
+                need("index" not in c and s["certificates"].count(c) == 1, "certificate: it names an index, or is listed twice")
+        uses = [c["use"] for c in s["certificates"]]
+        need(1 <= uses.count("artifacts") <= 8 and uses.count("approved") <= 2, "suite: certificates")
+        need("approved" in uses or "approvals" not in s, "suite: rules for approvals, but no certificate")
+        kinds = [self.approval_rule(r) for r in items(s.get("approvals", []), "approvals", 0, 2)]
+        need(len(set(kinds)) == len(kinds), "suite: two rules for approvals of one kind")
         indexes = [self.index(x) for x in items(s.get("indexes", []), "indexes", 0, 32)]
         need(sorted(indexes) == sorted({x for x, _ in signed}) and len(set(signed)) == len(signed), "suite: indexes and their certificates")
         need(all([x for x, _ in signed].count(index) <= 2 for index in indexes), "suite: an index has more than two certificates")
@@ -183,6 +194,24 @@ class Policy:
         need(number(s["maxDissent"], "maxDissent", 0, m - n) < n, "suite: maxDissent")
         need(s["minIsolation"] in ISOLATION[0 if self.insecure else 1:], "suite: minIsolation")
         self.suites[s["name"]] = s
+
+    def approval_rule(self, rule: JSON) -> str:
+        shape(rule, "rule for approvals", ["kind"], ["approvers", "threshold"])
+        if "approvers" in rule:
+            need(set(words(items(rule["approvers"], "approvers", 1, 64), "approvers", name)) <= set(self.people), "rule for approvals: unknown approver")
+        keys, threshold = self.group(rule)
+        number(threshold, "rule for approvals: threshold", 1 if self.insecure else 2, len(keys))
+        return string(rule["kind"], "file|tag", "rule for approvals: kind")
+
+    def group(self, rule: Object) -> tuple[list[Key], int]:
+        """Returns who may approve under a rule, and how many must."""
+        keys = [self.people[who] for who in rule["approvers"]] if "approvers" in rule else self.admins
+        return keys, rule.get("threshold", self.k)
+
+    def eligible(self, suite: str, kind: str) -> tuple[list[Key], int]:
+        rules = [r for r in self.suites.get(suite, {}).get("approvals", []) if r["kind"] == kind]
+        need(rules, f"suite {suite} has no rule for approvals of {kind}s")
+        return self.group(rules[0])
 
     def index(self, x: JSON) -> str:
         shape(x, "index", ["format", "name", "publishers", "rule"], ["also", "architecture", "publishedAs", "unchecked", "validity"])
@@ -214,7 +243,7 @@ class Policy:
         return self.previous == before.digest and before.serial < self.serial
 
     def signed_by(self, admins: list[Key], k: int) -> None:
-        n = sum(any(a.verifies(self.envelope.pae, s) for s in self.envelope.signatures) for a in admins)
+        n = len(self.envelope.signers(admins))
         need(n >= k, f"policy {self.serial}: signed by {n} of the {k} admins needed")
 
     def in_force(self, at: int) -> bool:

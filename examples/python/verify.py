@@ -1,12 +1,13 @@
 #!/usr/bin/env python3
 """Verifies evidence bundles of reprosign without using any code of reprosign.
 
-    verify.py --trust TRUST BUNDLE [FILE [--name NAME]]
+    verify.py --trust TRUST [--accept-approved] BUNDLE [FILE [--name NAME | --tag NAME]]
 
 TRUST is the signed policy that you trust, or a trust file. The program was written
 from docs/spec alone, and needs only Python's standard library and the package
 "cryptography". It uses no network and does not read the clock. This file verifies
-releases; index.py verifies repository indexes.
+releases; index.py verifies repository indexes, and approved.py what was signed by
+approval.
 
 It checks the same as `reprosign verify`, except for two things. It does not check the
 self-signatures and the expiry of the OpenPGP certificate; gpg does. And it does not
@@ -23,9 +24,11 @@ import hashlib
 import os
 import sys
 from collections.abc import Callable
+from typing import BinaryIO
 
 import tags
 from agreement import backdated, claimed_sets, evaluate
+from approved import APPROVED_MEDIA_TYPE, ApprovedEvidence
 from bundle import FILES_AND_INDEXES, Trust, read_trust
 from forms import Object, Refused, items, need, sha256, shape, stamp, string, unbase64
 from index import MEDIA_TYPE, IndexEvidence
@@ -230,25 +233,47 @@ class Evidence(Decided):
         return found
 
 
-def read_evidence(data: bytes, trust: Trust) -> Evidence | IndexEvidence:
-    """Reads and verifies a bundle of a release or of a repository index."""
-    about_index = b'"mediaType":"%s"' % MEDIA_TYPE.encode() in data
-    return IndexEvidence(data, trust) if about_index else Evidence(data, trust)
+def read_evidence(data: bytes, trust: Trust, accept_approved: bool = False) -> Evidence | IndexEvidence | ApprovedEvidence:
+    """Reads and verifies a bundle of a release, of a repository index or of an approval."""
+    def is_of(media_type: str) -> bool:
+        return b'"mediaType":"%s"' % media_type.encode() in data
+
+    if is_of(APPROVED_MEDIA_TYPE):
+        approved = ApprovedEvidence(data, trust)
+        need(accept_approved, f"the {approved.approval['kind']} was {approved.decision.value['sentence']}; to accept that, give --accept-approved")
+        return approved
+    return IndexEvidence(data, trust) if is_of(MEDIA_TYPE) else Evidence(data, trust)
+
+
+def check(evidence: Evidence | IndexEvidence | ApprovedEvidence, name: str, file: BinaryIO, is_tag: bool = False) -> None:
+    """Verifies a file, or a tag object, against its evidence."""
+    if not isinstance(evidence, ApprovedEvidence):
+        need(not is_tag, "the evidence is not of a tag")
+        evidence.check_file(name, file.read())
+    elif is_tag:
+        evidence.check_tag(name, file.read(64 << 10))  # more than any signed tag has
+    else:
+        evidence.check_file(name, file)
 
 
 def main(arguments: list[str]) -> int:
     parser = argparse.ArgumentParser(description="Verify reprosign evidence, independently of reprosign.")
     parser.add_argument("--trust", required=True, help="trust file: the pinned, signed policy")
-    parser.add_argument("--name", help="name of the file where it is published (default its own)")
+    parser.add_argument("--accept-approved", action="store_true", help="also accept what was signed by approval, which nobody has rebuilt")
+    names = parser.add_mutually_exclusive_group()
+    names.add_argument("--name", help="name of the file where it is published (default its own)")
+    names.add_argument("--tag", metavar="NAME", help="the file is the output of: git cat-file tag NAME")
     parser.add_argument("bundle")
     parser.add_argument("file", nargs="?")
     args = parser.parse_args(arguments)
+    if args.tag and not args.file:
+        parser.error("--tag requires a file")
     try:
         with open(args.trust, "rb") as trust, open(args.bundle, "rb") as bundle:
-            evidence = read_evidence(bundle.read(), read_trust(trust.read()))
+            evidence = read_evidence(bundle.read(), read_trust(trust.read()), args.accept_approved)
         if args.file:
             with open(args.file, "rb") as file:
-                evidence.check_file(args.name or os.path.basename(args.file), file.read())
+                check(evidence, args.tag or args.name or os.path.basename(args.file), file, bool(args.tag))
     except Refused as e:
         print(f"not verified: {e}", file=sys.stderr)
         return 1
@@ -259,10 +284,10 @@ def main(arguments: list[str]) -> int:
         print(f"ok: {what}: {detail}")
     for caveat in evidence.caveats():
         print(f"note: {caveat}")
-    if not evidence.signatures:
+    if isinstance(evidence, Evidence) and not evidence.signatures:
         print("the decision follows from its votes; nothing is signed, and no file verifies against it")
         return 0
-    about = ": " + evidence.summary() if isinstance(evidence, IndexEvidence) else ""
+    about = "" if isinstance(evidence, Evidence) else ": " + evidence.summary()
     if evidence.ended:
         about += f"; decided under policy {evidence.policy.serial}"
     print("verified" + (", unwitnessed" if evidence.unwitnessed else "") + about + ("" if args.file else "; no file was given"))

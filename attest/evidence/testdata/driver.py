@@ -2,6 +2,7 @@
 standard input, one answer a line on standard output."""
 
 import base64
+import io
 import json
 import sys
 import traceback
@@ -9,6 +10,7 @@ import traceback
 sys.path.insert(0, sys.argv[1])
 
 import agreement
+import approval
 import forms
 import keys
 import policy
@@ -21,10 +23,10 @@ def envelope(payload, kind=keys.STATEMENT):
 
 
 def evidence(data, question):
-    found = verify.read_evidence(data, verify.read_trust(base64.b64decode(question["trust"])))
+    found = verify.read_evidence(data, verify.read_trust(base64.b64decode(question["trust"])), question.get("acceptApproved", False))
     if question.get("file"):
-        found.check_file(question["name"], base64.b64decode(question["file"]))
-    if isinstance(found, verify.IndexEvidence):
+        verify.check(found, question["name"], io.BytesIO(base64.b64decode(question["file"])), question.get("tag", False))
+    if not isinstance(found, verify.Evidence):
         return {"Summary": found.summary(), "Caveats": found.caveats()}
     return {"Caveats": found.caveats()}
 
@@ -51,6 +53,9 @@ READERS = {
     "decision": lambda data, _: statements.read_decision(envelope(data)),
     "index request": lambda data, _: statements.read_index_request(envelope(data)),
     "index decision": lambda data, _: statements.read_index_decision(envelope(data)),
+    "approval": lambda data, _: approval.read_approval(envelope(data)),
+    "approved decision": lambda data, _: approval.read_approved_decision(envelope(data)),
+    "tag": lambda data, _: approval.read_tag(data.decode()),
     "artifacts": lambda data, _: statements.read_artifacts(forms.parse(data, 512 << 10)),
 }
 
