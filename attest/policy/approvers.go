@@ -90,8 +90,8 @@ func (p Policy) checkApprovals(s *Suite) error {
 	}
 	for i := range s.Approvals {
 		rule := &s.Approvals[i]
-		if rule.Kind != attest.ApprovedFile && rule.Kind != attest.ApprovedTag {
-			return malformed("approvals: kind %q, expected %q or %q", clip(string(rule.Kind)), attest.ApprovedFile, attest.ApprovedTag)
+		if !slices.Contains(attest.ApprovedKinds(), rule.Kind) {
+			return malformed("approvals: kind %q, expected one of %v", clip(string(rule.Kind)), attest.ApprovedKinds())
 		}
 		if s.ApprovalRule(rule.Kind) != rule {
 			return malformed("approvals: two rules are of kind %s", rule.Kind)

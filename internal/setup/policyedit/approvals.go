@@ -118,7 +118,7 @@ func (a Approvals) change(p *policy.Policy) error {
 func parseApprovalRule(arg string) (rule policy.ApprovalRule, ok bool) {
 	word, who, hasValue := strings.Cut(arg, "=")
 	kind := attest.ApprovedKind(word)
-	if kind != attest.ApprovedFile && kind != attest.ApprovedTag || hasValue && who == "" {
+	if !slices.Contains(attest.ApprovedKinds(), kind) || hasValue && who == "" {
 		return rule, false
 	}
 	threshold := 0

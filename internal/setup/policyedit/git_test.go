@@ -53,6 +53,9 @@ func TestAKeyThatSignsFilesOrIndexesIsNoTagKey(t *testing.T) {
 			t.Errorf("a key for %s: %v", use, err)
 		}
 	}
+	p := evidencetest.New(t, evidencetest.FromGit()).Policy
+	p.Suites[0].Certificates = append(p.Suites[0].Certificates, policy.Certificate{Fingerprint: key.Fingerprint, Use: policy.UseApproved})
+	addTagKeys(t, &p, "", key.PublicFile) // it signs approved tags
 }
 
 func TestARenewedTagKeyCountsEverywhereAndGainsNoSource(t *testing.T) {

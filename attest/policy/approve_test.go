@@ -1,0 +1,149 @@
+package policy_test
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
+)
+
+var approvedKey = strings.Repeat("B", 40)
+
+func approver(name string) attest.SigningKey { return edKey(name, "approver "+name) }
+
+// approvingPolicy lets the admins approve files, and two of ann, dora and emil tags.
+func approvingPolicy() policy.Policy {
+	p := newPolicy(2, 0, "alpha", "beta", "gamma")
+	p.Approvers = []attest.VerifierKey{approver("emil").VerifierKey, approver("dora").VerifierKey}
+	s := &p.Suites[0]
+	s.Approvals = []policy.ApprovalRule{{Kind: attest.ApprovedFile}, {Kind: attest.ApprovedTag, Approvers: []string{"emil", "dora", "ann"}, Threshold: 2}}
+	s.Certificates = append(s.Certificates, policy.Certificate{Fingerprint: approvedKey, Use: policy.UseApproved})
+	return p
+}
+
+// approval is of a tag, from the time opened for one day.
+func approval(t *testing.T, change func(*attest.SigningApproval), keys ...attest.SigningKey) *attest.Envelope {
+	t.Helper()
+	a := attest.SigningApproval{Log: "log.example.org", Suite: "stable", Reason: "release", At: opened, Until: opened.Add(day)}
+	tag := attest.Tag{Commit: strings.Repeat("a", 40), Name: "v1", Tagger: "Team", Email: "team@example.org", At: opened, Zone: "+0000", Message: "release\n"}
+	if err := a.SetTag("hello", must(tag.Text())); err != nil {
+		t.Fatal(err)
+	}
+	if change != nil {
+		change(&a)
+	}
+	e := must(a.Seal(keys[0]))
+	for _, key := range keys[1:] {
+		if err := e.AddSignature(key); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return e
+}
+
+func ofFile(a *attest.SigningApproval) { a.Kind, a.Source, a.Text = attest.ApprovedFile, "", "" }
+
+func TestEachEligibleApproverCountsOnce(t *testing.T) {
+	t.Parallel()
+	p := approvingPolicy()
+	e := approval(t, nil, approver("emil"), admin("bob"), approver("emil"), approver("stranger"), approver("dora"))
+	e.Signatures[0].KeyID = "anything"
+	for _, at := range []attest.Time{opened.Add(-policy.Grace), opened.Add(day) - 1} {
+		got, err := p.Approve(e, at)
+		if err != nil || !slices.Equal(got.Approvers, []string{"dora", "emil"}) || got.Threshold != 2 || got.Eligible != 3 || got.Keys[0].Name() != "dora" {
+			t.Fatalf("at %v: %+v, %v", at, got, err)
+		}
+		expected := approval(t, nil, approver("dora"), approver("emil"))
+		if !slices.Equal(must(got.Envelope.Encode()), must(expected.Encode())) {
+			t.Errorf("the envelope to publish has the signatures %+v", got.Envelope.Signatures)
+		}
+	}
+	p.Admins.Threshold = 3
+	got, err := p.Approve(approval(t, ofFile, admin("cem"), admin("ann"), admin("bob")), opened)
+	if err != nil || got.Threshold != 3 || got.Eligible != 3 {
+		t.Errorf("a rule without names and threshold: %+v, %v", got, err)
+	}
+}
+
+func TestAnApprovalIsRefusedWithItsCause(t *testing.T) {
+	t.Parallel()
+	dora, emil := approver("dora"), approver("emil")
+	good := approval(t, nil, dora, emil)
+	replayed := approval(t, func(a *attest.SigningApproval) { a.Reason = "another" }, dora)
+	replayed.Signatures = good.Signatures
+	unnamed := approval(t, nil, dora, approver("stranger"))
+	unnamed.Signatures[1].KeyID = ""
+	removeEmil := func(p *policy.Policy) {
+		p.Approvers, p.Suites[0].Approvals[1].Approvers = p.Approvers[1:], []string{"dora", "ann"}
+	}
+	for name, c := range map[string]struct {
+		envelope *attest.Envelope
+		change   func(*policy.Policy)
+		later    attest.Time // than the approval's date
+		is       error
+		says     string
+	}{
+		"no envelope":        {is: attest.ErrMalformed},
+		"a policy":           {envelope: sign(t, approvingPolicy(), "ann", "bob"), is: attest.ErrMalformed},
+		"no signatures":      {envelope: &attest.Envelope{Payload: good.Payload, PayloadType: good.PayloadType}, is: attest.ErrMalformed},
+		"another statement":  {envelope: must(attest.Seal(attest.StatementType, []byte("{}"), dora)), is: attest.ErrMalformed},
+		"one approver":       {envelope: approval(t, nil, dora), is: policy.ErrTooFewApprovers, says: "1 of the 2 required signed (dora); it needs 1 more of: ann, emil"},
+		"one approver twice": {envelope: approval(t, nil, dora, dora), is: policy.ErrTooFewApprovers, says: "dora signed more than once"},
+		"one key under two names": {
+			envelope: approval(t, nil, dora, edKey("emil", "approver dora")), is: policy.ErrTooFewApprovers, says: "dora signed more than once",
+		},
+		"an admin outside the rule": {envelope: approval(t, nil, dora, admin("bob")), is: policy.ErrTooFewApprovers, says: `"bob" may not approve tags for suite stable`},
+		"the team for a file":       {envelope: approval(t, ofFile, dora, emil), is: policy.ErrTooFewApprovers, says: `"dora" may not approve files`},
+		"a removed approver":        {envelope: good, change: removeEmil, is: policy.ErrTooFewApprovers, says: `"emil" was removed`},
+		"a stolen key": {
+			envelope: good, is: policy.ErrTooFewApprovers, says: `the key of "emil" stolen`,
+			change: func(p *policy.Policy) { removeEmil(p); p.Stolen = []policy.Stolen{{Key: emil.VerifierKey}} },
+		},
+		"a replaced key":         {envelope: approval(t, nil, dora, edKey("emil", "old")), is: policy.ErrTooFewApprovers, says: `another key for "emil"`},
+		"an unnamed key":         {envelope: unnamed, is: policy.ErrTooFewApprovers, says: "by an unknown key"},
+		"replayed signatures":    {envelope: replayed, is: policy.ErrTooFewApprovers, says: "made for another approval"},
+		"at its end":             {envelope: good, later: 86400, is: policy.ErrApprovalEnded},
+		"before its date":        {envelope: good, later: -601, is: policy.ErrApprovalEarly},
+		"an expired policy":      {envelope: good, change: func(p *policy.Policy) { p.Expires = opened }, is: policy.ErrNotInForce},
+		"another installation":   {envelope: approval(t, func(a *attest.SigningApproval) { a.Log = "example.net" }, dora, emil), is: policy.ErrOtherLog, says: "example.net"},
+		"an unknown suite":       {envelope: approval(t, func(a *attest.SigningApproval) { a.Suite = "testing" }, dora, emil), is: policy.ErrUnknown, says: "testing"},
+		"a rule only for files":  {envelope: good, change: func(p *policy.Policy) { p.Suites[0].Approvals = p.Suites[0].Approvals[:1] }, is: policy.ErrNoApprovalRule, says: "--tags"},
+		"too few, and no policy": {envelope: approval(t, nil, dora), change: func(p *policy.Policy) { p.Expires = opened }, is: policy.ErrTooFewApprovers},
+	} {
+		p := approvingPolicy()
+		if c.change != nil {
+			c.change(&p)
+		}
+		if _, err := p.Approve(c.envelope, opened+c.later); !errors.Is(err, c.is) || !strings.Contains(fmt.Sprint(err), c.says) {
+			t.Errorf("%s: got %v, expected %v with %q", name, err, c.is, c.says)
+		}
+	}
+}
+
+func TestADecisionMustSayWhatFollowsFromItsApproval(t *testing.T) {
+	t.Parallel()
+	v := &policy.Version{Policy: approvingPolicy(), Digest: digest("policy")}
+	for says, change := range map[string]func(*attest.ApprovedDecision){
+		"":                          func(*attest.ApprovedDecision) {},
+		"made under policy 1":       func(d *attest.ApprovedDecision) { d.Policy = digest("other") },
+		"made under policy 2":       func(d *attest.ApprovedDecision) { d.PolicySerial = 2 },
+		"has ended":                 func(d *attest.ApprovedDecision) { d.Decided = opened.Add(day) },
+		"count are dora, emil":      func(d *attest.ApprovedDecision) { d.Approvers = []string{"ann", "dora"} },
+		"decided as 1 of 3":         func(d *attest.ApprovedDecision) { d.Threshold = 1 },
+		"decided as 2 of 2":         func(d *attest.ApprovedDecision) { d.Eligible = 2 },
+		"is for artifacts in suite": func(d *attest.ApprovedDecision) { d.Certificate = v.Suites[0].Certificates[0].Fingerprint },
+	} {
+		d := attest.ApprovedDecision{
+			Approval: approval(t, nil, approver("dora"), approver("emil")), Approvers: []string{"dora", "emil"}, Threshold: 2, Eligible: 3,
+			Certificate: approvedKey, Decided: opened, Policy: v.Digest, PolicySerial: 1,
+		}
+		change(&d)
+		if _, err := policy.FollowsApproval(v, d); (err == nil) != (says == "") || !strings.Contains(fmt.Sprint(err), says) {
+			t.Errorf("got %v, expected %q", err, says)
+		}
+	}
+}
