@@ -9,7 +9,6 @@ package approve
 import (
 	"bytes"
 	"errors"
-	"fmt"
 	"io/fs"
 	"os"
 
@@ -110,12 +109,8 @@ func (a *Approval) refusal(err error) error {
 	switch {
 	case errors.Is(err, policy.ErrTooFewApprovers):
 		advice = "each further approver runs reprosign approve with the approval and their key"
-	case errors.Is(err, policy.ErrApprovalEnded):
-		advice = "make a new approval with reprosign approve"
 	case errors.Is(err, policy.ErrOtherLog):
 		advice = "use the settings of the installation that the approval is for, or make a new approval"
-	case errors.Is(err, policy.ErrNoApprovalRule):
-		advice = fmt.Sprintf("the admins allow it with: reprosign approvals enable --suite %s --%ss", a.Suite, a.Kind)
 	}
 	return failure.Advise(failure.Newf(failure.Refused, "the %s is refused: %w", a.Subject(), err), "%s", advice)
 }

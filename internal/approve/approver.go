@@ -148,7 +148,7 @@ func (a *Approval) checkTerms(own Copy) error {
 	case own.Suite != "" && own.Suite != a.Suite:
 		return a.refusal(fmt.Errorf("the approval is for the suite %s, not %s", a.Suite, own.Suite))
 	case attest.At(time.Now()) >= a.Until:
-		return a.refusal(fmt.Errorf("%w at %v", policy.ErrApprovalEnded, a.Until))
+		return a.refusal(fmt.Errorf("%w at %v; the approvers must make a new one", policy.ErrApprovalEnded, a.Until))
 	}
 	return nil
 }

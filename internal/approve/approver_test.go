@@ -143,7 +143,7 @@ func TestARuleThatOnlyTheTrustFileLacksIsAWarning(t *testing.T) {
 	p.Out = d.path("a.json")
 	q := approve.Request{File: d.path(evidencetest.ImageName), Suite: evidencetest.Suite, Reason: "a reason", ValidFor: time.Hour}
 	_, err := p.Begin(t.Context(), q)
-	expectText(t, strings.Join(failure.Advice(err), "\n"), "approvals enable --suite "+evidencetest.Suite+" --files")
+	expectError(t, err, failure.Refused, "approvals enable --suite "+evidencetest.Suite+" --files")
 
 	var said string
 	p.Newest, p.Progress = false, func(e publisher.Event) { said += e.Text }

@@ -145,6 +145,10 @@ func (c *Client) admitGit(q attest.Request, suite *policy.Suite, g *recipe.Git, 
 				return failure.Advise(err, "for a renewed key, export it, and have the admins run: reprosign policy edit --suite %s --tag-key FILE --key KEY; "+
 					"otherwise sign the tag with a key that is valid", suite.Name)
 			}
+			if slices.ContainsFunc(keys, func(k policy.TagKey) bool { return suite.MaySignApproved(k.Fingerprint()) == nil }) {
+				return failure.Advise(err, "the tag must be signed by %s; to have a new tag approved, run: reprosign approve --tag NAME --commit COMMIT --suite %s",
+					anyOf(keys), suite.Name)
+			}
 			return failure.Advise(err, "sign the tag (git tag --sign) with %s; the admins add another key with: reprosign policy edit --suite %s --tag-key SOURCE=FILE --key KEY",
 				anyOf(keys), suite.Name)
 		}
