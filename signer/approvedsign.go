@@ -34,6 +34,10 @@ func (s *Signer) SignApproved(ctx context.Context, decision *attest.Envelope, st
 		log.ErrorContext(ctx, "signing failed", slog.Any("reason", err))
 		return bus.SignReply{Error: answer(err)}
 	}
+	if w.named.Signed && attest.SHA256(signature) != w.named.Signature {
+		return s.refuseApproved(ctx, refusal(bus.KindDenied, "the log names another signature on the decision at entry %d; "+
+			"a signer's statement key may be stolen", w.named.Index))
+	}
 	made, err := attest.ApprovedSigned{
 		Signer: s.key.Name(), Decision: w.named.Statement, LogIndex: w.named.Index, Certificate: d.Certificate, Signature: attest.SHA256(signature),
 	}.Seal(s.key)
@@ -78,7 +82,9 @@ func (s *Signer) approvedWarrant(ctx context.Context, sealed *attest.Envelope, s
 		w.state = c.state
 		d, there := v.ApprovedDecision(statement)
 		// A signature that exists is given again, so that the log can explain the device's count.
-		if there && (d.Signed || s.made.has(approvedSubject(d))) {
+		// The log alone does not prove that it exists: a key of any earlier policy can say so.
+		p, _ := s.promises.Given(decision.Certificate, c.approval.SHA512)
+		if there && p.Statement == statement && (d.Signed || s.made.has(approvedSubject(d))) {
 			w.named = d
 			w.certificate, err = s.certificateAgain(c, decision.Certificate)
 			return err

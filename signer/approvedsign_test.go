@@ -106,6 +106,39 @@ func TestAStolenStatementKeyGetsNoSignatureByApproval(t *testing.T) {
 	}
 }
 
+func TestAForgedStatementAboutASignatureDoesNotReviveAnEndedApproval(t *testing.T) {
+	for name, test := range map[string]struct {
+		promised bool
+		reason   string
+		asked    int64
+	}{
+		"never promised": {false, "ended", 0},
+		"promised":       {true, "names another signature", 2},
+	} {
+		t.Run(name, func(t *testing.T) {
+			b := newApprovedBench(t, evidencetest.Options{})
+			x := b.NewApprovedFile()
+			b.decideApproved(t, x)
+			forged := attest.ApprovedSigned{
+				Signer: b.World.Signer.Name(), Decision: x.SealedDecision.Digest(), LogIndex: int64(len(b.Log.Entries) - 1),
+				Certificate: b.certificates[0].Certificate.Fingerprint(), Signature: attest.SHA256([]byte("no signature")),
+			}
+			if test.promised {
+				b.signApproved(t, x)
+				b.restart(t)
+			}
+			sealed, err := forged.Seal(b.World.Signer)
+			if err != nil {
+				t.Fatal(err)
+			}
+			b.clock = x.Approval.Until
+			b.log(t, sealed)
+			wantRefusal(t, b.askToSign(t, x).Error, bus.KindDenied, test.reason)
+			b.expectDeviceAsked(t, test.asked)
+		})
+	}
+}
+
 func TestTheCertificateForApprovalsSignsNoRelease(t *testing.T) {
 	b := newApprovedBench(t, evidencetest.Options{})
 	req := b.signRequest(t)
@@ -173,8 +206,8 @@ func TestASignedApprovalGivesTheSameBytesUntilItIsWithdrawn(t *testing.T) {
 			expectSame("after the end, and not logged yet", 2)
 			b.log(t, first.Made)
 			b.next(t, removeApprover)
-			b.signer = b.newSigner(t, b.Envelope)
-			expectSame("by a signer without state, under another policy", 3)
+			b.restart(t)
+			expectSame("after a crash, under another policy", 3)
 			if reply := b.submit(t, x); reply.Error != nil || *reply.Approved != (bus.ApprovedAnswer{Signed: x.SealedDecision.Digest()}) {
 				t.Errorf("submitted again: got %v, %+v, expected the signed decision", reply.Error, reply.Approved)
 			}

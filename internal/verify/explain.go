@@ -24,7 +24,7 @@ func adviceOn(err error) string {
 		return "use the trust file of the installation that published the file; get it from its admins, not with the evidence"
 	case errors.Is(err, evidence.ErrStolen):
 		return "the admins have declared this key stolen, so the thief may have made the evidence; no proof changes that; " +
-			"do not use the file unless it is rebuilt or approved, and signed again"
+			"do not use the file unless it is rebuilt and signed again, or approved and signed by a new certificate"
 	case errors.Is(err, evidence.ErrNeedsProof):
 		return ""
 	case errors.Is(err, evidence.ErrEnded):
