@@ -51,7 +51,7 @@ const (
 	Approved Kind = "approved"
 	// Unapproved: a decision by approval that its policy does not allow, or about a tag name that is taken.
 	Unapproved Kind = "decision-without-approval"
-	// Repurposed: a policy lets a certificate sign by approval that had another use before.
+	// Repurposed: a policy lets a certificate sign by approval that had another use before, or the reverse.
 	Repurposed Kind = "certificate-repurposed"
 	// LateDecision: a decision was logged after its policy had ended. Released coordinators could do
 	// that by accident, so it does not count as a violation; no signer signs on it.

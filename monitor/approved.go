@@ -127,16 +127,21 @@ func (a *auditor) judgeApproved(decision attest.Digest, err error) Alarm {
 	return alarm(kind, decision.String(), "approved %s in suite %s is signed, but %s", d.Approval.Subject(), d.Approval.Suite, what).on(d.Index, d.Decision)
 }
 
-// repurposed names the certificates that a policy is the first to use for approved files, and
-// that earlier ones used for something else. Whoever trusts them now accepts what nobody rebuilt.
+// repurposed names the certificates that a policy moves to approved files from another use, or back.
+// In both cases clients that trust them for reproduced files accept what nobody rebuilt.
 func repurposed(before []*policy.Version, next *policy.Policy) (fingerprints []string) {
 	for i := range next.Suites {
-		for _, c := range next.Suites[i].ApprovedCertificates() {
-			other := func(v *policy.Version) bool {
+		for _, c := range next.Suites[i].Certificates {
+			approves := func(v *policy.Version) bool { return v.ApprovedUses(c.Fingerprint) > 0 }
+			signsOthers := func(v *policy.Version) bool {
 				suites, indexes := v.Uses(c.Fingerprint)
 				return suites+indexes > 0
 			}
-			if slices.ContainsFunc(before, other) && before[len(before)-1].ApprovedUses(c.Fingerprint) == 0 {
+			same, opposite := signsOthers, approves
+			if c.Use == policy.UseApproved {
+				same, opposite = approves, signsOthers
+			}
+			if slices.ContainsFunc(before, opposite) && !same(before[len(before)-1]) {
 				fingerprints = append(fingerprints, c.Fingerprint)
 			}
 		}

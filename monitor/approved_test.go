@@ -216,7 +216,10 @@ func TestACertificateOfReproducedFilesThatSignsByApprovalIsAnAlarm(t *testing.T)
 	put("next", "next approved")
 	s.wants(t, "policy 2", monitor.NewPolicy)
 	put("next", evidencetest.Suite)
-	s.wants(t, "clients trust for something else: "+s.Certificate.Fingerprint(), monitor.Repurposed, monitor.NewPolicy)
+	s.wants(t, "between approved and reproduced files: "+s.Certificate.Fingerprint(), monitor.Repurposed, monitor.NewPolicy)
 	put("next", evidencetest.Suite)
 	s.wants(t, "policy 4", monitor.NewPolicy)
+	// Its old signatures by approval would pass in the keyring for reproduced files.
+	put("next approved", evidencetest.Suite)
+	s.wants(t, "between approved and reproduced files: "+evidencetest.Certify(t, "next approved").Fingerprint(), monitor.Repurposed, monitor.NewPolicy)
 }

@@ -146,7 +146,7 @@ func (a *auditor) announce(fact *translog.Fact, about func(Kind, attest.Digest, 
 			alarms = append(alarms, about(LooserIndex, attest.Digest{}, "policy %d permits more: %s", p.Serial, strings.Join(ways, "; "))...)
 		}
 		if reused := repurposed(a.follower.Policies(), &p); len(reused) > 0 {
-			alarms = append(alarms, about(Repurposed, attest.Digest{}, "policy %d lets certificates sign by approval that clients trust for something else: %s",
+			alarms = append(alarms, about(Repurposed, attest.Digest{}, "policy %d moves certificates between approved and reproduced files: %s",
 				p.Serial, strings.Join(reused, ", "))...)
 		}
 		return alarms
