@@ -31,7 +31,7 @@ The command shows each admin which withdrawals are lifted. A withdrawal that is 
 				return err
 			}
 			return a.printApproval(f, approval, func() {
-				a.hint("lifted; the files may be signed again in new releases and listed in indexes, and withdrawn releases stay withdrawn")
+				a.hint("lifted; the files may be signed again in new releases or by approval, and listed in indexes; withdrawn releases stay withdrawn")
 			})
 		}),
 	}
