@@ -100,6 +100,7 @@ func (p *Policy) AuthorKey(role attest.Role, name string) (attest.VerifierKey, e
 		return p.AdminKey(name)
 	case attest.RolePublisher:
 		return p.PublisherKey(name)
+	case attest.RoleApprover: // withdraws nothing
 	}
 	return attest.VerifierKey{}, unknown("role", string(role))
 }

@@ -49,7 +49,7 @@ type Approved struct {
 }
 
 // Look returns how the state is shown. It never has the icon or colour of a reproduced file.
-func (a Approved) Look() look {
+func (a Approved) Look() look { //nolint:revive // only templates call it
 	switch a.State {
 	case approvalSigned:
 		return look{"pen", "signed by approval", "near"}

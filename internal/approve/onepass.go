@@ -29,7 +29,7 @@ func hashOnce(ctx context.Context, r io.ReaderAt, size int64, name string, inspe
 		read <- err
 	}()
 	a, state, err := attest.HashArtifact(fromPass, name, string(attest.ApprovedFile))
-	fromPass.CloseWithError(err)
+	_ = fromPass.CloseWithError(err) // it always returns nil
 	if readErr := <-read; readErr != nil {
 		err = readErr // the hash's error only repeats it
 	}

@@ -110,5 +110,5 @@ func lock(dir string) (unlock func()) {
 		return func() {}
 	}
 	_ = syscall.Flock(int(d.Fd()), syscall.LOCK_EX)
-	return func() { d.Close() }
+	return func() { _ = d.Close() }
 }

@@ -17,8 +17,10 @@ import (
 const (
 	// ApprovedHolder is the holder of the certificate that signs by approval.
 	ApprovedHolder = "approved"
-	// ImageName and TagName are those of the approved file and tag.
-	ImageName, TagName = "image.iso", "v1.2"
+	// ImageName is that of the approved file.
+	ImageName = "image.iso"
+	// TagName is that of the approved tag.
+	TagName = "v1.2"
 )
 
 func (w *World) addApprovals(tb testing.TB) {
