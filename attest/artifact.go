@@ -18,6 +18,8 @@ import (
 const (
 	MaxArtifacts    = 1024
 	MaxArtifactName = 128
+	// MaxSet bounds the files and the derived values of a set together.
+	MaxSet = 1200
 	// MaxArtifactSize is the largest integer that JSON numbers keep exact.
 	MaxArtifactSize = 1<<53 - 1
 	// MaxArtifactList bounds the canonical JSON of a full set, in bytes.
@@ -28,6 +30,7 @@ const (
 
 // Artifact is one built file. Kind is its format, as the agent found it: deb,
 // pkg.tar.zst, rpm, sdist, wheel, executable and others. Size is in bytes.
+// It can also be a value that the agent derived from a file, see [Derivation].
 //
 // Rebuilders vote on both digests, because one does not prove the other: the signer
 // makes signatures from the SHA-512 [State], and the log lists files by SHA-256.
@@ -39,7 +42,8 @@ type Artifact struct {
 	Size   int64     `json:"size"`
 }
 
-// Artifacts is an artifact set: all files of one build, sorted by name.
+// Artifacts is an artifact set: all files of one build and the values derived from them, sorted
+// by name. [Artifacts.Files] returns only the files.
 type Artifacts []Artifact
 
 // ErrNoArtifacts says that an artifact set is empty.
@@ -62,7 +66,7 @@ func CheckArtifactName(s string) error {
 }
 
 func (a Artifact) check() error {
-	if err := CheckArtifactName(a.Name); err != nil {
+	if err := checkMemberName(a.Name); err != nil {
 		return err
 	}
 	if err := checkKind(a.Kind); err != nil {
@@ -84,14 +88,14 @@ func checkKind(kind string) error {
 	return nil
 }
 
-// Check returns an error that wraps [ErrMalformed] if the list is empty, longer than
-// [MaxArtifacts], not sorted by name, or holds a name twice or an invalid artifact.
+// Check returns an error that wraps [ErrMalformed] if the list is empty, beyond [MaxArtifacts]
+// or [MaxSet], not sorted by name, or holds a name twice or an invalid artifact.
 func (s Artifacts) Check() error {
 	if len(s) == 0 {
 		return fmt.Errorf("%w: %w", ErrMalformed, ErrNoArtifacts)
 	}
-	if len(s) > MaxArtifacts {
-		return malformed("%d artifacts, at most %d allowed", len(s), MaxArtifacts)
+	if err := checkMembers("artifacts", s, func(a Artifact) string { return a.Name }); err != nil {
+		return err
 	}
 	for i, a := range s {
 		if err := a.check(); err != nil {
@@ -101,7 +105,16 @@ func (s Artifacts) Check() error {
 			return malformed("artifact %q is not sorted by name, or listed twice", a.Name)
 		}
 	}
-	return nil
+	return s.checkDerived()
+}
+
+// Find returns the file or the derived value with this name. The set must be sorted.
+func (s Artifacts) Find(name string) (Artifact, bool) {
+	i, ok := slices.BinarySearchFunc(s, name, func(a Artifact, name string) int { return strings.Compare(a.Name, name) })
+	if !ok {
+		return Artifact{}, false
+	}
+	return s[i], true
 }
 
 // Sort puts the artifacts into the order of a set: by name, bytewise.

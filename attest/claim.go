@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"crypto/subtle"
 	"slices"
-	"strings"
 )
 
 // PartialSalt begins the salt of a claim about some of the files that are built. The
@@ -49,7 +48,7 @@ func (c Claim) Contradicted(built Artifacts) Artifacts {
 	}
 	var other Artifacts
 	for _, f := range *c.Files {
-		if b, ok := built.find(f.Name); !ok || b != f {
+		if b, ok := built.Find(f.Name); !ok || b != f {
 			other = append(other, f)
 		}
 	}
@@ -63,12 +62,4 @@ func (c *Claim) Beside(agreed Artifacts) *Claim {
 		return c
 	}
 	return &Claim{Salt: c.Salt, Set: c.Set}
-}
-
-func (s Artifacts) find(name string) (Artifact, bool) {
-	i, ok := slices.BinarySearchFunc(s, name, func(a Artifact, name string) int { return strings.Compare(a.Name, name) })
-	if !ok {
-		return Artifact{}, false
-	}
-	return s[i], true
 }

@@ -31,8 +31,8 @@ type Decision struct {
 	// OpenPGP signatures.
 	Decided   Time
 	Ground    Ground
-	Set       Digest // see [Artifacts.SetDigest]
-	Artifacts []Agreed
+	Set       Digest   // see [Artifacts.SetDigest]
+	Artifacts []Agreed // with the derived values, see [Decision.Files]
 	// Threshold is how many of the Operators had to agree.
 	Threshold int
 	Operators int
@@ -108,11 +108,11 @@ func (d Decision) Check() error {
 	if d.Reproduced && len(d.Votes) < 2 {
 		return fmt.Errorf("decision: %w", malformed("reproduced by a single vote"))
 	}
-	if len(d.Artifacts) == 0 || len(d.Artifacts) > MaxArtifacts {
-		return fmt.Errorf("decision: %w", malformed("%d artifacts, 1 to %d allowed", len(d.Artifacts), MaxArtifacts))
+	if err := checkMembers("artifacts", d.Artifacts, func(a Agreed) string { return a.Name }); err != nil {
+		return fmt.Errorf("decision: %w", err)
 	}
 	for i, a := range d.Artifacts {
-		if err := CheckArtifactName(a.Name); err != nil {
+		if err := checkMemberName(a.Name); err != nil {
 			return fmt.Errorf("decision: %w", err)
 		}
 		if a.SHA256.IsZero() || a.SHA512.IsZero() || i > 0 && d.Artifacts[i-1].Name >= a.Name {

@@ -54,6 +54,9 @@ type Counts struct {
 	Covered  int // a decision is about exactly these bytes
 	Exempt   int // several admins exempted them, see [ApprovalListing]
 	Kept     int // not covered, but listed before
+	// Uncompared is how many of the Covered were decided before rebuilders had to vote on relations,
+	// in an index that compares them.
+	Uncompared int
 }
 
 // IndexDecision says that a repository index may be signed: it follows the rule of its
@@ -110,6 +113,9 @@ func (d IndexDecision) Check() error {
 	if c := d.Counts; min(c.Packages, c.Covered, c.Exempt, c.Kept) < 0 || c.Covered+c.Exempt+c.Kept > c.Packages {
 		return fmt.Errorf("index decision: %w", malformed("%d packages, of which %d covered, %d exempt and %d kept", c.Packages, c.Covered, c.Exempt, c.Kept))
 	}
+	if c := d.Counts; c.Uncompared < 0 || c.Uncompared > c.Covered {
+		return fmt.Errorf("index decision: %w", malformed("%d covered packages, of which %d uncompared", c.Covered, c.Uncompared))
+	}
 	if d.Previous.IsZero() && len(d.Removed)+len(d.Barred) > 0 {
 		return fmt.Errorf("index decision: %w", malformed("the first index of a suite lists removed packages"))
 	}
@@ -163,6 +169,9 @@ func (d *IndexDecision) walk(w *canonical.Walk) {
 	canonical.Number(w, `,"exempt":`, &d.Counts.Exempt)
 	canonical.Number(w, `,"kept":`, &d.Counts.Kept)
 	canonical.Number(w, `,"packages":`, &d.Counts.Packages)
+	if w.Has(`,"uncompared":`, `0`, d.Counts.Uncompared != 0) {
+		canonical.Number(w, "", &d.Counts.Uncompared)
+	}
 	w.Text(`}`)
 	momentUnlessZero(w, `,"date":`, &d.Date)
 	moment(w, `,"decided":`, &d.Decided)

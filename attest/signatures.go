@@ -6,7 +6,7 @@ import (
 	"github.com/reprosign/reprosign/attest/canonical"
 )
 
-// SignatureKind is the kind of an OpenPGP signature.
+// SignatureKind is the form of a signature.
 type SignatureKind string
 
 // The kinds of signatures.
@@ -16,7 +16,24 @@ const (
 	// Cleartext is an OpenPGP signature of type 0x01 over a file's text, as in apt's
 	// InRelease. Only repository indexes have one.
 	Cleartext SignatureKind = "cleartext"
+	// Authenticode is a PKCS #7 signature over the Authenticode digest of an EFI program.
+	Authenticode SignatureKind = "authenticode"
 )
+
+// SignatureKindOf returns the kind of the signatures that a certificate makes in a release.
+func SignatureKindOf(fingerprint string) SignatureKind {
+	if IsX509(fingerprint) {
+		return Authenticode
+	}
+	return DetachedBinary
+}
+
+// Signs reports whether the member of a set with this name gets signatures of kind k. Files and rpm
+// headers get [DetachedBinary], Authenticode digests get [Authenticode], and relations get none.
+func (k SignatureKind) Signs(name string) bool {
+	_, d := SplitDerived(name)
+	return k == DetachedBinary && (d == "" || d == DeriveRPMHeader) || k == Authenticode && d == DeriveAuthenticode
+}
 
 // SignaturesMade says that the HSM made these signatures after a decision. The signer
 // signs it, once for each release and certificate. It is logged, so that monitors can
@@ -26,7 +43,7 @@ type SignaturesMade struct {
 	Release     Digest
 	Decision    Digest
 	LogIndex    int64  // number of the decision's log entry, from 0
-	Certificate string // fingerprint of the signing key, 40 upper-case hexadecimal digits
+	Certificate string // see [CheckFingerprint], or for [Authenticode] see [CheckX509Fingerprint]
 	Kind        SignatureKind
 	Signatures  []ArtifactSignature // in the order of the artifact set
 }
@@ -35,23 +52,7 @@ type SignaturesMade struct {
 type ArtifactSignature struct {
 	Artifact  string    // its name
 	SHA512    Digest512 // of the artifact
-	Signature Digest    // of the binary signature packet
-}
-
-const fingerprintSize = 40
-
-// CheckFingerprint returns an error unless s is the fingerprint of an OpenPGP key of
-// version 4: 40 hexadecimal digits in upper case.
-func CheckFingerprint(s string) error {
-	if len(s) != fingerprintSize {
-		return malformed("fingerprint of %d characters, expected %d", len(s), fingerprintSize)
-	}
-	for i := range len(s) {
-		if c := s[i]; !(c >= '0' && c <= '9' || c >= 'A' && c <= 'F') {
-			return malformed("fingerprint %q is not upper-case hexadecimal", s)
-		}
-	}
-	return nil
+	Signature Digest    // of the binary OpenPGP packet, or of the PKCS #7 structure
 }
 
 // Check returns nil if the statement is well-formed, else an error that wraps [ErrMalformed].
@@ -59,18 +60,21 @@ func (m SignaturesMade) Check() error {
 	if err := CheckName(m.Signer); err != nil {
 		return fmt.Errorf("signatures made: signer: %w", err)
 	}
-	if err := CheckFingerprint(m.Certificate); err != nil {
+	if err := CheckFingerprint(m.Certificate); err != nil && !IsX509(m.Certificate) {
 		return fmt.Errorf("signatures made: %w", err)
 	}
-	if m.Release.IsZero() || m.Decision.IsZero() || m.LogIndex < 0 || m.LogIndex > maxSerial || m.Kind != DetachedBinary {
+	if m.Release.IsZero() || m.Decision.IsZero() || m.LogIndex < 0 || m.LogIndex > maxSerial || m.Kind != SignatureKindOf(m.Certificate) {
 		return fmt.Errorf("signatures made: %w", malformed("release, decision, log index or kind missing"))
 	}
-	if len(m.Signatures) == 0 || len(m.Signatures) > MaxArtifacts {
-		return fmt.Errorf("signatures made: %w", malformed("%d signatures, 1 to %d allowed", len(m.Signatures), MaxArtifacts))
+	if err := checkMembers("signatures", m.Signatures, func(s ArtifactSignature) string { return s.Artifact }); err != nil {
+		return fmt.Errorf("signatures made: %w", err)
 	}
 	for i, s := range m.Signatures {
-		if err := CheckArtifactName(s.Artifact); err != nil {
+		if err := checkMemberName(s.Artifact); err != nil {
 			return fmt.Errorf("signatures made: %w", err)
+		}
+		if !m.Kind.Signs(s.Artifact) {
+			return fmt.Errorf("signatures made: %w", malformed("%q gets no signature of kind %s", s.Artifact, m.Kind))
 		}
 		if s.SHA512.IsZero() || s.Signature.IsZero() || i > 0 && m.Signatures[i-1].Artifact >= s.Artifact {
 			return fmt.Errorf("signatures made: %w", malformed("signature of %q has no digest or is not sorted by name", s.Artifact))

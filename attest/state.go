@@ -65,6 +65,19 @@ func (s State) Check(a Artifact) error {
 	return nil
 }
 
+// Content returns the bytes of an artifact of less than 128 bytes, all of which are in its state. The
+// error wraps [ErrBadState].
+func (s State) Content(a Artifact) ([]byte, error) {
+	if err := s.Check(a); err != nil {
+		return nil, err
+	}
+	content := bytes.Clone(s[stateBlock:][:a.Size%sha512.BlockSize])
+	if SHA256(content) != a.SHA256 || sha512.Sum512(content) != a.SHA512 {
+		return nil, fmt.Errorf("%w %q: it does not contain the whole artifact", ErrBadState, a.Name)
+	}
+	return content, nil
+}
+
 // CheckStates calls [State.Check] for each artifact. states must have the order of set.
 func CheckStates(set Artifacts, states []State) error {
 	if len(states) != len(set) {

@@ -76,6 +76,9 @@ func (p *Policy) admit(r *attest.Request) (*Suite, error) {
 	if err := suite.admitGit(r); err != nil {
 		return nil, err
 	}
+	if err := p.admitDerivations(suite, r.Recipe); err != nil {
+		return nil, err
+	}
 	if backend == commandBackend && suite.Recipes != nil {
 		executable, err := attest.ParseDigest(r.Recipe.Parameters[commandDigest])
 		if err != nil || !slices.Contains(suite.Recipes, executable) {

@@ -6,8 +6,13 @@ import (
 )
 
 // MaySign reports why the certificate with this fingerprint may not sign
-// artifacts of the suite.
-func (s *Suite) MaySign(fingerprint string) error { return s.maySign(fingerprint, UseArtifacts) }
+// artifacts of the suite. [attest.SignatureKind.Signs] says which of them it signs.
+func (s *Suite) MaySign(fingerprint string) error {
+	if slices.Contains(s.SecureBoot, fingerprint) {
+		return nil
+	}
+	return s.maySign(fingerprint, UseArtifacts)
+}
 
 // MaySignApproved reports why the certificate with this fingerprint may not sign what is
 // approved for the suite.

@@ -22,10 +22,11 @@ var later = []func(*Policy) bool{
 	},
 	// 3: the name and the architecture that tie a file to an index; shared certificates for artifacts;
 	// two certificates for an index; stolen keys; addresses of witnesses; tag rules and images;
-	// recorded builds and more keys of an archive; approvers, rules for approvals and their certificates.
+	// recorded builds and more keys of an archive; approvers, rules for approvals and their certificates;
+	// relations, rpm headers and Secure Boot.
 	func(p *Policy) bool {
 		return p.tiesIndexes() || p.sharesArtifacts() || p.signsAnIndexTwice() || p.Stolen != nil || p.locatesWitnesses() || p.usesGit() ||
-			p.extendsArchives() || p.usesApprovals()
+			p.extendsArchives() || p.usesApprovals() || p.usesDerivations()
 	},
 }
 

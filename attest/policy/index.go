@@ -51,9 +51,12 @@ type Index struct {
 	// PublishedAs is the name that clients know: the Codename or Suite of a Release file, or
 	// the name of a pacman database. If it is empty, a Release file must have the name of the
 	// one before it, and a database has the name of the index.
-	PublishedAs string           `json:"publishedAs,omitzero"`
-	Publishers  []string         `json:"publishers"` // who may request it
-	Rule        attest.IndexRule `json:"rule"`
+	PublishedAs string   `json:"publishedAs,omitzero"`
+	Publishers  []string `json:"publishers"` // who may request it
+	// Relations makes the signer compare each entry with the fields of its package that the
+	// rebuilders voted on, see [attest.DeriveRelations].
+	Relations bool             `json:"relations,omitzero"`
+	Rule      attest.IndexRule `json:"rule"`
 	// Unchecked are patterns ([path.Match]) of files in the Release that need not be
 	// there: nobody reads what clients find in them.
 	Unchecked []string `json:"unchecked,omitzero"`

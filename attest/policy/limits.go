@@ -29,6 +29,8 @@ const (
 	MaxIndexCertificates = 2
 	// MaxApprovedCertificates bounds a suite's certificates with [UseApproved] in the same way.
 	MaxApprovedCertificates = 2
+	// MaxSecureBootCertificates bounds a suite's certificates for Secure Boot in the same way.
+	MaxSecureBootCertificates = 2
 	// MaxTagKeys bounds the keys of one tag rule.
 	MaxTagKeys = 64
 	// MaxTagKey bounds an OpenPGP key of a tag rule, in bytes. An RSA key of 4,096 bits

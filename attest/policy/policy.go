@@ -120,8 +120,10 @@ type Suite struct {
 	Mode             Mode             `json:"mode"`
 	Name             string           `json:"name"`
 	Rebuilders       []string         `json:"rebuilders"`
-	Recipes          []attest.Digest  `json:"recipes,omitzero"` // if set, only these (SHA-256 of the executable of a command recipe)
-	Retries          int              `json:"retries"`          // further attempts after the first
+	Recipes          []attest.Digest  `json:"recipes,omitzero"`    // if set, only these (SHA-256 of the executable of a command recipe)
+	Retries          int              `json:"retries"`             // further attempts after the first
+	RPMHeaders       bool             `json:"rpmHeaders,omitzero"` // the certificates for artifacts also make the signature that goes into an rpm package
+	SecureBoot       []string         `json:"secureBoot,omitzero"` // X.509 certificates that sign EFI programs; see [attest.CheckX509Fingerprint]
 	Settle           Seconds          `json:"settle"`
 	Tags             []TagRule        `json:"tags,omitzero"` // whose signature the Git tags of a source need; see [Suite.TagRule]
 	Threshold        int              `json:"threshold"`     // n: operators that must agree

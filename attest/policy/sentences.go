@@ -81,6 +81,12 @@ func (p *Policy) Sentences() []string {
 		for _, c := range s.Certificates {
 			say("  %s", c.sentence())
 		}
+		if s.RPMHeaders {
+			say("  Its rpm packages also get the signature that rpm and dnf read.")
+		}
+		for _, fingerprint := range s.SecureBoot {
+			say("  Its EFI programs are signed for Secure Boot with X.509 certificate %s.", fingerprint)
+		}
 	}
 	return all
 }
@@ -89,6 +95,9 @@ func (x *Index) sentence() string {
 	needs := map[attest.IndexRule]string{attest.IndexReport: "no package", attest.IndexNew: "each new package", attest.IndexAll: "each package"}
 	text := fmt.Sprintf("Index %s for %s has rule %s: %s needs a decision. It is requested by %s.",
 		x.Name, x.Format, x.Rule, needs[x.Rule], strings.Join(x.Publishers, ", "))
+	if x.Relations {
+		text += " The relations of its entries are compared with those in the packages."
+	}
 	if x.PublishedAs != "" {
 		text += fmt.Sprintf(" Clients know it as %s.", x.PublishedAs)
 	}

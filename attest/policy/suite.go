@@ -11,7 +11,7 @@ import (
 
 func (p Policy) checkSuites() error {
 	names, fingerprints := map[string]bool{}, map[string]Certificate{}
-	checks := []func(*Suite) error{(*Suite).checkRules, (*Suite).checkGit, (*Suite).checkTimes, p.checkQuorum, p.checkIndexes, p.checkApprovals, p.checkBuildsWith}
+	checks := []func(*Suite) error{(*Suite).checkRules, (*Suite).checkGit, (*Suite).checkTimes, p.checkQuorum, p.checkIndexes, p.checkApprovals, p.checkBuildsWith, p.checkSecureBoot}
 	for i := range p.Suites {
 		s := &p.Suites[i]
 		if err := attest.CheckName(s.Name); err != nil {
@@ -166,7 +166,7 @@ func (s *Suite) CheckRelease(source string, set attest.Artifacts) error {
 	if err := s.CheckArtifacts(set); err != nil {
 		return err
 	}
-	for _, a := range set {
+	for _, a := range set.Files() {
 		if err := s.CheckFileName(source, a.Name); err != nil {
 			return err
 		}
@@ -175,13 +175,16 @@ func (s *Suite) CheckRelease(source string, set attest.Artifacts) error {
 }
 
 // CheckArtifacts reports why a set is none that the suite admits: malformed,
-// or with an artifact of a kind that the suite does not list.
+// with a file of a kind that the suite does not list, or with a derived value that it does not sign.
 func (s *Suite) CheckArtifacts(set attest.Artifacts) error {
 	if err := set.Check(); err != nil {
 		return fmt.Errorf("suite %q: %w", s.Name, err)
 	}
 	for _, a := range set {
-		if !slices.Contains(s.Kinds, a.Kind) {
+		if err := s.checkDerived(a); err != nil {
+			return err
+		}
+		if !attest.IsDerived(a.Name) && !slices.Contains(s.Kinds, a.Kind) {
 			return fmt.Errorf("suite %q: artifact %q is of kind %q, allowed are %s", s.Name, a.Name, a.Kind, strings.Join(s.Kinds, ", "))
 		}
 	}

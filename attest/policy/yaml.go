@@ -80,6 +80,8 @@ type suiteDocument struct {
 	Recipes          []attest.Digest    `json:"recipes,omitzero"`
 	Kinds            []string           `json:"kinds"`
 	Certificates     []Certificate      `json:"certificates"`
+	SecureBoot       []string           `json:"secure_boot,omitzero"`
+	RPMHeaders       bool               `json:"rpm_headers,omitzero"`
 	Indexes          []indexDocument    `json:"indexes,omitzero"`
 	Approvals        []approvalDocument `json:"approvals,omitzero"`
 	Archives         []string           `json:"archives,omitzero"`
@@ -94,7 +96,7 @@ func (d *suiteDocument) suite() (Suite, error) {
 	}
 	suite := Suite{
 		Archives: d.Archives, Backends: d.Backends, Certificates: d.Certificates, Deadline: Seconds(d.Deadline),
-		Images: d.Images, KeepPackages: Seconds(d.KeepPackages), Kinds: d.Kinds,
+		Images: d.Images, KeepPackages: Seconds(d.KeepPackages), Kinds: d.Kinds, RPMHeaders: d.RPMHeaders, SecureBoot: d.SecureBoot,
 		MaxDissent: d.MaxDissent, MinIsolation: d.MinIsolation, Mode: d.Mode, Name: d.Name, Rebuilders: d.Rebuilders,
 		Recipes: d.Recipes, Retries: d.Retries, Settle: Seconds(*d.Settle), Threshold: d.Threshold,
 	}
@@ -148,6 +150,7 @@ type indexDocument struct {
 	PublishedAs  string           `json:"published_as,omitzero"`
 	Architecture string           `json:"architecture,omitzero"`
 	Rule         attest.IndexRule `json:"rule"`
+	Relations    bool             `json:"relations,omitzero"`
 	Publishers   []string         `json:"publishers"`
 	Also         []string         `json:"also,omitzero"`
 	Validity     duration         `json:"validity,omitzero"`
@@ -157,14 +160,14 @@ type indexDocument struct {
 func (d indexDocument) index() Index {
 	return Index{
 		Also: d.Also, Architecture: d.Architecture, Format: d.Format, Name: d.Name, PublishedAs: d.PublishedAs,
-		Publishers: d.Publishers, Rule: d.Rule, Unchecked: d.Unchecked, Validity: Seconds(d.Validity),
+		Publishers: d.Publishers, Relations: d.Relations, Rule: d.Rule, Unchecked: d.Unchecked, Validity: Seconds(d.Validity),
 	}
 }
 
 func documentOf(x Index) indexDocument {
 	return indexDocument{
 		Name: x.Name, Format: x.Format, PublishedAs: x.PublishedAs, Architecture: x.Architecture,
-		Rule: x.Rule, Publishers: x.Publishers, Also: x.Also, Validity: duration(x.Validity), Unchecked: x.Unchecked,
+		Rule: x.Rule, Relations: x.Relations, Publishers: x.Publishers, Also: x.Also, Validity: duration(x.Validity), Unchecked: x.Unchecked,
 	}
 }
 
@@ -285,7 +288,7 @@ func (p Policy) YAML() ([]byte, error) {
 			Name: s.Name, Mode: s.Mode, Threshold: s.Threshold, Rebuilders: s.Rebuilders, MaxDissent: s.MaxDissent,
 			Settle: &settle, Deadline: duration(s.Deadline), Retries: s.Retries, MinIsolation: s.MinIsolation,
 			Backends: s.Backends, Recipes: s.Recipes, Kinds: s.Kinds, Certificates: s.Certificates,
-			Archives: s.Archives, KeepPackages: duration(s.KeepPackages), Images: s.Images,
+			Archives: s.Archives, KeepPackages: duration(s.KeepPackages), Images: s.Images, RPMHeaders: s.RPMHeaders, SecureBoot: s.SecureBoot,
 		}
 		if age != 0 {
 			suite.MaxCheckpointAge = &age

@@ -65,15 +65,15 @@ func (e edit) loosens() bool {
 	case "Index.Rule":
 		rules := attest.IndexRules()
 		return slices.Index(rules, attest.IndexRule(e.after.String())) < slices.Index(rules, attest.IndexRule(e.before.String()))
-	case "Policy.Insecure", "Policy.LinkKey", "Certificate.Shared", "Archive.Snapshots", "Archive.Buildinfo":
+	case "Policy.Insecure", "Policy.LinkKey", "Certificate.Shared", "Archive.Snapshots", "Archive.Buildinfo", "Suite.RPMHeaders":
 		return !e.after.IsZero()
-	case "Log.Operator", "Index.PublishedAs", "Index.Architecture":
+	case "Log.Operator", "Index.PublishedAs", "Index.Architecture", "Index.Relations":
 		return !e.before.IsZero()
 	case "Policy.Approvers", "Policy.Archives", "Policy.Coordinators", "Policy.Publishers", "Policy.Rebuilders", "Policy.Signers", "Policy.Suites",
 		"Admins.Keys", "Publisher.Suites", "Rebuilder.Architectures",
 		"Archive.BuiltIn", "Archive.Components", "Archive.Keys", "Archive.SnapshotKeys", "Archive.URLs", "Archive.With",
 		"Suite.Approvals", "Suite.Archives", "Suite.Backends", "Suite.Certificates", "Suite.Images", "Suite.Indexes", "Suite.Kinds", "Suite.Rebuilders", "TagRule.Keys",
-		"Index.Also", "Index.Publishers", "Index.Unchecked":
+		"Suite.SecureBoot", "Index.Also", "Index.Publishers", "Index.Unchecked":
 		return e.kind == added || e.kind == replaced
 	case "Policy.Stolen":
 		return e.kind == removed

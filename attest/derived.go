@@ -1,0 +1,146 @@
+package attest
+
+import (
+	"io"
+	"maps"
+	"slices"
+	"strings"
+)
+
+// Derivation is a way to compute a small value from a built file (docs/spec/derived-values.md).
+// The signer never has the file, so rebuilders vote on the value too: it is a member of their
+// artifact set, with the derivation as its kind.
+//
+// What a derivation gives for a file must never change, because agents of all versions must agree.
+type Derivation string
+
+// The derivations. At most one applies to a file.
+const (
+	// DeriveAuthenticode gives the Authenticode digest of an EFI program: 32 bytes of SHA-256.
+	DeriveAuthenticode Derivation = "authenticode"
+	// DeriveRelations gives the fields of a package by which apt or pacman decide what to install.
+	DeriveRelations Derivation = "relations"
+	// DeriveRPMHeader gives the header of an rpm package, which is what rpm verifies a signature over.
+	DeriveRPMHeader Derivation = "rpm-header"
+)
+
+// Derivations returns all derivations, sorted.
+func Derivations() []Derivation {
+	return []Derivation{DeriveAuthenticode, DeriveRelations, DeriveRPMHeader}
+}
+
+// NameFor returns the name of the value that d derives from a file: FILE/DERIVATION. No file name
+// has a slash, so no build can supply such a value, and no earlier release seems to have one.
+func (d Derivation) NameFor(file string) string { return file + "/" + string(d) }
+
+// SplitDerived is the reverse of [Derivation.NameFor]. For the name of a file it returns that
+// name and "".
+func SplitDerived(name string) (file string, d Derivation) {
+	file, rest, _ := strings.Cut(name, "/")
+	return file, Derivation(rest)
+}
+
+// IsDerived reports whether a name in a set or a decision is that of a derived value, not of a file.
+func IsDerived(name string) bool { return strings.Contains(name, "/") }
+
+// Hash is [HashArtifact] for the value that d has derived from the named file.
+func (d Derivation) Hash(value io.Reader, file string) (Artifact, State, error) {
+	a, state, err := HashArtifact(value, file, string(d))
+	if err != nil {
+		return Artifact{}, nil, err
+	}
+	a.Name = d.NameFor(file)
+	return a, state, nil
+}
+
+// Derivation returns how the artifact was derived, or "" if it is a file.
+func (a Artifact) Derivation() Derivation {
+	_, d := SplitDerived(a.Name)
+	return d
+}
+
+// Files returns a copy of the set without its derived values.
+func (s Artifacts) Files() Artifacts {
+	return slices.DeleteFunc(slices.Clone(s), func(a Artifact) bool { return IsDerived(a.Name) })
+}
+
+// Files returns a copy of the decided artifacts without the derived values.
+func (d Decision) Files() []Agreed {
+	return slices.DeleteFunc(slices.Clone(d.Artifacts), func(a Agreed) bool { return IsDerived(a.Name) })
+}
+
+// checkMemberName accepts the name of a file, or of a value that is derived from one.
+func checkMemberName(name string) error {
+	if file, d := SplitDerived(name); slices.Contains(Derivations(), d) {
+		name = file
+	}
+	return CheckArtifactName(name)
+}
+
+// checkDerived requires that each derived value of a sorted set belongs to one of its files.
+func (s Artifacts) checkDerived() error {
+	for _, a := range s {
+		file, d := SplitDerived(a.Name)
+		if d == "" {
+			continue
+		}
+		if _, ok := s.Find(file); !ok || a.Kind != string(d) {
+			return malformed("derived value %q has no file in the set, or is not of kind %s", a.Name, d)
+		}
+	}
+	return nil
+}
+
+// checkMembers checks the length of a list of files and derived values.
+func checkMembers[T any](what string, list []T, name func(T) string) error {
+	files := 0
+	for _, member := range list {
+		if !IsDerived(name(member)) {
+			files++
+		}
+	}
+	switch {
+	case files > MaxArtifacts:
+		return malformed("%d %s, at most %d allowed", files, what, MaxArtifacts)
+	case len(list) == 0 || len(list) > MaxSet:
+		return malformed("%d %s with the derived values, 1 to %d allowed", len(list), what, MaxSet)
+	}
+	return nil
+}
+
+// DeriveParameter is the parameter of a recipe, for any back-end, that lists its derivations: sorted,
+// with one space between them. An agent that does not know it refuses the recipe.
+const DeriveParameter = "derive"
+
+// Derivations returns what [DeriveParameter] lists. The error wraps [ErrMalformed].
+func (r Recipe) Derivations() ([]Derivation, error) {
+	value, given := r.Parameters[DeriveParameter]
+	if !given {
+		return nil, nil
+	}
+	var list []Derivation
+	for word := range strings.SplitSeq(value, " ") {
+		d := Derivation(word)
+		if !slices.Contains(Derivations(), d) || len(list) > 0 && list[len(list)-1] >= d {
+			return nil, malformed("parameter %q is %q; it must list some of %v, in this order", DeriveParameter, clip(value), Derivations())
+		}
+		list = append(list, d)
+	}
+	return list, nil
+}
+
+// WithDerivations returns a copy of the recipe that lists exactly these derivations.
+func (r Recipe) WithDerivations(list ...Derivation) Recipe {
+	var words []string
+	for _, d := range Derivations() {
+		if slices.Contains(list, d) {
+			words = append(words, string(d))
+		}
+	}
+	r.Parameters = maps.Collect(maps.All(r.Parameters))
+	delete(r.Parameters, DeriveParameter)
+	if words != nil {
+		r.Parameters[DeriveParameter] = strings.Join(words, " ")
+	}
+	return r
+}

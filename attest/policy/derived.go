@@ -1,0 +1,109 @@
+package policy
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/reprosign/reprosign/attest"
+)
+
+// Derivations returns the values, sorted, that the policy has a use for in releases of a suite. A
+// request may ask for no others, so programs that cannot read such values meet them only after a
+// policy that they cannot read either.
+func (p *Policy) Derivations(s *Suite) []attest.Derivation {
+	var list []attest.Derivation
+	if s.SecureBoot != nil {
+		list = append(list, attest.DeriveAuthenticode)
+	}
+	if p.ComparesRelations(s.Name) {
+		list = append(list, attest.DeriveRelations)
+	}
+	if s.RPMHeaders {
+		list = append(list, attest.DeriveRPMHeader)
+	}
+	return list
+}
+
+// ComparesRelations reports whether an index with Relations counts the decisions of a suite.
+func (p *Policy) ComparesRelations(suite string) bool {
+	for i := range p.Suites {
+		s := &p.Suites[i]
+		for j := range s.Indexes {
+			if x := &s.Indexes[j]; x.Relations && (s.Name == suite || slices.Contains(x.Also, suite)) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// SigningCertificates returns the fingerprints of the certificates that sign a release with this
+// set, in the policy's order. Those for Secure Boot come last, and only if it has an EFI program.
+func (s *Suite) SigningCertificates(set attest.Artifacts) []string {
+	var list []string
+	for _, c := range s.Certificates {
+		if c.Use == UseArtifacts {
+			list = append(list, c.Fingerprint)
+		}
+	}
+	if slices.ContainsFunc(set, func(a attest.Artifact) bool { return a.Derivation() == attest.DeriveAuthenticode }) {
+		list = append(list, s.SecureBoot...)
+	}
+	return list
+}
+
+// switches names the member of a policy that allows each derivation.
+var switches = map[attest.Derivation]string{
+	attest.DeriveAuthenticode: "a certificate in secure_boot",
+	attest.DeriveRelations:    "an index with relations: true",
+	attest.DeriveRPMHeader:    "rpm_headers: true",
+}
+
+func (p *Policy) admitDerivations(s *Suite, r attest.Recipe) error {
+	asked, err := r.Derivations()
+	if err != nil {
+		return err
+	}
+	for _, d := range asked {
+		if !slices.Contains(p.Derivations(s), d) {
+			return fmt.Errorf("the recipe asks to derive %s, which requires that suite %q has %s", d, s.Name, switches[d])
+		}
+	}
+	return nil
+}
+
+// checkDerived refuses a value that would be signed in a way that the suite does not allow.
+func (s *Suite) checkDerived(a attest.Artifact) error {
+	if d := a.Derivation(); d == attest.DeriveAuthenticode && s.SecureBoot == nil || d == attest.DeriveRPMHeader && !s.RPMHeaders {
+		return fmt.Errorf("suite %q: the derived value %q requires %s", s.Name, a.Name, switches[d])
+	}
+	return nil
+}
+
+func (p Policy) checkSecureBoot(s *Suite) error {
+	if s.SecureBoot == nil {
+		return nil
+	}
+	if err := checkCount("certificates in secure_boot", len(s.SecureBoot), 1, MaxSecureBootCertificates); err != nil {
+		return err
+	}
+	if err := checkList("secure_boot", s.SecureBoot, attest.CheckX509Fingerprint); err != nil {
+		return err
+	}
+	for i := range p.Suites {
+		other := &p.Suites[i]
+		for _, fingerprint := range other.SecureBoot {
+			if other.Name != s.Name && slices.Contains(s.SecureBoot, fingerprint) {
+				return malformed("certificate %s is in secure_boot of suite %q too; firmware could not tell whose rules a program has met", fingerprint, clip(other.Name))
+			}
+		}
+	}
+	return nil
+}
+
+// usesDerivations reports whether any release may have derived values.
+func (p *Policy) usesDerivations() bool {
+	return slices.ContainsFunc(p.Suites, func(s Suite) bool {
+		return s.SecureBoot != nil || s.RPMHeaders || slices.ContainsFunc(s.Indexes, func(x Index) bool { return x.Relations })
+	})
+}
