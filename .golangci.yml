@@ -81,6 +81,7 @@ linters:
             - github.com/klauspost/compress
             - github.com/pierrec/lz4
             - github.com/ulikunitz/xz # in two packages: rule xz
+            - golang.org/x/crypto/cryptobyte
             - golang.org/x/mod
             - github.com/ProtonMail/go-crypto # in attest/openpgp alone: rule openpgp
             - filippo.io/mldsa
@@ -95,7 +96,7 @@ linters:
             - {pkg: database/sql, desc: "attest stores nothing"}
             - {pkg: log, desc: "attest returns errors and logs nothing"}
             - {pkg: crypto/tls, desc: "attest is pure: bytes in, values out"}
-            - {pkg: crypto/x509, desc: "crypto/x509 reaches net and reads the system's roots"}
+            - {pkg: crypto/x509$, desc: "crypto/x509 reaches net and reads the system's roots"}
             - {pkg: encoding/json, desc: "encoding/json accepts duplicate, unknown and wrongly cased names; use go-json-experiment/json"}
             - {pkg: math/rand, desc: "attest is deterministic; secrets come from crypto/rand"}
 

@@ -24,7 +24,7 @@ const (
 	// MaxEarlier bounds the earlier decisions whose signatures are reused.
 	MaxEarlier = 64
 
-	maxSignatures = attest.MaxArtifacts * policy.MaxCertificates
+	maxSignatures = attest.MaxSet * policy.MaxCertificates
 )
 
 // Bundle is the evidence for one release. Members are in the order and
@@ -46,12 +46,12 @@ type Bundle struct {
 	Votes        []*attest.Envelope `json:"votes"`      // votes and reports, by digest
 }
 
-// Signature is one OpenPGP signature over one artifact.
+// Signature is one signature over a file or a derived value.
 type Signature struct {
 	Artifact    string               `json:"artifact"`
-	Certificate string               `json:"certificate"` // fingerprint of the signing key
+	Certificate string               `json:"certificate"` // fingerprint of the signing key, or of the X.509 certificate
 	Kind        attest.SignatureKind `json:"kind"`
-	Signature   []byte               `json:"signature"` // binary packet
+	Signature   []byte               `json:"signature"` // binary OpenPGP packet, or PKCS #7 in DER
 }
 
 // Parse reads a bundle. It accepts exactly the bytes that [Bundle.Encode]
@@ -112,8 +112,11 @@ func (b *Bundle) check() error {
 		if i > 0 && compareSignatures(b.Signatures[i-1], s) == 0 {
 			return malformed("two signatures over %.128q by certificate %.40s; only one is allowed", s.Artifact, s.Certificate)
 		}
-		if s.Kind != attest.DetachedBinary {
-			return malformed("signature of kind %.40q, expected %q", s.Kind, attest.DetachedBinary)
+		if kind := attest.SignatureKindOf(s.Certificate); s.Kind != kind {
+			return malformed("signature of kind %.40q, expected %q", s.Kind, kind)
+		}
+		if !s.Kind.Signs(s.Artifact) {
+			return malformed("%.160q gets no signature of kind %s", s.Artifact, s.Kind)
 		}
 		if err := checkSize("signature", s.Signature, openpgp.MaxSignature); err != nil {
 			return err

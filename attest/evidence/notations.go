@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/authenticode"
 	"github.com/reprosign/reprosign/attest/openpgp"
 )
 
@@ -21,12 +22,21 @@ const (
 	NotationApproval = "approval@reprosign.github.io"
 )
 
+// Reference returns the text by which a signature names its decision: the value of
+// [NotationEvidence], and the description of an Authenticode signature.
+func Reference(origin string, decision attest.Digest) string { return origin + " " + decision.String() }
+
+func parseReference(text string) (attest.Digest, error) {
+	_, digest, _ := strings.Cut(text, " ")
+	return attest.ParseDigest(digest)
+}
+
 // Notations returns what a signature over a file says besides who and when.
 // The signer writes them and the verifier expects them, to the byte: they
 // follow from the logged decision and the file alone.
 func Notations(origin string, decision attest.Digest, ground attest.Ground, sha512 attest.Digest512) []openpgp.Notation {
 	return []openpgp.Notation{
-		{Name: NotationEvidence, Value: origin + " " + decision.String()},
+		{Name: NotationEvidence, Value: Reference(origin, decision)},
 		{Name: NotationGround, Value: string(ground)},
 		{Name: NotationDataDigest, Value: "sha512:" + sha512.String()},
 	}
@@ -38,7 +48,7 @@ func ApprovedNotations(origin string, digest attest.Digest, d attest.ApprovedDec
 	return append(Notations(origin, digest, attest.GroundApproval, sha512), openpgp.Notation{Name: NotationApproval, Value: d.Sentence()})
 }
 
-// DecisionNamed returns the digest of the decision that a signature says it was
+// DecisionNamed returns the digest of the decision that an OpenPGP signature says it was
 // made on. Nothing is verified.
 func DecisionNamed(signature []byte) (attest.Digest, error) {
 	parsed, err := openpgp.ParseSignature(signature)
@@ -47,9 +57,20 @@ func DecisionNamed(signature []byte) (attest.Digest, error) {
 	}
 	for _, n := range parsed.Notations {
 		if n.Name == NotationEvidence {
-			_, digest, _ := strings.Cut(n.Value, " ")
-			return attest.ParseDigest(digest)
+			return parseReference(n.Value)
 		}
 	}
 	return attest.Digest{}, fmt.Errorf("signature names no decision: it has no notation %s", NotationEvidence)
+}
+
+// Decision is [DecisionNamed] for a signature of any kind.
+func (s Signature) Decision() (attest.Digest, error) {
+	if s.Kind != attest.Authenticode {
+		return DecisionNamed(s.Signature)
+	}
+	parsed, err := authenticode.Open(s.Signature)
+	if err != nil {
+		return attest.Digest{}, err
+	}
+	return parseReference(parsed.Description)
 }

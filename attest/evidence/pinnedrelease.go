@@ -30,8 +30,8 @@ func (v *verifier) holds(rules *policy.Policy, witnesses policy.Witnesses, count
 	if rule := suite.TagRule(v.c.Request.Source); rule != nil && !rule.HasAll(v.suite.TagKeys(v.c.Request.Source)) {
 		return errors.New("its tag may lack a signature by the keys that are now required")
 	}
-	for _, c := range v.certificates {
-		if err := suite.MaySign(c.Fingerprint()); err != nil {
+	for _, s := range v.bundle.Signatures {
+		if err := suite.MaySign(s.Certificate); err != nil {
 			return err
 		}
 	}

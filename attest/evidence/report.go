@@ -47,6 +47,7 @@ type Report struct {
 
 	decision   attest.Digest
 	set        attest.Artifacts
+	signing    []string // fingerprints, in the policy's order
 	signatures []signature
 }
 
@@ -60,7 +61,9 @@ type Step struct {
 type signature struct {
 	Signature
 
-	certificate *openpgp.Certificate
+	certificate *openpgp.Certificate // nil for Authenticode, which is verified already
+	holder      string
+	created     attest.Time
 	reused      bool
 }
 
@@ -144,6 +147,7 @@ func standing(unwitnessed bool, by []translog.Cosignature, insecure bool) (c []s
 // the version with the tag, but a tree need not have a name. A package among its files shows
 // that it has the requested one.
 func NamedByPublisher(backend string, artifacts attest.Artifacts) string {
+	artifacts = artifacts.Files()
 	silent := slices.IndexFunc(artifacts, func(a attest.Artifact) bool { return !describesItself(a) })
 	switch {
 	case silent < 0, backend == "debian", backend == "golang":
@@ -169,8 +173,8 @@ func (r *Report) Covers(a attest.Artifact) error {
 
 func (r *Report) find(a attest.Artifact) (attest.Artifact, error) {
 	for _, decided := range r.set {
-		same := decided.Size == a.Size && decided.SHA256 == a.SHA256 && decided.SHA512 == a.SHA512
-		switch {
+		switch same := sameBytes(decided, a); {
+		case attest.IsDerived(decided.Name): // no file, even if one has its bytes
 		case same && (a.Name == decided.Name || a.Name == ""):
 			return decided, nil
 		case same:
@@ -181,6 +185,10 @@ func (r *Report) find(a attest.Artifact) (attest.Artifact, error) {
 		}
 	}
 	return attest.Artifact{}, notVerified("file", errors.New("it is not an artifact of this release"))
+}
+
+func sameBytes(a, b attest.Artifact) bool {
+	return a.Size == b.Size && a.SHA256 == b.SHA256 && a.SHA512 == b.SHA512
 }
 
 // CheckFile reads a file once and reports what the evidence says about it. The
@@ -198,20 +206,32 @@ func (r *Report) CheckFile(name string, file io.Reader) (*File, error) {
 	if f.Artifact, err = r.find(found); err != nil {
 		return nil, err
 	}
-	for _, s := range r.signatures {
-		if s.Artifact != f.Artifact.Name {
-			continue
-		}
-		verified, err := openpgp.VerifyState(s.certificate, s.Signature.Signature, state)
-		if err != nil {
-			return nil, notVerified("signature", err)
-		}
-		f.Signatures = append(f.Signatures, FileSignature{
-			Certificate: s.Certificate, UserID: s.certificate.UserIDs()[0], Created: verified.Created, Reused: s.reused,
-		})
+	verified, err := r.signaturesOver(f.Artifact.Name, state)
+	if err != nil {
+		return nil, err
 	}
-	if len(f.Signatures) == 0 {
-		return nil, notVerified("signature", fmt.Errorf("%q is decided, but %w over it", f.Artifact.Name, ErrUnsigned))
+	for _, s := range verified {
+		f.Signatures = append(f.Signatures, s.FileSignature)
 	}
 	return f, nil
+}
+
+// signaturesOver verifies all signatures over a member of the set, of which there must be one.
+func (r *Report) signaturesOver(name string, state attest.State) (verified []EmbeddedSignature, err error) {
+	for _, s := range r.signatures {
+		if s.Artifact != name {
+			continue
+		}
+		if s.Kind != attest.Authenticode {
+			if _, err := openpgp.VerifyState(s.certificate, s.Signature.Signature, state); err != nil {
+				return nil, notVerified("signature", err)
+			}
+		}
+		about := FileSignature{Certificate: s.Certificate, UserID: s.holder, Created: s.created.Time(), Reused: s.reused}
+		verified = append(verified, EmbeddedSignature{about, s.Signature.Signature})
+	}
+	if verified == nil {
+		return nil, notVerified("signature", fmt.Errorf("%q is decided, but %w over it", name, ErrUnsigned))
+	}
+	return verified, nil
 }

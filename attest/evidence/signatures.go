@@ -83,9 +83,12 @@ func (v *verifier) openSignatures() (string, error) {
 }
 
 func (v *verifier) openSignature(s Signature) (signature, error) {
-	i := slices.IndexFunc(v.bundle.Artifacts, func(a attest.Artifact) bool { return a.Name == s.Artifact })
-	if i < 0 {
+	a, ok := v.bundle.Artifacts.Find(s.Artifact)
+	if !ok {
 		return signature{}, malformed("not an artifact of this release")
+	}
+	if s.Kind == attest.Authenticode {
+		return v.openAuthenticode(s, a)
 	}
 	c := slices.IndexFunc(v.certificates, func(c certificate) bool { return c.Fingerprint() == s.Certificate })
 	if c < 0 {
@@ -98,27 +101,31 @@ func (v *verifier) openSignature(s Signature) (signature, error) {
 	if parsed.IssuerFingerprint != s.Certificate {
 		return signature{}, fmt.Errorf("%w: it is by %s, listed under %s", openpgp.ErrOtherKey, parsed.IssuerFingerprint, s.Certificate)
 	}
-	v.certificates[c].used = true
-	opened := signature{Signature: s, certificate: v.certificates[c].Certificate}
-	if v.decided.explains(parsed, v.bundle.Artifacts[i]) {
-		return opened, nil
+	by := &v.certificates[c]
+	by.used = true
+	d := v.named(a, func(d *decided) bool {
+		return attest.At(parsed.Created) == d.Decided && slices.Equal(parsed.Notations, Notations(d.origin, d.digest, d.Ground, a.SHA512))
+	})
+	if d == nil {
+		return signature{}, fmt.Errorf("its time and notations name no decision in this bundle about the artifact; it says %v, created %v",
+			parsed.Notations, attest.At(parsed.Created))
 	}
-	for j := range v.earlier {
-		if v.earlier[j].explains(parsed, v.bundle.Artifacts[i]) {
-			v.earlier[j].used = true
-			opened.reused = true
-			return opened, nil
-		}
-	}
-	return signature{}, fmt.Errorf("its time and notations name no decision in this bundle about the artifact; it says %v, created %v",
-		parsed.Notations, attest.At(parsed.Created))
+	return signature{Signature: s, certificate: by.Certificate, holder: by.UserIDs()[0], created: d.Decided, reused: d != &v.decided}, nil
 }
 
-// explains reports whether a signature over a says exactly what this decision
-// makes it say.
-func (d *decided) explains(s *openpgp.Signature, a attest.Artifact) bool {
-	return d.agreedOn(a) && attest.At(s.Created) == d.Decided &&
-		slices.Equal(s.Notations, Notations(d.origin, d.digest, d.Ground, a.SHA512))
+// named returns the decision about a that explains all that a signature says: the release's own,
+// an earlier one, or nil.
+func (v *verifier) named(a attest.Artifact, explains func(*decided) bool) *decided {
+	if explains(&v.decided) {
+		return &v.decided
+	}
+	for i := range v.earlier {
+		if d := &v.earlier[i]; d.agreedOn(a) && explains(d) {
+			d.used = true
+			return d
+		}
+	}
+	return nil
 }
 
 // signatureSays reports why a signature does not say exactly what its decision makes it say.

@@ -224,5 +224,6 @@ func (v *verifier) artifacts() (string, error) {
 	if err := v.suite.CheckRelease(v.c.Request.Source, v.bundle.Artifacts); err != nil {
 		return "", err
 	}
-	return fmt.Sprintf("%d, of kinds that the suite allows", len(v.bundle.Artifacts)), nil
+	v.report.signing = v.suite.SigningCertificates(v.bundle.Artifacts)
+	return fmt.Sprintf("%d, of kinds that the suite allows", len(v.bundle.Artifacts.Files())), nil
 }

@@ -1,0 +1,76 @@
+package authenticode
+
+import (
+	"bytes"
+	"crypto/rsa"
+	"crypto/sha256"
+	"crypto/x509/pkix"
+	"encoding/asn1"
+	"fmt"
+)
+
+// Limits of certificates.
+const (
+	// MaxCertificate bounds a certificate in DER, in bytes.
+	MaxCertificate = 4 << 10
+	// MinRSABits is the shortest key, and the only size that all firmware accepts.
+	MinRSABits = 2048
+	// MaxRSABits is the longest key.
+	MaxRSABits = 4096
+)
+
+// Certificate is an X.509 certificate of an RSA key. A policy names it by the digest of all its
+// bytes, so its own signature, its dates and its extensions are left to the firmware.
+type Certificate struct {
+	der             []byte
+	issuerAndSerial []byte // in DER, by which a signature names it
+	subject         string
+	key             *rsa.PublicKey
+}
+
+// certificateStart is a Certificate of RFC 5280 up to its key.
+type certificateStart struct {
+	ToBeSigned struct {
+		Version                             int `asn1:"optional,explicit,default:0,tag:0"`
+		Serial, Algorithm, Issuer, Validity asn1.RawValue
+		Subject                             pkix.RDNSequence
+		Key                                 struct {
+			Algorithm asn1.RawValue
+			Bits      asn1.BitString
+		}
+	}
+}
+
+// ParseCertificate reads a certificate in DER. The error wraps attest.ErrMalformed.
+func ParseCertificate(der []byte) (*Certificate, error) {
+	if len(der) > MaxCertificate {
+		return nil, malformed("X.509 certificate of %d bytes, at most %d allowed", len(der), MaxCertificate)
+	}
+	var start certificateStart
+	if rest, err := asn1.Unmarshal(der, &start); err != nil || len(rest) > 0 {
+		return nil, malformed("not one X.509 certificate in DER")
+	}
+	c, key := start.ToBeSigned, new(rsa.PublicKey)
+	if !bytes.Equal(c.Key.Algorithm.FullBytes, algorithmRSA) {
+		return nil, malformed("the X.509 certificate has no RSA key, which Secure Boot requires")
+	}
+	if rest, err := asn1.Unmarshal(c.Key.Bits.RightAlign(), key); err != nil || len(rest) > 0 || key.N.Sign() < 0 {
+		return nil, malformed("the RSA key of the X.509 certificate is damaged")
+	}
+	if bits := key.N.BitLen(); bits < MinRSABits || bits > MaxRSABits {
+		return nil, malformed("the X.509 certificate has an RSA key of %d bits, %d to %d allowed", bits, MinRSABits, MaxRSABits)
+	}
+	return &Certificate{der: bytes.Clone(der), issuerAndSerial: sequence(c.Issuer.FullBytes, c.Serial.FullBytes), subject: c.Subject.String(), key: key}, nil
+}
+
+// DER returns a copy of the certificate's bytes.
+func (c *Certificate) DER() []byte { return bytes.Clone(c.der) }
+
+// Fingerprint returns the SHA-256 of [Certificate.DER] in 64 upper-case hexadecimal digits.
+func (c *Certificate) Fingerprint() string { return fmt.Sprintf("%X", sha256.Sum256(c.der)) }
+
+// PublicKey returns the certificate's key. The caller must not change it.
+func (c *Certificate) PublicKey() *rsa.PublicKey { return c.key }
+
+// Subject returns the holder's name as in RFC 2253, such as "CN=Example". It may have control characters.
+func (c *Certificate) Subject() string { return c.subject }

@@ -1,0 +1,76 @@
+package authenticode
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+
+	"golang.org/x/crypto/cryptobyte"
+	"golang.org/x/crypto/cryptobyte/asn1"
+
+	"github.com/reprosign/reprosign/attest"
+)
+
+// Parts that are the same in every signature, in DER.
+var (
+	oidSignedData    = oid(1, 2, 840, 113549, 1, 7, 2)
+	oidContentType   = oid(1, 2, 840, 113549, 1, 9, 3)
+	oidMessageDigest = oid(1, 2, 840, 113549, 1, 9, 4)
+	oidIndirectData  = oid(1, 3, 6, 1, 4, 1, 311, 2, 1, 4)
+	oidOpusInfo      = oid(1, 3, 6, 1, 4, 1, 311, 2, 1, 12)
+	oidPEImageData   = oid(1, 3, 6, 1, 4, 1, 311, 2, 1, 15)
+
+	algorithmSHA256 = sequence(oid(2, 16, 840, 1, 101, 3, 4, 2, 1), element(asn1.NULL))
+	algorithmRSA    = sequence(oid(1, 2, 840, 113549, 1, 1, 1), element(asn1.NULL))
+	version1        = element(asn1.INTEGER, []byte{1})
+)
+
+// element returns one element in DER. The builder fails only for tags above 30 and for 4 GiB.
+func element(tag asn1.Tag, content ...[]byte) []byte {
+	var b cryptobyte.Builder
+	b.AddASN1(tag, func(b *cryptobyte.Builder) { b.AddBytes(slices.Concat(content...)) })
+	return b.BytesOrPanic()
+}
+
+func oid(arcs ...int) []byte {
+	var b cryptobyte.Builder
+	b.AddASN1ObjectIdentifier(arcs)
+	return b.BytesOrPanic()
+}
+
+func sequence(members ...[]byte) []byte { return element(asn1.SEQUENCE, members...) }
+
+func set(members ...[]byte) []byte {
+	return element(asn1.SET, slices.SortedFunc(slices.Values(members), bytes.Compare)...)
+}
+
+// tagged returns the constructed element [n].
+func tagged(n asn1.Tag, members ...[]byte) []byte {
+	return element(n.ContextSpecific().Constructed(), members...)
+}
+
+// content returns an element without its tag and length, or nil if it is damaged.
+func content(der cryptobyte.String) []byte {
+	var inside cryptobyte.String
+	if !der.ReadAnyASN1(&inside, nil) {
+		return nil
+	}
+	return inside
+}
+
+// member descends into nested elements by their positions, from 0. It returns nil if one is missing.
+func member(der cryptobyte.String, path ...int) []byte {
+	for _, position := range path {
+		rest := cryptobyte.String(content(der))
+		for range position + 1 {
+			if !rest.ReadAnyASN1Element(&der, nil) {
+				return nil
+			}
+		}
+	}
+	return der
+}
+
+func malformed(format string, args ...any) error {
+	return fmt.Errorf("%w: %w", attest.ErrMalformed, fmt.Errorf(format, args...))
+}

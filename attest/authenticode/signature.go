@@ -1,0 +1,144 @@
+package authenticode
+
+import (
+	"bytes"
+	"crypto"
+	"crypto/rsa"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"strings"
+
+	"golang.org/x/crypto/cryptobyte/asn1"
+
+	"github.com/reprosign/reprosign/attest"
+)
+
+// Limits of signatures, in bytes.
+const (
+	MaxDescription = 512
+	MaxSignature   = 16 << 10
+)
+
+// ErrBadSignature says that the key of a signature's certificate did not make it.
+var ErrBadSignature = errors.New("the Authenticode signature is not valid for its certificate")
+
+// Signature is all that a signature says.
+type Signature struct {
+	Certificate *Certificate
+	Digest      attest.Digest // the Authenticode digest of the program
+	Description string        // printable ASCII, which tools show as the program's name
+}
+
+// Sign returns the signature over an Authenticode digest, in DER. It asks the key once, with
+// [crypto.SHA256], and verifies the answer.
+func Sign(c *Certificate, key crypto.Signer, digest attest.Digest, description string) ([]byte, error) {
+	if err := checkDescription(description); err != nil {
+		return nil, err
+	}
+	s := Signature{c, digest, description}
+	value, err := key.Sign(nil, s.hash(), crypto.SHA256)
+	if err != nil {
+		return nil, fmt.Errorf("making an Authenticode signature: %w", err)
+	}
+	if err := s.verify(value); err != nil {
+		return nil, err
+	}
+	return s.encode(value), nil
+}
+
+// Open reads what [Sign] wrote, and verifies it with the certificate in it. The caller must compare
+// that certificate and the digest with those it expects. The error wraps [attest.ErrMalformed] or
+// [ErrBadSignature].
+func Open(der []byte) (*Signature, error) {
+	if len(der) > MaxSignature {
+		return nil, malformed("PKCS #7 signature of %d bytes, at most %d allowed", len(der), MaxSignature)
+	}
+	// The values are taken from where encode puts them. Encoding them again checks everything else.
+	signedData := member(der, 1, 0)
+	indirectData, certificate, signerInfo := member(signedData, 2, 1, 0), member(signedData, 3, 0), member(signedData, 4, 0)
+	value := content(member(signerInfo, 5))
+	s := &Signature{Description: descriptionIn(member(signerInfo, 3))}
+	copy(s.Digest[:], content(member(indirectData, 1, 1)))
+	var err error
+	if s.Certificate, err = ParseCertificate(certificate); err != nil {
+		return nil, fmt.Errorf("PKCS #7 signature: %w", err)
+	}
+	if checkDescription(s.Description) != nil || !bytes.Equal(s.encode(value), der) {
+		return nil, malformed("the PKCS #7 signature is not in the form that reprosign writes")
+	}
+	if err := s.verify(value); err != nil {
+		return nil, err
+	}
+	return s, nil
+}
+
+func checkDescription(text string) error {
+	if text == "" || len(text) > MaxDescription || strings.ContainsFunc(text, func(r rune) bool { return r < ' ' || r > '~' }) {
+		return malformed("the description of a signature must have 1 to %d printable ASCII characters", MaxDescription)
+	}
+	return nil
+}
+
+// descriptionIn searches the three attributes, since DER orders them by their length.
+func descriptionIn(attributes []byte) string {
+	for i := range 3 {
+		if bytes.Equal(member(attributes, i, 0), oidOpusInfo) {
+			return string(content(member(attributes, i, 1, 0, 0, 0)))
+		}
+	}
+	return ""
+}
+
+func (s *Signature) verify(value []byte) error {
+	if rsa.VerifyPKCS1v15(s.Certificate.key, crypto.SHA256, s.hash(), value) != nil {
+		return ErrBadSignature
+	}
+	return nil
+}
+
+// hash returns what the key signs.
+func (s *Signature) hash() []byte {
+	sum := sha256.Sum256(s.attributes())
+	return sum[:]
+}
+
+// indirectData returns the SpcIndirectDataContent. Its flags and its file name are obsolete, and empty.
+func (s *Signature) indirectData() []byte {
+	flags, file := element(asn1.BIT_STRING, []byte{0}), tagged(0, tagged(2, element(asn1.Tag(0).ContextSpecific())))
+	return sequence(
+		sequence(oidPEImageData, sequence(flags, file)),
+		sequence(algorithmSHA256, element(asn1.OCTET_STRING, s.Digest[:])),
+	)
+}
+
+// attributes returns the set of authenticated attributes.
+func (s *Signature) attributes() []byte {
+	digest := sha256.Sum256(content(s.indirectData())) // PKCS #7 leaves out tag and length
+	programName := tagged(0, element(asn1.Tag(1).ContextSpecific(), []byte(s.Description)))
+	return set(
+		sequence(oidContentType, set(oidIndirectData)),
+		sequence(oidMessageDigest, set(element(asn1.OCTET_STRING, digest[:]))),
+		sequence(oidOpusInfo, set(sequence(programName))),
+	)
+}
+
+// encode returns the ContentInfo of RFC 2315 around the value that the key gave.
+func (s *Signature) encode(value []byte) []byte {
+	signerInfo := sequence(
+		version1,
+		s.Certificate.issuerAndSerial,
+		algorithmSHA256,
+		tagged(0, content(s.attributes())),
+		algorithmRSA,
+		element(asn1.OCTET_STRING, value),
+	)
+	signedData := sequence(
+		version1,
+		set(algorithmSHA256),
+		sequence(oidIndirectData, tagged(0, s.indirectData())),
+		tagged(0, s.Certificate.der),
+		set(signerInfo),
+	)
+	return sequence(oidSignedData, tagged(0, signedData))
+}

@@ -1,0 +1,101 @@
+package evidence
+
+import (
+	"crypto/sha512"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/authenticode"
+)
+
+// ErrNotDerived says that the rebuilders voted on no value of some kind for a file, so that the
+// release has no signature that goes into it.
+var ErrNotDerived = errors.New("the rebuilders voted on no such value")
+
+// Embedded is what the evidence says about the signatures that go into a file: an EFI program or
+// an rpm package.
+type Embedded struct {
+	File       attest.Artifact     // as it was built, without a signature
+	Signatures []EmbeddedSignature // at least one, in the policy's order of certificates
+}
+
+// EmbeddedSignature is a signature that was verified over a derived value. For Authenticode, UserID
+// is the subject of the certificate, and Created is the time of the decision.
+type EmbeddedSignature struct {
+	FileSignature
+
+	Data []byte // PKCS #7 in DER, or a binary OpenPGP packet
+}
+
+// CheckDerived is [Report.CheckFile] for a value that the caller has derived from a file, signed
+// or not. file is the name of that file; empty means that any name will do. Errors about the evidence
+// wrap [ErrNotVerified], and may wrap [ErrNotDerived] or [ErrUnsigned].
+func (r *Report) CheckDerived(file string, d attest.Derivation, value io.Reader) (*Embedded, error) {
+	found, state, err := d.Hash(value, "file")
+	if err != nil {
+		return nil, err
+	}
+	decided, err := r.findDerived(file, found)
+	if err != nil {
+		return nil, notVerified("file", err)
+	}
+	e := &Embedded{}
+	file, _ = attest.SplitDerived(decided.Name)
+	e.File, _ = r.set.Find(file)
+	if e.Signatures, err = r.signaturesOver(decided.Name, state); err != nil {
+		return nil, err
+	}
+	slices.SortFunc(e.Signatures, func(a, b EmbeddedSignature) int {
+		return slices.Index(r.signing, a.Certificate) - slices.Index(r.signing, b.Certificate)
+	})
+	return e, nil
+}
+
+func (r *Report) findDerived(file string, found attest.Artifact) (attest.Artifact, error) {
+	d := found.Derivation()
+	ofKind := func(a attest.Artifact) bool { return a.Derivation() == d }
+	same := func(a attest.Artifact) bool { return ofKind(a) && sameBytes(a, found) }
+	named, hasValue := r.set.Find(d.NameFor(file))
+	_, hasFile := r.set.Find(file)
+	switch other := slices.IndexFunc(r.set, same); {
+	case same(named):
+		return named, nil
+	case other >= 0 && file == "":
+		return r.set[other], nil
+	case other >= 0:
+		right, _ := attest.SplitDerived(r.set[other].Name)
+		return attest.Artifact{}, fmt.Errorf("these bytes were decided under the name %q, not %q", right, file)
+	case hasValue:
+		return attest.Artifact{}, fmt.Errorf("%q is not the file that was decided under this name: its derived value %s differs", file, d)
+	case hasFile, file == "" && !slices.ContainsFunc(r.set, ofKind):
+		return attest.Artifact{}, fmt.Errorf("%s: %w", d, ErrNotDerived)
+	}
+	return attest.Artifact{}, errors.New("it is not an artifact of this release")
+}
+
+// openAuthenticode verifies a signature for Secure Boot. It needs no file, because the signature
+// contains its certificate and the digest that the rebuilders voted on.
+func (v *verifier) openAuthenticode(s Signature, a attest.Artifact) (signature, error) {
+	if err := v.suite.MaySign(s.Certificate); err != nil {
+		return signature{}, err
+	}
+	parsed, err := authenticode.Open(s.Signature)
+	if err != nil {
+		return signature{}, err
+	}
+	if by := parsed.Certificate.Fingerprint(); by != s.Certificate {
+		return signature{}, fmt.Errorf("it is by certificate %s, listed under %s", by, s.Certificate)
+	}
+	digest := parsed.Digest[:]
+	if !sameBytes(a, attest.Artifact{Size: int64(len(digest)), SHA256: attest.SHA256(digest), SHA512: sha512.Sum512(digest)}) {
+		return signature{}, errors.New("it is over another Authenticode digest than the rebuilders voted on")
+	}
+	d := v.named(a, func(d *decided) bool { return parsed.Description == Reference(d.origin, d.digest) })
+	if d == nil {
+		return signature{}, fmt.Errorf("its description names no decision in this bundle about the artifact; it says %q", parsed.Description)
+	}
+	return signature{Signature: s, holder: parsed.Certificate.Subject(), created: d.Decided, reused: d != &v.decided}, nil
+}
