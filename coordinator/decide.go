@@ -223,13 +223,10 @@ func (c *Coordinator) accept(u Undecided, r bus.DecideResult) (Decision, error) 
 	if err != nil {
 		return Decision{}, err
 	}
-	out := Decision{Release: u.Release, Fence: u.Fence, Envelope: r.Decision, Decision: d, Entry: logged, Expires: version.Expires}
-	for _, cert := range suite.Certificates {
-		if cert.Use == policy.UseArtifacts {
-			out.Certificates = append(out.Certificates, cert.Fingerprint)
-		}
-	}
-	return out, nil
+	return Decision{
+		Release: u.Release, Fence: u.Fence, Envelope: r.Decision, Decision: d, Entry: logged, Expires: version.Expires,
+		Certificates: suite.SigningCertificates(u.Artifacts),
+	}, nil
 }
 
 // leavesOut reports a statement that the signer was sent and did not list, though

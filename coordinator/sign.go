@@ -266,7 +266,7 @@ func (c *Coordinator) ask(ctx context.Context, made *Made, parts *Parts, p prove
 // linksOf verifies the signer's link signatures, if it made any, and returns the links.
 func linksOf(j Job, key attest.VerifierKey, signatures [][]byte) (map[attest.Digest][]byte, error) {
 	links := map[attest.Digest][]byte{}
-	for _, a := range j.Artifacts {
+	for _, a := range j.Artifacts.Files() {
 		if i := slices.Index(j.Missing, a.Name); i >= 0 && i < len(signatures) {
 			var err error
 			if links[a.SHA256], err = link.Encode(key, a, signatures[i]); err != nil {
@@ -305,7 +305,7 @@ func (c *Coordinator) bundle(ctx context.Context, made Made, p proven, parts *Pa
 	}
 	for name, signature := range made.Signatures {
 		in.Signatures = append(in.Signatures, evidence.Signature{
-			Artifact: name, Certificate: j.Certificate, Kind: attest.DetachedBinary, Signature: signature,
+			Artifact: name, Certificate: j.Certificate, Kind: attest.SignatureKindOf(j.Certificate), Signature: signature,
 		})
 	}
 	under, err := c.earlier(ctx, &in, p.under)
@@ -329,7 +329,7 @@ func (c *Coordinator) earlier(ctx context.Context, in *evidence.Parts, version *
 	own := in.Decision.Envelope.Digest()
 	known, under := map[attest.Digest]bool{own: true}, []attest.Digest{}
 	for _, s := range in.Signatures {
-		named, err := evidence.DecisionNamed(s.Signature)
+		named, err := s.Decision()
 		if err != nil {
 			return nil, fmt.Errorf("signature of %s: %w", s.Artifact, err)
 		}
@@ -363,7 +363,7 @@ func certificates(made Made, parts *Parts, signatures []evidence.Signature) ([]*
 	var out []*openpgp.Certificate
 	taken := map[string]bool{}
 	for _, s := range signatures {
-		if taken[s.Certificate] {
+		if taken[s.Certificate] || s.Kind == attest.Authenticode { // that kind contains its certificate
 			continue
 		}
 		taken[s.Certificate] = true

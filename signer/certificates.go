@@ -14,7 +14,7 @@ import (
 // an error if the device's key is not the one in the certificate, or if the signer holds the
 // certificate already. Only the policy decides what a certificate signs.
 func (s *Signer) Hold(c Certificate) error {
-	if err := c.check(); err != nil {
+	if err := s.admit(c); err != nil {
 		return err
 	}
 	if _, twice := s.certificates.LoadOrStore(c.Certificate.Fingerprint(), c); twice {
@@ -26,24 +26,24 @@ func (s *Signer) Hold(c Certificate) error {
 // Replace is [Signer.Hold] for a certificate of which the signer may hold an earlier version. The
 // caller must have checked that signatures which verify with that one also verify with this one.
 func (s *Signer) Replace(c Certificate) error {
-	if err := c.check(); err != nil {
+	if err := s.admit(c); err != nil {
 		return err
 	}
 	s.certificates.Store(c.Certificate.Fingerprint(), c)
 	return nil
 }
 
-func (c Certificate) check() error {
+func (s *Signer) admit(c Certificate) error {
 	if c.Revoked {
 		return nil
 	}
 	if !key.SamePublic(c.Key.Public(), c.Certificate.SigningKey()) {
 		return fmt.Errorf("certificate %s: the key in the device is not the key of this certificate", c.Certificate.Fingerprint())
 	}
-	return nil
+	return s.dedicate(c.Key.Public(), c.fingerprint())
 }
 
-// certificate returns a certificate that is held and not revoked.
+// certificate returns an OpenPGP certificate that is held and not revoked.
 func (s *Signer) certificate(fingerprint string) (Certificate, bool) {
 	found, _ := s.certificates.Load(fingerprint)
 	c, held := found.(Certificate)

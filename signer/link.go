@@ -4,10 +4,11 @@ import (
 	"context"
 	"log/slog"
 
+	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/link"
 )
 
-// links signs the artifacts of a warrant for rebuilderd's clients, if the admins want that. A
+// links signs the files of a warrant for rebuilderd's clients, if the admins want that. A
 // missing key is only a warning, so that it does not hold up the OpenPGP signatures.
 func (s *Signer) links(ctx context.Context, w *warrant) ([][]byte, error) {
 	if w.linkKey.IsZero() {
@@ -20,6 +21,9 @@ func (s *Signer) links(ctx context.Context, w *warrant) ([][]byte, error) {
 	}
 	signatures := make([][]byte, len(w.artifacts))
 	for i, a := range w.artifacts {
+		if attest.IsDerived(a.Name) {
+			continue
+		}
 		var err error
 		if signatures[i], err = link.Sign(s.linkKey, a); err != nil {
 			return nil, err

@@ -48,7 +48,7 @@ func (s *Signer) promise(w *warrant) error {
 	for i, a := range w.artifacts {
 		promises[i] = promise.Promise{SHA512: a.SHA512, Decision: promise.Decision{Release: w.named[i].Release, Statement: w.named[i].Statement}}
 	}
-	err := s.give(w.certificate.Certificate.Fingerprint(), promises...)
+	err := s.give(w.certificate.fingerprint(), promises...)
 	if errors.Is(err, promise.ErrOther) { // between the look at the log and now
 		return refusal(bus.KindNotReady, "the same bytes are being signed for another release: %w", err)
 	}

@@ -9,12 +9,9 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/attest/evidence"
-	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/translog"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/signer/key"
 	"github.com/reprosign/reprosign/signer/ledger"
 )
 
@@ -54,7 +51,7 @@ func (s *Signer) Sign(ctx context.Context, req bus.SignRequest) bus.SignReply {
 		return bus.SignReply{Error: answer(refusal(bus.KindInternal, "%w", err))}
 	}
 	s.log.InfoContext(ctx, "signed", slog.Any("release", w.decision.Release), slog.Any("certificate", req.Certificate), slog.Any("signatures", len(signatures)))
-	return bus.SignReply{Signatures: signatures, Links: links, Made: made, Certificate: w.certificate.Certificate.Binary()}
+	return bus.SignReply{Signatures: signatures, Links: links, Made: made, Certificate: w.certificate.encoded()}
 }
 
 // warrant is the permission to sign artifacts of one decision with one
@@ -64,7 +61,7 @@ type warrant struct {
 	decision    attest.Decision
 	digest      attest.Digest // of the decision
 	logIndex    int64
-	certificate Certificate
+	certificate signatory
 	linkKey     attest.VerifierKey // zero unless the policy of the decision and the newest one name it
 	artifacts   []attest.Artifact
 	states      []attest.State
@@ -119,9 +116,8 @@ func (s *Signer) warrant(ctx context.Context, req bus.SignRequest) (*warrant, er
 	if log.Policy.LinkKey.Fingerprint() == log.newest.LinkKey.Fingerprint() {
 		w.linkKey = log.Policy.LinkKey
 	}
-	var ok bool
-	if w.certificate, ok = s.certificate(req.Certificate); !ok {
-		return nil, s.unheld(req.Certificate)
+	if w.certificate, err = s.signatory(req.Certificate); err != nil {
+		return nil, err
 	}
 	return w, w.choose(req, named)
 }
@@ -170,12 +166,11 @@ func (m *recollection) follows(d attest.Decision, req bus.SignRequest, k *policy
 // choose takes the artifacts that are asked for, in the order of the set, each
 // with the decision that its signature names.
 func (w *warrant) choose(req bus.SignRequest, named map[attest.Digest512]naming) error {
-	left := len(req.Only)
+	kind := attest.SignatureKindOf(req.Certificate)
 	for i, a := range req.Artifacts {
-		if len(req.Only) > 0 && !slices.Contains(req.Only, a.Name) {
+		if !kind.Signs(a.Name) || len(req.Only) > 0 && !slices.Contains(req.Only, a.Name) {
 			continue
 		}
-		left--
 		n := named[a.SHA512]
 		if n.problem != nil {
 			return fmt.Errorf("artifact %s: %w", a.Name, n.problem)
@@ -183,8 +178,8 @@ func (w *warrant) choose(req bus.SignRequest, named map[attest.Digest512]naming)
 		w.artifacts, w.named = append(w.artifacts, a), append(w.named, n.decision)
 		w.states = append(w.states, req.States[i])
 	}
-	if len(req.Only) > 0 && left != 0 {
-		return refusal(bus.KindInvalid, "a requested name is not in the artifact set, or is listed twice")
+	if len(w.artifacts) < max(len(req.Only), 1) {
+		return refusal(bus.KindInvalid, "a requested name is not in the artifact set, is listed twice, or is not signed by this certificate")
 	}
 	return nil
 }
@@ -195,7 +190,7 @@ func (s *Signer) execute(ctx context.Context, w *warrant) ([][]byte, error) {
 	group.SetLimit(maxParallel)
 	for i, a := range w.artifacts {
 		group.Go(func() error {
-			subject := subjectOf(w.certificate.Certificate.Fingerprint(), a.SHA512, w.named[i].Statement)
+			subject := subjectOf(w.certificate.fingerprint(), a.SHA512, w.named[i].Statement)
 			err := s.guard(ctx, func() (err error) {
 				signatures[i], err = s.made.signature(ctx, subject, func() ([]byte, error) { return s.ask(ctx, w, i) })
 				return err
@@ -211,15 +206,11 @@ func (s *Signer) execute(ctx context.Context, w *warrant) ([][]byte, error) {
 
 // ask has the device make the signature over one artifact of a warrant.
 func (s *Signer) ask(ctx context.Context, w *warrant, i int) ([]byte, error) {
-	a, named := w.artifacts[i], w.named[i]
+	a := w.artifacts[i]
 	s.metrics.asked.Inc()
-	signature, err := openpgp.SignState(w.certificate.Certificate, key.Signer(ctx, w.certificate.Key),
-		w.states[i], uint64(a.Size), a.SHA512, openpgp.Options{
-			Created:   named.At.Time(),
-			Notations: evidence.Notations(named.Origin, named.Statement, named.Ground, a.SHA512),
-		})
+	signature, err := w.certificate.sign(ctx, a, w.states[i], w.named[i])
 	if err == nil {
-		s.counted(w.certificate.Certificate.Fingerprint(), a.SHA512)
+		s.counted(w.certificate.fingerprint(), a.SHA512)
 	}
 	return signature, err
 }
@@ -228,7 +219,7 @@ func (s *Signer) ask(ctx context.Context, w *warrant, i int) ([]byte, error) {
 func (s *Signer) statement(w *warrant, signatures [][]byte) (*attest.Envelope, error) {
 	made := attest.SignaturesMade{
 		Signer: s.key.Name(), Release: w.decision.Release, Decision: w.digest, LogIndex: w.logIndex,
-		Certificate: w.certificate.Certificate.Fingerprint(), Kind: attest.DetachedBinary,
+		Certificate: w.certificate.fingerprint(), Kind: attest.SignatureKindOf(w.certificate.fingerprint()),
 	}
 	for i, a := range w.artifacts {
 		made.Signatures = append(made.Signatures, attest.ArtifactSignature{

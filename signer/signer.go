@@ -81,7 +81,8 @@ type Signer struct {
 	signedIndexes sync.Map
 	key           attest.SigningKey
 	linkKey       attest.SigningKey
-	certificates  sync.Map // Certificate by fingerprint
+	certificates  sync.Map // Certificate or secureBoot, by fingerprint
+	rsaKeys       sync.Map // the first fingerprint that each modulus was held for
 	now           func() time.Time
 	log           *slog.Logger
 	metrics       *metrics

@@ -1,0 +1,61 @@
+package signer
+
+import (
+	"context"
+	"crypto"
+	"fmt"
+	"io"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/authenticode"
+	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/attest/translog"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/signer/key"
+)
+
+// HoldSecureBoot adds an X.509 certificate to those that the signer signs for, also while it runs.
+// It may be called again for the same one. It returns an error if the device's key is not the one in
+// the certificate, or if an OpenPGP certificate has that key. Only the policy decides what it signs.
+func (s *Signer) HoldSecureBoot(c *authenticode.Certificate, k key.SHA256Key) error {
+	if !key.SamePublic(k.Public(), c.PublicKey()) {
+		return fmt.Errorf("certificate %s: the key in the device is not the key of this certificate", c.Fingerprint())
+	}
+	if err := s.dedicate(c.PublicKey(), c.Fingerprint()); err != nil {
+		return err
+	}
+	s.certificates.Store(c.Fingerprint(), secureBoot{c, k})
+	return nil
+}
+
+// secureBoot is an X.509 certificate and the device's key that signs for it.
+type secureBoot struct {
+	certificate *authenticode.Certificate
+	key         key.SHA256Key
+}
+
+func (b secureBoot) fingerprint() string { return b.certificate.Fingerprint() }
+
+func (b secureBoot) encoded() []byte { return b.certificate.DER() }
+
+// sign takes the Authenticode digest from its hash state, which contains all of so short a value.
+func (b secureBoot) sign(ctx context.Context, a attest.Artifact, state attest.State, named translog.Decided) ([]byte, error) {
+	digest, err := state.Content(a)
+	if err != nil {
+		return nil, err
+	}
+	if len(digest) != len(attest.Digest{}) {
+		return nil, refusal(bus.KindDenied, "the rebuilders voted on %d bytes, which is no Authenticode digest", len(digest))
+	}
+	return authenticode.Sign(b.certificate, sha256Signer{ctx, b.key}, attest.Digest(digest), evidence.Reference(named.Origin, named.Statement))
+}
+
+// sha256Signer is a [crypto.Signer] for one request.
+type sha256Signer struct {
+	ctx context.Context
+	key.SHA256Key
+}
+
+func (s sha256Signer) Sign(_ io.Reader, digest []byte, _ crypto.SignerOpts) ([]byte, error) {
+	return s.SignSHA256(s.ctx, digest)
+}

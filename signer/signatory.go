@@ -1,0 +1,58 @@
+package signer
+
+import (
+	"context"
+	"crypto"
+	"crypto/rsa"
+	"fmt"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/attest/openpgp"
+	"github.com/reprosign/reprosign/attest/translog"
+	"github.com/reprosign/reprosign/signer/key"
+)
+
+// signatory is a certificate that signs artifacts of releases, with its key: OpenPGP or X.509.
+type signatory interface {
+	fingerprint() string
+	encoded() []byte
+	// sign asks the device. The same arguments give the same bytes.
+	sign(ctx context.Context, a attest.Artifact, state attest.State, named translog.Decided) ([]byte, error)
+}
+
+// signatory returns a certificate of either kind that is held and not revoked.
+func (s *Signer) signatory(fingerprint string) (signatory, error) {
+	if c, usable := s.certificate(fingerprint); usable {
+		return c, nil
+	}
+	found, _ := s.certificates.Load(fingerprint)
+	if b, held := found.(secureBoot); held {
+		return b, nil
+	}
+	return nil, s.unheld(fingerprint)
+}
+
+// dedicate notes which kind of certificate has a key, and refuses the other kind.
+func (s *Signer) dedicate(public crypto.PublicKey, fingerprint string) error {
+	k, isRSA := public.(*rsa.PublicKey)
+	if !isRSA {
+		return nil
+	}
+	found, _ := s.rsaKeys.LoadOrStore(string(k.N.Bytes()), fingerprint)
+	if other, _ := found.(string); attest.IsX509(other) != attest.IsX509(fingerprint) {
+		return fmt.Errorf("certificates %s and %s have the same key, but a key for Secure Boot signs nothing else; create another key", other, fingerprint)
+	}
+	return nil
+}
+
+func (c Certificate) fingerprint() string { return c.Certificate.Fingerprint() }
+
+func (c Certificate) encoded() []byte { return c.Certificate.Binary() }
+
+func (c Certificate) sign(ctx context.Context, a attest.Artifact, state attest.State, named translog.Decided) ([]byte, error) {
+	return openpgp.SignState(c.Certificate, key.Signer(ctx, c.Key), state, uint64(a.Size), a.SHA512, openpgp.Options{
+		Created:   named.At.Time(),
+		Notations: evidence.Notations(named.Origin, named.Statement, named.Ground, a.SHA512),
+	})
+}
