@@ -1,0 +1,66 @@
+package relations
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest"
+)
+
+// pacmanField has the names of a field in .PKGINFO and in a database.
+type pacmanField struct{ own, database string }
+
+// pacmanLists are in the order of the text.
+var pacmanLists = [...]pacmanField{
+	{"group", "%GROUPS%"},
+	{"depend", "%DEPENDS%"},
+	{"optdepend", "%OPTDEPENDS%"},
+	{"conflict", "%CONFLICTS%"},
+	{"replaces", "%REPLACES%"},
+	{"provides", "%PROVIDES%"},
+}
+
+// Pacman collects the lists of a pacman package. The zero value has none.
+type Pacman struct{ lists [len(pacmanLists)][]byte }
+
+// AddOwn takes a line of .PKGINFO, and treats its blanks as repo-add does. It ignores fields that
+// are not in the text.
+func (p *Pacman) AddOwn(name, value string) {
+	if i := slices.IndexFunc(pacmanLists[:], func(f pacmanField) bool { return f.own == name }); i >= 0 {
+		p.add(i, strings.Join(strings.FieldsFunc(value, isBlank), " "))
+	}
+}
+
+// AddListed takes a line of a field in a database, where pacman takes every blank for a part of the
+// name. It ignores fields that are not in the text.
+func (p *Pacman) AddListed(field string, line []byte) {
+	if i := slices.IndexFunc(pacmanLists[:], func(f pacmanField) bool { return f.database == field }); i >= 0 {
+		p.add(i, string(line))
+	}
+}
+
+func (p *Pacman) add(i int, value string) {
+	if value == "" {
+		return
+	}
+	name := pacmanLists[i].own
+	if name == "optdepend" {
+		value, _, _ = strings.Cut(value, ": ") // the rest is a description
+	}
+	p.lists[i] = appendLine(p.lists[i], name, value)
+}
+
+// Text returns the text for the package. No argument may have a line feed.
+func (p *Pacman) Text(file attest.Digest, name, version, architecture string) []byte {
+	text := appendLine(begin("pacman", file), "pkgname", name)
+	text = appendLine(text, "pkgver", version)
+	text = appendLine(text, "arch", architecture)
+	for _, lines := range p.lists {
+		text = append(text, lines...)
+	}
+	return text
+}
+
+func appendLine(text []byte, name, value string) []byte {
+	return append(append(appendName(text, name), value...), '\n')
+}

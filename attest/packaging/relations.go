@@ -1,0 +1,43 @@
+package packaging
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/internal/relations"
+)
+
+// Relations returns the value [attest.DeriveRelations] of a package of kind [Deb] or [Pacman]: a text
+// with the fields by which apt or pacman decide what to install (docs/spec/relations.md). It reads
+// the whole file. A correct entry in an index gives the same text.
+func Relations(r io.ReaderAt, size int64, kind string) ([]byte, error) {
+	if kind != Deb && kind != Pacman {
+		return nil, fmt.Errorf("a file of kind %q has no relations; only %s and %s have", kind, Deb, Pacman)
+	}
+	d, fields, err := ReadFields(r, size, kind)
+	if err != nil {
+		return nil, err
+	}
+	h := sha256.New()
+	if _, err := io.CopyN(h, io.NewSectionReader(r, 0, size), size); err != nil {
+		return nil, fmt.Errorf("reading the %s package: %w", kind, noEOF(err))
+	}
+	file := attest.Digest(h.Sum(nil))
+	if kind == Pacman {
+		var lists relations.Pacman
+		for _, f := range fields {
+			lists.AddOwn(f.Name, f.Value)
+		}
+		return lists.Text(file, d.Name, d.Version, d.Architecture), nil
+	}
+	return relations.Deb(file, func(yield func(string, []byte) bool) {
+		for _, f := range fields {
+			if !yield(strings.ToLower(f.Name), []byte(f.Value)) {
+				return
+			}
+		}
+	}), nil
+}
