@@ -33,3 +33,6 @@ func (c *Certificate) CheckRPM() error {
 	}
 	return nil
 }
+
+// IsRSA reports whether an RSA key made the signature. rpm stores those under a tag of their own.
+func (s *Signature) IsRSA() bool { return s.body.id == algorithmRSA }

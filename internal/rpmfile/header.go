@@ -1,0 +1,97 @@
+package rpmfile
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+)
+
+// HeaderMagic begins a header, and so all data over which rpm verifies a signature.
+const HeaderMagic = "\x8e\xad\xe8\x01\x00\x00\x00\x00"
+
+// The limits are those of rpm. Only the data of the signature header is held in memory.
+const (
+	maxHeaderEntries    = 1<<16 - 1
+	maxHeaderData       = 256<<20 - 1
+	maxSignatureEntries = 32
+	maxSignatureData    = 64 << 20
+)
+
+const (
+	introSize       = 16 // magic, number of entries, size of the data
+	entrySize       = 16
+	headerAlignment = 8
+)
+
+// Types of values.
+const (
+	typeInt32   = 4
+	typeInt64   = 5
+	typeString  = 6
+	typeBytes   = 7
+	typeStrings = 8
+)
+
+// entry says where in the data of a header the value of a tag is.
+type entry struct{ Tag, Type, Offset, Count uint32 }
+
+func (e entry) appendTo(b []byte) []byte { return appendNumbers(b, e.Tag, e.Type, e.Offset, e.Count) }
+
+func appendNumbers(b []byte, numbers ...uint32) []byte {
+	for _, n := range numbers {
+		b = binary.BigEndian.AppendUint32(b, n)
+	}
+	return b
+}
+
+// region returns the first entry and the last 16 bytes of data of a header that is one region.
+// The counts include these two.
+func region(tag, entries, dataSize uint32) (first, trailer entry) {
+	return entry{tag, typeBytes, dataSize - entrySize, entrySize}, entry{tag, typeBytes, -entries * entrySize, entrySize}
+}
+
+// header is the structure that both headers of a package have.
+type header struct {
+	start, end int64   // in the file
+	entries    []entry // without that of the region
+	data       *io.SectionReader
+}
+
+func readHeader(file *io.SectionReader, start int64, regionTag, maxEntries, maxData uint32) (header, error) {
+	intro, err := readAt(file, start, introSize)
+	if err != nil {
+		return header{}, err
+	}
+	count, dataSize := binary.BigEndian.Uint32(intro[8:]), binary.BigEndian.Uint32(intro[12:])
+	if string(intro[:len(HeaderMagic)]) != HeaderMagic || count == 0 {
+		return header{}, fmt.Errorf("no header begins at byte %d", start)
+	}
+	if count > maxEntries || dataSize > maxData {
+		return header{}, fmt.Errorf("it is too large: %d entries and %d bytes, at most %d and %d allowed", count, dataSize, maxEntries, maxData)
+	}
+	data := start + introSize + int64(count)*entrySize
+	end := data + int64(dataSize)
+	last, err := readAt(file, end-entrySize, entrySize)
+	if err != nil {
+		return header{}, err
+	}
+	entries := make([]entry, count)
+	if err := binary.Read(io.NewSectionReader(file, start+introSize, int64(count)*entrySize), binary.BigEndian, entries); err != nil {
+		return header{}, err
+	}
+	// For an installed package, rpm verifies the signature over the region only.
+	if first, trailer := region(regionTag, count, dataSize); dataSize < entrySize || entries[0] != first || string(last) != string(trailer.appendTo(nil)) {
+		return header{}, errors.New("it is not one region: the package is damaged, or of the obsolete format 3")
+	}
+	return header{start: start, end: end, entries: entries[1:], data: io.NewSectionReader(file, data, int64(dataSize))}, nil
+}
+
+func readAt(r *io.SectionReader, offset, size int64) ([]byte, error) {
+	if offset+size > r.Size() {
+		return nil, errTruncated
+	}
+	b := make([]byte, size)
+	_, err := io.ReadFull(io.NewSectionReader(r, offset, size), b)
+	return b, err
+}
