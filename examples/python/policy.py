@@ -6,6 +6,7 @@ import binascii
 from collections.abc import Callable, Sequence
 from typing import NamedTuple, cast
 
+import derived
 import tags
 from forms import JSON, Object, digest, items, moment, name, need, number, parse, shape, string, text
 from keys import COSIGNATURE, COSIGNATURE_MLDSA44, ECDSA, ED25519, POLICY, Envelope, Key
@@ -111,7 +112,7 @@ class Policy:
 
     def lowest_format(self, v: Object) -> int:
         suites = self.suites.values()
-        if any({"architecture", "publishedAs"} & set(x) for s in suites for x in s.get("indexes", [])):
+        if any({"architecture", "publishedAs", "relations"} & set(x) for s in suites for x in s.get("indexes", [])):
             return 3
         if any(c["use"] == "artifacts" and "shared" in c for s in suites for c in s["certificates"]):
             return 3
@@ -119,7 +120,7 @@ class Policy:
             return 3
         if "approvers" in v or any(c["use"] == "approved" for s in suites for c in s["certificates"]):
             return 3
-        if any({"images", "tags"} & set(s) for s in suites):
+        if any({"images", "rpmHeaders", "secureBoot", "tags"} & set(s) for s in suites):
             return 3
         if any(RECORDED & set(a) or len(a["keys"]) > 128 for a in v.get("archives", [])):
             return 3
@@ -152,13 +153,17 @@ class Policy:
     def suite(self, s: JSON, fingerprints: dict[str, Object]) -> None:
         shape(s, "suite", [
             "backends", "certificates", "deadline", "kinds", "maxDissent", "minIsolation", "mode", "name", "rebuilders", "retries", "settle", "threshold",
-        ], ["approvals", "archives", "images", "indexes", "keepPackages", "maxCheckpointAge", "recipes", "tags"])
+        ], ["approvals", "archives", "images", "indexes", "keepPackages", "maxCheckpointAge", "recipes", "rpmHeaders", "secureBoot", "tags"])
         need(name(s["name"]) not in self.suites, "two suites of one name")
         need(s["mode"] == "enforce", "suite: mode")
         words(s["backends"], "backends", name)
         words(s["kinds"], "kinds", text)
         words(s.get("recipes", ["0" * 63 + "1"]), "recipes", digest)
         tags.check(s)
+        need(s.get("rpmHeaders", True) is True, "suite: rpmHeaders")
+        if "secureBoot" in s:
+            own = words(items(s["secureBoot"], "secureBoot", 1, 2), "secureBoot", lambda f, what: string(f, r"[0-9A-F]{64}", what))
+            need(not any(f in other.get("secureBoot", []) for f in own for other in self.suites.values()), "secureBoot: a certificate of another suite")
         signed = []  # indexes, with their certificates
         for c in items(s["certificates"], "certificates", 1, 8 + 2 * 32 + 2):
             shape(c, "certificate", ["fingerprint", "use"], ["index", "shared"])
@@ -214,7 +219,8 @@ class Policy:
         return self.group(rules[0])
 
     def index(self, x: JSON) -> str:
-        shape(x, "index", ["format", "name", "publishers", "rule"], ["also", "architecture", "publishedAs", "unchecked", "validity"])
+        shape(x, "index", ["format", "name", "publishers", "rule"], ["also", "architecture", "publishedAs", "relations", "unchecked", "validity"])
+        need(x.get("relations", True) is True, "index: relations")
         need(x["rule"] in RULES, "index: rule")
         need(set(words(x["publishers"], "index: publishers", name)) <= set(self.publishers), "index: unknown publisher")
         if "also" in x:
@@ -276,6 +282,7 @@ class Policy:
         recipe = request["recipe"]
         need(recipe["backend"] in s["backends"], "the suite does not build with the back-end")
         tags.admit(s, request)
+        derived.admit(s, self.suites.values(), recipe)
         if recipe["backend"] == "command" and "recipes" in s:
             need(recipe["parameters"].get("sha256") in s["recipes"], "the suite does not allow the executable")
         return s

@@ -2,6 +2,7 @@
 
 from typing import cast
 
+from derived import derivation
 from forms import JSON, Object, canonical, digest, items, moment, name, need, number, printable, sha256, shape, string, text, unbase64
 from keys import SPEC, Envelope
 
@@ -16,6 +17,13 @@ def subject(name: str, value: str) -> list[Object]:
 
 
 ARTIFACT_NAME = r"[A-Za-z0-9][!-.0-\[\]-~]{0,127}"
+MEMBER_NAME = ARTIFACT_NAME + "(/(authenticode|relations|rpm-header))?"  # of a file or a derived value
+MAX_FILES, MAX_SET = 1024, 1200
+
+
+def check_names(names: list[str], what: str) -> None:
+    need(names == sorted(set(names)), f"{what} not sorted, or listed twice")
+    need(sum(not derivation(n) for n in names) <= MAX_FILES, f"{what}: too many files")
 
 
 def read_request(envelope: Envelope) -> Object:
@@ -127,11 +135,10 @@ def read_decision(envelope: Envelope) -> Object:
         votes.append(digest(shape(shape(v, "decision", ["digest", "uri"])["digest"], "decision", ["sha256"])["sha256"]))
     need(votes == sorted(set(votes)), "decision: votes not sorted, or listed twice")
     agreed = []
-    for s in items(subjects, "decision: artifacts", 1, 1024):
+    for s in items(subjects, "decision: artifacts", 1, MAX_SET):
         both = shape(shape(s, "decision", ["digest", "name"])["digest"], "decision", ["sha256", "sha512"])
-        agreed.append((string(s["name"], ARTIFACT_NAME, "decision: artifact"), digest(both["sha256"]), digest(both["sha512"], size=128)))
-    names = [a[0] for a in agreed]
-    need(names == sorted(set(names)), "decision: artifacts not sorted, or listed twice")
+        agreed.append((string(s["name"], MEMBER_NAME, "decision: artifact"), digest(both["sha256"]), digest(both["sha512"], size=128)))
+    check_names([a[0] for a in agreed], "decision: artifacts")
     decided = moment(p["timeVerified"])
     levels = [f"REPROSIGN_REPRODUCED_{d['threshold']}_OF_{d['operators']}"]
     reproduced = p["verifiedLevels"] != levels
@@ -192,9 +199,10 @@ def read_index_decision(envelope: Envelope) -> Object:
     need(p["rule"] in RULES, "index decision: rule")
     left = packed(p["barred"], 8, "index decision: barred") + packed(p["removed"], 16, "index decision: removed")
     need("previous" in p or not left, "index decision: the first index lists removed packages")
-    c = shape(p["counts"], "index decision: counts", ["covered", "exempt", "kept", "packages"])
+    c = shape(p["counts"], "index decision: counts", ["covered", "exempt", "kept", "packages"], ["uncompared"])
     need(sum(number(c[member], "index decision: counts") for member in ("covered", "exempt", "kept")) <= number(c["packages"], "index decision: counts"),
          "index decision: more packages than there are")
+    number(c.get("uncompared", 0), "index decision: uncompared", 0, c["covered"])
     date, until = (moment(p[member]) if member in p else 0 for member in ("date", "validUntil"))
     need(not until or until > date, "index decision: valid until, but not from")
     file = read_index_file(subjects, p["size"], "index decision")
@@ -206,13 +214,16 @@ def read_index_decision(envelope: Envelope) -> Object:
 
 def read_artifacts(value: JSON) -> str:
     """Returns the artifact set and its digest (docs/spec/artifact-set.md)."""
-    for a in items(value, "artifacts", 1, 1024):
+    for a in items(value, "artifacts", 1, MAX_SET):
         shape(a, "artifact", ["kind", "name", "sha256", "sha512", "size"])
         string(a["kind"], r"[a-z0-9.-]{1,32}", "artifact: kind")
-        string(a["name"], ARTIFACT_NAME, "artifact: name")
+        string(a["name"], MEMBER_NAME, "artifact: name")
         digest(a["sha256"])
         digest(a["sha512"], size=128)
         number(a["size"], "artifact: size")
     names = [a["name"] for a in value]
-    need(names == sorted(set(names)), "artifacts not sorted, or listed twice")
+    check_names(names, "artifacts")
+    for a in value:
+        file, _, how = a["name"].partition("/")
+        need(not how or file in names and a["kind"] == how, f"derived value {a['name']} has no file, or is of another kind")
     return sha256(canonical(value))

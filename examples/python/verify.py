@@ -9,10 +9,11 @@ from docs/spec alone, and needs only Python's standard library and the package
 releases; index.py verifies repository indexes, and approved.py what was signed by
 approval.
 
-It checks the same as `reprosign verify`, except for two things. It does not check the
-self-signatures and the expiry of the OpenPGP certificate; gpg does. And it does not
-compare name and version inside a package with the request. Numbers of sections and
-rules in comments refer to docs/spec/evidence-bundle.md and docs/spec/policy.md.
+It checks the same as `reprosign verify`, except for three things. It does not check the
+self-signatures and the expiry of the OpenPGP certificate; gpg does. It does not compare
+name and version inside a package with the request. And it does not read signatures
+inside EFI programs and rpm packages. Numbers of sections and rules in comments
+refer to docs/spec/evidence-bundle.md and docs/spec/policy.md.
 
 Exit status: 0 verified, 1 not verified, 2 wrong usage.
 """
@@ -26,6 +27,8 @@ import sys
 from collections.abc import Callable
 from typing import BinaryIO
 
+import authenticode
+import derived
 import tags
 from agreement import backdated, claimed_sets, evaluate
 from approved import APPROVED_MEDIA_TYPE, ApprovedEvidence
@@ -37,7 +40,7 @@ from log import Decision, leaf_of, logged, read_tlog_proof, seen_at
 from openpgp import Signature, signing_keys
 from pinned import Decided
 from policy import Policy, Witnesses
-from statements import read_artifacts, read_decision, read_opening, read_rebuild, read_request
+from statements import MAX_SET, read_artifacts, read_decision, read_opening, read_rebuild, read_request
 
 
 MEMBERS = ["artifacts", "certificates", "decision", "earlier", "mediaType", "opening", "openingLogProof", "policies", "request", "signatures", "votes"]
@@ -49,7 +52,7 @@ class Evidence(Decided):
     def __init__(self, data: bytes, trust: Trust) -> None:
         super().__init__(data, trust, "application/vnd.reprosign.evidence.v1+json", MEMBERS, ["claim"])
         b = self.b
-        for member, least, most in (("votes", 1, 1024), ("earlier", 0, 64), ("certificates", 0, 8), ("signatures", 0, 8192)):
+        for member, least, most in (("votes", 1, 1024), ("earlier", 0, 64), ("certificates", 0, 8), ("signatures", 0, 8 * MAX_SET)):
             items(b[member], f"bundle: {member}", least, most)
         self.opening_envelope = Envelope(b["opening"], "opening")
         self.chain(read_opening(self.opening_envelope)["policy"])
@@ -105,10 +108,15 @@ class Evidence(Decided):
         self.step("votes", ", ".join(sorted(f"{v['rebuilder']} {v['outcome']}" for v in self.votes)))
 
         self.set = read_artifacts(b["artifacts"])
-        for a in b["artifacts"]:
-            need(a["kind"] in self.suite["kinds"], f"artifact {a['name']} is of kind {a['kind']}")
-            tags.check_file_name(self.suite, self.request["source"], a["name"])
-        self.step("artifacts", f"{len(b['artifacts'])}, of kinds that the suite allows")
+        self.files = derived.files(b["artifacts"])
+        self.check_artifacts(self.suite)
+        self.step("artifacts", f"{len(self.files)}, of kinds that the suite allows")
+
+    def check_artifacts(self, suite: Object) -> None:
+        derived.check_set(suite, self.b["artifacts"])
+        for a in self.files:
+            need(a["kind"] in suite["kinds"], f"artifact {a['name']} is of kind {a['kind']}, which the suite does not allow")
+            tags.check_file_name(suite, self.request["source"], a["name"])
 
     def agreement(self) -> None:
         b, p = self.b, self.policy
@@ -159,33 +167,39 @@ class Evidence(Decided):
             keys[named[0]] = found[named[0]]
             order.append(named[0])
         need(order == sorted(set(order)), "OpenPGP certificates not sorted, or listed twice")
-        self.signatures, place = [], []
+        self.signatures: list[Signature] = []  # those of OpenPGP, which can be verified only with the file
+        decisions, used, place = [self.decision, *self.earlier], set(), []
         artifacts = {a["name"]: a for a in b["artifacts"]}
         for s in b["signatures"]:
             shape(s, "signature", ["artifact", "certificate", "kind", "signature"])
-            need(s["kind"] == "detached-binary", "signature: kind")
-            need(s["artifact"] in artifacts and s["certificate"] in keys, "signature: over no artifact, or by no certificate of this bundle")
-            place.append((s["artifact"], s["certificate"]))
-            raw = unbase64(s["signature"], "signature")
-            self.signatures.append(Signature(raw, keys[s["certificate"]], s["certificate"], artifacts[s["artifact"]], [self.decision, *self.earlier]))
+            over, by, kind = (string(s[member], ".+", f"signature: {member}") for member in ("artifact", "certificate", "kind"))
+            need(over in artifacts, "signature: over no artifact of this bundle")
+            need(kind == derived.SIGNED_AS[derived.derivation(over)], "signature: kind")
+            place.append((over, by))
+            raw = unbase64(s["signature"], "signature", 1, 16384)
+            if kind == "authenticode":
+                need(by in self.suite["secureBoot"], "an X.509 certificate is not one of the suite's")
+                used.add(authenticode.verify(raw, by, artifacts[over], decisions))
+            else:
+                need(by in keys, "signature: by no certificate of this bundle")
+                self.signatures.append(Signature(raw, keys[by], by, artifacts[over], decisions))
+                used.add(self.signatures[-1].decision)
         need(place == sorted(set(place)), "signatures not sorted, or two by the same certificate")
-        need({c for _, c in place} == set(keys), "an OpenPGP certificate signs nothing")
-        need({s.decision for s in self.signatures} >= set(self.earlier), "an earlier decision is named by no signature")
-        self.step("signatures", f"{len(self.signatures)} name a decision of this evidence")
+        need({c for _, c in place} >= set(keys), "an OpenPGP certificate signs nothing")
+        need(used >= set(self.earlier), "an earlier decision is named by no signature")
+        self.step("signatures", f"{len(place)} name a decision of this evidence")
 
     def authors(self) -> list[tuple[str, str]]:
         return [("publisher", self.request["publisher"]), ("coordinator", self.opening["coordinator"]), ("signer", self.decision.value["signer"])]
 
     def holds(self, rules: Policy, witnesses: Witnesses | None, counts: Callable[[Key], bool]) -> None:
         b, d, suite = self.b, self.decision.value, rules.admit(self.request)
-        need({a["kind"] for a in b["artifacts"]} <= set(suite["kinds"]), "the suite does not allow the kind of an artifact")
+        self.check_artifacts(suite)
         source = self.request["source"]
-        for a in b["artifacts"]:
-            tags.check_file_name(suite, source, a["name"])
         required = tags.keys_of(suite, source)
         need(not required or tags.among(tags.keys_of(self.suite, source), required), "its tag may lack a signature by the keys that are now required")
-        allowed = {c["fingerprint"] for c in suite["certificates"] if c["use"] == "artifacts"}
-        need({s["certificate"] for s in b["signatures"]} <= allowed, "an OpenPGP certificate is not one of the suite's")
+        allowed = {c["fingerprint"] for c in suite["certificates"] if c["use"] == "artifacts"} | set(suite.get("secureBoot", []))
+        need({s["certificate"] for s in b["signatures"]} <= allowed, "a certificate is not one of the suite's")
         votes = [v for v in self.votes if counts(self.policy.party("rebuilder", v["rebuilder"]))]
         case = (backdated(rules, self.policy, suite["name"]), self.request, self.opening, self.release, claimed_sets(self.claim, b["artifacts"]), votes)
         times = [(d["decided"], self.opening["opened"])]
@@ -197,7 +211,7 @@ class Evidence(Decided):
 
     def check_file(self, file_name: str, file: bytes) -> None:
         """Verifies a file: its name, its size, both digests and every signature."""
-        found = [a for a in self.b["artifacts"] if a["name"] == file_name]
+        found = [a for a in self.files if a["name"] == file_name]
         need(found, f"{file_name} is not an artifact of this release")
         a = found[0]
         need((len(file), sha256(file), hashlib.sha512(file).hexdigest()) == (a["size"], a["sha256"], a["sha512"]), f"{file_name} has other bytes than were decided")
@@ -209,7 +223,7 @@ class Evidence(Decided):
 
     def caveats(self) -> list[str]:
         found = []
-        if not self.signatures:
+        if not self.b["signatures"]:
             found.append("unsigned: nothing in this evidence is signed, and it vouches for no file")
         found += self.standing()
         signing = {s["certificate"] for s in self.b["signatures"]}
@@ -219,16 +233,16 @@ class Evidence(Decided):
             found.append(FILES_AND_INDEXES)
         if not self.decision.value["blind"]:
             found.append("not blind: the artifacts were public before the votes")
-        silent = [a["name"] for a in self.b["artifacts"] if a["kind"] not in ("deb", "pkg.tar.zst", "rpm", "srpm", "wheel", "sdist")]
+        silent = [a["name"] for a in self.files if a["kind"] not in ("deb", "pkg.tar.zst", "rpm", "srpm", "wheel", "sdist")]
         backend = self.request["recipe"]["backend"]
         if backend == "git" and not tags.keys_of(self.suite, self.request["source"]):
             found.append("the publisher chose the commit: the policy names no keys for the tags of this source, so nothing shows that the project released it")
-        if backend == "git" and len(silent) == len(self.b["artifacts"]):
+        if backend == "git" and len(silent) == len(self.files):
             found.append(f"named by the publisher: this evidence does not show that the repository has the same project name as {silent[0]}")
         if silent and backend not in ("debian", "git", "golang"):
             found.append(f"named by the publisher: only the request says of which source and version {silent[0]} is")
         found.append("not checked here: whether the OpenPGP certificate is valid by its own signatures and had not expired; gpg says so")
-        if len(silent) < len(self.b["artifacts"]):
+        if len(silent) < len(self.files):
             found.append("not checked here: whether the packages say of themselves that they are of the requested source and version")
         return found
 
@@ -284,7 +298,7 @@ def main(arguments: list[str]) -> int:
         print(f"ok: {what}: {detail}")
     for caveat in evidence.caveats():
         print(f"note: {caveat}")
-    if isinstance(evidence, Evidence) and not evidence.signatures:
+    if isinstance(evidence, Evidence) and not evidence.b["signatures"]:
         print("the decision follows from its votes; nothing is signed, and no file verifies against it")
         return 0
     about = "" if isinstance(evidence, Evidence) else ": " + evidence.summary()
