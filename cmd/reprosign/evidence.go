@@ -105,6 +105,10 @@ func (a *app) printBundle(d *verify.Contents, report *evidence.Report) {
 		a.print("  %v  %s, %s, %d bytes", f.SHA256, f.Name, f.Kind, f.Size)
 	}
 	for _, s := range d.Signatures {
+		if s.Attachable != "" {
+			a.print("  signature to attach to %s by %s", s.Artifact, s.Fingerprint)
+			continue
+		}
 		a.print("  signature over %s by %s", s.Artifact, s.Fingerprint)
 	}
 	if report == nil {

@@ -19,6 +19,7 @@ func (a *app) evidenceExtractCommand() *cobra.Command {
 
   NAME.sig, NAME.asc          OpenPGP signatures over artifact NAME, binary and armored
   certificate.pgp             the OpenPGP certificates to verify them with
+  NAME.FINGERPRINT.p7s        the signature for Secure Boot of EFI program NAME, for sbattach --attach
   decision.sigstore.json      the decision as a Sigstore bundle
   trusted_root.json           the log's key for cosign; only with --trust
   decision.tlog-proof         proof that the decision is in the log, with its cosignatures (C2SP tlog-proof)

@@ -77,7 +77,7 @@ setting url in the table [nats], for example, is the variable REPROSIGN_NATS_URL
 		a.buildCommand(), a.submitCommand(), a.importCommand(), a.listCommand(), a.installedCommand(), a.statusCommand(), a.explainCommand(), a.waitCommand(), a.fetchCommand(), a.retryCommand(), a.withdrawCommand(),
 		a.approveCommand(), a.signCommand(),
 		a.withIndexChanges(a.indexCommand()), a.publishCommand(), a.hookCommand(), a.signstarCommand(),
-		a.verifyCommand(), a.evidenceCommand(), a.trustCommand(),
+		a.attachCommand(), a.verifyCommand(), a.evidenceCommand(), a.trustCommand(),
 		a.policyCommand(), a.keygenCommand(), a.natsConfigCommand(), a.recipeCommand(),
 		a.logCommand(), a.witnessCommand(),
 		a.addressCommand(),

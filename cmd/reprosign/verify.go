@@ -39,7 +39,10 @@ without a check, and no network is used.
 BUNDLE is the evidence of one release, and all files must be of that release. A file must have the name under which it
 was decided, or the name that apt gives it. If yours has another name, give the right one with --name.
 --signature compares a detached signature, binary or armored, with the one in the evidence. Without BUNDLE, the evidence
-is FILE.evidence.json.
+is FILE.evidence.json, or the RELEASE.evidence.json that submit --out and fetch write beside the file.
+
+An EFI program or an rpm package also passes after reprosign attach, if all signatures in it are from the evidence.
+It then has no detached signature, and --dir refuses a NAME.asc beside it.
 
 --dir is the gate before an upload. Every file in and below the directory must be an artifact with its signature
 NAME.asc beside it, such a signature, or the evidence *.evidence.json of these artifacts. Anything else fails, also
@@ -101,7 +104,7 @@ rules have changed since, the evidence needs a proof, which reprosign evidence u
 
 func (a *app) verifyFiles(ctx context.Context, f *verifyFlags, args []string, trust evidence.Trust, progress publisher.Progress) error {
 	if len(args) == 1 {
-		args = append(args, verify.ApprovedEvidenceOf(args[0]))
+		args = append(args, f.beside)
 	}
 	last := len(args) - 1
 	files, err := userfile.Expand(args[:last])

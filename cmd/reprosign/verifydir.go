@@ -55,7 +55,11 @@ func (a *app) printGateChecks(g *verify.Gate) {
 		}
 		for _, f := range g.Files {
 			if f.Release == r.Release && f.Kind == verify.KindArtifact && f.Verified {
-				a.printStep("ok", "file: "+f.Path+" has the decided bytes and a valid signature, SHA-256 "+f.Artifact.SHA256.String())
+				has := " has the decided bytes and a valid signature, SHA-256 "
+				if f.Attached != "" {
+					has = " is the decided file with a valid signature attached; it was built with SHA-256 "
+				}
+				a.printStep("ok", "file: "+f.Path+has+f.Artifact.SHA256.String())
 				a.printNotes(f.Caveats)
 			}
 		}

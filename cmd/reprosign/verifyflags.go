@@ -3,7 +3,6 @@ package main
 import (
 	"errors"
 	"fmt"
-	"os"
 
 	"github.com/spf13/cobra"
 
@@ -15,6 +14,8 @@ type verifyFlags struct {
 	options                    verify.Options
 	want                       verify.Expected
 	dir, tag, evidence, output string
+
+	beside string // the evidence that check has found for a single file
 }
 
 func (f *verifyFlags) define(cmd *cobra.Command) {
@@ -32,10 +33,8 @@ func (f *verifyFlags) define(cmd *cobra.Command) {
 
 // check refuses flags and arguments that do not go together.
 func (f *verifyFlags) check(cmd *cobra.Command, args []string) error {
-	for _, name := range []string{"dir", "tag", "evidence", "suite", "source", "version"} {
-		if flag := cmd.Flags().Lookup(name); flag.Changed && flag.Value.String() == "" { // a variable that is not set
-			return fmt.Errorf("--%s is empty", name)
-		}
+	if err := refuseEmpty(cmd, "dir", "tag", "evidence", "suite", "source", "version"); err != nil {
+		return err
 	}
 	aboutFiles := len(args) > 0 || f.forOneFile()
 	switch {
@@ -52,15 +51,23 @@ func (f *verifyFlags) check(cmd *cobra.Command, args []string) error {
 	case f.want != verify.Expected{}:
 		return errors.New("--suite, --source and --version are for --dir; --suite and --source also for --tag")
 	case len(args) == 0:
-		return errors.New(nameEvidence)
+		return verify.ErrNoEvidence
 	case len(args) == 1:
-		if _, err := os.Stat(verify.ApprovedEvidenceOf(args[0])); err != nil {
-			return fmt.Errorf("%s; there is no %s", nameEvidence, verify.ApprovedEvidenceOf(args[0]))
-		}
+		var err error
+		f.beside, err = verify.EvidenceBeside(args[0], f.options.Name)
+		return err
 	}
 	return nil
 }
 
-const nameEvidence = "name a file and its evidence; get the evidence with reprosign wait --evidence, or from the page of the release or approval"
+// refuseEmpty refuses flags that are given without a value, as by a variable that is not set.
+func refuseEmpty(cmd *cobra.Command, names ...string) error {
+	for _, name := range names {
+		if flag := cmd.Flags().Lookup(name); flag.Changed && flag.Value.String() == "" {
+			return fmt.Errorf("--%s is empty", name)
+		}
+	}
+	return nil
+}
 
 func (f *verifyFlags) forOneFile() bool { return f.options.Name != "" || f.options.Signature != "" }

@@ -17,6 +17,9 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
+// Magic begins every EFI program, and programs for DOS and Windows too.
+const Magic = "MZ"
+
 // The limits of a program. Sizes are in bytes.
 const (
 	MaxHeaders    = 1 << 20 // all that precedes the first section

@@ -75,7 +75,7 @@ func findHeader(file *io.SectionReader) (*headers, error) {
 	if err := readAt(file, 0, "the DOS header", &dos); err != nil {
 		return nil, err
 	}
-	if string(dos.Magic[:]) != "MZ" {
+	if string(dos.Magic[:]) != Magic {
 		return nil, malformed("it does not begin with MZ")
 	}
 	h := &headers{optionalAt: int64(dos.PEHeader) + peHeaderSize}

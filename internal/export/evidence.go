@@ -91,7 +91,12 @@ func (c *collection) addSignatures(b *evidence.Bundle, p *policy.Policy) error {
 	for _, a := range b.Artifacts {
 		signatures := byArtifact[a.Name]
 		delete(byArtifact, a.Name)
-		if signatures == nil {
+		if a.Derivation() == attest.DeriveAuthenticode {
+			if err := c.addAuthenticode(signatures); err != nil {
+				return err
+			}
+		}
+		if signatures == nil || attest.IsDerived(a.Name) {
 			continue
 		}
 		var all []byte
@@ -108,6 +113,19 @@ func (c *collection) addSignatures(b *evidence.Bundle, p *policy.Policy) error {
 	}
 	if len(byArtifact) > 0 {
 		return errors.New("a signature is not over one of the artifacts")
+	}
+	return nil
+}
+
+// addAuthenticode adds the signatures for an EFI program, in the form that sbattach takes.
+func (c *collection) addAuthenticode(signatures []evidence.Signature) error {
+	for _, s := range signatures {
+		// The fingerprint becomes part of a file name.
+		if err := attest.CheckX509Fingerprint(s.Certificate); err != nil {
+			return err
+		}
+		file, _ := attest.SplitDerived(s.Artifact)
+		c.add(file+"."+s.Certificate+".p7s", s.Signature)
 	}
 	return nil
 }

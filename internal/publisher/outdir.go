@@ -2,7 +2,6 @@ package publisher
 
 import (
 	"bytes"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
@@ -10,7 +9,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"syscall"
 
 	"github.com/reprosign/reprosign/attest"
@@ -19,15 +17,10 @@ import (
 	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/internal/config"
 	"github.com/reprosign/reprosign/internal/durable"
+	"github.com/reprosign/reprosign/internal/embedded"
 	"github.com/reprosign/reprosign/internal/export"
 	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/internal/userfile"
-)
-
-// A file has such a name until it is complete and checked. No artifact's name begins with a dot.
-const (
-	partialPrefix = ".reprosign-"
-	partialSuffix = ".partial"
 )
 
 var errOtherContent = errors.New("the content is not what was decided")
@@ -38,7 +31,8 @@ type outDir struct {
 	path      string
 	report    *evidence.Report
 	artifacts attest.Artifacts
-	beside    []export.File // the signatures, and last the evidence
+	beside    []export.File   // the signatures, and last the evidence
+	attached  map[string]bool // the artifacts that are there with their signatures in them
 	progress  Progress
 }
 
@@ -48,7 +42,7 @@ func openOutDir(path string, report *evidence.Report, data []byte, progress Prog
 	if err != nil {
 		return nil, err
 	}
-	o := &outDir{path: path, report: report, artifacts: bundle.Artifacts, progress: progress}
+	o := &outDir{path: path, report: report, artifacts: bundle.Artifacts.Files(), attached: map[string]bool{}, progress: progress}
 	if o.beside, err = signatureFiles(bundle); err != nil {
 		return nil, err
 	}
@@ -57,7 +51,7 @@ func openOutDir(path string, report *evidence.Report, data []byte, progress Prog
 	if err := os.MkdirAll(path, dirMode); err != nil {
 		return nil, fmt.Errorf("creating the directory: %w", err)
 	}
-	return o, removePartial(path)
+	return o, durable.RemovePartial(path)
 }
 
 // signatureFiles returns NAME.asc for each artifact, and NAME.sig where pacman needs it.
@@ -67,37 +61,16 @@ func signatureFiles(b *evidence.Bundle) ([]export.File, error) {
 		return nil, err
 	}
 	wanted := map[string]bool{}
-	for _, a := range b.Artifacts {
+	for _, a := range b.Artifacts.Files() {
 		wanted[a.Name+".asc"], wanted[a.Name+".sig"] = true, a.Kind == packaging.Pacman
 	}
-	for _, a := range b.Artifacts {
+	for _, a := range b.Artifacts.Files() {
 		if wanted[a.Name] {
 			return nil, failure.Advise(fmt.Errorf("the release has a file %s, which is also the name of another file's signature", a.Name),
 				"leave signatures out of the build's outputs, and submit it again")
 		}
 	}
 	return slices.DeleteFunc(files, func(f export.File) bool { return !wanted[f.Name] }), nil
-}
-
-// removePartial removes the unfinished files that no running command has locked.
-func removePartial(dir string) error {
-	entries, err := os.ReadDir(dir)
-	if err != nil {
-		return err
-	}
-	for _, e := range entries {
-		if !strings.HasPrefix(e.Name(), partialPrefix) || !strings.HasSuffix(e.Name(), partialSuffix) {
-			continue
-		}
-		f, err := durable.OpenAppend(filepath.Join(dir, e.Name()), userfile.Mode)
-		if err == nil {
-			err = errors.Join(os.Remove(f.Name()), f.Close())
-		}
-		if err != nil && !errors.Is(err, durable.ErrInUse) && !errors.Is(err, fs.ErrNotExist) {
-			return fmt.Errorf("removing an unfinished download: %w", err)
-		}
-	}
-	return nil
 }
 
 // missing returns the artifacts that the directory does not have. It fails if another file is in
@@ -132,11 +105,26 @@ func (o *outDir) hasArtifact(a attest.Artifact) (bool, error) {
 	defer f.Close()
 	o.progress.Activityf("checking %s", path)
 	if err := o.check(a, f, path); errors.Is(err, errOtherContent) {
-		return false, inTheWay(path)
+		return true, o.keepAttached(a, f)
 	} else if err != nil {
 		return false, err
 	}
 	return true, nil
+}
+
+// keepAttached accepts a file that differs from an artifact only by signatures of this release. It
+// gets no detached signature, which would not be valid for it.
+func (o *outDir) keepAttached(a attest.Artifact, f *os.File) error {
+	file, err := embedded.Read(f)
+	if err == nil {
+		_, err = file.Check(o.report, a.Name)
+	}
+	if err != nil {
+		return inTheWay(f.Name())
+	}
+	o.attached[a.Name] = true
+	o.beside = slices.DeleteFunc(o.beside, func(f export.File) bool { return f.Name == a.Name+".asc" })
+	return nil
 }
 
 // check compares an artifact with the decision and its signatures. When from has been read, its
@@ -231,27 +219,18 @@ func (o *outDir) finish() (paths []string, err error) {
 		}
 	}
 	for _, a := range o.artifacts {
-		paths = append(paths, filepath.Join(o.path, a.Name))
+		path := filepath.Join(o.path, a.Name)
+		paths = append(paths, path)
+		if !o.attached[a.Name] && embedded.HasSignatureFor(o.report, a.Name) {
+			o.progress.Hintf("put the signature into the file before you publish it: reprosign attach %s", path)
+		}
 	}
 	return paths, durable.SyncDirectory(o.path)
 }
 
 // put gives a file its name when fill has succeeded and the content is on the disk.
 func (o *outDir) put(name string, mode fs.FileMode, fill func(*os.File) error) error {
-	f, err := durable.OpenAppend(filepath.Join(o.path, partialPrefix+rand.Text()+partialSuffix), mode)
-	if err != nil {
-		return adviseOnSpace(err, o.path)
-	}
-	if err = fill(f.File); err == nil {
-		err = f.Sync()
-	}
-	if err == nil {
-		err = os.Rename(f.Name(), filepath.Join(o.path, name))
-	}
-	if err != nil {
-		_ = os.Remove(f.Name()) // else the next run does
-	}
-	return adviseOnSpace(errors.Join(err, f.Close()), o.path)
+	return adviseOnSpace(durable.Put(filepath.Join(o.path, name), mode, fill), o.path)
 }
 
 func adviseOnSpace(err error, dir string) error {

@@ -6,12 +6,14 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"strings"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/internal/config"
+	"github.com/reprosign/reprosign/internal/embedded"
 	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/internal/words"
 )
@@ -38,6 +40,9 @@ func openRelease(path string, data []byte, trust evidence.Trust) (*Evidence, err
 			if err := r.checkArtifact(report, file, o.Name); err != nil {
 				return err
 			}
+			if r.Attached != "" && o.Signature != "" {
+				return failure.Advise(errDetached(r.Artifact.Name), "leave out --signature")
+			}
 			return r.checkDetached(o.Signature, func(s []byte) error { return hasSignature(bundle, r.Artifact.Name, s) })
 		},
 	}, nil
@@ -56,20 +61,21 @@ func (r *Result) checkArtifact(report *evidence.Report, path, name string) error
 		return err
 	}
 	defer f.Close()
-	file, err := report.CheckFile(name, f)
+	file, err := matchFile(report, name, f)
 	if err != nil {
 		if right := renamedFrom(report, name, f); right != "" {
 			return failure.Advise(err, "the content is correct, but the name is not; if you renamed the file, use reprosign verify --name %s", right)
 		}
 		return err
 	}
-	r.stepf("file", "%s has the %d bytes that were decided, SHA-256 %v", file.Artifact.Name, file.Artifact.Size, file.Artifact.SHA256)
+	r.addContent(file)
 	if err := r.checkPackage(f, file.Artifact, report.Request); err != nil {
 		return err
 	}
-	r.Artifact = &file.Artifact
-	for _, s := range file.Signatures {
-		r.addSignature("file", s.Certificate, s.UserID, s.Created)
+	r.Artifact, r.Attached = &file.Artifact, file.attached
+	r.addSignatures(file)
+	if r.Attached == "" && embedded.HasSignatureFor(report, r.Artifact.Name) {
+		r.Caveats = append(r.Caveats, "not attached: "+r.Artifact.Name+" does not contain its signature yet; reprosign attach puts it in")
 	}
 	return nil
 }
@@ -77,8 +83,12 @@ func (r *Result) checkArtifact(report *evidence.Report, path, name string) error
 // checkPackage compares the metadata of a verified file with the request: rebuilders agree on
 // bytes, but package managers go by the name inside them. If the metadata cannot be read, the
 // bytes are still those that were decided, so that is only a caveat.
-func (r *Result) checkPackage(f io.ReaderAt, a attest.Artifact, q attest.Request) error {
-	d, err := Describe(f, a.Size, a.Name, q)
+func (r *Result) checkPackage(f *os.File, a attest.Artifact, q attest.Request) error {
+	info, err := f.Stat() // an attached signature may have changed the size
+	if err != nil {
+		return err
+	}
+	d, err := Describe(f, info.Size(), a.Name, q)
 	var c *packaging.Contradiction
 	switch {
 	case errors.As(err, &c):

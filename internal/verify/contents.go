@@ -49,6 +49,8 @@ type Rebuild struct {
 type SignedArtifact struct {
 	Artifact    string `json:"artifact"`
 	Fingerprint string `json:"fpr"`
+	// Attachable names the derived value that is signed, if the signature goes into the file.
+	Attachable string `json:"attachable,omitzero"`
 }
 
 // ContentsOf parses the statements in a bundle. The report is nil if the bundle was not verified.
@@ -82,7 +84,7 @@ func parseContents(b *evidence.Bundle) (Contents, error) {
 	}
 	plain := words.Plain
 	c := Contents{
-		Signed: len(b.Signatures) > 0, Caveats: []string{nothingVerified}, Release: b.Opening.Digest(), Artifacts: b.Artifacts,
+		Signed: len(b.Signatures) > 0, Caveats: []string{nothingVerified}, Release: b.Opening.Digest(), Artifacts: b.Artifacts.Files(),
 		Suite: plain(q.Suite), Source: plain(q.Source), Version: plain(q.Version), Architecture: plain(q.Architecture), Publisher: plain(q.Publisher),
 		Attempt: o.Attempt, Coordinator: plain(o.Coordinator), Opened: o.Opened, Policy: o.PolicySerial,
 		Signer: plain(d.Signer), Decided: d.Decided, Ground: string(d.Ground), N: d.Threshold, M: d.Operators, Git: evidence.GitOf(nil, q),
@@ -95,7 +97,8 @@ func parseContents(b *evidence.Bundle) (Contents, error) {
 		c.Votes = append(c.Votes, Rebuild{plain(r.Rebuilder), string(r.Outcome), string(r.Isolation), r.Finished})
 	}
 	for _, s := range b.Signatures {
-		c.Signatures = append(c.Signatures, SignedArtifact{plain(s.Artifact), plain(s.Certificate)})
+		file, over := attest.SplitDerived(s.Artifact)
+		c.Signatures = append(c.Signatures, SignedArtifact{plain(file), plain(s.Certificate), plain(string(over))})
 	}
 	return c, nil
 }

@@ -33,11 +33,12 @@ const (
 //   - an artifact, with the name and bytes of a signed release whose evidence is in the directory,
 //     and with NAME.asc beside it;
 //   - NAME.asc or NAME.sig beside such an artifact, with its signatures from the evidence;
+//   - such an artifact with signatures from the evidence attached, and without NAME.asc and NAME.sig;
 //   - valid evidence of an expected release, in a file *.evidence.json, of which there is an artifact;
 //   - if approvals are accepted: an approved file with NAME.asc and NAME.evidence.json beside it, or
 //     one of these. It counts as an artifact.
 //
-// Each artifact is hashed once, in constant memory. The error says that the directory cannot be
+// Each artifact is hashed in constant memory. The error says that the directory cannot be
 // listed; all other faults are in the result.
 func Directory(dir string, trust evidence.Trust, want Expected, approvals Approvals) (*Gate, error) {
 	d := &directory{path: dir, entries: map[string]*GateFile{}, gate: &Gate{Releases: []*GateRelease{}, Files: []*GateFile{}}}
@@ -168,9 +169,9 @@ func (d *directory) checkArtifact(f *GateFile) error {
 	// Several releases may have this name, with different bytes or signatures.
 	r, armored := d.checkSignature(f, ArmoredEnding, releases)
 	if r == nil {
-		r = releases[0]
+		r = d.fitting(f, releases)
 	}
-	d.checkSignature(f, BinaryEnding, []*GateRelease{r})
+	_, binary := d.checkSignature(f, BinaryEnding, []*GateRelease{r})
 	f.Release = r.Release
 	if r.unexpected != nil {
 		return r.unexpected
@@ -180,7 +181,27 @@ func (d *directory) checkArtifact(f *GateFile) error {
 		return err
 	}
 	f.Artifact, f.Signatures, f.Caveats = result.Artifact, result.Signatures, result.Caveats
+	if f.Attached = result.Attached; f.Attached != "" {
+		for _, detached := range []*GateFile{armored, binary} {
+			if detached != nil && detached.Kind == KindSignature {
+				detached.err = failure.Advise(errDetached(name), "remove the detached signature")
+			}
+		}
+		return nil
+	}
 	return requireArmored(f, armored, fmt.Sprintf("reprosign fetch %v --out %s writes it", r.Release, filepath.Dir(d.pathOf(f))))
+}
+
+// fitting chooses among the releases that name a file, if no detached signature says which it is of.
+func (d *directory) fitting(f *GateFile, releases []*GateRelease) *GateRelease {
+	if len(releases) > 1 {
+		for _, r := range releases {
+			if File(r.report, d.pathOf(f)) == nil {
+				return r
+			}
+		}
+	}
+	return releases[0]
 }
 
 // requireArmored reports why the file that has the name of an armored signature, if there is one,
@@ -202,7 +223,7 @@ func (d *directory) checkSignature(of *GateFile, ending string, releases []*Gate
 	var has *GateRelease
 	f := d.checkBeside(of, ending, func(f *GateFile, data []byte) error {
 		for _, r := range releases {
-			if r.hasSignature(path.Base(of.name), ending, data) {
+			if isAmong(r.signatures, path.Base(of.name), ending, data) {
 				has, f.Release = r, r.Release
 				return nil
 			}
@@ -244,10 +265,10 @@ func isSignature(data []byte, ending string, signature []byte) bool {
 	return bytes.Equal(signature, data)
 }
 
-// hasSignature reports whether data is one signature over an artifact, or all of them, with nothing else.
-func (r *GateRelease) hasSignature(artifact, ending string, data []byte) bool {
+// isAmong reports whether data is one signature over an artifact, or all of them, with nothing else.
+func isAmong(signatures []evidence.Signature, artifact, ending string, data []byte) bool {
 	var each [][]byte
-	for _, s := range r.signatures {
+	for _, s := range signatures {
 		if s.Artifact == artifact {
 			each = append(each, s.Signature)
 		}
@@ -275,7 +296,7 @@ func (d *directory) whyUnknown(f *GateFile) error {
 		return err
 	}
 	for _, r := range d.gate.Releases {
-		artifacts := r.report.Decision.Artifacts
+		artifacts := r.report.Decision.Files()
 		if at := slices.IndexFunc(artifacts, func(a attest.Agreed) bool { return a.SHA256 == digest }); at >= 0 {
 			return failure.Advise(refusedf("these bytes were decided under the name %q", artifacts[at].Name), "rename the file, or remove it")
 		}
@@ -293,7 +314,7 @@ func (d *directory) takeStock(r *GateRelease) {
 			present[path.Base(f.name)] = true
 		}
 	}
-	for _, a := range r.report.Decision.Artifacts {
+	for _, a := range r.report.Decision.Files() {
 		if !present[a.Name] {
 			r.Missing = append(r.Missing, a.Name)
 		}

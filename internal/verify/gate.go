@@ -98,15 +98,16 @@ const (
 
 // GateFile is the verdict on one file of a directory.
 type GateFile struct {
-	Path       string           `json:"path"` // below the directory
-	Kind       FileKind         `json:"kind"`
-	Verified   bool             `json:"verified"`
-	Error      string           `json:"error,omitzero"`
-	Release    attest.Digest    `json:"release,omitzero"`
-	Approval   attest.Digest    `json:"approval,omitzero"`
-	Artifact   *attest.Artifact `json:"artifact,omitzero"`
-	Signatures []Signature      `json:"signatures,omitzero"`
-	Caveats    []string         `json:"caveats,omitzero"` // beyond those of its release
+	Path       string            `json:"path"` // below the directory
+	Kind       FileKind          `json:"kind"`
+	Verified   bool              `json:"verified"`
+	Error      string            `json:"error,omitzero"`
+	Release    attest.Digest     `json:"release,omitzero"`
+	Approval   attest.Digest     `json:"approval,omitzero"`
+	Artifact   *attest.Artifact  `json:"artifact,omitzero"`
+	Attached   attest.Derivation `json:"attached,omitzero"` // as in [Result]
+	Signatures []Signature       `json:"signatures,omitzero"`
+	Caveats    []string          `json:"caveats,omitzero"` // beyond those of its release
 
 	name string // Path as it is, with any control characters
 	err  error
@@ -148,7 +149,7 @@ func (r *GateRelease) Title() string {
 }
 
 // Present returns how many of its artifacts are in the directory.
-func (r *GateRelease) Present() int { return len(r.report.Decision.Artifacts) - len(r.Missing) }
+func (r *GateRelease) Present() int { return len(r.report.Decision.Files()) - len(r.Missing) }
 
 // Unwitnessed is as [Result.Unwitnessed].
 func (r *GateRelease) Unwitnessed() bool { return r.report.Unwitnessed }

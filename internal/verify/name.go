@@ -3,6 +3,7 @@ package verify
 import (
 	"io"
 	"net/url"
+	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -44,14 +45,14 @@ func decidedName(report *evidence.Report, path string) string {
 // renamedFrom returns the decided name of a file that fails only because of its name, or "".
 // If it has the name of another file of the release, somebody may have swapped the two, and
 // the result is "" too.
-func renamedFrom(report *evidence.Report, name string, f io.ReadSeeker) string {
+func renamedFrom(report *evidence.Report, name string, f *os.File) string {
 	if hasArtifact(report, name) {
 		return ""
 	}
 	if _, err := f.Seek(0, io.SeekStart); err != nil {
 		return ""
 	}
-	file, err := report.CheckFile("", f)
+	file, err := matchFile(report, "", f)
 	if err != nil {
 		return ""
 	}
@@ -59,5 +60,5 @@ func renamedFrom(report *evidence.Report, name string, f io.ReadSeeker) string {
 }
 
 func hasArtifact(report *evidence.Report, name string) bool {
-	return slices.ContainsFunc(report.Decision.Artifacts, func(a attest.Agreed) bool { return a.Name == name })
+	return !attest.IsDerived(name) && slices.ContainsFunc(report.Decision.Artifacts, func(a attest.Agreed) bool { return a.Name == name })
 }

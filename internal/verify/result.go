@@ -15,26 +15,27 @@ const Unwitnessed = "unwitnessed: only the log's own key confirms the log"
 
 // Result is the verdict about one file. After an error it holds what was checked until then.
 type Result struct {
-	Verified      bool             `json:"verified"`
-	Error         string           `json:"error,omitzero"`
-	Steps         []Step           `json:"steps"`
-	Caveats       []string         `json:"caveats"`
-	Release       attest.Digest    `json:"release,omitzero"`
-	Suite         string           `json:"suite,omitzero"`
-	Source        string           `json:"source,omitzero"`
-	Version       string           `json:"version,omitzero"`
-	Architecture  string           `json:"architecture,omitzero"`
-	Git           *evidence.Git    `json:"git,omitzero"`
-	Policy        *Policy          `json:"policy,omitzero"`
-	TrustedSerial uint64           `json:"trusted_policy_serial,omitzero"` // of the trust file
-	Ground        string           `json:"ground,omitzero"`
-	Log           *Entry           `json:"log,omitzero"`
-	Witnesses     []Witness        `json:"witnesses,omitzero"`
-	Artifact      *attest.Artifact `json:"artifact,omitzero"` // nil for an index or an approval
-	Signatures    []Signature      `json:"signatures,omitzero"`
-	Index         *Index           `json:"index,omitzero"`    // nil for an artifact
-	Approval      *Approval        `json:"approval,omitzero"` // nil unless it was approved, not rebuilt
-	Contradiction *Contradiction   `json:"contradiction,omitzero"`
+	Verified      bool              `json:"verified"`
+	Error         string            `json:"error,omitzero"`
+	Steps         []Step            `json:"steps"`
+	Caveats       []string          `json:"caveats"`
+	Release       attest.Digest     `json:"release,omitzero"`
+	Suite         string            `json:"suite,omitzero"`
+	Source        string            `json:"source,omitzero"`
+	Version       string            `json:"version,omitzero"`
+	Architecture  string            `json:"architecture,omitzero"`
+	Git           *evidence.Git     `json:"git,omitzero"`
+	Policy        *Policy           `json:"policy,omitzero"`
+	TrustedSerial uint64            `json:"trusted_policy_serial,omitzero"` // of the trust file
+	Ground        string            `json:"ground,omitzero"`
+	Log           *Entry            `json:"log,omitzero"`
+	Witnesses     []Witness         `json:"witnesses,omitzero"`
+	Artifact      *attest.Artifact  `json:"artifact,omitzero"` // nil for an index or an approval
+	Attached      attest.Derivation `json:"attached,omitzero"` // the file is Artifact with signatures over this value in it
+	Signatures    []Signature       `json:"signatures,omitzero"`
+	Index         *Index            `json:"index,omitzero"`    // nil for an artifact
+	Approval      *Approval         `json:"approval,omitzero"` // nil unless it was approved, not rebuilt
+	Contradiction *Contradiction    `json:"contradiction,omitzero"`
 
 	err                        error
 	unwitnessed                bool
@@ -125,7 +126,8 @@ type Entry struct {
 	Size  int64 `json:"size"`
 }
 
-// Signature is a valid OpenPGP signature.
+// Signature is a valid signature. For Secure Boot, UserID is the subject of the X.509 certificate,
+// and Created is the time of the decision.
 type Signature struct {
 	Fingerprint string    `json:"fpr"`
 	UserID      string    `json:"user_id"`

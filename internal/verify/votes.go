@@ -37,7 +37,7 @@ func Votes(path string, trust evidence.Trust) (release attest.Digest, votes []Vo
 		return release, nil, Explain(invalid("votes not verified", err))
 	}
 	for _, v := range valid {
-		votes = append(votes, Vote{words.Plain(v.Rebuilder), words.Plain(v.Operator), v.Outcome, v.Set, v.Artifacts})
+		votes = append(votes, Vote{words.Plain(v.Rebuilder), words.Plain(v.Operator), v.Outcome, v.Set, v.Artifacts.Files()})
 	}
 	return file.Opening.Digest(), votes, nil
 }

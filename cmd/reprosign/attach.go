@@ -1,0 +1,87 @@
+package main
+
+import (
+	"context"
+
+	"github.com/spf13/cobra"
+
+	"github.com/reprosign/reprosign/internal/attach"
+	"github.com/reprosign/reprosign/internal/failure"
+	"github.com/reprosign/reprosign/internal/verify"
+)
+
+type attachDocument struct {
+	Schema string `json:"schema"`
+	attach.Result
+}
+
+func (a *app) attachCommand() *cobra.Command {
+	var q attach.Request
+	var output string
+	cmd := &cobra.Command{
+		Use:   "attach FILE [EVIDENCE]",
+		Short: "Put the signature into an EFI program or an rpm package",
+		Long: `Take the signature of an EFI program or an rpm package from the evidence of its release, and put it into the file,
+where firmware and rpm look for it. This requires no key and no server. The file must be exactly as it was built.
+
+Without EVIDENCE, it is FILE.evidence.json, or the RELEASE.evidence.json that submit --out and fetch write beside
+the file. It is verified with --trust. Without a trust file it is only checked against its own policy.
+
+The signed file is verified, and then replaces FILE in one step, with the same permissions. A symbolic link is
+followed. Other hard links keep the unsigned file. After an error, FILE is unchanged. FILE.asc and FILE.sig are valid
+only for the unsigned file, so they are removed if the evidence has them too.
+
+If the suite has several certificates, an EFI program gets the signatures of all, and an rpm package that of the
+first in the policy.`,
+		Example: `  reprosign attach dist/loader.efi --trust trust.json
+  reprosign attach loader.efi loader.evidence.json --out esp/EFI/BOOT/BOOTX64.EFI --trust trust.json
+  for package in dist/*.rpm; do reprosign attach "$package" --trust trust.json; done`,
+		Args: cobra.RangeArgs(1, 2),
+	}
+	cmd.RunE = a.do(func(ctx context.Context, args []string) (err error) {
+		if err := oneOf("output", output, "text", "json"); err != nil {
+			return err
+		}
+		if err := refuseEmpty(cmd, "out", "certificate", "trust"); err != nil {
+			return failure.New(failure.Usage, err)
+		}
+		if q.File = args[0]; len(args) > 1 {
+			q.Evidence = args[1]
+		} else if q.Evidence, err = verify.EvidenceBeside(q.File, ""); err != nil {
+			return err
+		}
+		if a.settings.Trust != "" {
+			if q.Trust, err = a.trust(); err != nil {
+				return err
+			}
+		}
+		r, err := attach.Attach(ctx, q)
+		if err != nil {
+			return a.explainEvidence(err, q.Evidence)
+		}
+		return a.printAttached(r, output)
+	})
+	cmd.Flags().StringVar(&q.Out, "out", "", "write the signed file here, and leave FILE as it is")
+	cmd.Flags().BoolVar(&q.Force, "force", false, "replace the file of --out if it exists")
+	cmd.Flags().StringVar(&q.Certificate, "certificate", "", "fingerprint of the one certificate whose signature is attached")
+	outputFlag(cmd, &output, "text", "json")
+	a.takes(cmd, "trust")
+	return cmd
+}
+
+func (a *app) printAttached(r *attach.Result, output string) error {
+	if !r.Trusted {
+		a.warn("the evidence was checked only against its own policy, which does not show who made it; use --trust FILE")
+	}
+	if output == "json" {
+		return a.printJSON(attachDocument{"reprosign/attach/v1", *r})
+	}
+	a.printNotes(r.Caveats)
+	for _, s := range r.Signatures {
+		a.print("attached: %s is signed by %s (%s)", r.Path, s.Fingerprint, s.UserID)
+	}
+	for _, path := range r.Removed {
+		a.hint("%s is removed: it is valid only for the unsigned file", path)
+	}
+	return nil
+}

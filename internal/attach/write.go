@@ -1,0 +1,102 @@
+package attach
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"syscall"
+
+	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/internal/durable"
+	"github.com/reprosign/reprosign/internal/embedded"
+	"github.com/reprosign/reprosign/internal/failure"
+	"github.com/reprosign/reprosign/internal/userfile"
+	"github.com/reprosign/reprosign/internal/verify"
+)
+
+// destination is where the signed file goes.
+type destination struct {
+	given    string
+	path     string      // what given leads to, if it is a symbolic link
+	mode     fs.FileMode // before the umask
+	replaced fs.FileInfo // nil for a new file
+}
+
+func (q Request) destination() (destination, error) {
+	to := destination{given: cmp.Or(q.Out, q.File), mode: userfile.Mode}
+	info, err := os.Stat(to.given)
+	switch {
+	case to.given == "-" || err == nil && !info.Mode().IsRegular():
+		return to, failure.Advise(failure.Usagef("%s is not a regular file, so it cannot be replaced", to.given), "name the signed file with --out FILE")
+	case errors.Is(err, fs.ErrNotExist):
+		if from, err := os.Stat(q.File); err == nil && from.Mode().IsRegular() {
+			to.mode = from.Mode().Perm()
+		}
+		to.path = to.given
+		return to, nil
+	case err != nil:
+		return to, err
+	case q.Out != "" && !q.Force:
+		return to, failure.Advise(fmt.Errorf("%s exists already and is not replaced", q.Out), "choose another place, or give --force")
+	}
+	to.replaced, to.mode = info, info.Mode().Perm()
+	to.path, err = filepath.EvalSymlinks(to.given)
+	return to, err
+}
+
+// write gives the signed file its name only after it has read it back and verified it.
+func (to destination) write(ctx context.Context, file *embedded.File, chosen *evidence.Embedded, report *evidence.Report) error {
+	content, err := file.Signed(chosen.Signatures)
+	if err != nil {
+		return err
+	}
+	dir := filepath.Dir(to.path)
+	_ = durable.RemovePartial(dir) // in a shared directory they may be another user's
+	err = durable.Put(to.path, to.mode, func(f *os.File) error {
+		if _, err := io.Copy(f, content); err != nil {
+			return err
+		}
+		written, err := embedded.Read(f)
+		if err == nil {
+			_, err = written.Check(report, chosen.File.Name)
+		}
+		if err != nil {
+			return fmt.Errorf("checking the result: %w", err)
+		}
+		return errors.Join(to.keepAccess(f), ctx.Err())
+	})
+	if err != nil {
+		return fmt.Errorf("writing %s: %w", to.given, err)
+	}
+	return durable.SyncDirectory(dir)
+}
+
+// keepAccess gives a file the permissions of the one that it replaces, and its group and owner as
+// far as this user may.
+func (to destination) keepAccess(f *os.File) error {
+	if to.replaced == nil {
+		return nil
+	}
+	if old, ok := to.replaced.Sys().(*syscall.Stat_t); ok {
+		_ = f.Chown(-1, int(old.Gid))
+		_ = f.Chown(int(old.Uid), -1)
+	}
+	return f.Chmod(to.mode)
+}
+
+// removeDetached removes the signatures of the unsigned file from beside the signed one, where gpg
+// would call them bad. Nothing is lost: they are in the evidence.
+func (r *Result) removeDetached(path string, bundle *evidence.Bundle) {
+	for _, stale := range verify.DetachedBeside(path, r.Artifact.Name, bundle) {
+		if err := os.Remove(stale); err != nil {
+			r.Caveats = append(r.Caveats, fmt.Sprintf("the signature of the unsigned file is still there: %v", err))
+			continue
+		}
+		r.Removed = append(r.Removed, stale)
+	}
+}
