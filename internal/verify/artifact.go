@@ -29,7 +29,7 @@ func openRelease(path string, data []byte, trust evidence.Trust) (*Evidence, err
 	}
 	q, d := report.Request, report.Decision
 	return &Evidence{
-		Policies: bundle.Policies, Certificates: bundle.Certificates,
+		Policies: bundle.Policies, Certificates: bundle.Certificates, Signatures: bundle.Signatures,
 		result: Result{
 			Steps: StepsOf(report.Steps), Caveats: report.Caveats(), Release: report.Release,
 			Suite: q.Suite, Source: q.Source, Version: q.Version, Architecture: q.Architecture, Ground: string(d.Ground), Git: report.Git(),

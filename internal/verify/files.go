@@ -50,8 +50,9 @@ func unverified(err error) Result {
 
 // Evidence is verified evidence of a release, a repository index or an approval.
 type Evidence struct {
-	Policies     []*attest.Envelope // oldest first; those before the trusted one are not verified
-	Certificates [][]byte           // OpenPGP certificates, binary
+	Policies     []*attest.Envelope   // oldest first; those before the trusted one are not verified
+	Certificates [][]byte             // OpenPGP certificates, binary
+	Signatures   []evidence.Signature // of a release
 
 	result Result // what holds for all files
 	check  func(r *Result, file string, o Options) error
