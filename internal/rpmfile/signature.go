@@ -15,22 +15,17 @@ const (
 	tagDSA       = 267 // a signature over the header; also by Ed25519
 	tagRSA       = 268
 	tagOpenPGP   = 278 // rpm 6: a list of signatures over the header, in base64
-	tagReserved6 = 999 // zeros in a package of format 6
+	tagReserved6 = 999 // reserved space; only format 6 has this tag
 	tagPGP       = 1002
 	tagGPG       = 1005
 	tagPGP5      = 1006
-	tagReserved4 = 1008 // zeros in a package of format 4
 )
 
 // signatureTags are those that rpmsign --delsign removes. The last three are over header and payload.
 var signatureTags = []uint32{tagDSA, tagRSA, tagOpenPGP, tagPGP, tagGPG, tagPGP5}
 
-const (
-	// usualReserve is how many bytes rpmbuild reserves for signatures by default.
-	usualReserve = 4096 + 32
-	// maxListed bounds the signatures that are read from the list of rpm 6. The rest counts as one.
-	maxListed = 64
-)
+// maxListed bounds the signatures that are read from the list of rpm 6. The rest counts as one.
+const maxListed = 64
 
 func (s signatureHeader) openPGP() [][]byte {
 	var all [][]byte
@@ -55,6 +50,8 @@ func decodeList(data []byte) [][]byte {
 	return list
 }
 
+// signed does not use the space that rpmbuild reserves for signatures. Otherwise unsigned could not
+// tell a reserve that was used from one that was too small.
 func (s signatureHeader) signed(signature []byte) (signatureHeader, error) {
 	parsed, err := openpgp.ParseSignature(signature)
 	if err != nil {
@@ -67,10 +64,9 @@ func (s signatureHeader) signed(signature []byte) (signatureHeader, error) {
 		signed[tagDSA] = bytesValue(signature)
 	}
 	// Format 6 requires the list, and allows the older tag beside it for rpm 4.
-	if s.reserveTag() == tagReserved6 {
+	if _, format6 := s[tagReserved6]; format6 {
 		signed[tagOpenPGP] = value{typeStrings, 1, append(base64.StdEncoding.AppendEncode(nil, signature), 0)}
 	}
-	signed.exchangeReserve(signed.used() - s.used())
 	if len(signed)+1 > maxSignatureEntries || len(signed.encode()) > maxSignatureData {
 		return nil, errors.New("the rpm signature header has no room for a signature")
 	}
@@ -82,37 +78,5 @@ func (s signatureHeader) unsigned() signatureHeader {
 	for _, tag := range signatureTags {
 		delete(unsigned, tag)
 	}
-	unsigned.exchangeReserve(s.used() - unsigned.used())
 	return unsigned
-}
-
-func (s signatureHeader) reserveTag() uint32 {
-	if _, ok := s[tagReserved6]; ok {
-		return tagReserved6
-	}
-	return tagReserved4
-}
-
-// used returns the size of the header without its reserved space.
-func (s signatureHeader) used() int {
-	rest := maps.Clone(s)
-	delete(rest, s.reserveTag())
-	return len(rest.encode())
-}
-
-// exchangeReserve takes the space for a signature from the usual reserve, or gives it back. rpmsign
-// does the same, so rpmsign --delsign restores the built file. Unlike rpmsign it leaves any other reserve
-// alone: a reserve that was too small could not be told from one that was used. Calling it twice changes nothing.
-func (s signatureHeader) exchangeReserve(space int) {
-	tag := s.reserveTag()
-	v := s[tag]
-	if space >= usualReserve || v.kind != typeBytes || len(bytes.Trim(v.data, "\x00")) > 0 {
-		return
-	}
-	switch len(v.data) {
-	case usualReserve:
-		s[tag] = bytesValue(make([]byte, usualReserve-space))
-	case usualReserve - space:
-		s[tag] = bytesValue(make([]byte, usualReserve))
-	}
 }

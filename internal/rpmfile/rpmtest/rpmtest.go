@@ -49,16 +49,6 @@ func Check(t testing.TB, certificate, pkg []byte) error {
 	return run(t, dir, "rpmkeys", "--define", "_pkgverify_level all", "-Kv", write(t, dir, "package.rpm", pkg))
 }
 
-// DeleteSignatures returns what rpmsign --delsign makes of a package.
-func DeleteSignatures(t testing.TB, pkg []byte) []byte {
-	t.Helper()
-	dir := t.TempDir()
-	if err := run(t, dir, "rpmsign", "--delsign", write(t, dir, "package.rpm", pkg)); err != nil {
-		t.Fatal(err)
-	}
-	return read(t, dir, "package.rpm")
-}
-
 // run keeps the database and the settings of the user away from the program.
 func run(t testing.TB, dir, program string, args ...string) error {
 	var out strings.Builder
