@@ -1,8 +1,8 @@
 // Package lookalike finds built files that a client would take for something else.
 //
 // An OpenPGP signature does not say what kind of file it is for. So the signature of a built
-// file also serves as that of a pacman database, of apt's Release file or of a Git tag, if the
-// client can read the file as one. docs/spec/what-is-built.md lists the rules.
+// file also serves as that of a pacman database, of apt's Release file, of an rpm package or of a
+// Git tag, if the client can read the file as one. docs/spec/what-is-built.md lists the rules.
 //
 // The rules follow the clients' parsers, which are far more lenient than their formats. Files
 // are read as streams. The result depends on their bytes alone, so all agents come to the same.
@@ -24,7 +24,7 @@ type Error struct {
 // Error implements error.
 func (e *Error) Error() string { return e.Reason + "; " + e.Remedy }
 
-// Check returns an *[Error] if apt, pacman or Git would read the file as an index or an object,
+// Check returns an *[Error] if apt, pacman, rpm or Git would read the file as an index, a header or an object,
 // or if that cannot be ruled out. size is in bytes. Any other error is one of ctx or of r.
 func Check(ctx context.Context, r io.ReaderAt, size int64) error {
 	return check(ctx, r, size, func([]byte) error { return nil })
@@ -35,6 +35,9 @@ func check(ctx context.Context, r io.ReaderAt, size int64, checkHead func([]byte
 	file := &source{r: r}
 	open := func() io.Reader { return io.NewSectionReader(file, 0, size) }
 	err := checkGit(bufio.NewReader(open()))
+	if err == nil {
+		err = checkRPM(bufio.NewReader(open()))
+	}
 	if err == nil {
 		err = checkApt(bufio.NewReader(open()))
 	}
