@@ -46,7 +46,7 @@ func (d Description) Check(fileName string, request attest.Request) error {
 	if normal(d.Source) != normal(request.Source) {
 		return contradiction("source", request.Source, d.Source)
 	}
-	if version(d.SourceVersion) != version(request.Version) {
+	if version(d.SourceVersion) != version(request.Version) && !d.isRPMOfTag(request) {
 		return contradiction("version", request.Version, d.SourceVersion)
 	}
 	if a := Architecture(d.Architecture); d.Architecture != "" && a != Independent && a != Architecture(request.Architecture) {
@@ -56,6 +56,13 @@ func (d Description) Check(fileName string, request attest.Request) error {
 		return contradiction("file name", fileName, own)
 	}
 	return nil
+}
+
+// isRPMOfTag reports whether d is an rpm with the version of the requested Git tag. The tagged tree
+// chooses the release. rpm allows no hyphen in a version, and writes 1.2-rc1 as 1.2~rc1.
+func (d Description) isRPMOfTag(request attest.Request) bool {
+	release, ok := strings.CutPrefix(d.SourceVersion, strings.ReplaceAll(request.Version, "-", "~")+"-")
+	return (d.Kind == RPM || d.Kind == SourceRPM) && request.Recipe.Backend == attest.GitBackend && ok && !strings.Contains(release, "-")
 }
 
 // fileNameEnds are those by which package managers take a file for theirs.
