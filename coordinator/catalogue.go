@@ -109,7 +109,7 @@ func Describe(d Disclosed) ([]Package, []DifferingFile) {
 		}
 	}
 	claimed := map[string]attest.Digest{}
-	for _, a := range d.Claimed {
+	for _, a := range d.Claimed.Files() {
 		if !d.Blind {
 			claimed[a.Name] = a.SHA256
 			if !contents[a.Name][a.SHA256] {

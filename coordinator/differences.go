@@ -3,6 +3,7 @@ package coordinator
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"io"
 	"maps"
 	"slices"
@@ -131,8 +132,10 @@ func DifferencesOf(ctx context.Context, r BuildReader, release attest.Digest) (*
 		}
 	}
 	out.NotCompared, out.Pending = explained.notCompared(out.Files)
-	// If no file explains why a build differs, it differs from a claim whose files are not shown.
-	if len(out.Files) == 0 && anyDiffers(builds) {
+	// If no file explains why a build differs, a derived value does, or a claim whose files are not shown.
+	if value := differingValue(builds, sets); len(out.Files) == 0 && value != "" {
+		out.NotCompared = fmt.Sprintf(valueNotCompared, value)
+	} else if len(out.Files) == 0 && anyDiffers(builds) {
 		out.NotCompared = claimNotCompared
 	}
 	conclude(out, comparisons)
@@ -143,6 +146,24 @@ func anyDiffers(builds []BuildView) bool {
 	return slices.ContainsFunc(builds, func(b BuildView) bool { return b.View == policy.ViewDiffers })
 }
 
+// differingValue returns the name of a derived value that not all builds gave alike, or "".
+func differingValue(builds []BuildView, sets map[attest.Digest]attest.Artifacts) string {
+	given, built := map[attest.Artifact]int{}, 0
+	for _, b := range builds {
+		built += min(len(sets[b.Rebuild.Set]), 1)
+		for _, a := range sets[b.Rebuild.Set] {
+			given[a]++
+		}
+	}
+	first := ""
+	for a, n := range given {
+		if n < built && attest.IsDerived(a.Name) && (first == "" || a.Name < first) {
+			first = a.Name
+		}
+	}
+	return first
+}
+
 // differingFiles returns the artifacts of which not all builds gave the same version, or the
 // published one, by name, and the number of the others.
 func differingFiles(builds []BuildView, sets map[attest.Digest]attest.Artifacts, published attest.Artifacts) (differing []bus.DifferingFile, alike int) {
@@ -151,7 +172,7 @@ func differingFiles(builds []BuildView, sets map[attest.Digest]attest.Artifacts,
 	files := map[string]*bus.DifferingFile{}
 	var built []string // rebuilders that gave files
 	for _, b := range builds {
-		set := sets[b.Rebuild.Set]
+		set := sets[b.Rebuild.Set].Files()
 		if len(set) == 0 {
 			continue
 		}

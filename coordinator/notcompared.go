@@ -20,6 +20,7 @@ const (
 )
 
 const (
+	valueNotCompared = "The files are equal, but the derived value %s is not. An agent is faulty or was changed; tell the operators."
 	claimNotCompared = "The builds differ from the publisher's files. There is no comparison, because the coordinators have only the digests of these files. " +
 		"Read the build logs on the dashboard, or run diffoscope on the publisher's file and a rebuilt one. " +
 		"For a release from Git, reprosign build git+URL@TAG --suite SUITE --out DIR builds it as the rebuilders do. " +

@@ -867,7 +867,7 @@ CREATE TABLE reprosign.artifacts (
     size bigint NOT NULL,
     sha256 reprosign.sha256_digest NOT NULL,
     sha512 reprosign.sha512_digest NOT NULL,
-    CONSTRAINT artifacts_position_check CHECK ((("position" >= 0) AND ("position" <= 1023))),
+    CONSTRAINT artifacts_position_check CHECK ((("position" >= 0) AND ("position" <= 1199))),
     CONSTRAINT artifacts_size_check CHECK ((size >= 0))
 );
 ALTER TABLE ONLY reprosign.artifacts
@@ -892,7 +892,7 @@ CREATE TABLE reprosign.decisions (
 CASE
     WHEN (certificates = '{}'::text[]) THEN true
     WHEN ((array_length(certificates, 1) = 1) AND (certificates[1] IS NOT NULL)) THEN ((octet_length(certificates[1]) = 40) AND (translate(certificates[1], '0123456789ABCDEF'::text, ''::text) = ''::text))
-    ELSE ((array_to_string(certificates, ' '::text, ''::text) ~ '^[0-9A-F]{40}( [0-9A-F]{40})*$'::text) AND (octet_length(array_to_string(certificates, ' '::text, ''::text)) = ((41 * cardinality(certificates)) - 1)))
+    ELSE ((array_to_string(certificates, ' '::text, ''::text) ~ '^[0-9A-F]{40}( [0-9A-F]{40}| [0-9A-F]{64})*$'::text) AND (strpos(array_to_string(certificates, ''::text), ' '::text) = 0))
 END)
 );
 ALTER TABLE ONLY reprosign.decisions
@@ -920,7 +920,7 @@ CREATE VIEW public_face.artifacts WITH (security_barrier='true') AS
      JOIN reprosign.releases r ON (((r.id)::bytea = (a.release)::bytea)))
      JOIN reprosign.decisions d ON (((d.release)::bytea = (a.release)::bytea)))
      JOIN reprosign.log_entries i ON ((i.leaf = d.leaf)))
-  WHERE (r.logged_at IS NOT NULL);
+  WHERE ((r.logged_at IS NOT NULL) AND (a.name !~~ '%/%'::text));
 GRANT SELECT ON TABLE public_face.artifacts TO reprosign_dashboard;
 
 CREATE TABLE reprosign.log_bodies (
@@ -1133,7 +1133,7 @@ CREATE TABLE reprosign.certificates (
     fingerprint text NOT NULL,
     certificate bytea NOT NULL,
     stored_at timestamp with time zone DEFAULT now() NOT NULL,
-    CONSTRAINT certificates_fingerprint_check CHECK ((fingerprint ~ '^[0-9A-F]{40}$'::text))
+    CONSTRAINT certificates_fingerprint_check CHECK ((fingerprint ~ '^([0-9A-F]{40}|[0-9A-F]{64})$'::text))
 )
 WITH (fillfactor='80');
 ALTER TABLE ONLY reprosign.certificates
@@ -1981,7 +1981,7 @@ CREATE TABLE reprosign.signing_jobs (
     fence bigint DEFAULT 0 NOT NULL,
     claimable_at timestamp with time zone DEFAULT now(),
     finished_at timestamp with time zone,
-    CONSTRAINT certificate_is_fingerprint CHECK (((octet_length(certificate) = 40) AND (translate(certificate, '0123456789ABCDEF'::text, ''::text) = ''::text))),
+    CONSTRAINT certificate_is_fingerprint CHECK (((octet_length(certificate) = ANY (ARRAY[40, 64])) AND (translate(certificate, '0123456789ABCDEF'::text, ''::text) = ''::text))),
     CONSTRAINT state_fits CHECK (
 CASE state
     WHEN 'open'::text THEN ((claimable_at IS NOT NULL) AND (finished_at IS NULL))
@@ -2147,8 +2147,12 @@ CREATE TABLE reprosign.signatures (
     signature bytea NOT NULL,
     release reprosign.sha256_digest NOT NULL,
     made_at timestamp with time zone DEFAULT now() NOT NULL,
-    CONSTRAINT signatures_kind_check CHECK ((kind = 'detached-binary'::text)),
-    CONSTRAINT signatures_signature_check CHECK (((octet_length(signature) >= 1) AND (octet_length(signature) <= 4096)))
+    CONSTRAINT signatures_kind_check CHECK ((kind =
+CASE octet_length(certificate)
+    WHEN 64 THEN 'authenticode'::text
+    ELSE 'detached-binary'::text
+END)),
+    CONSTRAINT signatures_signature_check CHECK (((octet_length(signature) >= 1) AND (octet_length(signature) <= 16384)))
 );
 ALTER TABLE ONLY reprosign.signatures
     ADD CONSTRAINT signatures_pkey PRIMARY KEY (sha512, certificate, kind);

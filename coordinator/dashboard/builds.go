@@ -142,7 +142,7 @@ func askedFile(r *http.Request, v *coordinator.View, sets map[attest.Digest]atte
 	}
 	var asked *AskedFile
 	for _, vote := range v.Votes {
-		for _, a := range sets[vote.Set] {
+		for _, a := range sets[vote.Set].Files() {
 			if a.SHA256 != digest {
 				continue
 			}

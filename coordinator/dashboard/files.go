@@ -6,10 +6,12 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/openpgp"
+	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator"
 )
 
@@ -31,6 +33,20 @@ func artifactOf(release attest.Digest, a coordinator.ArtifactView) Artifact {
 		})
 	}
 	return out
+}
+
+// derivedFrom returns which value the agreed set has for a file, or "".
+func derivedFrom(file string, v *coordinator.View, sets map[attest.Digest]attest.Artifacts) attest.Derivation {
+	agrees := slices.IndexFunc(v.Votes, func(vote coordinator.VoteView) bool { return vote.View == policy.ViewAgrees })
+	if agrees < 0 {
+		return ""
+	}
+	for _, d := range attest.Derivations() {
+		if _, ok := sets[v.Votes[agrees].Set].Find(d.NameFor(file)); ok {
+			return d
+		}
+	}
+	return ""
 }
 
 // signature serves an artifact's signature, binary or armored by its ending.

@@ -135,7 +135,7 @@ func describeStatement(e *attest.Envelope) (line LogLine, about attest.Digest, e
 		return release(e.Digest(), "%s opened attempt %d of a release", o.Coordinator, o.Attempt), about, err
 	case attest.DecisionType:
 		d, err := attest.ParseDecision(e.Payload)
-		files := plural(len(d.Artifacts), "file", "files")
+		files := plural(len(d.Files()), "file", "files")
 		return release(d.Release, "%s decided that enough operators built the same %s", d.Signer, files), about, err
 	case attest.SignaturesMadeType:
 		s, err := attest.ParseSignaturesMade(e.Payload)

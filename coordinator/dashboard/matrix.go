@@ -134,7 +134,7 @@ func fileRows(r Release) []fileRow {
 
 func digests(list attest.Artifacts) map[string]attest.Digest {
 	m := make(map[string]attest.Digest, len(list))
-	for _, a := range list {
+	for _, a := range list.Files() {
 		m[a.Name] = a.SHA256
 	}
 	return m

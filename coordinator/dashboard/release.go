@@ -132,7 +132,8 @@ type DecisionOf struct {
 type Artifact struct {
 	attest.Artifact
 
-	Signatures []Signature `json:"signatures"`
+	Signatures []Signature       `json:"signatures"`
+	Derived    attest.Derivation `json:"derived,omitzero"` // what the rebuilders also voted on
 }
 
 // Signature is an OpenPGP signature of an artifact.
@@ -230,7 +231,9 @@ func (b *Board) release(r *http.Request) (any, error) {
 		}
 	}
 	for _, a := range v.Artifacts {
-		out.Artifacts = append(out.Artifacts, artifactOf(id, a))
+		artifact := artifactOf(id, a)
+		artifact.Derived = derivedFrom(a.Name, v, sets)
+		out.Artifacts = append(out.Artifacts, artifact)
 	}
 	if v.HasEvidence {
 		out.Evidence = fmt.Sprintf("/api/v1/releases/%v/evidence", id)

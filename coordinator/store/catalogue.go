@@ -91,7 +91,7 @@ func loadDisclosed(ctx context.Context, tx pgx.Tx, limit int) ([]*coordinator.Di
 		if err != nil {
 			return fmt.Errorf("artifact set %s: %w", set, err)
 		}
-		byID[release].Built[set] = artifacts
+		byID[release].Built[set] = artifacts.Files()
 		return nil
 	})
 	return found, err

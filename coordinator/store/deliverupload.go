@@ -82,6 +82,7 @@ func agreedUpload(ctx context.Context, tx pgx.Tx, o coordinator.Offered, unasked
 		SELECT a.name, a.sha256, a.size FROM artifacts a
 		  LEFT JOIN delivery_copies own ON own.release = a.release AND own.name = a.name AND own.rebuilder = $2
 		 WHERE a.release = $1 AND a.size > 0 AND (own.id IS NULL OR own.state = 'partial' AND own.sha256 = a.sha256 AND own.size = a.size)
+		   AND a.name NOT LIKE '%/%' -- a derived value is no file
 		   AND EXISTS (SELECT FROM statements s JOIN releases r ON r.id = s.release AND r.agreed_set = s.set_digest
 		                WHERE s.release = $1 AND s.rebuilder = $2)
 		   AND NOT EXISTS (SELECT FROM covered_artifacts WHERE release = $1)
@@ -108,6 +109,7 @@ func embargoedUpload(ctx context.Context, tx pgx.Tx, o coordinator.Offered) (a a
 	if err != nil {
 		return a, err
 	}
+	set = set.Files()
 	i := slices.IndexFunc(set, func(a attest.Artifact) bool { return a.Size > 0 && !slices.Contains(done, a.Name) })
 	if i < 0 {
 		return a, pgx.ErrNoRows

@@ -102,8 +102,9 @@ func loadJobs(ctx context.Context, tx pgx.Tx, keys []jobKey) ([]coordinator.Job,
 	var k jobKey
 	var name string
 	_, err = pgx.ForEachRow(rows, []any{digest{&k.release}, &k.certificate, &name}, func() error {
-		j := &jobs[at[k]]
-		j.Missing = append(j.Missing, name)
+		if j := &jobs[at[k]]; attest.SignatureKindOf(j.Certificate).Signs(name) {
+			j.Missing = append(j.Missing, name)
+		}
 		return nil
 	})
 	return jobs, err

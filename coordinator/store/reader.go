@@ -108,7 +108,7 @@ func votesOf(ctx context.Context, q querier, release attest.Digest) ([]coordinat
 func artifactsOf(ctx context.Context, q querier, release attest.Digest) ([]coordinator.ArtifactView, error) {
 	rows, err := q.Query(ctx, `
 		SELECT a.name, a.kind, a.size, a.sha256, a.sha512, s.certificate, s.kind, s.signature, s.release, s.made_at
-		  FROM artifacts a LEFT JOIN signatures s ON s.sha512 = a.sha512
+		  FROM artifacts a LEFT JOIN signatures s ON s.sha512 = a.sha512 AND s.kind = 'detached-binary'
 		 WHERE a.release = $1 ORDER BY a.position, s.certificate, s.kind`, release[:])
 	if err != nil {
 		return nil, err

@@ -198,7 +198,7 @@ func (r *Reader) Sets(ctx context.Context, release attest.Digest) (map[attest.Di
 	return sets, nil
 }
 
-// Certificate returns an OpenPGP certificate, binary, by its signing key's fingerprint.
+// Certificate returns a certificate that has signed, OpenPGP or X.509, in binary form.
 func (r *Reader) Certificate(ctx context.Context, fingerprint string) ([]byte, error) {
 	return r.bytes(ctx, "reading certificate "+fingerprint, `SELECT certificate FROM certificates WHERE fingerprint = $1`, fingerprint)
 }

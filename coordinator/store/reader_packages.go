@@ -99,7 +99,7 @@ func (r *Reader) Published(ctx context.Context, release attest.Digest) (attest.A
 		return nil, wrap(doing, err)
 	}
 	files, err := attest.ParseArtifacts(lists[0])
-	return files, wrap(doing, err)
+	return files.Files(), wrap(doing, err)
 }
 
 // NamesLike returns names of packages that begin with a text, in any case, at most limit.

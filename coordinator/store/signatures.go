@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/jackc/pgx/v5"
 
@@ -53,6 +54,7 @@ func lockJob(ctx context.Context, tx pgx.Tx, j coordinator.Job) (done bool, err 
 }
 
 func insertSignatures(ctx context.Context, tx pgx.Tx, m coordinator.Made) error {
+	kind := attest.SignatureKindOf(m.Job.Certificate)
 	var names []string
 	var signatures [][]byte
 	for name, s := range m.Signatures {
@@ -65,25 +67,26 @@ func insertSignatures(ctx context.Context, tx pgx.Tx, m coordinator.Made) error 
 		  FROM artifacts a JOIN unnest($4::text[], $5::bytea[]) AS u (name, signature) ON u.name = a.name
 		 WHERE a.release = $1 ORDER BY a.sha512, a.position
 		ON CONFLICT DO NOTHING`,
-		m.Job.Release[:], m.Job.Certificate, string(attest.DetachedBinary), names, signatures); err != nil {
+		m.Job.Release[:], m.Job.Certificate, string(kind), names, signatures); err != nil {
 		return err
 	}
-	var others, missing int
+	var others int
+	var unsigned []string
 	if err := tx.QueryRow(ctx, `
 		SELECT count(*) FILTER (WHERE u.name IS NOT NULL AND s.signature IS DISTINCT FROM u.signature),
-		       count(*) FILTER (WHERE s.signature IS NULL)
+		       array_agg(a.name) FILTER (WHERE s.signature IS NULL)
 		  FROM artifacts a
 		  LEFT JOIN unnest($4::text[], $5::bytea[]) AS u (name, signature) ON u.name = a.name
 		  LEFT JOIN signatures s ON s.sha512 = a.sha512 AND s.certificate = $2 AND s.kind = $3
 		 WHERE a.release = $1`,
-		m.Job.Release[:], m.Job.Certificate, string(attest.DetachedBinary), names, signatures).Scan(&others, &missing); err != nil {
+		m.Job.Release[:], m.Job.Certificate, string(kind), names, signatures).Scan(&others, &unsigned); err != nil {
 		return err
 	}
 	if others > 0 {
 		return fmt.Errorf("%d artifacts have another signature by certificate %s already: %w", others, m.Job.Certificate, coordinator.ErrExists)
 	}
-	if missing > 0 {
-		return fmt.Errorf("%d artifacts would stay without a signature by certificate %s", missing, m.Job.Certificate)
+	if missing := slices.DeleteFunc(unsigned, func(name string) bool { return !kind.Signs(name) }); len(missing) > 0 {
+		return fmt.Errorf("%d artifacts would stay without a signature by certificate %s", len(missing), m.Job.Certificate)
 	}
 	return nil
 }
@@ -212,7 +215,9 @@ func priorSignatures(ctx context.Context, tx pgx.Tx, release attest.Digest) ([]c
 		  FROM artifacts a JOIN signatures s ON s.sha512 = a.sha512
 		 WHERE a.release = $1 AND s.certificate IN (SELECT unnest(certificates) FROM decisions WHERE release = $1)
 		 ORDER BY a.position, s.certificate, s.kind`, release[:])
-	return collect(rows, err, pgx.RowToStructByPos[coordinator.PriorSignature])
+	all, err := collect(rows, err, pgx.RowToStructByPos[coordinator.PriorSignature])
+	// A build can make a file with the bytes of a derived value. Neither gets the other's signature.
+	return slices.DeleteFunc(all, func(s coordinator.PriorSignature) bool { return !s.Kind.Signs(s.Artifact) }), err
 }
 
 // DecisionByDigest returns a decision that is in the log.

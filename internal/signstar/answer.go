@@ -163,7 +163,7 @@ func (a *answering) stored(ctx context.Context, release query.Listed) (signature
 	if report.Request.Suite != a.suite {
 		return nil, nil, notVerified(release, fmt.Errorf("it is about suite %s", report.Request.Suite))
 	}
-	file := slices.IndexFunc(bundle.Artifacts, func(f attest.Artifact) bool { return a.State.Check(f) == nil })
+	file := slices.IndexFunc(bundle.Artifacts, func(f attest.Artifact) bool { return !attest.IsDerived(f.Name) && a.State.Check(f) == nil })
 	if file < 0 {
 		return nil, nil, notVerified(release, errors.New("it is not about this file"))
 	}
