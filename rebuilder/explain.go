@@ -221,7 +221,7 @@ func (s *Spool) open(f bus.BuildFile) (*os.File, error) {
 		path = s.path(f.Release, logFile)
 	case bus.FileOutput, bus.FileArtifact:
 		i := slices.IndexFunc(vote.Artifacts, func(a attest.Artifact) bool { return a.Name == f.Name && a.SHA256 == f.File.SHA256 })
-		if i < 0 {
+		if i < 0 || attest.IsDerived(f.Name) {
 			return nil, fs.ErrNotExist
 		}
 		path = filepath.Join(s.Outputs(f.Release), vote.Artifacts[i].Name)

@@ -176,6 +176,6 @@ func (a *Agent) build(ctx context.Context, j *job) backend.Report {
 		a.metrics.unbuilt.WithLabelValues(cause).Inc()
 		log = log.With(slog.String("cause", cause), slog.Any("reason", report.Err))
 	}
-	log.InfoContext(ctx, "build ended", slog.Any("outcome", report.Outcome), slog.Int("artifacts", len(report.Artifacts)))
+	log.InfoContext(ctx, "build ended", slog.Any("outcome", report.Outcome), slog.Int("artifacts", len(report.Artifacts.Files())))
 	return report
 }

@@ -74,7 +74,7 @@ type Report struct {
 	Outcome attest.Outcome
 	// Err is why the outcome is not built.
 	Err error
-	// Artifacts and States are set when the outcome is built, sorted by name.
+	// Artifacts and States are set when the outcome is built, sorted by name. They include derived values.
 	Artifacts attest.Artifacts
 	States    []attest.State
 	// Evidence are files that explain the build and are not agreed on, such as a .buildinfo.
@@ -112,13 +112,19 @@ func (r *Report) run(ctx context.Context, b Backend, job Job, slot *sandbox.Slot
 	if o.Log == nil {
 		o.Log = io.Discard
 	}
+	recipe := job.Recipe
+	job.Recipe = recipe.WithDerivations() // neither back-end nor build has a part in them
 	env, err := environment(ctx, b, job)
 	r.Environment = env
 	if err != nil {
 		return fmt.Errorf("describing the environment: %w", err)
 	}
-	if err := job.Recipe.Check(); err != nil {
+	if err := recipe.Check(); err != nil {
 		return &Failure{Outcome: attest.BuildFailed, Err: err}
+	}
+	derivations, err := recipe.Derivations()
+	if err != nil {
+		return refuse("%w", err)
 	}
 	if err := b.Check(job); err != nil {
 		return err
@@ -157,6 +163,9 @@ func (r *Report) run(ctx context.Context, b Backend, job Job, slot *sandbox.Slot
 	}
 	if r.Artifacts, r.States, err = collectRequested(ctx, job, site.Out, o.Keep); err != nil {
 		return fmt.Errorf("collecting outputs: %w", err)
+	}
+	if err := r.addDerived(ctx, derivations, site.Out); err != nil {
+		return err
 	}
 	r.Evidence, err = collectEvidence(site.Evidence, o.KeepEvidence)
 	return err

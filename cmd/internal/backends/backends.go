@@ -50,6 +50,10 @@ func Names() []string {
 // Check reports what every rebuilder would refuse in a request's recipe. It accepts a back-end
 // that this version does not know, since the rebuilders may be newer.
 func Check(r attest.Request) error {
+	if _, err := r.Recipe.Derivations(); err != nil {
+		return err
+	}
+	r.Recipe = r.Recipe.WithDerivations() // as backend.Run does
 	for _, e := range all {
 		if b, _ := e.build(Agent{}); b.Name() == r.Recipe.Backend && !e.uncheckedByPublisher {
 			return b.Check(backend.JobOf(r))

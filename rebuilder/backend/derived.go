@@ -1,0 +1,56 @@
+package backend
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/derive"
+)
+
+// addDerived adds the values that a recipe asks for to the artifacts, which were collected from dir.
+func (r *Report) addDerived(ctx context.Context, derivations []attest.Derivation, dir string) error {
+	for _, file := range r.Artifacts.Files() {
+		for _, d := range derivations {
+			err := r.addValue(ctx, d, dir, file)
+			if _, unreadable := errors.AsType[*fs.PathError](err); unreadable {
+				return err // the disk's fault, not the file's
+			}
+			if err != nil {
+				return &Failure{Outcome: attest.BuildFailed, Err: &explained{fmt.Errorf("deriving %s from output %q: %w", d, file.Name, err), map[string]string{
+					attest.EnvironmentCause:  string(attest.CauseSource),
+					attest.EnvironmentFound:  file.Name + ": " + err.Error(),
+					attest.EnvironmentRemedy: "ask the publisher to fix how this file is built",
+				}}}
+			}
+		}
+	}
+	if err := r.Artifacts.Check(); err != nil {
+		return failure(attest.BuildFailed, "%w", err)
+	}
+	return nil
+}
+
+func (r *Report) addValue(ctx context.Context, d attest.Derivation, dir string, file attest.Artifact) error {
+	f, err := os.OpenInRoot(dir, file.Name)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	value, err := derive.Value(d, whileLasts(ctx, f), file)
+	if err != nil || value == nil {
+		return err
+	}
+	a, state, err := d.Hash(value, file.Name)
+	if err != nil {
+		return err
+	}
+	at, _ := slices.BinarySearchFunc(r.Artifacts, a, func(a, b attest.Artifact) int { return strings.Compare(a.Name, b.Name) })
+	r.Artifacts, r.States = slices.Insert(r.Artifacts, at, a), slices.Insert(r.States, at, state)
+	return nil
+}
