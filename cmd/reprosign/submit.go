@@ -115,6 +115,11 @@ func (a *app) submit(ctx context.Context, s publisher.Source, after afterwards) 
 		return err
 	}
 	defer c.Conn.Close()
+	if c.Policy == nil && a.settings.Trust != "" {
+		if c.Policy, err = a.newestPolicy(ctx, c.Conn); err != nil { // a recipe is complete without it
+			c.Progress.Warnf("the request asks for no derived values, because the newest policy is unavailable: %v", err)
+		}
+	}
 	defer a.watchHealth(ctx, c.Conn)()
 	batch, err := c.SubmitSource(ctx, prepared)
 	if err != nil {

@@ -31,16 +31,16 @@ func (c *Client) claimFiles(r attest.Request, files []string) (*attest.Claim, er
 }
 
 // claimSet claims all files of a build on another machine. It reads their set, in canonical JSON.
-func (c *Client) claimSet(r attest.Request, path string) (*attest.Claim, error) {
+func (c *Client) claimSet(r *Request, path string) error {
 	data, err := config.ReadJSON(path, attest.MaxArtifactList)
 	if err != nil {
-		return nil, fmt.Errorf("claim: %w", err)
+		return fmt.Errorf("claim: %w", err)
 	}
-	set, err := attest.ParseArtifacts(data)
-	if err != nil {
-		return nil, fmt.Errorf("claim: %s: %w", path, err)
+	if r.claimedSet, err = attest.ParseArtifacts(data); err != nil {
+		return fmt.Errorf("claim: %s: %w", path, err)
 	}
-	return claimOf(c.Key, r, set, false)
+	r.Claim, err = claimOf(c.Key, r.Statement, r.claimedSet, false)
+	return err
 }
 
 // claimOf returns the claim that a release will have these files. With partial, the

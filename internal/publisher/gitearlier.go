@@ -30,6 +30,8 @@ func (c *Client) continueGit(ctx context.Context, r *Request, withPackages bool)
 	if err != nil {
 		return nil, fmt.Errorf("looking for an earlier release of this commit: %w", err)
 	}
+	// Only a new release can add a derived value. It gives the same files, or ends in conflict.
+	all = slices.DeleteFunc(all, func(e earlier) bool { return e.status.State != "withdrawn" && c.lacksDerived(e.request, e.status) })
 	var claim attest.Digest
 	if r.Claim != nil {
 		claim = r.Claim.Digest()

@@ -35,6 +35,9 @@ func (c *Client) Retry(ctx context.Context, release attest.Digest) (Submitted, e
 	if err != nil {
 		return Submitted{}, err
 	}
+	if c.lacksDerived(statement, old.status) {
+		c.Progress.Warnf("this request does not ask for all derived values that the policy now uses; to get them, submit its source again")
+	}
 	s, err := c.signAndSubmit(ctx, statement, nil, nil)
 	if bus.KindOf(err) == bus.KindInvalid && slices.ContainsFunc(statement.Recipe.Sources, func(s attest.Source) bool { return len(s.URLs) == 0 }) {
 		return s, failure.Advise(err, "retry uploads no files; %s", adviceOnUploads(statement.Recipe))

@@ -144,7 +144,7 @@ func (c *Client) complete(r *Request, s Source) (err error) {
 	case len(s.Claim) > 0:
 		r.Claim, err = c.claimFiles(r.Statement, s.Claim)
 	case s.ClaimSet != "":
-		r.Claim, err = c.claimSet(r.Statement, s.ClaimSet)
+		err = c.claimSet(r, s.ClaimSet)
 	}
 	if err != nil {
 		return err

@@ -17,6 +17,8 @@ type Request struct {
 	Claim     *attest.Claim  // nil if nothing is claimed
 	Files     []File         // sources that rebuilders get from the coordinators, not from a URL
 	Try       archive.Try    // zero unless other ways to build it may follow
+
+	claimedSet attest.Artifacts // behind a Claim about all files
 }
 
 // Submitted is a request that a coordinator has accepted.
@@ -36,8 +38,12 @@ func (s Submitted) Target() lookup.Target { return lookup.Submitted(s.Release, s
 // same request is always the same release, so it is safe to call Submit again after an error. The error
 // wraps [ErrSourceMissing] if [Client.Sources] finds that a source is missing.
 func (c *Client) Submit(ctx context.Context, r Request) (Submitted, error) {
+	if err := c.addDerivations(&r); err != nil {
+		return Submitted{}, err
+	}
 	s, err := c.submit(ctx, r)
-	if bus.KindOf(err) != bus.KindInvalid || r.Claim == nil || r.Claim.Files == nil {
+	_, derives := r.Statement.Recipe.Parameters[attest.DeriveParameter]
+	if bus.KindOf(err) != bus.KindInvalid || derives || r.Claim == nil || r.Claim.Files == nil {
 		return s, err
 	}
 	// Until all coordinators are upgraded, one of them may only know claims about all files.

@@ -50,7 +50,8 @@ func unverified(format string, args ...any) error {
 // signedAll reports which artifact has no signature in the evidence.
 func signedAll(r *evidence.Report, b *evidence.Bundle) error {
 	for _, a := range r.Decision.Artifacts {
-		if !slices.ContainsFunc(b.Signatures, func(s evidence.Signature) bool { return s.Artifact == a.Name }) {
+		_, d := attest.SplitDerived(a.Name)
+		if d != attest.DeriveRelations && !slices.ContainsFunc(b.Signatures, func(s evidence.Signature) bool { return s.Artifact == a.Name }) {
 			return unverified("it has no signature over %q", a.Name)
 		}
 	}
@@ -66,8 +67,8 @@ func describes(r *evidence.Report, s *bus.ReleaseStatus) error {
 		return unverified("the coordinator's status does not match the evidence, which is about %s %s %s in suite %s",
 			q.Source, q.Version, q.Architecture, q.Suite)
 	}
-	if len(s.Artifacts) != len(r.Decision.Artifacts) {
-		return unverified("the coordinator lists %d artifacts, the decision %d", len(s.Artifacts), len(r.Decision.Artifacts))
+	if decided := len(r.Decision.Files()); len(s.Artifacts) != decided {
+		return unverified("the coordinator lists %d artifacts, the decision %d", len(s.Artifacts), decided)
 	}
 	for _, a := range s.Artifacts {
 		if err := r.Covers(a.Artifact); err != nil {
@@ -98,12 +99,12 @@ func covers(r *evidence.Report, t lookup.Target, s *bus.ReleaseStatus) error {
 }
 
 func artifactNames(r *evidence.Report) (names []string) {
-	for _, a := range r.Decision.Artifacts {
+	for _, a := range r.Decision.Files() {
 		names = append(names, a.Name)
 	}
 	return names
 }
 
 func hasArtifact(r *evidence.Report, digest attest.Digest) bool {
-	return slices.ContainsFunc(r.Decision.Artifacts, func(a attest.Agreed) bool { return a.SHA256 == digest })
+	return slices.ContainsFunc(r.Decision.Files(), func(a attest.Agreed) bool { return a.SHA256 == digest })
 }
