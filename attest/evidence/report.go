@@ -172,10 +172,12 @@ func (r *Report) Covers(a attest.Artifact) error {
 }
 
 func (r *Report) find(a attest.Artifact) (attest.Artifact, error) {
-	for _, decided := range r.set {
+	if decided, ok := r.set.Find(a.Name); ok && !attest.IsDerived(a.Name) && sameBytes(decided, a) {
+		return decided, nil // also if the release has these bytes under another name too
+	}
+	for _, decided := range r.set.Files() {
 		switch same := sameBytes(decided, a); {
-		case attest.IsDerived(decided.Name): // no file, even if one has its bytes
-		case same && (a.Name == decided.Name || a.Name == ""):
+		case same && a.Name == "":
 			return decided, nil
 		case same:
 			return attest.Artifact{}, notVerified("file", fmt.Errorf("these bytes were decided under the name %q, not %q", decided.Name, a.Name))

@@ -30,6 +30,7 @@ type Release struct {
 	DecisionIndex int64
 	OpeningProof  translog.Proof
 	DecisionProof translog.Proof
+	secureBoot    []evidence.Signature
 	opening       attest.Opening
 	decided       attest.Decision
 }
@@ -50,6 +51,9 @@ func (w *World) Release(tb testing.TB, attempt int) *Release {
 	}
 	r.decide(tb)
 	r.Signatures = r.Sign(tb, Suite, w.Certificate)
+	if w.Options.Derived {
+		r.secureBoot = []evidence.Signature{r.Authenticode(tb, 0)}
+	}
 	return r
 }
 
@@ -65,6 +69,9 @@ func (r *Release) build(tb testing.TB) {
 			tb.Fatal(err)
 		}
 		r.Files, r.Artifacts, r.States = append(r.Files, file), append(r.Artifacts, a), append(r.States, state)
+		if r.World.Options.Derived {
+			r.derive(tb, attest.Derivations()[i])
+		}
 	}
 }
 
@@ -82,6 +89,9 @@ func (r *Release) open(tb testing.TB, attempt int) {
 			Parameters: map[string]string{"sha256": attest.SHA256([]byte("build")).String()},
 			Sources:    []attest.Source{{Name: "hello.tar.xz", SHA256: attest.SHA256([]byte("source")), Size: 6}},
 		}
+	}
+	if w.Options.Derived {
+		recipe = recipe.WithDerivations(w.Policy.Derivations(&w.Policy.Suites[0])...)
 	}
 	r.Request = seal(tb, w.Publisher, attest.Request{
 		Publisher: w.Publisher.Name(), Suite: Suite, Source: Source, Version: Version, Architecture: Architecture,
@@ -204,10 +214,14 @@ func (r *Release) Parts() evidence.Parts {
 		Certificates: []*openpgp.Certificate{w.Certificate},
 	}
 	for i, a := range r.Artifacts {
+		if !attest.DetachedBinary.Signs(a.Name) {
+			continue
+		}
 		p.Signatures = append(p.Signatures, evidence.Signature{
 			Artifact: a.Name, Certificate: w.Certificate.Fingerprint(), Kind: attest.DetachedBinary, Signature: r.Signatures[i],
 		})
 	}
+	p.Signatures = append(p.Signatures, r.secureBoot...)
 	return p
 }
 

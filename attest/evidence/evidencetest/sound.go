@@ -52,7 +52,7 @@ func changed(tb testing.TB, r *Release, key attest.SigningKey) *attest.Envelope 
 
 // Sounds returns evidence of all kinds.
 func Sounds() []Sound {
-	return slices.Concat(soundSuccessions(), soundGit(), []Sound{
+	return slices.Concat(soundSuccessions(), soundGit(), soundDerived(), []Sound{
 		{Name: "three rebuilders", Unwitnessed: true},
 		{Name: "seven rebuilders", World: Options{Rebuilders: 7, Threshold: 4, Artifacts: 5}, Unwitnessed: true},
 		{Name: "some of the files claimed", World: Options{Artifacts: 3, Claimed: 2}, Unwitnessed: true},

@@ -26,7 +26,7 @@ type Spoil struct {
 
 // Spoils returns everything that a verifier must refuse, whoever wrote it.
 func Spoils() []Spoil {
-	return slices.Concat(spoiledStatements(), spoiledLog(), spoiledWitnesses(), spoiledSignatures(), spoiledSuccessions(), spoiledGit())
+	return slices.Concat(spoiledStatements(), spoiledLog(), spoiledWitnesses(), spoiledSignatures(), spoiledSuccessions(), spoiledGit(), spoiledDerived())
 }
 
 // Make returns the spoiled bundle, the same before, and the trust that both are

@@ -48,6 +48,8 @@ type Options struct {
 	Index policy.IndexFormat
 	// Approvals gives the suite rules for files and tags: two of three approvers must agree.
 	Approvals bool
+	// Derived gives each release three files with one derived value each, see [AuthenticodeAt].
+	Derived bool
 	// Recipe is that of each release; by default one of the back-end command.
 	Recipe attest.Recipe
 	// Change is called with the policy before it is signed.
@@ -105,6 +107,9 @@ func New(tb testing.TB, o Options) *World {
 	if o.Artifacts == 0 {
 		o.Artifacts = 2
 	}
+	if o.Derived {
+		o.Artifacts, o.Index = len(attest.Derivations()), policy.IndexApt
+	}
 	w := &World{
 		Options:     o,
 		Admins:      []attest.SigningKey{Ed25519Key(tb, "admin", "admin-1"), Ed25519Key(tb, "admin", "admin-2")},
@@ -130,6 +135,9 @@ func New(tb testing.TB, o Options) *World {
 	}
 	if o.Approvals {
 		w.addApprovals(tb)
+	}
+	if o.Derived {
+		allowDerived(tb, &w.Policy.Suites[0])
 	}
 	if o.Change != nil {
 		o.Change(&w.Policy)

@@ -1,0 +1,101 @@
+package evidencetest
+
+import (
+	"bytes"
+	"slices"
+	"testing"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/authenticode"
+	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/attest/policy"
+)
+
+// Places of the derived values in the set of a world with [Options].Derived. Each follows its file.
+const (
+	AuthenticodeAt = 1
+	RelationsAt    = 3
+	RPMHeaderAt    = 5
+)
+
+// allowDerived allows all derivations, with certificate 0 of [SecureBoot].
+func allowDerived(tb testing.TB, s *policy.Suite) {
+	tb.Helper()
+	certificate, _ := SecureBoot(tb, 0)
+	s.SecureBoot, s.RPMHeaders, s.Indexes[0].Relations = []string{certificate.Fingerprint()}, true, true
+}
+
+// derive adds a value for the last file. Only agents could tell that it is made up.
+func (r *Release) derive(tb testing.TB, d attest.Derivation) {
+	tb.Helper()
+	file := r.Artifacts[len(r.Artifacts)-1]
+	a, state, err := d.Hash(bytes.NewReader(file.SHA256[:]), file.Name)
+	if err != nil {
+		tb.Fatal(err)
+	}
+	r.Files, r.Artifacts, r.States = append(r.Files, file.SHA256[:]), append(r.Artifacts, a), append(r.States, state)
+}
+
+// Authenticode returns the signature for Secure Boot on the release's decision, by a certificate of [SecureBoot].
+func (r *Release) Authenticode(tb testing.TB, number int) evidence.Signature {
+	tb.Helper()
+	return r.authenticode(tb, number, attest.Digest(r.Files[AuthenticodeAt]), r.Decision.Digest())
+}
+
+func (r *Release) authenticode(tb testing.TB, number int, digest, decision attest.Digest) evidence.Signature {
+	tb.Helper()
+	certificate, key := SecureBoot(tb, number)
+	signature, err := authenticode.Sign(certificate, key, digest, evidence.Reference(r.World.Policy.Log.Origin, decision))
+	if err != nil {
+		tb.Fatal(err)
+	}
+	return evidence.Signature{Artifact: r.Artifacts[AuthenticodeAt].Name, Certificate: certificate.Fingerprint(), Kind: attest.Authenticode, Signature: signature}
+}
+
+func soundDerived() []Sound {
+	world := Options{Derived: true}
+	return []Sound{
+		{Name: "derived values", World: world, Unwitnessed: true},
+		{Name: "a signature for Secure Boot from an earlier decision", World: world, Unwitnessed: true, Make: func(tb testing.TB, w *World) *evidence.Bundle {
+			first := w.Release(tb, 2)
+			parts := w.Release(tb, 3).Parts()
+			parts.Signatures[len(parts.Signatures)-1] = first.Authenticode(tb, 0)
+			parts.Earlier = []evidence.Logged{{Envelope: first.Decision, Proof: first.DecisionProof}}
+			return build(tb, parts)
+		}},
+	}
+}
+
+func spoiledDerived() []Spoil {
+	// In a bundle, the signature for Secure Boot is at the same place as its value in the set.
+	spoils := []Spoil{
+		{Name: "X.509 certificate that the policy lacks", Step: "signatures", Why: "not in the policy", Spoil: func(tb testing.TB, r *Release, b *evidence.Bundle) {
+			b.Signatures[AuthenticodeAt] = r.Authenticode(tb, 1)
+		}},
+		{Name: "Authenticode signature by another certificate", Step: "signatures", Why: "listed under", Spoil: func(tb testing.TB, r *Release, b *evidence.Bundle) {
+			b.Signatures[AuthenticodeAt].Signature = r.Authenticode(tb, 1).Signature
+		}},
+		{Name: "Authenticode signature of another program", Step: "signatures", Why: "another Authenticode digest", Spoil: func(tb testing.TB, r *Release, b *evidence.Bundle) {
+			b.Signatures[AuthenticodeAt] = r.authenticode(tb, 0, attest.Digest{1}, r.Decision.Digest())
+		}},
+		{Name: "Authenticode signature on another decision", Step: "signatures", Why: "names no decision", Spoil: func(tb testing.TB, r *Release, b *evidence.Bundle) {
+			b.Signatures[AuthenticodeAt] = r.authenticode(tb, 0, attest.Digest(r.Files[AuthenticodeAt]), attest.Digest{1})
+		}},
+		{Name: "Authenticode signature that its key did not make", Step: "signatures", Why: "not valid", Spoil: func(_ testing.TB, _ *Release, b *evidence.Bundle) {
+			s := b.Signatures[AuthenticodeAt].Signature
+			s[len(s)-1] ^= 1
+		}},
+		{Name: "OpenPGP signature over relations", Step: "bundle", Why: "gets no signature", Spoil: func(_ testing.TB, r *Release, b *evidence.Bundle) {
+			s := b.Signatures[0]
+			s.Artifact, s.Signature = r.Artifacts[RelationsAt].Name, r.Signatures[RelationsAt]
+			b.Signatures = slices.Insert(b.Signatures, RelationsAt, s)
+		}},
+		{Name: "derived value that nobody voted on", Step: "decision in the log", Why: "another artifact set", Spoil: func(_ testing.TB, _ *Release, b *evidence.Bundle) {
+			b.Artifacts[RelationsAt].SHA256[0] ^= 1
+		}},
+	}
+	for i := range spoils {
+		spoils[i].World = Options{Derived: true}
+	}
+	return spoils
+}
