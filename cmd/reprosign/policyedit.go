@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
 	"strconv"
 
 	"github.com/spf13/cobra"
@@ -24,10 +25,35 @@ type editFlags struct {
 	git       gitFlags
 	approvals policyedit.Approvals
 	services  setup.DebianServices
+	derived   policyedit.Derived
 }
 
 func (e editFlags) isZero() bool {
-	return !e.renew && e.operators.IsZero() && e.theft.Keys == nil && e.rotation.IsZero() && e.git.IsZero() && e.approvals.IsZero() && e.services.IsZero()
+	return !e.renew && e.operators.IsZero() && e.theft.Keys == nil && e.rotation.IsZero() && e.git.IsZero() && e.approvals.IsZero() && e.services.IsZero() &&
+		e.derived.IsZero()
+}
+
+// shareSuite gives --suite to all changes that take it.
+func (e *editFlags) shareSuite() error {
+	e.approvals.Suite, e.derived.Suite = e.git.Suite, e.git.Suite
+	if e.git.Suite != "" && e.git.IsZero() && e.approvals.IsZero() && e.derived.IsZero() {
+		return failure.Usagef("--suite is only for the flags that change tag keys, images, rules for approvals, relations and rpm headers")
+	}
+	if e.derived.Index != "" && e.derived.Relations == nil {
+		return failure.Usagef("--index is only for --relations")
+	}
+	return nil
+}
+
+// onOrOff returns the parser of a flag that switches something.
+func onOrOff(to **bool) func(string) error {
+	return func(value string) error {
+		if value != "on" && value != "off" {
+			return errors.New("must be on or off")
+		}
+		*to = new(value == "on")
+		return nil
+	}
 }
 
 // parseSince completes the theft.
@@ -66,7 +92,12 @@ so give a renewed or revoked key again, without SOURCE. Only the narrowest rule 
 hello away from the keys for *.
 
 --snapshots debian adds snapshot.debian.org and buildinfos.debian.net to Debian's archives, with the earlier archive keys
-that this machine has. Published packages are then rebuilt in their recorded environments.`
+that this machine has. Published packages are then rebuilt in their recorded environments.
+
+--relations on makes the signer compare fields such as Depends and Essential in an index with those in the packages. It
+applies to all indexes, unless --suite or --index names some. Packages that were decided before stay covered.
+
+--rpm-headers on has the headers of a suite's rpm packages signed, so that reprosign attach can put a signature into them.`
 
 // sinceAdvice says how to choose the entry from which a key counts as stolen.
 const sinceAdvice = "take the last release from before the theft can have happened, and add 1 to its log entry: " +
@@ -88,6 +119,7 @@ func (a *app) policyEditCommand() *cobra.Command {
   reprosign policy edit --suite releases --tag-key hello=maintainer.asc --key alice.pem
   reprosign policy edit --approver dave.pub --approval tag=2:alice,carol,dave --key alice.pem
   reprosign policy edit --snapshots debian --key alice.pem
+  reprosign policy edit --relations on --key alice.pem
   reprosign policy edit --remove-rebuilder gamma --policy policy.json --key alice.pem
   reprosign policy edit`,
 		Args: cobra.MaximumNArgs(1),
@@ -96,8 +128,8 @@ func (a *app) policyEditCommand() *cobra.Command {
 		if err := e.git.read(); err != nil {
 			return err
 		}
-		if e.approvals.Suite = e.git.Suite; e.git.Suite != "" && e.git.IsZero() && e.approvals.IsZero() {
-			return failure.Usagef("--suite is only for the flags that change tag keys, images and rules for approvals")
+		if err := e.shareSuite(); err != nil {
+			return err
 		}
 		if len(args) == 1 && !e.isZero() {
 			return failure.Usagef("%s is signed, so it cannot be changed; omit the file to create another policy", args[0])
@@ -145,7 +177,10 @@ func (e *editFlags) define(cmd *cobra.Command) {
 	f.StringVar(&e.rotation.Beside, "beside", "", "file or fingerprint of a certificate in the policy")
 	f.StringArrayVar(&e.rotation.Remove, "remove-certificate", nil, "file or fingerprint of a certificate that is to sign no more"+several)
 	e.git.define(cmd)
-	f.StringVar(&e.git.Suite, "suite", "", "suite whose tag keys, images or rules for approvals change (default the only one that can have them)")
+	f.StringVar(&e.git.Suite, "suite", "", "suite whose tag keys, images, rules for approvals, relations or rpm headers change (default the only one that can have them; for relations all)")
+	f.StringVar(&e.derived.Index, "index", "", "index that --relations applies to (default all)")
+	f.Func("relations", "`on|off`: compare the entries of indexes with the relations in their packages", onOrOff(&e.derived.Relations))
+	f.Func("rpm-headers", "`on|off`: sign the headers of rpm packages", onOrOff(&e.derived.RPMHeaders))
 	f.StringArrayVar(&e.git.RemoveTagKeys, "remove-tag-key", nil, "[SOURCE=]FINGERPRINT of a key that is to sign no more tags"+several)
 	f.StringArrayVar(&e.git.RemoveTagRules, "remove-tag-rule", nil, "source or pattern whose tag keys are all removed"+several)
 	f.StringArrayVar(&e.git.RemoveImages, "remove-image", nil, "container image that is no longer allowed"+several)
@@ -166,7 +201,7 @@ func (a *app) changeOf(ctx context.Context, e editFlags, next policyedit.Proposa
 		a.print("A stolen key still counts for all entries of the log before entry %d, also for those that are not written yet.", e.theft.Since)
 	}
 	known, err := next.Known()
-	return policyedit.All(e.theft.Change(e.operators, known), e.approvals.Apply, e.rotation.Apply, e.git.Apply, e.services.Apply), err
+	return policyedit.All(e.theft.Change(e.operators, known), e.approvals.Apply, e.rotation.Apply, e.git.Apply, e.services.Apply, e.derived.Apply), err
 }
 
 // editor returns the person's text editor.
