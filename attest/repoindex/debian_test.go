@@ -33,6 +33,16 @@ func run(tb testing.TB, pkg, dir, name string, args ...string) string {
 	return string(out)
 }
 
+// debianMirror returns where this machine gets its Debian release.
+func debianMirror(tb testing.TB) (site, suite string) {
+	tb.Helper()
+	targets := strings.Fields(run(tb, "apt", "", "apt-get", "indextargets", "--format", "$(SITE) $(RELEASE)", "Created-By: Packages", "Component: main", "Origin: Debian", "Label: Debian"))
+	if len(targets) < 2 {
+		tb.Fatal("apt on this machine has no lists of Debian: run apt-get update")
+	}
+	return targets[0], targets[1] // others are updates to it
+}
+
 // debian fetches the index of this machine's own Debian release through apt,
 // with its mirror and keys but lists of its own. It has the named components
 // and, beside Debian's usual lists, those of the installer, packed as ending.
@@ -42,13 +52,9 @@ func debian(tb testing.TB, ending, components string) (*repoindex.Release, func(
 	if err := os.MkdirAll(filepath.Join(dir, "lists/partial"), 0o755); err != nil {
 		tb.Fatal(err)
 	}
-	targets := run(tb, "apt", dir, "apt-get", "indextargets", "--format", "$(SITE) $(RELEASE)", "Created-By: Packages", "Component: main", "Origin: Debian", "Label: Debian")
-	first, _, _ := strings.Cut(targets, "\n") // others are updates to it
-	if first == "" {
-		tb.Fatal("apt on this machine has no lists of Debian: run apt-get update")
-	}
+	site, suite := debianMirror(tb)
 	for name, content := range map[string]string{
-		"sources.list": fmt.Sprintf("deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] %s %s\n", first, components),
+		"sources.list": fmt.Sprintf("deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] %s %s %s\n", site, suite, components),
 		"apt.conf": fmt.Sprintf(`#clear APT::Update;
 #clear Acquire::IndexTargets::deb;
 Acquire::IndexTargets::deb::Packages { MetaKey "$(COMPONENT)/binary-$(ARCHITECTURE)/Packages"; ShortDescription "Packages"; Description "Packages"; KeepCompressedAs %[2]q; };

@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"io"
 	"strings"
+
+	"github.com/reprosign/reprosign/attest/internal/relations"
 )
 
 // fieldKind says how pacman reads a field of a database.
@@ -39,6 +41,7 @@ type description struct {
 
 	members map[string]bool
 	fields  map[string]string // only those of kind entryField have a value here
+	lists   relations.Pacman
 }
 
 // newDescription takes name and version from the directory, as pacman does: the last two
@@ -110,6 +113,9 @@ func (s *memberState) add(line []byte) error {
 			return err
 		}
 	}
+	if s.kind == listField && s.member != "files" { // which has only paths, and millions of them
+		s.lists.AddListed(s.field, line)
+	}
 	if len(line) == 0 || s.kind == lineField || s.kind == entryField {
 		s.field = ""
 	}
@@ -174,5 +180,6 @@ func (d *description) entry() (Entry, error) {
 	if err := e.setSHA256([]byte(d.fields["%SHA256SUM%"])); err != nil {
 		return Entry{}, malformed("%w", err)
 	}
+	e.Relations = string(d.lists.Text(e.SHA256, e.Name, e.Version, e.Architecture))
 	return e, nil
 }

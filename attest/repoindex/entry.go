@@ -40,6 +40,9 @@ type Entry struct {
 	// as the client reads them. They may hold any text, so do not use them as a path or as an
 	// argument of a program.
 	Irregular string
+	// Relations is the text of docs/spec/relations.md. If the entry is correct, packaging.Relations
+	// returns the same for the file.
+	Relations string
 }
 
 // Limits of the text in an entry, in bytes.

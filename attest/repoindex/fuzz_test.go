@@ -92,7 +92,7 @@ func FuzzPackagesSayTheSameWhenWrittenAgain(f *testing.F) {
 			again.WriteByte('\n')
 		}
 		want, err := read(again.Bytes())
-		if diff := cmp.Diff(got, want, cmpopts.EquateEmpty()); err != nil || diff != "" {
+		if diff := cmp.Diff(got, want, cmpopts.EquateEmpty(), exceptRelations); err != nil || diff != "" {
 			t.Errorf("%v, first - again +:\n%s", err, diff)
 		}
 	})
@@ -115,7 +115,7 @@ func FuzzDatabaseSaysTheSameWhenWrittenAgain(f *testing.F) {
 		again := fmt.Sprintf("%%NAME%%\n%s\n\n%%BASE%%\n%s\n\n%%VERSION%%\n%s\n\n%%ARCH%%\n%s\n\n%%FILENAME%%\n%s\n\n%%CSIZE%%\n%d\n\n%%SHA256SUM%%\n%s\n\n",
 			e.Name, e.Source, e.Version, e.Architecture, e.File, e.Size, e.SHA256)
 		want, err := readPacman(archive(t, tar.FormatUSTAR, member{e.Name + "-" + e.Version + "/desc", again}))
-		if diff := cmp.Diff(got, want); err != nil || diff != "" {
+		if diff := cmp.Diff(got, want, exceptRelations); err != nil || diff != "" {
 			t.Errorf("%v, first - again +:\n%s", err, diff)
 		}
 	})

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/internal/relations"
 )
 
 // readPackages streams the entries of a Packages file.
@@ -18,7 +19,7 @@ func readPackages(list string, r io.Reader, each func(Entry) error) error {
 		if err != nil {
 			return err
 		}
-		e.List = list
+		e.List, e.Relations = list, string(relations.Deb(e.SHA256, p.all))
 		if err := each(e); err != nil {
 			return fmt.Errorf("line %d, package %q: %w", p.fields[0].line, clip(e.Name), err)
 		}
@@ -26,8 +27,8 @@ func readPackages(list string, r io.Reader, each func(Entry) error) error {
 	})
 }
 
-// Entry returns the package that a paragraph of a Packages file describes, without the name
-// of the list. Errors wrap [ErrMalformed] and name a line.
+// Entry returns the package that a paragraph of a Packages file describes, without List and
+// Relations. Errors wrap [ErrMalformed] and name a line.
 func (p *Paragraph) Entry() (Entry, error) {
 	var name, version, architecture, source, file, size, sha256, sha512 []byte
 	for _, f := range p.fields {

@@ -86,7 +86,7 @@ func TestDatabasesOfRepoAddAreRead(t *testing.T) {
 		}
 		for _, ending := range databaseEndings { // repo-add pipes the archive through the same programs
 			got, err := readPacman(pack(t, ending, plain))
-			if diff := cmp.Diff(got, want); err != nil || diff != "" {
+			if diff := cmp.Diff(got, want, exceptRelations); err != nil || diff != "" {
 				t.Errorf("%s%s: %v, got - want +:\n%s", kind, ending, err, diff)
 			}
 		}
@@ -169,7 +169,7 @@ func TestHarmlessSpellingsOfADatabaseSayTheSame(t *testing.T) {
 		"two gzip members":        slices.Concat(pack(t, ".gz", plain[:600]), pack(t, ".gz", plain[600:])),
 	} {
 		got, err := readPacman(database)
-		if diff := cmp.Diff(got, want); err != nil || diff != "" {
+		if diff := cmp.Diff(got, want, exceptRelations); err != nil || diff != "" {
 			t.Errorf("%s: %v, got - want +:\n%s", name, err, diff)
 		}
 	}

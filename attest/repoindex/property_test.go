@@ -68,7 +68,7 @@ func TestWhatIsWrittenIntoReleaseIsRead(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if diff := gocmp.Diff(got, want, cmpopts.EquateEmpty()); diff != "" {
+		if diff := gocmp.Diff(got, want, cmpopts.EquateEmpty(), exceptRelations); diff != "" {
 			t.Errorf("got - want +:\n%s", diff)
 		}
 	})
@@ -93,7 +93,7 @@ func TestWhatIsWrittenIntoADatabaseIsRead(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if diff := gocmp.Diff(got, want, cmpopts.EquateEmpty()); diff != "" {
+		if diff := gocmp.Diff(got, want, cmpopts.EquateEmpty(), exceptRelations); diff != "" {
 			t.Errorf("got - want +:\n%s", diff)
 		}
 	})

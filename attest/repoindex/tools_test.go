@@ -10,18 +10,27 @@ import (
 	"github.com/reprosign/reprosign/attest/openpgp"
 )
 
+const toolsPackage = "foo_1_amd64.deb"
+
+// publishWithTools returns a directory with a package, and its repositories in reprepro and aptly/public.
+func publishWithTools(t *testing.T, control string) string {
+	t.Helper()
+	dir := t.TempDir()
+	write(t, filepath.Join(dir, "p/DEBIAN/control"), []byte(control))
+	write(t, filepath.Join(dir, "reprepro/conf/distributions"), []byte("Codename: stable\nArchitectures: amd64\nComponents: main\nOrigin: \nDescription: \nDebIndices: Packages Release . .gz .bz2 .xz\n"))
+	write(t, filepath.Join(dir, "aptly.conf"), fmt.Appendf(nil, `{"rootDir": %q}`, filepath.Join(dir, "aptly")))
+	run(t, "dpkg", dir, "dpkg-deb", "--root-owner-group", "--build", "p", toolsPackage)
+	run(t, "reprepro", dir, "reprepro", "-b", "reprepro", "includedeb", "stable", toolsPackage)
+	for _, args := range [][]string{{"repo", "create", "r"}, {"repo", "add", "r", toolsPackage}, {"publish", "repo", "-skip-signing", "-distribution=stable", "-label= ", "r"}} {
+		run(t, "aptly", dir, "aptly", append([]string{"-config=aptly.conf"}, args...)...)
+	}
+	return dir
+}
+
 // Both keep the blanks and empty values of a package, and aptly those of its own options.
 func TestIndexesOfRepositoryToolsAreRead(t *testing.T) {
 	t.Parallel()
-	dir := t.TempDir()
-	write(t, filepath.Join(dir, "p/DEBIAN/control"), []byte("Package: foo\nVersion: 1:1\nArchitecture: amd64\nSection: misc\nPriority: optional\nMaintainer: A <a@example.org>\nHomepage: \nDescription: a \n b \n"))
-	write(t, filepath.Join(dir, "reprepro/conf/distributions"), []byte("Codename: stable\nArchitectures: amd64\nComponents: main\nOrigin: \nDescription: \nDebIndices: Packages Release . .gz .bz2 .xz\n"))
-	write(t, filepath.Join(dir, "aptly.conf"), fmt.Appendf(nil, `{"rootDir": %q}`, filepath.Join(dir, "aptly")))
-	run(t, "dpkg", dir, "dpkg-deb", "--root-owner-group", "--build", "p", "foo_1_amd64.deb")
-	run(t, "reprepro", dir, "reprepro", "-b", "reprepro", "includedeb", "stable", "foo_1_amd64.deb")
-	for _, args := range [][]string{{"repo", "create", "r"}, {"repo", "add", "r", "foo_1_amd64.deb"}, {"publish", "repo", "-skip-signing", "-distribution=stable", "-label= ", "r"}} {
-		run(t, "aptly", dir, "aptly", append([]string{"-config=aptly.conf"}, args...)...)
-	}
+	dir := publishWithTools(t, "Package: foo\nVersion: 1:1\nArchitecture: amd64\nSection: misc\nPriority: optional\nMaintainer: A <a@example.org>\nHomepage: \nDescription: a \n b \n")
 	for _, root := range []string{"reprepro", "aptly/public"} {
 		files, dist := make(repository), os.DirFS(filepath.Join(dir, root, "dists/stable"))
 		err := fs.WalkDir(dist, ".", func(name string, d fs.DirEntry, err error) error {

@@ -8,6 +8,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -72,6 +73,9 @@ var databaseFields = []struct{ field, own string }{
 // singleFields have one line. pacman would take a second one for the name of a field.
 var singleFields = []string{"DESC", "ISIZE", "URL", "BUILDDATE", "PACKAGER"}
 
+// blanks become one space in a list, as with repo-add and in the relations that rebuilders vote on.
+var blanks = regexp.MustCompile(`[[:space:]]+`)
+
 // likeField reports whether a line looks like the name of a field. The signer refuses it as a value.
 func likeField(line string) bool { return strings.HasPrefix(line, "%") && strings.HasSuffix(line, "%") }
 
@@ -88,6 +92,8 @@ func (p pacman) list(file string, size int64, sha256 attest.Digest, d packaging.
 			}
 			if slices.Contains(singleFields, f.field) {
 				values[f.field] = nil // the last one counts, as for repo-add
+			} else {
+				said.Value = blanks.ReplaceAllString(said.Value, " ")
 			}
 			values[f.field] = append(values[f.field], said.Value)
 		}

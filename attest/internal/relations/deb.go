@@ -13,7 +13,7 @@ type syntax int
 const (
 	word      syntax = iota // as it is
 	flag                    // even an empty value counts: it clears what another field or version has set
-	multiArch               // "no" is the default, and Debian's archive leaves it out
+	multiArch               // "no" is the same as no value
 	list                    // of packages and their versions
 )
 

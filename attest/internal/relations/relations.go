@@ -12,7 +12,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// usualSize is enough for nine in ten of Debian's packages, in bytes.
+// usualSize is enough for most packages, in bytes.
 const usualSize = 512
 
 // begin returns the first line of a text. With the file's digest in it no two files share a text, so
