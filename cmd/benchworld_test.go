@@ -38,7 +38,7 @@ func benchWorld(t *testing.T, dir string, certificate, archive *openpgp.Certific
 	return evidencetest.New(t, evidencetest.Options{Rebuilders: benchRebuilders, Threshold: benchThreshold, Change: func(p *policy.Policy) {
 		p.Issued, p.Expires = now-3600, now+30*24*3600
 		p.Suites[0].Certificates[0].Fingerprint = certificate.Fingerprint()
-		p.Suites[0].Indexes = []policy.Index{{Name: "main", Format: policy.IndexApt, Rule: attest.IndexReport, Publishers: []string{"publisher"}}}
+		p.Suites[0].Indexes = []policy.Index{{Name: "main", Format: policy.IndexApt, Rule: attest.IndexReport, Relations: true, Publishers: []string{"publisher"}}}
 		p.Suites[0].Certificates = append(p.Suites[0].Certificates, policy.Certificate{Fingerprint: archive.Fingerprint(), Use: policy.UseIndex, Index: "main"})
 		p.Publishers[0].Quota = policy.MaxQuota
 		p.Suites[0].Settle = p.Suites[0].Deadline / 2 // every rebuilder is waited for: the last vote decides

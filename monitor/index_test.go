@@ -74,6 +74,10 @@ func TestAPolicyThatPermitsMoreForAnIndexIsAnAlarm(t *testing.T) {
 	s.wants(t, "policy 9", monitor.NewPolicy)
 	put(func(s *policy.Suite) { s.Indexes[0].PublishedAs = "sid" })
 	s.wants(t, "published_as changes from trixie to sid", monitor.LooserIndex, monitor.NewPolicy)
+	put(func(s *policy.Suite) { s.Indexes[0].Relations = true })
+	s.wants(t, "policy 11", monitor.NewPolicy)
+	put(func(s *policy.Suite) { s.Indexes[0].Relations = false })
+	s.wants(t, "relations", monitor.LooserIndex, monitor.NewPolicy)
 	s.quiet(t)
 }
 

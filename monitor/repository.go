@@ -103,15 +103,7 @@ func (w *watch) count(ctx context.Context, r Repository, newest translog.IndexSt
 	if err != nil {
 		return err
 	}
-	version, there := w.auditor.follower.Chain().ByDigest(newest.Decision.Policy)
-	if !there {
-		return fmt.Errorf("policy %d of its decision is not known", newest.Decision.PolicySerial)
-	}
-	suite, err := version.Suite(r.Suite)
-	if err != nil {
-		return err
-	}
-	rules, err := suite.Index(r.Index)
+	rules, err := w.rulesOf(newest.Decision)
 	if err != nil {
 		return err
 	}
@@ -122,8 +114,8 @@ func (w *watch) count(ctx context.Context, r Repository, newest translog.IndexSt
 	if content, _, err = format.Unwrap(content); err != nil {
 		return err
 	}
-	published, decided, current := attest.SHA256(content), newest, true
-	for there = true; there && decided.Decision.File.SHA256 != published; {
+	published, decided, current, there := attest.SHA256(content), newest, true, true
+	for there && decided.Decision.File.SHA256 != published {
 		current = current && decided.Repeats // pacman's file lists are decided after their database
 		decided, there = w.auditor.follower.IndexDecision(decided.Decision.Previous)
 	}
@@ -133,13 +125,29 @@ func (w *watch) count(ctx context.Context, r Repository, newest translog.IndexSt
 	case !current || decided.Statement == known.counted:
 		return nil
 	}
+	if rules, err = w.rulesOf(decided.Decision); err != nil { // the policy may have changed since
+		return err
+	}
 	listing, err := r.read(ctx, rules, content)
 	if err != nil {
 		return err
 	}
-	before, isBefore := known.listing, w.listsAs(decided.Decision.Previous, known.counted)
+	before, counted := known.listing, known.counted
 	known.counted, known.listing = decided.Statement, listing
-	return w.recount(decided.Index, rules, listing, before, isBefore)
+	return w.recount(decided.Index, rules, listing, before, counted)
+}
+
+// rulesOf returns the rules by which an index was decided.
+func (w *watch) rulesOf(d attest.IndexDecision) (*policy.Index, error) {
+	version, there := w.auditor.follower.Chain().ByDigest(d.Policy)
+	if !there {
+		return nil, fmt.Errorf("policy %d of its decision is not known", d.PolicySerial)
+	}
+	suite, err := version.Suite(d.Suite)
+	if err != nil {
+		return nil, err
+	}
+	return suite.Index(d.Index)
 }
 
 // listsAs reports whether a decision is an earlier one, or only repeats its packages. Both are
@@ -169,8 +177,9 @@ func (r Repository) read(ctx context.Context, rules *policy.Index, content []byt
 // recount judges the packages by what the log said before the decision. The signer may
 // have seen a little less of the log: more can be covered than it counted, never less.
 //
-// Unless the listing before is that of the index before, it cannot tell what is new and what left.
-func (w *watch) recount(entry int64, rules *policy.Index, now, before *coverage.Listing, isBefore bool) error {
+// before is the listing of the decision counted. Unless it has the files of the index before, recount
+// cannot tell what is new and what left.
+func (w *watch) recount(entry int64, rules *policy.Index, now, before *coverage.Listing, counted attest.Digest) error {
 	then, fact, err := w.before(entry)
 	if err != nil {
 		return err
@@ -179,7 +188,8 @@ func (w *watch) recount(entry int64, rules *policy.Index, now, before *coverage.
 	if err != nil {
 		return err
 	}
-	q := coverage.Question{Suite: d.Suite, Index: rules, At: d.Decided, Previous: d.Previous}
+	isBefore := w.listsAs(d.Previous, counted)
+	q := coverage.Question{Suite: d.Suite, Index: rules, At: d.Decided, Previous: d.Previous, Skipped: d.Previous != counted}
 	if len(rules.Publishers) == 1 { // the log does not say whose request it was
 		q.Publisher = rules.Publishers[0]
 	}
@@ -192,6 +202,8 @@ func (w *watch) recount(entry int64, rules *policy.Index, now, before *coverage.
 		return fmt.Errorf("%w: it lists %d packages, the decision at log entry %d says %d", errDiffers, result.Counts.Packages, entry, d.Counts.Packages)
 	case result.Counts.Covered < d.Counts.Covered:
 		return fmt.Errorf("%w: the log covers %d of its packages, the decision at log entry %d says %d", errDiffers, result.Counts.Covered, entry, d.Counts.Covered)
+	case result.Overstated(d.Counts):
+		return fmt.Errorf("%w: the log has no relations of %d covered packages, the decision at log entry %d says %d", errDiffers, result.Counts.Uncompared, entry, d.Counts.Uncompared)
 	case result.Refused > 0:
 		return fmt.Errorf("%w: %d of its packages may not be listed, the first is %v", errDiffers, result.Refused, result.Problems[0])
 	case !isBefore:

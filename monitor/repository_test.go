@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -22,6 +23,7 @@ type published struct {
 
 	dir     string
 	release *evidencetest.Release
+	fields  string // more lines in the entries of its packages
 }
 
 func publish(t *testing.T, rule attest.IndexRule) *published {
@@ -51,6 +53,7 @@ func (p *published) put(t *testing.T, before *evidencetest.Index, others string,
 	t.Helper()
 	var list strings.Builder
 	for i, a := range p.release.Artifacts {
+		list.WriteString(p.fields)
 		fmt.Fprintf(&list, "Package: hello-%04d\nSource: hello\nVersion: %s\nArchitecture: amd64\nFilename: pool/%s\nSize: %d\nSHA256: %v\n\n", i, evidencetest.Version, a.Name, a.Size, a.SHA256)
 	}
 	list.WriteString(others)
@@ -181,4 +184,34 @@ func TestAnIndexThatALaterDecisionRepeatsIsCounted(t *testing.T) {
 	p.quiet(t)
 	repeat(p.put(t, x, second, nil)) // and does not say that the first one left
 	p.wants(t, "so an old version could return", monitor.IndexDiffers)
+}
+
+func TestRelationsOfAPublishedIndexAreComparedAgain(t *testing.T) {
+	t.Parallel()
+	p := publish(t, attest.IndexReport)
+	x := p.put(t, nil, "", nil)
+	next := nextPolicy(p.Log)
+	next.Suites = slices.Clone(next.Suites)
+	next.Suites[0].Indexes = slices.Clone(next.Suites[0].Indexes)
+	next.Suites[0].Indexes[0].Relations = true
+	p.Use(t, p.Seal(t, next))
+	p.Record(t, attest.RecordPolicy, p.Envelope)
+	uncompared := func(d *attest.IndexDecision) { d.Counts.Uncompared = 2 }
+
+	x = follow(x) // not published, so the first index is counted, by its own policy
+	x.Decision.Policy, x.Decision.PolicySerial = p.Version.Digest, p.Version.Serial
+	x.Request.File.SHA256[0]++
+	x.Decision.File = x.Request.File
+	x.Sign(t).Made(t)
+	p.Publish(t)
+	p.wants(t, "policy 2", monitor.NewPolicy)
+
+	p.fields = "Depends: a\n" // the index that the monitor did not read may have had this
+	x = p.put(t, x, "", uncompared)
+	p.quiet(t)
+	x = p.put(t, x, "", nil)
+	p.wants(t, "the log has no relations of 2 covered packages", monitor.IndexDiffers)
+	p.fields = "Essential: yes\n"
+	p.put(t, x, "", uncompared)
+	p.wants(t, "the log covers 0 of its packages", monitor.IndexDiffers)
 }

@@ -167,6 +167,7 @@ func (c *indexCase) evaluate(v ledger.View, now *repository, e earlier) coverage
 func verdictOf(rule attest.IndexRule, r coverage.Result) bus.IndexVerdict {
 	v := bus.IndexVerdict{
 		Rule: rule, Packages: r.Counts.Packages, Covered: r.Counts.Covered, Exempt: r.Counts.Exempt, Kept: r.Counts.Kept, Refused: r.Refused,
+		Uncompared: r.Counts.Uncompared,
 	}
 	for _, p := range r.Problems {
 		v.Problems = append(v.Problems, attest.CleanReason(p.String()))

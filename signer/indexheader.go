@@ -23,7 +23,7 @@ func (c *indexCase) fits(now *repository, e earlier) error {
 	err := cmp.Or(
 		now.index.CheckSignable(),
 		now.index.CheckName(c.rules, e.signed.index),
-		repeatsPackages(now, e.decided),
+		c.repeatsPackages(now, e.decided),
 		c.sameArchitecture(now, e.signed),
 		now.index.Format.CheckNewDates(now.index.Dates, c.rules, c.at, previous),
 	)
@@ -34,9 +34,12 @@ func (c *indexCase) fits(now *repository, e earlier) error {
 }
 
 // repeatsPackages checks that an index with file lists has the packages of the one before it.
-func repeatsPackages(now, decided *repository) error {
+func (c *indexCase) repeatsPackages(now, decided *repository) error {
 	if now.listing.HasFileLists() && !now.listing.SamePackages(decided.listing) {
 		return errors.New("this database has file lists, and other packages than the database before it; have NAME.db signed first, then NAME.files")
+	}
+	if now.listing.HasFileLists() && c.rules.Relations && !now.listing.SameRelations(decided.listing) {
+		return errors.New("this database has file lists, and other relations than the database before it; write NAME.db and NAME.files together")
 	}
 	return nil
 }

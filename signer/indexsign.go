@@ -172,14 +172,14 @@ func (c *indexCase) confirm(v ledger.View, now *repository, e earlier) error {
 		return refusal(bus.KindNotReady, "decision is from %v, which is later than the signer's clock (%v)", d.Decided, c.at)
 	case d.Date != date || d.ValidUntil != until:
 		wrong = "has other dates than the index"
-	case d.Counts.Packages != result.Counts.Packages || d.Counts.Covered > result.Counts.Covered:
+	case d.Counts.Packages != result.Counts.Packages || d.Counts.Covered > result.Counts.Covered || result.Overstated(d.Counts):
 		wrong = "counts other packages than the index has"
 	case result.Omitted(v, c.newest.Statement):
 		wrong = "omits packages that left the index"
 	default:
 		return nil
 	}
-	return refusal(bus.KindDenied, "the decision about index %s of %s %s; write the index again, and unless the policy changed meanwhile, "+
+	return refusal(bus.KindDenied, "the decision about index %s of %s %s; write the index again, and unless the policy changed or relations were voted on meanwhile, "+
 		"treat statement key %q as stolen", c.rules.Name, c.suite.Name, wrong, d.Signer)
 }
 

@@ -32,6 +32,9 @@ type Question struct {
 	// MayStay lists the packages of the last signed index. Versions are compared with them, and
 	// they need no decision under the rule new. Nil means those of the previous index.
 	MayStay *Listing
+	// Skipped says that indexes with the same files were signed after MayStay, which the caller has
+	// not read. They may have changed relations, so these are compared only with votes.
+	Skipped bool
 }
 
 // Problem is a package that has no decision in the log, or that may not be listed.
@@ -67,6 +70,7 @@ func Judge(log History, q Question, now, before *Listing) Result {
 	}
 	q.MayStay = cmp.Or(q.MayStay, before)
 	e := &evaluation{log: log, q: q, before: before, withdrawn: log.WithdrawnFiles(q.Publisher)}
+	e.suites = append([]string{q.Suite}, q.Index.Also...)
 	e.versions = newVersions(e, now)
 	downgrades := e.versions.downgrades()
 	for i := range now.packages {
@@ -80,6 +84,7 @@ func Judge(log History, q Question, now, before *Listing) Result {
 type evaluation struct {
 	log       History
 	q         Question
+	suites    []string // whose decisions count
 	before    *Listing
 	withdrawn map[attest.Digest]translog.Withdrawal
 	versions  *versions
@@ -87,6 +92,14 @@ type evaluation struct {
 }
 
 const orExempt = ", or ask the admins to exempt it"
+
+// standing is what the log and the last signed index say about a package.
+type standing struct {
+	why        string // no decision covers it; "" if one does
+	advice     string // how it gets covered
+	kept       bool   // the last signed index lists it in the same way
+	uncompared bool   // it is covered, but nobody voted on its relations
+}
 
 // judge counts or refuses a package. downgrade says why its version may not be listed, "" if
 // it may.
@@ -100,6 +113,10 @@ func (e *evaluation) judge(p *listed, downgrade string) {
 	exempt, ended := e.log.Exempt(p.sha256, e.q.At)
 	kept := e.q.MayStay.has(p) && !ended // it is there for a while only, by the admins' word
 	why := e.uncovered(p)
+	s := standing{why: why, advice: "have its release signed first", kept: kept}
+	if e.q.Index.Relations {
+		s = e.compareRelations(p, s)
+	}
 	switch {
 	case !exempt && e.returns(p, kept, ended):
 		e.refuse(p, "it was listed before and another version replaced it, so it cannot return; publish the old content as a new version"+orExempt)
@@ -107,28 +124,32 @@ func (e *evaluation) judge(p *listed, downgrade string) {
 		e.refuse(p, downgrade+orExempt)
 	case why == otherSHA512:
 		e.refuse(p, why)
-	case why == "":
+	case s.why == "":
 		r.Counts.Covered++
+		if s.uncompared {
+			r.Counts.Uncompared++
+		}
 	case exempt:
 		r.Counts.Exempt++
 	case ended:
-		e.applyRule(p, why+", and its exemption has ended", false)
+		s.why += ", and its exemption has ended"
+		e.applyRule(p, s)
 	default:
-		e.applyRule(p, why, kept)
+		e.applyRule(p, s)
 	}
 }
 
 // applyRule counts or refuses a package that is neither covered nor exempt.
-func (e *evaluation) applyRule(p *listed, why string, kept bool) {
-	r := &e.result
-	if kept {
+func (e *evaluation) applyRule(p *listed, s standing) {
+	r, why := &e.result, s.why
+	if s.kept {
 		r.Counts.Kept++
 	}
-	if rule := e.q.Index.Rule; rule == attest.IndexAll || rule == attest.IndexNew && !kept {
+	if rule := e.q.Index.Rule; rule == attest.IndexAll || rule == attest.IndexNew && !s.kept {
 		if rule == attest.IndexNew && e.wasRemoved(p) {
 			why += ", and it counts as new because it left the index"
 		}
-		e.refuse(p, why+"; have its release signed first"+orExempt)
+		e.refuse(p, why+"; "+s.advice+orExempt)
 	} else if len(r.Uncovered) < MaxProblems {
 		r.Uncovered = append(r.Uncovered, Problem{p.path, why})
 	}
@@ -158,11 +179,7 @@ func (e *evaluation) uncovered(p *listed) string {
 		return p.irregular
 	}
 	why, file := "no decision in the log names it", p.file()
-	for i := -1; i < len(e.q.Index.Also); i++ {
-		suite := e.q.Suite
-		if i >= 0 {
-			suite = e.q.Index.Also[i]
-		}
+	for _, suite := range e.suites {
 		sha256, decided := e.log.DecidedFile(suite, file)
 		if !decided {
 			continue

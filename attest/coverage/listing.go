@@ -19,7 +19,8 @@ const MaxPackages = 2 << 20
 // and the length of its path, names and versions. So there is room for about 500,000 files.
 const MaxListing = 256 << 20
 
-// sizeOfListed includes the maps that find a package, here and in the reader.
+// sizeOfListed includes the maps that find a package, here and in the reader. It must not grow: the
+// last signed index must stay readable, or no other could follow it.
 const sizeOfListed = 384
 
 // Listing is the list of packages of a repository index. It has each file once.
@@ -39,6 +40,7 @@ type listed struct {
 	// irregular says why no decision can cover the file as it is listed, "" if one can.
 	irregular string
 	aliases   *attest.Digest // of what other entries call it; nil if they agree with the first
+	relations attest.Digest  // of their text, whether or not the policy compares them
 	sha256    attest.Digest
 	sha512    *attest.Digest512 // nil if the index names none
 	id        attest.Key        // of the package in its architecture, whatever its version
@@ -123,6 +125,9 @@ func (p *listed) merge(other *listed) error {
 		}
 		p.aliases = new(attest.SHA256(append(earlier[:], other.called...)))
 	}
+	if other.relations != p.relations { // no text has the resulting digest
+		p.relations = attest.SHA256(slices.Concat(p.relations[:], other.relations[:]))
+	}
 	if p.irregular == "" && (other.called != p.called || other.file() != p.file() || other.irregular != "") {
 		p.irregular = "another entry gives the same file another name, version or architecture"
 	}
@@ -137,12 +142,17 @@ func (p *listed) merge(other *listed) error {
 // has reports whether the same file is listed as the same package. Under another name or a
 // higher version, clients would install it in place of something else.
 func (l *Listing) has(p *listed) bool {
+	q := l.find(p)
+	return q != nil && q.called == p.called && same(q.aliases, p.aliases) && (p.sha512 == nil || same(q.sha512, p.sha512))
+}
+
+// find returns how the same file is listed here, nil if it is not.
+func (l *Listing) find(p *listed) *listed {
 	i, known := l.files[p.sha256]
 	if !known {
-		return false
+		return nil
 	}
-	q := &l.packages[i]
-	return q.called == p.called && same(q.aliases, p.aliases) && (p.sha512 == nil || same(q.sha512, p.sha512))
+	return &l.packages[i]
 }
 
 func same[T comparable](a, b *T) bool { return a == b || a != nil && b != nil && *a == *b }
@@ -154,7 +164,7 @@ func (l *Listing) Len() int { return len(l.packages) }
 // and versions. The order does not matter.
 func (l *Listing) SamePackages(other *Listing) bool {
 	return l.Len() == other.Len() && !slices.ContainsFunc(l.packages, func(p listed) bool {
-		return !other.has(&p) || other.packages[other.files[p.sha256]].path != p.path
+		return !other.has(&p) || other.find(&p).path != p.path
 	})
 }
 

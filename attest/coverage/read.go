@@ -7,6 +7,7 @@ import (
 	"io"
 	"strings"
 
+	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/repoindex"
 	"github.com/reprosign/reprosign/internal/indexformat"
@@ -83,6 +84,7 @@ func (l *Listing) addEntry(e repoindex.Entry) error {
 	}
 	name, filePrefix := l.format.Identify(e)
 	p := listed{path: e.File, sha256: e.SHA256, irregular: e.Irregular, called: callAs(name, architecture, e.Version, e.Source, e.SourceVersion)}
+	p.relations = attest.SHA256([]byte(e.Relations))
 	if !e.SHA512.IsZero() {
 		p.sha512 = new(e.SHA512)
 	}

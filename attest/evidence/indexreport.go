@@ -36,6 +36,8 @@ type IndexReport struct {
 	// Shared says that a certificate signs other indexes too, or files: clients cannot
 	// tell by the key which of them a signature is for.
 	Shared bool
+	// Relations says that the policy has the entries compared with the relations in their packages.
+	Relations bool
 
 	otherIndexes, files bool // what a shared certificate signs too
 
@@ -68,8 +70,12 @@ func IndexSummary(d attest.IndexDecision) string {
 	if d.Date.IsZero() {
 		when = fmt.Sprintf("decided %v", d.Decided)
 	}
-	return fmt.Sprintf("index %s of suite %s, %s; %s of %s packages reproduced; rule: %s",
-		d.Index, d.Suite, when, grouped(d.Counts.Covered), grouped(d.Counts.Packages), d.Rule)
+	uncompared := ""
+	if n := d.Counts.Uncompared; n > 0 {
+		uncompared = " (relations of " + grouped(n) + " not compared)"
+	}
+	return fmt.Sprintf("index %s of suite %s, %s; %s of %s packages reproduced%s; rule: %s",
+		d.Index, d.Suite, when, grouped(d.Counts.Covered), grouped(d.Counts.Packages), uncompared, d.Rule)
 }
 
 // grouped writes a number that is not negative with a comma before each three digits.
@@ -100,6 +106,7 @@ func (r *IndexReport) Caveats() []string {
 		what string
 		n    int
 	}{
+		{"reproduced without a vote on their relations, which the index may state differently", n.Uncompared},
 		{"exempted by the admins, not reproduced", n.Exempt},
 		{"kept from the index before, not reproduced", n.Kept},
 		{"new and not reproduced, as the rule permits", n.Packages - n.Covered - n.Exempt - n.Kept},

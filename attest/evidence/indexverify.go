@@ -118,6 +118,9 @@ func (v *indexVerifier) rule() (string, error) {
 	if d.Previous.IsZero() && c.Kept > 0 {
 		return "", fmt.Errorf("%d packages are kept from an index before, but it is the first one", c.Kept)
 	}
+	if c.Uncompared > 0 && !v.rules.Relations {
+		return "", fmt.Errorf("%d packages are counted as uncompared, but the policy compares no relations", c.Uncompared)
+	}
 	allowed := c.Packages
 	switch d.Rule {
 	case attest.IndexAll:
@@ -129,7 +132,11 @@ func (v *indexVerifier) rule() (string, error) {
 	if allowed != c.Packages {
 		return "", fmt.Errorf("%d of %d packages may not be listed by rule %s", c.Packages-allowed, c.Packages, d.Rule)
 	}
-	return fmt.Sprintf("%s: %d of %d reproduced, %d exempt, %d kept", d.Rule, c.Covered, c.Packages, c.Exempt, c.Kept), nil
+	detail := fmt.Sprintf("%s: %d of %d reproduced, %d exempt, %d kept", d.Rule, c.Covered, c.Packages, c.Exempt, c.Kept)
+	if v.report.Relations = v.rules.Relations; v.rules.Relations {
+		detail += fmt.Sprintf("; relations of %d compared", c.Covered-c.Uncompared)
+	}
+	return detail, nil
 }
 
 // dates holds what the index says of its own time against the decision and the policy.

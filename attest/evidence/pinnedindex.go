@@ -54,6 +54,6 @@ func permits(now, then *policy.Index) bool {
 		return !slices.ContainsFunc(some, func(s string) bool { return !slices.Contains(all, s) })
 	}
 	return now.Format == then.Format && now.PublishedAs == then.PublishedAs && now.Architecture == then.Architecture &&
-		slices.Index(strictness, now.Rule) <= slices.Index(strictness, then.Rule) &&
+		slices.Index(strictness, now.Rule) <= slices.Index(strictness, then.Rule) && (then.Relations || !now.Relations) &&
 		within(then.Also, now.Also) && within(then.Unchecked, now.Unchecked)
 }

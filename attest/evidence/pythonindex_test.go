@@ -1,7 +1,9 @@
 package evidence_test
 
 import (
+	"encoding/json"
 	"errors"
+	"slices"
 	"strings"
 	"testing"
 
@@ -25,7 +27,7 @@ func everyIndexMember(format policy.IndexFormat) evidencetest.Options {
 		} else {
 			s.Indexes[0].Architecture = "x86_64"
 		}
-		s.Indexes[0].PublishedAs = "trixie"
+		s.Indexes[0].PublishedAs, s.Indexes[0].Relations = "trixie", true
 		s.Certificates[1].Shared = true
 		other := s.Indexes[0]
 		other.Name, other.Rule = "updates", attest.IndexAll
@@ -59,6 +61,32 @@ func agreeOnChangedIndexEvidence(t *testing.T, p *python, x *evidencetest.Index,
 		q.Data = changed
 		if got := p.ask(t, q); (want == nil) != (got == nil) {
 			t.Errorf("%v, but independently %v:\n%s", want, got, changed)
+		}
+	}
+}
+
+func TestBothVerifiersCountPackagesWhoseRelationsWereNotCompared(t *testing.T) {
+	t.Parallel()
+	x := evidencetest.New(t, everyIndexMember(policy.IndexApt)).NewIndex()
+	x.Decision.Counts.Uncompared = 12
+	bundle, trust := x.Sign(t).Bundle(t), evidence.Trust{Policy: x.World.Envelope}
+	report, err := evidence.VerifyIndex(bundle, trust)
+	if err != nil || !report.Relations {
+		t.Fatalf("got %+v, %v", report, err)
+	}
+	type verdict struct {
+		Summary string
+		Caveats []string
+	}
+	var independent verdict
+	answer, err := startPython(t).verdict(t, question{What: "evidence", Data: encodeIndex(t, bundle), Trust: encodeTrust(t, trust), Name: "index", File: x.Content})
+	if err := errors.Join(err, json.Unmarshal(answer, &independent)); err != nil {
+		t.Fatal(err)
+	}
+	for _, v := range []verdict{{evidence.IndexSummary(report.Decision), report.Caveats()}, independent} {
+		if !strings.Contains(v.Summary, "412 of 1,893 packages reproduced (relations of 12 not compared);") ||
+			!slices.Contains(v.Caveats, "packages reproduced without a vote on their relations, which the index may state differently: 12") {
+			t.Errorf("got %+v", v)
 		}
 	}
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/packaging"
+	"github.com/reprosign/reprosign/attest/policy"
 )
 
 // DecidedFile returns the SHA-256 that the log has decided for a file name in a suite, or
@@ -34,6 +35,17 @@ func (f *Follower) DecidedSource(suite, name string) (source, version string) {
 		return "", ""
 	}
 	return x.words[o.source], x.words[x.releases[o.release].sourceVersion]
+}
+
+// DecidedPolicy returns the policy of the decision behind [Follower.DecidedFile], or nil if there is
+// no decision.
+func (f *Follower) DecidedPolicy(suite, name string) *policy.Version {
+	x := &f.index
+	o, known := x.names[keyOfName(suite, name)]
+	if !known {
+		return nil
+	}
+	return x.versions[x.releases[o.release].version]
 }
 
 // DecidedVersion returns the version of a decided package for apt or pacman, or "" if no

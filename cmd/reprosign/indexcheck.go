@@ -14,20 +14,21 @@ import (
 
 // indexResult is the verdict on an index, for programs.
 type indexResult struct {
-	Schema    string           `json:"schema"`
-	Suite     string           `json:"suite"`
-	Index     string           `json:"index"`
-	SHA256    attest.Digest    `json:"sha256"`
-	Request   attest.Digest    `json:"request"`
-	Rule      attest.IndexRule `json:"rule,omitzero"`
-	Packages  int              `json:"packages"`
-	Covered   int              `json:"covered"`
-	Exempt    int              `json:"exempt"`
-	Kept      int              `json:"kept"`
-	Refused   int              `json:"refused"`
-	Problems  []string         `json:"problems"`
-	Uncovered []string         `json:"uncovered"`
-	Written   []string         `json:"written,omitzero"` // files, if it was signed
+	Schema     string           `json:"schema"`
+	Suite      string           `json:"suite"`
+	Index      string           `json:"index"`
+	SHA256     attest.Digest    `json:"sha256"`
+	Request    attest.Digest    `json:"request"`
+	Rule       attest.IndexRule `json:"rule,omitzero"`
+	Packages   int              `json:"packages"`
+	Covered    int              `json:"covered"`
+	Uncompared int              `json:"uncompared,omitzero"` // of the covered ones
+	Exempt     int              `json:"exempt"`
+	Kept       int              `json:"kept"`
+	Refused    int              `json:"refused"`
+	Problems   []string         `json:"problems"`
+	Uncovered  []string         `json:"uncovered"`
+	Written    []string         `json:"written,omitzero"` // files, if it was signed
 }
 
 func (a *app) indexCheckCommand() *cobra.Command {
@@ -65,6 +66,7 @@ func indexResultOf(r *publisher.IndexResult) indexResult {
 		return d
 	}
 	d.Rule, d.Packages, d.Covered, d.Exempt, d.Kept, d.Refused = v.Rule, v.Packages, v.Covered, v.Exempt, v.Kept, v.Refused
+	d.Uncompared = v.Uncompared
 	for _, s := range v.Problems {
 		d.Problems = append(d.Problems, words.Plain(s))
 	}
@@ -87,8 +89,12 @@ func (a *app) printIndex(r *publisher.IndexResult, output string) error {
 	if r.Verdict == nil {
 		return nil
 	}
-	a.print("%s of suite %s: %d of %s covered, %d exempt, %d listed before; rule: %s",
-		d.Index, d.Suite, d.Covered, words.Count(d.Packages, "package"), d.Exempt, d.Kept, d.Rule)
+	uncompared := ""
+	if d.Uncompared > 0 {
+		uncompared = fmt.Sprintf(" (relations of %d not compared)", d.Uncompared)
+	}
+	a.print("%s of suite %s: %d of %s covered%s, %d exempt, %d listed before; rule: %s",
+		d.Index, d.Suite, d.Covered, words.Count(d.Packages, "package"), uncompared, d.Exempt, d.Kept, d.Rule)
 	a.printPackages("refused", d.Problems, d.Refused)
 	a.printPackages("uncovered", d.Uncovered, d.Packages-d.Covered-d.Exempt-d.Refused)
 	for _, file := range d.Written {

@@ -58,9 +58,12 @@ class IndexEvidence(Decided):
         c = d["counts"]
         need(d["rule"] == rules["rule"], "decided by another rule than the policy's")
         need("previous" in d or c["kept"] == 0, "packages are kept from an index before, but it is the first one")
+        uncompared = c.get("uncompared", 0)
+        need("relations" in rules or not uncompared, "packages are counted as uncompared, but the policy compares no relations")
         allowed = {"report": c["packages"], "new": c["covered"] + c["exempt"] + c["kept"], "all": c["covered"] + c["exempt"]}[d["rule"]]
         need(allowed == c["packages"], f"{c['packages'] - allowed} packages may not be listed by rule {d['rule']}")
-        self.step("rule", "{covered} of {packages} reproduced, {exempt} exempt, {kept} kept".format(**c))
+        compared = f"; relations of {c['covered'] - uncompared} compared" if "relations" in rules else ""
+        self.step("rule", "{covered} of {packages} reproduced, {exempt} exempt, {kept} kept".format(**c) + compared)
         self.dates(rules)
 
     def dates(self, rules: Object) -> None:
@@ -110,6 +113,7 @@ class IndexEvidence(Decided):
         then = self.rules
         need(all(now.get(member) == then.get(member) for member in ("architecture", "format", "publishedAs"))
              and all(set(then.get(member, [])) <= set(now.get(member, [])) for member in ("also", "unchecked"))
+             and ("relations" in then or "relations" not in now)
              and RULES.index(now["rule"]) <= RULES.index(then["rule"]), "the index has other rules")
         self.dates(now)
         need({c["fingerprint"] for c in self.signers} <= {c["fingerprint"] for c in certificates}, "an OpenPGP certificate no longer signs the index")
@@ -130,8 +134,9 @@ class IndexEvidence(Decided):
     def summary(self) -> str:
         d = self.decision.value
         when = f"dated {stamp(d['date'])}" if d["date"] else f"decided {stamp(d['decided'])}"
+        uncompared = f" (relations of {d['counts']['uncompared']:,} not compared)" if "uncompared" in d["counts"] else ""
         return (f"index {d['index']} of suite {d['suite']}, {when}; "
-                f"{d['counts']['covered']:,} of {d['counts']['packages']:,} packages reproduced; rule: {d['rule']}")
+                f"{d['counts']['covered']:,} of {d['counts']['packages']:,} packages reproduced{uncompared}; rule: {d['rule']}")
 
     def caveats(self) -> list[str]:
         c, found = self.decision.value["counts"], self.standing()
@@ -140,7 +145,8 @@ class IndexEvidence(Decided):
             found.append("shared certificate: it signs other indexes too, and clients cannot tell these indexes apart")
         if any(suites for _, suites, _ in uses):
             found.append(FILES_AND_INDEXES)
-        for what, n in (("exempted by the admins, not reproduced", c["exempt"]), ("kept from the index before, not reproduced", c["kept"]),
+        for what, n in (("reproduced without a vote on their relations, which the index may state differently", c.get("uncompared", 0)),
+                        ("exempted by the admins, not reproduced", c["exempt"]), ("kept from the index before, not reproduced", c["kept"]),
                         ("new and not reproduced, as the rule permits", c["packages"] - c["covered"] - c["exempt"] - c["kept"])):
             if n:
                 found.append(f"packages {what}: {n:,}")

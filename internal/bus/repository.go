@@ -74,6 +74,8 @@ type IndexVerdict struct {
 	Exempt   int              `json:"exempt"`
 	Kept     int              `json:"kept"`
 	Refused  int              `json:"refused"` // that must not be listed
+	// Uncompared is as in [attest.Counts]. It is absent under every policy that older programs can read.
+	Uncompared int `json:"uncompared,omitzero"`
 	// Problems and Uncovered are the first packages that must not be listed, and that
 	// may be though nothing covers them, each with the reason.
 	Problems  []string `json:"problems,omitzero"`

@@ -20,6 +20,10 @@ type IndexResult struct {
 }
 
 func (q *indexRequest) result(v *bus.IndexVerdict) *IndexResult {
+	if v != nil {
+		q.index.explainRelations(v.Problems)
+		q.index.explainRelations(v.Uncovered)
+	}
 	return &IndexResult{IndexName: q.as, SHA256: q.index.files[0].SHA256, Request: q.digest, Verdict: v}
 }
 

@@ -28,6 +28,7 @@ func openIndex(path string, data []byte, trust evidence.Trust) (*Evidence, error
 				Name: d.Index, Summary: evidence.IndexSummary(d), PolicySerial: d.PolicySerial, Rule: d.Rule,
 				SHA256: d.File.SHA256, Date: d.Date, ValidUntil: d.ValidUntil, Shared: report.Shared,
 				Packages: d.Counts.Packages, Reproduced: d.Counts.Covered, Exempt: d.Counts.Exempt, Kept: d.Counts.Kept,
+				Relations: report.Relations, Uncompared: d.Counts.Uncompared,
 			},
 		},
 		check: func(r *Result, file string, o Options) error {

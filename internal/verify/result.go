@@ -145,6 +145,8 @@ type Index struct {
 	ValidUntil   attest.Time      `json:"valid_until,omitzero"`
 	Packages     int              `json:"packages"`
 	Reproduced   int              `json:"reproduced"`
+	Relations    bool             `json:"relations,omitzero"`  // the policy has them compared
+	Uncompared   int              `json:"uncompared,omitzero"` // reproduced before that
 	Exempt       int              `json:"exempt"`
 	Kept         int              `json:"kept"`
 	Shared       bool             `json:"shared_certificate"`

@@ -120,6 +120,7 @@ func IndexSpoils() []IndexSpoil {
 			d.Previous, d.Counts.Exempt, d.Counts.Kept = attest.Digest{1}, 1480, 1
 		})},
 		{Name: "kept packages in the first index", Step: "rule", Why: "first one", Before: decided(func(d *attest.IndexDecision) { d.Counts.Kept = 1 })},
+		{Name: "uncompared packages without relations", Step: "rule", Why: "compares no relations", Before: decided(func(d *attest.IndexDecision) { d.Counts.Uncompared = 1 })},
 		{Name: "no date", Step: "dates", Why: "no Date", Before: decided(func(d *attest.IndexDecision) { d.Date, d.ValidUntil = 0, 0 })},
 		{Name: "date in the future", Step: "dates", Why: "after the signer's clock", Before: decided(func(d *attest.IndexDecision) { d.Date = d.Decided + 301 })},
 		{Name: "no end", World: week, Step: "dates", Why: "no Valid-Until", Before: decided(func(d *attest.IndexDecision) { d.ValidUntil = 0 })},

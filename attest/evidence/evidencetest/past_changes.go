@@ -164,6 +164,11 @@ func indexChanges() []change {
 		{name: "two witnesses", step: replace(witnessKeys(2)), proof: "not cosigned by enough"},
 		{name: "the certificate", step: edit(replaceCertificates), proof: "no longer signs"},
 		{name: "a stricter rule", step: rules(func(_ *policy.Policy, s *policy.Suite) { s.Indexes[0].Rule = attest.IndexAll }), proof: "other rules"},
+		{name: "relations switched on", step: rules(func(_ *policy.Policy, s *policy.Suite) { s.Indexes[0].Relations = true }), proof: "other rules"},
+		{
+			name: "relations switched off", world: Options{Change: func(p *policy.Policy) { p.Suites[0].Indexes[0].Relations = true }},
+			step: rules(func(_ *policy.Policy, s *policy.Suite) { s.Indexes[0].Relations = false }),
+		},
 		{name: "a shorter validity", step: rules(func(_ *policy.Policy, s *policy.Suite) { s.Indexes[0].Validity = day }), proof: "the policy allows"},
 		{name: "the publisher stolen before", step: steal(publisherKey, decidedAt), stolen: "its publisher"},
 	}

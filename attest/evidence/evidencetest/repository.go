@@ -16,6 +16,7 @@ type Package struct {
 	Architecture           string // by default amd64
 	SHA512                 string // in hexadecimal digits; by default the index names none
 	Source                 string // the field of that name; by default there is none
+	Fields                 string // more lines of the entry
 }
 
 // FileName returns the name of the package's file.
@@ -30,6 +31,7 @@ func Repository(date attest.Time, packages ...Package) (release, list string) {
 	var b strings.Builder
 	for _, p := range packages {
 		p.Architecture = cmp.Or(p.Architecture, "amd64")
+		b.WriteString(p.Fields)
 		if p.Source != "" {
 			fmt.Fprintf(&b, "Source: %s\n", p.Source)
 		}

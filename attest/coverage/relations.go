@@ -1,0 +1,85 @@
+package coverage
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
+)
+
+// OtherRelations begins the [Problem].Why of an entry that contradicts the votes on its package.
+const OtherRelations = "its relations in the index differ from those in the package"
+
+// policyHistory is a [History] that knows the policies of its decisions. With any other, only
+// packages with voted relations are covered in an index that compares them.
+type policyHistory interface {
+	DecidedPolicy(suite, name string) *policy.Version
+}
+
+// compareRelations completes the standing of a package in an index that compares relations.
+func (e *evaluation) compareRelations(p *listed, s standing) standing {
+	earlier := e.q.MayStay.find(p)
+	changed := earlier != nil && earlier.relations != p.relations && !e.q.Skipped
+	if s.why != "" {
+		if s.kept && changed {
+			s.kept, s.why = false, s.why+", and its relations differ from those in the last signed index"
+		}
+		return s
+	}
+	switch voted, excused := e.votedRelations(p); {
+	case voted == p.relations:
+		return s
+	case !voted.IsZero():
+		return standing{why: OtherRelations, advice: "write its entry from the package, without overrides"}
+	case !excused:
+		return standing{why: "its release has no vote on its relations, which the policy required", advice: howToVote(p), kept: s.kept && !changed}
+	case changed:
+		return standing{why: "its relations were not voted on, and differ from those in the last signed index", advice: "restore its entry, or " + howToVote(p)}
+	case earlier == nil && (e.wasRemoved(p) || e.log.Barred(e.q.Previous, attest.KeyOf(p.sha256))):
+		// Otherwise two indexes could change them: one without the file, and one with it.
+		return standing{why: "its relations were not voted on, and the last signed index no longer has them", advice: howToVote(p)}
+	}
+	s.uncompared = true
+	return s
+}
+
+// votedRelations returns the digest of a file's relations from the first suite that has one, in any
+// release. If it is zero, excused says that the file was decided before a policy asked for them.
+func (e *evaluation) votedRelations(p *listed) (voted attest.Digest, excused bool) {
+	file := p.file()
+	for _, suite := range e.suites {
+		if sha256, decided := e.log.DecidedFile(suite, file); !decided || sha256 != p.sha256 {
+			continue
+		}
+		if voted, decided := e.log.DecidedFile(suite, attest.DeriveRelations.NameFor(file)); decided {
+			return voted, false
+		}
+		if log, ok := e.log.(policyHistory); ok && !log.DecidedPolicy(suite, file).ComparesRelations(suite) {
+			excused = true
+		}
+	}
+	return attest.Digest{}, excused
+}
+
+// howToVote says how a decided file gets voted relations.
+func howToVote(p *listed) string {
+	if _, ending, pacman := strings.Cut(p.file(), ".pkg.tar"); pacman && ending != ".zst" {
+		return "build it as .pkg.tar.zst, the only form from which rebuilders read them"
+	}
+	return "submit or import its source again, so that rebuilders vote on them"
+}
+
+// SameRelations reports whether another index lists each file of this one with the same relations.
+func (l *Listing) SameRelations(other *Listing) bool {
+	return !slices.ContainsFunc(l.packages, func(p listed) bool {
+		q := other.find(&p)
+		return q == nil || q.relations != p.relations
+	})
+}
+
+// Overstated reports whether the counts of a decision have more packages with compared relations than
+// r, the result for its index. Fewer are possible, because the log may have grown since.
+func (r Result) Overstated(decided attest.Counts) bool {
+	return decided.Covered-decided.Uncompared > r.Counts.Covered-r.Counts.Uncompared
+}

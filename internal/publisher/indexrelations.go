@@ -1,0 +1,87 @@
+package publisher
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest/coverage"
+	"github.com/reprosign/reprosign/attest/packaging"
+	"github.com/reprosign/reprosign/attest/repoindex"
+	"github.com/reprosign/reprosign/internal/bus"
+)
+
+// mostExplained bounds the packages that are read for one list of a verdict.
+const mostExplained = 10
+
+// explainRelations adds the fields that differ to the lines of a verdict that are about relations. The
+// signer knows only a digest. A line stays as it is if its package is not on this machine.
+func (x *Index) explainRelations(lines []string) {
+	wanted := map[string]*string{} // by the path in the repository
+	for i, line := range lines {
+		if file, _, found := strings.Cut(line, ": "+coverage.OtherRelations); found && len(wanted) < mostExplained {
+			wanted[file] = &lines[i]
+		}
+	}
+	if len(wanted) == 0 {
+		return
+	}
+	_ = x.Packages(func(e repoindex.Entry) error { // the verdict is complete without this
+		line := wanted[e.File]
+		if line == nil || e.Irregular != "" { // an irregular file name may lead anywhere
+			return nil
+		}
+		if own, err := x.relationsOf(e); err == nil && string(own) != e.Relations {
+			fields := strings.Join(differingFields(string(own), e.Relations), ", ")
+			*line = strings.Replace(*line, coverage.OtherRelations, fmt.Sprintf("%s (%s)", coverage.OtherRelations, fields), 1)
+			delete(wanted, e.File)
+		}
+		return nil
+	})
+}
+
+// relationsOf reads the package of an entry. Its path begins in the directory of the index, or above.
+func (x *Index) relationsOf(e repoindex.Entry) ([]byte, error) {
+	dir, err := filepath.Abs(x.path)
+	if err != nil {
+		return nil, err
+	}
+	for found := false; !found; {
+		if dir == filepath.Dir(dir) {
+			return nil, os.ErrNotExist
+		}
+		dir = filepath.Dir(dir)
+		found, _ = holds(filepath.Join(dir, e.File), bus.RepositoryFile{SHA256: e.SHA256, Size: e.Size})
+	}
+	f, err := os.Open(filepath.Join(dir, e.File))
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	return packaging.Relations(f, e.Size, x.format.PackageKind)
+}
+
+// differingFields returns the sorted names of the fields in which two texts of relations differ.
+func differingFields(a, b string) (names []string) {
+	fields := map[string][2][]string{}
+	for i, text := range [...]string{a, b} {
+		name := ""
+		for line := range strings.Lines(text) {
+			if line[0] != ' ' && line[0] != '\t' {
+				name, _, _ = strings.Cut(line, ":")
+			}
+			lines := fields[name]
+			lines[i] = append(lines[i], line)
+			fields[name] = lines
+		}
+	}
+	for name, lines := range fields {
+		if !slices.Equal(lines[0], lines[1]) {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	return names
+}
