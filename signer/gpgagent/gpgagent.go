@@ -62,7 +62,7 @@ type Device struct {
 	failures sync.Map // of type failure, by keygrip
 }
 
-var _ key.Device = (*Device)(nil)
+var _ key.SHA256Device = (*Device)(nil)
 
 // Open returns the device. It does not connect, so the agent need not be running yet.
 func Open(config Config) *Device {
@@ -92,6 +92,14 @@ func (d *Device) Ping(ctx context.Context) error {
 
 // Open implements [key.Device]. The id is a keygrip. It needs neither the card nor its PIN.
 func (d *Device) Open(ctx context.Context, id string) (key.Key, error) {
+	k, err := d.open(ctx, id)
+	if err != nil {
+		return nil, err
+	}
+	return k, nil
+}
+
+func (d *Device) open(ctx context.Context, id string) (*agentKey, error) {
 	k := &agentKey{device: d, grip: strings.ToUpper(id)}
 	err := d.talkAbout(ctx, id, func(_ context.Context, s *session) error {
 		r, err := s.command("READKEY "+k.grip, nil)
@@ -105,6 +113,17 @@ func (d *Device) Open(ctx context.Context, id string) (key.Key, error) {
 		return nil, fmt.Errorf("opening key %q of gpg-agent: %w", id, err)
 	}
 	return k, nil
+}
+
+// OpenSHA256 implements [key.SHA256Device].
+func (d *Device) OpenSHA256(ctx context.Context, id string) (key.SHA256Key, error) {
+	k, err := d.open(ctx, id)
+	if err != nil {
+		return nil, err
+	}
+	return key.NewSHA256Key(id, k.public, func(ctx context.Context, digest []byte) ([]byte, error) {
+		return k.ask(ctx, sha256ID, digest)
+	})
 }
 
 // Signatures implements [key.Device]. It returns key.ErrNoCount if the key can sign, as far as

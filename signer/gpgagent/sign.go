@@ -24,6 +24,8 @@ const (
 	// sha512ID is the number of SHA-512 in libgcrypt. For Ed25519 the agent and the card take the
 	// digest as the message.
 	sha512ID = 10
+	// sha256ID is that of SHA-256.
+	sha256ID = 8
 )
 
 var (
@@ -43,10 +45,22 @@ type agentKey struct {
 func (k *agentKey) Public() crypto.PublicKey { return k.public }
 
 // Sign implements [key.Key]. It sends the PIN at most once, and only if the agent asks for it.
-func (k *agentKey) Sign(ctx context.Context, digest []byte) (signature []byte, err error) {
+func (k *agentKey) Sign(ctx context.Context, digest []byte) ([]byte, error) {
 	if err := key.CheckDigest(digest); err != nil {
 		return nil, err
 	}
+	signature, err := k.ask(ctx, sha512ID, digest)
+	if err != nil {
+		return nil, err
+	}
+	if err := key.Verify(k.public, digest, signature); err != nil {
+		return nil, fmt.Errorf("gpg-agent: %w", err)
+	}
+	return signature, nil
+}
+
+// ask returns the agent's signature over a digest. The caller verifies it.
+func (k *agentKey) ask(ctx context.Context, hashID int, digest []byte) (signature []byte, err error) {
 	d := k.device
 	err = d.talk(ctx, func(ctx context.Context, s *session) error {
 		select {
@@ -55,14 +69,12 @@ func (k *agentKey) Sign(ctx context.Context, digest []byte) (signature []byte, e
 		case <-ctx.Done():
 			return errors.New("waiting for an earlier signature")
 		}
-		data, err := (&request{device: d, session: s, grip: k.grip}).sign(ctx, digest)
+		data, err := (&request{device: d, session: s, grip: k.grip}).sign(ctx, hashID, digest)
 		if err != nil {
 			return err
 		}
-		if signature, err = parseSignature(k.public, data); err != nil {
-			return err
-		}
-		return key.Verify(k.public, digest, signature)
+		signature, err = parseSignature(k.public, data)
+		return err
 	})
 	if err != nil {
 		err = fmt.Errorf("gpg-agent: %w", err) // short, because it becomes part of a release's reason
@@ -104,11 +116,11 @@ type request struct {
 }
 
 // sign returns the agent's answer.
-func (r *request) sign(ctx context.Context, digest []byte) ([]byte, error) {
+func (r *request) sign(ctx context.Context, hashID int, digest []byte) ([]byte, error) {
 	if err := r.prepare(ctx); err != nil {
 		return nil, err
 	}
-	for _, line := range []string{"SIGKEY " + r.grip, fmt.Sprintf("SETHASH %d %X", sha512ID, digest)} {
+	for _, line := range []string{"SIGKEY " + r.grip, fmt.Sprintf("SETHASH %d %X", hashID, digest)} {
 		if _, err := r.session.command(line, nil); err != nil {
 			return nil, err
 		}

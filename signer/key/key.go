@@ -1,7 +1,7 @@
-// Package key is the interface between the signer and the devices that hold its OpenPGP keys.
+// Package key is the interface between the signer and the devices that hold its keys.
 //
 // A device is opened once; keys in it are opened by id; a key makes one kind of signature, over one size of
-// digest.
+// digest: a [Key] signs for OpenPGP, and a [SHA256Key] for Secure Boot.
 //
 // Get a [Device] from a package such as nethsm or softkey first. Then call its Open, and Sign of the [Key].
 //

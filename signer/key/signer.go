@@ -55,3 +55,19 @@ func checkOptions(public crypto.PublicKey, opts crypto.SignerOpts) error {
 	}
 	return nil
 }
+
+// SHA256Signer is [Signer] for a [SHA256Key]. Its only option is [crypto.SHA256].
+func SHA256Signer(ctx context.Context, k SHA256Key) crypto.Signer { return sha256Signer{ctx, k} }
+
+type sha256Signer struct {
+	ctx context.Context
+	SHA256Key
+}
+
+// Sign implements [crypto.Signer].
+func (s sha256Signer) Sign(_ io.Reader, digest []byte, opts crypto.SignerOpts) ([]byte, error) {
+	if opts != crypto.SHA256 {
+		return nil, fmt.Errorf("%w: this key signs only PKCS#1 v1.5 over SHA-256", ErrMisconfigured)
+	}
+	return s.SignSHA256(s.ctx, digest)
+}

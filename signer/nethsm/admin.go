@@ -187,7 +187,7 @@ func checkNewKey(id string, tags []string) error {
 	return nil
 }
 
-// PutCertificate stores the key's OpenPGP certificate beside it, where Operators can read it. A key that has one already
+// PutCertificate stores the key's certificate beside it, where Operators can read it. A key that has one already
 // keeps it: key.ErrMisconfigured.
 func (a *Admin) PutCertificate(ctx context.Context, id string, certificate []byte) error {
 	if err := key.CheckID(id); err != nil {

@@ -42,7 +42,7 @@ const (
 // Device is one NetHSM, seen with one user's rights.
 type Device struct{ client *client }
 
-var _ key.Device = (*Device)(nil)
+var _ key.SHA256Device = (*Device)(nil)
 
 // Open prepares access to a device; nothing is sent yet. The error is key.ErrMisconfigured.
 func Open(config Config) (*Device, error) {
@@ -76,6 +76,17 @@ func (d *Device) Open(ctx context.Context, id string) (key.Key, error) {
 		return nil, fmt.Errorf("opening key %q of the NetHSM at %s: %w", id, d.client.base.Host, err)
 	}
 	return k, nil
+}
+
+// OpenSHA256 implements [key.SHA256Device].
+func (d *Device) OpenSHA256(ctx context.Context, id string) (key.SHA256Key, error) {
+	k, err := d.open(ctx, id)
+	if err != nil {
+		return nil, fmt.Errorf("opening key %q of the NetHSM at %s: %w", id, d.client.base.Host, err)
+	}
+	return key.NewSHA256Key(id, k.public, func(ctx context.Context, digest []byte) ([]byte, error) {
+		return k.ask(ctx, key.SHA256DigestInfo(digest))
+	})
 }
 
 // Signatures implements [key.Device] with the key's "operations". The device keeps that number in memory and writes it

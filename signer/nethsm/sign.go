@@ -60,10 +60,22 @@ func (k *hsmKey) sign(ctx context.Context, digest []byte) ([]byte, error) {
 	if err := key.CheckDigest(digest); err != nil {
 		return nil, err
 	}
+	signature, err := k.ask(ctx, slices.Concat(k.kind.prefix, digest))
+	if err != nil {
+		return nil, err
+	}
+	if err := key.Verify(k.public, digest, signature); err != nil {
+		return nil, fmt.Errorf("%w: take the device out of service until this is understood (RSA: firmware 3.0 wraps the digest twice)", err)
+	}
+	return signature, nil
+}
+
+// ask returns the device's signature over a message. The caller verifies it.
+func (k *hsmKey) ask(ctx context.Context, message []byte) ([]byte, error) {
 	body, err := json.Marshal(struct {
 		Mode    string `json:"mode"`
 		Message []byte `json:"message"`
-	}{k.kind.mode, slices.Concat(k.kind.prefix, digest)})
+	}{k.kind.mode, message})
 	if err != nil {
 		return nil, fmt.Errorf("%w: encoding the request: %w", key.ErrMisconfigured, err)
 	}
@@ -88,9 +100,6 @@ func (k *hsmKey) sign(ctx context.Context, digest []byte) ([]byte, error) {
 	signature, err := base64.StdEncoding.DecodeString(made.Signature)
 	if err != nil {
 		return nil, fmt.Errorf("%w: the answer is not base64", key.ErrWrongSignature)
-	}
-	if err := key.Verify(k.public, digest, signature); err != nil {
-		return nil, fmt.Errorf("%w: take the device out of service until this is understood (RSA: firmware 3.0 wraps the digest twice)", err)
 	}
 	return signature, nil
 }

@@ -21,16 +21,18 @@ type KeyType string
 // The types of keys.
 const (
 	Ed25519 KeyType = "Ed25519"
+	RSA2048 KeyType = "RSA-2048" // for Secure Boot
 	RSA4096 KeyType = "RSA-4096"
 )
 
-const rsaBits = 4096
+var rsaBits = map[KeyType]uint{RSA2048: 2048, RSA4096: 4096}
 
 // Generate has the token create a key that only signs and never leaves it. If the token has a key
 // with this id, of whatever type, Generate keeps that one. It returns the public key.
 func (d *Device) Generate(ctx context.Context, id string, t KeyType) (crypto.PublicKey, error) {
-	if t != Ed25519 && t != RSA4096 {
-		return nil, fmt.Errorf("%w: key type %q, expected %s or %s", key.ErrMisconfigured, t, Ed25519, RSA4096)
+	bits, isRSA := rsaBits[t]
+	if t != Ed25519 && !isRSA {
+		return nil, fmt.Errorf("%w: key type %q, expected %s, %s or %s", key.ErrMisconfigured, t, Ed25519, RSA2048, RSA4096)
 	}
 	return d.ensure(ctx, id, func(ctx context.Context, s *session, name template) error {
 		generate := func(mechanism, kind uint, parameters ...cryptoki.Attribute) error {
@@ -41,8 +43,8 @@ func (d *Device) Generate(ctx context.Context, id string, t KeyType) (crypto.Pub
 			})
 			return err
 		}
-		if t == RSA4096 {
-			return generate(ckmRSAKeyPairGen, ckkRSA, number(ckaModulusBits, rsaBits), data(ckaPublicExponent, []byte{1, 0, 1}))
+		if isRSA {
+			return generate(ckmRSAKeyPairGen, ckkRSA, number(ckaModulusBits, bits), data(ckaPublicExponent, []byte{1, 0, 1}))
 		}
 		return withEitherCurve(func(curve cryptoki.Attribute) error { return generate(ckmECEdwardsKeyPairGen, ckkECEdwards, curve) })
 	})

@@ -62,7 +62,7 @@ type Device struct {
 	outputLogged bool          // since the module last started
 }
 
-var _ key.Device = (*Device)(nil)
+var _ key.SHA256Device = (*Device)(nil)
 
 // Open checks that the module and [Program] are installed. It does not yet ask the token, which may
 // be absent. The error is [key.ErrMisconfigured].
@@ -106,6 +106,18 @@ func (d *Device) Open(ctx context.Context, id string) (key.Key, error) {
 		return nil, err
 	}
 	return &tokenKey{device: d, label: d.config.URI.label(id), public: o.public}, nil
+}
+
+// OpenSHA256 implements [key.SHA256Device].
+func (d *Device) OpenSHA256(ctx context.Context, id string) (key.SHA256Key, error) {
+	o, err := d.lookUp(ctx, id)
+	if err != nil {
+		return nil, err
+	}
+	k := &tokenKey{device: d, label: d.config.URI.label(id), public: o.public}
+	return key.NewSHA256Key(id, k.public, func(ctx context.Context, digest []byte) ([]byte, error) {
+		return k.ask(ctx, ckmRSAPKCS, key.SHA256DigestInfo(digest))
+	})
 }
 
 // Signatures implements [key.Device]. For a key that can sign, it returns [key.ErrNoCount].

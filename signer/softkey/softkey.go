@@ -10,7 +10,6 @@ import (
 	"crypto"
 	"crypto/ed25519"
 	"crypto/rand"
-	"crypto/rsa"
 	"fmt"
 	"os"
 	"sync"
@@ -38,7 +37,7 @@ type Device struct {
 	keys   map[string]*softKey
 }
 
-var _ key.Device = (*Device)(nil)
+var _ key.SHA256Device = (*Device)(nil)
 
 // Open opens the directory. Keys are read when [Device.Open] first asks for them. The error is key.ErrMisconfigured.
 func Open(config Config) (*Device, error) {
@@ -59,6 +58,17 @@ func (d *Device) Open(ctx context.Context, id string) (key.Key, error) {
 		return nil, fmt.Errorf("opening software key %q: %w", id, err)
 	}
 	return k, nil
+}
+
+// OpenSHA256 implements [key.SHA256Device].
+func (d *Device) OpenSHA256(ctx context.Context, id string) (key.SHA256Key, error) {
+	k, err := d.open(ctx, id)
+	if err != nil {
+		return nil, fmt.Errorf("opening software key %q: %w", id, err)
+	}
+	return key.NewSHA256Key(id, k.Public(), func(ctx context.Context, digest []byte) ([]byte, error) {
+		return k.sign(ctx, crypto.SHA256, digest)
+	})
 }
 
 // Signatures implements [key.Device]: the signatures made by this Device value.
@@ -123,28 +133,34 @@ func (k *softKey) Public() crypto.PublicKey { return k.private.Public() }
 
 // Sign implements [key.Key].
 func (k *softKey) Sign(ctx context.Context, digest []byte) ([]byte, error) {
-	if err := ctx.Err(); err != nil {
+	if err := key.CheckDigest(digest); err != nil {
 		return nil, err
 	}
-	if err := key.CheckDigest(digest); err != nil {
+	hash := crypto.SHA512
+	if _, ok := k.private.(ed25519.PrivateKey); ok {
+		hash = 0 // the digest is the message
+	}
+	signature, err := k.sign(ctx, hash, digest)
+	if err != nil {
+		return nil, err
+	}
+	if err := key.Verify(k.Public(), digest, signature); err != nil {
+		return nil, err
+	}
+	return signature, nil
+}
+
+func (k *softKey) sign(ctx context.Context, hash crypto.Hash, digest []byte) ([]byte, error) {
+	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
 	if k.device.isClosed() {
 		return nil, key.ErrClosed
 	}
 	k.signatures.Add(1)
-	var signature []byte
-	switch private := k.private.(type) {
-	case ed25519.PrivateKey:
-		signature = ed25519.Sign(private, digest)
-	case *rsa.PrivateKey:
-		var err error
-		if signature, err = rsa.SignPKCS1v15(rand.Reader, private, crypto.SHA512, digest); err != nil {
-			return nil, fmt.Errorf("%w: signing with a software key: %w", key.ErrMisconfigured, err)
-		}
-	}
-	if err := key.Verify(k.Public(), digest, signature); err != nil {
-		return nil, err
+	signature, err := k.private.Sign(rand.Reader, digest, hash)
+	if err != nil {
+		return nil, fmt.Errorf("%w: signing with a software key: %w", key.ErrMisconfigured, err)
 	}
 	return signature, nil
 }

@@ -46,6 +46,7 @@ func Run(t *testing.T, open func(t *testing.T) Subject) {
 		"the device counts its signatures or says it cannot":  countsSignatures,
 		"concurrent signatures are all right and all counted": signsConcurrently,
 		"the crypto.Signer signs only what the key signs":     adaptsToCryptoSigner,
+		"a device for Secure Boot signs SHA-256 with RSA":     signsSHA256,
 		"a closed device answers ErrClosed":                   staysClosed,
 	}
 	for name, part := range parts {

@@ -112,26 +112,16 @@ func (h *Held) Certify(ctx context.Context, id, userID string, lifetime time.Dur
 // one already keeps it, and its type.
 func (h *Held) CertifyKey(ctx context.Context, spec nethsm.KeySpec, userID string, lifetime time.Duration) (*openpgp.Certificate, error) {
 	id := spec.ID
-	has, err := h.has(ctx, id)
+	stored, err := h.EnsureKey(ctx, spec)
 	if err != nil {
 		return nil, err
 	}
-	if !has {
-		if spec.Tags, err = h.tags(ctx); err != nil {
-			return nil, err
+	if stored != nil {
+		certificate, err := openpgp.ParseCertificate(stored)
+		if err != nil {
+			return nil, fmt.Errorf("key %s has a certificate in the HSM, perhaps for Secure Boot: %w; choose another id", id, err)
 		}
-		if spec.Type == nethsm.RSA {
-			h.users.Step("generating RSA key " + id + "; this can take minutes, in which the HSM signs nothing")
-		}
-		if err := h.inside.GenerateKey(ctx, spec); err != nil {
-			return nil, err
-		}
-		h.users.Step("the HSM generated key " + id + ", which never leaves it")
-	} else if data, err := h.reading.GetCertificate(ctx, id); err == nil {
-		h.users.Step("the HSM has key " + id + " and its certificate")
-		return openpgp.ParseCertificate(data)
-	} else if !errors.Is(err, key.ErrMisconfigured) { // which says that there is none
-		return nil, err
+		return certificate, nil
 	}
 	k, err := h.Signer(ctx, id, "certificate")
 	if err != nil {
@@ -146,6 +136,40 @@ func (h *Held) CertifyKey(ctx context.Context, spec nethsm.KeySpec, userID strin
 	}
 	h.users.Step("key " + id + " signed its certificate, which the HSM counts as a signature")
 	return certificate, nil
+}
+
+// EnsureKey has the device make a key with the operator's tags, unless it has one with this id. It
+// returns the certificate that the device keeps for the key, or nil.
+func (h *Held) EnsureKey(ctx context.Context, spec nethsm.KeySpec) (certificate []byte, err error) {
+	has, err := h.has(ctx, spec.ID)
+	if err != nil {
+		return nil, err
+	}
+	if !has {
+		return nil, h.generate(ctx, spec)
+	}
+	certificate, err = h.reading.GetCertificate(ctx, spec.ID)
+	if errors.Is(err, key.ErrMisconfigured) { // which says that there is none
+		return nil, nil
+	}
+	if err == nil {
+		h.users.Step("the HSM has key " + spec.ID + " and its certificate")
+	}
+	return certificate, err
+}
+
+func (h *Held) generate(ctx context.Context, spec nethsm.KeySpec) (err error) {
+	if spec.Tags, err = h.tags(ctx); err != nil {
+		return err
+	}
+	if spec.Type == nethsm.RSA {
+		h.users.Step("generating RSA key " + spec.ID + "; this can take minutes, in which the HSM signs nothing")
+	}
+	if err := h.inside.GenerateKey(ctx, spec); err != nil {
+		return err
+	}
+	h.users.Step("the HSM generated key " + spec.ID + ", which never leaves it")
+	return nil
 }
 
 // Signer records one signature by a key, see [Users], and returns the key to make it.
