@@ -162,7 +162,9 @@ func (r *metricsReader) byKey(name string) map[string]int64 {
 
 func (r *metricsReader) certificate(m *dto.Metric) string {
 	certificate := label(m, "certificate")
-	r.err = cmp.Or(r.err, attest.CheckFingerprint(certificate))
+	if !attest.IsX509(certificate) {
+		r.err = cmp.Or(r.err, attest.CheckFingerprint(certificate))
+	}
 	return certificate
 }
 

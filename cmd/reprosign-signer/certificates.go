@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/reprosign/reprosign/attest/authenticode"
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/internal/config"
 	"github.com/reprosign/reprosign/internal/retry"
@@ -33,6 +34,8 @@ type loader struct {
 	waiting *waitingSigner
 	log     *slog.Logger
 
+	holdSecureBoot func(*authenticode.Certificate, key.SHA256Key) error
+
 	loaded map[certificate][sha256.Size]byte // digests of the files
 	told   string                            // the last error
 }
@@ -46,7 +49,7 @@ func (l *loader) watch(ctx context.Context) error {
 		}
 		s, err := config.Load(l.from, defaults())
 		if err == nil {
-			err = l.loadAll(ctx, s.Certificates)
+			err = l.loadAll(ctx, s)
 		}
 		if l.report(ctx, err); err == nil {
 			pauses.Reset()
@@ -71,12 +74,12 @@ func (l *loader) report(ctx context.Context, err error) {
 }
 
 // loadAll loads the files that have changed since the last call.
-func (l *loader) loadAll(ctx context.Context, list []certificate) error {
+func (l *loader) loadAll(ctx context.Context, s settings) error {
 	if l.loaded == nil {
 		l.loaded = map[certificate][sha256.Size]byte{}
 	}
 	var errs []error
-	for _, entry := range list {
+	for _, entry := range s.Certificates {
 		data, err := config.ReadFile(entry.File, openpgp.MaxPublishedFile)
 		if digest := sha256.Sum256(data); err == nil && digest != l.loaded[entry] {
 			if err = l.load(ctx, entry, data); err == nil {
@@ -84,6 +87,9 @@ func (l *loader) loadAll(ctx context.Context, list []certificate) error {
 			}
 		}
 		errs = append(errs, err)
+	}
+	for _, entry := range s.SecureBoot {
+		errs = append(errs, l.loadSecureBoot(ctx, s.uses(), entry))
 	}
 	return errors.Join(errs...)
 }

@@ -35,7 +35,7 @@ func (in *installation) start(t *testing.T) *started {
 // look loads the settings' certificates, and returns the one that is held as stable.
 func (s *started) look(t *testing.T, in *installation) signer.Certificate {
 	t.Helper()
-	if err := s.loadAll(t.Context(), in.machine.settings.Certificates); err != nil {
+	if err := s.loadAll(t.Context(), in.machine.settings); err != nil {
 		t.Fatal(err)
 	}
 	return s.held[published(t, in.stable).Fingerprint()]
@@ -51,7 +51,7 @@ func TestACertificateIsLoadedOnceEvenBesideWrongOnes(t *testing.T) {
 		{File: other.stable, Key: "deleted"}, {File: other.lapsed, Key: "lapsed"}, {File: in.path("absent.asc"), Key: "stable"}, {File: in.stable, Key: "lapsed"},
 	}, in.machine.settings.Certificates...)
 	for range 2 {
-		err := s.loadAll(t.Context(), list)
+		err := s.loadAll(t.Context(), settings{Certificates: list})
 		if err == nil {
 			t.Fatal("got no error")
 		}

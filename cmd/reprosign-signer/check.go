@@ -61,6 +61,10 @@ func check(ctx context.Context, c *program.Checkup, s settings) {
 			found, err := checkCertificate(ctx, device, configured, signingkey.State(s.State), newest)
 			c.Report("certificate "+configured.File, found, err)
 		}
+		for _, configured := range s.SecureBoot {
+			found, err := checkSecureBoot(ctx, device, s.uses(), configured, newest)
+			c.Report("certificate "+configured.File, found, err)
+		}
 	}
 	c.Bus(ctx, bus.RoleSigner, s.Name, s.NATS)
 }

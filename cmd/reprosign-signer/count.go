@@ -6,6 +6,7 @@ import (
 	"errors"
 	"log/slog"
 	"maps"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -70,11 +71,11 @@ func newDeviceCounts(ctx context.Context, device key.Device, state signingkey.St
 
 // withoutCount says that the device has no count for these certificates. Monitors then learn that
 // also from a signer that has started without its device.
-func (d *deviceCounts) withoutCount(list []certificate) {
+func (d *deviceCounts) withoutCount(u signingkey.Uses) {
 	d.uncounted.Store(true)
-	for _, entry := range list {
-		if c, err := signingkey.Read(entry.File); err == nil { // else the loader reports it
-			d.configured[c.Fingerprint()] = entry.Key
+	for _, entry := range slices.Concat(u.OpenPGP, u.SecureBoot) {
+		if fingerprint, err := signingkey.Fingerprint(entry.File); err == nil { // else the loader reports it
+			d.configured[fingerprint] = entry.ID
 		}
 	}
 }

@@ -50,19 +50,19 @@ func (e *examiner) report(ctx context.Context) bus.Health {
 
 func (e *examiner) examine(ctx context.Context) []health.Finding {
 	findings := []health.Finding{e.examineLog(ctx), health.OfDisk(health.SignerDisk, e.settings.State)}
-	configured := e.settings.Certificates
+	configured := e.settings
 	current, err := e.file.read()
 	if err == nil {
-		configured = current.Certificates
+		configured = current
 	}
 	outdated := e.file.examine(current, err)
-	deviceErr := askDevice(ctx, e.device, configured)
+	deviceErr := askDevice(ctx, e.device, configured.Certificates)
 	device := ofDevice(deviceErr, e.settings.NetHSM.URL != "")
 	works := health.Worst(device) != health.Stopped
 	if !works && err == nil && len(outdated) > 0 {
 		device[0].Advice = outdated[0].Advice // it does not continue by itself
 	}
-	held, unusable := e.certificates(ctx, e.service.Held(), configured, works)
+	held, unusable := e.certificates(ctx, e.service.Held(), configured.Certificates, works)
 	// A signer that has halted, or is still reading the log, may not know the newest policy.
 	checkpoint, newest, err := e.memory.Verified(ctx)
 	if err == nil {
@@ -70,7 +70,7 @@ func (e *examiner) examine(ctx context.Context) []health.Finding {
 	}
 	if now := time.Now(); err == nil && findings[0].Level == health.OK {
 		findings = slices.Concat(findings, health.OfPolicy(&newest.Policy, now), health.OfCertificates(&newest.Policy, held, now),
-			health.OfOwnKey("signer", e.key, newest.SignerKey))
+			e.secureBoot(ctx, &newest.Policy, configured.uses(), works), health.OfOwnKey("signer", e.key, newest.SignerKey))
 	}
 	return health.Merge(findings, unusable, device, outdated)
 }

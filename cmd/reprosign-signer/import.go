@@ -84,6 +84,9 @@ func (m move) run(ctx context.Context, environ []string, stdout, stderr io.Write
 		return err
 	}
 	defer old.Forget()
+	if err := s.uses().CheckOpenPGP(m.key, old.Certificate().SigningKey()); err != nil {
+		return err
+	}
 	written, err := m.isWritten(old.Certificate())
 	if err != nil {
 		return err

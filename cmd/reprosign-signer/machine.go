@@ -51,7 +51,7 @@ func openMachine(file string, environ []string, stderr io.Writer) (*machine, err
 // findMachine is openMachine for the settings that list the certificate in a file, or else for the
 // first that exist. It looks where reprosign init puts them.
 func findMachine(certificate string, environ []string, stderr io.Writer) (*machine, error) {
-	c, err := signingkey.Read(certificate)
+	fingerprint, err := signingkey.Fingerprint(certificate)
 	if err != nil {
 		return nil, err
 	}
@@ -73,7 +73,7 @@ func findMachine(certificate string, environ []string, stderr io.Writer) (*machi
 		if err != nil {
 			return nil, err
 		}
-		if _, _, listed := signingkey.Find(m.keys(), c.Fingerprint()); listed {
+		if m.settings.uses().Has(fingerprint) {
 			return m, nil
 		}
 		first = cmp.Or(first, m)
@@ -120,19 +120,11 @@ func checkTrusted(path string) error {
 	return nil
 }
 
-func (m *machine) keys() []signingkey.Key {
-	var keys []signingkey.Key
-	for _, c := range m.settings.Certificates {
-		keys = append(keys, signingkey.Key{File: c.File, ID: c.Key})
-	}
-	return keys
-}
-
 func (m *machine) ceremony(stdout io.Writer) signingkey.Ceremony {
 	return signingkey.Ceremony{
-		Settings: m.file, Keys: m.keys(), State: signingkey.State(m.settings.State), Open: m.openKey, Facts: m.facts,
-		Policy: sync.OnceValue(m.newestPolicy),
-		Now:    time.Now().Truncate(time.Second), Out: stdout, Notes: m.stderr,
+		Settings: m.file, Keys: m.settings.uses().OpenPGP, State: signingkey.State(m.settings.State),
+		Open: m.openKey, OpenSecureBoot: m.openSecureBootKey, Facts: m.facts, Policy: sync.OnceValue(m.newestPolicy),
+		Now: time.Now().Truncate(time.Second), Out: stdout, Notes: m.stderr,
 	}
 }
 
@@ -145,22 +137,44 @@ func (m *machine) newestPolicy() *policy.Policy {
 	return &trust.Newest().Policy
 }
 
+// openKey opens a key for OpenPGP.
 func (m *machine) openKey(ctx context.Context, id string) (crypto.Signer, error) {
-	if m.device == nil {
-		device, err := openDevice(m.settings, slog.New(slog.NewTextHandler(m.stderr, nil)))
-		if err != nil {
-			return nil, err
-		}
-		m.device = device
+	if err := m.connect(); err != nil {
+		return nil, err
 	}
 	k, err := m.device.Open(ctx, id)
-	if errors.Is(err, key.ErrUnavailable) {
-		return nil, fmt.Errorf("%w; start the HSM and retry: a software HSM runs only while its installation does", err)
-	}
 	if err != nil {
+		return nil, adviseStart(err)
+	}
+	if err := m.settings.uses().CheckOpenPGP(id, k.Public()); err != nil {
 		return nil, err
 	}
 	return key.Signer(ctx, k), nil
+}
+
+func (m *machine) openSecureBootKey(ctx context.Context, id string) (crypto.Signer, error) {
+	if err := m.connect(); err != nil {
+		return nil, err
+	}
+	k, err := openSecureBoot(ctx, m.device, m.settings.uses(), id)
+	if err != nil {
+		return nil, adviseStart(err)
+	}
+	return key.SHA256Signer(ctx, k), nil
+}
+
+func (m *machine) connect() (err error) {
+	if m.device == nil {
+		m.device, err = openDevice(m.settings, slog.New(slog.NewTextHandler(m.stderr, nil)))
+	}
+	return err
+}
+
+func adviseStart(err error) error {
+	if errors.Is(err, key.ErrUnavailable) {
+		return fmt.Errorf("%w; start the HSM and retry: a software HSM runs only while its installation does", err)
+	}
+	return err
 }
 
 func (m *machine) facts(take func(translog.Fact) error) error {

@@ -38,7 +38,17 @@ type settings struct {
 	Softkey  softkeySettings  `toml:"softkey"`
 
 	// Certificates are in the file alone: a list of tables has no flag.
-	Certificates []certificate `toml:"certificate"`
+	Certificates []certificate    `toml:"certificate"`
+	SecureBoot   []signingkey.Key `toml:"secure_boot"`
+}
+
+// uses returns the tables of both kinds.
+func (s settings) uses() signingkey.Uses {
+	u := signingkey.Uses{SecureBoot: s.SecureBoot}
+	for _, c := range s.Certificates {
+		u.OpenPGP = append(u.OpenPGP, signingkey.Key{File: c.File, ID: c.Key})
+	}
+	return u
 }
 
 // certificate is an OpenPGP certificate and the id of its key in the device.
@@ -64,7 +74,7 @@ func newCommand(environ []string) *cobra.Command {
 		return serve(ctx, s, config.Source{File: cmd.Flag("config").Value.String()})
 	}
 	cmd = program.Command(environ, "reprosign-signer", "Decide which releases may be signed, and have the HSM sign them", defaults(), run)
-	cmd.AddCommand(checkCommand(environ), certifyCommand(environ), importCommand(environ), keyCommand(environ))
+	cmd.AddCommand(checkCommand(environ), certifyCommand(environ), certifySecureBootCommand(environ), importCommand(environ), keyCommand(environ))
 	return cmd
 }
 
@@ -131,11 +141,11 @@ func serve(ctx context.Context, s settings, from config.Source) error {
 		state := signingkey.State(s.State)
 		counts := newDeviceCounts(ctx, device, state, file.deviceReplaced, p.Log)
 		if !s.deviceHasCount() {
-			counts.withoutCount(s.Certificates)
+			counts.withoutCount(s.uses())
 		}
 		p.Measure(service, memory, book, counts)
 		waiting := &waitingSigner{Signer: service}
-		certificates := loader{from: from, state: state, device: device, replace: service.Replace, counts: counts, waiting: waiting, log: p.Log}
+		certificates := loader{from: from, state: state, device: device, replace: service.Replace, holdSecureBoot: service.HoldSecureBoot, counts: counts, waiting: waiting, log: p.Log}
 		examiner := newExaminer(s, file, statementKey.VerifierKey, device, memory, service)
 		group, ctx := errgroup.WithContext(ctx)
 		answer := sync.OnceFunc(func() {
@@ -152,7 +162,7 @@ func serve(ctx context.Context, s settings, from config.Source) error {
 			if err != nil {
 				return err
 			}
-			certificates.report(ctx, certificates.loadAll(ctx, s.Certificates))
+			certificates.report(ctx, certificates.loadAll(ctx, s))
 			answer()
 			p.Log.InfoContext(ctx, "signer ready", slog.Uint64("policy", trust.Newest().Serial), slog.Int("certificates", len(certificates.loaded)))
 			ready()

@@ -14,7 +14,7 @@ func TestASignerThatCanLoadNoCertificateGivesTheDevicesReason(t *testing.T) {
 	s := in.start(t)
 	for _, kind := range []error{key.ErrLocked, key.ErrMisconfigured} {
 		s.loaded, s.device = nil, &troubled{in.machine.device, []error{kind, kind}}
-		s.report(t.Context(), s.loadAll(t.Context(), in.machine.settings.Certificates))
+		s.report(t.Context(), s.loadAll(t.Context(), in.machine.settings))
 		for _, reply := range []bus.SignReply{
 			s.waiting.Sign(t.Context(), bus.SignRequest{}), s.waiting.CheckIndex(t.Context(), nil),
 			s.waiting.DecideIndex(t.Context(), nil), s.waiting.SignIndex(t.Context(), nil, attest.Digest{}),
@@ -29,7 +29,7 @@ func TestASignerThatCanLoadNoCertificateGivesTheDevicesReason(t *testing.T) {
 		}
 	}
 	s.device = &troubled{in.machine.device, []error{key.ErrMisconfigured}}
-	s.report(t.Context(), s.loadAll(t.Context(), in.machine.settings.Certificates))
+	s.report(t.Context(), s.loadAll(t.Context(), in.machine.settings))
 	if refusal := s.waiting.refusal.Load(); refusal != nil {
 		t.Errorf("one deleted key stops the other: %v", refusal)
 	}

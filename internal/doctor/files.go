@@ -17,6 +17,7 @@ import (
 	"github.com/reprosign/reprosign/internal/health"
 	"github.com/reprosign/reprosign/internal/setup"
 	"github.com/reprosign/reprosign/internal/setup/policyedit"
+	"github.com/reprosign/reprosign/internal/signingkey"
 )
 
 // examineFiles reports what no process reports, and in place of those that do not answer. known
@@ -47,6 +48,8 @@ func (in installation) examineFiles(known []health.Finding, now time.Time) []hea
 			}
 		}
 		dated = append(dated, health.OfCertificates(newest, held, now)...)
+		// Only the signer can ask its device.
+		dated = append(dated, health.OfSecureBoot(newest, p.settings.SecureBoot, func(string, signingkey.X509) error { return nil })...)
 	}
 	for _, text := range policyedit.EndingTagKeys(newest, attest.At(now)) {
 		dated = append(dated, health.Finding{

@@ -14,6 +14,7 @@ import (
 
 	"github.com/reprosign/reprosign/internal/config"
 	"github.com/reprosign/reprosign/internal/setup"
+	"github.com/reprosign/reprosign/internal/signingkey"
 )
 
 // maxSettings bounds a settings file, in bytes.
@@ -65,6 +66,7 @@ type settings struct {
 	Certificates []struct {
 		File string `toml:"file"`
 	} `toml:"certificate"`
+	SecureBoot []signingkey.Key `toml:"secure_boot"`
 }
 
 // installation is what is installed in one place of this machine.

@@ -14,10 +14,10 @@ import (
 	"github.com/reprosign/reprosign/attest/translog"
 )
 
-// Key is a table [[certificate]] of the signer's settings.
+// Key is a table [[certificate]] or [[secure_boot]] of the signer's settings.
 type Key struct {
-	File string // of the certificate
-	ID   string // in the device
+	File string `toml:"file"` // of the certificate
+	ID   string `toml:"key"`  // in the device
 }
 
 // Ceremony changes the certificates of one signer.
@@ -31,6 +31,8 @@ type Ceremony struct {
 	KeyID string
 	// Open opens a key in the signer's device. It is called only if there are settings.
 	Open func(ctx context.Context, id string) (crypto.Signer, error)
+	// OpenSecureBoot is Open for a key that signs over SHA-256.
+	OpenSecureBoot func(ctx context.Context, id string) (crypto.Signer, error)
 	// Policy returns the newest one that the signer knows, or an empty one. It is only for advice.
 	Policy func() *policy.Policy
 	// Facts hands each entry in the signer's copy of the log to take, oldest first.
@@ -109,7 +111,7 @@ func (y Ceremony) key(ctx context.Context, c Certificate) (deviceKey, error) {
 	if err != nil {
 		return deviceKey{}, err
 	}
-	if public, ok := signer.Public().(interface{ Equal(crypto.PublicKey) bool }); !ok || !public.Equal(c.Certificate().SigningKey()) {
+	if !samePublic(signer.Public(), c.Certificate().SigningKey()) {
 		return deviceKey{}, fmt.Errorf("key %q in the device is %w %s; check its id", k.ID, openpgp.ErrOtherKey, c.File)
 	}
 	return deviceKey{signer, k.ID}, nil
@@ -128,8 +130,11 @@ func (y Ceremony) Record(id, purpose string) error {
 
 // use returns a key that records each signature before it makes it.
 func (y Ceremony) use(k deviceKey, purpose string) crypto.Signer {
-	return recording{k, func() error { return y.Record(k.id, purpose) }}
+	return Recording(k, func() error { return y.Record(k.id, purpose) })
 }
+
+// Recording returns a key that calls record before each signature, and makes none if that fails.
+func Recording(k crypto.Signer, record func() error) crypto.Signer { return recording{k, record} }
 
 type recording struct {
 	crypto.Signer

@@ -32,6 +32,10 @@ func Parse(file string, data []byte) (Certificate, error) {
 		return Certificate{}, err
 	}
 	p, err := openpgp.ParsePublished(data)
+	if err != nil && LooksLikeX509(data) {
+		return Certificate{}, fmt.Errorf("certificate %s is X.509, not OpenPGP; one for Secure Boot is not extended or revoked, "+
+			"but added and removed with reprosign secure-boot (docs/operate/secure-boot.md)", file)
+	}
 	if errors.Is(err, openpgp.ErrUnsuitable) {
 		return Certificate{}, fmt.Errorf("certificate %s: %w", file, err)
 	}
@@ -118,3 +122,21 @@ func (c Certificate) Validity() string {
 }
 
 func date(t time.Time) string { return t.UTC().Format(time.DateOnly) }
+
+// Fingerprint returns what a policy names the certificate in a file by, which is OpenPGP or X.509.
+func Fingerprint(file string) (string, error) {
+	data, err := config.ReadFile(file, openpgp.MaxPublishedFile)
+	if err != nil {
+		return "", fmt.Errorf("reading certificate: %w", err)
+	}
+	var c interface{ Fingerprint() string }
+	if LooksLikeX509(data) {
+		c, err = ParseX509(file, data)
+	} else {
+		c, err = Parse(file, data)
+	}
+	if err != nil {
+		return "", err
+	}
+	return c.Fingerprint(), nil
+}

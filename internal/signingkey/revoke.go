@@ -40,7 +40,7 @@ func (y Ceremony) Revoke(ctx context.Context, r Revoking) error {
 	if err := write(c.asFile(private)); err != nil {
 		return err
 	}
-	if err := y.listSigned(c); err != nil { // the revocation may be urgent
+	if err := y.listSigned(c.Fingerprint()); err != nil { // the revocation may be urgent
 		y.notef("warning: %v", err)
 	}
 	y.notef("%s: certificate %s is %s.\n%s", c.File, c.name(), c.Validity(), consequences(revocation.Reason))

@@ -12,19 +12,19 @@ import (
 // ListSigned lists the files, indexes and tags that the key of a certificate signed, by the log: one
 // line for each, with the time of the decision, the suite, the SHA-256 and the name.
 func (y Ceremony) ListSigned(file string) error {
-	c, err := Read(file)
+	fingerprint, err := Fingerprint(file)
 	if err != nil {
 		return err
 	}
-	return y.listSigned(c)
+	return y.listSigned(fingerprint)
 }
 
-func (y Ceremony) listSigned(c Certificate) error {
+func (y Ceremony) listSigned(fingerprint string) error {
 	if y.State == "" {
 		return errors.New("listing what the key signed: the signer's state was not found; run this on the signer's machine, or name its settings with --config")
 	}
 	// A decision precedes its signatures. Two passes keep only those of this key in memory.
-	l := listing{Ceremony: y, certificate: c.Fingerprint(), suites: map[attest.Digest]string{}}
+	l := listing{Ceremony: y, certificate: fingerprint, suites: map[attest.Digest]string{}}
 	err := y.Facts(l.collect)
 	if err == nil {
 		err = y.Facts(l.print)
@@ -95,10 +95,23 @@ func (l *listing) print(f translog.Fact) error {
 		a := d.Approved()
 		fmt.Fprintf(l.Out, "%v  %s  %v  approved %s\n", d.Decided, a.Suite, a.SHA256, words.Plain(a.Subject()))
 	case f.Decision != nil && l.suites[f.Decision.Release] != "":
-		for _, a := range f.Decision.Artifacts {
-			l.files++
-			fmt.Fprintf(l.Out, "%v  %s  %v  %s\n", f.Decision.Decided, l.suites[f.Decision.Release], a.SHA256, words.Plain(a.Name))
-		}
+		l.printFiles(f.Decision)
 	}
 	return nil
+}
+
+// printFiles lists each file once, whether the key signed it or a value that is derived from it.
+func (l *listing) printFiles(d *translog.DecisionFact) {
+	signed := map[string]bool{}
+	for _, a := range d.Artifacts {
+		if file, _ := attest.SplitDerived(a.Name); attest.SignatureKindOf(l.certificate).Signs(a.Name) {
+			signed[file] = true
+		}
+	}
+	for _, a := range d.Artifacts {
+		if signed[a.Name] {
+			l.files++
+			fmt.Fprintf(l.Out, "%v  %s  %v  %s\n", d.Decided, l.suites[d.Release], a.SHA256, words.Plain(a.Name))
+		}
+	}
 }

@@ -33,7 +33,9 @@ func Example[T any](t *testing.T, path string, defaults T) T {
 		t.Fatal(err)
 	}
 	for _, key := range absent(reflect.TypeFor[T](), given) {
-		t.Errorf("%s: setting %s is missing", path, key)
+		if !strings.Contains(string(data), "\n# [["+key+"]]\n") { // an optional table has no empty form
+			t.Errorf("%s: setting %s is missing", path, key)
+		}
 	}
 	lines := strings.Split(string(data), "\n")
 	for i, line := range lines {

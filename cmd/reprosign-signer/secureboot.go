@@ -1,0 +1,87 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"slices"
+
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/health"
+	"github.com/reprosign/reprosign/internal/program"
+	"github.com/reprosign/reprosign/internal/signingkey"
+	"github.com/reprosign/reprosign/signer/key"
+)
+
+// openSecureBoot opens a key that no OpenPGP certificate of the settings has.
+func openSecureBoot(ctx context.Context, device key.Device, uses signingkey.Uses, id string) (key.SHA256Key, error) {
+	k, err := key.OpenSHA256(ctx, device, id)
+	if err != nil {
+		return nil, err
+	}
+	if err := uses.CheckSecureBoot(id, k.Public()); err != nil {
+		return nil, err
+	}
+	return k, nil
+}
+
+// openCertified is [openSecureBoot] for the key of a certificate.
+func openCertified(ctx context.Context, device key.Device, uses signingkey.Uses, id string, c signingkey.X509) (key.SHA256Key, error) {
+	k, err := openSecureBoot(ctx, device, uses, id)
+	if err != nil {
+		return nil, err
+	}
+	return k, c.CheckKey(id, k.Public())
+}
+
+// loadSecureBoot loads a certificate once. It has no later versions: each change gives another fingerprint.
+func (l *loader) loadSecureBoot(ctx context.Context, uses signingkey.Uses, entry signingkey.Key) error {
+	c, err := signingkey.ReadX509(entry.File)
+	if err != nil || l.counts.keyOf(c.Fingerprint()) != "" {
+		return err
+	}
+	k, err := openCertified(ctx, l.device, uses, entry.ID, c)
+	if err != nil {
+		return err
+	}
+	if err := l.holdSecureBoot(c.Certificate, k); err != nil {
+		return err
+	}
+	l.counts.add(c.Fingerprint(), entry.ID)
+	l.log.InfoContext(ctx, "certificate for Secure Boot loaded", slog.String("certificate", c.Fingerprint()), slog.String("key", entry.ID))
+	return nil
+}
+
+// secureBoot reports on the certificates for Secure Boot. A device that fails as a whole says
+// nothing about single keys.
+func (e *examiner) secureBoot(ctx context.Context, p *policy.Policy, uses signingkey.Uses, deviceWorks bool) []health.Finding {
+	return health.OfSecureBoot(p, uses.SecureBoot, func(id string, c signingkey.X509) error {
+		if !deviceWorks {
+			return nil
+		}
+		if _, err := openCertified(ctx, e.device, uses, id, c); !passes(err) {
+			return err
+		}
+		return nil
+	})
+}
+
+// checkSecureBoot is [checkCertificate] for a table [[secure_boot]].
+func checkSecureBoot(ctx context.Context, device key.Device, uses signingkey.Uses, entry signingkey.Key, version *policy.Version) (string, error) {
+	c, err := signingkey.ReadX509(entry.File)
+	if err != nil {
+		return "", err
+	}
+	within, cancel := context.WithTimeout(ctx, program.CheckTime)
+	defer cancel()
+	if _, err := openCertified(within, device, uses, entry.ID, c); err != nil {
+		return "", err
+	}
+	found := fmt.Sprintf("%s is key %q in the device, for Secure Boot", c.Fingerprint(), entry.ID)
+	// No error: the table of a removed certificate stays, so that monitors go on counting for a key
+	// that firmware still trusts.
+	if version != nil && !slices.ContainsFunc(version.Suites, func(s policy.Suite) bool { return slices.Contains(s.SecureBoot, c.Fingerprint()) }) {
+		found += fmt.Sprintf("; policy %d does not name it, so it signs nothing", version.Serial)
+	}
+	return found, nil
+}

@@ -1,0 +1,47 @@
+package signingkey
+
+import (
+	"crypto"
+	"fmt"
+	"slices"
+)
+
+// Uses are the tables of a signer's settings. No key may be in both lists: firmware trusts a key
+// for many years, so nothing but an EFI program may lead to its use.
+//
+// Both checks compare ids, because a file may be missing, and public keys, because a device may
+// have several ids for one key. The public key may be nil.
+type Uses struct{ OpenPGP, SecureBoot []Key }
+
+// CheckOpenPGP returns an error if a key is for Secure Boot.
+func (u Uses) CheckOpenPGP(id string, public crypto.PublicKey) error {
+	for _, k := range u.SecureBoot {
+		if c, err := ReadX509(k.File); k.ID == id || err == nil && c.HasKey(public) {
+			return fmt.Errorf("key %q is that of %s for Secure Boot, and signs nothing else; choose another key", id, k.File)
+		}
+	}
+	return nil
+}
+
+// CheckSecureBoot returns an error if a key is for OpenPGP.
+func (u Uses) CheckSecureBoot(id string, public crypto.PublicKey) error {
+	for _, k := range u.OpenPGP {
+		if c, err := Read(k.File); k.ID == id || err == nil && samePublic(c.Certificate().SigningKey(), public) {
+			return fmt.Errorf("key %q is that of the OpenPGP certificate %s; Secure Boot requires a key that signs nothing else", id, k.File)
+		}
+	}
+	return nil
+}
+
+// Has reports whether a table has the certificate with this fingerprint.
+func (u Uses) Has(fingerprint string) bool {
+	return slices.ContainsFunc(slices.Concat(u.OpenPGP, u.SecureBoot), func(k Key) bool {
+		found, err := Fingerprint(k.File)
+		return err == nil && found == fingerprint
+	})
+}
+
+func samePublic(a, b crypto.PublicKey) bool {
+	comparer, ok := a.(interface{ Equal(crypto.PublicKey) bool })
+	return ok && comparer.Equal(b)
+}
