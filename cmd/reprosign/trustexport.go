@@ -27,6 +27,7 @@ func (a *app) trustExportCommand() *cobra.Command {
   retired/               the same for keys that are no longer in use
   keys/FINGERPRINT.txt   each key with its dates of use
   approved/SUITE.pgp     those that sign what was approved and not rebuilt; no other keyring or package has them
+  secure-boot/SUITE.*    the X.509 certificate for Secure Boot: .der for mokutil and firmware menus, .pem, .esl
   openpgpkey/            a Web Key Directory
   debian/, pacman/       the sources of keyring packages, with which clients get new and extended keys
   trusted_root.json      the log's key, for cosign
@@ -68,8 +69,8 @@ Distribute these files over a channel that people already trust, and never toget
 		}
 		return nil
 	})
-	cmd.Flags().StringArrayVar(&options.Certificates, "certificate", nil, "file with an OpenPGP certificate; may be given several times")
-	cmd.Flags().StringVar(&options.Bundle, "bundle", "", "evidence to take the OpenPGP certificates from")
+	cmd.Flags().StringArrayVar(&options.Certificates, "certificate", nil, "file with an OpenPGP or X.509 certificate; may be given several times")
+	cmd.Flags().StringVar(&options.Bundle, "bundle", "", "evidence to take the certificates from")
 	cmd.Flags().StringVar(&options.Keyring, "keyring", "", "start of the names of the keyring packages and their files (default as before, or the log's first name)")
 	cmd.Flags().StringVar(&options.LogURL, "log-url", "", "URL of the log, for the tlog-policy (default none)")
 	to.define(cmd)

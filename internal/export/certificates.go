@@ -13,6 +13,8 @@ import (
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/internal/config"
 	"github.com/reprosign/reprosign/internal/failure"
+	"github.com/reprosign/reprosign/internal/signingkey"
+	"github.com/reprosign/reprosign/internal/verify"
 	"github.com/reprosign/reprosign/monitor"
 )
 
@@ -81,6 +83,9 @@ func (k *keys) readKeyring(path string, source map[string]bool) error {
 	if err != nil {
 		return err
 	}
+	if signingkey.LooksLikeX509(data) {
+		return k.takeX509(path, data)
+	}
 	if bytes.HasPrefix(data, []byte("Signing key ")) { // a file of keys/
 		start := bytes.Index(data, []byte("\n-----BEGIN"))
 		if start < 0 {
@@ -108,7 +113,7 @@ func (k *keys) readKeyring(path string, source map[string]bool) error {
 }
 
 // readGiven takes the certificates that the user named.
-func (k *keys) readGiven(files []string, ofBundle [][]byte) error {
+func (k *keys) readGiven(files []string, bundle *verify.Evidence) error {
 	for _, file := range files {
 		err := k.readKeyring(file, k.fromFile)
 		if errors.Is(err, errNotNamed) {
@@ -119,12 +124,12 @@ func (k *keys) readGiven(files []string, ofBundle [][]byte) error {
 			return err
 		}
 	}
-	for _, raw := range ofBundle {
+	for _, raw := range bundle.Certificates {
 		if err := k.take(raw, k.fromEvidence); err != nil {
 			return failure.Newf(failure.Unverified, "certificate in the evidence: %w", err)
 		}
 	}
-	return nil
+	return k.readSignatures(bundle.Signatures)
 }
 
 // readExported takes the certificates of the export before. A damaged file is an error, because
@@ -144,7 +149,12 @@ func (k *keys) readExported(dir string) error {
 
 // readInstalled takes the certificates of an installation, which keeps them beside its policy.
 func (k *keys) readInstalled(dir string, warn func(string, ...any)) {
-	for _, file := range filesIn(filepath.Join(dir, "certificates"), "", ".asc") {
+	k.readFound(warn, filesIn(filepath.Join(dir, "certificates"), "", ".asc"))
+}
+
+// readFound reads files that the user did not name, so none is an error.
+func (k *keys) readFound(warn func(string, ...any), files []string) {
+	for _, file := range files {
 		if err := k.readKeyring(file, k.fromFile); err != nil && !errors.Is(err, errNotNamed) {
 			warn("%v; the file is ignored", err)
 		}

@@ -21,17 +21,17 @@ import (
 const trustFile = "trust.json"
 
 // Options say where [Trust] writes, and where it finds what a trust file lacks: other policies,
-// and the OpenPGP certificates, of which a policy has only the fingerprints. No source is
+// and the certificates, of which a policy has only the fingerprints. No source is
 // trusted. All but Dir, Now and Warn may be empty.
 type Options struct {
 	Dir   string
 	Force bool // replace files that no earlier export wrote
 
-	// Installation is the directory of the trust file. It may hold policy*.json and certificates/*.asc.
+	// Installation is the directory of the trust file. It may hold policy*.json, certificates/*.asc and certificates/*.crt.
 	Installation string
 	// Bundle is a file with evidence, which must verify.
 	Bundle string
-	// Certificates are keyrings. Each must contain a certificate that a policy names.
+	// Certificates are keyrings or X.509 certificates. Each must contain a certificate that a policy names.
 	Certificates []string
 	// Dashboard is asked for policies and certificates.
 	Dashboard *query.Dashboard
@@ -100,6 +100,7 @@ type keys struct {
 	witnesses    policy.Witnesses
 	history      history
 	certificates certificates
+	boot         bootCertificates
 	// fromFile and fromEvidence say, by fingerprint, where certificates were found. A dashboard has
 	// those of its evidence. The previous export counts as neither.
 	fromFile, fromEvidence map[string]bool
@@ -109,7 +110,7 @@ type keys struct {
 // collect finds the policies and their certificates.
 func collect(ctx context.Context, trust evidence.Trust, o Options) (*keys, error) {
 	p := &policies{trust: trust}
-	var ofBundle [][]byte
+	bundle := &verify.Evidence{}
 	if o.Bundle != "" {
 		e, err := verify.Open(o.Bundle, trust)
 		if err != nil {
@@ -118,7 +119,7 @@ func collect(ctx context.Context, trust evidence.Trust, o Options) (*keys, error
 		if err := p.follow(e.Policies); err != nil {
 			return nil, err
 		}
-		ofBundle = e.Certificates
+		bundle = e
 	}
 	if err := p.askServer(ctx, o); err != nil {
 		if o.RequireServer || ctx.Err() != nil {
@@ -134,7 +135,7 @@ func collect(ctx context.Context, trust evidence.Trust, o Options) (*keys, error
 	if err := k.readExported(o.Dir); err != nil {
 		return nil, err
 	}
-	if err := k.readGiven(o.Certificates, ofBundle); err != nil {
+	if err := k.readGiven(o.Certificates, bundle); err != nil {
 		return nil, err
 	}
 	k.readInstalled(o.Installation, o.Warn)
@@ -142,6 +143,9 @@ func collect(ctx context.Context, trust evidence.Trust, o Options) (*keys, error
 		if err := k.download(ctx, o); err != nil {
 			return nil, err
 		}
+	}
+	if err := k.findSecureBoot(ctx, o); err != nil {
+		return nil, err
 	}
 	k.review(o)
 	k.reviewApproved(o.Warn)
@@ -162,7 +166,7 @@ func settle(p *policies, o Options) (*keys, error) {
 		return nil, err
 	}
 	k := &keys{trust: p.trust, policies: all, policy: all[len(all)-1], history: historyOf(all), certificates: certificates{}, foreign: foreign != nil}
-	k.fromFile, k.fromEvidence = map[string]bool{}, map[string]bool{}
+	k.fromFile, k.fromEvidence, k.boot = map[string]bool{}, map[string]bool{}, bootCertificatesOf(all...)
 	if saved.serial > k.policy.Serial {
 		o.Warn("%s holds policy %d, but policy %d is exported; if that policy is in force, give its file with --trust", saved.file, saved.serial, k.policy.Serial)
 	}
@@ -189,6 +193,7 @@ func (k *keys) addFiles(c *collection, logURL string) {
 	c.encode("tlog-policy", k.tlogPolicy(logURL).Marshal)
 	k.addReadme(c, signer, k.addKeyrings(c))
 	k.addKeyFiles(c)
+	k.addSecureBoot(c)
 	k.withoutApproved().addWebKeyDirectory(c)
 }
 
@@ -229,6 +234,7 @@ func (k *keys) addReadme(to *collection, signer, keyring string) {
 		Independent     bool
 		OneKey          bool
 		Approved        bool
+		SecureBoot      bool
 		Signer, Keyring string
 	}{
 		Origin: k.policy.Log.Origin, Serial: k.policy.Serial, Digest: k.policy.Digest, Expires: k.policy.Expires,
@@ -236,6 +242,7 @@ func (k *keys) addReadme(to *collection, signer, keyring string) {
 		Independent: k.witnesses.Independent(k.policy.Log.Operator),
 		OneKey:      k.oneKey(),
 		Approved:    len(approved) > 0,
+		SecureBoot:  len(k.boot) > 0,
 		Signer:      cmp.Or(signer, "statement-SIGNER.pub"), Keyring: cmp.Or(keyring, "SUITE.pgp"),
 	})
 }

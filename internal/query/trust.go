@@ -9,6 +9,7 @@ import (
 	"golang.org/x/mod/sumdb/tlog"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/authenticode"
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/internal/failure"
@@ -36,6 +37,11 @@ func (d Dashboard) Policies(ctx context.Context) ([]*attest.Envelope, error) {
 // [monitor.ErrMissing] if the key has signed nothing yet.
 func (d Dashboard) Certificate(ctx context.Context, fingerprint string) ([]byte, error) {
 	return d.source.Get(ctx, "certificates/"+fingerprint+".asc", openpgp.MaxPublishedFile)
+}
+
+// X509Certificate is [Dashboard.Certificate] for a certificate for Secure Boot, in DER.
+func (d Dashboard) X509Certificate(ctx context.Context, fingerprint string) ([]byte, error) {
+	return d.source.Get(ctx, "certificates/"+fingerprint+".der", authenticode.MaxCertificate)
 }
 
 // LeafHash asks for the hash of an entry of the log. The error wraps [monitor.ErrMissing] if the log
