@@ -29,7 +29,7 @@ type attached struct {
 	setup.Attachment
 
 	device key.Device
-	keyID  func(name string, c *openpgp.Certificate) string
+	keyID  func(name string, public crypto.PublicKey) string
 	// generate has the device create a key, unless it has one of this name, and returns its id.
 	generate func(ctx context.Context, name string, t setup.KeyType) (id string, err error)
 	// store imports a key.
@@ -56,7 +56,7 @@ func (d *attached) Certify(ctx context.Context, wanted setup.SigningKey, lifetim
 	name := wanted.ID
 	made, err := signingkey.Read(d.copyOf(name))
 	if err == nil {
-		return made.Certificate(), d.checkHolds(ctx, d.keyID(name, made.Certificate()), made.Certificate())
+		return made.Certificate(), d.checkHolds(ctx, d.keyID(name, made.Certificate().SigningKey()), made.Certificate())
 	}
 	if !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
@@ -80,10 +80,25 @@ func (d *attached) Certify(ctx context.Context, wanted setup.SigningKey, lifetim
 	return c, durable.Replace(d.copyOf(name), c.Armor(), 0o600)
 }
 
+// CertifyX509 implements [setup.HSM].
+func (d *attached) CertifyX509(ctx context.Context, name string, selfSign setup.SelfSign) (id string, c signingkey.X509, err error) {
+	if id, err = d.generate(ctx, name, setup.RSA2048); err != nil {
+		return "", c, err
+	}
+	c, err = hsm.SignX509(ctx, d.device, d.State, id, selfSign)
+	return id, c, err
+}
+
+// FindX509 implements [setup.HSM].
+func (d *attached) FindX509(ctx context.Context, name string, c signingkey.X509) (string, error) {
+	id := d.keyID(name, c.PublicKey())
+	return id, hsm.CheckX509(ctx, d.device, id, c)
+}
+
 // Import implements [setup.HSM].
 func (d *attached) Import(ctx context.Context, name string, old *oldkey.Key) error {
 	c := old.Certificate()
-	id := d.keyID(name, c)
+	id := d.keyID(name, c.SigningKey())
 	if _, err := d.device.Open(ctx, id); errors.Is(err, key.ErrMisconfigured) && old.HasSecret() {
 		if err := old.Use(ctx, func(private crypto.Signer) error { return d.store(ctx, id, private) }); err != nil {
 			return err
@@ -140,7 +155,7 @@ func (d *attached) Signer(ctx context.Context, name, purpose string) (crypto.Sig
 	if err != nil {
 		return nil, err
 	}
-	return d.signer(ctx, d.keyID(name, made.Certificate()), purpose)
+	return d.signer(ctx, d.keyID(name, made.Certificate().SigningKey()), purpose)
 }
 
 func (d *attached) signer(ctx context.Context, id, purpose string) (crypto.Signer, error) {

@@ -9,7 +9,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/internal/process"
 	"github.com/reprosign/reprosign/internal/setup"
@@ -55,8 +54,8 @@ func (g gpgAgent) PIN(ctx context.Context, _ string) ([]byte, error) {
 }
 
 // KeyID implements [setup.Device].
-func (gpgAgent) KeyID(_ string, c *openpgp.Certificate) string {
-	return gpgagent.Keygrip(c.SigningKey())
+func (gpgAgent) KeyID(_ string, public crypto.PublicKey) string {
+	return gpgagent.Keygrip(public)
 }
 
 // Open implements [setup.Device].
@@ -73,11 +72,7 @@ func (g gpgAgent) Open(ctx context.Context, at setup.Attachment) (setup.HSM, err
 		return nil, err
 	}
 	generate := func(ctx context.Context, name string, kind setup.KeyType) (string, error) {
-		bits := 0
-		if kind == setup.RSA4096 {
-			bits = openpgp.RSABits
-		}
-		id, err := device.Generate(ctx, bits)
+		id, err := device.Generate(ctx, kind.RSABits())
 		if err == nil {
 			g.warn("the new key %s is not on a card, but in gpg-agent's file private-keys-v1.d/%s.key; reprosign backup does not include it", name, id)
 		}

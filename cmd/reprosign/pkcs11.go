@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"crypto"
 	"crypto/ed25519"
 	"errors"
 	"fmt"
@@ -10,7 +11,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/internal/setup"
 	"github.com/reprosign/reprosign/signer/key"
@@ -66,7 +66,7 @@ func (t pkcs11Token) PIN(ctx context.Context, location string) ([]byte, error) {
 }
 
 // KeyID implements [setup.Device]: a key's name is its label.
-func (pkcs11Token) KeyID(name string, _ *openpgp.Certificate) string { return name }
+func (pkcs11Token) KeyID(name string, _ crypto.PublicKey) string { return name }
 
 // Open implements [setup.Device].
 func (t pkcs11Token) Open(_ context.Context, at setup.Attachment) (setup.HSM, error) {
@@ -105,8 +105,8 @@ func (t pkcs11Token) generate(ctx context.Context, device *pkcs11.Device, label 
 		return err
 	}
 	wanted := pkcs11.Ed25519
-	if kind == setup.RSA4096 {
-		wanted = pkcs11.RSA4096
+	if ofRSA, ok := map[setup.KeyType]pkcs11.KeyType{setup.RSA2048: pkcs11.RSA2048, setup.RSA4096: pkcs11.RSA4096}[kind]; ok {
+		wanted = ofRSA
 		t.say("HSM", "generating an RSA key, which can take minutes")
 	}
 	if _, err := device.Generate(ctx, label, wanted); err != nil {

@@ -73,7 +73,7 @@ setting url in the table [nats], for example, is the variable REPROSIGN_NATS_URL
 	root.PersistentFlags().StringVar(&a.config, "config", "", "configuration file (TOML)")
 	root.PersistentFlags().AddFlag(a.settingFlags.Lookup("color"))
 	root.AddCommand(
-		a.initCommand(), a.runCommand(), a.upgradeCommand(), a.inviteCommand(), a.joinCommand(), a.suiteCommand(), a.approvalsCommand(), a.signerCommand(), a.hsmCommand(),
+		a.initCommand(), a.runCommand(), a.upgradeCommand(), a.inviteCommand(), a.joinCommand(), a.suiteCommand(), a.approvalsCommand(), a.secureBootCommand(), a.signerCommand(), a.hsmCommand(),
 		a.buildCommand(), a.submitCommand(), a.importCommand(), a.listCommand(), a.installedCommand(), a.statusCommand(), a.explainCommand(), a.waitCommand(), a.fetchCommand(), a.retryCommand(), a.withdrawCommand(),
 		a.approveCommand(), a.signCommand(),
 		a.withIndexChanges(a.indexCommand()), a.publishCommand(), a.hookCommand(), a.signstarCommand(),

@@ -262,15 +262,11 @@ func (i Installer) keyFor(ctx context.Context, a Addition, it item, old *oldkey.
 	answers, _ := readAnswers(Place{Dir: filepath.Dir(a.Signer)}) // they are there only after init
 	k := it.key(answers.UserID)
 	k.UserID, k.Type = cmp.Or(a.UserID, k.UserID), a.Type
-	here := false
-	s, err := ReadSigner(a.Signer)
-	if err == nil {
-		here, err = s.here()
-	}
-	switch {
-	case err != nil && (a.SignerIsHere || !errors.Is(err, fs.ErrNotExist)):
+	s, here, err := a.signer()
+	if err != nil {
 		return Certificate{}, err
-	case here || a.SignerIsHere:
+	}
+	if here {
 		return i.addKey(ctx, s, k, old)
 	}
 	command := []string{"reprosign", "signer", "add-key", k.ID}
@@ -285,11 +281,26 @@ func (i Installer) keyFor(ctx context.Context, a Addition, it item, old *oldkey.
 	if k.Type != "" {
 		command = append(command, "--key-type", string(k.Type))
 	}
+	return Certificate{}, remoteSigner(s, command, it.what, k.ID+".asc")
+}
+
+// signer returns the signer's settings, or nil if there are none, and whether it is on this machine.
+func (a Addition) signer() (s *Signer, here bool, err error) {
+	if s, err = ReadSigner(a.Signer); err == nil {
+		here, err = s.here()
+	}
+	if err != nil && (a.SignerIsHere || !errors.Is(err, fs.ErrNotExist)) {
+		return nil, false, err
+	}
+	return s, here || a.SignerIsHere, nil
+}
+
+// remoteSigner returns the [RemoteSignerError] for a command that writes a certificate to a file. s may be nil.
+func remoteSigner(s *Signer, command []string, what, file string) error {
 	if s != nil && s.file != (Place{}).Public(SignerFile) { // it has moved with its directory
 		command = append(command, "--signer-config", s.file)
 	}
-	return Certificate{}, failure.Advise(&RemoteSignerError{command, it.what},
-		"copy %s.asc from there, and run this command again with --certificate %[1]s.asc", k.ID)
+	return failure.Advise(&RemoteSignerError{command, what}, "copy %s from there, and run this command again with --certificate %[1]s", file)
 }
 
 // heldKeyFor gives a signer on this machine the key of a certificate, if its device is one whose

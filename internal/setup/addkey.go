@@ -42,7 +42,7 @@ func (i Installer) AddKey(ctx context.Context, id string, k NewKey) (Certificate
 
 // addKey gives a signer the old key, or a new one if that is nil.
 func (i Installer) addKey(ctx context.Context, s *Signer, k SigningKey, old *oldkey.Key) (Certificate, error) {
-	if err := cmp.Or(i.Driver.CheckID(k.ID), k.Type.Check()); err != nil {
+	if err := cmp.Or(i.Driver.CheckID(k.ID), k.Type.Check(), s.uses().CheckOpenPGP(k.ID, nil)); err != nil {
 		return Certificate{}, failure.New(failure.Usage, err)
 	}
 	for _, held := range s.Certificates {
@@ -53,6 +53,9 @@ func (i Installer) addKey(ctx context.Context, s *Signer, k SigningKey, old *old
 	imported := ""
 	if k.Imported = old != nil; k.Imported {
 		imported = old.Certificate().Fingerprint()
+		if err := s.uses().CheckOpenPGP(k.ID, old.Certificate().SigningKey()); err != nil { // before its test signature
+			return Certificate{}, err
+		}
 	} else if strings.TrimSpace(k.UserID) == "" {
 		return Certificate{}, failure.Usagef("a new key needs --user-id, such as 'Example <packages@example.org>'")
 	} else if k.Approved {
@@ -73,15 +76,20 @@ func (i Installer) addKey(ctx context.Context, s *Signer, k SigningKey, old *old
 	if err != nil {
 		return c, failure.Advise(err, "nothing is lost: run the command again, and it continues")
 	}
+	return c, i.awaitSigner(ctx, s, c.Fingerprint())
+}
+
+// awaitSigner waits until a running signer has loaded a certificate. Its error is that of ctx.
+func (i Installer) awaitSigner(ctx context.Context, s *Signer, fingerprint string) error {
 	within, cancel := context.WithTimeout(ctx, signerTimeout)
 	defer cancel()
-	switch err := s.awaitCertificate(within, c.Fingerprint()); {
+	switch err := s.awaitCertificate(within, fingerprint); {
 	case errors.Is(err, syscall.ECONNREFUSED):
 		i.Hint("the signer is not running; it reads the certificate when it starts")
 	case err != nil && ctx.Err() == nil:
 		i.Warn("the signer has not loaded the certificate (%v); its log says why, and an older version needs a restart", err)
 	}
-	return c, ctx.Err()
+	return ctx.Err()
 }
 
 // CreateKey has an HSM create a key that the settings name, unless it has it. It writes the key's

@@ -4,12 +4,12 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"crypto"
 	"fmt"
 	"path/filepath"
 	"strings"
 	"sync"
 
-	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/internal/config"
 	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/internal/pin"
@@ -43,8 +43,8 @@ type Device interface {
 	Locate(ctx context.Context, location string) (string, error)
 	// PIN returns the PIN for a new installation. It is empty if the device needs none.
 	PIN(ctx context.Context, location string) ([]byte, error)
-	// KeyID returns the id in the device of the key with this name and certificate.
-	KeyID(name string, c *openpgp.Certificate) string
+	// KeyID returns the id in the device of the key with this name and public key.
+	KeyID(name string, public crypto.PublicKey) string
 	// Open opens the device. The ids that the result takes are the names of keys.
 	Open(context.Context, Attachment) (HSM, error)
 }
@@ -161,7 +161,7 @@ func (in Installation) deviceTable() table {
 func (in Installation) keyID(k SigningKey) string {
 	if in.device != nil {
 		if c, err := signingkey.Read(in.certificateOf(k.ID)); err == nil {
-			return in.device.KeyID(k.ID, c.Certificate())
+			return in.device.KeyID(k.ID, c.Certificate().SigningKey())
 		}
 	}
 	return k.ID

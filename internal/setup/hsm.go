@@ -5,6 +5,8 @@ import (
 	"context"
 	"crypto"
 	"fmt"
+	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -39,10 +41,18 @@ type HSM interface {
 	Import(ctx context.Context, id string, key *oldkey.Key) error
 	// Signer returns a key for one signature, which is recorded with its purpose.
 	Signer(ctx context.Context, id, purpose string) (crypto.Signer, error)
+	// CertifyX509 creates an [RSA2048] key unless the name has an RSA key, and lets selfSign make its
+	// certificate unless the device keeps one. The signature is recorded. It also returns the key's id in the device.
+	CertifyX509(ctx context.Context, name string, selfSign SelfSign) (id string, c signingkey.X509, err error)
+	// FindX509 returns the id in the device of the key with a name. It fails unless that is the key of the certificate.
+	FindX509(ctx context.Context, name string, c signingkey.X509) (id string, err error)
 	// Finish is called when a key is complete, before its certificate is written. A NetHSM is backed up.
 	Finish(context.Context) error
 	Close()
 }
+
+// SelfSign has a key sign its certificate for Secure Boot.
+type SelfSign func(crypto.Signer) (signingkey.X509, error)
 
 // certificateLife is that of reprosign-signer certify.
 const certificateLife = 2 * 365 * 24 * time.Hour
@@ -139,7 +149,7 @@ func (i Installer) startHSM(ctx context.Context, in Installation) (HSM, error) {
 	if in.HSM != SoftwareHSM {
 		return i.Driver.Prepare(ctx, in)
 	}
-	p, err := startSoftHSM(ctx, in)
+	p, err := startSoftHSM(ctx, in.softHSMArgs())
 	if err != nil {
 		return nil, err
 	}
@@ -166,8 +176,31 @@ func (s softHSM) Close() {
 	s.process.Stop(softHSMStopTimeout)
 }
 
+// wakeSoftHSM starts the signer's software HSM if its installation is stopped. Call stop after use.
+func (s *Signer) wakeSoftHSM(ctx context.Context) (stop func(), err error) {
+	dir, address := s.Place().Dir, strings.TrimPrefix(s.NetHSM.URL, "http://")
+	list, _ := selectProcesses(dir, []string{hsmName}) // most installations have none
+	stopped := len(list) > 0 && slices.Contains(list[0].Args, address) && Process{Health: address}.checkStopped(ctx, dir) == nil
+	if !stopped {
+		return func() {}, nil
+	}
+	release, err := LockRun(dir, []string{hsmName})
+	if err != nil {
+		return nil, err
+	}
+	p, err := startSoftHSM(ctx, list[0].Args)
+	if err != nil {
+		release()
+		return nil, err
+	}
+	return func() {
+		p.Stop(softHSMStopTimeout)
+		release()
+	}, nil
+}
+
 // startSoftHSM returns when the software HSM listens.
-func startSoftHSM(ctx context.Context, in Installation) (*process.Process, error) {
+func startSoftHSM(ctx context.Context, args []string) (*process.Process, error) {
 	program, err := process.Beside(softHSMProgram)
 	if err != nil {
 		return nil, err
@@ -175,7 +208,7 @@ func startSoftHSM(ctx context.Context, in Installation) (*process.Process, error
 	listening := make(chan struct{})
 	var stderr bytes.Buffer
 	p, err := process.Start(process.Command{
-		Program: program, Args: in.softHSMArgs(), Stdout: onWrite(sync.OnceFunc(func() { close(listening) })), Stderr: &stderr,
+		Program: program, Args: args, Stdout: onWrite(sync.OnceFunc(func() { close(listening) })), Stderr: &stderr,
 	})
 	if err != nil {
 		return nil, err

@@ -150,6 +150,9 @@ func fingerprintOf(name string) (string, error) {
 	if plain := strings.ToUpper(strings.ReplaceAll(name, " ", "")); attest.CheckFingerprint(plain) == nil { // gpg shows it in groups
 		return plain, nil
 	}
+	if attest.IsX509(strings.ToUpper(name)) {
+		return "", failure.Advise(failure.Usagef("%s is the fingerprint of an X.509 certificate", name), "reprosign secure-boot adds and removes those")
+	}
 	c, err := signingkey.Read(name)
 	if err != nil {
 		return "", failure.Advise(err, "an old certificate can also be named by its fingerprint, which reprosign policy show prints")

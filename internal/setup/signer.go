@@ -3,6 +3,7 @@ package setup
 import (
 	"cmp"
 	"context"
+	"crypto"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -41,9 +42,10 @@ type Signer struct {
 		PIN string `toml:"pin"`
 	} `toml:"pkcs11"`
 	Certificates []HeldCertificate `toml:"certificate"`
+	SecureBoot   []signingkey.Key  `toml:"secure_boot"`
 
 	file  string
-	keyID func(name string, c *openpgp.Certificate) string // nil if the id of a key is its name
+	keyID func(name string, public crypto.PublicKey) string // nil if the id of a key is its name
 }
 
 // HeldCertificate is a table [[certificate]] of the signer's settings.
@@ -100,6 +102,15 @@ func (s *Signer) here() (bool, error) {
 	return true, nil
 }
 
+// uses returns the tables of both kinds.
+func (s *Signer) uses() signingkey.Uses {
+	u := signingkey.Uses{SecureBoot: s.SecureBoot}
+	for _, held := range s.Certificates {
+		u.OpenPGP = append(u.OpenPGP, signingkey.Key{File: held.File, ID: held.Key})
+	}
+	return u
+}
+
 // Certificate is a certificate and its file.
 type Certificate struct {
 	*openpgp.Certificate
@@ -139,6 +150,9 @@ func (s *Signer) addKey(ctx context.Context, id, imported string, certify func(c
 	if c, ok := s.find(imported); ok {
 		return c, nil
 	}
+	if err := s.uses().CheckOpenPGP(id, nil); err != nil {
+		return Certificate{}, err
+	}
 	entry := HeldCertificate{File: s.Place().certificateOf(id), Key: id}
 	for _, held := range s.Certificates {
 		if held.Key == id || s.keyID != nil && held.File == entry.File {
@@ -166,11 +180,15 @@ func (s *Signer) addKey(ctx context.Context, id, imported string, certify func(c
 		return c, nil
 	}
 	if s.keyID != nil {
-		entry.Key = s.keyID(id, c.Certificate)
+		entry.Key = s.keyID(id, c.SigningKey())
 	}
-	if err := s.list(entry); err != nil {
-		return c, fmt.Errorf("adding a table [[certificate]] with file = %q and key = %q to %s: %w", entry.File, entry.Key, s.file, err)
+	if err := s.uses().CheckOpenPGP(entry.Key, c.SigningKey()); err != nil {
+		return c, err
 	}
+	if err := s.list("certificate", entry); err != nil {
+		return c, err
+	}
+	s.Certificates = append(s.Certificates, entry)
 	return c, nil
 }
 
@@ -182,7 +200,7 @@ func (s *Signer) onlyFor(name string, entry HeldCertificate, certify func(contex
 			return nil, err
 		}
 		c, err := signingkey.Parse(entry.File, data)
-		if err == nil && entry.Key != name && !strings.EqualFold(s.keyID(name, c.Certificate()), entry.Key) {
+		if err == nil && entry.Key != name && !strings.EqualFold(s.keyID(name, c.Certificate().SigningKey()), entry.Key) {
 			err = fmt.Errorf("the settings name this file for another key, %s; restore the file, or choose another name", entry.Key)
 		}
 		return data, err
@@ -190,8 +208,15 @@ func (s *Signer) onlyFor(name string, entry HeldCertificate, certify func(contex
 }
 
 // list appends a table to the settings. Comments, mode and owner of the file stay.
-func (s *Signer) list(entry HeldCertificate) error {
-	added, err := toml.Marshal(table{"certificate": []HeldCertificate{entry}})
+func (s *Signer) list(name string, entry HeldCertificate) error {
+	if err := s.appendTable(name, entry); err != nil {
+		return fmt.Errorf("adding a table [[%s]] with file = %q and key = %q to %s: %w", name, entry.File, entry.Key, s.file, err)
+	}
+	return nil
+}
+
+func (s *Signer) appendTable(name string, entry HeldCertificate) error {
+	added, err := toml.Marshal(table{name: []HeldCertificate{entry}})
 	if err != nil {
 		return err
 	}
@@ -204,9 +229,5 @@ func (s *Signer) list(entry HeldCertificate) error {
 	if err := toml.Unmarshal(text, &Signer{}); err != nil {
 		return err
 	}
-	if err := Rewrite(content{Path: s.file, Data: text, Mode: public}); err != nil {
-		return err
-	}
-	s.Certificates = append(s.Certificates, entry)
-	return nil
+	return Rewrite(content{Path: s.file, Data: text, Mode: public})
 }

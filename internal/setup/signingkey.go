@@ -12,9 +12,13 @@ type KeyType string
 const (
 	Ed25519 KeyType = "ed25519"
 	RSA4096 KeyType = "rsa4096"
+	RSA2048 KeyType = "rsa2048" // only for Secure Boot: not all firmware takes longer keys
 )
 
-// Check refuses other types.
+// RSABits returns the length of the modulus, or 0 for Ed25519.
+func (t KeyType) RSABits() int { return map[KeyType]int{RSA2048: 2048, RSA4096: 4096}[t] }
+
+// Check refuses the types that an OpenPGP key cannot have.
 func (t KeyType) Check() error {
 	if t != "" && t != Ed25519 && t != RSA4096 {
 		return fmt.Errorf("key type %q is neither %s nor %s", t, Ed25519, RSA4096)

@@ -126,7 +126,7 @@ func (d *Device) describe(ctx context.Context) (hsmbackup.Description, error) {
 // certified returns the ids of the keys that have a certificate. The others are still to be made.
 func (d *Device) certified() []string {
 	var ids []string
-	for _, k := range d.Settings.Certificates {
+	for _, k := range keysOf(d.Settings) {
 		if exists(k.File) {
 			ids = append(ids, k.Key)
 		}

@@ -107,7 +107,7 @@ func Open(s *setup.Signer, a Access) (*Device, error) {
 func wantedBy(s *setup.Signer) Wanted {
 	w := Wanted{
 		Namespace: ceremony.Namespace(s.NetHSM.User), Operator: s.NetHSM.User, NamespaceAdmin: administrator,
-		Tag: cmp.Or(s.NetHSM.Tag, ceremony.DefaultTag), Keys: s.Certificates,
+		Tag: cmp.Or(s.NetHSM.Tag, ceremony.DefaultTag), Keys: keysOf(s),
 	}
 	// Only users outside of namespaces can make backups. Installations that share a device have one each.
 	// Before firmware 3.0, names have only letters and digits.
@@ -116,6 +116,15 @@ func wantedBy(s *setup.Signer) Wanted {
 		w.NamespaceAdmin = w.Namespace + "~" + administrator
 	}
 	return w
+}
+
+// keysOf returns the tables [[certificate]] and [[secure_boot]].
+func keysOf(s *setup.Signer) []setup.HeldCertificate {
+	keys := slices.Clone(s.Certificates)
+	for _, k := range s.SecureBoot {
+		keys = append(keys, setup.HeldCertificate{File: k.File, Key: k.ID})
+	}
+	return keys
 }
 
 // Close gives up the connections and the lock, and forgets the key of the sealed file.

@@ -59,7 +59,7 @@ func (s *survey) tagsAndKeys(ctx context.Context) (err error) {
 func (s *survey) retirements(ctx context.Context) error {
 	for _, id := range slices.Compact(slices.Sorted(slices.Values(s.RetireKeys))) {
 		if s.Wanted.names(id) {
-			return failure.Usagef("the signer's settings name key %s; remove its table [[certificate]] first", id)
+			return failure.Usagef("the signer's settings name key %s; remove its table [[certificate]] or [[secure_boot]] first", id)
 		}
 		if !slices.Contains(s.keyIDs, id) {
 			return failure.Usagef("the HSM has no key %q to retire", id)
@@ -159,6 +159,9 @@ func (s *survey) keyInfo(ctx context.Context, id string) (*nethsm.KeyInfo, error
 // matches reports whether a key, which is nil if the device lacks it, is that of its certificate.
 // If it is not, or has another type than the settings say, it notes that.
 func (s *survey) matches(k setup.HeldCertificate, info *nethsm.KeyInfo) bool {
+	if slices.Contains(s.Settings.SecureBoot, signingkey.Key{File: k.File, ID: k.Key}) {
+		return s.matchesX509(k, info)
+	}
 	wrongType := info != nil && k.Type != "" && typeOf(*info) != k.Type
 	if wrongType {
 		s.report(fmt.Sprintf("key %s has the type %s, and the settings say %s", k.Key, typeOf(*info), k.Type),

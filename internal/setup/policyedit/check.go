@@ -122,6 +122,7 @@ func warnings(p policy.Policy, now attest.Time) []string {
 	w = append(w, endingKeys(p)...)
 	w = append(w, tagWarnings(&p, now)...)
 	w = append(w, approvalWarnings(&p)...)
+	w = append(w, secureBootWarnings(&p)...)
 	for i := range p.Suites {
 		s := &p.Suites[i]
 		if m := p.Operators(s); m == s.Threshold {
@@ -134,6 +135,7 @@ func warnings(p policy.Policy, now attest.Time) []string {
 // ChangeWarnings returns what may surprise the admins who sign the later of two policies.
 func ChangeWarnings(before, after policy.Policy) []string {
 	all := slices.Concat(endingKeys(after), tagWarnings(&after, after.Issued), approvalWarnings(&after), changedUses(&before, &after))
+	all = slices.Concat(all, secureBootWarnings(&after), secureBootChanges(&before, &after))
 	if reflect.DeepEqual(before.Witnesses, after.Witnesses) {
 		return all
 	}

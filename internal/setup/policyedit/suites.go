@@ -47,6 +47,7 @@ func AddSuite(p *policy.Policy, name string, like policy.Suite, publishers []str
 		return err
 	}
 	like.Name, like.Certificates, like.Indexes, like.Approvals = name, []policy.Certificate{c}, nil, nil
+	like.SecureBoot = nil
 	like.Tags = slices.Clone(like.Tags) // so that a key for the new suite does not reach the other
 	for i := range like.Tags {
 		like.Tags[i].Keys = slices.Clone(like.Tags[i].Keys)

@@ -1,0 +1,114 @@
+package hsm
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/reprosign/reprosign/internal/failure"
+	"github.com/reprosign/reprosign/internal/setup"
+	"github.com/reprosign/reprosign/internal/signingkey"
+	"github.com/reprosign/reprosign/signer/key"
+	"github.com/reprosign/reprosign/signer/nethsm"
+)
+
+// CertifyX509 implements [setup.HSM]. The device keeps a copy of the certificate. So a command that
+// was interrupted continues with the same one, and the key gets none for OpenPGP.
+func (d *Device) CertifyX509(ctx context.Context, id string, selfSign setup.SelfSign) (_ string, c signingkey.X509, err error) {
+	held, err := d.enter(ctx)
+	if err != nil {
+		return "", c, err
+	}
+	if err := d.checkCreatable(ctx, setup.SigningKey{ID: id}); err != nil {
+		return "", c, err
+	}
+	if err := d.changing(); err != nil {
+		return "", c, err
+	}
+	stored, err := held.EnsureKey(ctx, nethsm.KeySpec{ID: id, Type: nethsm.RSA, Bits: setup.RSA2048.RSABits()})
+	switch {
+	case err != nil:
+	case stored == nil:
+		c, err = d.storeX509(ctx, id, selfSign)
+	case !signingkey.LooksLikeX509(stored):
+		err = failure.Usagef("key %s has an OpenPGP certificate in the HSM; Secure Boot requires a key that signs nothing else", id)
+	default:
+		if c, err = signingkey.ParseX509("its certificate in the HSM", stored); err == nil {
+			_, err = d.FindX509(ctx, id, c)
+		}
+	}
+	return id, c, err
+}
+
+// storeX509 has a key sign its certificate, and stores that in the device.
+func (d *Device) storeX509(ctx context.Context, id string, selfSign setup.SelfSign) (c signingkey.X509, err error) {
+	admin, err := d.NamespaceAdmin(ctx)
+	if err != nil {
+		return c, err
+	}
+	device, err := d.asSigner(ctx)
+	if err != nil {
+		return c, err
+	}
+	defer device.Close()
+	if c, err = SignX509(ctx, device, d.Settings.State, id, selfSign); err != nil {
+		return c, err
+	}
+	d.step("key " + id + " signed its certificate, which the HSM counts as a signature")
+	return c, admin.PutCertificate(ctx, id, c.DER())
+}
+
+// FindX509 implements [setup.HSM]. It needs no administrator.
+func (d *Device) FindX509(ctx context.Context, id string, c signingkey.X509) (string, error) {
+	device, err := d.asSigner(ctx)
+	if err != nil {
+		return "", err
+	}
+	defer device.Close()
+	return id, CheckX509(ctx, device, id, c)
+}
+
+// asSigner opens the device with the signer's login.
+func (d *Device) asSigner(ctx context.Context) (*nethsm.Device, error) {
+	passphrase, err := d.operatorPassphrase(ctx, false)
+	if err != nil {
+		return nil, err
+	}
+	return nethsm.Open(d.config(d.Wanted.Operator, passphrase))
+}
+
+// SignX509 calls selfSign with a key of any kind of device. Its signature is recorded first.
+func SignX509(ctx context.Context, device key.Device, state signingkey.State, id string, selfSign setup.SelfSign) (signingkey.X509, error) {
+	k, err := key.OpenSHA256(ctx, device, id)
+	if err != nil {
+		return signingkey.X509{}, err
+	}
+	return selfSign(signingkey.Recording(key.SHA256Signer(ctx, k), func() error { return Recorder(state)(id, "certificate") }))
+}
+
+// CheckX509 fails unless a key of any kind of device is that of a certificate.
+func CheckX509(ctx context.Context, device key.Device, id string, c signingkey.X509) error {
+	k, err := key.OpenSHA256(ctx, device, id)
+	if err != nil {
+		return err
+	}
+	return c.CheckKey(id, k.Public())
+}
+
+// matchesX509 is [survey.matches] for a table [[secure_boot]]. Setup creates neither such a key
+// nor its certificate: firmware would not trust new ones.
+func (s *survey) matchesX509(k setup.HeldCertificate, info *nethsm.KeyInfo) bool {
+	c, err := signingkey.ReadX509(k.File)
+	switch {
+	case err != nil:
+		s.report(err.Error(), "restore the published certificate of key "+k.Key+"; for a new key, remove its table [[secure_boot]] and run reprosign secure-boot enable")
+	case info == nil:
+		s.report(fmt.Sprintf("the HSM does not have key %s of %s", k.Key, k.File),
+			"reprosign hsm restore puts a backup on a new device; if the key is no longer used, remove its table [[secure_boot]]")
+	case !c.HasKey(info.Public):
+		s.report(fmt.Sprintf("key %s in the HSM is not the key of %s", k.Key, k.File), "correct its table [[secure_boot]], or "+lostAdvice)
+	default:
+		return true
+	}
+	s.stops()
+	return false
+}
