@@ -17,6 +17,7 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/config"
 	"github.com/reprosign/reprosign/internal/failure"
+	"github.com/reprosign/reprosign/internal/lookup"
 	"github.com/reprosign/reprosign/internal/setup/policyedit"
 )
 
@@ -57,8 +58,8 @@ func nameKey(file string, private crypto.Signer, p *policy.Version, role attest.
 
 // withdrawable asks the coordinator what can be withdrawn or lifted for the digest of a file, a release
 // or a withdrawal.
-func withdrawable(ctx context.Context, conn *bus.Conn, about attest.Digest) (*bus.Withdrawable, error) {
-	found, err := conn.Withdrawable(ctx, about)
+func withdrawable(ctx context.Context, conn *bus.Conn, t lookup.Target) (*bus.Withdrawable, error) {
+	found, err := t.Withdrawable(ctx, conn)
 	if bus.KindOf(err) == bus.KindInvalid {
 		return nil, failure.Advise(err, "a coordinator that is older than this program does not support this request; withdraw by the release id")
 	}

@@ -34,7 +34,7 @@ func (c Client) Exempt(ctx context.Context, what []string, until, reason string,
 	a.Effect = "exempt"
 	for _, file := range a.Digests {
 		name := cmp.Or(paths[file], "the file with SHA-256 "+file.String())
-		found, err := withdrawable(ctx, conn, file)
+		found, err := withdrawable(ctx, conn, lookup.Target{Digest: file})
 		if err != nil {
 			return nil, nil, err
 		}

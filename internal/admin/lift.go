@@ -50,7 +50,7 @@ func (c Client) newLift(ctx context.Context, conn *bus.Conn, what, reason string
 	if err != nil {
 		return nil, err
 	}
-	found, err := withdrawable(ctx, conn, t.Digest)
+	found, err := withdrawable(ctx, conn, t)
 	if err != nil {
 		return nil, err
 	}
@@ -70,7 +70,7 @@ func (c Client) newLift(ctx context.Context, conn *bus.Conn, what, reason string
 // reviewLift shows what the approval in a file lifts.
 func (c Client) reviewLift(ctx context.Context, conn *bus.Conn, file string, a *Approval) error {
 	for _, d := range a.Digests {
-		found, err := withdrawable(ctx, conn, d)
+		found, err := withdrawable(ctx, conn, lookup.Target{Digest: d})
 		if err != nil {
 			return err
 		}

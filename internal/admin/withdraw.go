@@ -123,7 +123,7 @@ func (w *withdrawing) releaseOrFile(ctx context.Context) error {
 			return err
 		}
 	}
-	found, err := withdrawable(ctx, w.conn, w.target.Digest)
+	found, err := withdrawable(ctx, w.conn, w.target)
 	if err != nil {
 		return err
 	}
@@ -152,6 +152,10 @@ func (w *withdrawing) release(ctx context.Context, id attest.Digest) error {
 
 // file withdraws the bytes of the target, and no release.
 func (w *withdrawing) file(ctx context.Context) error {
+	if t := w.target; !t.Derived.IsZero() {
+		return failure.Advise(failure.Usagef("%s has an attached signature, so withdrawing these bytes would not stop the file that was built", t.Given),
+			"nothing was withdrawn; name its release, or the SHA-256 that reprosign verify prints for it; for exactly these bytes, name %v with --only-file", t.Digest)
+	}
 	w.statement.Release, w.statement.File = attest.Digest{}, w.target.Digest
 	reply, err := w.submit(ctx)
 	if bus.KindOf(err) == bus.KindInvalid {

@@ -15,7 +15,6 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/internal/search"
-	"github.com/reprosign/reprosign/internal/userfile"
 )
 
 var (
@@ -36,6 +35,9 @@ type Target struct {
 	// Digest is the SHA-256 of the file. Without a file it is a release id, an artifact's
 	// SHA-256 or the digest of a request, which look alike.
 	Digest attest.Digest
+	// Derived is zero unless reprosign attach seems to have signed the file. It is the SHA-256 of the
+	// derived value, which the decision has too.
+	Derived attest.Digest
 	// Request is the digest of the release's request, if the caller has submitted it.
 	Request attest.Digest
 
@@ -58,17 +60,14 @@ func ParseTarget(s string) (Target, error) {
 }
 
 func parseFile(s, advice string) (Target, error) {
-	digest, err := userfile.Digest(s)
+	t, err := FileTarget(s)
 	if errors.Is(err, fs.ErrNotExist) && shortID.MatchString(s) {
 		err = fmt.Errorf("%s is not a file, and an id must be given in full, with all 64 digits", s)
 	}
 	if err != nil {
 		return Target{}, failure.Advise(failure.New(failure.Usage, err), "%s", advice)
 	}
-	if userfile.IsPiped(s) {
-		return Target{Given: s, Digest: digest}, nil
-	}
-	return Target{Given: s, File: s, Digest: digest}, nil
+	return t, nil
 }
 
 // ParseTargets is [ParseTarget] for several arguments. It stops at the first error.
@@ -102,6 +101,7 @@ func (t Target) IsRelease() bool { return t.isRelease }
 // Coordinator answers requests for the status of a release. [bus.Conn] implements it.
 type Coordinator interface {
 	Status(context.Context, bus.StatusRequest) (bus.StatusReply, error)
+	Withdrawable(ctx context.Context, about attest.Digest) (*bus.Withdrawable, error)
 }
 
 // Find returns the current status of the release. It does not wait. If there is no release, the
@@ -131,6 +131,9 @@ func (t Target) Find(ctx context.Context, c Coordinator) (*bus.ReleaseStatus, er
 		default:
 			return reply.Release, nil
 		}
+	}
+	if !t.Derived.IsZero() {
+		return t.findAttached(ctx, c)
 	}
 	return nil, fmt.Errorf("%s: %w", t.Given, ErrUnknown)
 }

@@ -33,6 +33,10 @@ func (coordinator) Status(_ context.Context, q bus.StatusRequest) (bus.StatusRep
 	return bus.StatusReply{}, bus.Errorf(bus.KindNotFound, "unknown")
 }
 
+func (coordinator) Withdrawable(context.Context, attest.Digest) (*bus.Withdrawable, error) {
+	return &bus.Withdrawable{}, nil
+}
+
 func TestAReleaseIsFoundByItsIDADigestOrAFile(t *testing.T) {
 	t.Parallel()
 	file := func(content string) string {

@@ -127,6 +127,9 @@ func (r WaitResult) saveSignature(o WaitOptions) error {
 	}) {
 		return nil
 	}
+	if !hasArtifact(r.Report, r.Target.Digest) { // it has its signature inside, so a detached one is not valid for it
+		return nil
+	}
 	path := r.Target.File + verify.ArmoredEnding
 	if _, err := os.Lstat(path); err == nil {
 		return nil

@@ -101,8 +101,9 @@ func (t *Targets) below(dir string, all bool) ([]lookup.Target, error) {
 			t.Skipped = append(t.Skipped, path)
 			return nil
 		}
-		digest, err := userfile.Digest(path)
-		targets = append(targets, lookup.Target{Given: path, File: path, Digest: digest})
+		target, err := lookup.FileTarget(path)
+		target.File = path // also below /dev/shm
+		targets = append(targets, target)
 		return err
 	})
 	if err != nil {

@@ -73,7 +73,7 @@ func (x *Explanation) find(ctx context.Context, conn *bus.Conn, t lookup.Target)
 	if t.Digest.IsZero() {
 		return NewestOf(ctx, conn, t.Given)
 	}
-	if err := x.findWithdrawals(ctx, conn, t.Digest); err != nil {
+	if err := x.findWithdrawals(ctx, conn, t); err != nil {
 		return nil, err
 	}
 	status, err := t.Find(ctx, conn)
@@ -88,8 +88,8 @@ func (x *Explanation) find(ctx context.Context, conn *bus.Conn, t lookup.Target)
 	return status, err
 }
 
-func (x *Explanation) findWithdrawals(ctx context.Context, conn *bus.Conn, about attest.Digest) error {
-	found, err := conn.Withdrawable(ctx, about)
+func (x *Explanation) findWithdrawals(ctx context.Context, conn *bus.Conn, t lookup.Target) error {
+	found, err := t.Withdrawable(ctx, conn)
 	switch {
 	case bus.KindOf(err) == bus.KindNotFound:
 		return nil
