@@ -86,8 +86,15 @@ func signatureFile(signature []byte, name string, armored bool, cache string) fi
 	return file{data: signature, contentType: typeBinary, cache: cache, name: name + endBinary}
 }
 
-// certificate serves an OpenPGP certificate.
+// certificate serves an OpenPGP certificate, or one for Secure Boot.
 func (b *Board) certificate(r *http.Request) (any, error) {
+	if fingerprint, ok := strings.CutSuffix(r.PathValue("file"), ".der"); ok && attest.IsX509(fingerprint) {
+		data, err := b.reader.Certificate(r.Context(), fingerprint)
+		if err != nil {
+			return nil, err
+		}
+		return file{data: data, contentType: "application/pkix-cert", cache: cacheForever, name: r.PathValue("file")}, nil
+	}
 	fingerprint, ok := strings.CutSuffix(r.PathValue("file"), endArmored)
 	if !ok || len(fingerprint) != 40 || strings.Trim(fingerprint, "0123456789ABCDEF") != "" {
 		return nil, errNoPage

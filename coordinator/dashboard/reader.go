@@ -26,7 +26,8 @@ type Reader interface {
 	// Sets returns the artifact sets that rebuilders built for a release, by set digest. It
 	// returns none before the release is decided.
 	Sets(ctx context.Context, release attest.Digest) (map[attest.Digest]attest.Artifacts, error)
-	// Certificate returns a binary OpenPGP certificate by the fingerprint of its signing key.
+	// Certificate returns a binary OpenPGP certificate by the fingerprint of its signing key, or
+	// an X.509 certificate in DER by its own.
 	Certificate(ctx context.Context, fingerprint string) ([]byte, error)
 	// Anchor returns the entry of a release's decision in another log;
 	// ErrNotFound if there is none.
