@@ -65,7 +65,8 @@ type house struct {
 	seeds    map[bus.Identity]string
 	pinned   *attest.Envelope
 	device   *countingKey
-	promises string // directory of the signer's promises, over its restarts
+	signer   *signer.Signer // that was started last
+	promises string         // directory of the signer's promises, over its restarts
 
 	writer *store.Writer
 	reader *store.Reader
@@ -394,6 +395,7 @@ func (h *house) startSigner(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	h.signer = s
 	follow := background(t, memory.Run)
 	serve := background(t, func(ctx context.Context) error { return conn.ServeSigner(ctx, s) })
 	h.stopSigner = func() {

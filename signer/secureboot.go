@@ -2,9 +2,7 @@ package signer
 
 import (
 	"context"
-	"crypto"
 	"fmt"
-	"io"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/authenticode"
@@ -47,15 +45,5 @@ func (b secureBoot) sign(ctx context.Context, a attest.Artifact, state attest.St
 	if len(digest) != len(attest.Digest{}) {
 		return nil, refusal(bus.KindDenied, "the rebuilders voted on %d bytes, which is no Authenticode digest", len(digest))
 	}
-	return authenticode.Sign(b.certificate, sha256Signer{ctx, b.key}, attest.Digest(digest), evidence.Reference(named.Origin, named.Statement))
-}
-
-// sha256Signer is a [crypto.Signer] for one request.
-type sha256Signer struct {
-	ctx context.Context
-	key.SHA256Key
-}
-
-func (s sha256Signer) Sign(_ io.Reader, digest []byte, _ crypto.SignerOpts) ([]byte, error) {
-	return s.SignSHA256(s.ctx, digest)
+	return authenticode.Sign(b.certificate, key.SHA256Signer(ctx, b.key), attest.Digest(digest), evidence.Reference(named.Origin, named.Statement))
 }

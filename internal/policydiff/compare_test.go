@@ -108,12 +108,13 @@ func directions() map[string][2]bool {
 	for direction, paths := range map[[2]bool]string{
 		{false, false}: `Serial Previous Issued Expires SLSAProperties Suites[].KeepPackages Witnesses.Keys[].URL`,
 		{false, true}: `Admins.Threshold Stolen Witnesses.Quorum Rebuilders[].ValidFrom
-			Suites[].Approvals[].Threshold Suites[].Tags Suites[].Threshold Suites[].Settle Suites[].MinIsolation Suites[].Indexes[].Rule`,
+			Suites[].Approvals[].Threshold Suites[].Tags Suites[].Threshold Suites[].Settle Suites[].MinIsolation Suites[].Indexes[].Rule
+			Suites[].Indexes[].Relations`,
 		{true, false}: `Insecure Stolen[].Since Admins.Keys Coordinators Signers Witnesses.Keys
 			Archives Archives[].Components Archives[].Keys Archives[].URLs Archives[].With Archives[].BuiltIn Archives[].SnapshotKeys
 			Publishers Publishers[].Quota Publishers[].Sources Publishers[].Suites Rebuilders Rebuilders[].Architectures Rebuilders[].ValidUntil
 			Suites Suites[].Archives Suites[].Backends Suites[].Deadline Suites[].Kinds Suites[].MaxCheckpointAge Suites[].MaxDissent
-			Suites[].Images Suites[].Tags[].Keys Approvers Suites[].Approvals Suites[].Approvals[].Approvers
+			Suites[].Images Suites[].Tags[].Keys Approvers Suites[].Approvals Suites[].Approvals[].Approvers Suites[].RPMHeaders Suites[].SecureBoot
 			Suites[].Rebuilders Suites[].Recipes Suites[].Retries Suites[].Certificates Suites[].Certificates[].Shared Suites[].Indexes
 			Suites[].Indexes[].Also Suites[].Indexes[].Publishers Suites[].Indexes[].Unchecked Suites[].Indexes[].Validity`,
 		{true, true}: `LinkKey Stolen[].Key Log.Key Log.Operator Log.Origin Admins.Keys[] Witnesses.Keys[].Key Witnesses.Keys[].Operator

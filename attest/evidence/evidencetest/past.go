@@ -64,7 +64,7 @@ func newPast(tb testing.TB, o Options, steps ...step) *past {
 
 func (p *past) decide(tb testing.TB, w *World, attempt int) {
 	tb.Helper()
-	if w.Options.Index == "" && !w.Options.Approvals {
+	if w.Options.Derived || w.Options.Index == "" && !w.Options.Approvals {
 		p.bundle = w.Release(tb, attempt).Bundle(tb)
 		return
 	}

@@ -140,6 +140,11 @@ func releaseChanges() []change {
 		{name: "less dissent", world: dissent, step: rules(func(_ *policy.Policy, s *policy.Suite) { s.MaxDissent = 0 }), proof: "dissent"},
 		{name: "two operators merged", world: two, step: rules(func(p *policy.Policy, _ *policy.Suite) { p.Rebuilders[1].Operator = p.Rebuilders[0].Operator }), proof: few},
 		{name: "a key's validity cut short", world: two, step: rules(func(p *policy.Policy, _ *policy.Suite) { p.Rebuilders[0].ValidUntil = Opened }), proof: few},
+		{name: "derived values allowed", step: rules(func(_ *policy.Policy, s *policy.Suite) { s.RPMHeaders = true })},
+		{name: "the certificate for Secure Boot", world: Options{Derived: true}, proof: "certificate", step: edit(func(tb testing.TB, _ *World, p *policy.Policy) {
+			next, _ := SecureBoot(tb, 1)
+			p.Suites[0].SecureBoot = []string{next.Fingerprint()}
+		})},
 		{name: "other kinds", step: rules(func(_ *policy.Policy, s *policy.Suite) { s.Kinds = []string{"rpm"} }), proof: "kind"},
 		{name: "other sources", step: rules(func(p *policy.Policy, _ *policy.Suite) { p.Publishers[0].Sources = []string{"other"} }), proof: "may not request"},
 		{name: "a spare rebuilder stolen before", step: steal(rebuilderKeys(1), decidedAt)},

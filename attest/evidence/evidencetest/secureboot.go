@@ -1,12 +1,15 @@
 package evidencetest
 
 import (
+	"context"
+	"crypto"
 	"crypto/rsa"
 	"embed"
 	"encoding/asn1"
 	"encoding/pem"
 	"fmt"
 	"math/big"
+	"sync/atomic"
 	"testing"
 
 	"github.com/reprosign/reprosign/attest/authenticode"
@@ -16,7 +19,7 @@ import (
 var secureBootFiles embed.FS
 
 // SecureBoot returns one of two fixed X.509 certificates, number 0 or 1, with its RSA-2048 key.
-func SecureBoot(tb testing.TB, number int) (*authenticode.Certificate, *rsa.PrivateKey) {
+func SecureBoot(tb testing.TB, number int) (*authenticode.Certificate, *SecureBootKey) {
 	tb.Helper()
 	data, err := secureBootFiles.ReadFile(fmt.Sprintf("testdata/secure-boot-%d.pem", number))
 	if err != nil {
@@ -32,5 +35,19 @@ func SecureBoot(tb testing.TB, number int) (*authenticode.Certificate, *rsa.Priv
 	if _, err := asn1.Unmarshal(private.Bytes, &pkcs1); err != nil {
 		tb.Fatal(err)
 	}
-	return certificate, &rsa.PrivateKey{PublicKey: *certificate.PublicKey(), D: pkcs1.D, Primes: []*big.Int{pkcs1.P, pkcs1.Q}}
+	key := &rsa.PrivateKey{PublicKey: *certificate.PublicKey(), D: pkcs1.D, Primes: []*big.Int{pkcs1.P, pkcs1.Q}}
+	return certificate, &SecureBootKey{PrivateKey: key}
+}
+
+// SecureBootKey is a key of [SecureBoot] as a signer's device holds it.
+type SecureBootKey struct {
+	*rsa.PrivateKey
+
+	Asked atomic.Int64 // how many signatures it has made
+}
+
+// SignSHA256 signs a digest by PKCS #1 v1.5.
+func (k *SecureBootKey) SignSHA256(_ context.Context, digest []byte) ([]byte, error) {
+	k.Asked.Add(1)
+	return k.Sign(nil, digest, crypto.SHA256)
 }
