@@ -22,6 +22,8 @@ type IndexView struct {
 	Signed    attest.Time      `json:"signed,omitzero"`
 	Policy    attest.Digest    `json:"policy,omitzero"` // in force when it was decided
 	Insecure  bool             `json:"insecure"`        // that policy is marked so; the dashboard sets it
+	// Uncompared is how many of the Covered have no voted relations, in an index that compares them.
+	Uncompared int `json:"uncompared,omitzero"`
 }
 
 // Uncovered returns how many packages are listed for no other reason than the rule.

@@ -1559,6 +1559,13 @@ CREATE VIEW public_face.indexes WITH (security_barrier='true') AS
            FROM reprosign.log_checkpoints));
 GRANT SELECT ON TABLE public_face.indexes TO reprosign_dashboard;
 
+CREATE VIEW public_face.index_relations WITH (security_barrier='true') AS
+ SELECT i.request,
+    COALESCE(((p.verdict -> 'uncompared'::text))::integer, 0) AS uncompared
+   FROM (public_face.indexes i
+     JOIN reprosign.index_progress p ON (((p.request)::bytea = (i.request)::bytea)));
+GRANT SELECT ON TABLE public_face.index_relations TO reprosign_dashboard;
+
 CREATE TABLE reprosign.invitations (
     rebuilder text NOT NULL,
     opened_at timestamp with time zone NOT NULL,

@@ -14,14 +14,15 @@ import (
 func (r *Reader) Indexes(ctx context.Context, limit int) ([]coordinator.IndexView, error) {
 	rows, err := r.pool.Query(ctx, `
 		SELECT request, suite, index, publisher, sha256, state, reason, rule, packages, covered, exempt, kept, log_index, decided_at, signed_at,
-		       (SELECT policy FROM index_policies p WHERE p.decision = indexes.decision)
+		       (SELECT policy FROM index_policies p WHERE p.decision = indexes.decision),
+		       (SELECT uncompared FROM index_relations r WHERE r.request = indexes.request)
 		  FROM indexes ORDER BY log_index DESC LIMIT $1`, limit)
 	found, err := collect(rows, err, func(row pgx.CollectableRow) (coordinator.IndexView, error) {
 		var v coordinator.IndexView
 		var decided time.Time
 		var signed *time.Time
 		err := row.Scan(digest{&v.Request}, &v.Suite, &v.Index, &v.Publisher, digest{&v.SHA256}, &v.State, &v.Reason, &v.Rule,
-			&v.Packages, &v.Covered, &v.Exempt, &v.Kept, &v.LogIndex, &decided, &signed, digest{&v.Policy})
+			&v.Packages, &v.Covered, &v.Exempt, &v.Kept, &v.LogIndex, &decided, &signed, digest{&v.Policy}, &v.Uncompared)
 		v.Decided = attest.At(decided)
 		if signed != nil {
 			v.Signed = attest.At(*signed)
