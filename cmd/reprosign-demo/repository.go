@@ -33,7 +33,7 @@ func (d *demo) packaged() *release {
 // addIndex lets the suite's publisher have an index signed if a decision covers every
 // package in it.
 func (d *demo) addIndex(s *policy.Suite) {
-	s.Indexes = []policy.Index{{Name: indexName, Format: policy.IndexApt, Rule: attest.IndexAll, Publishers: []string{publisherName}}}
+	s.Indexes = []policy.Index{{Name: indexName, Format: policy.IndexApt, Rule: attest.IndexAll, Relations: true, Publishers: []string{publisherName}}}
 	s.Certificates = append(s.Certificates, policy.Certificate{Fingerprint: d.certificates[indexKey].Fingerprint(), Use: policy.UseIndex, Index: indexName})
 }
 

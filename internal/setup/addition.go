@@ -102,7 +102,7 @@ func (i Installer) AddIndex(ctx context.Context, a Addition, suite string, x pol
 		if err := a.checkPublishers(); err != nil {
 			return Added{}, err
 		}
-		x.Publishers, x.Rule = a.Publishers, cmp.Or(x.Rule, firstRule)
+		x.Publishers, x.Rule, x.Relations = a.Publishers, cmp.Or(x.Rule, firstRule), true
 	} else {
 		if !matches(*existing, x) {
 			return Added{}, failure.Advise(failure.Usagef("policy %d has %s already, with other settings than the flags", current.Serial, it.what),
