@@ -301,29 +301,32 @@ func (s crashing) FinishIndex(ctx context.Context, j coordinator.IndexJob, x coo
 	return s.left.around("signing", func() error { return s.Store.FinishIndex(ctx, j, x) })
 }
 
-func TestThePageOfRepositoriesSaysWhatIsReproduced(t *testing.T) {
-	t.Parallel()
-	a := newArchive(t, attest.IndexReport, houseOptions{})
+// page returns a page of the dashboard.
+func (a *archive) page(t *testing.T, path string) string {
+	t.Helper()
 	board, err := dashboard.New(dashboard.Config{Reader: a.reader, Logger: logger(t)})
 	if err != nil {
 		t.Fatal(err)
 	}
-	page := func(path string) string {
-		w := httptest.NewRecorder()
-		board.Handler().ServeHTTP(w, httptest.NewRequestWithContext(t.Context(), http.MethodGet, path, http.NoBody))
-		if w.Code != http.StatusOK {
-			t.Fatalf("%s: status %d\n%s", path, w.Code, w.Body)
-		}
-		return w.Body.String()
+	w := httptest.NewRecorder()
+	board.Handler().ServeHTTP(w, httptest.NewRequestWithContext(t.Context(), http.MethodGet, path, http.NoBody))
+	if w.Code != http.StatusOK {
+		t.Fatalf("%s: status %d\n%s", path, w.Code, w.Body)
 	}
-	if empty := page("/indexes"); !strings.Contains(empty, "No index was signed yet") {
+	return w.Body.String()
+}
+
+func TestThePageOfRepositoriesSaysWhatIsReproduced(t *testing.T) {
+	t.Parallel()
+	a := newArchive(t, attest.IndexReport, houseOptions{})
+	if empty := a.page(t, "/indexes"); !strings.Contains(empty, "No index was signed yet") {
 		t.Errorf("without an index:\n%s", empty)
 	}
 	a.awaitIndex(t, a.requestIndex(t, written(0, packageNamed("hello"), packageNamed("world"))), bus.IndexSigned)
-	if text := page("/indexes"); !strings.Contains(text, "0 of 2 packages") || !strings.Contains(text, "2 not reproduced") {
+	if text := a.page(t, "/indexes"); !strings.Contains(text, "0 of 2 packages") || !strings.Contains(text, "2 not reproduced") {
 		t.Errorf("the page says\n%s", text)
 	}
-	if said := page("/api/v1/indexes"); !strings.Contains(said, `"packages": 2`) || !strings.Contains(said, `"state": "signed"`) {
+	if said := a.page(t, "/api/v1/indexes"); !strings.Contains(said, `"packages": 2`) || !strings.Contains(said, `"state": "signed"`) {
 		t.Errorf("programs get %s", said)
 	}
 }

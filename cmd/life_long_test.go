@@ -48,6 +48,7 @@ type packageFile struct {
 	name    string
 	number  int // its version is 1.number, so that text and versions sort differently
 	path    string
+	fields  string        // more lines of its control file or .PKGINFO
 	release attest.Digest // zero if nobody rebuilt it
 
 	exempt, exemptionEnded, withdrawn bool

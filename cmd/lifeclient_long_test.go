@@ -19,12 +19,12 @@ func (l *life) pack(f *packageFile) {
 	if l.tool.format == policy.IndexApt {
 		f.path = fmt.Sprintf("%s_%s_amd64.deb", f.name, f.version())
 		l.write(l.t, "tree/DEBIAN/control", fmt.Sprintf(
-			"Package: %s\nVersion: %s\nArchitecture: amd64\nSection: misc\nPriority: optional\nMaintainer: A Person <person@example.org>\nDescription: lives\n", f.name, f.version()))
+			"Package: %s\nVersion: %s\nArchitecture: amd64\nSection: misc\nPriority: optional\nMaintainer: A Person <person@example.org>\nDescription: lives\n", f.name, f.version())+f.fields)
 		l.run(l.t, 0, "dpkg-deb", "--root-owner-group", "-Zgzip", "--build", "tree", f.path)
 		return
 	}
 	f.path = fmt.Sprintf("%s-%s-x86_64.pkg.tar.zst", f.name, f.version())
-	l.write(l.t, "tree/.PKGINFO", fmt.Sprintf("pkgname = %s\npkgbase = %[1]s\npkgver = %s\narch = x86_64\nsize = 1\n", f.name, f.version()))
+	l.write(l.t, "tree/.PKGINFO", fmt.Sprintf("pkgname = %s\npkgbase = %[1]s\npkgver = %s\narch = x86_64\nsize = 1\n", f.name, f.version())+f.fields)
 	l.run(l.t, 0, "bsdtar", "--zstd", "-cf", f.path, "-C", "tree", ".PKGINFO", "life")
 }
 

@@ -39,6 +39,8 @@ type life struct {
 	hooks  string // directory of the scripts
 	server string // URL of the repository
 	files  []*packageFile
+
+	relations bool // rebuilders vote on them
 }
 
 // heldKey is a device that can be held up while it signs.
@@ -109,10 +111,19 @@ func (l *life) rebuild(f *packageFile) {
 	request, err := attest.ParseRequest(l.request(l.t, f.version(), nil).Request.Payload)
 	l.must(err)
 	request.Source = f.name
+	b := built{artifacts: attest.Artifacts{artifact}, states: []attest.State{state}}
+	if l.relations {
+		request.Recipe = request.Recipe.WithDerivations(attest.DeriveRelations)
+		text, err := packaging.Relations(bytes.NewReader(l.read(f.path)), artifact.Size, kind)
+		l.must(err)
+		value, state, err := attest.DeriveRelations.Hash(bytes.NewReader(text), f.path)
+		l.must(err)
+		b.artifacts, b.states = append(b.artifacts, value), append(b.states, state)
+	}
 	sealed, err := request.Seal(l.Publisher)
 	l.must(err)
 	f.release = l.submit(l.t, bus.SubmitRequest{Request: sealed})
-	l.voteAll(l.t, f.release, built{artifacts: attest.Artifacts{artifact}, states: []attest.State{state}})
+	l.voteAll(l.t, f.release, b)
 	l.awaitState(l.t, f.release, coordinator.Signed)
 }
 
