@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -86,7 +87,7 @@ func (q Request) openEvidence() (*evidence.Bundle, *evidence.Report, error) {
 	}
 	trust := q.Trust
 	if trust.Policy == nil && len(bundle.Policies) > 0 {
-		trust.Policy = bundle.Policies[0]
+		trust.Policy = bundle.Policies[len(bundle.Policies)-1]
 	}
 	report, err := evidence.Verify(bundle, trust)
 	return bundle, report, err
@@ -105,9 +106,7 @@ func (q Request) choose(from *os.File, report *evidence.Report) (*embedded.File,
 	}
 	built, err := report.CheckFile("", from)
 	if errors.Is(err, evidence.ErrNotVerified) && !errors.Is(err, evidence.ErrUnsigned) {
-		of := report.Request
-		err = failure.Advise(err, "the signatures in %s belong to other files, those of %s %s %s; name the evidence of this file",
-			q.Evidence, of.Source, of.Version, of.Architecture)
+		err = q.otherFile(report)
 	}
 	if err != nil {
 		return nil, nil, err
@@ -144,6 +143,17 @@ func certificatesOf(signatures []evidence.EmbeddedSignature) (fingerprints []str
 	return fingerprints
 }
 
+// otherFile refuses a sound file that the release does not have. It may still be truncated, because an
+// EFI program does not say how much follows its last section.
+func (q Request) otherFile(report *evidence.Report) error {
+	of := report.Request
+	err := failure.Newf(failure.Unverified, "the signatures in %s belong to other files, those of %s %s %s", q.Evidence, of.Source, of.Version, of.Architecture)
+	if slices.ContainsFunc(report.Decision.Artifacts, func(a attest.Agreed) bool { return a.Name == filepath.Base(q.File) }) {
+		return adviseFetch(fmt.Errorf("it is truncated, changed or from another build: %w", err), report)
+	}
+	return failure.Advise(err, "name the evidence of this file")
+}
+
 func alreadySigned(file *embedded.File, report *evidence.Report) error {
 	signed, err := file.Check(report, "")
 	if err != nil {
@@ -160,7 +170,7 @@ func adviseFetch(err error, report *evidence.Report) error {
 func notSwitchedOn(d attest.Derivation, suite string) error {
 	what, how := "for Secure Boot", "reprosign secure-boot enable --suite "+suite+" --key ADMINKEY"
 	if d == attest.DeriveRPMHeader {
-		what, how = "over its rpm header", "rpm_headers: true for suite "+suite+" in the policy"
+		what, how = "over its rpm header", "reprosign policy edit --suite "+suite+" --rpm-headers on --key ADMINKEY"
 	}
 	return failure.Advise(failure.Newf(failure.Refused, "its release has no signature %s", what), "the admins switch that on with %s; then submit a new release", how)
 }

@@ -10,7 +10,6 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/config"
 	"github.com/reprosign/reprosign/internal/embedded"
-	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/internal/userfile"
 )
 
@@ -60,7 +59,7 @@ func (t Target) Withdrawable(ctx context.Context, c Coordinator) (*bus.Withdrawa
 // request for a status knows only files as they were built.
 func (t Target) findAttached(ctx context.Context, c Coordinator) (*bus.ReleaseStatus, error) {
 	if t.File == "" { // it could not be compared with the evidence afterwards
-		return nil, failure.Usagef("%s has an attached signature; name the file itself, not a pipe", t.Given)
+		return nil, fmt.Errorf("%s has an attached signature; name the file itself, not a pipe", t.Given)
 	}
 	found, err := c.Withdrawable(ctx, t.Derived)
 	if err != nil {

@@ -2,6 +2,7 @@
 package rpmtest
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -13,7 +14,7 @@ import (
 
 const spec = `Name: %s
 Version: %s
-Release: 1
+Release: %s
 Summary: Greets
 License: Apache-2.0
 BuildArch: noarch
@@ -25,17 +26,20 @@ echo hello >%%{buildroot}/usr/share/%%{name}
 /usr/share/%%{name}
 `
 
-// Build returns the unsigned packages NAME-VERSION-1.noarch.rpm and NAME-VERSION-1.src.rpm.
+// Build returns the unsigned packages NAME-VERSION-1.noarch.rpm and NAME-VERSION-1.src.rpm. A version
+// may end with another release number, as 2.10-3.
 func Build(t testing.TB, name, version string) (binary, source []byte) {
 	t.Helper()
 	dir := t.TempDir()
-	write(t, dir, "package.spec", fmt.Appendf(nil, spec, name, version))
+	version, release, _ := strings.Cut(version, "-")
+	release = cmp.Or(release, "1")
+	write(t, dir, "package.spec", fmt.Appendf(nil, spec, name, version, release))
 	err := run(t, dir, "rpmbuild", "-ba", "--target", "noarch", "--define", "_topdir "+dir, "--define", "_buildhost example.org",
 		"--define", "__os_install_post %{nil}", filepath.Join(dir, "package.spec"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	file := name + "-" + version + "-1"
+	file := name + "-" + version + "-" + release
 	return read(t, dir, "RPMS/noarch/"+file+".noarch.rpm"), read(t, dir, "SRPMS/"+file+".src.rpm")
 }
 
