@@ -4,20 +4,32 @@ package cmd_test
 
 import (
 	"strings"
+	"sync"
 	"testing"
 )
 
-// threeOperators starts an installation with three agents that install real build environments,
-// and returns its machine. There the maintainer has an SSH key that signs tags, and the checkout
-// hello of a small Python project, whose origin is https://example.org/hello.git.
+// choosingPorts is held from init or join, which take ports of the host that are free then, until
+// these ports are in use.
+var choosingPorts sync.Mutex
+
 func threeOperators(t *testing.T) *machine {
+	t.Helper()
+	return operators(t, "beta", "gamma")
+}
+
+// operators starts an installation that the named operators join, with agents that install real build
+// environments, and returns its machine. There the maintainer has an SSH key that signs tags, and the
+// checkout hello of a small Python project, whose origin is https://example.org/hello.git.
+func operators(t *testing.T, joining ...string) *machine {
 	t.Helper()
 	g := newConnectedGuide(t, "one")
 	one := g.machines["one"]
+	choosingPorts.Lock()
+	defer choosingPorts.Unlock()
 	one.run(t, "reprosign init --name log.example.org --user-id Example --hsm software --dir ./reprosign")
 	one.env = []string{"REPROSIGN_CONFIG=/home/reprosign/config.toml", "XDG_CACHE_HOME=/home/.cache", "XDG_CONFIG_HOME=/home/.config"}
 	one.start(t, "reprosign run ./reprosign")
-	for _, name := range []string{"beta", "gamma"} {
+	for _, name := range joining {
 		one.ready(t) // join takes a port that is free now
 		one.run(t, strings.ReplaceAll(`env -u REPROSIGN_CONFIG reprosign join reprosign/invitation.json --name NAME --dir ./NAME
 reprosign policy edit --add NAME/request.txt --key `+firstAdmin, "NAME", name))

@@ -23,7 +23,8 @@ names the release too.
 
 The directory then has each file, its signatures as NAME.asc, and the evidence as RELEASE.evidence.json. A pacman
 package also gets NAME.sig. Files that are there already are checked and not downloaded again. Another file with
-the same name is an error. After an interruption, run the command again.
+the same name is an error. After an interruption, run the command again. A file that reprosign attach has signed
+is kept, and gets no NAME.asc.
 
 The files come from an agent that built them, through the coordinators. Those of one release may have 8 GiB
 together. Agents keep them until 7 days after the release's deadline, unless they run out of space.` + releaseHelp,
