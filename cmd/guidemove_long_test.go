@@ -225,13 +225,25 @@ pacman --config pacman.conf --root . --cachedir "$PWD" --logfile log --noconfirm
 test -f usr/share/hello
 `
 
+// relationsLater has a package decided while its index compares no relations, and then again.
+const relationsLater = `key=reprosign/private/admin/example.pem
+reprosign verify /srv/stable/dists/stable/InRelease | grep 'relations of 0 compared'
+reprosign verify /srv/testing/dists/testing/InRelease | grep 'relations of 1 compared'
+reprosign policy edit --relations off --suite stable --key $key
+reprosign submit reprosign/sample/reprosign-sample_1.0.dsc --suite stable --wait
+reprosign policy edit --relations on --key $key
+reprosign index check /srv/stable/dists/stable/Release | grep '1 of 1 package covered (relations of 1 not compared),'
+reprosign submit reprosign/sample/reprosign-sample_1.0.dsc --suite stable --wait
+reprosign index check /srv/stable/dists/stable/Release | grep '1 of 1 package covered,'
+`
+
 func TestLongSuitesAndIndexesAreAddedWhileTheSignerRuns(t *testing.T) {
 	m := newGuide(t, "one").machines["one"]
 	printed := m.run(t, "reprosign init --name log.example.org --user-id 'Example <packages@example.org>' --hsm software --dir reprosign --repository apt")
 	m.start(t, "reprosign run reprosign")
 	m.ready(t)
 	m.env = append(m.env, "REPROSIGN_CONFIG=/home/reprosign/config.toml")
-	printed += m.run(t, addedLater) + m.run(t, pacmanAsPrinted)
+	printed += m.run(t, addedLater) + m.run(t, pacmanAsPrinted) + m.run(t, relationsLater)
 	expect(t, printed,
 		"Clients need the certificate reprosign/certificates/stable.apt.asc, ",
 		"  deb [signed-by=/etc/apt/keyrings/testing.extra.asc] https://repo.example.org/ testing main\n",
