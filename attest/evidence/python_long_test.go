@@ -59,7 +59,7 @@ func TestLongIndependentVerifierCountsWitnessesWithMLDSA44(t *testing.T) {
 func TestLongIndependentReaderAgreesOnEveryChangedValue(t *testing.T) {
 	t.Parallel()
 	p := startPython(t)
-	w := evidencetest.New(t, evidencetest.Options{Witnesses: 3, MLDSA44: true, Change: func(p *policy.Policy) {
+	w := evidencetest.New(t, evidencetest.Options{Witnesses: 3, MLDSA44: true, Derived: true, Change: func(p *policy.Policy) {
 		p.SLSAProperties, p.LinkKey = true, evidencetest.Ed25519Key(t, "link", "quorum").VerifierKey
 		p.Archives = []policy.Archive{
 			{
@@ -76,7 +76,7 @@ func TestLongIndependentReaderAgreesOnEveryChangedValue(t *testing.T) {
 		p.Witnesses.Keys[0].URL = "https://witness.example.org/log"
 		p.Serial, p.Previous = 2, attest.SHA256([]byte("policy 1"))
 	}})
-	r := w.Release(t, 1)
+	r := w.Release(t, 3) // one file for each derivation
 	artifacts, err := r.Artifacts.Encode()
 	if err != nil {
 		t.Fatal(err)
