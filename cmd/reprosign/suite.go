@@ -17,7 +17,7 @@ func (a *app) suiteCommand() *cobra.Command {
 func (a *app) suiteAddCommand() *cobra.Command {
 	var f additionFlags
 	var like string
-	var fromGit bool
+	var fromGit, rpm bool
 	var git gitFlags
 	cmd := &cobra.Command{
 		Use:   "add NAME",
@@ -28,11 +28,15 @@ gives it a repository index.
 With --git the suite releases from Git tags, and signs all kinds of files. --tag-key names the keys that must have signed
 the tags; without it, the publisher chooses the commit. --image allows builds in a container image.
 
+With --git --rpm it signs only rpm packages, and also makes the signatures that rpm and dnf read; reprosign attach inserts
+them. A new key is then of type rsa4096 by default.
+
 ` + additionHelp + `
 
 Without --key, it signs with the admin's key that reprosign init or reprosign join has put beside the settings.`,
 		Example: `  reprosign suite add releases --git
   reprosign suite add releases --git --tag-key hello=maintainer.asc --tag-key 'tools-*=id_ed25519.pub' --key alice.pem
+  reprosign suite add rpms --git --rpm
   reprosign suite add testing --key alice.pem
   reprosign suite add testing --like stable --certificate /etc/reprosign/certificates/stable.asc --shared --key alice.pem`,
 		Args: cobra.ExactArgs(1),
@@ -43,8 +47,14 @@ Without --key, it signs with the admin's key that reprosign init or reprosign jo
 			if git.Suite = args[0]; !fromGit && !git.IsZero() {
 				return failure.Usagef("--tag-key and --image require --git")
 			}
+			if rpm && !fromGit {
+				return failure.Usagef("--rpm requires --git; for another suite, run reprosign policy edit --suite NAME --rpm-headers on")
+			}
 			f.proposal.ownKey = true
 			return a.withAddition(ctx, f, func(i setup.Installer, addition setup.Addition) (setup.Added, error) {
+				if rpm {
+					return i.AddRPMSuite(ctx, addition, git.Git, like)
+				}
 				if fromGit {
 					return i.AddGitSuite(ctx, addition, git.Git, like)
 				}
@@ -59,6 +69,7 @@ Without --key, it signs with the admin's key that reprosign init or reprosign jo
 	}
 	cmd.Flags().StringVar(&like, "like", "", "suite whose rules it gets (default the first one)")
 	cmd.Flags().BoolVar(&fromGit, "git", false, "release from Git tags")
+	cmd.Flags().BoolVar(&rpm, "rpm", false, "with --git: release rpm packages, with the signatures that rpm and dnf read")
 	git.define(cmd)
 	a.additionFlags(cmd, &f)
 	f.publisherFlag(cmd)

@@ -1,11 +1,14 @@
 package setup
 
 import (
+	"cmp"
 	"context"
+	"crypto/rsa"
 	"reflect"
 	"slices"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/internal/setup/policyedit"
@@ -14,13 +17,32 @@ import (
 // AddGitSuite is [Installer.AddSuite] for a suite that releases from Git tags. git names the
 // suite, and its first tag keys and images.
 func (i Installer) AddGitSuite(ctx context.Context, a Addition, git policyedit.Git, like string) (Added, error) {
+	return i.addGitSuite(ctx, a, git, like, false)
+}
+
+// AddRPMSuite is [Installer.AddGitSuite] for a suite that signs only rpm packages, also inside.
+// A new key is an RSA key by default, which every rpm can verify.
+func (i Installer) AddRPMSuite(ctx context.Context, a Addition, git policyedit.Git, like string) (Added, error) {
+	if !a.hasKey() {
+		a.Type = cmp.Or(a.Type, RSA4096)
+	}
+	added, err := i.addGitSuite(ctx, a, git, like, true)
+	if c := added.Certificate.Certificate; err == nil && c != nil {
+		if _, isRSA := c.SigningKey().(*rsa.PublicKey); !isRSA {
+			i.Warn("the key of suite %s is not an RSA key, so older versions of rpm cannot verify its packages", git.Suite)
+		}
+	}
+	return added, err
+}
+
+func (i Installer) addGitSuite(ctx context.Context, a Addition, git policyedit.Git, like string, rpm bool) (Added, error) {
 	current := a.Proposal.Current
 	it, err := suiteItem(a, git.Suite, like)
 	if err != nil {
 		return Added{}, err
 	}
 	if it.present != nil {
-		if err := hasGitSuite(current, git); err != nil {
+		if err := hasGitSuite(current, git, rpm); err != nil {
 			return Added{}, err
 		}
 		return i.add(ctx, a, it)
@@ -41,9 +63,25 @@ func (i Installer) AddGitSuite(ctx context.Context, a Addition, git policyedit.G
 		s := &next.Suites[len(next.Suites)-1]
 		*s = policyedit.ForGit(*s)
 		s.Archives = aptArchives(next, like)
+		if rpm {
+			if err := forRPM(s, key); err != nil {
+				return err
+			}
+		}
 		return git.Apply(next)
 	}
 	return i.add(ctx, a, it)
+}
+
+// forRPM allows no other files than packages, because dnf trusts the same key for repomd.xml.
+func forRPM(s *policy.Suite, key additionKey) error {
+	if key.certificate != nil {
+		if err := key.certificate.CheckRPM(); err != nil {
+			return failure.Advise(failure.New(failure.Usage, err), "use another key for suite %s", s.Name)
+		}
+	}
+	s.RPMHeaders, s.Kinds = true, []string{packaging.RPM, packaging.SourceRPM}
+	return nil
 }
 
 // aptArchives returns the archives for a new suite's lists of packages, which only apt
@@ -86,9 +124,14 @@ func (i Installer) localArchives(suite string) ([]policy.Archive, error) {
 }
 
 // hasGitSuite reports why a suite of the policy is not the one that is to be added.
-func hasGitSuite(current *policy.Version, git policyedit.Git) error {
-	if s, err := current.Suite(git.Suite); err != nil || !slices.Contains(s.Backends, attest.GitBackend) {
+func hasGitSuite(current *policy.Version, git policyedit.Git, rpm bool) error {
+	s, err := current.Suite(git.Suite)
+	if err != nil || !slices.Contains(s.Backends, attest.GitBackend) {
 		return failure.Advise(failure.Usagef("policy %d has suite %s already, without the back-end git", current.Serial, git.Suite), "choose another name")
+	}
+	if rpm && !s.RPMHeaders {
+		return failure.Advise(failure.Usagef("policy %d has suite %s already, without signatures for rpm", current.Serial, git.Suite),
+			"choose another name, or run reprosign policy edit --suite %s --rpm-headers on", git.Suite)
 	}
 	next, err := policy.Parse(current.Envelope.Payload) // a deep copy
 	if err != nil {
