@@ -130,6 +130,12 @@ func (a *auditor) announce(fact *translog.Fact, about func(Kind, attest.Digest, 
 			return about(LateDecision, d.Release, "the decision about %s was logged after %s", a.name(d.Release), fact.Late)
 		}
 		return about(LateDecision, attest.Digest{}, "the decision about an index at log entry %d was logged after %s", a.follower.Size(), fact.Late)
+	case translog.KindSignatures:
+		s := fact.Signatures
+		if err := a.checkSecureBoot(s); err != nil {
+			return about(LoneSignature, s.Release, "log entry %d: %d signatures for Secure Boot in %s: %v", a.follower.Size(), s.Count, a.name(s.Release), err)
+		}
+		return nil
 	case translog.KindEquivocation:
 		r := fact.Record
 		return about(Equivocation, r.Release, "the operator of rebuilder %s voted for two artifact sets in %s", r.By, a.name(r.Release))
@@ -153,6 +159,20 @@ func (a *auditor) announce(fact *translog.Fact, about func(Kind, attest.Digest, 
 	default:
 		return nil
 	}
+}
+
+// checkSecureBoot returns an error for signatures by an X.509 certificate that their release's suite
+// does not name. They would explain the count of a retired key, which firmware still trusts.
+func (a *auditor) checkSecureBoot(s *translog.SignaturesFact) error {
+	r, known := a.follower.Release(s.Release)
+	if !known || !attest.IsX509(s.Certificate) {
+		return nil
+	}
+	suite, err := r.Policy.Suite(r.Suite)
+	if err != nil {
+		return err
+	}
+	return suite.MaySign(s.Certificate)
 }
 
 // namesTwice reports whether a decision is about a file name that has other

@@ -151,6 +151,9 @@ func (l *Log) Made(tb testing.TB, m attest.SignaturesMade, r *evidencetest.Relea
 	tb.Helper()
 	m.Signer, m.Certificate, m.Kind = l.Signer.Name(), l.Certificate.Fingerprint(), attest.DetachedBinary
 	for i, a := range r.Artifacts {
+		if !m.Kind.Signs(a.Name) {
+			continue
+		}
 		m.Signatures = append(m.Signatures, attest.ArtifactSignature{Artifact: a.Name, SHA512: a.SHA512, Signature: attest.SHA256(r.Signatures[i])})
 	}
 	statement, err := m.Seal(l.Signer)
