@@ -50,7 +50,9 @@ reprosign suite add testing`+admin+`
 rm reprosign/certificates/testing.asc
 reprosign signer add-key testing --user-id Example
 reprosign-signer key extend reprosign/certificates/testing.asc --until "$(date -d '5 years' +%F)"
-reprosign-signer check --config reprosign/signer.toml`), `Good signature from "index@example.org"`, "the new key testing is not on a card")
+reprosign secure-boot enable --suite testing
+reprosign secure-boot add-key testing_secureboot
+reprosign-signer check --config reprosign/signer.toml`), `Good signature from "index@example.org"`, "in the device, for Secure Boot", "the new key testing is not on a card")
 
 	expect(t, one.run(t, `rm reprosign/certificates/stable.asc
 if reprosign signer add-key stable --user-id Example; then exit 1; fi

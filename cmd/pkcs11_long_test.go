@@ -40,6 +40,8 @@ gpg --export-secret-keys old@example.org | reprosign signer add-key old --import
 reprosign suite add testing --key reprosign/private/admin/example.pem
 reprosign-signer key extend reprosign/certificates/stable.asc --until $(date -d "+4 years" +%F)`), "signed a test text", "the token created key testing")
 
+	expect(t, one.run(t, "reprosign secure-boot enable --suite stable && reprosign-signer check --config reprosign/signer.toml | grep crt"), "for Secure Boot")
+
 	// After a wrong PIN the signer sends none, until a person has removed the mark.
 	expect(t, one.run(t, `check() { reprosign-signer check --config reprosign/signer.toml 2>&1 | grep stable.asc; }
 cp wrong reprosign/private/signer/passphrase

@@ -38,7 +38,8 @@ func (i Installer) EnableSecureBoot(ctx context.Context, a Addition, suite strin
 	if n := len(a.Proposal.Current.Signers); n > 1 {
 		i.Warn("the policy has %d signers; each needs the certificate in a table [[secure_boot]] of its settings", n)
 	}
-	return a.Proposal.Apply(ctx, addSecureBoot(s, fingerprint))
+	result, err := a.Proposal.Apply(ctx, addSecureBoot(s, fingerprint))
+	return result, failure.Advise(err, "the signer keeps its key and certificate; run the command again, and it continues")
 }
 
 func addSecureBoot(s *policy.Suite, fingerprint string) policyedit.Change {
