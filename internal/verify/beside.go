@@ -44,8 +44,9 @@ func EvidenceBeside(path, name string) (string, error) {
 }
 
 // evidenceListing returns the files RELEASE.evidence.json in a directory that list a name. It skips
-// what it cannot read.
+// what it cannot read. A release that has added a derived value to the file stands for those without one.
 func evidenceListing(dir, name string) (paths []string) {
+	var withValue []string
 	entries, _ := os.ReadDir(dir)
 	for _, e := range entries {
 		release, ok := strings.CutSuffix(e.Name(), indexformat.EvidenceEnding)
@@ -53,11 +54,20 @@ func evidenceListing(dir, name string) (paths []string) {
 			continue
 		}
 		path := filepath.Join(dir, e.Name())
-		if b, err := ReadBundle(path); err == nil {
-			if _, listed := b.Artifacts.Find(name); listed {
+		b, err := ReadBundle(path)
+		if err != nil {
+			continue
+		}
+		for _, a := range b.Artifacts {
+			if a.Name == name {
 				paths = append(paths, path)
+			} else if file, _ := attest.SplitDerived(a.Name); file == name {
+				withValue = append(withValue, path)
 			}
 		}
+	}
+	if withValue != nil {
+		return withValue
 	}
 	return paths
 }
