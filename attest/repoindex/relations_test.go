@@ -182,7 +182,7 @@ func TestAptReadsAnEntryLikeTheTextOfItsRelations(t *testing.T) {
 	folded := func(word string) string { return blank() + r.rarely(4, "", "\n ", "\n\t", "\r\n ") + blank() + word }
 	relation := func() string {
 		version := folded(r.of("1.0", "=1.0", "1, 2", "1 |2", "(1", "0:1")) + r.of("", blank()+"a", "\n a")
-		return folded(r.of("a", "B", "c:any")) + r.of("", folded("(")+folded(r.of("<", "<<", "<=", "=", ">", ">=", ">>", ""))+version+folded(")"))
+		return folded(r.of("a", "B", "c:any")) + r.of("", folded("(")+r.rarely(8, folded(r.of("<", "<<", "<=", "=", ">", ">=", ">>")), "")+version+folded(")"))
 	}
 	var list, texts strings.Builder
 	for i := range 500 {
