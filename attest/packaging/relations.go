@@ -33,11 +33,9 @@ func Relations(r io.ReaderAt, size int64, kind string) ([]byte, error) {
 		}
 		return lists.Text(file, d.Name, d.Version, d.Architecture), nil
 	}
-	return relations.Deb(file, func(yield func(string, []byte) bool) {
-		for _, f := range fields {
-			if !yield(strings.ToLower(f.Name), []byte(f.Value)) {
-				return
-			}
-		}
-	}), nil
+	var control relations.Deb
+	for _, f := range fields {
+		control.Set(strings.ToLower(f.Name), []byte(f.Value))
+	}
+	return control.Text(file), nil
 }

@@ -19,7 +19,7 @@ func readPackages(list string, r io.Reader, each func(Entry) error) error {
 		if err != nil {
 			return err
 		}
-		e.List, e.Relations = list, string(relations.Deb(e.SHA256, p.all))
+		e.List, e.Relations = list, p.relations(e.SHA256)
 		if err := each(e); err != nil {
 			return fmt.Errorf("line %d, package %q: %w", p.fields[0].line, clip(e.Name), err)
 		}
@@ -75,6 +75,15 @@ func (p *Paragraph) Entry() (Entry, error) {
 		return Entry{}, malformed("line %d: %w", p.fields[0].line, err)
 	}
 	return e, nil
+}
+
+// relations returns [Entry].Relations.
+func (p *Paragraph) relations(file attest.Digest) string {
+	var fields relations.Deb
+	for _, f := range p.fields {
+		fields.Set(f.name, p.text[f.begin:f.end])
+	}
+	return string(fields.Text(file))
 }
 
 // checkDebian notes what is irregular, and changes it to what apt makes of it.

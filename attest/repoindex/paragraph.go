@@ -48,15 +48,6 @@ func (p *Paragraph) find(name string) field {
 	return field{}
 }
 
-// all yields the name of each field, in lower case, and all that follows its colon.
-func (p *Paragraph) all(yield func(name string, value []byte) bool) {
-	for _, f := range p.fields {
-		if !yield(f.name, p.text[f.begin:f.end]) {
-			return
-		}
-	}
-}
-
 // oneLine returns the value of a field that must have at most one line and limit bytes.
 func (p *Paragraph) oneLine(f field, limit int) ([]byte, error) {
 	value := p.text[f.begin:f.end]

@@ -2,7 +2,6 @@ package relations
 
 import (
 	"bytes"
-	"iter"
 
 	"github.com/reprosign/reprosign/attest"
 )
@@ -62,21 +61,28 @@ var debPlaces = func() map[string]int {
 	return places
 }()
 
-// Deb returns the text for a Debian package. fields has each name once, in lower case, with what
-// follows its colon. Further lines of a value must begin with a blank, so none looks like a field.
-func Deb(file attest.Digest, fields iter.Seq2[string, []byte]) []byte {
-	var values [len(debFields)][]byte
-	var given [len(debFields)]bool
-	for name, value := range fields {
-		if i, known := debPlaces[name]; known {
-			values[i], given[i] = trimValue(value), true
-		}
+// Deb collects the fields of a Debian package. The zero value has none.
+type Deb struct {
+	values [len(debFields)][]byte
+	given  [len(debFields)]bool
+}
+
+// Set takes the name of a field, in lower case, and all that follows its colon, without copying it.
+// Further lines of a value must begin with a blank, so that none looks like a field. Set ignores
+// fields that are not in the text.
+func (d *Deb) Set(name string, value []byte) {
+	if i, known := debPlaces[name]; known {
+		d.values[i], d.given[i] = trimValue(value), true
 	}
+}
+
+// Text returns the text for the package.
+func (d *Deb) Text(file attest.Digest) []byte {
 	text := begin("deb", file)
 	for i, f := range debFields {
-		value := values[i]
+		value := d.values[i]
 		switch {
-		case !given[i], len(value) == 0 && f.syntax != flag, f.syntax == multiArch && string(value) == "no":
+		case !d.given[i], len(value) == 0 && f.syntax != flag, f.syntax == multiArch && string(value) == "no":
 		case f.syntax == list:
 			text = append(appendList(appendName(text, f.name), value), '\n')
 		default:

@@ -13,7 +13,7 @@ import (
 )
 
 // usualSize is enough for most packages, in bytes.
-const usualSize = 512
+const usualSize = 320
 
 // begin returns the first line of a text. With the file's digest in it no two files share a text, so
 // a withdrawal, which goes by digest, concerns only one of them.
