@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/reprosign/reprosign/attest"
@@ -60,12 +61,14 @@ func read(ctx context.Context, format policy.IndexFormat, parse func(f *indexfor
 		return nil, err
 	}
 	l := &Listing{format: f, architectures: map[string]struct{}{}}
-	return l, parse(f, func(e repoindex.Entry) error {
+	err = parse(f, func(e repoindex.Entry) error {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
 		return l.addEntry(e)
 	})
+	l.packages = slices.Clone(l.packages) // without spare capacity: the signer keeps several listings
+	return l, err
 }
 
 var errHasSignature = errors.New("the entry has a field PGPSIG, so pacman would not check its SHA256SUM; " +
