@@ -43,6 +43,9 @@ var details = []string{
 	"differences.retryUseless",
 }
 
+// uncompared is sent only under a policy of format 3, which released programs refuse.
+const uncompared = "index.verdict.uncompared"
+
 var kinds = []kind{
 	kindOf[bus.Task](),
 	kindOf[bus.Vote](),
@@ -52,11 +55,11 @@ var kinds = []kind{
 		{Decision: wiretest.Full[*attest.Envelope]()}, {Error: wiretest.Full[*bus.Error]()},
 	}}),
 	kindOf[bus.SignRequest]("index", "claim.files", "approved"),
-	kindOf[bus.SignReply]("index", "links", "second", "approved"), // links only under a policy of format 2, second of format 3
+	kindOf[bus.SignReply]("index", "links", "second", "approved", uncompared), // links only under a policy of format 2, second of format 3
 	kindOf[bus.SubmitRequest]("files", "index", "piece", "claim.files", "deliver", "download"),
-	kindOf[bus.SubmitReply]("index", "missing", "delivery", "data"),
+	kindOf[bus.SubmitReply]("index", "missing", "delivery", "data", uncompared),
 	kindOf[bus.StatusRequest]("source", "index", "task", "list", "differences", "health", "proof", "requested", "search", "details", "dashboard", "approved"),
-	kindOf[bus.StatusReply](append(details, "task", "index", "list", "differences", "health", "requested", "found", "dashboard", "approved")...),
+	kindOf[bus.StatusReply](append(details, "task", "index", "list", "differences", "health", "requested", "found", "dashboard", "approved", uncompared)...),
 	kindOf[bus.PolicyRequest](),
 	kindOf[bus.PolicyReply](),
 	kindOf[bus.ReceiptsRequest](),

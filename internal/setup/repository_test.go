@@ -17,13 +17,12 @@ func TestTheFirstPolicyAndTheSignerHaveTheKeysOfTheRepository(t *testing.T) {
 		repository       string
 		imported, shared bool
 		want             string // the keys in the HSM
-		format           uint64
 	}{
-		"apt":                  {"apt", false, false, "[stable stable.apt]", 2},
-		"apt with an old key":  {"apt", true, false, "[stable old:stable.apt]", 2},
-		"apt with one old key": {"apt", true, true, "[old:stable]", 3},
-		"pacman":               {"pacman", false, false, "[stable stable.pacman]", 3},
-		"pacman with old key":  {"pacman", true, false, "[old:stable]", 3},
+		"apt":                  {"apt", false, false, "[stable stable.apt]"},
+		"apt with an old key":  {"apt", true, false, "[stable old:stable.apt]"},
+		"apt with one old key": {"apt", true, true, "[old:stable]"},
+		"pacman":               {"pacman", false, false, "[stable stable.pacman]"},
+		"pacman with old key":  {"pacman", true, false, "[old:stable]"},
 	} {
 		in := newInstallation(t)
 		in.Repository, in.Imported, in.Shared = c.repository, c.imported, c.shared
@@ -39,11 +38,11 @@ func TestTheFirstPolicyAndTheSignerHaveTheKeysOfTheRepository(t *testing.T) {
 			keys = append(keys, map[bool]string{true: "old:"}[k.Imported]+k.ID)
 		}
 		p := chain.Newest()
-		if got := fmt.Sprint(keys); got != c.want || p.Format() != c.format {
-			t.Errorf("%s: keys %s and format %d, want %s and %d", name, got, p.Format(), c.want, c.format)
+		if got := fmt.Sprint(keys); got != c.want {
+			t.Errorf("%s: keys %s, want %s", name, got, c.want)
 		}
 		suite, index, err := p.AdmitIndex(publisherName, "stable", c.repository)
-		if err != nil || index.Rule != firstRule || slices.Contains(suite.Backends, "archlinux") != (c.repository == "pacman") {
+		if err != nil || index.Rule != firstRule || !index.Relations || slices.Contains(suite.Backends, "archlinux") != (c.repository == "pacman") {
 			t.Fatalf("%s: index %+v of %+v, %v", name, index, suite, err)
 		}
 		signer, err := ReadSigner(in.Public(SignerFile))
