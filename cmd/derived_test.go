@@ -87,6 +87,11 @@ func TestDerivedValuesAreSignedOnceAndNeverListedAsFiles(t *testing.T) {
 	if der := h.fetch(t, "/certificates/"+certificate.Fingerprint()+".der"); der != string(certificate.DER()) {
 		t.Errorf("the dashboard serves the certificate as %q", der)
 	}
+	for at, want := range map[int]string{evidencetest.AuthenticodeAt: "sbverify", evidencetest.RelationsAt: "gpg --verify", evidencetest.RPMHeaderAt: "rpmkeys"} {
+		if file := b.artifacts[at-1]; !strings.Contains(h.fetch(t, page+"?file="+file.SHA256.String()), want) {
+			t.Errorf("the page does not offer %s for %s", want, file.Name)
+		}
+	}
 	if n := strings.Count(h.fetch(t, page), "reprosign attach"); n != 2 {
 		t.Errorf("the page tells %d times how to attach a signature", n)
 	}
