@@ -172,5 +172,5 @@ func notSwitchedOn(d attest.Derivation, suite string) error {
 	if d == attest.DeriveRPMHeader {
 		what, how = "over its rpm header", "reprosign policy edit --suite "+suite+" --rpm-headers on --key ADMINKEY"
 	}
-	return failure.Advise(failure.Newf(failure.Refused, "its release has no signature %s", what), "the admins switch that on with %s; then submit the source again", how)
+	return failure.Advise(failure.Newf(failure.Refused, "its release has no signature %s", what), "the admins switch that on with %s; then submit the source again, and use the evidence of that release", how)
 }

@@ -1,10 +1,13 @@
 package lookup
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"fmt"
 	"io"
+	"path/filepath"
+	"slices"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/bus"
@@ -55,8 +58,8 @@ func (t Target) Withdrawable(ctx context.Context, c Coordinator) (*bus.Withdrawa
 	return built, nil
 }
 
-// findAttached returns the newest release that decided the derived value of a signed file. The
-// request for a status knows only files as they were built.
+// findAttached returns the newest release that decided the derived value of a signed file, if possible
+// under its name. The request for a status knows only files as they were built.
 func (t Target) findAttached(ctx context.Context, c Coordinator) (*bus.ReleaseStatus, error) {
 	if t.File == "" { // it could not be compared with the evidence afterwards
 		return nil, fmt.Errorf("%s has an attached signature; name the file itself, not a pipe", t.Given)
@@ -65,8 +68,16 @@ func (t Target) findAttached(ctx context.Context, c Coordinator) (*bus.ReleaseSt
 	if err != nil {
 		return nil, err
 	}
-	if len(found.Holders) == 0 {
+	var newest *bus.ReleaseStatus
+	for _, h := range slices.Backward(found.Holders) {
+		s, err := Submitted(h.Release, attest.Digest{}).Find(ctx, c)
+		if err != nil || slices.ContainsFunc(s.Artifacts, func(a bus.ArtifactStatus) bool { return a.Name == filepath.Base(t.File) }) {
+			return s, err
+		}
+		newest = cmp.Or(newest, s)
+	}
+	if newest == nil {
 		return nil, fmt.Errorf("%s: %w", t.Given, ErrUnknown)
 	}
-	return Submitted(found.Holders[len(found.Holders)-1].Release, attest.Digest{}).Find(ctx, c)
+	return newest, nil
 }

@@ -1,9 +1,11 @@
 package publisher
 
 import (
+	"context"
 	"slices"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/derive"
 )
@@ -25,6 +27,50 @@ func (c *Client) addDerivations(r *Request) (err error) {
 	r.Claim, err = claimOf(c.Key, *q, r.claimedSet, true)
 	r.claimedSet = nil
 	return err
+}
+
+// splitOutdated sets apart the releases to which only a new one can add a derived value or a signature
+// over it. The new one gives the same files, or ends in conflict.
+func (c *Client) splitOutdated(ctx context.Context, all []earlier) (current, outdated []earlier, err error) {
+	for _, e := range all {
+		lacks, err := c.lacksSignature(ctx, e)
+		switch {
+		case err != nil:
+			return nil, nil, err
+		case lacks, e.status.State != "withdrawn" && c.lacksDerived(e.request, e.status):
+			outdated = append(outdated, e)
+		default:
+			current = append(current, e)
+		}
+	}
+	return current, outdated, nil
+}
+
+// lacksSignature reports whether the suite has got another certificate for a derived value since a
+// release was signed. Machines that trust only the new one would refuse its files.
+func (c *Client) lacksSignature(ctx context.Context, e earlier) (bool, error) {
+	if _, derives := e.request.Recipe.Parameters[attest.DeriveParameter]; !derives || e.status.State != "signed" || e.status.Policy == c.Policy.Digest {
+		return false, nil
+	}
+	suite, err := c.Policy.Suite(e.request.Suite)
+	if err != nil {
+		return false, err
+	}
+	reply, err := c.Conn.Status(ctx, bus.StatusRequest{Release: e.status.Release, Evidence: true})
+	if err != nil {
+		return false, err
+	}
+	b, err := evidence.Parse(reply.Evidence) // not verified: it only decides whether another release is requested
+	if err != nil {
+		return false, err
+	}
+	return slices.ContainsFunc(suite.SigningCertificates(b.Artifacts), func(certificate string) bool {
+		signs := func(a attest.Artifact) bool {
+			return attest.IsDerived(a.Name) && attest.SignatureKindOf(certificate).Signs(a.Name)
+		}
+		made := func(s evidence.Signature) bool { return s.Certificate == certificate }
+		return slices.ContainsFunc(b.Artifacts, signs) && !slices.ContainsFunc(b.Signatures, made)
+	}), nil
 }
 
 // lacksDerived reports whether a release was requested before the policy had a use for a value

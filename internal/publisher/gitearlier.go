@@ -23,21 +23,23 @@ type earlier struct {
 //
 // The same command does not always make the same request: packs differ between machines, and the
 // archives change. A second release could get other bytes, and would then conflict with the first
-// over their names. If all earlier releases have failed, continueGit makes the request differ from
-// theirs, so that it opens a new one.
+// over their names. If all earlier releases have failed or are outdated, continueGit makes the request
+// differ from theirs, so that it opens a new one.
 func (c *Client) continueGit(ctx context.Context, r *Request, withPackages bool) (*Submitted, error) {
 	all, err := c.earlierReleases(ctx, r.Statement)
 	if err != nil {
 		return nil, fmt.Errorf("looking for an earlier release of this commit: %w", err)
 	}
-	// Only a new release can add a derived value. It gives the same files, or ends in conflict.
-	all = slices.DeleteFunc(all, func(e earlier) bool { return e.status.State != "withdrawn" && c.lacksDerived(e.request, e.status) })
+	all, outdated, err := c.splitOutdated(ctx, all)
+	if err != nil {
+		return nil, err
+	}
 	var claim attest.Digest
 	if r.Claim != nil {
 		claim = r.Claim.Digest()
 	}
 	given := r.Statement.Inputs
-	tries := inputsOfTries(given, len(all)+1)
+	tries := inputsOfTries(given, len(all)+len(outdated)+1)
 	decided := func(e earlier) bool { return bus.Reached(e.status.State, "agreed") }
 	alike := func(e earlier) bool {
 		hasPackages := slices.ContainsFunc(e.request.Recipe.Sources, func(s attest.Source) bool { return s.Name == buildenv.SourceName })
@@ -59,9 +61,12 @@ func (c *Client) continueGit(ctx context.Context, r *Request, withPackages bool)
 	failed := slices.DeleteFunc(all, func(e earlier) bool { return !lookup.Describe(e.status).EndedUnsigned() })
 	if len(failed) > 0 {
 		c.Progress.Hintf("release %v of this commit was not signed (%s); requesting a new one", failed[0].status.Release, failed[0].status.State)
+	} else if len(outdated) > 0 {
+		c.Progress.Hintf("release %v of this commit lacks a derived value or a signature that the policy now has; requesting a new one", outdated[0].status.Release)
 	}
+	replaced := slices.Concat(failed, outdated)
 	r.Statement.Inputs = tries[slices.IndexFunc(tries, func(inputs attest.Digest) bool {
-		return !slices.ContainsFunc(failed, func(e earlier) bool { return e.request.Inputs == inputs })
+		return !slices.ContainsFunc(replaced, func(e earlier) bool { return e.request.Inputs == inputs })
 	})]
 	return nil, nil
 }

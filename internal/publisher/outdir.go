@@ -222,7 +222,7 @@ func (o *outDir) finish() (paths []string, err error) {
 		path := filepath.Join(o.path, a.Name)
 		paths = append(paths, path)
 		if !o.attached[a.Name] && embedded.HasSignatureFor(o.report, a.Name) {
-			o.progress.Hintf("put the signature into the file before you publish it: reprosign attach %s", path)
+			o.progress.Hintf("rpm and firmware read only a signature inside the file; before you publish it, run: reprosign attach %s", path)
 		}
 	}
 	return paths, durable.SyncDirectory(o.path)
