@@ -62,7 +62,9 @@ func (l *life) changeRelations() {
 		l.t.Errorf("the dashboard says\n%s", page)
 	}
 	forged := forge()
-	l.wantOutput(3, `"uncompared": 1`, "reprosign", "index", "check", forged, "-o", "json")
+	for _, want := range []string{`"uncompared": 1`, `"uncompared_files": [`} {
+		l.wantOutput(3, want, "reprosign", "index", "check", forged, "-o", "json")
+	}
 	l.wantOutput(3, "differ from those in the package "+differing, "reprosign", "index", "sign", forged)
 	if l.upgradeTakesBait() {
 		l.t.Fatal("the client installs bait from the signed index")

@@ -172,6 +172,9 @@ func verdictOf(rule attest.IndexRule, r coverage.Result) bus.IndexVerdict {
 	for _, p := range r.Problems {
 		v.Problems = append(v.Problems, attest.CleanReason(p.String()))
 	}
+	for _, path := range r.Uncompared {
+		v.UncomparedFiles = append(v.UncomparedFiles, attest.CleanReason(path))
+	}
 	for _, p := range r.Uncovered {
 		v.Uncovered = append(v.Uncovered, attest.CleanReason(p.String()))
 	}

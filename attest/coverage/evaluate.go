@@ -56,7 +56,9 @@ type Result struct {
 	// Uncovered are packages without a decision that the rule allows, the first
 	// [MaxProblems] of them.
 	Uncovered []Problem
-	Refused   int // number of packages that may not be listed
+	// Uncompared are the paths of covered packages without voted relations, also the first [MaxProblems].
+	Uncompared []string
+	Refused    int // number of packages that may not be listed
 }
 
 // MaxProblems is how many packages Problems and Uncovered list.
@@ -127,7 +129,9 @@ func (e *evaluation) judge(p *listed, downgrade string) {
 	case s.why == "":
 		r.Counts.Covered++
 		if s.uncompared {
-			r.Counts.Uncompared++
+			if r.Counts.Uncompared++; len(r.Uncompared) < MaxProblems {
+				r.Uncompared = append(r.Uncompared, p.path)
+			}
 		}
 	case exempt:
 		r.Counts.Exempt++

@@ -14,21 +14,22 @@ import (
 
 // indexResult is the verdict on an index, for programs.
 type indexResult struct {
-	Schema     string           `json:"schema"`
-	Suite      string           `json:"suite"`
-	Index      string           `json:"index"`
-	SHA256     attest.Digest    `json:"sha256"`
-	Request    attest.Digest    `json:"request"`
-	Rule       attest.IndexRule `json:"rule,omitzero"`
-	Packages   int              `json:"packages"`
-	Covered    int              `json:"covered"`
-	Uncompared int              `json:"uncompared,omitzero"` // of the covered ones
-	Exempt     int              `json:"exempt"`
-	Kept       int              `json:"kept"`
-	Refused    int              `json:"refused"`
-	Problems   []string         `json:"problems"`
-	Uncovered  []string         `json:"uncovered"`
-	Written    []string         `json:"written,omitzero"` // files, if it was signed
+	Schema          string           `json:"schema"`
+	Suite           string           `json:"suite"`
+	Index           string           `json:"index"`
+	SHA256          attest.Digest    `json:"sha256"`
+	Request         attest.Digest    `json:"request"`
+	Rule            attest.IndexRule `json:"rule,omitzero"`
+	Packages        int              `json:"packages"`
+	Covered         int              `json:"covered"`
+	Uncompared      int              `json:"uncompared,omitzero"` // of the covered ones
+	Exempt          int              `json:"exempt"`
+	Kept            int              `json:"kept"`
+	Refused         int              `json:"refused"`
+	Problems        []string         `json:"problems"`
+	Uncovered       []string         `json:"uncovered"`
+	UncomparedFiles []string         `json:"uncompared_files,omitzero"`
+	Written         []string         `json:"written,omitzero"` // files, if it was signed
 }
 
 func (a *app) indexCheckCommand() *cobra.Command {
@@ -67,6 +68,9 @@ func indexResultOf(r *publisher.IndexResult) indexResult {
 	}
 	d.Rule, d.Packages, d.Covered, d.Exempt, d.Kept, d.Refused = v.Rule, v.Packages, v.Covered, v.Exempt, v.Kept, v.Refused
 	d.Uncompared = v.Uncompared
+	for _, s := range v.UncomparedFiles {
+		d.UncomparedFiles = append(d.UncomparedFiles, words.Plain(s))
+	}
 	for _, s := range v.Problems {
 		d.Problems = append(d.Problems, words.Plain(s))
 	}

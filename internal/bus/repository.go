@@ -80,6 +80,8 @@ type IndexVerdict struct {
 	// may be though nothing covers them, each with the reason.
 	Problems  []string `json:"problems,omitzero"`
 	Uncovered []string `json:"uncovered,omitzero"`
+	// UncomparedFiles are the paths of the first packages that Uncompared counts.
+	UncomparedFiles []string `json:"uncomparedFiles,omitzero"`
 }
 
 // IndexTask asks the signer about a repository index: for a decision or, if one is
