@@ -72,3 +72,11 @@ func TestEqualFilesOfOneReleaseVerifyUnderEachName(t *testing.T) {
 		}
 	}
 }
+
+func TestEvidenceOfAnIndexInThePlaceOfAReleaseIsNamed(t *testing.T) {
+	t.Parallel()
+	_, err := evidence.Parse([]byte(`{"mediaType":"` + evidence.IndexMediaType + `"}`))
+	if err == nil || !strings.Contains(err.Error(), "evidence of a repository index") {
+		t.Errorf("got %v", err)
+	}
+}

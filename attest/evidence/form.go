@@ -21,6 +21,9 @@ func decode(data []byte, into form) error {
 	if _, expected := into.(*ApprovedBundle); !expected && IsApproved(data) {
 		return malformed("it is the evidence of a file or a tag that was approved, not rebuilt")
 	}
+	if _, expected := into.(*IndexBundle); !expected && IsIndex(data) {
+		return malformed("it is the evidence of a repository index")
+	}
 	return err
 }
 
