@@ -3,8 +3,8 @@
 
     verify.py --trust TRUST [--accept-approved] BUNDLE [FILE [--name NAME | --tag NAME]]
 
-TRUST is the signed policy that you trust, or a trust file. The program was written
-from docs/spec alone, and needs only Python's standard library and the package
+TRUST is the signed policy that you trust, or a trust file. The program follows
+docs/spec, and needs only Python's standard library and the package
 "cryptography". It uses no network and does not read the clock. This file verifies
 releases; index.py verifies repository indexes, and approved.py what was signed by
 approval.
