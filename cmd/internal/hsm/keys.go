@@ -51,7 +51,7 @@ func (d *Device) enter(ctx context.Context) (*ceremony.Held, error) {
 			return nil, err
 		}
 	}
-	operator, err := d.operatorPassphrase(ctx, false)
+	operator, err := d.operatorPassphrase(ctx)
 	if err != nil {
 		return nil, err
 	}

@@ -16,7 +16,7 @@ import (
 
 // Operator returns a client for the signer's user. It may ask for the passphrase.
 func (d *Device) Operator(ctx context.Context) (*nethsm.Admin, error) {
-	passphrase, err := d.operatorPassphrase(ctx, false)
+	passphrase, err := d.operatorPassphrase(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -24,8 +24,8 @@ func (d *Device) Operator(ctx context.Context) (*nethsm.Admin, error) {
 }
 
 // operatorPassphrase returns the signer's passphrase; during a change, the one that the device has.
-func (d *Device) operatorPassphrase(ctx context.Context, isNew bool) (string, error) {
-	current, next, err := d.operatorPassphrases(ctx, isNew)
+func (d *Device) operatorPassphrase(ctx context.Context) (string, error) {
+	current, next, err := d.operatorPassphrases(ctx, false)
 	if err != nil || next == "" {
 		return current, err
 	}
@@ -61,7 +61,7 @@ func (d *Device) tryOperator(ctx context.Context, passphrase string) error {
 // acceptedOperator returns the passphrase in the signer's file. It fails if the device refuses it:
 // the signer may then read another file, and would stop if its passphrase were replaced.
 func (d *Device) acceptedOperator(ctx context.Context) (string, error) {
-	current, err := d.operatorPassphrase(ctx, false)
+	current, err := d.operatorPassphrase(ctx)
 	if err == nil {
 		err = patiently(ctx, func() error { return d.tryOperator(ctx, current) })
 	}

@@ -69,7 +69,7 @@ func (d *Device) FindX509(ctx context.Context, id string, c signingkey.X509) (st
 
 // asSigner opens the device with the signer's login.
 func (d *Device) asSigner(ctx context.Context) (*nethsm.Device, error) {
-	passphrase, err := d.operatorPassphrase(ctx, false)
+	passphrase, err := d.operatorPassphrase(ctx)
 	if err != nil {
 		return nil, err
 	}
