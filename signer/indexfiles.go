@@ -30,7 +30,7 @@ type Files interface {
 // and the one before it. The newest two stay, however long they are.
 const (
 	mostListings = 6
-	mostPackages = 192 << 10 // in all of them; 60,000 take some 20 MiB
+	mostPackages = 128 << 10 // in all of them; 60,000 take some 20 MiB
 	mostContent  = 64 << 20  // bytes of all index files; pacman's file lists are large
 )
 

@@ -28,7 +28,7 @@ type repository struct {
 	before   *coverage.Listing
 }
 
-func newRepository(t *testing.T, rule attest.IndexRule) *repository {
+func newRepository(t testing.TB, rule attest.IndexRule) *repository {
 	t.Helper()
 	certificate := evidencetest.Certify(t, "archive").Fingerprint()
 	w := evidencetest.New(t, evidencetest.Options{Approvals: true, Change: func(p *policy.Policy) {
@@ -49,7 +49,7 @@ func newRepository(t *testing.T, rule attest.IndexRule) *repository {
 }
 
 // follow reads what was logged since, and wants none of it to be without effect.
-func (r *repository) follow(t *testing.T) {
+func (r *repository) follow(t testing.TB) {
 	t.Helper()
 	facts, err := r.follower.Append(r.Log.Entries[r.follower.Size():])
 	if err != nil {
@@ -93,7 +93,7 @@ func hello(version string) evidencetest.Package {
 	return evidencetest.Package{Name: "hello", Version: version, Content: "hello " + version}
 }
 
-func listing(t *testing.T, packages ...evidencetest.Package) (release string, l *coverage.Listing) {
+func listing(t testing.TB, packages ...evidencetest.Package) (release string, l *coverage.Listing) {
 	t.Helper()
 	text, list := evidencetest.Repository(evidencetest.Opened, packages...)
 	parsed, err := repoindex.ParseRelease([]byte(text))

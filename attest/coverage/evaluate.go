@@ -75,9 +75,8 @@ func Judge(log History, q Question, now, before *Listing) Result {
 	e.suites = append([]string{q.Suite}, q.Index.Also...)
 	e.versions = newVersions(e, now)
 	downgrades := e.versions.downgrades()
-	for i := range now.packages {
-		p := &now.packages[i]
-		e.judge(p, downgrades[p])
+	for p, earlier := range now.pairs(q.MayStay) {
+		e.judge(p, earlier, downgrades[p])
 	}
 	e.leave(now)
 	return e.result
@@ -104,8 +103,8 @@ type standing struct {
 }
 
 // judge counts or refuses a package. downgrade says why its version may not be listed, "" if
-// it may.
-func (e *evaluation) judge(p *listed, downgrade string) {
+// it may. earlier is the same file in the last signed index, or nil.
+func (e *evaluation) judge(p, earlier *listed, downgrade string) {
 	r := &e.result
 	r.Counts.Packages++
 	if w, withdrawn := e.withdrawn[p.sha256]; withdrawn {
@@ -113,11 +112,11 @@ func (e *evaluation) judge(p *listed, downgrade string) {
 		return
 	}
 	exempt, ended := e.log.Exempt(p.sha256, e.q.At)
-	kept := e.q.MayStay.has(p) && !ended // it is there for a while only, by the admins' word
+	kept := p.isAs(earlier) && !ended // it is there for a while only, by the admins' word
 	why := e.uncovered(p)
 	s := standing{why: why, advice: "have its release signed first", kept: kept}
 	if e.q.Index.Relations {
-		s = e.compareRelations(p, s)
+		s = e.compareRelations(p, earlier, s)
 	}
 	switch {
 	case !exempt && e.returns(p, kept, ended):

@@ -10,17 +10,20 @@ import (
 // removed.
 func (e *evaluation) leave(now *Listing) {
 	r := &e.result
-	packages := make(map[attest.Key]struct{}, 2*len(now.packages))
-	for i := range now.packages {
-		p := &now.packages[i]
-		packages[p.id], packages[p.beside] = struct{}{}, struct{}{}
-	}
-	replaced := func(r attest.Removed) bool { _, other := packages[r.Package]; return other }
-	for i := range e.before.packages {
-		p := &e.before.packages[i]
-		if _, listed := now.files[p.sha256]; listed {
-			continue
+	var gone []*listed
+	stays := map[attest.Key]bool{} // whether the packages of those files are still listed
+	for p, q := range e.before.pairs(now) {
+		if q == nil {
+			gone, stays[p.id], stays[p.instead] = append(gone, p), false, false
 		}
+	}
+	for pkg := range now.keys {
+		if _, asked := stays[pkg]; asked {
+			stays[pkg] = true
+		}
+	}
+	replaced := func(r attest.Removed) bool { return stays[r.Package] }
+	for _, p := range gone {
 		file, left := attest.KeyOf(p.sha256), p.removed()
 		switch {
 		case slices.ContainsFunc(left[:], replaced):
@@ -31,18 +34,32 @@ func (e *evaluation) leave(now *Listing) {
 			r.Removed = append(r.Removed, left[:]...)
 		}
 	}
-	r.Barred = append(r.Barred, e.replacedLater(now, packages)...)
+	r.Barred = append(r.Barred, e.replacedLater(now)...)
 	attest.SortRemoved(r.Removed)
 	attest.SortKeys(r.Barred)
 	r.Removed, r.Barred = slices.Compact(r.Removed), slices.Compact(r.Barred)
 }
 
+// keys yields those under which the listed packages replace others, some of them more than once.
+func (l *Listing) keys(yield func(attest.Key) bool) {
+	for i := range l.packages {
+		if p := &l.packages[i]; !yield(p.id) || !yield(p.beside) {
+			return
+		}
+	}
+}
+
 // replacedLater returns the files that were removed earlier and are not back, although their
 // package is among those that are listed now.
-func (e *evaluation) replacedLater(now *Listing, packages map[attest.Key]struct{}) (files []attest.Key) {
+func (e *evaluation) replacedLater(now *Listing) (files []attest.Key) {
 	removed := map[attest.Removed]struct{}{}
-	for pkg := range packages {
+	done := map[attest.Key]bool{} // many entries can have one key
+	for pkg := range now.keys {
+		if done[pkg] {
+			continue
+		}
 		for _, file := range e.log.Removed(e.q.Previous, pkg) {
+			done[pkg] = true
 			removed[attest.Removed{Package: pkg, File: file}] = struct{}{}
 		}
 	}

@@ -2,6 +2,7 @@ package coverage
 
 import (
 	"fmt"
+	"iter"
 	"maps"
 	"path"
 	"slices"
@@ -112,6 +113,9 @@ func (l *Listing) add(p listed) error {
 	}
 	p.id, p.beside, p.instead = keysOf(p.called.name(), p.called.architecture())
 	l.files[p.sha256] = uint32(len(l.packages))
+	if n := len(l.packages); n == cap(l.packages) { // append would grow it by a quarter, and copy it four times as often
+		l.packages = slices.Grow(l.packages, n)
+	}
 	l.packages = append(l.packages, p)
 	return nil
 }
@@ -139,20 +143,32 @@ func (p *listed) merge(other *listed) error {
 	return nil
 }
 
-// has reports whether the same file is listed as the same package. Under another name or a
-// higher version, clients would install it in place of something else.
-func (l *Listing) has(p *listed) bool {
-	q := l.find(p)
+// isAs reports whether q, the same file in another listing or nil, is the same package there. Under
+// another name or a higher version, clients would install it in place of something else.
+func (p *listed) isAs(q *listed) bool {
 	return q != nil && q.called == p.called && same(q.aliases, p.aliases) && (p.sha512 == nil || same(q.sha512, p.sha512))
 }
 
-// find returns how the same file is listed here, nil if it is not.
-func (l *Listing) find(p *listed) *listed {
-	i, known := l.files[p.sha256]
-	if !known {
-		return nil
+// pairs yields each package together with the same file in another listing, or with nil.
+func (l *Listing) pairs(other *Listing) iter.Seq2[*listed, *listed] {
+	return func(yield func(p, q *listed) bool) {
+		// Two versions of an index have nearly the same order, which saves most lookups.
+		next := uint32(0)
+		for i := range l.packages {
+			p := &l.packages[i]
+			at, found := next, int(next) < len(other.packages) && other.packages[next].sha256 == p.sha256
+			if !found {
+				at, found = other.files[p.sha256]
+			}
+			var q *listed
+			if found {
+				q, next = &other.packages[at], at+1
+			}
+			if !yield(p, q) {
+				return
+			}
+		}
 	}
-	return &l.packages[i]
 }
 
 func same[T comparable](a, b *T) bool { return a == b || a != nil && b != nil && *a == *b }
@@ -163,9 +179,12 @@ func (l *Listing) Len() int { return len(l.packages) }
 // SamePackages reports whether two indexes list the same files, under the same paths, names
 // and versions. The order does not matter.
 func (l *Listing) SamePackages(other *Listing) bool {
-	return l.Len() == other.Len() && !slices.ContainsFunc(l.packages, func(p listed) bool {
-		return !other.has(&p) || other.find(&p).path != p.path
-	})
+	for p, q := range l.pairs(other) {
+		if !p.isAs(q) || q.path != p.path {
+			return false
+		}
+	}
+	return l.Len() == other.Len()
 }
 
 // HasFileLists reports whether the index is a pacman database with lists of files, as

@@ -1,7 +1,6 @@
 package coverage
 
 import (
-	"slices"
 	"strings"
 
 	"github.com/reprosign/reprosign/attest"
@@ -18,8 +17,7 @@ type policyHistory interface {
 }
 
 // compareRelations completes the standing of a package in an index that compares relations.
-func (e *evaluation) compareRelations(p *listed, s standing) standing {
-	earlier := e.q.MayStay.find(p)
+func (e *evaluation) compareRelations(p, earlier *listed, s standing) standing {
 	changed := earlier != nil && earlier.relations != p.relations && !e.q.Skipped
 	if s.why != "" {
 		if s.kept && changed {
@@ -49,10 +47,14 @@ func (e *evaluation) compareRelations(p *listed, s standing) standing {
 func (e *evaluation) votedRelations(p *listed) (voted attest.Digest, excused bool) {
 	file := p.file()
 	for _, suite := range e.suites {
+		voted, hasVote := e.log.DecidedFile(suite, attest.DeriveRelations.NameFor(file))
+		if voted == p.relations { // the text has the file's digest, so this is the same file
+			return voted, false
+		}
 		if sha256, decided := e.log.DecidedFile(suite, file); !decided || sha256 != p.sha256 {
 			continue
 		}
-		if voted, decided := e.log.DecidedFile(suite, attest.DeriveRelations.NameFor(file)); decided {
+		if hasVote {
 			return voted, false
 		}
 		if log, ok := e.log.(policyHistory); ok && !log.DecidedPolicy(suite, file).ComparesRelations(suite) {
@@ -72,10 +74,12 @@ func howToVote(p *listed) string {
 
 // SameRelations reports whether another index lists each file of this one with the same relations.
 func (l *Listing) SameRelations(other *Listing) bool {
-	return !slices.ContainsFunc(l.packages, func(p listed) bool {
-		q := other.find(&p)
-		return q == nil || q.relations != p.relations
-	})
+	for p, q := range l.pairs(other) {
+		if q == nil || q.relations != p.relations {
+			return false
+		}
+	}
+	return true
 }
 
 // Overstated reports whether the counts of a decision have more packages with compared relations than

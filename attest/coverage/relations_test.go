@@ -14,7 +14,7 @@ import (
 
 // compareRelations logs a policy under which the index has a rule, compares relations, and counts the
 // decisions of the suite testing too.
-func (r *repository) compareRelations(t *testing.T, rule attest.IndexRule) {
+func (r *repository) compareRelations(t testing.TB, rule attest.IndexRule) {
 	t.Helper()
 	next := r.Policy
 	next.Serial, next.Previous = next.Serial+1, r.Version.Digest
@@ -34,14 +34,19 @@ func (r *repository) compareRelations(t *testing.T, rule attest.IndexRule) {
 // vote logs a decision about a package and its relations, of which it has none.
 func (r *repository) vote(t *testing.T, suite string, p evidencetest.Package) {
 	t.Helper()
+	r.OpenVersion(t, suite, p.Name, p.Version, 1).Decide(t, r.World, withRelations(t, p)...)
+	r.follow(t)
+}
+
+func withRelations(t testing.TB, p evidencetest.Package) attest.Artifacts {
+	t.Helper()
 	file := evidencetest.File(t, p.FileName(), p.Content)
 	text := fmt.Sprintf("deb: %v\npackage: %s\nversion: %s\narchitecture: amd64\n", file.SHA256, p.Name, p.Version)
 	value, _, err := attest.DeriveRelations.Hash(strings.NewReader(text), file.Name)
 	if err != nil {
 		t.Fatal(err)
 	}
-	r.OpenVersion(t, suite, p.Name, p.Version, 1).Decide(t, r.World, file, value)
-	r.follow(t)
+	return attest.Artifacts{file, value}
 }
 
 func (r *repository) wantCounts(t *testing.T, want attest.Counts, packages ...evidencetest.Package) {

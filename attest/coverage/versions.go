@@ -52,14 +52,17 @@ func newVersions(e *evaluation, now *Listing) *versions {
 		now.namesNotIn(e.q.MayStay, changed)
 		e.q.MayStay.namesNotIn(now, changed)
 	}
-	v.now, v.signed, v.decided = v.offersOf(now, changed), v.offersOf(e.q.MayStay, changed), v.offersOf(e.before, changed)
+	v.now, v.signed = v.offersOf(now, changed), v.offersOf(e.q.MayStay, changed)
+	if v.decided = v.signed; e.before != e.q.MayStay {
+		v.decided = v.offersOf(e.before, changed)
+	}
 	return v
 }
 
 // namesNotIn adds the names of the packages that another listing does not have.
 func (l *Listing) namesNotIn(other *Listing, names map[string]struct{}) {
-	for i := range l.packages {
-		if p := &l.packages[i]; !other.has(p) {
+	for p, q := range l.pairs(other) {
+		if !p.isAs(q) {
 			names[p.called.name()] = struct{}{}
 		}
 	}

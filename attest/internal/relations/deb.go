@@ -2,6 +2,7 @@ package relations
 
 import (
 	"bytes"
+	"slices"
 
 	"github.com/reprosign/reprosign/attest"
 )
@@ -92,10 +93,25 @@ func (d *Deb) Text(file attest.Digest) []byte {
 	return text
 }
 
+// trim removes the blanks at both ends. It is called for each word of a list, where bytes.TrimFunc is slow.
+func trim(value []byte) []byte {
+	for len(value) > 0 && isBlank(rune(value[0])) {
+		value = value[1:]
+	}
+	return trimEnd(value)
+}
+
+func trimEnd(value []byte) []byte {
+	for len(value) > 0 && isBlank(rune(value[len(value)-1])) {
+		value = value[:len(value)-1]
+	}
+	return value
+}
+
 // trimValue removes the blanks around a value as apt does. apt stops at a line that begins with a
 // tab, and then does not recognize a word such as "yes".
 func trimValue(value []byte) []byte {
-	value = bytes.TrimRightFunc(value, isBlank)
+	value = trimEnd(value)
 	for len(value) > 1 && isBlank(rune(value[0])) && (value[0] != '\n' || value[1] == ' ') {
 		value = value[1:]
 	}
@@ -106,12 +122,12 @@ func trimValue(value []byte) []byte {
 // Blanks within them stay. So does the order, because apt prefers what comes first.
 func appendList(text, value []byte) []byte {
 	for {
-		end := bytes.IndexAny(value, ",|(")
+		end := slices.IndexFunc(value, func(c byte) bool { return c == ',' || c == '|' || c == '(' })
 		if end < 0 {
-			return append(text, bytes.TrimFunc(value, isBlank)...)
+			return append(text, trim(value)...)
 		}
 		mark := value[end]
-		text = append(append(text, bytes.TrimFunc(value[:end], isBlank)...), mark)
+		text = append(append(text, trim(value[:end])...), mark)
 		if value = value[end+1:]; mark != '(' {
 			continue
 		}
@@ -125,10 +141,10 @@ func appendList(text, value []byte) []byte {
 
 // appendCondition appends what stands in parentheses. The space keeps "< =1" apart from "<= 1".
 func appendCondition(text, condition []byte) []byte {
-	trimmed := bytes.TrimFunc(condition, isBlank)
+	trimmed := trim(condition)
 	for _, operator := range [...]string{">=", "<=", "<<", ">>", "=", "<", ">"} {
 		if version, found := bytes.CutPrefix(trimmed, []byte(operator)); found {
-			return append(append(append(text, operator...), ' '), bytes.TrimFunc(version, isBlank)...)
+			return append(append(append(text, operator...), ' '), trim(version)...)
 		}
 	}
 	return append(text, condition...)
