@@ -50,7 +50,7 @@ func TestEveryTestNamedForAnInvariantExists(t *testing.T) {
 			}
 		}
 	}
-	if lines != 18 {
-		t.Errorf("%d invariants are listed, the design has 18", lines)
+	if lines != 19 {
+		t.Errorf("%d invariants are listed, the design has 19", lines)
 	}
 }

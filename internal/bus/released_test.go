@@ -43,8 +43,11 @@ var details = []string{
 	"differences.retryUseless",
 }
 
-// uncompared is sent only under a policy of format 3, which released programs refuse.
-const uncompared = "index.verdict.uncompared"
+// These are sent only under a policy of format 3, which released programs refuse.
+const (
+	uncompared      = "index.verdict.uncompared"
+	uncomparedFiles = "index.verdict.uncomparedFiles"
+)
 
 var kinds = []kind{
 	kindOf[bus.Task](),
@@ -55,11 +58,11 @@ var kinds = []kind{
 		{Decision: wiretest.Full[*attest.Envelope]()}, {Error: wiretest.Full[*bus.Error]()},
 	}}),
 	kindOf[bus.SignRequest]("index", "claim.files", "approved"),
-	kindOf[bus.SignReply]("index", "links", "second", "approved", uncompared), // links only under a policy of format 2, second of format 3
+	kindOf[bus.SignReply]("index", "links", "second", "approved", uncompared, uncomparedFiles), // links only under a policy of format 2, second of format 3
 	kindOf[bus.SubmitRequest]("files", "index", "piece", "claim.files", "deliver", "download"),
-	kindOf[bus.SubmitReply]("index", "missing", "delivery", "data", uncompared),
+	kindOf[bus.SubmitReply]("index", "missing", "delivery", "data", uncompared, uncomparedFiles),
 	kindOf[bus.StatusRequest]("source", "index", "task", "list", "differences", "health", "proof", "requested", "search", "details", "dashboard", "approved"),
-	kindOf[bus.StatusReply](append(details, "task", "index", "list", "differences", "health", "requested", "found", "dashboard", "approved", uncompared)...),
+	kindOf[bus.StatusReply](append(details, "task", "index", "list", "differences", "health", "requested", "found", "dashboard", "approved", uncompared, uncomparedFiles)...),
 	kindOf[bus.PolicyRequest](),
 	kindOf[bus.PolicyReply](),
 	kindOf[bus.ReceiptsRequest](),
