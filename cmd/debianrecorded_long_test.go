@@ -133,11 +133,14 @@ func TestLongAnOldPackageIsSignedOnceItsRecordedEnvironmentIsAvailable(t *testin
 		t.Fatalf("no archives of %s (package debian-archive-keyring): %v", release, err)
 	}
 	one := newConnectedGuide(t, "one").machines["one"]
+	unlock := lockPorts(t)
+	defer unlock()
 	one.run(t, "reprosign init --name log.example.org --user-id Example --hsm software --dir ./reprosign")
 	one.env = []string{"REPROSIGN_CONFIG=/home/reprosign/config.toml"}
 	one.start(t, "reprosign run ./reprosign")
 	own := newRecordedArchive(t, one, debian[0])
 	one.ready(t)
+	unlock()
 	one.run(t, fmt.Sprintf(`echo '- {name: own, format: apt, release: own, components: [main], urls: ["%[1]s"], keys: ["%[2]s"], with: [%[3]s],
   buildinfo: "%[4]s/buildinfo-pool", snapshots: "%[4]s/snapshots", built_in: [unstable], snapshot_keys: ["%[5]s"]}' >own.yaml
 %[6]s reprosign policy edit --key %[7]s

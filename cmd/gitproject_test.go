@@ -4,13 +4,8 @@ package cmd_test
 
 import (
 	"strings"
-	"sync"
 	"testing"
 )
-
-// choosingPorts is held from init or join, which take ports of the host that are free then, until
-// these ports are in use.
-var choosingPorts sync.Mutex
 
 func threeOperators(t *testing.T) *machine {
 	t.Helper()
@@ -24,8 +19,7 @@ func operators(t *testing.T, joining ...string) *machine {
 	t.Helper()
 	g := newConnectedGuide(t, "one")
 	one := g.machines["one"]
-	choosingPorts.Lock()
-	defer choosingPorts.Unlock()
+	defer lockPorts(t)()
 	one.run(t, "reprosign init --name log.example.org --user-id Example --hsm software --dir ./reprosign")
 	one.env = []string{"REPROSIGN_CONFIG=/home/reprosign/config.toml", "XDG_CACHE_HOME=/home/.cache", "XDG_CONFIG_HOME=/home/.config"}
 	one.start(t, "reprosign run ./reprosign")

@@ -57,6 +57,20 @@ func newConnectedGuide(t *testing.T, names ...string) *guide {
 	return g
 }
 
+// lockPorts must be held from init or join, which take ports of the host that are free then, until
+// these ports are in use. It locks the package's directory, because its tests run in several processes.
+func lockPorts(t *testing.T) (unlock func()) {
+	t.Helper()
+	dir, err := os.Open(".")
+	if err == nil {
+		err = syscall.Flock(int(dir.Fd()), syscall.LOCK_EX)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	return func() { _ = dir.Close() }
+}
+
 // newGuide makes machines that reach only one another; each has the address 192.0.2.N.
 func newGuide(t *testing.T, names ...string) *guide {
 	t.Helper()

@@ -40,6 +40,7 @@ func firstInstallation(t *testing.T, codename string) *machine {
 	one.env = []string{"HTTPS_PROXY=" + proxy.URL, "NO_PROXY=", "no_proxy=", "XDG_CACHE_HOME=/home/.cache"}
 
 	const page = "docs/start/one-machine.md"
+	defer lockPorts(t)()
 	one.run(t, commandIn(t, page, "reprosign init ")+" --snapshots debian") // the default, which run would turn off
 	one.start(t, commandIn(t, page, "reprosign run "))
 	one.ready(t)

@@ -16,8 +16,7 @@ func installationWithHostPrograms(t *testing.T) *machine {
 	t.Helper()
 	one := newConnectedGuide(t, "one").machines["one"]
 	one.mounts = withHostPrograms
-	choosingPorts.Lock()
-	defer choosingPorts.Unlock()
+	defer lockPorts(t)()
 	one.run(t, "reprosign init --name log.example.org --user-id Example --hsm software --dir ./reprosign")
 	one.env = []string{"REPROSIGN_CONFIG=/home/reprosign/config.toml", "XDG_CACHE_HOME=/home/.cache", "XDG_CONFIG_HOME=/home/.config"}
 	one.start(t, "reprosign run ./reprosign")
