@@ -36,7 +36,7 @@ linters:
 
   settings:
     # The import rules of docs/develop/layout.md. depguard sees direct imports;
-    # attest/purity_test.go and cmd/imports_test.go see the rest.
+    # attest/purity_test.go and internal/test/rules/imports_test.go see the rest.
     depguard:
       rules:
         attest:
@@ -150,6 +150,7 @@ linters:
             - "!${config-path}/rebuilder/sandbox/**"
             - "!${config-path}/internal/box/**"
             - "!${config-path}/internal/process/**"
+            - "!${config-path}/internal/test/**"
             - "!${config-path}/internal/sshagent/sshagenttest/**"
             - "!${config-path}/cmd/reprosign-demo/**"
             - "!${config-path}/signer/pkcs11/pkcs11test/**"
@@ -219,7 +220,7 @@ linters:
             - {pkg: github.com/reprosign/reprosign/signer/softkey, desc: "devices meet in signer/key: cmd wires them"}
 
         imports-internal:
-          files: ["${config-path}/internal/**", "!$test"]
+          files: ["${config-path}/internal/**", "!${config-path}/internal/test/**", "!$test"]
           deny:
             - {pkg: github.com/reprosign/reprosign/rebuilder, desc: "imports run one way"}
             - {pkg: github.com/reprosign/reprosign/signer, desc: "imports run one way"}
@@ -227,7 +228,7 @@ linters:
             - {pkg: github.com/reprosign/reprosign/cmd, desc: "imports run one way"}
 
         program:
-          files: ["$all", "!$test", "!**/*test/*.go"]
+          files: ["$all", "!$test", "!**/*test/*.go", "!${config-path}/internal/test/**"]
           deny:
             - {pkg: testing$, desc: "no test code in programs"}
             - {pkg: github.com/reprosign/reprosign/internal/box/boxtest, desc: "no test code in programs"}
@@ -353,4 +354,4 @@ linters:
       # A test's local server and its client end with the test.
       - {path: '_test\.go$', linters: [noctx, bodyclose]}
       # Packages for tests (…test) are tests.
-      - {path: '/[a-z0-9]+test/[a-z_0-9]+\.go$', linters: [gosec, noctx]}
+      - {path: '(/[a-z0-9]+test|^internal/test/[a-z]+)/[a-z_0-9]+\.go$', linters: [gosec, noctx]}

@@ -83,9 +83,9 @@ test: ## Run the tests, in random order; RACE=1 adds the race detector
 test-long: ## Run the long tests (build tag long), and every fuzz target for FUZZTIME
 	@.ci/setup long
 	@# The three parts below need the same packages, and would each compile them.
-	$(GO) test -tags long -vet=off -run '^$$' ./cmd >/dev/null
-	$(LONG) -run '$(WAITING)' ./cmd & waiting=$$!; \
-	{ $(LONG) -parallel 2 -run '$(LONGEST)' ./cmd && GO="$(GO)" .ci/fuzz $(FUZZTIME); } & longest=$$!; \
+	$(GO) test -tags long -vet=off -run '^$$' ./internal/test/e2e >/dev/null
+	$(LONG) -run '$(WAITING)' ./internal/test/e2e & waiting=$$!; \
+	{ $(LONG) -parallel 2 -run '$(LONGEST)' ./internal/test/e2e && GO="$(GO)" .ci/fuzz $(FUZZTIME); } & longest=$$!; \
 	status=0; $(LONG) -run '^TestLong' -skip '$(WAITING)|$(LONGEST)' $$(.ci/packages TestLong) || status=1; \
 	wait $$waiting || status=1; wait $$longest || status=1; exit $$status
 

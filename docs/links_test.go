@@ -180,7 +180,7 @@ func TestTheChangelogNamesAVersionForEachPolicyFormatAndRelease(t *testing.T) {
 			t.Errorf("no version reads policy format %d", format+1)
 		}
 	}
-	released, err := fs.Glob(tree, "cmd/testdata/released/*/source.tar.gz")
+	released, err := fs.Glob(tree, "internal/test/testdata/released/*/source.tar.gz")
 	if err != nil || len(released) == 0 {
 		t.Fatalf("%d released versions, %v", len(released), err)
 	}

@@ -10,7 +10,7 @@ import (
 func TestPrintedJSONHasTheMembersOfAReleasedVersion(t *testing.T) {
 	t.Parallel()
 	type releaseDocument lookup.Release // released versions list each document by the name of its type
-	wiretest.WantAnswers(t, "../testdata/released/*/printed.txt",
+	wiretest.WantAnswers(t, "../../internal/test/testdata/released/*/printed.txt",
 		wiretest.Full[releaseDocument](), wiretest.Full[submitDocument](), wiretest.Full[waitDocument](), wiretest.Full[verifyDocument](),
 		wiretest.Full[logVerifyDocument](), wiretest.Full[monitorDocument](), wiretest.Full[versionDocument](), wiretest.Full[approvalDocument](),
 		wiretest.Full[evidenceDocument](), wiretest.Full[anchorDocument](), wiretest.Full[complaintDocument](), wiretest.Full[votesDocument](),

@@ -91,7 +91,7 @@ func TestMessagesOfAReleasedVersionAreReadAndWrittenAsThen(t *testing.T) {
 		now[k.name()] = data
 		fmt.Fprintf(&today, "%s %s\n", k.name(), data)
 	}
-	wiretest.EachReleased(t, "../../cmd/testdata/released/*/messages.txt", today.String(), func(t *testing.T, then []string) {
+	wiretest.EachReleased(t, "../test/testdata/released/*/messages.txt", today.String(), func(t *testing.T, then []string) {
 		for _, line := range then {
 			name, message, _ := strings.Cut(line, " ")
 			i := slices.IndexFunc(kinds, func(k kind) bool { return k.name() == name })
@@ -182,7 +182,7 @@ func TestPartiesMayUseTheSubjectsOfAReleasedVersion(t *testing.T) {
 		}
 	}
 	now := strings.Split(today.String(), "\n")
-	wiretest.EachReleased(t, "../../cmd/testdata/released/*/subjects.txt", today.String(), func(t *testing.T, then []string) {
+	wiretest.EachReleased(t, "../test/testdata/released/*/subjects.txt", today.String(), func(t *testing.T, then []string) {
 		for _, line := range then {
 			if !slices.Contains(now, line) {
 				t.Errorf("no longer: %s", line)

@@ -12,7 +12,7 @@ import (
 )
 
 // EachReleased runs a test on the lines of a file that each released version has
-// in cmd/testdata/released; files is their pattern. What the file would be today
+// in internal/test/testdata/released; files is their pattern. What the file would be today
 // is kept with the artifacts of the test, for the next version.
 func EachReleased(t *testing.T, files, today string, test func(t *testing.T, then []string)) {
 	t.Helper()

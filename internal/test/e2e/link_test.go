@@ -1,0 +1,67 @@
+package e2e_test
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/go-json-experiment/json"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
+	"github.com/reprosign/reprosign/attest/link"
+	"github.com/reprosign/reprosign/attest/policy"
+)
+
+func linkKey(t *testing.T) attest.SigningKey {
+	t.Helper()
+	return evidencetest.Ed25519Key(t, "link", "quorum")
+}
+
+// The requests are those of repro-threshold.
+func TestASignedPackageHasAnAttestationUntilItIsWithdrawn(t *testing.T) {
+	t.Parallel()
+	key := linkKey(t)
+	h := newHouse(t, houseOptions{change: func(p *policy.Policy) { p.LinkKey = key.VerifierKey }})
+	b := build(t, "1.0", "")
+	release := h.submit(t, h.request(t, "1.0", nil))
+	h.voteAll(t, release, b)
+	var path string
+	attested := func() bool {
+		var found struct {
+			Records []struct {
+				Build    int `json:"build_id"`
+				Artifact int `json:"artifact_id"`
+			} `json:"records"`
+		}
+		if err := json.Unmarshal([]byte(h.fetch(t, "/api/v1/packages/binary?name=hello&version=1.0&architecture=amd64")), &found); err != nil {
+			t.Fatal(err)
+		}
+		if len(found.Records) != 1 || found.Records[0].Artifact == 0 {
+			return false
+		}
+		path = fmt.Sprintf("/api/v1/builds/%d/artifacts/%d/attestation", found.Records[0].Build, found.Records[0].Artifact)
+		return true
+	}
+	h.eventually(t, "the attestation", attested)
+	counted := func() bool { return strings.Contains(h.fetch(t, "/"), "equal: 1 of 1 package") }
+	h.eventually(t, "the package in the share", counted)
+	signature, err := link.Sign(key, b.artifacts[1])
+	if err != nil {
+		t.Fatal(err)
+	}
+	want, err := link.Encode(key.VerifierKey, b.artifacts[1], signature)
+	if got := h.fetch(t, path); err != nil || got != string(want) {
+		t.Errorf("got %s, want %s, %v", got, want, err)
+	}
+	public, err := link.PublicKey(key.VerifierKey)
+	if got := h.fetch(t, "/api/v1/meta/public-keys"); err != nil || !strings.Contains(got, strconv.Quote(public)) {
+		t.Errorf("got %s, want %q, %v", got, public, err)
+	}
+	if _, err := h.publisher.Withdraw(t.Context(), withdrawal(t, release, attest.RolePublisher, h.Publisher)); err != nil {
+		t.Fatal(err)
+	}
+	h.eventually(t, "the end of the attestation", func() bool { return !attested() })
+	h.eventually(t, "the share without the package", func() bool { return !counted() })
+}

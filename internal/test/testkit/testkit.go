@@ -1,0 +1,26 @@
+// Package testkit has what tests of any package need: checking errors, waiting, finding files of
+// the source tree, and skipping for a missing privilege. It imports only the standard library,
+// so it adds nothing to the time that linking a test takes.
+package testkit
+
+import (
+	"errors"
+	"testing"
+)
+
+// Check ends the test if any of the errors is not nil.
+func Check(t testing.TB, errs ...error) {
+	t.Helper()
+	if err := errors.Join(errs...); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// Must returns value, and panics if err is not nil. It is for preparing a test, where an error
+// is a fault of the test.
+func Must[T any](value T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return value
+}

@@ -1,0 +1,45 @@
+package testkit
+
+import (
+	"errors"
+	"testing"
+	"time"
+)
+
+// Patience limits every wait. It ends a test that hangs, and says nothing about speed.
+const Patience = 2 * time.Minute
+
+// The pause between two checks grows, so that a short wait ends soon and a long one leaves the
+// processor to others.
+const (
+	firstPause = 2 * time.Millisecond
+	maxPause   = 100 * time.Millisecond
+)
+
+// Await calls check until it returns nil. After [Patience] it ends the test with the last error,
+// which should say what check saw instead.
+func Await(t testing.TB, what string, check func() error) {
+	t.Helper()
+	deadline := time.Now().Add(Patience)
+	for pause := firstPause; ; pause = min(pause*3/2, maxPause) {
+		err := check()
+		if err == nil {
+			return
+		}
+		if time.Now().After(deadline) {
+			t.Fatalf("after %v, still waiting for: %s: %v", Patience, what, err)
+		}
+		<-time.After(pause)
+	}
+}
+
+// Eventually is [Await] for a condition that has nothing more to report.
+func Eventually(t testing.TB, what string, holds func() bool) {
+	t.Helper()
+	Await(t, what, func() error {
+		if !holds() {
+			return errors.New("it did not happen")
+		}
+		return nil
+	})
+}
