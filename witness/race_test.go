@@ -19,6 +19,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/translog"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/witness"
 )
 
@@ -138,15 +139,15 @@ func (deadly) Write([]byte) (int, error) {
 func spawn(t *testing.T, dir string, last int) (url string, end func()) {
 	t.Helper()
 	self, err := os.Executable()
-	must(t, err)
+	testkit.Check(t, err)
 	cmd := exec.CommandContext(t.Context(), self)
 	cmd.Env = append(os.Environ(), fmt.Sprintf("%s=%d %s", childVariable, last, dir))
 	cmd.Stderr = os.Stderr
 	out, err := cmd.StdoutPipe()
-	must(t, err)
-	must(t, cmd.Start())
+	testkit.Check(t, err)
+	testkit.Check(t, cmd.Start())
 	line, err := bufio.NewReader(out).ReadString('\n')
-	must(t, err)
+	testkit.Check(t, err)
 	return "http://" + strings.TrimSpace(line), func() {
 		_ = cmd.Process.Kill()
 		_ = cmd.Wait()
@@ -157,7 +158,7 @@ func TestKilledBetweenRememberingAndAnsweringItRemembers(t *testing.T) {
 	key := logKey(t, origin, 1)
 	log, other := newHistory(t, key, "writer", 20), newHistory(t, key, "another", 20)
 	dir := filepath.Join(t.TempDir(), "memory")
-	must(t, witness.Create(dir, witnessKey(t).VerifierKey))
+	testkit.Check(t, witness.Create(dir, witnessKey(t).VerifierKey))
 	url, end := spawn(t, dir, 2)
 	if status, _, text := post(t, url, log.request(t, 0, 10)); status != http.StatusOK {
 		t.Fatalf("first: %d %s", status, text)
@@ -193,14 +194,14 @@ func TestKilledAtAnyMomentItRemembersWhatItAnswered(t *testing.T) {
 	key := logKey(t, origin, 1)
 	log := newHistory(t, key, "writer", 400)
 	dir := filepath.Join(t.TempDir(), "memory")
-	must(t, witness.Create(dir, witnessKey(t).VerifierKey))
+	testkit.Check(t, witness.Create(dir, witnessKey(t).VerifierKey))
 	answered, old := int64(0), int64(0)
 	for round := range 8 {
 		url, end := spawn(t, dir, 0)
 		status, _, text := post(t, url, log.request(t, 0, answered))
 		if status == http.StatusConflict {
 			size, err := strconv.ParseInt(strings.TrimSpace(text), 10, 64)
-			must(t, err)
+			testkit.Check(t, err)
 			old = size
 		}
 		if old < answered {

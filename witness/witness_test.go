@@ -22,6 +22,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/translog"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/witness"
 )
 
@@ -32,13 +33,6 @@ var (
 	client = &http.Client{Timeout: time.Minute}
 )
 
-func must(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 func private(seed byte) ed25519.PrivateKey {
 	return ed25519.NewKeyFromSeed(bytes.Repeat([]byte{seed}, ed25519.SeedSize))
 }
@@ -46,14 +40,14 @@ func private(seed byte) ed25519.PrivateKey {
 func logKey(t testing.TB, name string, seed byte) attest.SigningKey {
 	t.Helper()
 	k, err := attest.NewSigningKey(name, private(seed))
-	must(t, err)
+	testkit.Check(t, err)
 	return k
 }
 
 func witnessKey(t testing.TB) attest.SigningKey {
 	t.Helper()
 	k, err := attest.NewCosigningKey("witness.example.net", private(99))
-	must(t, err)
+	testkit.Check(t, err)
 	return k
 }
 
@@ -78,7 +72,7 @@ func newHistory(t testing.TB, key attest.SigningKey, writer string, size int64) 
 	h := &history{key: key, origin: key.Name()}
 	for ; h.size < size; h.size++ {
 		stored, err := tlog.StoredHashes(h.size, fmt.Appendf(nil, "%s %d", writer, h.size), h)
-		must(t, err)
+		testkit.Check(t, err)
 		h.hashes = append(h.hashes, stored...)
 	}
 	return h
@@ -87,7 +81,7 @@ func newHistory(t testing.TB, key attest.SigningKey, writer string, size int64) 
 func (h *history) checkpoint(t testing.TB, size int64) []byte {
 	t.Helper()
 	root, err := tlog.TreeHash(size, h)
-	must(t, err)
+	testkit.Check(t, err)
 	return sign(t, fmt.Sprintf("%s\n%d\n%s\n", h.origin, size, root), h.key)
 }
 
@@ -97,7 +91,7 @@ func (h *history) request(t testing.TB, old, size int64) []byte {
 	r := translog.AddCheckpoint{Old: old, Checkpoint: h.checkpoint(t, size)}
 	if old > 0 && old < size {
 		proof, err := tlog.ProveTree(size, old, h)
-		must(t, err)
+		testkit.Check(t, err)
 		r.Proof = proof
 	}
 	return r.Marshal()
@@ -114,7 +108,7 @@ func sign(t testing.TB, text string, keys ...attest.SigningKey) []byte {
 		signers = append(signers, signer{k})
 	}
 	signed, err := note.Sign(&note.Note{Text: text}, signers...)
-	must(t, err)
+	testkit.Check(t, err)
 	return signed
 }
 
@@ -134,7 +128,7 @@ func newHouse(t testing.TB, logs ...attest.SigningKey) *house {
 	for _, k := range logs {
 		h.config.Logs = append(h.config.Logs, k.VerifierKey)
 	}
-	must(t, witness.Create(h.config.Dir, h.config.Key.VerifierKey))
+	testkit.Check(t, witness.Create(h.config.Dir, h.config.Key.VerifierKey))
 	h.open(t)
 	return h
 }
@@ -143,10 +137,10 @@ func newHouse(t testing.TB, logs ...attest.SigningKey) *house {
 func (h *house) open(t testing.TB) {
 	t.Helper()
 	if h.Witness != nil {
-		must(t, h.Close())
+		testkit.Check(t, h.Close())
 	}
 	w, err := witness.Open(h.config)
-	must(t, err)
+	testkit.Check(t, err)
 	server := httptest.NewServer(w.Handler())
 	t.Cleanup(server.Close)
 	h.Witness, h.url = w, server.URL
@@ -156,10 +150,10 @@ func (h *house) open(t testing.TB) {
 func post(t testing.TB, url string, body []byte) (int, string, string) {
 	t.Helper()
 	resp, err := client.Post(url+"/add-checkpoint", "", bytes.NewReader(body))
-	must(t, err)
+	testkit.Check(t, err)
 	defer resp.Body.Close()
 	text, err := io.ReadAll(resp.Body)
-	must(t, err)
+	testkit.Check(t, err)
 	return resp.StatusCode, resp.Header.Get("Content-Type"), string(text)
 }
 
@@ -184,9 +178,9 @@ func TestGrowingLogIsCosigned(t *testing.T) {
 func cosignGrowing(t *testing.T, key attest.SigningKey) {
 	log := newHistory(t, logKey(t, origin, 1), "writer", 300)
 	h := newHouse(t, log.key)
-	must(t, h.Close())
+	testkit.Check(t, h.Close())
 	h.Witness, h.config.Key, h.config.Dir = nil, key, filepath.Join(t.TempDir(), "memory")
-	must(t, witness.Create(h.config.Dir, key.VerifierKey))
+	testkit.Check(t, witness.Create(h.config.Dir, key.VerifierKey))
 	h.open(t)
 	known := translog.Witnesses{Keys: []attest.VerifierKey{h.config.Key.VerifierKey}, Quorum: 1}
 	old := int64(0)
@@ -213,7 +207,7 @@ func TestWhatDoesNotContinueIsRefused(t *testing.T) {
 	proven := func(old int64, of *history, size int64) []byte { return of.request(t, old, size) }
 	withProof := func(body []byte, proof ...tlog.Hash) []byte {
 		r, err := translog.ParseAddCheckpoint(body)
-		must(t, err)
+		testkit.Check(t, err)
 		r.Proof = proof
 		return r.Marshal()
 	}
@@ -289,9 +283,9 @@ func TestOnlyKnownLogsAreHeard(t *testing.T) {
 		{http.MethodGet, "/add-checkpoint", http.StatusMethodNotAllowed}, {http.MethodPut, "/add-checkpoint", http.StatusMethodNotAllowed}, {http.MethodPost, "/", http.StatusNotFound},
 	} {
 		req, err := http.NewRequestWithContext(t.Context(), c.method, h.url+c.path, nil)
-		must(t, err)
+		testkit.Check(t, err)
 		resp, err := client.Do(req)
-		must(t, err)
+		testkit.Check(t, err)
 		resp.Body.Close()
 		if resp.StatusCode != c.status {
 			t.Errorf("%s %s: status %d, want %d", c.method, c.path, resp.StatusCode, c.status)
@@ -325,10 +319,10 @@ func TestMonitorsReadTheLastCheckpointOfEachLog(t *testing.T) {
 	h := newHouse(t, log.key)
 	get := func(path string) (int, string) {
 		resp, err := client.Get(h.url + path)
-		must(t, err)
+		testkit.Check(t, err)
 		defer resp.Body.Close()
 		body, err := io.ReadAll(resp.Body)
-		must(t, err)
+		testkit.Check(t, err)
 		return resp.StatusCode, string(body)
 	}
 	path := "/" + attest.SHA256([]byte(origin)).String() + "/checkpoint"
@@ -365,7 +359,7 @@ func TestOnlyWhatMayProveAForkIsCountedAndKept(t *testing.T) {
 		registry := prometheus.NewRegistry()
 		registry.MustRegister(h.Collectors()...)
 		families, err := registry.Gather()
-		must(t, err)
+		testkit.Check(t, err)
 		for _, f := range families {
 			if f.GetName() == "reprosign_witness_contradictions_total" {
 				return int(f.GetMetric()[0].GetCounter().GetValue())
@@ -417,12 +411,12 @@ func TestWithoutItsMemoryAWitnessSaysNothing(t *testing.T) {
 	if err := witness.Create(h.config.Dir, h.config.Key.VerifierKey); err == nil {
 		t.Error("memory made anew over the old one")
 	}
-	must(t, h.Close())
+	testkit.Check(t, h.Close())
 	file := filepath.Join(h.config.Dir, attest.SHA256([]byte(origin)).String()+".checkpoint")
 	good, err := os.ReadFile(file)
-	must(t, err)
+	testkit.Check(t, err)
 	owner, err := os.ReadFile(filepath.Join(h.config.Dir, "witness"))
-	must(t, err)
+	testkit.Check(t, err)
 	for what, c := range map[string]struct{ file, text, want string }{
 		"changed":           {file, strings.Replace(string(good), "\n3\n", "\n2\n", 1), "was changed"},
 		"cut off":           {file, string(good[:len(good)-10]), "was changed"},
@@ -431,12 +425,12 @@ func TestWithoutItsMemoryAWitnessSaysNothing(t *testing.T) {
 		"of another key":    {filepath.Join(h.config.Dir, "witness"), strings.Replace(string(owner), "net+", "com+", 1), "belongs to key"},
 	} {
 		before, err := os.ReadFile(c.file)
-		must(t, err)
-		must(t, os.WriteFile(c.file, []byte(c.text), 0o600))
+		testkit.Check(t, err)
+		testkit.Check(t, os.WriteFile(c.file, []byte(c.text), 0o600))
 		if w, err := witness.Open(h.config); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v, %v", what, w, err)
 		}
-		must(t, os.WriteFile(c.file, before, 0o600))
+		testkit.Check(t, os.WriteFile(c.file, before, 0o600))
 	}
 	empty := h.config
 	empty.Dir = t.TempDir()
@@ -455,17 +449,17 @@ func TestALogWhoseCheckpointIsGoneIsNotBegunAnew(t *testing.T) {
 	h.want(t, "first of another", other.request(t, 0, 2), http.StatusOK)
 	list := filepath.Join(h.config.Dir, "cosigned")
 	for _, gone := range []string{origin, "other.example.org"} {
-		must(t, h.Close())
+		testkit.Check(t, h.Close())
 		file := filepath.Join(h.config.Dir, attest.SHA256([]byte(gone)).String()+".checkpoint")
-		must(t, os.Rename(file, file+".away"))
+		testkit.Check(t, os.Rename(file, file+".away"))
 		w, err := witness.Open(h.config)
 		for _, part := range []string{gone, file, "is missing", "new key"} {
 			if err == nil || !strings.Contains(err.Error(), part) {
 				t.Errorf("opened %v, %v; want an error that says %q", w, err, part)
 			}
 		}
-		must(t, os.Rename(file+".away", file))
-		must(t, os.Remove(list)) // as of a memory that is older than the list: it is made again
+		testkit.Check(t, os.Rename(file+".away", file))
+		testkit.Check(t, os.Remove(list)) // as of a memory that is older than the list: it is made again
 		h.Witness = nil
 		h.open(t)
 	}
@@ -477,9 +471,9 @@ func TestACrashBetweenCheckpointAndListLosesNothing(t *testing.T) {
 	log := newHistory(t, logKey(t, origin, 1), "writer", 5)
 	h := newHouse(t, log.key)
 	list := filepath.Join(h.config.Dir, "cosigned")
-	must(t, os.MkdirAll(list+".new/in-the-way", 0o700)) // where the list would be written
+	testkit.Check(t, os.MkdirAll(list+".new/in-the-way", 0o700)) // where the list would be written
 	h.want(t, "without a list", log.request(t, 0, 3), http.StatusInternalServerError)
-	must(t, os.RemoveAll(list+".new"))
+	testkit.Check(t, os.RemoveAll(list+".new"))
 	h.open(t)
 	h.want(t, "from the beginning", log.request(t, 0, 3), http.StatusConflict)
 	h.want(t, "from where it was", log.request(t, 3, 5), http.StatusOK)
@@ -494,20 +488,20 @@ func TestNothingIsAnsweredThatTheDiskDoesNotHave(t *testing.T) {
 	h.want(t, "first", log.request(t, 0, 3), http.StatusOK)
 	file := filepath.Join(h.config.Dir, attest.SHA256([]byte(origin)).String()+".checkpoint")
 	// A directory where the new file would be written.
-	must(t, os.MkdirAll(file+".new/in-the-way", 0o700))
+	testkit.Check(t, os.MkdirAll(file+".new/in-the-way", 0o700))
 	if text := h.want(t, "disk broken", log.request(t, 3, 5), http.StatusInternalServerError); strings.Contains(text, "—") || strings.Contains(text, h.config.Dir) {
 		t.Errorf("answer with a broken disk: %q", text)
 	}
-	must(t, os.RemoveAll(file+".new"))
+	testkit.Check(t, os.RemoveAll(file+".new"))
 	// What a crash leaves of a write that never ended is no memory.
-	must(t, os.WriteFile(file+".new", []byte("half a checkp"), 0o600))
+	testkit.Check(t, os.WriteFile(file+".new", []byte("half a checkp"), 0o600))
 	h.open(t)
 	h.want(t, "disk whole again", log.request(t, 3, 5), http.StatusOK)
 }
 
 func TestWitnessIsOpenedOnlyWithWhatMakesOne(t *testing.T) {
 	good := newHouse(t, logKey(t, origin, 1))
-	must(t, good.Close())
+	testkit.Check(t, good.Close())
 	for what, spoil := range map[string]func(c *witness.Config){
 		"no logs":        func(c *witness.Config) { c.Logs = nil },
 		"log twice":      func(c *witness.Config) { c.Logs = slices.Concat(c.Logs, c.Logs) },

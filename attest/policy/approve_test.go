@@ -9,6 +9,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 var approvedKey = strings.Repeat("B", 40)
@@ -30,13 +31,13 @@ func approval(t *testing.T, change func(*attest.SigningApproval), keys ...attest
 	t.Helper()
 	a := attest.SigningApproval{Log: "log.example.org", Suite: "stable", Reason: "release", At: opened, Until: opened.Add(day)}
 	tag := attest.Tag{Commit: strings.Repeat("a", 40), Name: "v1", Tagger: "Team", Email: "team@example.org", At: opened, Zone: "+0000", Message: "release\n"}
-	if err := a.SetTag("hello", must(tag.Text())); err != nil {
+	if err := a.SetTag("hello", testkit.Must(tag.Text())); err != nil {
 		t.Fatal(err)
 	}
 	if change != nil {
 		change(&a)
 	}
-	e := must(a.Seal(keys[0]))
+	e := testkit.Must(a.Seal(keys[0]))
 	for _, key := range keys[1:] {
 		if err := e.AddSignature(key); err != nil {
 			t.Fatal(err)
@@ -58,7 +59,7 @@ func TestEachEligibleApproverCountsOnce(t *testing.T) {
 			t.Fatalf("at %v: %+v, %v", at, got, err)
 		}
 		expected := approval(t, nil, approver("dora"), approver("emil"))
-		if !slices.Equal(must(got.Envelope.Encode()), must(expected.Encode())) {
+		if !slices.Equal(testkit.Must(got.Envelope.Encode()), testkit.Must(expected.Encode())) {
 			t.Errorf("the envelope to publish has the signatures %+v", got.Envelope.Signatures)
 		}
 	}
@@ -90,7 +91,7 @@ func TestAnApprovalIsRefusedWithItsCause(t *testing.T) {
 		"no envelope":        {is: attest.ErrMalformed},
 		"a policy":           {envelope: sign(t, approvingPolicy(), "ann", "bob"), is: attest.ErrMalformed},
 		"no signatures":      {envelope: &attest.Envelope{Payload: good.Payload, PayloadType: good.PayloadType}, is: attest.ErrMalformed},
-		"another statement":  {envelope: must(attest.Seal(attest.StatementType, []byte("{}"), dora)), is: attest.ErrMalformed},
+		"another statement":  {envelope: testkit.Must(attest.Seal(attest.StatementType, []byte("{}"), dora)), is: attest.ErrMalformed},
 		"one approver":       {envelope: approval(t, nil, dora), is: policy.ErrTooFewApprovers, says: "1 of the 2 required signed (dora); it needs 1 more of: ann, emil"},
 		"one approver twice": {envelope: approval(t, nil, dora, dora), is: policy.ErrTooFewApprovers, says: "dora signed more than once"},
 		"one key under two names": {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 func TestInvalidApproversAndRulesAreRefused(t *testing.T) {
@@ -78,15 +79,15 @@ func TestApprovalsAreOfFormat3InYAMLAndJSON(t *testing.T) {
 	onlyApprovers, onlyCertificate := newPolicy(2, 0, "alpha", "beta"), approvingPolicy()
 	onlyApprovers.Approvers, onlyCertificate.Approvers, onlyCertificate.Suites[0].Approvals = onlyCertificate.Approvers, nil, nil
 	for i, p := range []policy.Policy{approvingPolicy(), onlyApprovers, onlyCertificate} {
-		signed := must(p.Encode())
-		typed, parsed := must(policy.ParseYAML(must(p.YAML()))), must(policy.Parse(signed))
-		if p.Format() != 3 || !slices.Equal(must(typed.Encode()), signed) || !slices.Equal(must(parsed.Encode()), signed) {
+		signed := testkit.Must(p.Encode())
+		typed, parsed := testkit.Must(policy.ParseYAML(testkit.Must(p.YAML()))), testkit.Must(policy.Parse(signed))
+		if p.Format() != 3 || !slices.Equal(testkit.Must(typed.Encode()), signed) || !slices.Equal(testkit.Must(parsed.Encode()), signed) {
 			t.Errorf("policy %d is of format %d, or changes when it is read:\n%s", i, p.Format(), signed)
 		}
 	}
 	// Neither may be taken for the default, which lets the admins approve.
 	for _, member := range []string{"threshold: 0", "approvers: []"} {
-		text := strings.Replace(string(must(approvingPolicy().YAML())), "- kind: file", "- {kind: file, "+member+"}", 1)
+		text := strings.Replace(string(testkit.Must(approvingPolicy().YAML())), "- kind: file", "- {kind: file, "+member+"}", 1)
 		if _, err := policy.ParseYAML([]byte(text)); !strings.Contains(fmt.Sprint(err), "approval") {
 			t.Errorf("%s: got %v", member, err)
 		}

@@ -7,11 +7,12 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // after returns the policy that follows e, unsigned.
 func after(e *attest.Envelope, change func(*policy.Policy)) policy.Policy {
-	p := must(policy.Parse(e.Payload))
+	p := testkit.Must(policy.Parse(e.Payload))
 	p.Serial++
 	p.Previous = e.Digest()
 	if change != nil {
@@ -85,22 +86,22 @@ func TestAChainRefuses(t *testing.T) {
 			return sign(t, after(one, func(p *policy.Policy) { p.Previous = digest("other") }), "ann", "bob")
 		}, policy.ErrBroken},
 		"a second policy 1": {func(t *testing.T, one *attest.Envelope) *attest.Envelope {
-			p := must(policy.Parse(one.Payload))
+			p := testkit.Must(policy.Parse(one.Payload))
 			quota(7)(&p)
 			return sign(t, p, "ann", "bob")
 		}, policy.ErrTwoPolicies},
 		"a second policy 1 by nobody": {func(t *testing.T, one *attest.Envelope) *attest.Envelope {
-			p := must(policy.Parse(one.Payload))
+			p := testkit.Must(policy.Parse(one.Payload))
 			stranger(&p)
 			return sign(t, p, "xin", "yan")
 		}, policy.ErrNotSigned},
 		"a statement": {func(t *testing.T, one *attest.Envelope) *attest.Envelope {
-			return must(attest.Seal(attest.StatementType, one.Payload, admin("ann")))
+			return testkit.Must(attest.Seal(attest.StatementType, one.Payload, admin("ann")))
 		}, attest.ErrMalformed},
 		"nothing": {func(*testing.T, *attest.Envelope) *attest.Envelope { return nil }, attest.ErrMalformed},
 		"an invalid policy": {func(t *testing.T, one *attest.Envelope) *attest.Envelope {
 			p := after(one, quota(0))
-			e := must(attest.Seal(attest.PolicyType, must(attest.MarshalCanonical(p)), admin("ann")))
+			e := testkit.Must(attest.Seal(attest.PolicyType, testkit.Must(attest.MarshalCanonical(p)), admin("ann")))
 			return e
 		}, attest.ErrMalformed},
 	} {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // withArchive gives a policy the archives of the golden one.
@@ -131,16 +132,16 @@ var breaches = map[string]struct {
 	"witness without operator":   {witnesses(1, witness("w", "")), `witness "w": operator`},
 	"witness twice":              {witnesses(1, witness("w", "w"), witness("w", "w")), `witness "w": its name or its key is listed twice`},
 	"witness under two names": {func(p *policy.Policy) {
-		again := must(attest.NewCosignatureKey("again", witness("w", "w").Key.Public().(ed25519.PublicKey)))
+		again := testkit.Must(attest.NewCosignatureKey("again", witness("w", "w").Key.Public().(ed25519.PublicKey)))
 		witnesses(1, witness("w", "w"), policy.Witness{Key: again, Operator: "again"})(p)
 	}, `witness "again": its name or its key is listed twice`},
 	"witness with another kind of key": {witnesses(1, policy.Witness{Key: edKey("w", "w").VerifierKey, Operator: "w"}), "key is Ed25519, expected"},
 	"the log as its own witness": {func(p *policy.Policy) {
-		own := must(attest.NewCosignatureKey("w", p.Log.Key.Public().(ed25519.PublicKey)))
+		own := testkit.Must(attest.NewCosignatureKey("w", p.Log.Key.Public().(ed25519.PublicKey)))
 		witnesses(1, policy.Witness{Key: own, Operator: "w"})(p)
 	}, `witness "w" has the same key as log "log.example.org"`},
 	"a rebuilder as a witness": {func(p *policy.Policy) {
-		own := must(attest.NewCosignatureKey("w", p.Rebuilders[0].Key.Public().(ed25519.PublicKey)))
+		own := testkit.Must(attest.NewCosignatureKey("w", p.Rebuilders[0].Key.Public().(ed25519.PublicKey)))
 		witnesses(1, policy.Witness{Key: own, Operator: "w"})(p)
 	}, `rebuilder "alpha" has the same key as witness "w"`},
 	"a cosignature key that votes": {func(p *policy.Policy) { p.Rebuilders[0].Key = witness("alpha", "w").Key }, `rebuilder "alpha": key is`},

@@ -9,6 +9,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // quarrel is a dispute with what it was made of, for tests to change.
@@ -62,7 +63,7 @@ func (q *quarrel) show(t testing.TB, statement *attest.Envelope) {
 // confirm seals the receipt and makes the complaint name it.
 func (q *quarrel) confirm(t testing.TB, coordinator attest.SigningKey) {
 	t.Helper()
-	q.Receipt = must(q.receipt.Seal(coordinator))
+	q.Receipt = testkit.Must(q.receipt.Seal(coordinator))
 	q.said = attest.Complaint{
 		Rebuilder: q.by.Name(), Release: q.release.ID, Decision: q.Decision.Digest(), Statement: q.Statement.Digest(),
 		Receipt: q.Receipt.Digest(), Issued: evidencetest.Opened + 120,
@@ -72,7 +73,7 @@ func (q *quarrel) confirm(t testing.TB, coordinator attest.SigningKey) {
 
 func (q *quarrel) complain(t testing.TB, key attest.SigningKey) {
 	t.Helper()
-	q.Complaint = must(q.said.Seal(key))
+	q.Complaint = testkit.Must(q.said.Seal(key))
 }
 
 func TestACountedVoteThatADecisionLacksJustifiesAComplaint(t *testing.T) {
@@ -162,7 +163,7 @@ func TestAComplaintIsUnjustified(t *testing.T) {
 		}, "the statement is about release"},
 		"with a decision that no signer made": {func(t *testing.T, q *quarrel) {
 			d := q.release.Decided()
-			q.Decision = must(d.Seal(evidencetest.P256Key(t, "impostor", d.Signer)))
+			q.Decision = testkit.Must(d.Seal(evidencetest.P256Key(t, "impostor", d.Signer)))
 			q.said.Decision = q.Decision.Digest()
 			q.complain(t, q.by)
 		}, "signature"},
@@ -171,21 +172,21 @@ func TestAComplaintIsUnjustified(t *testing.T) {
 			q.show(t, q.release.Votes[0])
 		}, "the decision lists the statement"},
 		"about a vote of too little isolation": {func(t *testing.T, q *quarrel) {
-			vote := must(attest.ParseRebuild(q.Statement.Payload))
+			vote := testkit.Must(attest.ParseRebuild(q.Statement.Payload))
 			vote.Isolation = attest.IsolationNone
-			q.show(t, must(vote.Seal(q.by)))
+			q.show(t, testkit.Must(vote.Seal(q.by)))
 		}, "isolation"},
 		"by one with enough statements listed": {func(t *testing.T, q *quarrel) {
 			d := q.release.Decided()
 			for i := range policy.MaxListed {
-				vote := must(attest.ParseRebuild(q.Statement.Payload))
+				vote := testkit.Must(attest.ParseRebuild(q.Statement.Payload))
 				vote.Log = digest(fmt.Sprint("build ", i))
-				e := must(vote.Seal(q.by))
+				e := testkit.Must(vote.Seal(q.by))
 				q.Listed = append(q.Listed, e, e)
 				d.Votes = append(d.Votes, e.Digest())
 			}
 			attest.SortDigests(d.Votes)
-			q.Decision = must(d.Seal(q.world.Signer))
+			q.Decision = testkit.Must(d.Seal(q.world.Signer))
 			q.said.Decision = q.Decision.Digest()
 			q.complain(t, q.by)
 		}, "lists 8 statements of this rebuilder"},

@@ -7,6 +7,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // evaluation is a case under the policy 2 of alpha, beta, gamma without
@@ -76,7 +77,7 @@ var lists = func() map[attest.Digest]attest.Artifacts {
 
 func claimA(c *policy.Case) {
 	files := lists[digest("x")][:1]
-	c.Claim = &attest.Claim{Files: &files, Set: must(files.SetDigest())}
+	c.Claim = &attest.Claim{Files: &files, Set: testkit.Must(files.SetDigest())}
 	copy(c.Claim.Salt[:], attest.PartialSalt)
 	c.Request.Claim, c.Lists = c.Claim.Digest(), lists
 }

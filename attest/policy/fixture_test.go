@@ -14,6 +14,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 const (
@@ -22,45 +23,38 @@ const (
 	day    = 24 * time.Hour
 )
 
-func must[T any](v T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return v
-}
-
 // edKey and ecKey are the same keys in every run. Property tests ask for them
 // thousands of times.
 func edKey(name, seed string) attest.SigningKey {
 	return once("ed25519 "+name+" "+seed, func() attest.SigningKey {
 		sum := sha256.Sum256([]byte("ed25519 " + seed))
-		return must(attest.NewSigningKey(name, ed25519.NewKeyFromSeed(sum[:])))
+		return testkit.Must(attest.NewSigningKey(name, ed25519.NewKeyFromSeed(sum[:])))
 	})
 }
 
 func ecKey(name, seed string) attest.SigningKey {
 	return once("p256 "+name+" "+seed, func() attest.SigningKey {
 		sum := sha256.Sum256([]byte("p256 " + seed))
-		return must(attest.NewSigningKey(name, must(ecdsa.ParseRawPrivateKey(elliptic.P256(), sum[:]))))
+		return testkit.Must(attest.NewSigningKey(name, testkit.Must(ecdsa.ParseRawPrivateKey(elliptic.P256(), sum[:]))))
 	})
 }
 
 // witness is a witness whose key follows from its name.
 func witness(name, operator string) policy.Witness {
 	public := edKey(name, "witness "+name).Public().(ed25519.PublicKey)
-	return policy.Witness{Key: must(attest.NewCosignatureKey(name, public)), Operator: operator}
+	return policy.Witness{Key: testkit.Must(attest.NewCosignatureKey(name, public)), Operator: operator}
 }
 
 func nkey(seed string) string {
 	return once("nkey "+seed, func() string {
 		sum := sha256.Sum256([]byte("nkey " + seed))
-		return must(must(nkeys.FromRawSeed(nkeys.PrefixByteUser, sum[:])).PublicKey())
+		return testkit.Must(testkit.Must(nkeys.FromRawSeed(nkeys.PrefixByteUser, sum[:])).PublicKey())
 	})
 }
 
 // natsForm spells a party's Ed25519 key as the public key of a NATS connection.
 func natsForm(k attest.VerifierKey) string {
-	return string(must(nkeys.Encode(nkeys.PrefixByteUser, k.Public().(ed25519.PublicKey))))
+	return string(testkit.Must(nkeys.Encode(nkeys.PrefixByteUser, k.Public().(ed25519.PublicKey))))
 }
 
 var made sync.Map

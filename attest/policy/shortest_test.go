@@ -9,6 +9,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // link is a policy of a drawn chain, with the names of those who signed it.
@@ -45,7 +46,7 @@ func drawChain(t *rapid.T, most int) ([]*attest.Envelope, []link) {
 		signers = append(signers, rapid.SliceOfDistinct(rapid.SampledFrom(names), rapid.ID).Draw(t, "and")...)
 		slices.Sort(signers)
 		signers = slices.Compact(signers)
-		e := must(p.Seal(admin(signers[0])))
+		e := testkit.Must(p.Seal(admin(signers[0])))
 		for _, name := range signers[1:] {
 			if err := e.AddSignature(admin(name)); err != nil {
 				t.Fatal(err)
@@ -61,14 +62,14 @@ func drawChain(t *rapid.T, most int) ([]*attest.Envelope, []link) {
 func leads(all, given []*attest.Envelope) bool {
 	serial := map[*attest.Envelope]uint64{}
 	for _, e := range all {
-		serial[e] = must(policy.Parse(e.Payload)).Serial
+		serial[e] = testkit.Must(policy.Parse(e.Payload)).Serial
 	}
 	last := serial[given[len(given)-1]]
 	for _, e := range all {
 		if serial[e] > last {
 			break
 		}
-		c := must(policy.Pin(e))
+		c := testkit.Must(policy.Pin(e))
 		for _, g := range given {
 			if serial[g] > c.Newest().Serial && c.Add(g) != nil {
 				return false
@@ -115,7 +116,7 @@ func bundleShortest(t *testing.T, most int) {
 	t.Helper()
 	rapid.Check(t, func(t *rapid.T) {
 		all, links := drawChain(t, most)
-		c := must(policy.Pin(all[0]))
+		c := testkit.Must(policy.Pin(all[0]))
 		for _, e := range all[1:] {
 			if err := c.Add(e); err != nil {
 				t.Fatal(err)
@@ -162,7 +163,7 @@ func TestPoliciesOfTheSameAdminsAreAllSkipped(t *testing.T) {
 	kept := func(also ...attest.Digest) string {
 		var got []uint64
 		for _, e := range c.To(chain[80].Digest(), also...) {
-			got = append(got, must(policy.Parse(e.Payload)).Serial)
+			got = append(got, testkit.Must(policy.Parse(e.Payload)).Serial)
 		}
 		return fmt.Sprint(got)
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 func robbed() policy.Policy {
@@ -34,11 +35,11 @@ func TestAStolenKeyDoesNotCountFromItsEntryOn(t *testing.T) {
 func TestStolenKeysAreWrittenInFormat3AndExplained(t *testing.T) {
 	t.Parallel()
 	p := robbed()
-	payload, text := must(p.Encode()), must(p.YAML())
-	if parsed := must(policy.Parse(payload)); parsed.Format() != 3 {
+	payload, text := testkit.Must(p.Encode()), testkit.Must(p.YAML())
+	if parsed := testkit.Must(policy.Parse(payload)); parsed.Format() != 3 {
 		t.Errorf("format %d", parsed.Format())
 	}
-	if again := must(must(policy.ParseYAML(text)).Encode()); !bytes.Equal(again, payload) {
+	if again := testkit.Must(testkit.Must(policy.ParseYAML(text)).Encode()); !bytes.Equal(again, payload) {
 		t.Errorf("from YAML: %s", again)
 	}
 	if _, err := policy.ParseYAML(bytes.Replace(text, []byte("since: 17"), nil, 1)); err == nil || !strings.Contains(err.Error(), "since is missing") {

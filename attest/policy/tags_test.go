@@ -15,6 +15,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 var tagRule = evidencetest.TagRule
@@ -155,13 +156,13 @@ func TestEveryKeySurvivesYAML(t *testing.T) {
 		p := gitPolicy(tagRule("*", "ann"))
 		p.Suites[0].Tags[0].Keys = append(p.Suites[0].Tags[0].Keys, policy.TagKey{OpenPGP: key})
 		p.Suites[0].Images = []string{"[::1]:5000/builder:3.13@sha256:" + strings.Repeat("1a", 32)}
-		again, err := policy.ParseYAML(must(p.YAML()))
-		if err != nil || !bytes.Equal(must(p.Encode()), must(again.Encode())) {
+		again, err := policy.ParseYAML(testkit.Must(p.YAML()))
+		if err != nil || !bytes.Equal(testkit.Must(p.Encode()), testkit.Must(again.Encode())) {
 			t.Errorf("key %x: %v", key, err)
 		}
 	}
 	for _, line := range []string{"1234", "true", "null", "0x10", "1e10", "+123", "0o17", "NULL", "////"} {
-		survives(append(make([]byte, 57), must(base64.StdEncoding.DecodeString(line))...))
+		survives(append(make([]byte, 57), testkit.Must(base64.StdEncoding.DecodeString(line))...))
 	}
 	survives(bytes.Repeat([]byte{0xd7, 0x5d, 0x75}, policy.MaxTagKey/3)) // lines of digits
 }
@@ -172,10 +173,10 @@ func TestAdminsSeeWhoseKeyItIs(t *testing.T) {
 	if out, err := exec.CommandContext(t.Context(), "ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-C", "", "-f", file).CombinedOutput(); err != nil {
 		t.Fatalf("ssh-keygen: %v: %s", err, out)
 	}
-	listed := strings.Fields(string(must(exec.CommandContext(t.Context(), "ssh-keygen", "-l", "-f", file).Output())))
+	listed := strings.Fields(string(testkit.Must(exec.CommandContext(t.Context(), "ssh-keygen", "-l", "-f", file).Output())))
 	ann, bob := evidencetest.Certify(t, "ann"), evidencetest.Certify(t, "bob")
 	p := gitPolicy(policy.TagRule{Source: "hello", Keys: []policy.TagKey{
-		{OpenPGP: ann.Binary()}, {SSH: strings.TrimSpace(string(must(os.ReadFile(file + ".pub"))))},
+		{OpenPGP: ann.Binary()}, {SSH: strings.TrimSpace(string(testkit.Must(os.ReadFile(file + ".pub"))))},
 	}})
 	want := []string{
 		"  Source hello is released only from a Git tag that is signed by OpenPGP key " + ann.Fingerprint() + ` ("ann <ann@example.org>") or SSH key ` + listed[1] + " (ssh-ed25519).",
@@ -184,7 +185,7 @@ func TestAdminsSeeWhoseKeyItIs(t *testing.T) {
 	if diff := cmp.Diff(want, slices.DeleteFunc(p.Sentences(), func(s string) bool { return !strings.Contains(s, " tag ") })); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
-	misleading := bytes.Replace(must(p.YAML()), []byte(ann.Fingerprint()), []byte(bob.Fingerprint()), 1)
+	misleading := bytes.Replace(testkit.Must(p.YAML()), []byte(ann.Fingerprint()), []byte(bob.Fingerprint()), 1)
 	if _, err := policy.ParseYAML(misleading); err == nil || !strings.Contains(err.Error(), "is not that of this OpenPGP key "+ann.Fingerprint()) {
 		t.Errorf("YAML with the fingerprint of another key: %v", err)
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // newer returns a policy that only a later program reads, signed by some admins.
@@ -19,7 +20,7 @@ func newer(t *testing.T, p policy.Policy, format uint64, admins ...string) *atte
 
 func signPayload(t *testing.T, payload []byte, admins ...string) *attest.Envelope {
 	t.Helper()
-	e := must(attest.Seal(attest.PolicyType, payload, admin(admins[0])))
+	e := testkit.Must(attest.Seal(attest.PolicyType, payload, admin(admins[0])))
 	for _, name := range admins[1:] {
 		if err := e.AddSignature(admin(name)); err != nil {
 			t.Fatal(err)
@@ -38,7 +39,7 @@ func TestAPolicyThatCannotBeReadCountsIfTheNewestAdminsSignedIt(t *testing.T) {
 		t.Fatal(err)
 	}
 	three := after(two, nil)
-	invalid := must(after(two, nil).Encode())
+	invalid := testkit.Must(after(two, nil).Encode())
 	invalid = []byte(strings.Replace(string(invalid), `"mode":"enforce"`, `"mode":"observe"`, 1))
 	unread := func(text string) func(error) bool {
 		return func(err error) bool {
@@ -63,7 +64,7 @@ func TestAPolicyThatCannotBeReadCountsIfTheNewestAdminsSignedIt(t *testing.T) {
 		"signed by one admin":           {newer(t, three, 7, "bob"), refused(policy.ErrNotSigned)},
 		"signed twice by one admin":     {newer(t, three, 7, "bob", "bob"), refused(policy.ErrNotSigned)},
 		"signed by a former admin":      {newer(t, three, 7, "ann", "bob"), refused(policy.ErrNotSigned)},
-		"older than the newest":         {newer(t, must(policy.Parse(one.Payload)), 7, "bob", "cem"), refused(policy.ErrStale)},
+		"older than the newest":         {newer(t, testkit.Must(policy.Parse(one.Payload)), 7, "bob", "cem"), refused(policy.ErrStale)},
 		"signed without being a policy": {signPayload(t, []byte("hello"), "bob", "cem"), refused(attest.ErrMalformed)},
 		"signed without a serial":       {signPayload(t, []byte(`{"format":7}`), "bob", "cem"), refused(attest.ErrMalformed)},
 	} {
@@ -85,7 +86,7 @@ func TestAnOlderPolicyThatCannotBeReadIsKnownByItsDigest(t *testing.T) {
 	old := newer(t, one, 7, "ann", "bob")
 	p := one
 	p.Serial, p.Previous = 2, old.Digest()
-	c := must(policy.Pin(sign(t, p, "ann", "bob")))
+	c := testkit.Must(policy.Pin(sign(t, p, "ann", "bob")))
 	if err := c.Precede(old); !errors.Is(err, policy.ErrUnreadable) || !strings.Contains(err.Error(), "policy 1 is of format 7") {
 		t.Errorf("got %v", err)
 	}
@@ -97,7 +98,7 @@ func TestAnOlderPolicyThatCannotBeReadIsKnownByItsDigest(t *testing.T) {
 // Whatever else a policy says, its head is read: or it has none.
 func FuzzTheHeadOfAPolicyIsReadWithAnyFurtherMembers(f *testing.F) {
 	p := newPolicy(2, 0, "alpha", "beta", "gamma")
-	f.Add(must(p.Encode()))
+	f.Add(testkit.Must(p.Encode()))
 	f.Add([]byte(`{"format":2,"serial":3,"suites":[{"x":[[[]]]}]}`))
 	f.Add([]byte(`{"format":2,"format":3,"serial":3}`))
 	f.Add([]byte(`{"serial":1e0}`))

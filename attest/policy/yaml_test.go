@@ -16,6 +16,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 var update = flag.Bool("update", false, "rewrite the golden files")
@@ -60,8 +61,8 @@ func goldenWitnessed() policy.Policy {
 // type ML-DSA-44, and properties of SLSA.
 func goldenMLDSA44() policy.Policy {
 	p := goldenWitnessed()
-	private := must(mldsa.NewPrivateKey(mldsa.MLDSA44(), make([]byte, mldsa.PrivateKeySize)))
-	p.Witnesses.Keys[2].Key = must(attest.NewCosigningKey("three", private)).VerifierKey
+	private := testkit.Must(mldsa.NewPrivateKey(mldsa.MLDSA44(), make([]byte, mldsa.PrivateKeySize)))
+	p.Witnesses.Keys[2].Key = testkit.Must(attest.NewCosigningKey("three", private)).VerifierKey
 	p.SLSAProperties = true
 	return p
 }
@@ -117,7 +118,7 @@ func TestYAMLAndJSONSayTheSame(t *testing.T) {
 	t.Parallel()
 	for _, g := range goldens {
 		p := g.policy()
-		yaml, json := must(p.YAML()), must(p.Encode())
+		yaml, json := testkit.Must(p.YAML()), testkit.Must(p.Encode())
 		if *update {
 			for name, data := range map[string][]byte{g.yaml: yaml, g.json: json} {
 				if err := os.WriteFile(name, data, 0o600); err != nil {
@@ -135,10 +136,10 @@ func TestYAMLAndJSONSayTheSame(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := must(fromYAML.Encode()); !bytes.Equal(got, json) {
+		if got := testkit.Must(fromYAML.Encode()); !bytes.Equal(got, json) {
 			t.Errorf("%s says %s, want %s", g.yaml, got, json)
 		}
-		if got := must(must(policy.Parse(json)).YAML()); !bytes.Equal(got, yaml) {
+		if got := testkit.Must(testkit.Must(policy.Parse(json)).YAML()); !bytes.Equal(got, yaml) {
 			t.Errorf("%s says\n%s\nwant\n%s", g.json, got, yaml)
 		}
 	}
@@ -204,9 +205,9 @@ func TestYAMLIsWhatAdminsType(t *testing.T) {
 	t.Parallel()
 	p := golden()
 	p.Suites[0].Certificates[0].Fingerprint = strings.Repeat("0123456789", 4)
-	p.Suites[0].Recipes[0] = must(attest.ParseDigest(strings.Repeat("1", 60) + "e100"))
+	p.Suites[0].Recipes[0] = testkit.Must(attest.ParseDigest(strings.Repeat("1", 60) + "e100"))
 	p.Publishers[0].Sources = []string{"*", "null", "true", "1.5", "0x10", "~", "-", "a:b", "#c", "yes", "&d", "2023-11-14"}
-	yaml := must(p.YAML())
+	yaml := testkit.Must(p.YAML())
 	// Times need no quotes, and comments are free.
 	typed := "# the second one\n" + strings.ReplaceAll(string(yaml), `"2023-11-14T22:13:20Z"`, "2023-11-14T22:13:20Z # a comment")
 	for _, y := range []string{string(yaml), typed} {
@@ -214,7 +215,7 @@ func TestYAMLIsWhatAdminsType(t *testing.T) {
 		if err != nil {
 			t.Fatalf("%v\n%s", err, y)
 		}
-		if diff := cmp.Diff(string(must(p.Encode())), string(must(got.Encode()))); diff != "" {
+		if diff := cmp.Diff(string(testkit.Must(p.Encode())), string(testkit.Must(got.Encode()))); diff != "" {
 			t.Errorf("policy (-want +got):\n%s", diff)
 		}
 	}
@@ -222,7 +223,7 @@ func TestYAMLIsWhatAdminsType(t *testing.T) {
 
 func TestTimesAreTypedInManyWaysAndSignedInOne(t *testing.T) {
 	t.Parallel()
-	good := string(must(golden().YAML()))
+	good := string(testkit.Must(golden().YAML()))
 	for want, forms := range map[string][]string{
 		"2023-11-14T22:13:20Z": {
 			"2023-11-14T22:13:20+00:00", "2023-11-14T22:13:20-00:00", "2023-11-15T00:13:20+02:00", "2023-11-14T17:13:20-0500", "2023-11-15T03:43:20+05:30",
@@ -232,11 +233,11 @@ func TestTimesAreTypedInManyWaysAndSignedInOne(t *testing.T) {
 		"2023-12-01T09:05:00Z": {"2023-12-01 09:05", "2023-12-1 9:05", "2023-12-01T09:05Z", "2023-12-01 10:05 +01:00"},
 		"2023-12-01T00:00:00Z": {"2023-12-01"},
 	} {
-		signed := must(must(policy.ParseYAML([]byte(strings.ReplaceAll(good, "2023-11-14T22:13:20Z", want)))).Encode())
+		signed := testkit.Must(testkit.Must(policy.ParseYAML([]byte(strings.ReplaceAll(good, "2023-11-14T22:13:20Z", want)))).Encode())
 		for _, form := range forms {
 			for _, typed := range []string{form, `"` + form + `"`, "'" + form + "'"} {
 				p, err := policy.ParseYAML([]byte(strings.ReplaceAll(good, `"2023-11-14T22:13:20Z"`, typed)))
-				if err != nil || string(must(p.Encode())) != string(signed) || p.Issued.String() != want {
+				if err != nil || string(testkit.Must(p.Encode())) != string(signed) || p.Issued.String() != want {
 					t.Errorf("%s is read as %v, %v; want %s", typed, p.Issued, err, want)
 				}
 			}
@@ -277,7 +278,7 @@ func FuzzPolicyParseEncodeIsIdentityOrRefused(f *testing.F) {
 		if err != nil {
 			t.Fatalf("its own YAML is refused: %v\n%s", err, yaml)
 		}
-		if again := must(typed.Encode()); !bytes.Equal(data, again) {
+		if again := testkit.Must(typed.Encode()); !bytes.Equal(data, again) {
 			t.Errorf("%q becomes %q through YAML", data, again)
 		}
 	})
@@ -332,7 +333,7 @@ func TestYAMLIsReadHoweverItWasSaved(t *testing.T) {
 			t.Errorf("%s: %v", name, err)
 			continue
 		}
-		if diff := cmp.Diff(string(read(t, goldenJSON)), string(must(got.Encode()))); diff != "" {
+		if diff := cmp.Diff(string(read(t, goldenJSON)), string(testkit.Must(got.Encode()))); diff != "" {
 			t.Errorf("%s (-want +got):\n%s", name, diff)
 		}
 	}
@@ -360,7 +361,7 @@ func TestYAMLKeepsWhichFileAnIndexIs(t *testing.T) {
 	t.Parallel()
 	p := evidencetest.New(t, evidencetest.Options{Index: policy.IndexPacman}).Policy
 	p.Suites[0].Indexes[0].PublishedAs, p.Suites[0].Indexes[0].Architecture = "core", "x86_64"
-	if got, err := policy.ParseYAML(must(p.YAML())); err != nil || string(must(got.Encode())) != string(must(p.Encode())) {
+	if got, err := policy.ParseYAML(testkit.Must(p.YAML())); err != nil || string(testkit.Must(got.Encode())) != string(testkit.Must(p.Encode())) {
 		t.Errorf("read as %+v, %v", got.Suites, err)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/coordinator/dashboard"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 func TestAnchorIsServedBesideTheEvidence(t *testing.T) {
@@ -21,8 +22,8 @@ func TestAnchorIsServedBesideTheEvidence(t *testing.T) {
 		t.Errorf("status %d before there is an anchor", got.status)
 	}
 	_, err := h.writer.ClaimAnchors(t.Context(), 10, 0)
-	must(t, err)
-	must(t, h.writer.Anchored(t.Context(), coordinator.Anchor{Release: n.ID, Log: "rekor.example.org", Index: 7, Bundle: []byte(`{"anchor":1}`)}))
+	testkit.Check(t, err)
+	testkit.Check(t, h.writer.Anchored(t.Context(), coordinator.Anchor{Release: n.ID, Log: "rekor.example.org", Index: 7, Bundle: []byte(`{"anchor":1}`)}))
 	r := decode[dashboard.Release](h, path)
 	if r.Anchor == nil || r.Anchor.Log != "rekor.example.org" || r.Anchor.Index != 7 || r.Anchor.At.IsZero() {
 		t.Fatalf("anchor %+v", r.Anchor)

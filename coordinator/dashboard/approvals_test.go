@@ -15,6 +15,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/coordinator/dashboard"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 const (
@@ -51,9 +52,9 @@ func (h *house) approvedTag(name, message string) *evidencetest.Approved {
 	text, err := attest.Tag{
 		Commit: strings.Repeat("a1", 20), Name: name, Tagger: "Release team", Email: "release@example.org", At: evidencetest.Opened, Zone: "+0000", Message: message + "\n",
 	}.Text()
-	must(h.t, err)
+	testkit.Check(h.t, err)
 	x := h.world.NewApprovedTag()
-	must(h.t, x.Approval.SetTag("hello", text))
+	testkit.Check(h.t, x.Approval.SetTag("hello", text))
 	x.Content = []byte(text)
 	return x
 }
@@ -66,10 +67,10 @@ func (h *house) logApproval(x *evidencetest.Approved) approval {
 	if x.Approval.Kind == attest.ApprovedFile {
 		var err error
 		_, state, err = attest.HashArtifact(bytes.NewReader(x.Content), x.Approval.Name, "file")
-		must(h.t, err)
+		testkit.Check(h.t, err)
 	}
-	must(h.t, h.writer.RequestApproved(h.t.Context(), x.SealedApproval, x.Approval, state))
-	must(h.t, h.writer.DecideApproved(h.t.Context(), h.claimApproval(), coordinator.ApprovedDecision{
+	testkit.Check(h.t, h.writer.RequestApproved(h.t.Context(), x.SealedApproval, x.Approval, state))
+	testkit.Check(h.t, h.writer.DecideApproved(h.t.Context(), h.claimApproval(), coordinator.ApprovedDecision{
 		Envelope: x.SealedDecision, Decision: x.Decision, Entry: h.entry(x.SealedDecision, x.Signer),
 	}))
 	return approval{Approved: x, id: x.SealedApproval.Digest()}
@@ -98,15 +99,15 @@ func (h *house) signApproval(x *evidencetest.Approved) approval {
 	h.t.Helper()
 	a := h.decideApproval(x)
 	_, index, err := h.writer.ApprovedDecision(h.t.Context(), x.SealedDecision.Digest())
-	must(h.t, err)
+	testkit.Check(h.t, err)
 	made, err := attest.ApprovedSigned{
 		Signer: x.Signer.Name(), Decision: x.SealedDecision.Digest(), LogIndex: index, Certificate: x.Decision.Certificate, Signature: attest.SHA256(x.Signature),
 	}.Seal(x.Signer)
-	must(h.t, err)
+	testkit.Check(h.t, err)
 	bundle := x.Bundle(h.t)
 	encoded, err := bundle.Encode()
-	must(h.t, err)
-	must(h.t, h.writer.FinishApproved(h.t.Context(), a.id, coordinator.SignedApproved{
+	testkit.Check(h.t, err)
+	testkit.Check(h.t, h.writer.FinishApproved(h.t.Context(), a.id, coordinator.SignedApproved{
 		Decision: x.SealedDecision.Digest(), Certificate: bundle.Certificate, Signature: x.Signature, Entry: h.entry(made, x.Signer), Evidence: encoded,
 	}))
 	h.publish()
@@ -141,14 +142,14 @@ func TestASignedApprovalSaysWhoApprovedWhatAndItsDownloadsVerify(t *testing.T) {
 
 	shown := decode[dashboard.ApprovalPage](h, "/api/v1"+a.path())
 	bundle, err := evidence.ParseApproved([]byte(h.page(shown.Evidence)))
-	must(t, err)
+	testkit.Check(t, err)
 	certificate, err := openpgp.ParseCertificate([]byte(h.page("/certificates/" + shown.Certificate + ".asc")))
-	must(t, err)
+	testkit.Check(t, err)
 	armored, err := openpgp.Dearmor([]byte(h.page(shown.Armored)))
-	must(t, err)
+	testkit.Check(t, err)
 	for _, signature := range [][]byte{bundle.Signature, armored, []byte(h.page(shown.Binary))} {
 		_, err = openpgp.Verify(certificate, signature, bytes.NewReader(a.Content))
-		must(t, err)
+		testkit.Check(t, err)
 	}
 	for path, name := range map[string]string{shown.Evidence: "image.iso.evidence.json", shown.Armored: "image.iso.asc"} {
 		wantText(t, h.get(path).header.Get("Content-Disposition"), "filename="+name)
@@ -168,11 +169,11 @@ func TestAnApprovalIsShownFromItsPublishedDecisionOnWithItsReason(t *testing.T) 
 	wantText(t, h.page("/approvals"), "Nothing was signed by approval yet.")
 
 	h.publish()
-	must(t, h.writer.RetryApproved(t.Context(), h.claimApproval(), "the HSM is locked", time.Unix(1, 0), false))
+	testkit.Check(t, h.writer.RetryApproved(t.Context(), h.claimApproval(), "the HSM is locked", time.Unix(1, 0), false))
 	wantText(t, h.page(a.path()), "Not signed yet:</b> the HSM is locked", "It can be signed until", "policy 1 is marked as insecure")
 	wantText(t, h.page("/approvals"), "the HSM is locked", "insecure")
 
-	must(t, h.writer.RefuseApproved(t.Context(), h.claimApproval(), "the approval has ended"))
+	testkit.Check(t, h.writer.RefuseApproved(t.Context(), h.claimApproval(), "the approval has ended"))
 	wantText(t, h.page(a.path()), "Not signed:</b> the approval has ended")
 	refuseText(t, h.page(a.path()), "Check it yourself", "Downloads")
 	h.expectStatus(http.StatusNotFound, downloads...)
@@ -213,7 +214,7 @@ func TestApprovalsAreFoundByDigestAndNameAndListedInParts(t *testing.T) {
 	// The second approval was decided before the first one was signed.
 	second := h.decideApproval(h.approvedFile("image.iso", "once more"))
 	first, tag := h.signApproval(h.approvedFile("image.iso", "monthly image")), h.signApproval(h.approvedTag("v1.2", "release"))
-	must(t, h.writer.ShareApproved(t.Context(), second.id, first.SealedDecision.Digest()))
+	testkit.Check(t, h.writer.ShareApproved(t.Context(), second.id, first.SealedDecision.Digest()))
 	wantText(t, h.page(second.path()), `signed for <a href="`+first.path()+`">another approval</a>`)
 
 	for _, query := range []string{tag.id.String(), tag.id.Short(), tag.Approval.SHA256.String(), tag.Approval.SHA256.Short(), "v1.2"} {

@@ -23,6 +23,8 @@ import (
 	"github.com/chromedp/cdproto/runtime"
 	"github.com/chromedp/chromedp"
 	"github.com/go-json-experiment/json"
+
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // browserTimeout ends a step of the browser that hangs, also on a busy machine.
@@ -54,7 +56,7 @@ func startBrowser(t testing.TB) *browser {
 	tab, closeTab := chromedp.NewContext(allocator)
 	t.Cleanup(closeTab)
 	b := &browser{t: t, tab: tab, loaded: make(chan struct{}, 1)}
-	must(t, chromedp.Listen(tab, b.note))
+	testkit.Check(t, chromedp.Listen(tab, b.note))
 	b.resize(wide, "light")
 	return b
 }
@@ -91,7 +93,7 @@ func inBrowser[T any](b *browser, action chromedp.Action[T]) T {
 	ctx, cancel := context.WithTimeout(b.tab, browserTimeout)
 	defer cancel()
 	result, err := chromedp.Run(ctx, action)
-	must(b.t, err)
+	testkit.Check(b.t, err)
 	return result
 }
 
@@ -168,7 +170,7 @@ func (b *browser) screenshot(name string) {
 	b.t.Helper()
 	if dir := os.Getenv("SCREENSHOTS"); dir != "" {
 		const png = 100 // any lower quality gives JPEG
-		must(b.t, os.WriteFile(filepath.Join(dir, name+".png"), inBrowser(b, chromedp.FullScreenshot(png)), 0o600))
+		testkit.Check(b.t, os.WriteFile(filepath.Join(dir, name+".png"), inBrowser(b, chromedp.FullScreenshot(png)), 0o600))
 	}
 }
 
@@ -179,14 +181,14 @@ type node struct{ role, name string }
 func (b *browser) nodes() []node {
 	b.t.Helper()
 	tree, err := chromedp.Call(b.tab, accessibility.GetFullAXTree, accessibility.GetFullAXTreeParams{})
-	must(b.t, err)
+	testkit.Check(b.t, err)
 	byID := map[accessibility.NodeID]*accessibility.Node{}
 	for _, n := range tree.Nodes {
 		byID[n.NodeID] = n
 	}
 	word := func(v *accessibility.Value) (s string) {
 		if v != nil && len(v.Value) > 0 {
-			must(b.t, json.Unmarshal(v.Value, &s))
+			testkit.Check(b.t, json.Unmarshal(v.Value, &s))
 		}
 		return s
 	}

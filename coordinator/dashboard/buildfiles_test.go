@@ -11,6 +11,7 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/coordinator/dashboard"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // Texts that explain a [mismatch]. The comparison is diffoscope's.
@@ -56,7 +57,7 @@ func (b built) with(t testing.TB, more built) built {
 	b.artifacts, b.states = append(b.artifacts, more.artifacts...), append(b.states, more.states...)
 	var err error
 	b.set, err = b.artifacts.SetDigest()
-	must(t, err)
+	testkit.Check(t, err)
 	return b
 }
 
@@ -86,23 +87,23 @@ func (h *house) compareWithPublished(m mismatch) {
 	}
 	log, info := wanted(bus.FileLog, name, "log"), wanted(bus.FileBuildInfo, name, "")
 	rebuilt, published := wanted(bus.FileOutput, m.file, m.file+"rebuilt"), wanted(bus.FilePublished, m.file, m.file+"published")
-	must(h.t, h.writer.WantFiles(h.t.Context(), coordinator.Explanation{
+	testkit.Check(h.t, h.writer.WantFiles(h.t.Context(), coordinator.Explanation{
 		Release: m.ID, Statements: rebuilders, Packages: []byte(packageList),
 		Logs: []coordinator.WantedFile{log, info}, Pairs: []coordinator.WantedPair{{First: rebuilt, Second: published}},
 	}, 1<<30, 1<<30))
 	_, err := h.writer.AllWantedFrom(h.t.Context(), name, []attest.Digest{m.ID})
-	must(h.t, err)
+	testkit.Check(h.t, err)
 	h.bring(0, log.BuildFile, "log")
 	h.bring(0, info.BuildFile, buildInfo)
 	h.bring(0, rebuilt.BuildFile, m.file+"rebuilt")
 	h.bring(0, published.BuildFile, m.file+"published")
 	c, err := h.writer.ClaimComparison(h.t.Context(), name, time.Minute)
-	must(h.t, err)
+	testkit.Check(h.t, err)
 	result := bus.ComparisonResult{
 		Release: m.ID, Number: c.Number, Try: c.Try, Outcome: bus.Compared,
 		Text: bus.RepositoryFile{SHA256: attest.SHA256([]byte(onlyBuildID)), Size: int64(len(onlyBuildID))},
 	}
-	must(h.t, h.writer.FinishComparison(h.t.Context(), name, result))
+	testkit.Check(h.t, h.writer.FinishComparison(h.t.Context(), name, result))
 	h.bring(0, result.TextFile(), onlyBuildID)
 }
 
@@ -172,7 +173,7 @@ func TestUnsignedFilesAreOnlyDownloadedAndNotIfEmbargoedOrWithdrawn(t *testing.T
 
 	for _, another := range []bool{true, false} { // another attempt renews the embargo
 		_, err := h.owner.Exec(t.Context(), `UPDATE reprosign.request_progress SET open = $1, wanted = $1`, another)
-		must(t, err)
+		testkit.Check(t, err)
 		if another {
 			h.wantStatus(http.StatusNotFound, m.download(m.rebuilt), m.download(m.published), m.download(attest.SHA256([]byte(buildInfo))), m.path()+"/environment")
 		}

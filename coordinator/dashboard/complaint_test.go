@@ -6,6 +6,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/coordinator/dashboard"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // complain stores the complaint of the i-th rebuilder about a vote that nobody
@@ -16,28 +17,28 @@ func (h *house) complain(release attest.Digest, i int, decision attest.Digest, b
 	statement, err := attest.Rebuild{
 		Release: release, Rebuilder: key.Name(), Outcome: attest.Built, Set: b.set, Isolation: attest.IsolationUID, Started: 1700000000, Finished: 1700000100,
 	}.Seal(key)
-	must(h.t, err)
+	testkit.Check(h.t, err)
 	receipt, err := attest.Receipt{
 		Coordinator: h.world.Coordinator.Name(), Rebuilder: key.Name(), Issued: 1700000200, Counted: []attest.Digest{statement.Digest()},
 	}.Seal(h.world.Coordinator)
-	must(h.t, err)
+	testkit.Check(h.t, err)
 	c := attest.Complaint{
 		Rebuilder: key.Name(), Release: release, Decision: decision, Statement: statement.Digest(), Receipt: receipt.Digest(), Issued: 1700000300,
 	}
 	complaint, err := c.Seal(key)
-	must(h.t, err)
+	testkit.Check(h.t, err)
 	bodies := []*attest.Envelope{complaint, receipt, statement}
 	record, err := attest.NewRecord(h.world.Coordinator.Name(), attest.RecordComplaint, bodies...)
-	must(h.t, err)
+	testkit.Check(h.t, err)
 	sealed, err := record.Seal(h.world.Coordinator)
-	must(h.t, err)
+	testkit.Check(h.t, err)
 	entry := h.entry(sealed, h.world.Coordinator)
 	for _, e := range bodies {
 		entry.Bodies[e.Digest()], err = e.Encode()
-		must(h.t, err)
+		testkit.Check(h.t, err)
 	}
 	_, created, err := h.writer.Complain(h.t.Context(), coordinator.Complaint{Complaint: c, Digest: complaint.Digest(), Vote: true}, entry)
-	must(h.t, err)
+	testkit.Check(h.t, err)
 	if !created {
 		h.t.Fatal("the complaint was there before")
 	}
@@ -72,7 +73,7 @@ func TestPageOfAReleaseShowsWhoComplainsAndTheProof(t *testing.T) {
 	wantText(t, page, sentence)
 	for i, url := range []string{c.Complaint, c.Receipt, c.Statement} {
 		encoded, err := bodies[i].Encode()
-		must(t, err)
+		testkit.Check(t, err)
 		wantText(t, page, `href="`+url+`"`)
 		if got := h.page(url); got != string(encoded) {
 			t.Errorf("%s: got %.80q, want the envelope that was shown", url, got)

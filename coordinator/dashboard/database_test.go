@@ -10,6 +10,7 @@ import (
 
 	"github.com/reprosign/reprosign/coordinator/store"
 	"github.com/reprosign/reprosign/internal/box/boxtest"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 func TestMain(m *testing.M) {
@@ -31,13 +32,13 @@ func openDatabase(t testing.TB) database {
 	t.Helper()
 	dsn, ctx := boxtest.Database(t, migrate), context.WithoutCancel(t.Context())
 	writer, err := store.OpenWriter(ctx, dsn, nil)
-	must(t, err)
+	testkit.Check(t, err)
 	t.Cleanup(writer.Close)
 	reader, err := store.OpenReader(ctx, dsn)
-	must(t, err)
+	testkit.Check(t, err)
 	t.Cleanup(reader.Close)
 	owner, err := pgxpool.New(ctx, dsn)
-	must(t, err)
+	testkit.Check(t, err)
 	t.Cleanup(owner.Close)
 	return database{writer, reader, owner}
 }
@@ -58,14 +59,14 @@ func borrowDatabase(t testing.TB) database {
 	if !ok {
 		db = openDatabase(withoutCleanup{t})
 		_, err := db.owner.Exec(t.Context(), defineReset)
-		must(t, err)
+		testkit.Check(t, err)
 	}
 	t.Cleanup(func() {
 		if t.Failed() {
 			return // it may have left anything behind
 		}
 		_, err := db.owner.Exec(context.WithoutCancel(t.Context()), `CALL pristine.reset()`)
-		must(t, err)
+		testkit.Check(t, err)
 		idle.Lock()
 		defer idle.Unlock()
 		idle.databases = append(idle.databases, db)

@@ -10,6 +10,7 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/coordinator/dashboard"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // say has the i-th rebuilder make a statement with a log and an environment.
@@ -24,11 +25,11 @@ func (h *house) say(release attest.Digest, i int, log string, environment map[st
 		r.Outcome, r.Source = attest.BuildFailed, attest.SHA256([]byte("source"))
 	}
 	e, err := r.Seal(key)
-	must(h.t, err)
+	testkit.Check(h.t, err)
 	_, err = h.writer.Ingest(h.t.Context(), []coordinator.Incoming{{
 		Statement: e.Digest(), Envelope: e, Rebuild: r, Operator: h.world.Policy.Rebuilders[i].Operator, Artifacts: b.artifacts, States: b.states,
 	}})
-	must(h.t, err)
+	testkit.Check(h.t, err)
 }
 
 // bring has the i-th rebuilder bring a file that it was asked for.
@@ -36,7 +37,7 @@ func (h *house) bring(i int, f bus.BuildFile, text string) {
 	h.t.Helper()
 	f.File = bus.RepositoryFile{SHA256: attest.SHA256([]byte(text)), Size: int64(len(text))}
 	wrong, err := h.writer.StoreBuildPiece(h.t.Context(), h.world.Rebuilders[i].Name(), bus.BuildPiece{File: f, Data: []byte(text)})
-	must(h.t, err)
+	testkit.Check(h.t, err)
 	if wrong {
 		h.t.Fatalf("%s does not have its digest", f.Name)
 	}
@@ -54,7 +55,7 @@ func differing(t testing.TB, h *house) coordinator.NewRelease {
 	other.artifacts, other.states = append(other.artifacts, agreed.artifacts[1]), append(other.states, agreed.states[1])
 	var err error
 	other.set, err = other.artifacts.SetDigest()
-	must(t, err)
+	testkit.Check(t, err)
 	for i := range threshold {
 		h.say(n.ID, i, "log", map[string]string{"kernel": "6.1", "gcc": "12"}, agreed)
 	}
@@ -72,24 +73,24 @@ func (h *house) explain(release attest.Digest) {
 		return coordinator.WantedFile{BuildFile: bus.BuildFile{Release: release, Kind: bus.FileOutput, Name: "hello.deb", File: f}, Builders: []string{builder}}
 	}
 	first, second := version("agreed", h.world.Rebuilders[0].Name()), version("other", last)
-	must(h.t, h.writer.WantFiles(h.t.Context(), coordinator.Explanation{
+	testkit.Check(h.t, h.writer.WantFiles(h.t.Context(), coordinator.Explanation{
 		Release: release, Statements: rebuilders, Logs: []coordinator.WantedFile{{BuildFile: log, Builders: []string{last}}},
 		Pairs: []coordinator.WantedPair{{First: first, Second: second}},
 	}, 1<<30, 1<<30))
 	for _, i := range []int{0, threshold} {
 		_, err := h.writer.WantedFrom(h.t.Context(), h.world.Rebuilders[i].Name(), []attest.Digest{release})
-		must(h.t, err)
+		testkit.Check(h.t, err)
 	}
 	h.bring(threshold, log, hostileText)
 	h.bring(0, first.BuildFile, "hello.debagreed")
 	h.bring(threshold, second.BuildFile, "hello.debother")
 	c, err := h.writer.ClaimComparison(h.t.Context(), last, time.Minute)
-	must(h.t, err)
+	testkit.Check(h.t, err)
 	result := bus.ComparisonResult{
 		Release: release, Number: c.Number, Try: c.Try, Outcome: bus.Compared,
 		Text: bus.RepositoryFile{SHA256: attest.SHA256([]byte(hostileText)), Size: int64(len(hostileText))},
 	}
-	must(h.t, h.writer.FinishComparison(h.t.Context(), last, result))
+	testkit.Check(h.t, h.writer.FinishComparison(h.t.Context(), last, result))
 	h.bring(threshold, result.TextFile(), hostileText)
 }
 

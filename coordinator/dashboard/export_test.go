@@ -18,6 +18,7 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/coordinator/dashboard"
 	"github.com/reprosign/reprosign/coordinator/store"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // lines reads an export.
@@ -26,7 +27,7 @@ func lines(t testing.TB, body string) []dashboard.Package {
 	var all []dashboard.Package
 	for line := range strings.Lines(body) {
 		var p dashboard.Package
-		must(t, json.Unmarshal([]byte(line), &p))
+		testkit.Check(t, json.Unmarshal([]byte(line), &p))
 		all = append(all, p)
 	}
 	return all
@@ -48,9 +49,9 @@ func TestTheExportHasEveryPackageOfASuite(t *testing.T) {
 	}
 	packed := h.get("/api/v1/export?suite=stable", "Accept-Encoding", "gzip")
 	unpacked, err := gzip.NewReader(strings.NewReader(packed.body))
-	must(t, err)
+	testkit.Check(t, err)
 	text, err := io.ReadAll(unpacked)
-	must(t, err)
+	testkit.Check(t, err)
 	if string(text) != a.body || packed.header.Get("Vary") != "Accept-Encoding" {
 		t.Errorf("compressed: %q", text)
 	}
@@ -112,7 +113,7 @@ func TestAnExportThatBreaksOffDoesNotLookComplete(t *testing.T) {
 	h.catalogue()
 	server := serve(t, &counting{Reader: h.reader, fails: errors.New("the database went away")}, h.logged)
 	request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, server.URL+"/api/v1/export", nil)
-	must(t, err)
+	testkit.Check(t, err)
 	response, err := new(http.Client).Do(request)
 	if err == nil {
 		defer response.Body.Close()
@@ -147,7 +148,7 @@ func TestReproducibleJSONHasTheStatusOfEachPackage(t *testing.T) {
 	h.catalogue()
 	got := map[string]string{}
 	var all []dashboard.Verdict
-	must(t, json.Unmarshal([]byte(h.page("/reproducible.json?suite=stable")), &all))
+	testkit.Check(t, json.Unmarshal([]byte(h.page("/reproducible.json?suite=stable")), &all))
 	for _, v := range all {
 		got[fmt.Sprintf("%s %s %s %s", v.Package, v.Version, v.Architecture, v.Release)] = v.Status
 		if v.BuildDate == 0 {

@@ -10,6 +10,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // atom is what RFC 4287 has in feeds and entries.
@@ -39,7 +40,7 @@ func (h *house) feed(path string) map[string]string {
 		h.t.Fatalf("%s: status %d, type %s", path, a.status, a.header.Get("Content-Type"))
 	}
 	var f atom
-	must(h.t, xml.Unmarshal([]byte(a.body), &f))
+	testkit.Check(h.t, xml.Unmarshal([]byte(a.body), &f))
 	if len(f.Author) != 1 || f.Author[0] == "" || len(f.Entries) > 50 {
 		h.t.Errorf("%s: authors %q, %d entries", path, f.Author, len(f.Entries))
 	}

@@ -4,12 +4,13 @@ import (
 	"testing"
 
 	"github.com/reprosign/reprosign/internal/health"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 func TestTheFirstPageShowsWarningsAndEveryPageWhatStopsSigning(t *testing.T) {
 	t.Parallel()
 	h := newHouse(t)
-	must(t, h.writer.PublishFindings(t.Context(), []health.Finding{
+	testkit.Check(t, h.writer.PublishFindings(t.Context(), []health.Finding{
 		{Level: health.Warning, Topic: health.Certificate, Text: "certificate <b>.asc expires", Advice: "run `key extend <b>.asc` soon"},
 		health.Forked("the signer is ahead"),
 		{Level: health.Stopped, Topic: health.Device, Text: "the device is locked", Advice: "docs/operate/hsm.md says what to do"},

@@ -25,6 +25,7 @@ import (
 	"github.com/reprosign/reprosign/coordinator/dashboard"
 	"github.com/reprosign/reprosign/coordinator/sequencer"
 	"github.com/reprosign/reprosign/coordinator/store"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // threshold and rebuilders of every world.
@@ -63,13 +64,6 @@ func (l *lockedBuffer) String() string {
 	return l.b.String()
 }
 
-func must(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 func newHouse(t testing.TB) *house { return newHouseWith(t, 0) }
 
 // newHouseWith is a house whose policy names witnesses.
@@ -100,8 +94,8 @@ func houseOf(t testing.TB, db database, o evidencetest.Options, changes ...func(
 	h := &house{t: t, database: db, logged: &lockedBuffer{}, world: evidencetest.New(t, o)}
 	var err error
 	h.sequencer, err = sequencer.New(h.writer, h.world.Log.Key, nil)
-	must(t, err)
-	must(t, h.writer.AddPolicy(t.Context(), 1, h.world.Version.Digest, h.world.Envelope, h.record(h.world.Envelope)))
+	testkit.Check(t, err)
+	testkit.Check(t, h.writer.AddPolicy(t.Context(), 1, h.world.Version.Digest, h.world.Envelope, h.record(h.world.Envelope)))
 	h.server = serve(t, h.reader, h.logged)
 	return h
 }
@@ -109,7 +103,7 @@ func houseOf(t testing.TB, db database, o evidencetest.Options, changes ...func(
 // serve serves a reader's board.
 func serve(t testing.TB, r dashboard.Reader, logTo io.Writer) *httptest.Server {
 	board, err := dashboard.New(dashboard.Config{Reader: r, Logger: slog.New(slog.NewTextHandler(logTo, nil))})
-	must(t, err)
+	testkit.Check(t, err)
 	server := httptest.NewServer(board.Handler())
 	t.Cleanup(server.Close)
 	return server
@@ -118,9 +112,9 @@ func serve(t testing.TB, r dashboard.Reader, logTo io.Writer) *httptest.Server {
 func (h *house) entry(e *attest.Envelope, key attest.SigningKey) coordinator.Entry {
 	h.t.Helper()
 	leaf, err := translog.Leaf(e, key.VerifierKey)
-	must(h.t, err)
+	testkit.Check(h.t, err)
 	body, err := e.Encode()
-	must(h.t, err)
+	testkit.Check(h.t, err)
 	return coordinator.Entry{Leaf: leaf, Bodies: map[attest.Digest][]byte{translog.BodyDigest(e): body}}
 }
 
@@ -132,12 +126,12 @@ func (h *house) record(e *attest.Envelope) coordinator.Entry {
 func (h *house) recordAs(kind attest.RecordKind, e *attest.Envelope) coordinator.Entry {
 	h.t.Helper()
 	r, err := attest.NewRecord(h.world.Coordinator.Name(), kind, e)
-	must(h.t, err)
+	testkit.Check(h.t, err)
 	sealed, err := r.Seal(h.world.Coordinator)
-	must(h.t, err)
+	testkit.Check(h.t, err)
 	entry := h.entry(sealed, h.world.Coordinator)
 	entry.Bodies[e.Digest()], err = e.Encode()
-	must(h.t, err)
+	testkit.Check(h.t, err)
 	return entry
 }
 
@@ -162,37 +156,37 @@ func (h *house) claim(source, version string, claim *attest.Claim, changes ...fu
 		change(&r)
 	}
 	request, err := r.Seal(h.world.Publisher)
-	must(h.t, err)
+	testkit.Check(h.t, err)
 	_, _, err = h.writer.Submit(h.t.Context(), coordinator.Submission{Digest: request.Digest(), Envelope: request, Request: r, Claim: claim}, 1<<20)
-	must(h.t, err)
+	testkit.Check(h.t, err)
 	return h.attempt(request, claim, 1)
 }
 
 func (h *house) attempt(request *attest.Envelope, claim *attest.Claim, attempt int) coordinator.NewRelease {
 	h.t.Helper()
 	now, err := h.writer.Now(h.t.Context())
-	must(h.t, err)
+	testkit.Check(h.t, err)
 	o := attest.Opening{
 		Coordinator: h.world.Coordinator.Name(), Request: request.Digest(), Policy: h.world.Version.Digest, PolicySerial: h.world.Version.Serial, Attempt: attempt,
 		Opened: attest.At(now), Deadline: attest.At(now.Add(time.Hour)),
 	}
 	_, _ = rand.Read(o.Nonce[:])
 	e, err := o.Seal(h.world.Coordinator)
-	must(h.t, err)
+	testkit.Check(h.t, err)
 	n := coordinator.NewRelease{
 		ID: e.Digest(), Opening: o, Envelope: e, Entry: h.entry(e, h.world.Coordinator), Suite: evidencetest.Suite,
 		Operators: rebuilders, Threshold: threshold, Retries: h.world.Policy.Suites[0].Retries,
 	}
 	r, err := attest.ParseRequest(request.Payload)
-	must(h.t, err)
+	testkit.Check(h.t, err)
 	waits := coordinator.Judge(h.world.Version, coordinator.Case{Case: policy.Case{Request: r, RequestDigest: request.Digest(), Opening: o, Release: n.ID, Claim: claim}}, o.Opened)
 	n.Reason, n.Due = waits.Reason, waits.Due
 	n.Entry.Bodies[request.Digest()], err = request.Encode()
-	must(h.t, err)
+	testkit.Check(h.t, err)
 	for i, key := range h.world.Rebuilders {
 		n.Invited = append(n.Invited, coordinator.Invited{Rebuilder: key.Name(), Operator: h.world.Policy.Rebuilders[i].Operator})
 	}
-	must(h.t, h.writer.Open(h.t.Context(), n))
+	testkit.Check(h.t, h.writer.Open(h.t.Context(), n))
 	return n
 }
 
@@ -208,13 +202,13 @@ func build(t testing.TB, content string, names ...string) built {
 	var b built
 	for _, name := range names {
 		a, state, err := attest.HashArtifact(strings.NewReader(name+content), name, "deb")
-		must(t, err)
+		testkit.Check(t, err)
 		b.artifacts, b.states = append(b.artifacts, a), append(b.states, state)
 	}
 	b.artifacts.Sort()
 	var err error
 	b.set, err = b.artifacts.SetDigest()
-	must(t, err)
+	testkit.Check(t, err)
 	return b
 }
 
@@ -236,11 +230,11 @@ func (h *house) ingest(i int, r attest.Rebuild, b built) {
 	r.Rebuilder, r.Isolation, r.Started, r.Finished = key.Name(), attest.IsolationUID, 1700000000, 1700000100
 	_, _ = rand.Read(r.Log[:])
 	e, err := r.Seal(key)
-	must(h.t, err)
+	testkit.Check(h.t, err)
 	d, err := h.writer.Ingest(h.t.Context(), []coordinator.Incoming{{
 		Statement: e.Digest(), Envelope: e, Rebuild: r, Operator: h.world.Policy.Rebuilders[i].Operator, Artifacts: b.artifacts, States: b.states,
 	}})
-	must(h.t, err)
+	testkit.Check(h.t, err)
 	if len(d) != 1 || d[0] != coordinator.Counted && d[0] != coordinator.Contradicts && d[0] != coordinator.Late {
 		h.t.Fatalf("dispositions %v, want it kept", d)
 	}
@@ -253,7 +247,7 @@ func (h *house) evaluate() { h.evaluateAt(0) }
 func (h *house) expire(release attest.Digest) {
 	h.t.Helper()
 	r, err := h.writer.Release(h.t.Context(), release)
-	must(h.t, err)
+	testkit.Check(h.t, err)
 	h.evaluateAt(r.Deadline.Add(time.Minute))
 }
 
@@ -263,7 +257,7 @@ func (h *house) evaluateAt(late attest.Time) {
 	_, err := h.writer.EvaluateDue(h.t.Context(), 100, func(c coordinator.Case, at attest.Time) coordinator.Transition {
 		return coordinator.Judge(h.world.Version, c, max(at, late))
 	})
-	must(h.t, err)
+	testkit.Check(h.t, err)
 }
 
 // reword tells of what came late.
@@ -273,20 +267,20 @@ func (h *house) reword() {
 	_, err := h.writer.Reword(h.t.Context(), 100, func(c coordinator.Case, at attest.Time) coordinator.Transition {
 		return coordinator.Judge(h.world.Version, c, at)
 	})
-	must(h.t, err)
+	testkit.Check(h.t, err)
 }
 
 // sooner makes work due that waits for others to be done with it.
 func (h *house) sooner(column string) {
 	h.t.Helper()
 	_, err := h.owner.Exec(h.t.Context(), "UPDATE reprosign.releases SET "+column+" = now() WHERE "+column+" IS NOT NULL")
-	must(h.t, err)
+	testkit.Check(h.t, err)
 }
 
 func (h *house) requestOf(release attest.Digest) *attest.Envelope {
 	h.t.Helper()
 	r, err := h.writer.Release(h.t.Context(), release)
-	must(h.t, err)
+	testkit.Check(h.t, err)
 	return r.Body
 }
 
@@ -295,10 +289,10 @@ func (h *house) decide() {
 	h.t.Helper()
 	h.evaluate()
 	closed, err := h.writer.ClaimUndecided(h.t.Context(), 100, time.Minute)
-	must(h.t, err)
+	testkit.Check(h.t, err)
 	for _, u := range closed {
 		set, err := u.Artifacts.SetDigest()
-		must(h.t, err)
+		testkit.Check(h.t, err)
 		d := attest.Decision{
 			Signer: h.world.Signer.Name(), Release: u.Release, Request: u.RequestDigest, Policy: h.world.Version.Digest, PolicySerial: h.world.Version.Serial,
 			Decided: u.Terms.Opened + 5, Ground: attest.GroundQuorum, Set: set, Artifacts: attest.AgreedOf(u.Artifacts),
@@ -308,12 +302,12 @@ func (h *house) decide() {
 			d.Votes = append(d.Votes, e.Digest())
 		}
 		e, err := d.Seal(h.world.Signer)
-		must(h.t, err)
+		testkit.Check(h.t, err)
 		refused, err := h.writer.Decide(h.t.Context(), []coordinator.Decision{{
 			Release: u.Release, Fence: u.Fence, Envelope: e, Decision: d, Entry: h.entry(e, h.world.Signer),
 			Certificates: []string{h.world.Certificate.Fingerprint()},
 		}})
-		must(h.t, err)
+		testkit.Check(h.t, err)
 		if len(refused) > 0 {
 			h.t.Fatalf("decision refused: %v", refused)
 		}
@@ -325,35 +319,35 @@ func (h *house) withdraw(n coordinator.NewRelease) {
 	h.t.Helper()
 	w := attest.Withdrawal{Role: attest.RolePublisher, By: h.world.Publisher.Name(), Release: n.ID, Reason: "wrong branch", At: n.Opening.Opened}
 	e, err := w.Seal(h.world.Publisher)
-	must(h.t, err)
-	must(h.t, h.writer.Withdraw(h.t.Context(), e.Digest(), w, e, h.record(e)))
+	testkit.Check(h.t, err)
+	testkit.Check(h.t, h.writer.Withdraw(h.t.Context(), e.Digest(), w, e, h.record(e)))
 }
 
 // announce publishes the changes of releases, as the coordinator does.
 func (h *house) announce() {
 	h.t.Helper()
 	events, err := h.writer.UnpublishedEvents(h.t.Context(), 1000)
-	must(h.t, err)
+	testkit.Check(h.t, err)
 	sequences := make([]int64, len(events))
 	for i, e := range events {
 		sequences[i] = e.Sequence
 	}
-	must(h.t, h.writer.EventsPublished(h.t.Context(), sequences))
+	testkit.Check(h.t, h.writer.EventsPublished(h.t.Context(), sequences))
 }
 
 // catalogue makes the files of releases known by name and counts packages, as the coordinator does.
 func (h *house) catalogue() {
 	h.t.Helper()
 	_, err := h.writer.Catalogue(h.t.Context(), 100, coordinator.Describe)
-	must(h.t, err)
+	testkit.Check(h.t, err)
 	_, err = h.writer.Rank(h.t.Context(), 1000)
-	must(h.t, err)
+	testkit.Check(h.t, err)
 }
 
 // publish integrates the log and publishes its checkpoint.
 func (h *house) publish() {
 	h.t.Helper()
-	must(h.t, h.sequencer.Drain(h.t.Context()))
+	testkit.Check(h.t, h.sequencer.Drain(h.t.Context()))
 }
 
 // unpublished is a log whose checkpoints never reach the database.
@@ -367,7 +361,7 @@ func (unpublished) Publish(context.Context, coordinator.Tree, []byte) error { re
 func (h *house) integrate() {
 	h.t.Helper()
 	s, err := sequencer.New(unpublished{h.writer}, h.world.Log.Key, nil)
-	must(h.t, err)
+	testkit.Check(h.t, err)
 	if err := s.Drain(h.t.Context()); !errors.Is(err, errUnpublished) {
 		h.t.Fatalf("integrating without publishing: %v", err)
 	}
@@ -378,7 +372,7 @@ func (h *house) integrate() {
 func (h *house) sign() {
 	h.t.Helper()
 	jobs, err := h.writer.ClaimJobs(h.t.Context(), 100, time.Minute)
-	must(h.t, err)
+	testkit.Check(h.t, err)
 	for _, j := range jobs {
 		s := attest.SignaturesMade{
 			Signer: h.world.Signer.Name(), Release: j.Release, Decision: j.Decision.Digest(), LogIndex: j.LogIndex,
@@ -392,10 +386,10 @@ func (h *house) sign() {
 			s.Signatures = append(s.Signatures, attest.ArtifactSignature{Artifact: a.Name, SHA512: a.SHA512, Signature: attest.SHA256(signatureOf(a))})
 		}
 		e, err := s.Seal(h.world.Signer)
-		must(h.t, err)
+		testkit.Check(h.t, err)
 		entry := h.entry(e, h.world.Signer)
 		made.Envelope, made.Entry = e, &entry
-		must(h.t, h.writer.FinishJob(h.t.Context(), made))
+		testkit.Check(h.t, h.writer.FinishJob(h.t.Context(), made))
 	}
 }
 
@@ -434,7 +428,7 @@ func (h *house) get(path string, headers ...string) answer {
 func ask(t testing.TB, server *httptest.Server, method, path string, headers ...string) answer {
 	t.Helper()
 	r, err := http.NewRequestWithContext(t.Context(), method, server.URL+path, nil)
-	must(t, err)
+	testkit.Check(t, err)
 	for i := 0; i+1 < len(headers); i += 2 {
 		r.Header.Set(headers[i], headers[i+1])
 	}
@@ -444,10 +438,10 @@ func ask(t testing.TB, server *httptest.Server, method, path string, headers ...
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
 	response, err := client.Do(r)
-	must(t, err)
+	testkit.Check(t, err)
 	defer response.Body.Close()
 	body, err := io.ReadAll(response.Body)
-	must(t, err)
+	testkit.Check(t, err)
 	return answer{response.StatusCode, response.Header, string(body)}
 }
 
@@ -465,7 +459,7 @@ func (h *house) page(path string) string {
 func decode[T any](h *house, path string) T {
 	h.t.Helper()
 	var value T
-	must(h.t, json.Unmarshal([]byte(h.page(path)), &value))
+	testkit.Check(h.t, json.Unmarshal([]byte(h.page(path)), &value))
 	return value
 }
 

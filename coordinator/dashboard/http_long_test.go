@@ -12,6 +12,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/translog"
 	"github.com/reprosign/reprosign/coordinator/dashboard"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // wantTiles checks how a log of 301 entries is served.
@@ -22,7 +23,7 @@ func wantTiles(t *testing.T, h *house) {
 		t.Errorf("checkpoint: %s", got)
 	}
 	c, err := translog.OpenCheckpoint([]byte(note.body), h.world.Log.Key.VerifierKey)
-	must(t, err)
+	testkit.Check(t, err)
 	if c.Size != 301 {
 		t.Fatalf("tree size %d, want 301", c.Size)
 	}
@@ -34,16 +35,16 @@ func wantTiles(t *testing.T, h *house) {
 			t.Errorf("%s: header %v", path, a.header)
 		}
 		entries, err := translog.ParseEntries([]byte(a.body))
-		must(t, err)
+		testkit.Check(t, err)
 		leaves = append(leaves, entries...)
 		zipped := h.get("/"+path, "Accept-Encoding", "br, gzip")
 		if zipped.header.Get("Content-Encoding") != "gzip" || zipped.header.Get("Vary") != "Accept-Encoding" {
 			t.Fatalf("%s with gzip: header %v", path, zipped.header)
 		}
 		unzip, err := gzip.NewReader(strings.NewReader(zipped.body))
-		must(t, err)
+		testkit.Check(t, err)
 		plain, err := io.ReadAll(unzip)
-		must(t, err)
+		testkit.Check(t, err)
 		if string(plain) != a.body {
 			t.Errorf("%s: the compressed bundle is another", path)
 		}
@@ -69,7 +70,7 @@ func wantTiles(t *testing.T, h *house) {
 	}
 	body := h.get("/body/" + e.Statement.String())
 	envelope, err := attest.ParseEnvelope([]byte(body.body))
-	must(t, err)
+	testkit.Check(t, err)
 	if translog.BodyDigest(envelope) != e.Statement || !strings.Contains(body.header.Get("Cache-Control"), "immutable") {
 		t.Error("the body of entry 299 is another, or may not be kept")
 	}

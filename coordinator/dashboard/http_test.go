@@ -14,6 +14,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/coordinator/dashboard"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 func TestEveryAnswerIsLockedDown(t *testing.T) {
@@ -82,11 +83,11 @@ func rootOf(t testing.TB, leaves [][]byte) tlog.Hash {
 	})
 	for i, leaf := range leaves {
 		hashes, err := tlog.StoredHashes(int64(i), leaf, read)
-		must(t, err)
+		testkit.Check(t, err)
 		stored = append(stored, hashes...)
 	}
 	root, err := tlog.TreeHash(int64(len(leaves)), read)
-	must(t, err)
+	testkit.Check(t, err)
 	return root
 }
 

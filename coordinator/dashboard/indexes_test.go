@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // exempt has the admins exempt a file from the rules of indexes.
@@ -15,8 +16,8 @@ func (h *house) exempt(content string, lasts time.Duration) {
 		Kind: attest.ApprovalListing, Digests: []attest.Digest{attest.SHA256([]byte(content))}, Reason: "cannot be built again", At: now, Until: now.Add(lasts),
 	}
 	e, err := a.Seal(h.world.Admins[0])
-	must(h.t, err)
-	must(h.t, h.writer.Exempt(h.t.Context(), e.Digest(), a, 1, h.record(e)))
+	testkit.Check(h.t, err)
+	testkit.Check(h.t, h.writer.Exempt(h.t.Context(), e.Digest(), a, 1, h.record(e)))
 }
 
 func TestEveryPageSaysWhatIsExemptAndWhatSoonEnds(t *testing.T) {

@@ -13,6 +13,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/coordinator/dashboard"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 func TestListGoesThroughAllReleasesOnce(t *testing.T) {
@@ -52,7 +53,7 @@ func TestListIsNarrowedByItsQuery(t *testing.T) {
 	h.open("hello", "2.0")
 	h.open("world", "1.0")
 	now, err := h.writer.Now(t.Context())
-	must(t, err)
+	testkit.Check(t, err)
 	today := now.UTC().Format(time.DateOnly)
 	for query, want := range map[string]int{
 		"": 3, "?source=hello": 2, "?state=signed": 1, "?state=signed&source=world": 0, "?suite=stable": 3, "?suite=none": 0, "?suite=&source=": 3,

@@ -9,6 +9,8 @@ import (
 
 	"github.com/chromedp/cdproto/emulation"
 	"github.com/chromedp/chromedp"
+
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 func TestLongAnOpenPageFollowsItsReleaseWithoutBeingLoadedAgain(t *testing.T) {
@@ -104,5 +106,5 @@ func (b *browser) skipTime() {
 	const milliseconds = 21_000
 	_, err := chromedp.Call(b.tab, emulation.SetVirtualTimePolicy,
 		emulation.SetVirtualTimePolicyParams{Policy: emulation.VirtualTimePolicyPauseIfNetworkFetchesPending, Budget: new(float64(milliseconds))})
-	must(b.t, err)
+	testkit.Check(b.t, err)
 }

@@ -9,6 +9,7 @@ import (
 	"golang.org/x/mod/sumdb/tlog"
 
 	"github.com/reprosign/reprosign/attest/translog"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 func TestLongTheLogIsServedAsTilesInEveryPublishedSize(t *testing.T) {
@@ -21,7 +22,7 @@ func TestLongTheLogIsServedAsTilesInEveryPublishedSize(t *testing.T) {
 		}
 		h.publish()
 		c, err := translog.OpenCheckpoint([]byte(h.page("/checkpoint")), h.world.Log.Key.VerifierKey)
-		must(t, err)
+		testkit.Check(t, err)
 		if c.Size != int64(size) {
 			t.Fatalf("size %d, want %d", c.Size, size)
 		}
@@ -33,7 +34,7 @@ func TestLongTheLogIsServedAsTilesInEveryPublishedSize(t *testing.T) {
 		for n := int64(0); n*translog.TileWidth < c.Size; n++ {
 			width := int(min(translog.TileWidth, c.Size-n*translog.TileWidth))
 			bundle, err := translog.ParseEntries([]byte(h.page("/" + translog.EntriesPath(n, width))))
-			must(t, err)
+			testkit.Check(t, err)
 			leaves = append(leaves, bundle...)
 		}
 		if root := rootOf(t, leaves); root != c.Root {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/translog"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // size returns how many entries the published log has; the policy is there at first.
@@ -19,7 +20,7 @@ func (h *house) size() int {
 		return 1
 	}
 	c, err := translog.OpenCheckpoint([]byte(a.body), h.world.Log.Key.VerifierKey)
-	must(h.t, err)
+	testkit.Check(h.t, err)
 	return int(c.Size)
 }
 
@@ -51,7 +52,7 @@ func TestWhatCompressesIsCompressedForWhoeverAccepts(t *testing.T) {
 			t.Errorf("%s: caches would mix the two up: %v, %v", path, plain.header, packed.header)
 		}
 		r, err := gzip.NewReader(strings.NewReader(packed.body))
-		must(t, err)
+		testkit.Check(t, err)
 		if unpacked, err := io.ReadAll(r); err != nil || string(unpacked) != plain.body {
 			t.Errorf("%s: the compressed one is another: %v", path, err)
 		}
@@ -97,21 +98,21 @@ func TestBodiesInTheLogStayWhenTheirRequestIsOpenedAnew(t *testing.T) {
 	}
 	h.evaluate()
 	proofs, err := h.writer.UnloggedEquivocations(t.Context(), 10)
-	must(t, err)
+	testkit.Check(t, err)
 	if len(proofs) != 1 {
 		t.Fatalf("%d proofs, want one", len(proofs))
 	}
 	p := proofs[0]
 	r, err := attest.NewRecord(h.world.Coordinator.Name(), attest.RecordEquivocation, p.First, p.Second)
-	must(t, err)
+	testkit.Check(t, err)
 	sealed, err := r.Seal(h.world.Coordinator)
-	must(t, err)
+	testkit.Check(t, err)
 	entry := h.entry(sealed, h.world.Coordinator)
 	for _, e := range []*attest.Envelope{p.First, p.Second} {
 		entry.Bodies[e.Digest()], err = e.Encode()
-		must(t, err)
+		testkit.Check(t, err)
 	}
-	must(t, h.writer.LogEquivocation(t.Context(), p, entry))
+	testkit.Check(t, h.writer.LogEquivocation(t.Context(), p, entry))
 	path := "/body/" + p.First.Digest().String()
 	if a := h.get(path); a.status != 404 {
 		t.Errorf("before a checkpoint covers it: status %d", a.status)

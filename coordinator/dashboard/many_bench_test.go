@@ -13,6 +13,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/translog"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // sources is how many sources the generated releases have.
@@ -26,7 +27,7 @@ func (h *house) fill(n int) {
 	h.t.Helper()
 	ctx := h.t.Context()
 	conn, err := pgx.ConnectConfig(ctx, h.owner.Config().ConnConfig)
-	must(h.t, err)
+	testkit.Check(h.t, err)
 	defer func() { _ = conn.Close(context.WithoutCancel(ctx)) }()
 	for _, sql := range []string{
 		`SET search_path = reprosign`,
@@ -101,17 +102,17 @@ func (h *house) fill(n int) {
 	} {
 		started := time.Now()
 		_, err := conn.Exec(ctx, numbered(sql, n))
-		must(h.t, err)
+		testkit.Check(h.t, err)
 		h.t.Logf("%6.1f s: %.60s", time.Since(started).Seconds(), sql)
 	}
 	syscall.Sync() // or the kernel writes these gigabytes while pages are measured
 	// The dashboard shows the log as far as a signed checkpoint covers it.
 	c := translog.Checkpoint{Origin: h.world.Log.Key.Name(), Size: int64(1000 + 2*n)}
 	note, err := c.Sign(h.world.Log.Key)
-	must(h.t, err)
+	testkit.Check(h.t, err)
 	root := attest.Digest(c.Root)
 	_, err = conn.Exec(ctx, `INSERT INTO log_checkpoints (size, root, note) VALUES ($1, $2, $3)`, c.Size, root[:], note)
-	must(h.t, err)
+	testkit.Check(h.t, err)
 }
 
 // formStatements gives the statements of some releases their real form, which their pages parse.
@@ -130,11 +131,11 @@ func (h *house) formStatements(releases []attest.Digest) {
 				r.Outcome, r.Set, r.Source = attest.BuildFailed, attest.Digest{}, release
 			}
 			payload, err := r.Encode()
-			must(h.t, err)
+			testkit.Check(h.t, err)
 			b.Queue(`UPDATE reprosign.statements SET payload = $3, digest = sha256($3) WHERE release = $1::bytea AND rebuilder = $2`, release[:], r.Rebuilder, payload)
 		}
 	}
-	must(h.t, pgx.BeginFunc(h.t.Context(), h.owner, func(tx pgx.Tx) error { return tx.SendBatch(h.t.Context(), b).Close() }))
+	testkit.Check(h.t, pgx.BeginFunc(h.t.Context(), h.owner, func(tx pgx.Tx) error { return tx.SendBatch(h.t.Context(), b).Close() }))
 }
 
 // numbered puts the numbers into the text of a statement.

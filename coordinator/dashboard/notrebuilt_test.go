@@ -17,6 +17,7 @@ import (
 	"github.com/reprosign/reprosign/internal/installed"
 	"github.com/reprosign/reprosign/internal/signstar"
 	"github.com/reprosign/reprosign/internal/signstar/signstartest"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // urgentFix is a package that is signed by approval, and that nobody has tried to rebuild.
@@ -114,14 +115,14 @@ func TestInstalledSaysThatAPackageIsApprovedAndNotRebuilt(t *testing.T) {
 		"hello 1.0 amd64": "signed: ", "age 2.0 amd64": "differs: " + twoOfThree, "unsigned 1.0 amd64": "not rebuilt: ", "bad 1.0 amd64": "withdrawn: " + twoOfThree,
 	}
 	export, err := installed.LoadExport(t.Context(), "", h.server.URL, "", nil)
-	must(t, err)
+	testkit.Check(t, err)
 	for name, status := range expected {
 		f, file := strings.Fields(name), filepath.Join(t.TempDir(), "status")
-		must(t, os.WriteFile(file, fmt.Appendf(nil, "Package: %s\nStatus: install ok installed\nVersion: %s\nArchitecture: %s\n", f[0], f[1], f[2]), 0o600))
+		testkit.Check(t, os.WriteFile(file, fmt.Appendf(nil, "Package: %s\nStatus: install ok installed\nVersion: %s\nArchitecture: %s\n", f[0], f[1], f[2]), 0o600))
 		system, err := installed.ReadDpkg(file)
-		must(t, err)
+		testkit.Check(t, err)
 		r, err := installed.Compare(system.Packages, export, installed.Options{All: true})
-		must(t, err)
+		testkit.Check(t, err)
 		p := r.Packages[0]
 		if got := fmt.Sprintf("%s: %s", p.Status, p.Ground); got != status {
 			t.Errorf("%s is %q, expected %q", name, got, status)
@@ -137,16 +138,16 @@ func TestSignstarHandsOutNoSignatureByApproval(t *testing.T) {
 	h := newApprovingHouse(t)
 	a := h.signApproval(h.approvedFile(urgentFix, "cannot wait"))
 	request, err := signstar.ReadRequest(t.Context(), bytes.NewReader(signstartest.Request(t, urgentFix, a.Content)))
-	must(t, err)
+	testkit.Check(t, err)
 	dir := t.TempDir()
 	service := signstar.Service{
 		Dashboard: h.server.URL, Trust: filepath.Join(dir, "trust"), Suite: evidencetest.Suite, Certificate: filepath.Join(dir, "key"), Timeout: time.Minute,
 	}
 	trust, err := h.world.Envelope.Encode()
-	must(t, err)
-	must(t, os.WriteFile(service.Trust, trust, 0o600))
+	testkit.Check(t, err)
+	testkit.Check(t, os.WriteFile(service.Trust, trust, 0o600))
 	for holder, refusal := range map[string]string{evidencetest.Suite: "unknown file: ", evidencetest.ApprovedHolder: "service unavailable: policy 1: certificate"} {
-		must(t, os.WriteFile(service.Certificate, evidencetest.Certify(t, holder).Armor(), 0o600))
+		testkit.Check(t, os.WriteFile(service.Certificate, evidencetest.Certify(t, holder).Armor(), 0o600))
 		response, _, err := service.Answer(t.Context(), request, evidencetest.Opened.Time())
 		if response.Signature != "" || err == nil || !strings.HasPrefix(err.Error(), refusal) {
 			t.Errorf("with the certificate of %s: error %v, expected %s", holder, err, refusal)

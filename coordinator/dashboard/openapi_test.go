@@ -11,6 +11,7 @@ import (
 	"github.com/google/jsonschema-go/jsonschema"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // described is what the description of the API says of a path.
@@ -42,7 +43,7 @@ func TestTheDescriptionOfTheAPIFitsEveryAnswer(t *testing.T) {
 		Paths      map[string]described
 		Components struct{ Schemas map[string]any }
 	}
-	must(t, json.Unmarshal([]byte(h.page("/api/v1/openapi.json")), &api, json.MatchCaseInsensitiveNames(true)))
+	testkit.Check(t, json.Unmarshal([]byte(h.page("/api/v1/openapi.json")), &api, json.MatchCaseInsensitiveNames(true)))
 	examples := map[string][]string{
 		"{id}": {n.ID.String(), failed.ID.String()}, "{sha256}": {build(t, "x", "hello_1.0_amd64.deb").artifacts[0].SHA256.String(), other.artifacts[0].SHA256.String()},
 		"{name}": {"hello"}, "{rebuilder}": {"rebuilder-4"}, "{suite}": {"stable"}, "{serial}": {"1"}, "{file}": {"badge.svg"}, "{index}": {"0", "1"},
@@ -95,7 +96,7 @@ func TestTheDescriptionOfTheAPIFitsEveryAnswer(t *testing.T) {
 			}
 			for _, body := range bodies {
 				var value any
-				must(t, json.Unmarshal([]byte(body), &value))
+				testkit.Check(t, json.Unmarshal([]byte(body), &value))
 				if err := schema.Validate(value); err != nil {
 					t.Errorf("%s: %v in:\n%s", url, err, body)
 				}
@@ -104,7 +105,7 @@ func TestTheDescriptionOfTheAPIFitsEveryAnswer(t *testing.T) {
 	}
 
 	source, err := os.ReadFile("board.go")
-	must(t, err)
+	testkit.Check(t, err)
 	routes := regexp.MustCompile(`serve\(mux, "(/api/[^"]+|/[^"]+\.json)"`).FindAllStringSubmatch(string(source), -1)
 	for _, route := range routes {
 		if _, ok := api.Paths[route[1]]; !ok {
@@ -120,10 +121,10 @@ func TestTheDescriptionOfTheAPIFitsEveryAnswer(t *testing.T) {
 func schemaOf(t testing.TB, schema any, all map[string]any) *jsonschema.Resolved {
 	t.Helper()
 	text, err := json.Marshal(map[string]any{"allOf": []any{schema}, "$defs": all})
-	must(t, err)
+	testkit.Check(t, err)
 	var parsed jsonschema.Schema
-	must(t, json.Unmarshal([]byte(strings.ReplaceAll(string(text), "#/components/schemas/", "#/$defs/")), &parsed))
+	testkit.Check(t, json.Unmarshal([]byte(strings.ReplaceAll(string(text), "#/components/schemas/", "#/$defs/")), &parsed))
 	resolved, err := parsed.Resolve(nil)
-	must(t, err)
+	testkit.Check(t, err)
 	return resolved
 }

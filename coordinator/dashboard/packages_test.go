@@ -11,6 +11,7 @@ import (
 
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/coordinator/dashboard"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // differing brings version 2.0 of a source to its end with four different builds.
@@ -87,7 +88,7 @@ func TestBadgesSayWhatIsKnownOfTheNewestVersion(t *testing.T) {
 			Title string `xml:"title"`
 			Text  string `xml:"text"`
 		}
-		must(t, xml.Unmarshal([]byte(a.body), &svg))
+		testkit.Check(t, xml.Unmarshal([]byte(a.body), &svg))
 		if svg.Label != want || svg.Title != want || svg.Text != want {
 			t.Errorf("%s: %+v, want %q", path, svg, want)
 		}

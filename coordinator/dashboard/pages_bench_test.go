@@ -18,6 +18,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/coordinator/dashboard"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // TestBenchPages asks for pages at a steady rate, as many users do, and prints how long the
@@ -27,7 +28,7 @@ func TestBenchPages(t *testing.T) {
 	if text := os.Getenv("REPROSIGN_RELEASES"); text != "" {
 		var err error
 		n, err = strconv.Atoi(text)
-		must(t, err)
+		testkit.Check(t, err)
 	}
 	h := newLargeHouse(t)
 	h.publish()
@@ -57,7 +58,7 @@ func (h *house) serveWhileChanging() {
 	changes := make(chan struct{})
 	close(changes)
 	board, err := dashboard.New(dashboard.Config{Reader: h.reader, Changes: changes})
-	must(h.t, err)
+	testkit.Check(h.t, err)
 	var running sync.WaitGroup
 	running.Go(func() { board.Run(h.t.Context()) })
 	h.t.Cleanup(running.Wait)

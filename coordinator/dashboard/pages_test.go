@@ -12,6 +12,7 @@ import (
 	"github.com/reprosign/reprosign/coordinator/dashboard"
 	"github.com/reprosign/reprosign/coordinator/store"
 	"github.com/reprosign/reprosign/internal/box/boxtest"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // leads returns where a URL redirects to.
@@ -226,7 +227,7 @@ func TestEntriesOfTheLogSayWhatTheyAreAbout(t *testing.T) {
 func TestAnInstallationWithoutAPolicySaysSo(t *testing.T) {
 	t.Parallel()
 	reader, err := store.OpenReader(t.Context(), boxtest.Database(t, migrate))
-	must(t, err)
+	testkit.Check(t, err)
 	t.Cleanup(reader.Close)
 	server := serve(t, reader, io.Discard)
 	for path, want := range map[string]string{
@@ -253,7 +254,7 @@ func TestChartsLeaveOutEmptyDaysAndHaveAScaleAndLabels(t *testing.T) {
 	_, err := h.owner.Exec(t.Context(), `
 		INSERT INTO reprosign.standing_counts
 		SELECT 'stable', day - ago, 'equal', true, false, 1 FROM reprosign.standing_counts, generate_series(1, 9) AS ago`)
-	must(t, err)
+	testkit.Check(t, err)
 	page = h.page("/suites/stable")
 	ends := regexp.MustCompile(`(?s)class="scale"[^>]*>2</p>.*width="70".*<span>[\d-]{10}</span><span>[\d-]{10}</span>`)
 	if !ends.MatchString(page) {

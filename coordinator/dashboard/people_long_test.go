@@ -14,6 +14,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // reach presses the tabulator until something with this text or label has the focus.
@@ -171,14 +172,14 @@ func TestLongAnOperatorSeesWhatTheOwnRebuilderDoes(t *testing.T) {
 	h.publish()
 	now, next := h.open("builds-now", "3.0"), h.open("builds-next", "4.0")
 	for i, releases := range [][]attest.Digest{nil, nil, {now.ID}, nil} {
-		must(t, h.writer.NoteWork(t.Context(), h.world.Rebuilders[i].Name(), bus.Working{Agent: "a", Releases: releases}))
+		testkit.Check(t, h.writer.NoteWork(t.Context(), h.world.Rebuilders[i].Name(), bus.Working{Agent: "a", Releases: releases}))
 		if i < 2 {
 			h.vote(now.ID, i, build(t, "3.0", "builds-now_3.0_amd64.deb"))
 			h.vote(next.ID, i, build(t, "4.0", "builds-next_4.0_amd64.deb"))
 		}
 	}
 	_, err := h.owner.Exec(t.Context(), "UPDATE reprosign.agents SET seen_at = now() - interval '3 hours' WHERE rebuilder = 'rebuilder-4'")
-	must(t, err)
+	testkit.Check(t, err)
 
 	w := startBrowser(t)
 	w.open(h.server.URL)

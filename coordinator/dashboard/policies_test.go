@@ -9,6 +9,7 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/joining"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // loosen stores a second policy that permits more than the first.
@@ -25,7 +26,7 @@ func (h *house) loosen() policy.Policy {
 	joins.Key, joins.NATS = evidencetest.Ed25519Key(t, "rebuilder", "gamma").VerifierKey, evidencetest.NATSUser("gamma")
 	next.Rebuilders = append(slices.Clone(next.Rebuilders), joins)
 	sealed := h.world.Seal(t, next)
-	must(t, h.writer.AddPolicy(t.Context(), 2, sealed.Digest(), sealed, h.record(sealed)))
+	testkit.Check(t, h.writer.AddPolicy(t.Context(), 2, sealed.Digest(), sealed, h.record(sealed)))
 	return next
 }
 
@@ -49,7 +50,7 @@ func TestAPolicyThatTheDashboardCannotReadTakesOnlyItsOwnPagesAway(t *testing.T)
 	next := h.world.Policy
 	next.Serial, next.Previous = 2, h.world.Version.Digest
 	later := h.world.SealLater(t, next, evidencetest.LaterFormat())
-	must(t, h.writer.AddPolicy(t.Context(), 2, later.Digest(), later, h.record(later)))
+	testkit.Check(t, h.writer.AddPolicy(t.Context(), 2, later.Digest(), later, h.record(later)))
 	h.world.Version.Digest, h.world.Version.Serial = later.Digest(), 2
 	after := h.open("hello", "2.0")
 	h.publish()

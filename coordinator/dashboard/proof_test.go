@@ -24,6 +24,7 @@ import (
 	"github.com/reprosign/reprosign/internal/evidencefile"
 	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/internal/query"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/internal/verify"
 )
 
@@ -45,11 +46,11 @@ func newYears(t *testing.T) *years {
 	y.entries = []coordinator.PolicyEntry{{Policy: y.world.Envelope, LogIndex: -1}}
 	var err error
 	y.release, err = y.world.Release(t, 1).Bundle(t).Encode()
-	must(t, err)
+	testkit.Check(t, err)
 	y.index, err = y.world.NewIndex().Sign(t).Bundle(t).Encode()
-	must(t, err)
+	testkit.Check(t, err)
 	y.approved, err = y.world.NewApprovedFile().Sign(t).Bundle(t).Encode()
-	must(t, err)
+	testkit.Check(t, err)
 	y.server = serve(t, y, io.Discard)
 	return y
 }
@@ -66,7 +67,7 @@ func (y *years) next(change func(*policy.Policy)) evidence.Trust {
 	y.publish()
 	all, _ := y.Policies(y.t.Context())
 	trust, err := evidence.Trust{Policy: w.Envelope}.WithHistory(all)
-	must(y.t, err)
+	testkit.Check(y.t, err)
 	return trust
 }
 
@@ -203,16 +204,16 @@ func TestEarlierVerifiersGetEvidenceAsItIsStored(t *testing.T) {
 // update saves evidence, updates the file, and returns what it then holds.
 func (y *years) update(data string, trust evidence.Trust) (string, bool, error) {
 	path := filepath.Join(y.t.TempDir(), "evidence.json")
-	must(y.t, os.WriteFile(path, []byte(data), 0o600))
+	testkit.Check(y.t, os.WriteFile(path, []byte(data), 0o600))
 	board, err := query.OpenDashboard(y.server.URL)
-	must(y.t, err)
+	testkit.Check(y.t, err)
 	updater, err := verify.NewUpdater(y.t.Context(), board, trust)
 	if err != nil {
 		return data, false, err
 	}
 	updated, failed := updater.Update(y.t.Context(), path)
 	after, err := os.ReadFile(path)
-	must(y.t, err)
+	testkit.Check(y.t, err)
 	return string(after), updated, failed
 }
 
@@ -221,7 +222,7 @@ func TestAnUpdateAddsTheProofAndReplacesAnOutdatedOne(t *testing.T) {
 	y := newYears(t)
 	first := evidence.Trust{Policy: y.world.Envelope}
 	approved, err := y.world.NewApprovedFile().Sign(t).Bundle(t).Encode()
-	must(t, err)
+	testkit.Check(t, err)
 	saved := []string{string(y.release), string(y.index), string(approved)}
 	for _, change := range []func(*policy.Policy){y.replaceWitnesses, y.logKey("next.example.org")} {
 		newest := y.next(change)
@@ -252,7 +253,7 @@ func TestAnUpdateThatFailsChangesNothingAndSaysWhy(t *testing.T) {
 			y.next(func(*policy.Policy) {})
 			var err error
 			y.release, err = ended.Release(y.t, 2).Bundle(y.t).Encode()
-			must(y.t, err)
+			testkit.Check(y.t, err)
 			return y.next(y.replaceWitnesses)
 		},
 		"its proof is not signed by the log key and the witnesses": func(y *years) evidence.Trust {
@@ -287,11 +288,11 @@ func TestAProofHasOnlyPublishedPolicies(t *testing.T) {
 	}
 	h.publish()
 	proof, err := evidencefile.ParseProof([]byte(h.page("/api/v1/log/1/proof")))
-	must(t, err)
+	testkit.Check(t, err)
 	end, err := translog.ParseTLogProof([]byte(proof.Inclusions[0].End))
-	must(t, err)
+	testkit.Check(t, err)
 	leaf, err := translog.Leaf(proof.Record, h.world.Coordinator.VerifierKey)
-	must(t, err)
+	testkit.Check(t, err)
 	if _, err := end.Verify(leaf, h.world.Policy.Log.Key); err != nil || end.Index != 2 || len(proof.Policies) != 1 {
 		t.Errorf("the end is entry %d, with %d policies: %v", end.Index, len(proof.Policies), err)
 	}

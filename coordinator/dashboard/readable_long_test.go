@@ -16,6 +16,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator/dashboard"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // contrast is the lowest ratio of a text's colour to the colour behind it.
@@ -44,7 +45,7 @@ func axe(t testing.TB) string {
 		t.Fatalf("installing axe-core with npm, of the package npm: %v\n%s", err, out)
 	}
 	source, err := os.ReadFile(filepath.Join(dir, "node_modules/axe-core/axe.min.js"))
-	must(t, err)
+	testkit.Check(t, err)
 	return string(source)
 }
 

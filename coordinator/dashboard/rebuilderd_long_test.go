@@ -16,6 +16,7 @@ import (
 	"github.com/go-json-experiment/json"
 
 	"github.com/reprosign/reprosign/internal/box/boxtest"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // The rebuildctl of trixie speaks version 0 of the API, that of forky version 1.
@@ -45,7 +46,7 @@ func runClients(t *testing.T, root string) {
 	}
 	// As dpkg-query writes it.
 	installed := "installed hello:amd64 amd64 1:1.0-1\ninstalled hello-doc all 1:1.0-1\ninstalled world amd64 3.0\n"
-	must(t, os.WriteFile(filepath.Join(root, "installed"), []byte(installed), 0o600))
+	testkit.Check(t, os.WriteFile(filepath.Join(root, "installed"), []byte(installed), 0o600))
 	wantText(t, run("debian-repro-status", "--dpkg-query-output", "/installed"),
 		"hello amd64 1:1.0-1 GOOD", "hello-doc all 1:1.0-1 GOOD", "world amd64 3.0 UNKWN", "1/3 package could not be reproduced")
 
@@ -86,7 +87,7 @@ func TestLongAllPackagesOfDebianAreReadOnceForEachChange(t *testing.T) {
 				ID int `json:"id"`
 			} `json:"records"`
 		}
-		must(t, json.Unmarshal([]byte(ask(t, server, http.MethodGet, "/api/v1/packages/binary?limit=1000&sort=name"+after).body), &page))
+		testkit.Check(t, json.Unmarshal([]byte(ask(t, server, http.MethodGet, "/api/v1/packages/binary?limit=1000&sort=name"+after).body), &page))
 		if len(page.Records) == 0 {
 			break
 		}

@@ -17,6 +17,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/coordinator/dashboard"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // ageFile is the file of which the builds of [archive] differ.
@@ -42,7 +43,7 @@ func archive(t testing.TB) (h *house, signed, split, open coordinator.NewRelease
 func brief(t testing.TB, body string, members ...string) string {
 	t.Helper()
 	var all []map[string]any
-	must(t, json.Unmarshal([]byte(body), &all))
+	testkit.Check(t, json.Unmarshal([]byte(body), &all))
 	var b strings.Builder
 	for _, record := range all {
 		for i, name := range members {
@@ -74,7 +75,7 @@ func TestPackagesAreListedAsRebuilderdDoes(t *testing.T) {
 		Build   int    `json:"build_id"`
 		BuiltAt string `json:"built_at"`
 	}
-	must(t, json.Unmarshal([]byte(h.page("/api/v0/pkgs/list")), &ids))
+	testkit.Check(t, json.Unmarshal([]byte(h.page("/api/v0/pkgs/list")), &ids))
 	if ids[1].Build == ids[2].Build || ids[0].Build == ids[1].Build || len(ids[0].BuiltAt) != len("2006-01-02T15:04:05") {
 		t.Errorf("builds and their times: %+v", ids)
 	}
@@ -94,9 +95,9 @@ func TestTheListOfPackagesIsSentOnlyWhenItChanged(t *testing.T) {
 	first := h.get(path, "Accept-Encoding", "gzip")
 	modified := first.header.Get("Last-Modified")
 	unzip, err := gzip.NewReader(strings.NewReader(first.body))
-	must(t, err)
+	testkit.Check(t, err)
 	plain, err := io.ReadAll(unzip)
-	must(t, err)
+	testkit.Check(t, err)
 	if string(plain) != h.page(path) || modified == "" {
 		t.Errorf("the compressed list is another, or has no time: %v", first.header)
 	}
@@ -116,8 +117,8 @@ func TestWhatIsWithdrawnIsNoLongerGood(t *testing.T) {
 	h, signed, _, _ := archive(t)
 	w := attest.Withdrawal{Role: attest.RolePublisher, By: h.world.Publisher.Name(), Release: signed.ID, Reason: "leaks keys", At: attest.At(time.Now())}
 	e, err := w.Seal(h.world.Publisher)
-	must(t, err)
-	must(t, h.writer.Withdraw(t.Context(), e.Digest(), w, e, h.record(e)))
+	testkit.Check(t, err)
+	testkit.Check(t, h.writer.Withdraw(t.Context(), e.Digest(), w, e, h.record(e)))
 	h.catalogue()
 	if got := brief(t, h.page("/api/v0/pkgs/list?name=hello"), "status"); got != "UNKWN\n" {
 		t.Errorf("status %s", got)
@@ -193,7 +194,7 @@ func TestEveryRecordHasWhatClientsOfRebuilderdNeed(t *testing.T) {
 		if strings.HasPrefix(body, "[") {
 			body = `{"records":` + body + "}"
 		}
-		must(t, json.Unmarshal([]byte(body), &page))
+		testkit.Check(t, json.Unmarshal([]byte(body), &page))
 		if len(page.Records) == 0 {
 			t.Errorf("%s is empty", path)
 		}
@@ -239,12 +240,12 @@ func TestTheQueueOfRebuilderdIsReadOnly(t *testing.T) {
 	post := func(path, body string) answer {
 		t.Helper()
 		r, err := http.NewRequestWithContext(t.Context(), http.MethodPost, h.server.URL+path, strings.NewReader(body))
-		must(t, err)
+		testkit.Check(t, err)
 		response, err := h.server.Client().Do(r)
-		must(t, err)
+		testkit.Check(t, err)
 		defer response.Body.Close()
 		data, err := io.ReadAll(response.Body)
-		must(t, err)
+		testkit.Check(t, err)
 		return answer{response.StatusCode, response.Header, string(data)}
 	}
 	if a := post("/api/v0/queue/list", "{}"); a.status != http.StatusOK || !strings.Contains(a.body, open.ID.String()) || !strings.Contains(a.body, `"world"`) {

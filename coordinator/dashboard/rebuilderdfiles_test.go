@@ -12,6 +12,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 func differenceOf(name string) string { return "--- a/" + name + "\n" }
@@ -29,16 +30,16 @@ func (h *house) compare(release attest.Digest, name string) {
 		versions[i].BuildFile = bus.BuildFile{Release: release, Kind: bus.FileOutput, Name: name, File: sum(name + strconv.Itoa(i))}
 		versions[i].Builders = []string{h.world.Rebuilders[i].Name()}
 	}
-	must(h.t, h.writer.WantFiles(ctx, coordinator.Explanation{Release: release, Pairs: []coordinator.WantedPair{{First: versions[0], Second: versions[1]}}}, 1<<30, 1<<30))
+	testkit.Check(h.t, h.writer.WantFiles(ctx, coordinator.Explanation{Release: release, Pairs: []coordinator.WantedPair{{First: versions[0], Second: versions[1]}}}, 1<<30, 1<<30))
 	for i, v := range versions {
 		_, err := h.writer.WantedFrom(ctx, v.Builders[0], []attest.Digest{release})
-		must(h.t, err)
+		testkit.Check(h.t, err)
 		h.bring(i, v.BuildFile, name+strconv.Itoa(i))
 	}
 	c, err := h.writer.ClaimComparison(ctx, by, time.Minute)
-	must(h.t, err)
+	testkit.Check(h.t, err)
 	result := bus.ComparisonResult{Release: release, Number: c.Number, Try: c.Try, Outcome: bus.Compared, Text: sum(differenceOf(name))}
-	must(h.t, h.writer.FinishComparison(ctx, by, result))
+	testkit.Check(h.t, h.writer.FinishComparison(ctx, by, result))
 	h.bring(0, result.TextFile(), differenceOf(name))
 }
 
@@ -103,7 +104,7 @@ func TestEachPackageHasItsOwnComparisonWhileThatIsKept(t *testing.T) {
 			wantText(t, h.page(path), differenceOf(name+"_1.0_all.deb"))
 		}
 	}
-	must(t, h.writer.WantFiles(t.Context(), coordinator.Explanation{Release: n.ID}, 0, 0)) // no room is left
+	testkit.Check(t, h.writer.WantFiles(t.Context(), coordinator.Explanation{Release: n.ID}, 0, 0)) // no room is left
 	listed("false false\nfalse false\n")
 	h.wantNothing(h.pathsOf("one", "diffoscope")...)
 }

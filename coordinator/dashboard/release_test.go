@@ -12,6 +12,7 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/coordinator/dashboard"
 	"github.com/reprosign/reprosign/internal/reason"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 func TestPageOfASignedReleaseSaysSoFirst(t *testing.T) {
@@ -115,7 +116,7 @@ func TestConflictShowsWhereBuildsDiffer(t *testing.T) {
 	two.states = append(two.states, one.states[1])
 	var err error
 	two.set, err = two.artifacts.SetDigest()
-	must(t, err)
+	testkit.Check(t, err)
 	for i := range rebuilders {
 		h.vote(n.ID, i, []built{one, two}[i%2])
 	}
@@ -135,7 +136,7 @@ func (h *house) says(release attest.Digest) string {
 	h.t.Helper()
 	r := decode[dashboard.Release](h, "/api/v1/releases/"+release.String())
 	v, err := h.reader.View(h.t.Context(), release) // what the bus tells
-	must(h.t, err)
+	testkit.Check(h.t, err)
 	listed := slices.IndexFunc(decode[dashboard.List](h, "/api/v1/releases").Releases, func(s dashboard.Summary) bool {
 		return s.Release == release && s.Reason == v.Reason
 	})
@@ -219,7 +220,7 @@ func TestAFileThatOnlyItsPublisherNamesIsShownAsSuch(t *testing.T) {
 		b.artifacts[0].Kind = kind
 		var err error
 		b.set, err = b.artifacts.SetDigest()
-		must(t, err)
+		testkit.Check(t, err)
 		page := h.page("/releases/" + h.signed("1.0-"+kind, b, nil).ID.String())
 		if says := strings.Contains(page, "<b>Named by the publisher:</b> only the request says of which source and version hello-executable is"); says != (kind == "executable") {
 			t.Errorf("%s: the page says that only its publisher names it: %v", kind, says)

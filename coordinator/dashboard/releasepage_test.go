@@ -9,6 +9,7 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/coordinator/dashboard"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 func TestThePagesOfTriesLinkToOneAnother(t *testing.T) {
@@ -98,11 +99,11 @@ func TestThePageOfAFailedBuildSaysSoAndShowsTheEndOfALog(t *testing.T) {
 	wantText(t, h.page(path), "The build failed.")
 
 	file := bus.BuildFile{Release: n.ID, Kind: bus.FileLog, Name: name, File: bus.RepositoryFile{SHA256: attest.SHA256([]byte(log))}}
-	must(t, h.writer.WantFiles(t.Context(), coordinator.Explanation{
+	testkit.Check(t, h.writer.WantFiles(t.Context(), coordinator.Explanation{
 		Release: n.ID, Statements: rebuilders, Logs: []coordinator.WantedFile{{BuildFile: file, Builders: []string{name}}},
 	}, 1<<30, 1<<30))
 	_, err := h.writer.WantedFrom(t.Context(), name, []attest.Digest{n.ID})
-	must(t, err)
+	testkit.Check(t, err)
 	h.bring(1, file, log)
 	page := h.page(path)
 	wantText(t, page, "The end of the log of "+name, "and more")

@@ -10,6 +10,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/coordinator/dashboard"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // try opens a request that differs from others of its version by its way.
@@ -121,7 +122,7 @@ func TestAPackageIsWaitingWhileAnotherAttemptFollows(t *testing.T) {
 	h.expire(n.ID)
 	h.wantShare("under the embargo", [4]int{0, 0, 0, 1})
 	_, err := h.owner.Exec(t.Context(), `UPDATE reprosign.request_progress SET wanted = false, open = false`)
-	must(t, err)
+	testkit.Check(t, err)
 	h.wantShare("after the attempt was given up", [4]int{0, 1, 0, 0})
 }
 
@@ -142,7 +143,7 @@ func TestTriesOfAPackageAreOneRow(t *testing.T) {
 	wantText(t, h.page("/releases?state=conflict"), "No release matches.")
 	wantText(t, h.page("/releases?state=conflict&tries=all"), "try 1 of 3")
 	for query, want := range map[string]int{"": 4, "?tries=last": 2} {
-		must(t, h.writer.TidyLists(t.Context(), 0))
+		testkit.Check(t, h.writer.TidyLists(t.Context(), 0))
 		l, counted := decode[dashboard.List](h, "/api/v1/releases"+query), 0
 		for _, c := range l.Counts {
 			counted += c.N

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 func TestLongStreamsAreBounded(t *testing.T) {
@@ -18,9 +20,9 @@ func TestLongStreamsAreBounded(t *testing.T) {
 			open = append(open, follow(t, client, wired+"/events?topic=all", ""))
 		}
 		response, err := client.Get(wired + "/api/v1/events")
-		must(t, err)
+		testkit.Check(t, err)
 		body, err := io.ReadAll(response.Body)
-		must(t, err)
+		testkit.Check(t, err)
 		response.Body.Close()
 		if response.StatusCode != http.StatusServiceUnavailable || response.Header.Get("Retry-After") == "" || !strings.Contains(string(body), "Too many clients") {
 			t.Errorf("one too many: status %d, %s", response.StatusCode, body)

@@ -19,6 +19,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/coordinator/dashboard"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // follower reads a stream of updates.
@@ -33,13 +34,13 @@ type follower struct {
 func follow(t testing.TB, client *http.Client, url, last string) *follower {
 	t.Helper()
 	r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, url, http.NoBody)
-	must(t, err)
+	testkit.Check(t, err)
 	r.Header.Set("Accept", "text/event-stream") // as a browser does
 	if last != "" {
 		r.Header.Set("Last-Event-ID", last)
 	}
 	response, err := client.Do(r)
-	must(t, err)
+	testkit.Check(t, err)
 	t.Cleanup(func() { response.Body.Close() })
 	if response.StatusCode != http.StatusOK || response.Header.Get("Content-Type") != "text/event-stream" {
 		body, _ := io.ReadAll(response.Body)
@@ -55,7 +56,7 @@ func (f *follower) block() (data string) {
 	f.t.Helper()
 	for {
 		line, err := f.in.ReadString('\n')
-		must(f.t, err)
+		testkit.Check(f.t, err)
 		name, value, _ := strings.Cut(strings.TrimSuffix(line, "\n"), ": ")
 		switch name {
 		case "id":
@@ -76,7 +77,7 @@ func (f *follower) next() dashboard.Update {
 	for data == "" { // only a sign of life
 		data = f.block()
 	}
-	must(f.t, json.Unmarshal([]byte(data), &u))
+	testkit.Check(f.t, json.Unmarshal([]byte(data), &u))
 	if fmt.Sprint(u.Number) != f.last {
 		f.t.Errorf("update %d has the id %s", u.Number, f.last)
 	}
@@ -101,7 +102,7 @@ func withoutTimeToWrite(t testing.TB, next http.Handler, some func(*http.Request
 func (h *house) live() *httptest.Server {
 	h.t.Helper()
 	board, err := dashboard.New(dashboard.Config{Reader: h.reader, Changes: h.reader.Changes(h.t.Context())})
-	must(h.t, err)
+	testkit.Check(h.t, err)
 	go board.Run(h.t.Context())
 	server := httptest.NewServer(withoutTimeToWrite(h.t, board.Handler(), func(r *http.Request) bool {
 		return r.Header.Get("Accept") == "text/event-stream"
@@ -131,7 +132,7 @@ func TestReleasesCanBeFollowedAndNothingIsMissedInBetween(t *testing.T) {
 	if u := one.next(); u.Release != hello.ID {
 		t.Errorf("got %+v, want the opening of hello", u)
 	}
-	must(t, one.body.Close())
+	testkit.Check(t, one.body.Close())
 
 	b := build(t, "x", "hello_1.0_amd64.deb")
 	answer := func(release attest.Digest, i int) {
@@ -252,7 +253,7 @@ func withClients(t *testing.T, test func(t *testing.T, r *told, client *http.Cli
 	synctest.Test(t, func(t *testing.T) {
 		r := &told{changes: make(chan struct{})}
 		board, err := dashboard.New(dashboard.Config{Reader: r, Changes: r.changes})
-		must(t, err)
+		testkit.Check(t, err)
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
 		go board.Run(ctx)

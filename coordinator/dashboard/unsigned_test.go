@@ -7,6 +7,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/coordinator/dashboard"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 func TestEvidenceOfAReleaseThatIsNotSignedIsNotTakenForMore(t *testing.T) {
@@ -24,12 +25,12 @@ func TestEvidenceOfAReleaseThatIsNotSignedIsNotTakenForMore(t *testing.T) {
 	h.withdraw(withdrawn)
 	h.publish()
 	claimed, err := h.writer.ClaimUnsigned(t.Context(), 0, 10, time.Minute)
-	must(t, err)
+	testkit.Check(t, err)
 	if len(claimed) != 2 {
 		t.Fatalf("%d decisions without evidence, want 2", len(claimed))
 	}
 	for _, u := range claimed {
-		must(t, h.writer.StoreUnsigned(t.Context(), u.Release, []byte(`{"evidence":"unsigned"}`)))
+		testkit.Check(t, h.writer.StoreUnsigned(t.Context(), u.Release, []byte(`{"evidence":"unsigned"}`)))
 	}
 	for id, state := range map[attest.Digest]coordinator.State{logged.ID: coordinator.Logged, withdrawn.ID: coordinator.Withdrawn} {
 		page := h.page("/releases/" + id.String())

@@ -5,15 +5,16 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // updates returns what happened after a number, and the number to go on from.
 func (h *house) updates(after int64) ([]coordinator.Update, int64) {
 	h.t.Helper()
 	found, err := h.reader.UpdatesAfter(h.t.Context(), after, 100)
-	must(h.t, err)
+	testkit.Check(h.t, err)
 	last, err := h.reader.LastUpdate(h.t.Context())
-	must(h.t, err)
+	testkit.Check(h.t, err)
 	if len(found) > 0 && found[len(found)-1].Sequence != last {
 		h.t.Errorf("the newest update has number %d, LastUpdate says %d", found[len(found)-1].Sequence, last)
 	}

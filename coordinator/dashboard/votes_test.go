@@ -7,6 +7,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 func TestEveryVoteOfAConflictCanBeChecked(t *testing.T) {
@@ -23,10 +24,10 @@ func TestEveryVoteOfAConflictCanBeChecked(t *testing.T) {
 	}
 	h.evaluate()
 	v, err := evidence.ParseVotes([]byte(strings.TrimSpace(h.page(path))))
-	must(t, err)
+	testkit.Check(t, err)
 	trust := evidence.Trust{Policy: h.world.Envelope}
 	votes, err := v.Verify(trust)
-	must(t, err)
+	testkit.Check(t, err)
 	built := map[attest.Digest]bool{}
 	for _, vote := range votes {
 		if vote.Outcome == attest.Built {
@@ -49,7 +50,7 @@ func TestEveryVoteOfAConflictCanBeChecked(t *testing.T) {
 	}
 	for what, spoil := range spoilt {
 		v, err := evidence.ParseVotes([]byte(strings.TrimSpace(h.page(path))))
-		must(t, err)
+		testkit.Check(t, err)
 		spoil(v)
 		if _, err := v.Verify(trust); err == nil {
 			t.Errorf("%s is accepted", what)

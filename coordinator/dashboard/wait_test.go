@@ -12,6 +12,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/coordinator/dashboard"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // counted is a reader of a list that changes with a number.
@@ -44,7 +45,7 @@ func inQueue(t *testing.T, test func(*testing.T, *queue)) {
 	synctest.Test(t, func(t *testing.T) {
 		q := &queue{t: t, reader: &counted{}, changes: make(chan struct{})}
 		board, err := dashboard.New(dashboard.Config{Reader: q.reader, Changes: q.changes})
-		must(t, err)
+		testkit.Check(t, err)
 		q.handler = board.Handler()
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
@@ -186,7 +187,7 @@ func TestStoppingAnswersThoseWhoWait(t *testing.T) {
 func TestReleasesCanBeWaitedFor(t *testing.T) {
 	h := newHouse(t)
 	board, err := dashboard.New(dashboard.Config{Reader: h.reader, Changes: h.reader.Changes(t.Context())})
-	must(t, err)
+	testkit.Check(t, err)
 	go board.Run(t.Context())
 	server := httptest.NewServer(withoutTimeToWrite(t, board.Handler(), func(r *http.Request) bool { return r.Header.Get("Prefer") == "wait=1" }))
 	t.Cleanup(server.Close)

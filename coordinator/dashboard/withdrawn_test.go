@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // withdrawFile has an admin withdraw a file.
@@ -13,8 +14,8 @@ func (h *house) withdrawFile(file attest.Digest) attest.Withdrawal {
 	h.t.Helper()
 	w := attest.Withdrawal{Role: attest.RoleAdmin, By: "admin-1", File: file, Reason: "a <b>backdoor</b>", At: attest.At(time.Now())}
 	e, err := w.Seal(h.world.Admins[0])
-	must(h.t, err)
-	must(h.t, h.writer.WithdrawFile(h.t.Context(), w, e, h.recordAs(attest.RecordWithdrawal, e)))
+	testkit.Check(h.t, err)
+	testkit.Check(h.t, h.writer.WithdrawFile(h.t.Context(), w, e, h.recordAs(attest.RecordWithdrawal, e)))
 	h.publish()
 	return w
 }

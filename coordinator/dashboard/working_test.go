@@ -6,6 +6,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/coordinator/dashboard"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 func TestAReleaseThatIsBuiltIsToldFromOneInAQueue(t *testing.T) {
@@ -14,7 +15,7 @@ func TestAReleaseThatIsBuiltIsToldFromOneInAQueue(t *testing.T) {
 	n := h.open("hello", "1.0")
 	h.vote(n.ID, 0, build(t, "x", "hello_1.0_amd64.deb"))
 	for rebuilder, releases := range map[string][]attest.Digest{"rebuilder-1": nil, "rebuilder-2": {n.ID}, "rebuilder-3": {}} {
-		must(t, h.writer.NoteWork(t.Context(), rebuilder, bus.Working{Agent: "a", Releases: releases}))
+		testkit.Check(t, h.writer.NoteWork(t.Context(), rebuilder, bus.Working{Agent: "a", Releases: releases}))
 	}
 	var got []dashboard.Doing
 	for _, v := range decode[dashboard.Release](h, "/api/v1/releases/"+n.ID.String()).Votes {
@@ -28,7 +29,7 @@ func TestAReleaseThatIsBuiltIsToldFromOneInAQueue(t *testing.T) {
 		t.Errorf("the rebuilder that builds: %+v", r.RebuilderSummary)
 	}
 	// The next message takes the place of the one before.
-	must(t, h.writer.NoteWork(t.Context(), "rebuilder-2", bus.Working{Agent: "a"}))
+	testkit.Check(t, h.writer.NoteWork(t.Context(), "rebuilder-2", bus.Working{Agent: "a"}))
 	if v := decode[dashboard.Release](h, "/api/v1/releases/"+n.ID.String()).Votes[1]; v.Now != dashboard.DoingQueued {
 		t.Errorf("after it gave the release back: %q", v.Now)
 	}

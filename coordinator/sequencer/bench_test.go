@@ -24,6 +24,7 @@ import (
 	"github.com/reprosign/reprosign/coordinator/sequencer"
 	"github.com/reprosign/reprosign/coordinator/store"
 	"github.com/reprosign/reprosign/internal/box/boxtest"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // benchEntries is the size that the log grows to, in powers of ten from a
@@ -49,14 +50,14 @@ type scale struct {
 
 func newScale(t *testing.T) *scale {
 	postgres := boxtest.Postgres(t)
-	must(t, postgres.EnsureDatabase(t.Context(), "bench"))
+	testkit.Check(t, postgres.EnsureDatabase(t.Context(), "bench"))
 	dsn := postgres.DSN("bench", "postgres")
-	must(t, migrate(dsn))
+	testkit.Check(t, migrate(dsn))
 	s := &scale{t: t, conn: connect(t, dsn), w: openWriter(t, dsn)}
 	s.q = newSequencer(t, s.w, logKey(t))
 	var err error
 	s.r, err = store.OpenReader(t.Context(), dsn)
-	must(t, err)
+	testkit.Check(t, err)
 	t.Cleanup(s.r.Close)
 	return s
 }
@@ -71,7 +72,7 @@ func (s *scale) generate(n int) {
 		WITH made AS (SELECT convert_to(rpad($1 || ' ' || i, $3, md5(i::text)), 'UTF8') AS leaf FROM generate_series(1, $2) AS i),
 		     l AS (INSERT INTO log_leaves (leaf, leaf_hash) SELECT leaf, sha256('\x00'::bytea || leaf) FROM made RETURNING id, leaf_hash)
 		INSERT INTO log_pending SELECT id, leaf_hash FROM l`, fmt.Sprintf("generated from %d", s.size), n, leafBytes)
-	must(s.t, err)
+	testkit.Check(s.t, err)
 	s.size += n
 }
 
@@ -80,9 +81,9 @@ func (s *scale) generate(n int) {
 func processorTime(t *testing.T) (own, servers time.Duration) {
 	t.Helper()
 	var u syscall.Rusage
-	must(t, syscall.Getrusage(syscall.RUSAGE_SELF, &u))
+	testkit.Check(t, syscall.Getrusage(syscall.RUSAGE_SELF, &u))
 	stats, err := filepath.Glob("/proc/[0-9]*/stat")
-	must(t, err)
+	testkit.Check(t, err)
 	parents, used := map[int]int{}, map[int]time.Duration{}
 	for _, name := range stats {
 		text, err := os.ReadFile(name)
@@ -93,9 +94,9 @@ func processorTime(t *testing.T) (own, servers time.Duration) {
 		var flags string
 		_, after, _ := strings.Cut(string(text), ") ")
 		_, err = fmt.Sscan(string(text), &pid)
-		must(t, err)
+		testkit.Check(t, err)
 		_, err = fmt.Sscan(after, &flags, &parent, &skip, &skip, &skip, &skip, &skip, &skip, &skip, &skip, &skip, &user, &system)
-		must(t, err)
+		testkit.Check(t, err)
 		const perSecond = 100 // USER_HZ on Linux
 		parents[pid], used[pid] = parent, time.Duration(user+system)*time.Second/perSecond
 	}
@@ -115,7 +116,7 @@ func (s *scale) timed(what string, n int, do func(context.Context) error) {
 	own, servers := processorTime(s.t)
 	for i := range all {
 		started := time.Now()
-		must(s.t, do(s.t.Context()))
+		testkit.Check(s.t, do(s.t.Context()))
 		all[i] = time.Since(started)
 	}
 	ownAfter, serversAfter := processorTime(s.t)
@@ -130,7 +131,7 @@ func (s *scale) timed(what string, n int, do func(context.Context) error) {
 func TestBenchLogAsItGrows(t *testing.T) {
 	most := benchEntries(t)
 	s := newScale(t)
-	must(t, s.q.Drain(t.Context()))
+	testkit.Check(t, s.q.Drain(t.Context()))
 	for size := 1000; size <= most; size *= 10 {
 		s.generate(size - s.size)
 		s.integrate()
@@ -138,7 +139,7 @@ func TestBenchLogAsItGrows(t *testing.T) {
 		// the database within five: else its dirty pages are measured.
 		for _, sql := range []string{`VACUUM ANALYZE log_pending, log_entries, log_tiles, log_leaves`, `CHECKPOINT`} {
 			_, err := s.conn.Exec(t.Context(), sql)
-			must(t, err)
+			testkit.Check(t, err)
 		}
 		s.measure()
 	}
@@ -149,16 +150,16 @@ func (s *scale) integrate() {
 	s.t.Helper()
 	if path := os.Getenv("BENCH_PROFILE"); path != "" {
 		f, err := os.Create(fmt.Sprintf("%s.%d", path, s.size))
-		must(s.t, err)
-		must(s.t, pprof.StartCPUProfile(f))
+		testkit.Check(s.t, err)
+		testkit.Check(s.t, pprof.StartCPUProfile(f))
 		defer pprof.StopCPUProfile()
 	}
 	tree, _, err := s.w.Committed(s.t.Context())
-	must(s.t, err)
+	testkit.Check(s.t, err)
 	n := float64(s.size) - float64(tree.Size)
 	started := time.Now()
 	own, servers := processorTime(s.t)
-	must(s.t, s.q.Drain(s.t.Context()))
+	testkit.Check(s.t, s.q.Drain(s.t.Context()))
 	took := time.Since(started)
 	ownAfter, serversAfter := processorTime(s.t)
 	s.t.Logf("%7d entries: integrated %.0f in %.2f s, %.0f entries/s, processor time each %.1f µs and PostgreSQL's %.1f µs",
@@ -178,7 +179,7 @@ func (s *scale) measure() {
 			INSERT INTO log_pending SELECT id, leaf_hash FROM l`, leaf, hash[:])
 		return err
 	})
-	must(s.t, s.q.Drain(s.t.Context()))
+	testkit.Check(s.t, s.q.Drain(s.t.Context()))
 	s.timed("append and checkpoint, one by one", often/5, func(ctx context.Context) error {
 		appended++
 		add(s.t, s.conn, fmt.Sprintf("%0*d at %d", leafBytes-30, appended, size), 1)
@@ -213,7 +214,7 @@ func (s *scale) weigh() {
 	sum := 0.0
 	for _, table := range []string{"log_leaves", "log_entries", "log_tiles", "log_pending", "log_checkpoints"} {
 		var heap, total int64
-		must(s.t, s.conn.QueryRow(s.t.Context(), `SELECT pg_table_size($1::regclass), pg_total_relation_size($1::regclass)`, table).Scan(&heap, &total))
+		testkit.Check(s.t, s.conn.QueryRow(s.t.Context(), `SELECT pg_table_size($1::regclass), pg_total_relation_size($1::regclass)`, table).Scan(&heap, &total))
 		each := float64(total) / float64(s.size)
 		if table != "log_leaves" {
 			sum += each

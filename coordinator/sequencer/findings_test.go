@@ -10,6 +10,7 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/coordinator/sequencer"
 	"github.com/reprosign/reprosign/internal/health"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 func wantFinding(t *testing.T, q *sequencer.Sequencer, level health.Level, text string) {
@@ -47,20 +48,20 @@ func TestOnlyACheckpointWithTheLogsSignatureThatDoesNotFitHaltsTheLog(t *testing
 		add(t, connect(t, w.dsn), "first history", 3)
 		drain(t, q)
 		_, note, err := store.Checkpoint(t.Context())
-		must(t, err)
+		testkit.Check(t, err)
 		notes = append(notes, note)
 	}
 	rollBack(t, w.dsn, 0)
 	next := w.open(t, store)
 	foreign, err := translog.Checkpoint{Origin: logKey(t).Name(), Size: 9, Root: emptyRoot}.Sign(logKey(t))
-	must(t, err)
+	testkit.Check(t, err)
 	for _, harmless := range [][]byte{notes[0], foreign, notes[1][:len(notes[1])-9], nil} {
-		must(t, next.Compare(t.Context(), "a rebuilder", harmless))
+		testkit.Check(t, next.Compare(t.Context(), "a rebuilder", harmless))
 	}
 	drain(t, next)
 	wantFinding(t, next, health.OK, "has size 3")
 
-	must(t, next.Compare(t.Context(), "the signer", notes[1]))
+	testkit.Check(t, next.Compare(t.Context(), "the signer", notes[1]))
 	wantFinding(t, next, health.Stopped, "log forked: the signer shows a checkpoint of size 6")
 	add(t, connect(t, w.dsn), "another history", 4)
 	if err := next.Drain(t.Context()); !errors.Is(err, coordinator.ErrForked) {

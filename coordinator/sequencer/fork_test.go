@@ -19,6 +19,7 @@ import (
 	"github.com/reprosign/reprosign/attest/translog"
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/coordinator/sequencer"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/witness"
 )
 
@@ -34,7 +35,7 @@ func rollBack(t *testing.T, dsn string, grown int) {
 		DELETE FROM log_entries WHERE index >= %[1]d;
 		UPDATE log_tiles SET data = substring(data FOR %[1]d * 32);
 		UPDATE log_state SET size = %[1]d, root = (SELECT root FROM log_checkpoints WHERE size = %[1]d)`, size))
-	must(t, err)
+	testkit.Check(t, err)
 	add(t, connect(t, dsn), "another history", grown)
 }
 
@@ -113,7 +114,7 @@ func forked(t *testing.T, q *sequencer.Sequencer) float64 {
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(q.Collectors()...)
 	families, err := registry.Gather()
-	must(t, err)
+	testkit.Check(t, err)
 	for _, f := range families {
 		if f.GetName() == "reprosign_log_forked" {
 			return f.GetMetric()[0].GetGauge().GetValue()
@@ -127,7 +128,7 @@ func forked(t *testing.T, q *sequencer.Sequencer) float64 {
 func (o *observed) size(t *testing.T, w *watched) int64 {
 	t.Helper()
 	empty, err := translog.Checkpoint{Origin: evidencetest.Origin, Root: emptyRoot}.Sign(w.Log.Key)
-	must(t, err)
+	testkit.Check(t, err)
 	_, err = o.AddCheckpoint(translog.AddCheckpoint{Checkpoint: empty}.Marshal())
 	var conflict witness.Conflict
 	if err == nil || !errors.As(err, &conflict) {
@@ -232,7 +233,7 @@ func TestAReplicaThatIsAheadIsNoFork(t *testing.T) {
 	q, err := sequencer.Open(sequencer.Config{
 		Store: s, Key: w.Log.Key, Trust: w.trust, Witnesses: w.endpoints, Timeout: time.Hour, Log: slog.New(heard),
 	})
-	must(t, err)
+	testkit.Check(t, err)
 	add(t, c, "writer", 3)
 	drain(t, q)
 	add(t, c, "writer", 3)

@@ -8,6 +8,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/translog"
 	"github.com/reprosign/reprosign/coordinator/sequencer"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // Readers believe the new key alone once they know its policy. If another
@@ -25,22 +26,22 @@ func TestACheckpointOfTheKeyBeforeIsReplacedByOneOfTheNewKey(t *testing.T) {
 	pinned := w.Seal(t, first)
 	var err error
 	w.trust, err = policy.Pin(pinned)
-	must(t, err)
+	testkit.Check(t, err)
 	writer := openWriter(t, w.dsn)
 	p := &policies{Store: writer, all: []*attest.Envelope{pinned}}
 	q, err := sequencer.Open(sequencer.Config{
 		Store: p, Key: w.Log.Key, Trust: w.trust, Witnesses: w.endpoints,
 		KeyOf: func(attest.VerifierKey) (attest.SigningKey, error) { return next, nil },
 	})
-	must(t, err)
+	testkit.Check(t, err)
 	add(t, connect(t, w.dsn), "the policy's entry among them", 3)
-	must(t, q.Drain(t.Context()))
+	testkit.Check(t, q.Drain(t.Context()))
 	second := first
 	second.Serial, second.Previous, second.Log.Key = 2, pinned.Digest(), next.VerifierKey
 	p.all = append(p.all, w.Seal(t, second))
-	must(t, q.Drain(t.Context()))
+	testkit.Check(t, q.Drain(t.Context()))
 	_, note, err := writer.Checkpoint(t.Context())
-	must(t, err)
+	testkit.Check(t, err)
 	if c, err := translog.OpenCheckpoint(note, next.VerifierKey); err != nil || c.Size != 3 {
 		t.Errorf("newest checkpoint: %v, %v", c, err)
 	}

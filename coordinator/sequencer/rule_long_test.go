@@ -10,6 +10,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/translog"
 	"github.com/reprosign/reprosign/coordinator/sequencer"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 func TestLongANewPolicyChangesTheLogsKeyItsOriginAndItsWitnesses(t *testing.T) {
@@ -39,10 +40,10 @@ func TestLongANewPolicyChangesTheLogsKeyItsOriginAndItsWitnesses(t *testing.T) {
 					return next, nil
 				},
 			})
-			must(t, err)
+			testkit.Check(t, err)
 			c := connect(t, w.dsn)
 			add(t, c, "before", 300)
-			must(t, q.Drain(t.Context()))
+			testkit.Check(t, q.Drain(t.Context()))
 			first := w.trust.Newest()
 
 			second := w.Policy
@@ -54,16 +55,16 @@ func TestLongANewPolicyChangesTheLogsKeyItsOriginAndItsWitnesses(t *testing.T) {
 			if pinned {
 				// A process that is started with the new policy, before anything came under a checkpoint of it.
 				w.trust, err = policy.Pin(p.all[1])
-				must(t, err)
+				testkit.Check(t, err)
 				q, err = sequencer.Open(sequencer.Config{Store: p, Key: next, Trust: w.trust, Witnesses: w.endpoints})
-				must(t, err)
+				testkit.Check(t, err)
 			}
 			drain(t, q)
 			if serial := w.trust.Newest().Serial; serial != 2 {
 				t.Fatalf("policy %d is in force", serial)
 			}
 			_, note, err := writer.Checkpoint(t.Context())
-			must(t, err)
+			testkit.Check(t, err)
 			if c, err := translog.OpenCheckpoint(note, next.VerifierKey); err != nil || c.Origin != test.origin || c.Size != 301 {
 				t.Errorf("newest checkpoint: %v, %v", c, err)
 			}
@@ -73,7 +74,7 @@ func TestLongANewPolicyChangesTheLogsKeyItsOriginAndItsWitnesses(t *testing.T) {
 			// Either policy's readers get a proof that they accept.
 			for _, v := range []*policy.Version{first, w.trust.Newest()} {
 				proof, err := q.Proof(t.Context(), 7, v)
-				must(t, err)
+				testkit.Check(t, err)
 				if _, err := proof.Verify([]byte("before 7"), v.Log.Key); err != nil {
 					t.Errorf("policy %d: %v", v.Serial, err)
 				}
@@ -81,7 +82,7 @@ func TestLongANewPolicyChangesTheLogsKeyItsOriginAndItsWitnesses(t *testing.T) {
 			// A process that starts now knows the new key alone.
 			add(t, c, "after", 1)
 			started, err := sequencer.Open(sequencer.Config{Store: writer, Key: next, Trust: w.trust, Witnesses: w.endpoints})
-			must(t, err)
+			testkit.Check(t, err)
 			drain(t, started)
 		})
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/coordinator/sequencer"
 	"github.com/reprosign/reprosign/coordinator/store"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // older is a store whose newest note is of another time.
@@ -38,10 +39,10 @@ func TestAnOldCheckpointIsCosignedAgainAndProofsKeepTheFirstTime(t *testing.T) {
 		o.skew.Store(int64(-3 * time.Minute))
 	}
 	q := w.open(t, writer)
-	must(t, q.Drain(t.Context()))
+	testkit.Check(t, q.Drain(t.Context()))
 	_, first, err := writer.Checkpoint(t.Context())
-	must(t, err)
-	must(t, q.Drain(t.Context()))
+	testkit.Check(t, err)
+	testkit.Check(t, q.Drain(t.Context()))
 	if _, again, err := writer.Checkpoint(t.Context()); err != nil || !bytes.Equal(first, again) {
 		t.Fatalf("a young checkpoint was cosigned again: %v\n%s", err, again)
 	}
@@ -53,24 +54,24 @@ func TestAnOldCheckpointIsCosignedAgainAndProofsKeepTheFirstTime(t *testing.T) {
 		text := note[: bytes.Index(note, []byte("\n\n"))+2 : len(note)]
 		return append(bytes.Clone(text), logLine(note)...)
 	}})
-	must(t, unread.Drain(t.Context()))
+	testkit.Check(t, unread.Drain(t.Context()))
 	tree, renewed, err := writer.Checkpoint(t.Context())
-	must(t, err)
+	testkit.Check(t, err)
 	before, _, err := w.set.Time(first)
-	must(t, err)
+	testkit.Check(t, err)
 	after, _, err := w.set.Time(renewed)
-	must(t, err)
+	testkit.Check(t, err)
 	if tree.Size != 3 || after <= before {
 		t.Errorf("size %d, seen at %v, before at %v", tree.Size, after, before)
 	}
 	proof, err := q.Proof(t.Context(), 1, w.trust.Newest())
-	must(t, err)
+	testkit.Check(t, err)
 	if !bytes.Equal(proof.Checkpoint, first) {
 		t.Errorf("proof is under\n%swant\n%s", proof.Checkpoint, first)
 	}
 	// What everybody reads is the renewed one.
 	r, err := store.OpenReader(t.Context(), w.dsn)
-	must(t, err)
+	testkit.Check(t, err)
 	defer r.Close()
 	if note, err := r.Checkpoint(t.Context()); err != nil || !bytes.Equal(note, renewed) {
 		t.Errorf("public is %v\n%s", err, note)
@@ -103,7 +104,7 @@ func TestALogKeyThatThePolicyDoesNotNameSignsNothing(t *testing.T) {
 		return nil
 	}
 	q, err := sequencer.Open(sequencer.Config{Store: f, Key: logKey(t), Trust: w.trust})
-	must(t, err)
+	testkit.Check(t, err)
 	add(t, connect(t, w.dsn), "writer", 1)
 	if err := q.Drain(t.Context()); err == nil || !strings.Contains(err.Error(), "a log key that this coordinator does not have") {
 		t.Errorf("drain: %v", err)

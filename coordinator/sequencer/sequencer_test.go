@@ -20,47 +20,41 @@ import (
 	"github.com/reprosign/reprosign/coordinator/sequencer"
 	"github.com/reprosign/reprosign/coordinator/store"
 	"github.com/reprosign/reprosign/internal/box/boxtest"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 func TestMain(m *testing.M) { boxtest.Main(m) }
 
 func migrate(dsn string) error { return store.Migrate(context.Background(), dsn) }
 
-func must(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 func logKey(t testing.TB) attest.SigningKey {
 	_, private, err := ed25519.GenerateKey(rand.Reader)
-	must(t, err)
+	testkit.Check(t, err)
 	key, err := attest.NewSigningKey("log.example.org", private)
-	must(t, err)
+	testkit.Check(t, err)
 	return key
 }
 
 func openWriter(t testing.TB, dsn string) *store.Writer {
 	w, err := store.OpenWriter(t.Context(), dsn, nil)
-	must(t, err)
+	testkit.Check(t, err)
 	t.Cleanup(w.Close)
 	return w
 }
 
 func newSequencer(t testing.TB, s sequencer.Store, key attest.SigningKey) *sequencer.Sequencer {
 	q, err := sequencer.New(s, key, nil)
-	must(t, err)
+	testkit.Check(t, err)
 	return q
 }
 
 // connect opens a connection as the owner.
 func connect(t testing.TB, dsn string) *pgx.Conn {
 	config, err := pgx.ParseConfig(dsn)
-	must(t, err)
+	testkit.Check(t, err)
 	config.RuntimeParams["search_path"] = "reprosign, pg_temp"
 	c, err := pgx.ConnectConfig(t.Context(), config)
-	must(t, err)
+	testkit.Check(t, err)
 	t.Cleanup(func() { _ = c.Close(context.Background()) })
 	return c
 }
@@ -74,7 +68,7 @@ func add(t testing.TB, c *pgx.Conn, writer string, n int) {
 		_, err := c.Exec(t.Context(), `
 			WITH l AS (INSERT INTO log_leaves (leaf, leaf_hash) VALUES ($1, $2::bytea) RETURNING id, leaf_hash)
 			INSERT INTO log_pending SELECT id, leaf_hash FROM l`, leaf, hash[:])
-		must(t, err)
+		testkit.Check(t, err)
 	}
 }
 
@@ -82,17 +76,17 @@ func add(t testing.TB, c *pgx.Conn, writer string, n int) {
 func check(t testing.TB, dsn string, key attest.SigningKey, q *sequencer.Sequencer) []string {
 	t.Helper()
 	r, err := store.OpenReader(t.Context(), dsn)
-	must(t, err)
+	testkit.Check(t, err)
 	defer r.Close()
 	note, err := r.Checkpoint(t.Context())
-	must(t, err)
+	testkit.Check(t, err)
 	c, err := translog.OpenCheckpoint(note, key.VerifierKey)
-	must(t, err)
+	testkit.Check(t, err)
 	var leaves []string
 	for first := int64(0); first < c.Size; first += translog.TileWidth {
 		width := int(min(c.Size-first, translog.TileWidth))
 		bundle, err := r.Tile(t.Context(), tlog.Tile{H: translog.TileHeight, L: translog.EntriesLevel, N: first / translog.TileWidth, W: width})
-		must(t, err)
+		testkit.Check(t, err)
 		for len(bundle) > 0 {
 			n := int(bundle[0])<<8 | int(bundle[1])
 			leaves, bundle = append(leaves, string(bundle[2:2+n])), bundle[2+n:]
@@ -105,12 +99,12 @@ func check(t testing.TB, dsn string, key attest.SigningKey, q *sequencer.Sequenc
 			continue
 		}
 		hashes, err := reader.ReadHashes([]int64{tlog.StoredHashIndex(0, int64(i))})
-		must(t, err)
+		testkit.Check(t, err)
 		if hashes[0] != tlog.RecordHash([]byte(leaf)) {
 			t.Fatalf("entry %d is not the one in the tree", i)
 		}
 		p, err := q.Proof(t.Context(), int64(i), nil)
-		must(t, err)
+		testkit.Check(t, err)
 		if _, err := p.Verify([]byte(leaf), key.VerifierKey); err != nil {
 			t.Fatalf("proof of entry %d: %v", i, err)
 		}
@@ -173,7 +167,7 @@ func TestCompetingIntegratorsPlaceEveryLeafOnce(t *testing.T) {
 	adding.Wait()
 	close(done)
 	draining.Wait()
-	must(t, sequencers[0].Drain(t.Context()))
+	testkit.Check(t, sequencers[0].Drain(t.Context()))
 	leaves := check(t, dsn, key, sequencers[0])
 	seen := map[string]int{}
 	for _, l := range leaves {
@@ -196,7 +190,7 @@ func TestRunPublishesWhatIsAddedAndEndsWithItsContext(t *testing.T) {
 	c := connect(t, dsn)
 	add(t, c, "writer", 3)
 	_, err := c.Exec(t.Context(), `SELECT pg_notify('reprosign', 'outbox')`)
-	must(t, err)
+	testkit.Check(t, err)
 	ticker := time.NewTicker(10 * time.Millisecond)
 	defer ticker.Stop()
 	for deadline := time.After(time.Minute); ; {
@@ -260,7 +254,7 @@ func TestRolledBackIntegrationIsNeverSigned(t *testing.T) {
 		return f.Writer.Publish(ctx, tree, note)
 	}
 	q := newSequencer(t, f, key)
-	must(t, q.Drain(t.Context())) // the empty tree
+	testkit.Check(t, q.Drain(t.Context())) // the empty tree
 	c := connect(t, dsn)
 	add(t, c, "writer", 5)
 
@@ -292,7 +286,7 @@ func TestRolledBackIntegrationIsNeverSigned(t *testing.T) {
 		t.Fatalf("signed %v, want the empty tree alone", noted)
 	}
 	f.integrate = nil
-	must(t, q.Drain(t.Context()))
+	testkit.Check(t, q.Drain(t.Context()))
 	if leaves := check(t, dsn, key, q); len(leaves) != 5 {
 		t.Errorf("%d leaves, want 5", len(leaves))
 	}
@@ -312,7 +306,7 @@ func TestCrashBetweenCommitAndPublicationIsMadeGood(t *testing.T) {
 		t.Fatalf("published %v, %v", published, err)
 	}
 	next := newSequencer(t, openWriter(t, dsn), key) // the process that comes after
-	must(t, next.Drain(t.Context()))
+	testkit.Check(t, next.Drain(t.Context()))
 	if leaves := check(t, dsn, key, next); len(leaves) != 300 {
 		t.Errorf("%d leaves, want 300", len(leaves))
 	}
@@ -343,11 +337,11 @@ func TestForkedDatabaseIsNotSigned(t *testing.T) {
 			c := connect(t, dsn)
 			for range 2 {
 				add(t, c, "first", 3)
-				must(t, q.Drain(t.Context()))
+				testkit.Check(t, q.Drain(t.Context()))
 			}
 			// session_replication_role takes the triggers off, as a restore does.
 			_, err := c.Exec(t.Context(), `SET session_replication_role = replica;`+test.sql)
-			must(t, err)
+			testkit.Check(t, err)
 			add(t, c, "second", test.grown)
 			f.publish = func(_ context.Context, tree coordinator.Tree, _ []byte) error {
 				t.Errorf("a checkpoint of size %d was signed", tree.Size)

@@ -17,6 +17,7 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/coordinator/sequencer"
 	"github.com/reprosign/reprosign/internal/box/boxtest"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/witness"
 )
 
@@ -75,7 +76,7 @@ func (w *watched) pin(t testing.TB) {
 	t.Helper()
 	var err error
 	w.trust, err = policy.Pin(w.Envelope)
-	must(t, err)
+	testkit.Check(t, err)
 	w.set = translog.WitnessesOf(w.trust.Newest().Witnesses)
 }
 
@@ -84,7 +85,7 @@ func (w *watched) serve(t testing.TB, key attest.SigningKey, logs ...attest.Sign
 	t.Helper()
 	o := &observed{key: key, name: key.Name()}
 	dir := filepath.Join(t.TempDir(), "memory")
-	must(t, witness.Create(dir, key.VerifierKey))
+	testkit.Check(t, witness.Create(dir, key.VerifierKey))
 	config := witness.Config{
 		Key: key, Dir: dir, Logs: []attest.VerifierKey{w.Log.Key.VerifierKey},
 		Now: func() time.Time { return time.Now().Add(time.Duration(o.skew.Load())) },
@@ -94,12 +95,12 @@ func (w *watched) serve(t testing.TB, key attest.SigningKey, logs ...attest.Sign
 	}
 	var err error
 	o.Witness, err = witness.Open(config)
-	must(t, err)
+	testkit.Check(t, err)
 	server := httptest.NewServer(o)
 	t.Cleanup(func() {
 		server.CloseClientConnections()
 		server.Close()
-		must(t, o.Close())
+		testkit.Check(t, o.Close())
 	})
 	w.endpoints = append(w.endpoints, sequencer.Endpoint{Name: key.Name(), URL: server.URL + "/"})
 	return o
@@ -112,7 +113,7 @@ func (w *watched) open(t testing.TB, s sequencer.Store) *sequencer.Sequencer {
 		Store: s, Key: w.Log.Key, Trust: w.trust, Witnesses: w.endpoints,
 		Timeout: time.Hour, // who waits for a witness that hangs does not come back
 	})
-	must(t, err)
+	testkit.Check(t, err)
 	return q
 }
 
@@ -120,9 +121,9 @@ func (w *watched) open(t testing.TB, s sequencer.Store) *sequencer.Sequencer {
 func (w *watched) seen(t testing.TB, s sequencer.Store) (int64, []translog.Cosignature) {
 	t.Helper()
 	tree, note, err := s.Checkpoint(t.Context())
-	must(t, err)
+	testkit.Check(t, err)
 	c, err := translog.OpenCheckpoint(note, w.Log.Key.VerifierKey)
-	must(t, err)
+	testkit.Check(t, err)
 	if c.Size != tree.Size || c.Root != tree.Root {
 		t.Fatalf("checkpoint %v is stored as %v", c, tree)
 	}
@@ -130,7 +131,7 @@ func (w *watched) seen(t testing.TB, s sequencer.Store) (int64, []translog.Cosig
 		t.Fatalf("size %d is public: %v", c.Size, err)
 	}
 	by, err := w.set.Cosignatures(note)
-	must(t, err)
+	testkit.Check(t, err)
 	return c.Size, by
 }
 

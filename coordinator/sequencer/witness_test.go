@@ -15,6 +15,7 @@ import (
 	"github.com/reprosign/reprosign/attest/translog"
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/coordinator/sequencer"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // retryPoll paces a test that adds entries until a witness that failed is asked again.
@@ -26,7 +27,7 @@ func TestNothingIsPublicBeforeAQuorumHasCosigned(t *testing.T) {
 	writer, c := openWriter(t, w.dsn), connect(t, w.dsn)
 	q := w.open(t, writer)
 	add(t, c, "first", 3)
-	must(t, q.Drain(t.Context()))
+	testkit.Check(t, q.Drain(t.Context()))
 	if size, _ := w.seen(t, writer); size != 3 {
 		t.Fatalf("size %d is public, want 3", size)
 	}
@@ -109,7 +110,7 @@ func TestAFaultyWitnessDoesNoHarm(t *testing.T) {
 			q := w.open(t, writer)
 			for round := int64(1); round <= 3; round++ {
 				add(t, c, "writer", 2)
-				must(t, q.Drain(t.Context()))
+				testkit.Check(t, q.Drain(t.Context()))
 				size, by := w.seen(t, writer)
 				if size != 2*round {
 					t.Fatalf("size %d is public, want %d", size, 2*round)
@@ -132,7 +133,7 @@ func TestAFaultyWitnessDoesNoHarm(t *testing.T) {
 			}
 			for tick := time.Tick(retryPoll); ; <-tick {
 				add(t, c, "later", 1)
-				must(t, q.Drain(t.Context()))
+				testkit.Check(t, q.Drain(t.Context()))
 				if _, by := w.seen(t, writer); len(by) == 3 {
 					return
 				}
@@ -167,7 +168,7 @@ func cosigning(t *testing.T, key attest.SigningKey) http.HandlerFunc {
 func forging(t *testing.T) http.HandlerFunc {
 	key := evidencetest.Ed25519Key(t, "forger", evidencetest.Origin)
 	note, err := translog.Checkpoint{Origin: evidencetest.Origin, Size: 1 << 40}.Sign(key)
-	must(t, err)
+	testkit.Check(t, err)
 	return func(rw http.ResponseWriter, r *http.Request) {
 		if r.Method == http.MethodGet {
 			_, _ = rw.Write(note)
@@ -208,13 +209,13 @@ func TestTwoReplicasPublishOneWitnessedHistory(t *testing.T) {
 		t.Errorf("size %d is public, want %d", size, 3*rounds)
 	}
 	rows, err := c.Query(t.Context(), `SELECT note FROM log_checkpoints`)
-	must(t, err)
+	testkit.Check(t, err)
 	for rows.Next() {
 		var note []byte
-		must(t, rows.Scan(&note))
+		testkit.Check(t, rows.Scan(&note))
 		if _, _, err := w.set.Time(note); err != nil {
 			t.Errorf("public: %v\n%s", err, note)
 		}
 	}
-	must(t, rows.Err())
+	testkit.Check(t, rows.Err())
 }

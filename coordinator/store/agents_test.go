@@ -8,6 +8,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 func TestAgentsAreListedWithTheirStatusExceptOldNamesOfOlderVersions(t *testing.T) {
@@ -17,10 +18,10 @@ func TestAgentsAreListedWithTheirStatusExceptOldNamesOfOlderVersions(t *testing.
 	state, stopped := &bus.AgentState{Version: "v2", Slots: 3, FreeBytes: 4}, &bus.AgentState{Version: "v2", Slots: 3, FreeBytes: 4, Stopped: true}
 	note := func(work ...bus.Working) {
 		for _, one := range work {
-			must(t, w.writer.NoteWork(t.Context(), "alpha", one))
+			testkit.Check(t, w.writer.NoteWork(t.Context(), "alpha", one))
 		}
 	}
-	must(t, w.writer.NoteSchedule(t.Context(), "alpha", 7*24*time.Hour))
+	testkit.Check(t, w.writer.NoteSchedule(t.Context(), "alpha", 7*24*time.Hour))
 	note(bus.Working{Agent: bus.ScheduledAgent, State: stopped}, bus.Working{Agent: "frozen", Releases: release, State: state}, bus.Working{Agent: "old-name"})
 	w.count(`WITH aged AS (UPDATE agents SET seen_at = now() - CASE agent WHEN 'once' THEN interval '2 days' ELSE interval '5 minutes' END) SELECT 0`)
 	note(bus.Working{Agent: "wrong", State: &bus.AgentState{Version: "v2", Slots: 3, WrongKey: true}})
@@ -28,7 +29,7 @@ func TestAgentsAreListedWithTheirStatusExceptOldNamesOfOlderVersions(t *testing.
 		bus.Working{Agent: "restarted", State: stopped}, bus.Working{Agent: "restarted"}) // through an older coordinator
 
 	work, err := w.reader.Work(t.Context())
-	must(t, err)
+	testkit.Check(t, err)
 	var got strings.Builder
 	for _, a := range work["alpha"].Agents {
 		fmt.Fprintln(&got, a.Name, a.Status(work["alpha"].Seen), a.Building, a.Version, a.Slots, a.FreeBytes)

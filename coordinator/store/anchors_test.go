@@ -10,6 +10,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/translog"
 	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // decided brings a release to its decision, which the log does not show yet.
@@ -25,7 +26,7 @@ func (w *world) decided(version string) attest.Digest {
 func (w *world) unanchored(lease time.Duration) []coordinator.Unanchored {
 	w.t.Helper()
 	u, err := w.writer.ClaimAnchors(w.t.Context(), 10, lease)
-	must(w.t, err)
+	testkit.Check(w.t, err)
 	return u
 }
 
@@ -50,7 +51,7 @@ func TestDecisionsAreAnchoredOnceTheLogShowsThem(t *testing.T) {
 	if again := w.unanchored(time.Minute); len(again) != 0 {
 		t.Error("a leased decision is leased again")
 	}
-	must(t, w.writer.RetryAnchor(t.Context(), release, "the log is away", 0))
+	testkit.Check(t, w.writer.RetryAnchor(t.Context(), release, "the log is away", 0))
 	if u = w.unanchored(0); len(u) != 1 || u[0].Attempts != 2 {
 		t.Fatalf("after an attempt that failed: %+v", u)
 	}
@@ -63,11 +64,11 @@ func TestDecisionsAreAnchoredOnceTheLogShowsThem(t *testing.T) {
 	first := coordinator.Anchor{Release: release, Log: "rekor.example.org", Index: 7, Bundle: []byte("{}")}
 	second := first
 	second.Index = 8
-	must(t, w.writer.Anchored(t.Context(), first))
-	must(t, w.writer.Anchored(t.Context(), second)) // another replica, a moment later
-	must(t, w.writer.RetryAnchor(t.Context(), release, "late news", 0))
+	testkit.Check(t, w.writer.Anchored(t.Context(), first))
+	testkit.Check(t, w.writer.Anchored(t.Context(), second)) // another replica, a moment later
+	testkit.Check(t, w.writer.RetryAnchor(t.Context(), release, "late news", 0))
 	got, err := w.reader.Anchor(t.Context(), release)
-	must(t, err)
+	testkit.Check(t, err)
 	if first.At = got.At; got.At.IsZero() || !cmp.Equal(*got, first) {
 		t.Errorf("stored %+v, want the first anchor", got)
 	}
@@ -100,8 +101,8 @@ func TestDecisionsThatLedToNothingAreNotAnchored(t *testing.T) {
 	release := w.decided("1.0")
 	x := attest.Withdrawal{Role: attest.RoleAdmin, By: "admin", Release: release, Reason: "wrong source", At: attest.At(w.now())}
 	e, err := x.Seal(ed(t, "admin"))
-	must(t, err)
-	must(t, w.writer.Withdraw(t.Context(), e.Digest(), x, e, w.record(attest.RecordWithdrawal, e)))
+	testkit.Check(t, err)
+	testkit.Check(t, w.writer.Withdraw(t.Context(), e.Digest(), x, e, w.record(attest.RecordWithdrawal, e)))
 	w.publish()
 	if u := w.unanchored(time.Minute); len(u) != 0 {
 		t.Errorf("%d decisions to anchor, the only one was withdrawn before it was logged", len(u))

@@ -11,6 +11,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // approval is an approval as it is delivered. The store does not judge its signatures.
@@ -28,23 +29,23 @@ func (w *world) sealApproval(a attest.SigningApproval, state attest.State) appro
 	a.Log, a.Suite, a.At = "log.example.org", suite, attest.At(w.now())
 	a.Until = a.At.Add(time.Hour)
 	e, err := a.Seal(ed(w.t, "alice"))
-	must(w.t, err)
+	testkit.Check(w.t, err)
 	return approval{a, e, state}
 }
 
 func (w *world) fileApproval(content, reason string) approval {
 	w.t.Helper()
 	f, state, err := attest.HashArtifact(strings.NewReader(content), "image.iso", "file")
-	must(w.t, err)
+	testkit.Check(w.t, err)
 	return w.sealApproval(attest.SigningApproval{Kind: attest.ApprovedFile, Name: f.Name, Size: f.Size, SHA256: f.SHA256, SHA512: f.SHA512, Reason: reason}, state)
 }
 
 func (w *world) tagApproval(source, message string) approval {
 	w.t.Helper()
 	text, err := attest.Tag{Commit: strings.Repeat("a", 40), Name: "v1", Tagger: "Team", Email: "team@example.org", At: 1 << 30, Zone: "+0000", Message: message + "\n"}.Text()
-	must(w.t, err)
+	testkit.Check(w.t, err)
 	a := attest.SigningApproval{Reason: "release"}
-	must(w.t, a.SetTag(source, text))
+	testkit.Check(w.t, a.SetTag(source, text))
 	return w.sealApproval(a, nil)
 }
 
@@ -55,7 +56,7 @@ func (w *world) deliverApproval(a approval) error {
 func (w *world) claimApprovals(lease time.Duration) []coordinator.ApprovedJob {
 	w.t.Helper()
 	jobs, err := w.writer.ClaimApproved(w.t.Context(), 100, lease)
-	must(w.t, err)
+	testkit.Check(w.t, err)
 	return jobs
 }
 
@@ -76,15 +77,15 @@ func (w *world) approvedDecision(a approval, at attest.Time) coordinator.Approve
 		Certificate: fingerprint, Decided: at, Policy: w.policy, PolicySerial: 1,
 	}
 	e, err := d.Seal(w.signer)
-	must(w.t, err)
+	testkit.Check(w.t, err)
 	return coordinator.ApprovedDecision{Envelope: e, Decision: d, Entry: w.entry(e, w.signer)}
 }
 
 // decideApproval delivers an approval, and returns the job that is to sign its published decision.
 func (w *world) decideApproval(a approval) coordinator.ApprovedJob {
 	w.t.Helper()
-	must(w.t, w.deliverApproval(a))
-	must(w.t, w.writer.DecideApproved(w.t.Context(), w.claimApproval(a), w.approvedDecision(a, a.At)))
+	testkit.Check(w.t, w.deliverApproval(a))
+	testkit.Check(w.t, w.writer.DecideApproved(w.t.Context(), w.claimApproval(a), w.approvedDecision(a, a.At)))
 	w.publish()
 	return w.claimApproval(a)
 }
@@ -92,9 +93,9 @@ func (w *world) decideApproval(a approval) coordinator.ApprovedJob {
 func (w *world) finishApproval(a approval, decision attest.Digest) error {
 	w.t.Helper()
 	_, index, err := w.writer.ApprovedDecision(w.t.Context(), decision)
-	must(w.t, err)
+	testkit.Check(w.t, err)
 	e, err := attest.ApprovedSigned{Signer: w.signer.Name(), Decision: decision, LogIndex: index, Certificate: fingerprint, Signature: decision}.Seal(w.signer)
-	must(w.t, err)
+	testkit.Check(w.t, err)
 	return w.writer.FinishApproved(w.t.Context(), a.id(), coordinator.SignedApproved{
 		Decision: decision, Certificate: []byte("certificate"), Signature: []byte("signature"), Entry: w.entry(e, w.signer), Evidence: decision[:],
 	})
@@ -103,7 +104,7 @@ func (w *world) finishApproval(a approval, decision attest.Digest) error {
 func (w *world) expectApproval(a approval, state, reason string) *bus.ApprovedStatus {
 	w.t.Helper()
 	s, err := w.writer.ApprovedStatus(w.t.Context(), a.id())
-	must(w.t, err)
+	testkit.Check(w.t, err)
 	if s.State != state || !strings.Contains(s.Reason, reason) {
 		w.t.Errorf("approval is %s (%s), expected %s (%s)", s.State, s.Reason, state, reason)
 	}
@@ -121,7 +122,7 @@ func TestAnApprovalIsPublicAndSignedOnlyAfterItsDecisionIsPublished(t *testing.T
 	t.Parallel()
 	w := newWorld(t)
 	a := w.fileApproval("image", "monthly image")
-	must(t, w.deliverApproval(a))
+	testkit.Check(t, w.deliverApproval(a))
 	lost := w.claimApprovals(0)[0]
 	j := w.claimApproval(a)
 	if !bytes.Equal(j.State, a.state) {
@@ -131,7 +132,7 @@ func TestAnApprovalIsPublicAndSignedOnlyAfterItsDecisionIsPublished(t *testing.T
 	if err := w.writer.DecideApproved(t.Context(), lost, d); !errors.Is(err, coordinator.ErrFenced) {
 		t.Errorf("deciding with a lost lease: %v", err)
 	}
-	must(t, w.writer.DecideApproved(t.Context(), j, d))
+	testkit.Check(t, w.writer.DecideApproved(t.Context(), j, d))
 	w.expectApproval(a, bus.ApprovedWaiting, "waiting for the log")
 	if len(w.claimApprovals(0)) != 0 || w.count(`SELECT count(*) FROM public_face.approved`) != 0 {
 		t.Error("the approval is due or public before the log shows its decision")
@@ -142,11 +143,11 @@ func TestAnApprovalIsPublicAndSignedOnlyAfterItsDecisionIsPublished(t *testing.T
 
 	// The signer may repeat its decision.
 	leaves := w.count(`SELECT count(*) FROM log_leaves`)
-	must(t, w.writer.RetryApproved(t.Context(), j, "late", w.now(), true))
-	must(t, w.writer.DecideApproved(t.Context(), w.claimApproval(a), d))
+	testkit.Check(t, w.writer.RetryApproved(t.Context(), j, "late", w.now(), true))
+	testkit.Check(t, w.writer.DecideApproved(t.Context(), w.claimApproval(a), d))
 	for range 2 {
-		must(t, w.finishApproval(a, j.Decision))
-		must(t, w.deliverApproval(a))
+		testkit.Check(t, w.finishApproval(a, j.Decision))
+		testkit.Check(t, w.deliverApproval(a))
 	}
 	w.expectApproval(a, bus.ApprovedSigned, "signed")
 	if more := w.count(`SELECT count(*) FROM log_leaves`) - leaves; more != 1 {
@@ -161,7 +162,7 @@ func TestAnApprovalIsPublicAndSignedOnlyAfterItsDecisionIsPublished(t *testing.T
 	refusedWith(t, w.owner, restrictViolation, `UPDATE approval_progress SET reason = ''`)
 
 	late := w.fileApproval("another image", "monthly image")
-	must(t, w.deliverApproval(late))
+	testkit.Check(t, w.deliverApproval(late))
 	j = w.claimApproval(late)
 	w.addPolicy(2)
 	if err := w.writer.DecideApproved(t.Context(), j, w.approvedDecision(late, late.At)); !errors.Is(err, coordinator.ErrSuperseded) {
@@ -174,16 +175,16 @@ func TestARefusalDoesNotEndAnApprovalThatCameWithOtherSignatures(t *testing.T) {
 	w := newWorld(t)
 	a := w.fileApproval("image", "monthly image")
 	j := w.decideApproval(a)
-	must(t, a.envelope.AddSignature(ed(t, "bob")))
-	must(t, w.deliverApproval(a))
-	must(t, w.writer.RefuseApproved(t.Context(), j, "alice was removed"))
+	testkit.Check(t, a.envelope.AddSignature(ed(t, "bob")))
+	testkit.Check(t, w.deliverApproval(a))
+	testkit.Check(t, w.writer.RefuseApproved(t.Context(), j, "alice was removed"))
 	if j = w.claimApproval(a); len(j.Envelope.Signatures) != 2 || !j.Decision.IsZero() || j.Decisions != 1 {
 		t.Errorf("job with %d signatures, decision %v of %d", len(j.Envelope.Signatures), j.Decision, j.Decisions)
 	}
-	must(t, w.writer.RefuseApproved(t.Context(), j, "bob was removed"))
+	testkit.Check(t, w.writer.RefuseApproved(t.Context(), j, "bob was removed"))
 	w.expectApproval(a, bus.ApprovedRefused, "bob was removed")
 
-	must(t, w.deliverApproval(a))
+	testkit.Check(t, w.deliverApproval(a))
 	if j = w.claimApproval(a); !bytes.Equal(j.State, a.state) || j.Attempts != 1 || j.Decisions != 0 {
 		t.Errorf("the refused approval does not begin again: %+v", j)
 	}
@@ -194,14 +195,14 @@ func TestApprovalsOfTheSameBytesHaveOneSignature(t *testing.T) {
 	w := newWorld(t)
 	first, again, third := w.fileApproval("image", "first"), w.fileApproval("image", "again"), w.fileApproval("image", "third")
 	j := w.decideApproval(first)
-	must(t, w.writer.RefuseApproved(t.Context(), j, "the answer was lost"))
+	testkit.Check(t, w.writer.RefuseApproved(t.Context(), j, "the answer was lost"))
 	own := w.decideApproval(again).Decision
 	if err := w.writer.ShareApproved(t.Context(), again.id(), j.Decision); !errors.Is(err, coordinator.ErrNotFound) {
 		t.Errorf("sharing a signature that is not stored: %v", err)
 	}
-	must(t, w.finishApproval(again, j.Decision))
-	must(t, w.deliverApproval(third))
-	must(t, w.writer.ShareApproved(t.Context(), third.id(), j.Decision))
+	testkit.Check(t, w.finishApproval(again, j.Decision))
+	testkit.Check(t, w.deliverApproval(third))
+	testkit.Check(t, w.writer.ShareApproved(t.Context(), third.id(), j.Decision))
 	for a, earlier := range map[*approval]attest.Digest{&first: {}, &again: first.id(), &third: first.id()} {
 		bundle, err := w.writer.ApprovedEvidence(t.Context(), a.id())
 		if s := w.expectApproval(*a, bus.ApprovedSigned, ""); err != nil || s.Earlier != earlier || !bytes.Equal(bundle, j.Decision[:]) {
@@ -211,7 +212,7 @@ func TestApprovalsOfTheSameBytesHaveOneSignature(t *testing.T) {
 	wantRefused(t, w.finishApproval(again, own), uniqueViolation, "a second signature of the same bytes")
 
 	other := w.fileApproval("another image", "first")
-	must(t, w.deliverApproval(other))
+	testkit.Check(t, w.deliverApproval(other))
 	if err := w.writer.ShareApproved(t.Context(), other.id(), j.Decision); !errors.Is(err, coordinator.ErrNotFound) {
 		t.Errorf("sharing the signature of other bytes: %v", err)
 	}
@@ -221,29 +222,29 @@ func TestADecidedTagHoldsItsNameUntilItEndsAndASignedOneUntilItIsWithdrawn(t *te
 	t.Parallel()
 	w := newWorld(t)
 	first, other := w.tagApproval("hello", "first"), w.tagApproval("Hello", "other")
-	must(t, w.deliverApproval(other))
+	testkit.Check(t, w.deliverApproval(other))
 	rival := w.claimApproval(other)
 	j := w.decideApproval(first)
 	expectDenied(t, w.writer.DecideApproved(t.Context(), rival, w.approvedDecision(other, other.At)), "is decided with other content")
 	expectDenied(t, w.deliverApproval(other), "is decided with other content")
-	must(t, w.deliverApproval(w.tagApproval("another-project", "other")))
+	testkit.Check(t, w.deliverApproval(w.tagApproval("another-project", "other")))
 	w.claimApprovals(time.Minute)
 
 	later := other
 	later.Until = first.Until + 60
 	var err error
 	later.envelope, err = later.Seal(ed(t, "alice"))
-	must(t, err)
+	testkit.Check(t, err)
 	_, err = w.withdrawFile(first.SHA256, first.At)
-	must(t, err)
-	must(t, w.deliverApproval(later))
+	testkit.Check(t, err)
+	testkit.Check(t, w.deliverApproval(later))
 	withdrawals, err := w.writer.Withdrawable(t.Context(), first.SHA256)
-	must(t, err)
-	must(t, w.lift(1, withdrawals.Withdrawals[0].Digest()))
+	testkit.Check(t, err)
+	testkit.Check(t, w.lift(1, withdrawals.Withdrawals[0].Digest()))
 	afterTheEnd := w.approvedDecision(later, first.Until)
-	must(t, w.writer.DecideApproved(t.Context(), w.claimApproval(later), afterTheEnd))
+	testkit.Check(t, w.writer.DecideApproved(t.Context(), w.claimApproval(later), afterTheEnd))
 
-	must(t, w.finishApproval(first, j.Decision))
+	testkit.Check(t, w.finishApproval(first, j.Decision))
 	w.publish()
 	expectDenied(t, w.writer.DecideApproved(t.Context(), w.claimApproval(later), afterTheEnd), "is signed with other content")
 }
@@ -254,10 +255,10 @@ func TestAnAdminsWithdrawalStopsAnApprovalAtEveryStepUntilItIsLifted(t *testing.
 	a := w.fileApproval("image", "monthly image")
 	j := w.decideApproval(a)
 	again := w.fileApproval("image", "again")
-	must(t, w.deliverApproval(again))
+	testkit.Check(t, w.deliverApproval(again))
 	undecided := w.claimApprovals(0)[0]
 	withdrawal, err := w.withdrawFile(a.SHA256, a.At)
-	must(t, err)
+	testkit.Check(t, err)
 	const cause = "withdrawn by admin alice: malware"
 	expectDenied(t, w.deliverApproval(a), cause)
 	expectDenied(t, w.writer.DecideApproved(t.Context(), undecided, w.approvedDecision(again, a.At)), cause)
@@ -266,8 +267,8 @@ func TestAnAdminsWithdrawalStopsAnApprovalAtEveryStepUntilItIsLifted(t *testing.
 	}
 	expectDenied(t, w.finishApproval(a, j.Decision), cause)
 	w.expectApproval(a, bus.ApprovedRefused, cause)
-	must(t, w.lift(1, withdrawal))
-	must(t, w.finishApproval(a, j.Decision))
+	testkit.Check(t, w.lift(1, withdrawal))
+	testkit.Check(t, w.finishApproval(a, j.Decision))
 	w.expectApproval(a, bus.ApprovedSigned, "signed")
 }
 
@@ -281,11 +282,11 @@ func TestOnlyAnAdminsWithdrawalOfAReleaseStopsAnApprovalOfItsFile(t *testing.T) 
 	a.SHA256 = b.artifacts[0].SHA256
 	a = w.sealApproval(a.SigningApproval, a.state)
 	_, err := w.withdraw(attest.Withdrawal{Role: attest.RolePublisher, By: "publisher-1", Release: release})
-	must(t, err)
-	must(t, w.deliverApproval(a))
+	testkit.Check(t, err)
+	testkit.Check(t, w.deliverApproval(a))
 	w.expectApproval(a, bus.ApprovedWaiting, "")
 	_, err = w.withdraw(attest.Withdrawal{Role: attest.RoleAdmin, By: "alice", Release: release})
-	must(t, err)
+	testkit.Check(t, err)
 	w.expectApproval(a, bus.ApprovedRefused, "withdrawn by admin alice")
 }
 
@@ -295,15 +296,15 @@ func TestReceiversHearOfPublicApprovalsInAFormOfTheirOwn(t *testing.T) {
 	h := newHook(t, nil)
 	w.tell(h.receiver())
 	private := w.fileApproval("not decided", "monthly image")
-	must(t, w.deliverApproval(private))
-	must(t, w.writer.RefuseApproved(t.Context(), w.claimApproval(private), "too few"))
+	testkit.Check(t, w.deliverApproval(private))
+	testkit.Check(t, w.writer.RefuseApproved(t.Context(), w.claimApproval(private), "too few"))
 
 	a := w.tagApproval("hello", "first")
 	j := w.decideApproval(a)
-	must(t, w.writer.RefuseApproved(t.Context(), j, "the device failed"))
-	must(t, w.finishApproval(a, j.Decision))
+	testkit.Check(t, w.writer.RefuseApproved(t.Context(), j, "the device failed"))
+	testkit.Check(t, w.finishApproval(a, j.Decision))
 	_, err := w.withdrawFile(a.SHA256, a.At)
-	must(t, err)
+	testkit.Check(t, err)
 	var results []string
 	for range 3 {
 		n := <-h.got

@@ -11,6 +11,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // checkLists compares the tables that lists read with the tables that they follow.
@@ -50,14 +51,14 @@ func (w *world) checkLists() {
 func (w *world) catalogue() {
 	w.t.Helper()
 	_, err := w.writer.Catalogue(w.t.Context(), 100, coordinator.Describe)
-	must(w.t, err)
-	must(w.t, w.writer.TidyLists(w.t.Context(), time.Hour))
+	testkit.Check(w.t, err)
+	testkit.Check(w.t, w.writer.TidyLists(w.t.Context(), time.Hour))
 }
 
 func (w *world) packages(f coordinator.PackageFilter) []coordinator.PackageView {
 	w.t.Helper()
 	found, err := w.reader.Packages(w.t.Context(), f, 100)
-	must(w.t, err)
+	testkit.Check(w.t, err)
 	return found
 }
 
@@ -162,14 +163,14 @@ func TestChangesAreReadInOrderAfterTheyWerePublished(t *testing.T) {
 		t.Fatalf("before they are published: %v, %v", changes, err)
 	}
 	events, err := w.writer.UnpublishedEvents(t.Context(), 10)
-	must(t, err)
+	testkit.Check(t, err)
 	for _, e := range events {
-		must(t, w.writer.EventsPublished(t.Context(), []int64{e.Sequence}))
+		testkit.Check(t, w.writer.EventsPublished(t.Context(), []int64{e.Sequence}))
 	}
 	first, err := w.reader.UpdatesAfter(t.Context(), 0, 3)
-	must(t, err)
+	testkit.Check(t, err)
 	rest, err := w.reader.UpdatesAfter(t.Context(), first[2].Sequence, 10)
-	must(t, err)
+	testkit.Check(t, err)
 	last, err := w.reader.LastUpdate(t.Context())
 	if err != nil || len(first) != 3 || len(rest) != 2 || last != rest[1].Sequence {
 		t.Errorf("%d changes, then %d, the last is %d, %v", len(first), len(rest), last, err)
@@ -191,7 +192,7 @@ func TestPackagesOfWithdrawnFilesAreListedAsWithdrawn(t *testing.T) {
 	last := func() int64 {
 		t.Helper()
 		n, err := w.reader.LastUpdate(t.Context())
-		must(t, err)
+		testkit.Check(t, err)
 		return n
 	}
 	want := func(state coordinator.State) {
@@ -202,10 +203,10 @@ func TestPackagesOfWithdrawnFilesAreListedAsWithdrawn(t *testing.T) {
 	}
 	want(coordinator.Logged)
 	withdrawal, err := w.withdraw(attest.Withdrawal{Role: attest.RoleAdmin, By: "alice", Release: first})
-	must(t, err)
+	testkit.Check(t, err)
 	want(coordinator.Withdrawn)
 	before := last()
-	must(t, w.lift(1, withdrawal))
+	testkit.Check(t, w.lift(1, withdrawal))
 	want(coordinator.Logged)
 	if now := last(); now <= before {
 		t.Errorf("the newest change is %d after the lift, %d before it", now, before)
@@ -217,13 +218,13 @@ func TestTheNumberOfTheNewestChangeNeverFalls(t *testing.T) {
 	w := newWorld(t)
 	w.closed("publisher-1", "1.7", build(t, "content", "hello_1.7_amd64.deb"))
 	events, err := w.writer.UnpublishedEvents(t.Context(), 10)
-	must(t, err)
+	testkit.Check(t, err)
 	for _, e := range events {
-		must(t, w.writer.EventsPublished(t.Context(), []int64{e.Sequence}))
+		testkit.Check(t, w.writer.EventsPublished(t.Context(), []int64{e.Sequence}))
 	}
 	before, err := w.reader.LastUpdate(t.Context())
-	must(t, err)
-	must(t, w.writer.TidyLists(t.Context(), 0))
+	testkit.Check(t, err)
+	testkit.Check(t, w.writer.TidyLists(t.Context(), 0))
 	after, err := w.reader.LastUpdate(t.Context())
 	if changes, _ := w.reader.UpdatesAfter(t.Context(), 0, 10); err != nil || before == 0 || after != before || len(changes) != 1 {
 		t.Errorf("it was %d and is %d, %v; %d changes are left", before, after, err, len(changes))
@@ -254,7 +255,7 @@ func TestFilesOfAnEndedReleaseAreHiddenWhileItIsAttemptedAgain(t *testing.T) {
 		t.Fatalf("release %s has ended, and its files are not known", first.Short())
 	}
 	again := w.newRelease(w.submission("hello", "1.0", nil), rules{invited: operators("alpha", "beta"), threshold: 2, attempt: 2})
-	must(t, w.writer.Open(t.Context(), again))
+	testkit.Check(t, w.writer.Open(t.Context(), again))
 	if known() {
 		t.Error("whoever builds the release now can read what others built before")
 	}
@@ -291,13 +292,13 @@ func TestABuildThatComesWhileItsReleaseIsListedIsNotForgotten(t *testing.T) {
 	w.decide(release)
 	w.publish()
 	tx, err := w.connect("").Begin(t.Context())
-	must(t, err)
+	testkit.Check(t, err)
 	_, err = tx.Exec(t.Context(), `
 		INSERT INTO statements (digest, release, rebuilder, operator, outcome, set_digest, isolation, disposition, received_at, vote, payload, keyid, signature)
 		VALUES (sha256('late'), $1, 'gamma', 'op-gamma', 'built', $2, 'uid', 'late', now(), false, 'late', '', '')`, release[:], late.set[:])
-	must(t, err)
+	testkit.Check(t, err)
 	w.catalogue()
-	must(t, tx.Commit(t.Context()))
+	testkit.Check(t, tx.Commit(t.Context()))
 	w.catalogue()
 	if f, err := w.reader.DifferingFile(t.Context(), late.artifacts[0].SHA256); err != nil || f.Release != release {
 		t.Errorf("the late file: %+v, %v", f, err)
@@ -313,9 +314,9 @@ func TestWhatAPublisherClaimsInSecretIsNotListed(t *testing.T) {
 			s := w.submission("hello", "1.0", &attest.Claim{Files: &claimed.artifacts, Salt: claimed.set, Set: claimed.set})
 			s.Request.ClaimPublic = public
 			_, _, err := w.writer.Submit(t.Context(), s, 1)
-			must(t, err)
+			testkit.Check(t, err)
 			r := w.newRelease(s, pair)
-			must(t, w.writer.Open(t.Context(), r))
+			testkit.Check(t, w.writer.Open(t.Context(), r))
 			w.ingest(w.vote(r.ID, "alpha", build(t, "other", "hello_1.0_amd64.deb")))
 			w.end(r.ID, false)
 			w.catalogue()

@@ -10,6 +10,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 func TestAClaimIsFoundForItsPublisherAndReleaseAlone(t *testing.T) {
@@ -18,7 +19,7 @@ func TestAClaimIsFoundForItsPublisherAndReleaseAlone(t *testing.T) {
 	claim := attest.Claim{Salt: attest.SHA256([]byte("salt")), Set: attest.SHA256([]byte("set"))}
 	s := w.submission("hello", "1.0", &claim)
 	_, _, err := w.writer.Submit(t.Context(), s, 10)
-	must(t, err)
+	testkit.Check(t, err)
 	again := s.Request
 	again.Inputs = attest.SHA256([]byte("another request"))
 	if found, err := w.writer.EarlierClaim(t.Context(), again); err != nil || *found != claim {
@@ -47,7 +48,7 @@ func TestAClaimAboutSomeFilesIsKeptWithTheListsThatItIsComparedWith(t *testing.T
 	claim := evidencetest.PartialClaim(t, b.artifacts[:1])
 	s := w.submission("hello", "1.0", claim)
 	_, _, err := w.writer.Submit(t.Context(), s, 10)
-	must(t, err)
+	testkit.Check(t, err)
 	same := func(where string, got *attest.Claim) {
 		t.Helper()
 		if diff := cmp.Diff(claim, got); diff != "" {
@@ -55,14 +56,14 @@ func TestAClaimAboutSomeFilesIsKeptWithTheListsThatItIsComparedWith(t *testing.T
 		}
 	}
 	unopened, _, err := w.writer.Unopened(t.Context(), 10, 0)
-	must(t, err)
+	testkit.Check(t, err)
 	same("before it is opened", unopened[0].Claim)
 	found, err := w.writer.EarlierClaim(t.Context(), s.Request)
-	must(t, err)
+	testkit.Check(t, err)
 	same("requested again", found)
 
 	r := w.newRelease(s, rules{invited: operators("alpha", "beta", "gamma"), threshold: 2})
-	must(t, w.writer.Open(t.Context(), r))
+	testkit.Check(t, w.writer.Open(t.Context(), r))
 	w.ingest(w.vote(r.ID, "alpha", b), w.vote(r.ID, "beta", b))
 	if n := w.evaluate(); n != 1 {
 		t.Fatalf("%d releases judged, want 1", n)
@@ -71,7 +72,7 @@ func TestAClaimAboutSomeFilesIsKeptWithTheListsThatItIsComparedWith(t *testing.T
 	same("on the way to the signer", closed[0].Claim)
 	w.ingest(w.vote(r.ID, "gamma", late))
 	_, err = w.owner.Exec(t.Context(), `UPDATE releases SET reword_at = now()`) // as if time had passed
-	must(t, err)
+	testkit.Check(t, err)
 	_, err = w.writer.Reword(t.Context(), 10, func(c coordinator.Case, _ attest.Time) coordinator.Transition {
 		same("when late votes are told", c.Claim)
 		if diff := cmp.Diff(evidencetest.Lists(t, b.artifacts, late.artifacts), c.Lists); diff != "" {
@@ -79,5 +80,5 @@ func TestAClaimAboutSomeFilesIsKeptWithTheListsThatItIsComparedWith(t *testing.T
 		}
 		return coordinator.Transition{}
 	})
-	must(t, err)
+	testkit.Check(t, err)
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // tagged is a request of hello 1.2 from a commit whose id is one digit 40 times.
@@ -23,7 +24,7 @@ func (w *world) tagged(digit int, change func(*attest.Request)) coordinator.Subm
 		change(&r)
 	}
 	e, err := r.Seal(ed(w.t, r.Publisher))
-	must(w.t, err)
+	testkit.Check(w.t, err)
 	return coordinator.Submission{Digest: e.Digest(), Envelope: e, Request: r}
 }
 
@@ -32,16 +33,16 @@ func commitOf(digit int) string { return strings.Repeat(fmt.Sprint(digit), 40) }
 func (w *world) openTagged(s coordinator.Submission) attest.Digest {
 	w.t.Helper()
 	_, _, err := w.writer.Submit(w.t.Context(), s, 100)
-	must(w.t, err)
+	testkit.Check(w.t, err)
 	n := w.newRelease(s, pair)
-	must(w.t, w.writer.Open(w.t.Context(), n))
+	testkit.Check(w.t, w.writer.Open(w.t.Context(), n))
 	return n.ID
 }
 
 func (w *world) withdrawAsAdmin(release attest.Digest) {
 	w.t.Helper()
 	_, err := w.withdraw(attest.Withdrawal{Release: release, Role: attest.RoleAdmin, By: "admin"})
-	must(w.t, err)
+	testkit.Check(w.t, err)
 }
 
 func (w *world) wantMoved(s coordinator.Submission, texts ...string) {
@@ -82,9 +83,9 @@ func TestATagMayBeMovedAfterItsReleaseEndedUndecided(t *testing.T) {
 	w := newWorld(t)
 	abandoned := w.tagged(1, nil)
 	_, _, err := w.writer.Submit(t.Context(), abandoned, 100)
-	must(t, err)
+	testkit.Check(t, err)
 	w.wantMoved(w.tagged(2, nil), "is being opened")
-	must(t, w.writer.Abandon(t.Context(), abandoned.Digest, "not admitted"))
+	testkit.Check(t, w.writer.Abandon(t.Context(), abandoned.Digest, "not admitted"))
 
 	failed := w.openTagged(w.tagged(2, nil))
 	w.wantMoved(abandoned, failed.String())
@@ -92,7 +93,7 @@ func TestATagMayBeMovedAfterItsReleaseEndedUndecided(t *testing.T) {
 	_, err = w.writer.EvaluateDue(t.Context(), 10, func(coordinator.Case, attest.Time) coordinator.Transition {
 		return coordinator.Transition{State: coordinator.Conflict, Reason: "failed to build"}
 	})
-	must(t, err)
+	testkit.Check(t, err)
 	w.withdrawAsAdmin(w.openTagged(w.tagged(3, nil)))
 	w.openTagged(w.tagged(4, nil))
 }

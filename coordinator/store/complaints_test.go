@@ -12,6 +12,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // complaint seals a complaint about a logged release, with any receipt.
@@ -20,13 +21,13 @@ func (w *world) complaint(d *coordinator.Disputed, statement coordinator.Incomin
 	receipt, err := attest.Receipt{
 		Coordinator: w.coordinator.Name(), Rebuilder: statement.Rebuild.Rebuilder, Issued: attest.At(w.now()), Counted: []attest.Digest{statement.Statement},
 	}.Seal(w.coordinator)
-	must(w.t, err)
+	testkit.Check(w.t, err)
 	c := coordinator.Complaint{Vote: statement.Rebuild.Outcome == attest.Built, Complaint: attest.Complaint{
 		Rebuilder: statement.Rebuild.Rebuilder, Release: statement.Rebuild.Release, Decision: d.Decision.Digest(),
 		Statement: statement.Statement, Receipt: receipt.Digest(), Issued: attest.At(w.now()),
 	}}
 	e, err := c.Seal(w.agent(c.Rebuilder))
-	must(w.t, err)
+	testkit.Check(w.t, err)
 	c.Digest = e.Digest()
 	return c, w.record(attest.RecordComplaint, e, receipt, statement.Envelope)
 }
@@ -47,7 +48,7 @@ func TestAComplaintIsStoredOnceAndShownWhenTheLogShowsIt(t *testing.T) {
 	}
 	w.publish()
 	d, err := w.writer.Disputed(t.Context(), r.ID, "gamma")
-	must(t, err)
+	testkit.Check(t, err)
 	if d.Opening.Digest() != r.ID || d.Request.Digest() != r.Opening.Request || len(d.Statements) != 1 || d.Statements[0].Digest() != known.Statement {
 		t.Fatalf("got %+v", d)
 	}
@@ -91,7 +92,7 @@ func TestAComplaintIsStoredOnceAndShownWhenTheLogShowsIt(t *testing.T) {
 	}
 	w.publish()
 	shown, err := w.reader.Complaints(t.Context(), r.ID)
-	must(t, err)
+	testkit.Check(t, err)
 	want := []coordinator.ComplaintView{
 		{Release: r.ID, Rebuilder: "gamma", Operator: "op-gamma", Vote: true, Complaint: c.Digest, Receipt: c.Receipt, Statement: lost.Statement},
 		{Release: r.ID, Rebuilder: "alpha", Operator: "op-alpha", Complaint: other.Digest, Receipt: other.Receipt, Statement: report.Statement},
@@ -125,14 +126,14 @@ func TestADecisionThatLedToNothingCanBeDisputedToo(t *testing.T) {
 	w.decide(r.ID, fingerprint)
 	x := attest.Withdrawal{Role: attest.RoleAdmin, By: "admin", Release: r.ID, Reason: "wrong", At: attest.At(w.now())}
 	e, err := x.Seal(ed(t, "admin"))
-	must(t, err)
-	must(t, w.writer.Withdraw(t.Context(), e.Digest(), x, e, w.record(attest.RecordWithdrawal, e)))
+	testkit.Check(t, err)
+	testkit.Check(t, w.writer.Withdraw(t.Context(), e.Digest(), x, e, w.record(attest.RecordWithdrawal, e)))
 	w.publish()
 	if got := w.view(r.ID); got.State != coordinator.Withdrawn || got.LogIndex >= 0 {
 		t.Fatalf("release %+v, want one that was withdrawn before its decision was logged", got)
 	}
 	d, err := w.writer.Disputed(t.Context(), r.ID, "gamma")
-	must(t, err)
+	testkit.Check(t, err)
 	c, entry := w.complaint(d, w.vote(r.ID, "gamma", b))
 	if _, first, err := w.writer.Complain(t.Context(), c, entry); err != nil || !first {
 		t.Fatalf("complaint: %v, %v", first, err)
@@ -153,7 +154,7 @@ func TestADisputeWaitsForTheEndOfTheEmbargo(t *testing.T) {
 		b := build(t, "content", fmt.Sprintf("hello_%d.deb", retries))
 		w.ingest(w.vote(r.ID, "alpha", b), w.vote(r.ID, "beta", b))
 		w.decide(r.ID, fingerprint)
-		must(t, w.publishSeen(key, attest.At(w.now()), func(coordinator.Case, attest.Decision, policy.Seen) error {
+		testkit.Check(t, w.publishSeen(key, attest.At(w.now()), func(coordinator.Case, attest.Decision, policy.Seen) error {
 			return fmt.Errorf("%w: seen at midnight", policy.ErrTooLate)
 		}))
 		if got := w.state(r.ID); got != coordinator.Expired {

@@ -11,6 +11,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/coordinator/store"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 func TestReleaseGoesThroughTheWholeCycle(t *testing.T) {
@@ -19,11 +20,11 @@ func TestReleaseGoesThroughTheWholeCycle(t *testing.T) {
 	r := w.open("hello", "1.0", rules{invited: operators("alpha", "beta", "gamma"), threshold: 2})
 
 	tasks, err := w.writer.UnpublishedTasks(t.Context(), 10)
-	must(t, err)
+	testkit.Check(t, err)
 	if len(tasks) != 1 || tasks[0].ID != r.ID || tasks[0].State != coordinator.Building {
 		t.Fatalf("unpublished tasks %+v, want the release", tasks)
 	}
-	must(t, w.writer.TasksPublished(t.Context(), []attest.Digest{r.ID}))
+	testkit.Check(t, w.writer.TasksPublished(t.Context(), []attest.Digest{r.ID}))
 	if tasks, err = w.writer.UnpublishedTasks(t.Context(), 10); err != nil || len(tasks) != 0 {
 		t.Fatalf("after publication: tasks %v, %v", tasks, err)
 	}
@@ -78,13 +79,13 @@ func TestReleaseGoesThroughTheWholeCycle(t *testing.T) {
 			t.Fatal(err)
 		}
 		parts, err := w.writer.Parts(t.Context(), r.ID)
-		must(t, err)
+		testkit.Check(t, err)
 		if len(parts.Votes) != 3 || len(parts.Signatures) != 2*i {
 			t.Fatalf("parts: %d votes, %d signatures", len(parts.Votes), len(parts.Signatures))
 		}
 		m := w.made(jobs[0])
 		for range 2 {
-			must(t, w.writer.FinishJob(t.Context(), m))
+			testkit.Check(t, w.writer.FinishJob(t.Context(), m))
 		}
 	}
 	w.publish()
@@ -108,7 +109,7 @@ func TestReleaseGoesThroughTheWholeCycle(t *testing.T) {
 func assertEvents(t *testing.T, w *world, release attest.Digest, want ...coordinator.State) {
 	t.Helper()
 	events, err := w.writer.UnpublishedEvents(t.Context(), 1000)
-	must(t, err)
+	testkit.Check(t, err)
 	var got []coordinator.State
 	var sequences []int64
 	for _, e := range events {
@@ -119,7 +120,7 @@ func assertEvents(t *testing.T, w *world, release attest.Digest, want ...coordin
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("events (-want +got):\n%s", diff)
 	}
-	must(t, w.writer.EventsPublished(t.Context(), sequences))
+	testkit.Check(t, w.writer.EventsPublished(t.Context(), sequences))
 	if events, err = w.writer.UnpublishedEvents(t.Context(), 1000); err != nil || len(events) != 0 {
 		t.Errorf("events after publication: %v, %v", events, err)
 	}
@@ -142,13 +143,13 @@ func TestSubmittingAgainAnswersWithTheSameRelease(t *testing.T) {
 		t.Fatalf("%d fresh requests are taken from whoever submitted them, %v", len(waiting), err)
 	}
 	waiting, attempts, err := w.writer.Unopened(t.Context(), 10, 0)
-	must(t, err)
+	testkit.Check(t, err)
 	if len(waiting) != 1 || attempts[0] != 1 || waiting[0].Claim == nil || *waiting[0].Claim != *s.Claim {
 		t.Fatalf("unopened %+v, attempts %v", waiting, attempts)
 	}
 	r := w.newRelease(s, rules{invited: operators("alpha", "beta"), threshold: 2})
-	must(t, w.writer.Open(t.Context(), r))
-	must(t, w.writer.Open(t.Context(), r)) // as after a lost answer
+	testkit.Check(t, w.writer.Open(t.Context(), r))
+	testkit.Check(t, w.writer.Open(t.Context(), r)) // as after a lost answer
 	if err := w.writer.Open(t.Context(), w.newRelease(s, rules{invited: operators("alpha", "beta"), threshold: 2})); !errors.Is(err, coordinator.ErrExists) {
 		t.Fatalf("the same attempt by another replica: %v, want ErrExists", err)
 	}
@@ -163,15 +164,15 @@ func TestExpiredReleaseIsRetriedAsOftenAsItsSuiteAllows(t *testing.T) {
 	w := newWorld(t)
 	s := w.submission("hello", "1.0", nil)
 	_, _, err := w.writer.Submit(t.Context(), s, 10)
-	must(t, err)
+	testkit.Check(t, err)
 	for attempt := 1; attempt <= 2; attempt++ {
 		waiting, attempts, err := w.writer.Unopened(t.Context(), 10, 0)
-		must(t, err)
+		testkit.Check(t, err)
 		if len(waiting) != 1 || attempts[0] != attempt {
 			t.Fatalf("before attempt %d: %d requests wait, attempts %v", attempt, len(waiting), attempts)
 		}
 		r := w.newRelease(s, rules{invited: operators("alpha", "beta"), threshold: 2, retries: 1, attempt: attempt, deadline: -time.Hour})
-		must(t, w.writer.Open(t.Context(), r))
+		testkit.Check(t, w.writer.Open(t.Context(), r))
 		if n := w.evaluate(); n != 1 || w.state(r.ID) != coordinator.Expired {
 			t.Fatalf("attempt %d: %d evaluated, state %s", attempt, n, w.state(r.ID))
 		}
@@ -206,7 +207,7 @@ func TestNothingIsOpenedUnderASupersededPolicy(t *testing.T) {
 	w := newWorld(t)
 	s := w.submission("hello", "1.0", nil)
 	_, _, err := w.writer.Submit(t.Context(), s, 1)
-	must(t, err)
+	testkit.Check(t, err)
 	r := w.newRelease(s, rules{invited: operators("alpha"), threshold: 1})
 	w.addPolicy(2)
 	if err := w.writer.Open(t.Context(), r); !errors.Is(err, coordinator.ErrSuperseded) {
@@ -221,9 +222,9 @@ func TestMigrationEndsTheWaitOfReleasesOpenedBesideAPolicy(t *testing.T) {
 	w.open("hello", "1.0", rules{invited: operators("alpha"), threshold: 1})
 	w.addPolicy(2)
 	_, err := w.owner.Exec(t.Context(), `UPDATE releases SET due_at = now() + interval '1 hour'`)
-	must(t, err)
-	must(t, store.Unmigrate(t.Context(), w.dsn, missed-1))
-	must(t, store.Migrate(t.Context(), w.dsn))
+	testkit.Check(t, err)
+	testkit.Check(t, store.Unmigrate(t.Context(), w.dsn, missed-1))
+	testkit.Check(t, store.Migrate(t.Context(), w.dsn))
 	if n := w.evaluate(); n != 1 {
 		t.Errorf("%d releases due, want 1", n)
 	}
@@ -234,13 +235,13 @@ func TestAbandonedRequestEndsAndMayBeAskedForAgain(t *testing.T) {
 	w := newWorld(t)
 	s := w.submission("hello", "1.0", nil)
 	_, _, err := w.writer.Submit(t.Context(), s, 1)
-	must(t, err)
-	must(t, w.writer.Abandon(t.Context(), s.Digest, "the policy does not admit it"))
+	testkit.Check(t, err)
+	testkit.Check(t, w.writer.Abandon(t.Context(), s.Digest, "the policy does not admit it"))
 	if waiting, _, err := w.writer.Unopened(t.Context(), 10, 0); err != nil || len(waiting) != 0 {
 		t.Fatalf("%d wait after it was given up, %v", len(waiting), err)
 	}
 	_, _, err = w.writer.Submit(t.Context(), s, 1)
-	must(t, err)
+	testkit.Check(t, err)
 	if waiting, _, err := w.writer.Unopened(t.Context(), 10, 0); err != nil || len(waiting) != 1 {
 		t.Fatalf("%d wait after it was asked for again, %v", len(waiting), err)
 	}

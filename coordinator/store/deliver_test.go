@@ -11,6 +11,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // delivered is a release with one file of two pieces, which alpha and beta build alike and gamma differently.
@@ -38,7 +39,7 @@ func (d *delivered) sign() *delivered {
 	d.decide(d.id, fingerprint)
 	d.publish()
 	for _, j := range d.jobs() {
-		must(d.t, d.writer.FinishJob(d.t.Context(), d.made(j)))
+		testkit.Check(d.t, d.writer.FinishJob(d.t.Context(), d.made(j)))
 	}
 	return d
 }
@@ -46,7 +47,7 @@ func (d *delivered) sign() *delivered {
 func (d *delivered) request() coordinator.DeliveryState {
 	d.t.Helper()
 	state, err := d.writer.RequestArtifacts(d.t.Context(), bus.DeliveryRequest{Release: d.id, Names: []string{d.name}}, 1<<30)
-	must(d.t, err)
+	testkit.Check(d.t, err)
 	return state
 }
 
@@ -58,7 +59,7 @@ func (d *delivered) offered(rebuilder string, leaving, fromGit bool) coordinator
 func (d *delivered) asked(o coordinator.Offered) bool {
 	d.t.Helper()
 	next, err := d.writer.NextUpload(d.t.Context(), o)
-	must(d.t, err)
+	testkit.Check(d.t, err)
 	return next != nil
 }
 
@@ -94,7 +95,7 @@ func (d *delivered) downloads(content []byte) bool {
 		if errors.Is(err, coordinator.ErrNotFound) {
 			return false
 		}
-		must(d.t, err)
+		testkit.Check(d.t, err)
 		got = append(got, data...)
 	}
 	return bytes.Equal(got, content)
@@ -104,12 +105,12 @@ func (d *delivered) downloads(content []byte) bool {
 func (w *world) changeCopies(assignments string) {
 	w.t.Helper()
 	_, err := w.owner.Exec(w.t.Context(), `UPDATE delivery_copies SET `+assignments)
-	must(w.t, err)
+	testkit.Check(w.t, err)
 }
 
 func (w *world) wantCopies(limit int64, want int) {
 	w.t.Helper()
-	must(w.t, w.writer.DropCopies(w.t.Context(), limit))
+	testkit.Check(w.t, w.writer.DropCopies(w.t.Context(), limit))
 	if got := w.count(`SELECT count(*) FROM delivery_copies`); got != want {
 		w.t.Errorf("%d copies stay, want %d", got, want)
 	}
@@ -150,7 +151,7 @@ func TestOneRebuilderOfTheAgreedSetIsAskedAndTheNextIfItFails(t *testing.T) {
 	}
 
 	_, err := d.send("alpha", d.agreed, d.other, 0)
-	must(t, err)
+	testkit.Check(t, err)
 	if wrong, err := d.send("alpha", d.agreed, d.other, 1); !wrong || err != nil || d.downloads(d.agreed) {
 		t.Errorf("other content: wrong %v, %v", wrong, err)
 	}
@@ -163,7 +164,7 @@ func TestOneRebuilderOfTheAgreedSetIsAskedAndTheNextIfItFails(t *testing.T) {
 	}
 
 	_, err = d.withdrawFile(attest.SHA256(d.agreed), attest.At(d.now()))
-	must(t, err)
+	testkit.Check(t, err)
 	if s := d.request(); s.Withdrawn != d.name || d.downloads(d.agreed) {
 		t.Errorf("a withdrawn file is handed out: %+v", s)
 	}

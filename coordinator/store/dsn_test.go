@@ -11,6 +11,7 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/coordinator/store"
 	"github.com/reprosign/reprosign/internal/box/boxtest"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 const secret = "hunter2"
@@ -84,7 +85,7 @@ func TestAFailedConnectionShowsNothingButTheServersAddress(t *testing.T) {
 	} {
 		var said bytes.Buffer
 		w, err := store.OpenWriter(t.Context(), dsn, slog.New(slog.NewTextHandler(&said, nil)))
-		must(t, err)
+		testkit.Check(t, err)
 		err = w.CheckSchema(t.Context())
 		if err == nil || strings.Contains(err.Error(), secret) || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %q in it", err, want)

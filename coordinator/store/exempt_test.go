@@ -9,13 +9,14 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/coordinator/store"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 func (w *world) exemptFiles(at, until attest.Time, files ...attest.Digest) error {
 	w.t.Helper()
 	e := evidencetest.Exempt(w.t, []attest.SigningKey{ed(w.t, "admin")}, at, until, files...)
 	a, err := attest.ParseApproval(e.Payload)
-	must(w.t, err)
+	testkit.Check(w.t, err)
 	return w.writer.Exempt(w.t.Context(), e.Digest(), a, 1, w.record(attest.RecordApproval, e))
 }
 
@@ -24,7 +25,7 @@ func (w *world) wantExempt(want map[attest.Digest]attest.Time) {
 	w.t.Helper()
 	w.publish()
 	got, err := w.reader.Exemptions(w.t.Context())
-	must(w.t, err)
+	testkit.Check(w.t, err)
 	same := len(got) == len(want)
 	for _, e := range got {
 		same = same && want[e.SHA256] == e.Until
@@ -40,12 +41,12 @@ func TestOnlyTheNewestExemptionOfAFileIsTakenAndShown(t *testing.T) {
 	now := attest.At(w.now())
 	one, other := attest.Digest{1}, attest.Digest{2}
 	long, short := now.Add(48*time.Hour), now.Add(time.Hour)
-	must(t, w.exemptFiles(now-100, long, one, other))
+	testkit.Check(t, w.exemptFiles(now-100, long, one, other))
 	// Approvals from before the schema knew their times count as well.
-	must(t, store.Unmigrate(t.Context(), w.dsn, 60))
-	must(t, store.Migrate(t.Context(), w.dsn))
+	testkit.Check(t, store.Unmigrate(t.Context(), w.dsn, 60))
+	testkit.Check(t, store.Migrate(t.Context(), w.dsn))
 	w.writer, w.reader = openWriter(t, w.dsn), openReader(t, w.dsn)
-	must(t, w.exemptFiles(now-90, short, one))
+	testkit.Check(t, w.exemptFiles(now-90, short, one))
 	w.wantExempt(map[attest.Digest]attest.Time{one: short, other: long})
 	for what, err := range map[string]error{
 		"the older one again":             w.exemptFiles(now-100, long, one, other),
@@ -56,14 +57,14 @@ func TestOnlyTheNewestExemptionOfAFileIsTakenAndShown(t *testing.T) {
 			t.Errorf("%s: %v", what, err)
 		}
 	}
-	must(t, w.exemptFiles(now-80, now-70, one)) // its last signature came after its end
+	testkit.Check(t, w.exemptFiles(now-80, now-70, one)) // its last signature came after its end
 	w.wantExempt(map[attest.Digest]attest.Time{other: long})
 	if got, err := w.writer.Exemption(t.Context(), one); err != nil || *got != (attest.Period{At: now - 80, Until: now - 70}) {
 		t.Errorf("the exemption that ended: %+v, %v", got, err)
 	}
 	withdrawal, err := w.withdrawFile(other, now)
-	must(t, err)
+	testkit.Check(t, err)
 	w.wantExempt(nil)
-	must(t, w.lift(1, withdrawal))
+	testkit.Check(t, w.lift(1, withdrawal))
 	w.wantExempt(map[attest.Digest]attest.Time{other: long})
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/coordinator/store"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // ended opens a release that two rebuilders build differently, and ends it. The embargo is
@@ -26,11 +27,11 @@ func (w *world) ended(version string, again bool) attest.Digest {
 func (w *world) end(release attest.Digest, again bool) {
 	w.t.Helper()
 	_, err := w.owner.Exec(w.t.Context(), `UPDATE releases SET due_at = now() WHERE id = $1`, release[:])
-	must(w.t, err)
+	testkit.Check(w.t, err)
 	_, err = w.writer.EvaluateDue(w.t.Context(), 10, func(coordinator.Case, attest.Time) coordinator.Transition {
 		return coordinator.Transition{State: coordinator.Expired, Reason: "they differ", Retry: again}
 	})
-	must(w.t, err)
+	testkit.Check(w.t, err)
 }
 
 // version is a version of hello.deb that somebody built.
@@ -43,14 +44,14 @@ func version(release attest.Digest, content string, builders ...string) coordina
 // want notes that two versions are to be compared.
 func (w *world) want(release attest.Digest, perRelease, total int64, pairs ...coordinator.WantedPair) {
 	w.t.Helper()
-	must(w.t, w.writer.WantFiles(w.t.Context(), coordinator.Explanation{Release: release, Statements: 2, Pairs: pairs}, perRelease, total))
+	testkit.Check(w.t, w.writer.WantFiles(w.t.Context(), coordinator.Explanation{Release: release, Statements: 2, Pairs: pairs}, perRelease, total))
 }
 
 // wantedFrom returns the digests of what a rebuilder is to bring.
 func (w *world) wantedFrom(rebuilder string, releases ...attest.Digest) []attest.Digest {
 	w.t.Helper()
 	files, err := w.writer.WantedFrom(w.t.Context(), rebuilder, releases)
-	must(w.t, err)
+	testkit.Check(w.t, err)
 	var found []attest.Digest
 	for _, f := range files {
 		found = append(found, f.File.SHA256)
@@ -61,7 +62,7 @@ func (w *world) wantedFrom(rebuilder string, releases ...attest.Digest) []attest
 func (w *world) brings(rebuilder string, f coordinator.WantedFile, content string) {
 	w.t.Helper()
 	wrong, err := w.writer.StoreBuildPiece(w.t.Context(), rebuilder, bus.BuildPiece{File: f.BuildFile, Data: []byte(content)})
-	must(w.t, err)
+	testkit.Check(w.t, err)
 	if wrong {
 		w.t.Fatalf("%q does not have its digest", content)
 	}
@@ -104,7 +105,7 @@ func TestAComparisonIsHandedOutThreeTimesAtMost(t *testing.T) {
 	w.brings("beta", b, "bbbb")
 	for try := 1; try <= 3; try++ {
 		c, err := w.writer.ClaimComparison(t.Context(), "alpha", 0)
-		must(t, err)
+		testkit.Check(t, err)
 		if c.Try != try || c.First != a.File || c.Second != b.File {
 			t.Errorf("try %d: %+v", try, c)
 		}
@@ -113,7 +114,7 @@ func TestAComparisonIsHandedOutThreeTimesAtMost(t *testing.T) {
 		t.Errorf("a fourth try: %v, want none", err)
 	}
 	shown, err := w.reader.Comparisons(t.Context(), release)
-	must(t, err)
+	testkit.Check(t, err)
 	if len(shown) != 1 || shown[0].Outcome != bus.ComparisonFailed {
 		t.Errorf("comparison that nobody finished: %+v, want it shown as failed", shown)
 	}
@@ -135,8 +136,8 @@ func TestAReleaseExplainedBeforeTheUpgradeIsComparedWithThePublishedFile(t *test
 	w.wantedFrom("alpha", releases...)
 	w.brings("alpha", a, "aaaa")
 
-	must(t, store.Unmigrate(t.Context(), w.dsn, publishedFilesCompared-1))
-	must(t, store.Migrate(t.Context(), w.dsn))
+	testkit.Check(t, store.Unmigrate(t.Context(), w.dsn, publishedFilesCompared-1))
+	testkit.Check(t, store.Migrate(t.Context(), w.dsn))
 	w.writer = openWriter(t, w.dsn)
 	if found, err := w.writer.Unexplained(t.Context(), releases); err != nil || len(found) != 1 {
 		t.Fatalf("releases to explain: %+v, %v; want it to be listed again", found, err)
@@ -146,7 +147,7 @@ func TestAReleaseExplainedBeforeTheUpgradeIsComparedWithThePublishedFile(t *test
 		t.Errorf("releases to explain: %+v, %v; want it to be listed only once more", found, err)
 	}
 	_, err := w.writer.AllWantedFrom(t.Context(), "alpha", releases)
-	must(t, err)
+	testkit.Check(t, err)
 	w.brings("alpha", published, "cccc")
 	c, err := w.writer.ClaimComparison(t.Context(), "alpha", 0)
 	if err != nil || c.First != a.File || c.Second != published.File {
@@ -167,7 +168,7 @@ func TestAnotherRebuilderIsAskedForAFileThatDidNotCome(t *testing.T) {
 		t.Errorf("wanted from beta, while alpha was asked: %v", got)
 	}
 	_, err := w.owner.Exec(t.Context(), `UPDATE build_files SET asked_at = asked_at - interval '2 hours'`)
-	must(t, err)
+	testkit.Check(t, err)
 	if got := w.wantedFrom("beta", release); len(got) != 1 {
 		t.Errorf("wanted from beta two hours later: %v", got)
 	}
@@ -181,14 +182,14 @@ func TestNoFileOfABuildIsWantedOrShownWhileAnotherAttemptFollows(t *testing.T) {
 	w := newWorld(t)
 	over, waits := w.ended("1.0", false), w.ended("2.0", true)
 	found, err := w.writer.Unexplained(t.Context(), []attest.Digest{over, waits})
-	must(t, err)
+	testkit.Check(t, err)
 	if len(found) != 1 || found[0].Release != over || found[0].Statements != 2 {
 		t.Errorf("releases to explain: %+v, want the one whose embargo is over", found)
 	}
 	for _, release := range []attest.Digest{over, waits} {
 		w.want(release, 100, 100, coordinator.WantedPair{First: version(release, "aaaa", "alpha"), Second: version(release, "bbbb", "beta")})
 		builds, err := w.reader.Builds(t.Context(), release)
-		must(t, err)
+		testkit.Check(t, err)
 		if shown := len(builds) > 0; shown != (release == over) {
 			t.Errorf("%d builds are shown of the release whose embargo is over: %v", len(builds), release == over)
 		}
@@ -207,7 +208,7 @@ func TestWhatExplainsBuildsIsHiddenAgainWhenAnotherAttemptFollows(t *testing.T) 
 	release := w.ended("1.0", false)
 	a, b := version(release, "aaaa", "alpha"), version(release, "bbbb", "alpha")
 	log := coordinator.WantedFile{BuildFile: bus.BuildFile{Release: release, Kind: bus.FileLog, Name: "alpha", File: bus.RepositoryFile{SHA256: attest.SHA256([]byte("log"))}}, Builders: []string{"alpha"}}
-	must(t, w.writer.WantFiles(t.Context(), coordinator.Explanation{
+	testkit.Check(t, w.writer.WantFiles(t.Context(), coordinator.Explanation{
 		Release: release, Statements: 2, Logs: []coordinator.WantedFile{log}, Pairs: []coordinator.WantedPair{{First: a, Second: b}},
 	}, 1<<30, 1<<30))
 	w.wantedFrom("alpha", release)
@@ -221,9 +222,9 @@ func TestWhatExplainsBuildsIsHiddenAgainWhenAnotherAttemptFollows(t *testing.T) 
 		want    int
 	}{{false, 6}, {true, 0}} { // two statements, a log, a comparison and its two files
 		_, err := w.owner.Exec(t.Context(), `UPDATE request_progress SET open = $1, wanted = $1`, step.another)
-		must(t, err)
+		testkit.Check(t, err)
 		var rows int
-		must(t, public.QueryRow(t.Context(), `
+		testkit.Check(t, public.QueryRow(t.Context(), `
 			SELECT (SELECT count(*) FROM public_face.builds) + (SELECT count(*) FROM public_face.logs) + (SELECT count(*) FROM public_face.comparisons)
 			     + (SELECT count(*) FROM public_face.build_files)`).Scan(&rows))
 		if rows != step.want {
@@ -240,9 +241,9 @@ func TestARebuilderCannotMakeUpAgentsWithoutEnd(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	for i := range 100 {
-		must(t, w.writer.NoteWork(t.Context(), "alpha", bus.Working{Agent: fmt.Sprint("agent-", i)}))
+		testkit.Check(t, w.writer.NoteWork(t.Context(), "alpha", bus.Working{Agent: fmt.Sprint("agent-", i)}))
 	}
-	must(t, w.writer.NoteWork(t.Context(), "beta", bus.Working{Agent: "agent"}))
+	testkit.Check(t, w.writer.NoteWork(t.Context(), "beta", bus.Working{Agent: "agent"}))
 	if n := w.count(`SELECT count(*) FROM agents`); n != 65 {
 		t.Errorf("%d agents of two rebuilders are remembered, want 64 and 1", n)
 	}

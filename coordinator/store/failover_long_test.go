@@ -14,6 +14,7 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/coordinator/store"
 	"github.com/reprosign/reprosign/internal/box/boxtest"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 func TestLongMigratingIsRepeatedWhenTheServerHangs(t *testing.T) {
@@ -22,28 +23,28 @@ func TestLongMigratingIsRepeatedWhenTheServerHangs(t *testing.T) {
 	if !unavailable(t, store.MigrateHastily(t.Context(), dsn)) {
 		t.Error("a schema was made by a server that hangs")
 	}
-	must(t, store.Migrate(t.Context(), dsn))
+	testkit.Check(t, store.Migrate(t.Context(), dsn))
 }
 
 // Nothing that is sent reaches the other machine, and nothing comes back.
 func TestLongAConnectionToAMachineThatIsGoneEnds(t *testing.T) {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	must(t, err)
+	testkit.Check(t, err)
 	defer listener.Close()
 	here, err := store.Dial(t.Context(), "tcp", listener.Addr().String())
-	must(t, err)
+	testkit.Check(t, err)
 	defer here.Close()
 	there, err := listener.Accept()
-	must(t, err)
+	testkit.Check(t, err)
 	defer there.Close()
 	raw, err := there.(*net.TCPConn).SyscallConn()
-	must(t, err)
+	testkit.Check(t, err)
 	nothing := unix.SockFprog{Len: 1, Filter: &unix.SockFilter{Code: unix.BPF_RET | unix.BPF_K}}
-	must(t, errors.Join(raw.Control(func(fd uintptr) {
+	testkit.Check(t, errors.Join(raw.Control(func(fd uintptr) {
 		err = unix.SetsockoptSockFprog(int(fd), unix.SOL_SOCKET, unix.SO_ATTACH_FILTER, &nothing)
 	}), err))
 	_, err = here.Write([]byte("SELECT"))
-	must(t, err)
+	testkit.Check(t, err)
 	if _, err := here.Read(make([]byte, 1)); !errors.Is(err, syscall.ETIMEDOUT) {
 		t.Errorf("got %v, want ETIMEDOUT", err)
 	}
@@ -54,18 +55,18 @@ func TestLongEverybodyLeavesAServerThatBecameReadOnly(t *testing.T) {
 	dsn := boxtest.Database(t, migrate)
 	w, first := worldOn(t, dsn), newPostgres(t)
 	name := regexp.MustCompile(`dbname=(\S+)`).FindStringSubmatch(dsn)[1]
-	must(t, first.EnsureDatabase(t.Context(), name))
+	testkit.Check(t, first.EnsureDatabase(t.Context(), name))
 	host := regexp.MustCompile(`^host=(\S+)`)
-	must(t, migrate(first.DSN(name, "postgres")))
+	testkit.Check(t, migrate(first.DSN(name, "postgres")))
 	both := host.FindString(first.DSN(name, "postgres")) + "," + host.FindStringSubmatch(dsn)[1] +
 		host.ReplaceAllString(dsn, "") + " target_session_attrs=read-write"
 
 	writer := hastyWriter(t, both)
 	reader, err := store.OpenHastyReader(t.Context(), both)
-	must(t, err)
+	testkit.Check(t, err)
 	t.Cleanup(reader.Close)
 	topics, err := writer.Listen(t.Context())
-	must(t, err)
+	testkit.Check(t, err)
 	awaitAllTopics(t, topics)
 	release := w.open("hello", "1.0", rules{invited: operators("alpha"), threshold: 1})
 	poll(t, func() bool { // the first does not know it
@@ -73,7 +74,7 @@ func TestLongEverybodyLeavesAServerThatBecameReadOnly(t *testing.T) {
 		return errors.Is(err, coordinator.ErrNotFound)
 	})
 	_, err = first.Query(t.Context(), "postgres", `ALTER SYSTEM SET default_transaction_read_only = on; SELECT pg_reload_conf()`)
-	must(t, err)
+	testkit.Check(t, err)
 	awaitAllTopics(t, topics) // at the second
 	poll(t, func() bool {
 		_, err := writer.Release(t.Context(), release.ID)
@@ -87,16 +88,16 @@ func TestLongEverybodyLeavesAServerThatBecameReadOnly(t *testing.T) {
 
 func TestLongAServerThatBecameReadOnlyIsLeft(t *testing.T) {
 	w := newWorld(t)
-	must(t, w.writer.MakeReadOnly(t.Context()))
+	testkit.Check(t, w.writer.MakeReadOnly(t.Context()))
 	if !unavailable(t, w.writer.CheckSchema(t.Context())) {
 		t.Error("a coordinator is ready at a server that is read-only")
 	}
-	must(t, w.writer.CheckSchema(t.Context()))
-	must(t, w.writer.MakeReadOnly(t.Context()))
+	testkit.Check(t, w.writer.CheckSchema(t.Context()))
+	testkit.Check(t, w.writer.MakeReadOnly(t.Context()))
 	s := w.submission("hello", "1.0", nil)
 	if _, _, err := w.writer.Submit(t.Context(), s, 10); !unavailable(t, err) {
 		t.Error("a server that is read-only took a request")
 	}
 	_, _, err := w.writer.Submit(t.Context(), s, 10)
-	must(t, err)
+	testkit.Check(t, err)
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/coordinator/store"
 	"github.com/reprosign/reprosign/internal/box/boxtest"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // unavailable reports whether err is nothing but a database that is away.
@@ -21,7 +22,7 @@ func unavailable(t *testing.T, err error) bool {
 func hastyWriter(t *testing.T, dsn string) *store.Writer {
 	t.Helper()
 	w, err := store.OpenHastyWriter(t.Context(), dsn)
-	must(t, err)
+	testkit.Check(t, err)
 	t.Cleanup(w.Close)
 	return w
 }
@@ -30,10 +31,10 @@ func TestWorkGoesOnAtTheNextServerWhenOneHangs(t *testing.T) {
 	dsn, servers := boxtest.Proxies(t, boxtest.Database(t, migrate), 2)
 	w := hastyWriter(t, dsn+" target_session_attrs=read-write")
 	r, err := store.OpenHastyReader(t.Context(), dsn+" target_session_attrs=read-write")
-	must(t, err)
+	testkit.Check(t, err)
 	t.Cleanup(r.Close)
 	topics, err := w.Listen(t.Context())
-	must(t, err)
+	testkit.Check(t, err)
 	awaitAllTopics(t, topics)
 	poll(t, func() bool { return !unavailable(t, w.CheckSchema(t.Context())) })
 	poll(t, func() bool { return !unavailable(t, r.Check(t.Context())) })

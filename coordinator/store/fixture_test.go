@@ -21,6 +21,7 @@ import (
 	"github.com/reprosign/reprosign/coordinator/sequencer"
 	"github.com/reprosign/reprosign/coordinator/store"
 	"github.com/reprosign/reprosign/internal/box/boxtest"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 func TestMain(m *testing.M) { boxtest.Main(m) }
@@ -62,48 +63,41 @@ func worldOn(t testing.TB, dsn string) *world {
 	w.writer, w.reader = openWriter(t, dsn), openReader(t, dsn)
 	var err error
 	w.owner, err = pgxpool.New(t.Context(), dsn+" search_path=reprosign,pg_temp")
-	must(t, err)
+	testkit.Check(t, err)
 	t.Cleanup(w.owner.Close)
 	w.policy = w.addPolicy(1)
 	w.sequencer, err = sequencer.New(w.writer, ed(t, "log.example.org"), nil)
-	must(t, err)
+	testkit.Check(t, err)
 	return w
 }
 
 func openWriter(t testing.TB, dsn string) *store.Writer {
 	w, err := store.OpenWriter(t.Context(), dsn, nil)
-	must(t, err)
+	testkit.Check(t, err)
 	t.Cleanup(w.Close)
 	return w
 }
 
 func openReader(t testing.TB, dsn string) *store.Reader {
 	r, err := store.OpenReader(t.Context(), dsn)
-	must(t, err)
+	testkit.Check(t, err)
 	t.Cleanup(r.Close)
 	return r
 }
 
-func must(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 func p256(t testing.TB, name string) attest.SigningKey {
 	private, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	must(t, err)
+	testkit.Check(t, err)
 	key, err := attest.NewSigningKey(name, private)
-	must(t, err)
+	testkit.Check(t, err)
 	return key
 }
 
 func ed(t testing.TB, name string) attest.SigningKey {
 	_, private, err := ed25519.GenerateKey(rand.Reader)
-	must(t, err)
+	testkit.Check(t, err)
 	key, err := attest.NewSigningKey(name, private)
-	must(t, err)
+	testkit.Check(t, err)
 	return key
 }
 
@@ -118,22 +112,22 @@ func (w *world) agent(name string) attest.SigningKey {
 func (w *world) entry(e *attest.Envelope, key attest.SigningKey) coordinator.Entry {
 	w.t.Helper()
 	leaf, err := translog.Leaf(e, key.VerifierKey)
-	must(w.t, err)
+	testkit.Check(w.t, err)
 	body, err := e.Encode()
-	must(w.t, err)
+	testkit.Check(w.t, err)
 	return coordinator.Entry{Leaf: leaf, Bodies: map[attest.Digest][]byte{translog.BodyDigest(e): body}}
 }
 
 func (w *world) record(kind attest.RecordKind, envelopes ...*attest.Envelope) coordinator.Entry {
 	w.t.Helper()
 	r, err := attest.NewRecord(w.coordinator.Name(), kind, envelopes...)
-	must(w.t, err)
+	testkit.Check(w.t, err)
 	sealed, err := r.Seal(w.coordinator)
-	must(w.t, err)
+	testkit.Check(w.t, err)
 	entry := w.entry(sealed, w.coordinator)
 	for _, e := range envelopes {
 		entry.Bodies[e.Digest()], err = e.Encode()
-		must(w.t, err)
+		testkit.Check(w.t, err)
 	}
 	return entry
 }
@@ -142,8 +136,8 @@ func (w *world) record(kind attest.RecordKind, envelopes ...*attest.Envelope) co
 func (w *world) addPolicy(serial uint64) attest.Digest {
 	w.t.Helper()
 	e, err := attest.Seal(attest.PolicyType, fmt.Appendf(nil, `{"serial":%d}`, serial), ed(w.t, "admin"))
-	must(w.t, err)
-	must(w.t, w.writer.AddPolicy(w.t.Context(), serial, e.Digest(), e, w.record(attest.RecordPolicy, e)))
+	testkit.Check(w.t, err)
+	testkit.Check(w.t, w.writer.AddPolicy(w.t.Context(), serial, e.Digest(), e, w.record(attest.RecordPolicy, e)))
 	return e.Digest()
 }
 
@@ -160,7 +154,7 @@ func (w *world) submission(source, version string, claim *attest.Claim) coordina
 		r.Claim = claim.Digest()
 	}
 	e, err := r.Seal(ed(w.t, r.Publisher))
-	must(w.t, err)
+	testkit.Check(w.t, err)
 	return coordinator.Submission{Digest: e.Digest(), Envelope: e, Request: r, Claim: claim}
 }
 
@@ -197,7 +191,7 @@ func (w *world) newRelease(s coordinator.Submission, r rules) coordinator.NewRel
 	}
 	_, _ = rand.Read(o.Nonce[:])
 	e, err := o.Seal(w.coordinator)
-	must(w.t, err)
+	testkit.Check(w.t, err)
 	distinct := map[string]bool{}
 	for _, i := range r.invited {
 		distinct[i.Operator] = true
@@ -211,7 +205,7 @@ func (w *world) newRelease(s coordinator.Submission, r rules) coordinator.NewRel
 
 func (w *world) now() time.Time {
 	now, err := w.writer.Now(w.t.Context())
-	must(w.t, err)
+	testkit.Check(w.t, err)
 	return now
 }
 
@@ -220,9 +214,9 @@ func (w *world) open(source, version string, r rules) coordinator.NewRelease {
 	w.t.Helper()
 	s := w.submission(source, version, nil)
 	_, _, err := w.writer.Submit(w.t.Context(), s, 1<<20)
-	must(w.t, err)
+	testkit.Check(w.t, err)
 	n := w.newRelease(s, r)
-	must(w.t, w.writer.Open(w.t.Context(), n))
+	testkit.Check(w.t, w.writer.Open(w.t.Context(), n))
 	return n
 }
 
@@ -238,12 +232,12 @@ func build(t testing.TB, content string, names ...string) built {
 	var b built
 	for _, name := range names {
 		a, state, err := attest.HashArtifact(bytes.NewReader([]byte(name+content)), name, "deb")
-		must(t, err)
+		testkit.Check(t, err)
 		b.artifacts, b.states = append(b.artifacts, a), append(b.states, state)
 	}
 	var err error
 	b.set, err = b.artifacts.SetDigest()
-	must(t, err)
+	testkit.Check(t, err)
 	return b
 }
 
@@ -264,14 +258,14 @@ func (w *world) incoming(r attest.Rebuild) coordinator.Incoming {
 	r.Isolation, r.Started, r.Finished = attest.IsolationUID, 1700000000, 1700000100
 	_, _ = rand.Read(r.Log[:])
 	e, err := r.Seal(w.agent(r.Rebuilder))
-	must(w.t, err)
+	testkit.Check(w.t, err)
 	return coordinator.Incoming{Statement: e.Digest(), Envelope: e, Rebuild: r}
 }
 
 func (w *world) ingest(batch ...coordinator.Incoming) []coordinator.Disposition {
 	w.t.Helper()
 	d, err := w.writer.Ingest(w.t.Context(), batch)
-	must(w.t, err)
+	testkit.Check(w.t, err)
 	return d
 }
 
@@ -302,14 +296,14 @@ func judge(threshold int) func(coordinator.Case, attest.Time) coordinator.Transi
 func (w *world) evaluate() int {
 	w.t.Helper()
 	n, err := w.writer.EvaluateDue(w.t.Context(), 1000, judge(2))
-	must(w.t, err)
+	testkit.Check(w.t, err)
 	return n
 }
 
 func (w *world) claim(lease time.Duration) []coordinator.Undecided {
 	w.t.Helper()
 	u, err := w.writer.ClaimUndecided(w.t.Context(), 100, lease)
-	must(w.t, err)
+	testkit.Check(w.t, err)
 	return u
 }
 
@@ -317,7 +311,7 @@ func (w *world) claim(lease time.Duration) []coordinator.Undecided {
 func (w *world) decision(u coordinator.Undecided, certificates ...string) coordinator.Decision {
 	w.t.Helper()
 	set, err := u.Artifacts.SetDigest()
-	must(w.t, err)
+	testkit.Check(w.t, err)
 	d := attest.Decision{
 		Signer: w.signer.Name(), Release: u.Release, Request: u.RequestDigest, Policy: w.policy, PolicySerial: 1,
 		Decided: attest.At(w.now()), Ground: attest.GroundQuorum, Set: set, Artifacts: attest.AgreedOf(u.Artifacts),
@@ -327,7 +321,7 @@ func (w *world) decision(u coordinator.Undecided, certificates ...string) coordi
 		d.Votes = append(d.Votes, e.Digest())
 	}
 	e, err := d.Seal(w.signer)
-	must(w.t, err)
+	testkit.Check(w.t, err)
 	return coordinator.Decision{
 		Release: u.Release, Fence: u.Fence, Envelope: e, Decision: d, Entry: w.entry(e, w.signer), Certificates: certificates,
 	}
@@ -342,7 +336,7 @@ func (w *world) decide(release attest.Digest, certificates ...string) {
 			continue
 		}
 		refused, err := w.writer.Decide(w.t.Context(), []coordinator.Decision{w.decision(u, certificates...)})
-		must(w.t, err)
+		testkit.Check(w.t, err)
 		if len(refused) > 0 {
 			w.t.Fatalf("decision refused: %v", refused)
 		}
@@ -373,7 +367,7 @@ func (w *world) made(j coordinator.Job) coordinator.Made {
 		}
 	}
 	e, err := s.Seal(w.signer)
-	must(w.t, err)
+	testkit.Check(w.t, err)
 	entry := w.entry(e, w.signer)
 	m.Envelope, m.Entry = e, &entry
 	return m
@@ -382,27 +376,27 @@ func (w *world) made(j coordinator.Job) coordinator.Made {
 // publish integrates the log and publishes a checkpoint.
 func (w *world) publish() {
 	w.t.Helper()
-	must(w.t, w.sequencer.Drain(w.t.Context()))
+	testkit.Check(w.t, w.sequencer.Drain(w.t.Context()))
 }
 
 func (w *world) jobs() []coordinator.Job {
 	w.t.Helper()
 	j, err := w.writer.ClaimJobs(w.t.Context(), 100, time.Minute)
-	must(w.t, err)
+	testkit.Check(w.t, err)
 	return j
 }
 
 func (w *world) state(release attest.Digest) coordinator.State {
 	w.t.Helper()
 	r, err := w.writer.Release(w.t.Context(), release)
-	must(w.t, err)
+	testkit.Check(w.t, err)
 	return r.State
 }
 
 func (w *world) view(release attest.Digest) *coordinator.View {
 	w.t.Helper()
 	v, err := w.reader.View(w.t.Context(), release)
-	must(w.t, err)
+	testkit.Check(w.t, err)
 	return v
 }
 
@@ -410,13 +404,13 @@ func (w *world) view(release attest.Digest) *coordinator.View {
 func (w *world) connect(role string) *pgx.Conn {
 	w.t.Helper()
 	config, err := pgx.ParseConfig(w.dsn)
-	must(w.t, err)
+	testkit.Check(w.t, err)
 	config.RuntimeParams["search_path"] = "reprosign, pg_temp"
 	if role != "" {
 		config.RuntimeParams["role"] = role
 	}
 	conn, err := pgx.ConnectConfig(w.t.Context(), config)
-	must(w.t, err)
+	testkit.Check(w.t, err)
 	w.t.Cleanup(func() { _ = conn.Close(context.Background()) })
 	return conn
 }
@@ -425,6 +419,6 @@ func (w *world) connect(role string) *pgx.Conn {
 func (w *world) count(sql string) int {
 	w.t.Helper()
 	var n int
-	must(w.t, w.owner.QueryRow(w.t.Context(), sql).Scan(&n))
+	testkit.Check(w.t, w.owner.QueryRow(w.t.Context(), sql).Scan(&n))
 	return n
 }

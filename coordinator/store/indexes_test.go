@@ -16,6 +16,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // file is a file of a repository.
@@ -52,7 +53,7 @@ func (w *world) bring(files ...file) {
 func (w *world) missing(files ...file) []attest.Digest {
 	w.t.Helper()
 	missing, err := w.writer.MissingFiles(w.t.Context(), namedFiles(files))
-	must(w.t, err)
+	testkit.Check(w.t, err)
 	return missing
 }
 
@@ -70,7 +71,7 @@ func TestAFileIsThereWhenAllItsPiecesAre(t *testing.T) {
 	f, other := randomFile(2*bus.MaxPiece+7), randomFile(10)
 	for _, n := range []int{2, 0, 0} {
 		_, err := w.writer.StorePiece(t.Context(), "publisher-1", f.piece(n))
-		must(t, err)
+		testkit.Check(t, err)
 	}
 	if diff := cmp.Diff([]attest.Digest{f.named().SHA256, other.named().SHA256}, w.missing(f, other)); diff != "" {
 		t.Errorf("missing without piece 1 (-want +got):\n%s", diff)
@@ -82,7 +83,7 @@ func TestAFileIsThereWhenAllItsPiecesAre(t *testing.T) {
 	var read file
 	for n := range f.named().Pieces() {
 		data, err := w.writer.Piece(t.Context(), f.piece(n).PieceOf)
-		must(t, err)
+		testkit.Check(t, err)
 		read = append(read, data...)
 	}
 	if !bytes.Equal(read, f) {
@@ -100,11 +101,11 @@ func TestAWrongPieceBlocksNobody(t *testing.T) {
 	forged := f.piece(0)
 	forged.Data = randomFile(bus.MaxPiece)
 	wrong, err := w.writer.StorePiece(t.Context(), "publisher-2", forged)
-	if must(t, err); wrong {
+	if testkit.Check(t, err); wrong {
 		t.Fatal("wrong before the file is whole")
 	}
 	wrong, err = w.writer.StorePiece(t.Context(), "publisher-1", f.piece(1))
-	if must(t, err); !wrong {
+	if testkit.Check(t, err); !wrong {
 		t.Fatal("the file is taken with a piece of another one")
 	}
 	if n := w.count(`SELECT count(*) FROM index_pieces`); n != 0 {
@@ -123,21 +124,21 @@ func TestFilesThatNobodyRequestsAreBoundedAndGoAfterADay(t *testing.T) {
 	w.bring(f)
 	huge := bus.Piece{PieceOf: bus.PieceOf{File: bus.RepositoryFile{SHA256: attest.SHA256([]byte("huge")), Size: coordinator.MaxUnnamedFiles - 10}}, Data: randomFile(bus.MaxPiece)}
 	_, err := w.writer.StorePiece(t.Context(), "publisher-1", huge)
-	must(t, err)
+	testkit.Check(t, err)
 	more := randomFile(1)
 	if _, err := w.writer.StorePiece(t.Context(), "publisher-1", more.piece(0)); !errors.Is(err, coordinator.ErrQuota) {
 		t.Errorf("one byte too many: %v, want ErrQuota", err)
 	}
 	_, err = w.writer.StorePiece(t.Context(), "publisher-2", more.piece(0))
-	must(t, err)
+	testkit.Check(t, err)
 
-	must(t, w.writer.DropFiles(t.Context()))
+	testkit.Check(t, w.writer.DropFiles(t.Context()))
 	if missing := w.missing(f, more); missing != nil {
 		t.Errorf("%v went at once", missing)
 	}
 	_, err = w.owner.Exec(t.Context(), `UPDATE index_files SET stored_at = stored_at - interval '25 hours' WHERE publisher = 'publisher-1'`)
-	must(t, err)
-	must(t, w.writer.DropFiles(t.Context()))
+	testkit.Check(t, err)
+	testkit.Check(t, w.writer.DropFiles(t.Context()))
 	if diff := cmp.Diff([]attest.Digest{f.named().SHA256}, w.missing(f, more)); diff != "" {
 		t.Errorf("missing after a day (-want +got):\n%s", diff)
 	}
@@ -155,9 +156,9 @@ func TestFilesOfWaitingRequestsAreBoundedToo(t *testing.T) {
 		return err
 	}
 	for i := range coordinator.MaxFiles / coordinator.MaxUnnamedFiles {
-		must(t, begin(fmt.Sprint(i), coordinator.MaxUnnamedFiles))
+		testkit.Check(t, begin(fmt.Sprint(i), coordinator.MaxUnnamedFiles))
 		_, err := w.owner.Exec(t.Context(), `UPDATE index_files SET named = true`)
-		must(t, err)
+		testkit.Check(t, err)
 	}
 	if err := begin("more", 2*bus.MaxPiece); !errors.Is(err, coordinator.ErrQuota) {
 		t.Errorf("more than may lie here: %v, want ErrQuota", err)
@@ -171,7 +172,7 @@ func (w *world) newIndex(index file, lists ...file) coordinator.NewIndex {
 		File: attest.IndexFile{SHA256: attest.SHA256(index), SHA512: sha512.Sum512(index), Size: int64(len(index))},
 	}
 	e, err := q.Seal(ed(w.t, q.Publisher))
-	must(w.t, err)
+	testkit.Check(w.t, err)
 	return coordinator.NewIndex{Digest: e.Digest(), Envelope: e, Request: q, Files: namedFiles(append(lists, index))}
 }
 
@@ -181,7 +182,7 @@ func (w *world) request(index file, lists ...file) coordinator.NewIndex {
 	w.bring(append(lists, index)...)
 	n := w.newIndex(index, lists...)
 	missing, err := w.writer.RequestIndex(w.t.Context(), n)
-	if must(w.t, err); missing != nil {
+	if testkit.Check(w.t, err); missing != nil {
 		w.t.Fatalf("%v is missing", missing)
 	}
 	return n
@@ -190,7 +191,7 @@ func (w *world) request(index file, lists ...file) coordinator.NewIndex {
 func (w *world) claimIndexes(lease time.Duration) []coordinator.IndexJob {
 	w.t.Helper()
 	jobs, err := w.writer.ClaimIndexes(w.t.Context(), 100, lease)
-	must(w.t, err)
+	testkit.Check(w.t, err)
 	return jobs
 }
 
@@ -209,14 +210,14 @@ var verdict = bus.IndexVerdict{Rule: attest.IndexReport, Packages: 3, Covered: 2
 func (w *world) indexDecision(n coordinator.NewIndex) coordinator.IndexDecision {
 	w.t.Helper()
 	var previous []byte
-	must(w.t, w.owner.QueryRow(w.t.Context(), `SELECT (SELECT digest FROM index_decisions ORDER BY leaf DESC LIMIT 1)`).Scan(&previous))
+	testkit.Check(w.t, w.owner.QueryRow(w.t.Context(), `SELECT (SELECT digest FROM index_decisions ORDER BY leaf DESC LIMIT 1)`).Scan(&previous))
 	d := attest.IndexDecision{
 		Signer: w.signer.Name(), Request: n.Digest, Policy: w.policy, PolicySerial: 1, Suite: suite, Index: n.Request.Index, File: n.Request.File,
 		Rule: verdict.Rule, Decided: attest.At(w.now()), Counts: attest.Counts{Packages: verdict.Packages, Covered: verdict.Covered},
 	}
 	copy(d.Previous[:], previous)
 	e, err := d.Seal(w.signer)
-	must(w.t, err)
+	testkit.Check(w.t, err)
 	return coordinator.IndexDecision{Envelope: e, Decision: d, Entry: w.entry(e, w.signer), Verdict: verdict}
 }
 
@@ -228,7 +229,7 @@ func (w *world) signedIndex(j coordinator.IndexJob) coordinator.SignedIndex {
 		Signatures: []attest.IndexSignature{{Kind: attest.DetachedBinary, Signature: attest.SHA256(signature)}},
 	}
 	e, err := s.Seal(w.signer)
-	must(w.t, err)
+	testkit.Check(w.t, err)
 	return coordinator.SignedIndex{
 		Fingerprint: fingerprint, Certificate: []byte("certificate"), Kinds: []attest.SignatureKind{attest.DetachedBinary},
 		Signatures: [][]byte{signature}, Envelope: e, Entry: w.entry(e, w.signer), Evidence: []byte("{}"),
@@ -237,7 +238,7 @@ func (w *world) signedIndex(j coordinator.IndexJob) coordinator.SignedIndex {
 
 func (w *world) decideIndex(n coordinator.NewIndex) {
 	w.t.Helper()
-	must(w.t, w.writer.DecideIndex(w.t.Context(), w.claimIndex(n), w.indexDecision(n)))
+	testkit.Check(w.t, w.writer.DecideIndex(w.t.Context(), w.claimIndex(n), w.indexDecision(n)))
 }
 
 func (w *world) signIndex(n coordinator.NewIndex) {
@@ -245,13 +246,13 @@ func (w *world) signIndex(n coordinator.NewIndex) {
 	w.decideIndex(n)
 	w.publish()
 	j := w.claimIndex(n)
-	must(w.t, w.writer.FinishIndex(w.t.Context(), j, w.signedIndex(j)))
+	testkit.Check(w.t, w.writer.FinishIndex(w.t.Context(), j, w.signedIndex(j)))
 }
 
 func (w *world) index(n coordinator.NewIndex) *bus.IndexStatus {
 	w.t.Helper()
 	s, err := w.writer.Index(w.t.Context(), n.Digest)
-	must(w.t, err)
+	testkit.Check(w.t, err)
 	return s
 }
 
@@ -262,7 +263,7 @@ func TestAnIndexIsDecidedThenLoggedThenSigned(t *testing.T) {
 	n := w.newIndex(index, list)
 	w.bring(index)
 	missing, err := w.writer.RequestIndex(t.Context(), n)
-	must(t, err)
+	testkit.Check(t, err)
 	if diff := cmp.Diff([]attest.Digest{list.named().SHA256}, missing); diff != "" {
 		t.Errorf("missing (-want +got):\n%s", diff)
 	}
@@ -281,7 +282,7 @@ func TestAnIndexIsDecidedThenLoggedThenSigned(t *testing.T) {
 		t.Errorf("decision without a lease: %v, want ErrFenced", err)
 	}
 	decision := w.indexDecision(n)
-	must(t, w.writer.DecideIndex(t.Context(), j, decision))
+	testkit.Check(t, w.writer.DecideIndex(t.Context(), j, decision))
 	if ready := w.claimIndexes(0); len(ready) != 0 {
 		t.Errorf("%d indexes are ready to be signed before the log shows their decision", len(ready))
 	}
@@ -296,7 +297,7 @@ func TestAnIndexIsDecidedThenLoggedThenSigned(t *testing.T) {
 		t.Errorf("signatures without a lease: %v, want ErrFenced", err)
 	}
 	for range 2 { // also after an uncertain answer
-		must(t, w.writer.FinishIndex(t.Context(), j, signed))
+		testkit.Check(t, w.writer.FinishIndex(t.Context(), j, signed))
 	}
 	want := &bus.IndexStatus{
 		Request: n.Digest, Publisher: "publisher-1", Suite: suite, Index: "main", SHA256: index.named().SHA256, State: bus.IndexSigned, Reason: "signed",
@@ -328,14 +329,14 @@ func TestAnIndexIsReadyToBeSignedWhenACheckpointCoversItsDecision(t *testing.T) 
 	_, err := w.writer.Integrate(t.Context(), 100, func(old coordinator.Tree, leaves []tlog.Hash, _ func([]tlog.Tile) ([][]byte, error)) (coordinator.Tree, []coordinator.Tile, error) {
 		return coordinator.Tree{Size: old.Size + int64(len(leaves)), Root: tlog.Hash{1}}, nil, nil
 	})
-	must(t, err)
+	testkit.Check(t, err)
 	tree, _, err := w.writer.Committed(t.Context())
-	must(t, err)
-	must(t, w.writer.Publish(t.Context(), coordinator.Tree{Size: tree.Size - 1}, []byte("note\n\n")))
+	testkit.Check(t, err)
+	testkit.Check(t, w.writer.Publish(t.Context(), coordinator.Tree{Size: tree.Size - 1}, []byte("note\n\n")))
 	if ready := w.claimIndexes(0); len(ready) != 0 {
 		t.Errorf("%d indexes are ready to be signed before", len(ready))
 	}
-	must(t, w.writer.Publish(t.Context(), tree, []byte("note\n\n")))
+	testkit.Check(t, w.writer.Publish(t.Context(), tree, []byte("note\n\n")))
 	w.claimIndex(n)
 }
 
@@ -348,7 +349,7 @@ func TestOfAnIndexOneRequestAtATimeIsInHandTheOldestFirst(t *testing.T) {
 	if ready := w.claimIndexes(time.Minute); len(ready) != 0 {
 		t.Fatal("the second is in hand beside the first")
 	}
-	must(t, w.writer.RefuseIndex(t.Context(), j, "no", nil))
+	testkit.Check(t, w.writer.RefuseIndex(t.Context(), j, "no", nil))
 	w.signIndex(second)
 	if s := w.index(first); s.State != bus.IndexRefused || s.Reason != "no" {
 		t.Errorf("the first is %s: %s", s.State, s.Reason)
@@ -374,9 +375,9 @@ func TestADecisionFollowsOnTheNewestOne(t *testing.T) {
 	if err := w.writer.DecideIndex(t.Context(), j, behind); !errors.Is(err, coordinator.ErrTooLate) {
 		t.Errorf("decision of a signer that does not know the newest one: %v, want ErrTooLate", err)
 	}
-	must(t, w.writer.DecideIndex(t.Context(), j, w.indexDecision(n)))
+	testkit.Check(t, w.writer.DecideIndex(t.Context(), j, w.indexDecision(n)))
 	w.publish()
-	must(t, w.writer.RetryIndex(t.Context(), w.claimIndex(n), "another came first", w.now(), true))
+	testkit.Check(t, w.writer.RetryIndex(t.Context(), w.claimIndex(n), "another came first", w.now(), true))
 	if j := w.claimIndex(n); j.Decision != nil || j.Overtaken != 1 {
 		t.Fatalf("asked for signatures, or others came before %d decisions, want a new decision after one", j.Overtaken)
 	}
@@ -388,7 +389,7 @@ func TestOnlyTheNewestSignedIndexCanBeRequestedAgain(t *testing.T) {
 	old := w.request(randomFile(10))
 	w.signIndex(old)
 	_, err := w.writer.RequestIndex(t.Context(), old)
-	must(t, err)
+	testkit.Check(t, err)
 	w.signIndex(w.request(randomFile(11)))
 	if _, err := w.writer.RequestIndex(t.Context(), old); !errors.Is(err, coordinator.ErrTooLate) {
 		t.Errorf("after a later index: got %v, want %v", err, coordinator.ErrTooLate)
@@ -402,7 +403,7 @@ func TestTheSignerCanReadTheIndexBeforeThisOne(t *testing.T) {
 	shared, refused := randomFile(20), randomFile(14)
 	there := func(want ...file) {
 		t.Helper()
-		must(t, w.writer.DropFiles(t.Context()))
+		testkit.Check(t, w.writer.DropFiles(t.Context()))
 		for _, f := range []file{oldest, before, now, next, shared, refused} {
 			_, err := w.writer.Piece(t.Context(), f.piece(0).PieceOf)
 			if wanted := slices.ContainsFunc(want, func(w file) bool { return bytes.Equal(w, f) }); wanted != (err == nil) {
@@ -415,14 +416,14 @@ func TestTheSignerCanReadTheIndexBeforeThisOne(t *testing.T) {
 	w.signIndex(w.request(before, shared))
 	there(before, shared)
 	n := w.request(refused)
-	must(t, w.writer.RefuseIndex(t.Context(), w.claimIndex(n), "no", nil))
+	testkit.Check(t, w.writer.RefuseIndex(t.Context(), w.claimIndex(n), "no", nil))
 	there(before, shared)
 	// Decided and never signed, it may be what the next one follows on.
 	n = w.request(now, shared)
 	w.decideIndex(n)
 	there(before, now, shared)
 	w.publish()
-	must(t, w.writer.RefuseIndex(t.Context(), w.claimIndex(n), "a package was withdrawn", nil))
+	testkit.Check(t, w.writer.RefuseIndex(t.Context(), w.claimIndex(n), "a package was withdrawn", nil))
 	there(before, now, shared)
 	w.signIndex(w.request(next))
 	there(next)
@@ -435,7 +436,7 @@ func TestThePublicFaceShowsIndexesThatTheLogShows(t *testing.T) {
 	face := w.connect("reprosign_dashboard")
 	shown := func() (rows int) {
 		t.Helper()
-		must(t, face.QueryRow(t.Context(), `SELECT count(*) FROM public_face.indexes`).Scan(&rows))
+		testkit.Check(t, face.QueryRow(t.Context(), `SELECT count(*) FROM public_face.indexes`).Scan(&rows))
 		return rows
 	}
 	w.decideIndex(n)
@@ -444,11 +445,11 @@ func TestThePublicFaceShowsIndexesThatTheLogShows(t *testing.T) {
 	}
 	w.publish()
 	j := w.claimIndex(n)
-	must(t, w.writer.FinishIndex(t.Context(), j, w.signedIndex(j)))
+	testkit.Check(t, w.writer.FinishIndex(t.Context(), j, w.signedIndex(j)))
 	var state, rule string
 	var packages, covered int
 	var index int64
-	must(t, face.QueryRow(t.Context(), `SELECT state, rule, packages, covered, log_index FROM public_face.indexes WHERE signed_at >= decided_at`).
+	testkit.Check(t, face.QueryRow(t.Context(), `SELECT state, rule, packages, covered, log_index FROM public_face.indexes WHERE signed_at >= decided_at`).
 		Scan(&state, &rule, &packages, &covered, &index))
 	if state != bus.IndexSigned || rule != string(verdict.Rule) || packages != verdict.Packages || covered != verdict.Covered || index != j.LogIndex {
 		t.Errorf("shown is: %s by rule %s, %d of %d covered, log entry %d", state, rule, covered, packages, index)
@@ -466,11 +467,11 @@ func TestExemptionsAreLoggedOnceAndUnderTheNewestPolicy(t *testing.T) {
 		Kind: attest.ApprovalListing, Digests: []attest.Digest{attest.SHA256([]byte("firmware"))}, Reason: "cannot be built again", At: now, Until: now.Add(time.Hour),
 	}
 	e, err := a.Seal(ed(t, "admin"))
-	must(t, err)
+	testkit.Check(t, err)
 	exempt := func(policy uint64) error {
 		return w.writer.Exempt(t.Context(), e.Digest(), a, policy, w.record(attest.RecordApproval, e))
 	}
-	must(t, exempt(1))
+	testkit.Check(t, exempt(1))
 	if err := exempt(1); !errors.Is(err, coordinator.ErrExists) {
 		t.Errorf("again: %v, want ErrExists", err)
 	}

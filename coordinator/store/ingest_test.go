@@ -13,6 +13,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // many opens n releases with the same rules, quickly.
@@ -186,7 +187,7 @@ func TestStatementsGetTheirDispositions(t *testing.T) {
 	}
 
 	known, _, err := w.writer.Statements(t.Context(), "alpha-2", []attest.Digest{again.Statement, against.Statement, first.Statement})
-	must(t, err)
+	testkit.Check(t, err)
 	if diff := cmp.Diff(map[attest.Digest]coordinator.Disposition{
 		again.Statement: coordinator.Counted, against.Statement: coordinator.Contradicts,
 	}, known); diff != "" {

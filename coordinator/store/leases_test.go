@@ -12,6 +12,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/coordinator/store"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // agreeOn has alpha and beta vote for the same file of each release, in one batch.
@@ -40,7 +41,7 @@ func (w *world) logged(n int, certificates ...string) []attest.Digest {
 			break
 		}
 		refused, err := w.writer.Decide(w.t.Context(), decisions)
-		must(w.t, err)
+		testkit.Check(w.t, err)
 		if len(refused) > 0 {
 			w.t.Fatalf("%d decisions refused", len(refused))
 		}
@@ -108,7 +109,7 @@ func TestResultOfALostLeaseIsRefused(t *testing.T) {
 	w.publish()
 
 	lost, err := w.writer.ClaimJobs(t.Context(), 1, 0)
-	must(t, err)
+	testkit.Check(t, err)
 	held := w.jobs()
 	if len(lost) != 1 || len(held) != 1 || held[0].Attempts != 2 {
 		t.Fatalf("claimed %d and %d jobs", len(lost), len(held))
@@ -120,7 +121,7 @@ func TestResultOfALostLeaseIsRefused(t *testing.T) {
 		t.Errorf("retry with an old fence: %v, want ErrFenced", err)
 	}
 	later := w.now().Add(time.Hour)
-	must(t, w.writer.RetryJob(t.Context(), held[0], "device away", later))
+	testkit.Check(t, w.writer.RetryJob(t.Context(), held[0], "device away", later))
 	if jobs := w.jobs(); len(jobs) != 0 {
 		t.Error("a job is claimed before its back-off ends")
 	}
@@ -142,7 +143,7 @@ func TestAnotherSignatureOfTheSameBytesIsRefused(t *testing.T) {
 		w.publish()
 		job := w.jobs()[0]
 		if i == 0 {
-			must(t, w.writer.FinishJob(t.Context(), w.made(job)))
+			testkit.Check(t, w.writer.FinishJob(t.Context(), w.made(job)))
 			continue
 		}
 		forgetful := job
@@ -153,7 +154,7 @@ func TestAnotherSignatureOfTheSameBytesIsRefused(t *testing.T) {
 		if said, state := w.count(`SELECT count(*) FROM signatures_made`), w.state(r.ID); said != 1 || state != coordinator.Logged {
 			t.Errorf("%d statements of signatures and state %s, want 1 and logged", said, state)
 		}
-		must(t, w.writer.FinishJob(t.Context(), w.made(job)))
+		testkit.Check(t, w.writer.FinishJob(t.Context(), w.made(job)))
 	}
 	if n := w.count(`SELECT count(*) FROM signatures`); n != 1 {
 		t.Errorf("%d signatures, want 1", n)
@@ -182,18 +183,18 @@ func TestSameBytesAreSignedOnce(t *testing.T) {
 	if due, err := w.writer.NextDue(t.Context(), coordinator.TopicSign); err != nil || !due.After(w.now()) {
 		t.Errorf("the blocked job keeps the loop awake: due %v, %v", due, err)
 	}
-	must(t, w.writer.FinishJob(t.Context(), w.made(jobs[0])))
+	testkit.Check(t, w.writer.FinishJob(t.Context(), w.made(jobs[0])))
 	jobs = w.jobs()
 	if len(jobs) != 1 || jobs[0].Release != ids[1] || len(jobs[0].Missing) != 0 {
 		t.Fatalf("then %+v, want the later release's with nothing missing", jobs)
 	}
 	parts, err := w.writer.Parts(t.Context(), ids[1])
-	must(t, err)
+	testkit.Check(t, err)
 	if len(parts.Signatures) != 1 {
 		t.Errorf("parts %+v, want the earlier release's signature", parts.Signatures)
 	}
 	earlier, err := w.writer.Parts(t.Context(), ids[0])
-	must(t, err)
+	testkit.Check(t, err)
 	if diff := cmp.Diff(earlier.Signatures, parts.Signatures); diff != "" {
 		t.Errorf("signatures of the two releases (-earlier +later):\n%s", diff)
 	}
@@ -203,7 +204,7 @@ func TestSameBytesAreSignedOnce(t *testing.T) {
 	if d, err := w.writer.DecisionByDigest(t.Context(), jobs[0].Decision.Digest()); err != nil || d.LogIndex != jobs[0].LogIndex {
 		t.Errorf("the later decision: %+v, %v", d, err)
 	}
-	must(t, w.writer.FinishJob(t.Context(), w.made(jobs[0])))
+	testkit.Check(t, w.writer.FinishJob(t.Context(), w.made(jobs[0])))
 	if n := w.count(`SELECT count(*) FROM signatures`); n != 1 {
 		t.Errorf("%d signatures stored, want 1", n)
 	}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // A planner to which nothing costs anything runs a subquery as often as it can.
@@ -19,13 +20,13 @@ func TestNobodyClaimsMoreThanAskedForWhateverThePlan(t *testing.T) {
 	}
 	w.evaluate()
 	undecided, err := w.writer.ClaimUndecided(t.Context(), rows, time.Minute)
-	must(t, err)
+	testkit.Check(t, err)
 	var decisions []coordinator.Decision
 	for _, u := range undecided {
 		decisions = append(decisions, w.decision(u, fingerprint))
 	}
 	_, err = w.writer.Decide(t.Context(), decisions)
-	must(t, err)
+	testkit.Check(t, err)
 	w.publish()
 	for i := range rows {
 		f := randomFile(10)
@@ -33,10 +34,10 @@ func TestNobodyClaimsMoreThanAskedForWhateverThePlan(t *testing.T) {
 		n := w.newIndex(f)
 		n.Request.Index = fmt.Sprintf("index-%d", i)
 		n.Envelope, err = n.Request.Seal(ed(t, n.Request.Publisher))
-		must(t, err)
+		testkit.Check(t, err)
 		n.Digest = n.Envelope.Digest()
 		_, err = w.writer.RequestIndex(t.Context(), n)
-		must(t, err)
+		testkit.Check(t, err)
 	}
 	_, err = w.owner.Exec(t.Context(), `
 		DO $$ DECLARE setting text; BEGIN
@@ -44,7 +45,7 @@ func TestNobodyClaimsMoreThanAskedForWhateverThePlan(t *testing.T) {
 				'cpu_tuple_cost = 0', 'cpu_index_tuple_cost = 0', 'cpu_operator_cost = 0']
 			LOOP EXECUTE format('ALTER DATABASE %I SET %s', current_database(), setting); END LOOP;
 		END $$`)
-	must(t, err)
+	testkit.Check(t, err)
 	planned := openWriter(t, w.dsn)
 	for what, claim := range map[string]func() (int, error){
 		"undecided releases": func() (int, error) {

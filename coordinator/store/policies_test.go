@@ -9,6 +9,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // decidable returns the decisions about releases that are in their last attempt.
@@ -44,7 +45,7 @@ func TestNoDecisionIsStoredUnderAnEndedPolicy(t *testing.T) {
 		}
 		w.addPolicy(uint64(2 + i))
 	}
-	must(t, w.writer.Undecide(t.Context(), d[2].Release, d[2].Fence, "superseded", time.Time{}, true, true))
+	testkit.Check(t, w.writer.Undecide(t.Context(), d[2].Release, d[2].Fence, "superseded", time.Time{}, true, true))
 	w.wantReopened(3)
 }
 

@@ -17,6 +17,7 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/coordinator/store"
 	"github.com/reprosign/reprosign/internal/box/boxtest"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // pooled starts PgBouncer in front of the server of a DSN and returns the DSN for it.
@@ -28,16 +29,16 @@ func pooled(t *testing.T, dsn, mode string) string {
 	}
 	server := regexp.MustCompile(`^host=(\S+) port=(\d+)`).FindStringSubmatch(dsn)
 	info, err := os.Stat(server[1])
-	must(t, err)
+	testkit.Check(t, err)
 	owner := info.Sys().(*syscall.Stat_t) // whom alone the socket admits
 	port := netip.MustParseAddrPort(boxtest.Address(t)).Port()
 
 	dir, err := os.MkdirTemp("", "pgbouncer-") //nolint:usetesting // the server's owner must reach it
-	must(t, err)
-	t.Cleanup(func() { must(t, os.RemoveAll(dir)) })
+	testkit.Check(t, err)
+	t.Cleanup(func() { testkit.Check(t, os.RemoveAll(dir)) })
 	file := filepath.Join(dir, "pgbouncer.ini")
-	must(t, os.WriteFile(filepath.Join(dir, "users"), []byte(`"postgres" ""`), 0o600))
-	must(t, os.WriteFile(file, fmt.Appendf(nil, `
+	testkit.Check(t, os.WriteFile(filepath.Join(dir, "users"), []byte(`"postgres" ""`), 0o600))
+	testkit.Check(t, os.WriteFile(file, fmt.Appendf(nil, `
 [databases]
 * = host=%s port=%s
 [pgbouncer]
@@ -50,7 +51,7 @@ pool_mode = %s
 default_pool_size = 40
 `, server[1], server[2], port, dir, mode), 0o600))
 	for _, path := range []string{dir, file, filepath.Join(dir, "users")} {
-		must(t, os.Chown(path, int(owner.Uid), int(owner.Gid)))
+		testkit.Check(t, os.Chown(path, int(owner.Uid), int(owner.Gid)))
 	}
 	bouncer := exec.Command(program, file)
 	bouncer.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
@@ -71,17 +72,17 @@ func TestLongTheStoreWorksThroughAPoolerOfSessions(t *testing.T) {
 	dsn := pooled(t, boxtest.Database(t, nil), "session")
 	poll(t, func() bool { return !unavailable(t, store.Migrate(t.Context(), dsn)) })
 	w := worldOn(t, dsn)
-	must(t, w.writer.CheckSchema(t.Context()))
-	must(t, w.reader.Check(t.Context()))
+	testkit.Check(t, w.writer.CheckSchema(t.Context()))
+	testkit.Check(t, w.reader.Check(t.Context()))
 	topics, err := w.writer.Listen(t.Context())
-	must(t, err)
+	testkit.Check(t, err)
 	awaitAllTopics(t, topics)
 	r := w.open("hello", "1.0", rules{invited: operators("alpha", "beta"), threshold: 2})
 	b := build(t, "content", "hello.deb")
 	w.ingest(w.vote(r.ID, "alpha", b), w.vote(r.ID, "beta", b))
 	w.decide(r.ID, fingerprint)
 	w.publish()
-	must(t, w.writer.FinishJob(t.Context(), w.made(w.jobs()[0])))
+	testkit.Check(t, w.writer.FinishJob(t.Context(), w.made(w.jobs()[0])))
 	if v := w.view(r.ID); v.State != coordinator.Signed {
 		t.Errorf("release is %s, want signed", v.State)
 	}

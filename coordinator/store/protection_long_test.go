@@ -13,17 +13,18 @@ import (
 	"github.com/reprosign/reprosign/coordinator/sequencer"
 	"github.com/reprosign/reprosign/coordinator/store"
 	"github.com/reprosign/reprosign/internal/box/boxtest"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 func TestLongMigrationsGoUpDownAndUpAgain(t *testing.T) {
 	t.Parallel()
 	dsn := boxtest.Database(t, nil)
 	for range 2 {
-		must(t, store.Migrate(t.Context(), dsn))
-		must(t, store.Migrate(t.Context(), dsn)) // nothing to do
-		must(t, store.Unmigrate(t.Context(), dsn, 0))
+		testkit.Check(t, store.Migrate(t.Context(), dsn))
+		testkit.Check(t, store.Migrate(t.Context(), dsn)) // nothing to do
+		testkit.Check(t, store.Unmigrate(t.Context(), dsn, 0))
 	}
-	must(t, store.Migrate(t.Context(), dsn))
+	testkit.Check(t, store.Migrate(t.Context(), dsn))
 	worldOn(t, dsn).open("hello", "1.0", rules{invited: operators("alpha", "beta"), threshold: 2})
 }
 
@@ -34,25 +35,25 @@ func TestLongMigrationOfReferencesWaitsForARunningCoordinatorWithoutDeadlock(t *
 	w := newWorld(t)
 	onlooker := w.connect("")
 	for _, order := range [][2]string{{"log_bodies", "signing_jobs"}, {"signing_jobs", "log_bodies"}, {"decisions", "openings"}} {
-		must(t, store.Unmigrate(t.Context(), w.dsn, references-1))
+		testkit.Check(t, store.Unmigrate(t.Context(), w.dsn, references-1))
 		tx, err := w.connect("").Begin(t.Context())
-		must(t, err)
+		testkit.Check(t, err)
 		write := func(table string) {
 			t.Helper()
 			_, err := tx.Exec(t.Context(), `LOCK TABLE `+table+` IN ROW EXCLUSIVE MODE`)
-			must(t, err)
+			testkit.Check(t, err)
 		}
 		write(order[0])
 		migrated := make(chan error, 1)
 		go func() { migrated <- store.Migrate(t.Context(), w.dsn) }()
 		for waits := false; !waits; {
-			must(t, onlooker.QueryRow(t.Context(), `
+			testkit.Check(t, onlooker.QueryRow(t.Context(), `
 				SELECT EXISTS (SELECT FROM pg_stat_activity
 				                WHERE datname = current_database() AND application_name = 'reprosign-migrate' AND wait_event_type = 'Lock')`).Scan(&waits))
 		}
 		write(order[1])
-		must(t, tx.Commit(t.Context()))
-		must(t, <-migrated)
+		testkit.Check(t, tx.Commit(t.Context()))
+		testkit.Check(t, <-migrated)
 	}
 }
 
@@ -66,13 +67,13 @@ func TestLongMigrationsOverADecidedReleaseKeepWhatItHolds(t *testing.T) {
 	w.evaluate()
 	decision := w.decision(w.claim(time.Minute)[0], fingerprint, second)
 	_, err := w.writer.Decide(t.Context(), []coordinator.Decision{decision})
-	must(t, err)
+	testkit.Check(t, err)
 
-	must(t, store.Unmigrate(t.Context(), w.dsn, once-1))
+	testkit.Check(t, store.Unmigrate(t.Context(), w.dsn, once-1))
 	encoded, err := decision.Envelope.Encode()
-	must(t, err)
+	testkit.Check(t, err)
 	var stored []byte
-	must(t, w.owner.QueryRow(t.Context(), `SELECT envelope FROM decisions`).Scan(&stored))
+	testkit.Check(t, w.owner.QueryRow(t.Context(), `SELECT envelope FROM decisions`).Scan(&stored))
 	if !bytes.Equal(stored, encoded) {
 		t.Errorf("decision of the older schema: %s\nwant %s", stored, encoded)
 	}
@@ -80,10 +81,10 @@ func TestLongMigrationsOverADecidedReleaseKeepWhatItHolds(t *testing.T) {
 		t.Errorf("%d jobs of the older schema wait, want 2", n)
 	}
 
-	must(t, store.Migrate(t.Context(), w.dsn))
+	testkit.Check(t, store.Migrate(t.Context(), w.dsn))
 	w.writer = openWriter(t, w.dsn)
 	w.sequencer, err = sequencer.New(w.writer, ed(t, "log.example.org"), nil)
-	must(t, err)
+	testkit.Check(t, err)
 	w.publish()
 	jobs := w.jobs()
 	if len(jobs) != 1 || jobs[0].Certificate != fingerprint { // the second follows when the first is done

@@ -14,6 +14,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/coordinator/store"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 var appendOnly = []string{
@@ -55,7 +56,7 @@ func TestWhatIsSignedCanOnlyBeAddedTo(t *testing.T) {
 	owner, role := w.connect(""), w.connect("reprosign_coordinator")
 	for _, table := range appendOnly {
 		var column string
-		must(t, owner.QueryRow(t.Context(), `SELECT attname FROM pg_attribute WHERE attrelid = $1::regclass AND attnum = 2`, table).Scan(&column))
+		testkit.Check(t, owner.QueryRow(t.Context(), `SELECT attname FROM pg_attribute WHERE attrelid = $1::regclass AND attnum = 2`, table).Scan(&column))
 		for _, sql := range []string{
 			"UPDATE " + table + " SET " + column + " = " + column,
 			"DELETE FROM " + table,
@@ -92,9 +93,9 @@ func TestNoDigestOfAnUndecidedReleaseIsVisible(t *testing.T) {
 	claim := &attest.Claim{Salt: attest.SHA256([]byte("salt")), Set: b.set}
 	s := w.submission("hello", "1.0", claim)
 	_, _, err := w.writer.Submit(t.Context(), s, 10)
-	must(t, err)
+	testkit.Check(t, err)
 	r := w.newRelease(s, rules{invited: operators("alpha", "beta", "gamma"), threshold: 2, retries: 1})
-	must(t, w.writer.Open(t.Context(), r))
+	testkit.Check(t, w.writer.Open(t.Context(), r))
 	votes := []coordinator.Incoming{w.vote(r.ID, "alpha", b), w.vote(r.ID, "beta", b), w.vote(r.ID, "gamma", b), w.vote(r.ID, "gamma", other)}
 	w.ingest(votes...)
 	secrets := []attest.Digest{b.set, other.set, b.artifacts[0].SHA256, claim.Salt}
@@ -107,7 +108,7 @@ func TestNoDigestOfAnUndecidedReleaseIsVisible(t *testing.T) {
 	assertHidden(t, w, "building", secrets)
 	w.evaluate()
 	u := w.claim(time.Minute)
-	must(t, w.writer.Undecide(t.Context(), r.ID, u[0].Fence, "the signer mentioned "+b.set.String(), time.Now(), false, false))
+	testkit.Check(t, w.writer.Undecide(t.Context(), r.ID, u[0].Fence, "the signer mentioned "+b.set.String(), time.Now(), false, false))
 	assertHidden(t, w, "closed", secrets)
 	w.decide(r.ID, fingerprint)
 	assertHidden(t, w, "agreed, not logged", secrets)
@@ -123,12 +124,12 @@ func TestNoDigestOfAnUndecidedReleaseIsVisible(t *testing.T) {
 	}
 
 	proofs, err := w.writer.UnloggedEquivocations(t.Context(), 10)
-	must(t, err)
+	testkit.Check(t, err)
 	if len(proofs) != 1 || proofs[0].Operator != "op-gamma" {
 		t.Fatalf("proofs to log: %+v", proofs)
 	}
 	entry := w.record(attest.RecordEquivocation, proofs[0].First, proofs[0].Second)
-	must(t, w.writer.LogEquivocation(t.Context(), proofs[0], entry))
+	testkit.Check(t, w.writer.LogEquivocation(t.Context(), proofs[0], entry))
 	if err := w.writer.LogEquivocation(t.Context(), proofs[0], entry); !errors.Is(err, coordinator.ErrExists) {
 		t.Errorf("logging it again: %v, want ErrExists", err)
 	}
@@ -157,20 +158,20 @@ func dump(t *testing.T, w *world) string {
 	role := w.connect("reprosign_dashboard")
 	var all strings.Builder
 	rows, err := role.Query(t.Context(), `SELECT viewname FROM pg_views WHERE schemaname = 'public_face'`)
-	must(t, err)
+	testkit.Check(t, err)
 	var views []string
 	for rows.Next() {
 		var v string
-		must(t, rows.Scan(&v))
+		testkit.Check(t, rows.Scan(&v))
 		views = append(views, v)
 	}
-	must(t, rows.Err())
+	testkit.Check(t, rows.Err())
 	if len(views) < 10 {
 		t.Fatalf("only %d views", len(views))
 	}
 	for _, v := range views {
 		var text *string
-		must(t, role.QueryRow(t.Context(), `SELECT string_agg(v::text, E'\n') FROM public_face.`+v+` v`).Scan(&text))
+		testkit.Check(t, role.QueryRow(t.Context(), `SELECT string_agg(v::text, E'\n') FROM public_face.`+v+` v`).Scan(&text))
 		if text != nil {
 			all.WriteString(*text)
 		}
@@ -189,7 +190,7 @@ func TestStatesMoveOnlyForward(t *testing.T) {
 	refusedWith(t, owner, restrictViolation, `UPDATE releases SET fence = fence - 1 WHERE id = $1`, r.ID[:])
 	refusedWith(t, owner, restrictViolation, `UPDATE releases SET id = sha256(id) WHERE id = $1`, r.ID[:])
 	_, err := owner.Exec(t.Context(), `UPDATE releases SET state = 'expired', ended_at = now(), due_at = NULL WHERE id = $1`, r.ID[:])
-	must(t, err)
+	testkit.Check(t, err)
 	refusedWith(t, owner, restrictViolation, `UPDATE releases SET state = 'building', ended_at = NULL WHERE id = $1`, r.ID[:])
 }
 
@@ -212,7 +213,7 @@ func TestDecidedFileNameKeepsItsContentAndSource(t *testing.T) {
 		INSERT INTO artifacts SELECT sha256('undecided'), position, suite, source, name, kind, size, sha256, sha512 FROM artifacts`)
 	_, err := owner.Exec(t.Context(), `
 		INSERT INTO names (suite, name, sha256, source, release) SELECT suite, 'reserved', sha256, source, release FROM artifacts`)
-	must(t, err)
+	testkit.Check(t, err)
 	refusedWith(t, owner, foreignKeyViolation, `UPDATE names SET release = sha256('unopened') WHERE name = 'reserved'`)
 	refusedWith(t, owner, foreignKeyViolation, `
 		INSERT INTO names (suite, name, sha256, source, release)
@@ -230,7 +231,7 @@ func TestDecidedFileNameKeepsItsContentAndSource(t *testing.T) {
 		w.ingest(w.vote(next.ID, "alpha", c), w.vote(next.ID, "beta", c))
 		w.evaluate()
 		release, err := w.writer.Release(t.Context(), next.ID)
-		must(t, err)
+		testkit.Check(t, err)
 		if release.State != coordinator.Conflict || !strings.Contains(release.Reason, test.why) {
 			t.Errorf("%s with %s: %s, %q; want a conflict that says %q", test.source, test.content, release.State, release.Reason, test.why)
 		}
@@ -256,9 +257,9 @@ func TestReservedNameWaitsAndIsFreedWhenItsReleaseEnds(t *testing.T) {
 		t.Errorf("reason %q; want it without the name", r.Reason)
 	}
 	u := w.claim(time.Minute)
-	must(t, w.writer.Undecide(t.Context(), first.ID, u[0].Fence, "expired", time.Now(), true, false))
+	testkit.Check(t, w.writer.Undecide(t.Context(), first.ID, u[0].Fence, "expired", time.Now(), true, false))
 	_, err := w.owner.Exec(t.Context(), `UPDATE releases SET due_at = now() WHERE id = $1`, next.ID[:])
-	must(t, err)
+	testkit.Check(t, err)
 	w.decide(next.ID)
 }
 
@@ -295,14 +296,14 @@ func TestWithdrawnReleaseTakesNoDecisionAndNoSignature(t *testing.T) {
 		var job coordinator.Job
 		if late {
 			_, err := w.writer.Decide(t.Context(), []coordinator.Decision{w.decision(u, fingerprint)})
-			must(t, err)
+			testkit.Check(t, err)
 			w.publish()
 			job = w.jobs()[0]
 		}
 		x := attest.Withdrawal{Role: attest.RoleAdmin, By: "admin", Release: r.ID, Reason: "wrong", At: attest.At(w.now())}
 		e, err := x.Seal(ed(t, "admin"))
-		must(t, err)
-		must(t, w.writer.Withdraw(t.Context(), e.Digest(), x, e, w.record(attest.RecordWithdrawal, e)))
+		testkit.Check(t, err)
+		testkit.Check(t, w.writer.Withdraw(t.Context(), e.Digest(), x, e, w.record(attest.RecordWithdrawal, e)))
 		if err := w.writer.Withdraw(t.Context(), e.Digest(), x, e, w.record(attest.RecordWithdrawal, e)); !errors.Is(err, coordinator.ErrExists) {
 			t.Errorf("the same withdrawal again: %v, want ErrExists", err)
 		}
@@ -352,16 +353,16 @@ func TestWithdrawnReleaseTakesNoDecisionAndNoSignature(t *testing.T) {
 func TestAMigrationThatLosesADeadlockIsRepeated(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	must(t, store.Unmigrate(t.Context(), w.dsn, 60))
+	testkit.Check(t, store.Unmigrate(t.Context(), w.dsn, 60))
 	_, err := w.owner.Exec(t.Context(), `
 		CREATE SEQUENCE public.commands; -- it counts also what is rolled back
 		CREATE FUNCTION public.lose() RETURNS event_trigger LANGUAGE plpgsql AS $$
 		BEGIN IF nextval('public.commands') = 1 THEN RAISE deadlock_detected; END IF; END $$;
 		CREATE EVENT TRIGGER loses ON ddl_command_start WHEN TAG IN ('CREATE TABLE') EXECUTE FUNCTION public.lose()`)
-	must(t, err)
-	must(t, store.Migrate(t.Context(), w.dsn))
+	testkit.Check(t, err)
+	testkit.Check(t, store.Migrate(t.Context(), w.dsn))
 	var commands int
-	must(t, w.owner.QueryRow(t.Context(), `SELECT last_value FROM public.commands`).Scan(&commands))
+	testkit.Check(t, w.owner.QueryRow(t.Context(), `SELECT last_value FROM public.commands`).Scan(&commands))
 	if commands < 2 {
 		t.Error("the migration met no deadlock")
 	}

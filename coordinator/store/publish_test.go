@@ -15,6 +15,7 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/coordinator/sequencer"
 	"github.com/reprosign/reprosign/coordinator/store"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // seenStore publishes every checkpoint as one that witnesses cosigned.
@@ -32,7 +33,7 @@ func (s seenStore) Publish(ctx context.Context, tree coordinator.Tree, note []by
 func (w *world) publishSeen(key attest.SigningKey, at attest.Time, confirm func(coordinator.Case, attest.Decision, policy.Seen) error) error {
 	w.t.Helper()
 	q, err := sequencer.New(seenStore{w.writer, coordinator.Seen{At: at, Confirm: confirm}}, key, nil)
-	must(w.t, err)
+	testkit.Check(w.t, err)
 	return q.Drain(w.t.Context())
 }
 
@@ -40,7 +41,7 @@ func TestOfTheDecisionsThatWitnessesSawThoseInTimeAreLogged(t *testing.T) {
 	t.Parallel()
 	w, key := newWorld(t), ed(t, "log.example.org")
 	opened := attest.At(time.Now())
-	must(t, w.publishSeen(key, opened, nil)) // nothing is decided yet, so nothing is judged
+	testkit.Check(t, w.publishSeen(key, opened, nil)) // nothing is decided yet, so nothing is judged
 	decided := map[string]attest.Digest{}
 	for _, source := range []string{"early", "late", "last"} {
 		r := rules{invited: operators("alpha", "beta"), threshold: 2, retries: 1}
@@ -74,7 +75,7 @@ func TestOfTheDecisionsThatWitnessesSawThoseInTimeAreLogged(t *testing.T) {
 		t.Fatal("the checkpoint was stored nevertheless")
 	}
 	for range 2 { // again changes nothing
-		must(t, w.publishSeen(key, at, confirm))
+		testkit.Check(t, w.publishSeen(key, at, confirm))
 	}
 	for source, want := range map[string]coordinator.State{"early": coordinator.Logged, "late": coordinator.Expired, "last": coordinator.Expired} {
 		v := w.view(decided[source])
@@ -93,7 +94,7 @@ func TestOfTheDecisionsThatWitnessesSawThoseInTimeAreLogged(t *testing.T) {
 		t.Errorf("jobs %+v, want the one of what was seen in time", jobs)
 	}
 	next, attempts, err := w.writer.Unopened(t.Context(), 10, 0)
-	must(t, err)
+	testkit.Check(t, err)
 	if len(next) != 1 || next[0].Request.Source != "late" || attempts[0] != 2 {
 		t.Errorf("next attempts %v of %+v, want the second one of late", attempts, next)
 	}
@@ -115,7 +116,7 @@ func TestWhatDecisionsWaitForIsShownUntilTheyAreLogged(t *testing.T) {
 	building := w.open("other", "1.0", rules{invited: operators("alpha", "beta"), threshold: 2})
 	w.decide(release.ID, fingerprint)
 	const reason = "decided, waiting for cosignatures: 1 of 2 witnesses, beta unreachable"
-	must(t, w.writer.Await(t.Context(), reason))
+	testkit.Check(t, w.writer.Await(t.Context(), reason))
 	if v := w.view(release.ID); v.State != coordinator.Agreed || v.Reason != reason {
 		t.Errorf("state %s, reason %q", v.State, v.Reason)
 	}
@@ -123,7 +124,7 @@ func TestWhatDecisionsWaitForIsShownUntilTheyAreLogged(t *testing.T) {
 		t.Error("a release that is not decided waits for witnesses")
 	}
 	w.publish()
-	must(t, w.writer.Await(t.Context(), reason))
+	testkit.Check(t, w.writer.Await(t.Context(), reason))
 	if v := w.view(release.ID); v.State != coordinator.Logged || v.Reason == reason {
 		t.Errorf("state %s, reason %q", v.State, v.Reason)
 	}
@@ -134,16 +135,16 @@ func TestRenewedCheckpointIsTheNewestAndNeverAnOlderOne(t *testing.T) {
 	w := newWorld(t)
 	w.publish()
 	tree, first, err := w.writer.Checkpoint(t.Context())
-	must(t, err)
+	testkit.Check(t, err)
 	for _, renewal := range []struct {
 		note, want string
 		at         attest.Time
 	}{{"second", "second", 200}, {"older", "second", 100}, {"third", "third", 300}} {
-		must(t, w.writer.Renew(t.Context(), tree.Size, []byte(renewal.note), renewal.at))
+		testkit.Check(t, w.writer.Renew(t.Context(), tree.Size, []byte(renewal.note), renewal.at))
 		_, note, err := w.writer.Checkpoint(t.Context())
-		must(t, err)
+		testkit.Check(t, err)
 		public, err := w.reader.Checkpoint(t.Context())
-		must(t, err)
+		testkit.Check(t, err)
 		if string(note) != renewal.want || string(public) != renewal.want {
 			t.Errorf("after %s: %q, public %q, want %q", renewal.note, note, public, renewal.want)
 		}
@@ -190,13 +191,13 @@ func TestCheckpointsStoredOutOfTurnPassNoDecisionOver(t *testing.T) {
 		w.ingest(w.vote(r.ID, "alpha", b), w.vote(r.ID, "beta", b))
 		w.decide(r.ID, fingerprint)
 		_, err := w.writer.Integrate(t.Context(), 100, grow)
-		must(t, err)
+		testkit.Check(t, err)
 		tree, _, err := w.writer.Committed(t.Context())
-		must(t, err)
+		testkit.Check(t, err)
 		trees = append(trees, tree)
 	}
 	for _, next := range []struct{ tree, logged int }{{1, 2}, {0, 2}, {2, 3}, {1, 3}} { // one replica was faster than the other
-		must(t, w.writer.Publish(t.Context(), trees[next.tree], []byte("note\n\n")))
+		testkit.Check(t, w.writer.Publish(t.Context(), trees[next.tree], []byte("note\n\n")))
 		if n := w.count(`SELECT count(*) FROM releases WHERE state = 'logged'`); n != next.logged {
 			t.Errorf("%d releases are logged by checkpoint %d, want %d", n, next.tree, next.logged)
 		}

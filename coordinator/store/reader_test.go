@@ -13,6 +13,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/translog"
 	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 func TestReleasesAreListedPageByPage(t *testing.T) {
@@ -24,7 +25,7 @@ func TestReleasesAreListedPageByPage(t *testing.T) {
 	pages := 0
 	for {
 		page, err := w.reader.Releases(t.Context(), f, 10)
-		must(t, err)
+		testkit.Check(t, err)
 		if len(page) == 0 {
 			break
 		}
@@ -66,7 +67,7 @@ func TestEmbargoOfAnAttemptEndsWithTheLastAttempt(t *testing.T) {
 	b, other := build(t, "content", "hello.deb"), build(t, "other", "hello.deb")
 	s := w.submission("hello", "1.0", nil)
 	_, _, err := w.writer.Submit(t.Context(), s, 10)
-	must(t, err)
+	testkit.Check(t, err)
 	conflict := func(retry bool) func(coordinator.Case, attest.Time) coordinator.Transition {
 		return func(coordinator.Case, attest.Time) coordinator.Transition {
 			return coordinator.Transition{
@@ -78,7 +79,7 @@ func TestEmbargoOfAnAttemptEndsWithTheLastAttempt(t *testing.T) {
 	var first attest.Digest
 	for attempt := 1; attempt <= 2; attempt++ {
 		r := w.newRelease(s, rules{invited: operators("alpha", "beta", "gamma"), threshold: 3, retries: 1, attempt: attempt})
-		must(t, w.writer.Open(t.Context(), r))
+		testkit.Check(t, w.writer.Open(t.Context(), r))
 		w.ingest(w.vote(r.ID, "alpha", b), w.vote(r.ID, "beta", b), w.vote(r.ID, "gamma", other))
 		if attempt == 1 {
 			first = r.ID
@@ -153,11 +154,11 @@ func TestNewestCheckpointIsReadWithoutTheOthers(t *testing.T) {
 	w := newWorld(t)
 	role := w.connect("reprosign_dashboard")
 	_, err := role.Exec(t.Context(), `SET enable_seqscan = off`) // as if there were many
-	must(t, err)
+	testkit.Check(t, err)
 	rows, err := role.Query(t.Context(), `EXPLAIN SELECT note FROM public_face.checkpoints ORDER BY size DESC LIMIT 1`)
-	must(t, err)
+	testkit.Check(t, err)
 	plan, err := pgx.CollectRows(rows, pgx.RowTo[string])
-	must(t, err)
+	testkit.Check(t, err)
 	if text := strings.Join(plan, "\n"); !strings.Contains(text, "Index Scan Backward") {
 		t.Errorf("all checkpoints are read:\n%s", text)
 	}

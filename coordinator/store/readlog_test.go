@@ -7,6 +7,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/translog"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 const unbounded = 1 << 30
@@ -23,7 +24,7 @@ func TestFollowersReadEntriesWithTheirEnvelopes(t *testing.T) {
 	}
 	w.publish()
 	note, entries, err := w.writer.LogEntries(t.Context(), 0, 10, unbounded)
-	must(t, err)
+	testkit.Check(t, err)
 	if published, err := w.reader.Checkpoint(t.Context()); err != nil || string(note) != string(published) {
 		t.Errorf("checkpoint: got %q, want %q, %v", note, published, err)
 	}
@@ -31,7 +32,7 @@ func TestFollowersReadEntriesWithTheirEnvelopes(t *testing.T) {
 		t.Fatalf("got %d entries, want the policy's record and the opening", len(entries))
 	}
 	record, err := attest.ParseRecord(entries[0].Envelope.Payload)
-	must(t, err)
+	testkit.Check(t, err)
 	if diff := cmp.Diff([]attest.Digest{entries[0].Bodies[0].Digest()}, record.Bodies); diff != "" {
 		t.Errorf("bodies of the record (-want +got):\n%s", diff)
 	}
@@ -51,9 +52,9 @@ func TestFollowersReadNoMoreThanTheyAskFor(t *testing.T) {
 	}
 	w.publish()
 	_, all, err := w.writer.LogEntries(t.Context(), 0, 10, unbounded)
-	must(t, err)
+	testkit.Check(t, err)
 	opening, err := all[1].Envelope.Encode()
-	must(t, err)
+	testkit.Check(t, err)
 	each := len(all[1].Leaf) + len(opening) // the openings differ by a few bytes of their signatures at most
 	for name, test := range map[string]struct {
 		from        int64
@@ -67,7 +68,7 @@ func TestFollowersReadNoMoreThanTheyAskFor(t *testing.T) {
 		"nothing beyond the newest": {9, 10, unbounded, nil},
 	} {
 		_, entries, err := w.writer.LogEntries(t.Context(), test.from, test.limit, test.size)
-		must(t, err)
+		testkit.Check(t, err)
 		var got []int64
 		for _, e := range entries {
 			got = append(got, e.Index)

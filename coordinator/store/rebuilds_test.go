@@ -5,13 +5,14 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 func TestTheListOfPackagesHasATimeForEachChange(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	before, err := w.reader.PackagesChanged(t.Context())
-	must(t, err)
+	testkit.Check(t, err)
 	for _, version := range []string{"1.0", "2.0"} {
 		r := w.open("hello", version, rules{invited: operators("alpha", "beta"), threshold: 2})
 		b := build(t, version, "hello-"+version+".tar.gz", "hello_"+version+"_amd64.deb")
@@ -20,13 +21,13 @@ func TestTheListOfPackagesHasATimeForEachChange(t *testing.T) {
 		w.publish()
 		w.catalogue()
 		after, err := w.reader.PackagesChanged(t.Context())
-		must(t, err)
+		testkit.Check(t, err)
 		if !after.After(before) || after.Nanosecond() != 0 {
 			t.Errorf("changed at %v, before at %v: want a later whole second", after, before)
 		}
 		before = after
 		found, err := w.reader.Rebuilds(t.Context())
-		must(t, err)
+		testkit.Check(t, err)
 		if len(found) != 1 || found[0].Version != version || found[0].Release != r.ID || found[0].Build == 0 || found[0].Built.IsZero() {
 			t.Errorf("%+v, want the package of version %s alone", found, version)
 		}
@@ -49,11 +50,11 @@ func TestAWithdrawalOfAFileChangesTheListForOtherProgramsAtOnce(t *testing.T) {
 	w.publish()
 	w.catalogue()
 	before, err := w.reader.PackagesChanged(t.Context())
-	must(t, err)
+	testkit.Check(t, err)
 	want := func(state coordinator.State) {
 		t.Helper()
 		after, err := w.reader.PackagesChanged(t.Context())
-		must(t, err)
+		testkit.Check(t, err)
 		found, err := w.reader.Rebuilds(t.Context())
 		if err != nil || len(found) != 1 || found[0].State != state || !after.After(before) {
 			t.Errorf("%+v, %v, changed at %v, before at %v; want the package %s", found, err, after, before, state)
@@ -61,8 +62,8 @@ func TestAWithdrawalOfAFileChangesTheListForOtherProgramsAtOnce(t *testing.T) {
 		before = after
 	}
 	withdrawal, err := w.withdraw(attest.Withdrawal{Role: attest.RoleAdmin, By: "alice", Release: first})
-	must(t, err)
+	testkit.Check(t, err)
 	want(coordinator.Withdrawn)
-	must(t, w.lift(1, withdrawal))
+	testkit.Check(t, w.lift(1, withdrawal))
 	want(coordinator.Logged)
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // submissionWith is a request whose recipe has files as sources without URL.
@@ -24,7 +25,7 @@ func (w *world) submissionWith(version string, files ...file) coordinator.Submis
 		})
 	}
 	e, err := s.Request.Seal(ed(w.t, s.Request.Publisher))
-	must(w.t, err)
+	testkit.Check(w.t, err)
 	s.Digest, s.Envelope, s.Files = e.Digest(), e, namedFiles(files)
 	return s
 }
@@ -33,17 +34,17 @@ func (w *world) submissionWith(version string, files ...file) coordinator.Submis
 func (w *world) openWith(s coordinator.Submission, filesUntil time.Time) {
 	w.t.Helper()
 	_, _, err := w.writer.Submit(w.t.Context(), s, 1<<20)
-	must(w.t, err)
+	testkit.Check(w.t, err)
 	n := w.newRelease(s, rules{invited: operators("alpha", "beta"), threshold: 2, deadline: -time.Hour})
 	n.FilesUntil = attest.At(filesUntil)
-	must(w.t, w.writer.Open(w.t.Context(), n))
+	testkit.Check(w.t, w.writer.Open(w.t.Context(), n))
 }
 
 // endOverdue ends all releases whose deadline is over.
 func (w *world) endOverdue() {
 	w.t.Helper()
 	_, err := w.owner.Exec(w.t.Context(), `UPDATE releases SET due_at = now() WHERE due_at IS NOT NULL`)
-	must(w.t, err)
+	testkit.Check(w.t, err)
 	w.evaluate()
 }
 
@@ -75,14 +76,14 @@ func TestFilesOfAReleaseStayWhileItIsOpenAndForAWhileAfter(t *testing.T) {
 	past, later := w.now().Add(-time.Minute), w.now().Add(time.Hour)
 	there := func(when string, want ...attest.Digest) {
 		t.Helper()
-		must(t, w.writer.DropFiles(t.Context()))
+		testkit.Check(t, w.writer.DropFiles(t.Context()))
 		if diff := cmp.Diff(want, w.missing(shared, own, kept)); diff != "" {
 			t.Errorf("missing %s (-want +got):\n%s", when, diff)
 		}
 	}
 	first := w.submissionWith("1.0", shared, own)
 	_, _, err := w.writer.Submit(t.Context(), first, 10)
-	must(t, err)
+	testkit.Check(t, err)
 	there("before the first opening")
 	w.openWith(first, past)
 	there("while the release is open")
@@ -90,7 +91,7 @@ func TestFilesOfAReleaseStayWhileItIsOpenAndForAWhileAfter(t *testing.T) {
 	w.endOverdue()
 	there("after both ended", own.named().SHA256)
 	_, err = w.owner.Exec(t.Context(), `UPDATE request_files SET until = now()`)
-	must(t, err)
+	testkit.Check(t, err)
 	there("when their time is over", shared.named().SHA256, own.named().SHA256, kept.named().SHA256)
 
 	if r, _, err := w.writer.Submit(t.Context(), first, 10); err != nil || r == nil {
@@ -109,15 +110,15 @@ func TestARequestAnewHasTheFilesOfTheEarlierOne(t *testing.T) {
 	earlier := w.submissionWith("1.0", list)
 	earlier.Files = namedFiles([]file{list, index})
 	_, _, err := w.writer.Submit(t.Context(), earlier, 10)
-	must(t, err)
+	testkit.Check(t, err)
 	newest := w.submissionWith("1.0", other)
 	_, _, err = w.writer.Submit(t.Context(), newest, 10)
-	must(t, err)
+	testkit.Check(t, err)
 
 	files := func(r attest.Request) []bus.RepositoryFile {
 		t.Helper()
 		files, err := w.writer.EarlierFiles(t.Context(), r, r.Recipe.Sources)
-		must(t, err)
+		testkit.Check(t, err)
 		slices.SortFunc(files, func(a, b bus.RepositoryFile) int { return int(a.Size - b.Size) })
 		return files
 	}

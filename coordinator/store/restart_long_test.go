@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 func TestLongCrashOfTheDatabaseIsSurvived(t *testing.T) {
@@ -16,11 +17,11 @@ func TestLongCrashOfTheDatabaseIsSurvived(t *testing.T) {
 	r := w.open("hello", "1.0", rules{invited: operators("alpha", "beta"), threshold: 2})
 	b := build(t, "content", "file.deb")
 	topics, err := w.writer.Listen(t.Context())
-	must(t, err)
+	testkit.Check(t, err)
 	awaitAllTopics(t, topics)
 	w.ingest(w.vote(r.ID, "alpha", b))
 
-	must(t, p.Crash())
+	testkit.Check(t, p.Crash())
 	vote := w.vote(r.ID, "beta", b)
 	if _, err := w.writer.Ingest(t.Context(), []coordinator.Incoming{vote}); !errors.Is(err, coordinator.ErrUnavailable) {
 		t.Fatalf("ingest without a database: %v, want ErrUnavailable", err)
@@ -28,7 +29,7 @@ func TestLongCrashOfTheDatabaseIsSurvived(t *testing.T) {
 	if _, err := w.reader.View(t.Context(), r.ID); !errors.Is(err, coordinator.ErrUnavailable) {
 		t.Fatalf("reading without a database: %v, want ErrUnavailable", err)
 	}
-	must(t, p.Restart(t.Context()))
+	testkit.Check(t, p.Restart(t.Context()))
 	poll(t, func() bool {
 		_, err := w.writer.Ingest(t.Context(), []coordinator.Incoming{vote})
 		return err == nil

@@ -8,6 +8,7 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/box"
 	"github.com/reprosign/reprosign/internal/box/boxtest"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 func newPostgres(t testing.TB) *box.Postgres { return boxtest.Postgres(t) }
@@ -15,9 +16,9 @@ func newPostgres(t testing.TB) *box.Postgres { return boxtest.Postgres(t) }
 // migrated returns the DSN of a migrated database on a cluster of the test's own.
 func migrated(t testing.TB, p *box.Postgres) string {
 	t.Helper()
-	must(t, p.EnsureDatabase(t.Context(), "reprosign"))
+	testkit.Check(t, p.EnsureDatabase(t.Context(), "reprosign"))
 	dsn := p.DSN("reprosign", "postgres")
-	must(t, migrate(dsn))
+	testkit.Check(t, migrate(dsn))
 	return dsn
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/coordinator/store"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // told is what a release's page says, beside its state.
@@ -39,7 +40,7 @@ func (w *world) reword(verdict coordinator.Transition) int {
 		}
 		return verdict
 	})
-	must(w.t, err)
+	testkit.Check(w.t, err)
 	return n
 }
 
@@ -51,7 +52,7 @@ func TestALateStatementChangesTheWordsOfASignedReleaseAndNotItsState(t *testing.
 	w.ingest(w.vote(r.ID, "alpha", b), w.vote(r.ID, "beta", b))
 	w.decide(r.ID, fingerprint)
 	w.publish()
-	must(t, w.writer.FinishJob(t.Context(), w.made(w.jobs()[0])))
+	testkit.Check(t, w.writer.FinishJob(t.Context(), w.made(w.jobs()[0])))
 	if diff := cmp.Diff(told{coordinator.Signed, "alpha and beta agree", policy.ViewPending}, w.told(r.ID)); diff != "" {
 		t.Errorf("signed (-want +got):\n%s", diff)
 	}
@@ -60,7 +61,7 @@ func TestALateStatementChangesTheWordsOfASignedReleaseAndNotItsState(t *testing.
 		t.Fatalf("a late vote is to be told at %v, %v", due, err)
 	}
 	_, err := w.owner.Exec(t.Context(), `UPDATE releases SET reword_at = now() WHERE reword_at IS NOT NULL`) // as if time had passed
-	must(t, err)
+	testkit.Check(t, err)
 	if n := w.reword(coordinator.Transition{Close: true}); n != 1 {
 		t.Fatalf("%d releases told anew, want 1", n)
 	}
@@ -86,11 +87,11 @@ func TestReleasesFromBeforeAreToldAnewAndKeepReasonsThatNoVoteExplains(t *testin
 		state := map[attest.Digest]coordinator.State{releases[0]: coordinator.Conflict, releases[1]: coordinator.Expired}[c.Release]
 		return coordinator.Transition{State: state, Reason: "the reason given then"}
 	})
-	must(t, err)
+	testkit.Check(t, err)
 	w.writer.Close()
 	w.reader.Close()
-	must(t, store.Unmigrate(t.Context(), w.dsn, 28))
-	must(t, store.Migrate(t.Context(), w.dsn))
+	testkit.Check(t, store.Unmigrate(t.Context(), w.dsn, 28))
+	testkit.Check(t, store.Migrate(t.Context(), w.dsn))
 	w.writer, w.reader = openWriter(t, w.dsn), openReader(t, w.dsn)
 	if n := w.reword(coordinator.Transition{State: coordinator.Conflict}); n != 2 {
 		t.Errorf("%d releases told anew, want 2", n)
@@ -115,7 +116,7 @@ func TestWhatACoordinatorWithoutWordsClosesIsToldByOneThatHasThem(t *testing.T) 
 	_, err := w.owner.Exec(t.Context(), `
 		UPDATE releases SET reason = 'agreed', due_at = NULL, closed_at = now(), agreed_set = $2, claimable_at = now(), fence = fence + 1
 		 WHERE id = $1`, r.ID[:], b.set[:])
-	must(t, err)
+	testkit.Check(t, err)
 	if n := w.reword(coordinator.Transition{Close: true}); n != 1 {
 		t.Errorf("%d releases told anew, want 1", n)
 	}
@@ -133,7 +134,7 @@ func TestTheNextAttemptWaitsForItsTime(t *testing.T) {
 	_, err := w.writer.EvaluateDue(t.Context(), 10, func(coordinator.Case, attest.Time) coordinator.Transition {
 		return coordinator.Transition{State: coordinator.Expired, Reason: "disks are full", Retry: true, Again: again}
 	})
-	must(t, err)
+	testkit.Check(t, err)
 	if v, want := w.view(r.ID), "disks are full; attempt 2 follows at "+again.Time().Format("15:04 UTC"); v.Reason != want || v.Final || v.Disclosed {
 		t.Errorf("reason %q, final %v, disclosed %v; want %q", v.Reason, v.Final, v.Disclosed, want)
 	}

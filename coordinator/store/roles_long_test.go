@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // With the roles of deploy/postgresql, nobody is a superuser: the owner
@@ -16,14 +18,14 @@ func TestLongRolesForRealClustersSuffice(t *testing.T) {
 	t.Parallel()
 	p := newPostgres(t)
 	script, err := os.ReadFile("../../deploy/postgresql/roles.sql")
-	must(t, err)
+	testkit.Check(t, err)
 	for range 2 { // running it again does no harm
 		_, err = p.Query(t.Context(), "postgres", string(script))
-		must(t, err)
+		testkit.Check(t, err)
 	}
 	_, err = p.Query(t.Context(), "postgres", `CREATE DATABASE reprosign OWNER reprosign_owner`)
-	must(t, err)
-	must(t, migrate(p.DSN("reprosign", "reprosign_owner")))
+	testkit.Check(t, err)
+	testkit.Check(t, migrate(p.DSN("reprosign", "reprosign_owner")))
 
 	w := worldOn(t, p.DSN("reprosign", "reprosign_coordinator_login"))
 	r := w.open("hello", "1.0", rules{invited: operators("alpha", "beta"), threshold: 2})
@@ -31,7 +33,7 @@ func TestLongRolesForRealClustersSuffice(t *testing.T) {
 	w.ingest(w.vote(r.ID, "alpha", b), w.vote(r.ID, "beta", b))
 	w.decide(r.ID, fingerprint)
 	w.publish()
-	must(t, w.writer.FinishJob(t.Context(), w.made(w.jobs()[0])))
+	testkit.Check(t, w.writer.FinishJob(t.Context(), w.made(w.jobs()[0])))
 
 	face := openReader(t, p.DSN("reprosign", "reprosign_dashboard_login"))
 	if v, err := face.View(t.Context(), r.ID); err != nil || len(v.Artifacts) != 1 {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/reprosign/reprosign/coordinator/store"
 	"github.com/reprosign/reprosign/internal/box/boxtest"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 func TestSchemaThatIsTooOldIsNamed(t *testing.T) {
@@ -22,7 +23,7 @@ func TestSchemaThatIsTooOldIsNamed(t *testing.T) {
 	change := func(sql string) {
 		t.Helper()
 		_, err := owner.Exec(t.Context(), sql)
-		must(t, err)
+		testkit.Check(t, err)
 	}
 	current(true)
 	change(`INSERT INTO reprosign.schema_version (version_id, is_applied) SELECT max(version_id) + 1, true FROM reprosign.schema_version`)
@@ -33,7 +34,7 @@ func TestSchemaThatIsTooOldIsNamed(t *testing.T) {
 	current(false)
 	change(`DROP SCHEMA reprosign, public_face CASCADE`)
 	current(false)
-	must(t, store.Migrate(t.Context(), dsn))
+	testkit.Check(t, store.Migrate(t.Context(), dsn))
 	current(true)
 }
 
@@ -41,15 +42,15 @@ func TestPublicViewsThatAreTooOldAreNamed(t *testing.T) {
 	t.Parallel()
 	dsn := boxtest.Database(t, migrate)
 	r := openReader(t, dsn)
-	must(t, r.Check(t.Context()))
+	testkit.Check(t, r.Check(t.Context()))
 	owner := worldOn(t, dsn).connect("")
 	_, err := owner.Exec(t.Context(), `DELETE FROM reprosign.schema_version WHERE version_id = (SELECT max(version_id) FROM reprosign.schema_version)`)
-	must(t, err)
+	testkit.Check(t, err)
 	if err := r.Check(t.Context()); !errors.Is(err, store.ErrSchemaOld) {
 		t.Errorf("without the newest migration: %v", err)
 	}
 	_, err = owner.Exec(t.Context(), `DROP VIEW public_face.schema_version`)
-	must(t, err)
+	testkit.Check(t, err)
 	if err := r.Check(t.Context()); !errors.Is(err, store.ErrSchemaOld) {
 		t.Errorf("before the version could be asked: %v", err)
 	}

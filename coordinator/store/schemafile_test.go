@@ -14,6 +14,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/reprosign/reprosign/internal/box/boxtest"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 var updateSchema = flag.Bool("update-schema", false, "write migrations/schema.sql from a migrated database")
@@ -38,10 +39,10 @@ func TestSchemaFileIsCurrent(t *testing.T) {
 	t.Parallel()
 	today := schemaHeader + dumpSchema(t, boxtest.Database(t, migrate))
 	if *updateSchema {
-		must(t, os.WriteFile(schemaFile, []byte(today), 0o600))
+		testkit.Check(t, os.WriteFile(schemaFile, []byte(today), 0o600))
 	}
 	committed, err := os.ReadFile(schemaFile)
-	must(t, err)
+	testkit.Check(t, err)
 	got := reloadSchema(t, string(committed))
 	if string(committed) == today {
 		return
@@ -56,10 +57,10 @@ func reloadSchema(t *testing.T, script string) string {
 	t.Helper()
 	dsn := boxtest.Database(t, nil)
 	conn, err := pgx.Connect(t.Context(), dsn)
-	must(t, err)
-	defer func() { must(t, conn.Close(t.Context())) }()
+	testkit.Check(t, err)
+	defer func() { testkit.Check(t, conn.Close(t.Context())) }()
 	_, err = conn.Exec(t.Context(), script)
-	must(t, err)
+	testkit.Check(t, err)
 	return dumpSchema(t, dsn)
 }
 
@@ -77,14 +78,14 @@ var (
 func dumpSchema(t *testing.T, dsn string) string {
 	t.Helper()
 	conn, err := pgx.Connect(t.Context(), dsn)
-	must(t, err)
-	defer func() { must(t, conn.Close(t.Context())) }()
+	testkit.Check(t, err)
+	defer func() { testkit.Check(t, conn.Close(t.Context())) }()
 	var programs string // the pg_dump in PATH may be too old for this server
-	must(t, conn.QueryRow(t.Context(), `SELECT setting FROM pg_config WHERE name = 'BINDIR'`).Scan(&programs))
+	testkit.Check(t, conn.QueryRow(t.Context(), `SELECT setting FROM pg_config WHERE name = 'BINDIR'`).Scan(&programs))
 	dump := exec.CommandContext(t.Context(), filepath.Join(programs, "pg_dump"), "--schema-only", "--no-owner", "--dbname", dsn)
 	dump.Stderr = t.Output()
 	out, err := dump.Output()
-	must(t, err)
+	testkit.Check(t, err)
 
 	parts := dumpHeading.Split(dumpNoise.ReplaceAllString(string(out), ""), -1)
 	if len(parts) < 3 {

@@ -10,6 +10,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/coordinator/store"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // anotherTry submits hello 1.0 with a recipe of its own, and returns the release to open.
@@ -19,10 +20,10 @@ func (w *world) anotherTry(way string, r rules) coordinator.NewRelease {
 	s.Request.Recipe.Parameters = map[string]string{"way": way}
 	var err error
 	s.Envelope, err = s.Request.Seal(ed(w.t, s.Request.Publisher))
-	must(w.t, err)
+	testkit.Check(w.t, err)
 	s.Digest = s.Envelope.Digest()
 	_, _, err = w.writer.Submit(w.t.Context(), s, 1<<20)
-	must(w.t, err)
+	testkit.Check(w.t, err)
 	return w.newRelease(s, r)
 }
 
@@ -37,9 +38,9 @@ func TestOfTriesThatOpenAtOnceOnlyTheLastIsListed(t *testing.T) {
 	for _, try := range tries {
 		group.Go(func() error { return w.writer.Open(t.Context(), try) })
 	}
-	must(t, group.Wait())
+	testkit.Check(t, group.Wait())
 	inOrder, err := w.reader.Tries(t.Context(), []attest.Digest{tries[0].ID})
-	must(t, err)
+	testkit.Check(t, err)
 	last := inOrder[tries[0].ID][len(tries)-1]
 	listed, err := w.reader.Listing(t.Context(), coordinator.Filter{Source: "hello", LastTries: true}, len(tries))
 	if err != nil || len(listed) != 1 || listed[0].Release != last {
@@ -54,18 +55,18 @@ func TestReleasesFromBeforeTheStandingsAreCounted(t *testing.T) {
 	r := rules{invited: operators("alpha", "beta"), threshold: 2}
 	w.expire("hello")
 	further := w.anotherTry("another", r)
-	must(t, w.writer.Open(t.Context(), further))
+	testkit.Check(t, w.writer.Open(t.Context(), further))
 	newest := w.open("world", "1.10", r)
 	w.open("world", "1.9", r)
 
-	must(t, store.Unmigrate(t.Context(), w.dsn, standings-1))
-	must(t, store.Migrate(t.Context(), w.dsn))
+	testkit.Check(t, store.Unmigrate(t.Context(), w.dsn, standings-1))
+	testkit.Check(t, store.Migrate(t.Context(), w.dsn))
 	w.writer, w.reader = openWriter(t, w.dsn), openReader(t, w.dsn)
 	_, err := w.writer.Rank(t.Context(), 100)
-	must(t, err)
+	testkit.Check(t, err)
 
 	found, err := w.reader.Standings(t.Context(), coordinator.Filter{Result: coordinator.ResultWaiting}, 10)
-	must(t, err)
+	testkit.Check(t, err)
 	got := map[string]attest.Digest{}
 	for _, s := range found {
 		got[s.Source] = s.Release

@@ -12,12 +12,13 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 func (w *world) unsigned(after, lease time.Duration) []coordinator.Unsigned {
 	w.t.Helper()
 	u, err := w.writer.ClaimUnsigned(w.t.Context(), after, 10, lease)
-	must(w.t, err)
+	testkit.Check(w.t, err)
 	return u
 }
 
@@ -27,7 +28,7 @@ func (w *world) evidence(release attest.Digest) string {
 	if errors.Is(err, coordinator.ErrNotFound) {
 		return ""
 	}
-	must(w.t, err)
+	testkit.Check(w.t, err)
 	return string(b)
 }
 
@@ -41,7 +42,7 @@ func TestALoggedDecisionWithoutEvidenceIsFoundOnceItIsOldEnough(t *testing.T) {
 	w.publish()
 	for _, j := range w.jobs() {
 		if j.Release == signed {
-			must(t, w.writer.FinishJob(t.Context(), w.made(j)))
+			testkit.Check(t, w.writer.FinishJob(t.Context(), w.made(j)))
 		}
 	}
 	if u := w.unsigned(time.Hour, time.Minute); len(u) != 0 {
@@ -59,7 +60,7 @@ func TestALoggedDecisionWithoutEvidenceIsFoundOnceItIsOldEnough(t *testing.T) {
 	if again := w.unsigned(0, time.Minute); len(again) != 0 {
 		t.Error("a leased decision is leased again")
 	}
-	must(t, w.writer.StoreUnsigned(t.Context(), waits, []byte("evidence")))
+	testkit.Check(t, w.writer.StoreUnsigned(t.Context(), waits, []byte("evidence")))
 	if got := w.evidence(waits); got != "evidence" || !w.view(waits).HasEvidence {
 		t.Errorf("shown is %q", got)
 	}
@@ -86,16 +87,16 @@ func TestDecisionsThatDoNotCountAreShownToo(t *testing.T) {
 	withdrawn, late := w.decided("1.0"), w.decided("2.0")
 	x := attest.Withdrawal{Role: attest.RoleAdmin, By: "admin", Release: withdrawn, Reason: "wrong source", At: attest.At(w.now())}
 	e, err := x.Seal(ed(t, "admin"))
-	must(t, err)
-	must(t, w.writer.Withdraw(t.Context(), e.Digest(), x, e, w.record(attest.RecordWithdrawal, e)))
-	must(t, w.publishSeen(key, attest.At(w.now()), func(coordinator.Case, attest.Decision, policy.Seen) error {
+	testkit.Check(t, err)
+	testkit.Check(t, w.writer.Withdraw(t.Context(), e.Digest(), x, e, w.record(attest.RecordWithdrawal, e)))
+	testkit.Check(t, w.publishSeen(key, attest.At(w.now()), func(coordinator.Case, attest.Decision, policy.Seen) error {
 		return fmt.Errorf("%w: seen at midnight", policy.ErrTooLate)
 	}))
 	if w.state(withdrawn) != coordinator.Withdrawn || w.state(late) != coordinator.Expired {
 		t.Fatalf("states %s and %s", w.state(withdrawn), w.state(late))
 	}
 	for _, u := range w.unsigned(0, time.Minute) {
-		must(t, w.writer.StoreUnsigned(t.Context(), u.Release, []byte(u.Release.String())))
+		testkit.Check(t, w.writer.StoreUnsigned(t.Context(), u.Release, []byte(u.Release.String())))
 	}
 	for what, release := range map[string]attest.Digest{"withdrawn": withdrawn, "late": late} {
 		if got := w.evidence(release); got != release.String() {
@@ -113,14 +114,14 @@ func TestEvidenceWithSignaturesReplacesThatWithoutAndNeverTheOtherWayRound(t *te
 	release := w.decided("1.0")
 	w.publish()
 	w.unsigned(0, time.Minute)
-	must(t, w.writer.StoreUnsigned(t.Context(), release, []byte("without")))
+	testkit.Check(t, w.writer.StoreUnsigned(t.Context(), release, []byte("without")))
 	made := w.made(w.jobs()[0])
 	made.Evidence = []byte("with")
-	must(t, w.writer.FinishJob(t.Context(), made))
+	testkit.Check(t, w.writer.FinishJob(t.Context(), made))
 	if got := w.evidence(release); got != "with" {
 		t.Errorf("evidence %q after the signatures", got)
 	}
-	must(t, w.writer.StoreUnsigned(t.Context(), release, []byte("without"))) // by a replica that was slow
+	testkit.Check(t, w.writer.StoreUnsigned(t.Context(), release, []byte("without"))) // by a replica that was slow
 	if got := w.evidence(release); got != "with" {
 		t.Errorf("evidence %q, the signatures are lost", got)
 	}

@@ -23,6 +23,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/coordinator/webhook"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // hook is a receiver of webhooks, which checks what it gets as receivers do.
@@ -124,11 +125,11 @@ func (h *hook) states(n int) []string {
 func (w *world) tell(receivers ...webhook.Receiver) (stop func()) {
 	w.t.Helper()
 	s, err := webhook.New(webhook.Config{Store: openWriter(w.t, w.dsn), Receivers: receivers, Public: "https://reprosign.example.org"})
-	must(w.t, err)
+	testkit.Check(w.t, err)
 	for _, r := range receivers {
 		id := sha256.Sum256([]byte(r.URL))
 		_, err := w.writer.KeepWebhook(w.t.Context(), hex.EncodeToString(id[:8]), r.Suites)
-		must(w.t, err)
+		testkit.Check(w.t, err)
 	}
 	ctx, cancel := context.WithCancel(context.WithoutCancel(w.t.Context()))
 	var ended sync.WaitGroup
@@ -145,7 +146,7 @@ func (w *world) expire(sources ...string) {
 	for _, source := range sources {
 		r := w.open(source, "1.0", rules{invited: operators("alpha"), threshold: 1})
 		_, err := owner.Exec(w.t.Context(), `UPDATE releases SET state = 'expired', ended_at = now(), due_at = NULL WHERE id = $1`, r.ID[:])
-		must(w.t, err)
+		testkit.Check(w.t, err)
 	}
 }
 
@@ -169,7 +170,7 @@ func TestWebhooksTellOfEachStateInOrderAndKeepTheEmbargo(t *testing.T) {
 		t.Errorf("reason %q at %v, want %q", agreed.Reason, agreed.At, w.view(r.ID).Reason)
 	}
 	w.publish()
-	must(t, w.writer.FinishJob(t.Context(), w.made(w.jobs()[0])))
+	testkit.Check(t, w.writer.FinishJob(t.Context(), w.made(w.jobs()[0])))
 	logged, signed := <-h.got, <-h.got
 	for i, n := range []notice{agreed, logged, signed} {
 		want := notice{
@@ -197,7 +198,7 @@ func TestTheReasonThatIsToldIsThePublicOne(t *testing.T) {
 	w.tell(h.receiver())
 	r := w.open("hello", "1.0", rules{invited: operators("alpha", "beta"), threshold: 2, deadline: -time.Hour, retries: 1})
 	_, err := w.owner.Exec(t.Context(), `UPDATE releases SET due_at = now()`)
-	must(t, err)
+	testkit.Check(t, err)
 	w.evaluate()
 	if n := <-h.got; n.State != "expired" || !strings.Contains(n.Reason, "attempt 2 follows") || strings.Contains(n.text, "alpha") || n.Reason != w.view(r.ID).Reason {
 		t.Errorf("told %s", n.text)
@@ -253,7 +254,7 @@ func TestTheStatesOfAReleaseAreToldInTheirOrder(t *testing.T) {
 	w.tell(h.receiver())()
 	w.expire("a", "b", "c")
 	_, err := w.owner.Exec(t.Context(), `UPDATE releases SET state = 'withdrawn'`)
-	must(t, err)
+	testkit.Check(t, err)
 	w.tell(h.receiver())
 	told := map[string][]string{}
 	for range 6 {
@@ -277,7 +278,7 @@ func TestAReceiverMayComeLater(t *testing.T) {
 	w.expire("hello")
 	w.await(`SELECT count(*) FROM webhook_notices WHERE attempts > 0`, 1)
 	listener, err := net.Listen("tcp", address)
-	must(t, err)
+	testkit.Check(t, err)
 	h.server = httptest.NewUnstartedServer(h)
 	h.server.Listener.Close()
 	h.server.Listener = listener
@@ -391,11 +392,11 @@ func TestWithoutReceiversNothingIsWritten(t *testing.T) {
 		t.Errorf("%d notices for nobody", n)
 	}
 	_, err := w.writer.KeepWebhook(t.Context(), "gone", nil)
-	must(t, err)
+	testkit.Check(t, err)
 	w.expire("b")
 	for _, sql := range []string{`UPDATE webhook_notices SET at = at - interval '4 days'`, `UPDATE webhooks SET wanted_at = wanted_at - interval '4 days'`} {
 		_, err := w.owner.Exec(t.Context(), sql)
-		must(t, err)
+		testkit.Check(t, err)
 	}
 	w.expire("c")
 	if n := w.count(`SELECT count(*) FROM webhook_notices`); n != 1 {

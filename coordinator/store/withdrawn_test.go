@@ -9,6 +9,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/coordinator/store"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 var pair = rules{invited: operators("alpha", "beta"), threshold: 2, retries: 3}
@@ -19,12 +20,12 @@ func (w *world) closed(publisher, version string, b built) attest.Digest {
 	s := w.submission("hello", version, nil)
 	s.Request.Publisher = publisher
 	e, err := s.Request.Seal(ed(w.t, publisher))
-	must(w.t, err)
+	testkit.Check(w.t, err)
 	s.Envelope, s.Digest = e, e.Digest()
 	_, _, err = w.writer.Submit(w.t.Context(), s, 1<<20)
-	must(w.t, err)
+	testkit.Check(w.t, err)
 	r := w.newRelease(s, pair)
-	must(w.t, w.writer.Open(w.t.Context(), r))
+	testkit.Check(w.t, w.writer.Open(w.t.Context(), r))
 	w.ingest(w.vote(r.ID, "alpha", b), w.vote(r.ID, "beta", b))
 	w.evaluate()
 	return r.ID
@@ -38,7 +39,7 @@ func (w *world) withdraw(x attest.Withdrawal) (attest.Digest, error) {
 		x.At = attest.At(w.now())
 	}
 	e, err := x.Seal(ed(w.t, x.By))
-	must(w.t, err)
+	testkit.Check(w.t, err)
 	return e.Digest(), w.writer.Withdraw(w.t.Context(), e.Digest(), x, e, w.record(attest.RecordWithdrawal, e))
 }
 
@@ -47,7 +48,7 @@ func (w *world) lift(policy uint64, withdrawals ...attest.Digest) error {
 	attest.SortDigests(withdrawals)
 	a := attest.Approval{Kind: attest.ApprovalLift, Digests: withdrawals, Reason: "a false alarm", At: attest.At(w.now())}
 	e, err := a.Seal(ed(w.t, "admin"))
-	must(w.t, err)
+	testkit.Check(w.t, err)
 	return w.writer.Lift(w.t.Context(), e.Digest(), a, policy, w.record(attest.RecordApproval, e))
 }
 
@@ -72,7 +73,7 @@ func TestAReleaseWithAWithdrawnFileEndsInConflict(t *testing.T) {
 			w.decide(first, fingerprint)
 			test.withdrawal.Release = first
 			withdrawal, err := w.withdraw(test.withdrawal)
-			must(t, err)
+			testkit.Check(t, err)
 			second := w.closed(test.publisher, "1.8", more)
 			if got := w.state(second); got != test.want {
 				t.Fatalf("the next release with the file is %s, want %s", got, test.want)
@@ -85,7 +86,7 @@ func TestAReleaseWithAWithdrawnFileEndsInConflict(t *testing.T) {
 			if v := w.view(second); v.Reason != want || !v.Final {
 				t.Errorf("final %v, reason %q\nwant %q", v.Final, v.Reason, want)
 			}
-			must(t, w.lift(1, withdrawal))
+			testkit.Check(t, w.lift(1, withdrawal))
 			third := w.closed(test.publisher, "1.9", more)
 			if got := w.state(third); got != coordinator.Building {
 				t.Errorf("after the withdrawal was lifted: %s", got)
@@ -110,14 +111,14 @@ func TestAWithdrawalStopsAReleaseThatHasClosed(t *testing.T) {
 		switch u.Release {
 		case decided:
 			_, err := w.writer.Decide(t.Context(), []coordinator.Decision{w.decision(u, fingerprint)})
-			must(t, err)
+			testkit.Check(t, err)
 		case asked:
 			at = u
 		}
 	}
 	w.publish()
 	withdrawal, err := w.withdraw(attest.Withdrawal{Role: attest.RoleAdmin, By: "alice", Release: first})
-	must(t, err)
+	testkit.Check(t, err)
 
 	if refused, err := w.writer.Decide(t.Context(), []coordinator.Decision{w.decision(at, fingerprint)}); err != nil || len(refused) != 1 {
 		t.Errorf("a decision that comes after the withdrawal: refused %v, %v", refused, err)
@@ -131,7 +132,7 @@ func TestAWithdrawalStopsAReleaseThatHasClosed(t *testing.T) {
 		}
 	}
 	for _, j := range w.jobs() { // the signer refuses it
-		must(t, w.writer.RetryJob(t.Context(), j, "refused", w.now()))
+		testkit.Check(t, w.writer.RetryJob(t.Context(), j, "refused", w.now()))
 	}
 	if jobs := w.jobs(); len(jobs) != 0 {
 		t.Errorf("%d signing jobs with the file are brought to the signer again", len(jobs))
@@ -140,7 +141,7 @@ func TestAWithdrawalStopsAReleaseThatHasClosed(t *testing.T) {
 	if v := w.view(decided); v.State != coordinator.Withdrawn || !v.Final || !strings.Contains(v.Reason, "the file hello.deb was withdrawn by admin alice") {
 		t.Errorf("it is shown as %s, final %v: %s", v.State, v.Final, v.Reason)
 	}
-	must(t, w.lift(1, withdrawal))
+	testkit.Check(t, w.lift(1, withdrawal))
 	if jobs := w.jobs(); len(jobs) != 1 || jobs[0].Release != decided {
 		t.Errorf("after the withdrawal was lifted: %+v", jobs)
 	}
@@ -159,24 +160,24 @@ func TestALiftFindsASigningJobThatIsBeingTakenBack(t *testing.T) {
 	w.decide(decided, fingerprint)
 	w.publish()
 	withdrawal, err := w.withdraw(attest.Withdrawal{Role: attest.RoleAdmin, By: "alice", Release: first})
-	must(t, err)
+	testkit.Check(t, err)
 
 	tx, err := w.connect("").Begin(t.Context()) // does what RetryJob does, and is slow
-	must(t, err)
+	testkit.Check(t, err)
 	for _, sql := range []string{
 		`SELECT FROM releases WHERE id = $1 FOR NO KEY UPDATE`,
 		`UPDATE signing_jobs SET state = 'cancelled', claimable_at = NULL, finished_at = now() WHERE release = $1`,
 	} {
 		_, err := tx.Exec(t.Context(), sql, decided[:])
-		must(t, err)
+		testkit.Check(t, err)
 	}
 	lifted := make(chan error, 1)
 	go func() { lifted <- w.lift(1, withdrawal) }()
 	for waits := false; !waits && len(lifted) == 0; {
-		must(t, tx.QueryRow(t.Context(), `SELECT EXISTS (SELECT FROM pg_locks WHERE NOT granted AND pg_backend_pid() = ANY (pg_blocking_pids(pid)))`).Scan(&waits))
+		testkit.Check(t, tx.QueryRow(t.Context(), `SELECT EXISTS (SELECT FROM pg_locks WHERE NOT granted AND pg_backend_pid() = ANY (pg_blocking_pids(pid)))`).Scan(&waits))
 	}
-	must(t, tx.Commit(t.Context()))
-	must(t, <-lifted)
+	testkit.Check(t, tx.Commit(t.Context()))
+	testkit.Check(t, <-lifted)
 	if jobs := w.jobs(); len(jobs) != 1 || jobs[0].Release != decided {
 		t.Errorf("after the withdrawal was lifted: %+v", jobs)
 	}
@@ -191,19 +192,19 @@ func TestAFileIsShownAsWithdrawnIfAllReleasesWithItAre(t *testing.T) {
 		w.decide(release, fingerprint)
 		w.publish()
 		for _, j := range w.jobs() {
-			must(t, w.writer.FinishJob(t.Context(), w.made(j)))
+			testkit.Check(t, w.writer.FinishJob(t.Context(), w.made(j)))
 		}
 	}
 	wantFile := func(release attest.Digest, state coordinator.State, reason string) {
 		t.Helper()
 		id, err := w.reader.ByArtifact(t.Context(), b.artifacts[0].SHA256)
-		must(t, err)
+		testkit.Check(t, err)
 		v := w.view(id)
 		if id != release || v.State != state || !strings.Contains(v.Reason, reason) {
 			t.Errorf("the file is found in %s, %s: %s\nwant %s, %s: %s", id.Short(), v.State, v.Reason, release.Short(), state, reason)
 		}
 		listed, err := w.reader.Releases(t.Context(), coordinator.Filter{Request: v.Request}, 1)
-		must(t, err)
+		testkit.Check(t, err)
 		if listed[0].State != state {
 			t.Errorf("the list shows %s", listed[0].State)
 		}
@@ -215,10 +216,10 @@ func TestAFileIsShownAsWithdrawnIfAllReleasesWithItAre(t *testing.T) {
 	wantFile(first, coordinator.Signed, "alpha and beta agree")
 
 	_, err := w.withdraw(attest.Withdrawal{Role: attest.RolePublisher, By: "publisher-1", Release: first})
-	must(t, err)
+	testkit.Check(t, err)
 	wantFile(second, coordinator.Signed, "alpha and beta agree")
 	withdrawal, err := w.withdraw(attest.Withdrawal{Role: attest.RoleAdmin, By: "alice", Release: first})
-	must(t, err)
+	testkit.Check(t, err)
 	wantFile(first, coordinator.Withdrawn, "withdrawn: malware")
 	others, err := w.reader.Releases(t.Context(), coordinator.Filter{Request: w.view(second).Request}, 1)
 	if err != nil || others[0].State != coordinator.Withdrawn {
@@ -229,15 +230,15 @@ func TestAFileIsShownAsWithdrawnIfAllReleasesWithItAre(t *testing.T) {
 	}
 
 	found, err := w.writer.Withdrawable(t.Context(), b.artifacts[0].SHA256)
-	must(t, err)
+	testkit.Check(t, err)
 	if len(found.Holders) != 2 || found.Holders[0].Release != first || found.Holders[1].Publisher != "publisher-2" || len(found.Withdrawals) != 2 {
 		t.Errorf("there is to withdraw and to lift: %+v", found)
 	}
-	must(t, w.lift(1, withdrawal))
+	testkit.Check(t, w.lift(1, withdrawal))
 	wantFile(second, coordinator.Signed, "alpha and beta agree")
 	for about, want := range map[attest.Digest]int{withdrawal: 0, first: 1, second: 0} {
 		found, err := w.writer.Withdrawable(t.Context(), about)
-		must(t, err)
+		testkit.Check(t, err)
 		if len(found.Withdrawals) != want {
 			t.Errorf("%d withdrawals stand, want %d", len(found.Withdrawals), want)
 		}
@@ -285,7 +286,7 @@ func TestAWithdrawalIsStoredIfItStopsMore(t *testing.T) {
 	if err := w.lift(1, last, attest.Digest{1}); !errors.Is(err, coordinator.ErrNotFound) {
 		t.Errorf("lifted with one that is not known: %v", err)
 	}
-	must(t, w.lift(1, last))
+	testkit.Check(t, w.lift(1, last))
 	if err := w.lift(1, last); !errors.Is(err, coordinator.ErrExists) {
 		t.Errorf("lifted again: %v", err)
 	}
@@ -301,9 +302,9 @@ func TestWithdrawalsOfTheSchemaBeforeCoverTheirFiles(t *testing.T) {
 	first := w.closed("publisher-1", "1.7", b)
 	w.decide(first)
 	_, err := w.withdraw(attest.Withdrawal{Role: attest.RolePublisher, By: "publisher-1", Release: first})
-	must(t, err)
-	must(t, store.Unmigrate(t.Context(), w.dsn, 28))
-	must(t, store.Migrate(t.Context(), w.dsn))
+	testkit.Check(t, err)
+	testkit.Check(t, store.Unmigrate(t.Context(), w.dsn, 28))
+	testkit.Check(t, store.Migrate(t.Context(), w.dsn))
 	w.writer, w.reader = openWriter(t, w.dsn), openReader(t, w.dsn)
 	if got := w.state(w.closed("publisher-1", "1.8", b)); got != coordinator.Conflict {
 		t.Errorf("its own next release is %s", got)
@@ -317,7 +318,7 @@ func (w *world) withdrawFile(file attest.Digest, at attest.Time) (attest.Digest,
 	w.t.Helper()
 	x := attest.Withdrawal{Role: attest.RoleAdmin, By: "alice", File: file, Reason: "malware", At: at}
 	e, err := x.Seal(ed(w.t, x.By))
-	must(w.t, err)
+	testkit.Check(w.t, err)
 	return e.Digest(), w.writer.WithdrawFile(w.t.Context(), x, e, w.record(attest.RecordWithdrawal, e))
 }
 
@@ -327,7 +328,7 @@ func TestAFileThatWasWithdrawnWithoutAReleaseEndsReleasesUntilItIsLifted(t *test
 	b := build(t, "content", "hello.deb")
 	file, now := b.artifacts[0].SHA256, attest.At(w.now())
 	withdrawal, err := w.withdrawFile(file, now)
-	must(t, err)
+	testkit.Check(t, err)
 	if _, err := w.withdrawFile(file, now+1); !errors.Is(err, coordinator.ErrExists) {
 		t.Errorf("withdrawn twice: %v", err)
 	}
@@ -335,7 +336,7 @@ func TestAFileThatWasWithdrawnWithoutAReleaseEndsReleasesUntilItIsLifted(t *test
 	if v := w.view(w.closed("publisher-1", "1.7", b)); v.State != coordinator.Conflict || !v.Final || v.Reason != "agreed, but "+why {
 		t.Errorf("a release with the file is %s, final %t: %s", v.State, v.Final, v.Reason)
 	}
-	must(t, w.lift(1, withdrawal))
+	testkit.Check(t, w.lift(1, withdrawal))
 	if _, err := w.withdrawFile(file, now); !errors.Is(err, coordinator.ErrTooLate) {
 		t.Errorf("the lifted withdrawal again: %v", err)
 	}
@@ -343,7 +344,7 @@ func TestAFileThatWasWithdrawnWithoutAReleaseEndsReleasesUntilItIsLifted(t *test
 	w.decide(decided, fingerprint)
 	w.publish()
 	_, err = w.withdrawFile(file, now+2)
-	must(t, err)
+	testkit.Check(t, err)
 	if v := w.view(decided); v.State != coordinator.Withdrawn || v.Reason != why {
 		t.Errorf("a release that was decided before is shown as %s: %s", v.State, v.Reason)
 	}

@@ -18,13 +18,14 @@ import (
 	"github.com/reprosign/reprosign/internal/publisher"
 	"github.com/reprosign/reprosign/internal/sshagent"
 	"github.com/reprosign/reprosign/internal/sshagent/sshagenttest"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // signedBy returns the approvers whose signatures are in a.json.
 func (d *desk) signedBy() (names []string) {
 	d.t.Helper()
 	a, err := approve.Read(d.path("a.json"))
-	must(d.t, err)
+	testkit.Check(d.t, err)
 	for _, key := range a.Envelope.SignedBy(d.Policy.Approvers) {
 		names = append(names, key.Name())
 	}
@@ -45,7 +46,7 @@ func TestALaterApproverNeedsOnlyApprovalCopyAndAKeyInTheAgent(t *testing.T) {
 	p := d.approver("2")
 	p.Policy, p.Keys = nil, []string{d.write("2.pub", string(sshagenttest.PublicKey(t, key)))}
 	_, err := p.Join(t.Context(), r.File, approve.Copy{File: d.write("renamed", d.read(evidencetest.ImageName))})
-	must(t, err)
+	testkit.Check(t, err)
 	if names := d.signedBy(); !slices.Equal(names, []string{"approver-1", "approver-2"}) {
 		t.Errorf("signed by %v", names)
 	}
@@ -148,7 +149,7 @@ func TestARuleThatOnlyTheTrustFileLacksIsAWarning(t *testing.T) {
 	var said string
 	p.Newest, p.Progress = false, func(e publisher.Event) { said += e.Text }
 	_, err = p.Begin(t.Context(), q)
-	must(t, err)
+	testkit.Check(t, err)
 	expectText(t, said, "there may be a newer one")
 }
 
@@ -158,7 +159,7 @@ func TestEachApproverOfATagSeesItsTextAndTheCommitInTheirClone(t *testing.T) {
 	repository := gitsourcetest.New(t, map[string]string{"go.mod": "module example.org/greeter\n\ngo 1.26.0\n"})
 	commit := repository.Head()
 	r, err := d.begin(repository.Dir, approve.Request{Tag: approve.Tag{Name: "v1.2", Commit: "HEAD", Message: "One\n\nTwo"}})
-	must(t, err)
+	testkit.Check(t, err)
 
 	p := d.approver("2")
 	p.Dir = gitsourcetest.New(t, map[string]string{"other": "project"}).Dir
@@ -171,7 +172,7 @@ func TestEachApproverOfATagSeesItsTextAndTheCommitInTheirClone(t *testing.T) {
 	expectError(t, err, failure.Refused, "it names the commit "+commit)
 
 	_, err = p.Join(t.Context(), r.File, approve.Copy{Commit: "HEAD^"})
-	must(t, err)
+	testkit.Check(t, err)
 	expectText(t, d.shown, "tag v1.2 of greeter", "| object "+commit+"\n| type commit\n| tag v1.2\n| tagger Tagger <", "\n|\n| One\n|\n| Two\n",
 		`subject "Change files"`, "approved by approver-1")
 }

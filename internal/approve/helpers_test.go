@@ -13,6 +13,7 @@ import (
 	"github.com/reprosign/reprosign/internal/approve"
 	"github.com/reprosign/reprosign/internal/config"
 	"github.com/reprosign/reprosign/internal/failure"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 func TestMain(m *testing.M) {
@@ -41,7 +42,7 @@ func newDesk(t *testing.T, o evidencetest.Options) *desk {
 	o.Approvals = true
 	d := &desk{World: evidencetest.New(t, o), t: t, dir: t.TempDir()}
 	for _, n := range []string{"1", "2", "3", "4"} {
-		must(t, config.WriteKey(d.path(n+".pem"), evidencetest.Ed25519("approver approver-"+n)))
+		testkit.Check(t, config.WriteKey(d.path(n+".pem"), evidencetest.Ed25519("approver approver-"+n)))
 	}
 	d.write(evidencetest.ImageName, string(d.NewApprovedFile().Content))
 	return d
@@ -51,7 +52,7 @@ func (d *desk) path(name string) string { return filepath.Join(d.dir, name) }
 
 func (d *desk) write(name, content string) string {
 	d.t.Helper()
-	must(d.t, os.WriteFile(d.path(name), []byte(content), 0o600))
+	testkit.Check(d.t, os.WriteFile(d.path(name), []byte(content), 0o600))
 	return d.path(name)
 }
 
@@ -64,7 +65,7 @@ func (d *desk) read(name string) string {
 func (d *desk) writeApproval(name string, e *attest.Envelope) string {
 	d.t.Helper()
 	data, err := e.Encode()
-	must(d.t, err)
+	testkit.Check(d.t, err)
 	return d.write(name, string(data))
 }
 
@@ -90,15 +91,8 @@ func (d *desk) begin(dir string, q approve.Request) (*approve.Result, error) {
 func (d *desk) beginImage() *approve.Result {
 	d.t.Helper()
 	r, err := d.begin("", approve.Request{File: d.path(evidencetest.ImageName)})
-	must(d.t, err)
+	testkit.Check(d.t, err)
 	return r
-}
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
 }
 
 func expectError(t *testing.T, err error, status int, text string) {

@@ -18,6 +18,7 @@ import (
 	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/internal/gitsource/gitsourcetest"
 	"github.com/reprosign/reprosign/internal/publisher"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // coordinator says what a test tells it to, also what a real one would not.
@@ -70,16 +71,16 @@ func newOffice(t *testing.T) *office {
 		for role, public := range map[bus.Role]*string{bus.RolePublisher: &p.Publishers[0].NATS, bus.RoleCoordinator: &p.Coordinators[0].NATS} {
 			var err error
 			seeds[role], *public, err = bus.GenerateNKey()
-			must(t, err)
+			testkit.Check(t, err)
 		}
 	}})}
 	settings, err := bus.ServerConfig(&o.Policy, bus.ServerOptions{})
-	must(t, err)
+	testkit.Check(t, err)
 	url := boxtest.NATS(t, settings).ClientURL()
 	connect := func(role bus.Role) *bus.Conn {
 		seed := o.write(string(role)+".seed", string(seeds[role]))
 		conn, err := bus.Connect(t.Context(), bus.Config{URL: url, SeedFile: seed, Patience: time.Minute, Identity: bus.Identity{Role: role, Name: string(role)}})
-		must(t, err)
+		testkit.Check(t, err)
 		t.Cleanup(conn.Close)
 		return conn
 	}
@@ -101,7 +102,7 @@ func (o *office) answer(state, reason string, signed *evidencetest.Approved, mea
 	if signed != nil {
 		var err error
 		c.evidence, err = signed.Bundle(o.t).Encode()
-		must(o.t, err)
+		testkit.Check(o.t, err)
 	}
 }
 
@@ -157,21 +158,21 @@ func TestOnlyWhatWasMadeByApprovalIsReplacedWithoutForce(t *testing.T) {
 	o := newOffice(t)
 	release := o.Release(t, 1)
 	reproduced, err := release.Bundle(t).Encode()
-	must(t, err)
+	testkit.Check(t, err)
 	x := o.NewApprovedFile().Sign(t)
 	for name, content := range map[string][]byte{signatureFile: openpgp.Armor(release.Signatures[0]), evidenceFile: reproduced} {
 		o.answer(bus.ApprovedSigned, "", x, nil)
 		o.write(name, string(content))
 		expectError(t, o.sign(x, approve.Signing{}), failure.Usage, name+" exists")
 		o.expectNothingDelivered()
-		must(t, o.sign(x, approve.Signing{Force: true}))
+		testkit.Check(t, o.sign(x, approve.Signing{Force: true}))
 	}
 
 	next := o.NewApprovedFile()
 	next.SetFile([]byte("the image of the next month"))
 	o.write(evidencetest.ImageName, string(next.Content))
 	o.answer(bus.ApprovedSigned, "", next.Sign(t), nil)
-	must(t, o.sign(next, approve.Signing{}))
+	testkit.Check(t, o.sign(next, approve.Signing{}))
 	if a := approve.Find(o.path(evidenceFile)); a.SigningApproval != next.Approval || o.read(signatureFile) != string(openpgp.Armor(next.Signature)) {
 		t.Error("signature and evidence are not those of the next image")
 	}
@@ -206,7 +207,7 @@ func TestATagIsCreatedOnceAndNeverReplaced(t *testing.T) {
 
 	o.answer(bus.ApprovedSigned, "", x.Sign(t), nil)
 	for range 2 {
-		must(t, o.sign(x, in))
+		testkit.Check(t, o.sign(x, in))
 	}
 	o.answer(bus.ApprovedSigned, "", other, nil)
 	expectError(t, o.sign(other, in), failure.Refused, "exists in "+repository.Dir+" with other content")

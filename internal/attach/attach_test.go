@@ -20,16 +20,10 @@ import (
 	"github.com/reprosign/reprosign/internal/embedded/embeddedtest"
 	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/internal/rpmfile/rpmtest"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 const program, rpm = embeddedtest.Program, embeddedtest.Package
-
-func must[T any](value T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return value
-}
 
 func write(t *testing.T, path string, data []byte) {
 	t.Helper()
@@ -51,20 +45,22 @@ func attached(t *testing.T, q attach.Request) []byte {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return must(os.ReadFile(result.Path))
+	return testkit.Must(os.ReadFile(result.Path))
 }
 
-func parsed(file []byte) *efi.Program { return must(efi.Read(bytes.NewReader(file), int64(len(file)))) }
+func parsed(file []byte) *efi.Program {
+	return testkit.Must(efi.Read(bytes.NewReader(file), int64(len(file))))
+}
 
 func withSignatures(file []byte, signatures ...[]byte) []byte {
-	return must(io.ReadAll(must(parsed(file).Signed(signatures...))))
+	return testkit.Must(io.ReadAll(testkit.Must(parsed(file).Signed(signatures...))))
 }
 
 // beside returns all files in the directory of one, by name.
 func beside(path string) map[string]string {
 	files := map[string]string{}
-	for _, e := range must(os.ReadDir(filepath.Dir(path))) {
-		files[e.Name()] = string(must(os.ReadFile(filepath.Join(filepath.Dir(path), e.Name()))))
+	for _, e := range testkit.Must(os.ReadDir(filepath.Dir(path))) {
+		files[e.Name()] = string(testkit.Must(os.ReadFile(filepath.Join(filepath.Dir(path), e.Name()))))
 	}
 	return files
 }
@@ -165,7 +161,7 @@ func TestReplacingKeepsTheModeTheLinksAndOtherPeoplesSignatures(t *testing.T) {
 	want[program] = string(attached(t, q))
 	want[program+".symbolic"] = want[program]
 	delete(want, program+".asc")
-	if mode := must(os.Lstat(file)).Mode(); mode != 0o567 || !maps.Equal(beside(file), want) {
+	if mode := testkit.Must(os.Lstat(file)).Mode(); mode != 0o567 || !maps.Equal(beside(file), want) {
 		t.Errorf("mode %v, files %v", mode, slices.Sorted(maps.Keys(beside(file))))
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/reprosign/reprosign/internal/embedded/embeddedtest"
 	"github.com/reprosign/reprosign/internal/export"
 	"github.com/reprosign/reprosign/internal/failure"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/internal/verify"
 )
 
@@ -45,11 +46,11 @@ func TestASignedFileVerifiesUnderItsNameAndWithoutADetachedSignature(t *testing.
 func TestNoByteOfASignedFileCanChangeButTheChecksumOfAProgram(t *testing.T) {
 	t.Parallel()
 	r := embeddedtest.New(t)
-	report := must(evidence.Verify(r.Bundle, r.Trust))
+	report := testkit.Must(evidence.Verify(r.Bundle, r.Trust))
 	for name, want := range map[string][]int{program: {152, 153, 154, 155}, rpm: nil} {
 		q := request(t, r, name)
 		file := attached(t, q)
-		f := must(os.OpenFile(q.File, os.O_WRONLY, 0))
+		f := testkit.Must(os.OpenFile(q.File, os.O_WRONLY, 0))
 		defer f.Close()
 		if err := verify.File(report, q.File); err != nil {
 			t.Fatal(err)
@@ -59,11 +60,11 @@ func TestNoByteOfASignedFileCanChangeButTheChecksumOfAProgram(t *testing.T) {
 			if at > 512 && at < len(file)-16 && at%31 != 0 {
 				continue // a sample of the middle keeps the test short
 			}
-			must(f.WriteAt([]byte{^b}, int64(at)))
+			testkit.Must(f.WriteAt([]byte{^b}, int64(at)))
 			if failure.StatusOf(verify.File(report, q.File)) != failure.Unverified {
 				free = append(free, at)
 			}
-			must(f.WriteAt([]byte{b}, int64(at)))
+			testkit.Must(f.WriteAt([]byte{b}, int64(at)))
 		}
 		if !slices.Equal(free, want) {
 			t.Errorf("%s is not refused with changes at %v", name, free)
@@ -91,9 +92,9 @@ func TestAProgramVerifiesOnlyWithItsOwnSignaturesAndNothingElse(t *testing.T) {
 func TestTheGateAcceptsSignedFilesButNoDetachedSignatureBesideThem(t *testing.T) {
 	t.Parallel()
 	q := request(t, embeddedtest.New(t), program)
-	dir, detached := filepath.Dir(q.File), must(os.ReadFile(q.File+".asc"))
+	dir, detached := filepath.Dir(q.File), testkit.Must(os.ReadFile(q.File+".asc"))
 	gate := func() *verify.Gate {
-		return must(verify.Directory(dir, q.Trust, verify.Expected{}, verify.Approvals{}))
+		return testkit.Must(verify.Directory(dir, q.Trust, verify.Expected{}, verify.Approvals{}))
 	}
 	for _, name := range []string{rpm, program} {
 		q.File = filepath.Join(dir, name)
@@ -115,7 +116,7 @@ func TestEvidenceIsFoundBesideAFileUnlessSeveralReleasesHaveIt(t *testing.T) {
 	}
 	_, err := verify.EvidenceBeside(q.File, "other.efi")
 	wantError(t, err, failure.Usage, "name a file and its evidence")
-	write(t, filepath.Join(filepath.Dir(q.File), attest.Digest{1}.String()+".evidence.json"), must(os.ReadFile(q.Evidence)))
+	write(t, filepath.Join(filepath.Dir(q.File), attest.Digest{1}.String()+".evidence.json"), testkit.Must(os.ReadFile(q.Evidence)))
 	_, err = verify.EvidenceBeside(q.File, "")
 	wantError(t, err, failure.Usage, "several releases")
 }
@@ -123,12 +124,12 @@ func TestEvidenceIsFoundBesideAFileUnlessSeveralReleasesHaveIt(t *testing.T) {
 func TestDerivedValuesAreNeitherShownNorExtractedAsFiles(t *testing.T) {
 	t.Parallel()
 	r := embeddedtest.New(t)
-	shown := must(verify.ContentsOf(r.Bundle, nil))
+	shown := testkit.Must(verify.ContentsOf(r.Bundle, nil))
 	if len(shown.Artifacts) != len(r.Files) || slices.ContainsFunc(shown.Signatures, func(s verify.SignedArtifact) bool { return r.Files[s.Artifact] == nil }) {
 		t.Errorf("shown: %v, %v", shown.Artifacts, shown.Signatures)
 	}
 	extracted := map[string][]byte{}
-	for _, f := range must(export.Evidence(r.Bundle, nil)) {
+	for _, f := range testkit.Must(export.Evidence(r.Bundle, nil)) {
 		if extracted[f.Name] = f.Data; r.Files[filepath.Dir(f.Name)] != nil {
 			t.Errorf("%s is extracted", f.Name)
 		}

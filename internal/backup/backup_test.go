@@ -22,6 +22,7 @@ import (
 	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/internal/hsmbackup"
 	"github.com/reprosign/reprosign/internal/setup"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // fixture is an installation whose coordinator has never run, and an age identity.
@@ -30,13 +31,6 @@ type fixture struct {
 
 	world    *evidencetest.World
 	identity *age.X25519Identity
-}
-
-func must[T any](value T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return value
 }
 
 func put(t *testing.T, file string, data []byte) string {
@@ -49,11 +43,11 @@ func put(t *testing.T, file string, data []byte) string {
 
 func newFixture(t *testing.T) *fixture {
 	t.Helper()
-	f := &fixture{world: evidencetest.New(t, evidencetest.Options{}), identity: must(age.GenerateX25519Identity())}
+	f := &fixture{world: evidencetest.New(t, evidencetest.Options{}), identity: testkit.Must(age.GenerateX25519Identity())}
 	f.Options = Options{Dir: t.TempDir(), File: filepath.Join(t.TempDir(), "backup.age"), Recipients: []string{f.identity.Recipient().String()}, Warn: t.Logf}
 	answers := setup.Answers{Name: "log.example.org", UserID: "Example", Suite: "stable", HSM: setup.SoftwareHSM, Address: "127.0.0.1"}
-	put(t, filepath.Join(f.Dir, setup.AnswersFile), must(answers.Encode()))
-	put(t, filepath.Join(f.Dir, "policy.json"), must(f.world.Envelope.Encode()))
+	put(t, filepath.Join(f.Dir, setup.AnswersFile), testkit.Must(answers.Encode()))
+	put(t, filepath.Join(f.Dir, "policy.json"), testkit.Must(f.world.Envelope.Encode()))
 	for _, name := range []string{
 		"coordinator.toml", "private/coordinator/log.pem", "state/softhsm/keys.json", "state/signer/promises.jsonl", "state/signer/log.jsonl",
 		"state/rebuilder/spool/a/vote.json", "state/rebuilder/spool/a/out/a.deb", "state/rebuilder/cache/root", "state/coordinator/nats/stream",
@@ -64,7 +58,7 @@ func newFixture(t *testing.T) *fixture {
 	for day := range 2 {
 		b := hsmbackup.Backup{Data: []byte("_NETHSM_BACKUP_\x00" + strings.Repeat("\x00\x00\x06secret", 5))}
 		b.Time = time.Date(2031, 7, 4+day, 9, 15, 0, 0, time.UTC)
-		must(f.deviceBackups().Store(t.Context(), b, day == 0, 0))
+		testkit.Must(f.deviceBackups().Store(t.Context(), b, day == 0, 0))
 	}
 	return f
 }
@@ -79,13 +73,13 @@ func TestABackupHasKeysAndPromisesAndNoCaches(t *testing.T) {
 	if err := os.Symlink(put(t, filepath.Join(t.TempDir(), "other"), nil), filepath.Join(f.Dir, "state/rebuilder/spool/a/link")); err != nil {
 		t.Fatal(err)
 	}
-	w := must(Write(t.Context(), f.Options))
-	data := must(os.ReadFile(w.File))
+	w := testkit.Must(Write(t.Context(), f.Options))
+	data := testkit.Must(os.ReadFile(w.File))
 	if bytes.Contains(data, []byte("secret")) {
 		t.Error("the backup is not encrypted")
 	}
 	var got []string
-	err := skim(must(io.ReadAll(must(age.Decrypt(bytes.NewReader(data), f.identity)))), func(e entry) error {
+	err := skim(testkit.Must(io.ReadAll(testkit.Must(age.Decrypt(bytes.NewReader(data), f.identity)))), func(e entry) error {
 		got = append(got, e.area+"/"+e.path)
 		return nil
 	})
@@ -98,7 +92,7 @@ func TestABackupHasKeysAndPromisesAndNoCaches(t *testing.T) {
 	if diff := cmp.Diff(want, got); err != nil || diff != "" {
 		t.Errorf("%v\n%s", err, diff)
 	}
-	if last := must(Last(setup.Place{Dir: f.Dir})); last.File != w.File || !last.Time.Equal(w.Time) {
+	if last := testkit.Must(Last(setup.Place{Dir: f.Dir})); last.File != w.File || !last.Time.Equal(w.Time) {
 		t.Errorf("recorded %v, written %v", last, w.Record)
 	}
 }
@@ -136,9 +130,9 @@ func TestOnlyOldBackupsAreDeletedFromADirectory(t *testing.T) {
 	for _, name := range []string{"notes.age", "reprosign-20010101T000000Z.age", "reprosign-99990101T000000Z.age", "reprosign-99990102T000000Z.age.new"} {
 		put(t, filepath.Join(f.File, name), nil)
 	}
-	w := must(Write(t.Context(), f.Options))
+	w := testkit.Must(Write(t.Context(), f.Options))
 	want := []string{"notes.age", filepath.Base(w.File), "reprosign-99990101T000000Z.age"}
-	if got := must(fs.Glob(os.DirFS(f.File), "*")); !slices.Equal(got, want) {
+	if got := testkit.Must(fs.Glob(os.DirFS(f.File), "*")); !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
@@ -146,12 +140,12 @@ func TestOnlyOldBackupsAreDeletedFromADirectory(t *testing.T) {
 func TestAFailedBackupLeavesTheOneBefore(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
-	before := must(os.ReadFile(must(Write(t.Context(), f.Options)).File))
+	before := testkit.Must(os.ReadFile(testkit.Must(Write(t.Context(), f.Options)).File))
 	put(t, filepath.Join(f.Dir, "policy.json"), []byte("{"))
 	if _, err := Write(t.Context(), f.Options); err == nil {
 		t.Fatal("a backup without a policy")
 	}
-	if !bytes.Equal(must(os.ReadFile(f.File)), before) || len(must(os.ReadDir(filepath.Dir(f.File)))) != 1 {
+	if !bytes.Equal(testkit.Must(os.ReadFile(f.File)), before) || len(testkit.Must(os.ReadDir(filepath.Dir(f.File)))) != 1 {
 		t.Error("the directory has changed")
 	}
 }
@@ -160,10 +154,10 @@ func TestAnInstallationMovesOnlyWhileStoppedAndOnlyToOnePlace(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	state, there := filepath.Join(f.Dir, "state/coordinator"), t.TempDir()
-	if f.MoveTo = must(Prepare(there)); f.MoveTo != must(Prepare(there)) {
+	if f.MoveTo = testkit.Must(Prepare(there)); f.MoveTo != testkit.Must(Prepare(there)) {
 		t.Error("the ticket has changed")
 	}
-	signer := must(durable.OpenAppend(filepath.Join(f.Dir, "state/signer/promises.jsonl"), 0o600))
+	signer := testkit.Must(durable.OpenAppend(filepath.Join(f.Dir, "state/signer/promises.jsonl"), 0o600))
 	if _, err := Write(t.Context(), f.Options); err == nil || !strings.Contains(err.Error(), "is running") || box.CheckBlocked(state) != nil {
 		t.Errorf("while the signer runs: %v", err)
 	}
@@ -173,7 +167,7 @@ func TestAnInstallationMovesOnlyWhileStoppedAndOnlyToOnePlace(t *testing.T) {
 			t.Errorf("stopped: %v, blocked by %v", err, box.CheckBlocked(state))
 		}
 	}
-	f.MoveTo = must(Prepare(t.TempDir()))
+	f.MoveTo = testkit.Must(Prepare(t.TempDir()))
 	if _, err := Write(t.Context(), f.Options); err == nil || !strings.Contains(err.Error(), "has moved") {
 		t.Errorf("to a second place: %v", err)
 	}
@@ -182,7 +176,7 @@ func TestAnInstallationMovesOnlyWhileStoppedAndOnlyToOnePlace(t *testing.T) {
 func TestBadInputOfARestoreIsRefusedBeforeAnythingChanges(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
-	whole := must(os.ReadFile(must(Write(t.Context(), f.Options)).File))
+	whole := testkit.Must(os.ReadFile(testkit.Must(Write(t.Context(), f.Options)).File))
 	file := func(data []byte) []string { return []string{put(t, filepath.Join(t.TempDir(), "file"), data)} }
 	flipped := slices.Clone(whole)
 	flipped[len(flipped)/2] ^= 1
@@ -194,16 +188,18 @@ func TestBadInputOfARestoreIsRefusedBeforeAnythingChanges(t *testing.T) {
 		change func(*RestoreOptions)
 		want   string
 	}{
-		"empty":                {nil, func(*RestoreOptions) {}, "truncated or damaged"},
-		"without its end":      {whole[:len(whole)-1], func(*RestoreOptions) {}, "truncated or damaged"},
-		"with a changed bit":   {flipped, func(*RestoreOptions) {}, "truncated or damaged"},
-		"no identity":          {whole, func(o *RestoreOptions) { o.Identities = nil }, "--identity"},
-		"a public key":         {whole, func(o *RestoreOptions) { o.Identities = file([]byte(f.Recipients[0])) }, "is a public key"},
-		"another file":         {whole, func(o *RestoreOptions) { o.Identities = file([]byte("text")) }, "not an age identity"},
-		"another identity":     {whole, func(o *RestoreOptions) { o.Identities = file([]byte(must(age.GenerateX25519Identity()).String())) }, "not encrypted to this identity"},
+		"empty":              {nil, func(*RestoreOptions) {}, "truncated or damaged"},
+		"without its end":    {whole[:len(whole)-1], func(*RestoreOptions) {}, "truncated or damaged"},
+		"with a changed bit": {flipped, func(*RestoreOptions) {}, "truncated or damaged"},
+		"no identity":        {whole, func(o *RestoreOptions) { o.Identities = nil }, "--identity"},
+		"a public key":       {whole, func(o *RestoreOptions) { o.Identities = file([]byte(f.Recipients[0])) }, "is a public key"},
+		"another file":       {whole, func(o *RestoreOptions) { o.Identities = file([]byte("text")) }, "not an age identity"},
+		"another identity": {whole, func(o *RestoreOptions) {
+			o.Identities = file([]byte(testkit.Must(age.GenerateX25519Identity()).String()))
+		}, "not encrypted to this identity"},
 		"over an installation": {whole, func(o *RestoreOptions) { o.Dir = f.Dir }, "existing installation"},
-		"a foreign policy":     {whole, func(o *RestoreOptions) { o.Trust = file(must(f.world.Seal(t, foreign).Encode())) }, "does not follow policy 1"},
-		"a policy after a gap": {whole, func(o *RestoreOptions) { o.Trust = file(must(f.world.Seal(t, gap).Encode())) }, "does not follow policy 1"},
+		"a foreign policy":     {whole, func(o *RestoreOptions) { o.Trust = file(testkit.Must(f.world.Seal(t, foreign).Encode())) }, "does not follow policy 1"},
+		"a policy after a gap": {whole, func(o *RestoreOptions) { o.Trust = file(testkit.Must(f.world.Seal(t, gap).Encode())) }, "does not follow policy 1"},
 	} {
 		dir := filepath.Join(t.TempDir(), "new")
 		o := RestoreOptions{Dir: dir, Identities: file([]byte(f.identity.String())), Hint: t.Logf, Warn: t.Logf}
@@ -227,15 +223,15 @@ func TestABackupHasNoPromiseThatIsNewerThanItsDatabase(t *testing.T) {
 	}
 	promises := filepath.Join(f.Dir, "state/signer/promises.jsonl")
 	f.Warn = func(string, ...any) { put(t, promises, []byte("# secret\n# later\n")) }
-	data := must(os.ReadFile(must(Write(t.Context(), f.Options)).File))
+	data := testkit.Must(os.ReadFile(testkit.Must(Write(t.Context(), f.Options)).File))
 	var got []byte
-	err := skim(must(io.ReadAll(must(age.Decrypt(bytes.NewReader(data), f.identity)))), func(e entry) (err error) {
+	err := skim(testkit.Must(io.ReadAll(testkit.Must(age.Decrypt(bytes.NewReader(data), f.identity)))), func(e entry) (err error) {
 		if e.path == "promises.jsonl" {
 			got, err = io.ReadAll(e.content)
 		}
 		return err
 	})
-	if now := must(os.ReadFile(promises)); err != nil || string(got) != "# secret\n" || bytes.Equal(got, now) {
+	if now := testkit.Must(os.ReadFile(promises)); err != nil || string(got) != "# secret\n" || bytes.Equal(got, now) {
 		t.Errorf("the backup has %q of %q: %v", got, now, err)
 	}
 }

@@ -12,6 +12,8 @@ import (
 	"testing"
 
 	"filippo.io/age"
+
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 func TestADamagedBackupOfTheHSMIsLeftOutWithAWarning(t *testing.T) {
@@ -20,12 +22,12 @@ func TestADamagedBackupOfTheHSMIsLeftOutWithAWarning(t *testing.T) {
 	for name, cut := range map[string]int{"within a field": 1, "between two fields": field} {
 		f, warned := newFixture(t), ""
 		f.Warn = func(format string, args ...any) { warned += fmt.Sprintf(format, args...) }
-		newest := must(f.deviceBackups().Newest()).File
-		data := must(os.ReadFile(newest))
+		newest := testkit.Must(f.deviceBackups().Newest()).File
+		data := testkit.Must(os.ReadFile(newest))
 		put(t, newest, data[:len(data)-cut])
-		written := must(os.ReadFile(must(Write(t.Context(), f.Options)).File))
+		written := testkit.Must(os.ReadFile(testkit.Must(Write(t.Context(), f.Options)).File))
 		var got []string
-		err := skim(must(io.ReadAll(must(age.Decrypt(bytes.NewReader(written), f.identity)))), func(e entry) error {
+		err := skim(testkit.Must(io.ReadAll(testkit.Must(age.Decrypt(bytes.NewReader(written), f.identity)))), func(e entry) error {
 			if e.area == deviceArea {
 				got = append(got, e.path)
 			}
@@ -40,15 +42,15 @@ func TestADamagedBackupOfTheHSMIsLeftOutWithAWarning(t *testing.T) {
 func TestARestoreWarnsOfADamagedBackupOfTheHSM(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
-	newest := must(f.deviceBackups().Newest())
+	newest := testkit.Must(f.deviceBackups().Newest())
 	for _, cut := range []int{0, 9} {
-		file := must(os.Create(filepath.Join(t.TempDir(), "backup.age")))
+		file := testkit.Must(os.Create(filepath.Join(t.TempDir(), "backup.age")))
 		defer file.Close()
-		encrypted := must(age.Encrypt(file, f.identity.Recipient()))
+		encrypted := testkit.Must(age.Encrypt(file, f.identity.Recipient()))
 		archive := archiveWriter{tar: tar.NewWriter(encrypted), now: newest.Time}
 		var err error
 		for _, name := range newest.Files() {
-			data := must(os.ReadFile(name))
+			data := testkit.Must(os.ReadFile(name))
 			if name == newest.File {
 				data = data[:len(data)-cut]
 			}

@@ -6,13 +6,14 @@ import (
 	"testing"
 
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 func TestARestoreFindsTheDecisionInTheEvidenceOfAnApprovedFile(t *testing.T) {
 	t.Parallel()
 	x := evidencetest.New(t, evidencetest.Options{Approvals: true}).NewApprovedFile().Sign(t)
 	file := filepath.Join(t.TempDir(), "image.iso.evidence.json")
-	if err := os.WriteFile(file, must(x.Bundle(t).Encode()), 0o600); err != nil {
+	if err := os.WriteFile(file, testkit.Must(x.Bundle(t).Encode()), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	if decision, err := readDecision(file); err != nil || decision.Envelope.Digest() != x.SealedDecision.Digest() {

@@ -7,19 +7,20 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/config"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // An agent elsewhere has learned a policy that the backup lacks, and the backup is restored twice.
 func TestWhoKnowsLostPoliciesAcceptsThatOfTheNextLog(t *testing.T) {
 	t.Parallel()
 	w := evidencetest.New(t, evidencetest.Options{})
-	agent := must(policy.Pin(w.Envelope))
+	agent := testkit.Must(policy.Pin(w.Envelope))
 	origins := map[string]bool{}
 	for i := range 3 {
 		next := w.Policy
 		next.Serial, next.Previous, next.Issued = 2, w.Envelope.Digest(), next.Issued+attest.Time(60*i)
 		if i > 0 {
-			if err := beginLog(&next, must(config.GenerateKey(attest.Ed25519)).Public()); err != nil {
+			if err := beginLog(&next, testkit.Must(config.GenerateKey(attest.Ed25519)).Public()); err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/setup"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 func TestARestoreThatChoseANextLogNeverBecomesAMove(t *testing.T) {
@@ -26,25 +27,25 @@ func TestARestoreThatChoseANextLogNeverBecomesAMove(t *testing.T) {
 			first := f.world.Policy
 			first.Issued, first.Expires = attest.At(time.Now().Add(-time.Hour)), attest.At(time.Now().Add(24*time.Hour))
 			sealed := f.world.Seal(t, first)
-			put(t, filepath.Join(f.Dir, "policy.json"), must(sealed.Encode()))
+			put(t, filepath.Join(f.Dir, "policy.json"), testkit.Must(sealed.Encode()))
 			put(t, filepath.Join(f.Dir, setup.ProcessesFile), []byte("[[process]]\nname = 'coordinator'\nprogram = 'reprosign-coordinator'\n"))
 			put(t, filepath.Join(f.Dir, "coordinator.toml"), fmt.Appendf(nil, "policy = %q\n", filepath.Join(f.Dir, "policy.json")))
 			o := RestoreOptions{Dir: shortDir(t), Hint: t.Logf, Warn: t.Logf}
-			f.MoveTo = must(Prepare(o.Dir))
-			file := must(Write(t.Context(), f.Options)).File
+			f.MoveTo = testkit.Must(Prepare(o.Dir))
+			file := testkit.Must(Write(t.Context(), f.Options)).File
 			if begunAsMove {
-				r := &restore{RestoreOptions: o, file: must(os.Open(file))}
+				r := &restore{RestoreOptions: o, file: testkit.Must(os.Open(file))}
 				defer r.file.Close()
 				if err := r.check(t.Context()); err != nil || !r.result.Moved {
 					t.Fatalf("moved: %v, %v", r.result.Moved, err)
 				}
-				if err := errors.Join(must(r.lock()).Close(), r.unpack(t.Context())); err != nil {
+				if err := errors.Join(testkit.Must(r.lock()).Close(), r.unpack(t.Context())); err != nil {
 					t.Fatal(err)
 				}
 			}
 			newer := first
 			newer.Serial, newer.Previous = 2, sealed.Digest()
-			for _, o.Trust = range [][]string{{put(t, filepath.Join(t.TempDir(), "newer.json"), must(f.world.Seal(t, newer).Encode()))}, nil} {
+			for _, o.Trust = range [][]string{{put(t, filepath.Join(t.TempDir(), "newer.json"), testkit.Must(f.world.Seal(t, newer).Encode()))}, nil} {
 				if r, err := Restore(t.Context(), file, o); err != nil || r.Moved || r.Next.Missing == "" {
 					t.Fatalf("--trust %v: moved %v, missing signatures %q, %v", o.Trust, r.Moved, r.Next.Missing, err)
 				}
@@ -56,7 +57,7 @@ func TestARestoreThatChoseANextLogNeverBecomesAMove(t *testing.T) {
 // shortDir returns a directory that has room for the socket of PostgreSQL, whose user can enter it.
 func shortDir(t *testing.T) string {
 	t.Helper()
-	dir := must(os.MkdirTemp("/tmp", "restore")) //nolint:usetesting // the path of t.TempDir is too long
+	dir := testkit.Must(os.MkdirTemp("/tmp", "restore")) //nolint:usetesting // the path of t.TempDir is too long
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
 	if err := os.Chmod(dir, 0o755); err != nil {
 		t.Fatal(err)

@@ -13,6 +13,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/efi"
 	"github.com/reprosign/reprosign/internal/efi/efitest"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 type image = efitest.Image
@@ -24,17 +25,10 @@ func read(file []byte) (*efi.Program, error) {
 	return efi.Read(bytes.NewReader(file), int64(len(file)))
 }
 
-func must[T any](value T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return value
-}
-
-func digestOf(file []byte) attest.Digest { return must(must(read(file)).Digest()) }
+func digestOf(file []byte) attest.Digest { return testkit.Must(testkit.Must(read(file)).Digest()) }
 
 func signed(file []byte, signatures ...[]byte) []byte {
-	return must(io.ReadAll(must(must(read(file)).Signed(signatures...))))
+	return testkit.Must(io.ReadAll(testkit.Must(testkit.Must(read(file)).Signed(signatures...))))
 }
 
 func changed(change func(*image)) []byte { return efitest.Changed("", change) }
@@ -118,7 +112,7 @@ func TestATruncatedProgramIsRefusedAndStillKnownAsOne(t *testing.T) {
 
 func TestAFileThatShrinksGetsNoDigest(t *testing.T) {
 	t.Parallel()
-	if _, err := must(efi.Read(bytes.NewReader(efitest.Program("")), efitest.Size+1)).Digest(); !errors.Is(err, io.ErrUnexpectedEOF) {
+	if _, err := testkit.Must(efi.Read(bytes.NewReader(efitest.Program("")), efitest.Size+1)).Digest(); !errors.Is(err, io.ErrUnexpectedEOF) {
 		t.Errorf("got %v", err)
 	}
 }
@@ -127,7 +121,7 @@ func TestOnlyPaddingIsRemovedFromAnEntry(t *testing.T) {
 	t.Parallel()
 	for after, removed := range map[string]bool{"\x00\x00\x00": true, "\x00\x00x": false, strings.Repeat("\x00", 11): false} {
 		table := entry(uint32(8+len(der+after)), der+after)
-		if got := must(read(withTable(table, 0, len(table)))).Signatures()[0]; (string(got) == der) != removed {
+		if got := testkit.Must(read(withTable(table, 0, len(table)))).Signatures()[0]; (string(got) == der) != removed {
 			t.Errorf("with %q after it, the signature is %q", after, got)
 		}
 	}
@@ -142,7 +136,7 @@ func FuzzSigningKeepsTheDigestOrTheFileIsRefused(f *testing.F) {
 		}
 		want := [][]byte{[]byte(der), []byte("\x05\x00")}
 		after := signed(file, want...)
-		if got := must(read(after)).Signatures(); digestOf(after) != digestOf(file) || !slices.EqualFunc(got, want, bytes.Equal) {
+		if got := testkit.Must(read(after)).Signatures(); digestOf(after) != digestOf(file) || !slices.EqualFunc(got, want, bytes.Equal) {
 			t.Errorf("digest %v became %v, with signatures %q", digestOf(file), digestOf(after), got)
 		}
 	})

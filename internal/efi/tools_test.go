@@ -16,6 +16,7 @@ import (
 	"github.com/reprosign/reprosign/attest/authenticode"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/internal/efi/efitest"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // pe32 returns a program whose optional header lacks the 16 bytes that PE32+ adds.
@@ -37,20 +38,20 @@ func TestSbverifyAndOsslsigncodeAcceptASignedProgramAndAttachTheSame(t *testing.
 		"unsorted sections": changed(func(i *image) { slices.Reverse(i.Sections[:]) }),
 		"empty section":     changed(func(i *image) { i.Sections[1].PointerToRawData, i.Sections[1].SizeOfRawData = 0, 0 }),
 	}
-	installed := must(filepath.Glob("/usr/lib/systemd/boot/efi/*.efi*"))
+	installed := testkit.Must(filepath.Glob("/usr/lib/systemd/boot/efi/*.efi*"))
 	if len(installed) == 0 {
 		t.Fatal("the package systemd-boot-efi is missing")
 	}
 	for _, path := range installed {
-		if file := must(os.ReadFile(path)); filepath.Ext(path) != ".signed" {
+		if file := testkit.Must(os.ReadFile(path)); filepath.Ext(path) != ".signed" {
 			programs[filepath.Base(path)] = file
 		}
 	}
 	certificate, key := evidencetest.SecureBoot(t, 0)
-	valid := strconv.FormatInt(must(x509.ParseCertificate(certificate.DER())).NotBefore.Unix()+1, 10)
+	valid := strconv.FormatInt(testkit.Must(x509.ParseCertificate(certificate.DER())).NotBefore.Unix()+1, 10)
 	for name, file := range programs {
 		t.Run(name, func(t *testing.T) {
-			signature := must(authenticode.Sign(certificate, key, digestOf(file), "test"))
+			signature := testkit.Must(authenticode.Sign(certificate, key, digestOf(file), "test"))
 			dir := t.TempDir()
 			for name, data := range map[string][]byte{
 				"unsigned": file, "signed": signed(file, signature), "signature": signature,
@@ -70,8 +71,8 @@ sbattach --attach signature sbattach`, valid)
 				t.Fatalf("%v; the tools are in the packages sbsigntool and osslsigncode\n%s", err, out)
 			}
 			for _, tool := range []string{"sbattach", "osslsigncode"} {
-				theirs := must(os.ReadFile(filepath.Join(dir, tool)))
-				if got := must(read(theirs)).Signatures(); digestOf(theirs) != digestOf(file) || len(got) != 1 || !bytes.Equal(got[0], signature) {
+				theirs := testkit.Must(os.ReadFile(filepath.Join(dir, tool)))
+				if got := testkit.Must(read(theirs)).Signatures(); digestOf(theirs) != digestOf(file) || len(got) != 1 || !bytes.Equal(got[0], signature) {
 					t.Errorf("after %s the digest or the signature is another", tool)
 				}
 			}

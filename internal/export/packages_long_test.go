@@ -12,6 +12,7 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // system is a client and its repository. Its changes to /etc, /usr and /var stay in a directory of the test.
@@ -55,9 +56,9 @@ func (s *system) certificate(name, script string) ([]byte, string) {
 	s.t.Helper()
 	s.run(script + "\ngpg --export " + name + "@example.org >" + name + ".pgp")
 	data, err := os.ReadFile(filepath.Join(s.work, name+".pgp"))
-	must(s.t, err)
+	testkit.Check(s.t, err)
 	fingerprints, err := openpgp.Fingerprints(data)
-	must(s.t, err)
+	testkit.Check(s.t, err)
 	return data, fingerprints[0]
 }
 
@@ -155,7 +156,7 @@ func TestLongAnUpgradeBringsTheExtendedAndTheNextKeyAndRetiresTheOld(t *testing.
 // enough for the socket of gpg-agent.
 func workDir(t *testing.T) string {
 	dir, err := os.MkdirTemp("/dev/shm", "keyring") //nolint:usetesting // see above
-	must(t, err)
-	t.Cleanup(func() { must(t, os.RemoveAll(dir)) })
+	testkit.Check(t, err)
+	t.Cleanup(func() { testkit.Check(t, os.RemoveAll(dir)) })
 	return dir
 }

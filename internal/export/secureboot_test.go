@@ -14,6 +14,7 @@ import (
 	"github.com/reprosign/reprosign/internal/export"
 	"github.com/reprosign/reprosign/internal/query"
 	"github.com/reprosign/reprosign/internal/signingkey"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // bootWith makes the next policy, with these certificates for Secure Boot.
@@ -30,7 +31,7 @@ func TestOtherToolsReadACertificateForSecureBoot(t *testing.T) {
 	a := newAdmins(t, evidencetest.Options{})
 	_, private := evidencetest.SecureBoot(t, 0)
 	c, err := signingkey.SelfSign(private, "Example Secure Boot", time.Now())
-	must(t, err)
+	testkit.Check(t, err)
 	a.bootWith(c.Fingerprint())
 	a.export(c.PEM())
 	name := filepath.Join(a.dir, "secure-boot/stable")
@@ -63,9 +64,9 @@ func TestCertificatesForSecureBootFollowThePolicies(t *testing.T) {
 		t.Errorf("warnings: %s", a.warnings)
 	}
 	bundle, err := a.world.Release(t, 1).Bundle(t).Encode()
-	must(t, err)
+	testkit.Check(t, err)
 	_, err = a.try(export.Options{Bundle: write(t, bundle)})
-	must(t, err)
+	testkit.Check(t, err)
 	expect("stable", old.DER())
 
 	a.bootWith(old.Fingerprint(), next.Fingerprint())
@@ -89,14 +90,14 @@ func TestADashboardCanSupplyOnlyTheNamedCertificateForSecureBoot(t *testing.T) {
 		a := newAdmins(t, evidencetest.Options{Derived: true})
 		served, _ := evidencetest.SecureBoot(t, number)
 		pinned, err := a.world.Envelope.Encode()
-		must(t, err)
+		testkit.Check(t, err)
 		mux := http.NewServeMux()
 		mux.HandleFunc("/api/v1/policies", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintf(w, `{"policies":[%s]}`, pinned) })
 		mux.HandleFunc("/certificates/"+named.Fingerprint()+".der", func(w http.ResponseWriter, _ *http.Request) { w.Write(served.DER()) })
 		server := httptest.NewServer(mux)
 		t.Cleanup(server.Close)
 		dashboard, err := query.OpenDashboard(server.URL)
-		must(t, err)
+		testkit.Check(t, err)
 		_, err = a.try(export.Options{Dashboard: &dashboard})
 		if (err == nil) != accepted || accepted && a.files()["secure-boot/stable.der"] != string(named.DER()) {
 			t.Errorf("certificate %d: got %v; warnings: %s", number, err, a.warnings)

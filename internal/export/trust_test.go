@@ -21,15 +21,9 @@ import (
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/export"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/internal/verify"
 )
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
 
 // admins are an installation's admins, who export into one directory over the years.
 type admins struct {
@@ -74,14 +68,14 @@ func (a *admins) coordinator(context.Context) ([]*attest.Envelope, error) { retu
 func (a *admins) export(certificates ...[]byte) *export.Exported {
 	a.t.Helper()
 	r, err := a.try(export.Options{Coordinator: a.coordinator}, certificates...)
-	must(a.t, err)
+	testkit.Check(a.t, err)
 	return r
 }
 
 // files returns the content of the directory.
 func (a *admins) files() map[string]string {
 	all := map[string]string{}
-	must(a.t, fs.WalkDir(os.DirFS(a.dir), ".", func(name string, d fs.DirEntry, err error) error {
+	testkit.Check(a.t, fs.WalkDir(os.DirFS(a.dir), ".", func(name string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() {
 			return err
 		}
@@ -147,7 +141,7 @@ func TestARetiredCertificateFromEvidenceMayLackItsRevocation(t *testing.T) {
 	t.Parallel()
 	a := newAdmins(t, evidencetest.Options{})
 	data, err := a.world.Release(t, 1).Bundle(t).Encode()
-	must(t, err)
+	testkit.Check(t, err)
 	p := a.world.Policy
 	p.Serial, p.Previous, p.Suites = p.Serial+1, a.world.Version.Digest, slices.Clone(p.Suites)
 	p.Suites[0].Certificates = slices.Clone(p.Suites[0].Certificates)
@@ -155,7 +149,7 @@ func TestARetiredCertificateFromEvidenceMayLackItsRevocation(t *testing.T) {
 	a.policies = append(a.policies, a.world.Seal(t, p))
 	for _, given := range [][][]byte{nil, {a.world.Certificate.Armor()}} {
 		_, err = a.try(export.Options{Coordinator: a.coordinator, Bundle: write(t, data)}, given...)
-		must(t, err)
+		testkit.Check(t, err)
 		if strings.Contains(a.warnings, "may be revoked") != (given == nil) {
 			t.Errorf("with %d certificates: %s", len(given), a.warnings)
 		}
@@ -179,7 +173,7 @@ func TestADirectoryNeverGoesBackToAnOlderPolicy(t *testing.T) {
 	before := a.files()
 	away := export.Options{Coordinator: func(context.Context) ([]*attest.Envelope, error) { return nil, errors.New("away") }}
 	_, err := a.try(away)
-	must(t, err)
+	testkit.Check(t, err)
 	if diff := cmp.Diff(before, a.files()); diff != "" || !strings.Contains(a.warnings, "there may be a newer policy") {
 		t.Errorf("warnings: %s\n%s", a.warnings, diff)
 	}
@@ -207,12 +201,12 @@ func TestSavedPoliciesSupplyTheHistoryAndNeverTheNewest(t *testing.T) {
 	saved := t.TempDir()
 	for i, e := range a.policies {
 		data, err := e.Encode()
-		must(t, err)
-		must(t, os.WriteFile(filepath.Join(saved, fmt.Sprintf("policy-%d.json", i+1)), data, 0o600))
+		testkit.Check(t, err)
+		testkit.Check(t, os.WriteFile(filepath.Join(saved, fmt.Sprintf("policy-%d.json", i+1)), data, 0o600))
 	}
 	a.dir, a.policies = t.TempDir(), a.policies[1:]
 	r, err := a.try(export.Options{Installation: saved})
-	must(t, err)
+	testkit.Check(t, err)
 	if r.Policy.Serial != 2 || a.files()["policies/1.json"] == "" || !strings.Contains(a.warnings, "policy-3.json holds policy 3, but policy 2 is exported") {
 		t.Errorf("policy %d is exported; warnings: %s", r.Policy.Serial, a.warnings)
 	}
@@ -229,10 +223,10 @@ func TestTheVersionGrowsWithEveryChangeAndNoOutdatedFileUndoesOne(t *testing.T) 
 		version = r.Version
 	}
 	published, err := openpgp.ParsePublished(index.Binary())
-	must(t, err)
+	testkit.Check(t, err)
 	now := evidencetest.Expires.Time()
 	extended, err := published.Extend(evidencetest.Ed25519("openpgp "+evidencetest.IndexName), now, now.AddDate(20, 0, 0))
-	must(t, err)
+	testkit.Check(t, err)
 	grows(a.export(extended.Binary()))
 	if r := a.export(index.Binary()); r.Version != version || a.files()["stable.main.pgp"] != string(extended.Binary()) {
 		t.Errorf("the certificate from before the extension gives version %s, or replaced the extended one", r.Version)
@@ -245,7 +239,7 @@ func TestTheVersionGrowsWithEveryChangeAndNoOutdatedFileUndoesOne(t *testing.T) 
 		t.Error("the package is renamed without --force")
 	}
 	r, err := a.try(export.Options{Keyring: "example", Force: true})
-	must(t, err)
+	testkit.Check(t, err)
 	grows(r)
 	a.export()
 	if sources, _ := filepath.Glob(a.dir + "/debian/*.dsc"); len(sources) != 1 || filepath.Base(sources[0]) != "example-keyring_"+version+".dsc" {
@@ -258,11 +252,11 @@ func TestARevocationReachesTheClientsAndStays(t *testing.T) {
 	a, _, next := rotated(t, policy.IndexPacman)
 	before := a.export().Version
 	revocation, err := openpgp.Revoke(next, evidencetest.Ed25519("openpgp Next"), openpgp.Revocation{Created: evidencetest.Expires.Time(), Reason: openpgp.Compromised})
-	must(t, err)
+	testkit.Check(t, err)
 	revoked, err := openpgp.ParsePublished(next.Binary())
-	must(t, err)
+	testkit.Check(t, err)
 	revoked, err = revoked.Merge(revocation)
-	must(t, err)
+	testkit.Check(t, err)
 	a.export(revoked.Armor())
 	if after := a.export(next.Armor()).Version; run(t, "vercmp", after, before) != "1\n" {
 		t.Errorf("version %s is not after %s", after, before)
@@ -289,7 +283,7 @@ func TestGnuPGReadsTheWebKeyDirectoryAndTheFilesOfKeys(t *testing.T) {
 	t.Parallel()
 	a, old, next := rotated(t, policy.IndexApt)
 	home := t.TempDir()
-	must(t, os.WriteFile(filepath.Join(home, "gpg.conf"), []byte("disable-dirmngr\nno-autostart\n"), 0o600))
+	testkit.Check(t, os.WriteFile(filepath.Join(home, "gpg.conf"), []byte("disable-dirmngr\nno-autostart\n"), 0o600))
 	client := filepath.Join(strings.TrimSpace(run(t, "gpgconf", "--list-dirs", "libexecdir")), "gpg-wks-client")
 	hash := strings.Fields(run(t, client, "--print-wkd-hash", "Next@example.org"))[0]
 	if _, ok := a.files()["openpgpkey/example.org/policy"]; !ok {
@@ -298,7 +292,7 @@ func TestGnuPGReadsTheWebKeyDirectoryAndTheFilesOfKeys(t *testing.T) {
 	gpg := []string{"--homedir", home, "--batch", "--faked-system-time", "20270201T000000"}
 	run(t, "gpg", append(gpg, "--import", a.dir+"/openpgpkey/example.org/hu/"+hash, a.dir+"/keys/"+old.Fingerprint()+".txt")...)
 	exported, err := exec.Command("gpg", append(gpg, "--export")...).Output()
-	must(t, err)
+	testkit.Check(t, err)
 	got, err := openpgp.Fingerprints(exported)
 	if want := []string{next.Fingerprint(), old.Fingerprint()}; err != nil || !slices.Equal(got, want) {
 		t.Errorf("gpg has %q, want %q: %v", got, want, err)

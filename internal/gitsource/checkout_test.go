@@ -12,6 +12,7 @@ import (
 
 	"github.com/reprosign/reprosign/internal/gitsource"
 	"github.com/reprosign/reprosign/internal/gitsource/gitsourcetest"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 func TestGitWorksInACopyOfTheCheckout(t *testing.T) {
@@ -21,22 +22,22 @@ func TestGitWorksInACopyOfTheCheckout(t *testing.T) {
 			t.Parallel()
 			library := gitsourcetest.New(t, map[string]string{"lib.c": "int x;\n"}, "--object-format="+format)
 			r := gitsourcetest.New(t, hello, "--object-format="+format)
-			must(t, os.Symlink("bin/run", filepath.Join(r.Dir, "link")))
+			testkit.Check(t, os.Symlink("bin/run", filepath.Join(r.Dir, "link")))
 			r.Commit(map[string]string{"empty": "", "dos.txt": "a\r\n", "large": strings.Repeat("0123456789", 20000)})
 			r.Submodule("vendor/lib", library)
 			r.Tag("hello/v1.2")
 
 			packed := fetch(t, r.Target("hello/v1.2"))
 			tree, err := gitsource.Open(t.Context(), r.Head(), "hello/v1.2", packed.paths())
-			must(t, err)
+			testkit.Check(t, err)
 			defer tree.Close()
 			if !tree.Annotated || tree.Time.Unix() != gitsourcetest.Time || !slices.Equal(tree.Submodules, []string{"vendor/lib"}) {
 				t.Errorf("got %+v", tree)
 			}
-			must(t, fstest.TestFS(tree, "README", "bin/run", "link", "vendor/lib/lib.c"))
+			testkit.Check(t, fstest.TestFS(tree, "README", "bin/run", "link", "vendor/lib/lib.c"))
 
 			copied := gitsourcetest.At(t, filepath.Join(t.TempDir(), "copy"))
-			must(t, exec.Command("cp", "-a", checkout(t, tree).Dir, copied.Dir).Run())
+			testkit.Check(t, exec.Command("cp", "-a", checkout(t, tree).Dir, copied.Dir).Run())
 			checkModesAndTimes(t, copied.Dir)
 			// This comes first, since it fails if the index has to be refreshed.
 			copied.Git("diff-index", "--quiet", "HEAD")
@@ -65,10 +66,10 @@ func TestGitWorksInACopyOfTheCheckout(t *testing.T) {
 
 func checkModesAndTimes(t *testing.T, dir string) {
 	t.Helper()
-	must(t, fs.WalkDir(os.DirFS(dir), ".", func(path string, d fs.DirEntry, err error) error {
-		must(t, err)
+	testkit.Check(t, fs.WalkDir(os.DirFS(dir), ".", func(path string, d fs.DirEntry, err error) error {
+		testkit.Check(t, err)
 		info, err := d.Info()
-		must(t, err)
+		testkit.Check(t, err)
 		mode, at := fs.FileMode(0o644), int64(gitsourcetest.Time)
 		switch {
 		case d.IsDir():

@@ -21,6 +21,7 @@ import (
 	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/internal/gitsource"
 	"github.com/reprosign/reprosign/internal/gitsource/gitsourcetest"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // serve serves the repositories in a directory with git's own server, to the user ci with the
@@ -78,7 +79,7 @@ func TestLongSubmodulesAreDownloadedOrReadInPlace(t *testing.T) {
 		plain, withPassword := serve(t, r, dir, version2)
 		var progress strings.Builder
 		got, err := tryFetch(t, "git+"+withPassword+"/hello.git@v1", gitsource.Options{Progress: &progress})
-		must(t, err)
+		testkit.Check(t, err)
 		content, _ := fs.ReadFile(got, "my lib/deep/inner/inner.c")
 		if string(content) != "pinned" || got.Repository != plain+"/hello.git" || !slices.Equal(got.Submodules, []string{"my lib", "my lib/deep/inner"}) {
 			t.Errorf("got %q in %+v", content, got.Source)
@@ -94,7 +95,7 @@ func TestLongSubmodulesAreDownloadedOrReadInPlace(t *testing.T) {
 
 	clone := filepath.Join(t.TempDir(), "clone")
 	r.Git("clone", "--quiet", "--recurse-submodules", "file://"+dir+"/hello.git", clone)
-	must(t, os.RemoveAll(dir))
+	testkit.Check(t, os.RemoveAll(dir))
 	if got := fetch(t, clone); !reflect.DeepEqual(got.Packs, want.Packs) || got.Dirty {
 		t.Errorf("in place: got %+v, want %+v", got.Source, want.Packs)
 	}
@@ -227,13 +228,13 @@ func TestLongBadTagsAndTreesAreRefusedAtThePublisher(t *testing.T) {
 	}
 	// What git packs by itself is accepted too.
 	_, err = open(t, r.Git("rev-parse", "v1^{commit}"), r.Pack("v1"))
-	must(t, err)
+	testkit.Check(t, err)
 }
 
 func TestLongALargeFileIsNotHeldInMemory(t *testing.T) {
 	const size = 64 << 20
 	r := gitsourcetest.New(t, map[string]string{"large": ""})
-	must(t, os.Truncate(filepath.Join(r.Dir, "large"), size))
+	testkit.Check(t, os.Truncate(filepath.Join(r.Dir, "large"), size))
 	r.Commit(nil)
 	r.Tag("v1")
 	var before, after runtime.MemStats
@@ -241,7 +242,7 @@ func TestLongALargeFileIsNotHeldInMemory(t *testing.T) {
 	out := checkout(t, fetch(t, r.Dir).Tree)
 	runtime.ReadMemStats(&after)
 	info, err := os.Stat(filepath.Join(out.Dir, "large"))
-	must(t, err)
+	testkit.Check(t, err)
 	if allocated := after.TotalAlloc - before.TotalAlloc; allocated > size/8 || info.Size() != size {
 		t.Errorf("allocated %d bytes for a file of %d", allocated, info.Size())
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/internal/gitsource"
 	"github.com/reprosign/reprosign/internal/gitsource/gitsourcetest"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // If this test fails after an update of the library for zlib, a request that is repeated with the
@@ -27,7 +28,7 @@ func TestACommitAlwaysGivesTheSamePack(t *testing.T) {
 	r.Tag("v1")
 	first := fetch(t, r.Dir)
 	data, err := os.ReadFile(first.paths()[0])
-	must(t, err)
+	testkit.Check(t, err)
 	const golden = "f428f76d4bd8824a753a6583d89dfed43fb4676aeb88100b733e7db2e394a479"
 	if p := first.Packs[0]; p.SHA256.String() != golden || p.SHA256 != attest.SHA256(data) || p.Size != int64(len(data)) {
 		t.Errorf("got %+v, want SHA-256 %s and %d bytes", p, golden, len(data))
@@ -53,7 +54,7 @@ func TestAMovedTagIsRefused(t *testing.T) {
 	r.Tag("v1")
 	expected := gitsource.Options{Commit: r.Head()}
 	_, err := tryFetch(t, r.Target("v1"), expected)
-	must(t, err)
+	testkit.Check(t, err)
 	r.Commit(nil)
 	r.Tag("v1")
 	_, err = tryFetch(t, r.Target("v1"), expected)
@@ -69,7 +70,7 @@ func TestACheckoutIsNamedByItsOriginAndPackedWithoutItsChanges(t *testing.T) {
 	_, err := tryFetch(t, r.Dir, gitsource.Options{})
 	wantError(t, err, nil, "has no tag")
 	clean, err := tryFetch(t, r.Dir, gitsource.Options{Untagged: true})
-	must(t, err)
+	testkit.Check(t, err)
 	if clean.Tag != "" || clean.Dirty || clean.Repository != "hello" || clean.Name != "hello" {
 		t.Errorf("got %+v", clean.Source)
 	}

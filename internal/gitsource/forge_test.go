@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"github.com/reprosign/reprosign/internal/gitsource"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // forge makes packs with objects that git would not write.
@@ -85,7 +86,7 @@ func sealed(body []byte) []byte {
 func writePack(t *testing.T, commit string, pack []byte) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), gitsource.PackName(commit))
-	must(t, os.WriteFile(path, pack, 0o644))
+	testkit.Check(t, os.WriteFile(path, pack, 0o644))
 	return path
 }
 

@@ -17,6 +17,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/gitsource"
 	"github.com/reprosign/reprosign/internal/gitsource/gitsourcetest"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 func readKeys(t testing.TB, file []byte) []policy.TagKey {
@@ -165,13 +166,13 @@ func TestFilesWithoutUsableKeysAreRefused(t *testing.T) {
 func TestAKeyWithMisplacedSignaturesVerifies(t *testing.T) {
 	t.Parallel()
 	certificates, err := openpgp.SplitKeyring([]byte(sampleCertificate))
-	must(t, err)
+	testkit.Check(t, err)
 	misplaced, err := openpgp.ReadSignature([]byte(sampleSignature))
-	must(t, err)
+	testkit.Check(t, err)
 	const unknownSubkey = "\xb8\x06\x04\x00\x00\x00\x00\x63"
 	keys := readKeys(t, slices.Concat(certificates[0], misplaced, []byte(unknownSubkey), misplaced))
 	_, err = verify(t, tagText(new(forge).commit(), "commit", "v1")+sampleSignature, keys)
-	must(t, err)
+	testkit.Check(t, err)
 
 	const unreadableRevocation = "\x88\x03\x04\x20\x63"
 	_, err = gitsource.ReadKeys(append(certificates[0], unreadableRevocation...))

@@ -8,6 +8,7 @@ import (
 
 	"github.com/reprosign/reprosign/internal/gitsource"
 	"github.com/reprosign/reprosign/internal/gitsource/gitsourcetest"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 const armored = "-----BEGIN PGP SIGNATURE-----\n\nAAAA\n-----END PGP SIGNATURE-----\n"
@@ -31,7 +32,7 @@ func TestTagIsCreatedOnceInEveryKindOfRepository(t *testing.T) {
 		git.Git("config", "user.name", "Tagger")
 		git.Git("config", "user.email", "tagger@example.org")
 		l, err := gitsource.OpenLocal(t.Context(), c.dir)
-		must(t, err)
+		testkit.Check(t, err)
 		if name, err := l.Name(t.Context()); name != c.name || l.Bare != (tag == "bare") {
 			t.Errorf("%s: name %q, expected %q; bare %v; %v", tag, name, c.name, l.Bare, err)
 		}
@@ -46,7 +47,7 @@ func TestTagIsCreatedOnceInEveryKindOfRepository(t *testing.T) {
 		if err != nil || !strings.HasSuffix(text, "\n\nOne\n\n# Two\n") {
 			t.Fatalf("%s: text %q, %v", tag, text, err)
 		}
-		must(t, l.CreateTag(t.Context(), tag, []byte(text+armored)))
+		testkit.Check(t, l.CreateTag(t.Context(), tag, []byte(text+armored)))
 		if err := l.CreateTag(t.Context(), tag, []byte(text)); err == nil {
 			t.Errorf("%s: the tag was replaced", tag)
 		}
@@ -62,7 +63,7 @@ func TestWhatIsNoTagOrCommitIsNamed(t *testing.T) {
 	r.Git("tag", "light")
 	r.Tag("v1/rc")
 	l, err := gitsource.OpenLocal(t.Context(), r.Dir)
-	must(t, err)
+	testkit.Check(t, err)
 	for name, class := range map[string]error{"light": gitsource.ErrLightweight, "v1": gitsource.ErrNoTag, "v*": gitsource.ErrMalformed} {
 		_, err := l.ReadTag(t.Context(), name)
 		wantError(t, err, class, name)

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/reprosign/reprosign/internal/gitsource"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 const (
@@ -102,7 +103,7 @@ func TestUnusualTreesAreAccepted(t *testing.T) {
 		f.dir("lfs", f.file(".gitattributes", attributes)), treeEntry("100664", "old", f.object("blob", "old")), f.link("via", "here/lfs/../old"),
 	)
 	tree, err := open(t, commit, f.write(t, commit))
-	must(t, err)
+	testkit.Check(t, err)
 	if got, err := fs.ReadFile(tree, "here/via"); err != nil || string(got) != "old" {
 		t.Errorf("through links: got %q, %v", got, err)
 	}
@@ -182,7 +183,7 @@ func TestEachSubmoduleNeedsItsPackAndNoOtherIsAllowed(t *testing.T) {
 	packs := []string{top.write(t, commit), sub.write(t, library), other.write(t, other.commit())}
 
 	tree, err := open(t, commit, packs[:2]...)
-	must(t, err)
+	testkit.Check(t, err)
 	if got, err := fs.ReadFile(tree, "b/up"); err != nil || string(got) != "text" {
 		t.Errorf("got %q, %v", got, err)
 	}
@@ -270,7 +271,7 @@ func FuzzOpen(f *testing.F) {
 			return
 		}
 		dir, err := filepath.EvalSymlinks(checkout(t, tree).Dir)
-		must(t, err)
+		testkit.Check(t, err)
 		for _, path := range []string{"a", "d/up", name} {
 			target, err := filepath.EvalSymlinks(filepath.Join(dir, path))
 			if err != nil {

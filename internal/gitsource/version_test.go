@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/reprosign/reprosign/internal/gitsource"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 func TestATagNamesOneVersion(t *testing.T) {
@@ -17,7 +18,7 @@ func TestATagNamesOneVersion(t *testing.T) {
 		if got := gitsource.TagVersion(tag); got != want {
 			t.Errorf("%s: got %q, want %q", tag, got, want)
 		}
-		must(t, gitsource.CheckVersion(tag, want))
+		testkit.Check(t, gitsource.CheckVersion(tag, want))
 	}
 }
 
@@ -34,7 +35,7 @@ func TestAVersionMayBeSpelledAsPythonDoes(t *testing.T) {
 		{"v1.2-dev3", "1.2.dev3"},
 		{"v1.2+a-b", "1.2+a.b"},
 	} {
-		must(t, gitsource.CheckVersion(pair[0], pair[1]))
+		testkit.Check(t, gitsource.CheckVersion(pair[0], pair[1]))
 	}
 	for _, pair := range [][2]string{
 		{"v1.2", "1.3"},

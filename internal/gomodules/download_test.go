@@ -22,6 +22,8 @@ import (
 	"golang.org/x/mod/sumdb"
 	"golang.org/x/mod/sumdb/dirhash"
 	"golang.org/x/mod/sumdb/note"
+
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 var (
@@ -47,9 +49,9 @@ func newProxy(t *testing.T) *proxy {
 		p.put(t, dependencyZip, files{"a.go": "package a"}), p.put(t, dependencyMod, files{"go.mod": "module example.org/A"}))
 	var err error
 	p.module, err = ReadRequirements(treeOf(files{"go.mod": goMod + "require example.org/A v1.0.0", "go.sum": goSum}), Options{})
-	must(t, err)
+	testkit.Check(t, err)
 	signer, verifier, err := note.GenerateKey(rand.Reader, "sum.invalid")
-	must(t, err)
+	testkit.Check(t, err)
 	mux := http.NewServeMux()
 	mux.Handle("/", http.FileServer(http.Dir(p.dir)))
 	mux.HandleFunc("/sumdb/sum.invalid/supported", func(http.ResponseWriter, *http.Request) {})
@@ -75,16 +77,16 @@ func (p *proxy) put(t *testing.T, f File, content files) string {
 		prefix = f.Module.String() + "/"
 		for name, text := range content {
 			w, err := z.Create(prefix + name)
-			must(t, err)
+			testkit.Check(t, err)
 			_, err = io.WriteString(w, text)
-			must(t, err)
+			testkit.Check(t, err)
 		}
-		must(t, z.Close())
+		testkit.Check(t, z.Close())
 		data = b.Bytes()
 	}
 	path := filepath.Join(p.dir, f.Name())
-	must(t, os.MkdirAll(filepath.Dir(path), 0o755))
-	must(t, os.WriteFile(path, data, 0o644))
+	testkit.Check(t, os.MkdirAll(filepath.Dir(path), 0o755))
+	testkit.Check(t, os.WriteFile(path, data, 0o644))
 	var names []string
 	for _, name := range slices.Sorted(maps.Keys(content)) {
 		names = append(names, prefix+name)
@@ -92,7 +94,7 @@ func (p *proxy) put(t *testing.T, f File, content files) string {
 	sum, err := dirhash.Hash1(names, func(name string) (io.ReadCloser, error) {
 		return io.NopCloser(strings.NewReader(content[strings.TrimPrefix(name, prefix)])), nil
 	})
-	must(t, err)
+	testkit.Check(t, err)
 	return sum
 }
 
@@ -103,20 +105,13 @@ func (p *proxy) download(t *testing.T) (dir string, err error) {
 	return dir, err
 }
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 func TestSecondBuildDownloadsNothing(t *testing.T) {
 	p := newProxy(t)
 	_, err := p.download(t)
-	must(t, err)
+	testkit.Check(t, err)
 	p.server.Close()
 	dir, err := p.download(t)
-	must(t, err)
+	testkit.Check(t, err)
 	for name, executable := range map[string]bool{
 		"root/bin/go": true, "root/pkg/tool/x/link": true, "root/src/go.mod": false,
 		"proxy/" + dependencyZip.Name(): false, "proxy/" + dependencyMod.Name(): false,
@@ -130,11 +125,11 @@ func TestSecondBuildDownloadsNothing(t *testing.T) {
 func TestDamagedFileInTheCacheIsDownloadedAgain(t *testing.T) {
 	p := newProxy(t)
 	_, err := p.download(t)
-	must(t, err)
+	testkit.Check(t, err)
 	f := p.module.dependencies[0]
-	must(t, os.Truncate(cache(p.Dir).path(f.Name()+" "+f.Sum), 3))
+	testkit.Check(t, os.Truncate(cache(p.Dir).path(f.Name()+" "+f.Sum), 3))
 	dir, err := p.download(t)
-	must(t, err)
+	testkit.Check(t, err)
 	if got, err := os.ReadFile(filepath.Join(dir, "proxy", f.Name())); string(got) != "module example.org/A" {
 		t.Errorf("got %q, %v", got, err)
 	}
@@ -152,7 +147,7 @@ func TestProxyIsNotTrusted(t *testing.T) {
 		"a path that leaves": {
 			func(p *proxy) { p.put(t, toolchainZip, files{"../x": "other"}) }, ErrDownload, "malformed file path",
 		},
-		"a private module": {func(p *proxy) { must(t, os.Remove(filepath.Join(p.dir, dependencyZip.Name()))) }, ErrDownload, "go mod vendor"},
+		"a private module": {func(p *proxy) { testkit.Check(t, os.Remove(filepath.Join(p.dir, dependencyZip.Name()))) }, ErrDownload, "go mod vendor"},
 		"another database": {func(p *proxy) { p.SumDB = newProxy(t).SumDB }, ErrDownload, "no verifiable signatures"},
 		"no database":      {func(p *proxy) { p.SumDB = "off" }, ErrSettings, "only a checksum database can verify"},
 		"no proxy but Git": {func(p *proxy) { p.Proxy = "direct" }, ErrSettings, "module proxy"},
@@ -172,7 +167,7 @@ func TestPublisherLearnsWhatIsMissing(t *testing.T) {
 	}{
 		"there is no toolchain go1.99.0": {func(*proxy) {}, "go1.99.0"},
 		"does not have example.org/A@v1.0.0: if it is private": {
-			func(p *proxy) { must(t, os.Remove(filepath.Join(p.dir, dependencyZip.Name()))) }, "go1.23.4",
+			func(p *proxy) { testkit.Check(t, os.Remove(filepath.Join(p.dir, dependencyZip.Name()))) }, "go1.23.4",
 		},
 		"example.org/A@v1.0.0 does not match go.sum": {func(p *proxy) { p.put(t, dependencyZip, files{"a.go": "other"}) }, "go1.23.4"},
 	} {
@@ -196,13 +191,13 @@ func TestModulesAboveTheLimitAreRefused(t *testing.T) {
 func TestCacheRemovesWhatWasUnusedForLongest(t *testing.T) {
 	c := cache(t.TempDir())
 	for i, key := range []string{"used", "old", "new"} {
-		must(t, c.put(key, bytes.NewReader(make([]byte, 5000))))
-		must(t, os.Chtimes(c.path(key), time.Time{}, time.Unix(int64(i+1), 0)))
+		testkit.Check(t, c.put(key, bytes.NewReader(make([]byte, 5000))))
+		testkit.Check(t, os.Chtimes(c.path(key), time.Time{}, time.Unix(int64(i+1), 0)))
 	}
 	f, err := c.open("used")
-	must(t, err)
+	testkit.Check(t, err)
 	f.Close()
-	must(t, c.trim(10_000))
+	testkit.Check(t, c.trim(10_000))
 	for key, want := range map[string]bool{"used": true, "old": false, "new": true} {
 		if _, err := os.Stat(c.path(key)); (err == nil) != want {
 			t.Errorf("%s: %v, want kept = %v", key, err, want)

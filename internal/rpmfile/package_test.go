@@ -17,31 +17,25 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/internal/rpmfile/rpmtest"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 const tagReserved4 = 1008
 
-func must[T any](v T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return v
-}
-
 func read(file []byte) (*Package, error) { return Read(bytes.NewReader(file), int64(len(file))) }
 
-func all(r io.Reader, err error) []byte { return must(io.ReadAll(must(r, err))) }
+func all(r io.Reader, err error) []byte { return testkit.Must(io.ReadAll(testkit.Must(r, err))) }
 
 // sign returns the certificate of a key, and its signature over the header of a package.
 func sign(key crypto.Signer, file []byte) (certificate, signature []byte) {
 	created := time.Unix(1_700_000_000, 0)
-	c := must(openpgp.Certify(openpgp.NewCertificate{UserID: "Example <rpm@example.org>", Created: created}, key))
-	return c.Armor(), must(openpgp.SignBytes(c, key, all(must(read(file)).Header(), nil), openpgp.Options{Created: created}))
+	c := testkit.Must(openpgp.Certify(openpgp.NewCertificate{UserID: "Example <rpm@example.org>", Created: created}, key))
+	return c.Armor(), testkit.Must(openpgp.SignBytes(c, key, all(testkit.Must(read(file)).Header(), nil), openpgp.Options{Created: created}))
 }
 
 // edited returns a package with a changed signature header.
 func edited(file []byte, change func(signatureHeader)) []byte {
-	p := must(read(file))
+	p := testkit.Must(read(file))
 	s := maps.Clone(p.signatures)
 	change(s)
 	return all(p.with(s), nil)
@@ -67,8 +61,8 @@ func asFormat6(file []byte) []byte {
 // roundTrip returns the signed package, and checks that it leads back to the file and the signature.
 func roundTrip(t *testing.T, file, signature []byte) []byte {
 	t.Helper()
-	signed := all(must(read(file)).Signed(signature))
-	p := must(read(signed))
+	signed := all(testkit.Must(read(file)).Signed(signature))
+	p := testkit.Must(read(signed))
 	if got := p.Signatures(); len(got) != 1 || !bytes.Equal(got[0], signature) {
 		t.Fatalf("got signatures %x, want %x", got, signature)
 	}
@@ -81,13 +75,13 @@ func roundTrip(t *testing.T, file, signature []byte) []byte {
 func TestRPMAcceptsTheInsertedSignature(t *testing.T) {
 	t.Parallel()
 	built, source := rpmtest.Build(t, "hello", "1.2")
-	for tag, key := range map[uint32]crypto.Signer{tagDSA: evidencetest.Ed25519("rpm"), tagRSA: must(rsa.GenerateKey(rand.Reader, openpgp.RSABits))} {
+	for tag, key := range map[uint32]crypto.Signer{tagDSA: evidencetest.Ed25519("rpm"), tagRSA: testkit.Must(rsa.GenerateKey(rand.Reader, openpgp.RSABits))} {
 		for name, file := range map[string][]byte{
 			"binary": built, "source": source, "no reserve": reserving(built, nil), "small reserve": reserving(built, make([]byte, 32)), "format 6": asFormat6(built),
 		} {
 			certificate, signature := sign(key, file)
 			signed := roundTrip(t, file, signature)
-			p := must(read(signed))
+			p := testkit.Must(read(signed))
 			if err := errors.Join(rpmtest.Check(t, certificate, signed), p.CheckPayload()); err != nil {
 				t.Errorf("%s, tag %d: %v", name, tag, err)
 			}
@@ -137,7 +131,7 @@ func TestASignedPackageIsNotSignedAgain(t *testing.T) {
 	_, signature := sign(evidencetest.Ed25519("rpm"), built)
 	for _, tag := range []uint32{267, 268, 278, 1002, 1005, 1006} {
 		signed := edited(built, func(s signatureHeader) { s[tag] = bytesValue([]byte("?")) })
-		if _, err := must(read(signed)).Signed(signature); !errors.Is(err, ErrSigned) {
+		if _, err := testkit.Must(read(signed)).Signed(signature); !errors.Is(err, ErrSigned) {
 			t.Errorf("tag %d: got %v", tag, err)
 		}
 	}
@@ -168,7 +162,7 @@ func TestABadPackageIsRefusedWithItsCause(t *testing.T) {
 		}
 	}), "no room")
 
-	h := must(read(built)).header
+	h := testkit.Must(read(built)).header
 	digest := h.start + introSize + entrySize*int64(1+slices.IndexFunc(h.entries, func(e entry) bool { return e.Tag == tagPayloadSHA256 }))
 	const second = leadSize + introSize + 2*entrySize // entry of the signature header, after the region's
 	for name, c := range map[string]struct {
@@ -204,7 +198,7 @@ func FuzzSigningAndItsRemovalAreInverseOrRefused(f *testing.F) {
 	_, signature := sign(evidencetest.Ed25519("rpm"), built)
 	for _, file := range [][]byte{built, reserving(built, nil), asFormat6(built)} {
 		f.Add(file)
-		f.Add(all(must(read(file)).Signed(signature)))
+		f.Add(all(testkit.Must(read(file)).Signed(signature)))
 	}
 	f.Fuzz(func(t *testing.T, file []byte) {
 		p, err := read(file)

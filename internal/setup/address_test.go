@@ -11,6 +11,8 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // quiet returns an installer whose warnings are collected.
@@ -27,7 +29,7 @@ func installed(t *testing.T) Installation {
 	in := newInstallation(t)
 	in.Address = "127.24.0.1"
 	_, err := in.Plan().Make(t.Context())
-	must(t, err)
+	testkit.Check(t, err)
 	return in
 }
 
@@ -35,32 +37,32 @@ func installed(t *testing.T) Installation {
 func planMove(t *testing.T, in Installation, address string) *move {
 	t.Helper()
 	m, err := beginMove(AddressOptions{Dir: in.Dir, Address: address})
-	must(t, err)
+	testkit.Check(t, err)
 	m.warn = func(string, ...any) {}
-	must(t, m.plan())
+	testkit.Check(t, m.plan())
 	return m
 }
 
 func moveTo(t *testing.T, in Installation, address string) {
 	t.Helper()
 	_, err := rewrite(planMove(t, in, address).files...)
-	must(t, err)
+	testkit.Check(t, err)
 }
 
 func editFile(t *testing.T, path, old, replacement string) {
 	t.Helper()
 	data, err := os.ReadFile(path)
-	must(t, err)
+	testkit.Check(t, err)
 	if !strings.Contains(string(data), old) {
 		t.Fatalf("%s has no %q:\n%s", path, old, data)
 	}
-	must(t, os.WriteFile(path, []byte(strings.Replace(string(data), old, replacement, 1)), 0o600))
+	testkit.Check(t, os.WriteFile(path, []byte(strings.Replace(string(data), old, replacement, 1)), 0o600))
 }
 
 func settingOf(t *testing.T, p Place, file, name string) string {
 	t.Helper()
 	f, err := readSettings(p.Public(file))
-	must(t, err)
+	testkit.Check(t, err)
 	return f.get(name)
 }
 
@@ -72,7 +74,7 @@ func TestAnInterruptedMoveEndsAtAnyAddressAndTheWayBackLosesNoEdit(t *testing.T)
 	before := contents(t, in.Dir)
 	for stop := range planMove(t, in, "192.0.2.1").files {
 		_, err := rewrite(planMove(t, in, "192.0.2.1").files[:stop]...)
-		must(t, err)
+		testkit.Check(t, err)
 		moveTo(t, in, "2001:db8::1")
 		for _, file := range []string{"signer.toml", "rebuilder.toml", "config.toml"} {
 			if url, ca := settingOf(t, in.Place, file, "nats.url"), settingOf(t, in.Place, file, "nats.ca"); url != "tls://[2001:db8::1]:4222" || ca != in.Public("bus.pem") {
@@ -80,7 +82,7 @@ func TestAnInterruptedMoveEndsAtAnyAddressAndTheWayBackLosesNoEdit(t *testing.T)
 			}
 		}
 		invitation, _, err := readInvitation(in.InvitationFile())
-		must(t, err)
+		testkit.Check(t, err)
 		moved := contents(t, in.Dir)
 		if invitation.CA != moved["bus.pem"] || !certifies([]byte(invitation.CA), "2001:db8::1") || !strings.HasSuffix(moved["private/coordinator/bus.pem"], invitation.CA) {
 			t.Errorf("after %d files: the invitation has the wrong certificate", stop)
@@ -105,7 +107,7 @@ func TestAMoveLeavesWhatIsElsewhere(t *testing.T) {
 	before := contents(t, in.Dir)
 	var warnings []string
 	m, err := quiet(&warnings).ChangeAddress(t.Context(), AddressOptions{Dir: in.Dir, Address: "127.24.0.2"})
-	must(t, err)
+	testkit.Check(t, err)
 	if want := []string{in.Public("dashboard.toml"), in.Public(answersFile)}; !cmp.Equal(m.Changed, want) || len(warnings) != 2 {
 		t.Errorf("changed %q with the warnings %q", m.Changed, warnings)
 	}
@@ -119,7 +121,7 @@ func TestAMoveKeepsTheOperatorsOwnTLSKey(t *testing.T) {
 	in := installed(t)
 	moveTo(t, in, "192.0.2.1")
 	const own = "the key and certificate from an authority"
-	must(t, os.WriteFile(in.busKey(), []byte(own), 0o600))
+	testkit.Check(t, os.WriteFile(in.busKey(), []byte(own), 0o600))
 	moveTo(t, in, "192.0.2.2")
 	if key, err := os.ReadFile(in.busKey()); string(key) != own || settingOf(t, in.Place, "config.toml", "nats.url") != "tls://192.0.2.2:4222" {
 		t.Errorf("the key is %q, %v", key, err)
@@ -130,7 +132,7 @@ func TestABadAddressIsRefusedBeforeAnythingChanges(t *testing.T) {
 	t.Parallel()
 	in := installed(t)
 	taken, err := new(net.ListenConfig).Listen(context.Background(), "tcp", "127.24.0.3:0")
-	must(t, err)
+	testkit.Check(t, err)
 	defer taken.Close()
 	editFile(t, in.Public("dashboard.toml"), "127.24.0.1:8080", strings.Replace(taken.Addr().String(), ".3:", ".1:", 1))
 	before := contents(t, in.Dir)

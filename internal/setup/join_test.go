@@ -12,6 +12,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/config"
 	"github.com/reprosign/reprosign/internal/setup/policyedit"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 func TestARebuilderFollowsOnlyItsOwnInstallationToANewAddress(t *testing.T) {
@@ -21,9 +22,9 @@ func TestARebuilderFollowsOnlyItsOwnInstallationToANewAddress(t *testing.T) {
 	follow := func(from Installation) (changed []string, err error) {
 		var invited *policy.Version
 		op.Invitation, invited, err = readInvitation(from.InvitationFile())
-		must(t, err)
+		testkit.Check(t, err)
 		_, err = op.Plan().Make(t.Context())
-		must(t, err)
+		testkit.Check(t, err)
 		return op.follow(invited, attest.VerifierKey{})
 	}
 	if changed, err := follow(in); changed != nil || err != nil {
@@ -35,7 +36,7 @@ func TestARebuilderFollowsOnlyItsOwnInstallationToANewAddress(t *testing.T) {
 		t.Errorf("a foreign invitation: %q, %v", changed, err)
 	}
 	_, err := follow(in)
-	must(t, err)
+	testkit.Check(t, err)
 	for _, file := range []string{"rebuilder.toml", "config.toml"} {
 		ca, err := os.ReadFile(settingOf(t, op.Place, file, "nats.ca"))
 		if url := settingOf(t, op.Place, file, "nats.url"); url != "tls://192.0.2.1:4222" || !certifies(ca, "192.0.2.1") {
@@ -51,7 +52,7 @@ func TestARebuilderFollowsOnlyItsOwnInstallationToANewAddress(t *testing.T) {
 func nextLog(t *testing.T, in Installation, key attest.VerifierKey) string {
 	t.Helper()
 	current, err := config.LoadPolicy(in.PolicyFile())
-	must(t, err)
+	testkit.Check(t, err)
 	p := policyedit.Proposal{
 		Current: current.Newest(), Keys: []string{in.AdminKey()}, Out: filepath.Join(t.TempDir(), "next.json"), Review: func(_, _ policy.Policy) {},
 	}
@@ -59,7 +60,7 @@ func nextLog(t *testing.T, in Installation, key attest.VerifierKey) string {
 		next.Log.Key, next.Log.Origin = key, key.Name()
 		return nil
 	})
-	must(t, err)
+	testkit.Check(t, err)
 	return r.File
 }
 
@@ -68,13 +69,13 @@ func TestAWitnessLearnsTheNextLogOnlyFromItsOwnAdmins(t *testing.T) {
 	in, dir := installed(t), filepath.Join(t.TempDir(), "witness")
 	installer := quiet(new([]string))
 	j, err := installer.Join(t.Context(), JoinOptions{Invitation: in.InvitationFile(), Dir: dir, Witness: true, Name: "w.example.net", URL: "https://w.example.net/"})
-	must(t, err)
+	testkit.Check(t, err)
 	if r := j.Request; !r.Witness() || r.Operator != "example" || r.URL != "https://w.example.net" {
 		t.Errorf("the request is %s", j.Line)
 	}
 	// A witness that has lost its state gets no new one.
-	must(t, os.RemoveAll(j.state(witnessName)))
-	must(t, os.Remove(j.Public(ProcessesFile)))
+	testkit.Check(t, os.RemoveAll(j.state(witnessName)))
+	testkit.Check(t, os.Remove(j.Public(ProcessesFile)))
 	before := contents(t, dir)
 	key := evidencetest.Ed25519Key(t, "log", "next.example.org").VerifierKey
 	foreign := installed(t)
@@ -86,7 +87,7 @@ func TestAWitnessLearnsTheNextLogOnlyFromItsOwnAdmins(t *testing.T) {
 	first := j.Trusted.Log.Key.String()
 	for _, file := range []string{nextLog(t, in, key), in.InvitationFile()} {
 		j, err = installer.Join(t.Context(), JoinOptions{Invitation: file, Dir: dir})
-		must(t, err)
+		testkit.Check(t, err)
 		if settings := contents(t, dir)[witnessSettings]; j.Trusted.Serial != 2 || !strings.Contains(settings, "['"+first+"', '"+key.String()+"']") {
 			t.Errorf("after %s: policy %d and the settings\n%s", file, j.Trusted.Serial, settings)
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 func TestAWitnessLeavesTheLogThatARestoreHasEndedAndRefusesARival(t *testing.T) {
@@ -26,9 +27,9 @@ func TestAWitnessLeavesTheLogThatARestoreHasEndedAndRefusesARival(t *testing.T) 
 		if history != nil {
 			data, err = evidence.Trust{Policy: newest, History: history}.Encode()
 		}
-		must(t, err)
+		testkit.Check(t, err)
 		file := filepath.Join(t.TempDir(), policyFile)
-		must(t, os.WriteFile(file, data, public))
+		testkit.Check(t, os.WriteFile(file, data, public))
 		_, err = quiet(new([]string)).Join(t.Context(), JoinOptions{Invitation: file, Dir: dir, Witness: true, Name: "w.example.net", URL: "https://w.example.net"})
 		return err
 	}
@@ -38,9 +39,9 @@ func TestAWitnessLeavesTheLogThatARestoreHasEndedAndRefusesARival(t *testing.T) 
 			t.Errorf("expected only %s in:\n%s", key, settings)
 		}
 	}
-	must(t, join(w.Envelope))
+	testkit.Check(t, join(w.Envelope))
 	first, key := restore(20310101000000, w.Envelope)
-	must(t, join(first))
+	testkit.Check(t, join(first))
 	cosignsOnly(key)
 
 	before := contents(t, dir)
@@ -50,6 +51,6 @@ func TestAWitnessLeavesTheLogThatARestoreHasEndedAndRefusesARival(t *testing.T) 
 	}
 	second, _ := restore(20330101000000, first)
 	third, key := restore(20340101000000, second)
-	must(t, join(third, w.Envelope, first, second))
+	testkit.Check(t, join(third, w.Envelope, first, second))
 	cosignsOnly(key)
 }

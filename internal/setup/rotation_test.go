@@ -11,6 +11,7 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 func TestOnlyACertificateThatCanSignTakesOverFromAnother(t *testing.T) {
@@ -18,10 +19,10 @@ func TestOnlyACertificateThatCanSignTakesOverFromAnother(t *testing.T) {
 	in := newInstallation(t)
 	in.Repository, in.Shared = "apt", true
 	_, err := in.Plan().Make(t.Context())
-	must(t, err)
+	testkit.Check(t, err)
 	write := func(name string, data []byte) string {
 		file := filepath.Join(t.TempDir(), name)
-		must(t, os.WriteFile(file, data, 0o600))
+		testkit.Check(t, os.WriteFile(file, data, 0o600))
 		return file
 	}
 	next := evidencetest.Certify(t, "next")
@@ -29,7 +30,7 @@ func TestOnlyACertificateThatCanSignTakesOverFromAnother(t *testing.T) {
 	editFile(t, in.Public(SignerFile), "[[certificate]]", "[[certificate]]\nfile = '"+held+"'\nkey = 'next'\n[[certificate]]")
 	apply := func(r Rotation, at time.Time) (policy.Policy, error) {
 		p, err := in.rules(attest.At(at))
-		must(t, err)
+		testkit.Check(t, err)
 		r.Signer, r.Warn = in.Public(SignerFile), func(string, ...any) {}
 		if err := r.Apply(&p); err != nil {
 			return p, err
@@ -77,10 +78,10 @@ func revoked(t *testing.T, holder string) []byte {
 	t.Helper()
 	c := evidencetest.Certify(t, holder)
 	revocation, err := openpgp.Revoke(c, evidencetest.Ed25519("openpgp "+holder), openpgp.Revocation{Created: c.KeyCreated()})
-	must(t, err)
+	testkit.Check(t, err)
 	published, err := openpgp.ParsePublished(c.Binary())
-	must(t, err)
+	testkit.Check(t, err)
 	published, err = published.Merge(revocation)
-	must(t, err)
+	testkit.Check(t, err)
 	return published.Armor()
 }

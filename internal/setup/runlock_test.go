@@ -5,6 +5,8 @@ import (
 	"os/exec"
 	"path/filepath"
 	"testing"
+
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 func TestAProcessMayRunIfItIsLockedOrWasStartedWithItsSettings(t *testing.T) {
@@ -12,11 +14,11 @@ func TestAProcessMayRunIfItIsLockedOrWasStartedWithItsSettings(t *testing.T) {
 	dir := t.TempDir()
 	p := Process{Name: witnessName, Program: "reprosign", Args: []string{"--config", filepath.Join(dir, witnessSettings)}}
 	list, err := encodeProcesses([]Process{p})
-	must(t, err)
-	must(t, os.WriteFile(filepath.Join(dir, ProcessesFile), list, public))
-	must(t, os.WriteFile(p.settings(), nil, public))
+	testkit.Check(t, err)
+	testkit.Check(t, os.WriteFile(filepath.Join(dir, ProcessesFile), list, public))
+	testkit.Check(t, os.WriteFile(p.settings(), nil, public))
 	release, err := LockRun(dir, nil)
-	must(t, err)
+	testkit.Check(t, err)
 	if !p.MayRun(dir) {
 		t.Error("the lock is not seen")
 	}
@@ -27,15 +29,15 @@ func TestAProcessMayRunIfItIsLockedOrWasStartedWithItsSettings(t *testing.T) {
 	byHand := exec.CommandContext(t.Context(), "sh", "-c", "echo; read line", "sh", "--config", witnessSettings)
 	byHand.Dir = dir
 	in, err := byHand.StdinPipe()
-	must(t, err)
+	testkit.Check(t, err)
 	out, err := byHand.StdoutPipe()
-	must(t, err)
-	must(t, byHand.Start())
+	testkit.Check(t, err)
+	testkit.Check(t, byHand.Start())
 	_, err = out.Read(make([]byte, 1))
-	must(t, err)
+	testkit.Check(t, err)
 	if !p.MayRun(dir) {
 		t.Error("a process that was started by hand is not seen")
 	}
-	must(t, in.Close())
+	testkit.Check(t, in.Close())
 	_ = byHand.Wait() // read fails at the end of its input
 }

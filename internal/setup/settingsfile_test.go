@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/pelletier/go-toml/v2"
+
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 func settingsOf(text string) *settingsFile {
@@ -42,10 +44,10 @@ func TestAListGetsAnItemOnce(t *testing.T) {
 func TestARewrittenFileKeepsItsModeAndItsLink(t *testing.T) {
 	dir := t.TempDir()
 	file, link := filepath.Join(dir, "file"), filepath.Join(dir, "link")
-	must(t, os.WriteFile(file, nil, 0o600))
-	must(t, os.Symlink(file, link))
+	testkit.Check(t, os.WriteFile(file, nil, 0o600))
+	testkit.Check(t, os.Symlink(file, link))
 	_, err := rewrite(content{Path: link, Data: []byte("new"), Mode: public})
-	must(t, err)
+	testkit.Check(t, err)
 	if info, err := os.Lstat(file); err != nil || info.Mode() != 0o600 || info.Size() != 3 {
 		t.Errorf("got %v, %v", info, err)
 	}
@@ -64,11 +66,4 @@ func FuzzAnEditedSettingIsReadBack(f *testing.F) {
 			t.Errorf("%q: %v", s.text, err)
 		}
 	})
-}
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
 }

@@ -21,14 +21,8 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/signstar"
 	"github.com/reprosign/reprosign/internal/signstar/signstartest"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
-
-func must[T any](v T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return v
-}
 
 // scene is a request, and a dashboard that calls every file signed in the suite that it is asked for.
 type scene struct {
@@ -71,9 +65,9 @@ func (s *scene) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case r.URL.Path == "/api/v1/policies":
 		_ = json.MarshalWrite(w, map[string]any{"policies": s.policies})
 	case strings.HasSuffix(r.URL.Path, "/evidence") && s.approved != nil:
-		_, _ = w.Write(must(s.approved.Encode()))
+		_, _ = w.Write(testkit.Must(s.approved.Encode()))
 	case strings.HasSuffix(r.URL.Path, "/evidence"):
-		_, _ = w.Write(must(s.bundle.Encode()))
+		_, _ = w.Write(testkit.Must(s.bundle.Encode()))
 	case s.building != "" && r.URL.Query().Get("state") == "building" && r.URL.Query().Get("suite") == s.suite:
 		fmt.Fprintf(w, `{"releases":[%s]}`, s.building)
 	case s.building != "":
@@ -94,12 +88,12 @@ func (s *scene) answer(t *testing.T) (signstar.Response, error) {
 	if s.hangs {
 		service.Timeout = time.Millisecond
 	}
-	for file, data := range map[string][]byte{service.Trust: must(s.world.Envelope.Encode()), service.Certificate: s.certificate} {
+	for file, data := range map[string][]byte{service.Trust: testkit.Must(s.world.Envelope.Encode()), service.Certificate: s.certificate} {
 		if err := os.WriteFile(file, data, 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}
-	response, _, err := service.Answer(t.Context(), must(read(string(signstartest.Request(t, s.name, s.file)))), s.now)
+	response, _, err := service.Answer(t.Context(), testkit.Must(read(string(signstartest.Request(t, s.name, s.file)))), s.now)
 	return response, err
 }
 
@@ -122,12 +116,12 @@ func TestInARotationEachCertificateGivesItsOwnSignature(t *testing.T) {
 			Artifact: s.release.Artifacts[i].Name, Certificate: next.Fingerprint(), Kind: attest.DetachedBinary, Signature: signature,
 		})
 	}
-	s.bundle = must(evidence.Build(parts))
+	s.bundle = testkit.Must(evidence.Build(parts))
 	for _, c := range []*openpgp.Certificate{s.world.Certificate, next} {
 		s.certificate = append([]byte("Text, as in an export.\n\n"), c.Armor()...)
 		response, err := s.answer(t)
 		if err == nil {
-			_, err = openpgp.Verify(c, must(openpgp.Dearmor([]byte(response.Signature))), bytes.NewReader(s.file))
+			_, err = openpgp.Verify(c, testkit.Must(openpgp.Dearmor([]byte(response.Signature))), bytes.NewReader(s.file))
 		}
 		if err != nil {
 			t.Errorf("certificate %s: %v", c.Fingerprint(), err)
@@ -166,8 +160,8 @@ func TestNoSignatureIsHandedOutOnTheWordOfTheDashboard(t *testing.T) {
 		}},
 		{"service unavailable", "is revoked", func(s *scene) {
 			next := evidencetest.Certify(t, "next")
-			revocation := must(openpgp.Revoke(next, evidencetest.Ed25519("openpgp next"), openpgp.Revocation{Created: s.now}))
-			s.certificate = must(must(openpgp.ParsePublished(next.Armor())).Merge(revocation)).Armor()
+			revocation := testkit.Must(openpgp.Revoke(next, evidencetest.Ed25519("openpgp next"), openpgp.Revocation{Created: s.now}))
+			s.certificate = testkit.Must(testkit.Must(openpgp.ParsePublished(next.Armor())).Merge(revocation)).Armor()
 		}},
 		{"service unavailable", "expired", func(s *scene) { s.now = s.now.AddDate(50, 0, 0) }},
 		{"service unavailable", "nightly", func(s *scene) { s.suite = "nightly" }},

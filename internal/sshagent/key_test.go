@@ -22,6 +22,7 @@ import (
 
 	"github.com/reprosign/reprosign/internal/sshagent"
 	"github.com/reprosign/reprosign/internal/sshagent/sshagenttest"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 var (
@@ -29,13 +30,6 @@ var (
 	other   = ed25519.NewKeyFromSeed(bytes.Repeat([]byte{2}, ed25519.SeedSize))
 	message = []byte("DSSEv1 message")
 )
-
-func must[T any](v T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return v
-}
 
 func expectSignature(t *testing.T, key *sshagent.Key) {
 	t.Helper()
@@ -57,9 +51,9 @@ func TestEachStateOfTheAgentIsNamedAndNoneIsFinal(t *testing.T) {
 	t.Parallel()
 	a := sshagenttest.New(t)
 	file := sshagenttest.PublicKey(t, private)
-	expectUnavailable(t, must(sshagent.Select(file, "")), "SSH_AUTH_SOCK is not set")
+	expectUnavailable(t, testkit.Must(sshagent.Select(file, "")), "SSH_AUTH_SOCK is not set")
 
-	key := must(sshagent.Select(file, a.Socket))
+	key := testkit.Must(sshagent.Select(file, a.Socket))
 	a.Add(other)
 	expectUnavailable(t, key, "does not have "+key.String())
 	a.Add(private)
@@ -88,7 +82,7 @@ func TestAnAgentThatHangsIsGivenUp(t *testing.T) {
 	t.Parallel()
 	a := sshagenttest.New(t)
 	a.Hang()
-	key := must(sshagent.Select(sshagenttest.PublicKey(t, other), a.Socket))
+	key := testkit.Must(sshagent.Select(sshagenttest.PublicKey(t, other), a.Socket))
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
 	if err := key.Check(ctx); !errors.Is(err, sshagent.ErrUnavailable) {
@@ -107,7 +101,7 @@ func TestAWrongSignatureIsNotReturned(t *testing.T) {
 	t.Parallel()
 	a := sshagenttest.New(t)
 	a.Stop()
-	listener := must(new(net.ListenConfig).Listen(t.Context(), "unix", a.Socket))
+	listener := testkit.Must(new(net.ListenConfig).Listen(t.Context(), "unix", a.Socket))
 	defer listener.Close()
 	go func() {
 		if conn, err := listener.Accept(); err == nil {
@@ -115,15 +109,15 @@ func TestAWrongSignatureIsNotReturned(t *testing.T) {
 			_ = agent.ServeAgent(mistaken{}, conn)
 		}
 	}()
-	expectUnavailable(t, must(sshagent.Select(sshagenttest.PublicKey(t, private), a.Socket)), "does not verify")
+	expectUnavailable(t, testkit.Must(sshagent.Select(sshagenttest.PublicKey(t, private), a.Socket)), "does not verify")
 }
 
 func TestOnlyOnePlainEd25519KeyIsSelected(t *testing.T) {
 	t.Parallel()
-	line := func(key any) string { return string(ssh.MarshalAuthorizedKey(must(ssh.NewPublicKey(key)))) }
+	line := func(key any) string { return string(ssh.MarshalAuthorizedKey(testkit.Must(ssh.NewPublicKey(key)))) }
 	good := line(private.Public())
-	certificate := &ssh.Certificate{Key: must(ssh.NewPublicKey(private.Public())), CertType: ssh.UserCert}
-	if err := certificate.SignCert(rand.Reader, must(ssh.NewSignerFromKey(other))); err != nil {
+	certificate := &ssh.Certificate{Key: testkit.Must(ssh.NewPublicKey(private.Public())), CertType: ssh.UserCert}
+	if err := certificate.SignCert(rand.Reader, testkit.Must(ssh.NewSignerFromKey(other))); err != nil {
 		t.Fatal(err)
 	}
 	fido := ssh.Marshal(struct{ Type, Key, Application string }{ssh.KeyAlgoSKED25519, string(private[ed25519.SeedSize:]), "ssh:"})
@@ -135,7 +129,7 @@ func TestOnlyOnePlainEd25519KeyIsSelected(t *testing.T) {
 		"restrict " + good:                            "damaged",
 		string(ssh.MarshalAuthorizedKey(certificate)): "certificate",
 		ssh.KeyAlgoSKED25519 + " " + base64.StdEncoding.EncodeToString(fido):           "FIDO",
-		line(must(ecdsa.GenerateKey(elliptic.P256(), rand.Reader)).Public()):           "type ecdsa-sha2-nistp256",
+		line(testkit.Must(ecdsa.GenerateKey(elliptic.P256(), rand.Reader)).Public()):   "type ecdsa-sha2-nistp256",
 		line(&rsa.PublicKey{N: new(big.Int).SetBit(big.NewInt(1), 2047, 1), E: 65537}): "type ssh-rsa",
 	} {
 		_, err := sshagent.Select([]byte(file), "")

@@ -9,6 +9,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/signer/key"
 	"github.com/reprosign/reprosign/signer/nethsm"
 	"github.com/reprosign/reprosign/signer/nethsm/nethsmtest"
@@ -17,13 +18,6 @@ import (
 const backupPassphrase = "the backup passphrase"
 
 var someTime = time.Date(2031, 2, 3, 4, 5, 6, 0, time.UTC)
-
-func must(tb testing.TB, err error) {
-	tb.Helper()
-	if err != nil {
-		tb.Fatal(err)
-	}
-}
 
 // backedUp is a device that can make backups.
 func backedUp(tb testing.TB, options ...nethsmtest.Option) nethsm.Config {
@@ -38,7 +32,7 @@ func backedUp(tb testing.TB, options ...nethsmtest.Option) nethsm.Config {
 		},
 		Keys: []nethsmtest.Key{{Namespace: "stable", ID: "ed", Tags: []string{"artifacts"}}},
 	}, options...)
-	must(tb, err)
+	testkit.Check(tb, err)
 	return serve(tb, s)
 }
 
@@ -51,7 +45,7 @@ func serve(tb testing.TB, s *nethsmtest.Server) nethsm.Config {
 func backupOf(tb testing.TB, c nethsm.Config) []byte {
 	tb.Helper()
 	file, err := as(tb, c, "backup", nethsmtest.DefaultPassphrase).Backup(tb.Context())
-	must(tb, err)
+	testkit.Check(tb, err)
 	return file
 }
 
@@ -60,18 +54,18 @@ func TestABackupBringsTheKeysToAnotherDevice(t *testing.T) {
 		lost := backedUp(t, nethsmtest.WithVersion(version))
 		ctx := t.Context()
 		before, err := as(t, lost, operatorID, operatorPassphrase).Key(ctx, "ed")
-		must(t, err)
+		testkit.Check(t, err)
 		lostInfo, err := as(t, lost, "admin", nethsmtest.DefaultPassphrase).SystemInfo(ctx)
-		must(t, err)
+		testkit.Check(t, err)
 
 		s := nethsmtest.New(frozen())
 		c := serve(t, s)
 		public := as(t, c, "", "")
-		must(t, public.Restore(ctx, backupOf(t, lost), backupPassphrase, someTime))
-		must(t, public.Unlock(ctx, nethsmtest.DefaultPassphrase))
+		testkit.Check(t, public.Restore(ctx, backupOf(t, lost), backupPassphrase, someTime))
+		testkit.Check(t, public.Unlock(ctx, nethsmtest.DefaultPassphrase))
 
 		after, err := as(t, c, operatorID, operatorPassphrase).Key(ctx, "ed")
-		must(t, err)
+		testkit.Check(t, err)
 		if diff := cmp.Diff(before, after); diff != "" {
 			t.Error(diff)
 		}
@@ -127,13 +121,13 @@ func TestARestoreDoesNotTouchAnOperationalDevice(t *testing.T) {
 func TestABackupThatFailsSaysWhy(t *testing.T) {
 	c := backedUp(t)
 	user := as(t, c, "backup", nethsmtest.DefaultPassphrase)
-	must(t, as(t, c, "admin", nethsmtest.DefaultPassphrase).Lock(t.Context()))
+	testkit.Check(t, as(t, c, "admin", nethsmtest.DefaultPassphrase).Lock(t.Context()))
 	if _, err := user.Backup(t.Context()); !errors.Is(err, key.ErrLocked) {
 		t.Errorf("locked: got %v, expected ErrLocked", err)
 	}
 
 	s, err := nethsmtest.Provisioned(nethsmtest.Setup{Users: []nethsmtest.User{{ID: "backup", Role: "Backup"}}})
-	must(t, err)
+	testkit.Check(t, err)
 	if _, err := as(t, serve(t, s), "backup", nethsmtest.DefaultPassphrase).Backup(t.Context()); !errors.Is(err, nethsm.ErrNoBackupPassphrase) {
 		t.Errorf("got %v, expected ErrNoBackupPassphrase", err)
 	}

@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/signer/key"
 	"github.com/reprosign/reprosign/signer/nethsm"
 	"github.com/reprosign/reprosign/signer/nethsm/nethsmtest"
@@ -31,12 +32,12 @@ func TestAPassphraseOfTheDeviceIsReplacedOnlyWithTheCurrentOne(t *testing.T) {
 		t.Errorf("from a namespace: got %v, expected a refusal that does not blame the passphrase", err)
 	}
 
-	must(t, admin.SetUnlockPassphrase(ctx, nethsmtest.DefaultPassphrase, next))
-	must(t, admin.SetBackupPassphrase(ctx, backupPassphrase, next))
+	testkit.Check(t, admin.SetUnlockPassphrase(ctx, nethsmtest.DefaultPassphrase, next))
+	testkit.Check(t, admin.SetBackupPassphrase(ctx, backupPassphrase, next))
 	other := as(t, serve(t, nethsmtest.New()), "", "")
-	must(t, other.Restore(ctx, backupOf(t, c), next, someTime))
-	must(t, other.Unlock(ctx, next))
-	must(t, admin.Lock(ctx))
+	testkit.Check(t, other.Restore(ctx, backupOf(t, c), next, someTime))
+	testkit.Check(t, other.Unlock(ctx, next))
+	testkit.Check(t, admin.Lock(ctx))
 	if err := admin.Unlock(ctx, nethsmtest.DefaultPassphrase); !errors.Is(err, nethsm.ErrWrongPassphrase) {
 		t.Errorf("unlocking with the former passphrase: got %v, expected ErrWrongPassphrase", err)
 	}
@@ -45,8 +46,8 @@ func TestAPassphraseOfTheDeviceIsReplacedOnlyWithTheCurrentOne(t *testing.T) {
 func TestTheClockOfALockedDeviceIsReadWithoutCredentials(t *testing.T) {
 	c := backedUp(t, frozen())
 	admin := as(t, c, "admin", nethsmtest.DefaultPassphrase)
-	must(t, admin.SetClock(t.Context(), someTime.In(time.FixedZone("east", 3600))))
-	must(t, admin.Lock(t.Context()))
+	testkit.Check(t, admin.SetClock(t.Context(), someTime.In(time.FixedZone("east", 3600))))
+	testkit.Check(t, admin.Lock(t.Context()))
 	if now, err := as(t, c, "", "").Clock(t.Context()); err != nil || !now.Equal(someTime) {
 		t.Errorf("got %v, %v, expected %v", now, err, someTime)
 	}
@@ -54,7 +55,7 @@ func TestTheClockOfALockedDeviceIsReadWithoutCredentials(t *testing.T) {
 
 func TestAFullDeviceSaysSoAndIsStillBackedUp(t *testing.T) {
 	s, err := nethsmtest.Provisioned(nethsmtest.Setup{BackupPassphrase: backupPassphrase, Users: []nethsmtest.User{{ID: "backup", Role: "Backup"}}})
-	must(t, err)
+	testkit.Check(t, err)
 	s.SetFault(nethsmtest.Full)
 	c := serve(t, s)
 	err = as(t, c, "admin", nethsmtest.DefaultPassphrase).AddUser(t.Context(), "new", "new", nethsm.Operator, operatorPassphrase)
@@ -67,7 +68,7 @@ func TestAFullDeviceSaysSoAndIsStillBackedUp(t *testing.T) {
 func TestADeviceThatDoesNotAnswerInTimeMayBeBusy(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, err := nethsmtest.Provisioned(nethsmtest.Setup{})
-		must(t, err)
+		testkit.Check(t, err)
 		s.SetFault(func(*http.Request) *nethsmtest.Fault { return &nethsmtest.Fault{Delay: time.Hour} })
 		admin := as(t, config(t, "http://nethsm.invalid", "insecure-plain-http"), "admin", nethsmtest.DefaultPassphrase)
 		admin.SetTransport(&wire{server: s})

@@ -6,6 +6,7 @@ import (
 	"crypto/rsa"
 	"testing"
 
+	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/signer/pkcs11"
 	"github.com/reprosign/reprosign/signer/pkcs11/pkcs11test"
 )
@@ -13,7 +14,7 @@ import (
 func TestLongTheTokenGeneratesAnRSAKeyOf4096Bits(t *testing.T) {
 	hsm := pkcs11test.New(t, "signing")
 	d := open(t, config(t, hsm.URI("")))
-	if bits := must(d.Generate(t.Context(), "rsa", pkcs11.RSA4096))(t).(*rsa.PublicKey).N.BitLen(); bits != 4096 {
+	if bits := testkit.Must(d.Generate(t.Context(), "rsa", pkcs11.RSA4096)).(*rsa.PublicKey).N.BitLen(); bits != 4096 {
 		t.Errorf("got %d bits", bits)
 	}
 	check(t, sign(t, d, "rsa"))

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/signer/key"
 	"github.com/reprosign/reprosign/signer/key/keytest"
 	"github.com/reprosign/reprosign/signer/pkcs11"
@@ -22,16 +23,6 @@ var (
 	digest = make([]byte, key.DigestSize)
 	oldKey = ed25519.NewKeyFromSeed([]byte("the seed of an imported test key"))
 )
-
-func must[T any](value T, err error) func(*testing.T) T {
-	return func(t *testing.T) T {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-		return value
-	}
-}
 
 func check(t *testing.T, err error) {
 	t.Helper()
@@ -51,14 +42,14 @@ func expect(t *testing.T, err, kind error, text string) {
 func config(t *testing.T, uri string) pkcs11.Config {
 	t.Helper()
 	return pkcs11.Config{
-		URI: must(pkcs11.ParseURI(uri))(t), Program: pkcs11test.Program(t), State: t.TempDir(),
+		URI: testkit.Must(pkcs11.ParseURI(uri)), Program: pkcs11test.Program(t), State: t.TempDir(),
 		PIN: func() ([]byte, error) { return []byte(pkcs11test.PIN), nil },
 	}
 }
 
 func open(t *testing.T, c pkcs11.Config) *pkcs11.Device {
 	t.Helper()
-	d := must(pkcs11.Open(c))(t)
+	d := testkit.Must(pkcs11.Open(c))
 	t.Cleanup(func() { d.Close() })
 	return d
 }
@@ -79,14 +70,14 @@ func sign(t *testing.T, d *pkcs11.Device, id string) error {
 func rsaKey(t *testing.T) crypto.Signer {
 	t.Helper()
 	block, _ := pem.Decode(keytest.RSA4096PEM)
-	return must(x509.ParsePKCS8PrivateKey(block.Bytes))(t).(crypto.Signer)
+	return testkit.Must(x509.ParsePKCS8PrivateKey(block.Bytes)).(crypto.Signer)
 }
 
 func TestSoftHSMPassesTheConformanceSuite(t *testing.T) {
 	t.Parallel()
 	c := config(t, pkcs11test.New(t, "signing").URI("token=signing"))
 	d := open(t, c)
-	must(d.Generate(t.Context(), "ed", pkcs11.Ed25519))(t)
+	testkit.Must(d.Generate(t.Context(), "ed", pkcs11.Ed25519))
 	check(t, d.Import(t.Context(), "rsa", rsaKey(t)))
 	keytest.Run(t, func(t *testing.T) keytest.Subject {
 		return keytest.Subject{Device: open(t, c), Ed25519: "ed", RSA: "rsa", Missing: "nobody", NoCount: true}
@@ -106,9 +97,9 @@ func TestNewKeysOnlySignAndAreCreatedOnce(t *testing.T) {
 	t.Parallel()
 	hsm := pkcs11test.New(t, "signing")
 	d := open(t, config(t, hsm.URI("")))
-	first := must(d.Generate(t.Context(), "new", pkcs11.Ed25519))(t).(ed25519.PublicKey)
+	first := testkit.Must(d.Generate(t.Context(), "new", pkcs11.Ed25519)).(ed25519.PublicKey)
 	for range 2 {
-		if again := must(d.Generate(t.Context(), "new", pkcs11.RSA4096))(t); !first.Equal(again) {
+		if again := testkit.Must(d.Generate(t.Context(), "new", pkcs11.RSA4096)); !first.Equal(again) {
 			t.Error("the key was replaced")
 		}
 		check(t, d.Import(t.Context(), "old", oldKey))
@@ -137,7 +128,7 @@ func TestKeysOfOtherToolsAreUsedOnlyIfTheyAreSuitableAndUnambiguous(t *testing.T
 	generate("EC:prime256v1", "--label", "ecdsa")
 	generate("rsa:1024", "--label", "short")
 	d := open(t, config(t, hsm.URI("token=signing")+"&key-label=stable.apt=SIGN%20key&key-label=next=id.03"))
-	if held := must(d.Generate(t.Context(), "stable.apt", pkcs11.Ed25519))(t); !held.(ed25519.PublicKey).Equal(must(d.Open(t.Context(), "id.02"))(t).Public()) {
+	if held := testkit.Must(d.Generate(t.Context(), "stable.apt", pkcs11.Ed25519)); !held.(ed25519.PublicKey).Equal(testkit.Must(d.Open(t.Context(), "id.02")).Public()) {
 		t.Error("a key was generated although the URI names one")
 	}
 	for _, id := range []string{"without-id", "stable.apt", "next", "id.04"} {
@@ -156,9 +147,9 @@ func TestAKeyThatWasReplacedDoesNotSign(t *testing.T) {
 	hsm := pkcs11test.New(t, "signing")
 	d := open(t, config(t, hsm.URI("")))
 	check(t, d.Import(t.Context(), "release", oldKey))
-	k := must(d.Open(t.Context(), "release"))(t)
+	k := testkit.Must(d.Open(t.Context(), "release"))
 	hsm.Tool(t, "--delete-object", "--type", "privkey", "--label", "release")
-	must(d.Generate(t.Context(), "release", pkcs11.Ed25519))(t)
+	testkit.Must(d.Generate(t.Context(), "release", pkcs11.Ed25519))
 	_, err := k.Sign(t.Context(), digest)
 	expect(t, err, key.ErrMisconfigured, "another key")
 }
@@ -171,7 +162,7 @@ func TestOnlyOneTokenMayMatch(t *testing.T) {
 	expect(t, health(t, open(t, config(t, hsm.URI("token=other"))), "a"), key.ErrUnavailable, `has: "twin", "twin", "with space"`)
 	serial := regexp.MustCompile(`(?s)token label +: twin.*?serial num +: (\w+)`).FindStringSubmatch(hsm.Slots(t))[1]
 	for _, selection := range []string{"token=twin;serial=" + serial, "model=SoftHSM%20v2;manufacturer=SoftHSM%20project;token=with%20space"} {
-		if !must(pkcs11.RequiresPIN(t.Context(), config(t, hsm.URI(selection))))(t) {
+		if !testkit.Must(pkcs11.RequiresPIN(t.Context(), config(t, hsm.URI(selection)))) {
 			t.Errorf("%s: expected that a PIN is required", selection)
 		}
 	}
@@ -182,14 +173,14 @@ func TestATokenThatIsPulledOutIsUnavailableUntilItIsBack(t *testing.T) {
 	hsm := pkcs11test.New(t, "signing")
 	d := open(t, config(t, hsm.URI("token=signing")))
 	check(t, d.Import(t.Context(), "release", oldKey))
-	k := must(d.Open(t.Context(), "release"))(t)
-	token, away := must(filepath.Glob(hsm.Tokens + "/*"))(t)[0], filepath.Join(t.TempDir(), "token")
+	k := testkit.Must(d.Open(t.Context(), "release"))
+	token, away := testkit.Must(filepath.Glob(hsm.Tokens + "/*"))[0], filepath.Join(t.TempDir(), "token")
 	check(t, os.Rename(token, away))
 	expect(t, health(t, d, "release"), key.ErrUnavailable, "no initialized token")
 	_, err := k.Sign(t.Context(), digest)
 	expect(t, err, key.ErrUnavailable, "connect the token")
 	check(t, os.Rename(away, token))
-	must(k.Sign(t.Context(), digest))(t)
+	testkit.Must(k.Sign(t.Context(), digest))
 }
 
 func TestWhatIsMissingForTheModuleIsNamed(t *testing.T) {

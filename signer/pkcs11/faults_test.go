@@ -17,6 +17,7 @@ import (
 
 	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/internal/pin"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/signer/key"
 	"github.com/reprosign/reprosign/signer/pkcs11"
 	"github.com/reprosign/reprosign/signer/pkcs11/pkcs11test"
@@ -60,7 +61,7 @@ func newFaulty(t *testing.T) *faulty {
 	f.config = config(t, f.URI("token=signing"))
 	d := open(t, f.config)
 	check(t, errors.Join(d.Import(t.Context(), "release", oldKey), d.Close()))
-	f.config.URI.Module = must(faultyModule())(t)
+	f.config.URI.Module = testkit.Must(faultyModule())
 	f.config.URI.Env = append(f.config.URI.Env, "REAL="+f.Module, "FAULTS="+f.orders)
 	return f
 }
@@ -147,15 +148,15 @@ func TestAPINThatIsMissingIsAskedForOnlyIfTheTokenRequiresIt(t *testing.T) {
 func TestSigningGoesOnAfterTheModuleHasFailed(t *testing.T) {
 	t.Parallel()
 	f := newFaulty(t)
-	k := must(open(t, f.config).Open(t.Context(), "release"))(t)
-	must(k.Sign(t.Context(), digest))(t)
+	k := testkit.Must(open(t, f.config).Open(t.Context(), "release"))
+	testkit.Must(k.Sign(t.Context(), digest))
 	f.expectLogins(t, 1)
 	for _, c := range []struct {
 		order string
 		value int
 	}{{"C_Sign.once", crash}, {"C_Sign.once", 0xb0}, {"logout.once", 1}} {
 		f.order(t, c.order, c.value)
-		must(k.Sign(t.Context(), digest))(t)
+		testkit.Must(k.Sign(t.Context(), digest))
 		f.expectLogins(t, 1)
 	}
 	for _, c := range []struct {
@@ -173,7 +174,7 @@ func TestSigningGoesOnAfterTheModuleHasFailed(t *testing.T) {
 		expect(t, err, c.kind, c.reason)
 	}
 	f.order(t, "C_Sign", 0)
-	must(k.Sign(t.Context(), digest))(t)
+	testkit.Must(k.Sign(t.Context(), digest))
 	f.order(t, "forbidden.once", 1)
 	_, err := k.Sign(t.Context(), digest)
 	expect(t, err, key.ErrMisconfigured, "not permitted to sign")
@@ -206,7 +207,7 @@ func TestGivingUpDuringALoginLeavesNoMark(t *testing.T) {
 		_, err := d.Signatures(ctx, "release")
 		result <- err
 	}()
-	held := must(os.OpenFile(gate, os.O_WRONLY, 0))(t) // opens when the module is in C_Login
+	held := testkit.Must(os.OpenFile(gate, os.O_WRONLY, 0)) // opens when the module is in C_Login
 	cancel()
 	expect(t, <-result, context.Canceled, "")
 	go func() { result <- d.Close() }()

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/signer/pkcs11"
 )
 
@@ -37,7 +38,7 @@ func TestBadURIsAreRefusedWithoutTheirValues(t *testing.T) {
 }
 
 func TestTheQueryNamesTheModuleAndItsVariables(t *testing.T) {
-	u := must(pkcs11.ParseURI("pkcs11:token=a%3b;slot-id=07?module-path=/lib/a+b%26.so&module-env=A=/b=c&module-env=D="))(t)
+	u := testkit.Must(pkcs11.ParseURI("pkcs11:token=a%3b;slot-id=07?module-path=/lib/a+b%26.so&module-env=A=/b=c&module-env=D="))
 	if u.Module != "/lib/a+b&.so" || !slices.Equal(u.Env, []string{"A=/b=c", "D="}) {
 		t.Errorf("got %+v", u)
 	}
