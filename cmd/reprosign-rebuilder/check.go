@@ -64,6 +64,9 @@ func levelOf(box *sandbox.Sandbox) string {
 	if box == nil {
 		return ""
 	}
+	if cause := box.Report().Cause(); cause != "" {
+		return fmt.Sprintf("%s, so builds can use the network (%s)", box.Level(), cause)
+	}
 	return string(box.Level())
 }
 
@@ -105,7 +108,7 @@ func voter(version *policy.Version, key attest.VerifierKey, now attest.Time) (st
 
 // environments checks what build environments need.
 func environments(ctx context.Context, c *program.Checkup, s settings, box *sandbox.Sandbox) {
-	err := box.CheckRoots(ctx)
+	err := withAdvice(box.CheckRoots(ctx))
 	if s.Packages.Dir == "" {
 		err = errors.New("setting packages.dir is empty, so recipes with a build environment fail here")
 	}

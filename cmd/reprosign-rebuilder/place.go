@@ -16,6 +16,7 @@ import (
 	"github.com/reprosign/reprosign/cmd/internal/backends"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/config"
+	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/internal/program"
 	"github.com/reprosign/reprosign/rebuilder"
 	"github.com/reprosign/reprosign/rebuilder/backend"
@@ -105,10 +106,19 @@ func openSandbox(ctx context.Context, s settings, log *slog.Logger) (*sandbox.Sa
 	if err != nil {
 		return nil, err
 	}
-	return sandbox.Open(ctx, sandbox.Config{
+	box, err := sandbox.Open(ctx, sandbox.Config{
 		Level: level, Insecure: s.Sandbox.Insecure, WorkDir: s.Sandbox.WorkDir, Secrets: secrets, Sockets: sockets,
 		ReadOnly: s.Sandbox.ReadOnly, UIDBase: uint32(s.Sandbox.UIDBase), UIDCount: uint32(s.Sandbox.UIDCount), Log: log,
 	})
+	return box, withAdvice(err)
+}
+
+// withAdvice puts an error's advice into its text, which is all that a log or a check shows.
+func withAdvice(err error) error {
+	for _, advice := range failure.Advice(err) {
+		err = fmt.Errorf("%w; %s", err, advice)
+	}
+	return err
 }
 
 // secrets are the files and directories that no build may read, by absolute

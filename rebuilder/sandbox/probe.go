@@ -1,6 +1,7 @@
 package sandbox
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -8,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -18,29 +20,6 @@ import (
 
 // probeTimeout bounds one level's probe. It takes some 50 ms where it works.
 const probeTimeout = 30 * time.Second
-
-// Report is what a probe found.
-type Report struct {
-	// Level is the strongest level that works, or None.
-	Level attest.Isolation
-	// Refused holds the reason for each level that was tried and does not work, strongest first.
-	Refused []Refusal
-}
-
-// Refusal says why a level cannot be used on this host.
-type Refusal struct {
-	Level  attest.Isolation
-	Reason error
-}
-
-// Err joins the reasons; it is nil when nothing was refused.
-func (r Report) Err() error {
-	errs := make([]error, 0, len(r.Refused))
-	for _, f := range r.Refused {
-		errs = append(errs, fmt.Errorf("%s: %w", f.Level, f.Reason))
-	}
-	return errors.Join(errs...)
-}
 
 // candidates are the levels worth trying, strongest first. A root agent does not use userns: its builds would be root to
 // the kernel. An ordinary user cannot change the uid.
@@ -96,18 +75,41 @@ done
 grep -q '^CapEff:[[:space:]]*0*$' /proc/self/status || echo "broken the build has capabilities"
 grep -q '^NoNewPrivs:[[:space:]]*1$' /proc/self/status || echo "broken the build can gain privileges"
 for ns in mnt pid net ipc uts user; do echo "ns $ns $(readlink /proc/self/ns/$ns)"; done
-tail -n +3 /proc/net/dev | while IFS=: read -r dev _; do echo "dev" $dev; done
 echo "uid $(id -u)"
 kill -0 "$agent" 2>/dev/null && echo "signal agent"
 echo end
 `
 
-func probeLevel(ctx context.Context, box *Sandbox) error {
-	if namespaces(box.level) && !filepath.IsAbs(box.tools.bwrap) {
-		return errors.New("bubblewrap is not installed (package bubblewrap)")
+// checkHost says what the level lacks here, as far as that is known without running anything.
+func (b *Sandbox) checkHost() error {
+	if namespaces(b.level) {
+		if err := requireTool("bwrap", "bubblewrap"); err != nil {
+			return err
+		}
 	}
-	if !filepath.IsAbs(box.tools.prlimit) || !filepath.IsAbs(box.tools.setpriv) {
-		return errors.New("setpriv and prlimit are not installed (package util-linux)")
+	if ownUID(b.level) {
+		if err := thisHost().checkUIDs(b.cfg.uids()); err != nil {
+			return err
+		}
+	}
+	return cmp.Or(requireTool("setpriv", "util-linux"), requireTool("prlimit", "util-linux"))
+}
+
+// bwrapMessage finds the line with which bubblewrap ends, without its own guess at the reason.
+var bwrapMessage = regexp.MustCompile(`(?m)bwrap: (.*?)(, likely because.*)?$`)
+
+// explainSetup reduces a failure of bubblewrap to its message, and adds advice.
+func explainSetup(err error) error {
+	match := bwrapMessage.FindStringSubmatch(err.Error())
+	if match == nil {
+		return err
+	}
+	return &advisedError{errors.New(match[1]), thisHost().namespaceAdvice(match[1])}
+}
+
+func probeLevel(ctx context.Context, box *Sandbox) error {
+	if err := box.checkHost(); err != nil {
+		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
@@ -152,7 +154,7 @@ func probeLevel(ctx context.Context, box *Sandbox) error {
 	args := []string{"/bin/sh", "-c", attempts, "sh", secret, strconv.Itoa(os.Getpid()), bait}
 	result, err := slot.Run(ctx, Spec{Command: append(args, box.cfg.Secrets...), Mounts: mounts, Log: &said})
 	if err != nil {
-		return fmt.Errorf("%w\n%s", err, said.String())
+		return explainSetup(fmt.Errorf("%w\n%s", err, said.String()))
 	}
 	if !result.OK() {
 		return fmt.Errorf("probe ended with status %d: %s", result.ExitCode, said.String())
@@ -179,10 +181,6 @@ func judge(level attest.Isolation, said string, slot *Slot) error {
 				errs = append(errs, fmt.Errorf("reading the agent's namespaces: %w", err))
 			}
 			shared[name] = own == id || id == ""
-		case "dev":
-			if namespaces(level) && rest != "lo" {
-				errs = append(errs, fmt.Errorf("the build sees network device %s", rest))
-			}
 		case "uid":
 			if want := strconv.FormatUint(uint64(slot.insideID()), 10); rest != want {
 				errs = append(errs, fmt.Errorf("the build runs as uid %s, not %s", rest, want))
@@ -195,6 +193,7 @@ func judge(level attest.Isolation, said string, slot *Slot) error {
 		errs = append(errs, fmt.Errorf("the probe ended early: %q", said))
 	}
 	if namespaces(level) {
+		// A new network namespace leads nowhere. Its devices say nothing: Linux adds an idle one for each tunnel driver.
 		for _, name := range []string{"mnt", "pid", "net", "ipc", "uts"} {
 			if shared[name] {
 				errs = append(errs, fmt.Errorf("the build shares the agent's %s namespace", name))

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -15,10 +14,10 @@ import (
 )
 
 // ErrNoRoots means that commands cannot have a root directory of their own here.
-var ErrNoRoots = errors.New("this agent cannot install build environments")
+var ErrNoRoots = errors.New("build environments cannot be installed on this machine")
 
 // errNoNamespaces is an [ErrNoRoots].
-var errNoNamespaces = fmt.Errorf("%w: they require isolation by namespaces (level bwrap or userns)", ErrNoRoots)
+var errNoNamespaces = fmt.Errorf("%w: they require namespaces", ErrNoRoots)
 
 // rootTools are where every distribution has these programs.
 var rootTools = tools{setpriv: "/usr/bin/setpriv", prlimit: "/usr/bin/prlimit", env: "/usr/bin/env"}
@@ -146,29 +145,27 @@ func RemoveRoot(ctx context.Context, dir string) error {
 	return nil
 }
 
-// CheckRoots reports why commands cannot have a root directory of their own here, and what the operator has to do.
-// The error wraps [ErrNoRoots].
+// CheckRoots reports why commands cannot have a root directory of their own here, in one line. The error wraps
+// [ErrNoRoots], and an error whose method Advice says what the operator has to do.
 func (b *Sandbox) CheckRoots(ctx context.Context) error {
 	if !namespaces(b.level) {
-		return errNoNamespaces
+		if len(b.report.Refused) == 0 {
+			return &advisedError{errNoNamespaces, "set the isolation level to auto"}
+		}
+		return fmt.Errorf("%w (%w)", errNoNamespaces, b.report.summary())
 	}
 	// The first packages are unpacked with tar and xz, find and xargs share files, and unshare enters an image.
 	for program, pkg := range map[string]string{"tar": "tar", "xz": "xz-utils", "find": "findutils", "xargs": "findutils", "unshare": "util-linux"} {
-		if !filepath.IsAbs(findTool(program)) {
-			return fmt.Errorf("%w: %s is not installed (package %s)", ErrNoRoots, program, pkg)
+		if err := requireTool(program, pkg); err != nil {
+			return fmt.Errorf("%w: %w", ErrNoRoots, err)
 		}
 	}
 	if b.level == attest.IsolationBwrap {
 		return nil
 	}
-	argv := append(slices.Clone(asRoot), "/bin/chown", "--version")
-	out, err := exec.CommandContext(ctx, argv[0], argv[1:]...).CombinedOutput()
-	if ctx.Err() != nil {
+	_, err := overRoots(ctx, nil, "/bin/true")
+	if err == nil || ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
-	if err != nil {
-		return fmt.Errorf("%w: this user cannot use subordinate uids: with systemd, install root-agent.conf; without it, install the package uidmap, "+
-			"and give the user 65536 of them (usermod --add-subuids 100000-165535 --add-subgids 100000-165535 USER): %w: %s", ErrNoRoots, err, out)
-	}
-	return nil
+	return &advisedError{fmt.Errorf("%w: they require subordinate user and group ids (%w)", ErrNoRoots, err), thisHost().subordinateAdvice()}
 }

@@ -15,7 +15,7 @@ import (
 )
 
 // ErrInsecure means that no level stronger than none works here and that Config.Insecure does not name it.
-var ErrInsecure = errors.New("no isolation works on this host; fix the reported problems, or set `insecure`, with which votes never count")
+var ErrInsecure = errors.New("no isolation works on this host")
 
 // Where uids are taken from when the configuration names no range: above those of people and below those that container
 // runtimes hand out by default.
@@ -44,7 +44,8 @@ type Config struct {
 	// ReadOnly are host paths that builds see in addition to the system's, at the same place: toolchains in /opt.
 	ReadOnly []string
 	// UIDBase and UIDCount are the range of uids a root agent takes for builds, each DefaultUID… if it is zero. No account
-	// or other program may use it; agents of one host may share it.
+	// or other program may use it; agents of one host may share it. In a container that lacks the default range,
+	// it begins at 60800.
 	UIDBase, UIDCount uint32
 	// LockDir holds one lock file per uid in use (root agents only).
 	LockDir string
@@ -66,7 +67,8 @@ type Sandbox struct {
 type tools struct{ bwrap, setpriv, prlimit, env, unshare string }
 
 // Open probes and returns a sandbox of the demanded or the strongest working level. The error is ErrInsecure when that
-// would be none without Insecure; it then lists the reason for every refused level.
+// would be none without Insecure; it then lists the reason for every refused level, and has a method Advice that
+// returns [Report.Advice]. If a stronger level was refused, Open logs a warning.
 func Open(ctx context.Context, cfg Config) (*Sandbox, error) {
 	cfg, err := cfg.withDefaults()
 	if err != nil {
@@ -76,7 +78,7 @@ func Open(ctx context.Context, cfg Config) (*Sandbox, error) {
 		return nil, fmt.Errorf("isolation level %q is unknown, expected none, uid, userns or bwrap", cfg.Level)
 	}
 	if cfg.Level == attest.IsolationNone && !cfg.Insecure {
-		return nil, ErrInsecure
+		return nil, fmt.Errorf("%w at level none; choose another level, or set `insecure`, with which votes never count", ErrInsecure)
 	}
 	if err := removeAbandoned(ctx, cfg); err != nil {
 		return nil, fmt.Errorf("removing builds that an agent abandoned: %w", err)
@@ -86,14 +88,18 @@ func Open(ctx context.Context, cfg Config) (*Sandbox, error) {
 		return nil, fmt.Errorf("probing isolation levels: %w", err)
 	}
 	if report.Level == attest.IsolationNone && !cfg.Insecure {
-		return nil, fmt.Errorf("%w: %w", ErrInsecure, report.Err())
+		return nil, fmt.Errorf("%w: %w", ErrInsecure, report.summary())
 	}
 	if cfg.Level != Auto && report.Level != cfg.Level {
-		return nil, fmt.Errorf("isolation level %v does not work here: %w", cfg.Level, report.Err())
+		return nil, fmt.Errorf("isolation level %v does not work here: %w", cfg.Level, report.summary())
 	}
 	box := newSandbox(cfg, report.Level)
 	if err := box.checkSockets(Spec{}); err != nil {
 		return nil, errors.Join(err, report.Err())
+	}
+	if len(report.Refused) > 0 {
+		cfg.Log.WarnContext(ctx, "isolation is reduced: builds can use the network, and build environments cannot be installed",
+			slog.Any("isolation", report.Level), slog.String("cause", report.Cause()), slog.String("advice", report.Advice()))
 	}
 	if report.Level == attest.IsolationNone {
 		cfg.Log.WarnContext(ctx, "builds are not isolated, votes of this agent never count")
@@ -123,15 +129,14 @@ func (cfg Config) withDefaults() (Config, error) {
 		return cfg, fmt.Errorf("sandbox work directory: %w", err)
 	}
 	cfg.WorkDir = work
-	if cfg.UIDBase == 0 {
-		cfg.UIDBase = DefaultUIDBase
-	}
 	if cfg.UIDCount == 0 {
 		cfg.UIDCount = DefaultUIDCount
 	}
-	// The highest uids are reserved (2³²-1 is no uid at all).
-	if cfg.UIDBase < leastUID || uint64(cfg.UIDBase)+uint64(cfg.UIDCount) > 1<<31 {
-		return cfg, fmt.Errorf("build uids %d+%d: the range must be between 65536 and 2147483647", cfg.UIDBase, cfg.UIDCount)
+	if cfg.UIDBase == 0 {
+		cfg.UIDBase = thisHost().defaultUIDBase(cfg.UIDCount)
+	}
+	if !cfg.uids().forBuilds() {
+		return cfg, fmt.Errorf("build uids %v: the range must be within %v or %v", cfg.uids(), highUIDs, spareUIDs)
 	}
 	if cfg.LockDir == "" {
 		cfg.LockDir = DefaultLockDir

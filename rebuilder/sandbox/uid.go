@@ -17,9 +17,6 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// leastUID is the first uid that a build may have. Below are accounts of people and services.
-const leastUID = 65_536
-
 // claimGrace is more than the kernel needs to end the process that holds a dead agent's claim.
 const claimGrace = 2 * time.Second
 
@@ -112,7 +109,7 @@ func endAbandoned(ctx context.Context, lockDir, dir string) error {
 	if err := unix.Stat(dir, &stat); err != nil {
 		return err
 	}
-	if os.Geteuid() != 0 || stat.Gid < leastUID {
+	if id := (idRange{uint64(stat.Gid), 1}); os.Geteuid() != 0 || !id.forBuilds() || thisHost().checkUIDs(id) != nil {
 		return nil // the build had no uid of its own
 	}
 	// The dead agent's own claim may end a moment after it.

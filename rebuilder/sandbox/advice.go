@@ -1,0 +1,79 @@
+package sandbox
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// advisedError is an error with what to do about it on this machine.
+type advisedError struct {
+	error
+	advice string
+}
+
+// Unwrap implements errors.Unwrap.
+func (e *advisedError) Unwrap() error { return e.error }
+
+// Advice is what commands print after the error. It may be empty.
+func (e *advisedError) Advice() string { return e.advice }
+
+// requireTool fails unless a program is installed.
+func requireTool(program, pkg string) error {
+	if thisHost().has(program) {
+		return nil
+	}
+	return &advisedError{fmt.Errorf("%s is not installed", program), "install the package " + pkg}
+}
+
+// An AppArmor profile for bubblewrap alone would not do: unshare creates the user namespaces of build environments.
+const appArmorAdvice = "AppArmor restricts user namespaces: allow them for all programs until the next boot with " +
+	"`sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0`, or run this as root"
+
+func (h host) restrictedByAppArmor() bool {
+	return h.read("/proc/sys/kernel/apparmor_restrict_unprivileged_userns") == "1"
+}
+
+// namespaceAdvice is for the likeliest reason why bubblewrap ended with this message.
+func (h host) namespaceAdvice(message string) string {
+	switch {
+	case strings.Contains(message, "Unknown option"):
+		return "install bubblewrap 0.8 or later"
+	case h.uid == 0:
+		return "root requires CAP_SYS_ADMIN and the right to mount: start a container with --privileged"
+	case h.exists("/.dockerenv") || h.exists("/run/.containerenv"):
+		// A container shows the kernel's settings too, but changing them would not lift its own limits.
+		return "run this as root of the container; for build environments, also start it with --privileged"
+	case h.restrictedByAppArmor():
+		return appArmorAdvice
+	case h.read("/proc/sys/kernel/unprivileged_userns_clone") == "0":
+		return "user namespaces are turned off: allow them with `sudo sysctl kernel.unprivileged_userns_clone=1`, or run this as root"
+	case h.read("/proc/sys/user/max_user_namespaces") == "0":
+		return "user namespaces are turned off: allow them with `sudo sysctl user.max_user_namespaces=10000`, or run this as root"
+	}
+	return "this user may not create namespaces, as in most containers: run this as root"
+}
+
+// subordinateAdvice is for the likeliest reason why the user cannot use subordinate ids.
+func (h host) subordinateAdvice() string {
+	example := idRange{1_000_000, 65_536}
+	switch {
+	case strings.Contains(h.read("/proc/self/status"), "NoNewPrivs:\t1"):
+		return "newuidmap may not gain privileges here: run this as root; for an agent under systemd, install root-agent.conf"
+	case !h.maps(example):
+		return "this container has too few user ids to give some to a user: run this as root"
+	case !h.has("newuidmap") || !h.has("newgidmap"):
+		return "install the programs newuidmap and newgidmap (package uidmap on Debian and Ubuntu)"
+	case !h.listedIn("/etc/subuid") || !h.listedIn("/etc/subgid"):
+		return fmt.Sprintf("add a range that /etc/subuid and /etc/subgid give to nobody else, for example with "+
+			"`sudo usermod --add-subuids %v --add-subgids %v %s`", example, example, h.user)
+	case h.restrictedByAppArmor():
+		return appArmorAdvice
+	}
+	return "find out why `unshare --map-auto --map-root-user true` fails, or run this as root"
+}
+
+func (h host) listedIn(file string) bool {
+	return slices.ContainsFunc(h.table(file), func(row []string) bool { return row[0] == h.user || row[0] == strconv.Itoa(h.uid) })
+}

@@ -1,0 +1,49 @@
+package sandbox
+
+import (
+	"os"
+	"os/user"
+	"path/filepath"
+	"strconv"
+	"strings"
+)
+
+// host is what advice and the choice of uids depend on.
+type host struct {
+	uid    int
+	user   string // the name, or else the uid
+	has    func(program string) bool
+	exists func(file string) bool
+	read   func(file string) string // empty if it cannot be read
+}
+
+func thisHost() host {
+	h := host{
+		uid:  os.Geteuid(),
+		user: strconv.Itoa(os.Geteuid()),
+		has:  func(program string) bool { return filepath.IsAbs(findTool(program)) },
+		exists: func(file string) bool {
+			_, err := os.Stat(file)
+			return err == nil
+		},
+		read: func(file string) string {
+			data, _ := os.ReadFile(file)
+			return strings.TrimSpace(string(data))
+		},
+	}
+	if u, err := user.Current(); err == nil {
+		h.user = u.Username
+	}
+	return h
+}
+
+// table returns the lines of a file such as /etc/passwd that have at least three fields.
+func (h host) table(file string) [][]string {
+	var rows [][]string
+	for line := range strings.Lines(h.read(file)) {
+		if row := strings.Split(strings.TrimSpace(line), ":"); len(row) >= 3 {
+			rows = append(rows, row)
+		}
+	}
+	return rows
+}

@@ -1,0 +1,53 @@
+package sandbox
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest"
+)
+
+// Report is what a probe found.
+type Report struct {
+	// Level is the strongest level that works, or None.
+	Level attest.Isolation
+	// Refused holds the reason for each level that was tried and does not work, strongest first.
+	Refused []Refusal
+}
+
+// Refusal says why a level cannot be used on this host.
+type Refusal struct {
+	Level  attest.Isolation
+	Reason error
+}
+
+// Err joins the reasons; it is nil when nothing was refused.
+func (r Report) Err() error {
+	errs := make([]error, 0, len(r.Refused))
+	for _, f := range r.Refused {
+		errs = append(errs, fmt.Errorf("%s: %w", f.Level, f.Reason))
+	}
+	return errors.Join(errs...)
+}
+
+// Cause says in one line why stronger levels were refused. It is empty when nothing was refused.
+func (r Report) Cause() string {
+	var causes []string
+	for _, f := range r.Refused {
+		reason := strings.ReplaceAll(strings.TrimSpace(f.Reason.Error()), "\n", ", ")
+		causes = append(causes, fmt.Sprintf("level %s: %s", f.Level, reason))
+	}
+	return strings.Join(causes, "; ")
+}
+
+// Advice says what to do on this machine to get a stronger level. It is empty if [Report.Cause] says all that is known.
+func (r Report) Advice() string {
+	if advised, ok := errors.AsType[*advisedError](r.Err()); ok {
+		return advised.advice
+	}
+	return ""
+}
+
+// summary is the cause as an error with the advice.
+func (r Report) summary() error { return &advisedError{errors.New(r.Cause()), r.Advice()} }
