@@ -1,6 +1,7 @@
 package testkit
 
 import (
+	"fmt"
 	"os"
 	"os/exec"
 	"sync"
@@ -44,7 +45,15 @@ func (p Privilege) Granted() bool { return p.granted() }
 // Require skips the test unless this process has the privilege. No test is skipped in another way.
 func Require(t testing.TB, p Privilege) {
 	t.Helper()
-	if !p.Granted() {
-		t.Skip("requires " + p.name)
+	if p.Granted() {
+		return
 	}
+	// go test shows a skip only with -v. .ci/test reports those in this file.
+	if path := os.Getenv("TEST_SKIPS"); path != "" {
+		file, err := os.OpenFile(path, os.O_WRONLY|os.O_APPEND, 0)
+		Check(t, err)
+		_, err = fmt.Fprintln(file, p.name)
+		Check(t, err, file.Close())
+	}
+	t.Skip("requires " + p.name)
 }

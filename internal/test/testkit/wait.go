@@ -7,7 +7,7 @@ import (
 )
 
 // Patience limits every wait. It ends a test that hangs, and says nothing about speed.
-const Patience = 2 * time.Minute
+const Patience = 3 * time.Minute
 
 // The pause between two checks grows, so that a short wait ends soon and a long one leaves the
 // processor to others.

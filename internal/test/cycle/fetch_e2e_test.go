@@ -1,0 +1,247 @@
+//go:build e2e
+
+package cycle_test
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/coordinator/store"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/failure"
+	"github.com/reprosign/reprosign/internal/test/harness"
+	"github.com/reprosign/reprosign/internal/test/testkit"
+	"github.com/reprosign/reprosign/signer"
+)
+
+// run runs reprosign, and wants this exit status.
+func (d *depot) run(t *testing.T, status int, args ...string) string {
+	t.Helper()
+	c := d.command(t, args...)
+	out, err := c.CombinedOutput()
+	if c.ProcessState == nil || c.ProcessState.ExitCode() != status {
+		t.Fatalf("reprosign %s: %v, want exit status %d:\n%s", strings.Join(args, " "), err, status, out)
+	}
+	return string(out)
+}
+
+func (d *depot) get(t *testing.T, status int, release attest.Digest, dir string, more ...string) string {
+	t.Helper()
+	return d.run(t, status, append([]string{"fetch", release.String(), "--out", dir, "--timeout=2m"}, more...)...)
+}
+
+// wantFiles compares the names in a directory.
+func (d *depot) wantFiles(t *testing.T, dir string, want ...string) {
+	t.Helper()
+	entries, err := os.ReadDir(filepath.Join(d.work, dir))
+	testkit.Check(t, err)
+	var got []string
+	for _, e := range entries {
+		got = append(got, e.Name())
+	}
+	if slices.Sort(want); !slices.Equal(got, want) {
+		t.Errorf("%s has %v, want %v", dir, got, want)
+	}
+}
+
+func TestE2EReleasesShareADirectoryAndNoOtherFileIsReplaced(t *testing.T) {
+	t.Parallel()
+	second, _ := harness.AnotherCertificate(t)
+	d := newDepot(t, harness.Options{Also: []signer.Certificate{second}, Change: func(p *policy.Policy) {
+		c := p.Suites[0].Certificates[0]
+		c.Fingerprint = second.Certificate.Fingerprint()
+		p.Suites[0].Certificates = append(p.Suites[0].Certificates, c)
+	}})
+	empty, shared, own := output{"empty", 0}, output{"hello.tar", 3*bus.MaxPiece + 1}, output{"own", 10}
+	one, two := d.release(t, "1.0", empty, shared), d.release(t, "2.0", shared, own)
+	harness.Expect(t, d.get(t, failure.Timeout, one, "dist", "--timeout=0"), "no agent of ", "have lost them", "put them into dist")
+
+	// The publisher's own copy needs no agent, whatever its name.
+	shared.writeTo(t, filepath.Join(d.work, "mine", shared.name))
+	d.run(t, 0, "wait", "mine/hello.tar", "--out", "copied")
+	d.run(t, 0, "verify", "--dir", "copied")
+
+	d.serveOutputs(t)
+	harness.Expect(t, d.get(t, 0, one, "dist"), "progress: downloading hello.tar", "ok: dist/hello.tar")
+	if out := d.get(t, 0, two, "dist") + d.get(t, 0, one, "dist"); strings.Contains(out, "downloading hello.tar") {
+		t.Errorf("a file that is there is downloaded again:\n%s", out)
+	}
+	d.wantFiles(t, "dist", "empty", "empty.asc", "hello.tar", "hello.tar.asc", "own", "own.asc", one.String()+".evidence.json", two.String()+".evidence.json")
+	d.run(t, 0, "verify", "--dir", "dist")
+	for _, certificate := range [][]byte{d.Certificate.Armor(), second.Certificate.Armor()} {
+		keyring := filepath.Join(d.work, "certificate.asc")
+		testkit.Check(t, os.WriteFile(keyring, certificate, 0o644))
+		path := filepath.Join(d.work, "dist", shared.name)
+		if out, err := exec.CommandContext(t.Context(), "sqv", "--keyring", keyring, path+".asc", path).CombinedOutput(); err != nil {
+			t.Errorf("sqv: %v\n%s", err, out)
+		}
+	}
+
+	for _, name := range []string{"own", "own.asc", two.String() + ".evidence.json"} {
+		dir := "with-" + name
+		output{"other", own.size}.writeTo(t, filepath.Join(d.work, dir, name))
+		harness.Expect(t, d.get(t, failure.Failed, two, dir), name+" exists, is not the file of this release")
+		d.wantFiles(t, dir, name)
+	}
+	outdated, err := os.ReadFile(filepath.Join(d.work, "dist/empty.asc"))
+	testkit.Check(t, err)
+	testkit.Check(t, os.WriteFile(filepath.Join(d.work, "dist/own.asc"), outdated, 0o644))
+	harness.Expect(t, d.get(t, 0, two, "dist"), "own.asc was from an earlier download")
+	d.run(t, 0, "verify", "--dir", "dist")
+
+	content, err := io.ReadAll(own.content())
+	testkit.Check(t, err)
+	withdrawAndSettle(t, d.Installation, fileWithdrawal(t, attest.SHA256(content), d.Admins[0]))
+	d.get(t, failure.Refused, two, "withdrawn")
+	withdrawAndSettle(t, d.Installation, withdrawal(t, one, attest.RoleAdmin, d.Admins[0]))
+	d.get(t, failure.Refused, one, "withdrawn")
+	if left, _ := filepath.Glob(filepath.Join(d.work, "withdrawn/*")); left != nil {
+		t.Errorf("withdrawn releases left %v", left)
+	}
+}
+
+// tampering is a store whose answers about artifacts a test can hold back or change.
+type tampering struct {
+	*store.Writer
+
+	piece *atomic.Pointer[func(bus.ArtifactPiece, []byte) (available bool)]
+	state *atomic.Pointer[func(*coordinator.DeliveryState)]
+}
+
+func (s tampering) ArtifactPiece(ctx context.Context, p bus.ArtifactPiece) ([]byte, error) {
+	data, err := s.Writer.ArtifactPiece(ctx, p)
+	if change := s.piece.Load(); change != nil && err == nil && !(*change)(p, data) {
+		err = coordinator.ErrUnavailable
+	}
+	return data, err
+}
+
+func (s tampering) RequestArtifacts(ctx context.Context, q bus.DeliveryRequest, limit int64) (coordinator.DeliveryState, error) {
+	d, err := s.Writer.RequestArtifacts(ctx, q, limit)
+	if change := s.state.Load(); change != nil && q.Names != nil {
+		(*change)(&d)
+	}
+	return d, err
+}
+
+// startFetch starts a download into dist, and returns when it has said something.
+func (d *depot) startFetch(t *testing.T, release attest.Digest, until string) *exec.Cmd {
+	t.Helper()
+	c := d.command(t, "fetch", release.String(), "--out", "dist", "--timeout=2m")
+	stderr, err := c.StderrPipe()
+	testkit.Check(t, err)
+	testkit.Check(t, c.Start())
+	var said strings.Builder
+	for lines := bufio.NewScanner(io.TeeReader(stderr, &said)); !strings.Contains(said.String(), until); {
+		if !lines.Scan() {
+			t.Fatalf("the command did not say %q:\n%s", until, said.String())
+		}
+	}
+	return c
+}
+
+func TestE2EADownloadSurvivesFaultsOrEndsWithTheirCause(t *testing.T) {
+	t.Parallel()
+	var piece atomic.Pointer[func(bus.ArtifactPiece, []byte) bool]
+	var state atomic.Pointer[func(*coordinator.DeliveryState)]
+	d := newDepot(t, harness.Options{Store: func(s coordinator.Store) coordinator.Store {
+		writer, _ := s.(*store.Writer)
+		return tampering{writer, &piece, &state}
+	}})
+	large := output{"large", 20 << 20}
+	release := d.release(t, "1.0", large)
+
+	// The rebuilder that is asked first never sends anything.
+	_, err := d.PublisherConn.RequestArtifacts(t.Context(), d.Publisher.Name(), bus.DeliveryRequest{Release: release, Names: []string{large.name}})
+	testkit.Check(t, err)
+	idle := d.Rebuilders[1].Name()
+	if next, err := (bus.ExplainClient{Conn: d.Agents[idle], Rebuilder: idle}).OfferArtifacts(t.Context(), bus.Offer{Release: release}); next == nil {
+		t.Fatalf("%s is not asked: %v", idle, err)
+	}
+	d.serveOutputs(t)
+
+	piece.Store(new(func(p bus.ArtifactPiece, _ []byte) bool { return p.Number <= 10 }))
+	interrupted := d.startFetch(t, release, "downloading large")
+	testkit.Check(t, interrupted.Process.Signal(os.Interrupt))
+	if err := interrupted.Wait(); interrupted.ProcessState.ExitCode() != failure.Interrupted {
+		t.Errorf("after Ctrl-C: %v", err)
+	}
+	d.wantFiles(t, "dist")
+	killed := d.startFetch(t, release, "downloading large")
+	testkit.Check(t, killed.Process.Kill())
+	_ = killed.Wait()
+	d.run(t, failure.Unverified, "verify", "--dir", "dist")
+
+	lasting := d.startFetch(t, release, "downloading large")
+	d.RestartNATS(t, &d.Policy)
+	piece.Store(nil)
+	testkit.Check(t, lasting.Wait())
+	d.wantFiles(t, "dist", "large", "large.asc", release.String()+".evidence.json")
+	d.run(t, 0, "verify", "--dir", "dist")
+
+	full := d.command(t)
+	full.Args = []string{"unshare", "-rm", "sh", "-c", "mkdir full && mount -t tmpfs -o size=1m none full && ./reprosign fetch " + release.String() + " --out full; echo left: $(ls -A full)."}
+	full.Env = append(full.Env, "PATH="+os.Getenv("PATH"))
+	full.Path, err = exec.LookPath("unshare")
+	testkit.Check(t, err)
+	out, err := full.CombinedOutput()
+	testkit.Check(t, err)
+	harness.Expect(t, string(out), "no space left on device", "make room on the disk of full", "left: .")
+
+	piece.Store(new(func(_ bus.ArtifactPiece, data []byte) bool { data[0]++; return true }))
+	harness.Expect(t, d.get(t, failure.Failed, release, "changed"), "does not match its digest")
+	d.wantFiles(t, "changed")
+	var answers atomic.Int64
+	state.Store(new(func(s *coordinator.DeliveryState) { s.Stored, s.Uploaded = nil, answers.Add(1)%2*bus.MaxPiece }))
+	harness.Expect(t, d.get(t, failure.Timeout, release, "changed", "--timeout=0"), "does not advance")
+	state.Store(new(func(s *coordinator.DeliveryState) { s.Size = bus.MaxDelivery + 1 }))
+	harness.Expect(t, d.get(t, failure.Denied, release, "changed"), "the limit for downloads is 8 GiB", "put them into changed")
+}
+
+func TestE2EFilesThatNobodyHasEndTheDownload(t *testing.T) {
+	t.Parallel()
+	d := newDepot(t, harness.Options{})
+	gone := output{"gone", 10}
+	release := d.release(t, "1.0", gone)
+	testkit.Check(t, os.RemoveAll(d.outputs.Outputs(release)))
+	q := bus.DeliveryRequest{Release: release, Names: []string{gone.name}}
+	for _, key := range d.Rebuilders[1:] {
+		_, err := d.PublisherConn.RequestArtifacts(t.Context(), d.Publisher.Name(), q)
+		agent := bus.ExplainClient{Conn: d.Agents[key.Name()], Rebuilder: key.Name()}
+		_, offered := agent.OfferArtifacts(t.Context(), bus.Offer{Release: release})
+		_, missed := agent.OfferArtifacts(t.Context(), bus.Offer{Release: release, Missing: gone.name})
+		testkit.Check(t, errors.Join(err, offered, missed))
+	}
+	waiting := d.startFetch(t, release, "if no agent has them any more, get them from")
+	d.serveOutputs(t)
+	if waiting.Wait() == nil {
+		t.Error("the command that waited has succeeded")
+	}
+	harness.Expect(t, d.get(t, failure.Failed, release, "dist"), "no rebuilder has gone any more", "put them into dist")
+	gone.writeTo(t, filepath.Join(d.work, "dist", gone.name))
+	d.get(t, 0, release, "dist")
+	d.run(t, 0, "verify", "--dir", "dist")
+}
+
+func TestE2EAnOlderCoordinatorCompletesOnlyFilesThatAreThere(t *testing.T) {
+	t.Parallel()
+	d := newDepot(t, harness.Options{Store: func(s coordinator.Store) coordinator.Store { return struct{ coordinator.Store }{s} }})
+	file := output{"file", 10}
+	release := d.release(t, "1.0", file)
+	harness.Expect(t, d.get(t, failure.Failed, release, "dist"), "too old to deliver files", "upgrade them")
+	file.writeTo(t, filepath.Join(d.work, "dist", file.name))
+	d.get(t, 0, release, "dist")
+	d.run(t, 0, "verify", "--dir", "dist")
+}

@@ -1,0 +1,10 @@
+// Package cycle_test takes releases, indexes and approvals from the request to the signature.
+package cycle_test
+
+import (
+	"testing"
+
+	"github.com/reprosign/reprosign/internal/box/boxtest"
+)
+
+func TestMain(m *testing.M) { boxtest.Main(m) }

@@ -1,0 +1,224 @@
+//go:build e2e
+
+package cycle_test
+
+import (
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/archive/archivetest"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/failure"
+	"github.com/reprosign/reprosign/internal/gitsource"
+	"github.com/reprosign/reprosign/internal/gitsource/gitsourcetest"
+	"github.com/reprosign/reprosign/internal/test/harness"
+)
+
+// tagger submits tags to a real coordinator. The test gives the rebuilders' answers.
+type tagger struct {
+	*harness.Installation
+
+	shop     *harness.Workspace
+	packages *archivetest.Archive
+	key      *gitsourcetest.Key // that must sign the tags of the source "signed"
+}
+
+func newTagger(t *testing.T) *tagger {
+	t.Helper()
+	u := &tagger{packages: archivetest.New(t, "trixie"), key: gitsourcetest.NewSSHKey(t)}
+	u.packages.Stock(t)
+	for _, name := range []string{"git", "gzip", "tar"} {
+		u.packages.Add(t, archivetest.Package{Name: name, Version: "9"})
+	}
+	u.packages.Publish(t, time.Now())
+	keys, err := gitsource.ReadKeys(u.key.Public)
+	if err != nil {
+		t.Fatal(err)
+	}
+	u.Installation = harness.Start(t, harness.Options{Change: func(p *policy.Policy) {
+		s := &p.Suites[0]
+		s.Backends, s.Kinds, s.Tags = []string{"git"}, []string{"file"}, []policy.TagRule{{Source: "signed", Keys: keys}}
+		p.Archives, s.Archives = []policy.Archive{u.packages.Policy}, []string{"trixie"}
+		p.Publishers[0].Sources = []string{"*"}
+	}})
+	u.shop = (&harness.Repository{Installation: u.Installation, IndexCertificate: u.Certificate}).NewWorkspace(t)
+	u.shop.Write(t, "tmp/.keep", "")
+	u.shop.Environ = append(u.shop.Environ, "REPROSIGN_KEY=publisher.pem", "TMPDIR="+filepath.Join(u.shop.Dir, "tmp"))
+	return u
+}
+
+// submit requires an exit status and a text, and returns the release that the command has printed.
+func (u *tagger) submit(t *testing.T, status int, says string, args ...string) attest.Digest {
+	t.Helper()
+	out := u.shop.Run(t, status, append([]string{
+		"reprosign", "submit", "--suite", evidencetest.Suite, "--archive-keyring", u.packages.Keyring, "--cache", "cache",
+	}, args...)...)
+	if !strings.Contains(out, says) {
+		t.Errorf("%q does not say %q:\n%s", args, says, out)
+	}
+	if left, err := os.ReadDir(filepath.Join(u.shop.Dir, "tmp")); err != nil || len(left) != 1 {
+		t.Errorf("%q leaves temporary files: %v, %v", args, left, err)
+	}
+	release, _ := attest.ParseDigest(regexp.MustCompile(`(?m)^[0-9a-f]{64}$`).FindString(out)) // zero if it was refused
+	return release
+}
+
+// update changes the archive, so that the same command would make another request.
+func (u *tagger) update(t *testing.T, version string) {
+	t.Helper()
+	u.packages.Add(t, archivetest.Package{Name: "libc6", Version: version})
+	u.packages.Publish(t, time.Now())
+}
+
+func (u *tagger) fail(t *testing.T, release attest.Digest) {
+	t.Helper()
+	u.AwaitState(t, release, coordinator.Building)
+	reply, err := u.PublisherConn.Status(t.Context(), bus.StatusRequest{Release: release, Task: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for i := range u.Rebuilders {
+		u.Report(t, release, i, bus.SubmitRequest{Request: reply.Task.Request}, attest.BuildFailed, nil)
+	}
+	u.AwaitState(t, release, coordinator.Conflict)
+}
+
+func tagged(t *testing.T, file string) *gitsourcetest.Repository {
+	t.Helper()
+	r := gitsourcetest.New(t, map[string]string{".reprosign.yaml": file})
+	r.Tag("v1.0")
+	return r
+}
+
+func TestE2ESubmitOfATag(t *testing.T) {
+	t.Parallel()
+	u := newTagger(t)
+
+	t.Run("refuses what the agents would refuse", func(t *testing.T) {
+		server := httptest.NewServer(http.FileServerFS(os.DirFS(u.shop.Dir)))
+		defer server.Close()
+		digest := attest.SHA256([]byte("other")).String()
+		input := func(name string) string {
+			return "inputs: [{url: " + server.URL + "/" + name + ", sha256: '" + digest + "'}]"
+		}
+		for _, c := range []struct {
+			file, says string
+			status     int
+			flags      []string
+		}{
+			{"", "the tag was moved", failure.Usage, []string{"--commit", strings.Repeat("a", 40)}},
+			{"", "--commit is empty", failure.Usage, []string{"--commit="}},
+			{"", "2.0", failure.Usage, []string{"--version", "2.0"}},
+			{"", "other", failure.Usage, []string{"--source", "other"}},
+			{"", "reprosign suite add other --git", failure.Denied, []string{"--suite", "other"}},
+			{"", "builds from Git: --suite " + evidencetest.Suite, failure.Denied, []string{"--suite", "other"}},
+			{"", "are for a .dsc", failure.Usage, []string{"--build", "all"}},
+			{"packages: [nomake]", "no package is named nomake", failure.Usage, nil},
+			{"image: example.org/builder:1", "a tag can be moved", failure.Usage, nil},
+			{"image: example.org/builder@sha256:" + digest, "image", failure.Denied, nil},
+			{input("trust.json"), "expected " + digest, failure.Usage, nil},
+			{input("absent"), "404", failure.Failed, nil},
+		} {
+			u.submit(t, c.status, c.says, append(c.flags, tagged(t, "name: refused\n"+c.file).Dir)...)
+		}
+		r := tagged(t, "name: signed")
+		u.submit(t, failure.Denied, "requires a signed tag", r.Target("v1.0"))
+		stranger := gitsourcetest.NewSSHKey(t)
+		r.SignTag("v1.0", stranger)
+		u.submit(t, failure.Denied, stranger.Fingerprint, r.Target("v1.0"))
+		r.SignTag("v1.0", u.key)
+		r.SignTag("sdk/v1.0", u.key)
+		u.submit(t, failure.Denied, "leave out --no-environment", r.Target("v1.0"), "--no-environment")
+		u.submit(t, failure.Denied, "leave out --version", r.Target("v1.0"), "--version", "1.0.0")
+		u.submit(t, failure.Denied, "another source", r.Target("sdk/v1.0"))
+		if all, err := u.PublisherConn.ListReleases(t.Context(), bus.ListRequest{}); err != nil || len(all) > 0 {
+			t.Errorf("releases: %v, %v", all, err)
+		}
+		u.submit(t, failure.OK, "the tag is signed by SSH key "+u.key.Fingerprint, r.Target("v1.0"), "--arch", "all")
+	})
+
+	t.Run("continues with the release of the commit", func(t *testing.T) {
+		r := tagged(t, "name: hello")
+		const again = "continuing with that release"
+		release := u.submit(t, failure.OK, "tag v1.0, commit "+r.Head(), r.Target("v1.0"), "--commit", r.Head())
+		u.update(t, "3")
+		if second := u.submit(t, failure.OK, again, r.Dir); second != release {
+			t.Errorf("while %v is open, %v was opened", release, second)
+		}
+		for range 2 { // nothing else makes the second of these requests differ from the first
+			u.fail(t, release)
+			failed := release
+			if release = u.submit(t, failure.OK, "requesting a new one", r.Dir); release == failed {
+				t.Fatal("no release follows the failed one")
+			}
+		}
+
+		b := harness.Build(t, "1.0", "", "hello-1.0.tar.gz")
+		b.Artifacts[0].Kind = "file"
+		u.VoteAll(t, release, b)
+		u.AwaitState(t, release, coordinator.Signed)
+		u.update(t, "4")
+		u.shop.Write(t, "dist/hello-1.0.tar.gz", string(b.Files[0]))
+		for range 2 {
+			u.submit(t, failure.OK, "signed, verified: release "+release.String(), r.Dir, "--claim", "dist", "--wait", "--out", "dist")
+			u.shop.Run(t, failure.OK, "reprosign", "verify", "--dir", "dist", "--version", "v1.0")
+		}
+		u.shop.Write(t, "dist/hello-1.0.tar.gz", "another build")
+		u.submit(t, failure.Refused, "your hello-1.0.tar.gz is not one of its files", r.Dir, "--claim", "dist")
+
+		u.shop.Run(t, failure.OK, "reprosign", "withdraw", release.String(), "--as", "publisher", "--reason", "it has a fault")
+		u.AwaitState(t, release, coordinator.Withdrawn)
+		u.submit(t, failure.Refused, "withdrawn", r.Dir, "--no-environment")
+	})
+
+	t.Run("does not undo a withdrawal unless it is told to", func(t *testing.T) {
+		r := tagged(t, "name: stuck")
+		release := u.submit(t, failure.OK, "is open", r.Dir)
+		u.shop.Run(t, failure.OK, "reprosign", "withdraw", release.String(), "--as", "publisher", "--reason", "its packages are gone")
+		u.AwaitState(t, release, coordinator.Withdrawn)
+		u.update(t, "5")
+		u.submit(t, failure.Refused, "--inputs", r.Dir)
+		again := []string{r.Dir, "--inputs", "trust.json"}
+		u.fail(t, u.submit(t, failure.OK, "is open", again...))
+		release = u.submit(t, failure.OK, "requesting a new one", again...)
+		u.update(t, "6")
+		u.submit(t, failure.OK, "continuing with that release", again...)
+		u.shop.Run(t, failure.OK, "reprosign", "withdraw", release.String(), "--as", "publisher", "--reason", "it has a fault")
+		u.AwaitState(t, release, coordinator.Withdrawn)
+		u.submit(t, failure.Refused, "withdrawn", again...)
+	})
+
+	t.Run("whose build has a file named as a signature does not pass the gate", func(t *testing.T) {
+		release := u.submit(t, failure.OK, "is open", tagged(t, "name: pair").Dir)
+		b := harness.Build(t, "1.0", "", "pair-1.0.tar.gz", "pair-1.0.tar.gz.asc")
+		for i := range b.Artifacts {
+			b.Artifacts[i].Kind = "file"
+			u.shop.Write(t, "pair/"+b.Artifacts[i].Name, string(b.Files[i]))
+		}
+		u.VoteAll(t, release, b)
+		u.shop.Run(t, failure.OK, "reprosign", "wait", release.String(), "--evidence", "pair")
+		const want = "pair/pair-1.0.tar.gz: pair-1.0.tar.gz.asc is another file, not its signature"
+		if out := u.shop.Run(t, failure.Unverified, "reprosign", "verify", "--dir", "pair"); !strings.Contains(out, want) {
+			t.Errorf("want %q in:\n%s", want, out)
+		}
+	})
+
+	t.Run("refuses a tag that was moved since", func(t *testing.T) {
+		r := tagged(t, "name: moved")
+		first := r.Head()
+		u.submit(t, failure.OK, "is open", r.Dir)
+		r.Commit(map[string]string{"README": "changed"})
+		r.Tag("v1.0")
+		u.submit(t, failure.Refused, first, r.Dir)
+	})
+}

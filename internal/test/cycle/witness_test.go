@@ -1,0 +1,55 @@
+package cycle_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/test/harness"
+)
+
+func TestAWitnessedReleaseIsSignedAndItsEvidenceNamesTheWitnesses(t *testing.T) {
+	t.Parallel()
+	h := harness.Start(t, harness.Options{Witnesses: 3})
+	release := h.Submit(t, h.Request(t, "1.0", nil))
+	h.VoteAll(t, release, harness.Build(t, "1.0", ""))
+	h.AwaitState(t, release, coordinator.Signed)
+	reply, err := h.PublisherConn.Status(t.Context(), bus.StatusRequest{Release: release, Evidence: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	bundle, err := evidence.Parse(reply.Evidence)
+	if err != nil {
+		t.Fatal(err)
+	}
+	report, err := evidence.Verify(bundle, evidence.Trust{Policy: h.Envelope})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if report.Unwitnessed || len(report.Witnesses) < 2 {
+		t.Errorf("unwitnessed %v, witnesses %v", report.Unwitnessed, report.Witnesses)
+	}
+}
+
+func TestADecisionWaitsForItsWitnessesAndSaysForWhom(t *testing.T) {
+	t.Parallel()
+	h := harness.Start(t, harness.Options{Witnesses: 3})
+	release := h.Submit(t, h.Request(t, "1.0", nil))
+	harness.Settle(t, h.DSN)
+	h.WitnessServers[1].Away.Store(true)
+	h.WitnessServers[2].Away.Store(true)
+	h.VoteAll(t, release, harness.Build(t, "1.0", ""))
+	s := h.Await(t, release, "waiting for its witnesses", func(s *bus.ReleaseStatus) bool {
+		return s.State == string(coordinator.Agreed) && strings.Contains(s.Reason, h.WitnessServers[1].Name+" unreachable")
+	})
+	if !strings.HasPrefix(s.Reason, "decided, waiting for cosignatures: ") || !strings.Contains(s.Reason, " of 2 witnesses, ") {
+		t.Errorf("reason is %q", s.Reason)
+	}
+	if h.Device.Made.Load() != 0 {
+		t.Error("the device signed what no witness saw")
+	}
+	h.WitnessServers[1].Away.Store(false) // one of them comes back
+	h.AwaitState(t, release, coordinator.Signed)
+}

@@ -1,0 +1,12 @@
+//go:build long
+
+// Package dist_test builds and installs the packages.
+package dist_test
+
+import (
+	"testing"
+
+	"github.com/reprosign/reprosign/internal/box/boxtest"
+)
+
+func TestMain(m *testing.M) { boxtest.Main(m) }

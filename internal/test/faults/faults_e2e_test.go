@@ -1,0 +1,523 @@
+//go:build e2e
+
+package faults_test
+
+import (
+	"bytes"
+	"context"
+	"crypto"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/pelletier/go-toml/v2"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
+	"github.com/reprosign/reprosign/attest/openpgp"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/box/boxtest"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/config"
+	"github.com/reprosign/reprosign/internal/test/harness"
+	"github.com/reprosign/reprosign/internal/test/testkit"
+	"github.com/reprosign/reprosign/signer/key"
+	"github.com/reprosign/reprosign/signer/nethsm"
+)
+
+const (
+	hsmUser       = "operator"
+	hsmPassphrase = "an operator's passphrase"
+	hsmKey        = "stable"
+	hsmIndexKey   = "stable-index"
+	buildScript   = "#!/bin/sh\nexec cp \"$1\" \"$REPROSIGN_OUT/\"\n"
+)
+
+// estate is the installation as it is installed: every party a process of its own.
+type estate struct {
+	*harness.Installation
+
+	dir    string
+	script []byte // the executable that agents build with
+	hsm    *nethsm.Device
+	trust  string // of the HSM, in settings
+	hsmURL string
+	index  *openpgp.Certificate // of the repository index
+
+	units   map[string]*harness.Unit
+	listen  map[string]string // where units serve their readiness
+	victims []string          // what can be killed, postgres among them
+
+	neighbours *neighbours // nil if the coordinator runs database and bus itself
+}
+
+func newEstate(t *testing.T) *estate {
+	t.Helper()
+	e := layOut(t)
+	harness.BuildPrograms(t, e.mkdir(t, "bin", 0o755))
+	e.startHSM(t)
+	e.ceremony(t, 0)
+	e.startParties(t)
+	return e
+}
+
+// layOut makes the directory of an estate.
+func layOut(t *testing.T) *estate {
+	t.Helper()
+	// Not t.TempDir: builds and PostgreSQL run as other users and must pass through.
+	dir, err := os.MkdirTemp("", "reprosign-estate-") //nolint:usetesting // see above
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = os.RemoveAll(dir) })
+	if err := os.Chmod(dir, 0o711); err != nil {
+		t.Fatal(err)
+	}
+	e := &estate{
+		Installation: &harness.Installation{Seeds: map[bus.Identity]string{}}, dir: dir, script: []byte(buildScript),
+		units: map[string]*harness.Unit{}, listen: map[string]string{}, hsmURL: "https://" + boxtest.Address(t),
+	}
+	e.write(t, "build-it", e.script, 0o755)
+	return e
+}
+
+func (e *estate) path(name string) string { return filepath.Join(e.dir, name) }
+
+func (e *estate) write(t *testing.T, name string, data []byte, mode os.FileMode) string {
+	t.Helper()
+	if err := os.WriteFile(e.path(name), data, mode); err != nil {
+		t.Fatal(err)
+	}
+	return e.path(name)
+}
+
+func (e *estate) secret(t *testing.T, name string, data []byte) string {
+	t.Helper()
+	if err := config.WriteSecretFile(e.path(name), data); err != nil {
+		t.Fatal(err)
+	}
+	return e.path(name)
+}
+
+// unit starts a process with settings.
+func (e *estate) unit(t *testing.T, name, program string, settings map[string]any) {
+	t.Helper()
+	e.listen[name] = boxtest.Address(t)
+	settings["listen"] = e.listen[name]
+	text, err := toml.Marshal(settings)
+	if err != nil {
+		t.Fatal(err)
+	}
+	file := e.write(t, name+".toml", text, 0o600)
+	e.units[name] = harness.StartUnit(t, e.dir, name, program, "--config", file)
+	e.victims = append(e.victims, name)
+}
+
+// startHSM starts and provisions a soft HSM with one key.
+func (e *estate) startHSM(t *testing.T) {
+	t.Helper()
+	e.units["hsm"] = harness.StartUnit(t, e.dir, "hsm", "reprosign-softhsm",
+		"--state", e.path("hsm.state"), "--listen", e.hsmURL[len("https://"):])
+	e.victims = append(e.victims, "hsm", "postgres")
+	testkit.Eventually(t, "HSM listening", func() bool {
+		log, err := os.ReadFile(e.path("hsm.log"))
+		if _, after, found := bytes.Cut(log, []byte("listening https://")); err == nil && found {
+			line, _, _ := bytes.Cut(after, []byte("\n"))
+			_, trust, _ := bytes.Cut(line, []byte(" "))
+			e.trust = string(trust)
+		}
+		return e.trust != ""
+	})
+	trust, err := nethsm.ParseTrust(e.trust)
+	if err != nil {
+		t.Fatal(err)
+	}
+	const root = "the administrator's passphrase"
+	admin, err := nethsm.OpenAdmin(nethsm.Config{
+		URL: e.hsmURL, Trust: trust, User: "admin", Passphrase: func() (string, error) { return root, nil },
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer admin.Close()
+	ctx := t.Context()
+	for _, step := range []func() error{
+		func() error { return admin.Provision(ctx, "the unlock passphrase", root, time.Now()) },
+		func() error {
+			return admin.AddUser(ctx, hsmUser, "reprosign-signer", nethsm.Operator, hsmPassphrase)
+		},
+		func() error {
+			return admin.GenerateKey(ctx, nethsm.KeySpec{ID: hsmKey, Type: nethsm.Curve25519})
+		},
+		func() error {
+			return admin.GenerateKey(ctx, nethsm.KeySpec{ID: hsmIndexKey, Type: nethsm.Curve25519})
+		},
+	} {
+		if err := step(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	e.secret(t, "hsm.passphrase", []byte(hsmPassphrase))
+	e.hsm, err = nethsm.Open(nethsm.Config{
+		URL: e.hsmURL, Trust: trust, User: hsmUser, Passphrase: func() (string, error) { return hsmPassphrase, nil },
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = e.hsm.Close() })
+}
+
+// certify makes the certificate of a key in the HSM, and a file of it.
+func (e *estate) certify(t *testing.T, id string, created attest.Time) *openpgp.Certificate {
+	t.Helper()
+	device, err := e.hsm.Open(t.Context(), id)
+	if err != nil {
+		t.Fatal(err)
+	}
+	certificate, err := openpgp.Certify(openpgp.NewCertificate{
+		UserID: id + " <" + id + "@example.org>", Created: created.Time(), Lifetime: 1000 * time.Hour,
+	}, key.Signer(t.Context(), device))
+	if err != nil {
+		t.Fatal(err)
+	}
+	e.write(t, id+".pgp", certificate.Binary(), 0o644)
+	return certificate
+}
+
+// ceremony makes everybody's keys, the certificates and the policy.
+func (e *estate) ceremony(t *testing.T, witnesses int) {
+	t.Helper()
+	now := attest.At(time.Now())
+	certificate := e.certify(t, hsmKey, now-3600)
+	e.index = e.certify(t, hsmIndexKey, now-3600)
+	write := func(file string, private crypto.Signer, name string) attest.VerifierKey {
+		if err := config.WriteKey(e.path(file), private); err != nil {
+			t.Fatal(err)
+		}
+		k, err := attest.NewSigningKey(name, private)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return k.VerifierKey
+	}
+	fresh := func(file, name string) attest.VerifierKey {
+		private, err := config.GenerateKey(attest.ECDSAP256)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return write(file, private, name)
+	}
+	write("log.pem", evidencetest.Ed25519("log "+evidencetest.Origin), evidencetest.Origin)
+	e.World = evidencetest.New(t, evidencetest.Options{Witnesses: witnesses, Change: func(p *policy.Policy) {
+		p.Issued, p.Expires = now-3600, now+30*24*3600
+		suite := &p.Suites[0]
+		suite.Certificates[0].Fingerprint = certificate.Fingerprint()
+		suite.Kinds, suite.Deadline, suite.Retries = []string{"file"}, 3600, 9
+		harness.AddIndex(p, attest.IndexReport, e.index)
+		p.Coordinators[0] = policy.Party{Key: fresh("opening.pem", "coordinator"), NATS: e.Enrol(t, bus.RoleCoordinator, "coordinator")}
+		p.Signers[0] = policy.Party{Key: fresh("statement.pem", "signer"), NATS: e.Enrol(t, bus.RoleSigner, "signer")}
+		p.Publishers[0].NATS = e.Enrol(t, bus.RolePublisher, p.Publishers[0].Key.Name())
+		for i := range p.Rebuilders {
+			r := &p.Rebuilders[i]
+			r.ValidFrom, r.ValidUntil = now-3600, now+30*24*3600
+			r.NATS = e.Enrol(t, bus.RoleRebuilder, r.Key.Name())
+			write(r.Key.Name()+".pem", evidencetest.Ed25519("rebuilder "+r.Key.Name()), r.Key.Name())
+		}
+	}})
+	e.Certificate, e.Pinned = certificate, e.Envelope
+	data, err := e.Envelope.Encode()
+	if err != nil {
+		t.Fatal(err)
+	}
+	e.write(t, "policy.json", data, 0o644)
+}
+
+func (e *estate) startParties(t *testing.T) {
+	t.Helper()
+	coordinator := map[string]any{
+		"name": "coordinator", "policy": e.path("policy.json"), "opening_key": e.path("opening.pem"), "log_key": e.path("log.pem"),
+	}
+	seed := e.Seeds[bus.Identity{Role: bus.RoleCoordinator, Name: "coordinator"}]
+	if e.neighbours != nil {
+		e.neighbours.join(coordinator, seed)
+	} else {
+		listen := boxtest.Address(t)
+		e.URL = "nats://" + listen
+		coordinator["state"] = e.mkdir(t, "state", 0o711)
+		coordinator["nats"] = map[string]any{"seed": seed, "listen": listen}
+	}
+	nats := func(role bus.Role, name string) map[string]any {
+		return map[string]any{"url": e.URL, "seed": e.Seeds[bus.Identity{Role: role, Name: name}]}
+	}
+	e.unit(t, "coordinator", "reprosign-coordinator", coordinator)
+	e.unit(t, "signer", "reprosign-signer", map[string]any{
+		"name": "signer", "policy": e.path("policy.json"), "key": e.path("statement.pem"), "state": e.path("signer-state"),
+		"nats":        nats(bus.RoleSigner, "signer"),
+		"nethsm":      map[string]any{"url": e.hsmURL, "trust": e.trust, "user": hsmUser, "passphrase": e.path("hsm.passphrase")},
+		"certificate": []map[string]any{{"file": e.path(hsmKey + ".pgp"), "key": hsmKey}, {"file": e.path(hsmIndexKey + ".pgp"), "key": hsmIndexKey}},
+	})
+	for i, r := range e.Rebuilders {
+		name := r.Name()
+		e.unit(t, name, "reprosign-rebuilder", map[string]any{
+			"name": name, "policy": e.path("policy.json"), "key": e.path(name + ".pem"),
+			"spool": e.mkdir(t, name+"-spool", 0o700), "drain": "1s",
+			"nats":    nats(bus.RoleRebuilder, name),
+			"sandbox": map[string]any{"work_dir": e.mkdir(t, name+"-work", 0o711), "uid_base": 3_100_000 + 16*i, "uid_count": 16},
+			"sources": map[string]any{"file_roots": []string{e.dir}},
+			"command": []map[string]any{{"name": "build-it", "path": e.path("build-it"), "sha256": attest.SHA256(e.script).String()}},
+		})
+	}
+	e.PublisherConn = e.Connect(t, bus.Identity{Role: bus.RolePublisher, Name: e.Publisher.Name()})
+}
+
+func (e *estate) mkdir(t *testing.T, name string, mode os.FileMode) string {
+	t.Helper()
+	if err := os.Mkdir(e.path(name), mode); err != nil {
+		t.Fatal(err)
+	}
+	return e.path(name)
+}
+
+// piece is a release of one file, whose build gives its source back.
+type piece struct {
+	name    string
+	file    []byte
+	release attest.Digest
+}
+
+// submitPiece submits a release that has not been there before. Agents get the sources of
+// every other one from the coordinators.
+func (e *estate) submitPiece(t *testing.T, version int) piece {
+	t.Helper()
+	p := piece{name: fmt.Sprintf("hello-%d.txt", version), file: fmt.Appendf(nil, "hello, version %d\n", version)}
+	source := attest.Source{Name: p.name, SHA256: attest.SHA256(p.file), Size: int64(len(p.file))}
+	var q bus.SubmitRequest
+	if version%2 == 0 {
+		q.Files = []bus.RepositoryFile{harness.RepositoryFile(string(p.file))}
+		e.Ask(t, bus.SubmitRequest{Piece: &bus.Piece{PieceOf: bus.PieceOf{File: q.Files[0]}, Data: p.file}})
+	} else {
+		source.URLs = []string{"file://" + e.write(t, p.name, p.file, 0o644)}
+	}
+	var err error
+	q.Request, err = attest.Request{
+		Publisher: e.Publisher.Name(), Suite: evidencetest.Suite, Source: evidencetest.Source, Version: fmt.Sprint(version),
+		Architecture: evidencetest.Architecture, Recipe: attest.Recipe{
+			Backend: "command", Parameters: map[string]string{"command": "build-it", "sha256": attest.SHA256(e.script).String()},
+			Sources: []attest.Source{source},
+		},
+	}.Seal(e.Publisher)
+	if err != nil {
+		t.Fatal(err)
+	}
+	p.release = e.Submit(t, q)
+	return p
+}
+
+// kill kills a party as it works.
+func (e *estate) kill(t *testing.T, victim string) {
+	t.Helper()
+	if victim == "postgres" {
+		killPostmaster(t, e.path("state/postgresql"))
+		return
+	}
+	e.units[victim].Kill(t)
+}
+
+// progress asks how far a release is; attempts after a killed build included.
+func (e *estate) progress(t *testing.T, p *piece) *harness.Status {
+	t.Helper()
+	s := e.Await(t, p.release, "answered", func(*harness.Status) bool { return true })
+	if s.Newest != p.release {
+		p.release = s.Newest
+	}
+	return s
+}
+
+// wantSigned waits until a piece is signed and verifies all of it, offline.
+func (e *estate) wantSigned(t *testing.T, p *piece) {
+	t.Helper()
+	testkit.Await(t, "the signature of "+p.name, func() error {
+		if s := e.progress(t, p); s.State != string(coordinator.Signed) {
+			return fmt.Errorf("its status is %+v", s)
+		}
+		return nil
+	})
+	var reply bus.StatusReply
+	testkit.Eventually(t, "evidence", func() bool {
+		var err error
+		reply, err = e.PublisherConn.Status(t.Context(), bus.StatusRequest{Release: p.release, Evidence: true})
+		return err == nil && len(reply.Evidence) > 0
+	})
+	if n := len(reply.Release.Artifacts); n != 1 || len(reply.Release.Artifacts[0].Signatures) != 1 {
+		t.Fatalf("%s: %d artifacts: %+v", p.name, n, reply.Release.Artifacts)
+	}
+	bundle, err := evidence.Parse(reply.Evidence)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := evidence.Verify(bundle, evidence.Trust{Policy: e.Pinned}); err != nil {
+		t.Fatalf("%s: %v", p.name, err)
+	}
+	if _, err := openpgp.Verify(e.Certificate, reply.Release.Artifacts[0].Signatures[0].Signature, bytes.NewReader(p.file)); err != nil {
+		t.Fatalf("%s: %v", p.name, err)
+	}
+}
+
+// wantCount checks the device's own count: the certificate's one, one of each
+// release, and at most what was in hand when something was killed.
+func (e *estate) wantCount(t *testing.T, releases, kills int) {
+	t.Helper()
+	const ceremony, inHand = 1, 4
+	made, err := e.hsm.Signatures(t.Context(), hsmKey)
+	if err != nil {
+		t.Fatal(err)
+	}
+	least, most := uint64(ceremony+releases), uint64(ceremony+releases+inHand*kills)
+	if made < least || made > most {
+		t.Errorf("the HSM counts %d signatures, want %d to %d", made, least, most)
+	}
+	t.Logf("the HSM counts %d signatures, %d of them repeated after a kill", made, made-least)
+}
+
+func TestE2EEveryPartyMayBeKilledInTheMiddle(t *testing.T) {
+	t.Parallel()
+	e := newEstate(t)
+	var all []piece
+	first := e.submitPiece(t, 1)
+	e.wantSigned(t, &first)
+	all = append(all, first)
+	kills := 0
+	for _, victim := range e.victims {
+		for _, moment := range []string{"while it builds", "while votes come in"} {
+			p := e.submitPiece(t, len(all)+1)
+			if moment == "while votes come in" {
+				testkit.Eventually(t, "a vote", func() bool {
+					for _, v := range e.progress(t, &p).Votes {
+						if v.View != "pending" {
+							return true
+						}
+					}
+					return false
+				})
+			}
+			t.Logf("killing %s %s", victim, moment)
+			e.kill(t, victim)
+			kills++
+			all = append(all, p)
+			e.wantSigned(t, &p)
+		}
+	}
+	for i := range all { // nothing that was signed is lost
+		e.wantSigned(t, &all[i])
+	}
+	e.wantCount(t, len(all), kills)
+}
+
+func TestE2EAnIndexIsSignedOnceWhoeverIsKilled(t *testing.T) {
+	t.Parallel()
+	e := newEstate(t)
+	a := &harness.Repository{Installation: e.Installation, IndexCertificate: e.index}
+	first := harness.WriteIndex(0, harness.PackageNamed("hello"))
+	a.WantSigned(t, first, a.AwaitIndex(t, a.RequestIndex(t, first), bus.IndexSigned))
+	signed := uint64(1)
+	for _, victim := range []string{"signer", "coordinator", "postgres", "hsm"} {
+		x := harness.WriteIndex(int(signed), harness.PackageNamed("hello"), harness.PackageNamed("beside-"+victim))
+		request := a.RequestIndex(t, x)
+		killed := time.Now()
+		e.kill(t, victim)
+		ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience) // a question to somebody who is gone is repeated after a minute
+		s, err := e.PublisherConn.AwaitIndex(ctx, request)
+		cancel()
+		if err != nil || s.State != bus.IndexSigned {
+			t.Fatalf("after killing %s the index is %s (%s), %v", victim, s.State, s.Reason, err)
+		}
+		t.Logf("signed %v after killing %s", time.Since(killed).Round(time.Second/10), victim)
+		a.WantSigned(t, x, s)
+		signed++
+	}
+	a.AwaitIndex(t, a.RequestIndex(t, harness.WriteIndex(1, harness.PackageNamed("hello"))), bus.IndexRefused) // its date is an old one
+
+	// Two signatures for each index. Those that were being made when somebody was
+	// killed may be made again, over the same bytes.
+	made, err := e.hsm.Signatures(t.Context(), hsmIndexKey)
+	if least := 1 + 2*signed; err != nil || made < least || made > least+2*(signed-1) {
+		t.Errorf("the HSM counts %d signatures, %v; want %d to %d", made, err, least, least+2*(signed-1))
+	}
+}
+
+func TestE2ENothingIsLostUnderRandomKills(t *testing.T) {
+	t.Parallel()
+	const releases, kills = 20, 10
+	seed := uint64(time.Now().UnixNano())
+	t.Logf("seed %d", seed)
+	random := rand.New(rand.NewPCG(seed, 0))
+	e := newEstate(t)
+	all := make([]piece, releases)
+	killed := 0
+	for i := range all {
+		all[i] = e.submitPiece(t, i+1)
+		if i%2 == 1 {
+			victim := e.victims[random.IntN(len(e.victims))]
+			t.Logf("killing %s with %d releases submitted", victim, i+1)
+			e.kill(t, victim)
+			killed++
+			// The next kill finds the installation at work again, not still on its way up.
+			e.progress(t, &all[i])
+		}
+	}
+	if killed != kills {
+		t.Fatalf("%d kills", killed)
+	}
+	for i := range all {
+		e.wantSigned(t, &all[i])
+	}
+	e.wantCount(t, releases, kills)
+}
+
+func TestE2EANewPolicyReachesEveryProcessAndSurvivesARestart(t *testing.T) {
+	t.Parallel()
+	e := newEstate(t)
+	successor := e.Successor(t, func(p *policy.Policy) { p.Suites[0].Threshold = 3 })
+	e.SubmitPolicy(t, successor)
+	e.Use(t, successor)
+	for version, restart := range []bool{false, true} {
+		if restart {
+			e.kill(t, "coordinator")
+		}
+		p := e.submitPiece(t, version+1)
+		e.wantSigned(t, &p)
+		if s := e.progress(t, &p); s.PolicySerial != 2 || s.Threshold != 3 {
+			t.Errorf("signed under policy %d by %d operators", s.PolicySerial, s.Threshold)
+		}
+	}
+	e.wantCount(t, 2, 1)
+}
+
+// killPostmaster ends the private PostgreSQL in a cluster directory.
+func killPostmaster(t *testing.T, cluster string) {
+	t.Helper()
+	text, err := os.ReadFile(filepath.Join(cluster, "data", "postmaster.pid"))
+	if errors.Is(err, os.ErrNotExist) {
+		return // it is on its way back
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	line, _, _ := strings.Cut(string(text), "\n")
+	pid, err := strconv.Atoi(strings.TrimSpace(line))
+	if err != nil || pid <= 1 {
+		t.Fatalf("postmaster.pid begins with %q", line)
+	}
+	if err := syscall.Kill(pid, syscall.SIGKILL); err != nil && !errors.Is(err, syscall.ESRCH) {
+		t.Fatal(err)
+	}
+}

@@ -1,0 +1,51 @@
+//go:build long
+
+package faults_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/reprosign/reprosign/internal/test/harness"
+	"github.com/reprosign/reprosign/internal/test/testkit"
+)
+
+func TestLongSigningGoesOnAfterANeighbourWasAwayForASecond(t *testing.T) {
+	programs := t.TempDir()
+	harness.BuildPrograms(t, programs)
+	e := newNeighbouredEstate(t, programs, true)
+	for i, o := range outages() {
+		p := o.begin(t, e, i+1)
+		<-time.After(time.Second)
+		o.end(t, e, &p)
+		testkit.Eventually(t, "anchored", func() bool { // after a longer outage the other log is asked at longer intervals
+			_, err := e.Reader.Anchor(t.Context(), p.release)
+			return err == nil
+		})
+	}
+	e.wantCount(t, len(outages()), len(outages()))
+}
+
+// TestLongSigningGoesOnAfterANeighbourWasAwayForTenMinutes has an estate for each
+// outage, so that all of them take place in the same ten minutes.
+func TestLongSigningGoesOnAfterANeighbourWasAwayForTenMinutes(t *testing.T) {
+	t.Parallel()
+	programs := t.TempDir()
+	harness.BuildPrograms(t, programs)
+	all := outages()
+	estates, pieces := make([]*estate, len(all)), make([]piece, len(all))
+	for i, o := range all {
+		estates[i] = newNeighbouredEstate(t, programs, o.neighbour == "log of others")
+		first := estates[i].submitPiece(t, 1)
+		estates[i].wantSigned(t, &first)
+		pieces[i] = o.begin(t, estates[i], 2)
+	}
+	<-time.After(10 * time.Minute)
+	for i, o := range all {
+		t.Run(o.String(), func(t *testing.T) {
+			o.wantReason(t, estates[i], &pieces[i])
+			o.end(t, estates[i], &pieces[i])
+			estates[i].wantCount(t, 2, 1)
+		})
+	}
+}

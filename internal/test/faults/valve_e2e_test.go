@@ -1,0 +1,137 @@
+//go:build e2e
+
+package faults_test
+
+import (
+	"net"
+	"sync"
+	"testing"
+)
+
+// valve is the way to a neighbour, which a test can shut.
+type valve struct {
+	network, address string // where it listens
+	to               func() (net.Conn, error)
+
+	mu       sync.Mutex
+	flows    chan struct{} // closed while bytes pass
+	listener net.Listener  // nil while the neighbour is stopped
+	open     map[net.Conn]bool
+	running  sync.WaitGroup
+}
+
+// newValve listens on an address, for the neighbour that to connects to.
+func newValve(t *testing.T, network, address string, to func() (net.Conn, error)) *valve {
+	t.Helper()
+	v := &valve{network: network, address: address, to: to, flows: make(chan struct{}), open: map[net.Conn]bool{}}
+	close(v.flows)
+	v.resume(t)
+	t.Cleanup(func() {
+		v.resume(t) // nobody waits for a frozen neighbour then
+		v.stop(t)
+		v.running.Wait()
+	})
+	return v
+}
+
+// stop is what a machine does that ends: connections break, new ones are refused.
+func (v *valve) stop(*testing.T) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if v.listener != nil {
+		_ = v.listener.Close()
+		v.listener = nil
+	}
+	for c := range v.open {
+		_ = c.Close()
+	}
+}
+
+// freeze is what a machine does that hangs: connections stay open and new ones are
+// accepted, but no byte passes.
+func (v *valve) freeze(*testing.T) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	v.flows = make(chan struct{})
+}
+
+// resume ends a stop or a freeze. Bytes that were under way arrive.
+func (v *valve) resume(t *testing.T) {
+	t.Helper()
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	select {
+	case <-v.flows:
+	default:
+		close(v.flows)
+	}
+	if v.listener != nil {
+		return
+	}
+	listener, err := net.Listen(v.network, v.address)
+	if err != nil {
+		t.Errorf("listening for a neighbour again: %v", err)
+		return
+	}
+	v.listener, v.address = listener, listener.Addr().String()
+	v.running.Go(func() { v.accept(listener) })
+}
+
+func (v *valve) accept(listener net.Listener) {
+	for {
+		client, err := listener.Accept()
+		if err != nil {
+			return // stopped
+		}
+		v.running.Go(func() {
+			defer v.keep(client)()
+			v.pass()
+			server, err := v.to()
+			if err != nil {
+				return
+			}
+			defer v.keep(server)()
+			v.running.Go(func() { v.copy(server, client) })
+			v.copy(client, server)
+		})
+	}
+}
+
+// keep has a connection broken by stop, until the returned function closes it.
+func (v *valve) keep(c net.Conn) func() {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	v.open[c] = true
+	if v.listener == nil {
+		_ = c.Close()
+	}
+	return func() {
+		v.mu.Lock()
+		defer v.mu.Unlock()
+		delete(v.open, c)
+		_ = c.Close()
+	}
+}
+
+// pass returns while bytes pass.
+func (v *valve) pass() {
+	v.mu.Lock()
+	flows := v.flows
+	v.mu.Unlock()
+	<-flows
+}
+
+func (v *valve) copy(to, from net.Conn) {
+	defer to.Close()
+	buffer := make([]byte, 32<<10)
+	for {
+		n, err := from.Read(buffer)
+		v.pass()
+		if n > 0 {
+			_, _ = to.Write(buffer[:n])
+		}
+		if err != nil {
+			return
+		}
+	}
+}

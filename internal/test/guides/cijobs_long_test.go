@@ -1,0 +1,450 @@
+//go:build long
+
+package guides_test
+
+import (
+	"fmt"
+	"io"
+	"maps"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path"
+	"path/filepath"
+	"regexp"
+	"runtime"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/goccy/go-yaml"
+	"github.com/pelletier/go-toml/v2"
+	"golang.org/x/sys/unix"
+
+	"github.com/reprosign/reprosign/internal/test/harness"
+	"github.com/reprosign/reprosign/internal/test/testkit"
+)
+
+// ciToken stands for the token that a CI service gives to a job.
+const ciToken = "token-of-the-job"
+
+// ciService is a machine with an installation, on which the jobs of deploy/ci run as their
+// services would run them. Its only rebuilder is a scheduled job.
+type ciService struct {
+	*harness.Machine
+
+	home     string            // /home of the machine
+	settings map[string]string // what users change in the jobs
+	secrets  map[string]string
+	address  string // of the server for downloads and uploads
+	jobs     int
+}
+
+// ciPrograms are in the archive that the jobs install. Each notes what it was given. Without a
+// network there are no build environments.
+const ciPrograms = `mkdir -p reprosign_linux/bin shims uploads
+for program in reprosign reprosign-rebuilder; do
+	cat >reprosign_linux/bin/$program <<END
+#!/bin/sh
+{ echo "\$*"; env; } >>/home/seen
+if [ "\$1" = submit ]; then set -- "\$@" --no-environment; fi
+exec $(command -v $program) "\$@"
+END
+done
+printf '#!/bin/sh\nexec env -i PATH="$PATH" "$@"\n' >shims/sudo
+cat >shims/apt-get <<'END'
+#!/bin/sh
+for word; do case $word in -* | update | install) ;; *) dpkg-query -W "$word" || exit ;; esac; done
+END
+chmod +x reprosign_linux/bin/* shims/*
+tar -czf reprosign.tar.gz reprosign_linux
+sha256sum <reprosign.tar.gz | head -c 64`
+
+func newCIService(t *testing.T) *ciService {
+	t.Helper()
+	g := harness.NewGuide(t, "ci")
+	c := &ciService{Machine: g.Machines["ci"], home: filepath.Join(g.Dir, "home")}
+	c.Run(t, "reprosign init --name log.example.org --user-id Example --hsm software --address 192.0.2.1 --dir ./reprosign")
+	const withoutRebuilder = "reprosign run ./reprosign softhsm coordinator signer"
+	c.Start(t, withoutRebuilder)
+	c.Ready(t)
+	c.Run(t, `ssh-keygen -q -t ed25519 -N '' -f maintainer
+reprosign --config reprosign/config.toml suite add releases --git --tag-key maintainer.pub --key reprosign/private/admin/example.pem`)
+	c.Interrupt(t)
+	c.Start(t, withoutRebuilder)
+	c.Ready(t)
+	// Only a suite without archives lets a signed tag be built without an environment.
+	c.Run(t, `EDITOR="sed -i '/^  *archives:/,/:/{/archives:/d;/^ *- [^:]*$/d}'" \
+reprosign --config reprosign/config.toml policy edit --key reprosign/private/admin/example.pem`)
+
+	var publisher, agent struct {
+		Name, Key string
+		NATS      struct{ URL, Seed, CA string }
+	}
+	for file, into := range map[string]any{"config.toml": &publisher, "rebuilder.toml": &agent} {
+		if err := toml.Unmarshal([]byte(c.Run(t, "cat reprosign/"+file)), into); err != nil {
+			t.Fatal(err)
+		}
+	}
+	secret := func(file string) string { return strings.TrimSpace(c.Run(t, "cat "+file)) }
+	c.secrets = map[string]string{
+		"release/PUBLISHER_KEY": secret(publisher.Key), "release/NATS_SEED": secret(publisher.NATS.Seed),
+		"rebuilder/ATTESTATION_KEY": secret(agent.Key), "rebuilder/NATS_SEED": secret(agent.NATS.Seed),
+	}
+	c.serve(t)
+	c.settings = map[string]string{
+		"INSTALL_URL": c.address + "/reprosign.tar.gz", "INSTALL_SHA256": c.Run(t, ciPrograms),
+		"NATS_URL": publisher.NATS.URL, "PUBLISHER": publisher.Name, "REBUILDER": agent.Name,
+	}
+	c.Run(t, `printf '[user]\nname = M\nemail = m@example.org\nsigningKey = /home/maintainer\n[gpg]\nformat = ssh\n' >.gitconfig
+git init -q -b main hello
+mkdir -p hello/.ci/reprosign
+cp reprosign/policy.json hello/.ci/reprosign
+cp `+publisher.NATS.CA+` hello/.ci/reprosign/nats-ca.pem
+cat >hello/.reprosign.yaml <<'END'
+command: echo "hello $REPROSIGN_VERSION" >"hello-$REPROSIGN_VERSION.txt"
+outputs: [hello-*.txt]
+END
+git -C hello add .
+git -C hello commit -q -m Greet`)
+	c.Ready(t)
+	return c
+}
+
+// serve serves the archive, and takes uploads as GitHub, GitLab and a plain web server do.
+func (c *ciService) serve(t *testing.T) {
+	t.Helper()
+	store := func(w http.ResponseWriter, r *http.Request, version, name, token string) {
+		data, err := io.ReadAll(r.Body)
+		dir := filepath.Join(c.home, "uploads", path.Base(version))
+		if err != nil || token != ciToken || os.MkdirAll(dir, 0o755) != nil || os.WriteFile(filepath.Join(dir, path.Base(name)), data, 0o644) != nil {
+			http.Error(w, "refused", http.StatusForbidden)
+			return
+		}
+		w.WriteHeader(http.StatusCreated)
+		fmt.Fprint(w, "{}")
+	}
+	answer := func(text string) http.HandlerFunc {
+		return func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, text) }
+	}
+	const release = `{"url": "https://api.github.com/release", "upload_url": "https://uploads.github.com/assets{?name,label}",
+		"assets": [{"name": "hello-1.0.txt", "url": "https://api.github.com/asset"}]}`
+	var created atomic.Bool
+	mux := http.NewServeMux()
+	mux.Handle("GET /reprosign.tar.gz", http.FileServer(http.Dir(c.home)))
+	mux.HandleFunc("POST /graphql", func(w http.ResponseWriter, r *http.Request) {
+		if query, _ := io.ReadAll(r.Body); strings.Contains(string(query), "ref(") {
+			fmt.Fprint(w, `{"data": {"repository": {"ref": {"id": "tag"}}}}`)
+			return
+		}
+		fmt.Fprint(w, `{"data": {"repository": {}}}`) // there is no draft
+	})
+	mux.HandleFunc("POST /repos/example/hello/releases", func(w http.ResponseWriter, _ *http.Request) {
+		if created.Swap(true) {
+			w.WriteHeader(http.StatusUnprocessableEntity)
+		}
+		fmt.Fprint(w, release)
+	})
+	mux.HandleFunc("GET /repos/example/hello/releases/tags/v1.0", func(w http.ResponseWriter, _ *http.Request) {
+		if !created.Load() {
+			w.WriteHeader(http.StatusNotFound)
+		}
+		fmt.Fprint(w, release)
+	})
+	mux.Handle("DELETE /asset", answer(""))
+	mux.Handle("PATCH /release", answer(release))
+	mux.HandleFunc("POST /assets", func(w http.ResponseWriter, r *http.Request) {
+		store(w, r, "github", r.URL.Query().Get("name"), strings.TrimPrefix(r.Header.Get("Authorization"), "token "))
+	})
+	mux.HandleFunc("PUT /api/v4/projects/7/packages/generic/hello/v1.1/{name}", func(w http.ResponseWriter, r *http.Request) {
+		store(w, r, "gitlab", r.PathValue("name"), r.Header.Get("Job-Token"))
+	})
+	mux.HandleFunc("PUT /tarballs/{name}", func(w http.ResponseWriter, r *http.Request) {
+		_, password, _ := r.BasicAuth()
+		store(w, r, "zuul", r.PathValue("name"), password)
+	})
+
+	socket, err := net.Listen("unix", filepath.Join(c.home, "gh")) // gh sends everything there
+	if err != nil {
+		t.Fatal(err)
+	}
+	loopback := c.listen(t)
+	c.address = "http://" + loopback.Addr().String()
+	for _, listener := range []net.Listener{socket, loopback} {
+		server := &httptest.Server{Listener: listener, Config: &http.Server{Handler: mux, ReadHeaderTimeout: testkit.Patience}}
+		server.Start()
+		t.Cleanup(server.Close)
+	}
+	c.Run(t, "mkdir -p .config/gh && echo 'http_unix_socket: /home/gh' >.config/gh/config.yml")
+}
+
+// listen listens on the loopback address of the machine.
+func (c *ciService) listen(t *testing.T) (listener net.Listener) {
+	t.Helper()
+	namespace, err := os.Open("/run/netns/" + c.Namespace)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer namespace.Close()
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		runtime.LockOSThread() // and the thread ends with the goroutine
+		if err = unix.Setns(int(namespace.Fd()), unix.CLONE_NEWNET); err == nil {
+			listener, err = net.Listen("tcp", "127.0.0.1:0")
+		}
+	}()
+	if <-done; err != nil {
+		t.Fatal(err)
+	}
+	return listener
+}
+
+func readJob(t *testing.T, file string, into any) {
+	t.Helper()
+	data, err := os.ReadFile(testkit.Path("deploy", "ci", file))
+	if err == nil {
+		err = yaml.Unmarshal(data, into)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func shellWord(s string) string { return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'" }
+
+func exports(variables map[string]string) (script string) {
+	for _, name := range slices.Sorted(maps.Keys(variables)) {
+		script += "export " + name + "=" + shellWord(variables[name]) + "\n"
+	}
+	return script
+}
+
+// runner returns the start of a job's script, which enters an empty directory on a new disk, and
+// the job's variables with the values of a user.
+func (c *ciService) runner(own, changes map[string]string) (dir, script string, variables map[string]string) {
+	c.jobs++
+	dir = fmt.Sprint("/srv/job", c.jobs)
+	variables = maps.Clone(own)
+	for name := range variables {
+		for _, values := range []map[string]string{c.settings, {"STATE": dir + "/state"}, changes} {
+			if value, ok := values[name]; ok {
+				variables[name] = value
+			}
+		}
+	}
+	return dir, fmt.Sprintf("mkdir -p %[1]s/checkout %[1]s/temp\ncd %[1]s/checkout\nPATH=/home/shims:/usr/sbin:/usr/bin:/sbin:/bin\n", dir), variables
+}
+
+// checkout is what the runners of GitHub and GitLab do.
+func checkout(ref, origin string) string {
+	return fmt.Sprintf("git init -q\ngit fetch -q --no-tags --depth 1 file:///home/hello %s\ngit checkout -q --detach FETCH_HEAD\ngit remote add origin %s\n",
+		shellWord("+"+ref+":"+strings.Replace(ref, "heads", "remotes/origin", 1)), origin)
+}
+
+var pinnedAction = regexp.MustCompile(`^actions/([a-z-]+)@[0-9a-f]{40}$`)
+
+// github returns a script that runs a workflow as GitHub Actions does.
+func (c *ciService) github(t *testing.T, file, ref, commit string, changes map[string]string) string {
+	t.Helper()
+	var workflow struct {
+		Env  map[string]string
+		Jobs map[string]struct {
+			Environment string
+			Steps       []struct {
+				Uses, Run, If string
+				Dir           string `yaml:"working-directory"`
+				Env, With     map[string]string
+			}
+		}
+	}
+	readJob(t, file, &workflow)
+	dir, script, env := c.runner(workflow.Env, changes)
+	maps.Copy(env, map[string]string{
+		"GITHUB_REF_NAME": path.Base(ref), "GITHUB_SHA": commit, "GITHUB_REPOSITORY": "example/hello", "RUNNER_TEMP": dir + "/temp",
+		"GITHUB_PATH": dir + "/path", "GITHUB_OUTPUT": dir + "/output", "GITHUB_STEP_SUMMARY": dir + "/summary",
+	})
+	script += exports(env) + `touch "$GITHUB_PATH" "$GITHUB_OUTPUT" "$GITHUB_STEP_SUMMARY"` + "\n"
+	for _, job := range workflow.Jobs {
+		expressions := []string{"${{ runner.temp }}", dir + "/temp", "${{ github.token }}", ciToken, "${{ env.CLAIM }}", env["CLAIM"]}
+		for name, value := range c.secrets {
+			if name, ok := strings.CutPrefix(name, job.Environment+"/"); ok {
+				expressions = append(expressions, "${{ secrets."+name+" }}", value)
+			}
+		}
+		expand := strings.NewReplacer(expressions...).Replace
+		for _, step := range job.Steps {
+			switch action := pinnedAction.ReplaceAllString(step.Uses, "$1"); {
+			case strings.Contains(step.Run, "${{"):
+				t.Fatalf("%s puts an expression into shell text: %s", file, step.Run)
+			case step.If == "env.CLAIM != ''" && env["CLAIM"] == "":
+			case action == "checkout":
+				script += checkout(ref, "https://example.org/example/hello")
+			case action == "download-artifact":
+				script += fmt.Sprintf("cp -r /home/%s %s\n", expand(step.With["name"]), expand(step.With["path"]))
+			case action != "":
+				t.Fatalf("%s uses %s, which is unknown or not pinned", file, step.Uses)
+			default:
+				for name, value := range step.Env {
+					step.Env[name] = expand(value)
+				}
+				script += fmt.Sprintf("(\n%scd ./%s\nPATH=$(tr '\\n' : <\"$GITHUB_PATH\")$PATH\nbash --noprofile --norc -eo pipefail -c %s\n)\n",
+					exports(step.Env), strings.Replace(expand(step.Dir), dir, "..", 1), shellWord(step.Run))
+			}
+		}
+	}
+	return script
+}
+
+// gitlab returns a script that runs a job as GitLab's runner does.
+func (c *ciService) gitlab(t *testing.T, file, ref, commit string, changes map[string]string) (script string) {
+	t.Helper()
+	var jobs map[string]struct {
+		Environment string
+		Variables   map[string]string
+		Script      []string
+	}
+	readJob(t, file, &jobs)
+	for _, job := range jobs {
+		dir, start, env := c.runner(job.Variables, changes)
+		maps.Copy(env, map[string]string{
+			"CI_COMMIT_TAG": path.Base(ref), "CI_COMMIT_SHA": commit, "CI_JOB_TOKEN": ciToken,
+			"CI_API_V4_URL": c.address + "/api/v4", "CI_PROJECT_ID": "7", "CI_PROJECT_NAME": "hello",
+		})
+		script = start + checkout(ref, "https://gitlab-ci-token:"+ciToken+"@example.org/example/hello.git")
+		for name, value := range c.secrets {
+			if name, ok := strings.CutPrefix(name, job.Environment+"/"); ok {
+				env[name] = dir + "/temp/" + name
+				script += fmt.Sprintf("printf %%s %s >%s\nchmod 666 %[2]s\n", shellWord(value), env[name])
+			}
+		}
+		script += exports(env) + "bash -eo pipefail -c " + shellWord(strings.Join(job.Script, "\n"))
+	}
+	return script
+}
+
+// zuul returns a script that runs the playbook with the variables of the job, as Zuul does.
+func (c *ciService) zuul(t *testing.T, tag, claim string) string {
+	t.Helper()
+	var items []struct {
+		Job    struct{ Vars map[string]any }
+		Secret struct {
+			Name string
+			Data map[string]string
+		}
+	}
+	readJob(t, "zuul/jobs.yaml", &items)
+	secret, vars := items[0].Secret, items[1].Job.Vars
+	for name, value := range c.settings {
+		if name = "reprosign_" + strings.ToLower(name); vars[name] != nil {
+			vars[name] = value
+		}
+	}
+	for name := range secret.Data {
+		secret.Data[name] = c.secrets["release/"+strings.ToUpper(name)] + "\n"
+	}
+	secret.Data["netrc"] = "machine 127.0.0.1 login zuul password " + ciToken
+	maps.Copy(vars, map[string]any{
+		secret.Name: secret.Data, "reprosign_repository": "file:///home/hello", "reprosign_upload_url": c.address + "/tarballs/", "reprosign_claim": claim,
+		"ansible_python_interpreter": "/usr/bin/python3",
+		"zuul": map[string]any{
+			"tag": tag, "newrev": strings.TrimSpace(c.Run(t, "git -C hello rev-parse "+tag)), "project": map[string]string{"src_dir": "/home/hello"},
+		},
+	})
+	encoded, err := yaml.Marshal(vars)
+	playbook, errRead := os.ReadFile(testkit.Path("deploy/ci/zuul/release.yaml"))
+	if err != nil || errRead != nil {
+		t.Fatal(err, errRead)
+	}
+	_, script, _ := c.runner(nil, nil)
+	return script + fmt.Sprintf(`cp /home/hello/.ci/reprosign/* .
+printf %%s %s >release.yaml
+printf %%s %s >vars.yaml
+ANSIBLE_PIPELINING=1 ansible-playbook -v -i node, -c local -e @vars.yaml release.yaml`, shellWord(string(playbook)), shellWord(string(encoded)))
+}
+
+// release runs a release job, and the job of the rebuilder as often as it takes. It returns what they printed.
+func (c *ciService) release(t *testing.T, job string, rebuilder func() string) (printed string, err error) {
+	t.Helper()
+	var out []byte
+	ended := make(chan struct{})
+	go func() {
+		defer close(ended)
+		out, err = c.Command(job).CombinedOutput()
+	}()
+	for !strings.Contains(printed, "1 answered") {
+		select {
+		case <-ended:
+			return printed + string(out), err
+		default:
+			printed = c.Run(t, rebuilder())
+		}
+	}
+	<-ended
+	return printed + string(out), err
+}
+
+func TestLongJobsForCIServicesReleaseATagThatAScheduledJobRebuilds(t *testing.T) {
+	t.Parallel()
+	c := newCIService(t)
+	// tag also makes the file of the project's own build.
+	tag := func(version string) (ref, commit string) {
+		return "refs/tags/v" + version, strings.TrimSpace(c.Run(t, strings.ReplaceAll(`git -C hello commit -q --allow-empty -m VERSION
+git -C hello tag -s -m VERSION vVERSION
+mkdir own-VERSION
+echo hello VERSION >own-VERSION/hello-VERSION.txt
+git -C hello rev-parse HEAD`, "VERSION", version)))
+	}
+	onGitHub := func() string { return c.github(t, "github-rebuilder.yml", "refs/heads/main", "", nil) }
+	onGitLab := func() string { return c.gitlab(t, "gitlab-rebuilder.yml", "refs/heads/main", "", nil) }
+	var logs string
+	released := func(service, version, job string, rebuilder func() string) {
+		t.Helper()
+		printed, err := c.release(t, job, rebuilder)
+		if err != nil {
+			t.Fatalf("%s: %v\n%s\n%s", service, err, printed, c.Guide.Said())
+		}
+		logs += printed
+		harness.Expect(t, printed, "(hello "+version+" "+runtime.GOARCH+"): built in this run")
+		harness.Expect(t, c.Run(t, fmt.Sprintf("cd uploads/%s && ls && cat *.txt && reprosign verify --dir . --trust ~/reprosign/policy.json && cd .. && rm -r %[1]s", service)),
+			"hello-"+version+".txt.asc", ".evidence.json", "hello "+version)
+	}
+	refused := func(job, cause string) {
+		t.Helper()
+		printed, err := c.release(t, job, onGitLab)
+		if err == nil || !strings.Contains(printed, cause) || c.Run(t, "ls uploads") != "" {
+			t.Fatalf("the job must fail with %q and upload nothing: %v\n%s", cause, err, printed)
+		}
+		logs += printed
+	}
+
+	first, firstCommit := tag("1.0")
+	released("github", "1.0", c.github(t, "github-release.yml", first, firstCommit, nil), onGitHub)
+	logs += c.Run(t, c.github(t, "github-release.yml", first, firstCommit, nil)) // again, and the release exists
+	harness.Expect(t, c.Run(t, "ls uploads/github && rm -r uploads/github"), "hello-1.0.txt\n", "hello-1.0.txt.asc")
+	ref, commit := tag("1.1")
+	refused(c.github(t, "github-release.yml", ref, firstCommit, nil), firstCommit) // the tag was moved after the run began
+	refused(c.gitlab(t, "gitlab-release.yml", ref, commit, map[string]string{"INSTALL_SHA256": strings.Repeat("0", 64)}), "did NOT match")
+	released("gitlab", "1.1", c.gitlab(t, "gitlab-release.yml", ref, commit, map[string]string{"CLAIM": "/home/own-1.1"}), onGitLab)
+	tag("1.2")
+	released("zuul", "1.2", c.zuul(t, "v1.2", "/home/own-1.2"), onGitLab)
+	ref, commit = tag("1.3")
+	c.Run(t, "echo other >own-1.3/hello-1.3.txt")
+	refused(c.github(t, "github-release.yml", ref, commit, map[string]string{"CLAIM": "own-1.3"}), "conflict")
+
+	const once = "reprosign-rebuilder once --config reprosign/rebuilder.toml"
+	harness.Expect(t, c.Run(t, once), "no task is waiting")
+	c.Interrupt(t)
+	harness.Expect(t, c.Run(t, once+" --once-patience 1s || echo status $?"), "connecting to NATS", "gave up after 1s", "status 5")
+
+	seen := c.Run(t, "cat seen")
+	harness.Expect(t, seen, "--claim /home/own-1.1", "--claim=/home/own-1.2")
+	c.secrets["token"] = ciToken
+	for name, secret := range c.secrets {
+		if lines := strings.Split(secret, "\n"); strings.Contains(seen+logs, lines[len(lines)/2]) {
+			t.Errorf("secret %s is in a log, or in the arguments or the environment of a program", name)
+		}
+	}
+}

@@ -1,0 +1,266 @@
+//go:build long || bench
+
+package guides_test
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/buildenv"
+	"github.com/reprosign/reprosign/attest/policy"
+	sources "github.com/reprosign/reprosign/internal/archive"
+	"github.com/reprosign/reprosign/internal/fetch"
+	"github.com/reprosign/reprosign/rebuilder/backend"
+	"github.com/reprosign/reprosign/rebuilder/roots"
+	"github.com/reprosign/reprosign/rebuilder/sandbox"
+)
+
+// debianBuilder builds published Debian packages again, as an agent does, and compares the bytes.
+type debianBuilder struct {
+	archives []policy.Archive
+	apt      *sources.Apt
+	cache    string // of apt
+	client   *http.Client
+	box      *sandbox.Sandbox
+	store    *roots.Store
+	files    map[attest.Digest]string // that a publisher would give to the coordinators
+}
+
+func newDebianBuilder(t *testing.T) *debianBuilder {
+	t.Helper()
+	// Not t.TempDir: builds run as other users.
+	dir, err := os.MkdirTemp("", "reprosign-debian-") //nolint:usetesting // see above
+	if err := errors.Join(err, os.Chmod(dir, 0o711)); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = os.RemoveAll(dir) })
+	for _, name := range []string{"work", "packages", "apt"} {
+		if err := os.Mkdir(filepath.Join(dir, name), 0o711); err != nil {
+			t.Fatal(err)
+		}
+	}
+	w := &debianBuilder{archives: debianArchives(t), cache: filepath.Join(dir, "apt"), files: map[attest.Digest]string{}}
+	w.client = &http.Client{Transport: &http.Transport{Proxy: http.ProxyFromEnvironment}}
+	t.Cleanup(w.client.CloseIdleConnections)
+	if w.apt, err = sources.OpenApt(t.Context(), sources.Config{Archives: w.archives, Architecture: "amd64", Cache: w.cache}); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(w.apt.Close)
+	if w.box, err = sandbox.Open(t.Context(), sandbox.Config{WorkDir: filepath.Join(dir, "work")}); err != nil {
+		t.Fatal(err)
+	}
+	w.store, err = roots.Open(t.Context(), roots.Config{
+		Dir: filepath.Join(dir, "packages"), Roots: 1, Sandbox: w.box, Client: w.client,
+		Open: func(_ context.Context, f buildenv.File) (io.ReadCloser, error) { return os.Open(w.files[f.SHA256]) },
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = w.store.Close() })
+	return w
+}
+
+// updates returns the updates of the stable release whose packages have at most size bytes: those
+// since the last point release, and earlier ones. A point release removes versions that the earlier
+// ones were built with.
+func (w *debianBuilder) updates(t *testing.T, size int64) (recent, earlier []sources.Available) {
+	t.Helper()
+	release, err := sources.OpenApt(t.Context(), sources.Config{Archives: w.archives[:1], Architecture: "amd64", Cache: w.cache})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer release.Close()
+	released := map[string]string{}
+	for _, a := range release.Available() {
+		released[a.Name] = a.Version
+	}
+	update := regexp.MustCompile(`[+~]deb\d+u\d+$`)
+	for _, a := range w.apt.Available() {
+		switch {
+		case !update.MatchString(a.Version) || a.Size > size:
+		case released[a.Name] == a.Version:
+			earlier = append(earlier, a)
+		default:
+			recent = append(recent, a)
+		}
+	}
+	return recent, earlier
+}
+
+// rebuilt is how a build ended.
+type rebuilt struct {
+	source, packages   string // what was built of it: any or all
+	try                sources.Try
+	differing          []string
+	difference         string // the first one in these files
+	files              int
+	environment, build time.Duration
+	cause              string // why it gave nothing
+	log                string // of the build
+}
+
+func (r rebuilt) equal() bool { return r.cause == "" && len(r.differing) == 0 }
+
+func (r rebuilt) String() string {
+	end := r.log[max(0, len(r.log)-4000):]
+	switch {
+	case r.cause != "":
+		return fmt.Sprintf("%s (%s): %s\n%s", r.source, r.packages, r.cause, end)
+	case len(r.differing) > 0:
+		return fmt.Sprintf("%s (%s): %d of %d files differ: %s; %s\n%s", r.source, r.packages, len(r.differing), r.files, strings.Join(r.differing, ", "), r.difference, end)
+	}
+	return fmt.Sprintf("%s (%s): all %d files equal", r.source, r.packages, r.files)
+}
+
+// plans returns how a source is built again, as Debian's builders did, which may be two
+// builds. There are none if the archive lacks something for it.
+func (w *debianBuilder) plans(t *testing.T, source sources.Available) []sources.Plan {
+	t.Helper()
+	plans, err := w.apt.Plan(t.Context(), sources.Target{Name: source.Name, Version: source.Version})
+	if err != nil { // such as a rebuild of which nobody has the changelog
+		t.Logf("not tried: %v", err)
+		return nil
+	}
+	for _, s := range plans[0].Recipe.Sources {
+		if len(s.URLs) == 0 {
+			continue
+		}
+		request, err := http.NewRequestWithContext(t.Context(), http.MethodHead, s.URLs[0], http.NoBody)
+		if err != nil {
+			t.Fatal(err)
+		}
+		response, err := w.client.Do(request)
+		if err != nil {
+			t.Fatal(err)
+		}
+		_ = response.Body.Close()
+		if response.StatusCode != http.StatusOK {
+			return nil
+		}
+	}
+	return plans
+}
+
+func (w *debianBuilder) follow(t *testing.T, p sources.Plan) rebuilt {
+	t.Helper()
+	for _, f := range p.Files {
+		w.files[f.SHA256] = f.Path
+	}
+	slot, err := w.box.Acquire(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer slot.Close()
+	var log bytes.Buffer
+	r := rebuilt{source: p.Source + " " + p.Version, packages: p.Recipe.Parameters["build"], try: p.Try, files: len(p.Published)}
+	began := time.Now()
+	list, err := p.List.Encode()
+	if err != nil {
+		t.Fatal(err)
+	}
+	// Apart from the build, to know how long each takes.
+	root, err := w.store.Root(t.Context(), roots.Wanted{List: list, Archives: w.archives}, &log)
+	if err == nil {
+		defer root.Release()
+		r.environment = time.Since(began)
+		built := t.TempDir()
+		report := backend.Run(t.Context(), backend.Debian(backend.Fetcher{Client: w.client, Open: func(_ context.Context, s attest.Source) (io.ReadCloser, error) {
+			return os.Open(w.files[s.SHA256])
+		}}), backend.Job{
+			Source: p.Source, Version: p.Version, Architecture: p.Architecture, Recipe: p.Recipe, Archives: w.archives,
+		}, slot, backend.Options{Log: &log, Keep: built, Roots: w.store, Timeout: time.Hour})
+		r.build, err = report.Finished.Sub(report.Started), report.Err
+		for _, f := range p.Published {
+			if !slices.ContainsFunc(report.Artifacts, func(a attest.Artifact) bool { return a.Name == f.Name && a.SHA256 == f.SHA256 }) {
+				r.differing = append(r.differing, f.Name)
+				if r.difference == "" && err == nil {
+					r.difference = firstDifference(t, w.download(t, f), filepath.Join(built, f.Name))
+				}
+			}
+		}
+	}
+	if err != nil {
+		r.cause = err.Error()
+	}
+	r.log = log.String()
+	return r
+}
+
+func (w *debianBuilder) download(t *testing.T, p sources.Published) (path string) {
+	t.Helper()
+	path = filepath.Join(t.TempDir(), p.Name)
+	if err := (fetch.Client{HTTP: w.client}).Save(t.Context(), p.URLs, p.File, path); err != nil {
+		t.Fatal(err)
+	}
+	return path
+}
+
+// changedLine matches a line of diffoscope's output that only the second file has.
+var changedLine = regexp.MustCompile(`(?m)^(?:│ )+\+(.*\S.*)$`)
+
+// firstDifference returns the first line of the built package's content that the published one lacks.
+func firstDifference(t *testing.T, published, built string) string {
+	t.Helper()
+	// Without the lists of files, whose sizes only follow from the difference.
+	out, err := exec.CommandContext(t.Context(), "diffoscope", "--exclude-directory-metadata=recursive", published, built).Output()
+	line := changedLine.FindSubmatch(out)
+	if line == nil {
+		return fmt.Sprintf("diffoscope shows no other content (%v)", err)
+	}
+	return strings.Join(strings.Fields(strings.ReplaceAll(string(line[1]), "|", `\|`)), " ")
+}
+
+// debianKeyring is in the package debian-archive-keyring.
+const debianKeyring = "/usr/share/keyrings/debian-archive-keyring.gpg"
+
+// debianArchives returns the archives of Debian's present stable release and its security updates, on
+// the mirrors that apt uses on this machine.
+func debianArchives(t *testing.T) []policy.Archive {
+	t.Helper()
+	run := func(name string, args ...string) []string {
+		out, err := exec.CommandContext(t.Context(), name, args...).Output()
+		if err != nil {
+			t.Fatalf("%s %v: %v", name, args, err)
+		}
+		return strings.Split(strings.TrimSpace(string(out)), "\n")
+	}
+	var keys []string
+	primary := false
+	for _, line := range run("gpg", "--show-keys", "--with-colons", debianKeyring) {
+		fields := strings.Split(line, ":")
+		switch {
+		case fields[0] == "pub":
+			primary = true
+		case fields[0] == "fpr" && primary:
+			keys, primary = append(keys, fields[9]), false
+		}
+	}
+	archives := []policy.Archive{
+		{Name: "stable", Release: "stable"},
+		{Name: "stable-security", Release: "stable-security", With: []string{"stable"}},
+	}
+	for i := range archives {
+		a := &archives[i]
+		a.Format, a.Components, a.Keys = policy.IndexApt, []string{"main"}, keys
+		label := map[string]string{"stable": "Debian", "stable-security": "Debian-Security"}[a.Name]
+		a.URLs = run("apt-get", "indextargets", "--format", "$(SITE)", "Created-By: Packages", "Label: "+label)
+		slices.Sort(a.URLs)
+		if a.URLs = slices.Compact(a.URLs); a.URLs[0] == "" {
+			t.Fatalf("apt on this machine knows no mirror of %s; run apt-get update", label)
+		}
+	}
+	return archives
+}

@@ -1,0 +1,223 @@
+//go:build long
+
+package guides_test
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/reprosign/reprosign/internal/test/harness"
+)
+
+const (
+	decadeDashboard = "http://192.0.2.1:8080"
+	decadeWeb       = "http://192.0.2.4:8000" // serves /home/www
+	decadeTrust     = "/home/www/trust/trust.json"
+)
+
+// decade is an installation with a second rebuilder, a witness, a web server for its repositories,
+// and a user's machine.
+type decade struct {
+	*harness.Guide
+
+	one, gamma, witness, web, user *harness.Machine
+
+	now                  time.Time
+	year, version        int
+	gammaDir, witnessDir string
+	keys, retiring       []string // names of certificates
+}
+
+func newDecade(t *testing.T) *decade {
+	t.Helper()
+	g := harness.NewGuide(t, "one", "gamma", "witness", "web", "user")
+	buildWithClock(t, filepath.Join(g.Dir, "bin"))
+	d := &decade{
+		Guide: g, one: g.Machines["one"], gamma: g.Machines["gamma"], witness: g.Machines["witness"], web: g.Machines["web"], user: g.Machines["user"],
+		now: time.Date(2031, time.March, 1, 12, 0, 0, 0, time.UTC), keys: []string{"stable", "stable.apt", "stable.core"},
+	}
+	clock := withClock(t, g)
+	// libfaketime leaves a file for each process id there, and fails when the id is used again.
+	const ownMemory = "mount -t tmpfs none /dev/shm\n"
+	for _, m := range g.Machines {
+		m.Mounts = ownMemory + "mount -t overlay none -o lowerdir=" + clock + ":/etc /etc"
+	}
+
+	// What the user installs stays from shell to shell. Not every file system can hold an overlay's changes.
+	changes := filepath.Join(g.Dir, "user")
+	if err := syscall.Mount("none", changes, "tmpfs", 0, ""); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		if err := os.NewSyscallError("umount", syscall.Unmount(changes, syscall.MNT_DETACH)); err != nil {
+			t.Error(err)
+		}
+	})
+	d.user.Mounts = ownMemory + `mkdir -p /srv/etc /srv/etc.work /srv/usr /srv/usr.work /srv/var /srv/var.work
+mount -t overlay none -o lowerdir=` + clock + `:/etc,upperdir=/srv/etc,workdir=/srv/etc.work /etc
+mount -t overlay none -o lowerdir=/usr,upperdir=/srv/usr,workdir=/srv/usr.work /usr
+mount -t overlay none -o lowerdir=/var,upperdir=/srv/var,workdir=/srv/var.work /var`
+	// The clients date their copies as the server does. These dates must not move with the clock.
+	d.user.Env = []string{"NO_FAKE_STAT=1", "FAKE_UTIME=0"}
+	setClock(t, g, d.now)
+	return d
+}
+
+func certificateOf(key string) string { return "/srv/one/certificates/" + key + ".asc" }
+
+// download returns the command that stores the evidence for a file as NAME.json.
+func download(name, file string) string {
+	return fmt.Sprintf(`curl -fsS --compressed -o %s.json "%s/api/v1/artifacts/$(cat %s | sha256sum | cut -c -64)/evidence"`+"\n", name, decadeDashboard, file)
+}
+
+// install is the first day. pacman's packages are not rebuilt, because that requires Arch Linux's archives.
+func (d *decade) install(t *testing.T) {
+	t.Helper()
+	d.one.Run(t, `mkdir /home/www /home/built
+reprosign init --name log.example.org --user-id 'Example <packages@example.org>' --hsm software --repository apt --rule all --dir /srv/one --address 192.0.2.1
+cp /srv/one/invitation.json /home`)
+	d.one.Env = []string{"REPROSIGN_CONFIG=/srv/one/config.toml"}
+	d.one.Start(t, "reprosign run /srv/one")
+	d.joinGamma(t, "/srv/gamma")
+	d.joinWitness(t, "first.example.net", 8090)
+	d.one.Ready(t)
+	d.one.Run(t, "reprosign index add core --repository pacman --key /srv/one/private/admin/example.pem")
+	d.edit(t, "--add /home/gamma.txt --add "+d.witnessDir+"/request.txt")
+	d.gamma.Start(t, "reprosign run "+d.gammaDir)
+	d.startWeb(t)
+	d.release(t)
+	d.one.Run(t, "cp /home/built/hello_*.deb /home/hello_1_all.deb\n"+download("/home/first", "/home/hello_1_all.deb"))
+	d.setUpClients(t)
+	d.upgradeClients(t)
+}
+
+func (d *decade) startWeb(t *testing.T) {
+	t.Helper()
+	d.web.Start(t, "python3 -u -m http.server --bind 192.0.2.4 --directory /home/www 8000")
+	d.web.Ready(t)
+}
+
+func (d *decade) joinGamma(t *testing.T, dir string) {
+	t.Helper()
+	d.gammaDir = dir
+	d.gamma.Run(t, fmt.Sprintf("reprosign join /home/invitation.json --name gamma --dir %s\ncp %[1]s/request.txt /home/gamma.txt", dir))
+}
+
+func (d *decade) joinWitness(t *testing.T, name string, port int) {
+	t.Helper()
+	d.witnessDir = "/home/" + name
+	d.witness.Run(t, fmt.Sprintf("reprosign join /home/invitation.json --witness --name %s --listen 192.0.2.3:%d --dir %s", name, port, d.witnessDir))
+	d.witness.Start(t, "reprosign run "+d.witnessDir)
+	d.witness.Ready(t)
+}
+
+func (d *decade) edit(t *testing.T, flags string) {
+	t.Helper()
+	d.one.Run(t, "reprosign policy edit --key /srv/one/private/admin/example.pem "+flags)
+}
+
+// nextYear goes to a few days before the policy ends.
+func (d *decade) nextYear(t *testing.T) {
+	t.Helper()
+	d.year++
+	d.restartAt(t, d.now.AddDate(0, 0, 360), true)
+}
+
+// restartAt starts all processes again, because they read the clock's offset only then.
+func (d *decade) restartAt(t *testing.T, now time.Time, ready bool) {
+	t.Helper()
+	for _, m := range []*harness.Machine{d.gamma, d.one, d.witness, d.web} {
+		m.Interrupt(t)
+	}
+	d.now = now
+	setClock(t, d.Guide, now)
+	d.witness.Start(t, "reprosign run "+d.witnessDir)
+	d.one.Start(t, "reprosign run /srv/one")
+	d.gamma.Start(t, "reprosign run "+d.gammaDir)
+	d.startWeb(t)
+	if ready {
+		d.one.Ready(t)
+	}
+}
+
+func (d *decade) export(t *testing.T) {
+	t.Helper()
+	d.one.Run(t, "reprosign trust export --dir /home/www/trust")
+}
+
+// submit has both rebuilders build a source package of /home/www, and copies the result to /home/built.
+func (d *decade) submit(t *testing.T, dir, name string) {
+	t.Helper()
+	d.one.Run(t, fmt.Sprintf(`reprosign submit /home/www/%[1]s/%[2]s_*.dsc --url-base %[3]s/%[1]s --suite stable --wait --timeout 3m
+rm -f /home/built/%[2]s_*
+built=/srv/one/state/rebuilder/spool/*/out/$(basename /home/www/%[1]s/%[2]s_*.dsc .dsc)_all.deb
+cp $(ls $built | head -n 1) /home/built`, dir, name, decadeWeb))
+}
+
+// build makes the next version of a package from the sample of init.
+func (d *decade) build(t *testing.T, name string) {
+	t.Helper()
+	d.version++
+	d.one.Run(t, fmt.Sprintf(`rm -rf /home/www/source && mkdir -p /home/www/source/tree && cd /home/www/source
+tar -xf /srv/one/sample/*.tar.gz -C tree --strip-components=1
+echo %[2]d >tree/%[1]s
+sed -i 's/reprosign-sample/%[1]s/g; s/(1.0)/(%[2]d)/' tree/debian/changelog tree/debian/control tree/debian/rules
+dpkg-source -b tree`, name, d.version))
+	d.submit(t, "source", name)
+}
+
+// release publishes the next version of hello, and the keyring packages, for apt and for pacman.
+func (d *decade) release(t *testing.T) {
+	t.Helper()
+	d.export(t)
+	d.submit(t, "trust/debian", "log.example.org-keyring")
+	d.build(t, "hello")
+	d.one.Run(t, fmt.Sprintf(`reprosign publish /home/www/apt --index apt /home/built/hello_*.deb /home/built/*-keyring_*.deb
+rm -rf /srv/pack && mkdir -m 777 /srv/pack && cd /srv/pack
+cp /home/www/trust/pacman/*.core-keyring/* .
+runuser -u nobody -- env PKGEXT=.pkg.tar.zst makepkg --nodeps
+printf 'pkgname = hello\npkgbase = hello\npkgver = %[1]d-1\narch = any\nsize = 1\n' >.PKGINFO
+mkdir -p usr/share && echo %[1]d >usr/share/hello
+bsdtar --zstd -cf hello-%[1]d-1-any.pkg.tar.zst .PKGINFO usr
+reprosign publish /home/www/pacman --index core *.pkg.tar.zst`, d.version))
+}
+
+// asUser runs a script on the user's machine, where the keyring packages write to /usr/share/keyrings.
+func (d *decade) asUser(t *testing.T, script string) string {
+	t.Helper()
+	return d.user.Run(t, "umount /usr/share/keyrings\ntrap 'gpgconf --homedir /etc/pacman.d/gnupg --kill all' EXIT\n"+script)
+}
+
+// asOnArch has pacman-key read the keyrings that packages install. Debian's has another directory.
+const asOnArch = "mkdir -p /usr/share/pacman/keyrings\nmount --bind /usr/share/pacman/keyrings /usr/share/keyrings\n"
+
+// setUpClients is the only time that the user gets keys by hand.
+func (d *decade) setUpClients(t *testing.T) {
+	t.Helper()
+	d.asUser(t, `rm -rf /etc/apt /var/lib/apt/lists/* /etc/pacman.d/gnupg /var/lib/pacman
+mkdir -p /etc/apt/sources.list.d /etc/apt/preferences.d /etc/apt/apt.conf.d /etc/pacman.d/gnupg /var/lib/pacman
+keyring=/usr/share/keyrings/log.example.org-stable.apt.gpg
+cp /home/www/trust/stable.apt.pgp $keyring
+echo "deb [signed-by=$keyring] `+decadeWeb+`/apt stable main" >/etc/apt/sources.list
+apt-get --error-on=any update
+apt-get --yes install hello log.example.org-keyring
+`+asOnArch+`
+printf '[options]\nArchitecture = auto\n[core]\nSigLevel = PackageNever DatabaseRequired\nServer = `+decadeWeb+`/pacman\n' >/etc/pacman.conf
+echo disable-dirmngr >/etc/pacman.d/gnupg/gpg.conf
+pacman-key --init
+pacman-key --add /home/www/trust/stable.core.pgp
+pacman-key --lsign-key "$(gpg --homedir /etc/pacman.d/gnupg --with-colons --show-keys /home/www/trust/stable.core.pgp | awk -F: '/^fpr/ { print $10; exit }')"
+pacman --noconfirm -Sy hello log.example.org-stable.core-keyring`)
+}
+
+func (d *decade) upgradeClients(t *testing.T) {
+	t.Helper()
+	harness.Expect(t, d.asUser(t, `apt-get --error-on=any update
+apt-get --yes upgrade
+`+asOnArch+`pacman --noconfirm -Syu
+echo "apt has $(cat /usr/bin/hello), pacman has $(cat /usr/share/hello)."`), fmt.Sprintf("apt has %d, pacman has %[1]d.", d.version))
+}

@@ -1,0 +1,46 @@
+//go:build e2e
+
+package guides_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/reprosign/reprosign/internal/test/harness"
+)
+
+func TestE2EFirstPackageIsInstalledWithLessThanTenCommandsAndVerifies(t *testing.T) {
+	g := harness.NewGuide(t, "one")
+	one := g.Machines["one"]
+	commands, printed := g.Follow(t, "start/one-machine.md", func(m *harness.Machine, text string) {
+		if strings.Contains(text, "apt install") {
+			m.Mounts = harness.ScratchSystem
+		}
+	})
+	one.Mounts = ""
+	if commands >= 10 {
+		t.Errorf("the page has %d commands", commands)
+	}
+	harness.Expect(t, printed, "ok: reprosign-sample 1.0 amd64 (stable): signed, verified", "Setting up reprosign-sample (1.0)")
+	harness.Expect(t, one.Run(t, "reprosign --config reprosign/config.toml status reprosign-sample=1.0"), "(stable): signed (insecure)")
+	harness.Expect(t, one.Run(t, "reprosign init --dir reprosign"), "Nothing to do: everything is installed")
+	// What init wrote passes the programs' own checks.
+	one.Run(t, `reprosign policy check reprosign/policy.json
+for p in coordinator signer dashboard rebuilder; do reprosign-$p --config reprosign/$p.toml --print-config; done`)
+
+	// A user has the package and the policy, but no settings.
+	one.Run(t, `mkdir /srv/user && cp reprosign/policy.json /srv/user/trust.json && cp reprosign/policy.json $(find apt/pool -name '*.deb') /srv/user`)
+	one.Env = []string{"HOME=/srv/user", "file=reprosign-sample_1.0_all.deb", "dashboard=http://127.0.0.1:8080", "repository=file:///home/apt"}
+	g.Machines = map[string]*harness.Machine{"user": one}
+	_, printed = g.Follow(t, "start/verify.md", func(*harness.Machine, string) {})
+	harness.Expect(t, printed,
+		"ok: OpenPGP signature: over the file, by ", "verified, unwitnessed: reprosign-sample_1.0_all.deb", "1 of 1 packages reproduced; rule: all", "insecure policy")
+}
+
+func TestE2EAnOperatorJoinsAsThePageSays(t *testing.T) {
+	g := harness.NewGuide(t, "one", "gamma")
+	g.Machines["one"].Run(t, "reprosign init --name log.example.org --user-id Example --hsm software --dir ./reprosign")
+	// Before the last command the bus has accepted the new agent.
+	_, printed := g.Follow(t, "start/add-operators.md", func(*harness.Machine, string) {})
+	harness.Expect(t, printed, "Policy 2 is in force.")
+}

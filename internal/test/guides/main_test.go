@@ -1,0 +1,12 @@
+//go:build e2e || bench
+
+// Package guides_test runs the commands of the manual and the README.
+package guides_test
+
+import (
+	"testing"
+
+	"github.com/reprosign/reprosign/internal/box/boxtest"
+)
+
+func TestMain(m *testing.M) { boxtest.Main(m) }

@@ -1,0 +1,169 @@
+package harness
+
+import (
+	"crypto/rand"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/reprosign/reprosign/internal/test/testkit"
+)
+
+// Guide runs the commands of a page of docs, on machines that are network namespaces. Blocks that
+// begin with "```sh NAME" are for the machine NAME.
+type Guide struct {
+	Dir      string // bin, and what the machines have
+	Machines map[string]*Machine
+	Others   []string // names of blocks that are for other readers
+}
+
+// NewConnectedGuide makes machines that share the host's network, so that they reach Debian's
+// archives and the module proxy.
+func NewConnectedGuide(t *testing.T, names ...string) *Guide {
+	t.Helper()
+	testkit.Require(t, testkit.Mount)
+	g := &Guide{Dir: t.TempDir(), Machines: map[string]*Machine{}}
+	for _, name := range append([]string{"home"}, names...) {
+		if err := os.Mkdir(filepath.Join(g.Dir, name), 0o755); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, name := range names {
+		m := &Machine{Guide: g, Name: name}
+		g.Machines[name] = m
+		t.Cleanup(func() { m.Interrupt(t) })
+	}
+	BuildPrograms(t, filepath.Join(g.Dir, "bin"))
+	return g
+}
+
+// LockPorts must be held from init or join, which take ports of the host that are free then, until
+// these ports are in use. It locks a directory, because tests run in several processes.
+func LockPorts(t *testing.T) (unlock func()) {
+	t.Helper()
+	dir, err := os.Open(testkit.Path("internal/test/harness"))
+	if err == nil {
+		err = syscall.Flock(int(dir.Fd()), syscall.LOCK_EX)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	return func() { _ = dir.Close() }
+}
+
+// NewGuide makes machines that reach only one another; each has the address 192.0.2.N.
+func NewGuide(t *testing.T, names ...string) *Guide {
+	t.Helper()
+	g := NewConnectedGuide(t, names...)
+	prefix := "reprosign-" + rand.Text()[:8] + "-"
+	command := func(line string) {
+		t.Helper()
+		words := strings.Fields(strings.ReplaceAll(line, "@", prefix))
+		if out, err := exec.Command(words[0], words[1:]...).CombinedOutput(); err != nil {
+			t.Fatalf("%s: %v; ip is in the package iproute2\n%s", line, err, out)
+		}
+	}
+	add := func(name string) {
+		command("ip netns add @" + name)
+		t.Cleanup(func() { command("ip netns delete @" + name) })
+	}
+	add("hub")
+	command("ip -n @hub link add hub type bridge")
+	command("ip -n @hub link set hub up")
+	for i, name := range names {
+		add(name)
+		command(fmt.Sprintf("ip -n @hub link add to-%s type veth peer name eth0 netns @%s", name, name))
+		command(fmt.Sprintf("ip -n @hub link set to-%s master hub up", name))
+		command(fmt.Sprintf("ip -n @%s addr add 192.0.2.%d/24 dev eth0", name, i+1))
+		command("ip -n @" + name + " link set eth0 up")
+		command("ip -n @" + name + " link set lo up")
+		m := g.Machines[name]
+		m.Namespace = prefix + name
+		t.Cleanup(func() { m.Interrupt(t) }) // before its network is gone
+	}
+	return g
+}
+
+// Said returns the ends of all logs.
+func (g *Guide) Said() string {
+	var out strings.Builder
+	for name, m := range g.Machines {
+		for _, log := range m.Logs[max(0, len(m.Logs)-2):] {
+			data, err := os.ReadFile(log)
+			lines := strings.Split(string(data), "\n")
+			fmt.Fprintf(&out, "--- machine %s, %s %v\n%s\n", name, filepath.Base(log), err, strings.Join(lines[max(0, len(lines)-25):], "\n"))
+		}
+	}
+	return out.String()
+}
+
+var (
+	block      = regexp.MustCompile("(?ms)^```sh (\\w+)\n(.*?)^```$")
+	foreground = regexp.MustCompile(`(?m)^(reprosign run|nats-server) .*\n\z`)
+	exported   = regexp.MustCompile(`(?m)^export (.*)$`)
+)
+
+const ctrlC = "# Ctrl-C in reprosign run\n"
+
+// Follow runs the blocks of a page in their order. Before is called with each. It returns how many
+// commands there were, and what they printed.
+func (g *Guide) Follow(t *testing.T, page string, before func(m *Machine, text string)) (commands int, printed string) {
+	t.Helper()
+	data, err := os.ReadFile(testkit.Path("docs", page))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, b := range block.FindAllStringSubmatch(string(data), -1) {
+		m, text := g.Machines[b[1]], b[2]
+		if m == nil && slices.Contains(g.Others, b[1]) {
+			continue
+		}
+		commands += strings.Count(text, "\n")
+		stays := foreground.FindString(text)
+		if rest, ok := strings.CutPrefix(text, ctrlC); ok {
+			m.Ready(t)
+			m.Interrupt(t)
+			text = rest
+		} else if stays == "" {
+			for _, other := range g.Machines {
+				other.Ready(t)
+			}
+		}
+		before(m, text)
+		printed += m.Run(t, strings.TrimSuffix(text, stays))
+		if variable := exported.FindStringSubmatch(text); variable != nil { // each block has a shell of its own
+			m.Env = append(m.Env, m.Run(t, "printf %s "+variable[1]))
+		}
+		if stays != "" {
+			m.Start(t, strings.TrimSuffix(stays, "\n"))
+		}
+	}
+	return commands, printed
+}
+
+// ScratchSystem lets one shell install packages: its changes to the system end with it, and apt
+// knows no other repository.
+const ScratchSystem = `mkdir /srv/changes
+mount -t tmpfs none /srv/changes
+for d in etc usr var; do
+	mkdir /srv/changes/$d /srv/changes/$d.work
+	mount -t overlay none -o lowerdir=/$d,upperdir=/srv/changes/$d,workdir=/srv/changes/$d.work /$d
+done
+mount -t tmpfs none /etc/apt
+mkdir /etc/apt/sources.list.d`
+
+// Expect checks that the commands of a page printed each of the texts.
+func Expect(t *testing.T, printed string, texts ...string) {
+	t.Helper()
+	for _, text := range texts {
+		if !strings.Contains(printed, text) {
+			t.Errorf("nothing printed %q:\n%s", text, printed)
+		}
+	}
+}

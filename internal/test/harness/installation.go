@@ -1,0 +1,173 @@
+// Package harness runs reprosign for the suites of tests beside it.
+//
+// An [Installation] has coordinator and signer inside the test's process, where a test can inject
+// faults and the race detector sees them. A [Unit] is a real program that is restarted when it
+// ends. A [Guide] runs the commands of a page of the manual on machines that are namespaces.
+// [Settle] waits until an installation has nothing left to publish.
+package harness
+
+import (
+	"context"
+	"log/slog"
+	"os"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
+	"github.com/reprosign/reprosign/attest/openpgp"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/coordinator/store"
+	"github.com/reprosign/reprosign/internal/box"
+	"github.com/reprosign/reprosign/internal/box/boxtest"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/test/testkit"
+	"github.com/reprosign/reprosign/signer"
+)
+
+// Installation is all parties in one process over a real database and a real bus,
+// each on a connection with its own permissions.
+type Installation struct {
+	*evidencetest.World
+
+	DSN           string
+	URL           string
+	NATS          *box.NATS
+	Dir           string // of its streams
+	Seeds         map[bus.Identity]string
+	Pinned        *attest.Envelope
+	Device        *Device
+	RunningSigner *signer.Signer // that was started last
+	promises      string         // directory of the signer's promises, over its restarts
+
+	Writer *store.Writer
+	Reader *store.Reader
+
+	WitnessServers []*Witness
+
+	PublisherConn *bus.Conn
+	Agents        map[string]*bus.Conn
+	Admitted      chan uint64   // serials of policies whose parties the bus has learned
+	busSerial     atomic.Uint64 // the last of them
+
+	faulty          func(coordinator.Store) coordinator.Store
+	unsignedAfter   time.Duration
+	retryAfter      time.Duration
+	also            []signer.Certificate
+	Tap             *Tap // of the coordinator that was started last
+	StopCoordinator func()
+	StopSigner      func()
+	SignerAhead     atomic.Int64 // nanoseconds by which the signer's clock is wrong
+}
+
+// Options are the knobs of an installation; zero values mean the defaults.
+type Options struct {
+	Rebuilders, Threshold int
+	Coordinators          int // replicas under one key
+	Witnesses             int // of the log, two of which must cosign; default none
+	UnsignedAfter         time.Duration
+	RetryAfter            time.Duration
+	Also                  []signer.Certificate // that the signer signs for, beside its own
+	Change                func(*policy.Policy)
+	DSN                   string                                    // of a migrated database; empty means one of its own
+	Store                 func(coordinator.Store) coordinator.Store // puts faults before the store
+}
+
+// Start starts an installation that runs until the test ends, and returns when it takes requests.
+func Start(t *testing.T, o Options) *Installation {
+	t.Helper()
+	h := &Installation{
+		Seeds:         map[bus.Identity]string{},
+		Agents:        map[string]*bus.Conn{},
+		Dir:           t.TempDir(),
+		DSN:           o.DSN,
+		Admitted:      make(chan uint64, 8),
+		faulty:        o.Store,
+		unsignedAfter: o.UnsignedAfter,
+		retryAfter:    o.RetryAfter,
+		also:          o.Also,
+	}
+	if h.faulty == nil {
+		h.faulty = func(s coordinator.Store) coordinator.Store { return s }
+	}
+	h.Device = &Device{Private: evidencetest.Ed25519("openpgp " + evidencetest.Suite)}
+	now := attest.At(time.Now())
+	certificate, err := openpgp.Certify(openpgp.NewCertificate{
+		UserID: "stable <stable@example.org>", Created: (now - 3600).Time(), Lifetime: 1000 * time.Hour,
+	}, h.Device.Private)
+	if err != nil {
+		t.Fatal(err)
+	}
+	h.World = evidencetest.New(t, evidencetest.Options{Rebuilders: o.Rebuilders, Threshold: o.Threshold, Witnesses: o.Witnesses, Change: func(p *policy.Policy) {
+		p.Issued, p.Expires = now-3600, now+30*24*3600
+		p.Suites[0].Certificates[0].Fingerprint = certificate.Fingerprint()
+		p.Coordinators[0].NATS = h.Enrol(t, bus.RoleCoordinator, p.Coordinators[0].Key.Name())
+		p.Signers[0].NATS = h.Enrol(t, bus.RoleSigner, p.Signers[0].Key.Name())
+		p.Publishers[0].NATS = h.Enrol(t, bus.RolePublisher, p.Publishers[0].Key.Name())
+		for i := range p.Rebuilders {
+			r := &p.Rebuilders[i]
+			r.ValidFrom, r.ValidUntil = now-3600, now+30*24*3600
+			r.NATS = h.Enrol(t, bus.RoleRebuilder, r.Key.Name())
+		}
+		if o.Change != nil {
+			o.Change(p)
+		}
+	}})
+	h.Certificate, h.Pinned = certificate, h.Envelope
+	for _, key := range h.Witnesses {
+		h.WitnessServers = append(h.WitnessServers, h.StartWitness(t, key))
+	}
+
+	if h.DSN == "" {
+		h.DSN = boxtest.Database(t, Migrate)
+	}
+	if h.StartNATS(t, boxtest.Address(t), &h.Policy); t.Failed() {
+		t.FailNow()
+	}
+	if h.Reader, err = store.OpenReader(t.Context(), h.DSN); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(h.Reader.Close)
+	if h.Writer, err = store.OpenWriter(t.Context(), h.DSN, nil); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(h.Writer.Close)
+	for range max(o.Coordinators, 1) {
+		h.StartCoordinator(t)
+	}
+	h.StartSigner(t)
+	h.PublisherConn = h.Connect(t, bus.Identity{Role: bus.RolePublisher, Name: h.Publisher.Name()})
+	for _, key := range h.Rebuilders {
+		h.Agents[key.Name()] = h.Connect(t, bus.Identity{Role: bus.RoleRebuilder, Name: key.Name()})
+	}
+	testkit.Eventually(t, "the coordinator's start", func() bool { // it subscribes to this subject last
+		name := h.Rebuilders[0].Name()
+		_, err := h.Agents[name].Explain(t.Context(), name, bus.ExplainRequest{})
+		return bus.KindOf(err) == bus.KindInvalid
+	})
+	return h
+}
+
+// Migrate creates today's schema in a database.
+func Migrate(dsn string) error { return store.Migrate(context.Background(), dsn) }
+
+// Logger writes to the test's output, for the day on which it fails.
+func Logger(t *testing.T) *slog.Logger {
+	t.Helper()
+	if os.Getenv("TEST_LOG") == "" {
+		return slog.New(slog.DiscardHandler)
+	}
+	return slog.New(slog.NewTextHandler(t.Output(), nil))
+}
+
+// Trust returns a new chain that begins with the pinned policy.
+func (h *Installation) Trust(t *testing.T) *policy.Chain {
+	t.Helper()
+	chain, err := policy.Pin(h.Pinned)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return chain
+}

@@ -1,0 +1,129 @@
+package harness
+
+import (
+	"context"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/coordinator/sequencer"
+	"github.com/reprosign/reprosign/coordinator/store"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/signer"
+	"github.com/reprosign/reprosign/signer/ledger"
+	"github.com/reprosign/reprosign/signer/promise"
+)
+
+// Background runs work until the test ends, or the returned function is called, and waits for it.
+func Background(t *testing.T, work func(context.Context) error) (stop func()) {
+	t.Helper()
+	ctx, cancel := context.WithCancel(context.Background())
+	var ended sync.WaitGroup
+	ended.Go(func() {
+		if err := work(ctx); err != nil && ctx.Err() == nil {
+			t.Errorf("work ended: %v", err)
+		}
+	})
+	stop = sync.OnceFunc(func() { cancel(); ended.Wait() })
+	t.Cleanup(stop)
+	return stop
+}
+
+// NewCoordinator returns a replica with connections of its own.
+func (h *Installation) NewCoordinator(t *testing.T) (*coordinator.Coordinator, *sequencer.Sequencer, *bus.Conn) {
+	t.Helper()
+	conn := h.Connect(t, bus.Identity{Role: bus.RoleCoordinator, Name: h.Coordinator.Name()})
+	if err := conn.EnsureStreams(t.Context(), bus.StreamOptions{Replicas: 1}); err != nil {
+		t.Fatal(err)
+	}
+	writer, err := store.OpenWriter(t.Context(), h.DSN, Logger(t))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(writer.Close)
+	trust := h.Trust(t)
+	seq, err := sequencer.Open(h.logConfig(writer, trust, Logger(t)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	h.Tap = &Tap{Conn: conn, handle: make(chan func(context.Context, []bus.Message) error, 1)}
+	c, err := coordinator.New(coordinator.Config{
+		Store: h.faulty(writer), Reader: h.Reader, Bus: h.Tap, Prover: seq, Trust: trust, Key: h.Coordinator, UnsignedAfter: h.unsignedAfter, RetryAfter: h.retryAfter, Log: Logger(t),
+		OnPolicy: func(_ context.Context, v *policy.Version) error {
+			// The coordinator calls again if the restart cost it a request.
+			if h.busSerial.Swap(v.Serial) != v.Serial {
+				h.RestartNATS(t, &v.Policy)
+				h.Admitted <- v.Serial
+			}
+			return nil
+		},
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return c, seq, conn
+}
+
+// StartCoordinator starts a replica.
+func (h *Installation) StartCoordinator(t *testing.T) {
+	t.Helper()
+	c, seq, conn := h.NewCoordinator(t)
+	if err := c.Prepare(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	stops := []func(){
+		Background(t, seq.Run), Background(t, c.Run),
+		Background(t, func(ctx context.Context) error { return conn.ServeAPI(ctx, c.API()) }),
+		Background(t, func(ctx context.Context) error { return conn.ServeLog(ctx, c.API()) }),
+	}
+	h.StopCoordinator = func() {
+		for _, stop := range stops {
+			stop()
+		}
+	}
+}
+
+// StartSigner starts a signer with an empty copy of the log, and the promises of the one before.
+func (h *Installation) StartSigner(t *testing.T) {
+	t.Helper()
+	conn := h.Connect(t, bus.Identity{Role: bus.RoleSigner, Name: h.Signer.Name()})
+	trust := h.Trust(t)
+	memory, err := ledger.Open(ledger.Config{Directory: t.TempDir(), Trust: trust, Reader: ledger.OverBus(conn), Log: Logger(t)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if h.promises == "" {
+		h.promises = t.TempDir()
+	}
+	book, err := promise.Open(promise.Config{Directory: h.promises, Log: Logger(t)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	s, err := signer.New(signer.Config{
+		Trust: trust, Ledger: memory, Promises: book, Files: conn, Key: h.Signer, LinkKey: LinkKey(t), Log: Logger(t),
+		Now:          func() time.Time { return time.Now().Add(time.Duration(h.SignerAhead.Load())) },
+		Certificates: append([]signer.Certificate{{Certificate: h.Certificate, Key: h.Device}}, h.also...),
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	h.RunningSigner = s
+	follow := Background(t, memory.Run)
+	serve := Background(t, func(ctx context.Context) error { return conn.ServeSigner(ctx, s) })
+	h.StopSigner = func() {
+		serve()
+		follow()
+		_ = memory.Close()
+		_ = book.Close()
+	}
+}
+
+// LinkKey returns the key of the signer's attestations for rebuilderd.
+func LinkKey(t *testing.T) attest.SigningKey {
+	t.Helper()
+	return evidencetest.Ed25519Key(t, "link", "quorum")
+}

@@ -1,0 +1,113 @@
+package harness
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"testing"
+	"time"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/coordinator/dashboard"
+	"github.com/reprosign/reprosign/internal/test/testkit"
+	"github.com/reprosign/reprosign/monitor"
+)
+
+// EvidenceOf waits for a release's evidence as everybody can get it.
+func (h *Installation) EvidenceOf(t *testing.T, release attest.Digest) *evidence.Bundle {
+	t.Helper()
+	var data []byte
+	testkit.Eventually(t, "the evidence is public", func() bool {
+		var err error
+		if data, err = h.Reader.Evidence(t.Context(), release); err != nil && !errors.Is(err, coordinator.ErrNotFound) {
+			t.Fatal(err)
+		}
+		return err == nil
+	})
+	b, err := evidence.Parse(data)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return b
+}
+
+// Page gets something from a dashboard over the installation's database.
+func (h *Installation) Page(t *testing.T, path string) string {
+	t.Helper()
+	answer := httptest.NewRecorder()
+	h.dashboard(t).ServeHTTP(answer, httptest.NewRequestWithContext(t.Context(), http.MethodGet, path, nil))
+	if answer.Code != http.StatusOK {
+		t.Fatalf("%s: status %d: %s", path, answer.Code, answer.Body)
+	}
+	return answer.Body.String()
+}
+
+// StartMonitor returns a monitor of the installation from outside: over its dashboard and
+// the metrics of its signer, which here is the device's count alone.
+func (h *Installation) StartMonitor(t *testing.T) (*monitor.Log, *monitor.Monitor, evidence.Trust) {
+	t.Helper()
+	count := func(w http.ResponseWriter, _ *http.Request) {
+		fmt.Fprintf(w, "reprosign_hsm_signatures{certificate=%q} %d\n", h.Certificate.Fingerprint(), h.Device.Made.Load())
+	}
+	var sources []monitor.Source
+	for _, handler := range []http.Handler{h.dashboard(t), http.HandlerFunc(count)} {
+		server := httptest.NewServer(handler)
+		t.Cleanup(server.Close)
+		source, err := monitor.Open(server.URL)
+		if err != nil {
+			t.Fatal(err)
+		}
+		sources = append(sources, source)
+	}
+	trust := evidence.Trust{Policy: h.Pinned}
+	m, err := monitor.New(monitor.Config{
+		Dir: t.TempDir(), Logs: []monitor.Watched{{Source: sources[0], Trust: trust, Device: sources[1]}},
+		// Certificates and policies of tests are short-lived.
+		Patience: monitor.Patience{Device: time.Nanosecond, Expiry: time.Second},
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		if err := m.Close(); err != nil {
+			t.Error(err)
+		}
+	})
+	return monitor.NewLog(sources[0]), m, trust
+}
+
+// Verify checks a bundle offline, as anybody may, and the signatures of its files.
+func (h *Installation) Verify(t *testing.T, data []byte, b Built) {
+	t.Helper()
+	bundle, err := evidence.Parse(data)
+	if err != nil {
+		t.Fatal(err)
+	}
+	report, err := evidence.Verify(bundle, evidence.Trust{Policy: h.Pinned})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, a := range b.Artifacts {
+		if err := report.Covers(a); err != nil {
+			t.Error(err)
+		}
+	}
+}
+
+// StartDashboard serves the dashboard until the test ends.
+func (h *Installation) StartDashboard(t *testing.T) *httptest.Server {
+	t.Helper()
+	server := httptest.NewServer(h.dashboard(t))
+	t.Cleanup(server.Close)
+	return server
+}
+
+func (h *Installation) dashboard(t *testing.T) http.Handler {
+	t.Helper()
+	board, err := dashboard.New(dashboard.Config{Reader: h.Reader, Logger: Logger(t)})
+	testkit.Check(t, err)
+	return board.Handler()
+}

@@ -1,0 +1,154 @@
+package harness
+
+import (
+	"context"
+	"crypto/sha512"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
+	"github.com/reprosign/reprosign/attest/openpgp"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/test/testkit"
+	"github.com/reprosign/reprosign/signer"
+)
+
+// Repository is an installation whose suite has a repository index.
+type Repository struct {
+	*Installation
+
+	IndexDevice      *Device
+	IndexCertificate *openpgp.Certificate
+}
+
+// StartRepository is [Start] with the apt index "main" under a rule. It replaces o.Also and o.Change.
+func StartRepository(t *testing.T, rule attest.IndexRule, o Options) *Repository {
+	t.Helper()
+	certificate, device := AnotherCertificate(t)
+	o.Also = []signer.Certificate{certificate}
+	o.Change = func(p *policy.Policy) { AddIndex(p, rule, certificate.Certificate) }
+	return &Repository{Start(t, o), device, certificate.Certificate}
+}
+
+// AddIndex gives the suite of a policy an index with a certificate of its own.
+func AddIndex(p *policy.Policy, rule attest.IndexRule, c *openpgp.Certificate) {
+	suite := &p.Suites[0]
+	suite.Indexes = []policy.Index{{Name: "main", Format: policy.IndexApt, Rule: rule, Publishers: []string{p.Publishers[0].Key.Name()}}}
+	suite.Certificates = append(suite.Certificates, policy.Certificate{Fingerprint: c.Fingerprint(), Use: policy.UseIndex, Index: "main"})
+	slices.SortFunc(suite.Certificates, func(a, b policy.Certificate) int { return strings.Compare(a.Fingerprint, b.Fingerprint) })
+}
+
+// PackageNamed makes up version 1.0 of a package.
+func PackageNamed(name string) evidencetest.Package {
+	return evidencetest.Package{Name: name, Version: "1.0", Content: "content of " + name}
+}
+
+// Index is a Release file with the list of packages that it names.
+type Index struct{ Release, List string }
+
+// RepositoryFile returns the digest and size under which a file is uploaded.
+func RepositoryFile(content string) bus.RepositoryFile {
+	return bus.RepositoryFile{SHA256: attest.SHA256([]byte(content)), Size: int64(len(content))}
+}
+
+// Submission returns the publisher's request to sign an index.
+func (a *Repository) Submission(t *testing.T, x Index) bus.IndexSubmission {
+	t.Helper()
+	sealed, err := attest.IndexRequest{
+		Publisher: a.Publisher.Name(), Suite: evidencetest.Suite, Index: "main",
+		File: attest.IndexFile{SHA256: attest.SHA256([]byte(x.Release)), SHA512: sha512.Sum512([]byte(x.Release)), Size: int64(len(x.Release))},
+	}.Seal(a.Publisher)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return bus.IndexSubmission{Request: sealed, Files: []bus.RepositoryFile{RepositoryFile(x.Release), RepositoryFile(x.List)}}
+}
+
+// SubmitIndex submits a request without uploading its files.
+func (a *Repository) SubmitIndex(t *testing.T, q bus.IndexSubmission) *bus.IndexSubmitted {
+	t.Helper()
+	return a.Ask(t, bus.SubmitRequest{Index: &q}).Index
+}
+
+// Upload gives files to the coordinators, which have one piece each.
+func (a *Repository) Upload(t *testing.T, files ...string) {
+	t.Helper()
+	for _, f := range files {
+		piece := &bus.Piece{PieceOf: bus.PieceOf{File: RepositoryFile(f)}, Data: []byte(f)}
+		a.Ask(t, bus.SubmitRequest{Piece: piece})
+	}
+}
+
+// RequestIndex brings an index and requests its signature.
+func (a *Repository) RequestIndex(t *testing.T, x Index) attest.Digest {
+	t.Helper()
+	a.Upload(t, x.Release, x.List)
+	r := a.SubmitIndex(t, a.Submission(t, x))
+	if r.Missing != nil {
+		t.Fatalf("%v is missing", r.Missing)
+	}
+	return r.Request
+}
+
+// AwaitIndex waits until a request has ended, and wants it in a state.
+func (a *Repository) AwaitIndex(t *testing.T, request attest.Digest, state string) bus.IndexStatus {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
+	defer cancel()
+	s, err := a.PublisherConn.AwaitIndex(ctx, request)
+	if err != nil || s.State != state {
+		t.Fatalf("index is %s (%s), %v; want %s", s.State, s.Reason, err, state)
+	}
+	return s
+}
+
+// WantSigned wants both signatures on an index, and evidence that leads to them.
+func (a *Repository) WantSigned(t *testing.T, x Index, s bus.IndexStatus) {
+	t.Helper()
+	if len(s.Signatures) != 2 || s.LogIndex == nil {
+		t.Fatalf("%d signatures, want two and the decision's place in the log", len(s.Signatures))
+	}
+	if _, err := openpgp.VerifyText(a.IndexCertificate, s.Signatures[0].Signature, []byte(x.Release)); err != nil {
+		t.Error(err)
+	}
+	if _, err := openpgp.Verify(a.IndexCertificate, s.Signatures[1].Signature, strings.NewReader(x.Release)); err != nil {
+		t.Error(err)
+	}
+	r, err := a.PublisherConn.Status(t.Context(), bus.StatusRequest{Index: s.Request, Evidence: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	bundle, err := evidence.ParseIndex(r.Evidence)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := evidence.VerifyIndex(bundle, evidence.Trust{Policy: a.Envelope}); err != nil {
+		t.Error(err)
+	}
+}
+
+// firstDate is fixed, so that the order of dates does not depend on how long a test takes.
+var firstDate = attest.At(time.Now()) - 1000
+
+// WriteIndex returns an index whose Date is so many seconds after the first one's.
+func WriteIndex(after int, packages ...evidencetest.Package) Index {
+	release, list := evidencetest.Repository(firstDate+attest.Time(after), packages...)
+	return Index{release, list}
+}
+
+// AwaitReason waits until an index waits for a reason.
+func (a *Repository) AwaitReason(t *testing.T, request attest.Digest, reason string) {
+	t.Helper()
+	testkit.Eventually(t, "an index that waits with "+reason, func() bool {
+		r, err := a.PublisherConn.Status(t.Context(), bus.StatusRequest{Index: request, WaitSeconds: 1})
+		if err != nil || r.Index.State != bus.IndexWaiting {
+			t.Fatalf("%+v, %v", r.Index, err)
+		}
+		return strings.Contains(r.Index.Reason, reason)
+	})
+}

@@ -1,0 +1,48 @@
+package harness
+
+import (
+	"errors"
+	"testing"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/test/testkit"
+)
+
+// backlog names the queues that are not empty. It is one statement, so it cannot miss work that
+// moves from one queue to the next.
+const backlog = `SELECT concat_ws(', ',
+	(SELECT 'entries wait for the log' FROM reprosign.log_pending LIMIT 1),
+	(SELECT 'no checkpoint covers the newest entries'
+	  WHERE NOT EXISTS (SELECT FROM reprosign.log_checkpoints JOIN reprosign.log_state USING (size))),
+	(SELECT 'releases wait for the list of packages'
+	   FROM reprosign.uncatalogued JOIN reprosign.embargoes e USING (release) WHERE e.over LIMIT 1),
+	(SELECT 'releases wait to be counted' FROM reprosign.unranked LIMIT 1))`
+
+// Settle waits until the installation with this database has published all that it has stored:
+// a checkpoint covers every entry, and the dashboard's lists are up to date. Commands answer
+// earlier, so call it before looking at the log or a page. It does not wait for votes or signatures.
+func Settle(t *testing.T, dsn string) {
+	t.Helper()
+	conn, err := pgx.Connect(t.Context(), dsn)
+	testkit.Check(t, err)
+	defer func() { testkit.Check(t, conn.Close(t.Context())) }()
+	testkit.Await(t, "the installation to settle", func() error {
+		var waiting string
+		testkit.Check(t, conn.QueryRow(t.Context(), backlog).Scan(&waiting))
+		if waiting != "" {
+			return errors.New(waiting)
+		}
+		return nil
+	})
+}
+
+// WantLogged lets the installation settle, and wants a statement in the published log.
+func (h *Installation) WantLogged(t *testing.T, statement attest.Digest) {
+	t.Helper()
+	Settle(t, h.DSN)
+	if _, err := h.Reader.Body(t.Context(), statement); err != nil {
+		t.Fatalf("statement %s is not in the log: %v", statement.Short(), err)
+	}
+}

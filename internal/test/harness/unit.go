@@ -1,0 +1,135 @@
+package harness
+
+import (
+	"errors"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/reprosign/reprosign/internal/test/testkit"
+)
+
+// Unit is a process that is started again whenever it ends, as systemd does it.
+type Unit struct {
+	name    string
+	program string
+	args    []string
+	log     string
+
+	mu      sync.Mutex
+	process *os.Process // nil while none runs
+	starts  int
+	over    bool
+}
+
+// restartPause is systemd's RestartSec, here as short as systemd's own default.
+const restartPause = 100 * time.Millisecond
+
+// StartUnit starts a unit that runs until the test ends; its program is in bin below dir.
+func StartUnit(t *testing.T, dir, name, program string, args ...string) *Unit {
+	t.Helper()
+	u := &Unit{name: name, program: filepath.Join(dir, "bin", program), args: args, log: filepath.Join(dir, name+".log")}
+	var ended sync.WaitGroup
+	ended.Go(func() {
+		// The kernel takes the end of the thread that forked for the parent's.
+		runtime.LockOSThread()
+		defer runtime.UnlockOSThread()
+		for u.run(t) {
+			<-time.After(restartPause)
+		}
+	})
+	t.Cleanup(func() {
+		u.mu.Lock()
+		u.over = true
+		if u.process != nil {
+			_ = u.process.Signal(syscall.SIGTERM)
+		}
+		u.mu.Unlock()
+		ended.Wait()
+		if data, err := os.ReadFile(u.log); err == nil && t.Failed() {
+			lines := strings.Split(string(data), "\n")
+			t.Logf("the end of the log of %s, started %d times:\n%s", name, u.starts, strings.Join(lines[max(0, len(lines)-40):], "\n"))
+		}
+	})
+	return u
+}
+
+// run runs the process once and reports whether it is to be started again.
+func (u *Unit) run(t *testing.T) bool {
+	log, err := os.OpenFile(u.log, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
+	if err != nil {
+		t.Error(err)
+		return false
+	}
+	defer log.Close()
+	command := exec.Command(u.program, u.args...)
+	command.Stdout, command.Stderr = log, log
+	command.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
+	u.mu.Lock()
+	if u.over {
+		u.mu.Unlock()
+		return false
+	}
+	err = command.Start()
+	if err == nil {
+		u.process = command.Process
+		u.starts++
+	}
+	u.mu.Unlock()
+	if err != nil {
+		t.Error(err)
+		return false
+	}
+	_ = command.Wait() // how it ended is in its log
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	u.process = nil
+	return !u.over
+}
+
+// Kill ends the process at once, as the kernel does when memory is short.
+func (u *Unit) Kill(t *testing.T) {
+	t.Helper()
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if u.process == nil {
+		return // it is on its way back from the last time
+	}
+	if err := u.process.Signal(syscall.SIGKILL); err != nil && !errors.Is(err, os.ErrProcessDone) {
+		t.Fatal(err)
+	}
+}
+
+// Started returns how often the process was started.
+func (u *Unit) Started() int {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	return u.starts
+}
+
+// Restart ends the process and waits until the next one is started.
+func (u *Unit) Restart(t *testing.T) {
+	t.Helper()
+	before := u.Started()
+	u.terminate(t)
+	testkit.Eventually(t, "the restart of "+u.name, func() bool { return u.Started() != before })
+}
+
+// terminate asks the process to end.
+func (u *Unit) terminate(t *testing.T) {
+	t.Helper()
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if u.process == nil {
+		t.Fatalf("%s does not run", u.name)
+	}
+	if err := u.process.Signal(syscall.SIGTERM); err != nil {
+		t.Fatal(err)
+	}
+}

@@ -1,0 +1,89 @@
+package harness
+
+import (
+	"errors"
+	"log/slog"
+	"net/http"
+	"net/http/httptest"
+	"path/filepath"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/coordinator/sequencer"
+	"github.com/reprosign/reprosign/witness"
+)
+
+// Witness is a real witness over HTTP, which can go away and whose clock can differ.
+type Witness struct {
+	Name, URL string
+	Away      atomic.Bool
+	Skew      atomic.Int64 // nanoseconds
+}
+
+// StartWitness starts a witness that knows the log's present and later keys.
+func (h *Installation) StartWitness(t *testing.T, key attest.SigningKey) *Witness {
+	t.Helper()
+	c := &Witness{Name: key.Name()}
+	dir := filepath.Join(t.TempDir(), "memory")
+	if err := witness.Create(dir, key.VerifierKey); err != nil {
+		t.Fatal(err)
+	}
+	logs := []attest.VerifierKey{h.Log.Key.VerifierKey}
+	for _, name := range []string{h.Log.Key.Name(), NextOrigin} {
+		later, err := LaterKey(name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		logs = append(logs, later.VerifierKey)
+	}
+	w, err := witness.Open(witness.Config{
+		Key: key, Logs: logs, Dir: dir,
+		Now: func() time.Time { return time.Now().Add(time.Duration(c.Skew.Load())) },
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	handler := w.Handler()
+	server := httptest.NewServer(http.HandlerFunc(func(rw http.ResponseWriter, r *http.Request) {
+		if c.Away.Load() {
+			panic(http.ErrAbortHandler)
+		}
+		handler.ServeHTTP(rw, r)
+	}))
+	t.Cleanup(func() {
+		server.CloseClientConnections()
+		server.Close()
+		if err := w.Close(); err != nil {
+			t.Error(err)
+		}
+	})
+	c.URL = server.URL
+	return c
+}
+
+// LaterKey is what a log of this name may come to be signed with.
+func LaterKey(name string) (attest.SigningKey, error) {
+	return attest.NewSigningKey(name, evidencetest.Ed25519("later log "+name))
+}
+
+// NextOrigin is the name of the log that may come after the installation's.
+const NextOrigin = "next.example.org"
+
+// logConfig is how a coordinator keeps the installation's log. The later keys are at hand.
+func (h *Installation) logConfig(s sequencer.Store, trust *policy.Chain, log *slog.Logger) sequencer.Config {
+	c := sequencer.Config{Store: s, Key: h.Log.Key, Trust: trust, Log: log, KeyOf: func(want attest.VerifierKey) (attest.SigningKey, error) {
+		key, err := LaterKey(want.Name())
+		if err == nil && key.String() != want.String() {
+			err = errors.New("no such log key here")
+		}
+		return key, err
+	}}
+	for _, w := range h.WitnessServers {
+		c.Witnesses = append(c.Witnesses, sequencer.Endpoint{Name: w.Name, URL: w.URL})
+	}
+	return c
+}

@@ -1,0 +1,109 @@
+package harness
+
+import (
+	"bufio"
+	"errors"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/config"
+	"github.com/reprosign/reprosign/internal/test/testkit"
+)
+
+// Workspace is a directory in which programs run as a publisher would run them.
+type Workspace struct {
+	Dir     string
+	Environ []string
+}
+
+// NewWorkspace returns a directory with reprosign, the trust file, and the keys of publisher and admins.
+func (a *Repository) NewWorkspace(t *testing.T) *Workspace {
+	t.Helper()
+	w := a.PrepareWorkspace(t)
+	BuildCommand(t, w.Dir)
+	return w
+}
+
+// PrepareWorkspace returns a workspace that lacks only the command.
+func (a *Repository) PrepareWorkspace(t *testing.T) *Workspace {
+	t.Helper()
+	w := &Workspace{Dir: t.TempDir()}
+	trust, err := a.Pinned.Encode()
+	if err != nil {
+		t.Fatal(err)
+	}
+	w.Write(t, "trust.json", string(trust))
+	w.Write(t, "certificate.asc", string(a.IndexCertificate.Armor()))
+	for file, who := range map[string]string{"publisher.pem": "publisher publisher", "alice.pem": "admin admin-1", "bob.pem": "admin admin-2"} {
+		if err := config.WriteKey(filepath.Join(w.Dir, file), evidencetest.Ed25519(who)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	w.Environ = append(slices.Concat(os.Environ(), a.PublisherEnv()), "LC_ALL=C", "PATH="+w.Dir+":"+os.Getenv("PATH"),
+		"REPROSIGN_TRUST="+filepath.Join(w.Dir, "trust.json"))
+	return w
+}
+
+// Write writes a file, and creates its directory.
+func (w *Workspace) Write(t *testing.T, name, text string) {
+	t.Helper()
+	path := filepath.Join(w.Dir, name)
+	err := os.MkdirAll(filepath.Dir(path), 0o755)
+	if err == nil {
+		err = os.WriteFile(path, []byte(text), 0o644)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// Run runs a program and wants this exit status.
+func (w *Workspace) Run(t *testing.T, status int, args ...string) string {
+	t.Helper()
+	program := args[0]
+	if program == "reprosign" {
+		program = filepath.Join(w.Dir, program)
+	}
+	cmd := exec.CommandContext(t.Context(), program, args[1:]...)
+	cmd.Dir, cmd.Env = w.Dir, w.Environ
+	out, err := cmd.CombinedOutput()
+	if cmd.ProcessState == nil || cmd.ProcessState.ExitCode() != status {
+		t.Fatalf("%s: %v, want exit status %d:\n%s", strings.Join(args, " "), err, status, out)
+	}
+	return string(out)
+}
+
+// KillAt starts the command, and kills it when it prints a text.
+func (w *Workspace) KillAt(t *testing.T, text string, args ...string) {
+	t.Helper()
+	cmd := exec.CommandContext(t.Context(), filepath.Join(w.Dir, "reprosign"), append(args, "--timeout="+testkit.Patience.String())...)
+	cmd.Dir, cmd.Env = w.Dir, w.Environ
+	stderr, err := cmd.StderrPipe()
+	if err := errors.Join(err, cmd.Start()); err != nil {
+		t.Fatal(err)
+	}
+	said := ""
+	for lines := bufio.NewScanner(stderr); !strings.Contains(said, text) && lines.Scan(); {
+		said += lines.Text() + "\n"
+	}
+	_, _ = cmd.Process.Kill(), cmd.Wait() // it may have ended, and else its status is the signal
+	if !strings.Contains(said, text) || strings.Contains(said, "error:") {
+		t.Fatalf("%s did not wait with %q:\n%s", args[0], text, said)
+	}
+}
+
+// PublisherEnv returns the variables with which reprosign connects as the publisher.
+func (h *Installation) PublisherEnv() []string {
+	name := h.Publisher.Name()
+	return []string{
+		"REPROSIGN_NAME=" + name,
+		"REPROSIGN_NATS_URL=" + h.URL,
+		"REPROSIGN_NATS_SEED=" + h.Seeds[bus.Identity{Role: bus.RolePublisher, Name: name}],
+	}
+}

@@ -1,0 +1,12 @@
+//go:build bench
+
+// Package load_test measures an installation under load.
+package load_test
+
+import (
+	"testing"
+
+	"github.com/reprosign/reprosign/internal/box/boxtest"
+)
+
+func TestMain(m *testing.M) { boxtest.Main(m) }

@@ -1,0 +1,298 @@
+//go:build e2e
+
+package repositories_test
+
+import (
+	"flag"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/test/harness"
+	"github.com/reprosign/reprosign/internal/test/testkit"
+)
+
+var (
+	lifeSeed  = flag.Uint64("life.seed", 1, "seed of the steps in the life of a repository")
+	lifeSteps = flag.Int("life.steps", 50, "steps in the life of each repository")
+)
+
+// After each of many random steps, a real client installs exactly what the model says. No step
+// blocks the repository: the operator can always publish a lawful state.
+func TestE2ELifeOfARepository(t *testing.T) {
+	programs := t.TempDir()
+	harness.BuildCommand(t, programs)
+	// Not t.Parallel, which runs as many tests as there are cores. These mostly wait.
+	var all sync.WaitGroup
+	for i, tool := range lifeTools {
+		all.Go(func() {
+			t.Run(tool.name, func(t *testing.T) {
+				l := newLife(t, tool, programs)
+				l.random = rand.New(rand.NewPCG(*lifeSeed, uint64(i)))
+				l.live()
+			})
+		})
+	}
+	all.Wait()
+}
+
+// packageFile is one version of a package, and what the log says about it.
+type packageFile struct {
+	name    string
+	number  int // its version is 1.number, so that text and versions sort differently
+	path    string
+	fields  string        // more lines of its control file or .PKGINFO
+	release attest.Digest // zero if nobody rebuilt it
+
+	exempt, exemptionEnded, withdrawn bool
+}
+
+func (f *packageFile) version() string { return fmt.Sprintf("1.%d-1", f.number) }
+
+func (f *packageFile) String() string { return f.name + " " + f.version() }
+
+// listing is what an index lists, by the names of the packages.
+type listing map[string]*packageFile
+
+// model says which indexes are signed.
+type model struct {
+	rule   attest.IndexRule
+	listed listing // by the last signed index
+	last   listing // by the last signed index that had the package
+}
+
+func (m *model) allows(f *packageFile) bool {
+	switch last := m.last[f.name]; {
+	case f.withdrawn:
+		return false
+	case f.exempt:
+		return true
+	case last != nil && f.number < last.number:
+		return false
+	case !f.release.IsZero() || m.rule == attest.IndexReport:
+		return true
+	default:
+		return m.rule == attest.IndexNew && m.listed[f.name] == f && !f.exemptionEnded
+	}
+}
+
+// forbidden returns the files of a listing that keep it from being signed.
+func (m *model) forbidden(l listing) []*packageFile {
+	return slices.DeleteFunc(l.sorted(), m.allows)
+}
+
+func (m *model) signed(l listing) {
+	m.listed = l
+	maps.Copy(m.last, l)
+}
+
+func (l listing) sorted() (files []*packageFile) {
+	for _, name := range slices.Sorted(maps.Keys(l)) {
+		files = append(files, l[name])
+	}
+	return files
+}
+
+// edit is one command of the operator. The zero edit publishes the same packages again.
+type edit struct {
+	add    *packageFile
+	remove []*packageFile
+}
+
+func (l listing) after(e edit) listing {
+	l = maps.Clone(l)
+	for _, f := range e.remove {
+		delete(l, f.name)
+	}
+	if e.add != nil {
+		l[e.add.name] = e.add
+	}
+	return l
+}
+
+func pick[T any](l *life, from ...T) T { return from[l.random.IntN(len(from))] }
+
+func (l *life) live() {
+	steps := []func(){
+		l.addRebuilt, l.addRebuilt, l.addRebuilt, l.addUnknown, l.addUnknown, l.addEarlier, l.addEarlier, l.addEarlier,
+		l.remove, l.remove, l.addAndTakeBack, l.addExempt, l.addAfterExemption, l.withdraw, l.withdraw,
+		l.changePolicy, l.changePolicy, l.interrupt, l.interrupt, l.misdate,
+	}
+	l.addRebuilt()
+	for step := range *lifeSteps {
+		l.t.Logf("step %d of seed %d", step, *lifeSeed)
+		pick(l, steps...)()
+		l.repair()
+	}
+}
+
+// try runs a command, and compares its status and what a client then installs with the model.
+func (l *life) try(e edit) {
+	next := l.listed.after(e)
+	forbidden := l.forbidden(next)
+	l.t.Logf("  add %v, remove %v; rule %s forbids %v", e.add, e.remove, l.rule, forbidden)
+	if command := l.tool.command(l, e); len(forbidden) == 0 {
+		l.Run(l.t, 0, command...)
+		l.signed(next)
+	} else {
+		l.Run(l.t, l.tool.refused, command...)
+		l.tool.undo(l, e)
+	}
+	l.compare()
+}
+
+func (l *life) compare() {
+	want := map[string]string{}
+	for name, f := range l.listed {
+		want[name] = f.version()
+	}
+	if diff := cmp.Diff(want, l.install()); diff != "" {
+		l.t.Fatalf("a client installs (-model +client):\n%s", diff)
+	}
+}
+
+// repair removes what a withdrawal or a new policy forbids. Until then nothing is published.
+func (l *life) repair() {
+	forbidden := l.forbidden(l.listed)
+	if len(forbidden) == 0 {
+		return
+	}
+	if l.random.IntN(2) == 0 {
+		l.addRebuilt()
+	}
+	if forbidden = l.forbidden(l.listed); len(forbidden) > 0 {
+		l.try(edit{remove: forbidden})
+	}
+}
+
+// newFile builds a version of a package that is higher than all before.
+func (l *life) newFile() *packageFile {
+	f := &packageFile{name: pick(l, "alpha", "beta", "libgamma", "delta+x"), number: len(l.files)}
+	l.pack(f)
+	l.files = append(l.files, f)
+	return f
+}
+
+func (l *life) newRebuilt() *packageFile {
+	f := l.newFile()
+	l.rebuild(f)
+	return f
+}
+
+// earlier returns a file that is not listed: one that was replaced, removed or refused. It leaves
+// out two cases that the model does not know: the log has no version of a removed file that nobody
+// rebuilt, and a replaced file cannot return after its exemption.
+func (l *life) earlier() *packageFile {
+	files := slices.DeleteFunc(slices.Clone(l.files), func(f *packageFile) bool {
+		last := l.last[f.name]
+		forgotten := last != nil && last != f && l.listed[f.name] == nil && last.release.IsZero()
+		return l.listed[f.name] == f || forgotten || f.exemptionEnded
+	})
+	if len(files) == 0 {
+		return l.newFile()
+	}
+	return pick(l, files[max(0, len(files)-8):]...)
+}
+
+func (l *life) addRebuilt() { l.try(edit{add: l.newRebuilt()}) }
+
+func (l *life) addUnknown() { l.try(edit{add: l.newFile()}) }
+
+func (l *life) addEarlier() { l.try(edit{add: l.earlier()}) }
+
+func (l *life) remove() {
+	if len(l.listed) > 0 {
+		l.try(edit{remove: []*packageFile{pick(l, l.listed.sorted()...)}})
+	}
+}
+
+// addAndTakeBack returns to a state that was signed before, as fast as the tool can.
+func (l *life) addAndTakeBack() {
+	f := l.newRebuilt()
+	for _, e := range []edit{{add: f}, {remove: []*packageFile{f}}, {add: f}} {
+		l.Run(l.t, 0, l.tool.command(l, e)...)
+		l.signed(l.listed.after(e))
+	}
+	l.compare()
+}
+
+func (l *life) addExempt() {
+	f := pick(l, l.earlier, l.earlier, l.newFile)()
+	if !f.exempt && !f.withdrawn {
+		l.exemptFor(f, 24*time.Hour)
+		f.exempt = true
+	}
+	l.try(edit{add: f})
+}
+
+func (l *life) addAfterExemption() {
+	f := l.newFile()
+	until := l.exemptFor(f, 2*time.Second)
+	testkit.Eventually(l.t, "the end of the exemption", func() bool { return time.Now().After(until) })
+	f.exemptionEnded = true
+	l.try(edit{add: f})
+}
+
+func (l *life) withdraw() {
+	f := pick(l, append(l.listed.sorted(), l.earlier())...)
+	if !f.withdrawn {
+		l.t.Logf("  withdraw %v", f)
+		l.withdrawFile(f)
+		f.withdrawn = true
+	}
+}
+
+func (l *life) changePolicy() {
+	l.rule = pick(l, attest.IndexReport, attest.IndexNew, attest.IndexAll)
+	validity := pick[policy.Seconds](l, 0, 24*3600, 7*24*3600)
+	l.t.Logf("  rule %s, validity %v", l.rule, validity)
+	l.nextPolicy(func(x *policy.Index) {
+		if x.Rule = l.rule; x.Format == policy.IndexApt {
+			x.Validity = validity
+		}
+	})
+	if len(l.forbidden(l.listed)) == 0 {
+		l.try(edit{})
+	}
+}
+
+// interrupt ends a command while the device is signing its index. The index is signed later,
+// and the next command must publish it or one that follows from it.
+func (l *life) interrupt() {
+	e := edit{add: l.newRebuilt()}
+	signal := pick(l, syscall.SIGKILL, syscall.SIGKILL, syscall.SIGTERM, noSignal)
+	l.t.Logf("  add %v, ended by %v", e.add, signal)
+	requested := l.runInterrupted(e, signal)
+	l.compare()
+	if !requested { // the time was over before that
+		l.tool.undo(l, e)
+		l.try(e)
+		return
+	}
+	l.signed(l.listed.after(e))
+	if next := l.newRebuilt(); l.random.IntN(2) == 0 {
+		l.try(edit{add: next})
+	} else {
+		l.try(edit{})
+	}
+}
+
+// misdate acts as a machine whose clock is wrong. That must not keep the next index from
+// being signed.
+func (l *life) misdate() {
+	if l.tool.format == policy.IndexApt {
+		offset := pick(l, 24*time.Hour, 400*24*time.Hour, -24*time.Hour)
+		l.t.Logf("  a Date that is %v off", offset)
+		l.requestDated(time.Now().Add(offset))
+	}
+	l.try(edit{})
+}

@@ -1,0 +1,12 @@
+//go:build e2e
+
+// Package repositories_test publishes repositories with the real tools, for apt and pacman.
+package repositories_test
+
+import (
+	"testing"
+
+	"github.com/reprosign/reprosign/internal/box/boxtest"
+)
+
+func TestMain(m *testing.M) { boxtest.Main(m) }

@@ -1,0 +1,224 @@
+//go:build e2e
+
+package upgrade_test
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/box"
+	"github.com/reprosign/reprosign/internal/box/boxtest"
+	"github.com/reprosign/reprosign/internal/test/harness"
+	"github.com/reprosign/reprosign/internal/test/testkit"
+)
+
+// rollingOrders are orders in which an installation is upgraded, by the names of
+// its units: that of docs/operate/upgrade.md, and that of who begins with the coordinators.
+var rollingOrders = map[string][]string{
+	"signer first": {
+		"reprosign-signer", "reprosign-rebuilder@alpha", "reprosign-rebuilder@beta", "reprosign-rebuilder@gamma",
+		"reprosign-migrate", "reprosign-coordinator@1", "reprosign-coordinator@2", "reprosign-dashboard", "reprosign",
+	},
+	"signer last": {
+		"reprosign", "reprosign-migrate", "reprosign-dashboard", "reprosign-coordinator@1", "reprosign-coordinator@2",
+		"reprosign-rebuilder@gamma", "reprosign-rebuilder@beta", "reprosign-rebuilder@alpha", "reprosign-signer",
+	},
+}
+
+func TestE2EAnInstallationIsUpgradedOneProcessAfterTheOther(t *testing.T) {
+	t.Parallel()
+	today := t.TempDir()
+	harness.BuildPrograms(t, today)
+	eachReleased(t, func(t *testing.T, then released) {
+		before := then.build(t)
+		for name, order := range rollingOrders {
+			t.Run(name, func(t *testing.T) {
+				t.Parallel()
+				r := startReleased(t, then, before, today)
+				r.renew(t, then, attest.IndexAll)
+				r.upgrade(t, then, order)
+			})
+		}
+	})
+}
+
+// rolling is the installation of a released version on several machines: with a
+// database and a bus of their own, and two coordinators. Each process runs the
+// program of then until it is replaced.
+type rolling struct {
+	*upgraded
+
+	today    string // directory of today's programs
+	postgres *box.Postgres
+	units    map[string]*harness.Unit
+	ready    map[string]string // where each says whether it is ready
+}
+
+// startReleased starts a released version, whose programs are in the directory before.
+func startReleased(t *testing.T, then released, before, today string) *rolling {
+	t.Helper()
+	r := &rolling{upgraded: lay(t, then), today: today, postgres: boxtest.Postgres(t), units: map[string]*harness.Unit{}, ready: map[string]string{}}
+	if err := os.Mkdir(r.path("bin"), 0o755); err != nil {
+		t.Fatal(err)
+	}
+	r.install(t, filepath.Join(before, "reprosign"), "reprosign")
+	r.install(t, filepath.Join(before, "reprosign-signer"), "reprosign-signer")
+	r.startServers(t, then)
+	board := boxtest.Address(t)
+	r.url = "http://" + board
+	for name, args := range map[string][]string{
+		"reprosign-coordinator@1":   {"--config", r.path("coordinator/config.toml"), "--listen"},
+		"reprosign-coordinator@2":   {"--config", r.path("coordinator/config.toml"), "--listen"},
+		"reprosign-signer":          {"--config", r.path("signer/config.toml"), "--listen"},
+		"reprosign-rebuilder@alpha": {"--config", r.path("alpha/config.toml"), "--listen"},
+		"reprosign-rebuilder@beta":  {"--config", r.path("beta/config.toml"), "--listen"},
+		"reprosign-rebuilder@gamma": {"--config", r.path("gamma/config.toml"), "--listen"},
+		"reprosign-dashboard":       {"--listen", board, "--database-dsn-file", r.path("dashboard.dsn"), "--metrics"},
+	} {
+		r.install(t, filepath.Join(before, programOf(name)), name)
+		r.ready[name] = boxtest.Address(t)
+		r.units[name] = harness.StartUnit(t, r.dir, name, name, append(args, r.ready[name])...)
+	}
+	r.signer = r.units["reprosign-signer"]
+	return r
+}
+
+// startServers starts what is no program of ours, or stands for such: database, bus and HSM.
+func (r *rolling) startServers(t *testing.T, then released) {
+	t.Helper()
+	r.secret(t, "owner.dsn", then.restore(t, r.postgres))
+	roles, err := os.ReadFile(testkit.Path("deploy/postgresql/roles.sql"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := r.postgres.Query(t.Context(), thenDatabase, string(roles)); err != nil {
+		t.Fatal(err)
+	}
+	r.secret(t, "dashboard.dsn", r.postgres.DSN(thenDatabase, "reprosign_dashboard_login"))
+
+	nats, err := box.StartNATS(t.Context(), r.reprosign(t, "nats-config", "policy-2.json"),
+		box.NATSOptions{Dir: r.path("state/coordinator/nats"), Listen: r.now(thenBus)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(nats.Shutdown)
+	// Then the coordinator ran both itself.
+	settings := strings.Replace(string(r.read(t, "coordinator/config.toml")), `listen = "`+r.now(thenBus), `url = "nats://`+r.now(thenBus), 1)
+	r.write(t, "coordinator/config.toml", fmt.Appendf(nil, "%s[database]\ndsn = %q\n", settings, r.postgres.DSN(thenDatabase, "reprosign_coordinator_login")))
+
+	r.install(t, filepath.Join(r.today, "reprosign-softhsm"), "reprosign-softhsm")
+	harness.StartUnit(t, r.dir, "softhsm", "reprosign-softhsm", "--state", r.path("hsm/state"), "--listen", r.now(thenHSM))
+}
+
+func (r *rolling) secret(t *testing.T, name, text string) {
+	t.Helper()
+	if err := os.WriteFile(r.path(name), []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// programOf returns the program that a unit runs.
+func programOf(name string) string {
+	program, _, _ := strings.Cut(name, "@")
+	if program == "reprosign-migrate" {
+		return "reprosign-coordinator"
+	}
+	return program
+}
+
+// install puts a program where a unit runs it from.
+func (r *rolling) install(t *testing.T, program, name string) {
+	t.Helper()
+	link := r.path("bin/" + name)
+	if err := os.Remove(link); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		t.Fatal(err)
+	}
+	if err := os.Symlink(program, link); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// upgrade replaces one program after the other. Before each a release is
+// submitted, and signed afterwards. Then the repositories get their next indexes.
+func (r *rolling) upgrade(t *testing.T, then released, order []string) {
+	t.Helper()
+	stored := rows(t, r.postgres, signedTables)
+	starts := map[string]int{}
+	for name, u := range r.units {
+		r.awaitReady(t, name)
+		starts[name] = u.Started()
+	}
+	if !then.first() {
+		r.publish(t, "--remove", "driver 1.0-1") // its exemption has ended
+	}
+	var all []next
+	for _, name := range order {
+		n := r.submitNext(t, len(all)+1)
+		r.replace(t, name)
+		r.wantSigned(t, n)
+		if !then.first() {
+			r.publish(t, [][]string{{"spare 1.0-1"}, {"--remove", "spare 1.0-1"}}[len(all)%2]...)
+		}
+		r.wantNoAlarm(t)
+		all = append(all, n)
+	}
+	r.wantFound(t, then, 1, all...) // the released version made no revocation certificate
+	wantKept(t, stored, rows(t, r.postgres, signedTables))
+	for name, u := range r.units {
+		if n := u.Started() - starts[name]; n != 1 {
+			t.Errorf("%s was started %d times, want once, with its new program", name, n)
+		}
+	}
+}
+
+// replace installs today's program of a unit and restarts that, as systemctl
+// does it: until it is ready.
+func (r *rolling) replace(t *testing.T, name string) {
+	t.Helper()
+	r.install(t, filepath.Join(r.today, programOf(name)), name)
+	if name == "reprosign-migrate" {
+		r.types(t, name, "migrate", "--owner", "owner.dsn")
+	}
+	u := r.units[name]
+	if u == nil {
+		return // it does not run all the time
+	}
+	u.Restart(t)
+	r.awaitReady(t, name)
+}
+
+func (r *rolling) awaitReady(t *testing.T, name string) {
+	t.Helper()
+	r.fetch(t, "http://"+r.ready[name]+"/readyz")
+}
+
+// wantNoAlarm has the publisher look at the log, and at the HSM's count, with a
+// monitor that remembers what it saw.
+func (r *rolling) wantNoAlarm(t *testing.T) {
+	t.Helper()
+	harness.Settle(t, r.postgres.DSN(thenDatabase, "postgres")) // the monitor gets no time to wait for the signatures
+	r.types(t, "reprosign", "log", "monitor", "--once", "--state", "monitor", "--trust", "policy.json",
+		"--hsm-count", "http://"+r.ready["reprosign-signer"], "--patience-hsm", "1ms", r.url)
+}
+
+// build builds the programs of the released version, whose source is kept so that
+// a copy of the tree without its history is enough.
+func (r released) build(t *testing.T) (dir string) {
+	t.Helper()
+	source, dir := t.TempDir(), t.TempDir()
+	r.unpack(t, "source.tar.gz", source)
+	build := exec.CommandContext(t.Context(), "go", "build", "-trimpath", harness.NoDebugger, "-o", dir+"/",
+		"./cmd/reprosign", "./cmd/reprosign-coordinator", "./cmd/reprosign-signer", "./cmd/reprosign-rebuilder", "./cmd/reprosign-dashboard")
+	build.Dir = source
+	if out, err := build.CombinedOutput(); err != nil {
+		t.Fatalf("building the programs of %s: %v\n%s", filepath.Base(r.dir), err, out)
+	}
+	return dir
+}

@@ -1,0 +1,317 @@
+//go:build e2e
+
+package upgrade_test
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/pelletier/go-toml/v2"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/box"
+	"github.com/reprosign/reprosign/internal/box/boxtest"
+	"github.com/reprosign/reprosign/internal/test/harness"
+	"github.com/reprosign/reprosign/internal/test/testkit"
+	"github.com/reprosign/reprosign/signer/nethsm"
+)
+
+// upgraded is the installation of a released version with today's programs
+// running on it.
+type upgraded struct {
+	dir      string
+	settings string // of the publisher
+	url      string // of the dashboard
+	signer   *harness.Unit
+	now      func(then string) string // the address that a process has for the one it had
+	promised []byte                   // what the signer had promised then
+}
+
+const promisesFile = "state/signer/promises.jsonl"
+
+// upgrade lays out what a released version stored and starts the programs in
+// the directory today on it.
+func upgrade(t *testing.T, then released, today string) *upgraded {
+	t.Helper()
+	u := lay(t, then)
+	u.prepare(t, then, today)
+
+	start := func(name, program string) *harness.Unit {
+		return harness.StartUnit(t, u.dir, name, program, "--config", u.path(name+"/config.toml"))
+	}
+	harness.StartUnit(t, u.dir, "softhsm", "reprosign-softhsm", "--state", u.path("hsm/state"), "--listen", u.now(thenHSM))
+	start("coordinator", "reprosign-coordinator")
+	u.signer = start("signer", "reprosign-signer")
+	for _, name := range []string{"alpha", "beta", "gamma"} {
+		start(name, "reprosign-rebuilder")
+	}
+	board := boxtest.Address(t)
+	harness.StartUnit(t, u.dir, "dashboard", "reprosign-dashboard", "--listen", board, "--database-dsn-file", u.path("state/coordinator/dashboard.dsn"))
+	u.url = "http://" + board
+	return u
+}
+
+// prepare installs today's programs, and puts the database where a coordinator keeps its own.
+func (u *upgraded) prepare(t *testing.T, then released, today string) {
+	t.Helper()
+	if err := os.Symlink(today, u.path("bin")); err != nil {
+		t.Fatal(err)
+	}
+	postgres, err := box.StartPostgres(t.Context(), box.PostgresOptions{Dir: u.path("state/coordinator/postgresql")})
+	if err != nil {
+		t.Fatal(err)
+	}
+	then.restore(t, postgres)
+	if err := postgres.Stop(); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// Addresses in the settings of then.
+const (
+	thenHSM     = "127.0.0.1:28443"
+	thenBus     = "127.0.0.1:28422"
+	thenArchive = "127.0.0.1:28481"
+)
+
+// lay lays out the installation with three rebuilders.
+func lay(t *testing.T, then released) *upgraded {
+	t.Helper()
+	u := layState(t, then, "publisher/config.toml")
+	// What was built then is published long since; the agents clear their spools.
+	if err := os.CopyFS(u.path("published"), os.DirFS(u.path("alpha/spool"))); err != nil {
+		t.Fatal(err)
+	}
+	return u
+}
+
+// layState lays out the files that a released version stored.
+func layState(t *testing.T, then released, settings string) *upgraded {
+	t.Helper()
+	// Not t.TempDir: builds and PostgreSQL run as other users and must pass
+	// through, which the archive's own mode of the directory lets them.
+	dir, err := os.MkdirTemp("", "reprosign-released-") //nolint:usetesting // see above
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = os.RemoveAll(dir) })
+	then.unpack(t, "state.tar.gz", dir)
+	u := &upgraded{dir: dir, settings: settings}
+	u.now, u.promised = u.place(t), u.read(t, promisesFile)
+	return u
+}
+
+// place fills in where the installation lies now, and gives each process a free
+// port for the one that it had.
+func (u *upgraded) place(t *testing.T) (now func(then string) string) {
+	t.Helper()
+	goCommand, err := exec.LookPath("go")
+	if err != nil {
+		t.Fatal(err)
+	}
+	addresses := map[string]string{}
+	now = func(then string) string {
+		if addresses[then] == "" {
+			addresses[then] = boxtest.Address(t)
+		}
+		return addresses[then]
+	}
+	for _, name := range u.find(t, "*.toml", "*/*.toml") {
+		// An agent of the first version gives up a build that its drain time cuts off.
+		text := strings.NewReplacer("@DIR@", u.dir, "@GO@", goCommand, `drain = "2s"`, `drain = "60s"`).Replace(string(u.read(t, name)))
+		u.write(t, name, []byte(regexp.MustCompile(`127\.0\.0\.1:\d+`).ReplaceAllStringFunc(text, now)))
+	}
+	return now
+}
+
+func (u *upgraded) path(name string) string { return filepath.Join(u.dir, name) }
+
+// find returns the names of the files that match the patterns. There must be one.
+func (u *upgraded) find(t *testing.T, patterns ...string) (names []string) {
+	t.Helper()
+	for _, pattern := range patterns {
+		found, err := fs.Glob(os.DirFS(u.dir), pattern)
+		if err != nil {
+			t.Fatal(err)
+		}
+		names = append(names, found...)
+	}
+	if len(names) == 0 {
+		t.Fatalf("no file matches %q", patterns)
+	}
+	return names
+}
+
+func (u *upgraded) read(t *testing.T, name string) []byte {
+	t.Helper()
+	return contentOf(t, u.dir, name)
+}
+
+func (u *upgraded) write(t *testing.T, name string, data []byte) {
+	t.Helper()
+	if err := os.WriteFile(u.path(name), data, 0o644); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// From reprosign help exit-codes.
+const (
+	statusRefused     = 3
+	statusUnreachable = 5
+)
+
+// types runs a program in the installation's directory and returns what it printed.
+func (u *upgraded) types(t *testing.T, program string, args ...string) string {
+	t.Helper()
+	return u.typesFor(t, 0, program, args...)
+}
+
+// typesFor is [upgraded.types] for a program that must end with this status. Nobody
+// there to answer is no failure: processes are on their way up.
+func (u *upgraded) typesFor(t *testing.T, status int, program string, args ...string) string {
+	t.Helper()
+	var out, told bytes.Buffer
+	testkit.Await(t, "the exit status", func() error {
+		out.Reset()
+		told.Reset()
+		cmd := exec.CommandContext(t.Context(), u.path("bin/"+program), args...)
+		cmd.Dir, cmd.Env, cmd.Stdout, cmd.Stderr = u.dir, []string{"HOME=" + u.dir}, &out, &told
+		err := cmd.Run()
+		if cmd.ProcessState.ExitCode() == status {
+			return nil
+		}
+		err = errors.Join(fmt.Errorf("%s %s, want status %d:\n%s%s", program, strings.Join(args, " "), status, &out, &told), err)
+		if cmd.ProcessState.ExitCode() != statusUnreachable {
+			t.Fatal(err)
+		}
+		return err
+	})
+	return strings.TrimSpace(out.String())
+}
+
+// reprosign runs the publisher's command with the settings that he had.
+func (u *upgraded) reprosign(t *testing.T, args ...string) string {
+	t.Helper()
+	return u.types(t, "reprosign", append(args, "--config", u.settings)...)
+}
+
+// get gets something from the dashboard.
+func (u *upgraded) get(t *testing.T, path string) []byte {
+	t.Helper()
+	return u.fetch(t, u.url+"/"+path)
+}
+
+// fetch asks for something until it is there.
+func (u *upgraded) fetch(t *testing.T, url string) (data []byte) {
+	t.Helper()
+	client := &http.Client{Timeout: harness.AnswerPatience}
+	defer client.CloseIdleConnections()
+	testkit.Await(t, "an answer over HTTP", func() error {
+		request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, url, http.NoBody)
+		if err != nil {
+			return err
+		}
+		response, err := client.Do(request)
+		if err != nil {
+			return err
+		}
+		defer response.Body.Close()
+		data, err = io.ReadAll(response.Body)
+		if err == nil && response.StatusCode != http.StatusOK {
+			err = fmt.Errorf("%s: %s: %s", url, response.Status, data)
+		}
+		return err
+	})
+	return data
+}
+
+// device returns how a user reaches the HSM.
+func (u *upgraded) device(t *testing.T, user, passphrase string) nethsm.Config {
+	t.Helper()
+	var settings struct {
+		NetHSM struct{ URL, Trust string }
+	}
+	if err := toml.Unmarshal(u.read(t, "signer/config.toml"), &settings); err != nil {
+		t.Fatal(err)
+	}
+	trust, err := nethsm.ParseTrust(settings.NetHSM.Trust)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return nethsm.Config{URL: settings.NetHSM.URL, Trust: trust, User: user, Passphrase: func() (string, error) { return passphrase, nil }}
+}
+
+// makeKey has the HSM make a key for the signer.
+func (u *upgraded) makeKey(t *testing.T, id string) {
+	t.Helper()
+	login := strings.Fields(string(u.read(t, "hsm/ns.netrc"))) // machine, login and password, each before its value
+	admin, err := nethsm.OpenAdmin(u.device(t, login[3], login[5]))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer admin.Close()
+	testkit.Await(t, "a new key in the HSM", func() error {
+		return admin.GenerateKey(t.Context(), nethsm.KeySpec{ID: id, Type: nethsm.Curve25519, Tags: []string{"releases"}})
+	})
+}
+
+// wantSignatures checks how many signatures the HSM has made with a key, by its own count.
+func (u *upgraded) wantSignatures(t *testing.T, id string, want uint64) {
+	t.Helper()
+	device, err := nethsm.Open(u.device(t, "releases~signer", strings.TrimSpace(string(u.read(t, "signer/passphrase")))))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer device.Close()
+	if made, err := device.Signatures(t.Context(), id); err != nil || made != want {
+		t.Errorf("the HSM counts %d signatures with the key %s, want %d: %v", made, id, want, err)
+	}
+}
+
+// shownRelease is what scripts read from reprosign status.
+type shownRelease struct {
+	Newest attest.Digest
+	State  string
+	Reason string
+	Votes  []struct{ Rebuilder, View string }
+}
+
+// votes returns how the votes are shown, by the rebuilder's name.
+func (s shownRelease) votes() (views []string) {
+	for _, v := range s.Votes {
+		views = append(views, v.View)
+	}
+	return views
+}
+
+func (u *upgraded) status(t *testing.T, release attest.Digest) shownRelease {
+	t.Helper()
+	var s shownRelease
+	if err := json.Unmarshal([]byte(u.reprosign(t, "status", release.String(), "-o", "json")), &s); err != nil {
+		t.Fatal(err)
+	}
+	return s
+}
+
+// await asks for a release until it is as wanted.
+func (u *upgraded) await(t *testing.T, release attest.Digest, what string, ok func(shownRelease) bool) (s shownRelease) {
+	t.Helper()
+	testkit.Await(t, "the state of a release", func() error {
+		if s = u.status(t, release); !ok(s) {
+			return fmt.Errorf("release %s is not %s: %+v", release.Short(), what, s)
+		}
+		return nil
+	})
+	return s
+}
