@@ -137,7 +137,7 @@ linters:
             - {pkg: github.com/nats-io/nats-server, desc: "only internal/box embeds a NATS server"}
 
         store:
-          files: ["$all", "!${config-path}/coordinator/store/**", "!${config-path}/migrations/**", "!$test"]
+          files: ["$all", "!${config-path}/coordinator/store/**", "!${config-path}/migrations/**", "!${config-path}/internal/test/**", "!$test"]
           deny:
             - {pkg: github.com/jackc/pgx, desc: "all SQL is in coordinator/store"}
             - {pkg: github.com/pressly/goose, desc: "all SQL is in coordinator/store and migrations"}
@@ -275,6 +275,7 @@ linters:
         - {pattern: '^os\.Exit$', msg: "return an error to main"}
         - {pattern: '^slog\.(Default|SetDefault|Debug|Info|Warn|Error)(Context)?$', msg: "use the logger that is passed down"}
         - {pattern: '^http\.(DefaultClient|DefaultServeMux|Get|Post|Handle|HandleFunc|ListenAndServe)$', msg: "own clients and muxes, with time-outs"}
+        - {pattern: '^testing\.(T|B|F|TB)\.Skip(f|Now)?$', msg: "only a missing privilege skips a test: use testkit.Require"}
         - {pattern: '^(print|println)$', msg: "left from debugging"}
 
     gosec:
@@ -338,6 +339,8 @@ linters:
       - {path: '_test\.go$', linters: [forbidigo], text: 'in attest time is an argument'}
       # TestMain and main end a process; nothing else does.
       - {path: '(^cmd/[^/]+/main\.go|_test\.go|/[a-z]+test/[a-z]+\.go)$', linters: [forbidigo], text: 'os\.Exit'}
+      # The one place that skips, and counts it.
+      - {path: '^internal/test/testkit/privilege\.go$', linters: [forbidigo], text: 'testkit\.Require'}
       # Error strings: see staticcheck ST1005.
       - {linters: [revive], text: 'error-strings'}
       # What is deprecated uses and tests what is deprecated with it.

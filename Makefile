@@ -10,16 +10,7 @@ TOOL     := $(GO) tool -modfile=tools/check.mod
 FUZZTIME ?= 5000x
 ARGS     ?=
 RACE     ?=
-# Tests of cmd that take minutes each, and one that mostly waits. They run beside the other long tests.
-LONGEST  := LastsTenYears$$|^TestLongPackages$$|^TestLongRecentDebianPackages|^TestLongRealProjects
-WAITING  := ForTenMinutes$$
-LONG      = $(GO) test -tags long -vet=off -shuffle=on -timeout 70m
-# Many tests wait for a server or a deadline, so more of them run at once than there are cores.
-# Under the race detector the cores are busy without that.
-OVERLAP   = -p $$(($$(nproc) + 1)) -parallel 4
-# The race detector requires cgo. The programs that tests build do not.
-# By default it also sleeps a second at the end of each test binary.
-RACING    = -race -exec 'env CGO_ENABLED=0 GORACE=atexit_sleep_ms=0'
+TEST      = GO="$(GO)" RACE="$(RACE)" .ci/test
 
 # The one program that requires cgo. Without cgo, patterns such as ./... leave it out.
 PKCS11   := ./cmd/reprosign-pkcs11
@@ -31,7 +22,7 @@ export GOFLAGS     := $(shell $(GO) env GOFLAGS 2>/dev/null) -trimpath
 
 .PHONY: help
 help: ## Show this list
-	@sed -n 's/^\([a-z-]*\):.*## /\1\t/p' $(MAKEFILE_LIST) | column -t -s $$'\t'
+	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "%-14s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
 .PHONY: demo
 demo: static ## Run the whole signing cycle on this machine: make demo ARGS="…"
@@ -59,41 +50,38 @@ dist: ## Build packages, a tarball and a container image into dist/, for amd64 a
 check: ## Check formatting, lint, and look for dead code and changed exported names
 	@.ci/setup check
 	@out=$$($(TOOL) gofumpt -l .); test -z "$$out" || { echo "gofumpt would change:"; echo "$$out"; exit 1; }
-	$(GO) vet ./...
-	$(GO) vet -tags long,bench ./...
-	CGO_ENABLED=1 $(GO) vet $(PKCS11)
 	@out=$$($(GO) fix -diff ./... 2>&1; CGO_ENABLED=1 $(GO) fix -diff $(PKCS11) 2>&1) || true; test -z "$$out" || { echo "go fix would change:"; echo "$$out"; exit 1; }
 	$(TOOL) golangci-lint run --allow-parallel-runners ./...
 	@# -n names the tool without running it: with cgo, go would compile it again.
 	lint=$$($(TOOL) -n golangci-lint); CGO_ENABLED=1 $$lint run --allow-parallel-runners $(PKCS11)
 	@deadcode=$$($(TOOL) -n deadcode); out=$$(CGO_ENABLED=1 $$deadcode $(PKCS11)); test -z "$$out" || { echo "$$out"; exit 1; }
 	@# Examples that need a server are compiled but never run.
-	@out=$$($(TOOL) deadcode -test -tags long,bench ./... | sed '/example_test\.go:.* unreachable func: Example$$/d'); test -z "$$out" || { echo "$$out"; exit 1; }
+	@out=$$($(TOOL) deadcode -test -tags e2e,long,bench ./... | sed '/example_test\.go:.* unreachable func: Example$$/d'); test -z "$$out" || { echo "$$out"; exit 1; }
 	GO="$(GO)" .ci/api
 	@# Debian's mypy comes first: it finds Debian's package cryptography.
 	PATH="/usr/bin:$$PATH" mypy --strict --no-error-summary --cache-dir=/dev/null examples/python internal/project/rules
 
 .PHONY: test
-test: ## Run the tests, in random order; RACE=1 adds the race detector
+test: ## Run the unit tests and one signing cycle of each kind; RACE=1 adds the race detector
 	@.ci/setup test
-	@# make check runs vet. Fewer garbage collections save time in the linker.
-	GOGC=400 $(if $(RACE),CGO_ENABLED=1) $(GO) test $(if $(RACE),$(RACING),$(OVERLAP)) -vet=off -shuffle=on -timeout 10m ./...
+	@$(TEST) -timeout 10m ./...
+
+.PHONY: test-e2e
+test-e2e: ## Test crashes, replicas, restores, the first guide and upgrades; RACE=1 as above
+	@.ci/setup e2e
+	@$(TEST) -timeout 40m -tags e2e -run '^TestE2E' $$(.ci/packages TestE2E)
 
 .PHONY: test-long
-test-long: ## Run the long tests (build tag long), and every fuzz target for FUZZTIME
+test-long: ## Run the remaining tests, and every fuzz target for FUZZTIME
 	@.ci/setup long
-	@# The three parts below need the same packages, and would each compile them.
-	$(GO) test -tags long -vet=off -run '^$$' ./internal/test/e2e >/dev/null
-	$(LONG) -run '$(WAITING)' ./internal/test/e2e & waiting=$$!; \
-	{ $(LONG) -parallel 2 -run '$(LONGEST)' ./internal/test/e2e && GO="$(GO)" .ci/fuzz $(FUZZTIME); } & longest=$$!; \
-	status=0; $(LONG) -run '^TestLong' -skip '$(WAITING)|$(LONGEST)' $$(.ci/packages TestLong) || status=1; \
-	wait $$waiting || status=1; wait $$longest || status=1; exit $$status
+	@$(TEST) -timeout 2h -tags e2e,long -run '^TestLong' $$(.ci/packages TestLong)
+	@GO="$(GO)" .ci/fuzz $(FUZZTIME)
 
 .PHONY: bench
 bench: ## Measure: benchmarks, then the load tests (build tag bench)
 	@.ci/setup bench
 	$(GO) test -run '^$$' -bench . -benchmem ./...
-	$(GO) test -tags bench -run '^TestBench' -v -p 1 -timeout 3h ./...
+	$(GO) test -tags e2e,bench -run '^TestBench' -v -p 1 -timeout 3h ./...
 
 .PHONY: setup
 setup: ## Install what any target needs

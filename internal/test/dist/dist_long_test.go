@@ -267,5 +267,5 @@ func TestLongScriptsOfPackagesPassShellcheck(t *testing.T) {
 	if err != nil || len(scripts) != 3 {
 		t.Fatalf("got %q, %v", scripts, err)
 	}
-	harness.Succeed(t, "", nil, "shellcheck", append(scripts, testkit.Path(".ci/dist"), testkit.Path(".ci/fuzz"), testkit.Path(".ci/packages"), testkit.Path(".ci/version"), "../testdata/packages/debian.sh", "../testdata/packages/init.sh")...)
+	harness.Succeed(t, "", nil, "shellcheck", append(scripts, testkit.Path(".ci/dist"), testkit.Path(".ci/fuzz"), testkit.Path(".ci/packages"), testkit.Path(".ci/test"), testkit.Path(".ci/version"), "../testdata/packages/debian.sh", "../testdata/packages/init.sh")...)
 }

@@ -63,7 +63,7 @@ type estate struct {
 func newEstate(t *testing.T) *estate {
 	t.Helper()
 	e := layOut(t)
-	harness.BuildPrograms(t, e.mkdir(t, "bin", 0o755))
+	harness.BuildRacingPrograms(t, e.mkdir(t, "bin", 0o755))
 	e.startHSM(t)
 	e.ceremony(t, 0)
 	e.startParties(t)

@@ -201,7 +201,7 @@ func (o outage) end(t *testing.T, e *estate, p *piece) {
 func TestE2ESigningGoesOnAfterDatabaseBusHSMOrWitnessWasAway(t *testing.T) {
 	t.Parallel()
 	programs := t.TempDir()
-	harness.BuildPrograms(t, programs)
+	harness.BuildRacingPrograms(t, programs)
 	e := newNeighbouredEstate(t, programs, false)
 	all := slices.DeleteFunc(outages(), func(o outage) bool { return e.neighbours.valve(o) == nil })
 	for i, o := range all {

@@ -1,4 +1,4 @@
-//go:build e2e || bench
+//go:build e2e
 
 // Package guides_test runs the commands of the manual and the README.
 package guides_test

@@ -6,6 +6,8 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime/debug"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -13,17 +15,23 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-// linked keeps the programs between runs. Go links one again only if its source has changed,
-// and linking all of them takes ten seconds.
-var linked = testkit.Path("bin/.test") + "/"
-
 // NoDebugger leaves out what only a debugger reads, which makes linking faster.
 const NoDebugger = "-ldflags=-w"
 
-// linkPrograms runs once: Go needs a second to find that the programs are up to date.
-var linkPrograms = sync.OnceValue(func() error { return locked("go", "build", NoDebugger, "-o", linked, testkit.Path("cmd/...")) })
+// Each runs once: Go needs a second to find that the programs are up to date.
+var (
+	linkPlain  = sync.OnceValues(func() (string, error) { return link("bin/.test", "go", "build") })
+	linkRacing = sync.OnceValues(func() (string, error) { return link("bin/.test-race", "env", "CGO_ENABLED=1", "go", "build", "-race") })
+)
 
-// locked runs a command that uses [linked], which several test processes share.
+// link builds all programs into a directory of the tree, and returns its path with a final slash.
+// It is kept between runs, because Go links a program again only if its source has changed.
+func link(name string, build ...string) (string, error) {
+	dir := testkit.Path(name) + "/"
+	return dir, locked(append(build, NoDebugger, "-o", dir, testkit.Path("cmd/..."))...)
+}
+
+// locked runs a command that uses the directory of [link], which several test processes share.
 func locked(args ...string) error {
 	if out, err := exec.Command("flock", append([]string{testkit.Path("cmd")}, args...)...).CombinedOutput(); err != nil {
 		return fmt.Errorf("%q: %w\n%s", args, err, out)
@@ -31,29 +39,37 @@ func locked(args ...string) error {
 	return nil
 }
 
-// buildInto puts a program, or "." for all, into a directory.
-func buildInto(t *testing.T, dir, what string) {
+// copyPrograms puts a program, or "." for all, into a directory.
+func copyPrograms(t *testing.T, link func() (string, error), what, dir string) {
 	t.Helper()
-	if err := linkPrograms(); err != nil {
-		t.Fatal(err)
-	}
+	linked, err := link()
+	testkit.Check(t, err)
 	// A file that this process writes cannot be run while another test starts a program.
-	if err := locked("sh", "-euc", `mkdir -p "$1" && cp -R "$0" "$1"`, linked+what, dir); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, locked("sh", "-euc", `mkdir -p "$1" && cp -R "$0" "$1"`, linked+what, dir))
 }
 
 // BuildCommand builds reprosign into a directory, and returns its path.
 func BuildCommand(t *testing.T, dir string) string {
 	t.Helper()
-	buildInto(t, dir, "reprosign")
+	copyPrograms(t, linkPlain, "reprosign", dir)
 	return filepath.Join(dir, "reprosign")
+}
+
+// BuildRacingPrograms is [BuildPrograms], with the race detector if the test has it. A [Unit]
+// fails its test if the detector reports a race.
+func BuildRacingPrograms(t *testing.T, dir string) {
+	t.Helper()
+	if info, ok := debug.ReadBuildInfo(); ok && slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"}) {
+		copyPrograms(t, linkRacing, ".", dir)
+		return
+	}
+	BuildPrograms(t, dir)
 }
 
 // BuildPrograms builds the processes into a directory.
 func BuildPrograms(t *testing.T, dir string) {
 	t.Helper()
-	buildInto(t, dir, ".")
+	copyPrograms(t, linkPlain, ".", dir)
 }
 
 // Succeed runs a command with further variables and returns what it printed on standard output.

@@ -52,7 +52,12 @@ func StartUnit(t *testing.T, dir, name, program string, args ...string) *Unit {
 		}
 		u.mu.Unlock()
 		ended.Wait()
-		if data, err := os.ReadFile(u.log); err == nil && t.Failed() {
+		data, err := os.ReadFile(u.log)
+		if _, report, found := strings.Cut(string(data), "WARNING: DATA RACE"); found {
+			report, _, _ = strings.Cut(report, "==================")
+			t.Errorf("data race in %s:%s", name, report)
+		}
+		if err == nil && t.Failed() {
 			lines := strings.Split(string(data), "\n")
 			t.Logf("the end of the log of %s, started %d times:\n%s", name, u.starts, strings.Join(lines[max(0, len(lines)-40):], "\n"))
 		}

@@ -1,7 +1,6 @@
 package rules_test
 
 import (
-	"io/fs"
 	"os"
 	"regexp"
 	"strings"
@@ -10,48 +9,37 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-// TestEveryTestNamedForAnInvariantExists keeps docs/design/invariants.md true.
-func TestEveryTestNamedForAnInvariantExists(t *testing.T) {
-	page, err := os.ReadFile(testkit.Path("docs", "design", "invariants.md"))
-	if err != nil {
-		t.Fatal(err)
+func TestEveryInvariantHasATestThatCIRuns(t *testing.T) {
+	t.Parallel()
+	page, err := os.ReadFile(testkit.Path("docs/design/invariants.md"))
+	testkit.Check(t, err)
+	tests, err := declaredTests()
+	testkit.Check(t, err)
+	runsInCI := map[string]bool{}
+	for _, test := range tests {
+		runsInCI[test.name] = test.tag == "" || test.tag == "e2e"
 	}
-	there := map[string]bool{}
-	declared := regexp.MustCompile(`(?m)^func (Test\w+)\(t \*testing\.T\)`)
-	tree := os.DirFS(testkit.Path())
-	err = fs.WalkDir(tree, ".", func(path string, entry fs.DirEntry, err error) error {
-		if err != nil || entry.IsDir() || !strings.HasSuffix(path, "_test.go") {
-			return err
-		}
-		text, err := fs.ReadFile(tree, path)
-		if err != nil {
-			return err
-		}
-		for _, m := range declared.FindAllSubmatch(text, -1) {
-			there[string(m[1])] = true
-		}
-		return nil
-	})
-	if err != nil {
-		t.Fatal(err)
+
+	if n := len(regexp.MustCompile(`(?m)^\| \d+ \|`).FindAll(page, -1)); n != 19 {
+		t.Errorf("%d invariants are listed, the design has 19", n)
 	}
-	lines := 0
 	named := regexp.MustCompile("`(Test\\w+)`")
-	for line := range strings.Lines(string(page)) {
-		names := named.FindAllStringSubmatch(line, -1)
-		if regexp.MustCompile(`^\| \d+ \|`).MatchString(line) {
-			lines++
-			if len(names) == 0 {
-				t.Errorf("no test is named for %q", line)
+	for row := range strings.Lines(string(page)) {
+		if !strings.HasPrefix(row, "|") || strings.HasPrefix(row, "| ---") || strings.HasSuffix(row, "| Tests |\n") {
+			continue
+		}
+		for part := range strings.SplitSeq(row, "<br>") {
+			covered := strings.Contains(part, "`make check`")
+			for _, m := range named.FindAllStringSubmatch(part, -1) {
+				runs, exists := runsInCI[m[1]]
+				if !exists {
+					t.Errorf("%s is named, but there is no such test", m[1])
+				}
+				covered = covered || runs
+			}
+			if !covered {
+				t.Errorf(".ci/run runs no test of %q", part)
 			}
 		}
-		for _, m := range names {
-			if !there[m[1]] && m[1] != "TestLong" {
-				t.Errorf("%s is named, but there is no such test", m[1])
-			}
-		}
-	}
-	if lines != 19 {
-		t.Errorf("%d invariants are listed, the design has 19", lines)
 	}
 }
