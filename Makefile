@@ -77,6 +77,10 @@ test-long: ## Run the remaining tests, and every fuzz target for FUZZTIME
 	@$(TEST) -timeout 2h -tags e2e,long -run '^TestLong' $$(.ci/packages TestLong)
 	@GO="$(GO)" .ci/fuzz $(FUZZTIME)
 
+.PHONY: test-portable
+test-portable: ## As root: run the demo and the tests on a minimal Debian 13, as a user and as Docker's root
+	.ci/portable
+
 .PHONY: bench
 bench: ## Measure: benchmarks, then the load tests (build tag bench)
 	@.ci/setup bench
