@@ -19,7 +19,8 @@ var errNotRefused = errors.New("it was not refused")
 // running system.
 func (d *demo) attack(ctx context.Context) error {
 	d.screen.section("Attempts to cheat")
-	d.screen.explain("First with the credentials of the coordinator, then with those of a rebuilder, then with a changed file.")
+	d.screen.explain("First with credentials stolen from the coordinator, then with those of a rebuilder, then with a changed file.")
+	d.screen.live("trying to cheat")
 	before, err := d.hsmCount(ctx)
 	if err != nil {
 		return err
@@ -28,10 +29,10 @@ func (d *demo) attack(ctx context.Context) error {
 		tried, by string
 		do        func(context.Context) (reason string, err error)
 	}{
-		{"get a decision about release " + stampedName + " with votes that were altered to agree, using the coordinator's credentials", signerName, d.alteredVotes},
-		{"get release " + stampedName + " signed with a decision from an unknown key, using the coordinator's credentials", signerName, d.foreignDecision},
-		{"get a decision about release " + stampedName + " by replaying three valid votes from release " + goProgram, signerName, d.replayedToSigner},
-		{"replay alpha's vote on release " + goProgram + " as " + misconfigured + "'s own", coordinatorName, d.replayedVote},
+		{"get a decision about release " + stampedName + " with votes that were altered to agree", signerName, d.alteredVotes},
+		{"get release " + stampedName + " signed with a decision from an unknown key", signerName, d.foreignDecision},
+		{"get a decision about release " + stampedName + " by replaying three valid votes from release " + d.signed.name, signerName, d.replayedToSigner},
+		{"replay alpha's vote on release " + d.signed.name + " as " + misconfigured + "'s own", coordinatorName, d.replayedVote},
 		{"pass gpg's check with a signed file in which one byte is changed", "gpg --verify", d.changedForGPG},
 		{"pass reprosign's check with a signed file in which one byte is changed", "reprosign verify", d.changedForReprosign},
 	} {
@@ -64,15 +65,12 @@ type loot struct {
 func (d *demo) steal(r *release) (loot, error) {
 	l := loot{votes: map[string]bus.Vote{}}
 	for _, name := range rebuilderNames {
-		dir := filepath.Join(d.spool(name), r.id.String())
-		vote, err := os.ReadFile(filepath.Join(dir, "vote.json"))
+		vote, err := d.voteOf(name, r)
 		if err != nil {
-			return l, fmt.Errorf("reading a vote: %w", err)
-		}
-		if l.votes[name], err = bus.DecodeVote(vote); err != nil {
 			return l, err
 		}
-		task, err := os.ReadFile(filepath.Join(dir, "task.json"))
+		l.votes[name] = vote
+		task, err := os.ReadFile(filepath.Join(d.spool(name), r.id.String(), "task.json"))
 		if err != nil {
 			return l, fmt.Errorf("reading a task: %w", err)
 		}
@@ -83,30 +81,15 @@ func (d *demo) steal(r *release) (loot, error) {
 	return l, nil
 }
 
-// named returns one of the demo's releases.
-func (d *demo) named(name string) *release {
-	for _, r := range d.releases {
-		if r.name == name {
-			return r
-		}
-	}
-	return nil
-}
-
-// changed writes a copy of the Go program with one byte changed, under its own name.
+// changed writes a copy of a signed file with one byte changed, under its own name.
 func (d *demo) changed() (file, signature string, err error) {
-	r := d.named(goProgram)
+	r := d.signed
 	data, err := os.ReadFile(d.place.result(artifactsDir, r.artifact))
 	if err != nil {
 		return "", "", fmt.Errorf("reading the signed file: %w", err)
 	}
 	data[len(data)/2] ^= 1
-	file = d.place.party("attacker", r.artifact)
-	if _, err := os.Stat(filepath.Dir(file)); err != nil {
-		if _, err := d.place.directory(privateDir, "attacker"); err != nil {
-			return "", "", err
-		}
-	}
+	file = d.place.result(changedDir, r.artifact)
 	return file, d.place.result(signaturesDir, r.artifact+".sig"), writePublic(file, data)
 }
 
@@ -126,7 +109,7 @@ func (d *demo) changedForReprosign(ctx context.Context) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	_, stderr, err := d.try(ctx, "verify", file, d.named(goProgram).evidence, "--trust", d.policyPath())
+	_, stderr, err := d.try(ctx, "verify", file, d.signed.evidence, "--trust", d.policyPath())
 	var exit *exec.ExitError
 	if !errors.As(err, &exit) || exit.ExitCode() != exitUnverified {
 		return "", fmt.Errorf("%w: %w: %s", errNotRefused, err, stderr)

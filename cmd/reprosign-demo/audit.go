@@ -24,6 +24,7 @@ const (
 // count compares how many signatures the HSM says it made with what the log explains.
 func (d *demo) count(ctx context.Context) error {
 	d.screen.section("Count of signatures")
+	d.screen.live("reading the log")
 	d.screen.explain("The HSM counts its signatures. Each of them must be in the public log, except for those on the certificates\nof the HSM's own keys, one for each key.")
 	a := accounts{Ceremony: d.hsm.ceremony}
 	var err error
@@ -36,7 +37,7 @@ func (d *demo) count(ctx context.Context) error {
 	d.summary.Signatures = a
 	d.expect(a.balanced(), "the HSM counts %d signatures, but %d are in the log and %d on its own certificates", a.HSM, a.Log, a.Ceremony)
 	if a.balanced() {
-		d.screen.good("audit", "the HSM counts %d signatures: %d are in the log, %d are on its own certificates", a.HSM, a.Log, a.Ceremony)
+		d.screen.good("audit", "the HSM counts %d signatures: %d in the log, and %d on its own certificates", a.HSM, a.Log, a.Ceremony)
 	}
 	silent, err := d.hsm.operator.Signatures(ctx, d.named(stampedName).suite)
 	if err != nil {
@@ -44,7 +45,7 @@ func (d *demo) count(ctx context.Context) error {
 	}
 	d.expect(silent == 1, "the key of suite %s signed %d times, expected once, for its own certificate", d.named(stampedName).suite, silent)
 	if silent == 1 {
-		d.screen.good("audit", "the key of suite %s signed its own certificate and nothing else", d.named(stampedName).suite)
+		d.screen.good("audit", "the key for %s signed its own certificate and nothing else", stampedName)
 	}
 	return nil
 }

@@ -117,7 +117,7 @@ func (d *demo) hsmKeys() []string {
 	for _, r := range d.suites() {
 		ids = append(ids, r.suite)
 	}
-	if d.packaged() != nil {
+	if d.named(debianName) != nil {
 		ids = append(ids, indexKey)
 	}
 	return ids
@@ -136,6 +136,6 @@ func (d *demo) publishCertificates() error {
 	if err := writePublic(d.place.result(certificateFile), ring); err != nil {
 		return fmt.Errorf("publishing the certificates: %w", err)
 	}
-	d.screen.event(hsmName, "generated its keys, which never leave it: one for each suite, and one for the index of a repository (%d signatures so far, on their certificates)", d.hsm.ceremony)
+	d.screen.event("HSM", "generated %d OpenPGP keys, which never leave it, and signed a certificate for each", d.hsm.ceremony)
 	return nil
 }

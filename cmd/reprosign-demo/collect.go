@@ -14,6 +14,7 @@ import (
 
 // collect gathers what a verifier needs, verifies it, and notes it.
 func (d *demo) collect(ctx context.Context, r *release, status *bus.ReleaseStatus, entry *releaseSummary) error {
+	d.screen.live("fetching and verifying the signed files")
 	dist := d.place.result(distDir)
 	_, err := d.reprosign(ctx, append(d.publisherArgs("fetch"), r.id.String(), "--trust", d.policyPath(), "--timeout", "5m", "--out", dist)...)
 	if err != nil {
@@ -54,7 +55,7 @@ func (d *demo) verify(ctx context.Context, r *release, a artifactSummary) {
 	file, signature := d.place.result(a.File), d.place.result(a.Signature)
 	err := d.gpg(ctx, signature, file)
 	d.expect(err == nil, "gpg --verify of %s: %v", a.File, err)
-	out, stderr, verr := d.try(ctx, "verify", file, r.evidence, "--trust", d.policyPath())
+	_, stderr, verr := d.try(ctx, "verify", file, r.evidence, "--trust", d.policyPath())
 	d.expect(verr == nil, "reprosign verify of %s: %s", a.File, lastLine(stderr))
 	if err == nil && verr == nil {
 		whose := ""
@@ -62,7 +63,6 @@ func (d *demo) verify(ctx context.Context, r *release, a artifactSummary) {
 			whose = ", the same file that Debian published"
 		}
 		d.screen.good("verifier", "gpg --verify and reprosign verify pass on %s%s", filepath.Base(a.File), whose)
-		d.screen.event("verifier", "%s", lastLine(out))
 	}
 }
 
@@ -72,17 +72,21 @@ var errBadSignature = errors.New("BAD signature")
 // gpg verifies a detached signature with nothing but the published certificates.
 // It reads the status lines: the exit status alone would let revoked keys pass.
 func (d *demo) gpg(ctx context.Context, signature, file string) error {
-	home := d.place.party("verifier")
+	home := d.place.result(gnupgDir)
 	if _, err := os.Stat(home); err != nil {
-		if _, err := d.place.directory(privateDir, "verifier"); err != nil {
+		if err := os.Mkdir(home, privateDir); err != nil {
 			return err
 		}
-		if _, err := output(ctx, "/", "gpg", "--homedir", home, "--no-autostart", "--batch", "--quiet", "--import", d.place.result(certificateFile)); err != nil {
+		// gpg needs no daemon for this, and must not leave one behind.
+		if err := writePublic(filepath.Join(home, "gpg.conf"), []byte("disable-dirmngr\nno-autostart\n")); err != nil {
+			return err
+		}
+		if _, err := output(ctx, "/", "gpg", "--homedir", home, "--batch", "--quiet", "--import", d.place.result(certificateFile)); err != nil {
 			return err
 		}
 	}
-	status := d.place.party("verifier", "status")
-	_, err := output(ctx, "/", "gpg", "--homedir", home, "--no-autostart", "--batch", "--yes", "--status-file", status, "--verify", signature, file)
+	status := d.place.party("gpg-status")
+	_, err := output(ctx, "/", "gpg", "--homedir", home, "--batch", "--yes", "--status-file", status, "--verify", signature, file)
 	said, readErr := os.ReadFile(status)
 	switch {
 	case readErr != nil:

@@ -10,6 +10,7 @@ import (
 
 // options are the flags.
 type options struct {
+	all   bool
 	once  bool
 	dir   string
 	cache string
@@ -26,9 +27,13 @@ Four rebuilders of four operators build the same releases. At least three must
 get the same files before the HSM, here in software, signs them. Then the demo
 tries to cheat. The dashboard stays open until you stop the demo.
 
+The releases are a Go program, a program that nobody can reproduce, and a Debian
+package. If this machine or Debian's mirror does not allow a part, the demo says
+so and goes on. It stops at once if no sandbox works.
+
 The results are in the directory --dir: artifacts/, signatures/, evidence/,
-trust/, certificate.pgp, logs/ and summary.json. On Debian there is also a small
-apt repository, repository/, and the certificate of its index, repository.pgp.
+trust/, certificate.pgp, logs/ and summary.json. The Debian package is also in an
+apt repository, repository/; the certificate of its index is repository.pgp.
 Keys and database are in a directory below /tmp, which is deleted at the end.`,
 		Args:          cobra.NoArgs,
 		SilenceUsage:  true,
@@ -38,12 +43,13 @@ Keys and database are in a directory below /tmp, which is deleted at the end.`,
 			if err != nil {
 				return err
 			}
-			return run(cmd.Context(), newScreen(os.Stdout), dir, o.cache, o.once)
+			return run(cmd.Context(), newScreen(os.Stdout), dir, o)
 		},
 	}
+	cmd.Flags().BoolVar(&o.all, "all", false, "also install build environments and release from a Git tag; takes a few minutes")
 	cmd.Flags().BoolVar(&o.once, "once", false, "exit when done; status 0 only if everything verified")
 	cmd.Flags().StringVar(&o.dir, "dir", "", "empty or new directory for the results (default: a temporary one)")
-	cmd.Flags().StringVar(&o.cache, "cache", "", "directory in which each agent keeps compiled Go packages for later runs (default: none are kept)")
+	cmd.Flags().StringVar(&o.cache, "cache", "", "directory that keeps compiled Go packages for later runs (default: none are kept)")
 	return cmd
 }
 

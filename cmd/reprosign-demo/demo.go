@@ -13,7 +13,6 @@ import (
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/setup"
 )
 
 // demo is one run.
@@ -22,11 +21,14 @@ type demo struct {
 	place      *place
 	supervisor *supervisor
 
+	all          bool // --all
 	architecture string
-	goTools      goTools
-	shared       string // files that all agents may read: the last release's source and program
+	goCommand    string
+	shared       string // sources and programs that all agents may read
 	releases     []*release
-	archives     []policy.Archive // that Debian's package is built with
+	signed       *release         // the first that was signed, which the attacks use
+	archives     []policy.Archive // Debian's
+	mirrorErr    error            // why downloading from them failed
 
 	hsm          hsm
 	certificates map[string]*openpgp.Certificate // by suite
@@ -47,9 +49,9 @@ var errNotVerified = errors.New("some checks failed; see above")
 
 // run is the whole demo. Its results are in dir; it returns when it is done,
 // or if it is to stay open, when ctx ends.
-func run(ctx context.Context, s *screen, dir, cache string, once bool) error {
-	defer s.still()
-	p, err := makePlace(dir, cache)
+func run(ctx context.Context, s *screen, dir string, o options) error {
+	defer s.keepTalking(ctx)()
+	p, err := makePlace(dir, o.cache)
 	if err != nil {
 		return err
 	}
@@ -60,16 +62,19 @@ func run(ctx context.Context, s *screen, dir, cache string, once bool) error {
 	interrupted := ctx
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
-	d := &demo{screen: s, place: p, supervisor: &supervisor{bin: filepath.Dir(self), logs: p.result(logsDir), fail: fail}}
+	d := &demo{screen: s, place: p, all: o.all, supervisor: &supervisor{bin: filepath.Dir(self), logs: p.result(logsDir), fail: fail}}
 
+	if err := d.plan(ctx); err != nil {
+		return errors.Join(err, p.remove(ctx))
+	}
 	err = d.play(ctx)
-	if err == nil && !once {
-		err = d.stayOpen(ctx)
+	if err == nil && !o.once {
+		d.stayOpen(ctx)
 	}
 	d.close(ctx)
 	switch cause := context.Cause(ctx); {
 	case interrupted.Err() != nil:
-		if !once && d.summary.complete {
+		if !o.once && d.summary.complete {
 			return d.judge()
 		}
 		return errors.New("interrupted; nothing is left running")
@@ -83,8 +88,11 @@ func run(ctx context.Context, s *screen, dir, cache string, once bool) error {
 
 // play is the story, from an empty machine to the summary.
 func (d *demo) play(ctx context.Context) error {
+	if err := d.place.makeResults(); err != nil {
+		return err
+	}
 	for _, act := range []func(context.Context) error{
-		d.prepare, d.setUp, d.releaseAll, d.publish, d.attack, d.count, d.conclude,
+		d.setUp, d.releaseAll, d.publish, d.attack, d.count, d.conclude,
 	} {
 		if err := act(ctx); err != nil {
 			return err
@@ -93,49 +101,12 @@ func (d *demo) play(ctx context.Context) error {
 	return nil
 }
 
-// prepare finds out what this machine can show.
-func (d *demo) prepare(ctx context.Context) error {
-	d.screen.section("What will happen")
-	d.screen.explain("Four independent rebuilders build the same source. A hardware security module (here in software) signs only\n" +
-		"when three of the four publish the same hashes. Everything runs on this machine, each party as a separate\nprocess with its own keys.")
-	var err error
-	if d.architecture, err = architecture(); err != nil {
-		return err
-	}
-	if d.goTools, err = findGo(ctx); err != nil {
-		return err
-	}
-	if d.shared, err = d.place.directory(publicDir, "shared"); err != nil {
-		return err
-	}
-	codename, err := debianRelease()
-	switch {
-	case errors.Is(err, setup.ErrNoDebian):
-		d.summary.Skipped = append(d.summary.Skipped, debianName+": "+err.Error(), projectName+": "+err.Error())
-		d.screen.notable("demo", "skips the Debian package and the Git tag, which are built with Debian's packages: %v", err)
-	case err != nil:
-		return err
-	default:
-		tagged := taggedRelease()
-		d.releases = append(d.releases, debianRebuild(codename), tagged)
-		if err := d.tagProject(ctx, tagged); err != nil {
-			return err
-		}
-		if d.archives, err = archivesOf(ctx, codename); err != nil {
-			return err
-		}
-	}
-	// The agents want to find the program of the last release when they start.
-	stamped := stampedRebuild()
-	d.releases = append(append(d.releases, goRebuilds()...), stamped)
-	return stamped.fillStamped(d.shared)
-}
-
-// setUp brings the parties up while the sources are looked up.
+// setUp brings the parties up while Go's standard library is compiled.
 func (d *demo) setUp(ctx context.Context) error {
 	d.screen.section("Keys, policy, processes")
+	d.screen.live("starting the parties")
 	group, ctx := errgroup.WithContext(ctx)
-	group.Go(func() error { return d.lookUpSources(ctx) })
+	group.Go(func() error { return d.compileGoLibrary(ctx) })
 	group.Go(func() error {
 		for _, step := range []func(context.Context) error{
 			d.startHSM, d.holdCeremony, d.generateKeys, d.signPolicy, d.startWitnesses, d.startCoordinator, d.startRest, d.connect,
@@ -144,6 +115,7 @@ func (d *demo) setUp(ctx context.Context) error {
 				return err
 			}
 		}
+		d.screen.live("compiling Go's standard library for the first release")
 		return nil
 	})
 	return group.Wait()
@@ -156,23 +128,6 @@ func (d *demo) startRest(ctx context.Context) error {
 		group.Go(func() error { return start(ctx) })
 	}
 	return group.Wait()
-}
-
-// lookUpSources completes the recipes with what is true today.
-func (d *demo) lookUpSources(ctx context.Context) error {
-	for _, r := range d.releases {
-		var err error
-		switch r.backend {
-		case "debian":
-			err = d.lookUpDebian(ctx, r)
-		case "golang":
-			err = r.fillGo(ctx, d.goTools.command, d.shared)
-		}
-		if err != nil {
-			return fmt.Errorf("looking up the source of %s: %w", r.name, err)
-		}
-	}
-	return nil
 }
 
 // connect connects as the publisher, to watch.

@@ -1,9 +1,10 @@
 package main
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
-	"net/url"
 	"slices"
 	"strings"
 	"time"
@@ -28,11 +29,22 @@ const (
 // releaseAll takes the releases through the signing cycle, one after the other.
 func (d *demo) releaseAll(ctx context.Context) error {
 	for i, r := range d.releases {
-		d.screen.section(fmt.Sprintf("Release %d of %d: %s %s, suite %s", i+1, len(d.releases), r.name, r.version, r.suite))
+		d.screen.section(fmt.Sprintf("Release %d of %d: %s", i+1, len(d.releases), r.title()))
 		d.screen.explain("%s", r.story)
-		if err := d.release(ctx, r); err != nil {
-			return fmt.Errorf("release %s: %w", r.label(), err)
+		err := d.release(ctx, r)
+		// The attacks need the votes of the conflict.
+		if _, ok := errors.AsType[unavailableError](err); ok && ctx.Err() == nil && r.name != stampedName {
+			what := r.title()
+			if r.name == debianName {
+				what += " and apt install"
+			}
+			d.leaveOut(what, err)
+		} else if err != nil {
+			return fmt.Errorf("release %s: %w", r.title(), err)
 		}
+	}
+	if d.signed == nil {
+		return errors.New("no release was signed; the lines above say why")
 	}
 	return nil
 }
@@ -56,38 +68,27 @@ func (d *demo) release(ctx context.Context, r *release) error {
 		if err := d.collect(ctx, r, status, &entry); err != nil {
 			return err
 		}
+		d.signed = cmp.Or(d.signed, r)
 	}
-	d.expect(r.acceptable(status), "%s ended as %s: %s", r.label(), status.State, status.Reason)
+	if r.compared && status.State == "conflict" && d.builtTheSame(r) {
+		// Debian does not build a package again when its tools are updated.
+		d.leaveOut("apt install", errors.New("these build tools give another file than Debian published, so nothing is signed"))
+	} else {
+		d.expect(status.State == r.end, "%s ended as %s: %s", r.title(), status.State, status.Reason)
+	}
 	d.summary.Releases = append(d.summary.Releases, entry)
 	return nil
 }
 
-// acceptable reports whether the release ended as it should. Debian's package is known to be
-// equal for Debian 12. Other releases may have replaced the tools that it was built with; then a
-// conflict is the right end.
-func (r *release) acceptable(status *bus.ReleaseStatus) bool {
-	return status.State == r.end || r.claim != "" && r.codename != "bookworm" && status.State == "conflict"
-}
-
 // submit asks for the release with the publisher's key, as a person would.
 func (d *demo) submit(ctx context.Context, r *release) error {
-	args := append(d.publisherArgs("submit"), "--suite", r.suite, "--arch", d.architecture, "-o", "json")
-	switch {
-	case r.claim != "":
-		args = append(args, "pkg:deb/debian/"+r.name+"@"+url.PathEscape(r.version), "--cache", d.place.party(archiveDir))
-	case r.checkout != "":
-		args = append(args, r.checkout+"@"+projectTag, "--cache", d.place.party(archiveDir))
-	default:
-		recipe, err := attest.MarshalCanonical(r.recipe)
-		if err != nil {
-			return err
-		}
-		file := d.place.party(publisherName, r.label()+".recipe.json")
-		if err := writePublic(file, recipe); err != nil {
-			return err
-		}
-		args = append(args, "--source", r.name, "--version", r.version, "--recipe", file)
+	d.screen.live("getting the source")
+	source, err := r.source(ctx, r)
+	if err != nil {
+		return err
 	}
+	d.screen.live("submitting the release")
+	args := append(d.publisherArgs("submit", "--suite", r.suite, "--arch", d.architecture, "-o", "json"), source...)
 	out, err := d.reprosign(ctx, args...)
 	if err != nil {
 		return err
@@ -99,9 +100,6 @@ func (d *demo) submit(ctx context.Context, r *release) error {
 		return fmt.Errorf("reading the output of submit: %w", err)
 	}
 	r.id = answer.Release
-	if r.checkout != "" {
-		d.screen.event(maintainerName, "signed the tag %s with %v", projectTag, r.tagKeys[0])
-	}
 	d.screen.event(publisherName, "signed a release request; the coordinator opened release %s", r.id.Short())
 	return nil
 }
@@ -120,7 +118,8 @@ func (d *demo) watch(ctx context.Context, r *release) (*bus.ReleaseStatus, error
 	ticker := time.NewTicker(watchPause)
 	defer ticker.Stop()
 	seen := map[string]string{}
-	state, settled := "", time.Time{}
+	var state string
+	var settled time.Time
 	for {
 		reply, err := d.publisher.Status(ctx, bus.StatusRequest{Release: r.id})
 		if ctx.Err() != nil {
@@ -130,9 +129,12 @@ func (d *demo) watch(ctx context.Context, r *release) (*bus.ReleaseStatus, error
 			return nil, err
 		}
 		if status := reply.Release; status != nil {
-			waiting := d.tellVotes(status, seen)
+			waiting := d.tellVotes(r, status, seen)
+			if name := stuckAt(status); name != "" {
+				return nil, unavailableError(name + " could not build it (" + d.whyNotBuilt(name, r) + ")")
+			}
 			if status.State != state {
-				d.tellStates(state, status)
+				d.tellStates(r, state, status)
 				state = status.State
 			}
 			if status.Final && settled.IsZero() {
@@ -151,6 +153,21 @@ func (d *demo) watch(ctx context.Context, r *release) (*bus.ReleaseStatus, error
 	}
 }
 
+// stuckAt returns a rebuilder with a fault of its machine, if too few others are left for a quorum.
+// The agents would retry until the release's deadline.
+func stuckAt(status *bus.ReleaseStatus) string {
+	var faulty []string
+	for _, v := range status.Votes {
+		if v.View == string(policy.ViewInfraError) {
+			faulty = append(faulty, v.Rebuilder)
+		}
+	}
+	if faulty == nil || len(status.Votes)-len(faulty) >= threshold {
+		return ""
+	}
+	return faulty[0]
+}
+
 // soFar is the live line: what the release waits for.
 func soFar(status *bus.ReleaseStatus, waiting []string) string {
 	switch {
@@ -163,7 +180,7 @@ func soFar(status *bus.ReleaseStatus, waiting []string) string {
 }
 
 // tellVotes tells each rebuilder's view when it changes, and returns who has not answered.
-func (d *demo) tellVotes(status *bus.ReleaseStatus, seen map[string]string) (waiting []string) {
+func (d *demo) tellVotes(r *release, status *bus.ReleaseStatus, seen map[string]string) (waiting []string) {
 	for _, v := range status.Votes {
 		// What comes after the end is compared with the others a moment later.
 		compared := v.View != string(coordinator.Reported) || !status.Final
@@ -181,9 +198,9 @@ func (d *demo) tellVotes(status *bus.ReleaseStatus, seen map[string]string) (wai
 		case string(policy.ViewDiffers):
 			d.screen.notable(v.Rebuilder, "differs")
 		case string(coordinator.Reported):
-			d.screen.event(v.Rebuilder, "has built it and signed the hashes, which stay secret until the decision")
+			d.screen.event(v.Rebuilder, "has built it and voted: it signed the hashes, which stay secret until the decision")
 		default:
-			d.screen.notable(v.Rebuilder, "%s (see %s)", v.View, d.place.result(logsDir, v.Rebuilder+".log"))
+			d.screen.notable(v.Rebuilder, "%s (%s)", v.View, d.whyNotBuilt(v.Rebuilder, r))
 		}
 	}
 	return waiting
@@ -193,7 +210,7 @@ func (d *demo) tellVotes(status *bus.ReleaseStatus, seen map[string]string) (wai
 var way = []string{"building", "agreed", "logged", "signed"}
 
 // tellStates tells what happened since the release was seen in state before.
-func (d *demo) tellStates(before string, status *bus.ReleaseStatus) {
+func (d *demo) tellStates(r *release, before string, status *bus.ReleaseStatus) {
 	passed := slices.Index(way, status.State)
 	if passed < 0 {
 		d.screen.notable("verdict", "%s: %s", status.State, status.Reason)
@@ -202,13 +219,14 @@ func (d *demo) tellStates(before string, status *bus.ReleaseStatus) {
 	for _, state := range way[slices.Index(way, before)+1 : passed+1] {
 		switch state {
 		case "building":
-			d.screen.event("agents", "checked the task against their own copy of the policy, and build in sandboxes without a network")
+			d.screen.event("rebuilders", "check the request against their own copy of the policy, and build")
 		case "agreed":
 			d.screen.event(signerName, "checked every vote and signed its decision")
 		case "logged":
 			d.screen.event("log", "contains the decision, which is now public; only now may the HSM sign")
 		case "signed":
-			d.screen.good(hsmName, "signed %s with the key of suite %s", words.Count(len(status.Artifacts), "file"), status.Suite)
+			r.signedAfter = d.screen.elapsed()
+			d.screen.good("HSM", "signed %s", words.Count(len(status.Artifacts), "file"))
 		}
 	}
 }

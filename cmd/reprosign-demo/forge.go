@@ -51,7 +51,7 @@ func (d *demo) replayedToSigner(ctx context.Context) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	other, err := d.steal(d.named(goProgram))
+	other, err := d.steal(d.signed)
 	if err != nil {
 		return "", err
 	}
@@ -81,7 +81,7 @@ func (d *demo) askToDecide(ctx context.Context, t bus.Task, votes []*attest.Enve
 	return reply.Results[0].Error.Message, nil
 }
 
-// foreignDecision has a key of its own decide for the third release, and shows
+// foreignDecision has a key of its own decide for the release in conflict, and shows
 // the proof of an entry that the log really has.
 func (d *demo) foreignDecision(ctx context.Context) (string, error) {
 	r := d.named(stampedName)
@@ -141,9 +141,9 @@ func (d *demo) forgeDecision(r *release, l loot) (*attest.Envelope, error) {
 	return forged.Seal(key)
 }
 
-// genuineProof is the proof that the log holds the decision on the Go program.
+// genuineProof is the proof that the log holds the decision on a signed release.
 func (d *demo) genuineProof() (bus.LogProof, error) {
-	data, err := os.ReadFile(d.named(goProgram).evidence)
+	data, err := os.ReadFile(d.signed.evidence)
 	if err != nil {
 		return bus.LogProof{}, fmt.Errorf("reading evidence: %w", err)
 	}
@@ -165,7 +165,7 @@ func (d *demo) genuineProof() (bus.LogProof, error) {
 // replayedVote sends alpha's vote, byte for byte, with delta's credentials.
 // The answer is a rejection that the coordinator recorded and signed.
 func (d *demo) replayedVote(ctx context.Context) (string, error) {
-	l, err := d.steal(d.named(goProgram))
+	l, err := d.steal(d.signed)
 	if err != nil {
 		return "", err
 	}

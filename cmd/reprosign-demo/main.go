@@ -5,10 +5,10 @@
 //
 //	$ make demo                                # leaves the dashboard open
 //	$ make demo ARGS=--once                    # exits, with status 0 only if everything verified
+//	$ make demo ARGS=--all                     # adds build environments and a Git tag
 //	$ make demo ARGS='--once --dir /tmp/demo'  # writes the results to this directory
 //
-// It uses the same commands as people do, and prints them at the end, so that you
-// can repeat each check by hand.
+// It uses the same commands as people do, and ends with five that you can try.
 package main
 
 import (

@@ -21,7 +21,7 @@ const (
 
 	logOrigin   = "log.demo.reprosign.example"
 	logOperator = "demo"
-	// misconfigured is the rebuilder whose go command drops -trimpath.
+	// misconfigured is the rebuilder whose go command strips programs.
 	misconfigured = "delta"
 )
 
@@ -36,7 +36,7 @@ var (
 const (
 	threshold  = 3 // of the four operators
 	deadline   = policy.Seconds(30 * 60)
-	settleTime = policy.Seconds(10 * 60)
+	settleTime = policy.Seconds(60)
 	policyLife = 365 * 24 * time.Hour
 	quota      = 10
 )
@@ -137,8 +137,8 @@ func (d *demo) signPolicy(ctx context.Context) error {
 	if err := writePublic(d.place.result(trustDir, logKeyFile), []byte(d.policy.Log.Key.String()+"\n")); err != nil {
 		return fmt.Errorf("writing the log's verifier key: %w", err)
 	}
-	d.screen.event("admins", "%s signed policy 1: %d of %d operators must agree, in each of %d suites",
-		strings.Join(adminNames, " and "), threshold, len(rebuilderNames), len(p.Suites))
+	d.screen.event("admins", "%s signed the policy: it lists these keys, and %d of %d rebuilders must agree",
+		strings.Join(adminNames, " and "), threshold, len(rebuilderNames))
 	return nil
 }
 
@@ -169,7 +169,7 @@ func (d *demo) rules(now time.Time) policy.Policy {
 		if r.suite == repositorySuite {
 			d.addIndex(&suite)
 		}
-		if r.suite == repositorySuite || r.checkout != "" {
+		if r.environment {
 			for _, a := range d.archives {
 				suite.Archives = append(suite.Archives, a.Name)
 			}

@@ -20,7 +20,7 @@ import (
 type place struct {
 	results string
 	work    string
-	cache   string // holds a directory of each agent
+	cache   string // holds compiled Go packages
 }
 
 const (
@@ -39,6 +39,8 @@ const (
 	signaturesDir   = "signatures"
 	evidenceDir     = "evidence"
 	trustDir        = "trust"
+	changedDir      = "changed" // a signed file in which one byte was changed
+	gnupgDir        = "gnupg"   // a home for gpg with only the published certificates
 	logsDir         = "logs"
 	certificateFile = "certificate.pgp"
 	summaryFile     = "summary.json"
@@ -66,12 +68,17 @@ func makePlace(results, cache string) (*place, error) {
 	if err := os.Chmod(work, passableDir); err != nil {
 		return nil, fmt.Errorf("creating a work directory: %w", err)
 	}
-	for _, dir := range []string{artifactsDir, signaturesDir, evidenceDir, trustDir, logsDir} {
+	return p, nil
+}
+
+// makeResults is apart from makePlace, so that --dir can be used again if the demo cannot start.
+func (p *place) makeResults() error {
+	for _, dir := range []string{artifactsDir, signaturesDir, evidenceDir, trustDir, changedDir, logsDir} {
 		if err := os.MkdirAll(p.result(dir), publicDir); err != nil {
-			return nil, fmt.Errorf("creating a directory for the results: %w", err)
+			return fmt.Errorf("creating a directory for the results: %w", err)
 		}
 	}
-	return p, nil
+	return nil
 }
 
 // ownDirectory makes a directory if there is none, and returns its absolute path. It may lie

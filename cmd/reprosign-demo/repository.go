@@ -20,16 +20,6 @@ const (
 	indexKey              = repositorySuite + "-index"
 )
 
-// packaged returns the release of a Debian package, nil if this machine can show none.
-func (d *demo) packaged() *release {
-	for _, r := range d.releases {
-		if r.suite == repositorySuite {
-			return r
-		}
-	}
-	return nil
-}
-
 // addIndex lets the suite's publisher have an index signed if a decision covers every
 // package in it.
 func (d *demo) addIndex(s *policy.Suite) {
@@ -40,21 +30,21 @@ func (d *demo) addIndex(s *policy.Suite) {
 // publish puts the signed package into a repository, installs it with apt, and tries
 // to add a package that nobody rebuilt.
 func (d *demo) publish(ctx context.Context) error {
-	r := d.packaged()
+	r := d.named(debianName)
 	if r == nil || r.artifact == "" {
 		return nil
 	}
 	d.screen.section("A repository for apt")
+	d.screen.live("publishing and installing the package")
 	d.screen.explain("apt installs the packages that a signed index lists. The HSM signs this index because the log contains a\n" +
 		"decision about every package in it.")
 	if err := writePublic(d.place.result(repositoryCertificate), d.certificates[indexKey].Binary()); err != nil {
 		return fmt.Errorf("writing the index's certificate: %w", err)
 	}
-	said, err := d.reprosign(ctx, d.publishArgs(d.place.result(artifactsDir, r.artifact))...)
-	if err != nil {
+	if _, err := d.reprosign(ctx, d.publishArgs(d.place.result(artifactsDir, r.artifact))...); err != nil {
 		return err
 	}
-	d.screen.good(signerName, "signs the index: %s", firstLine(said))
+	d.screen.good(signerName, "found every package of the index in the log, and had the HSM sign the index")
 	if err := d.install(ctx, r); err != nil {
 		return err
 	}
@@ -63,11 +53,12 @@ func (d *demo) publish(ctx context.Context) error {
 		return err
 	}
 	d.screen.event("attacker", "adds %s, which nobody rebuilt, and requests a signature for the new index", filepath.Base(uncovered))
-	said, _, err = d.try(ctx, d.publishArgs(uncovered)...)
+	said, _, err := d.try(ctx, d.publishArgs(uncovered)...)
 	refused := err != nil && strings.Contains(said, filepath.Base(uncovered))
 	d.expect(refused, "an index with an uncovered package was not refused, or the refusal does not name the package: %v, %s", err, said)
 	if refused {
 		_, why, _ := strings.Cut(said, "refused: ")
+		d.summary.Refusals = append(d.summary.Refusals, refusal{Tried: "get an index signed with a package that nobody rebuilt", By: signerName, Reason: firstLine(why)})
 		d.screen.good(signerName, "refuses %s", firstLine(why))
 	}
 	return nil
@@ -128,7 +119,7 @@ func (d *demo) install(ctx context.Context, r *release) error {
 		return err
 	}
 	d.expect(installed == r.name+" "+r.version, "apt installed %q, expected %s %s", installed, r.name, r.version)
-	d.screen.good("apt", "trusts only the certificate of the index, and installs %s", installed)
+	d.screen.good("apt", "trusts only the certificate of the index, and installs %s into a temporary directory", installed)
 	d.summary.Repository = &repositorySummary{
 		Suite: repositorySuite, Directory: repositoryDir, Certificate: repositoryCertificate, Installed: installed,
 	}

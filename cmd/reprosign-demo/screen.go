@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"os"
@@ -25,6 +26,8 @@ const (
 const (
 	whoWidth     = 12
 	defaultWidth = 80
+	// longestSilence is how long a screen without a live line prints nothing.
+	longestSilence = 10 * time.Second
 )
 
 // screen tells a person what happens: one line per event, and on a terminal a
@@ -35,8 +38,10 @@ type screen struct {
 	color bool
 	width int // of the terminal; 0 if there is none
 
-	mu   sync.Mutex
-	last string // the live line as it stands
+	mu      sync.Mutex
+	doing   string        // what is going on right now, if anything
+	last    string        // the live line as it stands
+	printed time.Duration // when the last line was written, since the start
 }
 
 func newScreen(out *os.File) *screen {
@@ -50,6 +55,8 @@ func newScreen(out *os.File) *screen {
 	}
 	return s
 }
+
+func (s *screen) elapsed() time.Duration { return time.Since(s.began) }
 
 func (s *screen) paint(color, text string) string {
 	if !s.color {
@@ -83,7 +90,7 @@ func (s *screen) notable(who, format string, args ...any) {
 }
 
 func (s *screen) happened(who string) string {
-	return fmt.Sprintf("%s %-*s ", s.paint(faint, fmt.Sprintf("%6.1fs", time.Since(s.began).Seconds())), whoWidth, who)
+	return fmt.Sprintf("%s %-*s ", s.paint(faint, fmt.Sprintf("%6.1fs", s.elapsed().Seconds())), whoWidth, who)
 }
 
 // line writes a line above the live one.
@@ -94,19 +101,54 @@ func (s *screen) line(text string) {
 		fmt.Fprint(s.out, eraseLine)
 	}
 	fmt.Fprintln(s.out, text)
+	s.printed = s.elapsed()
 	if s.last != "" {
 		fmt.Fprint(s.out, s.last)
 	}
 }
 
-// live replaces the last line; without a terminal there is none.
+// live says what is going on right now.
 func (s *screen) live(format string, args ...any) {
-	if s.width == 0 {
-		return
+	s.mu.Lock()
+	s.doing = fmt.Sprintf(format, args...)
+	s.mu.Unlock()
+	s.refresh()
+}
+
+// keepTalking refreshes the screen every second, until stop is called.
+func (s *screen) keepTalking(ctx context.Context) (stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	go func() {
+		for ticks := time.Tick(time.Second); ; {
+			select {
+			case <-ticks:
+				s.refresh()
+			case <-ctx.Done():
+				return
+			}
+		}
+	}()
+	return func() {
+		cancel()
+		s.still()
 	}
+}
+
+// refresh shows what is going on: in the live line, or without a terminal in a line after each silence.
+func (s *screen) refresh() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	text := []rune(fmt.Sprintf("        "+format, args...))
+	if s.doing == "" {
+		return
+	}
+	if s.width == 0 {
+		if s.elapsed()-s.printed >= longestSilence {
+			fmt.Fprintln(s.out, s.happened("...")+s.doing)
+			s.printed = s.elapsed()
+		}
+		return
+	}
+	text := []rune(fmt.Sprintf("%6.0fs %s", s.elapsed().Seconds(), s.doing))
 	if len(text) >= s.width {
 		text = append(text[:max(0, s.width-2)], '…')
 	}
@@ -120,6 +162,7 @@ func (s *screen) live(format string, args ...any) {
 func (s *screen) still() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.doing = ""
 	if s.last != "" {
 		fmt.Fprint(s.out, eraseLine)
 		s.last = ""

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 
@@ -102,32 +101,28 @@ func (d *demo) startSigner(ctx context.Context) error {
 	return nil
 }
 
-// Ranges of user ids for builds; each agent has its own.
-const (
-	firstBuildUID  = 3_000_000
-	buildUIDsEach  = 16
-	drainOnInquiry = "2s" // nobody waits for the demo's builds when it ends
-)
-
 // startRebuilders starts the four agents side by side.
 func (d *demo) startRebuilders(ctx context.Context) error {
+	if err := os.WriteFile(filepath.Join(d.shared, stampedCommand), []byte(stampedBuild), publicDir); err != nil {
+		return err
+	}
 	group, ctx := errgroup.WithContext(ctx)
-	for i, name := range rebuilderNames {
-		group.Go(func() error { return d.startRebuilder(ctx, name, firstBuildUID+i*buildUIDsEach) })
+	for _, name := range rebuilderNames {
+		group.Go(func() error { return d.startRebuilder(ctx, name) })
 	}
 	if err := group.Wait(); err != nil {
 		return err
 	}
-	d.screen.event("rebuilders", "%s run; each has its own operator, keys, directories and user ids for builds", strings.Join(rebuilderNames, ", "))
+	var names []string
+	for _, name := range rebuilderNames {
+		names = append(names, name+" for "+operatorOf[name])
+	}
+	d.screen.event("rebuilders", "run, each for one operator: %s", strings.Join(names, ", "))
 	return nil
 }
 
-func (d *demo) startRebuilder(ctx context.Context, name string, uid int) error {
+func (d *demo) startRebuilder(ctx context.Context, name string) error {
 	work, err := d.place.directory(passableDir, name+"-builds")
-	if err != nil {
-		return err
-	}
-	cache, err := ownDirectory(filepath.Join(d.place.cache, name+"-cache"))
 	if err != nil {
 		return err
 	}
@@ -135,21 +130,24 @@ func (d *demo) startRebuilder(ctx context.Context, name string, uid int) error {
 	if err != nil {
 		return err
 	}
-	goCommand := d.goTools.command
-	if name == misconfigured {
-		if goCommand, err = d.installWrapper(name); err != nil {
-			return err
-		}
+	goCommand, err := d.installGoWrapper(name)
+	if err != nil {
+		return err
+	}
+	diffoscope := "" // it is slow, and only the dashboard shows its output
+	if d.all {
+		diffoscope = "auto"
 	}
 	return d.serve(ctx, name, "reprosign-rebuilder", "listen", section{
 		"name": name, "policy": d.policyPath(), "key": d.place.party(name, "attestation.pem"),
-		"spool": d.spool(name), "drain": drainOnInquiry,
-		"nats":     section{"url": d.busURL, "seed": d.place.party(name, seedFile)},
-		"sandbox":  section{"work_dir": work, "uid_base": uid, "uid_count": buildUIDsEach},
-		"sources":  section{"file_roots": []string{d.shared}},
-		"packages": section{"dir": packages, "environments": 1},
-		"debian":   section{"enabled": true},
-		"golang":   section{"go": goCommand, "proxy": d.goTools.proxy, "sumdb": d.goTools.sumdb, "cache": cache},
+		"spool": d.spool(name), "drain": "2s", // nobody waits for builds when the demo ends
+		"diffoscope": section{"program": diffoscope},
+		"nats":       section{"url": d.busURL, "seed": d.place.party(name, seedFile)},
+		"sandbox":    section{"work_dir": work},
+		"sources":    section{"file_roots": []string{d.shared}},
+		"packages":   section{"dir": packages, "environments": 1},
+		"debian":     section{"enabled": true},
+		"golang":     section{"go": goCommand, "proxy": "file://" + filepath.Join(d.shared, goProxyDir), "sumdb": "off"},
 		"command": []section{{
 			"name": stampedCommand, "path": filepath.Join(d.shared, stampedCommand),
 			"sha256": attest.SHA256([]byte(stampedBuild)).String(),
@@ -158,39 +156,3 @@ func (d *demo) startRebuilder(ctx context.Context, name string, uid int) error {
 }
 
 func (d *demo) spool(rebuilder string) string { return d.place.party(rebuilder, "spool") }
-
-// installWrapper puts a go command in the agent's way that drops -trimpath.
-func (d *demo) installWrapper(name string) (string, error) {
-	dir, err := d.place.directory(publicDir, name+"-bin")
-	if err != nil {
-		return "", err
-	}
-	path := filepath.Join(dir, "go")
-	err = os.WriteFile(path, fmt.Appendf(nil, wrapper, d.goTools.command), publicDir)
-	if err != nil {
-		return "", fmt.Errorf("installing the go wrapper of %s: %w", name, err)
-	}
-	return path, nil
-}
-
-// goTools is the machine's Go: the command and where it fetches modules.
-type goTools struct{ command, proxy, sumdb string }
-
-func findGo(ctx context.Context) (goTools, error) {
-	command, err := exec.LookPath("go")
-	if err == nil {
-		command, err = filepath.EvalSymlinks(command)
-	}
-	if err != nil {
-		return goTools{}, fmt.Errorf("looking for Go, which builds two of the releases: %w; install it from https://go.dev/dl/", err)
-	}
-	out, err := output(ctx, "/", command, "env", "GOPROXY", "GOSUMDB")
-	if err != nil {
-		return goTools{}, err
-	}
-	lines := strings.Split(strings.TrimSpace(out), "\n")
-	if len(lines) != 2 {
-		return goTools{}, fmt.Errorf("go env printed %q", out)
-	}
-	return goTools{command, lines[0], lines[1]}, nil
-}

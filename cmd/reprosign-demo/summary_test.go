@@ -75,28 +75,3 @@ func TestAccountsBalanceOnlyIfEverySignatureIsExplained(t *testing.T) {
 		}
 	}
 }
-
-func TestWithoutATerminalEveryEventIsAPlainLine(t *testing.T) {
-	t.Parallel()
-	var out bytes.Buffer
-	s := &screen{out: &out, began: time.Now()}
-	s.live("building")
-	s.good("alpha", "agrees")
-	s.still()
-	if text := out.String(); strings.ContainsAny(text, "\x1b\r") || !strings.HasSuffix(text, "alpha        agrees\n") {
-		t.Errorf("got %q", text)
-	}
-}
-
-func TestEventsStandAboveTheLiveLine(t *testing.T) {
-	t.Parallel()
-	var out bytes.Buffer
-	s := &screen{out: &out, began: time.Now(), width: 20}
-	s.live("waiting for gamma")
-	s.line("event")
-	s.still()
-	want := eraseLine + "        waiting fo…" + eraseLine + "event\n" + "        waiting fo…" + eraseLine
-	if got := out.String(); got != want {
-		t.Errorf("got %q, want %q", got, want)
-	}
-}

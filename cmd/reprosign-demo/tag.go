@@ -34,14 +34,23 @@ scripts = {greeting = "greeting:main"}
 `,
 }
 
-func taggedRelease() *release {
+func (d *demo) taggedRelease() *release {
 	return &release{
 		name: projectName, suite: "releases", version: projectVersion, end: "signed", backend: attest.GitBackend,
-		kinds: []string{packaging.Wheel, packaging.Sdist, packaging.File},
-		story: "A Python project in Git, without any recipe. The policy names the key of its maintainer, and each agent checks\n" +
-			"that this key signed the tag. Then each installs Python, which takes a few minutes, and builds a source\n" +
+		kinds: []string{packaging.Wheel, packaging.Sdist, packaging.File}, environment: true, source: d.taggedSource,
+		story: "A Python project in Git, without any recipe. The policy names the key of its maintainer, and each rebuilder checks\n" +
+			"that this key signed the tag. Then each installs Python, which takes a minute or two, and builds a source\n" +
 			"tarball, an sdist and a wheel.",
 	}
+}
+
+// taggedSource names the tag, unless the mirror that has Python has failed already.
+func (d *demo) taggedSource(_ context.Context, r *release) ([]string, error) {
+	if d.mirrorErr != nil {
+		return nil, d.mirrorErr
+	}
+	d.screen.event(maintainerName, "signed the tag %s with %v", projectTag, r.tagKeys[0])
+	return []string{r.checkout + "@" + projectTag, "--cache", d.place.party(archiveDir)}, nil
 }
 
 // tagProject has the maintainer commit the project and sign its tag with a new SSH key.

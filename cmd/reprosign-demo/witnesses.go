@@ -38,6 +38,6 @@ func (d *demo) startWitnesses(ctx context.Context) error {
 		}
 		d.witnesses = append(d.witnesses, section{"name": witnessKey(name), "url": "http://" + address})
 	}
-	d.screen.event("witnesses", "%s watch the log; nothing is published or signed before both have cosigned it", strings.Join(witnessNames, " and "))
+	d.screen.event("witnesses", "%s watch the public log; nothing is published or signed before both have cosigned it", strings.Join(witnessNames, " and "))
 	return nil
 }

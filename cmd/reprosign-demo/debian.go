@@ -1,0 +1,139 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/url"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/reprosign/reprosign/attest/buildenv"
+	"github.com/reprosign/reprosign/attest/packaging"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/archive"
+	"github.com/reprosign/reprosign/internal/fetch"
+	"github.com/reprosign/reprosign/internal/setup"
+)
+
+const (
+	// debianName is the Debian package: small, without architecture, and built in seconds.
+	debianName = "distro-info-data"
+	aptProgram = "/usr/bin/apt-get"
+	// archiveDir holds what was downloaded from Debian's archives.
+	archiveDir = "archive"
+)
+
+// debianArchives returns the archives of this machine's Debian release, on the mirrors that apt
+// uses. On Ubuntu and the like, it takes the newest release whose keys are installed.
+func debianArchives(ctx context.Context) ([]policy.Archive, error) {
+	if _, err := os.Stat(aptProgram); err != nil {
+		return nil, errors.New("this machine has no apt")
+	}
+	known, err := output(ctx, "/", aptProgram, "indextargets", "--format", "$(CODENAME) $(SITE)", "Origin: Debian")
+	if err != nil {
+		return nil, err
+	}
+	codenames := []string{"trixie", "bookworm"}
+	if own, err := setup.DebianRelease(); err == nil {
+		codenames = slices.Insert(codenames, 0, own)
+	}
+	for _, codename := range codenames {
+		archives, err := setup.DebianArchives(codename)
+		if err != nil {
+			return nil, err
+		}
+		for i, a := range archives {
+			if urls := mirrorsOf(a.Release, known); urls != nil {
+				archives[i].URLs = urls
+			}
+		}
+		if archives != nil {
+			return archives, nil
+		}
+	}
+	return nil, errors.New("its keys are missing; install or update the package debian-archive-keyring")
+}
+
+// debianRelease returns the release of the Debian package. Without a build environment, only the
+// Debian release that published the package has the tools to build the same file.
+func (d *demo) debianRelease(environment bool) *release {
+	own, _ := setup.DebianRelease() // empty on another distribution
+	r := &release{
+		name: debianName, suite: repositorySuite, end: "signed", backend: "debian", kinds: []string{packaging.Deb},
+		environment: environment, compared: environment || own == d.archives[0].Release, source: d.debianSource,
+	}
+	r.story = "A real Debian package, built from Debian's source. Here the policy allows no dissent.\n"
+	if r.compared {
+		r.story += "The result must also equal the file that Debian published.\n"
+	} else {
+		r.story += "This machine does not run Debian " + d.archives[0].Release + ", so the result is not compared with the file that Debian published.\n"
+	}
+	if environment {
+		r.story += "Each rebuilder first installs its own build environment from Debian's packages, which takes a minute or two."
+	} else {
+		r.story += "The rebuilders share one build environment: the tools of this machine. Real ones each install their own."
+	}
+	return r
+}
+
+// debianSource downloads the newest version of the package, and what Debian built from it.
+func (d *demo) debianSource(ctx context.Context, r *release) ([]string, error) {
+	dsc, published, err := d.downloadDebian(ctx, r)
+	if err != nil {
+		reason := err.Error()
+		if summary, ok := fetch.Summarize(err); ok {
+			reason = summary.Text
+		}
+		d.mirrorErr = unavailableError("downloading from Debian's mirror failed: " + reason)
+		return nil, d.mirrorErr
+	}
+	d.screen.event(publisherName, "downloaded %s %s, and checked it against Debian's signed index", r.name, r.version)
+	args := []string{dsc, "--no-environment", "--build", "all", "--build-options", "nocheck"}
+	if !r.compared {
+		return args, nil
+	}
+	r.claim = published
+	if r.environment {
+		return []string{"pkg:deb/debian/" + r.name + "@" + url.PathEscape(r.version), "--cache", d.place.party(archiveDir)}, nil
+	}
+	return append(args, "--claim", published, "--claim-public"), nil
+}
+
+// downloadDebian sets the release's version, and returns the paths of its source and of the published package.
+func (d *demo) downloadDebian(ctx context.Context, r *release) (dsc, published string, err error) {
+	ctx, cancel := context.WithTimeoutCause(ctx, downloadPatience, fmt.Errorf("not finished after %v", downloadPatience))
+	defer cancel()
+	d.screen.live("reading Debian's archive at %s", fetch.Redacted(d.archives[0].URLs[0]))
+	dir := d.place.party(archiveDir)
+	client := fetch.Client{HTTP: impatientClient(mirrorPatience)}
+	catalog, err := archive.Open(ctx, policy.IndexApt, archive.Config{Archives: d.archives, Architecture: d.architecture, Cache: dir, HTTP: client.HTTP})
+	if err != nil {
+		return "", "", err
+	}
+	defer catalog.Close()
+	plans, err := catalog.Plan(ctx, archive.Target{Name: r.name})
+	if err != nil {
+		return "", "", err
+	}
+	plan := plans[0]
+	r.version = plan.Version
+	for _, s := range plan.Recipe.Sources {
+		if s.Name == buildenv.SourceName {
+			continue
+		}
+		path := filepath.Join(dir, s.Name)
+		if err := client.Save(ctx, s.URLs, buildenv.File{SHA256: s.SHA256, Size: s.Size}, path); err != nil {
+			return "", "", fetch.Named(s.Name, err)
+		}
+		if filepath.Ext(path) == ".dsc" {
+			dsc = path
+		}
+	}
+	files, err := plan.Download(ctx, dir)
+	if err != nil {
+		return "", "", fetch.Named(plan.Published[0].Name, err)
+	}
+	return dsc, files[0], nil
+}

@@ -1,0 +1,145 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/go-json-experiment/json"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/packaging"
+)
+
+// The Go program. reprosign depends on its module, so whoever has compiled the demo has the source
+// of the first release already, and needs no network for it.
+const (
+	goModule  = "github.com/cespare/xxhash/v2"
+	goProgram = "xxhsum"
+
+	goVersion      = "v2.3.0"
+	goOtherVersion = "v2.2.0"
+)
+
+// goSums pin the source of each version, as go.sum does.
+var goSums = map[string]string{
+	goVersion:      "h1:UL815xU9SqsFlibzuggzjXhog7bL6oX9BbNZnL2UFvs=",
+	goOtherVersion: "h1:DC2CZ1Ep5Y4k3ZQ899DldepgrayRUGE6BBZ/cd9Cj44=",
+}
+
+// Directories below the one that all agents may read.
+const (
+	goProxyDir   = "modules"
+	goLibraryDir = "go-library"
+)
+
+func (d *demo) goReleases() []*release {
+	rebuild := func(version, story string) *release {
+		return &release{
+			name: goProgram, suite: "go-programs", version: version, end: "signed", backend: "golang", kinds: []string{packaging.Executable},
+			maxDissent: 1, story: story, source: d.goSource,
+		}
+	}
+	releases := []*release{rebuild(goVersion, "A real Go program, from "+goModule+". The rebuilder "+misconfigured+" is misconfigured: it strips\n"+
+		"the program. The policy allows one dissent here. To save time, all four share one compiled standard library.")}
+	if d.all {
+		releases = append(releases, rebuild(goOtherVersion,
+			"Another version. A file name belongs to the first file that was signed under it, so each version and\n"+
+				"architecture has a name of its own."))
+	}
+	return releases
+}
+
+// findGo returns the go command itself. The one in PATH may be a version manager's script, which
+// would not work in a sandbox.
+func findGo(ctx context.Context) (string, error) {
+	root, err := output(ctx, "/", "go", "env", "GOROOT")
+	if err != nil {
+		return "", fmt.Errorf("looking for Go, which builds the first release (install it from https://go.dev/dl/): %w", err)
+	}
+	return filepath.Join(strings.TrimSpace(root), "bin", "go"), nil
+}
+
+// compileGoLibrary compiles the part of the standard library that the program imports, with the
+// flags of the agents. That is nearly all the work of a build.
+func (d *demo) compileGoLibrary(ctx context.Context) error {
+	cache := filepath.Join(d.place.cache, goLibraryDir)
+	// Without the user's settings, which the agents do not have either.
+	_, err := output(ctx, "/", "env", "-i", "GOENV=off", "CGO_ENABLED=0", "GOGC=400", "GOCACHE="+cache, "GOTMPDIR="+d.place.work,
+		d.goCommand, "build", "-trimpath", "encoding/binary", "fmt")
+	if err != nil {
+		return err
+	}
+	return os.CopyFS(filepath.Join(d.shared, goLibraryDir), os.DirFS(cache))
+}
+
+// goWrapper is an agent's go command. Its arguments are the compiled standard library, GOFLAGS,
+// and the real command. With -n, go only downloads.
+const goWrapper = `#!/bin/sh
+set -e
+if [ "$1" = install ] && [ "$2" != -n ]; then cp -R %s/. "$GOCACHE"; fi
+GOFLAGS=%s exec %s "$@"
+`
+
+// installGoWrapper returns the go command of an agent. Builds can read the directory that it is in.
+func (d *demo) installGoWrapper(name string) (string, error) {
+	flags := ""
+	if name == misconfigured {
+		flags = "-ldflags=-s"
+	}
+	path := filepath.Join(d.shared, "go-"+name)
+	script := fmt.Appendf(nil, goWrapper, shellWord(filepath.Join(d.shared, goLibraryDir)), flags, shellWord(d.goCommand))
+	return path, os.WriteFile(path, script, publicDir)
+}
+
+// goSource copies the module to where the agents fetch it, and pins its zip file in a recipe.
+func (d *demo) goSource(ctx context.Context, r *release) ([]string, error) {
+	ctx, cancel := context.WithTimeout(ctx, downloadPatience)
+	defer cancel()
+	// goSums take the place of the checksum database, which would need the network.
+	download := []string{"GONOSUMDB=" + goModule, d.goCommand, "mod", "download"}
+	target := goModule + "@" + r.version
+	// Only without -json does go print why it fails.
+	if _, err := output(ctx, d.shared, "env", append(download, target)...); err != nil {
+		return nil, unavailableError("its source cannot be downloaded: " + lastLine(err.Error()))
+	}
+	out, err := output(ctx, d.shared, "env", append(download, "-json", target)...)
+	if err != nil {
+		return nil, err
+	}
+	var module struct{ Info, GoMod, Zip, Sum string }
+	if err := json.Unmarshal([]byte(out), &module); err != nil {
+		return nil, fmt.Errorf("reading the output of go about %s: %w", target, err)
+	}
+	if module.Sum != goSums[r.version] {
+		return nil, fmt.Errorf("%s has the checksum %s, expected %s; check GOPROXY", target, module.Sum, goSums[r.version])
+	}
+	if err := d.serveModule(r.version, module.Info, module.GoMod, module.Zip); err != nil {
+		return nil, err
+	}
+	zip, err := os.ReadFile(module.Zip)
+	if err != nil {
+		return nil, err
+	}
+	return d.recipeArgs(r, attest.Recipe{
+		Backend:    r.backend,
+		Parameters: map[string]string{"module": goModule, "version": r.version, "packages": goModule + "/" + goProgram, "names": "versioned"},
+		Sources:    []attest.Source{{Name: r.version + ".zip", SHA256: attest.SHA256(zip), Size: int64(len(zip)), URLs: []string{}}},
+	})
+}
+
+// serveModule adds the files of a version to the directory that is the agents' GOPROXY.
+func (d *demo) serveModule(version string, files ...string) error {
+	dir := filepath.Join(d.shared, goProxyDir, goModule, "@v")
+	if err := os.MkdirAll(dir, publicDir); err != nil {
+		return err
+	}
+	for _, file := range files {
+		if err := copyFile(file, filepath.Join(dir, filepath.Base(file))); err != nil {
+			return err
+		}
+	}
+	return writePublic(filepath.Join(dir, "list"), []byte(version+"\n"))
+}

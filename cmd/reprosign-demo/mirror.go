@@ -1,0 +1,60 @@
+package main
+
+import (
+	"context"
+	"net"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+)
+
+const (
+	// mirrorPatience is how long a mirror may be silent. An agent waits for minutes, but here a person is watching.
+	mirrorPatience = 10 * time.Second
+	// downloadPatience bounds all downloads for the source of one release.
+	downloadPatience = 3 * time.Minute
+)
+
+// impatientClient returns a client whose requests fail if the server sends nothing for so long.
+func impatientClient(patience time.Duration) *http.Client {
+	dialer := net.Dialer{Timeout: patience}
+	return &http.Client{Transport: &http.Transport{
+		Proxy:              http.ProxyFromEnvironment,
+		DisableCompression: true, // files are compared with their digests
+		DisableKeepAlives:  true, // the pause between two requests would count as silence
+		DialContext: func(ctx context.Context, network, address string) (net.Conn, error) {
+			conn, err := dialer.DialContext(ctx, network, address)
+			if err != nil {
+				return nil, err
+			}
+			return impatientConn{conn, patience}, nil
+		},
+	}}
+}
+
+type impatientConn struct {
+	net.Conn
+
+	patience time.Duration
+}
+
+func (c impatientConn) Read(p []byte) (int, error) {
+	if err := c.SetReadDeadline(time.Now().Add(c.patience)); err != nil {
+		return 0, err
+	}
+	return c.Conn.Read(p)
+}
+
+// mirrorsOf returns the web servers of a release among lines with a release and a URL. apt
+// knows other kinds of mirrors too, which agents cannot use.
+func mirrorsOf(release, lines string) []string {
+	var urls []string
+	for line := range strings.Lines(lines) {
+		url, ok := strings.CutPrefix(strings.TrimSpace(line), release+" ")
+		if ok && strings.HasPrefix(url, "http") && !slices.Contains(urls, url) {
+			urls = append(urls, url)
+		}
+	}
+	return urls
+}

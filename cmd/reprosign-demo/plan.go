@@ -1,0 +1,84 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/words"
+	"github.com/reprosign/reprosign/rebuilder/sandbox"
+)
+
+// plan finds out what this machine allows, and chooses the releases.
+func (d *demo) plan(ctx context.Context) error {
+	work, err := d.place.directory(passableDir, "probe")
+	if err != nil {
+		return err
+	}
+	box, err := sandbox.Open(ctx, sandbox.Config{WorkDir: work})
+	if err != nil {
+		return err
+	}
+	if d.architecture, err = architecture(); err != nil {
+		return err
+	}
+	if d.goCommand, err = findGo(ctx); err != nil {
+		return err
+	}
+	if d.shared, err = d.place.directory(publicDir, "shared"); err != nil {
+		return err
+	}
+	d.screen.section("What will happen")
+	d.screen.explain("Four rebuilders build the same source. A hardware security module (HSM, here in software) signs the result only\n" +
+		"if at least three of them get the same files. Every party runs on this machine, as a process with its own keys.\n" +
+		"The first column shows the seconds since the start.")
+	if box.Level() == attest.IsolationUID {
+		d.leaveOut("network isolation", fmt.Errorf("builds run as separate users but can use the network, because namespaces do not work here (%s)", box.Report().Cause()))
+	} else {
+		d.screen.event("sandbox", "works on this machine: builds get no network and cannot read any key")
+	}
+	// What needs no mirror comes first, so that a slow one does not delay the first signature.
+	d.releases = append(d.goReleases(), d.stampedRelease())
+	return d.planDebian(ctx, box)
+}
+
+// planDebian adds the releases that need Debian's archive.
+func (d *demo) planDebian(ctx context.Context, box *sandbox.Sandbox) error {
+	var err error
+	if d.archives, err = debianArchives(ctx); err != nil {
+		d.leaveOut("all that needs Debian's archive", err)
+		return ctx.Err()
+	}
+	if d.all {
+		if err := box.CheckRoots(ctx); err != nil {
+			d.leaveOut("build environments and the Git tag", err)
+		} else {
+			tagged := d.taggedRelease()
+			d.releases = append(d.releases, d.debianRelease(true), tagged)
+			return d.tagProject(ctx, tagged)
+		}
+	}
+	d.releases = append(d.releases, d.debianRelease(false))
+	return nil
+}
+
+// unavailableError says why this machine or its network cannot show a release. The demo goes on without it.
+type unavailableError string
+
+func (e unavailableError) Error() string { return string(e) }
+
+// leaveOut says in one line what the demo does not show, and why.
+func (d *demo) leaveOut(what string, why error) {
+	line := what + ": " + oneLine(why.Error())
+	var advised interface{ Advice() string }
+	if errors.As(why, &advised) && advised.Advice() != "" {
+		line += "; " + advised.Advice()
+	}
+	d.summary.Skipped = append(d.summary.Skipped, line)
+	d.screen.notable("demo", "leaves out %s", line)
+}
+
+// oneLine makes the text of another program or a server fit for the screen.
+func oneLine(text string) string { return words.Plain(strings.Join(strings.Fields(text), " ")) }

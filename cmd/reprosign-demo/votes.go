@@ -1,0 +1,57 @@
+package main
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/bus"
+)
+
+// voteOf reads what a rebuilder has signed about a release from its spool.
+func (d *demo) voteOf(rebuilder string, r *release) (bus.Vote, error) {
+	data, err := os.ReadFile(filepath.Join(d.spool(rebuilder), r.id.String(), "vote.json"))
+	if err != nil {
+		return bus.Vote{}, fmt.Errorf("reading a vote: %w", err)
+	}
+	return bus.DecodeVote(data)
+}
+
+func (d *demo) statementOf(rebuilder string, r *release) (attest.Rebuild, error) {
+	vote, err := d.voteOf(rebuilder, r)
+	if err != nil {
+		return attest.Rebuild{}, err
+	}
+	return attest.ParseRebuild(vote.Envelope.Payload)
+}
+
+// whyNotBuilt returns the cause and the remedy that a rebuilder has reported, and where its log is.
+func (d *demo) whyNotBuilt(rebuilder string, r *release) string {
+	see := "see " + d.place.result(logsDir, rebuilder+".log")
+	report, err := d.statementOf(rebuilder, r)
+	if err != nil {
+		return see
+	}
+	var parts []string
+	for _, key := range []string{attest.EnvironmentCause, attest.EnvironmentFound, attest.EnvironmentRemedy} {
+		if text := report.Environment[key]; text != "" {
+			parts = append(parts, key+": "+oneLine(text))
+		}
+	}
+	return strings.Join(append(parts, see), "; ")
+}
+
+// builtTheSame reports whether all rebuilders got the same files.
+func (d *demo) builtTheSame(r *release) bool {
+	sets := map[attest.Digest]bool{}
+	for _, name := range rebuilderNames {
+		statement, err := d.statementOf(name, r)
+		if err != nil || statement.Outcome != attest.Built {
+			return false
+		}
+		sets[statement.Set] = true
+	}
+	return len(sets) == 1
+}
