@@ -20,6 +20,7 @@ apt-get update --error-on=any -o APT::Sandbox::User=root -o Dir::Etc::SourceList
 `
 
 func TestE2EAnInstallationIsRestoredMovedAndRepairedAsThePageSays(t *testing.T) {
+	t.Parallel()
 	g := harness.NewGuide(t, "admin", "old", "new", "third", "witness")
 	old, restored, moved, witness := g.Machines["old"], g.Machines["new"], g.Machines["third"], g.Machines["witness"]
 	old.Run(t, "reprosign init --name log.example.org --user-id Example --hsm software --repository apt --rule all --dir /srv/reprosign")

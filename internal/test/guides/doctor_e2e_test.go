@@ -63,6 +63,7 @@ const (
 )
 
 func TestE2EAnInstallationSaysWhatIsWrongUntilItIsRepaired(t *testing.T) {
+	t.Parallel()
 	p := newExamined(t)
 	p.says(t, "reprosign doctor", "stopped: no process of the installation runs", "reprosign run /srv/r", "ok: policy 1 is valid until", "status 1")
 	p.Start(t, "reprosign run /srv/r")

@@ -10,6 +10,7 @@ import (
 )
 
 func TestE2EFirstPackageIsInstalledWithLessThanTenCommandsAndVerifies(t *testing.T) {
+	t.Parallel()
 	g := harness.NewGuide(t, "one")
 	one := g.Machines["one"]
 	commands, printed := g.Follow(t, "start/one-machine.md", func(m *harness.Machine, text string) {
@@ -38,6 +39,7 @@ for p in coordinator signer dashboard rebuilder; do reprosign-$p --config repros
 }
 
 func TestE2EAnOperatorJoinsAsThePageSays(t *testing.T) {
+	t.Parallel()
 	g := harness.NewGuide(t, "one", "gamma")
 	g.Machines["one"].Run(t, "reprosign init --name log.example.org --user-id Example --hsm software --dir ./reprosign")
 	// Before the last command the bus has accepted the new agent.

@@ -70,6 +70,7 @@ func startHSM(t *testing.T, m *harness.Machine, address string) string {
 }
 
 func TestE2EALostHSMIsReplacedAsThePageSaysWithoutAFalseAlarm(t *testing.T) {
+	t.Parallel()
 	g := harness.NewGuide(t, "signer", "lost", "spare", "holder")
 	signer, lost, holder := g.Machines["signer"], g.Machines["lost"], g.Machines["holder"]
 	const dir = "/srv/reprosign"

@@ -52,6 +52,7 @@ reprosign witness check --config /etc/reprosign/witness.toml --key /etc/reprosig
 `
 
 func TestE2EInitMakesServicesWhereSystemdRuns(t *testing.T) {
+	t.Parallel()
 	if os.Geteuid() != 0 {
 		t.Fatal("only root can install services; run this test as root")
 	}

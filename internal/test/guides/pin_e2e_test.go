@@ -11,6 +11,7 @@ import (
 
 // The installation begins with a policy that expired years ago, and its policy.json is replaced twice.
 func TestE2EAnExpiredInstallationIsRenewedAndStartsWithEveryPin(t *testing.T) {
+	t.Parallel()
 	one := harness.NewGuide(t, "one").Machines["one"]
 	one.Run(t, "reprosign init --name log.example.org --user-id Example --hsm software --dir ./reprosign")
 	one.Env = []string{"REPROSIGN_CONFIG=/home/reprosign/config.toml"}

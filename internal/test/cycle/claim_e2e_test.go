@@ -1,3 +1,5 @@
+//go:build e2e
+
 package cycle_test
 
 import (
@@ -36,7 +38,7 @@ func claiming(t *testing.T, h *harness.Installation, version string, files attes
 	return first, again
 }
 
-func TestAReleaseWithMoreThanTheClaimedFilesIsSigned(t *testing.T) {
+func TestE2EAReleaseWithMoreThanTheClaimedFilesIsSigned(t *testing.T) {
 	t.Parallel()
 	h := harness.Start(t, harness.Options{Witnesses: 3})
 	b := harness.Build(t, "1.0", "")
@@ -65,7 +67,7 @@ func TestAReleaseWithMoreThanTheClaimedFilesIsSigned(t *testing.T) {
 	}
 }
 
-func TestAnotherClaimedFileIsAConflictThatNamesIt(t *testing.T) {
+func TestE2EAnotherClaimedFileIsAConflictThatNamesIt(t *testing.T) {
 	t.Parallel()
 	h := harness.Start(t, harness.Options{})
 	claimed, other := harness.Build(t, "1.0", ""), harness.Build(t, "1.0", "another")

@@ -1,3 +1,5 @@
+//go:build e2e
+
 package cycle_test
 
 import (
@@ -9,7 +11,7 @@ import (
 	"github.com/reprosign/reprosign/monitor"
 )
 
-func TestAMonitorFindsNothingWrongWithTheInstallationButWhatIsDoneInSecret(t *testing.T) {
+func TestE2EAMonitorFindsNothingWrongWithTheInstallationButWhatIsDoneInSecret(t *testing.T) {
 	t.Parallel()
 	h := harness.Start(t, harness.Options{Witnesses: 3})
 	log, m, trust := h.StartMonitor(t)

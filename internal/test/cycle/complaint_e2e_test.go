@@ -1,3 +1,5 @@
+//go:build e2e
+
 package cycle_test
 
 import (
@@ -106,7 +108,7 @@ func (s secretive) ClaimUndecided(ctx context.Context, limit int, lease time.Dur
 }
 
 // A coordinator counts a vote, says so, and does not show it to the signer.
-func TestAVoteThatTheSignerIsNotToldOfIsComplainedAboutInPublic(t *testing.T) {
+func TestE2EAVoteThatTheSignerIsNotToldOfIsComplainedAboutInPublic(t *testing.T) {
 	t.Parallel()
 	var secret atomic.Pointer[attest.Digest]
 	h := harness.Start(t, harness.Options{Store: func(s coordinator.Store) coordinator.Store { return secretive{s, &secret} }})
@@ -156,7 +158,7 @@ func TestAVoteThatTheSignerIsNotToldOfIsComplainedAboutInPublic(t *testing.T) {
 	}
 }
 
-func TestAComplaintThatIsNotJustifiedIsRefusedWithTheReason(t *testing.T) {
+func TestE2EAComplaintThatIsNotJustifiedIsRefusedWithTheReason(t *testing.T) {
 	t.Parallel()
 	h := harness.Start(t, harness.Options{})
 	b := harness.Build(t, "1.0", "")

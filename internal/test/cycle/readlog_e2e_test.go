@@ -1,3 +1,5 @@
+//go:build e2e
+
 package cycle_test
 
 import (
@@ -9,7 +11,7 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-func TestAnEntryIsGivenToNobodyBeforeItIsWitnessed(t *testing.T) {
+func TestE2EAnEntryIsGivenToNobodyBeforeItIsWitnessed(t *testing.T) {
 	t.Parallel()
 	h := harness.Start(t, harness.Options{Witnesses: 3})
 	release := h.Submit(t, h.Request(t, "1.0", nil))

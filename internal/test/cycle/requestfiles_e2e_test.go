@@ -1,3 +1,5 @@
+//go:build e2e
+
 package cycle_test
 
 import (
@@ -52,7 +54,7 @@ func wantRequestRefused(t *testing.T, h *harness.Installation, names string, r b
 	}
 }
 
-func TestFilesTravelWithARequestToTheAgents(t *testing.T) {
+func TestE2EFilesTravelWithARequestToTheAgents(t *testing.T) {
 	t.Parallel()
 	h := harness.Start(t, harness.Options{Change: addArchive})
 	text, index := "a list of packages", strings.Repeat("an index of the archive. ", bus.MaxPiece/10)
@@ -100,7 +102,7 @@ func TestFilesTravelWithARequestToTheAgents(t *testing.T) {
 	}
 }
 
-func TestFilesOfARequestAreCheckedBeforeItIsStored(t *testing.T) {
+func TestE2EFilesOfARequestAreCheckedBeforeItIsStored(t *testing.T) {
 	t.Parallel()
 	h := harness.Start(t, harness.Options{})
 	list, other := harness.RepositoryFile("a list"), harness.RepositoryFile("another file")

@@ -1,3 +1,5 @@
+//go:build e2e
+
 package cycle_test
 
 import (
@@ -48,7 +50,7 @@ func wantWanted(t *testing.T, who string, got []bus.BuildFile, want ...bus.Build
 	}
 }
 
-func TestBuildsThatDifferAreExplainedOnceTheirEmbargoIsOver(t *testing.T) {
+func TestE2EBuildsThatDifferAreExplainedOnceTheirEmbargoIsOver(t *testing.T) {
 	t.Parallel()
 	h := harness.Start(t, harness.Options{Rebuilders: 5, Threshold: 3, Change: func(p *policy.Policy) { p.Suites[0].MaxDissent = 2 }})
 	var names []string
@@ -174,7 +176,7 @@ func TestBuildsThatDifferAreExplainedOnceTheirEmbargoIsOver(t *testing.T) {
 	}
 }
 
-func TestAnAgentRunsDiffoscopeOnWhatRebuildersBuiltDifferently(t *testing.T) {
+func TestE2EAnAgentRunsDiffoscopeOnWhatRebuildersBuiltDifferently(t *testing.T) {
 	t.Parallel()
 	h := harness.Start(t, harness.Options{Change: func(p *policy.Policy) { p.Suites[0].MaxDissent = 1 }})
 	release := h.Submit(t, h.Request(t, "1.0", nil))
@@ -229,7 +231,7 @@ func TestAnAgentRunsDiffoscopeOnWhatRebuildersBuiltDifferently(t *testing.T) {
 	}
 }
 
-func TestAPublishedFileThatNobodyRebuiltIsComparedOrTheReasonIsGiven(t *testing.T) {
+func TestE2EAPublishedFileThatNobodyRebuiltIsComparedOrTheReasonIsGiven(t *testing.T) {
 	t.Parallel()
 	h := harness.Start(t, harness.Options{Rebuilders: 2, Threshold: 2})
 	published, rebuilt := harness.Build(t, "1.0", strings.Repeat("published", bus.MaxPiece/100), "hello.deb"), harness.Build(t, "1.0", "rebuilt", "hello.deb")
@@ -342,7 +344,7 @@ func publicClaim(t *testing.T, h *harness.Installation, published harness.Built)
 	return out
 }
 
-func TestLogsAreWantedIfRebuildersAgreeButNotWithTheClaim(t *testing.T) {
+func TestE2ELogsAreWantedIfRebuildersAgreeButNotWithTheClaim(t *testing.T) {
 	t.Parallel()
 	h := harness.Start(t, harness.Options{Rebuilders: 3, Threshold: 2})
 	release := h.Submit(t, h.Request(t, "1.0", harness.Build(t, "1.0", "claimed", "hello.deb").Artifacts))

@@ -1,3 +1,5 @@
+//go:build e2e
+
 package cycle_test
 
 import (
@@ -24,7 +26,7 @@ func withdrawal(t *testing.T, release attest.Digest, role attest.Role, key attes
 	return bus.WithdrawRequest{Withdrawal: e}
 }
 
-func TestOneAdminOrThePublisherMayWithdrawAndNobodyElse(t *testing.T) {
+func TestE2EOneAdminOrThePublisherMayWithdrawAndNobodyElse(t *testing.T) {
 	t.Parallel()
 	h := harness.Start(t, harness.Options{})
 	release := h.Submit(t, h.Request(t, "1.0", nil))
@@ -70,7 +72,7 @@ func TestOneAdminOrThePublisherMayWithdrawAndNobodyElse(t *testing.T) {
 
 // What the log says before the signer is asked, it knows when it is asked,
 // whatever the coordinator makes of it.
-func TestAReleaseWithdrawnBetweenDecisionAndSignatureIsNeverSigned(t *testing.T) {
+func TestE2EAReleaseWithdrawnBetweenDecisionAndSignatureIsNeverSigned(t *testing.T) {
 	t.Parallel()
 	h := harness.Start(t, harness.Options{})
 	h.Device.Fail(harness.ErrDeviceUnavailable)
@@ -125,7 +127,7 @@ func changedRequest(t *testing.T, h *harness.Installation, version, comment stri
 	return bus.SubmitRequest{Request: e}
 }
 
-func TestWithdrawnFilesAreSignedInNoOtherReleaseUntilTheAdminsLiftIt(t *testing.T) {
+func TestE2EWithdrawnFilesAreSignedInNoOtherReleaseUntilTheAdminsLiftIt(t *testing.T) {
 	t.Parallel()
 	h := harness.Start(t, harness.Options{})
 	b := harness.Build(t, "1.7", "")
@@ -172,7 +174,7 @@ func TestWithdrawnFilesAreSignedInNoOtherReleaseUntilTheAdminsLiftIt(t *testing.
 	}
 }
 
-func TestTwoVotesOfOneOperatorAreRecordedAsProofAndVoid(t *testing.T) {
+func TestE2ETwoVotesOfOneOperatorAreRecordedAsProofAndVoid(t *testing.T) {
 	t.Parallel()
 	h := harness.Start(t, harness.Options{Rebuilders: 4, Threshold: 3})
 	b := harness.Build(t, "1.0", "")
@@ -215,7 +217,7 @@ func TestTwoVotesOfOneOperatorAreRecordedAsProofAndVoid(t *testing.T) {
 	}
 }
 
-func TestAnEquivocationAfterTheDecisionIsLoggedToo(t *testing.T) {
+func TestE2EAnEquivocationAfterTheDecisionIsLoggedToo(t *testing.T) {
 	t.Parallel()
 	h := harness.Start(t, harness.Options{})
 	release := h.Submit(t, h.Request(t, "1.0", nil))

@@ -1,3 +1,5 @@
+//go:build e2e
+
 package cycle_test
 
 import (
@@ -16,7 +18,7 @@ import (
 )
 
 // The requests are those of repro-threshold.
-func TestASignedPackageHasAnAttestationUntilItIsWithdrawn(t *testing.T) {
+func TestE2EASignedPackageHasAnAttestationUntilItIsWithdrawn(t *testing.T) {
 	t.Parallel()
 	key := harness.LinkKey(t)
 	h := harness.Start(t, harness.Options{Change: func(p *policy.Policy) { p.LinkKey = key.VerifierKey }})

@@ -1,3 +1,5 @@
+//go:build e2e
+
 package cycle_test
 
 import (
@@ -8,7 +10,7 @@ import (
 	"github.com/reprosign/reprosign/internal/test/harness"
 )
 
-func TestWhatIsSaidBeforeTheDecisionDoesNotTellWhoAgrees(t *testing.T) {
+func TestE2EWhatIsSaidBeforeTheDecisionDoesNotTellWhoAgrees(t *testing.T) {
 	h := harness.Start(t, harness.Options{Rebuilders: 4, Threshold: 3})
 	release := h.Submit(t, h.Request(t, "1.0", nil))
 	for i, salt := range []string{"one", "one", "another"} {

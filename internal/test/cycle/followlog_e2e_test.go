@@ -1,3 +1,5 @@
+//go:build e2e
+
 package cycle_test
 
 import (
@@ -12,7 +14,7 @@ import (
 
 // A question waits at the coordinator and is answered when the log grows; if
 // nothing woke it, it would be answered with nothing.
-func TestWhoFollowsTheLogHearsOfNewEntries(t *testing.T) {
+func TestE2EWhoFollowsTheLogHearsOfNewEntries(t *testing.T) {
 	t.Parallel()
 	h := harness.Start(t, harness.Options{})
 	follower := translog.NewFollower(h.Trust(t))
