@@ -4,6 +4,7 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"github.com/rogpeppe/go-internal/testscript"
 
@@ -18,7 +19,7 @@ import (
 func TestLogs(t *testing.T) {
 	t.Parallel()
 	eachScript(t, "log", func(t *testing.T, script string) {
-		l := monitortest.New(t, evidencetest.New(t, evidencetest.Options{Approvals: true}))
+		l := monitortest.New(t, evidencetest.New(t, evidencetest.Options{Epoch: evidencetest.Recently(time.Now()), Approvals: true}))
 		first := l.Release(t, 1)
 		l.Publish(t)
 		url := l.Serve(t)
@@ -70,7 +71,7 @@ func happen(t *testing.T, l *monitortest.Log, first *evidencetest.Release, what 
 		data[40] ^= 1
 		l.Set(path, data)
 	case "forks":
-		other := monitortest.New(t, evidencetest.New(t, evidencetest.Options{Approvals: true}))
+		other := monitortest.New(t, evidencetest.New(t, l.Options))
 		other.Release(t, 3)
 		other.Publish(t)
 		l.Swap(other.Files())

@@ -79,13 +79,10 @@ func newTurning(t testing.TB) *turning {
 		w.seeds[who] = seed
 		return public
 	}
-	now := attest.At(time.Now())
-	w.World = evidencetest.New(t, evidencetest.Options{Witnesses: 3, Change: func(p *policy.Policy) {
-		p.Issued, p.Expires = now-3600, now+100*24*3600
+	w.World = evidencetest.New(t, evidencetest.Options{Epoch: evidencetest.Recently(time.Now()), Witnesses: 3, Change: func(p *policy.Policy) {
 		p.Publishers[0].NATS = enrol("publisher")
 		p.Coordinators[0].NATS = enrol("coordinator")
 	}})
-	w.World.Log.Now = now
 	log := monitortest.New(t, w.World)
 	l := &turning{Log: log, content: log}
 	w.first, w.second = w.World.Release(t, 1), w.World.Release(t, 2)

@@ -34,7 +34,7 @@ func (w *World) addApprovals(tb testing.TB) {
 	for _, kind := range attest.ApprovedKinds() {
 		s.Approvals = append(s.Approvals, policy.ApprovalRule{Approvers: slices.Clone(names), Kind: kind, Threshold: 2})
 	}
-	s.Certificates = append(s.Certificates, policy.Certificate{Fingerprint: Certify(tb, ApprovedHolder).Fingerprint(), Use: policy.UseApproved})
+	s.Certificates = append(s.Certificates, policy.Certificate{Fingerprint: w.Certify(tb, ApprovedHolder).Fingerprint(), Use: policy.UseApproved})
 }
 
 // Approved is a file or a tag that was signed by approval, with everything that was said about
@@ -81,7 +81,7 @@ func (w *World) NewApprovedTag() *Approved {
 // SetTag makes it an approval of the tag for a commit, whose id must be well-formed.
 func (x *Approved) SetTag(commit string) {
 	text, err := attest.Tag{
-		Commit: commit, Name: TagName, Tagger: "Release team", Email: "release@example.org", At: Opened, Zone: "+0000", Message: "release\n",
+		Commit: commit, Name: TagName, Tagger: "Release team", Email: "release@example.org", At: x.World.at(Opened), Zone: "+0000", Message: "release\n",
 	}.Text()
 	if err == nil {
 		err = x.Approval.SetTag(Source, text)
@@ -95,9 +95,9 @@ func (x *Approved) SetTag(commit string) {
 func (w *World) newApproved(reason string) *Approved {
 	return &Approved{
 		World: w, Approvers: slices.Clone(w.Approvers[:2]), Signer: w.Signer, Holder: ApprovedHolder,
-		Approval: attest.SigningApproval{Log: w.Policy.Log.Origin, Suite: Suite, Reason: reason, At: Opened, Until: Opened + 7*day},
+		Approval: attest.SigningApproval{Log: w.Policy.Log.Origin, Suite: Suite, Reason: reason, At: w.at(Opened), Until: w.at(Opened) + 7*day},
 		Decision: attest.ApprovedDecision{
-			Signer: w.Signer.Name(), Policy: w.Version.Digest, PolicySerial: w.Version.Serial, Threshold: 2, Eligible: len(w.Approvers), Decided: Opened + 200,
+			Signer: w.Signer.Name(), Policy: w.Version.Digest, PolicySerial: w.Version.Serial, Threshold: 2, Eligible: len(w.Approvers), Decided: w.at(Opened) + 200,
 		},
 	}
 }
@@ -128,7 +128,7 @@ func (x *Approved) Sign(tb testing.TB) *Approved {
 		slices.Sort(d.Approvers)
 	}
 	if d.Certificate == "" {
-		d.Certificate = Certify(tb, x.Holder).Fingerprint()
+		d.Certificate = x.World.Certify(tb, x.Holder).Fingerprint()
 	}
 	x.SealedApproval, x.SealedDecision = d.Approval, seal(tb, x.Signer, *d)
 	x.LogIndex = x.World.Log.Append(tb, x.SealedDecision, x.Signer.VerifierKey)
@@ -147,7 +147,7 @@ func (x *Approved) signature(tb testing.TB, change func(*openpgp.Options)) []byt
 		Notations: evidence.ApprovedNotations(x.World.Policy.Log.Origin, x.SealedDecision.Digest(), x.Decision, x.Approval.SHA512),
 	}
 	change(&o)
-	signature, err := openpgp.SignBytes(Certify(tb, x.Holder), Ed25519("openpgp "+x.Holder), x.Content, o)
+	signature, err := openpgp.SignBytes(x.World.Certify(tb, x.Holder), Ed25519("openpgp "+x.Holder), x.Content, o)
 	if err != nil {
 		tb.Fatal(err)
 	}
@@ -167,7 +167,7 @@ func (x *Approved) Made(tb testing.TB) {
 func (x *Approved) Parts(tb testing.TB) evidence.ApprovedParts {
 	tb.Helper()
 	return evidence.ApprovedParts{
-		Policies: []*attest.Envelope{x.World.Envelope}, Certificate: Certify(tb, x.Holder), Signature: x.Signature,
+		Policies: []*attest.Envelope{x.World.Envelope}, Certificate: x.World.Certify(tb, x.Holder), Signature: x.Signature,
 		Decision: evidence.Logged{Envelope: x.SealedDecision, Proof: x.World.Log.Prove(tb, x.LogIndex)},
 	}
 }

@@ -7,5 +7,8 @@
 //	release := world.Release(t, 1)
 //	bundle, err := evidence.Build(release.Parts())
 //
+// Fixed times must not meet the real clock, or the test fails from some day on: see
+// [Options].Epoch. The lists of sound and spoiled cases work only with the fixed times.
+//
 // Tests of a refusal take a world, change one thing and look for the reason.
 package evidencetest

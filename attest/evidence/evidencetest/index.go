@@ -22,7 +22,7 @@ func (w *World) addIndex(tb testing.TB) {
 	s.Indexes = []policy.Index{{
 		Format: w.Options.Index, Name: IndexName, Publishers: []string{w.Publisher.Name()}, Rule: attest.IndexReport,
 	}}
-	s.Certificates = append(s.Certificates, policy.Certificate{Fingerprint: Certify(tb, IndexName).Fingerprint(), Index: IndexName, Use: policy.UseIndex})
+	s.Certificates = append(s.Certificates, policy.Certificate{Fingerprint: w.Certify(tb, IndexName).Fingerprint(), Index: IndexName, Use: policy.UseIndex})
 }
 
 // NextHolder is the holder of the second certificate in a world in which [AddNext] has changed the policy.
@@ -55,7 +55,7 @@ type Index struct {
 // NewIndex returns the world's index, requested and decided about, but not signed yet.
 func (w *World) NewIndex() *Index {
 	content := []byte("a database of packages\n")
-	decided := Opened + 200
+	decided := w.at(Opened) + 200
 	x := &Index{World: w, Publisher: w.Publisher, Signer: w.Signer, Holder: IndexName}
 	x.Decision = attest.IndexDecision{
 		Signer: w.Signer.Name(), Policy: w.Version.Digest, PolicySerial: w.Version.Serial, Suite: Suite, Index: IndexName,
@@ -105,7 +105,7 @@ func (x *Index) signedBy(tb testing.TB, holder string) (signatures []evidence.In
 		}
 		signatures = append(signatures, evidence.IndexSignature{Kind: kind, Signature: signature})
 	}
-	certificate, key := Certify(tb, holder), Ed25519("openpgp "+holder)
+	certificate, key := x.World.Certify(tb, holder), Ed25519("openpgp "+holder)
 	if x.World.Options.Index == policy.IndexApt {
 		signature, err := openpgp.SignText(certificate, key, x.Content, o)
 		add(attest.Cleartext, signature, err)
@@ -119,11 +119,11 @@ func (x *Index) signedBy(tb testing.TB, holder string) (signatures []evidence.In
 func (x *Index) Parts(tb testing.TB) evidence.IndexParts {
 	tb.Helper()
 	p := evidence.IndexParts{
-		Request: x.SealedRequest, Policies: []*attest.Envelope{x.World.Envelope}, Certificate: Certify(tb, x.Holder), Signatures: x.Signatures,
+		Request: x.SealedRequest, Policies: []*attest.Envelope{x.World.Envelope}, Certificate: x.World.Certify(tb, x.Holder), Signatures: x.Signatures,
 		Decision: evidence.Logged{Envelope: x.SealedDecision, Proof: x.World.Log.Prove(tb, x.LogIndex)},
 	}
 	if x.SecondHolder != "" {
-		p.SecondCertificate, p.SecondSignatures = Certify(tb, x.SecondHolder), x.SecondSignatures
+		p.SecondCertificate, p.SecondSignatures = x.World.Certify(tb, x.SecondHolder), x.SecondSignatures
 	}
 	return p
 }
@@ -158,7 +158,7 @@ func (x *Index) Made(tb testing.TB) {
 func (x *Index) madeBy(tb testing.TB, holder string, signatures []evidence.IndexSignature) {
 	tb.Helper()
 	m := attest.IndexSigned{
-		Signer: x.Signer.Name(), Decision: x.SealedDecision.Digest(), LogIndex: x.LogIndex, Certificate: Certify(tb, holder).Fingerprint(),
+		Signer: x.Signer.Name(), Decision: x.SealedDecision.Digest(), LogIndex: x.LogIndex, Certificate: x.World.Certify(tb, holder).Fingerprint(),
 	}
 	for _, s := range signatures {
 		m.Signatures = append(m.Signatures, attest.IndexSignature{Kind: s.Kind, Signature: attest.SHA256(s.Signature)})

@@ -36,7 +36,7 @@ func (w *World) OpenVersion(tb testing.TB, suite, source, version string, attemp
 			Sources:    []attest.Source{{Name: "source.tar.xz", SHA256: attest.SHA256([]byte(source)), Size: 6}},
 		},
 	})}
-	opened := Opened + attest.Time(attempt-1)*hour
+	opened := w.at(Opened) + attest.Time(attempt-1)*hour
 	o.opening = attest.Opening{
 		Coordinator: w.Coordinator.Name(), Request: o.Request.Digest(), Policy: w.Version.Digest, PolicySerial: w.Version.Serial,
 		Attempt: attempt, Nonce: attest.SHA256(fmt.Appendf(nil, "nonce %d", len(w.Log.Entries))), Opened: opened, Deadline: opened + hour,
@@ -91,7 +91,7 @@ func File(tb testing.TB, name, content string) attest.Artifact {
 func (w *World) Withdraw(tb testing.TB, release attest.Digest) int64 {
 	tb.Helper()
 	e := seal(tb, w.Admins[0], attest.Withdrawal{
-		Role: attest.RoleAdmin, By: w.Admins[0].Name(), Release: release, Reason: "wrong source", At: Opened + 50,
+		Role: attest.RoleAdmin, By: w.Admins[0].Name(), Release: release, Reason: "wrong source", At: w.at(Opened) + 50,
 	})
 	return w.Log.Record(tb, attest.RecordWithdrawal, w.Coordinator, e)
 }

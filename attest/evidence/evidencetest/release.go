@@ -97,7 +97,7 @@ func (r *Release) open(tb testing.TB, attempt int) {
 		Publisher: w.Publisher.Name(), Suite: Suite, Source: Source, Version: Version, Architecture: Architecture,
 		Recipe: recipe, Claim: r.Claim.Digest(),
 	})
-	opened := Opened + attest.Time(attempt-1)*hour
+	opened := w.at(Opened) + attest.Time(attempt-1)*hour
 	r.opening = attest.Opening{
 		Coordinator: w.Coordinator.Name(), Request: r.Request.Digest(), Policy: w.Version.Digest, PolicySerial: w.Version.Serial,
 		Attempt: attempt, Nonce: attest.SHA256(fmt.Appendf(nil, "nonce %d", attempt)), Opened: opened, Deadline: opened + hour,

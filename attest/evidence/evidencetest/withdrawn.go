@@ -11,7 +11,7 @@ func (w *World) LogWithdrawal(tb testing.TB, key attest.SigningKey, withdrawal a
 	tb.Helper()
 	withdrawal.By, withdrawal.Reason = key.Name(), "malware"
 	if withdrawal.At.IsZero() {
-		withdrawal.At = Opened + 50
+		withdrawal.At = w.at(Opened) + 50
 	}
 	e := seal(tb, key, withdrawal)
 	w.Log.Record(tb, attest.RecordWithdrawal, w.Coordinator, e)

@@ -1,6 +1,7 @@
 package evidencetest
 
 import (
+	"cmp"
 	"fmt"
 	"testing"
 	"time"
@@ -10,7 +11,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// Fixed names and times of every world.
+// The names of every world, and the times of one without [Options].Epoch.
 const (
 	Suite        = "stable"
 	Source       = "hello"
@@ -50,6 +51,9 @@ type Options struct {
 	Approvals bool
 	// Derived gives each release three files with one derived value each, see [AuthenticodeAt].
 	Derived bool
+	// Epoch is the time of the policy; default [Issued]. The world's other times and its
+	// certificates move with it. A test of code that reads the real clock sets it to [Recently].
+	Epoch attest.Time
 	// Recipe is that of each release; by default one of the back-end command.
 	Recipe attest.Recipe
 	// Change is called with the policy before it is signed.
@@ -60,6 +64,10 @@ type Options struct {
 	// Forge is called with each decision before it is signed and logged.
 	Forge func(d *attest.Decision)
 }
+
+// Recently returns the epoch of a world whose releases were signed during the day before now,
+// and whose policy is far from its end.
+func Recently(now time.Time) attest.Time { return attest.At(now) - 2*day }
 
 // World is a set of parties under one policy, with a log in memory.
 type World struct {
@@ -84,9 +92,25 @@ type World struct {
 // Ed25519("openpgp " + holder).
 func Certify(tb testing.TB, holder string) *openpgp.Certificate {
 	tb.Helper()
-	return once("certificate "+holder, func() *openpgp.Certificate {
+	return certify(tb, holder, Issued)
+}
+
+// Certify is the function [Certify] for the world's epoch.
+func (w *World) Certify(tb testing.TB, holder string) *openpgp.Certificate {
+	tb.Helper()
+	return certify(tb, holder, w.at(Issued))
+}
+
+// at moves one of the fixed times to the world's epoch.
+func (w *World) at(fixed attest.Time) attest.Time {
+	return fixed - Issued + cmp.Or(w.Options.Epoch, Issued)
+}
+
+func certify(tb testing.TB, holder string, epoch attest.Time) *openpgp.Certificate {
+	tb.Helper()
+	return once(fmt.Sprintf("certificate %s %d", holder, epoch), func() *openpgp.Certificate {
 		c, err := openpgp.Certify(openpgp.NewCertificate{
-			UserID: holder + " <" + holder + "@example.org>", Created: (Issued - day).Time(), Lifetime: 10 * 365 * 24 * time.Hour,
+			UserID: holder + " <" + holder + "@example.org>", Created: (epoch - day).Time(), Lifetime: 10 * 365 * 24 * time.Hour,
 		}, Ed25519("openpgp "+holder))
 		if err != nil {
 			tb.Fatal(err)
@@ -116,9 +140,9 @@ func New(tb testing.TB, o Options) *World {
 		Publisher:   Ed25519Key(tb, "publisher", "publisher"),
 		Coordinator: P256Key(tb, "coordinator", "coordinator"),
 		Signer:      P256Key(tb, "signer", "signer"),
-		Certificate: Certify(tb, Suite),
 		Log:         &Log{Key: Ed25519Key(tb, "log", Origin)},
 	}
+	w.Certificate = w.Certify(tb, Suite)
 	for i := range o.Rebuilders {
 		w.Rebuilders = append(w.Rebuilders, Ed25519Key(tb, "rebuilder", fmt.Sprintf("rebuilder-%d", i+1)))
 	}
@@ -165,8 +189,8 @@ func (w *World) policy() policy.Policy {
 	p := policy.Policy{
 		Admins:       policy.Admins{Threshold: len(w.Admins)},
 		Coordinators: []policy.Party{{Key: w.Coordinator.VerifierKey, NATS: NATSUser("coordinator")}},
-		Expires:      Expires,
-		Issued:       Issued,
+		Expires:      w.at(Expires),
+		Issued:       w.at(Issued),
 		Log:          policy.Log{Key: w.Log.Key.VerifierKey, Origin: Origin},
 		Publishers: []policy.Publisher{{
 			Key: w.Publisher.VerifierKey, NATS: NATSUser("publisher"), Quota: 100, Sources: []string{"*"}, Suites: []string{Suite},
@@ -191,7 +215,7 @@ func (w *World) policy() policy.Policy {
 	for i, r := range w.Rebuilders {
 		p.Rebuilders = append(p.Rebuilders, policy.Rebuilder{
 			Architectures: []string{Architecture}, Key: r.VerifierKey, NATS: NATSUser(r.Name()),
-			Operator: fmt.Sprintf("operator-%d", i+1), ValidFrom: Issued, ValidUntil: Expires,
+			Operator: fmt.Sprintf("operator-%d", i+1), ValidFrom: w.at(Issued), ValidUntil: w.at(Expires),
 		})
 		p.Suites[0].Rebuilders = append(p.Suites[0].Rebuilders, r.Name())
 	}
