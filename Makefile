@@ -81,6 +81,11 @@ test-long: ## Run the remaining tests, and every fuzz target for FUZZTIME
 test-portable: ## As root: run the demo and the tests on a minimal Debian 13, as a user and as Docker's root
 	.ci/portable
 
+.PHONY: test-future
+test-future: ## As root: run the tests with a clock that is 400 days ahead, then 5 years
+	.ci/future 400 make test
+	.ci/future 1826 make test
+
 .PHONY: bench
 bench: ## Measure: benchmarks, then the load tests (build tag bench)
 	@.ci/setup bench

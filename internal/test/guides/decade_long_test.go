@@ -35,7 +35,6 @@ type decade struct {
 func newDecade(t *testing.T) *decade {
 	t.Helper()
 	g := harness.NewGuide(t, "one", "gamma", "witness", "web", "user")
-	buildWithClock(t, filepath.Join(g.Dir, "bin"))
 	d := &decade{
 		Guide: g, one: g.Machines["one"], gamma: g.Machines["gamma"], witness: g.Machines["witness"], web: g.Machines["web"], user: g.Machines["user"],
 		now: time.Date(2031, time.March, 1, 12, 0, 0, 0, time.UTC), keys: []string{"stable", "stable.apt", "stable.core"},

@@ -1,0 +1,110 @@
+// Clock writes the files for a simulated clock into a directory:
+//
+//	overlay.json  for the flag -overlay of the go command
+//	etc/          to be mounted as a layer over /etc
+//
+// The simulated clock is the real one plus the seconds in /etc/faketimerc, such as +3600. Programs
+// in C get it from libfaketime. Go asks the kernel directly, so its programs are built with a standard
+// library that reads the same file. The product thus needs no setting that changes its time.
+package main
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+)
+
+// clockSource is added to package time. It reads the file when a program starts.
+const clockSource = `package time
+
+import "syscall"
+
+// ahead is the number of seconds in /etc/faketimerc, which has a sign.
+var ahead = func() (seconds int64) {
+	fd, err := syscall.Open("/etc/faketimerc", syscall.O_RDONLY, 0)
+	if err != nil {
+		return 0
+	}
+	defer syscall.Close(fd)
+	var text [32]byte
+	n, _ := syscall.Read(fd, text[:])
+	for _, digit := range text[1:n] {
+		seconds = seconds*10 + int64(digit-'0')
+	}
+	if text[0] == '-' {
+		return -seconds
+	}
+	return seconds
+}()
+
+// Ahead returns how far the simulated clock is ahead of the kernel's.
+func Ahead() Duration { return Duration(ahead) * Second }
+`
+
+// clockEdits are the places where the standard library exchanges a time with the kernel.
+var clockEdits = []struct{ file, old, new string }{
+	{"time/time.go", "sec, nsec, mono := runtimeNow()\n", "sec, nsec, mono := runtimeNow()\n\tsec += ahead\n"},
+	{"os/stat_linux.go", "time.Unix(fs.sys.Mtim.Unix())", "time.Unix(fs.sys.Mtim.Unix()).Add(time.Ahead())"},
+	{"os/file_posix.go", "t.UnixNano()", "t.Add(-time.Ahead()).UnixNano()"},
+}
+
+func main() {
+	log.SetFlags(0)
+	if len(os.Args) != 2 || !filepath.IsAbs(os.Args[1]) {
+		log.Fatal("usage: clock /DIRECTORY")
+	}
+	dir := os.Args[1]
+	if err := errors.Join(writeLayer(filepath.Join(dir, "etc")), writeOverlay(dir)); err != nil {
+		log.Fatal(err)
+	}
+}
+
+// writeLayer has every program load libfaketime, even one that starts with an empty environment.
+func writeLayer(dir string) error {
+	if err := os.MkdirAll(dir, 0o755); err != nil {
+		return err
+	}
+	libraries, _ := filepath.Glob("/usr/lib/*/faketime/libfaketime.so.1")
+	if len(libraries) == 0 {
+		return errors.New("libfaketime is missing; install the package libfaketime")
+	}
+	return os.WriteFile(filepath.Join(dir, "ld.so.preload"), []byte(libraries[0]+"\n"), 0o644)
+}
+
+// writeOverlay writes the changed files of the standard library, and their list.
+func writeOverlay(dir string) error {
+	root, err := exec.Command("go", "env", "GOROOT").Output()
+	if err != nil {
+		return fmt.Errorf("finding the standard library: %w", err)
+	}
+	source := filepath.Join(strings.TrimSpace(string(root)), "src")
+	changed := map[string]string{"time/simulated.go": clockSource}
+	for _, e := range clockEdits {
+		text, err := os.ReadFile(filepath.Join(source, e.file))
+		if err != nil {
+			return err
+		}
+		if strings.Count(string(text), e.old) != 1 {
+			return fmt.Errorf("%s does not have %q exactly once; adapt clockEdits to this version of Go", e.file, e.old)
+		}
+		changed[e.file] = strings.Replace(string(text), e.old, e.new, 1)
+	}
+	replaced := map[string]string{}
+	for name, text := range changed {
+		path := filepath.Join(dir, filepath.Base(name))
+		if err := os.WriteFile(path, []byte(text), 0o644); err != nil {
+			return err
+		}
+		replaced[filepath.Join(source, name)] = path
+	}
+	overlay, err := json.Marshal(map[string]any{"Replace": replaced})
+	if err != nil {
+		return err
+	}
+	return os.WriteFile(filepath.Join(dir, "overlay.json"), overlay, 0o644)
+}
