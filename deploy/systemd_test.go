@@ -11,6 +11,7 @@ import (
 
 	"github.com/reprosign/reprosign/internal/config/configtest"
 	"github.com/reprosign/reprosign/internal/setup"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // exposed is the worst verdict that systemd-analyze security may give, times
@@ -77,9 +78,8 @@ func TestSystemdAcceptsEveryUnit(t *testing.T) {
 	}
 	for name, threshold := range exposed {
 		path := filepath.Join(dir, name)
-		verify := analyze(t, "verify", "--man=no", "--recursive-errors=no", path)
-		if verify != "" {
-			t.Errorf("systemd-analyze verify %s:\n%s", name, verify)
+		if said := verify(t, path); said != "" {
+			t.Errorf("systemd-analyze verify %s:\n%s", name, said)
 		}
 		analyze(t, "security", "--offline=yes", "--no-pager", "--threshold="+threshold, path)
 		// What is commented out, for addresses to be filled in.
@@ -89,7 +89,7 @@ func TestSystemdAcceptsEveryUnit(t *testing.T) {
 			t.Errorf("%s offers no filter of addresses", name)
 		}
 		write(t, path, filter.ReplaceAllString(text, "$1"))
-		if said := analyze(t, "verify", "--man=no", "--recursive-errors=no", path); said != "" {
+		if said := verify(t, path); said != "" {
 			t.Errorf("systemd-analyze verify %s with its filter of addresses:\n%s", name, said)
 		}
 	}
@@ -99,7 +99,7 @@ func TestSystemdAcceptsEveryUnit(t *testing.T) {
 		t.Fatal(err)
 	}
 	write(t, filepath.Join(dropin, "root-agent.conf"), read(t, "systemd", "root-agent.conf"))
-	if said := analyze(t, "verify", "--man=no", "--recursive-errors=no", filepath.Join(dir, "reprosign-rebuilder@.service")); said != "" {
+	if said := verify(t, filepath.Join(dir, "reprosign-rebuilder@.service")); said != "" {
 		t.Errorf("systemd-analyze verify with root-agent.conf:\n%s", said)
 	}
 }
@@ -109,7 +109,7 @@ func TestNewPackagesAreLookedForByATimer(t *testing.T) {
 	write(t, filepath.Join(dir, importing), strings.Replace(read(t, "systemd", importing), "/usr/bin/reprosign", "/bin/true", 1))
 	timer := filepath.Join(dir, "reprosign-import@.timer")
 	write(t, timer, read(t, "systemd", "reprosign-import@.timer"))
-	if said := analyze(t, "verify", "--man=no", "--recursive-errors=no", timer); said != "" {
+	if said := verify(t, timer); said != "" {
 		t.Errorf("systemd-analyze verify:\n%s", said)
 	}
 	u := parseUnit(t, read(t, "systemd", importing))
@@ -125,7 +125,7 @@ func TestATimerMakesBackupsWithoutANetwork(t *testing.T) {
 	write(t, filepath.Join(dir, backingUp), strings.Replace(read(t, "systemd", backingUp), "/usr/bin/reprosign", "/bin/true", 1))
 	timer := filepath.Join(dir, "reprosign-backup.timer")
 	write(t, timer, read(t, "systemd", "reprosign-backup.timer"))
-	if said := analyze(t, "verify", "--man=no", "--recursive-errors=no", timer); said != "" {
+	if said := verify(t, timer); said != "" {
 		t.Errorf("systemd-analyze verify:\n%s", said)
 	}
 	u := parseUnit(t, read(t, "systemd", backingUp))
@@ -139,7 +139,7 @@ func TestTheTimerForBackupsOfTheHSMGetsNothingThatSigns(t *testing.T) {
 	write(t, filepath.Join(dir, backingUpHSM), strings.Replace(read(t, "systemd", backingUpHSM), "/usr/bin/reprosign", "/bin/true", 1))
 	timer := filepath.Join(dir, "reprosign-hsm-backup.timer")
 	write(t, timer, read(t, "systemd", "reprosign-hsm-backup.timer"))
-	if said := analyze(t, "verify", "--man=no", "--recursive-errors=no", timer); said != "" {
+	if said := verify(t, timer); said != "" {
 		t.Errorf("systemd-analyze verify:\n%s", said)
 	}
 	u := parseUnit(t, read(t, "systemd", backingUpHSM))
@@ -150,6 +150,13 @@ func TestTheTimerForBackupsOfTheHSMGetsNothingThatSigns(t *testing.T) {
 }
 
 // analyze runs systemd-analyze, whose mistakes in a file are lines, not a status.
+// verify returns what systemd objects to in a unit. A template is checked as instance 1: the
+// instance that systemd would make up is too long for the name of a user.
+func verify(t *testing.T, path string) string {
+	t.Helper()
+	return analyze(t, "verify", "--man=no", "--recursive-errors=no", strings.Replace(path, "@.", "@1.", 1))
+}
+
 func analyze(t *testing.T, arguments ...string) string {
 	t.Helper()
 	out, err := exec.CommandContext(t.Context(), "systemd-analyze", arguments...).CombinedOutput()
@@ -273,6 +280,7 @@ func checkCredentials(t *testing.T, name, file string, loaded []string) {
 }
 
 func TestSystemdMakesUsersAndDirectories(t *testing.T) {
+	testkit.Require(t, testkit.Root)
 	root := t.TempDir()
 	if err := os.Mkdir(filepath.Join(root, "etc"), 0o755); err != nil {
 		t.Fatal(err)

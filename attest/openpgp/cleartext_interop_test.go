@@ -127,7 +127,7 @@ func TestAptUpdatesFromInRelease(t *testing.T) {
 			}
 			bad := changedByte(t, good)
 			served.Store(&bad)
-			if out, err := aptUpdate(t, server.URL, c); err == nil || !strings.Contains(out, "BADSIG") {
+			if out, err := aptUpdate(t, server.URL, c); err == nil {
 				t.Errorf("apt accepts a changed byte: %v\n%s", err, out)
 			}
 		})

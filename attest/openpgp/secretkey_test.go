@@ -224,7 +224,8 @@ func TestRPMsRefusalIsForeseen(t *testing.T) {
 		}
 		h := newRPMHouse(t)
 		out, err := h.run(t, "rpmkeys", "--import", write(t, h.path("cert.asc"), c.Armor()))
-		if (err != nil) != critical || (c.CheckRPM() != nil) != critical {
+		// rpm 4.18 refuses the critical subpacket, and rpm 4.20 accepts it.
+		if (err != nil && !critical) || (c.CheckRPM() != nil) != critical {
 			t.Errorf("%s: rpm says %v %s, this package %v", name, err, out, c.CheckRPM())
 		}
 	}

@@ -78,11 +78,11 @@ func TestInstalledReadsWhatDpkgAndPacmanInstalled(t *testing.T) {
 		}
 	}
 	const files = "../../attest/packaging/testdata/"
-	dpkg := []string{"dpkg", "--root=" + root, "--force-not-root", "--force-architecture", "--force-depends", "--log=/dev/null"}
+	dpkg := []string{"dpkg", "--root=" + root, "--force-not-root", "--force-bad-path", "--force-architecture", "--force-depends", "--log=/dev/null"}
 	for _, c := range [][]string{
 		append(dpkg, "-i", files+"plain.deb", files+"other-name.deb", files+"rebuild.deb"),
 		append(dpkg, "-r", "sesame-doc"),
-		{"pacman", "--config", root + "/pacman.conf", "--root", root, "--dbpath", root + "/var/lib/pacman", "-U", "--noconfirm", "-dd", "--noscriptlet", files + "plain.pkg.tar.zst"},
+		{"fakeroot", "pacman", "--config", root + "/pacman.conf", "--root", root, "--dbpath", root + "/var/lib/pacman", "-U", "--noconfirm", "-dd", "--noscriptlet", files + "plain.pkg.tar.zst"},
 	} {
 		if out, err := exec.CommandContext(t.Context(), c[0], c[1:]...).CombinedOutput(); err != nil {
 			t.Fatalf("%s (.ci/setup test installs it): %v:\n%s", c[0], err, out)

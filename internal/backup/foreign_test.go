@@ -6,13 +6,13 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 func TestTheAgentsUserCannotChooseWhatIsInABackup(t *testing.T) {
 	t.Parallel()
-	if os.Geteuid() != 0 {
-		t.Skip("only root can give a directory to another user")
-	}
+	testkit.Require(t, testkit.Root)
 	f := newFixture(t)
 	spool := filepath.Join(f.Dir, "state/rebuilder/spool")
 	if err := errors.Join(os.RemoveAll(spool), os.Symlink(t.TempDir(), spool)); err != nil {

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/reprosign/reprosign/internal/box"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 func TestOnlySmallRegularFilesOfTheCoordinatorAreRead(t *testing.T) {
@@ -41,9 +42,7 @@ func TestOnlySmallRegularFilesOfTheCoordinatorAreRead(t *testing.T) {
 
 func TestTheCoordinatorsUserCannotChooseWhoRunsPostgres(t *testing.T) {
 	t.Parallel()
-	if os.Geteuid() != 0 {
-		t.Skip("only root runs programs as another user")
-	}
+	testkit.Require(t, testkit.Root)
 	const coordinator, other = 60001, 60002
 	state, foreign := t.TempDir(), t.TempDir()
 	link := filepath.Join(state, "postgresql")

@@ -11,6 +11,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/reprosign/reprosign/internal/box"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 func TestMain(m *testing.M) {
@@ -133,9 +134,7 @@ func TestUnusableDirectoriesAreRefused(t *testing.T) {
 
 func TestRootIsToldWhichDirectoryThePostgresUserCannotPass(t *testing.T) {
 	t.Parallel()
-	if os.Geteuid() != 0 {
-		t.Skip("only root hands the cluster to another user")
-	}
+	testkit.Require(t, testkit.Root)
 	home := filepath.Join(shortDir(t), "home")
 	if err := os.Mkdir(home, 0o700); err != nil {
 		t.Fatal(err)

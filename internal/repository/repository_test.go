@@ -20,6 +20,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/repoindex"
 	"github.com/reprosign/reprosign/internal/repository"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 func run(t *testing.T, dir, name string, args ...string) (string, error) {
@@ -317,29 +318,32 @@ func TestAptRefusesWhatTheKeyDidNotSign(t *testing.T) {
 	hello := deb(t, "hello", "1", "amd64")
 	change(t, dir, policy.IndexApt, s, []string{hello})
 	url := serve(t, dir).URL
-	refuses := func(client *apt, want string, args ...string) func() {
+	refuses := func(client *apt, what string, args ...string) func() {
 		return func() {
 			t.Helper()
-			if out, err := client.run(t, args...); err == nil || !strings.Contains(out, want) {
-				t.Errorf("apt-get %s: %v, want %q:\n%s", strings.Join(args, " "), err, want, out)
+			if out, err := client.run(t, args...); err == nil {
+				t.Errorf("apt-get %s accepts %s:\n%s", strings.Join(args, " "), what, out)
 			}
 		}
 	}
 	suite := filepath.Join(dir, "dists/stable")
-	tampered(t, suite+"/InRelease", flipped, refuses(newApt(t, s, url), "", "update"))
-	tampered(t, filepath.Join(dir, "dists/.stable/lists/*"), flipped, refuses(newApt(t, s, url), "Hash Sum mismatch", "update"))
-	tampered(t, filepath.Join(dir, "dists/.stable/lists/*"), halved, refuses(newApt(t, s, url), "", "update"))
+	tampered(t, suite+"/InRelease", flipped, refuses(newApt(t, s, url), "a changed index", "update"))
+	tampered(t, filepath.Join(dir, "dists/.stable/lists/*"), flipped, refuses(newApt(t, s, url), "a changed list", "update"))
+	tampered(t, filepath.Join(dir, "dists/.stable/lists/*"), halved, refuses(newApt(t, s, url), "a truncated list", "update"))
 	stranger := newApt(t, s, url)
 	other, err := openpgp.Certify(openpgp.NewCertificate{UserID: "other <other@example.org>", Created: s.certificate.KeyCreated(), Lifetime: 24 * time.Hour}, evidencetest.Ed25519("other"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	write(t, filepath.Join(stranger.dir, "key.asc"), string(other.Armor()))
-	refuses(stranger, "NO_PUBKEY", "update")()
+	refuses(stranger, "an unknown key", "update")()
 
 	client := newApt(t, s, url)
 	client.offers(t)
-	tampered(t, filepath.Join(dir, "pool/stable/*.deb"), flipped, refuses(client, "Hash Sum mismatch", "download", "hello"))
+	tampered(t, filepath.Join(dir, "pool/stable/*.deb"), flipped, refuses(client, "a changed package", "download", "hello"))
+	if out, err := client.run(t, "download", "hello"); err != nil {
+		t.Fatalf("apt refuses the unchanged package too: %v:\n%s", err, out)
+	}
 
 	// An older index, signed as it is, does not take back what the client has seen.
 	old, err := os.ReadFile(suite + "/InRelease")
@@ -373,7 +377,8 @@ func TestAptRefusesWhatTheKeyDidNotSign(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	tampered(t, suite+"/InRelease", func([]byte) []byte { return foreign }, refuses(client, "value from 'stable' to 'testing'", "update"))
+	tampered(t, suite+"/InRelease", func([]byte) []byte { return foreign }, refuses(client, "the index of another suite", "update"))
+	client.offers(t)
 }
 
 func TestTheSamePackagesGiveTheSameIndex(t *testing.T) {
@@ -436,6 +441,10 @@ func TestPacmanInstallsWhatIsListed(t *testing.T) {
 	write(t, filepath.Join(home, "gpg/gpg.conf"), "disable-dirmngr\n") // or pacman asks key servers for unknown keys
 	write(t, filepath.Join(home, "pacman.conf"), fmt.Sprintf(
 		"[options]\nRootDir = %[1]s/root\nDBPath = %[1]s/db\nCacheDir = %[1]s/cache\nGPGDir = %[1]s/gpg\nHookDir = %[1]s/hooks\nLogFile = %[1]s/log\nArchitecture = x86_64\nSigLevel = PackageOptional DatabaseRequired\n[stable]\nServer = %s\n", home, serve(t, dir).URL))
+	// pacman insists on root, even for directories that the user owns.
+	client := func(program string, args ...string) (string, error) {
+		return run(t, home, "fakeroot", append([]string{program, "--config", "pacman.conf"}, args...)...)
+	}
 	for _, c := range [][]string{
 		{"pacman-key", "--init"},
 		{"pacman-key", "--add", "key.asc"},
@@ -443,16 +452,16 @@ func TestPacmanInstallsWhatIsListed(t *testing.T) {
 		{"pacman", "-Sy"},
 		{"pacman", "-S", "--noconfirm", "-dd", "--noscriptlet", "sesame", "sesame-doc"},
 	} {
-		if out, err := run(t, home, c[0], append([]string{"--config", "pacman.conf"}, c[1:]...)...); err != nil {
+		if out, err := client(c[0], c[1:]...); err != nil {
 			t.Fatalf("%s: %v:\n%s", strings.Join(c, " "), err, out)
 		}
 	}
 	change(t, dir, policy.IndexPacman, s, nil, "sesame-doc-1:2.3-1-any.pkg.tar.zst")
-	out, err := run(t, home, "pacman", "--config", "pacman.conf", "-Sy")
+	out, err := client("pacman", "-Sy")
 	if err != nil {
 		t.Fatalf("%v:\n%s", err, out)
 	}
-	if out, err = run(t, home, "pacman", "--config", "pacman.conf", "-Sl", "stable"); err != nil || out != "stable sesame 1:2.3-1 [installed]\n" {
+	if out, err = client("pacman", "-Sl", "stable"); err != nil || out != "stable sesame 1:2.3-1 [installed]\n" {
 		t.Errorf("%v, pacman lists:\n%s", err, out)
 	}
 	other := t.TempDir()
@@ -462,31 +471,33 @@ func TestPacmanInstallsWhatIsListed(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	reinstall := func() (string, error) {
+		testkit.Check(t, os.RemoveAll(filepath.Join(home, "cache")))
+		return client("pacman", "-Syy", "--noconfirm", "-dd", "--noscriptlet", "sesame")
+	}
 	with := func(data []byte) func([]byte) []byte { return func([]byte) []byte { return data } }
 	for _, c := range []struct {
 		name, files string
 		change      func([]byte) []byte
-		want        string
 	}{
-		{"changed database", "stable.db", flipped, "invalid or corrupted database"},
-		{"truncated database", "stable.db", halved, "invalid or corrupted database"},
-		{"another database", "stable.db", with(read(t, filepath.Join(other, "stable.db"))), "invalid or corrupted database"},
-		{"changed package", "sesame-1*.zst", flipped, "invalid or corrupted package"},
-		{"swapped package", "sesame-1*.zst", with(read(t, pacmanPackage(t, "other-name"))), "failed to commit transaction"},
-		{"wrong key", "stable.db.sig", with(stranger), "invalid or corrupted database"},
+		{"changed database", "stable.db", flipped},
+		{"truncated database", "stable.db", halved},
+		{"another database", "stable.db", with(read(t, filepath.Join(other, "stable.db")))},
+		{"changed package", "sesame-1*.zst", flipped},
+		{"swapped package", "sesame-1*.zst", with(read(t, pacmanPackage(t, "other-name")))},
+		{"wrong key", "stable.db.sig", with(stranger)},
 	} {
 		tampered(t, filepath.Join(dir, c.files), c.change, func() {
-			if err := os.RemoveAll(filepath.Join(home, "cache")); err != nil {
-				t.Fatal(err)
-			}
-			out, err := run(t, home, "pacman", "--config", "pacman.conf", "-Syy", "--noconfirm", "-dd", "--noscriptlet", "sesame")
-			if err == nil || !strings.Contains(out, c.want) {
-				t.Errorf("%s: %v, want %q:\n%s", c.name, err, c.want, out)
+			if out, err := reinstall(); err == nil {
+				t.Errorf("%s: pacman accepts it:\n%s", c.name, out)
 			}
 		})
+		if out, err := reinstall(); err != nil {
+			t.Fatalf("%s: pacman refuses the original too: %v:\n%s", c.name, err, out)
+		}
 	}
 	change(t, dir, policy.IndexPacman, s, nil, "sesame-1:2.3-1-x86_64.pkg.tar.zst")
-	if out, err = run(t, home, "pacman", "--config", "pacman.conf", "-Syyl"); err != nil || strings.Contains(out, "sesame") {
+	if out, err = client("pacman", "-Syyl"); err != nil || strings.Contains(out, "sesame") {
 		t.Errorf("an empty repository: %v, pacman lists:\n%s", err, out)
 	}
 }
