@@ -42,6 +42,9 @@ func (c api) Status(ctx context.Context, r bus.StatusRequest) bus.StatusReply {
 			if r.Dashboard {
 				reply.Dashboard = c.dashboard
 			}
+			if r.Work && reply.Release != nil && !view.Final {
+				c.addWork(ctx, reply.Release)
+			}
 			return reply
 		}
 		select {

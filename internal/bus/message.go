@@ -186,6 +186,8 @@ type StatusRequest struct {
 	Details bool `json:"details,omitzero"`
 	// Dashboard asks for the URL of the dashboard too. Older coordinators refuse it in the same way.
 	Dashboard bool `json:"dashboard,omitzero"`
+	// Work asks for [VoteStatus].Now too. Older coordinators refuse it in the same way.
+	Work bool `json:"work,omitzero"`
 	// WaitFor and WaitSeconds let the answer wait, for at most MaxWait, until
 	// the release has reached the state or can no longer reach it.
 	WaitFor     string `json:"waitFor,omitzero"`
@@ -259,6 +261,9 @@ type VoteStatus struct {
 	Operator  string        `json:"operator"`
 	View      string        `json:"view"`
 	Set       attest.Digest `json:"set,omitzero"` // decided releases only
+	// Now is what the heartbeats of a pending rebuilder say, if they were asked for and there are
+	// any: building, queued, scheduled or offline.
+	Now string `json:"now,omitzero"`
 }
 
 // ArtifactStatus is one decided artifact and its signatures.

@@ -3,11 +3,15 @@
 package cycle_test
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/test/harness"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 func TestE2EWhatIsSaidBeforeTheDecisionDoesNotTellWhoAgrees(t *testing.T) {
@@ -34,6 +38,32 @@ func TestE2EWhatIsSaidBeforeTheDecisionDoesNotTellWhoAgrees(t *testing.T) {
 	for _, v := range s.Votes {
 		if !v.Set.IsZero() {
 			t.Errorf("vote of %s shows its set", v.Rebuilder)
+		}
+	}
+}
+
+func TestAPublisherWhoAsksLearnsWhatRebuildersAreDoing(t *testing.T) {
+	t.Parallel()
+	h := harness.Start(t, harness.Options{Rebuilders: 4, Threshold: 3})
+	release := h.Submit(t, h.Request(t, "1.0", nil))
+	h.AwaitState(t, release, coordinator.Building)
+	for i, w := range []bus.Working{
+		{Agent: "a", Releases: []attest.Digest{release}},
+		{Agent: "a"},
+		{Agent: "a", State: &bus.AgentState{Slots: 1, Stopped: true}},
+	} {
+		testkit.Check(t, h.Writer.NoteWork(t.Context(), h.Rebuilders[i].Name(), w))
+	}
+	// Released programs do not ask, and would refuse the member.
+	for asked, want := range map[bool][]string{true: {"building", "queued", "offline", ""}, false: {"", "", "", ""}} {
+		reply, err := h.PublisherConn.Status(t.Context(), bus.StatusRequest{Release: release, Work: asked})
+		testkit.Check(t, err)
+		var got []string
+		for _, v := range reply.Release.Votes {
+			got = append(got, v.Now)
+		}
+		if !slices.Equal(got, want) {
+			t.Errorf("asked %v: got %q, want %q", asked, got, want)
 		}
 	}
 }
