@@ -12,7 +12,7 @@ import (
 
 func (a *app) initCommand() *cobra.Command {
 	var o setup.InitOptions
-	var hsm hsmFlags
+	hsm := hsmFlags{quiet: true}
 	var output string
 	cmd := &cobra.Command{
 		Use:   "init",
@@ -36,8 +36,8 @@ Instead of a NetHSM, --hsm can name gpg-agent, which reaches OpenPGP cards such 
 On Debian the policy names Debian's archives, and its services snapshot.debian.org and buildinfos.debian.net. With them,
 published packages are rebuilt in their recorded environments. --snapshots none declines both.
 
-With one operator there is no quorum, so the policy is marked as insecure. The command says what else is weak, and how
-other operators join.
+With one operator there is no quorum, so the policy is marked as insecure. The command says what else is weak, and what
+to type next. --dry-run lists the files and processes.
 
 Run it again after an interruption: it continues. If nothing is missing, it changes nothing. Until the device has
 a signing key, flags can correct its address and pin, and the user id and type of the key.`,
@@ -57,7 +57,9 @@ a signing key, flags can correct its address and pin, and the user id and type o
 					hsm.group = &group
 				}
 				o.PIN = hsm.pin != ""
-				in, outcome, err := a.installer(hsm).Init(ctx, o)
+				installer := a.installer(hsm)
+				installer.Created = func([]setup.File) {} // --dry-run and -o json list them
+				in, outcome, err := installer.Init(ctx, o)
 				if err != nil {
 					return nil, err
 				}

@@ -67,16 +67,18 @@ func (a *app) printFiles(files []setup.File) {
 	}
 }
 
-// explainInstallation says what is weak, and what to type next.
+// explainInstallation prints the result, what is weak, and what to type next.
 func (a *app) explainInstallation(in setup.Installation, o setup.Outcome) error {
 	if len(o.Missing) == 0 {
 		a.print("Nothing to do: everything is installed in %s.", in.Public(""))
+	} else {
+		a.print("Installed %s in %s, with the suite %s.", in.Name, in.Public(""), in.Suite)
 	}
 	if in.HSM == setup.SoftwareHSM {
-		a.warn("the signing key is in a file, %s: whoever reads it can sign anything. For real packages use a NetHSM", in.HSMState())
+		a.warn("the signing key is in a file, %s: whoever reads it can sign anything. For real packages use a NetHSM", shellWord(in.HSMState()))
 	}
-	a.warn("you are the only operator, so nobody checks your builds; the policy is marked as insecure, and every result says so")
-	a.warn("your admin key is on the same machine as the signer: move %s to a separate machine", in.AdminKey())
+	a.warn("you are the only operator, so nobody checks your builds, and every result says insecure; see docs/start/add-operators.md")
+	a.warn("your admin key is on the same machine as the signer: move %s to a separate machine", shellWord(in.AdminKey()))
 	a.warn("the log has no witnesses, so nobody would notice if it were rewritten")
 	if !in.Debian && len(in.Archives) == 0 && in.Go == "" {
 		a.warn("this machine has neither the tools for Debian packages nor Go; install build-essential or Go to build packages")
@@ -84,29 +86,22 @@ func (a *app) explainInstallation(in setup.Installation, o setup.Outcome) error 
 	command := "reprosign"
 	if !in.System() {
 		command += " --config " + shellWord(in.PublisherSettings())
-		a.print("")
-		a.print("Start the processes, and leave them running:")
-		a.print("  reprosign run %s", shellWord(in.Dir))
 	}
-	a.print("")
-	a.print("Sign your first package, here the sample:")
-	a.print("  %s submit %s --suite %s --wait --out dist", command, shellWord(in.SampleFile()), in.Suite)
-	a.print("")
 	if in.Repository != "" {
+		a.print("")
 		if err := a.explainRepository(in, command); err != nil {
 			return err
 		}
-		a.print("")
 	}
-	a.print("See releases and their evidence at %s.", in.PagesURL())
 	a.print("")
-	a.print("A quorum needs more operators. Give each of them %s, and have them run:", shellWord(in.InvitationFile()))
-	a.print("  reprosign join invitation.json --name NAME --admin")
-	a.print("Then add what they send you:")
-	a.print("  %s policy edit --add request.txt --key %s", command, shellWord(in.AdminKey()))
-	if in.Local() {
-		a.hint("others cannot reach this installation at %s; first give it an address of this machine: %s address IP", in.Address, command)
+	if in.System() {
+		a.print("Next, sign the sample package, and see it at %s:", in.PagesURL())
+	} else {
+		a.print("Next, start the processes:")
+		a.print("  reprosign run %s", shellWord(in.Dir))
+		a.print("In a second terminal, sign the sample package, and see it at %s:", in.PagesURL())
 	}
+	a.print("  %s submit %s --suite %s --wait --out dist", command, shellWord(in.SampleFile()), in.Suite)
 	return nil
 }
 
@@ -116,16 +111,15 @@ func (a *app) explainRepository(in setup.Installation, command string) error {
 	if err != nil {
 		return err
 	}
-	a.print("Publish packages in a new repository:")
+	a.print("To publish signed packages in a new repository:")
 	a.print("  %s publish DIRECTORY PACKAGE…", command)
-	a.print("Or have the index of an existing one signed (docs/guides/move-a-repository.md):")
+	a.print("To have the index of an existing one signed (docs/guides/move-a-repository.md):")
 	if !in.System() {
 		a.print("  export REPROSIGN_CONFIG=%s", shellQuoted(in.PublisherSettings()))
 	}
 	for _, line := range r.HookUsage {
 		a.print("  %s", line)
 	}
-	a.print("")
 	a.explainClients(r)
 	if in.OneKey() {
 		a.warn("one key signs both packages and index, so clients cannot tell from the key what a signature is for; every verdict says so")

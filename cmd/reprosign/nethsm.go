@@ -26,6 +26,7 @@ type hsmFlags struct {
 	holders             holderFlags
 	group               *sealed.Group // of holders, if their keys were read already
 	newSignerPassphrase bool
+	quiet               bool // the steps on a NetHSM are not printed
 }
 
 // deviceFlags defines the flags for the NetHSM's own administrator.
@@ -77,7 +78,11 @@ func (n netHSM) holders() func(sealed.Group) (sealed.Group, error) {
 	}
 }
 
-func (n netHSM) step(format string, args ...any) { n.say("HSM", fmt.Sprintf(format, args...)) }
+func (n netHSM) step(format string, args ...any) {
+	if !n.flags.quiet {
+		n.say("HSM", fmt.Sprintf(format, args...))
+	}
+}
 
 // Trust implements [setup.Driver]. If nothing is given, the person confirms the device's certificate.
 func (n netHSM) Trust(ctx context.Context, url, given string) (string, error) {
