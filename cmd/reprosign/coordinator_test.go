@@ -58,6 +58,7 @@ type scene struct {
 	noFiles  bool // knows no requests with files
 	compares bool // the files differ from the published ones, and their comparison comes with the second question
 	missing  bool // the agents of the first two rebuilders are missing
+	expires  bool // as soon as somebody waits for it
 	swapped  bool // hands back the request of another release
 }
 
@@ -139,6 +140,8 @@ func (c *coordinator) set(t testing.TB, name string) error {
 		"nothing":          {},
 		"building":         {release: first, state: "building", reason: "1 of 3 operators agrees, 2 needed; waiting for operator-2, operator-3"},
 		"agents-missing":   {release: first, state: "building", missing: true, reason: "waiting for operator-2, operator-3 until 12:00 UTC"},
+		"expires":          {release: first, state: "building", expires: true},
+		"older-expires":    {release: first, state: "building", expires: true, older: true},
 		"agreed":           {release: first, state: "agreed"},
 		"logged":           {release: first, state: "logged"},
 		"signed":           {release: first, state: "signed", final: true, evidence: bundle(first)},
@@ -214,6 +217,10 @@ func (c *coordinator) Status(ctx context.Context, q bus.StatusRequest) bus.Statu
 		if s.release == nil || !c.knows(s, q) {
 			return bus.StatusReply{Error: errNotFound}
 		}
+		if s.expires && q.WaitFor != "" {
+			s.state = "expired"
+			s.final = true
+		}
 		if q.WaitFor == "" || s.final || bus.Reached(s.state, q.WaitFor) {
 			return c.reply(s, q)
 		}
@@ -272,6 +279,10 @@ func (c *coordinator) reply(s scene, q bus.StatusRequest) bus.StatusReply {
 	}
 	reply := bus.StatusReply{Release: r}
 	switch {
+	case q.Work && s.older:
+		return bus.StatusReply{Error: bus.Errorf(bus.KindInvalid, `message is malformed: unknown object member name "work"`)}
+	case q.Work:
+		r.Votes[1].Now = "building"
 	case q.Dashboard && s.older:
 		return bus.StatusReply{Error: bus.Errorf(bus.KindInvalid, `message is malformed: unknown object member name "dashboard"`)}
 	case q.Dashboard && s.compares:

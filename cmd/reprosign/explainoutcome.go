@@ -11,22 +11,17 @@ import (
 	"github.com/reprosign/reprosign/internal/query"
 )
 
-const (
-	// comparisonWait is how long a command that has waited for a release also waits for the
-	// comparison. That of a small package takes seconds.
-	comparisonWait = time.Minute
-	// inquiryTime bounds the questions beside that wait: the result of the command is known already.
-	inquiryTime = 20 * time.Second
-)
+// inquiryTime bounds the questions beside the wait for a comparison: the result of the command is known already.
+const inquiryTime = 20 * time.Second
 
 func (a *app) inquiry(conn *bus.Conn) query.Inquiry {
 	return query.Inquiry{Conn: conn, Dashboard: a.settings.Dashboard}
 }
 
 // explainResults adds cause and page to the results of releases that will not be signed. It waits
-// for their comparisons for at most comparisonWait, and not beyond the client's deadline.
+// for their comparisons for at most [query.ComparisonWait], and not beyond the client's deadline.
 func (a *app) explainResults(ctx context.Context, c *publisher.Client, results []publisher.WaitResult) []publisher.WaitResult {
-	patience := max(0, min(comparisonWait, time.Until(c.Deadline)))
+	patience := max(0, min(query.ComparisonWait, time.Until(c.Deadline)))
 	ctx, cancel := context.WithTimeout(ctx, patience+inquiryTime)
 	defer cancel()
 	q := a.inquiry(c.Conn)
@@ -52,7 +47,7 @@ func explainError(ctx context.Context, q query.Inquiry, err error) error {
 		return err
 	}
 	// A failure takes only the explanation away, and the hint then names reprosign explain.
-	if d, _ := q.Release(ctx, ended.Release.Release); d != nil && d.EndedUnsigned() {
+	if d, _ := q.Release(ctx, ended.Release); d != nil && d.EndedUnsigned() {
 		return d.NotSigned()
 	}
 	return err

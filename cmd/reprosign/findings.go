@@ -19,11 +19,6 @@ func (a *app) watchHealth(ctx context.Context, conn *bus.Conn) (stop func()) {
 func (a *app) warnOf(f health.Finding) { a.tellOf("warning", f) }
 
 func (a *app) tellOf(word string, f health.Finding) {
-	a.reasons.mu.Lock()
-	defer a.reasons.mu.Unlock()
-	if a.reasons.line != nil {
-		a.reasons.line.clear()
-	}
 	text := f.Summary()
 	if f.Level == health.Stopped && f.Topic != health.Process {
 		text += "; nothing can be signed"

@@ -51,9 +51,8 @@ to name several. The last checkpoint is the largest one that enough of them have
 			if err != nil {
 				return failure.New(failure.Usage, err)
 			}
-			line := a.progressLine()
-			defer line.clear()
-			c.Connect, c.Tell = a.connect, func(kind logkey.Kind, what string) { a.tellSwitch(line, kind, what, output) }
+			defer a.display.Activity("")
+			c.Connect, c.Tell = a.connect, func(kind logkey.Kind, what string) { a.tellSwitch(kind, what, output) }
 			err = logkey.Switch(ctx, log, c)
 			if errors.Is(err, logkey.ErrSameKey) {
 				return failure.Advise(err, "use reprosign submit --policy %s", next)
@@ -91,12 +90,11 @@ type switchDocument struct {
 }
 
 // tellSwitch prints what happens while the key changes.
-func (a *app) tellSwitch(line *progress, kind logkey.Kind, what, output string) {
+func (a *app) tellSwitch(kind logkey.Kind, what, output string) {
 	if kind == logkey.Waiting {
-		line.show(what)
+		a.display.Activity(what)
 		return
 	}
-	line.clear()
 	switch {
 	case kind == logkey.Done && output == "text":
 		a.printStep("ok", what)

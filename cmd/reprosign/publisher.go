@@ -40,7 +40,10 @@ func (a *app) newPublisher() (*publisher.Client, error) {
 
 // newClient returns a client without a key. It is not connected yet.
 func (a *app) newClient() *publisher.Client {
-	return &publisher.Client{Name: a.settings.Name, CheckRecipe: backends.Check, Progress: a.showProgress(), Agents: new(lookup.MissingAgents)}
+	return &publisher.Client{
+		Name: a.settings.Name, CheckRecipe: backends.Check,
+		Progress: a.showProgress(), WatchWork: a.display != nil, Agents: new(lookup.MissingAgents),
+	}
 }
 
 // connectClient connects a client, and downloads the newest policy if it is required. Close the

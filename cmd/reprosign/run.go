@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/internal/program"
+	"github.com/reprosign/reprosign/internal/publisher/live"
 )
 
 // app is one run of the command.
@@ -25,7 +27,11 @@ type app struct {
 	begun        bool // the arguments were understood
 
 	deadline time.Time // of --timeout; zero if the command does not wait
-	reasons  reasons
+	progress progress
+
+	writing  sync.Mutex    // held for each message: several goroutines report
+	display  *live.Display // nil unless standard error is a terminal that can move its cursor
+	shortIDs bool          // messages at a terminal shorten the ids of releases
 
 	noSourceCheck bool // --no-source-check
 }
@@ -34,6 +40,9 @@ type app struct {
 // exit status.
 func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer, environ []string) int {
 	a := &app{stdin: stdin, stdout: stdout, stderr: stderr, environ: environ, settings: defaults()}
+	if a.variable("TERM") != "dumb" {
+		a.display = live.On(stderr)
+	}
 	root, err := a.root()
 	if err == nil {
 		program.Prepare(root, args)
@@ -72,21 +81,23 @@ setting url in the table [nats], for example, is the variable REPROSIGN_NATS_URL
 	}
 	root.PersistentFlags().StringVar(&a.config, "config", "", "configuration file (TOML)")
 	root.PersistentFlags().AddFlag(a.settingFlags.Lookup("color"))
-	root.AddCommand(
-		a.initCommand(), a.runCommand(), a.upgradeCommand(), a.inviteCommand(), a.joinCommand(), a.suiteCommand(), a.approvalsCommand(), a.secureBootCommand(), a.signerCommand(), a.hsmCommand(),
-		a.buildCommand(), a.submitCommand(), a.importCommand(), a.listCommand(), a.installedCommand(), a.statusCommand(), a.explainCommand(), a.waitCommand(), a.fetchCommand(), a.retryCommand(), a.withdrawCommand(),
-		a.approveCommand(), a.signCommand(),
-		a.withIndexChanges(a.indexCommand()), a.publishCommand(), a.hookCommand(), a.signstarCommand(),
-		a.attachCommand(), a.verifyCommand(), a.evidenceCommand(), a.trustCommand(),
-		a.policyCommand(), a.keygenCommand(), a.natsConfigCommand(), a.recipeCommand(),
-		a.logCommand(), a.witnessCommand(),
-		a.addressCommand(),
-		a.doctorCommand(),
-		a.backupCommand(),
-		a.restoreCommand(),
-		a.sealCommand(), a.unsealCommand(), a.shareCommand(),
-		a.versionCommand(), exitCodesTopic(),
-	)
+	section(root, "First steps:", a.initCommand(), a.submitCommand(), a.verifyCommand())
+	section(root, "For publishers of releases:",
+		a.buildCommand(), a.waitCommand(), a.statusCommand(), a.listCommand(), a.explainCommand(), a.fetchCommand(), a.attachCommand(),
+		a.retryCommand(), a.withdrawCommand(), a.recipeCommand())
+	section(root, "For maintainers of repositories:",
+		a.publishCommand(), a.withIndexChanges(a.indexCommand()), a.hookCommand(), a.importCommand(), a.signstarCommand())
+	section(root, "For users and auditors:", a.installedCommand(), a.evidenceCommand(), a.trustCommand(), a.logCommand())
+	section(root, "For admins and approvers:",
+		a.policyCommand(), a.suiteCommand(), a.inviteCommand(), a.keygenCommand(), a.secureBootCommand(), a.approvalsCommand(),
+		a.approveCommand(), a.signCommand())
+	section(root, "For operators of machines:",
+		a.runCommand(), a.joinCommand(), a.doctorCommand(), a.backupCommand(), a.restoreCommand(), a.upgradeCommand(),
+		a.addressCommand(), a.natsConfigCommand(), a.witnessCommand())
+	section(root, "For those who hold the HSM and its secrets:",
+		a.hsmCommand(), a.signerCommand(), a.sealCommand(), a.unsealCommand(), a.shareCommand())
+	root.AddCommand(a.versionCommand(), exitCodesTopic())
+	separateBusFlags(root)
 	return root, nil
 }
 

@@ -49,7 +49,11 @@ var connection = []string{"role", "name", "nats-url", "nats-seed", "nats-ca", "n
 // defineSettings makes the flags of all settings; each command takes those it heeds.
 func (a *app) defineSettings() error {
 	a.settingFlags = pflag.NewFlagSet("settings", pflag.ContinueOnError)
-	return config.Flags(a.settingFlags, defaults())
+	err := config.Flags(a.settingFlags, defaults())
+	for _, name := range connection {
+		err = cmp.Or(err, a.settingFlags.SetAnnotation(name, busAnnotation, nil))
+	}
+	return err
 }
 
 // environOf returns the environment of a command with settings of its own. What

@@ -92,6 +92,7 @@ func (a *app) status(ctx context.Context, conn *bus.Conn, t lookup.Target, outpu
 	if err != nil {
 		return err
 	}
+	d.Build = t.Build
 	if err := a.inquiry(conn).Complete(ctx, d); err != nil {
 		a.warn("the likely cause and the page of the release are not known: %v", err)
 	}

@@ -33,7 +33,7 @@ packages to install for the build, and the published files, which the rebuilders
 builders build architecture-independent packages separately, so this can be two releases; ?arch=all or another
 architecture after the version chooses one. A .buildinfo file does the same with exactly the packages that its
 build has used. Without one, --wait tries other ways after a conflict: without other security updates, and with
-the package's tests.
+the package's tests. It does not if the likely cause is a date.
 
 Name a source package that is not published by its .dsc file. It is built with the newest packages of these
 archives, if there are any. For pacman, name a directory with the PKGBUILD and its built packages.

@@ -92,7 +92,7 @@ func (a *app) printSubmitted(s publisher.Submitted, status *bus.ReleaseStatus, u
 	doc := submitDocument{Schema: schemaSubmit, Release: s.Release, Request: s.Request, Attempt: s.Attempt}
 	var release *lookup.Release
 	if status != nil {
-		release = lookup.Describe(status)
+		release = s.Target().Describe(status)
 		doc.State, doc.Final, doc.Reason = release.State, release.Final, release.Reason
 	}
 	if output != "json" {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -19,7 +20,7 @@ var colors = map[string]string{"error": "31", "warning": "33", "hint": "36", "ok
 
 // say writes one line for a person to standard error.
 func (a *app) say(word, text string) {
-	fmt.Fprintf(a.stderr, "%s %s\n", a.paint(a.stderr, word), words.Plain(text))
+	a.writeLine(a.stderr, word, text)
 }
 
 // print writes a line of the result. What it prints came from others:
@@ -30,7 +31,20 @@ func (a *app) print(format string, args ...any) {
 
 // printStep writes a result that begins with a word such as ok.
 func (a *app) printStep(word, text string) {
-	fmt.Fprintf(a.stdout, "%s %s\n", a.paint(a.stdout, word), words.Plain(text))
+	a.writeLine(a.stdout, word, text)
+}
+
+// releaseID matches an id where a message names a release, but no digest of a file, path or URL.
+// Its groups are what stays: commands take the first 12 digits too.
+var releaseID = regexp.MustCompile(`((?:^|release |reprosign (?:wait|status|explain|retry) )[0-9a-f]{12})[0-9a-f]{52}($|[ :;,])`)
+
+func (a *app) writeLine(w io.Writer, word, text string) {
+	if a.shortIDs && isTerminal(w) {
+		text = releaseID.ReplaceAllString(text, "$1$2")
+	}
+	a.writing.Lock()
+	defer a.writing.Unlock()
+	a.display.Above(func() { fmt.Fprintf(w, "%s %s\n", a.paint(w, word), words.Plain(text)) })
 }
 
 // paint returns the word with its colon, colored if w shows colors.

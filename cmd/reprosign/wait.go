@@ -31,6 +31,9 @@ func (a *app) waitCommand() *cobra.Command {
 release expires, the command continues with its next attempt. If it ends unsigned because files differ, the
 command waits up to a minute for their comparison, and prints the likely cause.
 
+A terminal shows what each operator is doing and for how long, and ids of 12 digits. A pipe or a file gets a line
+for each change, and whole ids.
+
 A directory means the packages and programs in it. The command names each other file that it skips, such as a
 tarball or an image; --all waits for these too. If --evidence names the same directory, each file also gets its
 signature NAME.asc, so that reprosign verify --dir can check the directory offline.
@@ -109,6 +112,7 @@ func (a *app) prepareWait(w *waiting) (evidence.Trust, error) {
 	if err := a.checkOut(w); err != nil {
 		return evidence.Trust{}, err
 	}
+	a.shortIDs = true
 	a.waitAtMost(&w.timeout)
 	if w.Until != "signed" && a.settings.Trust == "" {
 		return evidence.Trust{}, nil

@@ -78,6 +78,17 @@ func Of(text []byte, o Options) Cause {
 	return Cause{Sentence: attest.CleanReason(sentence + r.caveat()), Kind: found[0]}
 }
 
+// KindOf returns the [Cause].Kind that belongs to a sentence. Only the sentence is sent to publishers.
+func KindOf(sentence string) Kind {
+	sentence = strings.TrimPrefix(strings.ToLower(sentence), "only ")
+	for _, k := range kinds {
+		if strings.HasPrefix(sentence, string(k)) {
+			return k
+		}
+	}
+	return ""
+}
+
 func subject(found []Kind, only bool) string {
 	var nouns []string
 	for _, k := range found {

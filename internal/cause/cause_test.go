@@ -59,6 +59,9 @@ func TestTheCauseIsNamedWhereDiffoscopeShowsIt(t *testing.T) {
 		if got := cause.Of([]byte(recorded(t, name)), cause.Options{Published: true}); got.Kind != want.kind || !strings.HasPrefix(got.Sentence, want.begins) {
 			t.Errorf("%s: got %+v, want %+v", name, got, want)
 		}
+		if got := cause.KindOf(want.begins); got != want.kind {
+			t.Errorf("%s: its sentence has the kind %q, want %q", name, got, want.kind)
+		}
 	}
 }
 

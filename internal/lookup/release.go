@@ -26,7 +26,8 @@ type Release struct {
 	Source       string        `json:"source"`
 	Version      string        `json:"version"`
 	Architecture string        `json:"architecture"`
-	Git          *evidence.Git `json:"git,omitzero"` // only from commands that ask for the request too
+	Build        string        `json:"build,omitzero"` // as in [Target]
+	Git          *evidence.Git `json:"git,omitzero"`   // only from commands that ask for the request too
 	Policy       Policy        `json:"policy"`
 	State        string        `json:"state"`
 	Final        bool          `json:"final"`
@@ -57,6 +58,7 @@ type Vote struct {
 	Rebuilder string `json:"rebuilder"`
 	Operator  string `json:"operator"`
 	View      string `json:"view"`
+	Now       string `json:"-"` // as in [bus.VoteStatus]
 }
 
 // Artifact is a decided file.
@@ -93,7 +95,7 @@ func Describe(r *bus.ReleaseStatus) *Release {
 		Votes: []Vote{}, Artifacts: []Artifact{},
 	}
 	for _, v := range r.Votes {
-		d.Votes = append(d.Votes, Vote{words.Plain(v.Rebuilder), words.Plain(v.Operator), words.Plain(v.View)})
+		d.Votes = append(d.Votes, Vote{words.Plain(v.Rebuilder), words.Plain(v.Operator), words.Plain(v.View), words.Plain(v.Now)})
 	}
 	for _, a := range r.Artifacts {
 		doc := Artifact{words.Plain(a.Name), words.Plain(a.Kind), a.Size, a.SHA256, a.SHA512, []Signature{}}
@@ -110,7 +112,11 @@ func Describe(r *bus.ReleaseStatus) *Release {
 
 // Title names the release for people.
 func (d *Release) Title() string {
-	return d.Source + " " + d.Version + " " + d.Architecture + " (" + d.Suite + ")"
+	title := d.Source + " " + d.Version + " " + d.Architecture
+	if d.Build != "" {
+		title += ", build " + d.Build
+	}
+	return title + " (" + d.Suite + ")"
 }
 
 // Advice says what a person can do about a release in its state.

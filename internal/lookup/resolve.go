@@ -127,6 +127,9 @@ func (t Target) resolve(ctx context.Context, s Searcher, purpose Purpose, bothPa
 		if purpose == ToChange || m.By == bus.MatchedOther {
 			hint("%s is %s", t.Given, candidate(m))
 		}
+		if len(matches) > 1 {
+			t.Build = words.Plain(m.Part)
+		}
 		resolved = append(resolved, t.matching(m, purpose))
 	}
 	return resolved, nil

@@ -44,7 +44,7 @@ func TestANameMeansTheNewestTryOfEachBuild(t *testing.T) {
 	second, all := try("second", "stable", "any"), try("all", "stable", "all")
 	a := finds(second, all, try("first", "stable", "any"))
 	got, err := resolve(t, "hello=1.0", a, lookup.ToWait)
-	if err != nil || len(got) != 2 || got[0].Digest != second.Release || got[1].Digest != all.Release {
+	if err != nil || len(got) != 2 || got[0].Digest != second.Release || got[1].Digest != all.Release || got[0].Build != "any" || got[1].Build != "all" {
 		t.Errorf("got %+v, %v", got, err)
 	}
 	one, _ := lookup.ParseRelease("hello=1.0")

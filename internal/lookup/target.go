@@ -40,6 +40,8 @@ type Target struct {
 	Derived attest.Digest
 	// Request is the digest of the release's request, if the caller has submitted it.
 	Request attest.Digest
+	// Build is any or all, if one name or one submission stands for both builds of a Debian source.
+	Build string
 
 	isRelease bool         // Digest is known to be a release id
 	query     search.Query // what was typed in place of a digest or a file
@@ -97,6 +99,13 @@ func (t Target) MayBeRelease() bool {
 
 // IsRelease reports whether the digest is known to be a release id.
 func (t Target) IsRelease() bool { return t.isRelease }
+
+// Describe is [Describe] for the target's release, with the name of its build.
+func (t Target) Describe(r *bus.ReleaseStatus) *Release {
+	d := Describe(r)
+	d.Build = t.Build
+	return d
+}
 
 // Coordinator answers requests for the status of a release. [bus.Conn] implements it.
 type Coordinator interface {

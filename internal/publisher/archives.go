@@ -98,6 +98,9 @@ func (c *Client) submitPlans(ctx context.Context, template attest.Request, plans
 		if releases[i], err = c.Submit(ctx, requests[i]); err != nil {
 			return nil, err
 		}
+		if len(plans) > 1 {
+			releases[i].Build = p.Recipe.Parameters["build"]
+		}
 	}
 	return releases, nil
 }

@@ -51,6 +51,8 @@ type Client struct {
 	AwaitPackages bool
 
 	Progress Progress
+	// WatchWork adds to [Waiting] events what the rebuilders are doing, if the coordinator tells.
+	WatchWork bool
 	// Agents, if not nil, warns of missing agents that a release waits for.
 	Agents *lookup.MissingAgents
 }

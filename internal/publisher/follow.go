@@ -29,11 +29,15 @@ const (
 // also [lookup.ErrUnknown] if the release was never seen. With an error, the status is the last one
 // seen, or nil.
 func (c *Client) Follow(ctx context.Context, t lookup.Target, until string, deadline time.Time) (*bus.ReleaseStatus, error) {
-	f := follower{client: c, target: t, until: until, deadline: deadline}
+	f := follower{client: c, target: t, until: until, deadline: deadline, withWork: c.WatchWork && time.Now().Before(deadline)}
 	err := f.find(ctx)
+	if err == nil && f.withWork && !f.settled() { // the next answer may take maxLongPoll
+		err = f.ask(ctx, bus.StatusRequest{Request: f.last.Request})
+	}
 	for err == nil && !f.settled() {
 		err = f.await(ctx)
 	}
+	f.tell(Followed, "")
 	return f.last, err
 }
 
@@ -43,6 +47,7 @@ type follower struct {
 	target   lookup.Target
 	until    string
 	deadline time.Time
+	withWork bool
 	last     *bus.ReleaseStatus
 	known    attest.Digest // the attempt that the user knows of
 }
@@ -65,7 +70,7 @@ func (f *follower) find(ctx context.Context) error {
 		if left <= 0 {
 			return Pendingf("%w", err)
 		}
-		f.waiting("not known yet, or not decided")
+		f.tell(Waiting, "not known yet, or not decided")
 		if err := retry.Sleep(ctx, min(retry.Jitter(pollUnknown), left)); err != nil {
 			return err
 		}
@@ -77,12 +82,12 @@ func (f *follower) find(ctx context.Context) error {
 func (f *follower) await(ctx context.Context) error {
 	left := time.Until(f.deadline)
 	if left <= 0 {
-		return Pendingf("%s is %s: %s", lookup.Describe(f.last).Title(), f.last.State, f.last.Reason)
+		return Pendingf("%s is %s: %s", f.target.Describe(f.last).Title(), f.last.State, f.last.Reason)
 	}
 	if f.known != f.last.Release {
 		f.announce(ctx)
 	}
-	f.waiting(strings.TrimSuffix(fmt.Sprintf("%s, attempt %d: %s", f.last.State, f.last.Attempt, f.last.Reason), ": "))
+	f.tell(Waiting, strings.TrimSuffix(fmt.Sprintf("%s, attempt %d: %s", f.last.State, f.last.Attempt, f.last.Reason), ": "))
 	if c := f.client; c.Agents != nil {
 		c.Agents.Warn(ctx, c.Conn, f.last, c.Progress.Warnf)
 	}
@@ -99,14 +104,19 @@ func (f *follower) announce(ctx context.Context) {
 	}
 	f.client.Progress.Hintf("release %v %s; attempt %d is release %v", f.known, why, f.last.Attempt, f.last.Release)
 	if f.target.Digest == f.known {
-		f.target = lookup.Submitted(f.last.Release, f.last.Request)
+		f.target = Submitted{Release: f.last.Release, Request: f.last.Request, Build: f.target.Build}.Target()
 	}
 	f.known = f.last.Release
 }
 
 // ask asks for the newest attempt at the same request.
 func (f *follower) ask(ctx context.Context, q bus.StatusRequest) error {
+	q.Work = f.withWork
 	reply, err := f.client.Conn.Status(ctx, q)
+	if q.Work && bus.KindOf(err) == bus.KindInvalid { // an older coordinator does not know the question
+		f.withWork = false
+		return f.ask(ctx, q)
+	}
 	if err != nil {
 		return err
 	}
@@ -117,7 +127,17 @@ func (f *follower) ask(ctx context.Context, q bus.StatusRequest) error {
 	return nil
 }
 
-func (f *follower) waiting(reason string) { f.client.Progress.send(Waiting, f.target.Given, reason) }
+// tell sends an event with the release as it was last seen.
+func (f *follower) tell(kind EventKind, text string) {
+	if f.client.Progress == nil {
+		return
+	}
+	e := Event{Kind: kind, Subject: f.target.Given, Text: text}
+	if f.last != nil {
+		e.Release = f.target.Describe(f.last)
+	}
+	f.client.Progress(e)
+}
 
 // settled reports whether the newest attempt reached the state, or never will.
 func (f *follower) settled() bool {

@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"io"
+
+	"github.com/reprosign/reprosign/internal/lookup"
 )
 
 // EventKind says how an [Event] is meant to be shown.
@@ -21,6 +23,8 @@ const (
 	Warning
 	// Transfer is an [Activity] that can take so long that a log should show it from time to time.
 	Transfer
+	// Followed says that a release, of which there may have been [Waiting] events, is not followed any more.
+	Followed
 )
 
 // Event is a message for the user. Its texts may come from others, and may contain control
@@ -29,6 +33,7 @@ type Event struct {
 	Kind    EventKind
 	Subject string // what is waited for or transferred; empty if the whole work waits
 	Text    string
+	Release *lookup.Release // that is waited for, if any
 }
 
 // Progress receives events. It may be called concurrently. A nil Progress discards them.
@@ -36,7 +41,7 @@ type Progress func(Event)
 
 func (p Progress) send(kind EventKind, subject, text string) {
 	if p != nil {
-		p(Event{kind, subject, text})
+		p(Event{Kind: kind, Subject: subject, Text: text})
 	}
 }
 
@@ -67,6 +72,9 @@ func (p Progress) Idle() { p.send(Activity, "", "") }
 
 // Wait sends a [Waiting] event for the whole work.
 func (p Progress) Wait(reason string) { p.send(Waiting, "", reason) }
+
+// WaitOn sends a [Waiting] event for one thing.
+func (p Progress) WaitOn(what, reason string) { p.send(Waiting, what, reason) }
 
 // Hintf sends a [Hint].
 func (p Progress) Hintf(format string, args ...any) { p.send(Hint, "", fmt.Sprintf(format, args...)) }

@@ -28,11 +28,16 @@ type Submitted struct {
 	Release   attest.Digest
 	Attempt   int
 	Try       archive.Try // as in [Request]
+	Build     string      // as in [lookup.Target]
 	Earlier   bool        // nothing was sent: a release of the same commit stands for the request
 }
 
 // Target returns the target for [Client.Wait], which then accepts evidence only for this request.
-func (s Submitted) Target() lookup.Target { return lookup.Submitted(s.Release, s.Request) }
+func (s Submitted) Target() lookup.Target {
+	t := lookup.Submitted(s.Release, s.Request)
+	t.Build = s.Build
+	return t
+}
 
 // Submit signs and submits a request, and uploads the files that the coordinators do not have. The
 // same request is always the same release, so it is safe to call Submit again after an error. The error

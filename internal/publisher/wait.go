@@ -87,7 +87,7 @@ func (c *Client) waitFor(ctx context.Context, t lookup.Target, until string) Wai
 	r := WaitResult{Target: t}
 	status, err := c.Follow(ctx, t, until, c.Deadline)
 	if status != nil {
-		r.Release = lookup.Describe(status)
+		r.Release = t.Describe(status)
 	}
 	switch {
 	case err != nil:

@@ -16,6 +16,10 @@ import (
 // pollComparison is the pause between two questions about a comparison that is expected.
 const pollComparison = time.Second
 
+// ComparisonWait is how long a command that has waited for a release also waits for the
+// comparison. That of a small package takes seconds.
+const ComparisonWait = time.Minute
+
 // Inquiry asks a coordinator for what explains the outcome of releases.
 type Inquiry struct {
 	Conn *bus.Conn
@@ -28,9 +32,9 @@ type Inquiry struct {
 	Waiting func(*lookup.Release)
 }
 
-// Release describes a release as [Describe] does, and completes it.
-func (q Inquiry) Release(ctx context.Context, id attest.Digest) (*lookup.Release, error) {
-	status, err := lookup.Submitted(id, attest.Digest{}).Find(ctx, q.Conn)
+// Release describes a release again as [Describe] does, and completes it.
+func (q Inquiry) Release(ctx context.Context, known *lookup.Release) (*lookup.Release, error) {
+	status, err := lookup.Submitted(known.Release, attest.Digest{}).Find(ctx, q.Conn)
 	if err != nil {
 		return nil, err
 	}
@@ -38,6 +42,7 @@ func (q Inquiry) Release(ctx context.Context, id attest.Digest) (*lookup.Release
 	if err != nil {
 		return nil, err
 	}
+	d.Build = known.Build
 	return d, q.Complete(ctx, d)
 }
 

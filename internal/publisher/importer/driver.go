@@ -5,12 +5,17 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
+	"sync"
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/archive"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/cause"
+	"github.com/reprosign/reprosign/internal/lookup"
 	"github.com/reprosign/reprosign/internal/publisher"
+	"github.com/reprosign/reprosign/internal/query"
 )
 
 // driver requests a published package in another way after a conflict. Each try claims the
@@ -23,7 +28,8 @@ type driver struct {
 
 	report func(Requested) // may be nil
 
-	requested []Requested // the releases that were requested through the driver
+	requesting sync.Mutex  // held for a further try: catalogs and requested are not safe for concurrent use
+	requested  []Requested // the releases that were requested through the driver
 }
 
 // tryError says that the next try could not be requested.
@@ -44,39 +50,55 @@ func (d *driver) drive(ctx context.Context, s *publisher.Submitted, deadline tim
 		if err != nil {
 			return err
 		}
-		next, err := d.next(ctx, status, s.Try)
+		next, err := d.next(ctx, s.Target().Describe(status), s.Try, deadline)
 		if errors.Is(err, archive.ErrLastTry) {
 			return nil
+		}
+		if err != nil && ctx.Err() != nil {
+			return ctx.Err()
 		}
 		if err != nil {
 			return tryError{fmt.Errorf("after the conflict of release %v: %w", status.Release, err)}
 		}
+		next.Build = s.Build
 		*s = next
 	}
 }
 
 // next submits the try that follows a release. It returns [archive.ErrLastTry] if none does.
-func (d *driver) next(ctx context.Context, status *bus.ReleaseStatus, last archive.Try) (publisher.Submitted, error) {
-	if status.State != "conflict" || last.Name == "" {
+func (d *driver) next(ctx context.Context, r *lookup.Release, last archive.Try, deadline time.Time) (publisher.Submitted, error) {
+	if r.State != "conflict" || last.Name == "" {
 		return publisher.Submitted{}, archive.ErrLastTry
 	}
-	reply, err := d.client.Conn.Status(ctx, bus.StatusRequest{Release: status.Release, Differences: true})
-	if err != nil {
+	if err := d.awaitCause(ctx, r, deadline); err != nil {
 		return publisher.Submitted{}, err
 	}
-	if !worthAnotherTry(reply.Differences) {
+	if !worthAnotherTry(r.Differences) {
 		return publisher.Submitted{}, archive.ErrLastTry
 	}
+	d.requesting.Lock()
+	defer d.requesting.Unlock()
 	plan, err := d.catalogs.Next(ctx, last)
 	if err != nil {
 		return publisher.Submitted{}, err
 	}
-	d.client.Progress.Warnf("%s %s, build %s: release %s did not reproduce the published files; retrying %s", last.Name, last.Version, last.Packages, status.Release.Short(), plan.Try.Way)
+	d.client.Progress.Warnf("%s %s, build %s: release %s did not reproduce the published files; retrying %s", last.Name, last.Version, last.Packages, r.Release.Short(), plan.Try.Way)
 	requests, err := d.client.RequestsFor(ctx, d.template, *plan)
 	if err != nil {
 		return publisher.Submitted{}, err
 	}
-	return d.submit(ctx, requests[0], status.Release)
+	return d.submit(ctx, requests[0], r.Release)
+}
+
+// awaitCause adds its differences to a release. It waits for their comparison, which is usually
+// faster than a useless build, but leaves most of the time until the deadline to that build.
+func (d *driver) awaitCause(ctx context.Context, r *lookup.Release, deadline time.Time) error {
+	const share = 10
+	patience := max(0, min(query.ComparisonWait, time.Until(deadline)/share))
+	waiting := func(*lookup.Release) {
+		d.client.Progress.WaitOn(r.Title(), "its files differ; waiting at most "+patience.Round(time.Second).String()+" for their comparison")
+	}
+	return query.Inquiry{Conn: d.client.Conn, Until: time.Now().Add(patience), Waiting: waiting}.Complete(ctx, r)
 }
 
 // submit requests a release. replaces is zero unless it is a further try.
@@ -97,11 +119,24 @@ func (d *driver) submit(ctx context.Context, r publisher.Request, replaces attes
 
 // worthAnotherTry reports whether builds failed, or gave other files than the published ones. If
 // rebuilders got different files, a person must look at it, and another try would hide that.
+// No other way to build helps against a date.
 func worthAnotherTry(d *bus.Differences) bool {
-	if d == nil || slices.ContainsFunc(d.Files, disputed) {
+	if d == nil || slices.ContainsFunc(d.Files, disputed) || likelyKind(d) == cause.Date {
 		return false
 	}
 	return len(d.Files) > 0 || slices.ContainsFunc(d.Builds, func(b bus.BuildOf) bool { return b.Outcome == attest.BuildFailed })
+}
+
+// likelyKind returns the kind of the cause that is shown to the user, or the empty one.
+func likelyKind(d *bus.Differences) cause.Kind {
+	for _, f := range d.Files {
+		for _, c := range f.Comparisons {
+			if c.Cause != "" && strings.Contains(d.Cause, c.Cause) {
+				return cause.KindOf(c.Cause)
+			}
+		}
+	}
+	return ""
 }
 
 // disputed reports whether the rebuilders got several results for a file. Not getting it is one.

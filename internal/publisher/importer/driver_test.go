@@ -33,3 +33,14 @@ func TestNoFurtherTryHidesThatRebuildersDisagree(t *testing.T) {
 		}
 	}
 }
+
+func TestNoFurtherTryFollowsIfTheLikelyCauseIsADate(t *testing.T) {
+	t.Parallel()
+	const date, tool = "A date differs, in usr/bin/hello.", "A tool version and a date differ, in usr/bin/hello."
+	files := []bus.DifferingFile{{Comparisons: []bus.ComparisonOf{{}, {Cause: date}}}, {Comparisons: []bus.ComparisonOf{{Cause: tool}}}}
+	for likely, want := range map[string]bool{"": true, date: false, "hello.deb: " + date: false, "hello.deb: " + tool: true} {
+		if got := worthAnotherTry(&bus.Differences{Files: files, Cause: likely}); got != want {
+			t.Errorf("%q: got %v, want %v", likely, got, want)
+		}
+	}
+}

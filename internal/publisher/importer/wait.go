@@ -3,6 +3,9 @@ package importer
 import (
 	"context"
 	"errors"
+	"slices"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/reprosign/reprosign/internal/archive"
 	"github.com/reprosign/reprosign/internal/lookup"
@@ -15,21 +18,32 @@ import (
 func Wait(ctx context.Context, c *publisher.Client, b publisher.Batch, o publisher.WaitOptions) ([]publisher.WaitResult, error) {
 	defer c.Progress.Idle()
 	d := &driver{client: c, catalogs: b.Catalogs, template: b.Template, until: o.Until}
-	var targets []lookup.Target
-	for _, s := range b.Releases {
+	releases := slices.Clone(b.Releases)
+	// All are followed at once: the user sees each, and no further try waits for another build.
+	all, driving := errgroup.WithContext(ctx)
+	for i, s := range b.Releases {
 		switch {
 		case s.Earlier:
 			c.Progress.Hintf("if this is interrupted, continue with reprosign wait %v", s.Release)
 		case s.Try.Name == "":
 			c.Progress.Hintf("submitted as release %v; if this is interrupted, continue with reprosign wait %[1]v", s.Release)
 		default:
-			switch err := d.drive(ctx, &s, c.Deadline); {
-			case errors.Is(err, archive.ErrUnavailable): // the last conflict and its cause are still of use
-				c.Progress.Warnf("%v; run the command again later", err)
-			case errors.As(err, new(tryError)): // c.Wait reports any other
-				return nil, err
-			}
+			all.Go(func() error {
+				switch err := d.drive(driving, &releases[i], c.Deadline); {
+				case errors.Is(err, archive.ErrUnavailable): // the last conflict and its cause are still of use
+					c.Progress.Warnf("%v; run the command again later", err)
+				case errors.As(err, new(tryError)): // c.Wait reports any other
+					return err
+				}
+				return nil
+			})
 		}
+	}
+	if err := all.Wait(); err != nil {
+		return nil, err
+	}
+	var targets []lookup.Target
+	for _, s := range releases {
 		targets = append(targets, s.Target())
 	}
 	return c.Wait(ctx, targets, o), nil

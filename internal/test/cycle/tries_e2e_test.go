@@ -35,13 +35,16 @@ type securityUpdate struct {
 	published, other harness.Built
 }
 
-func newSecurityUpdate(t *testing.T, program string) *securityUpdate {
+func newSecurityUpdate(t *testing.T, program string, more ...archivetest.Package) *securityUpdate {
 	t.Helper()
 	main, security := archivetest.New(t, "trixie"), archivetest.New(t, "trixie-security")
 	main.Stock(t)
 	security.Policy.With = []string{"trixie"}
 	security.Add(t, archivetest.Package{Name: "gcc", Version: "5:1"})
 	security.AddSource(t, archivetest.Source{Name: "hello", Version: "1.0"})
+	for _, p := range more {
+		security.Add(t, p)
+	}
 	_, deb := security.Add(t, archivetest.Package{Name: "hello", Version: "1.0"})
 	artifact, state, err := attest.HashArtifact(bytes.NewReader(deb), "hello_1.0_amd64.deb", "deb")
 	var keyring []byte
@@ -221,4 +224,21 @@ func TestE2EAPublishedPackageIsTriedInOtherWaysAfterAConflict(t *testing.T) {
 			t.Errorf("after %d releases: %v", len(releases), err)
 		}
 	})
+}
+
+func TestE2EEachResultOfASourceWithTwoBuildsNamesItsBuild(t *testing.T) {
+	t.Parallel()
+	doc := archivetest.Package{Name: "hello-doc", Version: "1.0", Architecture: "all", Source: "hello"}
+	u := newSecurityUpdate(t, harness.BuildCommand(t, t.TempDir()), doc)
+	releases := u.imports(t, 2)
+	u.allBuild(t, releases[0], u.published, coordinator.Signed)
+	u.AwaitState(t, releases[1], coordinator.Building)
+	for _, key := range u.Rebuilders {
+		u.Publish(t, key.Name(), u.Statement(t, releases[1], key, harness.Build(t, "1.0", key.Name(), "hello-doc_1.0_all.deb")))
+	}
+	u.AwaitState(t, releases[1], coordinator.Conflict)
+	for _, want := range []string{"ok: hello 1.0 amd64, build any (stable): signed", "error: hello 1.0 amd64, build all (stable) will not be signed"} {
+		wantOutput(t, u.command(t, "submit", "pkg:deb/debian/hello", "--wait", "--timeout=0"), 3, want)
+		wantOutput(t, u.connected(t, "wait", "hello=1.0", "--trust=trust", "--timeout=0"), 3, want)
+	}
 }

@@ -1,0 +1,90 @@
+package live
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/lookup"
+)
+
+// release is a release on the display. A coordinator does not tell when a rebuilder began, so
+// times count from when a change was first seen here.
+type release struct {
+	last       *lookup.Release
+	state      phase
+	rebuilders map[string]phase
+}
+
+// phase is what somebody has been doing since a time.
+type phase struct {
+	what  string
+	since time.Time
+}
+
+// then returns the phase that follows, which is p itself if nothing has changed.
+func (p phase) then(what string) phase {
+	if what == p.what {
+		return p
+	}
+	return phase{what, time.Now()}
+}
+
+func (p phase) age() time.Duration { return time.Since(p.since).Round(time.Second) }
+
+func (r *release) update(now *lookup.Release) {
+	if r.last == nil || r.last.Release != now.Release {
+		*r = release{rebuilders: map[string]phase{}}
+	}
+	r.last = now
+	r.state = r.state.then(now.State)
+	for _, v := range now.Votes {
+		what := v.View
+		if pending(v) {
+			what = cmp.Or(v.Now, "no answer")
+		}
+		r.rebuilders[v.Rebuilder] = r.rebuilders[v.Rebuilder].then(what)
+	}
+}
+
+func pending(v lookup.Vote) bool { return policy.View(v.View) == policy.ViewPending }
+
+// lines returns the state, a line for each rebuilder, and the reason for the wait.
+func (r *release) lines(width int) []string {
+	lines := []string{fmt.Sprintf("%s %s: %s for %v", r.last.Release.Short(), r.last.Title(), r.state.what, r.state.age())}
+	longest := 0
+	for _, v := range r.last.Votes {
+		longest = max(longest, len(voter(v)))
+	}
+	for _, v := range r.last.Votes {
+		p := r.rebuilders[v.Rebuilder]
+		line := fmt.Sprintf("  %-*s  %s", longest, voter(v), p.what)
+		if pending(v) {
+			line += fmt.Sprintf(" for %v", p.age())
+		}
+		lines = append(lines, line)
+	}
+	return append(lines, wrap(r.last.Reason, width)...)
+}
+
+// voter names the operator, and its rebuilder if that has another name.
+func voter(v lookup.Vote) string {
+	if v.Rebuilder == v.Operator {
+		return v.Operator
+	}
+	return v.Operator + " (" + v.Rebuilder + ")"
+}
+
+// wrap breaks a text into indented lines that are shorter than width.
+func wrap(text string, width int) (lines []string) {
+	for word := range strings.FieldsSeq(text) {
+		if last := len(lines) - 1; last >= 0 && len(lines[last])+1+len(word) < width {
+			lines[last] += " " + word
+		} else {
+			lines = append(lines, "  "+word)
+		}
+	}
+	return lines
+}
