@@ -7,63 +7,121 @@ import (
 	"net/http/httptest"
 	"os"
 	"regexp"
+	"slices"
+	"strings"
+	"sync"
 	"testing"
 
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-// commandIn returns the first line of a file of the project that begins with a pattern.
-func commandIn(t *testing.T, file, pattern string) string {
-	t.Helper()
-	text, err := os.ReadFile(testkit.Path(file))
-	if err != nil {
-		t.Fatal(err)
-	}
-	line := regexp.MustCompile(`(?m)^` + pattern + `.*$`).Find(text)
-	if line == nil {
-		t.Fatalf("%s has no line that begins with %s", file, pattern)
-	}
-	return string(line)
+// quickStart is the README's first block. make test-portable runs its targets.
+const quickStart = `git clone https://github.com/reprosign/reprosign && cd reprosign
+make demo
+make test
+`
+
+var (
+	fenced = regexp.MustCompile("(?ms)^```(\\w*)\n(.*?)^```$")
+	// varying matches what depends on the installation, the machine and the archive: ids,
+	// architectures and versions.
+	varying = regexp.MustCompile(`\b[0-9a-f]{12,64}\b|\b(amd64|arm64)\b|\d+\.\d[\d.+~a-z-]*`)
+)
+
+// readmeStep is a command with the lines of its output that are shown.
+type readmeStep struct {
+	command string
+	shown   []string
 }
 
-// firstInstallation starts the installation of the manual's first page on a machine that says it
-// runs a release of Debian. Debian's mirror is reached over HTTP. Its services for snapshots and
-// .buildinfo files are unavailable: HTTPS ends at a proxy on loopback.
-func firstInstallation(t *testing.T, codename string) *harness.Machine {
+// readmeSteps returns the commands of the example. It fails at a block that no test would run.
+func readmeSteps(t *testing.T) []readmeStep {
+	t.Helper()
+	text, err := os.ReadFile(testkit.Path("README.md"))
+	testkit.Check(t, err)
+	blocks := fenced.FindAllStringSubmatch(string(text), -1)
+	if len(blocks) == 0 || blocks[0][2] != quickStart {
+		t.Fatalf("the README's first block is not:\n%s", quickStart)
+	}
+	var steps []readmeStep
+	for _, b := range blocks[1:] {
+		if strings.Contains(b[2], "┌") { // the diagram
+			continue
+		}
+		if b[1] != "console" || !strings.HasPrefix(b[2], "$ ") {
+			t.Fatalf("no test runs this block:\n%s", b[0])
+		}
+		for _, step := range strings.Split("\n"+b[2], "\n$ ")[1:] {
+			lines := strings.Split(strings.TrimSpace(step), "\n")
+			steps = append(steps, readmeStep{lines[0], lines[1:]})
+		}
+	}
+	return steps
+}
+
+// debianMachine returns a machine that says it runs a release of Debian, and has the programs in
+// ./bin. Debian's mirror is reached over HTTP. Its services for snapshots and .buildinfo files are
+// unavailable: HTTPS ends at a proxy on loopback.
+func debianMachine(t *testing.T, codename string) *harness.Machine {
 	t.Helper()
 	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		http.Error(w, "tests do not contact this service", http.StatusForbidden)
 	}))
 	t.Cleanup(proxy.Close)
 	one := harness.NewConnectedGuide(t, "one").Machines["one"]
-	one.Run(t, `printf 'ID=debian\nVERSION_CODENAME=`+codename+`\n' >/srv/os-release`)
-	one.Mounts = "mount --bind /srv/os-release /etc/os-release"
+	one.Run(t, `printf 'ID=debian\nVERSION_CODENAME=`+codename+`\n' >/srv/os-release
+mkdir -m 1777 /srv/tmp
+ln -s `+one.Guide.Dir+`/bin bin`)
+	one.Mounts = "mount --bind /srv/os-release /etc/os-release\nmount --bind /srv/tmp /var/tmp"
 	one.Env = []string{"HTTPS_PROXY=" + proxy.URL, "NO_PROXY=", "no_proxy=", "XDG_CACHE_HOME=/home/.cache"}
-
-	const page = "docs/start/one-machine.md"
-	defer harness.LockPorts(t)()
-	one.Run(t, commandIn(t, page, "reprosign init ")+" --snapshots debian") // the default, which run would turn off
-	one.Start(t, commandIn(t, page, "reprosign run "))
-	one.Ready(t)
-	one.Env = append(one.Env, "REPROSIGN_CONFIG=/home/reprosign/config.toml")
 	return one
 }
 
-func TestLongExampleOfTheREADMEIsSignedOnDebian12And13(t *testing.T) {
-	example := commandIn(t, "README.md", "reprosign submit pkg:")
-	t.Run("Debian 13", func(t *testing.T) {
-		harness.Expect(t, firstInstallation(t, "trixie").Run(t, example), "signed, verified")
-	})
-	t.Run("Debian 12", func(t *testing.T) {
-		one := firstInstallation(t, "bookworm")
-		printed := one.Run(t, example)
-		t.Log(printed)
-		harness.Expect(t, printed, "signed, verified")
+// followREADME runs the example's commands in their order, and compares their output.
+func followREADME(t *testing.T, m *harness.Machine) {
+	t.Helper()
+	unlock := sync.OnceFunc(harness.LockPorts(t))
+	defer unlock()
+	for _, step := range readmeSteps(t) {
+		var printed string
+		switch variable, exports := strings.CutPrefix(step.command, "export "); {
+		case exports: // each command has a shell of its own
+			m.Env = append(m.Env, m.Run(t, "printf %s "+variable))
+		case strings.Contains(step.command, "reprosign init "):
+			printed = m.Run(t, step.command+" --snapshots debian") // the default, which Run would turn off
+			if lines := strings.Count(printed, "\n"); lines > 15 {
+				t.Errorf("init printed %d lines:\n%s", lines, printed)
+			}
+		case strings.Contains(step.command, "reprosign run "):
+			m.Start(t, step.command)
+			m.Ready(t)
+			unlock()
+		default:
+			printed = m.Run(t, step.command)
+		}
+		rest := strings.Split(varying.ReplaceAllString(printed, "…"), "\n")
+		for _, line := range step.shown {
+			i := slices.Index(rest, varying.ReplaceAllString(line, "…"))
+			if i < 0 {
+				t.Fatalf("%s did not print %q in its place:\n%s", step.command, line, printed)
+			}
+			rest = rest[i+1:]
+		}
+	}
+}
 
-		// This version has the year of its build in the program, so nobody can reproduce it.
-		printed = one.Run(t, "! reprosign submit pkg:deb/debian/hello --suite stable --wait")
-		t.Log(printed)
+func TestLongCommandsOfTheREADMEPrintWhatItShows(t *testing.T) {
+	t.Run("Debian 13", func(t *testing.T) { followREADME(t, debianMachine(t, "trixie")) })
+	t.Run("Debian 12", func(t *testing.T) {
+		one := debianMachine(t, "bookworm")
+		followREADME(t, one)
+
+		// The screenshot shows this release.
+		printed := one.Run(t, "! reprosign submit pkg:deb/debian/hello --suite stable --wait")
 		harness.Expect(t, printed, "likely cause: A date differs, in usr/bin/hello", "/releases/")
+		if strings.Contains(printed, "published files; retrying") {
+			t.Errorf("a further try followed, although the cause is a date:\n%s", printed)
+		}
 	})
 }
