@@ -3,7 +3,9 @@ package main
 import (
 	"testing"
 
+	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/lookup"
+	"github.com/reprosign/reprosign/internal/signstar"
 	"github.com/reprosign/reprosign/internal/wiretest"
 )
 
@@ -17,5 +19,9 @@ func TestPrintedJSONHasTheMembersOfAReleasedVersion(t *testing.T) {
 		wiretest.Full[explanation](), wiretest.Full[filesDocument](), wiretest.Full[importDocument](), wiretest.Full[indexResult](),
 		wiretest.Full[planDocument](), wiretest.Full[installedDocument](), wiretest.Full[keyDocument](), wiretest.Full[listDocument](),
 		wiretest.Full[switchDocument](), wiretest.Full[policyCheckDocument](), wiretest.Full[editDocument](), wiretest.Full[verifiedFiles](),
-		wiretest.Full[withdrawDocument]())
+		wiretest.Full[withdrawDocument](),
+		wiretest.Full[approveDocument](), wiretest.Full[signDocument](), wiretest.Full[approvedEvidenceDocument](), wiretest.Full[attachDocument](),
+		wiretest.Full[backupDocument](), wiretest.Full[restoreDocument](), wiretest.Full[doctorDocument](), wiretest.Full[hsmCheckDocument](),
+		wiretest.Full[updateDocument](), wiretest.Full[sealedDocument](), wiretest.Full[gateDocument](), wiretest.Full[attest.Recipe](),
+		wiretest.Full[signstar.Response]())
 }

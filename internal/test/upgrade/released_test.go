@@ -1,127 +1,115 @@
+// Package upgrade_test runs today's code on what released versions stored.
 package upgrade_test
 
 import (
-	"bytes"
+	"os"
+	"os/exec"
+	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
-	"github.com/google/go-cmp/cmp"
-
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/attest/evidence"
-	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/attest/translog"
-	"github.com/reprosign/reprosign/coordinator"
-	"github.com/reprosign/reprosign/coordinator/store"
-	"github.com/reprosign/reprosign/internal/box/boxtest"
-	"github.com/reprosign/reprosign/internal/test/harness"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-func TestTheDatabaseOfAReleasedVersionIsReadWhole(t *testing.T) {
-	t.Parallel()
-	eachReleased(t, func(t *testing.T, then released) {
-		postgres := boxtest.Postgres(t)
-		dsn := then.restore(t, postgres)
-		stored := rows(t, postgres, allTables)
-		if err := harness.Migrate(dsn); err != nil {
-			t.Fatal(err)
-		}
-		wantKept(t, stored, rows(t, postgres, allTables))
-		tellAnew(t, dsn)
-		now, err := store.OpenReader(t.Context(), dsn)
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer now.Close()
-		for _, r := range then.releases {
-			v, err := now.View(t.Context(), r.id)
-			if err != nil {
-				t.Fatal(err)
-			}
-			var votes []string
-			for _, vote := range v.Votes {
-				votes = append(votes, string(vote.View))
-			}
-			if string(v.State) != r.state || v.Source != r.source || v.Version != r.version || !slices.Equal(votes, r.votes) {
-				t.Errorf("release %s reads %s %s %s, votes %q; stored was %s %s %s, votes %q",
-					r.id.Short(), v.State, v.Source, v.Version, votes, r.state, r.source, r.version, r.votes)
-			}
-			if r.state == string(coordinator.Signed) {
-				wantEvidence(t, now, v, then.evidence(t, r.id))
-			}
-		}
-		for source, want := range map[string]coordinator.Result{
-			"hello": coordinator.ResultEqual, "second": coordinator.ResultEqual, "differs": coordinator.ResultDiffers, "flying": coordinator.ResultWaiting,
-		} {
-			if got, err := now.Standings(t.Context(), coordinator.Filter{Source: source}, 2); err != nil || len(got) != 1 || got[0].Result != want {
-				t.Errorf("%s counts as %+v, %v; want %s", source, got, err, want)
-			}
-		}
-		path, entries := then.entries(t)
-		tile, err := translog.ParseTilePath(path)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if got, err := now.Tile(t.Context(), tile); err != nil || !bytes.Equal(got, entries) {
-			t.Errorf("%s of the log is not what it was: %v", path, err)
-		}
+// released is what an installation of a released version stored: a directory
+// below testdata/released, whose README explains the files.
+type released struct {
+	dir      string
+	releases []storedRelease
+}
+
+// storedRelease is a line of releases.txt.
+type storedRelease struct {
+	id                     attest.Digest
+	state, source, version string
+	votes                  []string // as they are shown, by the rebuilder's name
+}
+
+// eachReleased runs a test on what each released version stored, in parallel.
+func eachReleased(t *testing.T, test func(t *testing.T, then released)) {
+	t.Helper()
+	runOn(t, allReleased(t), test)
+}
+
+// eachLaterReleased is [eachReleased] without the first version.
+func eachLaterReleased(t *testing.T, test func(t *testing.T, then released)) {
+	t.Helper()
+	runOn(t, slices.DeleteFunc(allReleased(t), released.first), test)
+}
+
+// eachWithSuites runs a test on the directory suites of the versions that have one.
+func eachWithSuites(t *testing.T, test func(t *testing.T, then released)) {
+	t.Helper()
+	runOn(t, slices.DeleteFunc(allReleased(t), released.early), func(t *testing.T, then released) {
+		test(t, then.part("suites"))
 	})
 }
 
-// tellAnew does what a coordinator does first on the database of an older one: it
-// says of each release what its evaluation makes of the votes, and counts the packages.
-func tellAnew(t *testing.T, dsn string) {
+// part returns a further installation of the version.
+func (r released) part(name string) released { return released{dir: filepath.Join(r.dir, name)} }
+
+// early reports whether this is one of the first two versions. They had no releases from Git tags,
+// approvals, revocation certificates, backups or signed lists of files for pacman.
+func (r released) early() bool { return r.first() || filepath.Base(r.dir) == "871aa3f" }
+
+// first reports whether this is the first version, which had no init, no
+// repository indexes and no import.
+func (r released) first() bool { return filepath.Base(r.dir) == "39ce7ac" }
+
+func runOn(t *testing.T, versions []released, test func(t *testing.T, then released)) {
 	t.Helper()
-	w, err := store.OpenWriter(t.Context(), dsn, nil)
-	if err != nil {
-		t.Fatal(err)
+	if len(versions) == 0 {
+		t.Fatal("no released version")
 	}
-	defer w.Close()
-	stored, err := w.Policies(t.Context(), 0)
-	if err != nil {
-		t.Fatal(err)
-	}
-	versions := map[attest.Digest]*policy.Version{}
-	for _, e := range stored {
-		chain, err := policy.Pin(e)
-		if err != nil {
-			t.Fatal(err)
-		}
-		versions[e.Digest()] = chain.Newest()
-	}
-	if _, err := w.Reword(t.Context(), 100, func(c coordinator.Case, at attest.Time) coordinator.Transition {
-		return coordinator.Judge(versions[c.Opening.Policy], c, at)
-	}); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := w.Rank(t.Context(), 100); err != nil {
-		t.Fatal(err)
+	for _, then := range versions {
+		t.Run(filepath.Base(then.dir), func(t *testing.T) {
+			t.Parallel()
+			test(t, then)
+		})
 	}
 }
 
-// wantEvidence checks that a signed release still has its bundle, and every vote
-// and signature that is in it.
-func wantEvidence(t *testing.T, now *store.Reader, v *coordinator.View, stored []byte) {
+func allReleased(t *testing.T) (all []released) {
 	t.Helper()
-	if got, err := now.Evidence(t.Context(), v.Release); err != nil || !bytes.Equal(got, stored) {
-		t.Errorf("evidence of %s %s is not what it was: %v", v.Source, v.Version, err)
-	}
-	bundle, err := evidence.Parse(stored)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, vote := range bundle.Votes {
-		if !slices.ContainsFunc(v.Votes, func(v coordinator.VoteView) bool { return v.Statement == vote.Digest() }) {
-			t.Errorf("%s %s: vote %s is in the evidence, and not shown", v.Source, v.Version, vote.Digest().Short())
+	lists, err := filepath.Glob("../testdata/released/*/releases.txt")
+	testkit.Check(t, err)
+	for _, list := range lists {
+		then := released{dir: filepath.Dir(list)}
+		for line := range strings.Lines(string(then.read(t, "releases.txt"))) {
+			words := strings.Fields(line)
+			id, err := attest.ParseDigest(words[0])
+			testkit.Check(t, err)
+			then.releases = append(then.releases, storedRelease{id, words[1], words[2], words[3], words[4:]})
 		}
+		all = append(all, then)
 	}
-	var signatures []evidence.Signature
-	for _, a := range v.Artifacts {
-		for _, s := range a.Signatures {
-			signatures = append(signatures, evidence.Signature{Artifact: a.Name, Certificate: s.Certificate, Kind: s.Kind, Signature: s.Signature})
-		}
+	return all
+}
+
+func (r released) read(t *testing.T, name string) []byte {
+	t.Helper()
+	return contentOf(t, r.dir, name)
+}
+
+func contentOf(t *testing.T, dir, name string) []byte {
+	t.Helper()
+	data, err := os.ReadFile(filepath.Join(dir, name))
+	testkit.Check(t, err)
+	return data
+}
+
+// unpack unpacks one of its archives into a directory.
+func (r released) unpack(t *testing.T, archive, dir string) {
+	t.Helper()
+	if out, err := exec.CommandContext(t.Context(), "tar", "-xpzf", filepath.Join(r.dir, archive), "-C", dir).CombinedOutput(); err != nil {
+		t.Fatalf("unpacking: %v\n%s", err, out)
 	}
-	if diff := cmp.Diff(bundle.Signatures, signatures); diff != "" {
-		t.Errorf("signatures of %s %s (-stored +read):\n%s", v.Source, v.Version, diff)
-	}
+}
+
+// evidence returns the bundle of a signed release.
+func (r released) evidence(t *testing.T, release attest.Digest) []byte {
+	t.Helper()
+	return r.read(t, "evidence/"+release.String()+".evidence.json")
 }

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -19,33 +18,22 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-// rollingOrders are orders in which an installation is upgraded, by the names of
-// its units: that of docs/operate/upgrade.md, and that of who begins with the coordinators.
-var rollingOrders = map[string][]string{
-	"signer first": {
-		"reprosign-signer", "reprosign-rebuilder@alpha", "reprosign-rebuilder@beta", "reprosign-rebuilder@gamma",
-		"reprosign-migrate", "reprosign-coordinator@1", "reprosign-coordinator@2", "reprosign-dashboard", "reprosign",
-	},
-	"signer last": {
-		"reprosign", "reprosign-migrate", "reprosign-dashboard", "reprosign-coordinator@1", "reprosign-coordinator@2",
-		"reprosign-rebuilder@gamma", "reprosign-rebuilder@beta", "reprosign-rebuilder@alpha", "reprosign-signer",
-	},
-}
-
+// This is the order of docs/operate/upgrade.md.
 func TestE2EAnInstallationIsUpgradedOneProcessAfterTheOther(t *testing.T) {
 	t.Parallel()
+	upgradeInOrder(t, "reprosign-signer", "reprosign-rebuilder@alpha", "reprosign-rebuilder@beta", "reprosign-rebuilder@gamma",
+		"reprosign-migrate", "reprosign-coordinator@1", "reprosign-coordinator@2", "reprosign-dashboard", "reprosign")
+}
+
+// upgradeInOrder starts each released version, and replaces the programs of these units.
+func upgradeInOrder(t *testing.T, order ...string) {
+	t.Helper()
 	today := t.TempDir()
 	harness.BuildPrograms(t, today)
 	eachReleased(t, func(t *testing.T, then released) {
-		before := then.build(t)
-		for name, order := range rollingOrders {
-			t.Run(name, func(t *testing.T) {
-				t.Parallel()
-				r := startReleased(t, then, before, today)
-				r.renew(t, then, attest.IndexAll)
-				r.upgrade(t, then, order)
-			})
-		}
+		r := startReleased(t, then, then.build(t), today)
+		r.renew(t, then, attest.IndexAll)
+		r.upgrade(t, then, order)
 	})
 }
 
@@ -65,9 +53,7 @@ type rolling struct {
 func startReleased(t *testing.T, then released, before, today string) *rolling {
 	t.Helper()
 	r := &rolling{upgraded: lay(t, then), today: today, postgres: boxtest.Postgres(t), units: map[string]*harness.Unit{}, ready: map[string]string{}}
-	if err := os.Mkdir(r.path("bin"), 0o755); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, os.Mkdir(r.path("bin"), 0o755))
 	r.install(t, filepath.Join(before, "reprosign"), "reprosign")
 	r.install(t, filepath.Join(before, "reprosign-signer"), "reprosign-signer")
 	r.startServers(t, then)
@@ -95,9 +81,7 @@ func (r *rolling) startServers(t *testing.T, then released) {
 	t.Helper()
 	r.secret(t, "owner.dsn", then.restore(t, r.postgres))
 	roles, err := os.ReadFile(testkit.Path("deploy/postgresql/roles.sql"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	if _, err := r.postgres.Query(t.Context(), thenDatabase, string(roles)); err != nil {
 		t.Fatal(err)
 	}
@@ -105,9 +89,7 @@ func (r *rolling) startServers(t *testing.T, then released) {
 
 	nats, err := box.StartNATS(t.Context(), r.reprosign(t, "nats-config", "policy-2.json"),
 		box.NATSOptions{Dir: r.path("state/coordinator/nats"), Listen: r.now(thenBus)})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	t.Cleanup(nats.Shutdown)
 	// Then the coordinator ran both itself.
 	settings := strings.Replace(string(r.read(t, "coordinator/config.toml")), `listen = "`+r.now(thenBus), `url = "nats://`+r.now(thenBus), 1)
@@ -119,9 +101,7 @@ func (r *rolling) startServers(t *testing.T, then released) {
 
 func (r *rolling) secret(t *testing.T, name, text string) {
 	t.Helper()
-	if err := os.WriteFile(r.path(name), []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, os.WriteFile(r.path(name), []byte(text), 0o600))
 }
 
 // programOf returns the program that a unit runs.
@@ -140,9 +120,7 @@ func (r *rolling) install(t *testing.T, program, name string) {
 	if err := os.Remove(link); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		t.Fatal(err)
 	}
-	if err := os.Symlink(program, link); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, os.Symlink(program, link))
 }
 
 // upgrade replaces one program after the other. Before each a release is
@@ -169,7 +147,7 @@ func (r *rolling) upgrade(t *testing.T, then released, order []string) {
 		r.wantNoAlarm(t)
 		all = append(all, n)
 	}
-	r.wantFound(t, then, 1, all...) // the released version made no revocation certificate
+	r.wantFound(t, then, then.certified(), all...)
 	wantKept(t, stored, rows(t, r.postgres, signedTables))
 	for name, u := range r.units {
 		if n := u.Started() - starts[name]; n != 1 {
@@ -203,22 +181,31 @@ func (r *rolling) awaitReady(t *testing.T, name string) {
 // monitor that remembers what it saw.
 func (r *rolling) wantNoAlarm(t *testing.T) {
 	t.Helper()
-	harness.Settle(t, r.postgres.DSN(thenDatabase, "postgres")) // the monitor gets no time to wait for the signatures
+	r.awaitCheckpoint(t) // the monitor gets no time to wait for the signatures
 	r.types(t, "reprosign", "log", "monitor", "--once", "--state", "monitor", "--trust", "policy.json",
 		"--hsm-count", "http://"+r.ready["reprosign-signer"], "--patience-hsm", "1ms", r.url)
+}
+
+// awaitCheckpoint is the part of [harness.Settle] that the schemas of all released versions allow.
+func (r *rolling) awaitCheckpoint(t *testing.T) {
+	t.Helper()
+	testkit.Eventually(t, "a checkpoint of all entries", func() bool {
+		covered, err := r.postgres.Query(t.Context(), thenDatabase, `
+			SELECT NOT EXISTS (SELECT FROM reprosign.log_pending)
+			   AND EXISTS (SELECT FROM reprosign.log_checkpoints JOIN reprosign.log_state USING (size))`)
+		testkit.Check(t, err)
+		return strings.TrimSpace(covered) == "t"
+	})
 }
 
 // build builds the programs of the released version, whose source is kept so that
 // a copy of the tree without its history is enough.
 func (r released) build(t *testing.T) (dir string) {
 	t.Helper()
-	source, dir := t.TempDir(), t.TempDir()
+	source := t.TempDir()
 	r.unpack(t, "source.tar.gz", source)
-	build := exec.CommandContext(t.Context(), "go", "build", "-trimpath", harness.NoDebugger, "-o", dir+"/",
+	dir = testkit.Path("bin/.test-" + filepath.Base(r.dir)) // kept, so that Go need not link them again
+	harness.Succeed(t, source, nil, "flock", testkit.Must(filepath.Abs(r.dir)), "go", "build", "-trimpath", harness.NoDebugger, "-o", dir+"/",
 		"./cmd/reprosign", "./cmd/reprosign-coordinator", "./cmd/reprosign-signer", "./cmd/reprosign-rebuilder", "./cmd/reprosign-dashboard")
-	build.Dir = source
-	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("building the programs of %s: %v\n%s", filepath.Base(r.dir), err, out)
-	}
 	return dir
 }

@@ -65,17 +65,11 @@ func upgrade(t *testing.T, then released, today string) *upgraded {
 // prepare installs today's programs, and puts the database where a coordinator keeps its own.
 func (u *upgraded) prepare(t *testing.T, then released, today string) {
 	t.Helper()
-	if err := os.Symlink(today, u.path("bin")); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, os.Symlink(today, u.path("bin")))
 	postgres, err := box.StartPostgres(t.Context(), box.PostgresOptions{Dir: u.path("state/coordinator/postgresql")})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	then.restore(t, postgres)
-	if err := postgres.Stop(); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, postgres.Stop())
 }
 
 // Addresses in the settings of then.
@@ -90,26 +84,30 @@ func lay(t *testing.T, then released) *upgraded {
 	t.Helper()
 	u := layState(t, then, "publisher/config.toml")
 	// What was built then is published long since; the agents clear their spools.
-	if err := os.CopyFS(u.path("published"), os.DirFS(u.path("alpha/spool"))); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, os.CopyFS(u.path("published"), os.DirFS(u.path("alpha/spool"))))
 	return u
 }
 
 // layState lays out the files that a released version stored.
 func layState(t *testing.T, then released, settings string) *upgraded {
 	t.Helper()
-	// Not t.TempDir: builds and PostgreSQL run as other users and must pass
-	// through, which the archive's own mode of the directory lets them.
-	dir, err := os.MkdirTemp("", "reprosign-released-") //nolint:usetesting // see above
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = os.RemoveAll(dir) })
+	dir := installationDir(t)
 	then.unpack(t, "state.tar.gz", dir)
 	u := &upgraded{dir: dir, settings: settings}
-	u.now, u.promised = u.place(t), u.read(t, promisesFile)
+	u.now = u.place(t)
+	u.promised = u.read(t, promisesFile)
 	return u
+}
+
+// installationDir returns an empty directory that builds and PostgreSQL can pass through, which
+// run as other users.
+func installationDir(t *testing.T) string {
+	t.Helper()
+	dir, err := os.MkdirTemp("", "reprosign-released-") //nolint:usetesting // the parent of t.TempDir is private
+	testkit.Check(t, err)
+	t.Cleanup(func() { _ = os.RemoveAll(dir) })
+	testkit.Check(t, os.Chmod(dir, 0o711))
+	return dir
 }
 
 // place fills in where the installation lies now, and gives each process a free
@@ -117,9 +115,7 @@ func layState(t *testing.T, then released, settings string) *upgraded {
 func (u *upgraded) place(t *testing.T) (now func(then string) string) {
 	t.Helper()
 	goCommand, err := exec.LookPath("go")
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	addresses := map[string]string{}
 	now = func(then string) string {
 		if addresses[then] == "" {
@@ -142,9 +138,7 @@ func (u *upgraded) find(t *testing.T, patterns ...string) (names []string) {
 	t.Helper()
 	for _, pattern := range patterns {
 		found, err := fs.Glob(os.DirFS(u.dir), pattern)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, err)
 		names = append(names, found...)
 	}
 	if len(names) == 0 {
@@ -160,9 +154,7 @@ func (u *upgraded) read(t *testing.T, name string) []byte {
 
 func (u *upgraded) write(t *testing.T, name string, data []byte) {
 	t.Helper()
-	if err := os.WriteFile(u.path(name), data, 0o644); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, os.WriteFile(u.path(name), data, 0o644))
 }
 
 // From reprosign help exit-codes.
@@ -242,13 +234,9 @@ func (u *upgraded) device(t *testing.T, user, passphrase string) nethsm.Config {
 	var settings struct {
 		NetHSM struct{ URL, Trust string }
 	}
-	if err := toml.Unmarshal(u.read(t, "signer/config.toml"), &settings); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, toml.Unmarshal(u.read(t, "signer/config.toml"), &settings))
 	trust, err := nethsm.ParseTrust(settings.NetHSM.Trust)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	return nethsm.Config{URL: settings.NetHSM.URL, Trust: trust, User: user, Passphrase: func() (string, error) { return passphrase, nil }}
 }
 
@@ -257,9 +245,7 @@ func (u *upgraded) makeKey(t *testing.T, id string) {
 	t.Helper()
 	login := strings.Fields(string(u.read(t, "hsm/ns.netrc"))) // machine, login and password, each before its value
 	admin, err := nethsm.OpenAdmin(u.device(t, login[3], login[5]))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	defer admin.Close()
 	testkit.Await(t, "a new key in the HSM", func() error {
 		return admin.GenerateKey(t.Context(), nethsm.KeySpec{ID: id, Type: nethsm.Curve25519, Tags: []string{"releases"}})
@@ -270,9 +256,7 @@ func (u *upgraded) makeKey(t *testing.T, id string) {
 func (u *upgraded) wantSignatures(t *testing.T, id string, want uint64) {
 	t.Helper()
 	device, err := nethsm.Open(u.device(t, "releases~signer", strings.TrimSpace(string(u.read(t, "signer/passphrase")))))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	defer device.Close()
 	if made, err := device.Signatures(t.Context(), id); err != nil || made != want {
 		t.Errorf("the HSM counts %d signatures with the key %s, want %d: %v", made, id, want, err)
@@ -298,9 +282,7 @@ func (s shownRelease) votes() (views []string) {
 func (u *upgraded) status(t *testing.T, release attest.Digest) shownRelease {
 	t.Helper()
 	var s shownRelease
-	if err := json.Unmarshal([]byte(u.reprosign(t, "status", release.String(), "-o", "json")), &s); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, json.Unmarshal([]byte(u.reprosign(t, "status", release.String(), "-o", "json")), &s))
 	return s
 }
 

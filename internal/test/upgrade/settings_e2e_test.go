@@ -12,6 +12,7 @@ import (
 	"github.com/pelletier/go-toml/v2"
 
 	"github.com/reprosign/reprosign/internal/test/harness"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 func TestE2ESettingsOfAReleasedVersionMeanWhatTheyDid(t *testing.T) {
@@ -88,9 +89,7 @@ func settingsPrinter(t *testing.T, bin, command string) func(environ []string, a
 func settingsIn(t *testing.T, data []byte) map[string]string {
 	t.Helper()
 	var tables map[string]any
-	if err := toml.Unmarshal(data, &tables); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, toml.Unmarshal(data, &tables))
 	all := map[string]string{}
 	var walk func(key string, value any)
 	walk = func(key string, value any) {

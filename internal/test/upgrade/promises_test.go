@@ -9,6 +9,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/rebuilder"
 	"github.com/reprosign/reprosign/signer/promise"
 )
@@ -30,9 +31,7 @@ func TestPromisesAndVotesOfAReleasedVersionAreKept(t *testing.T) {
 func (r released) wantPromises(t *testing.T, directory string) {
 	t.Helper()
 	book, err := promise.Open(promise.Config{Directory: directory, Used: true, Log: slog.New(slog.DiscardHandler)})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	defer book.Close()
 	first := map[attest.Digest512]promise.Decision{}
 	for _, s := range r.releases {
@@ -40,9 +39,7 @@ func (r released) wantPromises(t *testing.T, directory string) {
 			continue
 		}
 		bundle, err := evidence.Parse(r.evidence(t, s.id))
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.Check(t, err)
 		for _, a := range bundle.Artifacts {
 			if _, signed := first[a.SHA512]; !signed {
 				first[a.SHA512] = promise.Decision{Release: s.id, Statement: bundle.Decision.Envelope.Digest()}
@@ -59,9 +56,7 @@ func (r released) wantPromises(t *testing.T, directory string) {
 func (r released) wantVotes(t *testing.T, directory string, place int) {
 	t.Helper()
 	spool, err := rebuilder.OpenSpool(directory)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	defer spool.Close()
 	for _, s := range r.releases {
 		if !slices.Contains([]string{"agrees", "differs"}, s.votes[place]) {

@@ -4,8 +4,6 @@ package upgrade_test
 
 import (
 	"fmt"
-	"os/exec"
-	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -25,12 +23,10 @@ func TestE2EWhatInitOfAReleasedVersionInstalledGoesOn(t *testing.T) {
 	today := t.TempDir()
 	harness.BuildPrograms(t, today)
 	eachLaterReleased(t, func(t *testing.T, then released) {
-		then = released{dir: filepath.Join(then.dir, "init")}
+		then = then.part("init")
 		u := layState(t, then, "config.toml")
 		u.prepare(t, then, today)
-		u.write(t, "init.toml", regexp.MustCompile(`(?m)\b\d+$`).ReplaceAllFunc(u.read(t, "init.toml"), func(port []byte) []byte {
-			return []byte(strings.TrimPrefix(u.now("127.0.0.1:"+string(port)), "127.0.0.1:"))
-		}))
+		u.placeAnswers(t)
 		if said := u.types(t, "reprosign", "init", "--dir", u.dir); !strings.Contains(said, "Nothing to do") {
 			t.Errorf("init again: %s", said)
 		}
@@ -45,21 +41,9 @@ func TestE2EWhatInitOfAReleasedVersionInstalledGoesOn(t *testing.T) {
 			"[[certificate]]\nfile = %q\nkey = \"stable\"\n", u.path("certificates/next.asc")))
 		run.Restart(t)
 		u.submitPolicy(t, u.nextPolicy(t, "policy.json", fingerprint), "--previous", "policy.json", "--key", "private/admin/example.pem")
-		processes, err := setup.ReadProcesses(u.dir)
-		if err != nil {
-			t.Fatal(err)
-		}
-		for _, p := range processes {
-			if p.Health != "" {
-				u.fetch(t, "http://"+p.Health+"/readyz")
-			}
-		}
+		u.awaitProcesses(t)
 
-		build := exec.CommandContext(t.Context(), "sh", "-ec", nextSample)
-		build.Dir = u.path("sample")
-		if out, err := build.CombinedOutput(); err != nil {
-			t.Fatalf("making the next source: %v\n%s", err, out)
-		}
+		harness.Succeed(t, u.path("sample"), nil, "sh", "-ec", nextSample)
 		u.reprosign(t, "submit", "sample/reprosign-sample_1.1.dsc", "--suite", "stable", "--wait", "--timeout", testkit.Patience.String())
 
 		u.types(t, "reprosign", "address", "127.0.0.24", "--dir", u.dir)
@@ -69,4 +53,24 @@ func TestE2EWhatInitOfAReleasedVersionInstalledGoesOn(t *testing.T) {
 		u.fetch(t, dashboard+"/log")
 		u.reprosign(t, "log", "verify", dashboard)
 	})
+}
+
+// placeAnswers gives the ports that init chose the numbers that the settings have now.
+func (u *upgraded) placeAnswers(t *testing.T) {
+	t.Helper()
+	u.write(t, "init.toml", regexp.MustCompile(`(?m)\b\d+$`).ReplaceAllFunc(u.read(t, "init.toml"), func(port []byte) []byte {
+		return []byte(strings.TrimPrefix(u.now("127.0.0.1:"+string(port)), "127.0.0.1:"))
+	}))
+}
+
+// awaitProcesses waits until all processes of reprosign run are ready.
+func (u *upgraded) awaitProcesses(t *testing.T) {
+	t.Helper()
+	processes, err := setup.ReadProcesses(u.dir)
+	testkit.Check(t, err)
+	for _, p := range processes {
+		if p.Health != "" {
+			u.fetch(t, "http://"+p.Health+"/readyz")
+		}
+	}
 }

@@ -14,5 +14,7 @@ func TestAnswersOfTheDashboardHaveTheMembersOfAReleasedVersion(t *testing.T) {
 		wiretest.Full[dashboard.Log](), wiretest.Full[dashboard.Entry](), wiretest.Full[dashboard.Home](),
 		wiretest.Full[dashboard.Differences](), wiretest.Full[dashboard.Packages](), wiretest.Full[dashboard.PackagePage](),
 		wiretest.Full[dashboard.Rebuilders](), wiretest.Full[dashboard.Rebuilder](), wiretest.Full[dashboard.Suite](),
-		wiretest.Full[dashboard.PolicyPage](), wiretest.Full[dashboard.Indexes](), wiretest.Full[dashboard.Verdict]())
+		wiretest.Full[dashboard.PolicyPage](), wiretest.Full[dashboard.Indexes](), wiretest.Full[dashboard.Verdict](),
+		wiretest.Full[dashboard.Matches](), wiretest.Full[dashboard.FileReleases](), wiretest.Full[dashboard.Package](), wiretest.Full[dashboard.Policies](),
+		wiretest.Full[dashboard.Approvals](), wiretest.Full[dashboard.ApprovalPage]())
 }

@@ -31,8 +31,19 @@ func TestE2EAnInstallationOfAReleasedVersionGoesOn(t *testing.T) {
 			u.wantRepositoriesContinued(t)
 			u.wantImportContinued(t)
 		}
-		u.wantFound(t, then, 2, n) // certify signs the certificate and its revocation
+		u.wantFound(t, then, certifiedToday, n)
 	})
+}
+
+// certifiedToday is how often certify has a new key sign: its certificate and its revocation.
+const certifiedToday = 2
+
+// certified is [certifiedToday] for a released version.
+func (r released) certified() int {
+	if r.early() {
+		return 1
+	}
+	return certifiedToday
 }
 
 // wantFound checks that all is there that a released version stored and that came
@@ -60,7 +71,7 @@ func (u *upgraded) wantFound(t *testing.T, then released, certified int, later .
 			return s.State == string(coordinator.Signed) && slices.Equal(s.votes(), []string{"agrees", "agrees", "agrees"})
 		})
 	}
-	u.wantSignatures(t, "stable", uint64(1+len(signed))) // one is the certificate's own
+	u.wantSignatures(t, "stable", uint64(then.certified()+len(signed)))
 	u.wantSignatures(t, "next", uint64(certified+len(later)))
 	path, entries := then.entries(t)
 	if !bytes.Equal(u.get(t, path), entries) {
@@ -107,9 +118,7 @@ func (u *upgraded) wantVerified(t *testing.T, release attest.Digest, kept []byte
 	u.reprosign(t, "wait", release.String(), "--timeout=0") // verifies what the coordinator has
 	u.write(t, "kept.json", kept)
 	bundle, err := evidence.Parse(kept)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	for _, s := range bundle.Signatures {
 		u.write(t, "now.sig", u.get(t, fmt.Sprintf("releases/%v/signatures/%s/%s.sig", release, s.Certificate, s.Artifact)))
 		u.reprosign(t, "verify", fmt.Sprintf("published/%v/out/%s", release, s.Artifact), "kept.json", "--signature", "now.sig")
@@ -140,13 +149,9 @@ func (u *upgraded) renew(t *testing.T, then released, rule attest.IndexRule) {
 func (u *upgraded) policyIn(t *testing.T, file string) (*attest.Envelope, policy.Policy) {
 	t.Helper()
 	e, err := attest.ParseEnvelope(bytes.TrimSpace(u.read(t, file)))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	p, err := policy.Parse(e.Payload)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	return e, p
 }
 
@@ -172,9 +177,7 @@ func (u *upgraded) nextPolicy(t *testing.T, file, fingerprint string) policy.Pol
 func (u *upgraded) submitPolicy(t *testing.T, p policy.Policy, flags ...string) {
 	t.Helper()
 	text, err := p.YAML()
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	u.write(t, "next-policy.yaml", text)
 	u.reprosign(t, append([]string{"policy", "sign", "next-policy.yaml", "--out", "next-policy.json"}, flags...)...)
 	u.reprosign(t, "submit", "--policy", "next-policy.json")
@@ -199,16 +202,12 @@ func (u *upgraded) submitNext(t *testing.T, version int) next {
 			Name: "next.build", SHA256: attest.SHA256(script), Size: int64(len(script)), URLs: []string{"file://" + u.path(source)},
 		}},
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	u.write(t, "next.json", recipe)
 	u.write(t, n.file, content)
 	n.id, err = attest.ParseDigest(u.reprosign(t, "submit", "--suite", "stable", "--source", "next", "--version", fmt.Sprint(version),
 		"--arch", "amd64", "--recipe", "next.json", "--claim", n.file))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	return n
 }
 

@@ -122,9 +122,7 @@ func (u *upgraded) wantRepositoriesContinued(t *testing.T) {
 func (u *upgraded) wantImportContinued(t *testing.T) {
 	t.Helper()
 	listener, err := net.Listen("tcp", u.now(thenArchive))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Check(t, err)
 	archive := &httptest.Server{Listener: listener, Config: &http.Server{Handler: http.FileServer(http.Dir(u.path("archive")))}}
 	archive.Start()
 	t.Cleanup(archive.Close)

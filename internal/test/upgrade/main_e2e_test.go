@@ -1,4 +1,5 @@
-// Package upgrade_test runs today's code on what released versions stored.
+//go:build e2e
+
 package upgrade_test
 
 import (

@@ -1,0 +1,45 @@
+//go:build e2e
+
+package upgrade_test
+
+import (
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/reprosign/reprosign/internal/test/harness"
+)
+
+func TestE2EEveryCommandAndFlagOfAReleasedVersionIsAccepted(t *testing.T) {
+	t.Parallel()
+	bin := t.TempDir()
+	harness.BuildPrograms(t, bin)
+	var lines []string // most are the same in all versions
+	for _, then := range allReleased(t) {
+		lines = slices.AppendSeq(lines, strings.Lines(string(then.read(t, "cli.txt"))))
+	}
+	if len(lines) == 0 {
+		t.Fatal("no released version")
+	}
+	slices.Sort(lines)
+	for _, line := range slices.Compact(lines) {
+		command, flag, _ := strings.Cut(strings.TrimSpace(line), " --")
+		flag, value, _ := strings.Cut(flag, " ")
+		// Help comes first, so that no command begins its work. The flag comes
+		// last: there it is refused exactly if it is unknown or takes a value.
+		words := append(strings.Fields(command), "--help")
+		want := "Usage:\n  " + command + " "
+		if flag != "" {
+			words = append(words, "--"+flag)
+		}
+		if value != "" {
+			want = "flag needs an argument: --" + flag
+		}
+		out, _ := exec.CommandContext(t.Context(), filepath.Join(bin, words[0]), words[1:]...).CombinedOutput()
+		if !strings.Contains(string(out), want) {
+			t.Errorf("%s is not accepted as it was: %.200s", strings.TrimSpace(line), out)
+		}
+	}
+}

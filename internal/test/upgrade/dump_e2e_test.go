@@ -1,0 +1,81 @@
+//go:build e2e
+
+package upgrade_test
+
+import (
+	"bytes"
+	"compress/gzip"
+	"encoding/json"
+	"fmt"
+	"io"
+	"maps"
+	"strings"
+	"testing"
+
+	"github.com/reprosign/reprosign/internal/box"
+	"github.com/reprosign/reprosign/internal/test/testkit"
+)
+
+// thenDatabase is the coordinator's database in a cluster.
+const thenDatabase = "reprosign"
+
+// restore makes the coordinator's database on a new cluster and returns the DSN
+// of its owner.
+func (r released) restore(t *testing.T, postgres *box.Postgres) (dsn string) {
+	t.Helper()
+	const owner = "postgres"
+	dump, err := gzip.NewReader(bytes.NewReader(r.read(t, "database.sql.gz")))
+	testkit.Check(t, err)
+	script, err := io.ReadAll(dump)
+	testkit.Check(t, err)
+	testkit.Check(t, postgres.EnsureDatabase(t.Context(), thenDatabase))
+	if _, err := postgres.Query(t.Context(), thenDatabase, string(script)); err != nil {
+		t.Fatal(err)
+	}
+	return postgres.DSN(thenDatabase, owner)
+}
+
+// Conditions on tables, for [rows].
+const (
+	allTables    = `true`
+	signedTables = `EXISTS (SELECT FROM pg_trigger WHERE tgrelid = c.oid AND tgname = 'append_only')`
+)
+
+// row is a row of a table, by column.
+type row map[string]any
+
+// rows returns what the tables that meet a condition hold, by name.
+func rows(t *testing.T, postgres *box.Postgres, condition string) map[string][]row {
+	t.Helper()
+	text, err := postgres.Query(t.Context(), thenDatabase, `
+		SELECT format('SELECT %L, to_jsonb(r) FROM reprosign.%I r', relname, relname)
+		  FROM pg_class c WHERE relnamespace = 'reprosign'::regnamespace AND relkind = 'r' AND `+condition+` \gexec`)
+	testkit.Check(t, err)
+	tables := map[string][]row{}
+	for line := range strings.Lines(text) {
+		table, data, _ := strings.Cut(line, "|")
+		var r row
+		if err := json.Unmarshal([]byte(data), &r); err != nil {
+			t.Fatalf("row of %s: %v", table, err)
+		}
+		tables[table] = append(tables[table], r)
+	}
+	return tables
+}
+
+// wantKept checks that tables hold all rows that they held. New columns do not count.
+func wantKept(t *testing.T, before, now map[string][]row) {
+	t.Helper()
+	for table, stored := range before {
+		kept := map[string]bool{}
+		for _, r := range now[table] {
+			maps.DeleteFunc(r, func(column string, _ any) bool { _, old := stored[0][column]; return !old })
+			kept[fmt.Sprint(r)] = true
+		}
+		for _, r := range stored {
+			if !kept[fmt.Sprint(r)] {
+				t.Errorf("%s: a row is lost or changed: %.300s", table, fmt.Sprint(r))
+			}
+		}
+	}
+}
