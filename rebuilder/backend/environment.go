@@ -2,8 +2,6 @@ package backend
 
 import (
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -47,7 +45,7 @@ func environment(ctx context.Context, b Backend, job Job) (map[string]string, er
 		env[environmentImage] = printable(reference[max(0, len(reference)-maxEnvironmentValue):]) // the digest is at the end
 		return env, nil
 	}
-	packages, err := packageList(ctx)
+	packages, err := hostPackages.digest(ctx)
 	if err != nil {
 		return env, err
 	}
@@ -88,21 +86,6 @@ func cpuModel() string {
 		}
 	}
 	return "unknown"
-}
-
-// packageList is "dpkg-sha256:" and the digest of the sorted list of installed packages with versions; it is empty on
-// systems without dpkg.
-func packageList(ctx context.Context) (string, error) {
-	const query = "/usr/bin/dpkg-query"
-	if _, err := os.Stat(query); errors.Is(err, fs.ErrNotExist) {
-		return "", nil
-	}
-	list, err := output(ctx, query, "-W", "-f", "${binary:Package} ${Version} ${db:Status-Abbrev}\n")
-	if err != nil {
-		return "", err
-	}
-	sum := sha256.Sum256([]byte(list))
-	return "dpkg-sha256:" + hex.EncodeToString(sum[:]), nil
 }
 
 // output runs one of the agent's own programs in a closed environment. Without HOME it leaves no files behind.
