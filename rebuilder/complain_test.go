@@ -15,6 +15,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/translog"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/rebuilder"
 )
 
@@ -56,7 +57,7 @@ func (h *house) complained() []bus.ComplainRequest {
 // hasRead waits until the agent has read and confirmed the whole log.
 func (p *party) hasRead(t *testing.T, h *house) {
 	t.Helper()
-	eventually(t, "the log read", func() bool {
+	testkit.Eventually(t, "the log read", func() bool {
 		h.mu.Lock()
 		size := len(h.Log.Entries)
 		h.mu.Unlock()
@@ -98,9 +99,9 @@ func TestADecisionWithoutACountedVoteIsComplainedAboutUntilTheLogShowsIt(t *test
 	o := h.sent(t)
 	statement := digest(t, h.statement(t, o))
 	h.push(t, h.receipt(t, statement))
-	eventually(t, "receipt", func() bool { return p.has(o, "receipt.json") })
+	testkit.Eventually(t, "receipt", func() bool { return p.has(o, "receipt.json") })
 	decision := h.decide(t, o)
-	eventually(t, "complaints, repeated", func() bool { return len(h.complained()) >= 3 })
+	testkit.Eventually(t, "complaints, repeated", func() bool { return len(h.complained()) >= 3 })
 	first := h.complained()[0]
 	if err := h.judge(o, decision, first); err != nil {
 		t.Fatal(err)
@@ -114,7 +115,7 @@ func TestADecisionWithoutACountedVoteIsComplainedAboutUntilTheLogShowsIt(t *test
 	p.Patience = moment
 	before := len(h.complained())
 	p.start(t)
-	eventually(t, "the complaint again", func() bool { return len(h.complained()) > before })
+	testkit.Eventually(t, "the complaint again", func() bool { return len(h.complained()) > before })
 	for _, again := range h.complained() {
 		if !slices.Equal(again.Complaint.Signatures[0].Sig, first.Complaint.Signatures[0].Sig) || again.Complaint.Digest() != first.Complaint.Digest() {
 			t.Fatal("the agent signed two complaints about one decision")
@@ -134,7 +135,7 @@ func TestADecisionWithoutACountedVoteIsComplainedAboutUntilTheLogShowsIt(t *test
 	h.log(t, func(l *evidencetest.Log) {
 		l.Record(t, attest.RecordComplaint, h.Coordinator, first.Complaint, first.Receipt, first.Statement)
 	})
-	eventually(t, "the complaint found in the log", func() bool { return p.has(o, "published.json") && len(p.Spool.Unheard()) == 0 })
+	testkit.Eventually(t, "the complaint found in the log", func() bool { return p.has(o, "published.json") && len(p.Spool.Unheard()) == 0 })
 	p.stop()
 	p = h.partyOf(t, p.spool).start(t)
 	p.hasRead(t, h)
@@ -157,7 +158,7 @@ func TestDecisionsInOrderAreNotComplainedAbout(t *testing.T) {
 	}))
 	h.push(t, h.rejection(t, name, digest(t, h.statement(t, rejected))))
 	h.statement(t, unanswered)
-	eventually(t, "receipts", func() bool {
+	testkit.Eventually(t, "receipts", func() bool {
 		return p.has(listed, "receipt.json") && p.has(late, "receipt.json") && p.has(rejected, "receipt.json")
 	})
 	h.decide(t, listed, statement)
@@ -200,7 +201,7 @@ func TestAReceiptThatComesAfterTheDecisionIsEnoughToComplain(t *testing.T) {
 	h.decide(t, second)
 	p.hasRead(t, h)
 	h.push(t, receipts[0])
-	eventually(t, "complaint", func() bool { return len(h.complained()) == 1 })
+	testkit.Eventually(t, "complaint", func() bool { return len(h.complained()) == 1 })
 	if err := h.judge(o, decision, h.complained()[0]); err != nil {
 		t.Error(err)
 	}
@@ -214,7 +215,7 @@ func TestAReceiptThatComesAfterTheDecisionIsEnoughToComplain(t *testing.T) {
 		t.Fatal(err)
 	}
 	p = h.partyOf(t, p.spool).start(t)
-	eventually(t, "second complaint", func() bool { return p.has(second, "complaint.json") })
+	testkit.Eventually(t, "second complaint", func() bool { return p.has(second, "complaint.json") })
 }
 
 func TestASuppressedComplaintStaysForItsOperatorToPublish(t *testing.T) {
@@ -228,9 +229,9 @@ func TestASuppressedComplaintStaysForItsOperatorToPublish(t *testing.T) {
 	p.hasRead(t, h)
 	o := h.sent(t)
 	h.push(t, h.receipt(t, digest(t, h.statement(t, o))))
-	eventually(t, "receipt", func() bool { return p.has(o, "receipt.json") })
+	testkit.Eventually(t, "receipt", func() bool { return p.has(o, "receipt.json") })
 	decision := h.decide(t, o)
-	eventually(t, "the refusal in the log", func() bool {
+	testkit.Eventually(t, "the refusal in the log", func() bool {
 		return p.log.has("level=WARN", "sending complaints failed", p.path(o, "complaint.json"), "nobody complains here")
 	})
 	p.stop()
@@ -296,7 +297,7 @@ func TestAnEmptyLogIsReadFromItsFirstEntry(t *testing.T) {
 	t.Parallel()
 	h := newHouse(t, nil)
 	p := h.party(t).start(t)
-	eventually(t, "the beginning", func() bool { return p.log.has("reading the log", "entry=0") })
+	testkit.Eventually(t, "the beginning", func() bool { return p.log.has("reading the log", "entry=0") })
 	h.log(t, func(l *evidencetest.Log) { l.Record(t, attest.RecordPolicy, h.Coordinator, h.Envelope) })
 	p.hasRead(t, h)
 }
@@ -367,7 +368,7 @@ func TestALogThatNoHonestCoordinatorServesIsAnAlarm(t *testing.T) {
 			h.doctor = func(r *bus.LogReply) { test.doctor(t, h, r) } // under the lock
 			h.mu.Unlock()
 			grow(2)
-			eventually(t, "alarm", func() bool { return p.log.has("level=ERROR", "the log is inconsistent", test.want) })
+			testkit.Eventually(t, "alarm", func() bool { return p.log.has("level=ERROR", "the log is inconsistent", test.want) })
 			if at := p.place(t); at != 3+test.confirmed {
 				t.Errorf("the agent went on to entry %d", at)
 			}
@@ -387,7 +388,7 @@ func TestACheckpointOfAnotherKeyIsNotRead(t *testing.T) {
 	forger.Record(t, attest.RecordPolicy, h.Coordinator, h.Envelope)
 	h.doctor = func(r *bus.LogReply) { r.Checkpoint = forger.Checkpoint(t) }
 	p := h.party(t).start(t)
-	eventually(t, "refusal", func() bool { return p.log.has("level=WARN", "subscription=log", "signature") })
+	testkit.Eventually(t, "refusal", func() bool { return p.log.has("level=WARN", "subscription=log", "signature") })
 	if p.place(t) != -1 {
 		t.Error("an agent read a log of another key")
 	}
@@ -402,7 +403,7 @@ func TestWitnessesThatThePolicyNamesMustHaveCosigned(t *testing.T) {
 	h.Log.Witnesses, h.Log.Now = witnesses[:1], attest.At(time.Now())
 	h.log(t, func(l *evidencetest.Log) { l.Record(t, attest.RecordPolicy, h.Coordinator, h.Envelope) })
 	p := h.party(t).start(t)
-	eventually(t, "refusal", func() bool { return p.log.has("level=WARN", "subscription=log", "not cosigned by enough witnesses") })
+	testkit.Eventually(t, "refusal", func() bool { return p.log.has("level=WARN", "subscription=log", "not cosigned by enough witnesses") })
 	h.log(t, func(l *evidencetest.Log) {
 		l.Witnesses = witnesses
 		l.Record(t, attest.RecordPolicy, h.Coordinator, h.Envelope)
@@ -422,7 +423,7 @@ func TestALogThatAdminsReplaceIsReadFromItsFirstEntry(t *testing.T) {
 	p.hasRead(t, h)
 	o := h.sent(t)
 	h.push(t, h.receipt(t, digest(t, h.statement(t, o))))
-	eventually(t, "receipt", func() bool { return p.has(o, "receipt.json") })
+	testkit.Eventually(t, "receipt", func() bool { return p.has(o, "receipt.json") })
 	decision := h.decision(t, o)
 	next := evidencetest.Ed25519Key(t, "log", "log-2.example.org")
 	h.mu.Lock()
@@ -435,7 +436,7 @@ func TestALogThatAdminsReplaceIsReadFromItsFirstEntry(t *testing.T) {
 			l.Record(t, attest.RecordPolicy, h.Coordinator, h.Envelope)
 		}
 	})
-	eventually(t, "complaint about the first entry", func() bool { return len(h.complained()) > 0 })
+	testkit.Eventually(t, "complaint about the first entry", func() bool { return len(h.complained()) > 0 })
 	p.hasRead(t, h)
 	if p.log.has("level=ERROR", "is inconsistent") || !p.log.has("names another log", "log=log-2.example.org") {
 		t.Error("a new log is taken for a fault of the old one")
@@ -469,10 +470,10 @@ func TestEachAgentOfARebuilderComplainsAboutItsOwnStatementAlone(t *testing.T) {
 	}
 	for _, p := range agents {
 		p.hasRead(t, h)
-		eventually(t, "receipt", func() bool { return p.has(o, "receipt.json") })
+		testkit.Eventually(t, "receipt", func() bool { return p.has(o, "receipt.json") })
 	}
 	h.decide(t, o, said[0])
-	eventually(t, "complaint", func() bool { return agents[1].has(o, "complaint.json") && len(h.complained()) > 0 })
+	testkit.Eventually(t, "complaint", func() bool { return agents[1].has(o, "complaint.json") && len(h.complained()) > 0 })
 	agents[0].hasRead(t, h)
 	if agents[0].has(o, "complaint.json") {
 		t.Error("the agent whose statement is listed complains for the other one")

@@ -8,6 +8,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/rebuilder/backend"
 )
 
@@ -73,7 +74,7 @@ func TestAReleaseThatEndsIsCutOffOrNeverBuiltAndNoFailureIsReported(t *testing.T
 	if n := p.quick.count(queued); n > 0 || p.has(running) || p.has(failing) {
 		t.Errorf("%d builds of the queued release; left in the spool: %t, %t", n, p.has(running), p.has(failing))
 	}
-	eventually(t, "all tasks ended", func() bool {
+	testkit.Eventually(t, "all tasks ended", func() bool {
 		b, err := p.line.Bus.(*bus.Conn).Backlog(t.Context(), name)
 		return err == nil && b == bus.Backlog{}
 	})
@@ -94,7 +95,7 @@ func TestABuildGoesOnWhileItsVoteMayCountOrBeShown(t *testing.T) {
 		h.send(t, o)
 		<-begun
 		before := s.asked.Load()
-		eventually(t, "a question during the build", func() bool { return s.asked.Load() > before })
+		testkit.Eventually(t, "a question during the build", func() bool { return s.asked.Load() > before })
 		open <- struct{}{}
 		h.wantOutcome(t, o, attest.Built)
 	}
@@ -110,13 +111,13 @@ func TestAReleaseThatEndedWhileTheAgentWasStoppedIsNeitherRetriedNorReported(t *
 	s := first.withStates()
 	o := h.sent(t)
 	first.start(t)
-	eventually(t, "a failed try", func() bool { return s.handled.Load() > 0 })
+	testkit.Eventually(t, "a failed try", func() bool { return s.handled.Load() > 0 })
 	first.stop()
 
 	second := h.partyOf(t, first.spool)
 	second.withStates().of.Store(o.release, "withdrawn")
 	second.start(t)
-	eventually(t, "the report is dropped", func() bool { return !second.has(o) })
+	testkit.Eventually(t, "the report is dropped", func() bool { return !second.has(o) })
 	h.wantNothingAbout(t, o)
 	if n := second.quick.count(o); n > 0 {
 		t.Errorf("%d further builds", n)

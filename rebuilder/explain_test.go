@@ -17,6 +17,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/rebuilder"
 )
 
@@ -69,7 +70,7 @@ func (h *house) Heartbeat(_ context.Context, _ string, w bus.Working) *bus.Error
 func (h *house) uploaded(t *testing.T, kind, name string) []byte {
 	t.Helper()
 	var content []byte
-	eventually(t, kind+" "+name+" uploaded", func() bool {
+	testkit.Eventually(t, kind+" "+name+" uploaded", func() bool {
 		h.mu.Lock()
 		defer h.mu.Unlock()
 		for f, data := range h.curious.got {
@@ -233,7 +234,7 @@ func TestSpoolRemovesTheOutputsOfTheOldestBuildsFirst(t *testing.T) {
 	if err := os.Chtimes(p.path(first, "vote.json"), earlier, earlier); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "both built", func() bool { return p.has(first, "out") && p.has(second, "out") })
+	testkit.Eventually(t, "both built", func() bool { return p.has(first, "out") && p.has(second, "out") })
 	size := int64(len(p.file(t, second, "inputs.json")) + len(p.file(t, second, "evidence", "note")) + len(p.file(t, second, "out", "thing-"+second.request.Version)))
 	if err := p.Spool.Shrink(size); err != nil {
 		t.Fatal(err)
@@ -254,7 +255,7 @@ func TestAgentSaysWhatItBuilds(t *testing.T) {
 	long := w.script(t, "long", `sleep 60`) // the end of the test ends it
 	w.start(t)
 	h.send(t, long)
-	eventually(t, "the coordinator hears of the build", func() bool {
+	testkit.Eventually(t, "the coordinator hears of the build", func() bool {
 		h.mu.Lock()
 		defer h.mu.Unlock()
 		return h.curious.working[long.release] > 0

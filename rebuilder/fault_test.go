@@ -13,6 +13,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/rebuilder/backend"
 )
 
@@ -42,7 +43,7 @@ func TestAReleaseIsBuiltAsSoonAsTheMachineIsInOrderAndTheFaultReportedOnce(t *te
 	p.quick.failing(o, missing, missing, missing)
 	p.start(t)
 	h.send(t, o)
-	eventually(t, "vote", func() bool { return len(h.outcomes(t, o, attest.Built)) == 1 })
+	testkit.Eventually(t, "vote", func() bool { return len(h.outcomes(t, o, attest.Built)) == 1 })
 	all := h.statements(t, o.release)
 	if len(all) != 2 || p.quick.count(o) != 4 {
 		t.Fatalf("%d statements on %d builds, want 2 on 4", len(all), p.quick.count(o))
@@ -89,7 +90,7 @@ func TestAFaultThatChangesIsReportedAFewTimesAtMost(t *testing.T) {
 	p.quick.failing(o, faults...)
 	p.start(t)
 	h.send(t, o)
-	eventually(t, "vote", func() bool { return len(h.outcomes(t, o, attest.Built)) == 1 })
+	testkit.Eventually(t, "vote", func() bool { return len(h.outcomes(t, o, attest.Built)) == 1 })
 	var causes []attest.Cause
 	for _, r := range h.outcomes(t, o, attest.InfraError) {
 		causes = append(causes, r.Cause())
@@ -127,7 +128,7 @@ func TestAnotherAgentOfTheRebuilderTakesOverWhatOneCannotBuild(t *testing.T) {
 	h.send(t, o)
 	h.wantOutcome(t, o, attest.InfraError)
 	sound.start(t)
-	eventually(t, "vote", func() bool { return len(h.outcomes(t, o, attest.Built)) == 1 })
+	testkit.Eventually(t, "vote", func() bool { return len(h.outcomes(t, o, attest.Built)) == 1 })
 	if sound.quick.count(o) != 1 {
 		t.Error("the sound agent did not build it")
 	}
@@ -196,16 +197,16 @@ func TestAReceiptForAReportIsNotTakenForThatOfTheVote(t *testing.T) {
 		<-begun
 		if early {
 			h.push(t, h.receipt(t, report))
-			eventually(t, "receipt for the report", func() bool { return p.has(o, "receipt.json") })
+			testkit.Eventually(t, "receipt for the report", func() bool { return p.has(o, "receipt.json") })
 		}
 		close(goOn)
-		eventually(t, "vote", func() bool { return len(h.outcomes(t, o, attest.Built)) == 1 })
+		testkit.Eventually(t, "vote", func() bool { return len(h.outcomes(t, o, attest.Built)) == 1 })
 		vote := digest(t, h.outcomes(t, o, attest.Built)[0])
 		h.push(t, h.receipt(t, report))
 		// Receipts come in order: when the next one has worked, that one has been read.
 		next := h.sent(t)
 		h.push(t, h.receipt(t, digest(t, h.statement(t, next))))
-		eventually(t, "next receipt", func() bool { return p.has(next, "receipt.json") })
+		testkit.Eventually(t, "next receipt", func() bool { return p.has(next, "receipt.json") })
 		if !p.Spool.Waiting(vote) || p.has(o, "receipt.json") {
 			t.Errorf("the agent takes its vote for received (receipt for the report early: %v)", early)
 		}
@@ -215,9 +216,7 @@ func TestAReceiptForAReportIsNotTakenForThatOfTheVote(t *testing.T) {
 
 func TestAnAgentWhoseSpoolIsFullSaysSoAndBuildsWhenThereIsRoom(t *testing.T) {
 	t.Parallel()
-	if os.Geteuid() != 0 {
-		t.Skip("requires root: an ordinary user cannot mount a small disk")
-	}
+	testkit.Require(t, testkit.Mount)
 	h := newHouse(t, nil)
 	disk := t.TempDir()
 	if err := unix.Mount("tmpfs", disk, "tmpfs", 0, "size=1m"); err != nil {
@@ -227,7 +226,7 @@ func TestAnAgentWhoseSpoolIsFullSaysSoAndBuildsWhenThereIsRoom(t *testing.T) {
 	p := h.partyOf(t, filepath.Join(disk, "spool"))
 	p.Retry = moment
 	p.start(t)
-	eventually(t, "the agent's first files", func() bool { return h.questions() > 0 })
+	testkit.Eventually(t, "the agent's first files", func() bool { return h.questions() > 0 })
 	ballast := filepath.Join(disk, "ballast")
 	if err := os.WriteFile(ballast, make([]byte, 2<<20), 0o600); !errors.Is(err, unix.ENOSPC) {
 		t.Fatal(err)
@@ -239,7 +238,7 @@ func TestAnAgentWhoseSpoolIsFullSaysSoAndBuildsWhenThereIsRoom(t *testing.T) {
 	if err := os.Remove(ballast); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "vote", func() bool { return len(h.outcomes(t, o, attest.Built)) == 1 })
+	testkit.Eventually(t, "vote", func() bool { return len(h.outcomes(t, o, attest.Built)) == 1 })
 	if n := len(h.outcomes(t, o, attest.InfraError)); n != 1 {
 		t.Errorf("%d reports, want one", n)
 	}
@@ -261,8 +260,27 @@ func TestALastWordThatTheAgentTookForUnwrittenIsSent(t *testing.T) {
 	}
 	p.start(t)
 	h.send(t, o)
-	eventually(t, "last word", func() bool { return len(h.outcomes(t, o, attest.TimedOut)) == 1 })
+	testkit.Eventually(t, "last word", func() bool { return len(h.outcomes(t, o, attest.TimedOut)) == 1 })
 	if n := p.quick.count(o); n != 1 {
 		t.Errorf("built %d times", n)
 	}
+}
+
+// The spool is as agents left it that never repeated a build.
+func TestABuildThatWasInterruptedIsReportedAndDoneAgain(t *testing.T) {
+	t.Parallel()
+	h := newHouse(t, nil)
+	p := h.party(t)
+	o := h.order(t)
+	left := open(t, p.spool)
+	if err := errors.Join(left.Start(o.release, o.Task), left.Close()); err != nil {
+		t.Fatal(err)
+	}
+	p.Retry = moment
+	p.start(t)
+	if r := h.statement(t, o); r.Outcome != attest.InfraError || r.Cause() != attest.CauseRestart || r.Again().IsZero() {
+		t.Errorf("got %s %v", r.Outcome, r.Environment)
+	}
+	h.send(t, o)
+	testkit.Eventually(t, "vote", func() bool { return len(h.outcomes(t, o, attest.Built)) == 1 })
 }

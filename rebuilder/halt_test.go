@@ -13,6 +13,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // later is the next policy, with a member that only a later program knows.
@@ -36,7 +37,7 @@ func (p *party) wantHalted(t *testing.T) {
 	if err := p.agent.Ready(t.Context()); !errors.Is(err, policy.ErrUnreadable) || !strings.Contains(err.Error(), next) {
 		t.Errorf("readiness: %v", err)
 	}
-	eventually(t, "word in the log on what to install", func() bool { return p.log.has("level=ERROR", "halted", next) })
+	testkit.Eventually(t, "word in the log on what to install", func() bool { return p.log.has("level=ERROR", "halted", next) })
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(p.agent.Collectors()...)
 	families, err := registry.Gather()
@@ -60,9 +61,9 @@ func TestAnAgentHaltsAtAPolicyThatItCannotReadUntilALaterProgramDoes(t *testing.
 	building := h.sent(t)
 	<-begun
 	h.serve(h.later(t))
-	eventually(t, "halt", func() bool { return p.agent.Ready(t.Context()) != nil })
+	testkit.Eventually(t, "halt", func() bool { return p.agent.Ready(t.Context()) != nil })
 	p.wantHalted(t)
-	eventually(t, "end of the build", func() bool { return p.log.has("build ended", building.release.String()) })
+	testkit.Eventually(t, "end of the build", func() bool { return p.log.has("build ended", building.release.String()) })
 	p.stop()
 	if !p.has(building) || p.has(building, "vote.json") {
 		t.Error("a statement was signed on the build that was cut off")
@@ -91,7 +92,7 @@ func TestAnAgentHaltsAtAPolicyThatItCannotReadUntilALaterProgramDoes(t *testing.
 	p = h.partyOf(t, p.spool).start(t)
 	h.wantOutcome(t, h.sent(t, func(o *order) { o.opening.Policy, o.opening.PolicySerial = successor.Digest(), 2 }), attest.Built)
 	for _, release := range []attest.Digest{building.release, old.release} {
-		eventually(t, "refusal", func() bool { return p.log.has("task refused", release.String(), "superseded by policy 2") })
+		testkit.Eventually(t, "refusal", func() bool { return p.log.has("task refused", release.String(), "superseded by policy 2") })
 	}
 	if _, err := os.Stat(file); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("the file is still there: %v", err)
@@ -107,7 +108,7 @@ func TestNobodyHaltsAnAgentWithAPolicyOfTheirOwn(t *testing.T) {
 	alone := h.later(t)
 	alone.Signatures = alone.Signatures[:1]
 	h.serve(alone)
-	eventually(t, "refusal", func() bool { return p.log.has("refreshing policies failed", "too few admins signed the policy") })
+	testkit.Eventually(t, "refusal", func() bool { return p.log.has("refreshing policies failed", "too few admins signed the policy") })
 	h.wantOutcome(t, h.sent(t), attest.Built)
 	if err := p.agent.Ready(t.Context()); err != nil {
 		t.Errorf("halted: %v", err)

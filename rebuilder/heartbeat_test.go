@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // listener is a bus that keeps heartbeats, and takes nothing else of that subject.
@@ -44,7 +45,7 @@ func TestAnAgentSaysWhatItIsAndThatItStopsUnderOneNameAcrossRestarts(t *testing.
 		l := &listener{line: p.line, older: older}
 		p.Bus, p.Version, p.Slots = l, "v1.2.3", 2 // without an Explainer: it shares no logs
 		p.start(t)
-		eventually(t, "heartbeat", func() bool { return len(l.all()) > 0 })
+		testkit.Eventually(t, "heartbeat", func() bool { return len(l.all()) > 0 })
 		p.stop()
 		return l.all()
 	}

@@ -20,46 +20,21 @@ import (
 	"github.com/reprosign/reprosign/internal/box/boxtest"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/config"
-	"github.com/reprosign/reprosign/rebuilder/sandbox"
+	"github.com/reprosign/reprosign/internal/test/sandboxtest"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 func TestMain(m *testing.M) {
-	if file := os.Getenv(doomedVariable); file != "" {
-		runDoomed(file)
-	}
-	dir, err := os.MkdirTemp("", "reprosign-rebuilder-")
-	if err == nil {
-		err = os.Chmod(dir, 0o711)
-	}
-	if err == nil {
-		cfg := sandboxConfig(dir, firstUID())
-		cfg.UIDCount = sharedUIDs
-		sharedSandbox, err = sandbox.Open(context.Background(), cfg)
-	}
-	code := 1
-	if err == nil {
-		code = m.Run()
-		err = goleak.Find()
-	}
-	if err := errors.Join(err, os.RemoveAll(dir)); err != nil {
+	code := sandboxtest.Run(m)
+	if err := goleak.Find(); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		code = 1
 	}
 	os.Exit(code)
 }
 
-// patience bounds the wait for anything in these tests.
-const patience = 60 * time.Second
-
-func eventually(t *testing.T, what string, ok func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(patience); time.Now().Before(deadline); <-time.After(5 * time.Millisecond) {
-		if ok() {
-			return
-		}
-	}
-	t.Fatalf("never happened: %s", what)
-}
+// patience is for timeouts that no test reaches.
+const patience = testkit.Patience
 
 // unanswered is nil. It stands for the requests that no agent sends, and has a type of its own
 // because a World has a Coordinator too.
@@ -110,6 +85,8 @@ func newHouse(t *testing.T, change func(*policy.Policy)) *house {
 	now := attest.At(time.Now())
 	h.World = evidencetest.New(t, evidencetest.Options{Change: func(p *policy.Policy) {
 		p.Issued, p.Expires = now-3600, now+30*24*3600
+		p.Insecure = true // see noSandbox
+		p.Suites[0].MinIsolation = attest.IsolationNone
 		p.Suites[0].Backends = []string{"command", "quick", "unknown"}
 		p.Coordinators[0].NATS = h.enrol(t, bus.RoleCoordinator, p.Coordinators[0].Key.Name())
 		for i := range p.Rebuilders {
@@ -146,7 +123,7 @@ func (h *house) awaitAPI(t *testing.T) {
 	t.Helper()
 	conn := h.connect(t, bus.Identity{Role: bus.RoleRebuilder, Name: name})
 	defer conn.Close()
-	eventually(t, "the first answer of the house", func() bool {
+	testkit.Eventually(t, "the first answer of the house", func() bool {
 		_, err := conn.Policies(t.Context(), bus.PolicyRequest{})
 		return err == nil
 	})
@@ -315,7 +292,7 @@ func (h *house) statements(t *testing.T, release attest.Digest) []attest.Rebuild
 // statement waits for the statement on a release.
 func (h *house) statement(t *testing.T, o *order) attest.Rebuild {
 	t.Helper()
-	eventually(t, "statement on "+o.request.Version, func() bool { return len(h.statements(t, o.release)) > 0 })
+	testkit.Eventually(t, "statement on "+o.request.Version, func() bool { return len(h.statements(t, o.release)) > 0 })
 	return h.statements(t, o.release)[0]
 }
 

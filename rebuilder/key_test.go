@@ -8,6 +8,7 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/internal/sshagent"
 	"github.com/reprosign/reprosign/internal/sshagent/sshagenttest"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/rebuilder"
 )
 
@@ -38,7 +39,7 @@ func TestAVoteAndAComplaintWaitForTheSSHAgent(t *testing.T) {
 	agent, back := p.keyInAgent(t)
 	p.start(t)
 	o := h.sent(t)
-	eventually(t, "the reason", func() bool { return p.log.has("waiting for ssh-agent", "start ssh-agent") })
+	testkit.Eventually(t, "the reason", func() bool { return p.log.has("waiting for ssh-agent", "start ssh-agent") })
 	back()
 	vote := h.statement(t, o)
 	if vote.Outcome != attest.Built || p.quick.count(o) != 1 {
@@ -48,9 +49,9 @@ func TestAVoteAndAComplaintWaitForTheSSHAgent(t *testing.T) {
 	agent.Stop()
 	h.push(t, h.receipt(t, digest(t, vote)))
 	h.decide(t, o)
-	eventually(t, "the reason", func() bool { return p.log.has("waiting for ssh-agent to sign a complaint") })
+	testkit.Eventually(t, "the reason", func() bool { return p.log.has("waiting for ssh-agent to sign a complaint") })
 	back()
-	eventually(t, "the complaint", func() bool { return len(h.complained()) > 0 })
+	testkit.Eventually(t, "the complaint", func() bool { return len(h.complained()) > 0 })
 }
 
 func TestASingleRunFailsIfItCannotSignAComplaint(t *testing.T) {
@@ -66,7 +67,7 @@ func TestASingleRunFailsIfItCannotSignAComplaint(t *testing.T) {
 	agent.Stop()
 	h.push(t, h.receipt(t, digest(t, vote)))
 	h.decide(t, o)
-	eventually(t, "the reason", func() bool { return p.log.has("waiting for ssh-agent to sign a complaint") })
+	testkit.Eventually(t, "the reason", func() bool { return p.log.has("waiting for ssh-agent to sign a complaint") })
 	p.stop()
 
 	var err error

@@ -11,13 +11,13 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/test/sandboxtest"
 	"github.com/reprosign/reprosign/rebuilder"
 	"github.com/reprosign/reprosign/rebuilder/backend"
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
@@ -178,7 +178,7 @@ func (h *house) partyOf(t *testing.T, spool string) *party {
 	p := &party{quick: &quick{}, spool: spool, log: &journal{}, ended: make(chan error, 1)}
 	p.line = &line{Bus: h.connect(t, bus.Identity{Role: bus.RoleRebuilder, Name: name})}
 	p.Config = rebuilder.Config{
-		Name: name, Key: h.Rebuilders[0], Trust: trust, Bus: p.line, Slots: 1, Sandbox: sharedSandbox,
+		Name: name, Key: h.Rebuilders[0], Trust: trust, Bus: p.line, Slots: 1, Sandbox: noSandbox(t),
 		Backends: []backend.Backend{p.quick}, Drain: patience, Log: slog.New(slog.NewTextHandler(p.log, nil)),
 	}
 	p.stop = func() {}
@@ -219,52 +219,10 @@ func (p *party) start(t *testing.T) *party {
 	return p
 }
 
-// sharedSandbox serves all agents that need none of their own, since opening one runs a probe.
-var sharedSandbox *sandbox.Sandbox
-
-// Each run of these tests has uidsPerRun build users. The first sharedUIDs are the shared sandbox's.
-const uidsPerRun, sharedUIDs, uidsEach = 1024, 512, 8
-
-func firstUID() uint32 { return 1<<30 + uint32(os.Getpid()%1_000_000)*uidsPerRun }
-
-// uidRanges counts the ranges of build users that this run has taken.
-var uidRanges atomic.Uint32
-
-// uidRange returns the first of uidsEach build users that nothing else has: an
-// agent kills what runs under its own, also that of another run of these tests.
-func uidRange() uint32 {
-	return firstUID() + sharedUIDs + uidRanges.Add(1)*uidsEach%(uidsPerRun-sharedUIDs)
-}
-
-func openSandbox(t *testing.T) *sandbox.Sandbox {
+// noSandbox is for the back-end quick, which starts no program. So its tests run on any machine.
+func noSandbox(t *testing.T) *sandbox.Sandbox {
 	t.Helper()
-	box, err := sandbox.Open(t.Context(), sandboxConfig(publicDir(t), uidRange()))
-	if err != nil {
-		t.Fatal(err)
-	}
-	return box
-}
-
-func sandboxConfig(dir string, base uint32) sandbox.Config {
-	return sandbox.Config{WorkDir: dir, LockDir: filepath.Join(dir, "locks"), UIDBase: base, UIDCount: uidsEach}
-}
-
-// publicDir is a temporary directory that other users can pass through.
-func publicDir(t *testing.T) string {
-	t.Helper()
-	dir, err := os.MkdirTemp("", "reprosign-rebuilder-") //nolint:usetesting // other users must be able to pass through it
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := os.RemoveAll(dir); err != nil {
-			t.Errorf("left behind: %v", err)
-		}
-	})
-	if err := os.Chmod(dir, 0o711); err != nil {
-		t.Fatal(err)
-	}
-	return dir
+	return sandboxtest.Open(t, sandbox.Config{WorkDir: t.TempDir(), Level: attest.IsolationNone, Insecure: true})
 }
 
 // file returns the content of a file of a release in the spool.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 func pin(t *testing.T, e *attest.Envelope) *policy.Chain {
@@ -49,7 +50,7 @@ func TestARestartedAgentKnowsThePoliciesThatItLearned(t *testing.T) {
 	h.mu.Unlock()
 	again := h.partyOf(t, p.spool).start(t)
 	h.send(t, old)
-	eventually(t, "refusal", func() bool {
+	testkit.Eventually(t, "refusal", func() bool {
 		return again.log.has("task refused", old.release.String(), "superseded by policy 2")
 	})
 	if again.quick.count(old) != 0 {

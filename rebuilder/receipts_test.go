@@ -13,6 +13,7 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/rebuilder"
 )
 
@@ -55,12 +56,12 @@ func TestOnlyAWordOfACoordinatorToThisRebuilderEndsTheDuty(t *testing.T) {
 	// Receipts come in order: when the next one has worked, those before have not.
 	second := h.sent(t)
 	h.push(t, h.receipt(t, digest(t, h.statement(t, second))))
-	eventually(t, "second receipt", func() bool { return p.has(second, "receipt.json") })
+	testkit.Eventually(t, "second receipt", func() bool { return p.has(second, "receipt.json") })
 	if !p.Spool.Waiting(statement) || p.has(o, "receipt.json") {
 		t.Error("a forged receipt ended the duty")
 	}
 	h.push(t, seal(t, h.Coordinator, good))
-	eventually(t, "receipt", func() bool { return !p.Spool.Waiting(statement) && p.has(o, "receipt.json") })
+	testkit.Eventually(t, "receipt", func() bool { return !p.Spool.Waiting(statement) && p.has(o, "receipt.json") })
 }
 
 func TestARejectionEndsTheDutyAndIsLogged(t *testing.T) {
@@ -69,8 +70,8 @@ func TestARejectionEndsTheDutyAndIsLogged(t *testing.T) {
 	p := h.party(t).start(t)
 	o := h.sent(t)
 	h.push(t, h.rejection(t, name, digest(t, h.statement(t, o))))
-	eventually(t, "rejection", func() bool { return p.has(o, "receipt.json") })
-	eventually(t, "reason in the log", func() bool { return p.log.has("level=WARN", "rejected", "not-allowed", "for the test") })
+	testkit.Eventually(t, "rejection", func() bool { return p.has(o, "receipt.json") })
+	testkit.Eventually(t, "reason in the log", func() bool { return p.log.has("level=WARN", "rejected", "not-allowed", "for the test") })
 
 	// One that the coordinator could not read is named by the message.
 	unreadable := h.sent(t)
@@ -79,7 +80,7 @@ func TestARejectionEndsTheDutyAndIsLogged(t *testing.T) {
 	message := attest.SHA256(h.messages[len(h.messages)-1].Data)
 	h.mu.Unlock()
 	h.push(t, h.rejection(t, name, message))
-	eventually(t, "rejection of the message", func() bool { return p.has(unreadable, "receipt.json") && len(p.Spool.Pending(0)) == 0 })
+	testkit.Eventually(t, "rejection of the message", func() bool { return p.has(unreadable, "receipt.json") && len(p.Spool.Pending(0)) == 0 })
 }
 
 func TestAnAgentAsksForReceiptsAndSendsAgainWhatIsUnknown(t *testing.T) {
@@ -93,8 +94,8 @@ func TestAnAgentAsksForReceiptsAndSendsAgainWhatIsUnknown(t *testing.T) {
 	h.mu.Lock()
 	h.answers[statement] = h.receipt(t, statement)
 	h.mu.Unlock()
-	eventually(t, "the asked-for receipt", func() bool { return p.has(known, "receipt.json") })
-	eventually(t, "the lost statement again", func() bool { return len(h.statements(t, lost.release)) >= 3 })
+	testkit.Eventually(t, "the asked-for receipt", func() bool { return p.has(known, "receipt.json") })
+	testkit.Eventually(t, "the lost statement again", func() bool { return len(h.statements(t, lost.release)) >= 3 })
 	if !h.wasAsked(digest(t, h.statement(t, lost))) {
 		t.Error("sent again without a question")
 	}
@@ -102,7 +103,7 @@ func TestAnAgentAsksForReceiptsAndSendsAgainWhatIsUnknown(t *testing.T) {
 		t.Errorf("built %d times", n)
 	}
 	h.push(t, h.receipt(t, digest(t, h.statement(t, lost))))
-	eventually(t, "end of the duty", func() bool { return len(p.Spool.Pending(0)) == 0 })
+	testkit.Eventually(t, "end of the duty", func() bool { return len(p.Spool.Pending(0)) == 0 })
 }
 
 func TestWhatTheCoordinatorKnowsIsNotSentAgain(t *testing.T) {
@@ -115,7 +116,7 @@ func TestWhatTheCoordinatorKnowsIsNotSentAgain(t *testing.T) {
 	var orders []*order
 	for range 3 { // the next is sent after the round that asked for the one before
 		o := h.sent(t)
-		eventually(t, "the asked-for receipt", func() bool { return p.has(o, "receipt.json") })
+		testkit.Eventually(t, "the asked-for receipt", func() bool { return p.has(o, "receipt.json") })
 		orders = append(orders, o)
 	}
 	h.statement(t, orders[2])
@@ -151,7 +152,7 @@ func TestATaskThatComesAgainAfterTheReceiptIsNotAnsweredAgain(t *testing.T) {
 	p.start(t)
 	first := h.sent(t)
 	h.push(t, h.receipt(t, digest(t, h.statement(t, first))))
-	eventually(t, "receipt", func() bool { return len(p.Spool.Pending(0)) == 0 })
+	testkit.Eventually(t, "receipt", func() bool { return len(p.Spool.Pending(0)) == 0 })
 	close(b.now)
 	<-b.ended
 	h.statement(t, h.sent(t))
@@ -189,7 +190,7 @@ func TestWhatIsSentIsWhatTheSpoolHolds(t *testing.T) {
 	o := h.sent(t)
 	h.wantOutcome(t, o, attest.Built)
 	// Without a receipt it comes once more, from the disk.
-	eventually(t, "statement sent again", func() bool { return len(h.statements(t, o.release)) > 1 })
+	testkit.Eventually(t, "statement sent again", func() bool { return len(h.statements(t, o.release)) > 1 })
 	kept := p.file(t, o, "vote.json")
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -247,7 +248,7 @@ func TestReceiptsOfANewCoordinatorCountOnceThePolicyNamesIt(t *testing.T) {
 		Coordinator: next.Name(), Rebuilder: name, Issued: attest.At(time.Now()), Counted: []attest.Digest{statement},
 	})
 	h.mu.Unlock()
-	eventually(t, "receipt of the new coordinator", func() bool { return p.has(o, "receipt.json") })
+	testkit.Eventually(t, "receipt of the new coordinator", func() bool { return p.has(o, "receipt.json") })
 }
 
 func TestAgentsOfOneRebuilderShareReceiptsHarmlessly(t *testing.T) {
@@ -289,7 +290,7 @@ func TestAgentsOfOneRebuilderShareReceiptsHarmlessly(t *testing.T) {
 		h.push(t, e)
 	}
 	for _, p := range parties {
-		eventually(t, "end of both duties", func() bool { return len(p.Spool.Pending(0)) == 0 })
+		testkit.Eventually(t, "end of both duties", func() bool { return len(p.Spool.Pending(0)) == 0 })
 		if p.quick.count(orders[0])+p.quick.count(orders[1]) != 1 {
 			t.Error("the agents did not share the work")
 		}
@@ -307,7 +308,7 @@ func TestAfterARestoreTheStatementsAreReplayed(t *testing.T) {
 	o := h.sent(t)
 	statement := digest(t, h.statement(t, o))
 	h.push(t, h.receipt(t, statement))
-	eventually(t, "receipt", func() bool { return p.has(o, "receipt.json") })
+	testkit.Eventually(t, "receipt", func() bool { return p.has(o, "receipt.json") })
 	receipt := string(p.file(t, o, "receipt.json"))
 	p.stop()
 
@@ -326,9 +327,9 @@ func TestAfterARestoreTheStatementsAreReplayed(t *testing.T) {
 	if err := p.Spool.Replay(); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "the statement again", func() bool { return len(h.statements(t, o.release)) > before })
+	testkit.Eventually(t, "the statement again", func() bool { return len(h.statements(t, o.release)) > before })
 	h.push(t, h.rejection(t, name, statement)) // too late for the restored coordinator
-	eventually(t, "end of the duty", func() bool { return len(p.Spool.Pending(0)) == 0 })
+	testkit.Eventually(t, "end of the duty", func() bool { return len(p.Spool.Pending(0)) == 0 })
 	if string(p.file(t, o, "receipt.json")) != receipt {
 		t.Error("the first receipt was replaced")
 	}

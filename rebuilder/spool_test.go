@@ -11,6 +11,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/rebuilder"
 )
 
@@ -24,7 +25,7 @@ func filled(t *testing.T, h *house) (p *party, receipted, owed *order) {
 	receipted, owed = h.sent(t), h.sent(t)
 	h.push(t, h.receipt(t, digest(t, h.statement(t, receipted))))
 	h.statement(t, owed)
-	eventually(t, "receipt", func() bool { return p.has(receipted, "receipt.json") })
+	testkit.Eventually(t, "receipt", func() bool { return p.has(receipted, "receipt.json") })
 	p.stop()
 	return p, receipted, owed
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 func TestTasksThatCouldNeverBeDecidedAreRefusedAndNothingIsBuilt(t *testing.T) {
@@ -74,7 +75,7 @@ func TestTasksThatCouldNeverBeDecidedAreRefusedAndNothingIsBuilt(t *testing.T) {
 	h.wantOutcome(t, last, attest.Built)
 	for what, c := range cases {
 		o := orders[what]
-		eventually(t, "refusal: "+what, func() bool { return p.log.has("task refused", o.release.String(), c.why) })
+		testkit.Eventually(t, "refusal: "+what, func() bool { return p.log.has("task refused", o.release.String(), c.why) })
 		if n := p.quick.count(o); n != 0 || p.has(o) || len(h.statements(t, o.release)) != 0 {
 			t.Errorf("%s: built %d times, in the spool %v", what, n, p.has(o))
 		}
@@ -103,7 +104,7 @@ func TestAnUnknownPolicyIsAskedForUntilItIsKnownAndThenTheOnlyOne(t *testing.T) 
 	p := h.party(t)
 	p.Patience = patience
 	p.start(t)
-	eventually(t, "the agent's first question for policies", func() bool { return h.questions() > 0 })
+	testkit.Eventually(t, "the agent's first question for policies", func() bool { return h.questions() > 0 })
 	before, successor := h.order(t), h.successor(t, nil)
 	h.mu.Lock()
 	h.policies, h.mute = []*attest.Envelope{successor}, 1
@@ -116,7 +117,7 @@ func TestAnUnknownPolicyIsAskedForUntilItIsKnownAndThenTheOnlyOne(t *testing.T) 
 
 	// What the old policy's keys open is void from now on.
 	h.send(t, before)
-	eventually(t, "refusal", func() bool { return p.log.has("task refused", before.release.String(), "superseded by policy 2") })
+	testkit.Eventually(t, "refusal", func() bool { return p.log.has("task refused", before.release.String(), "superseded by policy 2") })
 	if p.quick.count(before) != 0 {
 		t.Error("a release under a superseded policy was built")
 	}
@@ -134,7 +135,7 @@ func TestATaskWaitsWhileItsPolicyCannotBeStored(t *testing.T) {
 	successor := h.successor(t, nil)
 	h.serve(successor)
 	o := h.sent(t, func(o *order) { o.opening.Policy, o.opening.PolicySerial = successor.Digest(), 2 })
-	eventually(t, "the postponed task", func() bool { return p.log.has("task postponed", o.release.String(), "storing policy") })
+	testkit.Eventually(t, "the postponed task", func() bool { return p.log.has("task postponed", o.release.String(), "storing policy") })
 	if err := os.Remove(file); err != nil {
 		t.Fatal(err)
 	}
@@ -156,7 +157,7 @@ func TestAnAgentRefusesWhatItsOwnKeyCannotVoteOn(t *testing.T) {
 			h := newHouse(t, c.change)
 			p := h.party(t).start(t)
 			o := h.sent(t)
-			eventually(t, "refusal", func() bool { return p.log.has("task refused", o.release.String(), c.why) })
+			testkit.Eventually(t, "refusal", func() bool { return p.log.has("task refused", o.release.String(), c.why) })
 			if p.quick.count(o) != 0 {
 				t.Error("built all the same")
 			}
@@ -171,7 +172,7 @@ func TestAnAgentWithAReplacedKeySaysSoAndBuildsTheTaskWithTheNewOne(t *testing.T
 	h.serve(successor)
 	old := h.party(t).start(t)
 	o := h.sent(t, func(o *order) { o.opening.Policy, o.opening.PolicySerial = successor.Digest(), 2 })
-	eventually(t, "the postponed task", func() bool {
+	testkit.Eventually(t, "the postponed task", func() bool {
 		return old.log.has("task postponed", o.release.String(), key.VerifierKey.String()+" for rebuilder "+name)
 	})
 	old.stop() // at once: after a second delivery, the task would wait for long
@@ -182,13 +183,13 @@ func TestAnAgentWithAReplacedKeySaysSoAndBuildsTheTaskWithTheNewOne(t *testing.T
 	if err := fixed.agent.CheckKey(t.Context()); err != nil {
 		t.Error(err)
 	}
-	eventually(t, "the build", func() bool { return fixed.quick.count(o) == 1 })
+	testkit.Eventually(t, "the build", func() bool { return fixed.quick.count(o) == 1 })
 
 	again := h.partyOf(t, old.spool)
 	l := &listener{line: again.line}
 	again.Bus = l
 	again.start(t)
-	eventually(t, "a heartbeat", func() bool { return len(l.all()) > 0 })
+	testkit.Eventually(t, "a heartbeat", func() bool { return len(l.all()) > 0 })
 	if state := l.all()[0].State; !state.WrongKey || again.agent.CheckKey(t.Context()) == nil {
 		t.Errorf("the agent with the old key is ready, or does not say that it is not: %+v", state)
 	}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"testing"
@@ -10,6 +11,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/internal/config"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 func TestMain(m *testing.M) {
@@ -25,19 +27,16 @@ func TestScripts(t *testing.T) {
 		t.Fatal(err)
 	}
 	testscript.Run(t, testscript.Params{Dir: "testdata", RequireExplicitExec: true, Setup: func(env *testscript.Env) error {
-		key, err := config.GenerateKey(attest.Ed25519)
-		if err != nil {
-			return err
-		}
-		if err := config.WriteKey(filepath.Join(env.WorkDir, "key.pem"), key); err != nil {
-			return err
-		}
-		if err := config.WriteSecretFile(filepath.Join(env.WorkDir, "seed"), []byte("no seed\n")); err != nil {
-			return err
-		}
-		if err := os.Mkdir(filepath.Join(env.WorkDir, "work"), 0o711); err != nil {
-			return err
-		}
-		return os.WriteFile(filepath.Join(env.WorkDir, "policy.json"), policy, 0o644)
+		return writeFiles(env.WorkDir, policy)
 	}})
+}
+
+// writeFiles writes what the settings of these tests name.
+func writeFiles(dir string, policy []byte) error {
+	return errors.Join(
+		config.WriteKey(filepath.Join(dir, "key.pem"), testkit.Must(config.GenerateKey(attest.Ed25519))),
+		config.WriteSecretFile(filepath.Join(dir, "seed"), []byte("no seed\n")),
+		os.Mkdir(filepath.Join(dir, "work"), 0o711),
+		os.WriteFile(filepath.Join(dir, "policy.json"), policy, 0o644),
+	)
 }

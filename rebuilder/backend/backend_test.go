@@ -2,9 +2,7 @@ package backend_test
 
 import (
 	"bytes"
-	"context"
 	"errors"
-	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -12,31 +10,12 @@ import (
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/test/sandboxtest"
 	"github.com/reprosign/reprosign/rebuilder/backend"
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
 
-// sharedSandbox serves all tests that need none of their own, since opening one runs a probe.
-var sharedSandbox *sandbox.Sandbox
-
-func TestMain(m *testing.M) {
-	dir, err := os.MkdirTemp("", "reprosign-backend-")
-	if err == nil {
-		err = os.Chmod(dir, 0o711)
-	}
-	if err == nil {
-		sharedSandbox, err = sandbox.Open(context.Background(), sandbox.Config{WorkDir: dir, LockDir: filepath.Join(dir, "locks")})
-	}
-	code := 1
-	if err == nil {
-		code = m.Run()
-	}
-	if err := errors.Join(err, os.RemoveAll(dir)); err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		code = 1
-	}
-	os.Exit(code)
-}
+func TestMain(m *testing.M) { os.Exit(sandboxtest.Run(m)) }
 
 // site is an agent that builds one job at a time.
 type site struct {
@@ -51,35 +30,7 @@ type site struct {
 
 func newSite(t *testing.T) *site {
 	t.Helper()
-	return &site{t: t, box: sharedSandbox}
-}
-
-// separateSite has a work directory and uid locks of its own, as the agent of another operator has.
-func separateSite(t *testing.T) *site {
-	t.Helper()
-	cfg := sandbox.Config{WorkDir: publicDir(t), LockDir: publicDir(t)}
-	box, err := sandbox.Open(t.Context(), cfg)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return &site{t: t, box: box}
-}
-
-func publicDir(t *testing.T) string {
-	t.Helper()
-	dir, err := os.MkdirTemp("", "reprosign-backend-") //nolint:usetesting // other users must be able to pass through it
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := os.RemoveAll(dir); err != nil {
-			t.Errorf("left behind: %v", err)
-		}
-	})
-	if err := os.Chmod(dir, 0o755); err != nil {
-		t.Fatal(err)
-	}
-	return dir
+	return &site{t: t, box: sandboxtest.Shared(t)}
 }
 
 // run builds job and returns its report, with the outputs in s.keep.

@@ -7,24 +7,20 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/google/go-cmp/cmp"
-	"golang.org/x/sys/unix"
-
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/attest/packaging"
+	"github.com/reprosign/reprosign/internal/test/sandboxtest"
 	"github.com/reprosign/reprosign/rebuilder/backend"
-	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
 
 // debianSource makes a native source package that needs no build system, and returns its recipe.
 func debianSource(t *testing.T, rules string, fields ...string) (backend.Backend, backend.Job) {
 	t.Helper()
-	dir := publicDir(t)
+	dir := sandboxtest.Dir(t)
 	tree := filepath.Join(dir, "tiny-1.0")
 	for name, content := range map[string]string{
 		"debian/changelog": "tiny (1.0) unstable; urgency=low\n\n  * Test.\n\n -- A Person <person@example.org>  Tue, 14 Nov 2023 22:13:20 +0000\n",
 		"debian/control": "Source: tiny\nSection: misc\nPriority: optional\nMaintainer: A Person <person@example.org>\nStandards-Version: 4.6.2\n" +
-			strings.Join(fields, "\n") + "\n" +
+			"Rules-Requires-Root: binary-targets\n" + strings.Join(fields, "\n") + "\n" +
 			"Package: tiny\nArchitecture: all\nDescription: nothing much\n Nothing at all.\n",
 		"debian/rules":         "#!/usr/bin/make -f\n" + rules,
 		"debian/source/format": "3.0 (native)\n",
@@ -65,28 +61,6 @@ binary binary-indep:
 	dpkg-deb --build debian/tiny ..
 `
 
-func TestADebianSourceBuildsEquallyOnTwoAgents(t *testing.T) {
-	t.Parallel()
-	b, job := debianSource(t, tinyRules)
-	first, second := newSite(t).built(b, job), separateSite(t).built(b, job)
-	if diff := cmp.Diff(first.Artifacts, second.Artifacts); diff != "" {
-		t.Errorf("two agents differ:\n%s", diff)
-	}
-	if len(first.Artifacts) != 1 || first.Artifacts[0].Name != "tiny_1.0_all.deb" || first.Artifacts[0].Kind != packaging.Deb {
-		t.Errorf("artifacts: %v", first.Artifacts)
-	}
-	var names []string
-	for _, e := range first.Evidence {
-		names = append(names, e.Name)
-	}
-	if diff := cmp.Diff([]string{"tiny_1.0_amd64.buildinfo", "tiny_1.0_amd64.changes"}, names); diff != "" {
-		t.Errorf("evidence (-want +got):\n%s", diff)
-	}
-	if first.Environment["dpkg-dev"] == "" {
-		t.Errorf("environment does not name dpkg-dev: %v", first.Environment)
-	}
-}
-
 func TestADebianSourceThatWasNotRequestedNeverRuns(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
@@ -121,30 +95,6 @@ func TestADebianSourceCannotBuildAPackageOfAnother(t *testing.T) {
 	wantContradiction(t, report.Err, "source tiny")
 }
 
-func TestADebianSourceThatFailsToBuildIsBuildFailed(t *testing.T) {
-	t.Parallel()
-	s := newSite(t)
-	b, job := debianSource(t, "build binary clean:\n\techo no such luck; exit 1\n")
-	report := s.run(b, job)
-	wantOutcome(t, report, attest.BuildFailed, "status 2")
-	wantCause(t, report, attest.CauseSource, "")
-	if !strings.Contains(s.log.String(), "no such luck") {
-		t.Errorf("the log does not say why: %s", s.log.String())
-	}
-}
-
-func TestMissingBuildDependenciesAreTheMachinesFault(t *testing.T) {
-	t.Parallel()
-	s := newSite(t)
-	b, job := debianSource(t, tinyRules, "Build-Depends: build-tool-that-nobody-has (>= 3), libnobody-dev | libnothing-dev", "Build-Conflicts: dpkg-dev", "")
-	report := s.run(b, job)
-	wantOutcome(t, report, attest.InfraError, "build dependencies are not installed")
-	wantCause(t, report, attest.CauseDependencies, "install build-tool-that-nobody-has (>= 3) libnobody-dev | libnothing-dev; remove dpkg-dev")
-	if !strings.Contains(s.log.String(), "build-tool-that-nobody-has (>= 3)") {
-		t.Errorf("the log does not list what is missing: %s", s.log.String())
-	}
-}
-
 func TestUnmetDependenciesAreReadInEitherCase(t *testing.T) {
 	t.Parallel()
 	for _, unmet := range []string{"Unmet", "unmet"} {
@@ -154,35 +104,6 @@ func TestUnmetDependenciesAreReadInEitherCase(t *testing.T) {
 			t.Errorf("%s: got %q, want %q", unmet, got, want)
 		}
 	}
-}
-
-func TestASourceThatDoesNotCompileIsBuildFailed(t *testing.T) {
-	t.Parallel()
-	b, job := debianSource(t, "build binary clean:\n\techo 'int main(void) { return x; }' | gcc -xc -o /dev/null -\n")
-	report := newSite(t).run(b, job)
-	wantOutcome(t, report, attest.BuildFailed, "status 2")
-	wantCause(t, report, attest.CauseSource, "")
-}
-
-func TestADebianBuildOnAFullDiskIsTheMachinesFault(t *testing.T) {
-	t.Parallel()
-	if os.Geteuid() != 0 {
-		t.Skip("requires root: an ordinary user cannot mount a small disk")
-	}
-	work := publicDir(t)
-	if err := unix.Mount("tmpfs", work, "tmpfs", 0, "size=4m,mode=711"); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = unix.Unmount(work, unix.MNT_DETACH) })
-	box, err := sandbox.Open(t.Context(), sandbox.Config{WorkDir: work, LockDir: publicDir(t)})
-	if err != nil {
-		t.Fatal(err)
-	}
-	b, job := debianSource(t, "build binary clean:\n\thead -c 9000000 /dev/zero > big || { rm big; exit 1; }\n")
-	s := &site{t: t, box: box}
-	report := s.run(b, job)
-	wantOutcome(t, report, attest.InfraError, "disk-full")
-	wantCause(t, report, attest.CauseDisk, " on "+work)
 }
 
 func TestDebianRecipesAreReadStrictly(t *testing.T) {

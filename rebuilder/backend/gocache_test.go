@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/reprosign/reprosign/internal/test/sandboxtest"
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
 
@@ -21,7 +22,7 @@ func (s *site) warmCache(targets ...string) string {
 	for _, target := range targets {
 		files = append(files, compiledRuntime(s.t, target)...)
 	}
-	cache := publicDir(s.t)
+	cache := sandboxtest.Dir(s.t)
 	s.prepare = func(slot *sandbox.Slot) {
 		dir, err := slot.SharedDir(cache)
 		if err != nil {

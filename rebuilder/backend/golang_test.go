@@ -16,6 +16,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/packaging"
+	"github.com/reprosign/reprosign/internal/test/sandboxtest"
 	"github.com/reprosign/reprosign/rebuilder/backend"
 )
 
@@ -69,7 +70,7 @@ func (p proxy) add(mod, version string, files map[string]string) (content []byte
 // golangJob publishes a program with one dependency, which go.sum pins with depSum unless that is empty.
 func golangJob(t *testing.T, depSum func(right string) string) (backend.GolangConfig, backend.Job) {
 	t.Helper()
-	p := proxy{t, publicDir(t)}
+	p := proxy{t, sandboxtest.Dir(t)}
 	const depMod = "module example.org/dep\n\ngo 1.21\n"
 	_, sum := p.add("example.org/dep", "v1.0.0", map[string]string{"go.mod": depMod, "lib.go": "package dep\n\nconst Word = \"hello\"\n"})
 	goSum := ""
@@ -104,25 +105,20 @@ func goCommand(t *testing.T) string {
 
 func right(sum string) string { return sum }
 
-// The long tests compare builds that compile everything, with a cache and without one.
-func TestAGoModuleBuildsEquallyOnTwoAgents(t *testing.T) {
+func TestAGoModuleIsBuiltFromInputsThatTheReportNames(t *testing.T) {
 	t.Parallel()
 	cfg, job := golangJob(t, right)
-	a, b := cfg, cfg
-	one, two := newSite(t), separateSite(t)
-	a.Cache, b.Cache = one.warmCache("linux/amd64"), two.warmCache("linux/amd64")
-	first, second := one.built(backend.Golang(a), job), two.built(backend.Golang(b), job)
-	if diff := cmp.Diff(first.Artifacts, second.Artifacts); diff != "" {
-		t.Errorf("two agents differ:\n%s", diff)
+	s := newSite(t)
+	cfg.Cache = s.warmCache("linux/amd64")
+	report := s.built(backend.Golang(cfg), job)
+	if len(report.Artifacts) != 1 || report.Artifacts[0].Name != "hello" || report.Artifacts[0].Kind != packaging.Executable {
+		t.Errorf("artifacts: %v", report.Artifacts)
 	}
-	if len(first.Artifacts) != 1 || first.Artifacts[0].Name != "hello" || first.Artifacts[0].Kind != packaging.Executable {
-		t.Errorf("artifacts: %v", first.Artifacts)
-	}
-	if !strings.HasPrefix(first.Environment["go"], "go1.") {
-		t.Errorf("environment does not name the toolchain: %v", first.Environment)
+	if !strings.HasPrefix(report.Environment["go"], "go1.") {
+		t.Errorf("environment does not name the toolchain: %v", report.Environment)
 	}
 	var zips []string
-	for _, in := range first.Inputs {
+	for _, in := range report.Inputs {
 		if strings.HasPrefix(in.Sum, "h1:") {
 			zips = append(zips, in.Name)
 		}
@@ -130,53 +126,6 @@ func TestAGoModuleBuildsEquallyOnTwoAgents(t *testing.T) {
 	if diff := cmp.Diff([]string{"example.org/dep/@v/v1.0.0.zip", "example.org/hello/@v/v1.2.3.zip"}, zips); diff != "" {
 		t.Errorf("modules in the input manifest (-want +got):\n%s", diff)
 	}
-	if diff := cmp.Diff(first.Inputs, second.Inputs); diff != "" {
-		t.Errorf("input manifests differ:\n%s", diff)
-	}
-	// The same agent again, in another slot, with what the first build left in the cache.
-	if again := one.built(backend.Golang(a), job); cmp.Diff(first.Artifacts, again.Artifacts) != "" {
-		t.Error("a warm cache changes the artifact")
-	}
-}
-
-func TestAModuleThatIsNotTheRecipesIsFetchFailed(t *testing.T) {
-	t.Parallel()
-	cfg, job := golangJob(t, right)
-	s := newSite(t)
-	changed := job
-	changed.Recipe.Sources = []attest.Source{job.Recipe.Sources[0]}
-	changed.Recipe.Sources[0].SHA256[0] ^= 1
-	wantOutcome(t, s.run(backend.Golang(cfg), changed), attest.FetchFailed, "not the recipe's")
-
-	cfg.Proxy = "file://" + publicDir(t) // holds nothing
-	wantOutcome(t, s.run(backend.Golang(cfg), job), attest.FetchFailed, "go found no modules")
-}
-
-func TestADependencyMustMatchTheModulesGoSum(t *testing.T) {
-	t.Parallel()
-	s := newSite(t)
-	cfg, job := golangJob(t, func(string) string { return "h1:AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA=" })
-	wantOutcome(t, s.run(backend.Golang(cfg), job), attest.FetchFailed, "of go.sum")
-	cfg, job = golangJob(t, func(string) string { return "" })
-	wantOutcome(t, s.run(backend.Golang(cfg), job), attest.BuildFailed, "does not pin example.org/dep")
-}
-
-// nestedJob is a program in a module below example.org/mono, which go looks into too. go.mod, go.sum and code are the nested
-// module's, with SUM for the sum of the one above it.
-func nestedJob(t *testing.T, version, goMod, goSum, code string) (backend.GolangConfig, backend.Job) {
-	t.Helper()
-	const mod = "example.org/mono/hello"
-	p := proxy{t, publicDir(t)}
-	_, sum := p.add("example.org/mono", version, map[string]string{"go.mod": "module example.org/mono\n\ngo 1.21\n", "lib.go": "package mono\n\nconst Word = \"mono\"\n"})
-	content, _ := p.add(mod, version, map[string]string{
-		"go.mod": "module " + mod + "\n\ngo 1.21\n" + goMod, "go.sum": strings.ReplaceAll(goSum, "SUM", sum), "main.go": "package main\n\n" + code,
-	})
-	job := backend.Job{Source: mod, Version: version, Architecture: "x86_64", Recipe: attest.Recipe{
-		Backend:    "golang",
-		Parameters: map[string]string{"module": mod, "version": version, "packages": mod},
-		Sources:    []attest.Source{{Name: version + ".zip", SHA256: attest.SHA256(content), Size: int64(len(content)), URLs: []string{}}},
-	}}
-	return backend.GolangConfig{Go: goCommand(t), Proxy: "file://" + p.dir, SumDB: "off"}, job
 }
 
 func TestAGoModuleIsRequestedUnderItsOwnNameAndVersion(t *testing.T) {

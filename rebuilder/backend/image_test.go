@@ -1,8 +1,6 @@
 package backend_test
 
 import (
-	"context"
-	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -11,23 +9,18 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/image/imagetest"
 	"github.com/reprosign/reprosign/internal/project"
+	"github.com/reprosign/reprosign/internal/test/sandboxtest"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/rebuilder/backend"
 	"github.com/reprosign/reprosign/rebuilder/roots"
-	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
 
 func newStore(t *testing.T) *roots.Store {
 	t.Helper()
-	dir := publicDir(t)
-	store, err := roots.Open(t.Context(), roots.Config{Dir: dir, Sandbox: sharedSandbox})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := errors.Join(store.Close(), sandbox.RemoveRoot(context.WithoutCancel(t.Context()), filepath.Join(dir, "roots"))); err != nil {
-			t.Error(err)
-		}
-	})
+	sandboxtest.RequireEnvironments(t)
+	store, err := roots.Open(t.Context(), roots.Config{Dir: sandboxtest.Dir(t), Sandbox: sandboxtest.Shared(t)})
+	testkit.Check(t, err)
+	t.Cleanup(func() { testkit.Check(t, store.Close()) })
 	return store
 }
 
@@ -35,7 +28,7 @@ func newStore(t *testing.T) *roots.Store {
 func buildInImage(t *testing.T, store *roots.Store, image, command string) (report backend.Report, output string) {
 	t.Helper()
 	g := hello(t, map[string]string{project.FileName: "image: " + image + "\noutputs: [hello.txt]\ncommand: |\n  " + command})
-	slot, err := sharedSandbox.Acquire(t.Context())
+	slot, err := sandboxtest.Shared(t).Acquire(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -59,21 +52,4 @@ func TestATagIsBuiltWithTheProgramsOfItsImageAndTheVoteNamesIt(t *testing.T) {
 	if env := report.Environment; env["image"] != image || !strings.HasSuffix(image, "@"+env["manifest"]) || env["packages"] != "" {
 		t.Errorf("the environment is %v", env)
 	}
-}
-
-func TestFaultsOfAnImageAreFinalAndThoseOfItsRegistryAreRetried(t *testing.T) {
-	t.Parallel()
-	r, store := imagetest.NewRegistry(t), newStore(t)
-	for cause, image := range map[string]string{
-		"has no /bin/sh":         r.Add(nil),
-		`it is for "linux/mips"`: r.Reference(r.Put(imagetest.ManifestType, r.Manifest("mips", nil))),
-		`"../a" has ".."`:        r.Add(nil, imagetest.Layer(t, imagetest.File("../a", ""))),
-		"make, which the image":  r.Add(nil, imagetest.Busybox(t)),
-	} {
-		report, _ := buildInImage(t, store, image, "make")
-		wantRefusal(t, report, cause)
-	}
-	report, _ := buildInImage(t, store, r.Host+"/builder@sha256:"+strings.Repeat("1", 64), "make")
-	wantOutcome(t, report, attest.FetchFailed, "HTTP status 404")
-	wantCause(t, report, attest.CauseDownload, "the registry has no such image")
 }

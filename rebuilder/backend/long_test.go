@@ -18,10 +18,12 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/packaging"
+	"github.com/reprosign/reprosign/internal/test/sandboxtest"
 	"github.com/reprosign/reprosign/rebuilder/backend"
 )
 
-// These tests take minutes, and most need the network: a Debian mirror and a Go module proxy. Run them with -tags long.
+// These tests take minutes, and most need the network: a Debian mirror and a Go module proxy. Run them with -tags e2e,long.
 
 // TestDistroInfoDataEqualsTheArchives rebuilds a package of this Debian release and compares it with what Debian publishes.
 func TestLongDistroInfoDataEqualsTheArchives(t *testing.T) {
@@ -115,7 +117,7 @@ func TestLongTxtarXBuildsEquallyOnTwoColdAgents(t *testing.T) {
 	}}
 	cfg := backend.GolangConfig{Go: goCommand(t), Proxy: proxy, SumDB: sumDB}
 	first := newSite(t).built(backend.Golang(cfg), job)
-	cfg.Cache = publicDir(t) // one agent has a compile cache, which is still empty
+	cfg.Cache = sandboxtest.Dir(t) // one agent has a compile cache, which is still empty
 	second := separateSite(t).built(backend.Golang(cfg), job)
 	if diff := cmp.Diff(first.Artifacts, second.Artifacts); diff != "" {
 		t.Errorf("two agents differ:\n%s", diff)
@@ -129,7 +131,7 @@ func TestLongAWrappedGoThatDropsTrimpathDiffers(t *testing.T) {
 	s := newSite(t)
 	cfg.Cache = s.warmCache("linux/amd64")
 	good := s.built(backend.Golang(cfg), job)
-	dir := publicDir(t)
+	dir := sandboxtest.Dir(t)
 	wrapper := "#!/bin/bash\nfor a; do shift; [ \"$a\" = -trimpath ] || set -- \"$@\" \"$a\"; done\nexec " + cfg.Go + " \"$@\"\n"
 	if err := os.WriteFile(filepath.Join(dir, "go"), []byte(wrapper), 0o755); err != nil {
 		t.Fatal(err)
@@ -166,4 +168,24 @@ func remoteDigest(t *testing.T, url string) (attest.Digest, int64) {
 		t.Fatalf("%s: %s, %v", url, resp.Status, err)
 	}
 	return attest.Digest(h.Sum(nil)), n
+}
+
+func TestLongEachVersionOfAGoProgramCanHaveAFileNameOfItsOwn(t *testing.T) {
+	t.Parallel()
+	cfg, job := golangJob(t, right)
+	s := newSite(t)
+	cfg.Cache = s.warmCache("linux/amd64", "windows/arm64")
+	for _, c := range []struct{ goos, architecture, want string }{
+		{"", "x86_64", "hello_v1.2.3_linux_amd64"},
+		{"windows", "aarch64", "hello_v1.2.3_windows_arm64.exe"},
+	} {
+		job.Architecture = c.architecture
+		job.Recipe.Parameters["names"] = "versioned"
+		if c.goos != "" {
+			job.Recipe.Parameters["goos"] = c.goos
+		}
+		if got := s.built(backend.Golang(cfg), job).Artifacts; len(got) != 1 || got[0].Name != c.want || got[0].Kind != packaging.Executable {
+			t.Errorf("got %v, want %s", got, c.want)
+		}
+	}
 }

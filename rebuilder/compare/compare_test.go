@@ -15,8 +15,9 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/test/sandboxtest"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/rebuilder/compare"
-	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
 
 const diffoscope = "/usr/bin/diffoscope"
@@ -63,6 +64,7 @@ func (d *desk) OpenFile(_ context.Context, f bus.RepositoryFile) (io.ReadCloser,
 // comparison once, to a worker that is stopped at its first download. A second one has to repeat it.
 func compared(t *testing.T, program string, timeout time.Duration, name string, first, second []byte) *desk {
 	t.Helper()
+	testkit.Require(t, testkit.Namespaces)
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
 	d := &desk{files: map[attest.Digest][]byte{}, done: cancel}
@@ -72,11 +74,9 @@ func compared(t *testing.T, program string, timeout time.Duration, name string, 
 		return f
 	}
 	d.comparison = &bus.Comparison{Release: attest.SHA256([]byte("release")), Number: 1, Try: 1, Name: name, First: file(first), Second: file(second)}
-	dir := publicDir(t)
-	box, err := sandbox.Open(t.Context(), sandbox.Config{WorkDir: dir, LockDir: filepath.Join(dir, "locks"), ReadOnly: []string{filepath.Dir(program)}})
-	if err != nil {
-		t.Fatal(err)
-	}
+	cfg := sandboxtest.Config(sandboxtest.Dir(t))
+	cfg.ReadOnly = []string{filepath.Dir(program)}
+	box := sandboxtest.Open(t, cfg)
 	state := filepath.Join(t.TempDir(), "comparison.json")
 	stopped, stop := context.WithCancel(ctx)
 	defer stop()
@@ -101,28 +101,10 @@ func compared(t *testing.T, program string, timeout time.Duration, name string, 
 	return d
 }
 
-// publicDir is a temporary directory that other users can pass through.
-func publicDir(t *testing.T) string {
-	t.Helper()
-	dir, err := os.MkdirTemp("", "reprosign-compare-") //nolint:usetesting // other users must be able to pass through it
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := os.RemoveAll(dir); err != nil {
-			t.Errorf("left behind: %v", err)
-		}
-	})
-	if err := os.Chmod(dir, 0o711); err != nil {
-		t.Fatal(err)
-	}
-	return dir
-}
-
 // program installs a script in the place of diffoscope.
 func program(t *testing.T, script string) string {
 	t.Helper()
-	file := filepath.Join(publicDir(t), "program")
+	file := filepath.Join(sandboxtest.Dir(t), "program")
 	if err := os.WriteFile(file, []byte("#!/bin/sh\n"+script), 0o755); err != nil {
 		t.Fatal(err)
 	}
@@ -147,23 +129,6 @@ func TestDiffoscopeSaysWhereTwoFilesDiffer(t *testing.T) {
 	wantOutcome(t, d, bus.Compared, "/notes.txt", "-built at noon", "+built at night")
 }
 
-func TestBytesThatWouldMisleadReadersDoNotLeaveTheMachine(t *testing.T) {
-	t.Parallel()
-	for name, program := range map[string]string{
-		"of a file":    diffoscope,
-		"of a program": program(t, `printf '<script>alert(1)</script> \033]0;owned\007\033[2J \377\376\n'; exit 1`),
-	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			d := compared(t, program, 0, "notes.txt", []byte("<script>calm()</script> \u202etext\n"), []byte("<script>alert(1)</script> \u202eevil\n"))
-			wantOutcome(t, d, bus.Compared, "<script>alert(1)</script>")
-			if i := bytes.IndexFunc(d.text, func(r rune) bool { return r < ' ' && r != '\n' && r != '\t' || r == 0x202e || r == 0xfffd }); i >= 0 {
-				t.Errorf("the text holds %q", d.text[i:min(i+20, len(d.text))])
-			}
-		})
-	}
-}
-
 func TestAHugeOutputIsCutAtTheEndOfALine(t *testing.T) {
 	t.Parallel()
 	d := compared(t, program(t, `seq -f "a line %012.0f" 1 `+fmt.Sprint(bus.MaxComparison/10)+`; exit 1`), 0, "a.deb", []byte("a"), []byte("b"))
@@ -172,22 +137,6 @@ func TestAHugeOutputIsCutAtTheEndOfALine(t *testing.T) {
 	last, note := lines[len(lines)-3], lines[len(lines)-2]
 	if len(d.text) > bus.MaxComparison || len(last) != len("a line 000000000001") || !strings.HasPrefix(note, "[The rest") {
 		t.Errorf("%d bytes, which end with %q and %q", len(d.text), last, note)
-	}
-}
-
-func TestAComparisonThatHangsIsEndedAndSaysSo(t *testing.T) {
-	t.Parallel()
-	marker := fmt.Sprint(1_000_000 + os.Getpid()) // as nobody else on the machine sleeps
-	d := compared(t, program(t, `echo begun; sleep `+marker), 5*time.Second, "a.deb", []byte("a"), []byte("b"))
-	wantOutcome(t, d, bus.ComparisonTimeout, "did not end within 5s", "begun")
-	running, err := filepath.Glob("/proc/[0-9]*/cmdline")
-	if err != nil || len(running) == 0 {
-		t.Fatalf("no processes found: %v", err)
-	}
-	for _, file := range running {
-		if line, _ := os.ReadFile(file); bytes.Contains(line, []byte("sleep\x00"+marker)) { // others end meanwhile
-			t.Errorf("a process of it lives on: %s", file)
-		}
 	}
 }
 

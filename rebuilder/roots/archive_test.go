@@ -26,6 +26,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/repoindex"
 	"github.com/reprosign/reprosign/internal/repository"
+	"github.com/reprosign/reprosign/internal/test/sandboxtest"
 	"github.com/reprosign/reprosign/rebuilder/roots"
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
@@ -44,7 +45,7 @@ type archive struct {
 func TestMain(m *testing.M) {
 	// As in reprosign-rebuilder@.service. Builds run as others, and must be able to read what they need.
 	syscall.Umask(0o077)
-	code := m.Run()
+	code := sandboxtest.Run(m)
 	if basic, err := system(); err == nil {
 		_ = os.RemoveAll(basic)
 	}
@@ -58,19 +59,19 @@ var system = sync.OnceValues(func() (string, error) {
 		return "", err
 	}
 	files := []string{"/usr/sbin/start-stop-daemon", "/usr/sbin/ldconfig", "/etc/passwd", "/etc/group"}
+	var programs []string
 	for _, program := range []string{
 		"sh", "bash", "cat", "chmod", "chown", "cp", "diff", "dpkg", "dpkg-deb", "dpkg-query", "dpkg-split", "env", "find", "head", "id", "ln", "ls", "mkdir", "prlimit", "rm", "setpriv", "tar",
 	} {
-		program = "/usr/bin/" + program
-		files = append(files, program)
-		libraries, err := exec.Command("ldd", program).Output()
-		if err != nil {
-			return "", err
-		}
-		for word := range strings.FieldsSeq(string(libraries)) {
-			if strings.HasPrefix(word, "/") {
-				files = append(files, "/usr"+strings.TrimPrefix(word, "/usr"))
-			}
+		programs = append(programs, "/usr/bin/"+program)
+	}
+	libraries, err := exec.Command("ldd", programs...).Output()
+	if err != nil {
+		return "", err
+	}
+	for word := range strings.FieldsSeq(string(libraries)) {
+		if strings.HasPrefix(word, "/") { // a library, or a program and a colon
+			files = append(files, "/usr"+strings.TrimPrefix(strings.TrimSuffix(word, ":"), "/usr"))
 		}
 	}
 	slices.Sort(files)
@@ -231,17 +232,6 @@ func (a *archive) wanted() roots.Wanted {
 	return roots.Wanted{List: a.data, Archives: []policy.Archive{a.rules}}
 }
 
-// only returns a list of the basic system and some more of the archive's packages.
-func (a *archive) only(t *testing.T, names ...string) roots.Wanted {
-	t.Helper()
-	part := &archive{rules: a.rules, list: a.list}
-	part.list.Packages = slices.DeleteFunc(slices.Clone(a.list.Packages), func(p buildenv.Package) bool {
-		return p.Name != "base" && !slices.Contains(names, p.Name)
-	})
-	part.encode(t)
-	return part.wanted()
-}
-
 // open is how stores get the indexes.
 func (a *archive) open(_ context.Context, f buildenv.File) (io.ReadCloser, error) {
 	data, ok := a.indexes[f.SHA256]
@@ -251,35 +241,16 @@ func (a *archive) open(_ context.Context, f buildenv.File) (io.ReadCloser, error
 	return io.NopCloser(bytes.NewReader(data)), nil
 }
 
+// newSandbox returns a sandbox that can install environments.
 func newSandbox(t *testing.T) *sandbox.Sandbox {
 	t.Helper()
-	dir := publicDir(t)
-	box, err := sandbox.Open(t.Context(), sandbox.Config{WorkDir: dir, LockDir: publicDir(t)})
-	if err != nil {
-		t.Fatal(err)
-	}
-	return box
-}
-
-// publicDir is a temporary directory that other users can pass through.
-func publicDir(t *testing.T) string {
-	t.Helper()
-	dir, err := os.MkdirTemp("", "reprosign-roots-") //nolint:usetesting // see above
-	if err := errors.Join(err, os.Chmod(dir, 0o711)); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		// An ordinary user's root directories hold files of subordinate uids.
-		if err := errors.Join(sandbox.RemoveRoot(context.WithoutCancel(t.Context()), filepath.Join(dir, "roots")), os.RemoveAll(dir)); err != nil {
-			t.Error(err)
-		}
-	})
-	return dir
+	sandboxtest.RequireEnvironments(t)
+	return sandboxtest.Shared(t)
 }
 
 func (a *archive) config(t *testing.T, box *sandbox.Sandbox) roots.Config {
 	t.Helper()
-	return roots.Config{Dir: publicDir(t), Sandbox: box, Open: a.open}
+	return roots.Config{Dir: sandboxtest.Dir(t), Sandbox: box, Open: a.open}
 }
 
 func openStore(t *testing.T, c roots.Config) *roots.Store {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/image/imagetest"
+	"github.com/reprosign/reprosign/internal/test/sandboxtest"
 	"github.com/reprosign/reprosign/rebuilder/roots"
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
@@ -42,7 +43,7 @@ func TestAnImageIsUnpackedOnceAndKeptUntilOthersDisplaceIt(t *testing.T) {
 	t.Parallel()
 	registry, box := imagetest.NewRegistry(t), newSandbox(t)
 	first := registry.Add([]string{"PATH=/opt:/bin"}, imagetest.Busybox(t), imagetest.Layer(t, imagetest.File("opt/tool", "#!/bin/sh\necho tool")))
-	config := roots.Config{Dir: publicDir(t), Sandbox: box, Roots: 1}
+	config := roots.Config{Dir: sandboxtest.Dir(t), Sandbox: box, Roots: 1}
 	s := openStore(t, config)
 	wantDownloads := func(when string, want int64) {
 		t.Helper()
@@ -73,7 +74,7 @@ func TestAnImageThatCannotBeUsedLeavesNothingAndSaysWhoseFaultItIs(t *testing.T)
 	t.Parallel()
 	registry, box := imagetest.NewRegistry(t), newSandbox(t)
 	var credentials error
-	config := roots.Config{Dir: publicDir(t), Sandbox: box, RegistryCredentials: func() ([]byte, error) { return []byte(`{"auths":{}}`), credentials }}
+	config := roots.Config{Dir: sandboxtest.Dir(t), Sandbox: box, RegistryCredentials: func() ([]byte, error) { return []byte(`{"auths":{}}`), credentials }}
 	s := openStore(t, config)
 	busybox := imagetest.Busybox(t)
 	for reference, want := range map[string]error{

@@ -48,3 +48,7 @@ func TestAPacmanPackageWithAnUnsafeLinkIsNamed(t *testing.T) {
 		t.Errorf("got %v, want …%s…", err, want)
 	}
 }
+
+func link(name, target string) *tar.Header {
+	return &tar.Header{Typeflag: tar.TypeSymlink, Name: name, Linkname: target}
+}

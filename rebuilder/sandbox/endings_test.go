@@ -13,11 +13,13 @@ import (
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/test/sandboxtest"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
 
 // allLevels adds None, which must end its processes too.
-func allLevels() []attest.Isolation { return append(isolated(), attest.IsolationNone) }
+func allLevels(t *testing.T) []attest.Isolation { return append(isolated(t), attest.IsolationNone) }
 
 // escape starts a script that forks twice, has a session of its own and keeps the log open. It returns when the script has
 // written the file late to the output directory.
@@ -27,7 +29,7 @@ func escape(script string) string {
 
 func TestNoProcessOutlivesTheBuild(t *testing.T) {
 	t.Parallel()
-	for _, level := range allLevels() {
+	for _, level := range allLevels(t) {
 		t.Run(string(level), func(t *testing.T) {
 			s := newSite(t, level)
 			s.output(escape("while :; do echo x > late; done"), s.slot.Path([]sandbox.Mount{{Host: s.out, Inside: "/out"}}, "/out"))
@@ -46,11 +48,12 @@ func TestNoProcessOutlivesTheBuild(t *testing.T) {
 
 func TestATimeoutEndsEveryProcess(t *testing.T) {
 	t.Parallel()
-	for _, level := range allLevels() {
+	for _, level := range allLevels(t) {
 		t.Run(string(level), func(t *testing.T) {
+			t.Parallel()
 			var log string
 			// On a busy machine the time can be over before the script is ready for the signal.
-			for timeout := time.Second; !strings.Contains(log, "ready") && timeout < time.Minute; timeout *= 2 {
+			for timeout := time.Second / 2; !strings.Contains(log, "asked") && timeout < time.Minute; timeout *= 2 {
 				s := newSite(t, level)
 				spec := s.spec(escape("echo x > late; exec sleep 1000")+`; trap 'echo asked; exit 3' TERM; echo ready; while :; do sleep 0.05; done`,
 					s.slot.Path([]sandbox.Mount{{Host: s.out, Inside: "/out"}}, "/out"))
@@ -69,7 +72,7 @@ func TestATimeoutEndsEveryProcess(t *testing.T) {
 
 func TestTheEndOfTheContextIsAnErrorAndEndsTheBuild(t *testing.T) {
 	t.Parallel()
-	for _, level := range allLevels() {
+	for _, level := range allLevels(t) {
 		t.Run(string(level), func(t *testing.T) {
 			s := newSite(t, level)
 			ctx, cancel := context.WithCancel(t.Context())
@@ -106,7 +109,7 @@ func TestALogBombIsCutAndDrained(t *testing.T) {
 
 func TestALogThatCannotBeStoredIsTheAgentsError(t *testing.T) {
 	t.Parallel()
-	s := newSite(t, isolated()[0])
+	s := newSite(t, isolated(t)[0])
 	full := errors.New("disk full")
 	spec := s.spec(`head -c 10000000 /dev/zero`)
 	spec.Log = writerFunc(func([]byte) (int, error) { return 0, full })
@@ -169,10 +172,9 @@ func TestAnExitCodeIsAResultAndASandboxThatCannotStartIsAnError(t *testing.T) {
 
 func TestSlotsNeverShareAUIDAndAreFreedByClose(t *testing.T) {
 	t.Parallel()
-	if os.Geteuid() != 0 {
-		t.Skip("requires root: an ordinary user's builds have no uid of their own")
-	}
+	testkit.Require(t, testkit.Root)
 	cfg := config(t)
+	cfg.UIDBase = sandboxtest.ReserveUIDs(t)
 	cfg.UIDCount = 2
 	box, err := sandbox.Open(t.Context(), cfg)
 	if err != nil {
@@ -201,13 +203,13 @@ func TestSlotsNeverShareAUIDAndAreFreedByClose(t *testing.T) {
 
 func TestOpenRemovesAbandonedBuildsAndNoOthers(t *testing.T) {
 	t.Parallel()
-	s := newSite(t, isolated()[0])
+	s := newSite(t, isolated(t)[0])
 	work := filepath.Dir(filepath.Dir(s.out))
 	abandoned := filepath.Join(work, "build-abandoned")
 	if err := os.MkdirAll(filepath.Join(abandoned, "out"), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := sandbox.Open(t.Context(), sandbox.Config{WorkDir: work, LockDir: publicDir(t), UIDBase: 300_100, UIDCount: 1}); err != nil {
+	if _, err := sandbox.Open(t.Context(), sandboxtest.Config(work)); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := os.Stat(abandoned); err == nil {

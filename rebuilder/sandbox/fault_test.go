@@ -1,7 +1,6 @@
 package sandbox_test
 
 import (
-	"os"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -11,6 +10,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/test/sandboxtest"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
 
@@ -18,7 +19,7 @@ import (
 func smallDisk(t *testing.T, level attest.Isolation, options string) *site {
 	t.Helper()
 	cfg := config(t)
-	cfg.Level, cfg.WorkDir = level, publicDir(t)
+	cfg.Level, cfg.WorkDir = level, sandboxtest.Dir(t)
 	if err := unix.Mount("tmpfs", cfg.WorkDir, "tmpfs", 0, "mode=711,"+options); err != nil {
 		t.Fatal(err)
 	}
@@ -43,10 +44,8 @@ func (s *site) wantFault(result sandbox.Result, cause attest.Cause, remedy strin
 
 func TestAFullDiskIsTheMachinesFaultAlsoWhenTheBuildHasCleanedUp(t *testing.T) {
 	t.Parallel()
-	if os.Geteuid() != 0 {
-		t.Skip("requires root: an ordinary user cannot mount a small disk")
-	}
-	for _, level := range isolated() {
+	testkit.Require(t, testkit.Mount)
+	for _, level := range isolated(t) {
 		for what, c := range map[string]struct{ options, script string }{
 			"full":             {"size=4m", `head -c 9000000 /dev/zero > big 2>/dev/null`},
 			"cleaned up":       {"size=4m", `head -c 9000000 /dev/zero > big || { rm big; exit 1; }`},
@@ -55,6 +54,7 @@ func TestAFullDiskIsTheMachinesFaultAlsoWhenTheBuildHasCleanedUp(t *testing.T) {
 			"passed over":      {"size=4m", `head -c 9000000 /dev/zero > big 2>/dev/null; sleep 0.5; rm big; echo x > artifact`},
 		} {
 			t.Run(string(level)+" "+what, func(t *testing.T) {
+				t.Parallel()
 				s := smallDisk(t, level, c.options)
 				result := s.run(t.Context(), s.spec(`cd "$1";`+c.script, s.slot.Path([]sandbox.Mount{{Host: s.out, Inside: "/out"}}, "/out")))
 				s.wantFault(result, attest.CauseDisk, "free space")
@@ -99,9 +99,7 @@ func TestWhatASourceDoesWrongIsNoFaultOfTheMachine(t *testing.T) {
 
 func TestAProcessThatIsKilledFromOutsideIsNoFaultOfTheSource(t *testing.T) {
 	t.Parallel()
-	if os.Geteuid() != 0 {
-		t.Skip("requires root: processes have other numbers inside of namespaces")
-	}
+	testkit.Require(t, testkit.Root)
 	for what, script := range map[string]string{
 		"the whole command": `echo $$; exec sleep 1000`,
 		"a part of it":      `printf 'all:\n\t@echo $$$$; exec sleep 1000\n' | make -f -`,

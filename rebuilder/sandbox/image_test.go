@@ -1,7 +1,6 @@
 package sandbox_test
 
 import (
-	"context"
 	"errors"
 	"os"
 	"os/exec"
@@ -10,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/test/sandboxtest"
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
 
@@ -20,12 +20,7 @@ const withBusybox = `mkdir bin; cp /bin/busybox bin; for p in sh cat id stat tou
 // newImage prepares the image that a script makes in its working directory.
 func newImage(t *testing.T, s *site, script string, args ...string) (string, error) {
 	t.Helper()
-	dir := filepath.Join(publicDir(t), "image")
-	t.Cleanup(func() {
-		if err := sandbox.RemoveRoot(context.WithoutCancel(t.Context()), dir); err != nil {
-			t.Error(err)
-		}
-	})
+	dir := filepath.Join(sandboxtest.Dir(t), "image")
 	script = `umask 022; mkdir "$0"; cd "$0"; ` + script
 	if out, err := exec.CommandContext(t.Context(), "/bin/sh", append([]string{"-ec", script, dir}, args...)...).CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
@@ -47,6 +42,7 @@ func (s *site) inImage(t *testing.T, image, script string, args ...string) sandb
 // atEachLevelWithImages runs test at the levels with namespaces. Each must print the same.
 func atEachLevelWithImages(t *testing.T, test func(t *testing.T, s *site)) {
 	t.Helper()
+	sandboxtest.RequireEnvironments(t)
 	atEachLevel(t, func(t *testing.T, s *site) {
 		if s.slot.Level() != attest.IsolationUID {
 			test(t, s)
@@ -126,7 +122,7 @@ func TestAnImageWithoutAShellThatRunsIsNamedAsTheCause(t *testing.T) {
 func TestAnImageWhoseLayoutLeadsToTheHostIsRefused(t *testing.T) {
 	t.Parallel()
 	atEachLevelWithImages(t, func(t *testing.T, s *site) {
-		outside := publicDir(t)
+		outside := sandboxtest.Dir(t)
 		for _, image := range []string{`ln -s "$1" etc`, `ln -s "$1" var`, "touch $(seq 257)"} {
 			if _, err := newImage(t, s, image, outside); !errors.Is(err, sandbox.ErrLayout) {
 				t.Errorf("%s: %v", image, err)

@@ -13,12 +13,14 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/test/sandboxtest"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
 
 func TestABuildCannotReadTheAgentsKey(t *testing.T) {
 	t.Parallel()
-	key := filepath.Join(publicDir(t), "key")
+	key := filepath.Join(sandboxtest.Dir(t), "key")
 	if err := os.WriteFile(key, []byte("PRIVATE"), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -68,7 +70,7 @@ func TestABuildCannotSeeTheAgentsProcess(t *testing.T) {
 
 func TestABuildCannotWriteOutsideItsMounts(t *testing.T) {
 	t.Parallel()
-	outside := publicDir(t)
+	outside := sandboxtest.Dir(t)
 	atEachLevel(t, func(t *testing.T, s *site) {
 		got := s.output(`for d in / /etc /usr /usr/bin /dev /var/lib "$1" "$2"; do ( : > "$d/written" ) 2>/dev/null && echo "$d"; done; true`,
 			outside, filepath.Dir(s.out))
@@ -102,6 +104,7 @@ func TestTwoBuildsCannotReadEachOther(t *testing.T) {
 
 func TestABuildHasNoNetworkAndAFetchHas(t *testing.T) {
 	t.Parallel()
+	testkit.Require(t, testkit.Namespaces)
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -109,7 +112,7 @@ func TestABuildHasNoNetworkAndAFetchHas(t *testing.T) {
 	defer listener.Close()
 	port := strconv.Itoa(listener.Addr().(*net.TCPAddr).Port)
 	const connect = `(exec 9<>"/dev/tcp/127.0.0.1/$1") 2>/dev/null && echo connected; true`
-	for _, level := range isolated() {
+	for _, level := range isolated(t) {
 		if level == attest.IsolationUID {
 			continue // promises nothing about the network
 		}
@@ -156,7 +159,8 @@ func TestABuildGetsTheFixedEnvironmentAndNoOther(t *testing.T) {
 
 func TestNamespacesGiveTheSameWorldEverywhere(t *testing.T) {
 	t.Parallel()
-	for _, level := range isolated() {
+	testkit.Require(t, testkit.Namespaces)
+	for _, level := range isolated(t) {
 		if level == attest.IsolationUID {
 			continue
 		}
@@ -178,7 +182,7 @@ func TestNamespacesGiveTheSameWorldEverywhere(t *testing.T) {
 
 func TestTheLoaderIsNotConfigurableByABuildsEnvironment(t *testing.T) {
 	t.Parallel()
-	s := newSite(t, isolated()[0])
+	s := newSite(t, isolated(t)[0])
 	spec := s.spec("true")
 	spec.Env = map[string]string{"LD_PRELOAD": "/out/x.so"}
 	if _, err := s.slot.Run(t.Context(), spec); err == nil {

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/test/sandboxtest"
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
 
@@ -34,15 +35,10 @@ var systemFiles = sync.OnceValues(func() ([]string, error) {
 // newRoot installs a system of a few programs into a new root directory, as its root.
 func newRoot(t *testing.T, s *site) string {
 	t.Helper()
-	root := filepath.Join(publicDir(t), "root")
+	root := filepath.Join(sandboxtest.Dir(t), "root")
 	if err := os.Mkdir(root, 0o755); err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() {
-		if err := sandbox.RemoveRoot(context.WithoutCancel(t.Context()), root); err != nil {
-			t.Error(err)
-		}
-	})
 	files, err := systemFiles()
 	if err != nil {
 		t.Fatal(err)
@@ -83,6 +79,7 @@ func (s *site) inRoot(root, script string, args ...string) sandbox.Spec {
 // atEachLevelWithRoots runs test at every level at which builds can have a root directory.
 func atEachLevelWithRoots(t *testing.T, test func(t *testing.T, s *site, root string)) {
 	t.Helper()
+	sandboxtest.RequireEnvironments(t)
 	atEachLevel(t, func(t *testing.T, s *site) {
 		if s.slot.Level() == attest.IsolationUID {
 			if _, err := s.slot.Run(t.Context(), s.inRoot("/", "true")); !errors.Is(err, sandbox.ErrNoRoots) {

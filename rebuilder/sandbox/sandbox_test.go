@@ -7,64 +7,26 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/test/sandboxtest"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
 
-// nobody is the uid the tests take to be an ordinary user's agent.
-const nobody = 65534
-
-// isolated lists the levels that must work for an agent with the tests' uid.
-func isolated() []attest.Isolation {
-	if os.Geteuid() == 0 {
+// isolated lists the levels that must work with the privileges of the tests, strongest first.
+func isolated(t *testing.T) []attest.Isolation {
+	t.Helper()
+	sandboxtest.RequireIsolation(t)
+	switch {
+	case testkit.Mount.Granted():
 		return []attest.Isolation{attest.IsolationBwrap, attest.IsolationUID}
+	case testkit.Root.Granted():
+		return []attest.Isolation{attest.IsolationUID}
 	}
 	return []attest.Isolation{attest.IsolationUserns}
-}
-
-// TestPromisesHoldForAnUnprivilegedAgent runs every other test of this package again as an ordinary user.
-func TestPromisesHoldForAnUnprivilegedAgent(t *testing.T) {
-	t.Parallel()
-	if os.Geteuid() != 0 {
-		t.Skip("requires root, to change the user; the other tests of this run are those of an ordinary user")
-	}
-	dir := publicDir(t)
-	binary := filepath.Join(dir, "sandbox.test")
-	copyFile(t, os.Args[0], binary)
-	// Subordinate ids, which installing packages takes, are a setting of the machine. This one is for the tests alone.
-	ids := filepath.Join(dir, "ids")
-	if err := os.WriteFile(ids, []byte("nobody:100000:65536\n"), 0o644); err != nil {
-		t.Fatal(err)
-	}
-	const asNobodyWithIDs = `mount --bind "$1" /etc/subuid && mount --bind "$1" /etc/subgid && shift && exec setpriv --reuid nobody --regid nogroup --clear-groups "$@"`
-	asNobody := func(args ...string) *exec.Cmd {
-		cmd := exec.CommandContext(t.Context(), "/usr/bin/unshare", append([]string{"--mount", "/bin/sh", "-c", asNobodyWithIDs, "sh", ids}, args...)...)
-		cmd.Dir = dir
-		cmd.Env = []string{"PATH=/usr/bin:/bin", "TMPDIR=" + dir}
-		return cmd
-	}
-	if err := os.Chown(dir, nobody, nobody); err != nil {
-		t.Fatal(err)
-	}
-	run := "-test.run=."
-	said, refused := asNobody("/usr/bin/unshare", "-Ur", "/bin/true").CombinedOutput()
-	if refused != nil {
-		run = "-test.run=^TestProbeNamesWhatTheKernelRefuses$"
-	}
-	out, err := asNobody(binary, run, "-test.count=1", "-test.v").CombinedOutput()
-	if err != nil {
-		t.Errorf("as nobody: %v\n%s", err, out)
-	}
-	if !bytes.Contains(out, []byte("--- PASS")) {
-		t.Errorf("no test ran as nobody:\n%s", out)
-	}
-	if refused != nil {
-		t.Skipf("only the probe was tested: this kernel refuses user namespaces: %s", said)
-	}
 }
 
 func TestProbeNamesWhatTheKernelRefuses(t *testing.T) {
@@ -73,16 +35,18 @@ func TestProbeNamesWhatTheKernelRefuses(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if report.Level == attest.IsolationNone && report.Err() == nil {
-		t.Error("no level works and no reason is given")
+	granted := testkit.Namespaces.Granted()
+	if report.Level.AtLeast(attest.IsolationUserns) != granted {
+		t.Errorf("unshare creates namespaces: %v; the probe found %v (%v)", granted, report.Level, report.Err())
 	}
-	if unshare := exec.CommandContext(t.Context(), "/usr/bin/unshare", "-Urpfn", "/bin/true").Run(); (unshare == nil) != report.Level.AtLeast(attest.IsolationUserns) {
-		t.Errorf("namespaces: unshare says %v, probe found %v (%v)", unshare, report.Level, report.Err())
+	if cause := report.Cause(); (cause == "") != granted || (report.Advice() == "") != granted || strings.Contains(cause, "\n") {
+		t.Errorf("level %v has the cause %q and the advice %q", report.Level, cause, report.Advice())
 	}
 }
 
 func TestProbeRefusesALevelThatLetsABuildReadASecret(t *testing.T) {
 	t.Parallel()
+	sandboxtest.RequireIsolation(t)
 	cfg := config(t)
 	// Everybody may read /usr, so naming it a secret makes every level break its promise.
 	cfg.Secrets = []string{"/usr/bin/env"}
@@ -118,7 +82,7 @@ func TestLevelNoneIsRefusedUnlessInsecureIsNamed(t *testing.T) {
 func TestBuildReachesAToolchainBelowTmp(t *testing.T) {
 	t.Parallel()
 	atEachLevel(t, func(t *testing.T, s *site) {
-		tools := filepath.Join(publicDir(t), "tools")
+		tools := filepath.Join(sandboxtest.Dir(t), "tools")
 		if err := os.Mkdir(tools, 0o755); err != nil {
 			t.Fatal(err)
 		}
@@ -132,33 +96,9 @@ func TestBuildReachesAToolchainBelowTmp(t *testing.T) {
 	})
 }
 
-// configs counts the calls of config.
-var configs atomic.Uint32
-
-// config gives a range of uids that no other test has, of this run or of another.
 func config(t *testing.T) sandbox.Config {
 	t.Helper()
-	const count, perRun = 4, 1024
-	base := 1<<29 + uint32(os.Getpid()%500_000)*perRun + configs.Add(1)*count%perRun
-	return sandbox.Config{WorkDir: publicDir(t), LockDir: publicDir(t), UIDBase: base, UIDCount: count}
-}
-
-// publicDir is a temporary directory that other users can pass through.
-func publicDir(t *testing.T) string {
-	t.Helper()
-	dir, err := os.MkdirTemp("", "reprosign-sandbox-") //nolint:usetesting // other users must be able to pass through it
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := os.RemoveAll(dir); err != nil {
-			t.Errorf("left behind: %v", err)
-		}
-	})
-	if err := os.Chmod(dir, 0o711); err != nil {
-		t.Fatal(err)
-	}
-	return dir
+	return sandboxtest.Config(sandboxtest.Dir(t))
 }
 
 // copyFile leaves the writing to another process. A program cannot be run while it is open for
@@ -181,19 +121,14 @@ type site struct {
 
 // atEachLevel runs test at every level that promises isolation to an agent with this uid.
 func atEachLevel(t *testing.T, test func(t *testing.T, s *site)) {
-	for _, level := range isolated() {
+	for _, level := range isolated(t) {
 		t.Run(string(level), func(t *testing.T) { test(t, newSite(t, level)) })
 	}
 }
 
 func newSite(t *testing.T, level attest.Isolation) *site {
 	t.Helper()
-	cfg := config(t)
-	cfg.Level, cfg.Insecure = level, level == attest.IsolationNone
-	box, err := sandbox.Open(t.Context(), cfg)
-	if err != nil {
-		t.Fatal(err)
-	}
+	box := testkit.Must(sandbox.WithoutProbe(config(t), level))
 	box.MeasureDiskEvery(50 * time.Millisecond)
 	return enter(t, box)
 }

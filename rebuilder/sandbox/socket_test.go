@@ -8,13 +8,14 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/sshagent/sshagenttest"
+	"github.com/reprosign/reprosign/internal/test/sandboxtest"
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
 
 func TestABuildCannotReachTheSSHAgent(t *testing.T) {
 	agent := sshagenttest.New(t)
 	t.Setenv("SSH_AUTH_SOCK", agent.Socket)
-	for _, level := range isolated() {
+	for _, level := range isolated(t) {
 		cfg := config(t)
 		cfg.Level, cfg.Sockets = level, []string{agent.Socket}
 		box, err := sandbox.Open(t.Context(), cfg)
@@ -30,12 +31,12 @@ func TestABuildCannotReachTheSSHAgent(t *testing.T) {
 
 func TestALevelThatLetsABuildReachASocketIsRefused(t *testing.T) {
 	t.Parallel()
-	open, link := publicDir(t), filepath.Join(t.TempDir(), "link")
+	open, link := sandboxtest.Dir(t), filepath.Join(t.TempDir(), "link")
 	missing := filepath.Join(open, "later", "socket") // as while its agent is restarted
 	if err := os.Symlink(filepath.Dir(missing), link); err != nil {
 		t.Fatal(err)
 	}
-	for _, level := range append(isolated(), attest.IsolationNone) {
+	for _, level := range append(isolated(t), attest.IsolationNone) {
 		for _, socket := range []string{missing, filepath.Join(link, "socket"), "@abstract"} {
 			cfg := config(t)
 			cfg.Level, cfg.Insecure, cfg.ReadOnly, cfg.Sockets = level, true, []string{open}, []string{socket}
@@ -48,8 +49,8 @@ func TestALevelThatLetsABuildReachASocketIsRefused(t *testing.T) {
 
 func TestNoCommandRunsOnceASocketCanBeReached(t *testing.T) {
 	t.Parallel()
-	for _, level := range isolated() {
-		dir := publicDir(t)
+	for _, level := range isolated(t) {
+		dir := sandboxtest.Dir(t)
 		if err := os.Chmod(dir, 0o700); err != nil {
 			t.Fatal(err)
 		}

@@ -14,6 +14,8 @@ import (
 	"testing"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/test/sandboxtest"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
 
@@ -101,45 +103,6 @@ func (a *agent) line(t *testing.T) string {
 	return strings.TrimSpace(line)
 }
 
-// finish lets the build end, which must be alive.
-func (a *agent) finish(t *testing.T) {
-	t.Helper()
-	if _, err := io.WriteString(a.in, "\n"); err != nil {
-		t.Fatal(err)
-	}
-	if got := a.line(t); got != "done" {
-		t.Errorf("the build said %q", got)
-	}
-	if err := a.cmd.Wait(); err != nil {
-		t.Error(err)
-	}
-}
-
-func TestAgentsOfOneHostWithDefaultSettingsLeaveEachOthersBuildsAlone(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("requires root: an ordinary user's builds have no uid of their own")
-	}
-	for _, level := range isolated() {
-		for what, locks := range map[string][2]string{
-			"with one directory of locks": func() [2]string { d := publicDir(t); return [2]string{d, d} }(),
-			"with nothing in common":      {publicDir(t), publicDir(t)},
-		} {
-			t.Run(string(level)+" "+what, func(t *testing.T) {
-				first := startAgent(t, level, publicDir(t), locks[0])
-				second := startAgent(t, level, publicDir(t), locks[1])
-				if first.uid == second.uid {
-					t.Errorf("two builds run as uid %s", first.uid)
-				}
-				// Each ends what is left of its own build while the other's still runs.
-				second.finish(t)
-				third := startAgent(t, level, publicDir(t), locks[1])
-				first.finish(t)
-				third.finish(t)
-			})
-		}
-	}
-}
-
 // running returns the pids of the living processes of a uid.
 func running(t *testing.T, uid string) []string {
 	t.Helper()
@@ -148,17 +111,16 @@ func running(t *testing.T, uid string) []string {
 }
 
 func TestAnAgentEndsWhatItsPredecessorLeftRunningAndNothingElse(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("requires root: an ordinary user's builds have no uid of their own")
-	}
-	work, locks := publicDir(t), publicDir(t)
+	testkit.Require(t, testkit.Root)
+	work, locks := sandboxtest.Dir(t), sandboxtest.Dir(t)
 	dead := startAgent(t, attest.IsolationUID, work, locks)
 	build := running(t, dead.uid) // afterwards another test's build may get this uid
 	if len(build) == 0 {
 		t.Fatal("the build has no process")
 	}
+	uid := sandboxtest.ReserveUIDs(t)
 	stranger := exec.CommandContext(t.Context(), "/bin/sleep", "1000")
-	stranger.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: 300_001, Gid: 300_001}}
+	stranger.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: uid, Gid: uid}}
 	if err := stranger.Start(); err != nil {
 		t.Fatal(err)
 	}
@@ -167,7 +129,7 @@ func TestAnAgentEndsWhatItsPredecessorLeftRunningAndNothingElse(t *testing.T) {
 	}
 	_ = dead.cmd.Wait()
 
-	box, err := sandbox.Open(t.Context(), sandbox.Config{Level: attest.IsolationUID, WorkDir: work, LockDir: locks, UIDBase: 300_001, UIDCount: 2})
+	box, err := sandbox.Open(t.Context(), sandbox.Config{Level: attest.IsolationUID, WorkDir: work, LockDir: locks, UIDBase: uid, UIDCount: 2})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,4 +1,4 @@
-//go:build long
+//go:build e2e
 
 package roots_test
 
@@ -13,10 +13,11 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/internal/archive/pacmantest"
+	"github.com/reprosign/reprosign/internal/test/sandboxtest"
 	"github.com/reprosign/reprosign/rebuilder/roots"
 )
 
-func TestLongPacmansPackagesAreInstalledByTheirOwnPacman(t *testing.T) {
+func TestE2EPacmansPackagesAreInstalledByTheirOwnPacman(t *testing.T) {
 	t.Parallel()
 	repository := pacmantest.New(t, t.TempDir())
 	installed := repository.System("bash", "coreutils", "dash", "findutils", "pacman-package-manager", "util-linux")
@@ -30,19 +31,19 @@ func TestLongPacmansPackagesAreInstalledByTheirOwnPacman(t *testing.T) {
 	a := servePacman(t, repository, installed)
 	box, list := newSandbox(t), a.list
 	t.Run("unless they are too large", func(t *testing.T) {
-		wantTooLarge(t, refusal(t, a, roots.Config{Dir: publicDir(t), Sandbox: box, RootBytes: 1000}), list.Packages[0].String()+": with it")
+		wantTooLarge(t, refusal(t, a, roots.Config{Dir: sandboxtest.Dir(t), Sandbox: box, RootBytes: 1000}), list.Packages[0].String()+": with it")
 	})
 	t.Run("and none is kept if one is gone", func(t *testing.T) {
 		gone := &archive{rules: a.rules, list: list}
 		gone.list.Packages = slices.Clone(list.Packages)
 		gone.list.Packages[len(list.Packages)-1].Path = "gone"
 		gone.encode(t)
-		config := roots.Config{Dir: publicDir(t), Sandbox: box}
+		config := roots.Config{Dir: sandboxtest.Dir(t), Sandbox: box}
 		if err, left := refusal(t, gone, config), namesIn(t, config.Dir, "packages"); !errors.Is(err, roots.ErrFetch) || left != nil {
 			t.Errorf("got %v, left behind: %q", err, left)
 		}
 	})
-	dir := publicDir(t)
+	dir := sandboxtest.Dir(t)
 	store := openStore(t, roots.Config{Dir: dir, Sandbox: box})
 	said := build(t, box, store, a, "cat /etc/installed-by-script; stat -c '%U %a' /usr/bin /usr/bin/bash; pacman -Q")
 	const want = "filesystem\nroot 755\nroot 755\n"

@@ -1,8 +1,9 @@
+//go:build e2e
+
 package rebuilder_test
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -18,6 +19,8 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/config"
+	"github.com/reprosign/reprosign/internal/test/sandboxtest"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/rebuilder"
 	"github.com/reprosign/reprosign/rebuilder/backend"
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
@@ -26,6 +29,12 @@ import (
 // doomedVariable names the order of an agent that kills itself: the test binary
 // runs again as that agent.
 const doomedVariable = "REPROSIGN_TEST_DOOMED_AGENT"
+
+func init() {
+	if file := os.Getenv(doomedVariable); file != "" {
+		runDoomed(file)
+	}
+}
 
 // point is where an agent dies.
 type point string
@@ -42,7 +51,6 @@ const (
 type doom struct {
 	Point                        point
 	URL, Seed, Trust, Spool, Box string
-	UIDBase                      uint32
 }
 
 // runDoomed is the life of a doomed agent. It ends by SIGKILL, like a machine
@@ -78,7 +86,7 @@ func (d doom) live() error {
 	if err != nil {
 		return err
 	}
-	box, err := sandbox.Open(ctx, sandboxConfig(d.Box, d.UIDBase))
+	box, err := sandbox.Open(ctx, sandboxtest.Config(d.Box))
 	if err != nil {
 		return err
 	}
@@ -141,10 +149,11 @@ var _ io.Writer = writerFunc(nil)
 // kill runs an agent on the spool until it dies at a point, with o in hand.
 func (h *house) kill(t *testing.T, at point, spool string) {
 	t.Helper()
+	sandboxtest.RequireIsolation(t)
 	dir := t.TempDir()
 	d := doom{
 		Point: at, URL: h.url, Seed: h.seeds[bus.Identity{Role: bus.RoleRebuilder, Name: name}],
-		Trust: filepath.Join(dir, "policy"), Spool: spool, Box: publicDir(t), UIDBase: uidRange(),
+		Trust: filepath.Join(dir, "policy"), Spool: spool, Box: sandboxtest.Dir(t),
 	}
 	trust, err := h.Envelope.Encode()
 	if err != nil {
@@ -171,10 +180,13 @@ func (h *house) kill(t *testing.T, at point, spool string) {
 	if !ok || !status.Signaled() || status.Signal() != syscall.SIGKILL {
 		t.Fatalf("the agent did not die as it should: %v\n%s", cmd.ProcessState, out)
 	}
+	if at == whileBuild {
+		sandboxtest.Open(t, sandboxtest.Config(d.Box)) // ends the build, which at level uid outlives its agent
+	}
 }
 
 // Each build gives another set (quick), so that a second vote would be seen.
-func TestACrashAtAnyPointLeadsToOneVoteThatIsNeverLost(t *testing.T) {
+func TestE2EACrashAtAnyPointLeadsToOneVoteThatIsNeverLost(t *testing.T) {
 	t.Parallel()
 	for at, want := range map[point]struct {
 		builds int // by the agent after the crash
@@ -202,7 +214,7 @@ func TestACrashAtAnyPointLeadsToOneVoteThatIsNeverLost(t *testing.T) {
 			p.line.handled = func(bus.TaskMessage) { handled <- struct{}{} }
 			p.start(t)
 			var votes []attest.Rebuild
-			eventually(t, "vote after the crash", func() bool {
+			testkit.Eventually(t, "vote after the crash", func() bool {
 				votes = h.outcomes(t, o, attest.Built)
 				return len(votes) > want.before
 			})
@@ -224,12 +236,12 @@ func TestACrashAtAnyPointLeadsToOneVoteThatIsNeverLost(t *testing.T) {
 			}
 
 			h.push(t, h.receipt(t, digest(t, votes[0])))
-			eventually(t, "end of the duty", func() bool { return len(p.Spool.Pending(0)) == 0 && p.has(o, "receipt.json") })
+			testkit.Eventually(t, "end of the duty", func() bool { return len(p.Spool.Pending(0)) == 0 && p.has(o, "receipt.json") })
 		})
 	}
 }
 
-func TestAnInterruptedReleaseIsReportedOnceHoweverOftenTheAgentRestarts(t *testing.T) {
+func TestE2EAnInterruptedReleaseIsReportedOnceHoweverOftenTheAgentRestarts(t *testing.T) {
 	t.Parallel()
 	h := newHouse(t, nil)
 	spool := filepath.Join(t.TempDir(), "spool")
@@ -238,7 +250,7 @@ func TestAnInterruptedReleaseIsReportedOnceHoweverOftenTheAgentRestarts(t *testi
 	for range 3 {
 		p := h.partyOf(t, spool).start(t)
 		seen := len(h.statements(t, o.release))
-		eventually(t, "statement after a restart", func() bool { return len(h.statements(t, o.release)) > seen })
+		testkit.Eventually(t, "statement after a restart", func() bool { return len(h.statements(t, o.release)) > seen })
 		p.stop()
 	}
 	all := h.statements(t, o.release)
@@ -249,7 +261,7 @@ func TestAnInterruptedReleaseIsReportedOnceHoweverOftenTheAgentRestarts(t *testi
 	}
 }
 
-func TestATaskThatAnotherAgentDroppedIsBuilt(t *testing.T) {
+func TestE2EATaskThatAnotherAgentDroppedIsBuilt(t *testing.T) {
 	t.Parallel()
 	h := newHouse(t, nil)
 	o := h.sent(t)
@@ -266,27 +278,8 @@ func TestATaskThatAnotherAgentDroppedIsBuilt(t *testing.T) {
 
 	// The one that had begun it says so all the same, though no task reminds it.
 	h.partyOf(t, crashed).start(t)
-	eventually(t, "report of the crashed agent", func() bool { return len(h.statements(t, o.release)) == 2 })
+	testkit.Eventually(t, "report of the crashed agent", func() bool { return len(h.statements(t, o.release)) == 2 })
 	if r := h.statements(t, o.release)[1]; r.Outcome != attest.InfraError {
 		t.Errorf("got %s, want infra-error", r.Outcome)
 	}
-}
-
-// The spool is as agents left it that never repeated a build.
-func TestABuildThatWasInterruptedIsReportedAndDoneAgain(t *testing.T) {
-	t.Parallel()
-	h := newHouse(t, nil)
-	p := h.party(t)
-	o := h.order(t)
-	left := open(t, p.spool)
-	if err := errors.Join(left.Start(o.release, o.Task), left.Close()); err != nil {
-		t.Fatal(err)
-	}
-	p.Retry = moment
-	p.start(t)
-	if r := h.statement(t, o); r.Outcome != attest.InfraError || r.Cause() != attest.CauseRestart || r.Again().IsZero() {
-		t.Errorf("got %s %v", r.Outcome, r.Environment)
-	}
-	h.send(t, o)
-	eventually(t, "vote", func() bool { return len(h.outcomes(t, o, attest.Built)) == 1 })
 }

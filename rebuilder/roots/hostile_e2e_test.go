@@ -1,3 +1,5 @@
+//go:build e2e
+
 package roots_test
 
 import (
@@ -13,6 +15,7 @@ import (
 	"testing"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/test/sandboxtest"
 	"github.com/reprosign/reprosign/rebuilder/roots"
 )
 
@@ -49,27 +52,10 @@ func rawDeb(t *testing.T, fields string, files ...*tar.Header) string {
 	return name
 }
 
-func link(name, target string) *tar.Header {
-	return &tar.Header{Typeflag: tar.TypeSymlink, Name: name, Linkname: target}
-}
-
-// refusal returns why a store makes no root directory of an archive's packages.
-func refusal(t *testing.T, a *archive, c roots.Config) error {
-	t.Helper()
-	_, err := openStore(t, c).Root(t.Context(), a.wanted(), io.Discard)
-	if err == nil {
-		t.Fatal("the packages were installed")
-	}
-	if left := namesIn(t, c.Dir, "roots"); left != nil {
-		t.Errorf("left behind: %q", left)
-	}
-	return err
-}
-
-func TestNoPackageReachesFilesOutsideItsRoot(t *testing.T) {
+func TestE2ENoPackageReachesFilesOutsideItsRoot(t *testing.T) {
 	t.Parallel()
 	const essential = "Essential: yes\n"
-	box, host := newSandbox(t), publicDir(t)
+	box, host := newSandbox(t), sandboxtest.Dir(t)
 	key := filepath.Join(host, "key")
 	if err := errors.Join(os.Chmod(host, 0o777), os.WriteFile(key, []byte("secret"), 0o600)); err != nil {
 		t.Fatal(err)
@@ -116,7 +102,7 @@ func wantTooLarge(t *testing.T, err error, want string) {
 	}
 }
 
-func TestAPackageThatFillsTheDiskIsNamed(t *testing.T) {
+func TestE2EAPackageThatFillsTheDiskIsNamed(t *testing.T) {
 	t.Parallel()
 	box := newSandbox(t)
 	for name, huge := range map[string]content{

@@ -1,3 +1,5 @@
+//go:build e2e
+
 package roots_test
 
 import (
@@ -16,6 +18,7 @@ import (
 	"testing"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/buildenv"
 	"github.com/reprosign/reprosign/rebuilder/roots"
 )
 
@@ -62,7 +65,7 @@ func without(lines, others []string) []string {
 	return slices.DeleteFunc(slices.Clone(lines), func(l string) bool { return slices.Contains(others, l) })
 }
 
-func TestARootIsTheSameWhateverWasInstalledBefore(t *testing.T) {
+func TestE2EARootIsTheSameWhateverWasInstalledBefore(t *testing.T) {
 	t.Parallel()
 	a := newArchive(t, map[string]content{
 		"build-essential": {"control": "Depends: compiler\n"},
@@ -96,7 +99,7 @@ func TestARootIsTheSameWhateverWasInstalledBefore(t *testing.T) {
 	}
 }
 
-func TestABaseStaysAsLongAsARootThatWasMadeFromIt(t *testing.T) {
+func TestE2EABaseStaysAsLongAsARootThatWasMadeFromIt(t *testing.T) {
 	t.Parallel()
 	a := newArchive(t, map[string]content{"build-essential": {}, "debhelper": {}})
 	config := a.config(t, newSandbox(t))
@@ -122,7 +125,7 @@ func (f onOutput) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-func TestAnInterruptedInstallationDoesNotFailAnotherWithTheSameBase(t *testing.T) {
+func TestE2EAnInterruptedInstallationDoesNotFailAnotherWithTheSameBase(t *testing.T) {
 	t.Parallel()
 	a := newArchive(t, map[string]content{"one": {}, "two": {}})
 	config, one, two := a.config(t, newSandbox(t)), a.only(t, "one"), a.only(t, "two")
@@ -148,7 +151,7 @@ func TestAnInterruptedInstallationDoesNotFailAnotherWithTheSameBase(t *testing.T
 	}
 }
 
-func TestTheListSaysWhetherUsrIsMerged(t *testing.T) {
+func TestE2ETheListSaysWhetherUsrIsMerged(t *testing.T) {
 	t.Parallel()
 	box := newSandbox(t)
 	for _, test := range []struct {
@@ -173,4 +176,15 @@ func TestTheListSaysWhetherUsrIsMerged(t *testing.T) {
 			}
 		})
 	}
+}
+
+// only returns a list of the basic system and some more of the archive's packages.
+func (a *archive) only(t *testing.T, names ...string) roots.Wanted {
+	t.Helper()
+	part := &archive{rules: a.rules, list: a.list}
+	part.list.Packages = slices.DeleteFunc(slices.Clone(a.list.Packages), func(p buildenv.Package) bool {
+		return p.Name != "base" && !slices.Contains(names, p.Name)
+	})
+	part.encode(t)
+	return part.wanted()
 }

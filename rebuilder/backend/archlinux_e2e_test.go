@@ -1,4 +1,4 @@
-//go:build long
+//go:build e2e
 
 package backend_test
 
@@ -26,6 +26,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/archive"
 	"github.com/reprosign/reprosign/internal/archive/pacmantest"
+	"github.com/reprosign/reprosign/internal/test/sandboxtest"
 	"github.com/reprosign/reprosign/rebuilder/backend"
 	"github.com/reprosign/reprosign/rebuilder/roots"
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
@@ -98,12 +99,13 @@ type distribution struct {
 
 func newDistribution(t *testing.T) (*distribution, *roots.Root) {
 	t.Helper()
-	d := &distribution{Repository: pacmantest.New(t, publicDir(t))}
+	sandboxtest.RequireEnvironments(t)
+	d := &distribution{Repository: pacmantest.New(t, sandboxtest.Dir(t))}
 	installed := d.System()
 	server := httptest.NewServer(http.FileServer(http.Dir(d.Dir)))
 	t.Cleanup(server.Close)
 	d.Archive.URLs, d.Archive.Snapshots = []string{server.URL}, server.URL+"/"+pacmantest.ArchiveDir
-	d.pacman = archive.Config{Archives: []policy.Archive{d.Archive}, Keyring: d.KeyringFile(), Cache: publicDir(t)}
+	d.pacman = archive.Config{Archives: []policy.Archive{d.Archive}, Keyring: d.KeyringFile(), Cache: sandboxtest.Dir(t)}
 	archives, err := archive.OpenPacman(t.Context(), d.pacman)
 	if err != nil {
 		t.Fatal(err)
@@ -117,7 +119,7 @@ func newDistribution(t *testing.T) (*distribution, *roots.Root) {
 		t.Fatal(err)
 	}
 	d.box = newSite(t).box
-	if d.store, err = roots.Open(t.Context(), roots.Config{Dir: publicDir(t), Sandbox: d.box}); err != nil {
+	if d.store, err = roots.Open(t.Context(), roots.Config{Dir: sandboxtest.Dir(t), Sandbox: d.box}); err != nil {
 		t.Fatal(err)
 	}
 	var log bytes.Buffer
@@ -188,7 +190,7 @@ func copyFile(t *testing.T, from, to string) {
 // sesame writes a PKGBUILD with all that belongs to it, and returns its directory.
 func sesame(t *testing.T) string {
 	t.Helper()
-	dir := publicDir(t)
+	dir := sandboxtest.Dir(t)
 	var source bytes.Buffer
 	z := gzip.NewWriter(&source)
 	archive := tar.NewWriter(z)
@@ -223,7 +225,7 @@ echo manual >text && git add text && git commit -q -m Begin && git tag v2 && git
 	return dir
 }
 
-func TestLongAPublishedPackageOfArchLinuxIsRebuiltFromItsBuildInfo(t *testing.T) {
+func TestE2EAPublishedPackageOfArchLinuxIsRebuiltFromItsBuildInfo(t *testing.T) {
 	d, root := newDistribution(t)
 	dir := sesame(t)
 	d.publish(t, root, dir)

@@ -1,4 +1,4 @@
-//go:build long
+//go:build e2e
 
 package backend_test
 
@@ -46,7 +46,7 @@ func members(t *testing.T, path string) []*tar.Header {
 	}
 }
 
-func TestLongEveryRepositoryGivesASourceTarball(t *testing.T) {
+func TestE2EEveryRepositoryGivesASourceTarball(t *testing.T) {
 	t.Parallel()
 	r := gitsourcetest.New(t, map[string]string{
 		"run": "#!/bin/sh\n", "secret": "", "PKG-INFO": "Name: other\nVersion: 0\n", ".gitattributes": "secret export-ignore\nskipped export-ignore\n",
@@ -71,7 +71,7 @@ func TestLongEveryRepositoryGivesASourceTarball(t *testing.T) {
 	}
 }
 
-func TestLongATagMustBeSignedByAKeyOfThePolicy(t *testing.T) {
+func TestE2EATagMustBeSignedByAKeyOfThePolicy(t *testing.T) {
 	t.Parallel()
 	maintainer, stranger := gitsourcetest.NewSSHKey(t), gitsourcetest.NewSSHKey(t)
 	keys, err := gitsource.ReadKeys(maintainer.Public)
@@ -94,7 +94,7 @@ func TestLongATagMustBeSignedByAKeyOfThePolicy(t *testing.T) {
 	}
 }
 
-func TestLongABuildThatCannotSucceedEndsWithItsCause(t *testing.T) {
+func TestE2EABuildThatCannotSucceedEndsWithItsCause(t *testing.T) {
 	t.Parallel()
 	for cause, file := range map[string]string{
 		"matches no file":          "command: touch a\noutputs: [a, b*]",
@@ -116,7 +116,7 @@ func TestLongABuildThatCannotSucceedEndsWithItsCause(t *testing.T) {
 	}
 }
 
-func TestLongWhatTheOperatorCanFixIsAFaultOfTheMachine(t *testing.T) {
+func TestE2EWhatTheOperatorCanFixIsAFaultOfTheMachine(t *testing.T) {
 	t.Parallel()
 	g := hello(t, map[string]string{project.FileName: "command: no-such-program\noutputs: a"})
 	for rules, remedy := range map[string]string{project.Rules: "install the program no-such-program", "999": "upgrade reprosign-rebuilder"} {
@@ -129,7 +129,7 @@ func TestLongWhatTheOperatorCanFixIsAFaultOfTheMachine(t *testing.T) {
 	}
 }
 
-func TestLongAnOutputWithAReservedNameIsRefused(t *testing.T) {
+func TestE2EAnOutputWithAReservedNameIsRefused(t *testing.T) {
 	t.Parallel()
 	g := hello(t, map[string]string{"README": ""})
 	job := g.job()

@@ -1,0 +1,89 @@
+package sandboxtest
+
+import (
+	"bytes"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"syscall"
+	"testing"
+
+	"github.com/reprosign/reprosign/internal/test/testkit"
+)
+
+// Machine is another kind of machine, made of namespaces of this one.
+type Machine struct {
+	// UID is the user who runs commands, as this machine sees it.
+	UID int
+
+	container bool   // has 65,536 ids and its own processes
+	script    string // runs as root with mounts of its own, and ends by running its arguments
+}
+
+const (
+	containerRoot = 2_000_000
+	nobody        = 65534
+	asNobody      = `exec setpriv --reuid 65534 --regid 65534 --clear-groups "$@"`
+)
+
+// The machines that differ in what a sandbox can do.
+var (
+	// SmallContainer is root in an unprivileged container of LXC.
+	SmallContainer = Machine{UID: containerRoot, container: true, script: `"$@"`}
+	// RootWithoutNamespaces is root in a container of Docker.
+	RootWithoutNamespaces = Machine{script: `exec setpriv --bounding-set -sys_admin,-net_admin,-sys_ptrace "$@"`}
+	// User is an ordinary user with subordinate ids.
+	User = Machine{UID: nobody, script: `echo nobody:1000000:65536 >ids; mount --bind ids /etc/subuid; mount --bind ids /etc/subgid; ` + asNobody}
+	// UserWithoutSubordinateIDs is a system user.
+	UserWithoutSubordinateIDs = Machine{UID: nobody, script: `mount --bind /dev/null /etc/subuid; ` + asNobody}
+	// UserWithoutNamespaces has no sandbox at all. The limit is the container's own.
+	UserWithoutNamespaces = Machine{UID: containerRoot + nobody, container: true, script: `echo 0 >/proc/sys/user/max_user_namespaces; ` + asNobody}
+	// IdleTunnels has the devices that tunnel drivers add to each network namespace. A wrapper of bubblewrap stands in for
+	// the drivers, because loading them would change the whole machine.
+	IdleTunnels = Machine{script: `cp /usr/bin/bwrap .
+cat >wrapper <<END
+#!/bin/sh
+for a; do shift; [ "\$a" = --unshare-net ] || set -- "\$@" "\$a"; done
+exec unshare --net sh -ec 'ip link add tunl0 type veth peer name sit0; exec "\$@"' sh $PWD/bwrap "\$@"
+END
+chmod +x wrapper; mount --bind wrapper /usr/bin/bwrap; exec "$@"`}
+)
+
+// Command runs a copy of the test binary under a name on the machine. Everybody may write in its working directory.
+func (m Machine) Command(t testing.TB, name string, args ...string) *exec.Cmd {
+	t.Helper()
+	testkit.Require(t, testkit.Mount)
+	dir := Dir(t)
+	program := filepath.Join(dir, name)
+	// Another process copies: a file that this one has open for writing cannot be run while a parallel test forks.
+	testkit.Check(t, exec.Command("install", testkit.Must(os.Executable()), program).Run(), os.Chmod(dir, os.ModeSticky|0o777))
+	script := "umask 022; " + m.script
+	attr := &syscall.SysProcAttr{Unshareflags: syscall.CLONE_NEWNS}
+	if m.container {
+		script = "mount -t proc proc /proc; mount -t tmpfs tmpfs /run; " + script
+		attr.Cloneflags = syscall.CLONE_NEWUSER | syscall.CLONE_NEWPID
+		attr.UidMappings = []syscall.SysProcIDMap{{HostID: containerRoot, Size: 65_536}}
+		attr.GidMappings = attr.UidMappings
+		attr.GidMappingsEnableSetgroups = true
+		attr.Credential = &syscall.Credential{}
+	}
+	cmd := exec.CommandContext(t.Context(), "/bin/sh", append([]string{"-ec", script, "sh", program}, args...)...)
+	cmd.SysProcAttr = attr
+	cmd.Dir = dir
+	cmd.Env = []string{"PATH=/usr/bin:/bin", "TMPDIR=" + dir}
+	return cmd
+}
+
+// RunTests runs the short tests of this package that match a pattern on the machine. Each of mustPass may not be skipped.
+func (m Machine) RunTests(t testing.TB, pattern string, mustPass ...string) {
+	t.Helper()
+	out, err := m.Command(t, "tests", "-test.v", "-test.run", pattern, "-test.skip", "^Test(E2E|Long|Bench)").CombinedOutput()
+	if err != nil {
+		t.Fatalf("%v\n%s", err, out)
+	}
+	for _, name := range mustPass {
+		if !bytes.Contains(out, []byte("--- PASS: "+name+" ")) {
+			t.Errorf("%s did not run:\n%s", name, out)
+		}
+	}
+}
