@@ -15,6 +15,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/coordinator/dashboard"
+	"github.com/reprosign/reprosign/internal/test/storetest"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
@@ -26,7 +27,7 @@ const (
 
 // newApprovingHouse is a house whose policy lets 2 of 3 approvers approve files and tags.
 func newApprovingHouse(t testing.TB, changes ...func(*policy.Policy)) *house {
-	return houseOf(t, borrowDatabase(t), evidencetest.Options{Approvals: true}, changes...)
+	return houseOf(t, storetest.Borrow(t), evidencetest.Options{Approvals: true}, changes...)
 }
 
 // approval is a file or tag on its way through the store.

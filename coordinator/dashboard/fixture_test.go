@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/go-json-experiment/json"
+	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
@@ -25,8 +26,11 @@ import (
 	"github.com/reprosign/reprosign/coordinator/dashboard"
 	"github.com/reprosign/reprosign/coordinator/sequencer"
 	"github.com/reprosign/reprosign/coordinator/store"
+	"github.com/reprosign/reprosign/internal/test/storetest"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
+
+func TestMain(m *testing.M) { storetest.Main(m) }
 
 // threshold and rebuilders of every world.
 const (
@@ -37,9 +41,10 @@ const (
 // house is a real database with a policy in it, written as the coordinator
 // writes it, and the dashboard over the read-only role.
 type house struct {
-	database
-
 	t         testing.TB
+	writer    *store.Writer
+	reader    *store.Reader
+	owner     *pgxpool.Pool // may do what no program does
 	world     *evidencetest.World
 	sequencer *sequencer.Sequencer
 	server    *httptest.Server
@@ -68,17 +73,17 @@ func newHouse(t testing.TB) *house { return newHouseWith(t, 0) }
 
 // newHouseWith is a house whose policy names witnesses.
 func newHouseWith(t testing.TB, witnesses int) *house {
-	return houseOn(t, borrowDatabase(t), witnesses)
+	return houseOn(t, storetest.Borrow(t), witnesses)
 }
 
 // newLargeHouse is a house for so many releases that its database is of no use to other tests.
-func newLargeHouse(t testing.TB) *house { return houseOn(t, openDatabase(t), 0) }
+func newLargeHouse(t testing.TB) *house { return houseOn(t, storetest.New(t), 0) }
 
-func houseOn(t testing.TB, db database, witnesses int, changes ...func(*policy.Policy)) *house {
+func houseOn(t testing.TB, db storetest.Database, witnesses int, changes ...func(*policy.Policy)) *house {
 	return houseOf(t, db, evidencetest.Options{Witnesses: witnesses}, changes...)
 }
 
-func houseOf(t testing.TB, db database, o evidencetest.Options, changes ...func(*policy.Policy)) *house {
+func houseOf(t testing.TB, db storetest.Database, o evidencetest.Options, changes ...func(*policy.Policy)) *house {
 	now := attest.At(time.Now())
 	o.Rebuilders, o.Threshold = rebuilders, threshold
 	o.Change = func(p *policy.Policy) {
@@ -91,7 +96,7 @@ func houseOf(t testing.TB, db database, o evidencetest.Options, changes ...func(
 			change(p)
 		}
 	}
-	h := &house{t: t, database: db, logged: &lockedBuffer{}, world: evidencetest.New(t, o)}
+	h := &house{t: t, writer: db.Writer, reader: db.Reader, owner: db.Owner, logged: &lockedBuffer{}, world: evidencetest.New(t, o)}
 	var err error
 	h.sequencer, err = sequencer.New(h.writer, h.world.Log.Key, nil)
 	testkit.Check(t, err)

@@ -9,6 +9,7 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/coordinator/dashboard"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/test/storetest"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
@@ -34,7 +35,7 @@ func TestThePagesOfTriesLinkToOneAnother(t *testing.T) {
 
 func TestVerdictsOnOneReleaseOrFileHaveTheMarkOfAnInsecurePolicy(t *testing.T) {
 	t.Parallel()
-	h := houseOn(t, borrowDatabase(t), 0, func(p *policy.Policy) { p.Insecure = true })
+	h := houseOn(t, storetest.Borrow(t), 0, func(p *policy.Policy) { p.Insecure = true })
 	signed := h.end(h.open("signed", "1.0"), "signed.deb", coordinator.ResultEqual)
 	split := h.end(h.open("split", "1.0"), "split.deb", coordinator.ResultDiffers)
 	h.catalogue()

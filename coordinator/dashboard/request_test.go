@@ -8,11 +8,12 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/coordinator/dashboard"
+	"github.com/reprosign/reprosign/internal/test/storetest"
 )
 
 // newGitHouse is a house whose policy names keys for the tags of hello.
 func newGitHouse(t testing.TB) *house {
-	return houseOn(t, borrowDatabase(t), 0, evidencetest.FromGit(evidencetest.TagRule("hello", "ann", "bob")).Change)
+	return houseOn(t, storetest.Borrow(t), 0, evidencetest.FromGit(evidencetest.TagRule("hello", "ann", "bob")).Change)
 }
 
 // signedFromGit brings a release from Git all the way, and returns the path of its page.

@@ -10,6 +10,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/coordinator/dashboard"
+	"github.com/reprosign/reprosign/internal/test/storetest"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
@@ -161,7 +162,7 @@ func TestTriesOfAPackageAreOneRow(t *testing.T) {
 func TestEveryVerdictUnderAnInsecurePolicySaysSo(t *testing.T) {
 	t.Parallel()
 	for _, insecure := range []bool{false, true} {
-		h := houseOn(t, borrowDatabase(t), 0, func(p *policy.Policy) { p.Insecure = insecure })
+		h := houseOn(t, storetest.Borrow(t), 0, func(p *policy.Policy) { p.Insecure = insecure })
 		h.end(h.open("hello", "1.0"), "libhello_1.0_amd64.deb", coordinator.ResultEqual)
 		h.catalogue()
 		h.announce()

@@ -108,9 +108,9 @@ func (h *house) live() *httptest.Server {
 		return r.Header.Get("Accept") == "text/event-stream"
 	}))
 	h.t.Cleanup(server.Close)
-	for ask(h.t, server, http.MethodHead, "/api/v1/events").status == http.StatusServiceUnavailable {
-		<-time.After(10 * time.Millisecond) // it has not read the newest number yet
-	}
+	testkit.Eventually(h.t, "the dashboard to read the newest number", func() bool {
+		return ask(h.t, server, http.MethodHead, "/api/v1/events").status != http.StatusServiceUnavailable
+	})
 	return server
 }
 

@@ -24,6 +24,7 @@ import (
 	"github.com/reprosign/reprosign/coordinator/sequencer"
 	"github.com/reprosign/reprosign/coordinator/store"
 	"github.com/reprosign/reprosign/internal/box/boxtest"
+	"github.com/reprosign/reprosign/internal/test/storetest"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
@@ -52,7 +53,7 @@ func newScale(t *testing.T) *scale {
 	postgres := boxtest.Postgres(t)
 	testkit.Check(t, postgres.EnsureDatabase(t.Context(), "bench"))
 	dsn := postgres.DSN("bench", "postgres")
-	testkit.Check(t, migrate(dsn))
+	testkit.Check(t, storetest.Migrate(dsn))
 	s := &scale{t: t, conn: connect(t, dsn), w: openWriter(t, dsn)}
 	s.q = newSequencer(t, s.w, logKey(t))
 	var err error

@@ -24,7 +24,7 @@ func wantFinding(t *testing.T, q *sequencer.Sequencer, level health.Level, text 
 func TestAnOldCopyIsFoundByTheWitnessesBeforeThereIsAnythingToSign(t *testing.T) {
 	t.Parallel()
 	w := newWatched(t, 3)
-	q := w.open(t, openWriter(t, w.dsn))
+	q := w.open(t, w.writer)
 	wantFinding(t, q, health.Stopped, health.Checking.Text)
 	for range 2 {
 		add(t, connect(t, w.dsn), "first history", 3)
@@ -41,7 +41,7 @@ func TestAnOldCopyIsFoundByTheWitnessesBeforeThereIsAnythingToSign(t *testing.T)
 func TestOnlyACheckpointWithTheLogsSignatureThatDoesNotFitHaltsTheLog(t *testing.T) {
 	t.Parallel()
 	w := newWatched(t, 0)
-	store := openWriter(t, w.dsn)
+	store := w.writer
 	q := w.open(t, store)
 	var notes [][]byte
 	for range 2 {
@@ -78,7 +78,7 @@ func TestWitnessesWithoutAnAddressStopTheLogIfTheOthersAreTooFew(t *testing.T) {
 	w := newWatched(t, 3)
 	for _, level := range []health.Level{health.Problem, health.Stopped} {
 		w.endpoints = w.endpoints[1:]
-		q := w.open(t, openWriter(t, w.dsn))
+		q := w.open(t, w.writer)
 		_ = q.Drain(t.Context()) // the findings say how it ended
 		wantFinding(t, q, level, "witness witness-1 has no address")
 	}

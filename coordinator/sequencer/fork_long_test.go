@@ -17,7 +17,7 @@ func TestLongARestoredBackupIsNotSignedUntilTheNewestCopyIsBack(t *testing.T) {
 	t.Parallel()
 	w := newWatched(t, 2)
 	c := connect(t, w.dsn)
-	q := w.open(t, openWriter(t, w.dsn))
+	q := w.open(t, w.writer)
 	add(t, c, "first history", 300)
 	drain(t, q)
 	backup := filepath.Join(t.TempDir(), "backup.sql")

@@ -56,7 +56,7 @@ func TestAfterARestoreNothingIsSignedThatTheWitnessesKnowBetter(t *testing.T) {
 			t.Parallel()
 			w := newWatched(t, 3)
 			c := connect(t, w.dsn)
-			before := openWriter(t, w.dsn)
+			before := w.writer
 			q := w.open(t, before)
 			for range 2 {
 				add(t, c, "first history", 3)
@@ -142,7 +142,7 @@ func TestNothingIsSignedBeforeEnoughWitnessesVouch(t *testing.T) {
 	w := newWatched(t, 3)
 	c := connect(t, w.dsn)
 	add(t, c, "first history", 3)
-	drain(t, w.open(t, openWriter(t, w.dsn)))
+	drain(t, w.open(t, w.writer))
 	add(t, c, "first history", 3)
 	w.servers[0].fault(goneAway)
 	w.servers[1].fault(goneAway)
@@ -164,7 +164,7 @@ func TestAnotherCopyOfTheDatabaseBehindTheSameAddressIsFoundOut(t *testing.T) {
 	t.Parallel()
 	w := newWatched(t, 2)
 	c := connect(t, w.dsn)
-	f := &faulty{Writer: openWriter(t, w.dsn)}
+	f := &faulty{Writer: w.writer}
 	q := w.open(t, f)
 	add(t, c, "first history", 3)
 	drain(t, q)
@@ -228,7 +228,7 @@ func TestAReplicaThatIsAheadIsNoFork(t *testing.T) {
 	t.Parallel()
 	w := newWatched(t, 3)
 	c := connect(t, w.dsn)
-	s := &ahead{faulty: &faulty{Writer: openWriter(t, w.dsn)}}
+	s := &ahead{faulty: &faulty{Writer: w.writer}}
 	heard := refusals{slog.DiscardHandler, make(chan struct{}, 8)}
 	q, err := sequencer.Open(sequencer.Config{
 		Store: s, Key: w.Log.Key, Trust: w.trust, Witnesses: w.endpoints, Timeout: time.Hour, Log: slog.New(heard),
@@ -244,7 +244,10 @@ func TestAReplicaThatIsAheadIsNoFork(t *testing.T) {
 		once.Do(func() { ours = true })
 		if ours {
 			close(first)
-			<-gate
+			select {
+			case <-gate:
+			case <-t.Context().Done():
+			}
 		}
 		slow.Handler().ServeHTTP(rw, r)
 	})
@@ -263,13 +266,10 @@ func TestAReplicaThatIsAheadIsNoFork(t *testing.T) {
 		s.between = nil
 		add(t, c, "writer", 3)
 		other := w.open(t, openWriter(t, w.dsn))
-		drain(t, other)
-		for deadline := time.Now().Add(time.Minute); slow.size(t, w) != 9; drain(t, other) {
-			if time.Now().After(deadline) {
-				t.Error("the slow witness never cosigned the other replica's checkpoint")
-				break
-			}
-		}
+		testkit.Eventually(t, "the slow witness to cosign the other replica's checkpoint", func() bool {
+			drain(t, other)
+			return slow.size(t, w) == 9
+		})
 		close(gate)
 		<-heard.heard
 	}
@@ -295,7 +295,7 @@ func TestRunOutlivesAForkAndEndsWithItsContext(t *testing.T) {
 	t.Parallel()
 	w := newWatched(t, 2)
 	c := connect(t, w.dsn)
-	q := w.open(t, openWriter(t, w.dsn))
+	q := w.open(t, w.writer)
 	for range 2 {
 		add(t, c, "first history", 3)
 		drain(t, q)
@@ -305,17 +305,12 @@ func TestRunOutlivesAForkAndEndsWithItsContext(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
 	go func() { ended <- next.Run(ctx) }()
-	ticker := time.NewTicker(10 * time.Millisecond)
-	defer ticker.Stop()
-	for deadline := time.After(time.Minute); forked(t, next) != 1; {
-		select {
-		case err := <-ended:
-			t.Fatalf("Run ended: %v", err)
-		case <-ticker.C:
-		case <-deadline:
-			t.Fatal("the fork was not found within a minute")
+	testkit.Eventually(t, "the fork to be found", func() bool {
+		if len(ended) > 0 {
+			t.Fatalf("Run ended: %v", <-ended)
 		}
-	}
+		return forked(t, next) == 1
+	})
 	cancel()
 	if err := <-ended; !errors.Is(err, context.Canceled) {
 		t.Errorf("Run ended with %v", err)

@@ -27,7 +27,7 @@ func TestACheckpointOfTheKeyBeforeIsReplacedByOneOfTheNewKey(t *testing.T) {
 	var err error
 	w.trust, err = policy.Pin(pinned)
 	testkit.Check(t, err)
-	writer := openWriter(t, w.dsn)
+	writer := w.writer
 	p := &policies{Store: writer, all: []*attest.Envelope{pinned}}
 	q, err := sequencer.Open(sequencer.Config{
 		Store: p, Key: w.Log.Key, Trust: w.trust, Witnesses: w.endpoints,

@@ -29,7 +29,7 @@ func TestLongANewPolicyChangesTheLogsKeyItsOriginAndItsWitnesses(t *testing.T) {
 			w := newWatched(t, 0)
 			key := evidencetest.WitnessKey(t, "late.example.net")
 			late := w.serve(t, key, next)
-			writer := openWriter(t, w.dsn)
+			writer := w.writer
 			p := &policies{Store: writer, all: []*attest.Envelope{w.Envelope}}
 			q, err := sequencer.Open(sequencer.Config{
 				Store: p, Key: w.Log.Key, Trust: w.trust, Witnesses: w.endpoints,

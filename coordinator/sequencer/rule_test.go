@@ -32,7 +32,7 @@ func (o older) Checkpoint(ctx context.Context) (coordinator.Tree, []byte, error)
 func TestAnOldCheckpointIsCosignedAgainAndProofsKeepTheFirstTime(t *testing.T) {
 	t.Parallel()
 	w := newWatched(t, 2)
-	writer := openWriter(t, w.dsn)
+	writer := w.writer
 	add(t, connect(t, w.dsn), "writer", 3)
 	// The witnesses' clocks were behind when they cosigned it.
 	for _, o := range w.servers {
@@ -98,7 +98,7 @@ func (p *policies) Policies(_ context.Context, after uint64) ([]*attest.Envelope
 func TestALogKeyThatThePolicyDoesNotNameSignsNothing(t *testing.T) {
 	t.Parallel()
 	w := newWatched(t, 0)
-	f := &faulty{Writer: openWriter(t, w.dsn)}
+	f := &faulty{Writer: w.writer}
 	f.publish = func(context.Context, coordinator.Tree, []byte) error {
 		t.Error("a checkpoint was signed with it")
 		return nil

@@ -19,13 +19,11 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/coordinator/sequencer"
 	"github.com/reprosign/reprosign/coordinator/store"
-	"github.com/reprosign/reprosign/internal/box/boxtest"
+	"github.com/reprosign/reprosign/internal/test/storetest"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-func TestMain(m *testing.M) { boxtest.Main(m) }
-
-func migrate(dsn string) error { return store.Migrate(context.Background(), dsn) }
+func TestMain(m *testing.M) { storetest.Main(m) }
 
 func logKey(t testing.TB) attest.SigningKey {
 	_, private, err := ed25519.GenerateKey(rand.Reader)
@@ -137,7 +135,7 @@ func (t tileReader) SaveTiles([]tlog.Tile, [][]byte) {}
 func TestCompetingIntegratorsPlaceEveryLeafOnce(t *testing.T) {
 	t.Parallel()
 	const writers, each = 4, 400
-	dsn := boxtest.Database(t, migrate)
+	dsn := storetest.Borrow(t).DSN
 	key := logKey(t)
 	var sequencers []*sequencer.Sequencer
 	for range 2 {
@@ -180,7 +178,7 @@ func TestCompetingIntegratorsPlaceEveryLeafOnce(t *testing.T) {
 
 func TestRunPublishesWhatIsAddedAndEndsWithItsContext(t *testing.T) {
 	t.Parallel()
-	dsn := boxtest.Database(t, migrate)
+	dsn := storetest.Borrow(t).DSN
 	key := logKey(t)
 	w := openWriter(t, dsn)
 	q := newSequencer(t, w, key)
@@ -191,18 +189,10 @@ func TestRunPublishesWhatIsAddedAndEndsWithItsContext(t *testing.T) {
 	add(t, c, "writer", 3)
 	_, err := c.Exec(t.Context(), `SELECT pg_notify('reprosign', 'outbox')`)
 	testkit.Check(t, err)
-	ticker := time.NewTicker(10 * time.Millisecond)
-	defer ticker.Stop()
-	for deadline := time.After(time.Minute); ; {
-		if tree, _, err := w.Checkpoint(t.Context()); err == nil && tree.Size == 3 {
-			break
-		}
-		select {
-		case <-ticker.C:
-		case <-deadline:
-			t.Fatal("nothing was published within a minute")
-		}
-	}
+	testkit.Eventually(t, "a checkpoint of size 3", func() bool {
+		tree, _, err := w.Checkpoint(t.Context())
+		return err == nil && tree.Size == 3
+	})
 	cancel()
 	if err := <-ended; !errors.Is(err, context.Canceled) {
 		t.Errorf("Run ended with %v", err)
@@ -245,7 +235,7 @@ var errFault = errors.New("fault of the test")
 
 func TestRolledBackIntegrationIsNeverSigned(t *testing.T) {
 	t.Parallel()
-	dsn := boxtest.Database(t, migrate)
+	dsn := storetest.Borrow(t).DSN
 	key := logKey(t)
 	f := &faulty{Writer: openWriter(t, dsn)}
 	var noted []coordinator.Tree
@@ -294,7 +284,7 @@ func TestRolledBackIntegrationIsNeverSigned(t *testing.T) {
 
 func TestCrashBetweenCommitAndPublicationIsMadeGood(t *testing.T) {
 	t.Parallel()
-	dsn := boxtest.Database(t, migrate)
+	dsn := storetest.Borrow(t).DSN
 	key := logKey(t)
 	f := &faulty{Writer: openWriter(t, dsn)}
 	f.publish = func(context.Context, coordinator.Tree, []byte) error { return errFault }
@@ -330,7 +320,7 @@ func TestForkedDatabaseIsNotSigned(t *testing.T) {
 		{"root changed", `UPDATE log_state SET root = sha256('x')`, 5},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			dsn := boxtest.Database(t, migrate)
+			dsn := storetest.Borrow(t).DSN
 			key := logKey(t)
 			f := &faulty{Writer: openWriter(t, dsn)}
 			q := newSequencer(t, f, key)

@@ -16,7 +16,8 @@ import (
 	"github.com/reprosign/reprosign/attest/translog"
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/coordinator/sequencer"
-	"github.com/reprosign/reprosign/internal/box/boxtest"
+	"github.com/reprosign/reprosign/coordinator/store"
+	"github.com/reprosign/reprosign/internal/test/storetest"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/witness"
 )
@@ -27,6 +28,7 @@ type watched struct {
 	*evidencetest.World
 
 	dsn       string
+	writer    *store.Writer
 	trust     *policy.Chain
 	set       translog.Witnesses
 	servers   []*observed
@@ -63,7 +65,8 @@ func (o *observed) ServeHTTP(rw http.ResponseWriter, r *http.Request) {
 
 func newWatched(t testing.TB, witnesses int) *watched {
 	t.Helper()
-	w := &watched{dsn: boxtest.Database(t, migrate)}
+	db := storetest.Borrow(t)
+	w := &watched{dsn: db.DSN, writer: db.Writer}
 	w.World = evidencetest.New(t, evidencetest.Options{Witnesses: witnesses, Rebuilders: 3})
 	w.pin(t)
 	for _, k := range w.Witnesses {
@@ -150,19 +153,7 @@ func unpublished(t testing.TB, s sequencer.Store, above int64) {
 // drain drains until it succeeds: a witness that failed is left alone a little.
 func drain(t testing.TB, q *sequencer.Sequencer) {
 	t.Helper()
-	ticker := time.NewTicker(10 * time.Millisecond)
-	defer ticker.Stop()
-	for deadline := time.After(time.Minute); ; {
-		err := q.Drain(t.Context())
-		if err == nil {
-			return
-		}
-		select {
-		case <-ticker.C:
-		case <-deadline:
-			t.Fatalf("not published within a minute: %v", err)
-		}
-	}
+	testkit.Await(t, "a published checkpoint", func() error { return q.Drain(t.Context()) })
 }
 
 // goneAway is a witness that nobody reaches.

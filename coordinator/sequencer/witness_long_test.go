@@ -16,7 +16,7 @@ func TestLongCrashBetweenCosigningAndPublicationIsMadeGood(t *testing.T) {
 	t.Parallel()
 	w := newWatched(t, 2)
 	c := connect(t, w.dsn)
-	f := &faulty{Writer: openWriter(t, w.dsn)}
+	f := &faulty{Writer: w.writer}
 	f.publishSeen = func(context.Context, coordinator.Tree, []byte, coordinator.Seen) error { return errFault }
 	add(t, c, "writer", 300)
 	if err := w.open(t, f).Drain(t.Context()); !errors.Is(err, errFault) {

@@ -18,13 +18,10 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-// retryPoll paces a test that adds entries until a witness that failed is asked again.
-const retryPoll = 25 * time.Millisecond
-
 func TestNothingIsPublicBeforeAQuorumHasCosigned(t *testing.T) {
 	t.Parallel()
 	w := newWatched(t, 3)
-	writer, c := openWriter(t, w.dsn), connect(t, w.dsn)
+	writer, c := w.writer, connect(t, w.dsn)
 	q := w.open(t, writer)
 	add(t, c, "first", 3)
 	testkit.Check(t, q.Drain(t.Context()))
@@ -51,16 +48,17 @@ func TestNothingIsPublicBeforeAQuorumHasCosigned(t *testing.T) {
 	}
 	// The one that was away is told what it missed, from where it was.
 	w.servers[2].fault(nil)
-	for round, tick := int64(0), time.Tick(retryPoll); ; round++ {
-		<-tick
+	want := int64(5)
+	testkit.Eventually(t, "a cosignature of the witness that was away", func() bool {
 		add(t, c, "later", 1)
+		want++
 		drain(t, q)
-		if size, by := w.seen(t, writer); size != 6+round {
-			t.Fatalf("size %d is public, want %d", size, 6+round)
-		} else if len(by) == 3 {
-			break
+		size, by := w.seen(t, writer)
+		if size != want {
+			t.Fatalf("size %d is public, want %d", size, want)
 		}
-	}
+		return len(by) == 3
+	})
 	check(t, w.dsn, w.Log.Key, q)
 }
 
@@ -106,7 +104,7 @@ func TestAFaultyWitnessDoesNoHarm(t *testing.T) {
 			} else {
 				bad.fault(fault)
 			}
-			writer, c := openWriter(t, w.dsn), connect(t, w.dsn)
+			writer, c := w.writer, connect(t, w.dsn)
 			q := w.open(t, writer)
 			for round := int64(1); round <= 3; round++ {
 				add(t, c, "writer", 2)
@@ -131,13 +129,12 @@ func TestAFaultyWitnessDoesNoHarm(t *testing.T) {
 			if name == "never answers" {
 				return // it has an hour left
 			}
-			for tick := time.Tick(retryPoll); ; <-tick {
+			testkit.Eventually(t, "a cosignature of the witness that was faulty", func() bool {
 				add(t, c, "later", 1)
 				testkit.Check(t, q.Drain(t.Context()))
-				if _, by := w.seen(t, writer); len(by) == 3 {
-					return
-				}
-			}
+				_, by := w.seen(t, writer)
+				return len(by) == 3
+			})
 		})
 	}
 }

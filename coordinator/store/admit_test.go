@@ -5,11 +5,12 @@ import (
 
 	"github.com/reprosign/reprosign/coordinator/store"
 	"github.com/reprosign/reprosign/internal/box/boxtest"
+	"github.com/reprosign/reprosign/internal/test/storetest"
 )
 
 func TestAnAdmittedReaderCanReadTheViewsAndNothingElse(t *testing.T) {
 	t.Parallel()
-	owner := boxtest.Database(t, migrate)
+	owner := boxtest.Database(t, storetest.Migrate)
 	face := owner + " user=face" // of two values, the last counts
 	for range 2 {                // the second time it is there already
 		if err := store.AdmitReader(t.Context(), owner, "face"); err != nil {

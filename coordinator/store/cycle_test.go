@@ -218,7 +218,7 @@ func TestNothingIsOpenedUnderASupersededPolicy(t *testing.T) {
 func TestMigrationEndsTheWaitOfReleasesOpenedBesideAPolicy(t *testing.T) {
 	t.Parallel()
 	const missed = 47 // what a released coordinator could leave is made due
-	w := newWorld(t)
+	w := newPrivateWorld(t)
 	w.open("hello", "1.0", rules{invited: operators("alpha"), threshold: 1})
 	w.addPolicy(2)
 	_, err := w.owner.Exec(t.Context(), `UPDATE releases SET due_at = now() + interval '1 hour'`)

@@ -37,7 +37,7 @@ func (w *world) wantExempt(want map[attest.Digest]attest.Time) {
 
 func TestOnlyTheNewestExemptionOfAFileIsTakenAndShown(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newPrivateWorld(t)
 	now := attest.At(w.now())
 	one, other := attest.Digest{1}, attest.Digest{2}
 	long, short := now.Add(48*time.Hour), now.Add(time.Hour)

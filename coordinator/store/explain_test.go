@@ -127,7 +127,7 @@ func TestAComparisonIsHandedOutThreeTimesAtMost(t *testing.T) {
 func TestAReleaseExplainedBeforeTheUpgradeIsComparedWithThePublishedFile(t *testing.T) {
 	t.Parallel()
 	const publishedFilesCompared = 71
-	w := newWorld(t)
+	w := newPrivateWorld(t)
 	releases := []attest.Digest{w.ended("1.0", false)}
 	a, b, published := version(releases[0], "aaaa", "alpha"), version(releases[0], "bbbb", "alpha"), version(releases[0], "cccc", "alpha")
 	published.Kind = bus.FilePublished

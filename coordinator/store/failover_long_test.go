@@ -14,10 +14,12 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/coordinator/store"
 	"github.com/reprosign/reprosign/internal/box/boxtest"
+	"github.com/reprosign/reprosign/internal/test/storetest"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 func TestLongMigratingIsRepeatedWhenTheServerHangs(t *testing.T) {
+	t.Parallel()
 	dsn, servers := boxtest.Proxies(t, boxtest.Database(t, nil), 2)
 	servers[0].HangAfter("CREATE SCHEMA")
 	if !unavailable(t, store.MigrateHastily(t.Context(), dsn)) {
@@ -28,6 +30,7 @@ func TestLongMigratingIsRepeatedWhenTheServerHangs(t *testing.T) {
 
 // Nothing that is sent reaches the other machine, and nothing comes back.
 func TestLongAConnectionToAMachineThatIsGoneEnds(t *testing.T) {
+	t.Parallel()
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	testkit.Check(t, err)
 	defer listener.Close()
@@ -52,12 +55,13 @@ func TestLongAConnectionToAMachineThatIsGoneEnds(t *testing.T) {
 
 // Of two servers the first becomes read-only, without any connection ending.
 func TestLongEverybodyLeavesAServerThatBecameReadOnly(t *testing.T) {
-	dsn := boxtest.Database(t, migrate)
+	t.Parallel()
+	dsn := boxtest.Database(t, storetest.Migrate)
 	w, first := worldOn(t, dsn), newPostgres(t)
 	name := regexp.MustCompile(`dbname=(\S+)`).FindStringSubmatch(dsn)[1]
 	testkit.Check(t, first.EnsureDatabase(t.Context(), name))
 	host := regexp.MustCompile(`^host=(\S+)`)
-	testkit.Check(t, migrate(first.DSN(name, "postgres")))
+	testkit.Check(t, storetest.Migrate(first.DSN(name, "postgres")))
 	both := host.FindString(first.DSN(name, "postgres")) + "," + host.FindStringSubmatch(dsn)[1] +
 		host.ReplaceAllString(dsn, "") + " target_session_attrs=read-write"
 
@@ -69,25 +73,26 @@ func TestLongEverybodyLeavesAServerThatBecameReadOnly(t *testing.T) {
 	testkit.Check(t, err)
 	awaitAllTopics(t, topics)
 	release := w.open("hello", "1.0", rules{invited: operators("alpha"), threshold: 1})
-	poll(t, func() bool { // the first does not know it
+	testkit.Eventually(t, "the reader at the first server", func() bool { // the first does not know it
 		_, err := reader.View(t.Context(), release.ID)
 		return errors.Is(err, coordinator.ErrNotFound)
 	})
 	_, err = first.Query(t.Context(), "postgres", `ALTER SYSTEM SET default_transaction_read_only = on; SELECT pg_reload_conf()`)
 	testkit.Check(t, err)
 	awaitAllTopics(t, topics) // at the second
-	poll(t, func() bool {
+	testkit.Eventually(t, "the writer at the second server", func() bool {
 		_, err := writer.Release(t.Context(), release.ID)
 		return err == nil
 	})
-	poll(t, func() bool {
+	testkit.Eventually(t, "the reader at the second server", func() bool {
 		_, err := reader.View(t.Context(), release.ID)
 		return err == nil
 	})
 }
 
 func TestLongAServerThatBecameReadOnlyIsLeft(t *testing.T) {
-	w := newWorld(t)
+	t.Parallel()
+	w := newPrivateWorld(t)
 	testkit.Check(t, w.writer.MakeReadOnly(t.Context()))
 	if !unavailable(t, w.writer.CheckSchema(t.Context())) {
 		t.Error("a coordinator is ready at a server that is read-only")

@@ -7,6 +7,7 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/coordinator/store"
 	"github.com/reprosign/reprosign/internal/box/boxtest"
+	"github.com/reprosign/reprosign/internal/test/storetest"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
@@ -28,7 +29,7 @@ func hastyWriter(t *testing.T, dsn string) *store.Writer {
 }
 
 func TestWorkGoesOnAtTheNextServerWhenOneHangs(t *testing.T) {
-	dsn, servers := boxtest.Proxies(t, boxtest.Database(t, migrate), 2)
+	dsn, servers := boxtest.Proxies(t, boxtest.Database(t, storetest.Migrate), 2)
 	w := hastyWriter(t, dsn+" target_session_attrs=read-write")
 	r, err := store.OpenHastyReader(t.Context(), dsn+" target_session_attrs=read-write")
 	testkit.Check(t, err)
@@ -36,25 +37,25 @@ func TestWorkGoesOnAtTheNextServerWhenOneHangs(t *testing.T) {
 	topics, err := w.Listen(t.Context())
 	testkit.Check(t, err)
 	awaitAllTopics(t, topics)
-	poll(t, func() bool { return !unavailable(t, w.CheckSchema(t.Context())) })
-	poll(t, func() bool { return !unavailable(t, r.Check(t.Context())) })
+	testkit.Eventually(t, "the writer at the first server", func() bool { return !unavailable(t, w.CheckSchema(t.Context())) })
+	testkit.Eventually(t, "the reader at the first server", func() bool { return !unavailable(t, r.Check(t.Context())) })
 
 	defer servers[0].Close()
 	servers[0].Hang()
-	poll(t, func() bool { return !unavailable(t, w.CheckSchema(t.Context())) })
-	poll(t, func() bool { return !unavailable(t, r.Check(t.Context())) })
+	testkit.Eventually(t, "the writer at the second server", func() bool { return !unavailable(t, w.CheckSchema(t.Context())) })
+	testkit.Eventually(t, "the reader at the second server", func() bool { return !unavailable(t, r.Check(t.Context())) })
 	awaitAllTopics(t, topics)
 
 	defer servers[1].Close()
 	servers[1].Hang() // nobody is left, and both notice
-	poll(t, func() bool { return unavailable(t, w.CheckSchema(t.Context())) })
-	poll(t, func() bool { return unavailable(t, r.Check(t.Context())) })
+	testkit.Eventually(t, "the writer without a server", func() bool { return unavailable(t, w.CheckSchema(t.Context())) })
+	testkit.Eventually(t, "the reader without a server", func() bool { return unavailable(t, r.Check(t.Context())) })
 }
 
 // The server has committed, and hangs before it says so.
 func TestACommitWithoutAnAnswerCountsNoVoteAndMakesNoSignatureTwice(t *testing.T) {
 	const commit = "commit\x00"
-	w := newWorld(t)
+	w := newPrivateWorld(t)
 	release := w.open("hello", "1.0", rules{invited: operators("alpha", "beta"), threshold: 2})
 	b := build(t, "content", "hello.deb")
 	dsn, servers := boxtest.Proxies(t, w.dsn, 3)
@@ -64,7 +65,7 @@ func TestACommitWithoutAnAnswerCountsNoVoteAndMakesNoSignatureTwice(t *testing.T
 	defer servers[0].Close()
 	servers[0].HangAfter(commit)
 	tries := 0
-	poll(t, func() bool {
+	testkit.Eventually(t, "the votes at the next server", func() bool {
 		tries++
 		_, err := far.Ingest(t.Context(), votes)
 		return !unavailable(t, err)
@@ -78,7 +79,7 @@ func TestACommitWithoutAnAnswerCountsNoVoteAndMakesNoSignatureTwice(t *testing.T
 	defer servers[1].Close()
 	servers[1].HangAfter(commit)
 	tries = 0
-	poll(t, func() bool {
+	testkit.Eventually(t, "the signature at the next server", func() bool {
 		tries++
 		return !unavailable(t, far.FinishJob(t.Context(), made))
 	})

@@ -20,13 +20,11 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/coordinator/sequencer"
 	"github.com/reprosign/reprosign/coordinator/store"
-	"github.com/reprosign/reprosign/internal/box/boxtest"
+	"github.com/reprosign/reprosign/internal/test/storetest"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-func TestMain(m *testing.M) { boxtest.Main(m) }
-
-func migrate(dsn string) error { return store.Migrate(context.Background(), dsn) }
+func TestMain(m *testing.M) { storetest.Main(m) }
 
 const (
 	suite       = "stable"
@@ -48,26 +46,27 @@ type world struct {
 	sequencer   *sequencer.Sequencer
 }
 
-// newWorld also checks, after every test, that the tables for lists are what a full query says.
-func newWorld(t testing.TB) *world {
-	w := worldOn(t, boxtest.Database(t, migrate))
+func newWorld(t testing.TB) *world { return checkedWorld(t, storetest.Borrow(t)) }
+
+// newPrivateWorld is for a test that changes the schema or the settings of its database.
+func newPrivateWorld(t testing.TB) *world { return checkedWorld(t, storetest.New(t)) }
+
+// checkedWorld also checks, after the test, that the tables for lists are what a full query says.
+func checkedWorld(t testing.TB, db storetest.Database) *world {
+	w := worldOf(t, db)
 	t.Cleanup(w.checkLists)
 	return w
 }
 
-func worldOn(t testing.TB, dsn string) *world {
+func worldOn(t testing.TB, dsn string) *world { return worldOf(t, storetest.Open(t, dsn)) }
+
+func worldOf(t testing.TB, db storetest.Database) *world {
 	w := &world{
-		t: t, dsn: dsn, agents: map[string]attest.SigningKey{},
-		coordinator: p256(t, "coordinator-1"), signer: p256(t, "signer-1"),
+		t: t, dsn: db.DSN, writer: db.Writer, reader: db.Reader, owner: db.Owner,
+		coordinator: p256(t, "coordinator-1"), signer: p256(t, "signer-1"), agents: map[string]attest.SigningKey{},
 	}
-	w.writer, w.reader = openWriter(t, dsn), openReader(t, dsn)
-	var err error
-	w.owner, err = pgxpool.New(t.Context(), dsn+" search_path=reprosign,pg_temp")
-	testkit.Check(t, err)
-	t.Cleanup(w.owner.Close)
 	w.policy = w.addPolicy(1)
-	w.sequencer, err = sequencer.New(w.writer, ed(t, "log.example.org"), nil)
-	testkit.Check(t, err)
+	w.sequencer = testkit.Must(sequencer.New(w.writer, ed(t, "log.example.org"), nil))
 	return w
 }
 

@@ -17,6 +17,7 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/coordinator/store"
 	"github.com/reprosign/reprosign/internal/box/boxtest"
+	"github.com/reprosign/reprosign/internal/test/storetest"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
@@ -70,7 +71,7 @@ default_pool_size = 40
 
 func TestLongTheStoreWorksThroughAPoolerOfSessions(t *testing.T) {
 	dsn := pooled(t, boxtest.Database(t, nil), "session")
-	poll(t, func() bool { return !unavailable(t, store.Migrate(t.Context(), dsn)) })
+	testkit.Eventually(t, "the start of the pooler", func() bool { return !unavailable(t, store.Migrate(t.Context(), dsn)) })
 	w := worldOn(t, dsn)
 	testkit.Check(t, w.writer.CheckSchema(t.Context()))
 	testkit.Check(t, w.reader.Check(t.Context()))
@@ -89,7 +90,7 @@ func TestLongTheStoreWorksThroughAPoolerOfSessions(t *testing.T) {
 }
 
 func TestLongAPoolerOfTransactionsIsNamed(t *testing.T) {
-	direct := boxtest.Database(t, migrate)
+	direct := boxtest.Database(t, storetest.Migrate)
 	dsn := pooled(t, direct, "transaction")
 	w, r := openWriter(t, dsn), openReader(t, dsn)
 	for what, check := range map[string]func() error{
@@ -98,7 +99,7 @@ func TestLongAPoolerOfTransactionsIsNamed(t *testing.T) {
 		"migration": func() error { return store.Migrate(t.Context(), dsn) },
 	} {
 		err := check()
-		poll(t, func() bool { // until it has started
+		testkit.Eventually(t, "the start of the pooler", func() bool {
 			if errors.Is(err, coordinator.ErrUnavailable) {
 				err = check()
 			}

@@ -32,8 +32,7 @@ func TestLongMigrationsGoUpDownAndUpAgain(t *testing.T) {
 func TestLongMigrationOfReferencesWaitsForARunningCoordinatorWithoutDeadlock(t *testing.T) {
 	t.Parallel()
 	const references = 45
-	w := newWorld(t)
-	onlooker := w.connect("")
+	w := newPrivateWorld(t)
 	for _, order := range [][2]string{{"log_bodies", "signing_jobs"}, {"signing_jobs", "log_bodies"}, {"decisions", "openings"}} {
 		testkit.Check(t, store.Unmigrate(t.Context(), w.dsn, references-1))
 		tx, err := w.connect("").Begin(t.Context())
@@ -46,11 +45,8 @@ func TestLongMigrationOfReferencesWaitsForARunningCoordinatorWithoutDeadlock(t *
 		write(order[0])
 		migrated := make(chan error, 1)
 		go func() { migrated <- store.Migrate(t.Context(), w.dsn) }()
-		for waits := false; !waits; {
-			testkit.Check(t, onlooker.QueryRow(t.Context(), `
-				SELECT EXISTS (SELECT FROM pg_stat_activity
-				                WHERE datname = current_database() AND application_name = 'reprosign-migrate' AND wait_event_type = 'Lock')`).Scan(&waits))
-		}
+		w.await(`SELECT count(*) FROM pg_stat_activity
+		          WHERE datname = current_database() AND application_name = 'reprosign-migrate' AND wait_event_type = 'Lock'`, 1)
 		write(order[1])
 		testkit.Check(t, tx.Commit(t.Context()))
 		testkit.Check(t, <-migrated)
@@ -60,7 +56,7 @@ func TestLongMigrationOfReferencesWaitsForARunningCoordinatorWithoutDeadlock(t *
 func TestLongMigrationsOverADecidedReleaseKeepWhatItHolds(t *testing.T) {
 	t.Parallel()
 	const once = 19 // decisions have no envelope of their own since
-	w := newWorld(t)
+	w := newPrivateWorld(t)
 	r := w.open("hello", "1.0", rules{invited: operators("alpha", "beta"), threshold: 2})
 	b := build(t, "content", "hello.deb")
 	w.ingest(w.vote(r.ID, "alpha", b), w.vote(r.ID, "beta", b))

@@ -352,7 +352,7 @@ func TestWithdrawnReleaseTakesNoDecisionAndNoSignature(t *testing.T) {
 
 func TestAMigrationThatLosesADeadlockIsRepeated(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newPrivateWorld(t)
 	testkit.Check(t, store.Unmigrate(t.Context(), w.dsn, 60))
 	_, err := w.owner.Exec(t.Context(), `
 		CREATE SEQUENCE public.commands; -- it counts also what is rolled back

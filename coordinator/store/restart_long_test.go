@@ -30,7 +30,7 @@ func TestLongCrashOfTheDatabaseIsSurvived(t *testing.T) {
 		t.Fatalf("reading without a database: %v, want ErrUnavailable", err)
 	}
 	testkit.Check(t, p.Restart(t.Context()))
-	poll(t, func() bool {
+	testkit.Eventually(t, "the vote after the restart", func() bool {
 		_, err := w.writer.Ingest(t.Context(), []coordinator.Incoming{vote})
 		return err == nil
 	})

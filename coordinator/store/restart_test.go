@@ -8,6 +8,7 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/box"
 	"github.com/reprosign/reprosign/internal/box/boxtest"
+	"github.com/reprosign/reprosign/internal/test/storetest"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
@@ -18,7 +19,7 @@ func migrated(t testing.TB, p *box.Postgres) string {
 	t.Helper()
 	testkit.Check(t, p.EnsureDatabase(t.Context(), "reprosign"))
 	dsn := p.DSN("reprosign", "postgres")
-	testkit.Check(t, migrate(dsn))
+	testkit.Check(t, storetest.Migrate(dsn))
 	return dsn
 }
 
@@ -33,22 +34,6 @@ func awaitAllTopics(t *testing.T, topics <-chan coordinator.Topic) {
 			seen[topic] = true
 		case <-ctx.Done():
 			t.Fatalf("topics heard: %v", seen)
-		}
-	}
-}
-
-// poll waits until a condition holds, a minute at most.
-func poll(t *testing.T, holds func() bool) {
-	t.Helper()
-	ticker := time.NewTicker(20 * time.Millisecond)
-	defer ticker.Stop()
-	deadline := time.NewTimer(time.Minute)
-	defer deadline.Stop()
-	for !holds() {
-		select {
-		case <-ticker.C:
-		case <-deadline.C:
-			t.Fatal("condition did not come true within a minute")
 		}
 	}
 }

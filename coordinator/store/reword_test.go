@@ -75,7 +75,7 @@ func TestALateStatementChangesTheWordsOfASignedReleaseAndNotItsState(t *testing.
 
 func TestReleasesFromBeforeAreToldAnewAndKeepReasonsThatNoVoteExplains(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newPrivateWorld(t)
 	b := build(t, "content", "file.deb")
 	var releases []attest.Digest
 	for _, version := range []string{"1", "2"} {

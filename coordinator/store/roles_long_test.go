@@ -9,6 +9,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"github.com/reprosign/reprosign/internal/test/storetest"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
@@ -25,7 +26,7 @@ func TestLongRolesForRealClustersSuffice(t *testing.T) {
 	}
 	_, err = p.Query(t.Context(), "postgres", `CREATE DATABASE reprosign OWNER reprosign_owner`)
 	testkit.Check(t, err)
-	testkit.Check(t, migrate(p.DSN("reprosign", "reprosign_owner")))
+	testkit.Check(t, storetest.Migrate(p.DSN("reprosign", "reprosign_owner")))
 
 	w := worldOn(t, p.DSN("reprosign", "reprosign_coordinator_login"))
 	r := w.open("hello", "1.0", rules{invited: operators("alpha", "beta"), threshold: 2})

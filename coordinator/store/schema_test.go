@@ -6,12 +6,13 @@ import (
 
 	"github.com/reprosign/reprosign/coordinator/store"
 	"github.com/reprosign/reprosign/internal/box/boxtest"
+	"github.com/reprosign/reprosign/internal/test/storetest"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 func TestSchemaThatIsTooOldIsNamed(t *testing.T) {
 	t.Parallel()
-	dsn := boxtest.Database(t, migrate)
+	dsn := boxtest.Database(t, storetest.Migrate)
 	w, owner := openWriter(t, dsn), worldOn(t, dsn).connect("")
 	current := func(want bool) {
 		t.Helper()
@@ -40,7 +41,7 @@ func TestSchemaThatIsTooOldIsNamed(t *testing.T) {
 
 func TestPublicViewsThatAreTooOldAreNamed(t *testing.T) {
 	t.Parallel()
-	dsn := boxtest.Database(t, migrate)
+	dsn := boxtest.Database(t, storetest.Migrate)
 	r := openReader(t, dsn)
 	testkit.Check(t, r.Check(t.Context()))
 	owner := worldOn(t, dsn).connect("")

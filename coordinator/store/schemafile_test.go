@@ -14,6 +14,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/reprosign/reprosign/internal/box/boxtest"
+	"github.com/reprosign/reprosign/internal/test/storetest"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
@@ -37,7 +38,7 @@ SET check_function_bodies = false;
 // and what would be written now, and its dumps of the two are compared.
 func TestSchemaFileIsCurrent(t *testing.T) {
 	t.Parallel()
-	today := schemaHeader + dumpSchema(t, boxtest.Database(t, migrate))
+	today := schemaHeader + dumpSchema(t, boxtest.Database(t, storetest.Migrate))
 	if *updateSchema {
 		testkit.Check(t, os.WriteFile(schemaFile, []byte(today), 0o600))
 	}

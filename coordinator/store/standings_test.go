@@ -51,7 +51,7 @@ func TestOfTriesThatOpenAtOnceOnlyTheLastIsListed(t *testing.T) {
 func TestReleasesFromBeforeTheStandingsAreCounted(t *testing.T) {
 	t.Parallel()
 	const standings = 70
-	w := newWorld(t)
+	w := newPrivateWorld(t)
 	r := rules{invited: operators("alpha", "beta"), threshold: 2}
 	w.expire("hello")
 	further := w.anotherTry("another", r)

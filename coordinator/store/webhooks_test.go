@@ -292,13 +292,12 @@ func TestAReceiverMayComeLater(t *testing.T) {
 // await waits until a query gives a number.
 func (w *world) await(sql string, want int) {
 	w.t.Helper()
-	ctx, cancel := context.WithTimeout(w.t.Context(), 30*time.Second)
-	defer cancel()
-	for got := -1; got != want; <-time.After(10 * time.Millisecond) {
-		if err := w.owner.QueryRow(ctx, sql).Scan(&got); err != nil {
-			w.t.Fatalf("%s: %d, want %d: %v", sql, got, want, err)
+	testkit.Await(w.t, sql, func() error {
+		if got := w.count(sql); got != want {
+			return fmt.Errorf("got %d, want %d", got, want)
 		}
-	}
+		return nil
+	})
 }
 
 func TestNothingIsLostOverARestart(t *testing.T) {

@@ -297,7 +297,7 @@ func TestAWithdrawalIsStoredIfItStopsMore(t *testing.T) {
 
 func TestWithdrawalsOfTheSchemaBeforeCoverTheirFiles(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newPrivateWorld(t)
 	b := build(t, "content", "hello.deb")
 	first := w.closed("publisher-1", "1.7", b)
 	w.decide(first)

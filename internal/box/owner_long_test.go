@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/reprosign/reprosign/internal/box"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 func TestLongKilledOwnerTakesPostgresWithIt(t *testing.T) {
@@ -26,7 +27,7 @@ func TestLongKilledOwnerTakesPostgresWithIt(t *testing.T) {
 		t.Fatalf("the server of a live owner: %v", err)
 	}
 	kill(t, owner)
-	await(t, "the server to end", func() bool { return gone(pid) })
+	testkit.Eventually(t, "the server to end", func() bool { return gone(pid) })
 
 	// The directory is free again, and what was committed is there.
 	pg := start(t, box.PostgresOptions{Dir: dir, Durable: true})
@@ -73,7 +74,7 @@ func TestLongThrowAwayClusterOfAKilledOwnerIsSweptByTheNext(t *testing.T) {
 		t.Fatal("the server of a live owner ended")
 	}
 	kill(t, owner)
-	await(t, "the server to end", func() bool { return gone(pid) })
+	testkit.Eventually(t, "the server to end", func() bool { return gone(pid) })
 	start(t, box.PostgresOptions{})
 	if _, err := os.Stat(data); err == nil {
 		t.Errorf("cluster of the killed owner is still in %s", data)

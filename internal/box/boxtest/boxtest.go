@@ -59,9 +59,8 @@ type cluster struct {
 }
 
 // Main runs all tests and exits. Call it in TestMain. It stops the cluster, and exits with an
-// error if goroutines are still running after the tests. options say which goroutines to
-// ignore.
-func Main(m *testing.M, options ...goleak.Option) {
+// error if goroutines are still running after the tests.
+func Main(m goleak.TestingM) {
 	// The command line is parsed later, and still overrides this.
 	if err := flag.Set("test.parallel", strconv.Itoa(min(runtime.GOMAXPROCS(0), maxParallel))); err != nil {
 		panic(err)
@@ -71,7 +70,7 @@ func Main(m *testing.M, options ...goleak.Option) {
 		fmt.Fprintln(os.Stderr, "stopping the test cluster:", err)
 		code = max(code, 1)
 	}
-	if err := goleak.Find(options...); err != nil && code == 0 {
+	if err := goleak.Find(); err != nil && code == 0 {
 		fmt.Fprintln(os.Stderr, "after all tests:", err)
 		code = 1
 	}
