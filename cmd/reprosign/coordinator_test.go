@@ -17,6 +17,7 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/config"
 	"github.com/reprosign/reprosign/internal/health"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // coordinator plays a coordinator on a real bus: scripts say in which scene it
@@ -115,15 +116,10 @@ func (c *coordinator) await(t testing.TB) {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	for {
-		_, err := conn.Policies(ctx, bus.PolicyRequest{})
-		if err == nil {
-			return
-		}
-		if bus.KindOf(err) != bus.KindUnavailable || ctx.Err() != nil {
-			t.Fatal(err)
-		}
-	}
+	testkit.Await(t, "an answer of the coordinator", func() error {
+		_, err := conn.Policies(t.Context(), bus.PolicyRequest{})
+		return err
+	})
 }
 
 // set changes the scene. Scenes are named for what is so.

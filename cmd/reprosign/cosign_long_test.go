@@ -20,6 +20,7 @@ func TestLongStockCosignAcceptsTheExtractedBundleWithTheExportedRoot(t *testing.
 	dir := t.TempDir()
 	w := newWorld(t)
 	w.write(t, dir)
+	w.writeOthers(t, dir)
 	in := func(name string) string { return filepath.Join(dir, name) }
 	reprosign(t, "trust", "export", "--trust", in("seen-trust.json"), "--bundle", in("seen.evidence.json"), "--dir", in("trust"))
 	reprosign(t, "evidence", "extract", in("seen.evidence.json"), "--dir", in("parts"))

@@ -18,14 +18,15 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/config"
 	"github.com/reprosign/reprosign/internal/joining"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-// The scripts run the command as a process of its own: this binary under
-// another name.
+// The scripts run the command in other processes: this binary under other names.
 func TestMain(m *testing.M) {
 	testscript.Main(m, map[string]func(){
 		"reprosign":        main,
 		"reprosign-memory": printMemory,
+		"reprosign-worker": workerMain,
 	})
 }
 
@@ -68,46 +69,118 @@ func newWorldWith(t testing.TB, o evidencetest.Options) *world {
 	return w
 }
 
+// scriptFiles is the directory of a script.
+type scriptFiles struct {
+	t   testing.TB
+	dir string
+}
+
+// put writes a file, unless err says that there is no data.
+func (f scriptFiles) put(name string, data []byte, err error) {
+	f.t.Helper()
+	testkit.Check(f.t, err)
+	testkit.Check(f.t, os.WriteFile(filepath.Join(f.dir, name), data, 0o600))
+}
+
+func (f scriptFiles) putEnvelope(name string, e *attest.Envelope) {
+	f.t.Helper()
+	data, err := e.Encode()
+	f.put(name, append(data, '\n'), err)
+}
+
 // write writes the files that scripts find in their directory.
 func (w *world) write(t testing.TB, dir string) {
 	t.Helper()
-	put := func(name string, data []byte, err error) {
-		t.Helper()
-		if err == nil {
-			err = os.WriteFile(filepath.Join(dir, name), data, 0o600)
-		}
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
-	putEnvelope := func(name string, e *attest.Envelope) {
-		t.Helper()
-		data, err := e.Encode()
-		put(name, append(data, '\n'), err)
-	}
-	putEnvelope("trust.json", w.Envelope)
+	files := scriptFiles{t, dir}
+	files.putEnvelope("trust.json", w.Envelope)
 	longAgo := attest.At(time.Date(2020, 1, 1, 0, 0, 0, 0, time.UTC))
-	putEnvelope("ended.json", evidencetest.Exempt(t, w.Admins[:1], longAgo, longAgo.Add(time.Hour), attest.Digest{1}))
-	putEnvelope("stranger.json", newWorldOf(t, "stranger").Envelope)
+	files.putEnvelope("ended.json", evidencetest.Exempt(t, w.Admins[:1], longAgo, longAgo.Add(time.Hour), attest.Digest{1}))
+	files.putEnvelope("stranger.json", newWorldOf(t, "stranger").Envelope)
 	for i, a := range w.first.Artifacts {
-		put(a.Name, w.first.Files[i], nil)
-		put(a.Name+".sig", w.first.Signatures[i], nil)
+		files.put(a.Name, w.first.Files[i], nil)
+		files.put(a.Name+".sig", w.first.Signatures[i], nil)
 	}
 	bundle := w.first.Bundle(t)
 	data, err := bundle.Encode()
-	put("hello.evidence.json", data, err)
+	files.put("hello.evidence.json", data, err)
 
 	packages := writePackages(t, filepath.Join(dir, "packages"))
 	data, err = packages.Bundle(t).Encode()
-	put("packages.evidence.json", data, err)
-	putEnvelope("packages-trust.json", packages.World.Envelope)
+	files.put("packages.evidence.json", data, err)
+	files.putEnvelope("packages-trust.json", packages.World.Envelope)
 
+	files.put("stable.asc", w.Certificate.Armor(), nil)
+	files.put("other.asc", evidencetest.Certify(t, "other").Armor(), nil)
+
+	fewer := *bundle
+	fewer.Votes = fewer.Votes[1:]
+	data, err = fewer.Encode()
+	files.put("vote-missing.evidence.json", data, err)
+
+	unsigned := *bundle
+	unsigned.Signatures, unsigned.Certificates = nil, nil
+	data, err = unsigned.Encode()
+	files.put("unsigned.evidence.json", data, err)
+
+	for file, word := range map[string]string{
+		"carol.pem": "carol", "publisher.pem": "publisher publisher", "alice.pem": "admin admin-1", "bob.pem": "admin admin-2", "mallory.pem": "mallory",
+	} {
+		if err := config.WriteKey(filepath.Join(dir, file), evidencetest.Ed25519(word)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	files.put("nats.seed", w.seeds["publisher"], nil)
+	// An operator joins, and later has new keys.
+	for name, word := range map[string]string{"request.txt": "first", "new-keys.txt": "second"} {
+		_, nats, err := bus.GenerateNKey()
+		if err != nil {
+			t.Fatal(err)
+		}
+		r := joining.Request{Architectures: []string{"amd64"}, Key: evidencetest.Ed25519Key(t, word, "gamma").VerifierKey, NATS: nats, Operator: "gamma"}
+		data, err := r.Encode()
+		files.put(name, data, err)
+	}
+	yaml, err := w.Policy.YAML()
+	files.put("policy.yaml", yaml, err)
+
+	next := w.Policy
+	next.Serial, next.Previous = 2, w.Envelope.Digest()
+	files.putEnvelope("newer-trust.json", w.Seal(t, next))
+	// What only a later program reads, and what somebody made up.
+	later := *bundle
+	later.Policies = []*attest.Envelope{w.Envelope, w.SealLater(t, next, evidencetest.LaterFormat())}
+	files.putEnvelope("later-policy.json", later.Policies[1])
+	data, err = later.Encode()
+	files.put("later.evidence.json", data, err)
+	invented := w.SealLater(t, next, evidencetest.LaterFormat())
+	invented.Signatures = invented.Signatures[:1]
+	later.Policies = []*attest.Envelope{w.Envelope, invented}
+	data, err = later.Encode()
+	files.put("invented.evidence.json", data, err)
+	// The next policy: carol comes, bob goes.
+	carol, err := attest.NewVerifierKey("carol", evidencetest.Ed25519("carol").Public())
+	if err != nil {
+		t.Fatal(err)
+	}
+	next.Admins.Keys = []attest.VerifierKey{next.Admins.Keys[0], carol}
+	yaml, err = next.YAML()
+	files.put("policy-2.yaml", yaml, err)
+	next.Previous = attest.SHA256([]byte("another"))
+	yaml, err = next.YAML()
+	files.put("orphan.yaml", yaml, err)
+}
+
+// writeOthers writes evidence of other worlds, and complaints. That takes long, and only
+// verifiers need them.
+func (w *world) writeOthers(t testing.TB, dir string) {
+	t.Helper()
+	files := scriptFiles{t, dir}
 	// The same release where the log has witnesses, and where one alone came in time.
 	witnessed := evidencetest.New(t, evidencetest.Options{Witnesses: 3})
 	seen := witnessed.Release(t, 1)
-	data, err = seen.Bundle(t).Encode()
-	put("seen.evidence.json", data, err)
-	putEnvelope("seen-trust.json", witnessed.Envelope)
+	data, err := seen.Bundle(t).Encode()
+	files.put("seen.evidence.json", data, err)
+	files.putEnvelope("seen-trust.json", witnessed.Envelope)
 	late := *seen.Bundle(t)
 	witnessed.Log.Now += 2 * 3600
 	late.Decision, err = evidence.NewSigstore(seen.Decision, witnessed.Signer.VerifierKey, witnessed.Log.Key.VerifierKey, witnessed.Log.Prove(t, seen.DecisionIndex))
@@ -115,7 +188,7 @@ func (w *world) write(t testing.TB, dir string) {
 		t.Fatal(err)
 	}
 	data, err = late.Encode()
-	put("seen-late.evidence.json", data, err)
+	files.put("seen-late.evidence.json", data, err)
 	// A decision that leaves out a counted vote, and complaints about it and another.
 	twoOfThree := func(tb testing.TB, r *evidencetest.Release) []*attest.Envelope {
 		tb.Helper()
@@ -123,8 +196,8 @@ func (w *world) write(t testing.TB, dir string) {
 	}
 	hidden := evidencetest.New(t, evidencetest.Options{Votes: twoOfThree}).Release(t, 1)
 	data, err = hidden.Bundle(t).Encode()
-	put("hidden.evidence.json", data, err)
-	putEnvelope("hidden-trust.json", hidden.World.Envelope)
+	files.put("hidden.evidence.json", data, err)
+	files.putEnvelope("hidden-trust.json", hidden.World.Envelope)
 	other := append(attest.Artifacts{}, hidden.Artifacts...)
 	other[0].SHA256 = attest.SHA256([]byte("something else"))
 	for name, set := range map[string]attest.Artifacts{"complaint": hidden.Artifacts, "dissent": other} {
@@ -132,23 +205,23 @@ func (w *world) write(t testing.TB, dir string) {
 		q := bus.ComplainRequest{Statement: hidden.Vote(t, key, set)}
 		q.Complaint, q.Receipt = hidden.Complain(t, key, q.Statement)
 		data, err = attest.MarshalCanonical(q)
-		put(name+".json", data, err)
+		files.put(name+".json", data, err)
 	}
 	// The same where the witnesses saw the decision too late.
 	tooLate := evidencetest.New(t, evidencetest.Options{Witnesses: 3, Votes: twoOfThree}).Release(t, 1)
 	tooLate.SeeLate(t)
 	data, err = tooLate.UnsignedBundle(t).Encode()
-	put("late.evidence.json", data, err)
-	putEnvelope("late-trust.json", tooLate.World.Envelope)
+	files.put("late.evidence.json", data, err)
+	files.putEnvelope("late-trust.json", tooLate.World.Envelope)
 	lost := bus.ComplainRequest{Statement: tooLate.Vote(t, tooLate.World.Rebuilders[2], tooLate.Artifacts)}
 	lost.Complaint, lost.Receipt = tooLate.Complain(t, tooLate.World.Rebuilders[2], lost.Statement)
 	data, err = attest.MarshalCanonical(lost)
-	put("late-complaint.json", data, err)
+	files.put("late-complaint.json", data, err)
 
 	q := bus.ComplainRequest{Statement: w.first.Votes[2]}
 	q.Complaint, q.Receipt = w.first.Complain(t, w.Rebuilders[2], q.Statement)
 	data, err = attest.MarshalCanonical(q)
-	put("unfounded.json", data, err)
+	files.put("unfounded.json", data, err)
 
 	// Another log holds both decisions.
 	rekor := &evidencetest.Log{Key: evidencetest.Ed25519Key(t, "log", "rekor.example.org")}
@@ -159,70 +232,10 @@ func (w *world) write(t testing.TB, dir string) {
 			t.Fatal(err)
 		}
 		data, err = anchor.Encode()
-		put(name+".anchor.sigstore.json", data, err)
+		files.put(name+".anchor.sigstore.json", data, err)
 	}
 	der, err := x509.MarshalPKIXPublicKey(rekor.Key.Public())
-	put("rekor.pem", pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: der}), err)
-
-	put("stable.asc", w.Certificate.Armor(), nil)
-	put("other.asc", evidencetest.Certify(t, "other").Armor(), nil)
-
-	fewer := *bundle
-	fewer.Votes = fewer.Votes[1:]
-	data, err = fewer.Encode()
-	put("vote-missing.evidence.json", data, err)
-
-	unsigned := *bundle
-	unsigned.Signatures, unsigned.Certificates = nil, nil
-	data, err = unsigned.Encode()
-	put("unsigned.evidence.json", data, err)
-
-	for file, word := range map[string]string{
-		"carol.pem": "carol", "publisher.pem": "publisher publisher", "alice.pem": "admin admin-1", "bob.pem": "admin admin-2", "mallory.pem": "mallory",
-	} {
-		if err := config.WriteKey(filepath.Join(dir, file), evidencetest.Ed25519(word)); err != nil {
-			t.Fatal(err)
-		}
-	}
-	put("nats.seed", w.seeds["publisher"], nil)
-	// An operator joins, and later has new keys.
-	for name, word := range map[string]string{"request.txt": "first", "new-keys.txt": "second"} {
-		_, nats, err := bus.GenerateNKey()
-		if err != nil {
-			t.Fatal(err)
-		}
-		r := joining.Request{Architectures: []string{"amd64"}, Key: evidencetest.Ed25519Key(t, word, "gamma").VerifierKey, NATS: nats, Operator: "gamma"}
-		data, err := r.Encode()
-		put(name, data, err)
-	}
-	yaml, err := w.Policy.YAML()
-	put("policy.yaml", yaml, err)
-
-	next := w.Policy
-	next.Serial, next.Previous = 2, w.Envelope.Digest()
-	putEnvelope("newer-trust.json", w.Seal(t, next))
-	// What only a later program reads, and what somebody made up.
-	later := *bundle
-	later.Policies = []*attest.Envelope{w.Envelope, w.SealLater(t, next, evidencetest.LaterFormat())}
-	putEnvelope("later-policy.json", later.Policies[1])
-	data, err = later.Encode()
-	put("later.evidence.json", data, err)
-	invented := w.SealLater(t, next, evidencetest.LaterFormat())
-	invented.Signatures = invented.Signatures[:1]
-	later.Policies = []*attest.Envelope{w.Envelope, invented}
-	data, err = later.Encode()
-	put("invented.evidence.json", data, err)
-	// The next policy: carol comes, bob goes.
-	carol, err := attest.NewVerifierKey("carol", evidencetest.Ed25519("carol").Public())
-	if err != nil {
-		t.Fatal(err)
-	}
-	next.Admins.Keys = []attest.VerifierKey{next.Admins.Keys[0], carol}
-	yaml, err = next.YAML()
-	put("policy-2.yaml", yaml, err)
-	next.Previous = attest.SHA256([]byte("another"))
-	yaml, err = next.YAML()
-	put("orphan.yaml", yaml, err)
+	files.put("rekor.pem", pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: der}), err)
 }
 
 // newWorldOf returns a world whose log and policy are another's.
@@ -237,13 +250,16 @@ func newWorldOf(t testing.TB, suite string) *evidencetest.World {
 func TestOffline(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
+	others := t.TempDir()
+	w.writeOthers(t, others)
+	w.writeSaved(t, others)
 	testscript.Run(t, testscript.Params{
 		Dir:                 "testdata/offline",
 		RequireExplicitExec: true,
 		RequireUniqueNames:  true,
 		Setup: func(env *testscript.Env) error {
 			w.write(t, env.WorkDir)
-			w.writeSaved(t, env.WorkDir)
+			testkit.Check(t, os.CopyFS(env.WorkDir, os.DirFS(others)))
 			env.Setenv("WITNESS1", evidencetest.WitnessKey(t, "witness-1").VerifierKey.String())
 			env.Setenv("WITNESS3", evidencetest.WitnessKey(t, "witness-3").VerifierKey.String())
 			env.Setenv("LOGKEY", w.World.Log.Key.VerifierKey.String())

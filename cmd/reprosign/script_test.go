@@ -17,29 +17,35 @@ import (
 	"github.com/reprosign/reprosign/internal/failure"
 )
 
-// wantStatus is the script command "status N ARGS…": it runs reprosign and
-// fails unless it ends with that exit status. What it printed is for stdout
-// and stderr to check.
+// wantStatus is the script command "status [-exec] N ARGS…": it runs reprosign and fails unless
+// it ends with that exit status. What it printed is for stdout and stderr to check. After stdin
+// and ttyin it needs -exec, which starts a new process instead of using the script's [worker].
 func wantStatus(ts *testscript.TestScript, neg bool, args []string) {
+	run := workerOf(ts).run
+	if len(args) > 0 && args[0] == "-exec" {
+		run = runProcess
+		args = args[1:]
+	}
 	if neg || len(args) < 1 {
-		ts.Fatalf("usage: status N ARGS…")
+		ts.Fatalf("usage: status [-exec] N ARGS…")
 	}
 	want, err := strconv.Atoi(args[0])
 	ts.Check(err)
-	// Under the race detector a process that ends waits a second for its other
-	// goroutines, and scripts run hundreds of them.
+	// Under the race detector a process that ends waits a second for its other goroutines.
 	ts.Setenv("GORACE", "atexit_sleep_ms=0")
-	err = ts.Exec("reprosign", args[1:]...)
-	got := 0
-	var exit *exec.ExitError
-	if errors.As(err, &exit) {
-		got = exit.ExitCode()
-	} else if err != nil {
-		ts.Fatalf("running reprosign: %v", err)
-	}
-	if got != want {
+	if got := run(ts, args[1:]); got != want {
 		ts.Fatalf("exit status: got %d, want %d", got, want)
 	}
+}
+
+// runProcess runs reprosign in a new process, and returns its exit status.
+func runProcess(ts *testscript.TestScript, args []string) int {
+	err := ts.Exec("reprosign", args...)
+	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
+		return exit.ExitCode()
+	}
+	ts.Check(err)
+	return 0
 }
 
 // refusing returns a local address that belongs to this test and refuses connections.
