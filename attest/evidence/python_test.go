@@ -3,7 +3,6 @@ package evidence_test
 import (
 	"bufio"
 	"bytes"
-	"context"
 	_ "embed" // the driver
 	"encoding/json"
 	"errors"
@@ -15,12 +14,14 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/openpgp"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // pythonDriver runs what examples/python verifies, one question a line.
@@ -43,19 +44,39 @@ func interpreter(t *testing.T) string {
 			t.Fatal(err)
 		}
 	}
-	for _, python := range []string{"/usr/bin/python3", "python3"} {
-		if exec.CommandContext(t.Context(), python, "-c", "import cryptography").Run() == nil {
-			return python
-		}
-	}
-	t.Fatal("no Python with the package cryptography: .ci/setup test installs it")
-	return ""
+	python, err := findPython()
+	testkit.Check(t, err)
+	return python
 }
 
-// python is the independent verifier, kept running.
+var findPython = sync.OnceValues(func() (string, error) {
+	for _, python := range []string{"/usr/bin/python3", "python3"} {
+		if exec.Command(python, "-c", "import cryptography").Run() == nil {
+			return python, nil
+		}
+	}
+	return "", errors.New("no Python with the package cryptography: .ci/setup test installs it")
+})
+
+// python is the independent verifier, kept running. It remembers nothing between questions.
 type python struct {
-	in  io.Writer
+	mu  sync.Mutex
+	cmd *exec.Cmd
+	in  io.WriteCloser
 	out *bufio.Reader
+}
+
+// sharedPython serves all tests, because it takes longer to start than to answer most of them.
+var sharedPython python
+
+func TestMain(m *testing.M) {
+	m.Run()
+	if p := &sharedPython; p.cmd != nil {
+		if err := errors.Join(p.in.Close(), p.cmd.Wait()); err != nil {
+			fmt.Fprintln(os.Stderr, "ending the independent verifier:", err)
+			os.Exit(1)
+		}
+	}
 }
 
 // question asks for a verdict on evidence, with a file or without, or on one document.
@@ -70,28 +91,23 @@ type question struct {
 	AcceptApproved bool `json:"acceptApproved,omitempty"`
 }
 
+// startPython starts the independent verifier, unless it runs.
 func startPython(t *testing.T) *python {
 	t.Helper()
-	cmd := exec.CommandContext(context.WithoutCancel(t.Context()), interpreter(t), "-c", pythonDriver, pythonExample)
+	p := &sharedPython
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.cmd != nil {
+		return p
+	}
+	cmd := exec.Command(interpreter(t), "-c", pythonDriver, pythonExample)
 	cmd.Env = append(os.Environ(), "PYTHONDONTWRITEBYTECODE=1")
 	cmd.Stderr = os.Stderr
-	in, err := cmd.StdinPipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	out, err := cmd.StdoutPipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := errors.Join(in.Close(), cmd.Wait()); err != nil {
-			t.Error(err)
-		}
-	})
-	return &python{in, bufio.NewReader(out)}
+	p.in = testkit.Must(cmd.StdinPipe())
+	p.out = bufio.NewReader(testkit.Must(cmd.StdoutPipe()))
+	testkit.Check(t, cmd.Start())
+	p.cmd = cmd
+	return p
 }
 
 // errRefused is a refusal by the independent verifier.
@@ -112,6 +128,8 @@ func (p *python) verdict(t *testing.T, q question) (json.RawMessage, error) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
 	if _, err := p.in.Write(append(line, '\n')); err != nil {
 		t.Fatal(err)
 	}
