@@ -88,7 +88,7 @@ func New(c Config) (*Board, error) {
 		approved = withoutApprovals{}
 	}
 	proofs, _ := c.Reader.(EvidenceReader)
-	looks, err := loadLooks()
+	looks, err := sharedLooks()
 	if err != nil {
 		return nil, fmt.Errorf("loading the dashboard's pages: %w", err)
 	}

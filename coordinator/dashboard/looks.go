@@ -13,6 +13,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
@@ -38,6 +39,9 @@ type looks struct {
 	assets map[string]file // by file name with digest
 	paths  map[string]string
 }
+
+// sharedLooks parses the embedded pages once for all boards of a process.
+var sharedLooks = sync.OnceValues(loadLooks)
 
 func loadLooks() (*looks, error) {
 	l := &looks{pages: map[string]*template.Template{}, assets: map[string]file{}, paths: map[string]string{}}

@@ -21,6 +21,7 @@ import (
 	"path"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -145,10 +146,19 @@ func (a *Archive) Publish(tb testing.TB, date time.Time) {
 	a.write(tb, filepath.Join(dir, "InRelease"), message)
 }
 
+// compressor is used again, because a new one allocates a megabyte for each tiny file.
+var compressor = struct {
+	sync.Mutex
+	*gzip.Writer
+}{Writer: gzip.NewWriter(nil)}
+
 func gzipped(tb testing.TB, data []byte) []byte {
 	tb.Helper()
 	var packed bytes.Buffer
-	z := gzip.NewWriter(&packed)
+	compressor.Lock()
+	defer compressor.Unlock()
+	z := compressor.Writer
+	z.Reset(&packed)
 	_, err := z.Write(data)
 	check(tb, err)
 	check(tb, z.Close())
