@@ -29,6 +29,7 @@ func hastyWriter(t *testing.T, dsn string) *store.Writer {
 }
 
 func TestWorkGoesOnAtTheNextServerWhenOneHangs(t *testing.T) {
+	t.Parallel()
 	dsn, servers := boxtest.Proxies(t, boxtest.Database(t, storetest.Migrate), 2)
 	w := hastyWriter(t, dsn+" target_session_attrs=read-write")
 	r, err := store.OpenHastyReader(t.Context(), dsn+" target_session_attrs=read-write")
@@ -52,39 +53,49 @@ func TestWorkGoesOnAtTheNextServerWhenOneHangs(t *testing.T) {
 	testkit.Eventually(t, "the reader without a server", func() bool { return unavailable(t, r.Check(t.Context())) })
 }
 
-// The server has committed, and hangs before it says so.
+// loseAnswer runs work at a server that commits, and is gone before it says so. The query counts
+// the rows that work stores.
+func (w *world) loseAnswer(work func(*store.Writer) error, query string, rows int) {
+	w.t.Helper()
+	dsn, servers := boxtest.Proxies(w.t, w.dsn, 1)
+	defer servers[0].Close()
+	servers[0].HangAfter("commit\x00")
+	far := openWriter(w.t, dsn)
+	ended := make(chan error, 1)
+	go func() { ended <- work(far) }()
+	w.await(query, rows)
+	servers[0].Close()
+	if err := <-ended; !errors.Is(err, coordinator.ErrUnavailable) {
+		w.t.Fatalf("got %v, want ErrUnavailable", err)
+	}
+}
+
 func TestACommitWithoutAnAnswerCountsNoVoteAndMakesNoSignatureTwice(t *testing.T) {
-	const commit = "commit\x00"
-	w := newPrivateWorld(t)
+	t.Parallel()
+	const (
+		countVotes      = `SELECT count(*) FROM statements`
+		countSignatures = `SELECT count(*) FROM signatures, signatures_made`
+	)
+	w := newWorld(t)
 	release := w.open("hello", "1.0", rules{invited: operators("alpha", "beta"), threshold: 2})
 	b := build(t, "content", "hello.deb")
-	dsn, servers := boxtest.Proxies(t, w.dsn, 3)
-	far := hastyWriter(t, dsn)
-
 	votes := []coordinator.Incoming{w.vote(release.ID, "alpha", b), w.vote(release.ID, "beta", b)}
-	defer servers[0].Close()
-	servers[0].HangAfter(commit)
-	tries := 0
-	testkit.Eventually(t, "the votes at the next server", func() bool {
-		tries++
+	w.loseAnswer(func(far *store.Writer) error {
 		_, err := far.Ingest(t.Context(), votes)
-		return !unavailable(t, err)
-	})
-	if n := w.count(`SELECT count(*) FROM statements`); n != 2 || tries < 2 {
-		t.Errorf("%d votes after %d tries, want 2 after more than one", n, tries)
+		return err
+	}, countVotes, 2)
+	w.ingest(votes...)
+	if n := w.count(countVotes); n != 2 {
+		t.Errorf("%d votes after two tries, want 2", n)
 	}
+
 	w.decide(release.ID, fingerprint)
 	w.publish()
 	made := w.made(w.jobs()[0])
-	defer servers[1].Close()
-	servers[1].HangAfter(commit)
-	tries = 0
-	testkit.Eventually(t, "the signature at the next server", func() bool {
-		tries++
-		return !unavailable(t, far.FinishJob(t.Context(), made))
-	})
-	if n := w.count(`SELECT count(*) FROM signatures, signatures_made`); n != 1 || tries < 2 {
-		t.Errorf("%d signatures after %d tries, want 1 after more than one", n, tries)
+	w.loseAnswer(func(far *store.Writer) error { return far.FinishJob(t.Context(), made) }, countSignatures, 1)
+	testkit.Check(t, w.writer.FinishJob(t.Context(), made))
+	if n := w.count(countSignatures); n != 1 {
+		t.Errorf("%d signatures after two tries, want 1", n)
 	}
 	if s := w.state(release.ID); s != coordinator.Signed {
 		t.Errorf("release is %s, want signed", s)

@@ -19,6 +19,7 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/translog"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/signer/ledger"
 )
 
@@ -705,11 +706,7 @@ func TestRunKeepsUpAndGoesOnAfterInterruptions(t *testing.T) {
 	go func() { ended <- l.Run(ctx) }()
 	wait := func(want int) {
 		t.Helper()
-		for deadline := time.Now().Add(time.Minute); known(t, l) != float64(want); {
-			if time.Now().After(deadline) {
-				t.Fatalf("%v entries, want %d", known(t, l), want)
-			}
-		}
+		testkit.Eventually(t, fmt.Sprint(want, " entries"), func() bool { return known(t, l) == float64(want) })
 	}
 	if _, err := size(t, l); err == nil {
 		t.Error("asked while the log was away")

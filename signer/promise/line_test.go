@@ -11,10 +11,10 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/durable"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 func FuzzLineIsReadAsWrittenOrRefused(f *testing.F) {
@@ -128,11 +128,7 @@ func TestPromisesOfOneTimeAreWrittenAtOnce(t *testing.T) {
 		defer b.mu.Unlock()
 		return b.open.size
 	}
-	for deadline := time.Now().Add(time.Minute); waiting() < askers/2; {
-		if time.Now().After(deadline) {
-			t.Fatalf("%d promises wait", waiting())
-		}
-	}
+	testkit.Eventually(t, "half of the promises in line", func() bool { return waiting() >= askers/2 })
 	if data, err := os.ReadFile(filepath.Join(dir, fileName)); err != nil || len(data) != 0 {
 		t.Errorf("%d bytes are written already, %v", len(data), err)
 	}
