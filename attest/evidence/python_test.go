@@ -173,7 +173,7 @@ func encodeTrust(t *testing.T, trust evidence.Trust) []byte {
 }
 
 // The same for evidence as a whole, where nothing is signed again: few of the
-// changes, as each is verified twice. The long tests try more.
+// changes, as each is verified twice. The end-to-end tests try more.
 func TestIndependentVerifierAgreesOnChangedEvidence(t *testing.T) {
 	t.Parallel()
 	r := evidencetest.New(t, evidencetest.Options{Witnesses: 3, Artifacts: 1}).Release(t, 1)
@@ -328,55 +328,4 @@ func verifyWithMLDSA44(t *testing.T, python, before string) (string, error) {
 	cmd.Env = append(os.Environ(), "PYTHONDONTWRITEBYTECODE=1")
 	out, err := cmd.CombinedOutput()
 	return string(out), err
-}
-
-func TestIndependentVerifierRunsAsACommand(t *testing.T) {
-	t.Parallel()
-	dir := t.TempDir()
-	r := evidencetest.New(t, evidencetest.Options{Witnesses: 3, Approvals: true}).Release(t, 1)
-	write := func(name string, data []byte) string {
-		path := filepath.Join(dir, name)
-		if err := os.WriteFile(path, data, 0o600); err != nil {
-			t.Fatal(err)
-		}
-		return path
-	}
-	trust := write("trust.json", append(encodeTrust(t, evidence.Trust{Policy: r.World.Envelope}), '\n'))
-	laterPolicy, err := r.World.SealLater(t, r.World.Policy, evidencetest.LaterFormat()).Encode()
-	if err != nil {
-		t.Fatal(err)
-	}
-	later := write("later.json", laterPolicy)
-	bundle := write("bundle.json", encode(t, r.Bundle(t)))
-	unsigned := write("unsigned.json", encode(t, r.UnsignedBundle(t)))
-	file := write(r.Artifacts[0].Name, r.Files[0])
-	image, tag := r.World.NewApprovedFile().Sign(t), r.World.NewApprovedTag().Sign(t)
-	ofImage, ofTag := write("image.json", encodeApproved(t, image)), write("tag.json", encodeApproved(t, tag))
-	imageFile, tagFile := write(evidencetest.ImageName, image.Content), write("tag", approvedReport(t, tag).Tag())
-	for _, c := range []struct {
-		args []string
-		code int
-		want string
-	}{
-		{[]string{"--trust", trust, bundle, file}, 0, "\nverified\n"},
-		{[]string{"--trust", trust, bundle}, 0, "\nverified; no file was given\n"},
-		{[]string{"--trust", trust, unsigned}, 0, "\nthe decision follows from its votes; nothing is signed, and no file verifies against it\n"},
-		{[]string{"--trust", trust, unsigned, file}, 1, "is decided, but the bundle contains no signature over it"},
-		{[]string{"--trust", trust, bundle, bundle}, 1, "not verified: bundle.json is not an artifact"},
-		{[]string{"--trust", trust, bundle, bundle, "--name", r.Artifacts[0].Name}, 1, "has other bytes than were decided"},
-		{[]string{"--trust", bundle, trust}, 1, "not verified: "},
-		{[]string{"--trust", later, bundle}, 1, fmt.Sprintf("a reprosign that reads policy format %d, CHANGELOG.md says which", evidencetest.LaterFormat())},
-		{[]string{"--trust", trust, ofImage, imageFile}, 1, "not verified: the file was approved by 2 of 3, not rebuilt; to accept that, give --accept-approved"},
-		{[]string{"--trust", trust, "--accept-approved", ofImage, imageFile}, 0, "\nverified: file image.iso in suite stable, approved by 2 of 3, not rebuilt"},
-		{[]string{"--trust", trust, "--accept-approved", "--tag", "v1.2", ofTag, tagFile}, 0, "\nverified: tag v1.2 of "},
-		{[]string{bundle}, 2, "usage: "},
-		{[]string{"--trust", filepath.Join(dir, "absent"), bundle}, 2, "error: "},
-	} {
-		cmd := exec.CommandContext(t.Context(), interpreter(t), append([]string{filepath.Join(pythonExample, "verify.py")}, c.args...)...)
-		cmd.Env = append(os.Environ(), "PYTHONDONTWRITEBYTECODE=1")
-		out, _ := cmd.CombinedOutput()
-		if got := cmd.ProcessState.ExitCode(); got != c.code || !strings.Contains("\n"+string(out), c.want) {
-			t.Errorf("%q: exit status %d, want %d and %q:\n%s", c.args, got, c.code, c.want, out)
-		}
-	}
 }

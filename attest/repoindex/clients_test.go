@@ -22,11 +22,6 @@ var comparisons = map[string]struct {
 	"databases":     {compareDatabase, 50},
 }
 
-func TestClientsReadGeneratedIndexesInTheSameWay(t *testing.T) {
-	t.Parallel()
-	compareWithClients(t, 0, 1)
-}
-
 // compareWithClients uses the seeds of the rounds from first to before last.
 func compareWithClients(t *testing.T, first, last int) {
 	t.Helper()

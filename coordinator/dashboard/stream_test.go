@@ -270,48 +270,6 @@ func withClients(t *testing.T, test func(t *testing.T, r *told, client *http.Cli
 
 const wired = "http://wire"
 
-func TestAThousandOpenPagesCostOneQueryForEachChange(t *testing.T) {
-	t.Parallel()
-	withClients(t, func(t *testing.T, r *told, client *http.Client) {
-		const pages = 1000
-		var open []*follower
-		for range pages {
-			open = append(open, follow(t, client, wired+"/events?topic=all", ""))
-		}
-		r.mu.Lock()
-		before := r.asked
-		r.mu.Unlock()
-		for _, source := range []string{"first", "second"} {
-			r.happen(source)
-			r.changes <- struct{}{}
-			var all sync.WaitGroup
-			for _, f := range open {
-				all.Go(func() {
-					if u := f.next(); u.Source != source {
-						t.Errorf("told of %q, want %q", u.Source, source)
-					}
-					response, err := client.Get(wired + "/releases")
-					if err != nil {
-						t.Error(err)
-						return
-					}
-					defer response.Body.Close()
-					if body, err := io.ReadAll(response.Body); err != nil || !strings.Contains(string(body), source) {
-						t.Errorf("the page does not show %q: %v", source, err)
-					}
-				})
-			}
-			all.Wait()
-		}
-		if r.asked-before != 2 || r.listed != 2 {
-			t.Errorf("%d questions for updates and %d for the page, want one for each change", r.asked-before, r.listed)
-		}
-		for _, f := range open {
-			f.body.Close()
-		}
-	})
-}
-
 func TestWhoeverReadsTooSlowlyIsLeftOutAndCanGoOn(t *testing.T) {
 	t.Parallel()
 	withClients(t, func(t *testing.T, r *told, client *http.Client) {

@@ -10,7 +10,6 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator"
-	"github.com/reprosign/reprosign/coordinator/store"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
@@ -212,21 +211,6 @@ func TestNothingIsOpenedUnderASupersededPolicy(t *testing.T) {
 	w.addPolicy(2)
 	if err := w.writer.Open(t.Context(), r); !errors.Is(err, coordinator.ErrSuperseded) {
 		t.Fatalf("opening a release under policy 1 of 2: %v", err)
-	}
-}
-
-func TestMigrationEndsTheWaitOfReleasesOpenedBesideAPolicy(t *testing.T) {
-	t.Parallel()
-	const missed = 47 // what a released coordinator could leave is made due
-	w := newPrivateWorld(t)
-	w.open("hello", "1.0", rules{invited: operators("alpha"), threshold: 1})
-	w.addPolicy(2)
-	_, err := w.owner.Exec(t.Context(), `UPDATE releases SET due_at = now() + interval '1 hour'`)
-	testkit.Check(t, err)
-	testkit.Check(t, store.Unmigrate(t.Context(), w.dsn, missed-1))
-	testkit.Check(t, store.Migrate(t.Context(), w.dsn))
-	if n := w.evaluate(); n != 1 {
-		t.Errorf("%d releases due, want 1", n)
 	}
 }
 

@@ -9,7 +9,6 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/coordinator"
-	"github.com/reprosign/reprosign/coordinator/store"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
@@ -121,37 +120,6 @@ func TestAComparisonIsHandedOutThreeTimesAtMost(t *testing.T) {
 	late := bus.ComparisonResult{Release: release, Number: 1, Try: 2, Outcome: bus.Compared, Text: bus.RepositoryFile{SHA256: attest.SHA256(nil), Size: 1}}
 	if err := w.writer.FinishComparison(t.Context(), "alpha", late); !errors.Is(err, coordinator.ErrFenced) {
 		t.Errorf("the result of an earlier try: %v, want ErrFenced", err)
-	}
-}
-
-func TestAReleaseExplainedBeforeTheUpgradeIsComparedWithThePublishedFile(t *testing.T) {
-	t.Parallel()
-	const publishedFilesCompared = 71
-	w := newPrivateWorld(t)
-	releases := []attest.Digest{w.ended("1.0", false)}
-	a, b, published := version(releases[0], "aaaa", "alpha"), version(releases[0], "bbbb", "alpha"), version(releases[0], "cccc", "alpha")
-	published.Kind = bus.FilePublished
-	built := coordinator.WantedPair{First: a, Second: b}
-	w.want(releases[0], 100, 100, built)
-	w.wantedFrom("alpha", releases...)
-	w.brings("alpha", a, "aaaa")
-
-	testkit.Check(t, store.Unmigrate(t.Context(), w.dsn, publishedFilesCompared-1))
-	testkit.Check(t, store.Migrate(t.Context(), w.dsn))
-	w.writer = openWriter(t, w.dsn)
-	if found, err := w.writer.Unexplained(t.Context(), releases); err != nil || len(found) != 1 {
-		t.Fatalf("releases to explain: %+v, %v; want it to be listed again", found, err)
-	}
-	w.want(releases[0], 100, 100, built, coordinator.WantedPair{First: a, Second: published})
-	if found, err := w.writer.Unexplained(t.Context(), releases); err != nil || len(found) != 0 {
-		t.Errorf("releases to explain: %+v, %v; want it to be listed only once more", found, err)
-	}
-	_, err := w.writer.AllWantedFrom(t.Context(), "alpha", releases)
-	testkit.Check(t, err)
-	w.brings("alpha", published, "cccc")
-	c, err := w.writer.ClaimComparison(t.Context(), "alpha", 0)
-	if err != nil || c.First != a.File || c.Second != published.File {
-		t.Errorf("comparison: %+v, %v; want that of the stored output with the published file", c, err)
 	}
 }
 

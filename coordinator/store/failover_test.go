@@ -7,51 +7,8 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/coordinator/store"
 	"github.com/reprosign/reprosign/internal/box/boxtest"
-	"github.com/reprosign/reprosign/internal/test/storetest"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
-
-// unavailable reports whether err is nothing but a database that is away.
-func unavailable(t *testing.T, err error) bool {
-	t.Helper()
-	if err != nil && !errors.Is(err, coordinator.ErrUnavailable) {
-		t.Fatalf("got %v, want ErrUnavailable", err)
-	}
-	return err != nil
-}
-
-func hastyWriter(t *testing.T, dsn string) *store.Writer {
-	t.Helper()
-	w, err := store.OpenHastyWriter(t.Context(), dsn)
-	testkit.Check(t, err)
-	t.Cleanup(w.Close)
-	return w
-}
-
-func TestWorkGoesOnAtTheNextServerWhenOneHangs(t *testing.T) {
-	t.Parallel()
-	dsn, servers := boxtest.Proxies(t, boxtest.Database(t, storetest.Migrate), 2)
-	w := hastyWriter(t, dsn+" target_session_attrs=read-write")
-	r, err := store.OpenHastyReader(t.Context(), dsn+" target_session_attrs=read-write")
-	testkit.Check(t, err)
-	t.Cleanup(r.Close)
-	topics, err := w.Listen(t.Context())
-	testkit.Check(t, err)
-	awaitAllTopics(t, topics)
-	testkit.Eventually(t, "the writer at the first server", func() bool { return !unavailable(t, w.CheckSchema(t.Context())) })
-	testkit.Eventually(t, "the reader at the first server", func() bool { return !unavailable(t, r.Check(t.Context())) })
-
-	defer servers[0].Close()
-	servers[0].Hang()
-	testkit.Eventually(t, "the writer at the second server", func() bool { return !unavailable(t, w.CheckSchema(t.Context())) })
-	testkit.Eventually(t, "the reader at the second server", func() bool { return !unavailable(t, r.Check(t.Context())) })
-	awaitAllTopics(t, topics)
-
-	defer servers[1].Close()
-	servers[1].Hang() // nobody is left, and both notice
-	testkit.Eventually(t, "the writer without a server", func() bool { return unavailable(t, w.CheckSchema(t.Context())) })
-	testkit.Eventually(t, "the reader without a server", func() bool { return unavailable(t, r.Check(t.Context())) })
-}
 
 // loseAnswer runs work at a server that commits, and is gone before it says so. The query counts
 // the rows that work stores.

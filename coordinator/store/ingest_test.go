@@ -57,13 +57,6 @@ func parallel(t testing.TB, workers, n int, do func(int) error) {
 	}
 }
 
-// The trap of reference/ingest.md: with seven writers, one per rebuilder, and a
-// threshold of seven, the last two voters must see each other.
-func TestNoQuorumIsLostWhenLastVotesCommitAtTheSameTime(t *testing.T) {
-	t.Parallel()
-	voteAtTheSameTime(t, 300, 30)
-}
-
 // voteAtTheSameTime has seven rebuilders vote for as many releases as said, in
 // batches, all at once. TestLongNoQuorumIsLostWhenLastVotesCommitAtTheSameTime
 // has more of both.

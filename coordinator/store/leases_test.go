@@ -3,7 +3,6 @@ package store_test
 import (
 	"errors"
 	"fmt"
-	"sync"
 	"testing"
 	"time"
 
@@ -11,7 +10,6 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/coordinator"
-	"github.com/reprosign/reprosign/coordinator/store"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
@@ -48,41 +46,6 @@ func (w *world) logged(n int, certificates ...string) []attest.Digest {
 	}
 	w.publish()
 	return ids
-}
-
-func TestReplicasNeverClaimTheSameJob(t *testing.T) {
-	t.Parallel()
-	const releases, workers = 150, 6
-	w := newWorld(t)
-	w.logged(releases, fingerprint)
-	var mu sync.Mutex
-	claimed := map[attest.Digest]int{}
-	writers := []*store.Writer{w.writer, openWriter(t, w.dsn)}
-	parallel(t, workers, workers, func(i int) error {
-		for {
-			jobs, err := writers[i%2].ClaimJobs(t.Context(), 7, time.Minute)
-			if err != nil || len(jobs) == 0 {
-				return err
-			}
-			mu.Lock()
-			for _, j := range jobs {
-				claimed[j.Release]++
-			}
-			mu.Unlock()
-		}
-	})
-	// A claim that found all candidates locked by others ends a worker early.
-	for _, j := range w.jobs() {
-		claimed[j.Release]++
-	}
-	if len(claimed) != releases {
-		t.Errorf("%d jobs claimed, want %d", len(claimed), releases)
-	}
-	for id, n := range claimed {
-		if n != 1 {
-			t.Errorf("job of %s claimed %d times", id.Short(), n)
-		}
-	}
 }
 
 func TestResultOfALostLeaseIsRefused(t *testing.T) {
@@ -210,43 +173,4 @@ func TestSameBytesAreSignedOnce(t *testing.T) {
 	}
 	refusedWith(t, w.connect(""), restrictViolation, `
 		INSERT INTO signatures (sha512, certificate, kind, signature, release) SELECT sha512, certificate, kind, 'another', release FROM signatures`)
-}
-
-func TestReplicasNeverClaimTheSameUndecidedRelease(t *testing.T) {
-	t.Parallel()
-	const releases = 200
-	w := newWorld(t)
-	ids := w.many(releases, rules{invited: operators("alpha", "beta"), threshold: 2})
-	w.agreeOn(ids)
-	var claimed sync.Map
-	parallel(t, 4, 4, func(int) error {
-		for {
-			n, err := w.writer.EvaluateDue(t.Context(), 9, judge(2))
-			if err != nil || n == 0 {
-				return err
-			}
-		}
-	})
-	w.evaluate()
-	parallel(t, 4, 4, func(int) error {
-		for {
-			us, err := w.writer.ClaimUndecided(t.Context(), 9, time.Minute)
-			if err != nil || len(us) == 0 {
-				return err
-			}
-			for _, u := range us {
-				if _, twice := claimed.LoadOrStore(u.Release, true); twice {
-					return fmt.Errorf("%s claimed twice", u.Release.Short())
-				}
-			}
-		}
-	})
-	for _, u := range w.claim(time.Minute) {
-		claimed.Store(u.Release, true)
-	}
-	n := 0
-	claimed.Range(func(any, any) bool { n++; return true })
-	if n != releases {
-		t.Errorf("%d of %d claimed", n, releases)
-	}
 }

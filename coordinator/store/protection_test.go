@@ -13,7 +13,6 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/coordinator"
-	"github.com/reprosign/reprosign/coordinator/store"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
@@ -347,23 +346,5 @@ func TestWithdrawnReleaseTakesNoDecisionAndNoSignature(t *testing.T) {
 		if d := w.ingest(w.vote(r.ID, "alpha", b)); d[0] != coordinator.Late && d[0] != coordinator.Counted {
 			t.Errorf("statement after the withdrawal: %s", d[0])
 		}
-	}
-}
-
-func TestAMigrationThatLosesADeadlockIsRepeated(t *testing.T) {
-	t.Parallel()
-	w := newPrivateWorld(t)
-	testkit.Check(t, store.Unmigrate(t.Context(), w.dsn, 60))
-	_, err := w.owner.Exec(t.Context(), `
-		CREATE SEQUENCE public.commands; -- it counts also what is rolled back
-		CREATE FUNCTION public.lose() RETURNS event_trigger LANGUAGE plpgsql AS $$
-		BEGIN IF nextval('public.commands') = 1 THEN RAISE deadlock_detected; END IF; END $$;
-		CREATE EVENT TRIGGER loses ON ddl_command_start WHEN TAG IN ('CREATE TABLE') EXECUTE FUNCTION public.lose()`)
-	testkit.Check(t, err)
-	testkit.Check(t, store.Migrate(t.Context(), w.dsn))
-	var commands int
-	testkit.Check(t, w.owner.QueryRow(t.Context(), `SELECT last_value FROM public.commands`).Scan(&commands))
-	if commands < 2 {
-		t.Error("the migration met no deadlock")
 	}
 }

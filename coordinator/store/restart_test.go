@@ -1,11 +1,8 @@
 package store_test
 
 import (
-	"context"
 	"testing"
-	"time"
 
-	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/box"
 	"github.com/reprosign/reprosign/internal/box/boxtest"
 	"github.com/reprosign/reprosign/internal/test/storetest"
@@ -21,19 +18,4 @@ func migrated(t testing.TB, p *box.Postgres) string {
 	dsn := p.DSN("reprosign", "postgres")
 	testkit.Check(t, storetest.Migrate(dsn))
 	return dsn
-}
-
-func awaitAllTopics(t *testing.T, topics <-chan coordinator.Topic) {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
-	seen := map[coordinator.Topic]bool{}
-	for len(seen) < 8 {
-		select {
-		case topic := <-topics:
-			seen[topic] = true
-		case <-ctx.Done():
-			t.Fatalf("topics heard: %v", seen)
-		}
-	}
 }

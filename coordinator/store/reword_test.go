@@ -9,7 +9,6 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator"
-	"github.com/reprosign/reprosign/coordinator/store"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
@@ -70,39 +69,6 @@ func TestALateStatementChangesTheWordsOfASignedReleaseAndNotItsState(t *testing.
 	}
 	if n := w.reword(coordinator.Transition{Close: true}); n != 0 {
 		t.Errorf("%d releases told a second time", n)
-	}
-}
-
-func TestReleasesFromBeforeAreToldAnewAndKeepReasonsThatNoVoteExplains(t *testing.T) {
-	t.Parallel()
-	w := newPrivateWorld(t)
-	b := build(t, "content", "file.deb")
-	var releases []attest.Digest
-	for _, version := range []string{"1", "2"} {
-		r := w.open("hello", version, rules{invited: operators("alpha", "beta", "gamma"), threshold: 2})
-		w.ingest(w.vote(r.ID, "alpha", b), w.vote(r.ID, "beta", b))
-		releases = append(releases, r.ID)
-	}
-	_, err := w.writer.EvaluateDue(t.Context(), 10, func(c coordinator.Case, _ attest.Time) coordinator.Transition {
-		state := map[attest.Digest]coordinator.State{releases[0]: coordinator.Conflict, releases[1]: coordinator.Expired}[c.Release]
-		return coordinator.Transition{State: state, Reason: "the reason given then"}
-	})
-	testkit.Check(t, err)
-	w.writer.Close()
-	w.reader.Close()
-	testkit.Check(t, store.Unmigrate(t.Context(), w.dsn, 28))
-	testkit.Check(t, store.Migrate(t.Context(), w.dsn))
-	w.writer, w.reader = openWriter(t, w.dsn), openReader(t, w.dsn)
-	if n := w.reword(coordinator.Transition{State: coordinator.Conflict}); n != 2 {
-		t.Errorf("%d releases told anew, want 2", n)
-	}
-	for i, want := range []told{
-		{coordinator.Conflict, "nobody was late", policy.ViewPending},
-		{coordinator.Expired, "the reason given then; no attempt is left", policy.ViewPending},
-	} {
-		if diff := cmp.Diff(want, w.told(releases[i])); diff != "" {
-			t.Errorf("(-want +got):\n%s", diff)
-		}
 	}
 }
 

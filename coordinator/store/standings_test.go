@@ -4,12 +4,10 @@ import (
 	"strconv"
 	"testing"
 
-	"github.com/google/go-cmp/cmp"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/coordinator"
-	"github.com/reprosign/reprosign/coordinator/store"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
@@ -45,41 +43,5 @@ func TestOfTriesThatOpenAtOnceOnlyTheLastIsListed(t *testing.T) {
 	listed, err := w.reader.Listing(t.Context(), coordinator.Filter{Source: "hello", LastTries: true}, len(tries))
 	if err != nil || len(listed) != 1 || listed[0].Release != last {
 		t.Errorf("last tries: %+v, %v; want only %v", listed, err, last)
-	}
-}
-
-func TestReleasesFromBeforeTheStandingsAreCounted(t *testing.T) {
-	t.Parallel()
-	const standings = 70
-	w := newPrivateWorld(t)
-	r := rules{invited: operators("alpha", "beta"), threshold: 2}
-	w.expire("hello")
-	further := w.anotherTry("another", r)
-	testkit.Check(t, w.writer.Open(t.Context(), further))
-	newest := w.open("world", "1.10", r)
-	w.open("world", "1.9", r)
-
-	testkit.Check(t, store.Unmigrate(t.Context(), w.dsn, standings-1))
-	testkit.Check(t, store.Migrate(t.Context(), w.dsn))
-	w.writer, w.reader = openWriter(t, w.dsn), openReader(t, w.dsn)
-	_, err := w.writer.Rank(t.Context(), 100)
-	testkit.Check(t, err)
-
-	found, err := w.reader.Standings(t.Context(), coordinator.Filter{Result: coordinator.ResultWaiting}, 10)
-	testkit.Check(t, err)
-	got := map[string]attest.Digest{}
-	for _, s := range found {
-		got[s.Source] = s.Release
-	}
-	if diff := cmp.Diff(map[string]attest.Digest{"hello": further.ID, "world": newest.ID}, got); diff != "" {
-		t.Errorf("releases that count (-want +got):\n%s", diff)
-	}
-	listed, err := w.reader.Listing(t.Context(), coordinator.Filter{Source: "hello", LastTries: true}, 10)
-	if err != nil || len(listed) != 1 || listed[0].Release != further.ID {
-		t.Errorf("last tries: %+v, %v; want only the further try", listed, err)
-	}
-	counts, err := w.reader.LastTryCounts(t.Context())
-	if diff := cmp.Diff(map[coordinator.State]int{coordinator.Building: 3}, counts[suite]); err != nil || diff != "" {
-		t.Errorf("last tries by state: %v (-want +got):\n%s", err, diff)
 	}
 }

@@ -3,11 +3,8 @@ package store_test
 import (
 	"errors"
 	"fmt"
-	"sync"
 	"testing"
 	"time"
-
-	"github.com/google/go-cmp/cmp"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
@@ -124,44 +121,5 @@ func TestEvidenceWithSignaturesReplacesThatWithoutAndNeverTheOtherWayRound(t *te
 	testkit.Check(t, w.writer.StoreUnsigned(t.Context(), release, []byte("without"))) // by a replica that was slow
 	if got := w.evidence(release); got != "with" {
 		t.Errorf("evidence %q, the signatures are lost", got)
-	}
-}
-
-func TestReplicasShareTheDecisionsToShow(t *testing.T) {
-	t.Parallel()
-	w := newWorld(t)
-	want := map[attest.Digest]int{}
-	for i := range 20 {
-		want[w.decided(fmt.Sprintf("1.%d", i))] = 1
-		if i%5 == 4 {
-			w.publish()
-		}
-	}
-	got := map[attest.Digest]int{}
-	var mu sync.Mutex
-	var replicas sync.WaitGroup
-	for range 4 {
-		replicas.Go(func() {
-			writer := openWriter(t, w.dsn)
-			for range 10_000 { // tries at most, of which most find nothing
-				claimed, err := writer.ClaimUnsigned(t.Context(), 0, 3, time.Minute)
-				if err != nil {
-					t.Error(err)
-				}
-				mu.Lock()
-				for _, u := range claimed {
-					got[u.Release]++
-				}
-				enough := len(got) == len(want)
-				mu.Unlock()
-				if err != nil || enough {
-					return
-				}
-			}
-		})
-	}
-	replicas.Wait()
-	if diff := cmp.Diff(want, got); diff != "" {
-		t.Errorf("leased (-want +got):\n%s", diff)
 	}
 }

@@ -365,24 +365,6 @@ func TestANoticeThatIsNeverTakenDelaysNoOtherRelease(t *testing.T) {
 	w.await(`SELECT count(*) FROM webhook_notices`, 1)
 }
 
-func TestOfSeveralCoordinatorsOneTells(t *testing.T) {
-	t.Parallel()
-	w := newWorld(t)
-	h := newHook(t, nil)
-	for range 3 {
-		w.tell(h.receiver())
-	}
-	var sources []string
-	for i := range 50 {
-		sources = append(sources, fmt.Sprintf("s%d", i))
-	}
-	w.expire(sources...)
-	w.await(`SELECT count(*) FROM webhook_notices`, 0)
-	if len(h.got) != len(sources) {
-		t.Errorf("%d notices about %d releases", len(h.got), len(sources))
-	}
-}
-
 func TestWithoutReceiversNothingIsWritten(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)

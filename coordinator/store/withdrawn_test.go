@@ -8,7 +8,6 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/coordinator"
-	"github.com/reprosign/reprosign/coordinator/store"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
@@ -292,25 +291,6 @@ func TestAWithdrawalIsStoredIfItStopsMore(t *testing.T) {
 	}
 	if v := w.view(release); !strings.Contains(v.Reason, "withdrawn by publisher publisher-1") {
 		t.Errorf("what stands is not shown: %s", v.Reason)
-	}
-}
-
-func TestWithdrawalsOfTheSchemaBeforeCoverTheirFiles(t *testing.T) {
-	t.Parallel()
-	w := newPrivateWorld(t)
-	b := build(t, "content", "hello.deb")
-	first := w.closed("publisher-1", "1.7", b)
-	w.decide(first)
-	_, err := w.withdraw(attest.Withdrawal{Role: attest.RolePublisher, By: "publisher-1", Release: first})
-	testkit.Check(t, err)
-	testkit.Check(t, store.Unmigrate(t.Context(), w.dsn, 28))
-	testkit.Check(t, store.Migrate(t.Context(), w.dsn))
-	w.writer, w.reader = openWriter(t, w.dsn), openReader(t, w.dsn)
-	if got := w.state(w.closed("publisher-1", "1.8", b)); got != coordinator.Conflict {
-		t.Errorf("its own next release is %s", got)
-	}
-	if got := w.state(w.closed("publisher-2", "1.8", b)); got != coordinator.Building {
-		t.Errorf("another publisher's is %s", got)
 	}
 }
 

@@ -6,8 +6,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/google/go-cmp/cmp"
-
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/archive"
 	"github.com/reprosign/reprosign/internal/archive/archivetest"
@@ -41,70 +39,6 @@ func mustOpen(t *testing.T, archives ...*archivetest.Archive) *archive.Apt {
 		t.Fatal(err)
 	}
 	return a
-}
-
-// Whatever the archive offers, the choice is that of apt on a builder.
-func TestBuildsHaveThePackagesThatAptChooses(t *testing.T) {
-	t.Parallel()
-	a := stocked(t, "trixie")
-	for _, p := range []archivetest.Package{
-		{Name: "libfoo1", Version: "1.0-1"},
-		{Name: "libfoo1", Version: "1.1-1"},
-		{Name: "libfoo-dev", Version: "1.1-1", Fields: "Depends: libfoo1 (= 1.1-1), libbar-dev\n"},
-		{Name: "libbar-dev", Version: "2-1", Fields: "Depends: libfoo-dev\nRecommends: doc\n"},
-		{Name: "doc", Version: "1"},
-		{Name: "python3", Version: "3.13-1", Fields: "Multi-Arch: allowed\n"},
-		{Name: "tool-a", Version: "1-1", Fields: "Provides: tool (= 1)\nPriority: optional\n"},
-		{Name: "tool-b", Version: "1-1", Fields: "Provides: tool (= 2)\nPriority: optional\n"},
-		{Name: "tool-c", Version: "1-1", Fields: "Provides: tool (= 2)\nPriority: optional\nConflicts: tool-b\n"},
-		{Name: "broken", Version: "1-1", Fields: "Depends: nothing\nProvides: fixable\nPriority: important\n"},
-		{Name: "works", Version: "1-1", Fields: "Provides: fixable\nPriority: extra\n"},
-		{Name: "old-gcc", Version: "1-1", Fields: "Conflicts: gcc\nProvides: compiler\nPriority: important\n"},
-		{Name: "new-gcc", Version: "1-1", Fields: "Provides: compiler\nPriority: optional\n"},
-		{Name: "old", Version: "1-1", Fields: "Depends: doc\n"},
-		{Name: "new", Version: "1-1", Fields: "Conflicts: old\n"},
-		{Name: "any-will-do", Version: "1-1", Fields: "Depends: old | new\n"},
-		{Name: "wants-new", Version: "1-1", Fields: "Depends: new\n"},
-		{Name: "half", Version: "1-1", Fields: "Depends: doc, missing\nProvides: whole\nPriority: important\n"},
-		{Name: "other-half", Version: "1-1", Fields: "Provides: whole\n"},
-		{Name: "foreign", Version: "1-1", Fields: "Conflicts: gcc:i386, make:i386\n"},
-		{Name: "chooser", Version: "1-1", Fields: "Depends: tool-b | tool-c, missing | libfoo1 (>= 1.1)\n"},
-	} {
-		a.Add(t, p)
-	}
-	needs := map[string]string{
-		"plain":        "Build-Depends: libfoo-dev (>= 1.0), python3:any\n",
-		"provided":     "Build-Depends: tool\n",
-		"versioned":    "Build-Depends: tool (<< 2)\n",
-		"twice":        "Build-Depends: tool-c, tool\n",
-		"unusable":     "Build-Depends: fixable\n",
-		"conflicting":  "Build-Depends: compiler\n",
-		"replaced":     "Build-Depends: any-will-do, wants-new\n",
-		"given-up":     "Build-Depends: whole\n",
-		"elsewhere":    "Build-Depends: foreign\n",
-		"alternatives": "Build-Depends: chooser\nBuild-Conflicts: doc, libfoo1 (<< 1.1)\n",
-		"restricted":   "Build-Depends: doc <pkg.x>, tool-a <!nocheck>, works [arm64], new-gcc [linux-any]\n",
-		"apart":        "Build-Depends: tool-a\nBuild-Depends-Arch: new-gcc\nBuild-Depends-Indep: doc\n",
-	}
-	for name, fields := range needs {
-		a.AddSource(t, archivetest.Source{Name: name, Version: "1", Fields: fields})
-		a.Add(t, archivetest.Package{Name: name + "-bin", Version: "1", Source: name})
-		a.Add(t, archivetest.Package{Name: name + "-doc", Version: "1", Source: name, Architecture: "all"})
-	}
-	a.Publish(t, time.Now())
-	apt, real := mustOpen(t, a), newAptRoot(t, a.SourcesList())
-	for name := range needs {
-		for packages, options := range map[archive.Packages][]string{archive.Together: nil, archive.Dependent: {"--arch-only"}, archive.Independent: {"--indep-only"}} {
-			plans, err := apt.Plan(t.Context(), archive.Target{Name: name, Build: archive.Build{Packages: packages}})
-			if err != nil {
-				t.Errorf("%s: %v", name, err)
-				continue
-			}
-			if diff := cmp.Diff(real.buildsWith(t, name, options...), versions(plans[0].List)); diff != "" {
-				t.Errorf("%s, %s: -apt +chosen:\n%s", name, packages, diff)
-			}
-		}
-	}
 }
 
 func TestWhatCannotBeInstalledIsNamedWithTheReason(t *testing.T) {

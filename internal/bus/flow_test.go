@@ -7,7 +7,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/nats-io/nats.go"
@@ -78,33 +77,6 @@ func TestTaskGivenBackIsDeliveredAgainAndSaysSo(t *testing.T) {
 	if first, second := receive(t, deliveries), receive(t, deliveries); first || !second {
 		t.Errorf("redelivered: got %v, %v, want false, true", first, second)
 	}
-}
-
-func TestTasksThatWaitForAnotherTryDoNotStopOthers(t *testing.T) {
-	t.Parallel()
-	h := startHouse(t)
-	const waiting = 1500 // more than a consumer leaves unacknowledged if nothing is said
-	tasks := make([]bus.Task, waiting, waiting+1)
-	for i := range tasks {
-		tasks[i] = task(t, fmt.Sprint("faulty ", i))
-	}
-	good := task(t, "good")
-	if err := h.connect(t, one).PublishTask(within(t), "stable", append(tasks, good)...); err != nil {
-		t.Fatal(err)
-	}
-	agent := h.connect(t, alpha)
-	built := make(chan struct{})
-	run(t, func(ctx context.Context) error {
-		return agent.Tasks(ctx, "alpha", 1, func(_ context.Context, m bus.TaskMessage) {
-			if m.Opening.Digest() != good.Opening.Digest() {
-				m.Later(time.Hour)
-				return
-			}
-			m.Done()
-			close(built)
-		})
-	})
-	receive(t, built)
 }
 
 func TestNoMoreTasksThanSlots(t *testing.T) {

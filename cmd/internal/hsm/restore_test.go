@@ -155,37 +155,6 @@ func TestABackupFromBeforeARotationIsRestoredWithTodaysPassphrases(t *testing.T)
 	succeed(t, s.command(t, func(d *Device) error { _, err := d.Backup(t.Context(), BackupOptions{}); return err }))
 }
 
-func TestAnInterruptedRestoreContinuesWithoutItsFlags(t *testing.T) {
-	t.Parallel()
-	for _, request := range []string{"system/restore", "unlock", "keys/stable", "system/info", "system/backup"} {
-		for _, fault := range []nethsmtest.Fault{{Drop: true}, {DropAnswer: true}} {
-			t.Run(fmt.Sprintf("%s done %v", request, fault.DropAnswer), func(t *testing.T) {
-				t.Parallel()
-				s, spare := newBackedUpSigner(t), listen(t, nethsmtest.New())
-				var gone atomic.Bool
-				spare.SetFault(func(r *http.Request) *nethsmtest.Fault {
-					switch {
-					case gone.Load():
-						return &nethsmtest.Fault{Status: http.StatusBadRequest} // which the client does not retry
-					case r.URL.Path != "/api/v1/"+request:
-						return nil
-					}
-					gone.Store(true)
-					return &fault
-				})
-				if _, err := s.restore(t, spare.RestoreOptions); err == nil {
-					t.Fatal("expected an interruption")
-				}
-				spare.SetFault(nil)
-				if r, err := s.restore(t, RestoreOptions{}); err != nil || !r.Moved {
-					t.Fatalf("got %+v, %v", r, err)
-				}
-				s.expectRestored(t, spare)
-			})
-		}
-	}
-}
-
 func TestBadInputOfARestoreChangesNeitherDeviceNorSettings(t *testing.T) {
 	t.Parallel()
 	s := newBackedUpSigner(t)

@@ -1,0 +1,37 @@
+//go:build e2e
+
+package evidence_test
+
+import (
+	"encoding/json"
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
+)
+
+func TestE2EIndependentVerifierReachesTheSameVerdictsOnOldEvidence(t *testing.T) {
+	t.Parallel()
+	p := startPython(t)
+	for _, c := range slices.Concat(evidencetest.Ageds(t), evidencetest.ApprovedAgeds(t)) {
+		answer, err := p.verdict(t, question{What: "evidence", Data: encodeAged(t, c), Trust: encodeTrust(t, c.Trust), AcceptApproved: true})
+		if (err == nil) != (c.Refused == nil) {
+			t.Errorf("%s: want %v, but independently %v", c.Name, c.Refused, err)
+			continue
+		}
+		if err != nil {
+			if strings.Contains(err.Error(), "evidence update") != errors.Is(c.Refused, evidence.ErrNeedsProof) {
+				t.Errorf("%s: want %v, but independently %v", c.Name, c.Refused, err)
+			}
+			continue
+		}
+		var verdict struct{ Caveats []string }
+		if err := json.Unmarshal(answer, &verdict); err != nil {
+			t.Fatal(err)
+		}
+		checkMarks(t, c, verdict.Caveats)
+	}
+}

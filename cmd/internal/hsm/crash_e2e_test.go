@@ -1,0 +1,98 @@
+//go:build e2e
+
+package hsm_test
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"strings"
+	"testing"
+
+	"github.com/reprosign/reprosign/cmd/internal/hsm"
+	"github.com/reprosign/reprosign/internal/signingkey"
+	"github.com/reprosign/reprosign/signer/nethsm/nethsmtest"
+)
+
+// crashAtEachRequest runs work on a new site for each of its requests. The command ends at that
+// request: once before the device gets it, and for a change also before the answer arrives.
+func crashAtEachRequest(t *testing.T, start func(*testing.T) *site, work func(context.Context, *site) error, after func(*site)) {
+	t.Helper()
+	var requests []string
+	whole := start(t)
+	whole.device.SetFault(func(r *http.Request) *nethsmtest.Fault {
+		requests = append(requests, r.Method+" "+strings.ReplaceAll(strings.TrimPrefix(r.URL.Path, "/api/v1/"), "/", " "))
+		return nil
+	})
+	whole.must(work(t.Context(), whole))
+	for n, request := range requests {
+		faults := map[string]nethsmtest.Fault{"before": {Drop: true}}
+		if !strings.HasPrefix(request, http.MethodGet) {
+			faults["after"] = nethsmtest.Fault{DropAnswer: true}
+		}
+		for when, fault := range faults {
+			t.Run(fmt.Sprint(n, " ", when, " ", request), func(t *testing.T) {
+				t.Parallel()
+				s, seen := start(t), 0
+				ctx, crash := context.WithCancel(t.Context())
+				defer crash()
+				s.device.SetFault(func(*http.Request) *nethsmtest.Fault {
+					if seen++; seen != n+1 {
+						return nil
+					}
+					crash()
+					return &fault
+				})
+				if err := work(ctx, s); err == nil {
+					t.Fatal("the command did not notice the crash")
+				}
+				after(s)
+			})
+		}
+	}
+}
+
+func TestE2ESetupContinuesAfterACrashAtAnyRequest(t *testing.T) {
+	t.Parallel()
+	work := func(ctx context.Context, s *site) error {
+		return s.command(func(d *hsm.Device) error { return d.Setup(ctx, hsm.SetupOptions{}) }, s.withHolders)
+	}
+	crashAtEachRequest(t, func(t *testing.T) *site { t.Helper(); return newSite(t) }, work, func(s *site) {
+		s.must(work(s.Context(), s))
+		c, err := signingkey.Read(s.path("certificates/stable.asc"))
+		s.must(err)
+		s.must(signingkey.CheckRevocationCertificate(c.Certificate(), s.path("private/revocations/stable.asc")))
+		recorded, err := signingkey.State(s.path("state")).Recorded()
+		s.must(err)
+		if made := s.device.Signatures(); len(made) != 1 || made["releases~stable"] > uint64(recorded["stable"]) {
+			s.Errorf("the device has made %v signatures, and %v are recorded", made, recorded)
+		}
+		s.expectComplete()
+	})
+}
+
+func TestE2ESealingContinuesAfterACrashAtAnyRequest(t *testing.T) {
+	t.Parallel()
+	work := func(ctx context.Context, s *site) error {
+		return s.command(func(d *hsm.Device) error { return d.Setup(ctx, hsm.SetupOptions{}) }, s.withHolders, s.withKnown)
+	}
+	crashAtEachRequest(t, newEarlierSite, work, func(s *site) {
+		s.expectSigning(knownPassphrase)
+		s.must(work(s.Context(), s))
+		s.expectOnlyNewest()
+		s.expectComplete()
+	})
+}
+
+func TestE2EARotationContinuesAfterACrashAtAnyRequestAndNeverStopsTheSigner(t *testing.T) {
+	t.Parallel()
+	work := func(ctx context.Context, s *site) error {
+		return s.command(func(d *hsm.Device) error { return d.Rotate(ctx) })
+	}
+	crashAtEachRequest(t, func(t *testing.T) *site { t.Helper(); return newSealedSite(t) }, work, func(s *site) {
+		s.expectSigning(s.read(passphraseFile))
+		s.must(work(s.Context(), s))
+		s.expectOnlyNewest()
+		s.expectComplete()
+	})
+}

@@ -1,0 +1,76 @@
+//go:build e2e
+
+package main
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"testing"
+	"time"
+
+	"github.com/reprosign/reprosign/attest/openpgp"
+)
+
+// The scripts update from a repository whose index is in the working directory, as a new client
+// that has the certificate $1, whose fingerprint is $2.
+const (
+	aptClient = `client=$(mktemp -d -p "$PWD") && mkdir $client/partial $client/none && cp "$1" $client/key.asc
+echo "deb [signed-by=$client/key.asc] file:$PWD ./" >$client/sources.list
+apt-get -o Dir::Etc::sourcelist=$client/sources.list -o Dir::Etc::sourceparts=$client/none -o Dir::State::lists=$client \
+	-o Dir::Cache=$client -o APT::Sandbox::User=$(id -un) -o APT::Update::Error-Mode=any update`
+	pacmanClient = `client=$(mktemp -d -p /tmp) # short enough for the name of a socket
+trap 'rm -r $client' EXIT
+mkdir -m 700 $client/gpg $client/sync && touch $client/gpg/pubring.gpg
+printf 'disable-dirmngr\nno-autostart\ntrusted-key %s\n' $2 >$client/gpg/gpg.conf
+gpg --homedir $client/gpg --batch --import "$1"
+gpg --homedir $client/gpg --batch --check-trustdb
+printf '[options]\nDBPath = %s\nGPGDir = %s/gpg\nLogFile = /dev/null\n[main]\nSigLevel = Required\n' $client $client >$client/pacman.conf
+cp main.db main.db.sig $client/sync
+pacman --config $client/pacman.conf -Sl main`
+)
+
+func TestE2EAptAndPacmanAcceptEarlierSignaturesAfterAnExtensionAndNoneAfterARevocation(t *testing.T) {
+	in := install(t)
+	c := published(t, in.lapsed).Certificate()
+	shell := func(script string, arguments ...string) error {
+		cmd := exec.CommandContext(t.Context(), "sh", append([]string{"-ec", script, "sh"}, arguments...)...)
+		cmd.Dir, cmd.Env = in.dir, append(os.Environ(), "LC_ALL=C")
+		if out, err := cmd.CombinedOutput(); err != nil {
+			return fmt.Errorf("%w\n%s", err, out)
+		}
+		return nil
+	}
+	if err := shell(`mkdir a-1-1 && printf '%%NAME%%\na\n\n%%VERSION%%\n1-1\n' >a-1-1/desc && tar -czf main.db a-1-1
+touch Packages && printf 'Date: Sat, 01 Jan 2000 00:00:00 UTC\nSHA256:\n %s 0 Packages\n' $(sha256sum <Packages | cut -c -64) >Release`); err != nil {
+		t.Fatal(err)
+	}
+	k, err := in.machine.openKey(t.Context(), "lapsed")
+	if err != nil {
+		t.Fatal(err)
+	}
+	sign := func(name string) []byte {
+		signature, err := openpgp.SignBytes(c, k, []byte(content(t, in.path(name))), openpgp.Options{Created: c.KeyCreated().Add(time.Hour)})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return signature
+	}
+	write(t, in.path("Release.gpg"), string(openpgp.Armor(sign("Release"))))
+	write(t, in.path("main.db.sig"), string(sign("main.db")))
+	want := func(when, certificate string, accepted bool) {
+		t.Helper()
+		for name, client := range map[string]string{"apt": aptClient, "pacman": pacmanClient} {
+			if err := shell(client, certificate, c.Fingerprint()); (err == nil) != accepted {
+				t.Errorf("%s, %s: got error %v", name, when, err)
+			}
+		}
+	}
+	want("expired", in.lapsed, false)
+	for years := range 12 {
+		keyRun(t, "extend", in.lapsed, "--until", inYears(1+years))
+	}
+	want("extended", in.lapsed, true)
+	keyRun(t, "revoke", in.lapsed, "--reason", "superseded", "--out", in.path("revoked.asc"))
+	want("superseded", in.path("revoked.asc"), false)
+}
