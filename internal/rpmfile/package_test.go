@@ -3,9 +3,9 @@ package rpmfile
 import (
 	"bytes"
 	"crypto"
-	"crypto/rand"
-	"crypto/rsa"
+	"crypto/x509"
 	"encoding/binary"
+	"encoding/pem"
 	"errors"
 	"io"
 	"maps"
@@ -18,6 +18,7 @@ import (
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/internal/rpmfile/rpmtest"
 	"github.com/reprosign/reprosign/internal/test/testkit"
+	"github.com/reprosign/reprosign/signer/key/keytest"
 )
 
 const tagReserved4 = 1008
@@ -75,7 +76,9 @@ func roundTrip(t *testing.T, file, signature []byte) []byte {
 func TestRPMAcceptsTheInsertedSignature(t *testing.T) {
 	t.Parallel()
 	built, source := rpmtest.Build(t, "hello", "1.2")
-	for tag, key := range map[uint32]crypto.Signer{tagDSA: evidencetest.Ed25519("rpm"), tagRSA: testkit.Must(rsa.GenerateKey(rand.Reader, openpgp.RSABits))} {
+	block, _ := pem.Decode(keytest.RSA4096PEM)
+	rsaKey := testkit.Must(x509.ParsePKCS8PrivateKey(block.Bytes)).(crypto.Signer)
+	for tag, key := range map[uint32]crypto.Signer{tagDSA: evidencetest.Ed25519("rpm"), tagRSA: rsaKey} {
 		for name, file := range map[string][]byte{
 			"binary": built, "source": source, "no reserve": reserving(built, nil), "small reserve": reserving(built, make([]byte, 32)), "format 6": asFormat6(built),
 		} {
