@@ -2,6 +2,7 @@ package monitor_test
 
 import (
 	"errors"
+	"slices"
 	"strings"
 	"testing"
 
@@ -59,9 +60,10 @@ func TestAnOlderTreeIsReadWhenItsPartialTilesAreGone(t *testing.T) {
 
 func TestHashesThatDoNotFitTheRootAreDamage(t *testing.T) {
 	t.Parallel()
+	l, _, large := grown(t)
 	for _, path := range []string{"tile/0/000", "tile/0/002.p/88", "tile/1/000.p/2"} {
-		l, _, large := grown(t)
-		data := append([]byte(nil), l.File(path)...)
+		intact := l.File(path)
+		data := slices.Clone(intact)
 		data[len(data)-1] ^= 1
 		l.Set(path, data)
 		tree := open(t, l.Serve(t)).Tree(large)
@@ -71,5 +73,6 @@ func TestHashesThatDoNotFitTheRootAreDamage(t *testing.T) {
 		if _, err := tree.Leaves(t.Context(), 0); !errors.Is(err, monitor.ErrDamaged) {
 			t.Errorf("%s: got %v", path, err)
 		}
+		l.Set(path, intact)
 	}
 }
