@@ -180,10 +180,10 @@ func withSubkey(t *testing.T, change func(self, binding, answer *pgp.Signature))
 }
 
 func TestSigningSubkeyUnderAnOfflinePrimary(t *testing.T) {
-	year := uint32(365 * 24 * 3600)
+	lifetime := uint32(longLifetime / time.Second)
 	data, err := withSubkey(t, func(self, binding, _ *pgp.Signature) {
-		self.KeyLifetimeSecs = new(2 * year)
-		binding.KeyLifetimeSecs = &year
+		self.KeyLifetimeSecs = new(lifetime + 3600)
+		binding.KeyLifetimeSecs = &lifetime
 		binding.CreationTime = born.Add(time.Hour)
 	})
 	if err != nil {
@@ -196,7 +196,7 @@ func TestSigningSubkeyUnderAnOfflinePrimary(t *testing.T) {
 	if c.Fingerprint() == c.PrimaryFingerprint() {
 		t.Error("the primary signs, not the subkey")
 	}
-	if expires, _ := c.Expires(); !expires.Equal(born.Add(365 * 24 * time.Hour)) {
+	if expires, _ := c.Expires(); !expires.Equal(born.Add(longLifetime)) {
 		t.Errorf("got expiry %v, want the subkey's", expires)
 	}
 	if !bytes.Equal(c.Binary(), data) {

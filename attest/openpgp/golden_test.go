@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 
@@ -37,7 +38,7 @@ func golden(t *testing.T, name string, got []byte) {
 func TestBytesStayTheSame(t *testing.T) {
 	for _, kind := range keyKinds {
 		key := kind.key(t)
-		c := certify(t, key)
+		c := certifyFor(t, key, 10*365*24*time.Hour)
 		golden(t, kind.name+".cert.asc", c.Armor())
 		state, size, digest := stateOf(t, stream(1000))
 		for range 2 {

@@ -140,17 +140,17 @@ func TestToolsAcceptCertificateAndSignatures(t *testing.T) {
 
 func TestCertificatesMadeByGPG(t *testing.T) {
 	home := gpgHome(t)
+	at := func(day string) string { return "--faked-system-time=202601" + day + "T000000" }
 	export := func(args ...string) []byte {
 		t.Helper()
 		out := filepath.Join(t.TempDir(), "key")
-		mustGPG(t, home, append([]string{"--output", out}, args...)...)
+		mustGPG(t, home, append([]string{at("04"), "--output", out}, args...)...)
 		data, err := os.ReadFile(out)
 		if err != nil {
 			t.Fatal(err)
 		}
 		return data
 	}
-	at := func(day string) string { return "--faked-system-time=202601" + day + "T000000" }
 	mustGPG(t, home, at("01"), "--quick-generate-key", "one@example.org", "ed25519", "sign", "1y")
 	mustGPG(t, home, at("01"), "--quick-generate-key", "two@example.org", "ed25519", "cert", "never")
 	list := mustGPG(t, home, "--with-colons", "--list-keys", "two@example.org")

@@ -68,9 +68,18 @@ var keyKinds = []struct {
 	key  func(testing.TB) crypto.Signer
 }{{"ed25519", ed25519Key}, {"rsa4096", rsaKey}}
 
+// longLifetime is the lifetime of keys that other programs check by the real clock. It leaves room
+// for extensions before 2106, where the times of OpenPGP end.
+const longLifetime = 45 * 365 * 24 * time.Hour
+
 func certify(tb testing.TB, key crypto.Signer) *openpgp.Certificate {
 	tb.Helper()
-	c, err := openpgp.Certify(openpgp.NewCertificate{UserID: userID, Created: born, Lifetime: 10 * 365 * 24 * time.Hour}, key)
+	return certifyFor(tb, key, longLifetime)
+}
+
+func certifyFor(tb testing.TB, key crypto.Signer, lifetime time.Duration) *openpgp.Certificate {
+	tb.Helper()
+	c, err := openpgp.Certify(openpgp.NewCertificate{UserID: userID, Created: born, Lifetime: lifetime}, key)
 	if err != nil {
 		tb.Fatal(err)
 	}
