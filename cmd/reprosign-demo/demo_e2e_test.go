@@ -31,6 +31,19 @@ func TestE2EDemoSignsRealInputWithoutAnyMirror(t *testing.T) {
 	harness.Expect(t, strings.Join(s.Skipped, "\n"), debianName+" and apt install: downloading from Debian's mirror failed")
 }
 
+func TestE2EDemoStopsWithAdviceIfNoSandboxWorks(t *testing.T) {
+	testkit.Require(t, testkit.Namespaces)
+	bin := t.TempDir()
+	harness.BuildPrograms(t, bin)
+	dir := t.TempDir()
+	// A user whose id is not mapped is not root, and cannot create another namespace.
+	out, err := exec.CommandContext(t.Context(), "unshare", "--user", filepath.Join(bin, "reprosign-demo"), "--once", "--dir", dir).CombinedOutput()
+	if left := testkit.Must(os.ReadDir(dir)); err == nil || len(left) > 0 {
+		t.Errorf("the demo ended with %v, and left %v", err, left)
+	}
+	harness.Expect(t, string(out), "no isolation works", "run this as root")
+}
+
 // runDemo runs the demo, and checks what it left with only gpg, the published files and
 // reprosign verify. want has the name and the state of each release.
 func runDemo(t *testing.T, want []string, flags ...string) summary {

@@ -2,11 +2,11 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"strings"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/internal/words"
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
@@ -19,7 +19,7 @@ func (d *demo) plan(ctx context.Context) error {
 	}
 	box, err := sandbox.Open(ctx, sandbox.Config{WorkDir: work})
 	if err != nil {
-		return err
+		return withAdvice(err)
 	}
 	if d.architecture, err = architecture(); err != nil {
 		return err
@@ -71,13 +71,17 @@ func (e unavailableError) Error() string { return string(e) }
 
 // leaveOut says in one line what the demo does not show, and why.
 func (d *demo) leaveOut(what string, why error) {
-	line := what + ": " + oneLine(why.Error())
-	var advised interface{ Advice() string }
-	if errors.As(why, &advised) && advised.Advice() != "" {
-		line += "; " + advised.Advice()
-	}
+	line := what + ": " + oneLine(withAdvice(why).Error())
 	d.summary.Skipped = append(d.summary.Skipped, line)
 	d.screen.notable("demo", "leaves out %s", line)
+}
+
+// withAdvice puts an error's advice into its text.
+func withAdvice(err error) error {
+	for _, advice := range failure.Advice(err) {
+		err = fmt.Errorf("%w; %s", err, advice)
+	}
+	return err
 }
 
 // oneLine makes the text of another program or a server fit for the screen.
