@@ -102,8 +102,13 @@ func (d *demo) install(ctx context.Context, r *release) error {
 			return err
 		}
 	}
+	// The path of the results may have spaces, which an option in sources.list cannot hold.
+	results := filepath.Join(root, "results")
+	if err := os.Symlink(d.place.results, results); err != nil {
+		return err
+	}
 	settings := fmt.Sprintf(installConfig, root)
-	source := fmt.Sprintf("deb [signed-by=%s] file:%s %s main\n", d.place.result(repositoryCertificate), d.place.result(repositoryDir), repositorySuite)
+	source := fmt.Sprintf("deb [signed-by=%s] file:%s %s main\n", filepath.Join(results, repositoryCertificate), filepath.Join(results, repositoryDir), repositorySuite)
 	for name, text := range map[string]string{"apt.conf": settings, "etc/apt/sources.list": source, "var/lib/dpkg/status": ""} {
 		if err := writePublic(filepath.Join(root, name), []byte(text)); err != nil {
 			return err
