@@ -42,16 +42,41 @@ var ahead = func() (seconds int64) {
 	return seconds
 }()
 
-// Ahead returns how far the simulated clock is ahead of the kernel's.
-func Ahead() Duration { return Duration(ahead) * Second }
+// ShiftFile converts the time of a file from the kernel's clock (sign 1) or to it (sign -1).
+// A whole second stays: a program chose it, and may set or compare it without package os.
+func ShiftFile(t Time, sign int64) Time {
+	if t.Nanosecond() == 0 {
+		return t
+	}
+	return t.Add(Duration(sign*ahead) * Second)
+}
 `
 
 // clockEdits are the places where the standard library exchanges a time with the kernel.
 var clockEdits = []struct{ file, old, new string }{
-	{"time/time.go", "sec, nsec, mono := runtimeNow()\n", "sec, nsec, mono := runtimeNow()\n\tsec += ahead\n"},
-	{"os/stat_linux.go", "time.Unix(fs.sys.Mtim.Unix())", "time.Unix(fs.sys.Mtim.Unix()).Add(time.Ahead())"},
-	{"os/file_posix.go", "t.UnixNano()", "t.Add(-time.Ahead()).UnixNano()"},
+	// Now returns before this line if the clock is that of testing/synctest.
+	{"time/time.go", "mono -= startNano\n", "mono -= startNano\n\tsec += ahead\n"},
+	{"os/stat_linux.go", "time.Unix(fs.sys.Mtim.Unix())", "time.ShiftFile(time.Unix(fs.sys.Mtim.Unix()), 1)"},
+	{"os/file_posix.go", "t.UnixNano()", "time.ShiftFile(t, -1).UnixNano()"},
 }
+
+// noSemaphoreSource keeps libfaketime from sharing state between processes, which a fixed offset
+// does not need. It would end a process that changes its user or gets an id that was used before,
+// and would add a variable to the environment of builds.
+const noSemaphoreSource = `#define _GNU_SOURCE
+#include <dlfcn.h>
+#include <errno.h>
+#include <string.h>
+
+void *sem_open(const char *name, int flags, unsigned mode, unsigned value) {
+	if (strstr(name, "/faketime_") == name) {
+		errno = ENOSYS;
+		return NULL;
+	}
+	void *(*next)(const char *, int, ...) = dlsym(RTLD_NEXT, "sem_open");
+	return next(name, flags, mode, value);
+}
+`
 
 func main() {
 	log.SetFlags(0)
@@ -73,7 +98,12 @@ func writeLayer(dir string) error {
 	if len(libraries) == 0 {
 		return errors.New("libfaketime is missing; install the package libfaketime")
 	}
-	return os.WriteFile(filepath.Join(dir, "ld.so.preload"), []byte(libraries[0]+"\n"), 0o644)
+	compile := exec.Command("gcc", "-shared", "-fPIC", "-o", filepath.Join(dir, "nosemaphore.so"), "-x", "c", "-")
+	compile.Stdin = strings.NewReader(noSemaphoreSource)
+	if out, err := compile.CombinedOutput(); err != nil {
+		return fmt.Errorf("compiling with gcc: %w\n%s", err, out)
+	}
+	return os.WriteFile(filepath.Join(dir, "ld.so.preload"), []byte("/etc/nosemaphore.so\n"+libraries[0]+"\n"), 0o644)
 }
 
 // writeOverlay writes the changed files of the standard library, and their list.

@@ -40,10 +40,8 @@ func newDecade(t *testing.T) *decade {
 		now: time.Date(2031, time.March, 1, 12, 0, 0, 0, time.UTC), keys: []string{"stable", "stable.apt", "stable.core"},
 	}
 	clock := withClock(t, g)
-	// libfaketime leaves a file for each process id there, and fails when the id is used again.
-	const ownMemory = "mount -t tmpfs none /dev/shm\n"
 	for _, m := range g.Machines {
-		m.Mounts = ownMemory + "mount -t overlay none -o lowerdir=" + clock + ":/etc /etc"
+		m.Mounts = "mount -t overlay none -o lowerdir=" + clock + ":/etc /etc"
 	}
 
 	// What the user installs stays from shell to shell. Not every file system can hold an overlay's changes.
@@ -56,7 +54,7 @@ func newDecade(t *testing.T) *decade {
 			t.Error(err)
 		}
 	})
-	d.user.Mounts = ownMemory + `mkdir -p /srv/etc /srv/etc.work /srv/usr /srv/usr.work /srv/var /srv/var.work
+	d.user.Mounts = `mkdir -p /srv/etc /srv/etc.work /srv/usr /srv/usr.work /srv/var /srv/var.work
 mount -t overlay none -o lowerdir=` + clock + `:/etc,upperdir=/srv/etc,workdir=/srv/etc.work /etc
 mount -t overlay none -o lowerdir=/usr,upperdir=/srv/usr,workdir=/srv/usr.work /usr
 mount -t overlay none -o lowerdir=/var,upperdir=/srv/var,workdir=/srv/var.work /var`
