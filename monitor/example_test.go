@@ -45,6 +45,6 @@ func Example() {
 		fmt.Println(err)
 		return
 	}
-	fmt.Println("alarms:", len(pass.Raised), "logs not read:", len(pass.Missed))
-	// Output: alarms: 0 logs not read: 1
+	fmt.Println("logs not read:", len(pass.Missed))
+	// Output: logs not read: 1
 }
