@@ -1,7 +1,8 @@
 // Clock writes the files for a simulated clock into a directory:
 //
 //	overlay.json  for the flag -overlay of the go command
-//	etc/          to be mounted as a layer over /etc
+//	lib/          to be mounted as a layer over /usr/local/lib
+//	etc/          to be mounted as a layer over /etc, after lib/
 //
 // The simulated clock is the real one plus the seconds in /etc/faketimerc, such as +3600. Programs
 // in C get it from libfaketime. Go asks the kernel directly, so its programs are built with a standard
@@ -84,26 +85,26 @@ func main() {
 		log.Fatal("usage: clock /DIRECTORY")
 	}
 	dir := os.Args[1]
-	if err := errors.Join(writeLayer(filepath.Join(dir, "etc")), writeOverlay(dir)); err != nil {
+	if err := errors.Join(writeLayers(dir), writeOverlay(dir)); err != nil {
 		log.Fatal(err)
 	}
 }
 
-// writeLayer has every program load libfaketime, even one that starts with an empty environment.
-func writeLayer(dir string) error {
-	if err := os.MkdirAll(dir, 0o755); err != nil {
+// writeLayers has every program load libfaketime, even one that starts with an empty environment.
+func writeLayers(dir string) error {
+	if err := errors.Join(os.MkdirAll(filepath.Join(dir, "etc"), 0o755), os.MkdirAll(filepath.Join(dir, "lib"), 0o755)); err != nil {
 		return err
 	}
 	libraries, _ := filepath.Glob("/usr/lib/*/faketime/libfaketime.so.1")
 	if len(libraries) == 0 {
 		return errors.New("libfaketime is missing; install the package libfaketime")
 	}
-	compile := exec.Command("gcc", "-shared", "-fPIC", "-o", filepath.Join(dir, "nosemaphore.so"), "-x", "c", "-")
+	compile := exec.Command("gcc", "-shared", "-fPIC", "-o", filepath.Join(dir, "lib/nosemaphore.so"), "-x", "c", "-")
 	compile.Stdin = strings.NewReader(noSemaphoreSource)
 	if out, err := compile.CombinedOutput(); err != nil {
 		return fmt.Errorf("compiling with gcc: %w\n%s", err, out)
 	}
-	return os.WriteFile(filepath.Join(dir, "ld.so.preload"), []byte("/etc/nosemaphore.so\n"+libraries[0]+"\n"), 0o644)
+	return os.WriteFile(filepath.Join(dir, "etc/ld.so.preload"), []byte("/usr/local/lib/nosemaphore.so\n"+libraries[0]+"\n"), 0o644)
 }
 
 // writeOverlay writes the changed files of the standard library, and their list.

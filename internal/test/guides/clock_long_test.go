@@ -14,7 +14,7 @@ import (
 )
 
 // withClock builds the guide's programs with the simulated clock of internal/test/clock. It returns
-// a directory that gives a machine this clock, as a layer over its /etc.
+// the directory with the layers that give a machine this clock.
 func withClock(t *testing.T, g *harness.Guide) string {
 	t.Helper()
 	clock := filepath.Join(g.Dir, "clock")
@@ -22,7 +22,7 @@ func withClock(t *testing.T, g *harness.Guide) string {
 	linked := testkit.Path("bin/.test-clock") + "/" // kept, so that the next run need not link
 	harness.Succeed(t, "", nil, "go", "build", harness.NoDebugger, "-overlay", filepath.Join(clock, "overlay.json"), "-o", linked, testkit.Path("cmd/..."))
 	harness.Succeed(t, "", nil, "cp", "-R", linked+".", filepath.Join(g.Dir, "bin"))
-	return filepath.Join(clock, "etc")
+	return clock
 }
 
 // setClock sets the time for the programs that start from now on.

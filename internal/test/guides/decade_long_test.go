@@ -40,8 +40,9 @@ func newDecade(t *testing.T) *decade {
 		now: time.Date(2031, time.March, 1, 12, 0, 0, 0, time.UTC), keys: []string{"stable", "stable.apt", "stable.core"},
 	}
 	clock := withClock(t, g)
+	library := "mount -t overlay none -o lowerdir=" + clock + "/lib:/usr/local/lib /usr/local/lib\n"
 	for _, m := range g.Machines {
-		m.Mounts = "mount -t overlay none -o lowerdir=" + clock + ":/etc /etc"
+		m.Mounts = library + "mount -t overlay none -o lowerdir=" + clock + "/etc:/etc /etc"
 	}
 
 	// What the user installs stays from shell to shell. Not every file system can hold an overlay's changes.
@@ -55,9 +56,9 @@ func newDecade(t *testing.T) *decade {
 		}
 	})
 	d.user.Mounts = `mkdir -p /srv/etc /srv/etc.work /srv/usr /srv/usr.work /srv/var /srv/var.work
-mount -t overlay none -o lowerdir=` + clock + `:/etc,upperdir=/srv/etc,workdir=/srv/etc.work /etc
 mount -t overlay none -o lowerdir=/usr,upperdir=/srv/usr,workdir=/srv/usr.work /usr
-mount -t overlay none -o lowerdir=/var,upperdir=/srv/var,workdir=/srv/var.work /var`
+mount -t overlay none -o lowerdir=/var,upperdir=/srv/var,workdir=/srv/var.work /var
+` + library + "mount -t overlay none -o lowerdir=" + clock + "/etc:/etc,upperdir=/srv/etc,workdir=/srv/etc.work /etc"
 	// The clients date their copies as the server does. These dates must not move with the clock.
 	d.user.Env = []string{"NO_FAKE_STAT=1", "FAKE_UTIME=0"}
 	setClock(t, g, d.now)
