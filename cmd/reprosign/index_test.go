@@ -15,6 +15,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/coverage"
@@ -203,7 +204,7 @@ type press struct {
 
 func newPublisher(t *testing.T, format policy.IndexFormat) *press {
 	t.Helper()
-	w := newWorldWith(t, evidencetest.Options{Index: format})
+	w := newWorldWith(t, evidencetest.Options{Epoch: evidencetest.Recently(time.Now()), Index: format})
 	p := &press{coordinator: startCoordinator(t, w), dir: t.TempDir()}
 	p.signing.t = t
 	home := t.TempDir()
@@ -323,7 +324,7 @@ func TestIndexSignWritesBesideARelease(t *testing.T) {
 			if err != nil || !bytes.Equal(text, read(t, release)) {
 				t.Fatalf("InRelease: %v", err)
 			}
-			certificate := evidencetest.Certify(t, evidencetest.IndexName)
+			certificate := p.world.Certify(t, evidencetest.IndexName)
 			if _, err := openpgp.VerifyText(certificate, signature, text); err != nil {
 				t.Error(err)
 			}

@@ -175,10 +175,16 @@ func (w *world) write(t testing.TB, dir string) {
 func (w *world) writeOthers(t testing.TB, dir string) {
 	t.Helper()
 	files := scriptFiles{t, dir}
+	// For commands that compare with the real clock.
+	recent := evidencetest.New(t, evidencetest.Options{Epoch: evidencetest.Recently(time.Now()), Witnesses: 3})
+	data, err := recent.Release(t, 1).Bundle(t).Encode()
+	files.put("recent.evidence.json", data, err)
+	files.putEnvelope("recent-trust.json", recent.Envelope)
+
 	// The same release where the log has witnesses, and where one alone came in time.
 	witnessed := evidencetest.New(t, evidencetest.Options{Witnesses: 3})
 	seen := witnessed.Release(t, 1)
-	data, err := seen.Bundle(t).Encode()
+	data, err = seen.Bundle(t).Encode()
 	files.put("seen.evidence.json", data, err)
 	files.putEnvelope("seen-trust.json", witnessed.Envelope)
 	late := *seen.Bundle(t)
