@@ -267,5 +267,10 @@ func TestLongScriptsOfPackagesPassShellcheck(t *testing.T) {
 	if err != nil || len(scripts) != 3 {
 		t.Fatalf("got %q, %v", scripts, err)
 	}
-	harness.Succeed(t, "", nil, "shellcheck", append(scripts, testkit.Path(".ci/dist"), testkit.Path(".ci/fuzz"), testkit.Path(".ci/packages"), testkit.Path(".ci/test"), testkit.Path(".ci/version"), "../testdata/packages/debian.sh", "../testdata/packages/init.sh")...)
+	for _, path := range testkit.Must(filepath.Glob(testkit.Path(".ci/*"))) {
+		if filepath.Base(path) != "api-exceptions" {
+			scripts = append(scripts, path)
+		}
+	}
+	harness.Succeed(t, "", nil, "shellcheck", append(scripts, "../testdata/packages/debian.sh", "../testdata/packages/init.sh")...)
 }
