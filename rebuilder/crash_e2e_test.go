@@ -152,7 +152,7 @@ func (h *house) kill(t *testing.T, at point, spool string) {
 	sandboxtest.RequireIsolation(t)
 	dir := t.TempDir()
 	d := doom{
-		Point: at, URL: h.url, Seed: h.seeds[bus.Identity{Role: bus.RoleRebuilder, Name: name}],
+		Point: at, URL: h.URL, Seed: h.Seeds[bus.Identity{Role: bus.RoleRebuilder, Name: name}],
 		Trust: filepath.Join(dir, "policy"), Spool: spool, Box: sandboxtest.Dir(t),
 	}
 	trust, err := h.Envelope.Encode()

@@ -2,10 +2,8 @@ package rebuilder_test
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 	"slices"
 	"sync"
 	"testing"
@@ -17,9 +15,8 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/internal/box/boxtest"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/config"
+	"github.com/reprosign/reprosign/internal/test/bustest"
 	"github.com/reprosign/reprosign/internal/test/sandboxtest"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
@@ -45,10 +42,9 @@ type unanswered interface{ bus.Coordinator }
 type house struct {
 	*evidencetest.World
 	unanswered
+	bustest.Bus
 
-	url   string
-	seeds map[bus.Identity]string
-	conn  *bus.Conn // the coordinator's
+	conn *bus.Conn // the coordinator's
 
 	mu       sync.Mutex
 	messages []bus.Message
@@ -81,38 +77,34 @@ var (
 
 func newHouse(t *testing.T, change func(*policy.Policy)) *house {
 	t.Helper()
-	h := &house{seeds: map[bus.Identity]string{}, answers: map[attest.Digest]*attest.Envelope{}, grown: make(chan struct{})}
+	h := &house{answers: map[attest.Digest]*attest.Envelope{}, grown: make(chan struct{})}
 	now := attest.At(time.Now())
 	h.World = evidencetest.New(t, evidencetest.Options{Change: func(p *policy.Policy) {
 		p.Issued, p.Expires = now-3600, now+30*24*3600
 		p.Insecure = true // see noSandbox
 		p.Suites[0].MinIsolation = attest.IsolationNone
 		p.Suites[0].Backends = []string{"command", "quick", "unknown"}
-		p.Coordinators[0].NATS = h.enrol(t, bus.RoleCoordinator, p.Coordinators[0].Key.Name())
+		p.Coordinators[0].NATS = h.Enrol(t, bus.RoleCoordinator, p.Coordinators[0].Key.Name())
 		for i := range p.Rebuilders {
 			r := &p.Rebuilders[i]
 			r.ValidFrom, r.ValidUntil = now-3600, now+30*24*3600
-			r.NATS = h.enrol(t, bus.RoleRebuilder, r.Key.Name())
+			r.NATS = h.Enrol(t, bus.RoleRebuilder, r.Key.Name())
 		}
 		if change != nil {
 			change(p)
 		}
 	}})
-	text, err := bus.ServerConfig(&h.Policy, bus.ServerOptions{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	h.url = boxtest.NATS(t, text).ClientURL()
-	h.conn = h.connect(t, bus.Identity{Role: bus.RoleCoordinator, Name: h.Coordinator.Name()})
+	h.StartBus(t, &h.Policy)
+	h.conn = h.Connect(t, bus.Identity{Role: bus.RoleCoordinator, Name: h.Coordinator.Name()})
 	if err := h.conn.EnsureStreams(t.Context(), bus.StreamOptions{Replicas: 1}); err != nil {
 		t.Fatal(err)
 	}
 	if err := h.conn.EnsureRebuilder(t.Context(), name); err != nil {
 		t.Fatal(err)
 	}
-	serve(t, func(ctx context.Context) error { return h.conn.ServeAPI(ctx, h) })
-	serve(t, func(ctx context.Context) error { return h.conn.Votes(ctx, 100, h.collect) })
-	serve(t, func(ctx context.Context) error { return h.conn.ServeLog(ctx, h) })
+	testkit.Background(t, func(ctx context.Context) error { return h.conn.ServeAPI(ctx, h) })
+	testkit.Background(t, func(ctx context.Context) error { return h.conn.Votes(ctx, 100, h.collect) })
+	testkit.Background(t, func(ctx context.Context) error { return h.conn.ServeLog(ctx, h) })
 	h.awaitAPI(t)
 	return h
 }
@@ -121,53 +113,10 @@ func newHouse(t *testing.T, change func(*policy.Policy)) *house {
 // when its patience ends.
 func (h *house) awaitAPI(t *testing.T) {
 	t.Helper()
-	conn := h.connect(t, bus.Identity{Role: bus.RoleRebuilder, Name: name})
-	defer conn.Close()
-	testkit.Eventually(t, "the first answer of the house", func() bool {
-		_, err := conn.Policies(t.Context(), bus.PolicyRequest{})
-		return err == nil
-	})
+	h.AwaitCoordinator(t, bus.Identity{Role: bus.RoleRebuilder, Name: name})
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.polled = 0
-}
-
-// serve runs a call until the test ends.
-func serve(t *testing.T, call func(context.Context) error) {
-	t.Helper()
-	ctx, cancel := context.WithCancel(context.Background())
-	ended := make(chan error, 1)
-	go func() { ended <- call(ctx) }()
-	t.Cleanup(func() {
-		cancel()
-		if err := <-ended; err != nil && !errors.Is(err, context.Canceled) {
-			t.Error(err)
-		}
-	})
-}
-
-func (h *house) enrol(t *testing.T, role bus.Role, name string) string {
-	t.Helper()
-	seed, public, err := bus.GenerateNKey()
-	if err != nil {
-		t.Fatal(err)
-	}
-	path := filepath.Join(t.TempDir(), "seed")
-	if err := config.WriteSecretFile(path, append(seed, '\n')); err != nil {
-		t.Fatal(err)
-	}
-	h.seeds[bus.Identity{Role: role, Name: name}] = path
-	return public
-}
-
-func (h *house) connect(t *testing.T, id bus.Identity) *bus.Conn {
-	t.Helper()
-	conn, err := bus.Connect(t.Context(), bus.Config{URL: h.url, SeedFile: h.seeds[id], Identity: id})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(conn.Close)
-	return conn
 }
 
 // collect is the coordinator's side of votes.

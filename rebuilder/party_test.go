@@ -176,7 +176,7 @@ func (h *house) partyOf(t *testing.T, spool string) *party {
 		t.Fatal(err)
 	}
 	p := &party{quick: &quick{}, spool: spool, log: &journal{}, ended: make(chan error, 1)}
-	p.line = &line{Bus: h.connect(t, bus.Identity{Role: bus.RoleRebuilder, Name: name})}
+	p.line = &line{Bus: h.Connect(t, bus.Identity{Role: bus.RoleRebuilder, Name: name})}
 	p.Config = rebuilder.Config{
 		Name: name, Key: h.Rebuilders[0], Trust: trust, Bus: p.line, Slots: 1, Sandbox: noSandbox(t),
 		Backends: []backend.Backend{p.quick}, Drain: patience, Log: slog.New(slog.NewTextHandler(p.log, nil)),

@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"fmt"
-	"path/filepath"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -13,10 +12,9 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/internal/box/boxtest"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/config"
 	"github.com/reprosign/reprosign/internal/health"
+	"github.com/reprosign/reprosign/internal/test/bustest"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
@@ -68,58 +66,20 @@ const patience = 30 * time.Second
 // startCoordinator starts a bus for the world's policy, and the coordinator on it.
 func startCoordinator(t testing.TB, w *world) *coordinator {
 	t.Helper()
-	conf, err := bus.ServerConfig(&w.Policy, bus.ServerOptions{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	seed := filepath.Join(t.TempDir(), "seed")
-	if err := config.WriteSecretFile(seed, w.seeds["coordinator"]); err != nil {
-		t.Fatal(err)
-	}
+	var b bustest.Bus
+	self := bus.Identity{Role: bus.RoleCoordinator, Name: "coordinator"}
+	client := bus.Identity{Role: bus.RolePublisher, Name: "publisher"}
+	b.SetSeed(t, self, w.seeds[self.Name])
+	b.SetSeed(t, client, w.seeds[client.Name])
+	b.StartBus(t, &w.Policy)
 	c := &coordinator{
-		world: w, url: boxtest.NATS(t, conf).ClientURL(),
+		world: w, url: b.URL,
 		changed: make(chan struct{}), waits: make(chan struct{}, 1024), said: map[string]attest.Digest{},
 	}
-	conn, err := bus.Connect(t.Context(), bus.Config{
-		URL: c.url, SeedFile: seed, Identity: bus.Identity{Role: bus.RoleCoordinator, Name: "coordinator"},
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	ctx, cancel := context.WithCancel(context.Background())
-	ended := make(chan error, 1)
-	go func() { ended <- conn.ServeAPI(ctx, c) }()
-	t.Cleanup(func() {
-		cancel()
-		if err := <-ended; err != nil {
-			t.Errorf("serving: %v", err)
-		}
-		conn.Close()
-	})
-	c.await(t)
+	conn := b.Connect(t, self)
+	testkit.Background(t, func(ctx context.Context) error { return conn.ServeAPI(ctx, c) })
+	b.AwaitCoordinator(t, client)
 	return c
-}
-
-// await returns when the coordinator answers.
-func (c *coordinator) await(t testing.TB) {
-	t.Helper()
-	seed := filepath.Join(t.TempDir(), "seed")
-	if err := config.WriteSecretFile(seed, c.world.seeds["publisher"]); err != nil {
-		t.Fatal(err)
-	}
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
-	defer cancel()
-	conn, err := bus.Connect(ctx, bus.Config{
-		URL: c.url, SeedFile: seed, Identity: bus.Identity{Role: bus.RolePublisher, Name: "publisher"},
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer conn.Close()
-	testkit.Await(t, "an answer of the coordinator", func() error {
-		_, err := conn.Policies(t.Context(), bus.PolicyRequest{})
-		return err
-	})
 }
 
 // set changes the scene. Scenes are named for what is so.

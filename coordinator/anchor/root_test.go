@@ -1,7 +1,6 @@
 package anchor_test
 
 import (
-	"context"
 	"crypto/x509"
 	"encoding/json"
 	"net/http"
@@ -14,6 +13,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/coordinator/anchor"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 const loopback = "127.0.0.1" // origin of both logs: their host name
@@ -60,10 +60,7 @@ func run(t *testing.T, c anchor.Config) (stop func()) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	ctx, cancel := context.WithCancel(t.Context())
-	var ended sync.WaitGroup
-	ended.Go(func() { _ = a.Run(ctx) })
-	return func() { cancel(); ended.Wait() }
+	return testkit.Background(t, a.Run)
 }
 
 func TestDecisionsGoOnInTheNextLogWhenTheTrustedRootNamesIt(t *testing.T) {

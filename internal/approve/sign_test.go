@@ -13,11 +13,11 @@ import (
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/approve"
-	"github.com/reprosign/reprosign/internal/box/boxtest"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/internal/gitsource/gitsourcetest"
 	"github.com/reprosign/reprosign/internal/publisher"
+	"github.com/reprosign/reprosign/internal/test/bustest"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
@@ -66,29 +66,17 @@ type office struct {
 
 func newOffice(t *testing.T) *office {
 	t.Helper()
-	seeds := map[bus.Role][]byte{}
+	b := bustest.Bus{ConnPatience: testkit.Patience}
+	server := bus.Identity{Role: bus.RoleCoordinator, Name: "coordinator"}
+	client := bus.Identity{Role: bus.RolePublisher, Name: "publisher"}
 	o := &office{desk: newDesk(t, evidencetest.Options{Change: func(p *policy.Policy) {
-		for role, public := range map[bus.Role]*string{bus.RolePublisher: &p.Publishers[0].NATS, bus.RoleCoordinator: &p.Coordinators[0].NATS} {
-			var err error
-			seeds[role], *public, err = bus.GenerateNKey()
-			testkit.Check(t, err)
-		}
+		p.Coordinators[0].NATS = b.Enrol(t, server.Role, server.Name)
+		p.Publishers[0].NATS = b.Enrol(t, client.Role, client.Name)
 	}})}
-	settings, err := bus.ServerConfig(&o.Policy, bus.ServerOptions{})
-	testkit.Check(t, err)
-	url := boxtest.NATS(t, settings).ClientURL()
-	connect := func(role bus.Role) *bus.Conn {
-		seed := o.write(string(role)+".seed", string(seeds[role]))
-		conn, err := bus.Connect(t.Context(), bus.Config{URL: url, SeedFile: seed, Patience: time.Minute, Identity: bus.Identity{Role: role, Name: string(role)}})
-		testkit.Check(t, err)
-		t.Cleanup(conn.Close)
-		return conn
-	}
-	var serving sync.WaitGroup
-	conn := connect(bus.RoleCoordinator)
-	serving.Go(func() { _ = conn.ServeAPI(t.Context(), &o.coordinator) })
-	t.Cleanup(serving.Wait)
-	o.client = &publisher.Client{Conn: connect(bus.RolePublisher), Trust: evidence.Trust{Policy: o.Envelope}, Policy: o.Version}
+	b.StartBus(t, &o.Policy)
+	conn := b.Connect(t, server)
+	testkit.Background(t, func(ctx context.Context) error { return conn.ServeAPI(ctx, &o.coordinator) })
+	o.client = &publisher.Client{Conn: b.Connect(t, client), Trust: evidence.Trust{Policy: o.Envelope}, Policy: o.Version}
 	return o
 }
 

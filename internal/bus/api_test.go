@@ -67,9 +67,9 @@ func (f *fakeAPI) Complain(_ context.Context, rebuilder string, q bus.ComplainRe
 // serveAPI serves and returns when the service answers.
 func serveAPI(t *testing.T, h *house, id bus.Identity, api bus.API) {
 	t.Helper()
-	c := h.connect(t, id)
+	c := h.Connect(t, id)
 	run(t, func(ctx context.Context) error { return c.ServeAPI(ctx, api) })
-	a := h.connect(t, alpha)
+	a := h.Connect(t, alpha)
 	if _, err := available(t, func() (bus.WithdrawReply, error) { return a.Withdraw(within(t), bus.WithdrawRequest{}) }); err != nil {
 		t.Fatal(err)
 	}
@@ -82,20 +82,20 @@ func TestRequestsReachTheAPIWithTheirSender(t *testing.T) {
 		return bus.SubmitReply{Release: digestOf(publisher), Attempt: 1}
 	}})
 	for _, id := range []bus.Identity{press, other} {
-		r, err := h.connect(t, id).Submit(within(t), id.Name, bus.SubmitRequest{Request: envelope(t, "request")})
+		r, err := h.Connect(t, id).Submit(within(t), id.Name, bus.SubmitRequest{Request: envelope(t, "request")})
 		if err != nil || r.Release != digestOf(id.Name) {
 			t.Errorf("submit of %v: got %v, %v", id, r, err)
 		}
 	}
-	_, err := h.connect(t, beta).AskReceipts(within(t), "beta", bus.ReceiptsRequest{})
+	_, err := h.Connect(t, beta).AskReceipts(within(t), "beta", bus.ReceiptsRequest{})
 	wantKind(t, err, bus.KindNotFound, "none for beta")
-	_, err = h.connect(t, beta).Complain(within(t), "beta", bus.ComplainRequest{})
+	_, err = h.Connect(t, beta).Complain(within(t), "beta", bus.ComplainRequest{})
 	wantKind(t, err, bus.KindInvalid, "about for beta")
 	complaint := envelope(t, "complaint")
-	if r, err := h.connect(t, beta).Complain(within(t), "beta", bus.ComplainRequest{Complaint: complaint}); err != nil || r.Complaint != complaint.Digest() {
+	if r, err := h.Connect(t, beta).Complain(within(t), "beta", bus.ComplainRequest{Complaint: complaint}); err != nil || r.Complaint != complaint.Digest() {
 		t.Errorf("complaint: got %v, %v", r, err)
 	}
-	if r, err := h.connect(t, press).Policies(within(t), bus.PolicyRequest{After: 3}); err != nil || r.Policies == nil {
+	if r, err := h.Connect(t, press).Policies(within(t), bus.PolicyRequest{After: 3}); err != nil || r.Policies == nil {
 		t.Errorf("policies: got %v, %v", r, err)
 	}
 }
@@ -104,7 +104,7 @@ func TestBadRequestsAreAnsweredInvalid(t *testing.T) {
 	t.Parallel()
 	h := startHouse(t)
 	serveAPI(t, h, one, &fakeAPI{})
-	p := h.connect(t, press)
+	p := h.Connect(t, press)
 	digest := digestOf("x").String()
 	for name, data := range map[string]string{
 		"nothing":          "",
@@ -136,7 +136,7 @@ func TestPanicInAHandlerIsAnInternalErrorAndNoCrash(t *testing.T) {
 	t.Parallel()
 	h := startHouse(t)
 	serveAPI(t, h, one, &fakeAPI{submit: func(string) bus.SubmitReply { panic("secret detail") }})
-	p := h.connect(t, press)
+	p := h.Connect(t, press)
 	for range 2 * 16 { // more than may run at one time: slots are given back
 		_, err := p.Submit(within(t), "press", bus.SubmitRequest{Request: envelope(t, "request")})
 		wantKind(t, err, bus.KindInternal)
@@ -156,7 +156,7 @@ func TestManyWhoAskAtOnceGetTheAnswersToTheirOwnQuestions(t *testing.T) {
 	serveAPI(t, h, one, &fakeAPI{status: func(_ context.Context, q bus.StatusRequest) bus.StatusReply {
 		return bus.StatusReply{Evidence: answer(q.Release)}
 	}})
-	c := h.connect(t, alpha)
+	c := h.Connect(t, alpha)
 	var all sync.WaitGroup
 	for asker := range 8 {
 		all.Go(func() {
@@ -182,7 +182,7 @@ func TestTooLargeAnswerIsAnError(t *testing.T) {
 	serveAPI(t, h, one, &fakeAPI{status: func(context.Context, bus.StatusRequest) bus.StatusReply {
 		return bus.StatusReply{Evidence: make([]byte, bus.MaxMessage)}
 	}})
-	_, err := h.connect(t, press).Status(within(t), bus.StatusRequest{Release: digestOf("x")})
+	_, err := h.Connect(t, press).Status(within(t), bus.StatusRequest{Release: digestOf("x")})
 	wantKind(t, err, bus.KindInternal, "too large")
 }
 
@@ -222,7 +222,7 @@ func TestPoliciesAreAskedForUntilAllAreThere(t *testing.T) {
 			t.Parallel()
 			h := startHouse(t)
 			serveAPI(t, h, one, &fakeAPI{policies: test.policies})
-			r, err := h.connect(t, press).Policies(within(t), bus.PolicyRequest{})
+			r, err := h.Connect(t, press).Policies(within(t), bus.PolicyRequest{})
 			if test.refused != "" {
 				if err == nil || !strings.Contains(err.Error(), test.refused) {
 					t.Errorf("got %v, want …%s…", err, test.refused)
@@ -252,7 +252,7 @@ func TestStatusWaitsUntilTheStateOrTheEnd(t *testing.T) {
 		}
 		return answers[min(int(asked.Add(1)), len(answers))-1]
 	}})
-	p := h.connect(t, press)
+	p := h.Connect(t, press)
 	r, err := p.Status(within(t), bus.StatusRequest{Release: digestOf("x"), WaitFor: "logged"})
 	if err != nil || r.Release.State != "signed" || asked.Load() != 4 {
 		t.Errorf("got %+v, %v after %d questions", r.Release, err, asked.Load())
@@ -265,7 +265,7 @@ func TestStatusReturnsAFinalRelease(t *testing.T) {
 	serveAPI(t, h, one, &fakeAPI{status: func(context.Context, bus.StatusRequest) bus.StatusReply {
 		return bus.StatusReply{Release: &bus.ReleaseStatus{State: "conflict", Final: true, Votes: []bus.VoteStatus{}}}
 	}})
-	r, err := h.connect(t, press).Status(within(t), bus.StatusRequest{Release: digestOf("x"), WaitFor: "signed"})
+	r, err := h.Connect(t, press).Status(within(t), bus.StatusRequest{Release: digestOf("x"), WaitFor: "signed"})
 	if err != nil || r.Release.State != "conflict" {
 		t.Errorf("got %+v, %v", r.Release, err)
 	}
@@ -318,11 +318,11 @@ func (device) Sign(_ context.Context, q bus.SignRequest) bus.SignReply {
 func TestSignersAnswerCoordinators(t *testing.T) {
 	t.Parallel()
 	h := startHouse(t)
-	c := h.connect(t, one)
+	c := h.Connect(t, one)
 	_, err := c.Sign(within(t), bus.SignRequest{})
 	wantKind(t, err, bus.KindUnavailable, "service unavailable")
 
-	s := h.connect(t, hsm)
+	s := h.Connect(t, hsm)
 	stop := run(t, func(ctx context.Context) error { return s.ServeSigner(ctx, device{}) })
 	voted := bus.DecideCase{Opening: envelope(t, "opening"), Request: envelope(t, "request"), Votes: []*attest.Envelope{envelope(t, "vote")}}
 	silent := bus.DecideCase{Opening: envelope(t, "<other> \"opening\""), Request: envelope(t, "request")}
@@ -352,7 +352,7 @@ func TestSignersAnswerCoordinators(t *testing.T) {
 func TestQuestionsAreRepeatedWhileNobodyAnswers(t *testing.T) {
 	t.Parallel()
 	h := startHouse(t)
-	config := h.config(one)
+	config := h.ConnConfig(one)
 	config.Patience = patience
 	c, err := bus.Connect(t.Context(), config)
 	if err != nil {
@@ -369,7 +369,7 @@ func TestQuestionsAreRepeatedWhileNobodyAnswers(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	s := h.connect(t, hsm)
+	s := h.Connect(t, hsm)
 	run(t, func(ctx context.Context) error { return s.ServeSigner(ctx, device{}) })
 	if err := receive(t, answered); err != nil {
 		t.Errorf("a question that was asked too early: %v", err)

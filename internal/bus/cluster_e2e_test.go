@@ -40,9 +40,9 @@ func TestE2EACoordinatorWaitsForAClusterThatIsStarting(t *testing.T) {
 		t.Cleanup(server.Shutdown)
 		return server
 	}
-	h.url = start(0).ClientURL()
+	h.URL = start(0).ClientURL()
 	log := make(lines, 1000)
-	config := h.config(one)
+	config := h.ConnConfig(one)
 	config.Logger = slog.New(slog.NewTextHandler(log, nil))
 	c, err := bus.Connect(t.Context(), config)
 	if err != nil {

@@ -27,7 +27,7 @@ func TestFilesOfBuildsArriveInPiecesWithinTheirLimits(t *testing.T) {
 	h := startHouse(t)
 	api := &explainingAPI{}
 	serveAPI(t, h, one, api)
-	a := h.connect(t, alpha)
+	a := h.Connect(t, alpha)
 	client := bus.ExplainClient{Conn: a, Rebuilder: "alpha"}
 	text := strings.Repeat("a line of a log\n", bus.MaxPiece/10)
 	file := bus.BuildFile{Release: digestOf("release"), Kind: bus.FileLog, Name: "alpha", File: bus.RepositoryFile{SHA256: digestOf(text), Size: int64(len(text))}}
@@ -74,7 +74,7 @@ func TestACoordinatorOfAnEarlierVersionTakesNoFilesAndAnswersTheRest(t *testing.
 	t.Parallel()
 	h := startHouse(t)
 	serveAPI(t, h, one, &fakeAPI{})
-	a := h.connect(t, alpha)
+	a := h.Connect(t, alpha)
 	_, err := a.Explain(within(t), "alpha", bus.ExplainRequest{Compare: true})
 	wantKind(t, err, bus.KindUnavailable)
 	if _, err := a.Policies(within(t), bus.PolicyRequest{}); err != nil {

@@ -20,10 +20,10 @@ func TestE2ETasksThatWaitForAnotherTryDoNotStopOthers(t *testing.T) {
 		tasks[i] = task(t, fmt.Sprint("faulty ", i))
 	}
 	good := task(t, "good")
-	if err := h.connect(t, one).PublishTask(within(t), "stable", append(tasks, good)...); err != nil {
+	if err := h.Connect(t, one).PublishTask(within(t), "stable", append(tasks, good)...); err != nil {
 		t.Fatal(err)
 	}
-	agent := h.connect(t, alpha)
+	agent := h.Connect(t, alpha)
 	built := make(chan struct{})
 	run(t, func(ctx context.Context) error {
 		return agent.Tasks(ctx, "alpha", 1, func(_ context.Context, m bus.TaskMessage) {

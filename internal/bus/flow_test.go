@@ -24,7 +24,7 @@ func task(t *testing.T, name string) bus.Task {
 func TestTasksReachEveryRebuilder(t *testing.T) {
 	t.Parallel()
 	h := startHouse(t)
-	c := h.connect(t, one)
+	c := h.Connect(t, one)
 	want := []bus.Task{task(t, "first"), task(t, "second")}
 	if err := c.PublishTask(within(t), "stable", want...); err != nil {
 		t.Fatal(err)
@@ -36,7 +36,7 @@ func TestTasksReachEveryRebuilder(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, id := range []bus.Identity{alpha, beta} {
-		r := h.connect(t, id)
+		r := h.Connect(t, id)
 		got := make(chan bus.Task, 4)
 		stop := run(t, func(ctx context.Context) error {
 			return r.Tasks(ctx, id.Name, 1, func(_ context.Context, m bus.TaskMessage) {
@@ -59,10 +59,10 @@ func TestTasksReachEveryRebuilder(t *testing.T) {
 func TestTaskGivenBackIsDeliveredAgainAndSaysSo(t *testing.T) {
 	t.Parallel()
 	h := startHouse(t)
-	if err := h.connect(t, one).PublishTask(within(t), "stable", task(t, "x")); err != nil {
+	if err := h.Connect(t, one).PublishTask(within(t), "stable", task(t, "x")); err != nil {
 		t.Fatal(err)
 	}
-	r := h.connect(t, alpha)
+	r := h.Connect(t, alpha)
 	deliveries := make(chan bool, 2)
 	run(t, func(ctx context.Context) error {
 		return r.Tasks(ctx, "alpha", 2, func(_ context.Context, m bus.TaskMessage) {
@@ -82,13 +82,13 @@ func TestTaskGivenBackIsDeliveredAgainAndSaysSo(t *testing.T) {
 func TestNoMoreTasksThanSlots(t *testing.T) {
 	t.Parallel()
 	h := startHouse(t)
-	if err := h.connect(t, one).PublishTask(within(t), "stable", task(t, "a"), task(t, "b"), task(t, "c")); err != nil {
+	if err := h.Connect(t, one).PublishTask(within(t), "stable", task(t, "a"), task(t, "b"), task(t, "c")); err != nil {
 		t.Fatal(err)
 	}
 	// Two agents of one rebuilder: what the full one may not take, the other gets.
 	busy, idle := make(chan struct{}, 3), make(chan struct{}, 3)
 	release := make(chan struct{})
-	full, free := h.connect(t, alpha), h.connect(t, alpha)
+	full, free := h.Connect(t, alpha), h.Connect(t, alpha)
 	run(t, func(ctx context.Context) error {
 		return full.Tasks(ctx, "alpha", 1, func(_ context.Context, m bus.TaskMessage) {
 			busy <- struct{}{}
@@ -166,7 +166,7 @@ func TestTwoCoordinatorsShareVotesWithoutLossOrRepeat(t *testing.T) {
 	done := b.all
 	var took [2]int
 	for i, id := range []bus.Identity{one, two} {
-		c := h.connect(t, id)
+		c := h.Connect(t, id)
 		run(t, func(ctx context.Context) error {
 			return c.Votes(ctx, 10, func(ctx context.Context, votes []bus.Message) error {
 				b.mu.Lock()
@@ -178,7 +178,7 @@ func TestTwoCoordinatorsShareVotesWithoutLossOrRepeat(t *testing.T) {
 	}
 	var senders sync.WaitGroup
 	for _, id := range []bus.Identity{alpha, beta} {
-		r := h.connect(t, id)
+		r := h.Connect(t, id)
 		senders.Go(func() {
 			for i := range each {
 				vote(t, r, id.Name, fmt.Sprint(i))
@@ -202,7 +202,7 @@ func TestTwoCoordinatorsShareVotesWithoutLossOrRepeat(t *testing.T) {
 func TestBatchesAreGreedy(t *testing.T) {
 	t.Parallel()
 	h := startHouse(t)
-	r, c := h.connect(t, alpha), h.connect(t, one)
+	r, c := h.Connect(t, alpha), h.Connect(t, one)
 	batches := make(chan []bus.Message)
 	resume := make(chan struct{})
 	run(t, func(ctx context.Context) error {
@@ -251,7 +251,7 @@ func TestBatchesAreGreedy(t *testing.T) {
 func TestBatchIsKeptWhileItCannotBeStored(t *testing.T) {
 	t.Parallel()
 	h := startHouse(t)
-	r, c := h.connect(t, alpha), h.connect(t, one)
+	r, c := h.Connect(t, alpha), h.Connect(t, one)
 	attempts := make(chan []bus.Message, 16)
 	run(t, func(ctx context.Context) error {
 		n := 0
@@ -281,7 +281,7 @@ func TestBatchIsKeptWhileItCannotBeStored(t *testing.T) {
 func TestOversizedVotesAreRefusedOnBothSides(t *testing.T) {
 	t.Parallel()
 	h := startHouse(t)
-	r := h.connect(t, alpha)
+	r := h.Connect(t, alpha)
 	v := bus.Vote{Envelope: envelope(t, "v")}
 	for range bus.MaxVote / attest.StateSize {
 		v.States = append(v.States, make(attest.State, attest.StateSize))
@@ -301,7 +301,7 @@ func TestOversizedVotesAreRefusedOnBothSides(t *testing.T) {
 func TestFloodOfOneRebuilderLeavesRoomForTheOthers(t *testing.T) {
 	t.Parallel()
 	h := startHouse(t)
-	c, flooder, r := h.connect(t, one), h.connect(t, alpha), h.connect(t, beta)
+	c, flooder, r := h.Connect(t, one), h.Connect(t, alpha), h.Connect(t, beta)
 	const quota = 8
 	if err := c.EnsureStreams(within(t), bus.StreamOptions{Replicas: 1, MaxUnread: quota}); err != nil {
 		t.Fatal(err)
@@ -343,7 +343,7 @@ func TestFloodOfOneRebuilderLeavesRoomForTheOthers(t *testing.T) {
 func TestLargeVotesPassWithinTheMemoryBound(t *testing.T) {
 	t.Parallel()
 	h := startHouse(t)
-	c, r := h.connect(t, one), h.connect(t, alpha)
+	c, r := h.Connect(t, one), h.Connect(t, alpha)
 	b := newBallot(12)
 	done := b.all
 	v := bus.Vote{}
@@ -363,13 +363,13 @@ func TestLargeVotesPassWithinTheMemoryBound(t *testing.T) {
 func TestReceiptsReachTheirRebuilderAlone(t *testing.T) {
 	t.Parallel()
 	h := startHouse(t)
-	c := h.connect(t, one)
+	c := h.Connect(t, one)
 	for _, id := range []bus.Identity{alpha, beta} {
 		if err := c.PublishReceipt(within(t), id.Name, envelope(t, "for "+id.Name), envelope(t, "more for "+id.Name)); err != nil {
 			t.Fatal(err)
 		}
 	}
-	r := h.connect(t, beta)
+	r := h.Connect(t, beta)
 	got := make(chan string, 8)
 	tries := 0
 	run(t, func(ctx context.Context) error {
@@ -389,7 +389,7 @@ func TestReceiptsReachTheirRebuilderAlone(t *testing.T) {
 func TestEventsReachPublishers(t *testing.T) {
 	t.Parallel()
 	h := startHouse(t)
-	c, p := h.connect(t, one), h.connect(t, press)
+	c, p := h.Connect(t, one), h.Connect(t, press)
 	got := make(chan bus.Event, 1)
 	var first sync.Once
 	run(t, func(ctx context.Context) error {
@@ -410,13 +410,13 @@ func TestEventsReachPublishers(t *testing.T) {
 	if diff := cmp.Diff(want, receive(t, got)); diff != "" {
 		t.Errorf("event (-want +got):\n%s", diff)
 	}
-	wantKind(t, h.connect(t, alpha).Events(within(t), nil), bus.KindDenied, "event.>")
+	wantKind(t, h.Connect(t, alpha).Events(within(t), nil), bus.KindDenied, "event.>")
 }
 
 func TestUnreadableTasksAreDroppedNotRepeated(t *testing.T) {
 	t.Parallel()
 	h := startHouse(t)
-	c, r := h.connect(t, one), h.connect(t, alpha)
+	c, r := h.Connect(t, one), h.Connect(t, alpha)
 	for _, data := range []string{"", "{}", `{"opening":null,"request":null}`, `{"opening":{},"request":{},"opening":{}}`} {
 		if _, err := c.Raw().RequestMsgWithContext(within(t), &nats.Msg{Subject: "task.all.stable", Data: []byte(data)}); err != nil {
 			t.Fatal(err)
@@ -438,6 +438,6 @@ func TestUnreadableTasksAreDroppedNotRepeated(t *testing.T) {
 }
 
 func TestReplicasWithoutAClusterAreAnErrorAtOnce(t *testing.T) {
-	err := startHouse(t).connect(t, one).EnsureStreams(within(t), bus.StreamOptions{Replicas: 3})
+	err := startHouse(t).Connect(t, one).EnsureStreams(within(t), bus.StreamOptions{Replicas: 3})
 	wantKind(t, err, bus.KindUnavailable, "TASKS", "non-clustered")
 }

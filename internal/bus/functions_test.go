@@ -182,7 +182,7 @@ func TestFunctionsThatShareASubjectReachTheirOwnMethods(t *testing.T) {
 	t.Parallel()
 	h, ctx := startHouse(t), within(t)
 	known, d, e := digestOf("known"), digestOf("unknown"), envelope(t, "any")
-	c, s, p, a := h.connect(t, one), h.connect(t, hsm), h.connect(t, press), h.connect(t, alpha)
+	c, s, p, a := h.Connect(t, one), h.Connect(t, hsm), h.Connect(t, press), h.Connect(t, alpha)
 	run(t, func(ctx context.Context) error { return c.ServeAPI(ctx, naming{known: known}) })
 	run(t, func(ctx context.Context) error { return c.ServeLog(ctx, naming{}) })
 	run(t, func(ctx context.Context) error { return s.ServeSigner(ctx, namingSigner{}) })

@@ -5,17 +5,15 @@ import (
 	"crypto/ed25519"
 	"errors"
 	"log/slog"
-	"path/filepath"
 	"strings"
-	"sync"
 	"testing"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/internal/box"
 	"github.com/reprosign/reprosign/internal/box/boxtest"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/config"
+	"github.com/reprosign/reprosign/internal/test/bustest"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 func TestMain(m *testing.M) { boxtest.Main(m) }
@@ -33,19 +31,18 @@ var (
 
 // house is a NATS server with the configuration of a policy.
 type house struct {
-	nats  *box.NATS
-	conf  string
-	url   string
-	seeds map[bus.Identity]string // files
+	bustest.Bus
+
+	conf string
 }
 
 // startHouse starts a server with all parties and with the streams made.
 func startHouse(t *testing.T) *house {
 	t.Helper()
 	h := newHouse(t)
-	h.nats = boxtest.NATS(t, h.conf)
-	h.url = h.nats.ClientURL()
-	c := h.connect(t, one)
+	h.NATS = boxtest.NATS(t, h.conf)
+	h.URL = h.NATS.ClientURL()
+	c := h.Connect(t, one)
 	if err := c.EnsureStreams(t.Context(), bus.StreamOptions{Replicas: 1}); err != nil {
 		t.Fatal(err)
 	}
@@ -60,18 +57,10 @@ func startHouse(t *testing.T) *house {
 // newHouse makes the keys of all parties and the configuration for them.
 func newHouse(t *testing.T) *house {
 	t.Helper()
-	h := &house{seeds: map[bus.Identity]string{}}
+	h := &house{}
 	p := &policy.Policy{Serial: 7}
 	enrol := func(id bus.Identity) (attest.VerifierKey, string) {
-		seed, public, err := bus.GenerateNKey()
-		if err != nil {
-			t.Fatal(err)
-		}
-		h.seeds[id] = filepath.Join(t.TempDir(), "nats.seed")
-		if err := config.WriteSecretFile(h.seeds[id], append(seed, '\n')); err != nil {
-			t.Fatal(err)
-		}
-		return verifierKey(t, id.Name), public
+		return verifierKey(t, id.Name), h.Enrol(t, id.Role, id.Name)
 	}
 	for _, id := range []bus.Identity{one, two} {
 		key, public := enrol(id)
@@ -87,26 +76,8 @@ func newHouse(t *testing.T) *house {
 		key, public := enrol(id)
 		p.Publishers = append(p.Publishers, policy.Publisher{Key: key, NATS: public})
 	}
-	var err error
-	if h.conf, err = bus.ServerConfig(p, bus.ServerOptions{}); err != nil {
-		t.Fatal(err)
-	}
+	h.conf = bustest.ServerConfig(t, p)
 	return h
-}
-
-// connect connects as a party until the test ends.
-func (h *house) connect(t *testing.T, id bus.Identity) *bus.Conn {
-	t.Helper()
-	c, err := bus.Connect(t.Context(), h.config(id))
-	if err != nil {
-		t.Fatalf("connecting as %v: %v", id, err)
-	}
-	t.Cleanup(c.Close)
-	return c
-}
-
-func (h *house) config(id bus.Identity) bus.Config {
-	return bus.Config{URL: h.url, SeedFile: h.seeds[id], Identity: id}
 }
 
 func verifierKey(t *testing.T, name string) attest.VerifierKey {
@@ -134,24 +105,15 @@ func envelope(t *testing.T, text string) *attest.Envelope {
 	return e
 }
 
-// run runs a serving call until the test ends, or stop is called, and fails
-// the test if it returns an error.
+// run runs a serving call until the test ends or stop is called. The call must then return nil.
 func run(t *testing.T, serve func(ctx context.Context) error) (stop func()) {
 	t.Helper()
-	ctx, cancel := context.WithCancel(context.Background())
-	ended := make(chan error, 1)
-	go func() { ended <- serve(ctx) }()
-	var once sync.Once
-	stop = func() {
-		once.Do(func() {
-			cancel()
-			if err := <-ended; err != nil {
-				t.Errorf("serving: %v", err)
-			}
-		})
-	}
-	t.Cleanup(stop)
-	return stop
+	return testkit.Background(t, func(ctx context.Context) error {
+		if err := serve(ctx); err != nil {
+			t.Errorf("serving: %v", err)
+		}
+		return nil
+	})
 }
 
 // within gives a test's own calls an end.

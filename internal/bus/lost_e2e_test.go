@@ -15,7 +15,7 @@ import (
 func TestE2EWhoWaitsAsksAnotherCoordinatorWhenTheFirstIsKilled(t *testing.T) {
 	h := startHouse(t)
 	asked, killed := make(chan bus.StatusRequest, 10), make(chan struct{})
-	first := h.connect(t, one)
+	first := h.Connect(t, one)
 	served := make(chan error, 1)
 	go func() {
 		served <- first.ServeAPI(t.Context(), &fakeAPI{status: func(_ context.Context, q bus.StatusRequest) bus.StatusReply {
@@ -27,7 +27,7 @@ func TestE2EWhoWaitsAsksAnotherCoordinatorWhenTheFirstIsKilled(t *testing.T) {
 	// Two questions fit in, a lost one and the next.
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()
-	p := h.connect(t, press)
+	p := h.Connect(t, press)
 	release, index := make(chan error, 1), make(chan error, 1)
 	go func() {
 		r, err := p.Status(ctx, bus.StatusRequest{Release: digestOf("x"), WaitFor: "signed"})

@@ -41,7 +41,7 @@ func inAgent(t *testing.T, c *bus.Config) ed25519.PrivateKey {
 func TestAnNKeyInSSHAgentIsWaitedForAndSignsOnlyNonces(t *testing.T) {
 	agent := sshagenttest.New(t)
 	t.Setenv(sshagent.SocketVariable, agent.Socket)
-	c := startHouse(t).config(alpha)
+	c := startHouse(t).ConnConfig(alpha)
 	key := inAgent(t, &c)
 
 	c.Once = true

@@ -52,7 +52,7 @@ func TestAgentsReadWholeFilesOfTheCoordinators(t *testing.T) {
 	// The first answers are those of a coordinator that stops, and of one that is too old.
 	k := &keeper{file: make([]byte, 9*bus.MaxPiece+7), forged: -1, refuses: []bus.Kind{bus.KindUnavailable, bus.KindInvalid}}
 	_, _ = rand.Read(k.file)
-	c, agent := h.connect(t, one), h.connect(t, alpha)
+	c, agent := h.Connect(t, one), h.Connect(t, alpha)
 	run(t, func(ctx context.Context) error { return c.ServeLog(ctx, k) })
 	read := func(f bus.RepositoryFile) ([]byte, error) {
 		r, err := agent.OpenFile(within(t), f)

@@ -21,8 +21,8 @@ func TestTypedCallsUnderAnothersNameAreDeniedAtOnce(t *testing.T) {
 	t.Parallel()
 	h := startHouse(t)
 	// Each call has its own connection: on a shared one it might be told of another's refusal.
-	a := func() *bus.Conn { return h.connect(t, alpha) }
-	p := func() *bus.Conn { return h.connect(t, press) }
+	a := func() *bus.Conn { return h.Connect(t, alpha) }
+	p := func() *bus.Conn { return h.Connect(t, press) }
 	vote := encoded(t, bus.Vote{Envelope: envelope(t, "vote")})
 	for name, call := range map[string]func(ctx context.Context) error{
 		`"vote.beta"`: func(ctx context.Context) error { return a().PublishVote(ctx, "beta", vote) },
@@ -120,7 +120,7 @@ func TestForbiddenSubjectsAreRefused(t *testing.T) {
 	} {
 		t.Run(test.who.String(), func(t *testing.T) {
 			t.Parallel()
-			c := h.connect(t, test.who)
+			c := h.Connect(t, test.who)
 			refused := refusals(t, c)
 			for _, subject := range test.publish {
 				if err := c.Raw().Publish(subject, nil); err != nil {
@@ -148,7 +148,7 @@ func TestForbiddenSubjectsAreRefused(t *testing.T) {
 func TestAnswersCannotBeAimedAtOthersSubjects(t *testing.T) {
 	t.Parallel()
 	h := startHouse(t)
-	c, a, p := h.connect(t, one), h.connect(t, alpha), h.connect(t, press)
+	c, a, p := h.Connect(t, one), h.Connect(t, alpha), h.Connect(t, press)
 	run(t, func(ctx context.Context) error { return c.ServeAPI(ctx, &fakeAPI{}) })
 	if err := a.PublishVote(within(t), "alpha", encoded(t, bus.Vote{Envelope: envelope(t, "mine")})); err != nil {
 		t.Fatal(err)
@@ -199,7 +199,7 @@ func TestAnswersCannotBeAimedAtOthersSubjects(t *testing.T) {
 func TestSignerAnswersInboxesOnly(t *testing.T) {
 	t.Parallel()
 	h := startHouse(t)
-	c, s := h.connect(t, one), h.connect(t, hsm)
+	c, s := h.Connect(t, one), h.Connect(t, hsm)
 	run(t, func(ctx context.Context) error { return s.ServeSigner(ctx, device{}) })
 	sign := func() (bus.SignReply, error) { return c.Sign(within(t), bus.SignRequest{Certificate: "A1"}) }
 	if _, err := available(t, sign); err != nil {
@@ -229,7 +229,7 @@ func TestSignerAnswersInboxesOnly(t *testing.T) {
 func TestReaderOfTheLogCannotSpeakThroughTheAnswers(t *testing.T) {
 	t.Parallel()
 	h := startHouse(t)
-	c, d, s, a := h.connect(t, one), h.connect(t, two), h.connect(t, hsm), h.connect(t, alpha)
+	c, d, s, a := h.Connect(t, one), h.Connect(t, two), h.Connect(t, hsm), h.Connect(t, alpha)
 	run(t, func(ctx context.Context) error { return c.ServeLog(ctx, logOf(t, 3)) })
 	run(t, func(ctx context.Context) error { return c.ServeAPI(ctx, &fakeAPI{}) })
 	read := func(r *bus.Conn) (bus.LogReply, error) { return r.ReadLog(within(t), bus.LogRequest{}) }
@@ -302,7 +302,7 @@ func TestUnknownKeyIsToldWhatToDo(t *testing.T) {
 	if err := config.WriteSecretFile(path, seed); err != nil {
 		t.Fatal(err)
 	}
-	_, err = bus.Connect(within(t), bus.Config{URL: h.url, SeedFile: path, Identity: alpha, Logger: quiet})
+	_, err = bus.Connect(within(t), bus.Config{URL: h.URL, SeedFile: path, Identity: alpha, Logger: quiet})
 	wantKind(t, err, bus.KindDenied, public, "rebuilder alpha", "policy")
 	if strings.Contains(err.Error(), string(seed)) {
 		t.Error("the seed is in the error")
@@ -312,7 +312,7 @@ func TestUnknownKeyIsToldWhatToDo(t *testing.T) {
 func TestSeedOfAnotherPartyGivesOnlyItsRights(t *testing.T) {
 	t.Parallel()
 	h := startHouse(t)
-	c, err := bus.Connect(within(t), bus.Config{URL: h.url, SeedFile: h.seeds[beta], Identity: alpha})
+	c, err := bus.Connect(within(t), bus.Config{URL: h.URL, SeedFile: h.Seeds[beta], Identity: alpha})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -43,11 +43,11 @@ func TestSignersAndRebuildersReadTheLog(t *testing.T) {
 	h := startHouse(t)
 	log := logOf(t, 3)
 	for _, id := range []bus.Identity{one, two} {
-		c := h.connect(t, id)
+		c := h.Connect(t, id)
 		run(t, func(ctx context.Context) error { return c.ServeLog(ctx, log) })
 	}
 	for _, id := range []bus.Identity{hsm, alpha, beta} {
-		r := h.connect(t, id)
+		r := h.Connect(t, id)
 		got, err := available(t, func() (bus.LogReply, error) { return r.ReadLog(within(t), bus.LogRequest{From: 1}) })
 		if err != nil {
 			t.Fatalf("%v: %v", id, err)
@@ -67,7 +67,7 @@ func TestSignersAndRebuildersReadTheLog(t *testing.T) {
 func TestQuestionsForTheLogAreBounded(t *testing.T) {
 	t.Parallel()
 	h := startHouse(t)
-	c, s := h.connect(t, one), h.connect(t, hsm)
+	c, s := h.Connect(t, one), h.Connect(t, hsm)
 	run(t, func(ctx context.Context) error { return c.ServeLog(ctx, logOf(t, 1)) })
 	if _, err := available(t, func() (bus.LogReply, error) { return s.ReadLog(within(t), bus.LogRequest{}) }); err != nil {
 		t.Fatal(err)
@@ -109,7 +109,7 @@ func (l waitingLog) ReadLog(ctx context.Context, q bus.LogRequest) bus.LogReply 
 func TestQuestionsOfOneRebuilderThatWaitKeepNoSignerWaiting(t *testing.T) {
 	t.Parallel()
 	h := startHouse(t)
-	c, s, a := h.connect(t, one), h.connect(t, hsm), h.connect(t, alpha)
+	c, s, a := h.Connect(t, one), h.Connect(t, hsm), h.Connect(t, alpha)
 	log := waitingLog{waiting: make(chan struct{}), released: make(chan struct{})}
 	run(t, func(ctx context.Context) error { return c.ServeLog(ctx, log) })
 	if _, err := available(t, func() (bus.LogReply, error) { return s.ReadLog(within(t), bus.LogRequest{}) }); err != nil {

@@ -19,7 +19,7 @@ func TestAQuestionIsRepeatedUntilTheDeadlineWithTheReason(t *testing.T) {
 		answers.Store(new(left[1:]))
 		return bus.StatusReply{Error: bus.Errorf(left[0], "it is %s", left[0])}
 	}})
-	config := h.config(press)
+	config := h.ConnConfig(press)
 	var told []string
 	config.Waiting = func(reason string) { told = append(told, reason) }
 	c, err := bus.Connect(t.Context(), config)
@@ -52,13 +52,13 @@ func TestAQuestionEndsWhenItsConnectionIsLost(t *testing.T) {
 		<-ctx.Done()
 		return bus.StatusReply{}
 	}})
-	c, ended := h.connect(t, press), make(chan error, 1)
+	c, ended := h.Connect(t, press), make(chan error, 1)
 	go func() {
 		_, err := c.Status(t.Context(), bus.StatusRequest{Release: digestOf("x")})
 		ended <- err
 	}()
 	receive(t, asked)
-	h.nats.Shutdown()
+	h.NATS.Shutdown()
 	err := receive(t, ended)
 	if wantKind(t, err, bus.KindUnavailable, "connection to NATS was lost"); errors.Is(err, context.DeadlineExceeded) {
 		t.Errorf("it waited for its time-out: %v", err)

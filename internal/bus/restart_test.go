@@ -23,15 +23,15 @@ func startRestartable(t *testing.T) (h *house, restart func()) {
 	options := box.NATSOptions{Dir: t.TempDir(), Listen: boxtest.Address(t)}
 	start := func() {
 		var err error
-		if h.nats, err = box.StartNATS(t.Context(), h.conf, options); err != nil {
+		if h.NATS, err = box.StartNATS(t.Context(), h.conf, options); err != nil {
 			t.Fatal(err)
 		}
 	}
 	start()
-	t.Cleanup(func() { h.nats.Shutdown() })
-	h.url = h.nats.ClientURL()
+	t.Cleanup(func() { h.NATS.Shutdown() })
+	h.URL = h.NATS.ClientURL()
 	return h, func() {
-		h.nats.Shutdown()
+		h.NATS.Shutdown()
 		start()
 	}
 }
@@ -39,7 +39,7 @@ func startRestartable(t *testing.T) (h *house, restart func()) {
 func TestUnacknowledgedVotesSurviveARestartOfTheServer(t *testing.T) {
 	t.Parallel()
 	h, restart := startRestartable(t)
-	c, r := h.connect(t, one), h.connect(t, alpha)
+	c, r := h.Connect(t, one), h.Connect(t, alpha)
 	if err := c.EnsureStreams(within(t), bus.StreamOptions{Replicas: 1}); err != nil {
 		t.Fatal(err)
 	}
@@ -65,7 +65,7 @@ func TestUnacknowledgedVotesSurviveARestartOfTheServer(t *testing.T) {
 func TestEventsArePublishedAfterARestartOfTheServer(t *testing.T) {
 	t.Parallel()
 	h, restart := startRestartable(t)
-	c := h.connect(t, one)
+	c := h.Connect(t, one)
 	if err := c.EnsureStreams(within(t), bus.StreamOptions{Replicas: 1}); err != nil {
 		t.Fatal(err)
 	}
@@ -81,7 +81,7 @@ func TestAnAnswerToARequestFromBeforeARestartCausesNoRefusal(t *testing.T) {
 	t.Parallel()
 	h, restart := startRestartable(t)
 	var log bytes.Buffer
-	config := h.config(one)
+	config := h.ConnConfig(one)
 	config.Logger = slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelError}))
 	c, err := bus.Connect(t.Context(), config)
 	if err != nil {
@@ -96,7 +96,7 @@ func TestAnAnswerToARequestFromBeforeARestartCausesNoRefusal(t *testing.T) {
 			return bus.StatusReply{}
 		}})
 	})
-	p, ended := h.connect(t, press), make(chan error, 1)
+	p, ended := h.Connect(t, press), make(chan error, 1)
 	if _, err := available(t, func() (bus.WithdrawReply, error) { return p.Withdraw(within(t), bus.WithdrawRequest{}) }); err != nil {
 		t.Fatal(err)
 	}

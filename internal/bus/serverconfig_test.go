@@ -110,7 +110,7 @@ func TestOptionsAppearInTheConfiguration(t *testing.T) {
 func TestReloadedPolicyAdmitsAndRemovesParties(t *testing.T) {
 	t.Parallel()
 	h := startHouse(t)
-	c := h.connect(t, beta)
+	c := h.Connect(t, beta)
 	lines := strings.Split(h.conf, "\n")
 	// The same house without beta.
 	var without []string
@@ -128,16 +128,16 @@ func TestReloadedPolicyAdmitsAndRemovesParties(t *testing.T) {
 	}
 	closed := make(chan struct{}, 1)
 	c.Raw().SetDisconnectErrHandler(func(*nats.Conn, error) { closed <- struct{}{} })
-	if err := h.nats.Reload(strings.Join(without, "\n")); err != nil {
+	if err := h.NATS.Reload(strings.Join(without, "\n")); err != nil {
 		t.Fatal(err)
 	}
 	receive(t, closed)
-	_, err := bus.Connect(within(t), h.config(beta))
+	_, err := bus.Connect(within(t), h.ConnConfig(beta))
 	wantKind(t, err, bus.KindDenied)
-	if err := h.nats.Reload(h.conf); err != nil {
+	if err := h.NATS.Reload(h.conf); err != nil {
 		t.Fatal(err)
 	}
-	vote(t, h.connect(t, beta), "beta", "back again")
+	vote(t, h.Connect(t, beta), "beta", "back again")
 }
 
 func TestPartyWithoutKeyHasNoUser(t *testing.T) {

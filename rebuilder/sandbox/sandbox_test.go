@@ -105,7 +105,7 @@ func config(t *testing.T) sandbox.Config {
 // writing, as it would be in each process that a parallel test is just starting.
 func copyFile(t *testing.T, from, to string) {
 	t.Helper()
-	if out, err := exec.CommandContext(t.Context(), "/usr/bin/install", from, to).CombinedOutput(); err != nil { //nolint:gosec // the test's own files
+	if out, err := exec.CommandContext(t.Context(), "/usr/bin/install", from, to).CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
 }

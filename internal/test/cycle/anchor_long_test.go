@@ -33,7 +33,7 @@ func anchorIn(t *testing.T, h *harness.Installation, r *harness.Rekor, at string
 	if err != nil {
 		t.Fatal(err)
 	}
-	harness.Background(t, a.Run)
+	testkit.Background(t, a.Run)
 }
 
 // signedVersion takes a release to its signature.

@@ -186,7 +186,7 @@ func TestE2EARejectionIsPushedToItsRebuilder(t *testing.T) {
 	h := harness.Start(t, harness.Options{})
 	got := make(chan *attest.Envelope, 8)
 	agent := h.Agents["rebuilder-1"]
-	harness.Background(t, func(ctx context.Context) error {
+	testkit.Background(t, func(ctx context.Context) error {
 		return agent.Receipts(ctx, "rebuilder-1", func(e *attest.Envelope) error { got <- e; return nil })
 	})
 	release := h.Submit(t, h.Request(t, "1.0", nil))

@@ -60,7 +60,7 @@ func startAgent(t *testing.T, h *harness.Installation, key attest.SigningKey, sp
 	if err != nil {
 		t.Fatal(err)
 	}
-	harness.Background(t, agent.Run)
+	testkit.Background(t, agent.Run)
 }
 
 func shownRelease(t *testing.T, h *harness.Installation, release attest.Digest) dashboard.Release {

@@ -106,7 +106,7 @@ func (d *depot) serveOutputs(t *testing.T) {
 		Backends: []backend.Backend{backend.Command(backend.Fetcher{}, nil)}, Log: harness.Logger(t),
 	})
 	testkit.Check(t, err)
-	harness.Background(t, agent.Run)
+	testkit.Background(t, agent.Run)
 }
 
 // command prepares reprosign with the publisher's settings.

@@ -217,7 +217,7 @@ func TestE2EAnAgentRunsDiffoscopeOnWhatRebuildersBuiltDifferently(t *testing.T) 
 	if err != nil {
 		t.Fatal(err)
 	}
-	harness.Background(t, worker.Run)
+	testkit.Background(t, worker.Run)
 	testkit.Eventually(t, "compared", func() bool {
 		made, err := h.Reader.Comparisons(t.Context(), release)
 		if err != nil {

@@ -324,9 +324,9 @@ func TestE2EOnceWithAFreshDiskRepeatsTheStatementOfAKilledRun(t *testing.T) {
 			}
 			asked := make(chan struct{})
 			api := askedAPI{c.API(), sync.OnceFunc(func() { close(asked) })}
-			harness.Background(t, func(ctx context.Context) error { return conn.ServeAPI(ctx, api) })
-			harness.Background(t, func(ctx context.Context) error { return conn.ServeLog(ctx, api) })
-			harness.Background(t, func(ctx context.Context) error {
+			testkit.Background(t, func(ctx context.Context) error { return conn.ServeAPI(ctx, api) })
+			testkit.Background(t, func(ctx context.Context) error { return conn.ServeLog(ctx, api) })
+			testkit.Background(t, func(ctx context.Context) error {
 				select {
 				case <-asked:
 				case <-ctx.Done():
@@ -562,7 +562,7 @@ func TestE2EOnceBuildsNothingForAnOlderCoordinator(t *testing.T) {
 	s.open(t, "1.0")
 	s.StopCoordinator()
 	c, _, conn := s.NewCoordinator(t)
-	harness.Background(t, func(ctx context.Context) error { return conn.ServeAPI(ctx, struct{ bus.API }{c.API()}) })
+	testkit.Background(t, func(ctx context.Context) error { return conn.ServeAPI(ctx, struct{ bus.API }{c.API()}) })
 	if r := s.run(t); r.err == nil || !strings.Contains(r.err.Error(), "too old") || s.backlog(t).New != 1 {
 		t.Errorf("run ended with %v, and left %+v", r.err, s.backlog(t))
 	}

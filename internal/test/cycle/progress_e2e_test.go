@@ -42,7 +42,7 @@ func TestE2EWhatIsSaidBeforeTheDecisionDoesNotTellWhoAgrees(t *testing.T) {
 	}
 }
 
-func TestAPublisherWhoAsksLearnsWhatRebuildersAreDoing(t *testing.T) {
+func TestE2EAPublisherWhoAsksLearnsWhatRebuildersAreDoing(t *testing.T) {
 	t.Parallel()
 	h := harness.Start(t, harness.Options{Rebuilders: 4, Threshold: 3})
 	release := h.Submit(t, h.Request(t, "1.0", nil))

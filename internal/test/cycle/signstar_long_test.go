@@ -85,7 +85,7 @@ func (s signstarHost) login(command string) *ssh.Client {
 	s.check(errors.Join(far.Close(), socket.Close()))
 	s.t.Cleanup(func() { _, _ = near.Close(), sshd.Wait() })
 	conn, channels, requests, err := ssh.NewClientConn(near, "host", &ssh.ClientConfig{
-		User: "signstar", Auth: []ssh.AuthMethod{ssh.PublicKeys(user)}, HostKeyCallback: ssh.InsecureIgnoreHostKey(), //nolint:gosec // the test has made both ends
+		User: "signstar", Auth: []ssh.AuthMethod{ssh.PublicKeys(user)}, HostKeyCallback: ssh.InsecureIgnoreHostKey(),
 	})
 	if err != nil {
 		log, _ := os.ReadFile(filepath.Join(s.dir, "log"))

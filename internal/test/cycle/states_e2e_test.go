@@ -21,6 +21,7 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/test/harness"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 func TestE2EThePublisherMayHaveAsManyReleasesOpenAsItsQuota(t *testing.T) {
@@ -144,7 +145,7 @@ func TestE2ENothingShownBeforeTheDecisionHoldsADigestOfTheArtifacts(t *testing.T
 		defer mu.Unlock()
 		shown = append(shown, data)
 	}
-	harness.Background(t, func(ctx context.Context) error { return h.PublisherConn.Events(ctx, func(e bus.Event) { show(e) }) })
+	testkit.Background(t, func(ctx context.Context) error { return h.PublisherConn.Events(ctx, func(e bus.Event) { show(e) }) })
 	h.StopSigner() // so that the release stays between quorum and decision
 	b := harness.Build(t, "1.0", "")
 	release := h.Submit(t, h.Request(t, "1.0", nil))

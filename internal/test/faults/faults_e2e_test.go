@@ -83,7 +83,7 @@ func layOut(t *testing.T) *estate {
 		t.Fatal(err)
 	}
 	e := &estate{
-		Installation: &harness.Installation{Seeds: map[bus.Identity]string{}}, dir: dir, script: []byte(buildScript),
+		Installation: &harness.Installation{}, dir: dir, script: []byte(buildScript),
 		units: map[string]*harness.Unit{}, listen: map[string]string{}, hsmURL: "https://" + boxtest.Address(t),
 	}
 	e.write(t, "build-it", e.script, 0o755)

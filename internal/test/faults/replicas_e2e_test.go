@@ -63,7 +63,7 @@ func TestE2ENothingIsLostWhenTheBusRestarts(t *testing.T) {
 		h.Publish(t, "rebuilder-1", h.Statement(t, release, h.Rebuilders[0], builds[i]))
 	}
 	signed := make(chan attest.Digest, 8)
-	harness.Background(t, func(ctx context.Context) error {
+	testkit.Background(t, func(ctx context.Context) error {
 		return h.PublisherConn.Events(ctx, func(e bus.Event) {
 			if e.State == string(coordinator.Signed) {
 				signed <- e.Release

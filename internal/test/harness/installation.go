@@ -20,9 +20,9 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/coordinator/store"
-	"github.com/reprosign/reprosign/internal/box"
 	"github.com/reprosign/reprosign/internal/box/boxtest"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/test/bustest"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/signer"
 )
@@ -31,12 +31,10 @@ import (
 // each on a connection with its own permissions.
 type Installation struct {
 	*evidencetest.World
+	bustest.Bus
 
 	DSN           string
-	URL           string
-	NATS          *box.NATS
-	Dir           string // of its streams
-	Seeds         map[bus.Identity]string
+	Dir           string // of the bus's streams
 	Pinned        *attest.Envelope
 	Device        *Device
 	RunningSigner *signer.Signer // that was started last
@@ -79,7 +77,7 @@ type Options struct {
 func Start(t *testing.T, o Options) *Installation {
 	t.Helper()
 	h := &Installation{
-		Seeds:         map[bus.Identity]string{},
+		Bus:           bustest.Bus{ConnLogger: Logger(t)},
 		Agents:        map[string]*bus.Conn{},
 		Dir:           t.TempDir(),
 		DSN:           o.DSN,

@@ -2,7 +2,6 @@ package harness
 
 import (
 	"context"
-	"sync"
 	"testing"
 	"time"
 
@@ -13,25 +12,11 @@ import (
 	"github.com/reprosign/reprosign/coordinator/sequencer"
 	"github.com/reprosign/reprosign/coordinator/store"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/signer"
 	"github.com/reprosign/reprosign/signer/ledger"
 	"github.com/reprosign/reprosign/signer/promise"
 )
-
-// Background runs work until the test ends, or the returned function is called, and waits for it.
-func Background(t *testing.T, work func(context.Context) error) (stop func()) {
-	t.Helper()
-	ctx, cancel := context.WithCancel(context.Background())
-	var ended sync.WaitGroup
-	ended.Go(func() {
-		if err := work(ctx); err != nil && ctx.Err() == nil {
-			t.Errorf("work ended: %v", err)
-		}
-	})
-	stop = sync.OnceFunc(func() { cancel(); ended.Wait() })
-	t.Cleanup(stop)
-	return stop
-}
 
 // NewCoordinator returns a replica with connections of its own.
 func (h *Installation) NewCoordinator(t *testing.T) (*coordinator.Coordinator, *sequencer.Sequencer, *bus.Conn) {
@@ -76,9 +61,9 @@ func (h *Installation) StartCoordinator(t *testing.T) {
 		t.Fatal(err)
 	}
 	stops := []func(){
-		Background(t, seq.Run), Background(t, c.Run),
-		Background(t, func(ctx context.Context) error { return conn.ServeAPI(ctx, c.API()) }),
-		Background(t, func(ctx context.Context) error { return conn.ServeLog(ctx, c.API()) }),
+		testkit.Background(t, seq.Run), testkit.Background(t, c.Run),
+		testkit.Background(t, func(ctx context.Context) error { return conn.ServeAPI(ctx, c.API()) }),
+		testkit.Background(t, func(ctx context.Context) error { return conn.ServeLog(ctx, c.API()) }),
 	}
 	h.StopCoordinator = func() {
 		for _, stop := range stops {
@@ -112,8 +97,8 @@ func (h *Installation) StartSigner(t *testing.T) {
 		t.Fatal(err)
 	}
 	h.RunningSigner = s
-	follow := Background(t, memory.Run)
-	serve := Background(t, func(ctx context.Context) error { return conn.ServeSigner(ctx, s) })
+	follow := testkit.Background(t, memory.Run)
+	serve := testkit.Background(t, func(ctx context.Context) error { return conn.ServeSigner(ctx, s) })
 	h.StopSigner = func() {
 		serve()
 		follow()

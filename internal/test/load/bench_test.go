@@ -195,7 +195,7 @@ func benchSigner(ctx context.Context, t *testing.T, dir string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	harness.Background(t, memory.Run)
+	testkit.Background(t, memory.Run)
 	benchReady(t, dir, "signer", "")
 	if err := conn.ServeSigner(ctx, idle{s}); err != nil {
 		t.Error(err)
@@ -253,7 +253,7 @@ func benchCoordinator(ctx context.Context, t *testing.T, dir string) {
 // start runs this binary again in a role and waits until it is ready.
 func (h *benchHouse) start(t *testing.T, dir, role string, env ...string) {
 	t.Helper()
-	cmd := exec.Command(os.Args[0], "-test.run=^TestBenchProcess$", "-test.timeout=0") //nolint:gosec // this very program, ended by its standard input
+	cmd := exec.Command(os.Args[0], "-test.run=^TestBenchProcess$", "-test.timeout=0")
 	cmd.Env = append(os.Environ(), append(env, "BENCH_ROLE="+role, "BENCH_DIR="+dir)...)
 	cmd.Stdout, cmd.Stderr = os.Stderr, os.Stderr
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
@@ -298,7 +298,7 @@ func unitEnvironment(t *testing.T, unit string) []string {
 func newBenchHouse(t *testing.T, batch int, env ...string) *benchHouse {
 	t.Helper()
 	dir := t.TempDir()
-	h := &benchHouse{Installation: &harness.Installation{Seeds: map[bus.Identity]string{}, Agents: map[string]*bus.Conn{}}, dir: dir, processes: map[string]*exec.Cmd{}}
+	h := &benchHouse{Installation: &harness.Installation{Agents: map[string]*bus.Conn{}}, dir: dir, processes: map[string]*exec.Cmd{}}
 	certificate := benchCertificate(t, dir, evidencetest.Suite)
 	h.World = benchWorld(t, dir, certificate, benchCertificate(t, dir, benchArchive))
 	h.Certificate = certificate

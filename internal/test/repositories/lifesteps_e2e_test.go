@@ -73,7 +73,7 @@ func newLife(t *testing.T, tool lifeTool, programs string) *life {
 		p.Suites[0].Kinds = []string{packaging.Deb, packaging.Pacman}
 		p.Publishers[0].Quota = 10_000
 	}})
-	l.Repository = &harness.Repository{h, device, certificate.Certificate}
+	l.Repository = &harness.Repository{Installation: h, IndexDevice: device, IndexCertificate: certificate.Certificate}
 	l.Workspace = l.PrepareWorkspace(t)
 	l.Environ = append(l.Environ, "HOME="+l.in(""), "REPROSIGN_KEY="+l.in("publisher.pem"))
 	l.must(os.Symlink(filepath.Join(programs, "reprosign"), l.in("reprosign")))

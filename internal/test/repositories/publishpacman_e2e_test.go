@@ -29,7 +29,7 @@ func newPacmanPublishing(t *testing.T) (p *publishing, w *harness.Workspace, ses
 		harness.AddIndex(p, attest.IndexReport, certificate.Certificate)
 		p.Suites[0].Indexes[0].Format, p.Suites[0].Indexes[0].PublishedAs = policy.IndexPacman, "core"
 	}})
-	p = newPublishing(t, &harness.Repository{h, device, certificate.Certificate})
+	p = newPublishing(t, &harness.Repository{Installation: h, IndexDevice: device, IndexCertificate: certificate.Certificate})
 	w = &harness.Workspace{Dir: t.TempDir(), Environ: append(os.Environ(), "LC_ALL=C")}
 	sesame, doc = filepath.Join(w.Dir, "sesame-1:2.3-1-x86_64.pkg.tar.zst"), filepath.Join(w.Dir, "sesame-doc-1:2.3-1-any.pkg.tar.zst")
 	for source, file := range map[string]string{"plain": sesame, "other-name": doc} {

@@ -59,7 +59,7 @@ func newKeyChange(t *testing.T, format policy.IndexFormat) *keyChange {
 		harness.AddIndex(p, attest.IndexReport, held[0].Certificate)
 		p.Suites[0].Indexes[0].Format, p.Suites[0].Kinds = format, []string{packaging.Pacman}
 	}})
-	k.publishing = newPublishing(t, &harness.Repository{h, k.devices[0], held[0].Certificate})
+	k.publishing = newPublishing(t, &harness.Repository{Installation: h, IndexDevice: k.devices[0], IndexCertificate: held[0].Certificate})
 	k.next, k.nextForFiles, k.devices = held[1].Certificate, held[2].Certificate, append(k.devices, h.Device)
 	return k
 }

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"sync"
 	"testing"
@@ -40,15 +39,8 @@ func RequireIsolation(t testing.TB) {
 func RequireEnvironments(t testing.TB) {
 	t.Helper()
 	testkit.Require(t, testkit.Namespaces)
-	if !testkit.Root.Granted() && !hasSubordinateIDs() {
-		testkit.Require(t, testkit.Root)
-	}
+	testkit.Require(t, testkit.SubordinateIDs)
 }
-
-var hasSubordinateIDs = sync.OnceValue(func() bool {
-	testkit.Must(exec.LookPath("newuidmap")) // a missing program is no reason to skip
-	return exec.Command("unshare", "--map-auto", "--map-root-user", "true").Run() == nil
-})
 
 // Dir is a temporary directory that the users of builds can read. It may hold build environments.
 func Dir(t testing.TB) string {

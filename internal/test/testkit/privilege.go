@@ -29,6 +29,11 @@ var (
 		}
 		return canUnshare("--map-root-user")
 	})}
+	// SubordinateIDs is the right to act as several users inside a user namespace.
+	SubordinateIDs = Privilege{"a range of ids in /etc/subuid", sync.OnceValue(func() bool {
+		Must(exec.LookPath("newuidmap"))
+		return isRoot() || canUnshare("--map-auto", "--map-root-user")
+	})}
 )
 
 func isRoot() bool { return os.Geteuid() == 0 }
