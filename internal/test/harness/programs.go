@@ -7,7 +7,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime/debug"
-	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -21,8 +20,22 @@ const NoDebugger = "-ldflags=-w"
 // Each runs once: Go needs a second to find that the programs are up to date.
 var (
 	linkPlain  = sync.OnceValues(func() (string, error) { return link("bin/.test", "go", "build") })
-	linkRacing = sync.OnceValues(func() (string, error) { return link("bin/.test-race", "env", "CGO_ENABLED=1", "go", "build", "-race") })
+	linkRacing = sync.OnceValues(func() (string, error) {
+		return link("bin/.test-race", "env", "CGO_ENABLED=1", "go", "build", "-race", "-gcflags="+ownBuildFlag("-gcflags"))
+	})
 )
+
+// ownBuildFlag returns the value of a flag with which this test was compiled, or "".
+func ownBuildFlag(name string) string {
+	if info, ok := debug.ReadBuildInfo(); ok {
+		for _, setting := range info.Settings {
+			if setting.Key == name {
+				return setting.Value
+			}
+		}
+	}
+	return ""
+}
 
 // link builds all programs into a directory of the tree, and returns its path with a final slash.
 // It is kept between runs, because Go links a program again only if its source has changed.
@@ -59,7 +72,7 @@ func BuildCommand(t *testing.T, dir string) string {
 // fails its test if the detector reports a race.
 func BuildRacingPrograms(t *testing.T, dir string) {
 	t.Helper()
-	if info, ok := debug.ReadBuildInfo(); ok && slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"}) {
+	if ownBuildFlag("-race") == "true" {
 		copyPrograms(t, linkRacing, ".", dir)
 		return
 	}
