@@ -87,7 +87,11 @@ func TestAWrongPINIsSentOnceUntilAPersonRemovesTheMark(t *testing.T) {
 	f := newFaulty(t)
 	secret, mark := "wrong-pin", filepath.Join(f.config.State, pin.MarkFile)
 	f.config.PIN = func() ([]byte, error) { return []byte(secret), nil }
-	signer, other := open(t, f.config), open(t, f.config)
+	// SoftHSM rewrites a token at each login, and another process then misses it. So that one has its own.
+	twin := newFaulty(t).config
+	twin.State, twin.PIN = f.config.State, f.config.PIN
+	twin.URI.Env = append(twin.URI.Env, "FAULTS="+f.orders)
+	signer, other := open(t, f.config), open(t, twin)
 	var group sync.WaitGroup
 	for _, d := range []*pkcs11.Device{signer, signer, other, other} {
 		group.Go(func() { expect(t, sign(t, d, "release"), key.ErrUnauthorized, "refused the PIN") })
