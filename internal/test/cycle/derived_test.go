@@ -27,7 +27,11 @@ func buildDerived(t *testing.T, salt string) harness.Built {
 		if err != nil {
 			t.Fatal(err)
 		}
-		b = harness.Built{slices.Insert(b.Files, at, value[:]), slices.Insert(b.Artifacts, at, a), slices.Insert(b.States, at, state)}
+		b = harness.Built{
+			Files:     slices.Insert(b.Files, at, value[:]),
+			Artifacts: slices.Insert(b.Artifacts, at, a),
+			States:    slices.Insert(b.States, at, state),
+		}
 	}
 	return b
 }

@@ -63,7 +63,11 @@ func TestE2EBuildsThatDifferAreExplainedOnceTheirEmbargoIsOver(t *testing.T) {
 	same := harness.Build(t, "1.0", "", "same.deb")
 	with := func(salt string) harness.Built {
 		b := harness.Build(t, "1.0", salt, "differs.deb")
-		return harness.Built{append(b.Files, same.Files...), append(b.Artifacts, same.Artifacts...), append(b.States, same.States...)}
+		return harness.Built{
+			Files:     append(b.Files, same.Files...),
+			Artifacts: append(b.Artifacts, same.Artifacts...),
+			States:    append(b.States, same.States...),
+		}
 	}
 	agreed, other := with("agreed"), with(strings.Repeat("other", bus.MaxPiece/50))
 	log := func(of string) []byte { return []byte("the log of " + of) }

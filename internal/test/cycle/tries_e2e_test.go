@@ -55,7 +55,8 @@ func newSecurityUpdate(t *testing.T, program string, more ...archivetest.Package
 	}
 	u := &securityUpdate{
 		program: program, home: t.TempDir(), pool: filepath.Join(security.Dir, "pool"),
-		published: harness.Built{[][]byte{deb}, attest.Artifacts{artifact}, []attest.State{state}}, other: harness.Build(t, "1.0", "", artifact.Name),
+		published: harness.Built{Files: [][]byte{deb}, Artifacts: attest.Artifacts{artifact}, States: []attest.State{state}},
+		other:     harness.Build(t, "1.0", "", artifact.Name),
 		Installation: harness.Start(t, harness.Options{RetryAfter: time.Millisecond, Change: func(p *policy.Policy) {
 			p.Suites[0].Backends = []string{"debian"}
 			p.Archives, p.Suites[0].Archives = []policy.Archive{main.Policy, security.Policy}, []string{"trixie", "trixie-security"}
