@@ -172,7 +172,7 @@ func (k *keyChange) signFile(t *testing.T, file, version string, inputs attest.D
 		t.Fatal(err)
 	}
 	release := k.Submit(t, bus.SubmitRequest{Request: sealed})
-	k.VoteAll(t, release, harness.Built{[][]byte{data}, attest.Artifacts{artifact}, []attest.State{state}})
+	k.VoteAll(t, release, harness.Built{Files: [][]byte{data}, Artifacts: attest.Artifacts{artifact}, States: []attest.State{state}})
 	var signatures []byte
 	for _, s := range k.AwaitState(t, release, coordinator.Signed).Artifacts[0].Signatures {
 		signatures = append(signatures, s.Signature...)
