@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/reprosign/reprosign/internal/sealed"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // The files in testdata were written once and are never made again: they stand for files that users
@@ -22,14 +23,14 @@ const (
 func privateKey(t *testing.T, path string) *sealed.PrivateKey {
 	t.Helper()
 	key, err := sealed.ReadPrivateKey(write(t, read(t, path)), nil) // Git does not keep the mode
-	check(t, err)
+	testkit.Check(t, err)
 	return key
 }
 
 func parse(t *testing.T, text string) *sealed.File {
 	t.Helper()
 	f, err := sealed.Parse([]byte(text))
-	check(t, err)
+	testkit.Check(t, err)
 	return f
 }
 
@@ -47,7 +48,7 @@ func TestAFileOfVersion1StillOpens(t *testing.T) {
 	var files []string
 	for _, name := range f.Names() {
 		holder, line, err := f.DecryptShare(privateKey(t, "testdata/"+name+".key"))
-		check(t, err)
+		testkit.Check(t, err)
 		if expected := read(t, "testdata/"+name+".share"); holder != name || string(line) != expected {
 			t.Errorf("%s has the share %q, expected %s with %q", holder, line, name, expected)
 		}
@@ -120,7 +121,7 @@ func TestAHolderDoesNotDecryptAnotherMessageAsAShare(t *testing.T) {
 	age := exec.Command("age", "-a", "-R", h.Dir+"/first.pub")
 	age.Stdin = strings.NewReader("a private letter\n")
 	letter, err := age.Output()
-	check(t, err)
+	testkit.Check(t, err)
 	text := read(t, seal(t, secret, h.Group))
 	mixed := strings.Replace(text, between(text, "share first", "share second"), "share first\n"+string(letter), 1)
 	_, line, err := parse(t, mixed).DecryptShare(privateKey(t, h.Dir+"/first.key"))

@@ -15,6 +15,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"github.com/reprosign/reprosign/internal/sealed"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 func sshKeygen(t *testing.T, args ...string) string {
@@ -53,7 +54,7 @@ func TestPublicKeysAreReadAsPeopleHaveThem(t *testing.T) {
 	certified := write(t, ed)
 	sshKeygen(t, "-q", "-s", sshKey(t, "ed25519"), "-I", "holder", certified)
 	token, err := ecdh.P256().GenerateKey(rand.Reader)
-	check(t, err)
+	testkit.Check(t, err)
 	point := token.PublicKey().Bytes()
 	tagged := plugin.EncodeRecipient("tag", append([]byte{2 + point[64]&1}, point[1:33]...))
 
@@ -134,16 +135,16 @@ func TestEachKeyOfAHolderDecryptsTheShare(t *testing.T) {
 	sshKeygen(t, "-q", "-p", "-m", "PEM", "-N", "the passphrase", "-f", oldFormat)
 	classic, ed, rsa, _ := goldenKeys(t)
 	h, err := sealed.ReadHolder("only", write(t, fmt.Sprintf("%s\n%s\n%s\n%s", classic, ed, rsa, read(t, locked+".pub"))), t.Errorf)
-	check(t, err)
+	testkit.Check(t, err)
 	f := parse(t, read(t, seal(t, secret, sealed.Group{Threshold: 1, Holders: []sealed.Holder{h}})))
 
 	crlf := func(path string) string { return write(t, strings.ReplaceAll(read(t, path), "\n", "\r\n")) }
 	several := write(t, read(t, "testdata/fourth.key")+read(t, "testdata/first.key"))
 	for _, path := range []string{locked, oldFormat, several, crlf("testdata/first.key"), crlf("testdata/second.key")} {
 		key, err := sealed.ReadPrivateKey(path, func() ([]byte, error) { return []byte("the passphrase"), nil })
-		check(t, err)
+		testkit.Check(t, err)
 		_, _, err = f.DecryptShare(key)
-		check(t, err)
+		testkit.Check(t, err)
 	}
 	_, _, err = f.DecryptShare(privateKey(t, "testdata/fourth.key"))
 	expectError(t, err, `no holder of "a test" has the key age1pq1`)

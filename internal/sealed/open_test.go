@@ -11,6 +11,7 @@ import (
 
 	"github.com/reprosign/reprosign/internal/prompt"
 	"github.com/reprosign/reprosign/internal/sealed"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // The positions in a share, between its colons.
@@ -38,11 +39,11 @@ func TestABadShareIsNamedAndDoesNoHarmAmongEnoughGoodOnes(t *testing.T) {
 	first, second := read(t, good[0]), read(t, good[1])
 	value := part(second, valuePart)
 	f, err := sealed.Read(path)
-	check(t, err)
+	testkit.Check(t, err)
 	encrypted, err := f.EncryptedShare("second")
-	check(t, err)
+	testkit.Check(t, err)
 	public := write(t, second)
-	check(t, os.Chmod(public, 0o644))
+	testkit.Check(t, os.Chmod(public, 0o644))
 
 	for name, c := range map[string]struct{ file, expected string }{
 		"repeated":        {write(t, first), "the share of first is repeated"},

@@ -13,16 +13,10 @@ import (
 	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/internal/sealed"
 	"github.com/reprosign/reprosign/internal/sealed/sealedtest"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 const secret = "the secret\x00\xff\r\n"
-
-func check(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
 
 // expectError fails unless the error or its advice contains all parts.
 func expectError(t *testing.T, err error, parts ...string) {
@@ -47,24 +41,24 @@ func three(t *testing.T) *sealedtest.Holders {
 func seal(t *testing.T, content string, g sealed.Group) string {
 	t.Helper()
 	o, err := sealed.Seal("a test", []byte(content), g)
-	check(t, err)
+	testkit.Check(t, err)
 	defer o.Close()
 	path := filepath.Join(t.TempDir(), "file.sealed")
-	check(t, o.Save(path))
+	testkit.Check(t, o.Save(path))
 	return path
 }
 
 func open(t *testing.T, path string, shares sealed.Shares) (*sealed.Opened, error) {
 	t.Helper()
 	f, err := sealed.Read(path)
-	check(t, err)
+	testkit.Check(t, err)
 	return f.Open(t.Context(), shares)
 }
 
 func expectContent(t *testing.T, path string, shares sealed.Shares, content string) *sealed.Opened {
 	t.Helper()
 	o, err := open(t, path, shares)
-	check(t, err)
+	testkit.Check(t, err)
 	if string(o.Content) != content {
 		t.Fatalf("the content is %.80q, expected %.80q", o.Content, content)
 	}
@@ -74,7 +68,7 @@ func expectContent(t *testing.T, path string, shares sealed.Shares, content stri
 func read(t *testing.T, path string) string {
 	t.Helper()
 	data, err := os.ReadFile(path)
-	check(t, err)
+	testkit.Check(t, err)
 	return string(data)
 }
 
@@ -82,7 +76,7 @@ func read(t *testing.T, path string) string {
 func write(t *testing.T, text string) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "file")
-	check(t, os.WriteFile(path, []byte(text), 0o600))
+	testkit.Check(t, os.WriteFile(path, []byte(text), 0o600))
 	return path
 }
 
@@ -125,8 +119,8 @@ func TestUpdatedContentOpensWithTheSameShares(t *testing.T) {
 	shares := h.Shares(t, path, "first", "second")
 	o := expectContent(t, path, shares, secret)
 	for _, content := range []string{"newer", "newest"} {
-		check(t, o.Update([]byte(content)))
-		check(t, o.Save(path))
+		testkit.Check(t, o.Update([]byte(content)))
+		testkit.Check(t, o.Save(path))
 		expectContent(t, path, shares, content)
 	}
 }
@@ -136,8 +130,8 @@ func TestOldSharesOpenOnlyOldCopies(t *testing.T) {
 	path := seal(t, secret, h.Group)
 	oldCopy, oldShares := write(t, read(t, path)), h.Shares(t, path, "first", "second")
 	o := expectContent(t, path, oldShares, secret)
-	check(t, o.Reseal(o.Content, next.Group))
-	check(t, o.Save(path))
+	testkit.Check(t, o.Reseal(o.Content, next.Group))
+	testkit.Check(t, o.Save(path))
 
 	newShares := next.Shares(t, path, "fourth")
 	expectContent(t, path, newShares, secret)
@@ -151,7 +145,7 @@ func TestOldSharesOpenOnlyOldCopies(t *testing.T) {
 func TestCloseOverwritesTheContentButNotTheCallersCopy(t *testing.T) {
 	mine := []byte(secret)
 	o, err := sealed.Seal("a test", mine, three(t).Group)
-	check(t, err)
+	testkit.Check(t, err)
 	content := o.Content
 	o.Close()
 	if !bytes.Equal(content, make([]byte, len(secret))) || string(mine) != secret {
@@ -163,7 +157,7 @@ func TestAProcessThatOpensAFileDumpsNoCore(t *testing.T) {
 	h := three(t)
 	path := seal(t, secret, h.Group)
 	shares := h.Shares(t, path, "first", "second")
-	check(t, unix.Prctl(unix.PR_SET_DUMPABLE, 1, 0, 0, 0))
+	testkit.Check(t, unix.Prctl(unix.PR_SET_DUMPABLE, 1, 0, 0, 0))
 	expectContent(t, path, shares, secret)
 	if dumpable, err := unix.PrctlRetInt(unix.PR_GET_DUMPABLE, 0, 0, 0, 0); dumpable != 0 || err != nil {
 		t.Errorf("dumpable is %d (%v), expected 0", dumpable, err)
@@ -175,13 +169,13 @@ func TestSaveReplacesOnlyWhatWasOpened(t *testing.T) {
 	path := seal(t, secret, h.Group)
 	shares := h.Shares(t, path, "first", "second")
 	fresh, err := sealed.Seal("another", nil, h.Group)
-	check(t, err)
+	testkit.Check(t, err)
 	expectError(t, fresh.Save(path), "exists already")
 
 	early, late := expectContent(t, path, shares, secret), expectContent(t, path, shares, secret)
-	check(t, early.Update([]byte("rotated")))
-	check(t, early.Save(path))
-	check(t, late.Reseal(late.Content, h.Group))
+	testkit.Check(t, early.Update([]byte("rotated")))
+	testkit.Check(t, early.Save(path))
+	testkit.Check(t, late.Reseal(late.Content, h.Group))
 	expectError(t, late.Save(path), "another command changed it")
 	expectContent(t, path, shares, "rotated")
 }
@@ -190,10 +184,10 @@ func TestSaveWritesThroughALink(t *testing.T) {
 	h := three(t)
 	path := seal(t, secret, h.Group)
 	link := filepath.Join(t.TempDir(), "link")
-	check(t, os.Symlink(path, link))
+	testkit.Check(t, os.Symlink(path, link))
 	shares := h.Shares(t, path, "first", "second")
 	o := expectContent(t, link, shares, secret)
-	check(t, o.Update([]byte("newer")))
-	check(t, o.Save(link))
+	testkit.Check(t, o.Update([]byte("newer")))
+	testkit.Check(t, o.Save(link))
 	expectContent(t, path, shares, "newer")
 }

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/reprosign/reprosign/internal/retry"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/signer/gpgagent"
 	"github.com/reprosign/reprosign/signer/key"
 )
@@ -39,15 +40,15 @@ done
 func startAgent(t *testing.T, options ...string) *agent {
 	t.Helper()
 	home, err := os.MkdirTemp("", "agent") //nolint:usetesting // the path of a socket must be short
-	check(t, err)
+	testkit.Check(t, err)
 	a := &agent{t: t, home: home}
 	t.Cleanup(func() {
 		a.stop()
 		_ = os.RemoveAll(home) // the agent removes its sockets meanwhile
 	})
 	self, err := os.Executable()
-	check(t, err)
-	check(t, os.WriteFile(a.path("pinentry"), []byte(pinentry), 0o700))
+	testkit.Check(t, err)
+	testkit.Check(t, os.WriteFile(a.path("pinentry"), []byte(pinentry), 0o700))
 	a.write("gpg-agent.conf", strings.Join(append(options, "s2k-count 65536", "scdaemon-program "+self, "pinentry-program "+a.path("pinentry"), ""), "\n"))
 	a.write("gpg.conf", "disable-dirmngr\n")
 	a.socket = a.run("gpgconf", "--list-dirs", "agent-socket")
@@ -62,7 +63,7 @@ func (a *agent) stop() {
 	a.run("gpgconf", "--kill", "gpg-agent")
 	pauses := retry.Pauses{First: time.Millisecond, Longest: 100 * time.Millisecond}
 	for _, err := os.Stat(a.socket); err == nil; _, err = os.Stat(a.socket) {
-		check(a.t, pauses.Wait(context.Background()))
+		testkit.Check(a.t, pauses.Wait(context.Background()))
 	}
 }
 
@@ -70,7 +71,7 @@ func (a *agent) path(name string) string { return filepath.Join(a.home, name) }
 
 func (a *agent) write(name, text string) {
 	a.t.Helper()
-	check(a.t, os.WriteFile(a.path(name), []byte(text), 0o600))
+	testkit.Check(a.t, os.WriteFile(a.path(name), []byte(text), 0o600))
 }
 
 // lines counts the lines of a file, which need not exist.
@@ -100,14 +101,14 @@ func (a *agent) device(pin string) *gpgagent.Device { return gpgagent.Open(a.con
 func (a *agent) generate(passphrase string) string {
 	a.t.Helper()
 	id, err := a.device(passphrase).Generate(a.t.Context(), 0)
-	check(a.t, err)
+	testkit.Check(a.t, err)
 	return id
 }
 
 // store writes a key in the agent's own format.
 func (a *agent) store(id, format string, args ...any) {
 	a.t.Helper()
-	check(a.t, os.MkdirAll(a.path("private-keys-v1.d"), 0o700))
+	testkit.Check(a.t, os.MkdirAll(a.path("private-keys-v1.d"), 0o700))
 	a.write("private-keys-v1.d/"+id+".key", fmt.Sprintf(format, args...))
 }
 
@@ -119,7 +120,7 @@ func digest(text string) []byte {
 func open(t *testing.T, d key.Device, id string) key.Key {
 	t.Helper()
 	k, err := d.Open(t.Context(), id)
-	check(t, err)
+	testkit.Check(t, err)
 	return k
 }
 
@@ -133,13 +134,6 @@ func health(t *testing.T, d key.Device, id string) error {
 	t.Helper()
 	_, err := d.Signatures(t.Context(), id)
 	return err
-}
-
-func check(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
 }
 
 func expect(t *testing.T, err, kind error, reason string) {

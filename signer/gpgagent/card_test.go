@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/reprosign/reprosign/internal/pin"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/signer/gpgagent"
 	"github.com/reprosign/reprosign/signer/key"
 )
@@ -32,12 +33,12 @@ func TestACardGetsItsPINOnlyWhenItAsks(t *testing.T) {
 	d := a.device(cardPIN)
 	expect(t, health(t, d, id), key.ErrNoCount, "")
 	a.expectPINs(0)
-	check(t, sign(t, d, id))
-	check(t, sign(t, d, id))
+	testkit.Check(t, sign(t, d, id))
+	testkit.Check(t, sign(t, d, id))
 	a.expectPINs(1)
 	a.changeCard(func(c *card) { c.ForceSig = true })
-	check(t, sign(t, d, id))
-	check(t, sign(t, d, id))
+	testkit.Check(t, sign(t, d, id))
+	testkit.Check(t, sign(t, d, id))
 	a.expectPINs(3)
 }
 
@@ -51,7 +52,7 @@ func TestSigningContinuesWhenTheRightCardIsBack(t *testing.T) {
 	}
 	a.expectPINs(0)
 	a.changeCard(func(c *card) { c.Serial = ownSerial })
-	check(t, sign(t, d, id))
+	testkit.Check(t, sign(t, d, id))
 }
 
 func TestAWrongPINReachesTheCardOnce(t *testing.T) {
@@ -70,8 +71,8 @@ func TestAWrongPINReachesTheCardOnce(t *testing.T) {
 				expect(t, err, key.ErrUnauthorized, "refused the PIN")
 			}
 			a.expectPINs(1)
-			check(t, os.Remove(a.path("state/"+pin.MarkFile)))
-			check(t, sign(t, a.device(cardPIN), id))
+			testkit.Check(t, os.Remove(a.path("state/"+pin.MarkFile)))
+			testkit.Check(t, sign(t, a.device(cardPIN), id))
 		})
 	}
 }
@@ -86,7 +87,7 @@ func TestAWrongPINFromAPinentryReachesTheCardOnce(t *testing.T) {
 			expect(t, sign(t, d, id), key.ErrUnauthorized, "refused the PIN")
 		}
 		a.expectPINs(round + 1)
-		check(t, os.Remove(a.path("state/"+pin.MarkFile)))
+		testkit.Check(t, os.Remove(a.path("state/"+pin.MarkFile)))
 	}
 }
 
@@ -110,19 +111,19 @@ func TestAMissedTouchIsNoWrongPIN(t *testing.T) {
 		expect(t, health(t, d, id), key.ErrUnavailable, "touch it")
 	}
 	a.changeCard(func(c *card) { c.Fault = "" })
-	check(t, sign(t, d, id))
+	testkit.Check(t, sign(t, d, id))
 	expect(t, health(t, d, id), key.ErrNoCount, "")
 }
 
 func TestACardThatIsPulledOutDuringASignature(t *testing.T) {
 	a, id := withCard(t, card{Tries: 3, ForceSig: true})
 	known := a.device(cardPIN)
-	check(t, sign(t, known, id))
+	testkit.Check(t, sign(t, known, id))
 	insert := func(fault string) { a.changeCard(func(c *card) { c.Serial, c.Fault = ownSerial, fault }) }
 	insert("pull")
 	expect(t, sign(t, known, id), key.ErrUnavailable, "pulled out")
 	insert("")
-	check(t, sign(t, known, id))
+	testkit.Check(t, sign(t, known, id))
 
 	insert("pull") // while it checks a PIN that it has never accepted
 	expect(t, sign(t, a.device("654321"), id), key.ErrUnauthorized, "did not say")
@@ -134,7 +135,7 @@ func TestACardThatIsPulledOutDuringASignature(t *testing.T) {
 func TestAChangedPINIsNotSentAgainThoughItsRefusalWasLost(t *testing.T) {
 	a, id := withCard(t, card{Tries: 3, ForceSig: true})
 	d := a.device(cardPIN)
-	check(t, sign(t, d, id))
+	testkit.Check(t, sign(t, d, id))
 	a.changeCard(func(c *card) { c.PIN, c.Fault = "654321", "pull" })
 	expect(t, sign(t, d, id), key.ErrUnavailable, "pulled out")
 	a.changeCard(func(c *card) { c.Serial, c.Fault = ownSerial, "" })
@@ -146,7 +147,7 @@ func TestRemovingTheMarkWithoutCorrectingThePINLeavesTheKeyUnhealthy(t *testing.
 	a, id := withCard(t, card{Tries: 3})
 	d := a.device("654321")
 	expect(t, sign(t, d, id), key.ErrUnauthorized, "refused the PIN")
-	check(t, os.Remove(a.path("state/"+pin.MarkFile)))
+	testkit.Check(t, os.Remove(a.path("state/"+pin.MarkFile)))
 	expect(t, health(t, d, id), key.ErrUnauthorized, "has not changed")
 	expect(t, sign(t, d, id), key.ErrUnauthorized, "has not changed")
 	a.expectPINs(1)

@@ -3,13 +3,14 @@ package gpgagent_test
 import (
 	"testing"
 
+	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/signer/gpgagent"
 	"github.com/reprosign/reprosign/signer/key"
 )
 
 func expectConfirmed(t *testing.T, d *gpgagent.Device, id string, expected bool) {
 	t.Helper()
-	check(t, sign(t, d, id))
+	testkit.Check(t, sign(t, d, id))
 	if got, err := d.ConfirmPIN(t.Context(), id); err != nil || got != expected {
 		t.Errorf("confirmed: %t, error %v, expected %t", got, err, expected)
 	}
@@ -18,12 +19,12 @@ func expectConfirmed(t *testing.T, d *gpgagent.Device, id string, expected bool)
 func TestAPassphraseIsCheckedThoughTheAgentHasItInItsCache(t *testing.T) {
 	a := startAgent(t)
 	id := a.generate("right")
-	check(t, sign(t, a.device("right"), id))
+	testkit.Check(t, sign(t, a.device("right"), id))
 	expectConfirmed(t, a.device("right"), id, true)
 	expectConfirmed(t, a.device("needless"), a.generate(""), false)
 
 	wrong := a.device("wrong")
-	check(t, sign(t, wrong, id))
+	testkit.Check(t, sign(t, wrong, id))
 	_, err := wrong.ConfirmPIN(t.Context(), id)
 	expect(t, err, key.ErrUnauthorized, "refused the PIN")
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/reprosign/reprosign/internal/pin"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/signer/gpgagent"
 	"github.com/reprosign/reprosign/signer/key"
 	"github.com/reprosign/reprosign/signer/key/keytest"
@@ -22,7 +23,7 @@ func TestConformance(t *testing.T) {
 	a := startAgent(t)
 	ed := a.generate("")
 	rsa, err := a.device("").Generate(t.Context(), key.MinRSABits)
-	check(t, err)
+	testkit.Check(t, err)
 	keytest.Run(t, func(*testing.T) keytest.Subject {
 		return keytest.Subject{Device: a.device(""), Ed25519: ed, RSA: rsa, Missing: strings.Repeat("0", 40), NoCount: true}
 	})
@@ -62,8 +63,8 @@ func TestAPassphraseIsSentAndAWrongOneOnlyOnce(t *testing.T) {
 	d := a.device(passphrase)
 	expect(t, sign(t, d, id), key.ErrUnauthorized, pin.MarkFile)
 	expect(t, health(t, d, id), key.ErrUnauthorized, pin.MarkFile)
-	check(t, os.Remove(a.path("state/"+pin.MarkFile)))
-	check(t, sign(t, d, id))
+	testkit.Check(t, os.Remove(a.path("state/"+pin.MarkFile)))
+	testkit.Check(t, sign(t, d, id))
 	expect(t, sign(t, a.device(strings.Repeat("x", gpgagent.MaxPIN+1)), id), key.ErrLocked, "more than")
 	if n := a.lines("asked"); n != 0 {
 		t.Errorf("the pinentry asked %d times, expected never", n)
@@ -79,8 +80,8 @@ func TestWithoutAPINAPersonIsAsked(t *testing.T) {
 	expect(t, sign(t, d, id), key.ErrLocked, "needs its PIN")
 	expect(t, health(t, d, id), key.ErrLocked, "needs its PIN")
 	a.write("typed", "secret")
-	check(t, sign(t, d, id))
-	check(t, sign(t, d, id))
+	testkit.Check(t, sign(t, d, id))
+	testkit.Check(t, sign(t, d, id))
 	expect(t, health(t, d, id), key.ErrNoCount, "")
 	if n := a.lines("asked"); n != 2 {
 		t.Errorf("the pinentry asked %d times, expected 2", n)
@@ -91,7 +92,7 @@ func TestAnAgentWithoutAPinentrySaysThatThePINIsMissing(t *testing.T) {
 	t.Parallel()
 	a := startAgent(t)
 	id := a.generate("secret")
-	check(t, os.Remove(a.path("pinentry")))
+	testkit.Check(t, os.Remove(a.path("pinentry")))
 	expect(t, sign(t, a.device(""), id), key.ErrLocked, "needs its PIN")
 }
 
@@ -101,7 +102,7 @@ func TestSigningContinuesAfterARestartOfTheAgent(t *testing.T) {
 	k := open(t, a.device("secret"), a.generate("secret"))
 	for range 2 {
 		_, err := k.Sign(t.Context(), digest("a"))
-		check(t, err)
+		testkit.Check(t, err)
 		a.stop()
 		_, err = k.Sign(t.Context(), digest("a"))
 		expect(t, err, key.ErrUnavailable, "not running")
@@ -115,7 +116,7 @@ func TestSockets(t *testing.T) {
 	id := a.generate("")
 	at := func(socket string) *gpgagent.Device { return gpgagent.Open(gpgagent.Config{Socket: socket}) }
 	a.write("redirect", "%Assuan%\nsocket="+a.socket+"\n")
-	check(t, at(a.path("redirect")).Ping(t.Context()))
+	testkit.Check(t, at(a.path("redirect")).Ping(t.Context()))
 	expect(t, at(a.path("gpg.conf")).Ping(t.Context()), key.ErrUnavailable, "neither a socket")
 	extra := at(a.run("gpgconf", "--list-dirs", "agent-extra-socket"))
 	expect(t, extra.Ping(t.Context()), key.ErrMisconfigured, "restricted")
@@ -123,7 +124,7 @@ func TestSockets(t *testing.T) {
 	expect(t, err, key.ErrMisconfigured, "restricted")
 
 	silent, err := new(net.ListenConfig).Listen(t.Context(), "unix", a.path("silent"))
-	check(t, err)
+	testkit.Check(t, err)
 	defer silent.Close()
 	slow := gpgagent.Open(gpgagent.Config{Socket: a.path("silent"), Patience: time.Millisecond})
 	expect(t, slow.Ping(t.Context()), key.ErrUnavailable, "")

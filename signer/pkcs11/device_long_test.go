@@ -17,6 +17,6 @@ func TestLongTheTokenGeneratesAnRSAKeyOf4096Bits(t *testing.T) {
 	if bits := testkit.Must(d.Generate(t.Context(), "rsa", pkcs11.RSA4096)).(*rsa.PublicKey).N.BitLen(); bits != 4096 {
 		t.Errorf("got %d bits", bits)
 	}
-	check(t, sign(t, d, "rsa"))
+	testkit.Check(t, sign(t, d, "rsa"))
 	expectOnlySigning(t, hsm, 1)
 }

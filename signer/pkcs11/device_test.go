@@ -24,13 +24,6 @@ var (
 	oldKey = ed25519.NewKeyFromSeed([]byte("the seed of an imported test key"))
 )
 
-func check(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 // expect checks the kind of an error, and a part of its text.
 func expect(t *testing.T, err, kind error, text string) {
 	t.Helper()
@@ -78,7 +71,7 @@ func TestSoftHSMPassesTheConformanceSuite(t *testing.T) {
 	c := config(t, pkcs11test.New(t, "signing").URI("token=signing"))
 	d := open(t, c)
 	testkit.Must(d.Generate(t.Context(), "ed", pkcs11.Ed25519))
-	check(t, d.Import(t.Context(), "rsa", rsaKey(t)))
+	testkit.Check(t, d.Import(t.Context(), "rsa", rsaKey(t)))
 	keytest.Run(t, func(t *testing.T) keytest.Subject {
 		return keytest.Subject{Device: open(t, c), Ed25519: "ed", RSA: "rsa", Missing: "nobody", NoCount: true}
 	})
@@ -102,10 +95,10 @@ func TestNewKeysOnlySignAndAreCreatedOnce(t *testing.T) {
 		if again := testkit.Must(d.Generate(t.Context(), "new", pkcs11.RSA4096)); !first.Equal(again) {
 			t.Error("the key was replaced")
 		}
-		check(t, d.Import(t.Context(), "old", oldKey))
-		check(t, d.Import(t.Context(), "old-rsa", rsaKey(t)))
+		testkit.Check(t, d.Import(t.Context(), "old", oldKey))
+		testkit.Check(t, d.Import(t.Context(), "old-rsa", rsaKey(t)))
 	}
-	check(t, sign(t, d, "old"))
+	testkit.Check(t, sign(t, d, "old"))
 	expect(t, d.Import(t.Context(), "new", oldKey), key.ErrMisconfigured, "has another key")
 	_, err := d.Generate(t.Context(), "id.0a0b", pkcs11.Ed25519)
 	expect(t, err, key.ErrMisconfigured, "no private key")
@@ -132,7 +125,7 @@ func TestKeysOfOtherToolsAreUsedOnlyIfTheyAreSuitableAndUnambiguous(t *testing.T
 		t.Error("a key was generated although the URI names one")
 	}
 	for _, id := range []string{"without-id", "stable.apt", "next", "id.04"} {
-		check(t, sign(t, d, id))
+		testkit.Check(t, sign(t, d, id))
 	}
 	for id, reason := range map[string]string{
 		"twice": "several private keys", "alone": "does not give its public key", "ecdsa": "ECDSA is not supported",
@@ -146,7 +139,7 @@ func TestAKeyThatWasReplacedDoesNotSign(t *testing.T) {
 	t.Parallel()
 	hsm := pkcs11test.New(t, "signing")
 	d := open(t, config(t, hsm.URI("")))
-	check(t, d.Import(t.Context(), "release", oldKey))
+	testkit.Check(t, d.Import(t.Context(), "release", oldKey))
 	k := testkit.Must(d.Open(t.Context(), "release"))
 	hsm.Tool(t, "--delete-object", "--type", "privkey", "--label", "release")
 	testkit.Must(d.Generate(t.Context(), "release", pkcs11.Ed25519))
@@ -172,14 +165,14 @@ func TestATokenThatIsPulledOutIsUnavailableUntilItIsBack(t *testing.T) {
 	t.Parallel()
 	hsm := pkcs11test.New(t, "signing")
 	d := open(t, config(t, hsm.URI("token=signing")))
-	check(t, d.Import(t.Context(), "release", oldKey))
+	testkit.Check(t, d.Import(t.Context(), "release", oldKey))
 	k := testkit.Must(d.Open(t.Context(), "release"))
 	token, away := testkit.Must(filepath.Glob(hsm.Tokens + "/*"))[0], filepath.Join(t.TempDir(), "token")
-	check(t, os.Rename(token, away))
+	testkit.Check(t, os.Rename(token, away))
 	expect(t, health(t, d, "release"), key.ErrUnavailable, "no initialized token")
 	_, err := k.Sign(t.Context(), digest)
 	expect(t, err, key.ErrUnavailable, "connect the token")
-	check(t, os.Rename(away, token))
+	testkit.Check(t, os.Rename(away, token))
 	testkit.Must(k.Sign(t.Context(), digest))
 }
 

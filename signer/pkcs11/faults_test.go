@@ -60,7 +60,7 @@ func newFaulty(t *testing.T) *faulty {
 	f := &faulty{SoftHSM: pkcs11test.New(t, "signing"), orders: t.TempDir()}
 	f.config = config(t, f.URI("token=signing"))
 	d := open(t, f.config)
-	check(t, errors.Join(d.Import(t.Context(), "release", oldKey), d.Close()))
+	testkit.Check(t, errors.Join(d.Import(t.Context(), "release", oldKey), d.Close()))
 	f.config.URI.Module = testkit.Must(faultyModule())
 	f.config.URI.Env = append(f.config.URI.Env, "REAL="+f.Module, "FAULTS="+f.orders)
 	return f
@@ -68,7 +68,7 @@ func newFaulty(t *testing.T) *faulty {
 
 func (f *faulty) order(t *testing.T, name string, value int) {
 	t.Helper()
-	check(t, os.WriteFile(filepath.Join(f.orders, name), fmt.Append(nil, value), 0o600))
+	testkit.Check(t, os.WriteFile(filepath.Join(f.orders, name), fmt.Append(nil, value), 0o600))
 }
 
 // expectLogins checks how many PINs the module got since the last call.
@@ -79,7 +79,7 @@ func (f *faulty) expectLogins(t *testing.T, expected int) {
 	if len(logins) != expected {
 		t.Errorf("%d logins, expected %d", len(logins), expected)
 	}
-	check(t, os.RemoveAll(file))
+	testkit.Check(t, os.RemoveAll(file))
 }
 
 func TestAWrongPINIsSentOnceUntilAPersonRemovesTheMark(t *testing.T) {
@@ -100,8 +100,8 @@ func TestAWrongPINIsSentOnceUntilAPersonRemovesTheMark(t *testing.T) {
 	secret = pkcs11test.PIN
 	expect(t, health(t, open(t, f.config), "release"), key.ErrUnauthorized, "remove "+mark)
 	f.expectLogins(t, 1)
-	check(t, os.Remove(mark))
-	check(t, sign(t, signer, "release"))
+	testkit.Check(t, os.Remove(mark))
+	testkit.Check(t, sign(t, signer, "release"))
 }
 
 func TestTheAnswerToALoginDecidesWhetherThePINIsSentAgain(t *testing.T) {
@@ -201,7 +201,7 @@ func TestGivingUpDuringALoginLeavesNoMark(t *testing.T) {
 	t.Parallel()
 	f := newFaulty(t)
 	gate := filepath.Join(f.orders, "gate")
-	check(t, syscall.Mkfifo(gate, 0o600))
+	testkit.Check(t, syscall.Mkfifo(gate, 0o600))
 	f.order(t, "C_Login.once", await)
 	d := open(t, f.config)
 	ctx, cancel := context.WithCancel(t.Context())
@@ -215,8 +215,8 @@ func TestGivingUpDuringALoginLeavesNoMark(t *testing.T) {
 	cancel()
 	expect(t, <-result, context.Canceled, "")
 	go func() { result <- d.Close() }()
-	check(t, errors.Join(held.Close(), <-result))
-	check(t, sign(t, open(t, f.config), "release"))
+	testkit.Check(t, errors.Join(held.Close(), <-result))
+	testkit.Check(t, sign(t, open(t, f.config), "release"))
 }
 
 func TestOutputOfTheModuleIsShownOnlyBeforeThePIN(t *testing.T) {
@@ -242,7 +242,7 @@ func TestAKeyThatRequiresThePINForEachSignatureGetsIt(t *testing.T) {
 	f := newFaulty(t)
 	f.Tool(t, "--keypairgen", "--key-type", "EC:edwards25519", "--label", "always", "--always-auth")
 	d := open(t, f.config)
-	check(t, errors.Join(sign(t, d, "always"), sign(t, d, "always")))
+	testkit.Check(t, errors.Join(sign(t, d, "always"), sign(t, d, "always")))
 	expect(t, health(t, d, "always"), key.ErrNoCount, "")
 	f.expectLogins(t, 3)
 	f.order(t, "C_Login_context", 0xa0)
@@ -251,7 +251,7 @@ func TestAKeyThatRequiresThePINForEachSignatureGetsIt(t *testing.T) {
 	}
 	expect(t, health(t, d, "always"), key.ErrUnauthorized, "refused the PIN")
 	f.expectLogins(t, 1)
-	check(t, os.Remove(filepath.Join(f.config.State, pin.MarkFile)))
+	testkit.Check(t, os.Remove(filepath.Join(f.config.State, pin.MarkFile)))
 	expect(t, health(t, d, "always"), key.ErrUnauthorized, "has not changed")
 }
 
@@ -260,7 +260,7 @@ func TestAKnownPINWithoutAnAnswerIsSentAgainUnlessTheTokenHasCountedIt(t *testin
 	f := newFaulty(t)
 	d := open(t, f.config)
 	loseAnswer := func() {
-		check(t, sign(t, d, "release"))
+		testkit.Check(t, sign(t, d, "release"))
 		f.order(t, "logout.once", 1)
 		f.order(t, "C_Login.once", 0x30)
 		expect(t, health(t, d, "release"), key.ErrUnavailable, "CKR_DEVICE_ERROR")
@@ -286,18 +286,18 @@ func TestCreatingAKeyAdaptsToTheTokenAndSurvivesFailures(t *testing.T) {
 	f.order(t, "C_GenerateKeyPair.once", 0x70)
 	expect(t, generate("new"), key.ErrMisconfigured, "create the key with the vendor's tool")
 	f.order(t, "C_GenerateKeyPair.once", 0x140) // the curve's name is unknown
-	check(t, generate("new"))
+	testkit.Check(t, generate("new"))
 	f.order(t, "generated.once", crash)
-	check(t, generate("answer-lost"))
+	testkit.Check(t, generate("answer-lost"))
 
 	f.order(t, "C_CreateObject", crash)
 	expect(t, d.Import(t.Context(), "interrupted", oldKey), key.ErrUnavailable, "crashed")
 	f.order(t, "C_CreateObject", 0)
-	check(t, d.Import(t.Context(), "interrupted", oldKey))
+	testkit.Check(t, d.Import(t.Context(), "interrupted", oldKey))
 	expectOnlySigning(t, f.SoftHSM, 4)
 	f.order(t, "C_CreateObject.once", 0x12) // an attribute is unknown
-	check(t, d.Import(t.Context(), "fewer-attributes", oldKey))
+	testkit.Check(t, d.Import(t.Context(), "fewer-attributes", oldKey))
 	for _, id := range []string{"new", "answer-lost", "interrupted", "fewer-attributes"} {
-		check(t, sign(t, d, id))
+		testkit.Check(t, sign(t, d, id))
 	}
 }

@@ -1,7 +1,7 @@
 #!/bin/sh
 # Installs, upgrades and removes the package in a Debian system with systemd, as an operator does.
 # The files old.deb and new.deb are in /packages, as versions v0.8.9 and v0.9.0. It runs as root in a
-# container of its own: see cmd/dist_long_test.go.
+# container of its own: see internal/test/dist.
 set -eux
 export DEBIAN_FRONTEND=noninteractive PATH=/usr/sbin:/usr/bin:/sbin:/bin
 processes='coordinator dashboard monitor signer witness'
