@@ -89,7 +89,7 @@ func (d *demo) hints() {
 	d.hint("check the signature with plain gpg, which also warns that you have not certified the demo's key",
 		"gpg", "--homedir", gnupgDir, "--verify", filepath.Join(signaturesDir, r.artifact+".sig"), file)
 	d.hint("check the votes, the log and the witnesses too, offline", reprosign, "verify", file, evidence, "--trust", trust)
-	d.hint("see what each rebuilder got", reprosign, "evidence", "show", evidence, "--trust", trust)
+	d.hint("see who built it, when, and with which isolation", reprosign, "evidence", "show", evidence, "--trust", trust)
 	d.hint("see the check fail for a copy in which one byte is changed",
 		reprosign, "verify", filepath.Join(changedDir, r.artifact), evidence, "--trust", trust)
 }
