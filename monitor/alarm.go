@@ -43,10 +43,13 @@ const (
 	UnreadablePolicy Kind = "unreadable-policy"
 	// ForeignEntry: an entry that violates the log's rules; coordinators and signers log none.
 	ForeignEntry Kind = "foreign-entry"
-	// LoneSignature: signatures were made without a decision in the log, or on an invalid one.
+	// LoneSignature: signatures were made without a decision in the log, on an invalid one, or by a
+	// certificate that was not allowed or not valid.
 	LoneSignature Kind = "signature-without-decision"
 	// LoneDecision: a decision that does not follow from its votes.
 	LoneDecision Kind = "decision-without-votes"
+	// ForbiddenIndex: the numbers or dates in a decision about an index break the policy's rules.
+	ForbiddenIndex Kind = "index-against-rules"
 	// Approved: a file or a Git tag may be signed because people approved it; nobody rebuilt it. An announcement.
 	Approved Kind = "approved"
 	// Unapproved: a decision by approval that its policy does not allow, or about a tag name that is taken.
@@ -109,7 +112,7 @@ const (
 func (k Kind) Breaks() bool {
 	switch k {
 	case Fork, Damaged, Unsigned, Unwitnessed, MissingBody, OldPolicy, OtherChain, ForeignEntry, LoneSignature, LoneDecision, Unapproved,
-		NameTwice, MissingEvidence, TwoPolicies:
+		ForbiddenIndex, NameTwice, MissingEvidence, TwoPolicies:
 		return true
 	default:
 		return false
@@ -188,8 +191,8 @@ func (k Kind) Next() string {
 		return "ask the admins whether this is intended; package managers do not show the change"
 	case ExemptionEnds:
 		return "rebuild or replace the packages, or ask the admins to renew the exemption; otherwise the index will be refused"
-	case IndexDiffers:
-		return "install nothing from the repository, and ask the operator of the signer why it signed the index"
+	case IndexDiffers, ForbiddenIndex:
+		return "install nothing from the repository, and ask the operator of the signer why it accepted the index"
 	case IndexUnknown:
 		return "check the index with reprosign verify; if its signature is valid, somebody else has the key"
 	case DeviceCount:

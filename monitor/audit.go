@@ -1,7 +1,6 @@
 package monitor
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"strings"
@@ -51,22 +50,11 @@ func (a *auditor) learn(fact translog.Fact) error {
 	if err := a.follower.Learn(fact); err != nil {
 		return err
 	}
-	if certificate, made := signaturesOf(&fact); made > 0 {
-		a.signed[certificate] += made
+	if _, made := signaturesOf(&fact); made.Count > 0 {
+		a.signed[made.Certificate] += int64(made.Count)
 	}
 	a.learnExemption(&fact)
 	return nil
-}
-
-// signaturesOf returns how many signatures a fact says were made, over files, an index or what was approved.
-func signaturesOf(fact *translog.Fact) (certificate string, made int64) {
-	if s := fact.Signatures; s != nil {
-		return s.Certificate, int64(s.Count)
-	}
-	if fact.Kind == translog.KindApprovedSigned {
-		return approvedSignatures(fact)
-	}
-	return indexSignatures(fact)
 }
 
 // halted says, as an alarm, why no entry behind the next one is read; ok is
@@ -90,6 +78,9 @@ func (a *auditor) halted(err error) (Alarm, bool) {
 // examine says what is wrong with an entry, or worth telling. It is asked before
 // the follower learns of it.
 func (a *auditor) examine(index int64, fact *translog.Fact) []Alarm {
+	if _, made := signaturesOf(fact); made.Count > 0 {
+		return a.examineSignatures(index, fact)
+	}
 	if fact.Approved != nil {
 		return a.examineApproved(index, fact)
 	}
@@ -98,15 +89,9 @@ func (a *auditor) examine(index int64, fact *translog.Fact) []Alarm {
 		return []Alarm{alarm(kind, cause, format, args...).at(index, release)}
 	}
 	if fact.Problem == "" {
-		return a.announce(fact, about)
+		return append(a.examineIndex(index, fact), a.announce(fact, about)...)
 	}
 	switch {
-	case fact.Signatures != nil:
-		s := fact.Signatures
-		return about(LoneSignature, s.Release, "log entry %d: %d signatures by certificate %s for %s: %s",
-			index, s.Count, s.Certificate, a.name(s.Release), fact.Problem)
-	case fact.Kind == translog.KindIndexSigned && fact.Index != nil:
-		return about(LoneSignature, attest.Digest{}, "log entry %d: %s", index, fact.Problem)
 	case a.overtaken(fact):
 		return nil
 	case fact.Decision != nil && a.namesTwice(fact.Decision):
@@ -130,12 +115,6 @@ func (a *auditor) announce(fact *translog.Fact, about func(Kind, attest.Digest, 
 			return about(LateDecision, d.Release, "the decision about %s was logged after %s", a.name(d.Release), fact.Late)
 		}
 		return about(LateDecision, attest.Digest{}, "the decision about an index at log entry %d was logged after %s", a.follower.Size(), fact.Late)
-	case translog.KindSignatures:
-		s := fact.Signatures
-		if err := a.checkSecureBoot(s); err != nil {
-			return about(LoneSignature, s.Release, "log entry %d: %d signatures for Secure Boot in %s: %v", a.follower.Size(), s.Count, a.name(s.Release), err)
-		}
-		return nil
 	case translog.KindEquivocation:
 		r := fact.Record
 		return about(Equivocation, r.Release, "the operator of rebuilder %s voted for two artifact sets in %s", r.By, a.name(r.Release))
@@ -161,20 +140,6 @@ func (a *auditor) announce(fact *translog.Fact, about func(Kind, attest.Digest, 
 	}
 }
 
-// checkSecureBoot returns an error for signatures by an X.509 certificate that their release's suite
-// does not name. They would explain the count of a retired key, which firmware still trusts.
-func (a *auditor) checkSecureBoot(s *translog.SignaturesFact) error {
-	r, known := a.follower.Release(s.Release)
-	if !known || !attest.IsX509(s.Certificate) {
-		return nil
-	}
-	suite, err := r.Policy.Suite(r.Suite)
-	if err != nil {
-		return err
-	}
-	return suite.MaySign(s.Certificate)
-}
-
 // namesTwice reports whether a decision is about a file name that has other
 // content, or another source, already.
 func (a *auditor) namesTwice(d *translog.DecisionFact) bool {
@@ -197,117 +162,4 @@ func (a *auditor) name(release attest.Digest) string {
 		return "release " + release.Short() + ", which is not in the log"
 	}
 	return fmt.Sprintf("release %s of %s in suite %s", release.Short(), r.Source, r.Suite)
-}
-
-// check compares a decision with its evidence.
-func (a *auditor) check(ctx context.Context, p pending) error {
-	if !p.Approved.IsZero() {
-		return a.checkApproved(ctx, p.Approved)
-	}
-	return a.reevaluate(ctx, p.Release, p.Signed)
-}
-
-// reevaluate evaluates a release's decision again, from the votes in its
-// evidence; signed says that by the log something was signed on it. Errors wrap
-// [ErrMissing] if there is no evidence, or none that shows the signatures, or
-// [ErrUnreachable], or policy.ErrTooLate if something is signed on a decision that
-// does not count; all others say that the votes do not carry the decision.
-//
-// What the witnesses saw too late, or the admins withdrew, was decided all the same
-// and had to follow from its votes. That nothing comes of it is lawful.
-func (a *auditor) reevaluate(ctx context.Context, release attest.Digest, signed bool) error {
-	r, known := a.follower.Release(release)
-	if !known || r.Decision == nil {
-		return fmt.Errorf("%s is not decided", a.name(release))
-	}
-	bundle, err := a.log.Evidence(ctx, release)
-	if err != nil {
-		return err
-	}
-	if bundle.Opening.Digest() != release {
-		return fmt.Errorf("%w: the evidence is for another release", evidence.ErrNotVerified)
-	}
-	report, err := evidence.Reevaluate(bundle, a.trustIn(bundle, r.Policy))
-	if err != nil {
-		return err
-	}
-	if bundle.Decision.Envelope.Digest() != r.Decision.Statement || report.LogIndex != r.Decision.Index {
-		return fmt.Errorf("%w: it does not match the decision in log entry %d", evidence.ErrNotVerified, r.Decision.Index)
-	}
-	switch {
-	case signed && report.TooLate != nil:
-		return fmt.Errorf("%w: %w", evidence.ErrNotVerified, report.TooLate)
-	case signed && report.Unsigned():
-		return fmt.Errorf("%w: %w", ErrMissing, evidence.ErrUnsigned)
-	}
-	return nil
-}
-
-// trustIn is what the evidence of a release is held against: the release's own
-// policy, which the log's chain of policies holds, so that old releases verify as
-// well as those under the pinned policy. Signatures that were made on an earlier
-// decision name the log of that one, which had another origin if it has ended
-// since: then it begins with the oldest policy in the evidence that the log holds,
-// and the witnesses are the release's own all the same.
-func (a *auditor) trustIn(bundle *evidence.Bundle, own *policy.Version) evidence.Trust {
-	t := evidence.Trust{Policy: own.Envelope, Witnesses: a.trust.Witnesses}
-	if len(bundle.Earlier) == 0 {
-		return t
-	}
-	if t.Witnesses.IsZero() {
-		t.Witnesses = own.Witnesses
-	}
-	for _, e := range bundle.Policies {
-		v, known := a.follower.Chain().ByDigest(e.Digest())
-		if known && v.Serial < own.Serial && (!t.Witnesses.IsZero() || v.Witnesses.IsZero()) {
-			t.Policy = v.Envelope
-			break
-		}
-	}
-	return t
-}
-
-// judge turns an error of [auditor.check] into an alarm. One of the kind [MissingEvidence] is
-// for the caller to wait with.
-func (a *auditor) judge(p pending, err error) Alarm {
-	switch release := p.Release; {
-	case !p.Approved.IsZero():
-		return a.judgeApproved(p.Approved, err)
-	case errors.Is(err, ErrMissing), errors.Is(err, ErrUnreachable), errors.Is(err, context.Canceled):
-		return missingEvidence(a, release, p.Signed, err)
-	case errors.Is(err, policy.ErrTooLate):
-		return alarm(LoneSignature, release.String(), "%s is signed, but its decision does not count: %v", a.name(release), err).
-			at(a.decidedAt(release), release)
-	default:
-		return alarm(LoneDecision, release.String(), "decision on %s: %v", a.name(release), err).at(a.decidedAt(release), release)
-	}
-}
-
-// decidedAt returns the index of the entry with a release's decision, -1 if there is none.
-func (a *auditor) decidedAt(release attest.Digest) int64 {
-	if r, known := a.follower.Release(release); known && r.Decision != nil {
-		return r.Decision.Index
-	}
-	return -1
-}
-
-// decidedTime returns when a release was decided, zero if it was not.
-func (a *auditor) decidedTime(release attest.Digest) attest.Time {
-	if r, known := a.follower.Release(release); known && r.Decision != nil {
-		return r.Decision.At
-	}
-	return 0
-}
-
-// missingEvidence says, as an alarm, that there is no evidence of a decision, or
-// none of its signatures.
-func missingEvidence(a *auditor, release attest.Digest, signed bool, err error) Alarm {
-	what := "%s is decided, but its evidence is not served"
-	switch {
-	case errors.Is(err, evidence.ErrUnsigned):
-		what = "%s is signed, but the served evidence lacks the signatures"
-	case signed:
-		what = "%s is signed, but its evidence is not served"
-	}
-	return alarm(MissingEvidence, release.String(), what, a.name(release)).at(a.decidedAt(release), release)
 }

@@ -120,8 +120,8 @@ func (w *watch) signedBefore(r restore) (map[string]int64, error) {
 	}
 	var last attest.Digest
 	err := w.memory.eachOf(r.entries, func(f translog.Fact) error {
-		certificate, made := signaturesOf(&f)
-		signed[certificate] += made
+		_, made := signaturesOf(&f)
+		signed[made.Certificate] += int64(made.Count)
 		last = f.Leaf
 		return nil
 	})

@@ -108,7 +108,7 @@ func TestCertificatesOfOneKeyExplainItsCountTogether(t *testing.T) {
 	}
 	s := newScene(t, l, func(c *monitor.Config) { c.Logs[0].Device = source })
 	s.quiet(t)
-	follow(x).Sign(t).Made(t)
+	s.SignIndex(t, follow(x))
 	s.Publish(t)
 	made.Add(2)
 	s.quiet(t)

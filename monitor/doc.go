@@ -14,8 +14,10 @@
 //   - The new tree contains the tree of the last checkpoint.
 //   - Each entry is in the tree, and is valid under the policy in force at that point.
 //   - Each decision follows from its votes, whether or not anything was signed.
-//   - Each decision by approval has the approvers that its policy requires. It is announced,
-//     and its evidence is verified when it is signed.
+//   - Each decision by approval has the approvers that its policy requires. It is announced.
+//   - The numbers and dates in each decision about an index meet the policy's rules.
+//   - Each signature is in evidence that verifies. Its certificate is one that the decision's
+//     policy names for it, and was valid at the signature's date.
 //
 // [Kind] lists the alarms. docs/spec/log.md defines the rules of the log.
 //

@@ -24,27 +24,22 @@ const (
 	maxCertificateFile = 2 * openpgp.MaxCertificate
 )
 
-// await notes that a release's decision is to be evaluated again: when it is
-// seen in the log, and, as its evidence grows then, when the signatures are. A
-// decision by approval has evidence only when it is signed.
+// await notes that the evidence which a fact creates or extends is to be checked.
 func (w *watch) await(fact *translog.Fact) {
-	switch {
-	case fact.Problem != "":
-	case fact.Decision != nil:
-		w.state.Pending = append(w.state.Pending, pending{Release: fact.Decision.Release, Since: w.time(), Next: w.time()})
-	case fact.Kind == translog.KindApprovedSigned:
-		w.state.Pending = append(w.state.Pending, pending{Approved: signedDecision(fact), Signed: true, Since: w.time(), Next: w.time()})
-	case fact.Signatures != nil:
-		for i := range w.state.Pending {
-			if p := &w.state.Pending[i]; p.Release == fact.Signatures.Release {
-				p.Signed, p.Since, p.Next = true, w.time(), w.time()
-				return
-			}
-		}
-		if r, known := w.auditor.follower.Release(fact.Signatures.Release); known && r.Decision != nil {
-			w.state.Pending = append(w.state.Pending, pending{Release: fact.Signatures.Release, Signed: true, Since: w.time(), Next: w.time()})
+	p, due := w.auditor.toCheck(fact)
+	if !due {
+		return
+	}
+	p.Since = w.time()
+	p.Next = p.Since
+	for i, earlier := range w.state.Pending {
+		if earlier.subject == p.subject {
+			p.Signatures = append(p.Signatures, earlier.Signatures...)
+			w.state.Pending[i] = p
+			return
 		}
 	}
+	w.state.Pending = append(w.state.Pending, p)
 }
 
 // evaluate evaluates the decisions that are due, and then judges complaints. When

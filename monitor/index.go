@@ -1,11 +1,14 @@
 package monitor
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
+	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/translog"
+	"github.com/reprosign/reprosign/internal/indexformat"
 	"github.com/reprosign/reprosign/internal/policydiff"
 )
 
@@ -99,14 +102,65 @@ func (a *auditor) overtaken(fact *translog.Fact) bool {
 	return decided && d.Previous != newest.Statement && (d.Previous.IsZero() || known && before.Decision.Suite == d.Suite && before.Decision.Index == d.Index)
 }
 
-// indexSignatures returns how many signatures a fact says were made over an index.
-func indexSignatures(fact *translog.Fact) (certificate string, made int64) {
-	if fact.Kind != translog.KindIndexSigned || fact.Index == nil {
-		return "", 0
+// examineIndex is [auditor.examine] for a decision about an index that the follower accepts. It needs
+// no evidence, so it also judges decisions that are never signed.
+func (a *auditor) examineIndex(entry int64, fact *translog.Fact) []Alarm {
+	if fact.Kind != translog.KindIndexDecision {
+		return nil
 	}
-	s, err := fact.IndexSigned()
+	d, _ := fact.IndexDecision() // the follower has parsed it
+	err := a.checkIndex(d)
+	if err == nil {
+		return nil
+	}
+	return []Alarm{alarm(ForbiddenIndex, fmt.Sprintf("entry %d", entry), "log entry %d: %v", entry, err).at(entry, attest.Digest{})}
+}
+
+// checkIndex returns an error if the numbers or dates in a decision break the rules of its index.
+func (a *auditor) checkIndex(d attest.IndexDecision) error {
+	rules, err := a.rulesOf(d)
 	if err != nil {
-		return "", 0
+		return err
 	}
-	return s.Certificate, int64(len(s.Signatures))
+	format, err := indexformat.Lookup(rules.Format)
+	if err != nil {
+		return err
+	}
+	if err := cmp.Or(indexformat.CheckCounts(d, rules), format.CheckDates(indexformat.DatesOf(d), rules, d.Decided)); err != nil {
+		return fmt.Errorf("decision about index %s of suite %s: %w", d.Index, d.Suite, err)
+	}
+	return nil
+}
+
+// rulesOf returns the rules by which an index was decided.
+func (a *auditor) rulesOf(d attest.IndexDecision) (*policy.Index, error) {
+	_, suite, err := a.suite(d.Policy, d.Suite)
+	if err != nil {
+		return nil, err
+	}
+	return suite.Index(d.Index)
+}
+
+// indexDecision is [auditor.decision] for an index.
+func (a *auditor) indexDecision(x translog.IndexState) (*decision, error) {
+	d := x.Decision
+	version, suite, err := a.suite(d.Policy, d.Suite)
+	if err != nil {
+		return nil, err
+	}
+	return &decision{
+		subject:   subject{Index: x.Statement},
+		name:      fmt.Sprintf("index %s of suite %s (request %s)", d.Index, d.Suite, d.Request.Short()),
+		statement: x.Statement,
+		entry:     x.Index,
+		at:        d.Decided,
+		policy:    version,
+		evidence:  evidencePath("indexes", d.Request),
+		maySign: func(certificate string) error {
+			if !slices.ContainsFunc(suite.IndexCertificates(d.Index), func(c policy.Certificate) bool { return c.Fingerprint == certificate }) {
+				return fmt.Errorf("the certificate is %w for index %s of suite %s", policy.ErrUnknown, d.Index, d.Suite)
+			}
+			return a.checkIndex(d)
+		},
+	}, nil
 }

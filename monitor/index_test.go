@@ -17,7 +17,7 @@ func indexed(t *testing.T) (*monitortest.Log, *evidencetest.Index) {
 	l := lawful(t, evidencetest.Options{Index: policy.IndexApt, Change: func(p *policy.Policy) { p.Suites[0].Indexes[0].Rule = attest.IndexNew }})
 	x := l.NewIndex()
 	x.Decision.Counts.Packages = x.Decision.Counts.Covered
-	x.Sign(t).Made(t)
+	l.SignIndex(t, x)
 	l.Publish(t)
 	return l, x
 }
@@ -28,6 +28,8 @@ func follow(x *evidencetest.Index) *evidencetest.Index {
 	next.Decision.Request, next.Decision.Previous = attest.Digest{}, x.SealedDecision.Digest()
 	next.Decision.Decided += 60
 	next.Decision.Date += 60
+	next.Request.File.SHA256[0]++
+	next.Decision.File = next.Request.File
 	return &next
 }
 
@@ -124,7 +126,7 @@ func TestSignaturesOverIndexesExplainTheDevicesCount(t *testing.T) {
 	}
 	s := newScene(t, l, func(c *monitor.Config) { c.Logs[0].Device = source })
 	s.quiet(t)
-	follow(x).Sign(t).Made(t)
+	s.SignIndex(t, follow(x))
 	s.Publish(t)
 	m.made.Add(2)
 	s.quiet(t)
@@ -148,7 +150,7 @@ func TestAnIndexDecisionThatCameSecondIsNoAlarmUntilItIsSignedOn(t *testing.T) {
 	s := newScene(t, l, nil)
 	first, second := follow(x), follow(x)
 	second.Decision.Decided++
-	first.Sign(t).Made(t)
+	s.SignIndex(t, first)
 	second.Sign(t)
 	s.Publish(t)
 	s.quiet(t)

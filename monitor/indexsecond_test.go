@@ -14,7 +14,7 @@ func TestOnlyTheSecondCertificateOfThePolicyExplainsMoreSignaturesOnAnIndex(t *t
 		l := lawful(t, evidencetest.Options{Index: policy.IndexApt, Change: evidencetest.AddNext(t)})
 		x := l.NewIndex()
 		x.SecondHolder = second
-		x.Sign(t).Made(t)
+		l.SignIndex(t, x)
 		l.Publish(t)
 		s := newScene(t, l, nil)
 		if second == evidencetest.NextHolder {

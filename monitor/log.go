@@ -59,20 +59,16 @@ func (l *Log) Body(ctx context.Context, digest attest.Digest) (*attest.Envelope,
 
 // Evidence returns the evidence bundle of a release, unverified.
 func (l *Log) Evidence(ctx context.Context, release attest.Digest) (*evidence.Bundle, error) {
-	data, err := l.source.Get(ctx, "api/v1/releases/"+release.String()+"/evidence", evidence.MaxBundle)
+	data, err := l.source.Get(ctx, evidencePath("releases", release), evidence.MaxBundle)
 	if err != nil {
 		return nil, err
 	}
 	return evidence.Parse(data)
 }
 
-// approvedEvidence returns the evidence of an approval that was signed, unverified.
-func (l *Log) approvedEvidence(ctx context.Context, approval attest.Digest) (*evidence.ApprovedBundle, error) {
-	data, err := l.source.Get(ctx, "api/v1/approvals/"+approval.String()+"/evidence", evidence.MaxBundle)
-	if err != nil {
-		return nil, err
-	}
-	return evidence.ParseApproved(data)
+// evidencePath returns where the evidence of a release, an index or an approval is served.
+func evidencePath(collection string, id attest.Digest) string {
+	return "api/v1/" + collection + "/" + id.String() + "/evidence"
 }
 
 // Chain begins the chain of policies with the pinned one, preceded by as many

@@ -61,8 +61,8 @@ func (w *watch) compare(ctx context.Context, next translog.Checkpoint) (loss, er
 			}
 		}
 		l.kinds[f.Kind]++
-		certificate, made := signaturesOf(&f)
-		l.signatures[certificate] += made
+		_, made := signaturesOf(&f)
+		l.signatures[made.Certificate] += int64(made.Count)
 		return nil
 	})
 	return l, err

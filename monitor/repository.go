@@ -103,7 +103,7 @@ func (w *watch) count(ctx context.Context, r Repository, newest translog.IndexSt
 	if err != nil {
 		return err
 	}
-	rules, err := w.rulesOf(newest.Decision)
+	rules, err := w.auditor.rulesOf(newest.Decision)
 	if err != nil {
 		return err
 	}
@@ -125,7 +125,7 @@ func (w *watch) count(ctx context.Context, r Repository, newest translog.IndexSt
 	case !current || decided.Statement == known.counted:
 		return nil
 	}
-	if rules, err = w.rulesOf(decided.Decision); err != nil { // the policy may have changed since
+	if rules, err = w.auditor.rulesOf(decided.Decision); err != nil { // the policy may have changed since
 		return err
 	}
 	listing, err := r.read(ctx, rules, content)
@@ -135,19 +135,6 @@ func (w *watch) count(ctx context.Context, r Repository, newest translog.IndexSt
 	before, counted := known.listing, known.counted
 	known.counted, known.listing = decided.Statement, listing
 	return w.recount(decided.Index, rules, listing, before, counted)
-}
-
-// rulesOf returns the rules by which an index was decided.
-func (w *watch) rulesOf(d attest.IndexDecision) (*policy.Index, error) {
-	version, there := w.auditor.follower.Chain().ByDigest(d.Policy)
-	if !there {
-		return nil, fmt.Errorf("policy %d of its decision is not known", d.PolicySerial)
-	}
-	suite, err := version.Suite(d.Suite)
-	if err != nil {
-		return nil, err
-	}
-	return suite.Index(d.Index)
 }
 
 // listsAs reports whether a decision is an earlier one, or only repeats its packages. Both are

@@ -70,7 +70,7 @@ func (p *published) put(t *testing.T, before *evidencetest.Index, others string,
 	if change != nil {
 		change(&x.Decision)
 	}
-	x.Sign(t).Made(t)
+	p.SignIndex(t, x)
 	p.Publish(t)
 	message, err := openpgp.EncodeCleartext(x.Content, x.Signatures[0].Signature)
 	if err != nil {
@@ -129,7 +129,7 @@ func TestAnIndexThatTheRuleForbidsIsAnAlarm(t *testing.T) {
 	t.Parallel()
 	p := publish(t, attest.IndexAll)
 	first, _ := other("1")
-	p.put(t, nil, first, nil)
+	p.put(t, nil, first, func(d *attest.IndexDecision) { d.Counts.Exempt = 1 })
 	p.wants(t, "no decision in the log names it", monitor.IndexDiffers)
 }
 
@@ -137,7 +137,7 @@ func TestTheRuleIsCheckedWithoutTheIndexBefore(t *testing.T) {
 	t.Parallel()
 	p := publish(t, attest.IndexAll)
 	first, _ := other("1")
-	p.put(t, p.put(t, nil, "", nil), first, nil)
+	p.put(t, p.put(t, nil, "", nil), first, func(d *attest.IndexDecision) { d.Counts.Exempt = 1 })
 	p.wants(t, "no decision in the log names it", monitor.IndexDiffers)
 }
 
@@ -176,7 +176,7 @@ func TestAnIndexThatALaterDecisionRepeatsIsCounted(t *testing.T) {
 	repeat := func(x *evidencetest.Index) *evidencetest.Index {
 		again := follow(x)
 		again.Decision.Counts, again.Decision.Removed, again.Decision.Barred = x.Decision.Counts, nil, nil
-		again.Sign(t).Made(t)
+		p.SignIndex(t, again)
 		p.Publish(t)
 		return again
 	}
@@ -200,9 +200,7 @@ func TestRelationsOfAPublishedIndexAreComparedAgain(t *testing.T) {
 
 	x = follow(x) // not published, so the first index is counted, by its own policy
 	x.Decision.Policy, x.Decision.PolicySerial = p.Version.Digest, p.Version.Serial
-	x.Request.File.SHA256[0]++
-	x.Decision.File = x.Request.File
-	x.Sign(t).Made(t)
+	p.SignIndex(t, x)
 	p.Publish(t)
 	p.wants(t, "policy 2", monitor.NewPolicy)
 

@@ -3,7 +3,6 @@ package monitor
 import (
 	"bufio"
 	"bytes"
-	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -43,11 +42,11 @@ const (
 
 // stateSchema names the form of the state file and of the facts. It changes with
 // what facts hold or with what entries mean; after one of [earlierSchemas] the log is read anew.
-const stateSchema = "reprosign/monitor-state/v6"
+const stateSchema = "reprosign/monitor-state/v7"
 
 var earlierSchemas = []string{
 	"reprosign/monitor-state/v1", "reprosign/monitor-state/v2", "reprosign/monitor-state/v3", "reprosign/monitor-state/v4",
-	"reprosign/monitor-state/v5",
+	"reprosign/monitor-state/v5", "reprosign/monitor-state/v6",
 }
 
 // state is what a monitor remembers of a log beside the meaning of its entries.
@@ -80,16 +79,13 @@ func (s *state) forgetEntries() { s.Facts, s.Entries, s.Pending, s.Complaints = 
 
 // pending is a decision whose evidence was not checked yet.
 type pending struct {
-	Release attest.Digest `json:"release"`
-	// Approved is the digest of a signed decision by approval; Release is zero then.
-	Approved attest.Digest `json:"approved,omitzero"`
-	Signed   bool          `json:"signed"`
-	Since    attest.Time   `json:"since"` // when the decision, or that it is signed, was seen in the log
-	Next     attest.Time   `json:"next"`  // when to ask for its evidence again
-}
+	subject
 
-// cause names the decision in alarms about its evidence.
-func (p pending) cause() string { return cmp.Or(p.Approved, p.Release).String() }
+	Signed     bool         `json:"signed"`
+	Signatures []signatures `json:"signatures,omitzero"` // that the evidence must have
+	Since      attest.Time  `json:"since"`               // when the decision, or that it is signed, was seen in the log
+	Next       attest.Time  `json:"next"`                // when to ask for its evidence again
+}
 
 // raised is an alarm with what became of it.
 type raised struct {
@@ -162,7 +158,7 @@ func parseState(data []byte) (*state, error) {
 		// The checkpoint that was seen, alarms and the devices' counts stay.
 		s = state{
 			Schema: stateSchema, Trust: s.Trust, Seen: s.Seen, First: s.First, Answered: s.Answered, Rival: s.Rival,
-			Alarms: s.Alarms, Device: s.Device,
+			Alarms: s.Alarms, Device: s.Device, Restoring: s.Restoring,
 		}
 	}
 	if s.Schema != stateSchema {

@@ -84,7 +84,7 @@ func TestMemoryOfAnEarlierFormIsReadAnewWithoutGoingBackOrTellingTwice(t *testin
 
 	s.stop(t)
 	state, facts := fileOf(t, s, "state.json"), fileOf(t, s, "facts")
-	old := strings.Replace(stateOf(t, s), "monitor-state/v6", "monitor-state/v5", 1)
+	old := strings.Replace(stateOf(t, s), "monitor-state/v7", "monitor-state/v6", 1)
 	for path, data := range map[string][]byte{state: []byte(old), facts: bytes.Repeat([]byte("?"), 10_000)} {
 		if err := os.WriteFile(path, data, 0o600); err != nil {
 			t.Fatal(err)

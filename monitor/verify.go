@@ -61,7 +61,7 @@ func Verify(ctx context.Context, l *Log, trust evidence.Trust, o VerifyOptions) 
 	if o.Now == nil {
 		o.Now = time.Now
 	}
-	v := &verification{log: l, trust: trust, options: o, report: &Report{Unwitnessed: true}, kinds: map[translog.Kind]int{}}
+	v := &verification{log: l, trust: trust, options: o, report: &Report{Unwitnessed: true}, kinds: map[translog.Kind]int{}, place: map[subject]int{}}
 	for _, step := range []struct {
 		what  string
 		check func(context.Context) (detail string, err error)
@@ -72,6 +72,7 @@ func Verify(ctx context.Context, l *Log, trust evidence.Trust, o VerifyOptions) 
 		{"tree", v.tree},
 		{"entries", v.entries},
 		{"decisions", v.decisions},
+		{"indexes", v.indexes},
 		{"approvals", v.approvals},
 		{"signatures", v.signatures},
 	} {
@@ -113,10 +114,9 @@ type verification struct {
 	cosigners policy.Witnesses // that count
 	auditor   *auditor
 	kinds     map[translog.Kind]int
-	decided   []attest.Digest        // releases
-	mustShow  map[attest.Digest]bool // releases with signatures
-	approved  []attest.Digest        // decisions by approval that are signed
-	raised    []Alarm                // by the entries, not reported yet
+	pending   []pending       // in the order of the log
+	place     map[subject]int // in pending
+	raised    []Alarm         // by the entries, not reported yet
 }
 
 func (v *verification) found(alarms ...Alarm) {
@@ -153,7 +153,7 @@ func (v *verification) pin(ctx context.Context) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	v.auditor, v.mustShow = newAuditor(v.log, v.trust, chain), map[attest.Digest]bool{}
+	v.auditor = newAuditor(v.log, v.trust, chain)
 	return fmt.Sprintf("policy %d is pinned and signed by its admins; its log is %s", v.pinned.Serial, v.pinned.Log.Origin), nil
 }
 
@@ -279,40 +279,48 @@ func (v *verification) read(ctx context.Context, first int64, leaves [][]byte) e
 	v.raised = append(v.raised, alarms...)
 	for _, fact := range facts {
 		v.kinds[fact.Kind]++
-		switch {
-		case fact.Problem != "":
-		case fact.Decision != nil:
-			v.decided = append(v.decided, fact.Decision.Release)
-		case fact.Signatures != nil:
-			v.mustShow[fact.Signatures.Release] = true
-			v.report.Signatures += int64(fact.Signatures.Count)
-		case fact.Kind == translog.KindIndexSigned:
-			_, made := indexSignatures(&fact)
-			v.report.Signatures += made
-		case fact.Kind == translog.KindApprovedDecision && fact.Late == "":
+		if fact.Problem != "" {
+			continue
+		}
+		_, made := signaturesOf(&fact)
+		v.report.Signatures += int64(made.Count)
+		if fact.Kind == translog.KindApprovedDecision && fact.Late == "" {
 			v.report.Approved++
-		case fact.Kind == translog.KindApprovedSigned:
-			v.approved = append(v.approved, signedDecision(&fact))
-			v.report.Signatures++
+		}
+		if p, due := v.auditor.toCheck(&fact); due {
+			v.await(p)
 		}
 	}
 	return err
+}
+
+// await notes that the evidence of a decision is to be checked, once.
+func (v *verification) await(p pending) {
+	if i, known := v.place[p.subject]; known {
+		p.Signatures = append(p.Signatures, v.pending[i].Signatures...)
+		v.pending[i] = p
+		return
+	}
+	v.place[p.subject] = len(v.pending)
+	v.pending = append(v.pending, p)
+}
+
+// pendingWith returns the decisions of one kind: those for which id is not zero.
+func (v *verification) pendingWith(id func(subject) attest.Digest) []pending {
+	return slices.DeleteFunc(slices.Clone(v.pending), func(p pending) bool { return id(p.subject).IsZero() })
 }
 
 // decisions evaluates every decision again. Of one that was made a moment ago,
 // and that nothing is signed on, the evidence may be missing.
 func (v *verification) decisions(ctx context.Context) (string, error) {
 	v.foundOf(LoneDecision, LateDecision, NameTwice)
-	v.report.Decisions = len(v.decided)
+	releases := v.pendingWith(func(s subject) attest.Digest { return s.Release })
+	v.report.Decisions = len(releases)
 	if v.options.WithoutEvidence {
 		for _, c := range v.auditor.takeComplaints() {
 			v.found(v.auditor.unjudged(c, errWithoutEvidence))
 		}
-		return fmt.Sprintf("%d, not re-evaluated: their evidence was skipped", len(v.decided)), nil
-	}
-	releases := make([]pending, len(v.decided))
-	for i, release := range v.decided {
-		releases[i] = pending{Release: release, Signed: v.mustShow[release]}
+		return fmt.Sprintf("%d, not re-evaluated: their evidence was skipped", len(releases)), nil
 	}
 	outcomes, err := v.checkAll(ctx, releases)
 	if err != nil {
@@ -325,7 +333,7 @@ func (v *verification) decisions(ctx context.Context) (string, error) {
 			continue
 		}
 		a := v.auditor.judge(p, outcomes[i])
-		if a.Kind == MissingEvidence && !p.Signed && v.auditor.decidedTime(p.Release) > from {
+		if d, err := v.auditor.decision(p.subject); err == nil && a.Kind == MissingEvidence && !p.Signed && d.at > from {
 			fresh++
 			continue
 		}
@@ -334,7 +342,7 @@ func (v *verification) decisions(ctx context.Context) (string, error) {
 	if err := v.complaints(ctx); err != nil {
 		return "", err
 	}
-	detail := fmt.Sprintf("%d, of which %d were re-evaluated from their votes", len(v.decided), v.report.Evaluated)
+	detail := fmt.Sprintf("%d, of which %d were re-evaluated from their votes", len(releases), v.report.Evaluated)
 	if fresh > 0 {
 		detail += fmt.Sprintf("; %d are so new that their evidence is not served yet", fresh)
 	}
@@ -367,12 +375,23 @@ func (v *verification) approvals(ctx context.Context) (string, error) {
 		return "", nil
 	}
 	detail := fmt.Sprintf("%d decided by approval, not rebuilt, each with the approvers that its policy requires", v.report.Approved)
+	return v.checkSigned(ctx, detail, v.pendingWith(func(s subject) attest.Digest { return s.Approved }))
+}
+
+// indexes checks the evidence of all signed indexes. It has no detail for a log without indexes.
+func (v *verification) indexes(ctx context.Context) (string, error) {
+	v.foundOf(ForbiddenIndex)
+	decided := v.kinds[translog.KindIndexDecision]
+	if decided == 0 {
+		return "", nil
+	}
+	return v.checkSigned(ctx, fmt.Sprintf("%d decided", decided), v.pendingWith(func(s subject) attest.Digest { return s.Index }))
+}
+
+// checkSigned checks the evidence of signed decisions, and completes the detail of their step.
+func (v *verification) checkSigned(ctx context.Context, detail string, signed []pending) (string, error) {
 	if v.options.WithoutEvidence {
 		return detail + "; their evidence was skipped", nil
-	}
-	signed := make([]pending, len(v.approved))
-	for i, decision := range v.approved {
-		signed[i] = pending{Approved: decision, Signed: true}
 	}
 	outcomes, err := v.checkAll(ctx, signed)
 	if err != nil {

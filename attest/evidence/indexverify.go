@@ -112,25 +112,8 @@ func (v *indexVerifier) decision() (string, error) {
 // rule holds the numbers in the decision against the policy's rule.
 func (v *indexVerifier) rule() (string, error) {
 	d, c := v.report.Decision, v.report.Decision.Counts
-	if d.Rule != v.rules.Rule {
-		return "", fmt.Errorf("decided by rule %s, the policy says %s", d.Rule, v.rules.Rule)
-	}
-	if d.Previous.IsZero() && c.Kept > 0 {
-		return "", fmt.Errorf("%d packages are kept from an index before, but it is the first one", c.Kept)
-	}
-	if c.Uncompared > 0 && !v.rules.Relations {
-		return "", fmt.Errorf("%d packages are counted as uncompared, but the policy compares no relations", c.Uncompared)
-	}
-	allowed := c.Packages
-	switch d.Rule {
-	case attest.IndexAll:
-		allowed = c.Covered + c.Exempt
-	case attest.IndexNew:
-		allowed = c.Covered + c.Exempt + c.Kept
-	case attest.IndexReport:
-	}
-	if allowed != c.Packages {
-		return "", fmt.Errorf("%d of %d packages may not be listed by rule %s", c.Packages-allowed, c.Packages, d.Rule)
+	if err := indexformat.CheckCounts(d, v.rules); err != nil {
+		return "", err
 	}
 	detail := fmt.Sprintf("%s: %d of %d reproduced, %d exempt, %d kept", d.Rule, c.Covered, c.Packages, c.Exempt, c.Kept)
 	if v.report.Relations = v.rules.Relations; v.rules.Relations {

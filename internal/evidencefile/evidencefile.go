@@ -1,5 +1,4 @@
-// Package evidencefile treats the evidence of a release, a repository index and an approval alike,
-// to add the proof that a decision was logged before its policy ended.
+// Package evidencefile treats the evidence of a release, a repository index and an approval alike.
 package evidencefile
 
 import (
@@ -12,13 +11,15 @@ import (
 
 // File is parsed evidence of any kind. Nothing in it is verified.
 type File struct {
+	// Exactly one of these is set.
+	Release  *evidence.Bundle
+	Index    *evidence.IndexBundle
+	Approved *evidence.ApprovedBundle
+
+	Decision attest.Digest
 	Policy   attest.Digest // of the decision
 	LogIndex int64         // of the decision
 	Leaf     []byte        // the decision's entry in the log
-
-	proof  **evidence.Proof
-	encode func() ([]byte, error)
-	verify func(evidence.Trust) error
 }
 
 // Parse reads evidence in canonical form.
@@ -28,7 +29,7 @@ func Parse(data []byte) (*File, error) {
 		if err != nil {
 			return nil, err
 		}
-		f := &File{proof: &b.Proof, encode: b.Encode, verify: func(t evidence.Trust) error { return errorOf(evidence.VerifyApproved(b, t)) }}
+		f := &File{Approved: b}
 		return f, f.locate(b.Decision, b.Policies)
 	}
 	if evidence.IsIndex(data) {
@@ -36,20 +37,21 @@ func Parse(data []byte) (*File, error) {
 		if err != nil {
 			return nil, err
 		}
-		f := &File{proof: &b.Proof, encode: b.Encode, verify: func(t evidence.Trust) error { return errorOf(evidence.VerifyIndex(b, t)) }}
+		f := &File{Index: b}
 		return f, f.locate(b.Decision, b.Policies)
 	}
 	b, err := evidence.Parse(data)
 	if err != nil {
 		return nil, err
 	}
-	f := &File{proof: &b.Proof, encode: b.Encode, verify: func(t evidence.Trust) error { return errorOf(evidence.Reevaluate(b, t)) }}
+	f := &File{Release: b}
 	return f, f.locate(b.Decision, b.Policies)
 }
 
-func errorOf[T any](_ T, err error) error { return err }
-
 func (f *File) locate(decision *evidence.Sigstore, policies []*attest.Envelope) error {
+	if decision.Envelope == nil {
+		return fmt.Errorf("parsing evidence: %w: decision missing", attest.ErrMalformed)
+	}
 	text, err := decision.TLogProof()
 	if err != nil {
 		return err
@@ -58,19 +60,49 @@ func (f *File) locate(decision *evidence.Sigstore, policies []*attest.Envelope) 
 	if err != nil {
 		return err
 	}
-	f.Policy, f.LogIndex = policies[len(policies)-1].Digest(), proof.Index
+	f.Decision = decision.Envelope.Digest()
+	f.Policy = policies[len(policies)-1].Digest()
+	f.LogIndex = proof.Index
 	f.Leaf, err = decision.Leaf()
 	return err
 }
 
-// Verify verifies the evidence, but no file against it. The error wraps [evidence.ErrNeedsProof] if
-// [File.SetProof] can help.
-func (f *File) Verify(t evidence.Trust) error { return f.verify(t) }
+// Verify verifies the evidence, but no file against it. The witnesses may have seen the decision too
+// late if the evidence has no signatures. The error wraps [evidence.ErrNeedsProof] if [File.SetProof] can help.
+func (f *File) Verify(t evidence.Trust) error {
+	if f.Release == nil {
+		return f.VerifyInTime(t)
+	}
+	_, err := evidence.Reevaluate(f.Release, t)
+	return err
+}
 
-// SetProof adds or replaces the proof, and returns the evidence with it. It verifies nothing.
+// VerifyInTime is [File.Verify] for a decision that is known to be signed, and so must not be late.
+func (f *File) VerifyInTime(t evidence.Trust) (err error) {
+	switch {
+	case f.Approved != nil:
+		_, err = evidence.VerifyApproved(f.Approved, t)
+	case f.Index != nil:
+		_, err = evidence.VerifyIndex(f.Index, t)
+	default:
+		_, err = evidence.Verify(f.Release, t)
+	}
+	return err
+}
+
+// SetProof adds or replaces the proof that the decision was logged before its policy ended, and
+// returns the evidence with it. It verifies nothing.
 func (f *File) SetProof(p *evidence.Proof) ([]byte, error) {
-	*f.proof = p
-	return f.encode()
+	switch {
+	case f.Approved != nil:
+		f.Approved.Proof = p
+		return f.Approved.Encode()
+	case f.Index != nil:
+		f.Index.Proof = p
+		return f.Index.Encode()
+	}
+	f.Release.Proof = p
+	return f.Release.Encode()
 }
 
 // ParseProof reads a proof that a coordinator or a dashboard serves on its own.

@@ -180,6 +180,22 @@ func ApprovedEvidencePath(x *evidencetest.Approved) string {
 	return "api/v1/approvals/" + x.SealedApproval.Digest().String() + "/evidence"
 }
 
+// SignIndex logs the decision about an index and its signatures, and serves the evidence.
+func (l *Log) SignIndex(tb testing.TB, x *evidencetest.Index) {
+	tb.Helper()
+	data, err := x.Sign(tb).Bundle(tb).Encode()
+	if err != nil {
+		tb.Fatal(err)
+	}
+	l.Set(IndexEvidencePath(x), data)
+	x.Made(tb)
+}
+
+// IndexEvidencePath is where the evidence of an index is served.
+func IndexEvidencePath(x *evidencetest.Index) string {
+	return "api/v1/indexes/" + x.Decision.Request.String() + "/evidence"
+}
+
 // Publish signs a checkpoint over what was logged, and serves it with the tiles,
 // entry bundles and bodies that it covers. Those of earlier sizes stay.
 func (l *Log) Publish(tb testing.TB) {

@@ -1,0 +1,34 @@
+package indexformat
+
+import (
+	"fmt"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
+)
+
+// CheckCounts returns an error if a decision's own numbers show that its index breaks the rules.
+func CheckCounts(d attest.IndexDecision, rules *policy.Index) error {
+	c := d.Counts
+	if d.Rule != rules.Rule {
+		return fmt.Errorf("decided by rule %s, the policy says %s", d.Rule, rules.Rule)
+	}
+	if d.Previous.IsZero() && c.Kept > 0 {
+		return fmt.Errorf("%d packages are kept from an index before, but it is the first one", c.Kept)
+	}
+	if c.Uncompared > 0 && !rules.Relations {
+		return fmt.Errorf("%d packages are counted as uncompared, but the policy compares no relations", c.Uncompared)
+	}
+	allowed := c.Packages
+	switch d.Rule {
+	case attest.IndexAll:
+		allowed = c.Covered + c.Exempt
+	case attest.IndexNew:
+		allowed = c.Covered + c.Exempt + c.Kept
+	case attest.IndexReport:
+	}
+	if allowed != c.Packages {
+		return fmt.Errorf("%d of %d packages may not be listed by rule %s", c.Packages-allowed, c.Packages, d.Rule)
+	}
+	return nil
+}

@@ -1,0 +1,99 @@
+package monitor
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/attest/translog"
+	"github.com/reprosign/reprosign/internal/evidencefile"
+)
+
+// signatures are those that one log entry reports, of any kind.
+type signatures struct {
+	Certificate string          `json:"certificate"`
+	Count       int             `json:"count"`
+	Digests     []attest.Digest `json:"digests,omitzero"` // facts do not keep those of a release
+}
+
+// signaturesOf returns the signatures that a fact reports, and the decision that they name. Their
+// count is 0 for other facts.
+func signaturesOf(fact *translog.Fact) (subject, signatures) {
+	switch {
+	case fact.Signatures != nil:
+		s := fact.Signatures
+		return subject{Release: s.Release}, signatures{Certificate: s.Certificate, Count: s.Count}
+	case fact.Kind == translog.KindApprovedSigned:
+		s, _ := fact.ApprovedSigned() // the follower has parsed it
+		return subject{Approved: s.Decision}, signatures{Certificate: s.Certificate, Count: 1, Digests: []attest.Digest{s.Signature}}
+	case fact.Kind == translog.KindIndexSigned:
+		s, _ := fact.IndexSigned() // the follower has parsed it
+		made := signatures{Certificate: s.Certificate, Count: len(s.Signatures)}
+		for _, one := range s.Signatures {
+			made.Digests = append(made.Digests, one.Signature)
+		}
+		return subject{Index: s.Decision}, made
+	}
+	return subject{}, signatures{}
+}
+
+// examineSignatures is [auditor.examine] for signatures of every kind.
+func (a *auditor) examineSignatures(entry int64, fact *translog.Fact) []Alarm {
+	on, made := signaturesOf(fact)
+	err := a.checkAllowed(fact)
+	if err == nil {
+		err = a.signedThoughWithdrawn(on)
+	}
+	if err == nil {
+		return nil
+	}
+	what := fmt.Sprintf("%d signatures by certificate %s", made.Count, made.Certificate)
+	if !on.Release.IsZero() {
+		what += " for " + a.name(on.Release)
+	}
+	return []Alarm{alarm(LoneSignature, fmt.Sprintf("entry %d", entry), "log entry %d: %s: %v", entry, what, err).at(entry, on.Release)}
+}
+
+// checkAllowed returns an error unless a fact's signatures are on a valid decision, and by a certificate
+// that its policy names for them. Others would explain the count of a retired key that clients still trust.
+func (a *auditor) checkAllowed(fact *translog.Fact) error {
+	if fact.Problem != "" {
+		return errors.New(fact.Problem)
+	}
+	on, made := signaturesOf(fact)
+	d, err := a.decision(on)
+	if err != nil {
+		return err
+	}
+	return d.maySign(made.Certificate)
+}
+
+var errOtherThanLogged = errors.New("it has another entry or signature than the log")
+
+// checkShown returns an error unless evidence has the signatures that the log reports, and their
+// certificates were valid when they signed.
+func checkShown(f *evidencefile.File, logged []signatures) error {
+	shown, err := f.Signatures()
+	if err != nil {
+		return err
+	}
+	byCertificate := map[string][]attest.Digest{}
+	for _, s := range shown {
+		if err := s.CheckValidity(); err != nil {
+			return err
+		}
+		byCertificate[s.Certificate] = append(byCertificate[s.Certificate], s.SHA256)
+	}
+	for _, made := range logged {
+		digests := byCertificate[made.Certificate]
+		if len(digests) < made.Count { // there are more if a release reuses signatures
+			return evidence.ErrUnsigned
+		}
+		if len(made.Digests) > 0 && !slices.Equal(made.Digests, digests) {
+			return errOtherThanLogged
+		}
+	}
+	return nil
+}
