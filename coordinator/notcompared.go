@@ -27,7 +27,7 @@ const (
 		"Otherwise an operator finds it in the agent's spool, for up to a week."
 	agentsUpload = "Agents ask every ten minutes what to upload, if they run a current version with the setting explain. " +
 		"They keep a build for a week after its deadline; after that, request the release again."
-	nobodyCompares = "Both versions are stored, but no agent compares files. Install the package diffoscope-minimal on an agent's machine. " +
+	nobodyCompares = "The files that differ are stored, but no agent compares files. Install the package diffoscope-minimal on an agent's machine. " +
 		"reprosign-rebuilder check then says whether its settings and sandbox allow it."
 )
 

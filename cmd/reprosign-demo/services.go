@@ -134,20 +134,15 @@ func (d *demo) startRebuilder(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
-	diffoscope := "" // it is slow, and only the dashboard shows its output
-	if d.all {
-		diffoscope = "auto"
-	}
 	return d.serve(ctx, name, "reprosign-rebuilder", "listen", section{
 		"name": name, "policy": d.policyPath(), "key": d.place.party(name, "attestation.pem"),
 		"spool": d.spool(name), "drain": "2s", // nobody waits for builds when the demo ends
-		"diffoscope": section{"program": diffoscope},
-		"nats":       section{"url": d.busURL, "seed": d.place.party(name, seedFile)},
-		"sandbox":    section{"work_dir": work},
-		"sources":    section{"file_roots": []string{d.shared}},
-		"packages":   section{"dir": packages, "environments": 1},
-		"debian":     section{"enabled": true},
-		"golang":     section{"go": goCommand, "proxy": "file://" + filepath.Join(d.shared, goProxyDir), "sumdb": "off"},
+		"nats":     section{"url": d.busURL, "seed": d.place.party(name, seedFile)},
+		"sandbox":  section{"work_dir": work},
+		"sources":  section{"file_roots": []string{d.shared}},
+		"packages": section{"dir": packages, "environments": 1},
+		"debian":   section{"enabled": true},
+		"golang":   section{"go": goCommand, "proxy": "file://" + filepath.Join(d.shared, goProxyDir), "sumdb": "off"},
 		"command": []section{{
 			"name": stampedCommand, "path": filepath.Join(d.shared, stampedCommand),
 			"sha256": attest.SHA256([]byte(stampedBuild)).String(),

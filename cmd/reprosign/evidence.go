@@ -99,6 +99,9 @@ func (a *app) printBundle(d *verify.Contents, report *evidence.Report) {
 		a.printWitnesses(report.Seen.Decision, d.Witnesses)
 	}
 	for _, r := range d.Votes {
+		if r.Differs {
+			r.Outcome = "differs"
+		}
 		a.print("  %-12s %s, isolation %s, finished %v", r.Outcome, r.Rebuilder, r.Isolation, r.Finished)
 	}
 	for _, f := range d.Artifacts {

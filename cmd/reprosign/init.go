@@ -68,6 +68,7 @@ a signing key, flags can correct its address and pin, and the user id and type o
 				}
 				if o.DryRun {
 					a.printPlan(in.Place, outcome)
+					a.printKeyFiles(in, outcome)
 				} else {
 					err = a.explainInstallation(in, outcome)
 				}

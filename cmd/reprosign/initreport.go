@@ -57,6 +57,23 @@ func (a *app) printPlan(place setup.Place, o setup.Outcome) {
 	}
 }
 
+// printKeyFiles names what the plan lacks, because it depends on what the device holds already.
+func (a *app) printKeyFiles(in setup.Installation, o setup.Outcome) {
+	if len(o.Missing) == 0 {
+		return
+	}
+	a.print("Setting up the HSM would add files here:")
+	a.print("  %s: its passphrases, and a revocation certificate for each new key (secret)", in.Private("", ""))
+	a.print("  %s: the record of its signatures", in.SignerState())
+	if in.Kind() == setup.NetHSM {
+		a.print("  %s: its id", in.HSMDeviceID())
+		a.print("  %s: its encrypted backups", in.DefaultData().HSMBackups)
+	}
+	if in.HSM == setup.SoftwareHSM {
+		a.print("  %s: its keys (secret)", in.HSMState())
+	}
+}
+
 func (a *app) printFiles(files []setup.File) {
 	for _, f := range files {
 		secret := ""

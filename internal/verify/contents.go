@@ -43,6 +43,7 @@ type Rebuild struct {
 	Outcome   string      `json:"outcome"`
 	Isolation string      `json:"isolation"`
 	Finished  attest.Time `json:"finished"`
+	Differs   bool        `json:"differs,omitzero"` // it built other files than those of the decision
 }
 
 // SignedArtifact names an artifact and the certificate of a signature over it.
@@ -94,7 +95,7 @@ func parseContents(b *evidence.Bundle) (Contents, error) {
 		if err != nil {
 			return Contents{}, err
 		}
-		c.Votes = append(c.Votes, Rebuild{plain(r.Rebuilder), string(r.Outcome), string(r.Isolation), r.Finished})
+		c.Votes = append(c.Votes, Rebuild{plain(r.Rebuilder), string(r.Outcome), string(r.Isolation), r.Finished, r.Outcome == attest.Built && r.Set != d.Set})
 	}
 	for _, s := range b.Signatures {
 		file, over := attest.SplitDerived(s.Artifact)

@@ -1,6 +1,7 @@
 package hsm
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -253,7 +254,7 @@ func (d *Device) setBackupPassphrase(ctx context.Context, admin *nethsm.Admin) e
 	case wrong:
 		return failure.Advise(err, "name the one that it has with --hsm-backup-passphrase")
 	case err == nil && d.access.Files[Backup] == "":
-		d.access.Hint("a restore requires the unlock passphrase and %s; store a copy of that file elsewhere", file)
+		d.access.Hint("a restore of the HSM requires %s and %s; store copies elsewhere", file, cmp.Or(d.sourceOf(Unlock).file, "the unlock passphrase"))
 	}
 	return err
 }
