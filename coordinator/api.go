@@ -103,6 +103,9 @@ func (c *Coordinator) find(ctx context.Context, r bus.StatusRequest) (*View, err
 }
 
 func (c *Coordinator) reply(ctx context.Context, v *View, withEvidence bool) bus.StatusReply {
+	if err := c.confirm(ctx, v); err != nil {
+		return bus.StatusReply{Error: answer(err)}
+	}
 	out := bus.StatusReply{Release: status(v)}
 	if !withEvidence || !v.HasEvidence {
 		return out
@@ -113,6 +116,19 @@ func (c *Coordinator) reply(ctx context.Context, v *View, withEvidence bool) bus
 	}
 	out.Evidence = bundle
 	return out
+}
+
+// confirm returns when no failover can lose the signatures in a view, or the end of its release.
+// The reader cannot wait for a standby, and may still read from the server before a failover.
+func (c *Coordinator) confirm(ctx context.Context, v *View) error {
+	if !v.Final && len(v.Artifacts) == 0 {
+		return nil
+	}
+	stored, err := c.store.Release(ctx, v.Release)
+	if err == nil && v.State == Signed && stored.State != Signed {
+		return bus.Errorf(bus.KindUnavailable, "the state of the release is changing; try again")
+	}
+	return err
 }
 
 func status(v *View) *bus.ReleaseStatus {

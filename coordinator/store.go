@@ -59,6 +59,9 @@ const (
 // Store holds all state of the coordinator. Every method is one transaction, safe to
 // call from several replicas at once, and safe to repeat after ErrUnavailable:
 // what was stored before is not stored twice. Times are the database's.
+//
+// What a method has stored or found stored, and what it returns to be signed or acknowledged,
+// survives a failover to a synchronous standby.
 type Store interface {
 	ClaimStore
 	ComplaintStore

@@ -116,16 +116,19 @@ func tagIsFree(ctx context.Context, tx pgx.Tx, a attest.SigningApproval, at atte
 // ApprovedStatus returns what is known of an approval.
 func (w *Writer) ApprovedStatus(ctx context.Context, approval attest.Digest) (*bus.ApprovedStatus, error) {
 	s := &bus.ApprovedStatus{Approval: approval}
-	err := w.pool.QueryRow(ctx, `
-		SELECT CASE WHEN w.approval IS NULL THEN p.state ELSE 'refused' END, COALESCE(`+withdrawnBecause+`, p.reason),
-		       i.index, NULLIF(d.approval, p.approval)
-		  FROM approval_progress p
-		  LEFT JOIN withdrawn_approvals w ON w.approval = p.approval
-		  LEFT JOIN approved_decisions d ON d.digest = COALESCE(p.signed_under, p.decision)
-		  LEFT JOIN log_entries i ON i.leaf = d.leaf
-		 WHERE p.approval = $1`, approval[:]).Scan(&s.State, &s.Reason, &s.LogIndex, digest{&s.Earlier})
+	err := w.confirmed(ctx, "reading approval "+approval.Short(), func(tx pgx.Tx) (bool, error) {
+		err := tx.QueryRow(ctx, `
+			SELECT CASE WHEN w.approval IS NULL THEN p.state ELSE 'refused' END, COALESCE(`+withdrawnBecause+`, p.reason),
+			       i.index, NULLIF(d.approval, p.approval)
+			  FROM approval_progress p
+			  LEFT JOIN withdrawn_approvals w ON w.approval = p.approval
+			  LEFT JOIN approved_decisions d ON d.digest = COALESCE(p.signed_under, p.decision)
+			  LEFT JOIN log_entries i ON i.leaf = d.leaf
+			 WHERE p.approval = $1`, approval[:]).Scan(&s.State, &s.Reason, &s.LogIndex, digest{&s.Earlier})
+		return s.State != bus.ApprovedWaiting, err
+	})
 	if err != nil {
-		return nil, wrap("reading approval "+approval.Short(), err)
+		return nil, err
 	}
 	return s, nil
 }

@@ -15,7 +15,7 @@ import (
 // ClaimApproved leases approvals for the signer, those first that have been due longest.
 func (w *Writer) ClaimApproved(ctx context.Context, limit int, lease time.Duration) ([]coordinator.ApprovedJob, error) {
 	var jobs []coordinator.ApprovedJob
-	err := w.mark(ctx, "leasing approvals", func(tx pgx.Tx) error {
+	err := w.confirmed(ctx, "leasing approvals", func(tx pgx.Tx) (bool, error) {
 		rows, err := tx.Query(ctx, `
 			WITH u AS MATERIALIZED (
 			       SELECT k.approval FROM approval_progress k
@@ -37,7 +37,7 @@ func (w *Writer) ClaimApproved(ctx context.Context, limit int, lease time.Durati
 			j.Envelope, err = attest.ParseEnvelope(encoded)
 			return j, err
 		})
-		return err
+		return len(jobs) > 0, err
 	})
 	if err != nil {
 		return nil, err

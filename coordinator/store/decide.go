@@ -16,7 +16,7 @@ import (
 // first. Until the lease ends nobody else gets them.
 func (w *Writer) ClaimUndecided(ctx context.Context, limit int, lease time.Duration) ([]coordinator.Undecided, error) {
 	var out []coordinator.Undecided
-	err := w.mark(ctx, "leasing undecided releases", func(tx pgx.Tx) error {
+	err := w.confirmed(ctx, "leasing undecided releases", func(tx pgx.Tx) (bool, error) {
 		out = nil
 		rows, err := tx.Query(ctx, `
 			WITH u AS MATERIALIZED (
@@ -27,13 +27,13 @@ func (w *Writer) ClaimUndecided(ctx context.Context, limit int, lease time.Durat
 			RETURNING r.id`, limit, lease)
 		ids, err := collect(rows, err, scanDigest)
 		if err != nil || len(ids) == 0 {
-			return err
+			return false, err
 		}
 		attest.SortDigests(ids)
 		if out, err = loadUndecided(ctx, tx, ids); err == nil {
 			out, err = endWithdrawn(ctx, tx, out)
 		}
-		return err
+		return len(out) > 0, err
 	})
 	if err != nil {
 		return nil, err

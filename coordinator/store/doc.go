@@ -21,6 +21,12 @@
 // result. Notifications (LISTEN/NOTIFY) only let work start sooner; what is due is
 // read from the rows.
 //
+// # Failover
+//
+// With a synchronous standby, nothing is signed or acknowledged before the standby has it. That a
+// row is visible does not prove this. So a Writer also waits for the standby when it finds that
+// something is stored already, and when it reads what leads to a signature or a receipt.
+//
 // # Errors
 //
 // A lost connection, a server that does not answer in time or shuts down, and a

@@ -50,8 +50,12 @@ func (w *Writer) Exempt(ctx context.Context, d attest.Digest, a attest.Approval,
 // Exemption returns the times of the approval that counts for a file, also if it has
 // ended. It is nil if there is none.
 func (w *Writer) Exemption(ctx context.Context, file attest.Digest) (*attest.Period, error) {
-	found, err := exemptionOf(ctx, w.pool, file)
-	return found, wrap("looking for an exemption", err)
+	var period *attest.Period
+	err := w.confirmed(ctx, "looking for an exemption", func(tx pgx.Tx) (found bool, err error) {
+		period, err = exemptionOf(ctx, tx, file)
+		return period != nil, err
+	})
+	return period, err
 }
 
 func exemptionOf(ctx context.Context, q querier, file attest.Digest) (*attest.Period, error) {

@@ -74,7 +74,7 @@ func (w *Writer) RequestIndex(ctx context.Context, n coordinator.NewIndex) (miss
 // ClaimIndexes leases requests for the signer: of each index the one that has waited longest.
 func (w *Writer) ClaimIndexes(ctx context.Context, limit int, lease time.Duration) ([]coordinator.IndexJob, error) {
 	var jobs []coordinator.IndexJob
-	err := w.mark(ctx, "leasing requested indexes", func(tx pgx.Tx) error {
+	err := w.confirmed(ctx, "leasing requested indexes", func(tx pgx.Tx) (bool, error) {
 		rows, err := tx.Query(ctx, `
 			WITH u AS MATERIALIZED (
 			       SELECT k.request FROM index_progress k
@@ -100,7 +100,7 @@ func (w *Writer) ClaimIndexes(ctx context.Context, limit int, lease time.Duratio
 			return j, err
 		})
 		if err != nil {
-			return err
+			return false, err
 		}
 		for i, d := range decisions {
 			if d.IsZero() {
@@ -112,13 +112,13 @@ func (w *Writer) ClaimIndexes(ctx context.Context, limit int, lease time.Duratio
 				  JOIN log_bodies b ON b.digest = d.body AND b.leaf = d.leaf
 				  JOIN log_entries i ON i.leaf = d.leaf
 				 WHERE d.digest = $1`, d[:]).Scan(&encoded, &jobs[i].LogIndex); err != nil {
-				return err
+				return false, err
 			}
 			if jobs[i].Decision, err = attest.ParseEnvelope(encoded); err != nil {
-				return err
+				return false, err
 			}
 		}
-		return nil
+		return len(jobs) > 0, nil
 	})
 	if err != nil {
 		return nil, err
@@ -278,23 +278,26 @@ func (w *Writer) Index(ctx context.Context, request attest.Digest) (*bus.IndexSt
 	var requested time.Time
 	var kinds []string
 	var first, second indexSigner
-	err := w.pool.QueryRow(ctx, `
-		SELECT q.publisher, q.suite, q.index, q.sha256, p.state,
-		       COALESCE((SELECT 'waiting for an earlier request for this index, which is ' || first.reason FROM index_progress first
-		                  WHERE p.state = 'waiting' AND first.state = 'waiting' AND first.suite = p.suite AND first.index = p.index
-		                    AND (first.waits_since, first.request) < (p.waits_since, p.request)
-		                  ORDER BY first.waits_since, first.request LIMIT 1), p.reason),
-		       p.verdict, q.stored_at, i.index, s.kinds, s.certificate, s.signatures, s.second_certificate, s.second_signatures
-		  FROM index_requests q
-		  JOIN index_progress p ON p.request = q.digest
-		  LEFT JOIN index_decisions d ON d.digest = p.decision
-		  LEFT JOIN log_entries i ON i.leaf = d.leaf
-		  LEFT JOIN index_signed s ON s.decision = p.decision
-		 WHERE q.digest = $1`, request[:]).
-		Scan(&s.Publisher, &s.Suite, &s.Index, digest{&s.SHA256}, &s.State, &s.Reason, &s.Verdict, &requested, &s.LogIndex,
-			&kinds, &first.certificate, &first.signatures, &second.certificate, &second.signatures)
+	err := w.confirmed(ctx, "reading the index of request "+request.Short(), func(tx pgx.Tx) (bool, error) {
+		err := tx.QueryRow(ctx, `
+			SELECT q.publisher, q.suite, q.index, q.sha256, p.state,
+			       COALESCE((SELECT 'waiting for an earlier request for this index, which is ' || first.reason FROM index_progress first
+			                  WHERE p.state = 'waiting' AND first.state = 'waiting' AND first.suite = p.suite AND first.index = p.index
+			                    AND (first.waits_since, first.request) < (p.waits_since, p.request)
+			                  ORDER BY first.waits_since, first.request LIMIT 1), p.reason),
+			       p.verdict, q.stored_at, i.index, s.kinds, s.certificate, s.signatures, s.second_certificate, s.second_signatures
+			  FROM index_requests q
+			  JOIN index_progress p ON p.request = q.digest
+			  LEFT JOIN index_decisions d ON d.digest = p.decision
+			  LEFT JOIN log_entries i ON i.leaf = d.leaf
+			  LEFT JOIN index_signed s ON s.decision = p.decision
+			 WHERE q.digest = $1`, request[:]).
+			Scan(&s.Publisher, &s.Suite, &s.Index, digest{&s.SHA256}, &s.State, &s.Reason, &s.Verdict, &requested, &s.LogIndex,
+				&kinds, &first.certificate, &first.signatures, &second.certificate, &second.signatures)
+		return s.State != bus.IndexWaiting, err
+	})
 	if err != nil {
-		return nil, wrap("reading the index of request "+request.Short(), err)
+		return nil, err
 	}
 	s.Requested = attest.At(requested)
 	for _, by := range []indexSigner{first, second} {

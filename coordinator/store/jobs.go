@@ -40,7 +40,7 @@ const jobIsReady = `EXISTS (SELECT FROM ready_jobs r WHERE r.release = k.release
 // at a time, and of equal bytes the earliest decision's.
 func (w *Writer) ClaimJobs(ctx context.Context, limit int, lease time.Duration) ([]coordinator.Job, error) {
 	var jobs []coordinator.Job
-	err := w.mark(ctx, "leasing signing jobs", func(tx pgx.Tx) error {
+	err := w.confirmed(ctx, "leasing signing jobs", func(tx pgx.Tx) (bool, error) {
 		jobs = nil
 		rows, err := tx.Query(ctx, `
 			SELECT k.release, k.certificate FROM signing_jobs k
@@ -48,17 +48,17 @@ func (w *Writer) ClaimJobs(ctx context.Context, limit int, lease time.Duration) 
 			 ORDER BY k.claimable_at LIMIT $1 FOR NO KEY UPDATE OF k SKIP LOCKED`, limit)
 		keys, err := collect(rows, err, scanJobKey)
 		if err != nil || len(keys) == 0 {
-			return err
+			return false, err
 		}
 		releases, certificates := jobColumns(keys)
 		if _, err := tx.Exec(ctx, `
 			UPDATE signing_jobs j SET claimable_at = clock_timestamp() + $3, fence = j.fence + 1, attempts = j.attempts + 1
 			  FROM unnest($1::bytea[], $2::text[]) AS u (release, certificate)
 			 WHERE j.release = u.release AND j.certificate = u.certificate`, releases, certificates, lease); err != nil {
-			return err
+			return false, err
 		}
 		jobs, err = loadJobs(ctx, tx, keys)
-		return err
+		return len(jobs) > 0, err
 	})
 	if err != nil {
 		return nil, err

@@ -112,13 +112,13 @@ func (w *Writer) Withdrawable(ctx context.Context, about attest.Digest) (*bus.Wi
 	}); err != nil {
 		return nil, wrap(what, err)
 	}
-	rows, err = w.pool.Query(ctx, `
+	out.Withdrawals, err = confirmedRows(ctx, w, what, scanEnvelope, `
 		SELECT envelope FROM withdrawals
 		 WHERE digest IN (SELECT withdrawal FROM covered_files WHERE sha256 = $1 OR withdrawal = $1
 		                  UNION SELECT withdrawal FROM covered_artifacts WHERE release = $1)
 		 ORDER BY leaf LIMIT $2`, about[:], attest.MaxApproved)
-	if out.Withdrawals, err = collect(rows, err, scanEnvelope); err != nil {
-		return nil, wrap(what, err)
+	if err != nil {
+		return nil, err
 	}
 	return &out, nil
 }

@@ -96,12 +96,15 @@ func writeTree(ctx context.Context, tx pgx.Tx, old, tree coordinator.Tree, ids [
 	return nil
 }
 
-// Committed returns the committed tree, and whether a checkpoint of its size is stored.
+// Committed returns a tree that no failover can lose, and whether a checkpoint of its size is stored.
 func (w *Writer) Committed(ctx context.Context) (tree coordinator.Tree, published bool, err error) {
-	err = w.pool.QueryRow(ctx, `
-		SELECT s.size, s.root, EXISTS (SELECT FROM log_checkpoints c WHERE c.size = s.size) FROM log_state s WHERE s.id = 1`).
-		Scan(&tree.Size, digest{(*attest.Digest)(&tree.Root)}, &published)
-	return tree, published, wrap("reading the log's state", err)
+	err = w.confirmed(ctx, "reading the log's state", func(tx pgx.Tx) (bool, error) {
+		err := tx.QueryRow(ctx, `
+			SELECT s.size, s.root, EXISTS (SELECT FROM log_checkpoints c WHERE c.size = s.size) FROM log_state s WHERE s.id = 1`).
+			Scan(&tree.Size, digest{(*attest.Digest)(&tree.Root)}, &published)
+		return !published, err // a published tree was confirmed before it was signed
+	})
+	return tree, published, err
 }
 
 // Tiles returns stored tiles, each at least as long as asked for.

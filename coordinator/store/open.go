@@ -116,6 +116,7 @@ func open(ctx context.Context, dsn string, s settings) (*pgxpool.Pool, error) {
 	limits := &limits{answer: s.patience.answer()}
 	conn := config.ConnConfig
 	conn.Tracer = limits
+	conn.OnNotice = noteCancelledWait
 	conn.DialFunc = dial
 	conn.ConnectTimeout = s.patience.connect
 	// Not as parameters of the connection, which poolers refuse or drop.
@@ -153,6 +154,7 @@ func (s *settings) session() string {
 		// Pinned, so that nobody who may create objects elsewhere can put one before ours.
 		{"search_path", s.searchPath + ", pg_temp"},
 		{"application_name", s.name},
+		{"client_min_messages", "warning"}, // see noteCancelledWait
 		{"timezone", "UTC"},
 		{"statement_timeout", fmt.Sprint(s.patience.statement.Milliseconds())},
 		{"idle_in_transaction_session_timeout", fmt.Sprint(idleTransaction.Milliseconds())},

@@ -93,9 +93,7 @@ func (h heldPolicy) ended(serial uint64, expires attest.Time) string {
 
 // Policies returns the policies with a serial above after, oldest first.
 func (w *Writer) Policies(ctx context.Context, after uint64) ([]*attest.Envelope, error) {
-	rows, err := w.pool.Query(ctx, `SELECT envelope FROM policies WHERE serial > $1 ORDER BY serial`, after)
-	policies, err := collect(rows, err, scanEnvelope)
-	return policies, wrap("reading policies", err)
+	return confirmedRows(ctx, w, "reading policies", scanEnvelope, `SELECT envelope FROM policies WHERE serial > $1 ORDER BY serial`, after)
 }
 
 // scanEnvelope reads an envelope kept in its canonical JSON.

@@ -114,21 +114,22 @@ func newestOf(ctx context.Context, q querier, request attest.Digest) (*coordinat
 
 // Release returns a release by id.
 func (w *Writer) Release(ctx context.Context, id attest.Digest) (*coordinator.Release, error) {
-	rows, err := w.pool.Query(ctx, selectRelease+`WHERE o.id = $1`, id[:])
+	what := "reading release " + id.Short()
+	found, err := confirmedRows(ctx, w, what, scanRelease, selectRelease+`WHERE o.id = $1`, id[:])
 	if err != nil {
-		return nil, wrap("reading release", err)
+		return nil, err
 	}
-	r, err := pgx.CollectExactlyOneRow(rows, scanRelease)
-	return r, wrap("reading release "+id.Short(), err)
+	if len(found) == 0 {
+		return nil, wrap(what, pgx.ErrNoRows)
+	}
+	return found[0], nil
 }
 
 // UnpublishedTasks returns releases whose tasks have to be published, oldest
 // first. Releases that ended before are left out.
 func (w *Writer) UnpublishedTasks(ctx context.Context, limit int) ([]*coordinator.Release, error) {
-	rows, err := w.pool.Query(ctx, selectRelease+`
+	return confirmedRows(ctx, w, "reading unpublished tasks", scanRelease, selectRelease+`
 		WHERE r.announced_at IS NULL AND r.state IN ('building', 'held') ORDER BY o.opened_at, o.id LIMIT $1`, limit)
-	releases, err := collect(rows, err, scanRelease)
-	return releases, wrap("reading unpublished tasks", err)
 }
 
 // TasksPublished notes that the tasks of releases are published.

@@ -32,7 +32,8 @@ func (w *Writer) Submit(ctx context.Context, s coordinator.Submission, quota int
 		release, err := newestOf(ctx, tx, s.Digest)
 		if err == nil {
 			newest = release
-			return nil
+			_, err := tx.Exec(ctx, awaitStandby) // no opening follows that would wait
+			return err
 		}
 		if !errors.Is(err, pgx.ErrNoRows) {
 			return err

@@ -38,21 +38,28 @@ func (w *Writer) Reject(ctx context.Context, rejected []coordinator.Rejected) er
 // Statements tells what became of a rebuilder's statements. One that was
 // rejected first and accepted when it came again is in both answers.
 func (w *Writer) Statements(ctx context.Context, rebuilder string, digests []attest.Digest) (map[attest.Digest]coordinator.Disposition, []*attest.Envelope, error) {
-	const doing = "reading the status of statements"
-	rows, err := w.pool.Query(ctx, `SELECT digest, disposition FROM statements WHERE digest = ANY($1) AND rebuilder = $2`, column(digests), rebuilder)
-	if err != nil {
-		return nil, nil, wrap(doing, err)
-	}
 	stored := map[attest.Digest]coordinator.Disposition{}
-	var d attest.Digest
-	var disposition coordinator.Disposition
-	if _, err := pgx.ForEachRow(rows, []any{digest{&d}, &disposition}, func() error {
-		stored[d] = disposition
-		return nil
-	}); err != nil {
-		return nil, nil, wrap(doing, err)
+	var rejections []*attest.Envelope
+	err := w.confirmed(ctx, "reading the status of statements", func(tx pgx.Tx) (bool, error) {
+		clear(stored)
+		rows, err := tx.Query(ctx, `SELECT digest, disposition FROM statements WHERE digest = ANY($1) AND rebuilder = $2`, column(digests), rebuilder)
+		if err != nil {
+			return false, err
+		}
+		var d attest.Digest
+		var disposition coordinator.Disposition
+		if _, err := pgx.ForEachRow(rows, []any{digest{&d}, &disposition}, func() error {
+			stored[d] = disposition
+			return nil
+		}); err != nil {
+			return false, err
+		}
+		rows, err = tx.Query(ctx, `SELECT envelope FROM rejections WHERE rebuilder = $1 AND statement = ANY($2)`, rebuilder, column(digests))
+		rejections, err = collect(rows, err, scanEnvelope)
+		return len(stored)+len(rejections) > 0, err
+	})
+	if err != nil {
+		return nil, nil, err
 	}
-	rows, err = w.pool.Query(ctx, `SELECT envelope FROM rejections WHERE rebuilder = $1 AND statement = ANY($2)`, rebuilder, column(digests))
-	rejections, err := collect(rows, err, scanEnvelope)
-	return stored, rejections, wrap(doing, err)
+	return stored, rejections, nil
 }

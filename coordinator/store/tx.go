@@ -2,6 +2,7 @@ package store
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/jackc/pgx/v5"
@@ -24,9 +25,10 @@ const txTries = 4
 const asOf = `now()`
 
 // tx runs do in one transaction, repeating it when it lost against another one.
-// do must not keep anything of an earlier try.
+// do must not keep anything of an earlier try. The synchronous standbys then have all that do has
+// read, also if it has written nothing.
 func (w *Writer) tx(ctx context.Context, what string, do func(pgx.Tx) error) error {
-	return w.begin(ctx, what, pgx.TxOptions{}, do)
+	return w.begin(ctx, what, pgx.TxOptions{BeginQuery: "BEGIN; " + awaitStandby}, do)
 }
 
 // mark is tx for what can be worked out again after a crash of the database:
@@ -40,12 +42,34 @@ func (w *Writer) mark(ctx context.Context, what string, do func(pgx.Tx) error) e
 func (w *Writer) begin(ctx context.Context, what string, o pgx.TxOptions, do func(pgx.Tx) error) error {
 	var err error
 	for range txTries {
-		if err = pgx.BeginTxFunc(ctx, w.pool, o, do); !again(err) {
+		if err = w.try(ctx, o, do); !again(err) {
 			break
 		}
 	}
 	w.noteFullDisk(err)
 	return wrap(what, err)
+}
+
+// try runs a transaction once.
+func (w *Writer) try(ctx context.Context, o pgx.TxOptions, do func(pgx.Tx) error) error {
+	conn, err := w.pool.Acquire(ctx)
+	if err != nil {
+		return err
+	}
+	defer conn.Release()
+	notes := conn.Conn().PgConn().CustomData()
+	delete(notes, waitCancelled)
+	err = pgx.BeginTxFunc(ctx, conn, o, do)
+	// Callers acknowledge what exists already, and a rollback waits for nobody.
+	if errors.Is(err, coordinator.ErrExists) {
+		if _, err := conn.Exec(ctx, awaitStandby); err != nil {
+			return err
+		}
+	}
+	if _, cancelled := notes[waitCancelled]; cancelled {
+		return errNotReplicated
+	}
+	return err
 }
 
 // wrap says what was going on when err happened, and classes it.

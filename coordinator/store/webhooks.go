@@ -34,7 +34,7 @@ func (w *Writer) KeepWebhook(ctx context.Context, receiver string, suites []stri
 
 // ClaimNotices leases a receiver and returns what it is to get now.
 func (w *Writer) ClaimNotices(ctx context.Context, receiver string, limit int, lease time.Duration) (notices []coordinator.Notice, failures int, wait time.Duration, err error) {
-	err = w.mark(ctx, "leasing a receiver of webhooks", func(tx pgx.Tx) error {
+	err = w.confirmed(ctx, "leasing a receiver of webhooks", func(tx pgx.Tx) (bool, error) {
 		notices, wait = nil, 0
 		err := tx.QueryRow(ctx, `
 			SELECT GREATEST(w.claimable_at, n.due_at) - now()
@@ -42,26 +42,26 @@ func (w *Writer) ClaimNotices(ctx context.Context, receiver string, limit int, l
 			 CROSS JOIN LATERAL (SELECT due_at FROM next_notices WHERE webhook = w.id ORDER BY due_at LIMIT 1) n
 			 WHERE w.id = $1`, receiver).Scan(&wait)
 		if errors.Is(err, pgx.ErrNoRows) {
-			return nil
+			return false, nil
 		}
 		if err != nil || wait > 0 {
-			return err
+			return false, err
 		}
 		err = tx.QueryRow(ctx, `
 			UPDATE webhooks SET claimable_at = clock_timestamp() + $2
 			 WHERE id = $1 AND claimable_at <= now() RETURNING failures`, receiver, lease).Scan(&failures)
 		if errors.Is(err, pgx.ErrNoRows) {
 			wait = lease // another replica was first
-			return nil
+			return false, nil
 		}
 		if err != nil {
-			return err
+			return false, err
 		}
 		if failures > 0 {
 			limit = 1
 		}
 		notices, err = w.dueNotices(ctx, tx, receiver, limit)
-		return err
+		return len(notices) > 0, err
 	})
 	if err != nil {
 		return nil, 0, 0, err

@@ -1,0 +1,61 @@
+package store
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/reprosign/reprosign/coordinator"
+)
+
+// awaitStandby makes the commit of its transaction wait for the synchronous standbys, if there
+// are any. They then have all that this server has shown before.
+//
+// A row can be visible and not replicated: PostgreSQL shows it when the wait of its commit is
+// cancelled, and after a restart. Only a transaction that has written waits, so this one writes an
+// empty message to the write-ahead log, which locks nothing. NULL undoes what [Writer.mark] sets.
+const awaitStandby = `
+	SELECT set_config('synchronous_commit', NULL, true), pg_logical_emit_message(true, 'reprosign', ''::text)
+	 WHERE current_setting('synchronous_standby_names') <> ''`
+
+var errNotReplicated = fmt.Errorf("%w: the synchronous standby has not confirmed the commit; check pg_stat_replication", coordinator.ErrUnavailable)
+
+// confirmed is [Writer.mark] for a result that somebody signs on, or is told of. If do has found
+// one, confirmed returns only when no failover can lose it. Reading and waiting are one
+// transaction, because the next one may be at another server.
+func (w *Writer) confirmed(ctx context.Context, what string, do func(pgx.Tx) (found bool, err error)) error {
+	return w.mark(ctx, what, func(tx pgx.Tx) error {
+		found, err := do(tx)
+		if err == nil && found {
+			_, err = tx.Exec(ctx, awaitStandby)
+		}
+		return err
+	})
+}
+
+// confirmedRows is [Writer.confirmed] for the rows of one statement.
+func confirmedRows[T any](ctx context.Context, w *Writer, what string, scan pgx.RowToFunc[T], sql string, args ...any) ([]T, error) {
+	var all []T
+	err := w.confirmed(ctx, what, func(tx pgx.Tx) (bool, error) {
+		rows, err := tx.Query(ctx, sql, args...)
+		all, err = collect(rows, err, scan)
+		return len(all) > 0, err
+	})
+	if err != nil {
+		return nil, err
+	}
+	return all, nil
+}
+
+// waitCancelled is set in the custom data of a connection by [noteCancelledWait].
+const waitCancelled = "wait for the standby cancelled"
+
+// noteCancelledWait notes the only sign that a commit has stopped waiting for the standby:
+// PostgreSQL reports success, with a warning. Its text is translated, and it has no code of its own.
+func noteCancelledWait(c *pgconn.PgConn, n *pgconn.Notice) {
+	if n.SeverityUnlocalized == "WARNING" && n.File == "syncrep.c" {
+		c.CustomData()[waitCancelled] = true
+	}
+}

@@ -1,0 +1,87 @@
+package storetest
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/reprosign/reprosign/internal/box"
+	"github.com/reprosign/reprosign/internal/box/boxtest"
+	"github.com/reprosign/reprosign/internal/test/testkit"
+)
+
+// Pair is a migrated database on a primary that streams to a synchronous standby.
+type Pair struct {
+	DSN string // names both servers
+
+	primary, standby *box.Postgres
+	stopCancelling   func()
+}
+
+const pairDatabase = "reprosign"
+
+// NewPair starts both servers, which end with the test.
+func NewPair(t *testing.T) *Pair {
+	t.Helper()
+	p := &Pair{primary: boxtest.Postgres(t), standby: boxtest.Postgres(t)}
+	dsn := p.primary.DSN(pairDatabase, "postgres")
+	for _, server := range []*box.Postgres{p.primary, p.standby} {
+		testkit.Check(t, server.EnsureDatabase(t.Context(), pairDatabase))
+	}
+	testkit.Check(t, Migrate(dsn))
+	from := query(t, p.primary, `SHOW data_directory`)
+	to := query(t, p.standby, `SHOW data_directory`)
+	p.DSN = strings.Replace(dsn, " port=", ","+filepath.Dir(to)+" port=", 1) + " target_session_attrs=read-write"
+
+	query(t, p.primary, fmt.Sprintf(`ALTER SYSTEM SET primary_conninfo = $$%s$$; CHECKPOINT`, dsn))
+	testkit.Check(t, p.primary.Crash())
+	testkit.Check(t, p.standby.Crash())
+	testkit.Check(t, os.RemoveAll(to))
+	testkit.Check(t, exec.Command("cp", "-a", from, to).Run())
+	testkit.Check(t, exec.Command("cp", "-a", filepath.Join(to, "PG_VERSION"), filepath.Join(to, "standby.signal")).Run()) // for its owner
+	testkit.Check(t, p.primary.Restart(t.Context()))
+	testkit.Check(t, p.standby.Restart(t.Context()))
+	query(t, p.primary, `ALTER SYSTEM SET synchronous_standby_names = '*'; SELECT pg_reload_conf()`)
+	testkit.Eventually(t, "a synchronous standby", func() bool { return p.Query(t, `SELECT sync_state FROM pg_stat_replication`) == "sync" })
+	return p
+}
+
+// Query runs SQL at the primary.
+func (p *Pair) Query(t *testing.T, sql string) string {
+	t.Helper()
+	return query(t, p.primary, sql)
+}
+
+func query(t *testing.T, server *box.Postgres, sql string) string {
+	t.Helper()
+	out, err := server.Query(t.Context(), pairDatabase, sql)
+	testkit.Check(t, err)
+	return out
+}
+
+// CutOff kills the standby. From then on each commit that waits for it is cancelled, as by a
+// time-out. PostgreSQL then shows its rows, which only the primary has.
+func (p *Pair) CutOff(t *testing.T) {
+	t.Helper()
+	testkit.Check(t, p.standby.Crash())
+	p.stopCancelling = testkit.Background(t, func(ctx context.Context) error {
+		_, err := p.primary.Query(ctx, pairDatabase, `SELECT pg_cancel_backend(pid) FROM pg_stat_activity WHERE wait_event = 'SyncRep' \watch 0.02`)
+		if ctx.Err() != nil {
+			return ctx.Err()
+		}
+		return err
+	})
+}
+
+// FailOver kills the primary after [Pair.CutOff], and promotes the standby.
+func (p *Pair) FailOver(t *testing.T) {
+	t.Helper()
+	p.stopCancelling()
+	testkit.Check(t, p.primary.Crash())
+	testkit.Check(t, p.standby.Restart(t.Context()))
+	query(t, p.standby, `SELECT pg_promote()`)
+}
