@@ -347,6 +347,20 @@ func TestTheSHA512OfAnotherDecidedFileDoesNotPass(t *testing.T) {
 	r.wantRefused(t, "SHA512", p)
 }
 
+func TestTheSHA512OfAnotherFileOfTheSameReleaseDoesNotPass(t *testing.T) {
+	t.Parallel()
+	r := newRepository(t, attest.IndexAll)
+	p := hello("1")
+	other := evidencetest.File(t, "hello-debug_1_amd64.deb", "another file")
+	own := evidencetest.File(t, p.FileName(), p.Content)
+	r.OpenVersion(t, evidencetest.Suite, p.Name, p.Version, 1).Decide(t, r.World, other, own)
+	r.follow(t)
+	p.SHA512 = other.SHA512.String()
+	r.wantRefused(t, "SHA512", p)
+	p.SHA512 = own.SHA512.String()
+	r.wantSigned(t, p)
+}
+
 // A release whose decision the witnesses saw too late is opened again.
 func TestADecisionThatWasSeenTooLateCoversNothing(t *testing.T) {
 	t.Parallel()

@@ -18,6 +18,7 @@ type index struct {
 	wordOf   map[string]uint32
 	releases []entryRelease
 	files    []attest.Digest // SHA-256 of what was decided, release after release
+	sha512s  []bytesKey      // of the same files
 	byID     map[attest.Digest]uint32
 	names    map[nameKey]owner
 	packages map[attest.Key]uint32 // the word for the version of each decided package file
@@ -266,6 +267,7 @@ func (x *index) decided(at int64, fact *Fact) error {
 	suite := x.words[r.suite]
 	for _, a := range d.Artifacts {
 		x.files = append(x.files, a.SHA256)
+		x.sha512s = append(x.sha512s, keyOfBytes(a.SHA512))
 		// A decision that was seen too late gives way to that of the next attempt.
 		if o, taken := x.names[keyOfName(suite, a.Name)]; !taken || !x.counts(&x.releases[o.release]) {
 			x.names[keyOfName(suite, a.Name)] = owner{uint32(len(x.files) - 1), r.source, i}

@@ -1,8 +1,6 @@
 package translog
 
 import (
-	"slices"
-
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/attest/policy"
@@ -19,11 +17,10 @@ func (f *Follower) DecidedFile(suite, name string) (sha256 attest.Digest, ok boo
 	return x.files[o.file], true
 }
 
-// DecidedWith reports whether the decision behind [Follower.DecidedFile] contains a file with
-// this SHA-512.
+// DecidedWith reports whether the file of [Follower.DecidedFile] was decided with this SHA-512.
 func (f *Follower) DecidedWith(suite, name string, sha512 attest.Digest512) bool {
 	o, known := f.index.names[keyOfName(suite, name)]
-	return known && slices.Contains(f.index.deciding(sha512), o.release)
+	return known && f.index.sha512s[o.file] == keyOfBytes(sha512)
 }
 
 // DecidedSource returns name and version of the source in the request behind
