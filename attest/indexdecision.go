@@ -158,7 +158,7 @@ func (d IndexDecision) Encode() ([]byte, error) {
 	payload, err := writeStatement(d.walk)
 	if err == nil && len(payload) > MaxPayload {
 		err = fmt.Errorf("index decision: %w", malformed("%d packages left the index at the same time, more than a decision can list; remove them in several steps",
-			len(d.Removed)+len(d.Barred)))
+			len(d.Removed)/2+len(d.Barred))) // a removed file has two entries
 	}
 	return payload, err
 }

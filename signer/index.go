@@ -221,9 +221,6 @@ func (s *Signer) decideIndex(ctx context.Context, request *attest.Envelope, chec
 	if err := s.canSign(c, now.index.Format); err != nil {
 		return nil, err
 	}
-	if checkOnly {
-		return out, nil
-	}
 	decision := attest.IndexDecision{
 		Signer: s.key.Name(), Request: c.digest, Policy: c.version.Digest, PolicySerial: c.version.Serial,
 		Suite: c.suite.Name, Index: c.rules.Name, File: c.request.File, Rule: c.rules.Rule,
@@ -231,6 +228,10 @@ func (s *Signer) decideIndex(ctx context.Context, request *attest.Envelope, chec
 		Counts: result.Counts, Removed: result.Removed, Barred: result.Barred,
 	}
 	decision.Date, decision.ValidUntil = now.index.Dates.Recorded()
+	if checkOnly {
+		_, err := decision.Encode() // it may have no room for all that left
+		return out, err
+	}
 	if out.Decision, err = decision.Seal(s.key); err != nil {
 		return nil, err
 	}
