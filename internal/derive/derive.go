@@ -16,12 +16,9 @@ import (
 // errSigned keeps a signature from being made that could never be attached.
 var errSigned = errors.New("it is signed already; the build must leave it unsigned")
 
-// Value returns what d derives from a built file, or nil if d does not apply to such a file. The
-// value may still read from r. The error says what is wrong with the file, unless r has failed.
+// Value returns what d derives from a built file, or nil if it has no such value. d is from [Rules.For].
+// The value may still read from r. The error says what is wrong with the file, unless r has failed.
 func Value(d attest.Derivation, r io.ReaderAt, file attest.Artifact) (io.Reader, error) {
-	if !MayApply(d, file.Kind) {
-		return nil, nil
-	}
 	switch d {
 	case attest.DeriveAuthenticode:
 		return authenticode(r, file.Size)
@@ -31,19 +28,6 @@ func Value(d attest.Derivation, r io.ReaderAt, file attest.Artifact) (io.Reader,
 		text, err := packaging.Relations(r, file.Size, file.Kind)
 		return bytes.NewReader(text), err
 	}
-}
-
-// MayApply reports whether d derives a value from some files of a kind.
-func MayApply(d attest.Derivation, kind string) bool {
-	switch kind {
-	case packaging.Executable:
-		return d == attest.DeriveAuthenticode
-	case packaging.Deb, packaging.Pacman:
-		return d == attest.DeriveRelations
-	case packaging.RPM, packaging.SourceRPM:
-		return d == attest.DeriveRPMHeader
-	}
-	return false
 }
 
 func authenticode(r io.ReaderAt, size int64) (io.Reader, error) {

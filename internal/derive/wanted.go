@@ -4,17 +4,18 @@ import (
 	"slices"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
 // Wanted returns the derivations that the policy has a use for in a request, without those for files
 // that its back-end never builds. So a request stays the same one unless it can gain a value.
-func Wanted(p *policy.Policy, r attest.Request) []attest.Derivation {
+func Wanted(p *policy.Policy, r attest.Request) Rules {
 	suite, err := p.Suite(r.Suite)
 	if err != nil { // the coordinator will say so
-		return nil
+		return Rules{}
 	}
-	return slices.DeleteFunc(p.Derivations(suite), func(d attest.Derivation) bool {
+	list := slices.DeleteFunc(p.Derivations(suite), func(d attest.Derivation) bool {
 		switch r.Recipe.Backend {
 		case "debian", "archlinux":
 			return d != attest.DeriveRelations
@@ -23,10 +24,15 @@ func Wanted(p *policy.Policy, r attest.Request) []attest.Derivation {
 		}
 		return false
 	})
+	return Rules{Derivations: list, AllEFI: slices.Contains(list, attest.DeriveAuthenticode) && slices.Contains(suite.Kinds, packaging.File)}
 }
 
-// Missing returns those of [Wanted] that the request does not ask for.
-func Missing(p *policy.Policy, r attest.Request) []attest.Derivation {
-	asked, _ := r.Recipe.Derivations() // a malformed list asks for none
-	return slices.DeleteFunc(Wanted(p, r), func(d attest.Derivation) bool { return slices.Contains(asked, d) })
+// Missing returns the part of [Wanted] that the request does not ask for.
+func Missing(p *policy.Policy, r attest.Request) Rules {
+	asked, _ := Asked(r.Recipe) // a malformed recipe asks for nothing
+	wanted := Wanted(p, r)
+	return Rules{
+		Derivations: slices.DeleteFunc(wanted.Derivations, func(d attest.Derivation) bool { return slices.Contains(asked.Derivations, d) }),
+		AllEFI:      wanted.AllEFI && !asked.AllEFI,
+	}
 }

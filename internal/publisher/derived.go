@@ -15,9 +15,9 @@ import (
 func (c *Client) addDerivations(r *Request) (err error) {
 	q := &r.Statement
 	if _, given := q.Recipe.Parameters[attest.DeriveParameter]; !given && c.Policy != nil {
-		q.Recipe = q.Recipe.WithDerivations(derive.Wanted(&c.Policy.Policy, *q)...)
+		q.Recipe = derive.Wanted(&c.Policy.Policy, *q).Apply(q.Recipe)
 	}
-	asked, _ := q.Recipe.Derivations() // CheckRecipe refuses a malformed list
+	asked, _ := derive.Asked(q.Recipe) // CheckRecipe refuses a malformed list
 	gains := func(a attest.Artifact) bool { return mayGain(a.Kind, asked) }
 	if len(r.claimedSet.Files()) < len(r.claimedSet) || !slices.ContainsFunc(r.claimedSet, gains) {
 		return nil
@@ -81,11 +81,12 @@ func (c *Client) lacksDerived(q attest.Request, s *bus.ReleaseStatus) bool {
 	}
 	missing := derive.Missing(&c.Policy.Policy, q)
 	if len(s.Artifacts) == 0 { // not known yet
-		return len(missing) > 0
+		return !missing.Empty()
 	}
 	return slices.ContainsFunc(s.Artifacts, func(a bus.ArtifactStatus) bool { return mayGain(a.Kind, missing) })
 }
 
-func mayGain(kind string, derivations []attest.Derivation) bool {
-	return slices.ContainsFunc(derivations, func(d attest.Derivation) bool { return derive.MayApply(d, kind) })
+func mayGain(kind string, rules derive.Rules) bool {
+	_, ok := rules.For(kind)
+	return ok
 }

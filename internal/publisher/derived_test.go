@@ -7,6 +7,8 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/derive"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 func derivingClient(t *testing.T) (*Client, *evidencetest.World) {
@@ -54,6 +56,23 @@ func TestAnEarlierReleaseStandsUnlessItsFilesLackADerivedValue(t *testing.T) {
 		status := &bus.ReleaseStatus{Artifacts: []bus.ArtifactStatus{{Artifact: attest.Artifact{Kind: kind}}}}
 		if got := c.lacksDerived(requestWith("git", attest.DeriveRelations), status); got != want {
 			t.Errorf("%s: got %v", kind, got)
+		}
+	}
+}
+
+func TestAllEFIProgramsAreAskedForOnlyWhereTheSuiteAdmitsTheirKind(t *testing.T) {
+	t.Parallel()
+	for kind, want := range map[string]bool{"file": true, "executable": false} {
+		c, _ := derivingClient(t)
+		c.Policy.Suites[0].Kinds = []string{kind}
+		r := Request{Statement: requestWith("git")}
+		testkit.Check(t, c.addDerivations(&r))
+		if got := testkit.Must(derive.Asked(r.Statement.Recipe)); got.AllEFI != want {
+			t.Errorf("%s: asks for %+v", kind, got)
+		}
+		status := &bus.ReleaseStatus{Artifacts: []bus.ArtifactStatus{{Artifact: attest.Artifact{Kind: kind}}}}
+		if c.lacksDerived(r.Statement, status) || c.lacksDerived(requestWith("git", attest.Derivations()...), status) != want {
+			t.Errorf("%s: only a release without the parameter may lack a value", kind)
 		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/derive"
 	"github.com/reprosign/reprosign/rebuilder/roots"
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
@@ -113,7 +114,7 @@ func (r *Report) run(ctx context.Context, b Backend, job Job, slot *sandbox.Slot
 		o.Log = io.Discard
 	}
 	recipe := job.Recipe
-	job.Recipe = recipe.WithDerivations() // neither back-end nor build has a part in them
+	job.Recipe = derive.Strip(recipe)
 	env, err := environment(ctx, b, job)
 	r.Environment = env
 	if err != nil {
@@ -122,7 +123,7 @@ func (r *Report) run(ctx context.Context, b Backend, job Job, slot *sandbox.Slot
 	if err := recipe.Check(); err != nil {
 		return &Failure{Outcome: attest.BuildFailed, Err: err}
 	}
-	derivations, err := recipe.Derivations()
+	rules, err := derive.Asked(recipe)
 	if err != nil {
 		return refuse("%w", err)
 	}
@@ -164,7 +165,7 @@ func (r *Report) run(ctx context.Context, b Backend, job Job, slot *sandbox.Slot
 	if r.Artifacts, r.States, err = collectRequested(ctx, job, site.Out, o.Keep); err != nil {
 		return fmt.Errorf("collecting outputs: %w", err)
 	}
-	if err := r.addDerived(ctx, derivations, site.Out); err != nil {
+	if err := r.addDerived(ctx, rules, site.Out); err != nil {
 		return err
 	}
 	r.Evidence, err = collectEvidence(site.Evidence, o.KeepEvidence)

@@ -14,20 +14,22 @@ import (
 )
 
 // addDerived adds the values that a recipe asks for to the artifacts, which were collected from dir.
-func (r *Report) addDerived(ctx context.Context, derivations []attest.Derivation, dir string) error {
+func (r *Report) addDerived(ctx context.Context, rules derive.Rules, dir string) error {
 	for _, file := range r.Artifacts.Files() {
-		for _, d := range derivations {
-			err := r.addValue(ctx, d, dir, file)
-			if _, unreadable := errors.AsType[*fs.PathError](err); unreadable {
-				return err // the disk's fault, not the file's
-			}
-			if err != nil {
-				return &Failure{Outcome: attest.BuildFailed, Err: &explained{fmt.Errorf("deriving %s from output %q: %w", d, file.Name, err), map[string]string{
-					attest.EnvironmentCause:  string(attest.CauseSource),
-					attest.EnvironmentFound:  file.Name + ": " + err.Error(),
-					attest.EnvironmentRemedy: "ask the publisher to fix how this file is built",
-				}}}
-			}
+		d, ok := rules.For(file.Kind)
+		if !ok {
+			continue
+		}
+		err := r.addValue(ctx, d, dir, file)
+		if _, unreadable := errors.AsType[*fs.PathError](err); unreadable {
+			return err // the disk's fault, not the file's
+		}
+		if err != nil {
+			return &Failure{Outcome: attest.BuildFailed, Err: &explained{fmt.Errorf("deriving %s from output %q: %w", d, file.Name, err), map[string]string{
+				attest.EnvironmentCause:  string(attest.CauseSource),
+				attest.EnvironmentFound:  file.Name + ": " + err.Error(),
+				attest.EnvironmentRemedy: "ask the publisher to fix how this file is built",
+			}}}
 		}
 	}
 	if err := r.Artifacts.Check(); err != nil {

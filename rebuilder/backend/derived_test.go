@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/derive"
 	"github.com/reprosign/reprosign/internal/efi/efitest"
 	"github.com/reprosign/reprosign/internal/rpmfile/rpmtest"
 )
@@ -69,5 +70,25 @@ func TestAFileThatCannotTakeASignatureGetsNoVote(t *testing.T) {
 		if found := report.Environment[attest.EnvironmentFound]; !strings.Contains(found, "boot.efi") || !strings.Contains(found, want) {
 			t.Errorf("the statement would say %q", found)
 		}
+	}
+}
+
+func TestAProgramWithALateHeaderGetsAValueOnlyUnderItsParameter(t *testing.T) {
+	t.Parallel()
+	s := newShell(t, leaves("shell.efi", efitest.LateHeader())+leaves("notes", []byte("MZ")))
+	for all, members := range map[bool]int{false: 2, true: 3} {
+		s.job.Recipe = derive.Rules{Derivations: []attest.Derivation{attest.DeriveAuthenticode}, AllEFI: all}.Apply(s.job.Recipe)
+		report := s.run(s.backend, s.job)
+		if _, has := report.Artifacts.Find("shell.efi/authenticode"); report.Err != nil || has != all || len(report.Artifacts) != members {
+			t.Errorf("with the parameter: %v; got %v, %v", all, report.Artifacts, report.Err)
+		}
+	}
+	s.job.Recipe = derive.Rules{AllEFI: true}.Apply(s.job.Recipe)
+	if report := s.run(s.backend, s.job); report.Err == nil || !report.Log.IsZero() {
+		t.Errorf("without authenticode: got %v, with log %v", report.Err, report.Log)
+	}
+	// Earlier agents pass the parameter on to the back-end.
+	if err := s.backend.Check(s.job); err == nil {
+		t.Error("the back-end accepts the parameter")
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"errors"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/derive"
 	"github.com/reprosign/reprosign/rebuilder/backend"
 )
 
@@ -50,10 +51,10 @@ func Names() []string {
 // Check reports what every rebuilder would refuse in a request's recipe. It accepts a back-end
 // that this version does not know, since the rebuilders may be newer.
 func Check(r attest.Request) error {
-	if _, err := r.Recipe.Derivations(); err != nil {
+	if _, err := derive.Asked(r.Recipe); err != nil {
 		return err
 	}
-	r.Recipe = r.Recipe.WithDerivations() // as backend.Run does
+	r.Recipe = derive.Strip(r.Recipe) // as backend.Run does
 	for _, e := range all {
 		if b, _ := e.build(Agent{}); b.Name() == r.Recipe.Backend && !e.uncheckedByPublisher {
 			return b.Check(backend.JobOf(r))

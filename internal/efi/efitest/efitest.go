@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"debug/pe"
 	"encoding/binary"
+	"slices"
 )
 
 // Image is an unsigned program for x86-64 that returns at once. Tests change its fields to damage it.
@@ -24,6 +25,18 @@ const (
 
 // Program returns a valid program that ends with a text, after its last section.
 func Program(text string) []byte { return Changed(text, func(*Image) {}) }
+
+// LateHeader returns a valid program whose PE header is not in the first 512 bytes, as in EDK2's shell.
+func LateHeader() []byte {
+	const dosHeader = 64 // it ends with the offset of the PE header
+	file := Changed("", func(i *Image) {
+		i.Optional.SizeOfHeaders += block
+		i.Sections[0].PointerToRawData += block
+		i.Sections[1].PointerToRawData += block
+	})
+	binary.LittleEndian.PutUint32(file[dosHeader-4:], dosHeader+block)
+	return slices.Insert(file, dosHeader, make([]byte, block)...)
+}
 
 // Changed is [Program] with other headers.
 func Changed(text string, change func(*Image)) []byte {

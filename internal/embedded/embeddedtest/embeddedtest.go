@@ -41,7 +41,7 @@ func New(tb testing.TB) *Release {
 	return With(tb, attest.DeriveAuthenticode, attest.DeriveRPMHeader)
 }
 
-// With returns a release whose recipe asks for these derivations.
+// With returns a release whose recipe asks for these derivations. Without any, its policy allows none.
 func With(tb testing.TB, derivations ...attest.Derivation) *Release {
 	tb.Helper()
 	rpm, _ := rpmtest.Build(tb, evidencetest.Source, evidencetest.Version)
@@ -49,7 +49,12 @@ func With(tb testing.TB, derivations ...attest.Derivation) *Release {
 	recipe := attest.Recipe{Backend: "command", Sources: []attest.Source{{Name: "source", SHA256: attest.Digest{1}, Size: 1}}}
 	world := evidencetest.New(tb, evidencetest.Options{
 		Artifacts: 1, Claimed: 1, Recipe: recipe.WithDerivations(derivations...),
-		Change: func(p *policy.Policy) { r.allow(tb, &p.Suites[0]) },
+		Change: func(p *policy.Policy) {
+			p.Suites[0].Kinds = []string{packaging.Deb, packaging.Executable, packaging.RPM}
+			if len(derivations) > 0 {
+				r.allow(tb, &p.Suites[0])
+			}
+		},
 		Votes: func(tb testing.TB, made *evidencetest.Release) (votes []*attest.Envelope) {
 			r.Files[made.Artifacts[0].Name] = made.Files[0]
 			r.add(tb, made, Package, packaging.RPM, derivations)
@@ -68,7 +73,7 @@ func With(tb testing.TB, derivations ...attest.Derivation) *Release {
 }
 
 func (r *Release) allow(tb testing.TB, s *policy.Suite) {
-	s.RPMHeaders, s.Kinds = true, []string{packaging.Deb, packaging.Executable, packaging.RPM}
+	s.RPMHeaders = true
 	for n := range 2 {
 		c, _ := evidencetest.SecureBoot(tb, n)
 		r.Certificates, s.SecureBoot = append(r.Certificates, c), append(s.SecureBoot, c.Fingerprint())
@@ -81,11 +86,10 @@ func (r *Release) add(tb testing.TB, to *evidencetest.Release, name, kind string
 	file, state, err := attest.HashArtifact(content, name, kind)
 	check(tb, err)
 	to.Files, to.Artifacts, to.States = append(to.Files, r.Files[name]), append(to.Artifacts, file), append(to.States, state)
-	for _, d := range derivations {
+	rules := derive.Rules{Derivations: derivations}
+	if d, ok := rules.For(kind); ok {
 		value, err := derive.Value(d, content, file)
-		if check(tb, err); value == nil {
-			continue
-		}
+		check(tb, err)
 		var kept bytes.Buffer
 		a, state, err := d.Hash(io.TeeReader(value, &kept), name)
 		check(tb, err)
