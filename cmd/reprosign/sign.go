@@ -22,7 +22,8 @@ approval, logs its decision, and signs when the witnesses have seen it. The comm
 against the trust file before it writes anything. It needs access to the bus, but no key.
 
 For a file it writes FILE.asc and FILE.evidence.json. The file is hashed here and not uploaded. A signature or evidence
-that was not made by approval, such as that of a reproduced file, is replaced only with --force.
+that was not made by approval, such as that of a reproduced file, is replaced only with --force. The file must have
+the name under which its bytes were first signed.
 
 For a tag, run the command in the repository. It creates the tag there, and writes NAME.evidence.json into the current
 directory. It does not push the tag, and never replaces one.

@@ -104,6 +104,9 @@ func (q *request) signFile(ctx context.Context) (*Signed, error) {
 	if _, err := e.report.CheckState(state); err != nil {
 		return nil, err
 	}
+	if err := q.checkName(e.report); err != nil {
+		return nil, err
+	}
 	if err := f.unchanged(os.Stat(q.File)); err != nil {
 		return nil, err
 	}
@@ -111,6 +114,20 @@ func (q *request) signFile(ctx context.Context) (*Signed, error) {
 		return nil, err
 	}
 	return &Signed{e.report, []string{out.signature, out.evidence}}, nil
+}
+
+// checkName refuses a file that users could not verify, because the evidence has another name for it.
+func (q *request) checkName(r *evidence.ApprovedReport) error {
+	name := r.Approval.Name
+	if filepath.Base(q.File) == name {
+		return nil
+	}
+	err := failure.Newf(failure.Refused, "the bytes of %s are signed under the name %s, and verify accepts no other; nothing was written", q.File, name)
+	err = failure.Advise(err, "rename the file to %s, and run the command again", name)
+	if name != q.approval.Name {
+		err = failure.Advise(err, "approval %v came first, and a certificate signs the same bytes only once; a second name requires other content", r.ID)
+	}
+	return err
 }
 
 func (q *request) signTag(ctx context.Context) (*Signed, error) {

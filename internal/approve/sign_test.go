@@ -2,6 +2,8 @@ package approve_test
 
 import (
 	"context"
+	"os"
+	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
@@ -19,6 +21,7 @@ import (
 	"github.com/reprosign/reprosign/internal/publisher"
 	"github.com/reprosign/reprosign/internal/test/bustest"
 	"github.com/reprosign/reprosign/internal/test/testkit"
+	"github.com/reprosign/reprosign/internal/verify"
 )
 
 // coordinator says what a test tells it to, also what a real one would not.
@@ -211,4 +214,26 @@ func TestATagIsCreatedOnceAndNeverReplaced(t *testing.T) {
 	again.Message = "another message"
 	_, err := o.begin(repository.Dir, approve.Request{Tag: again})
 	expectError(t, err, failure.Refused, "another tagger, time or message")
+}
+
+func TestOnlyAFileWithTheSignedNameGetsSignatureAndEvidence(t *testing.T) {
+	t.Parallel()
+	o := newOffice(t)
+	first := o.NewApprovedFile().Sign(t)
+	second := o.NewApprovedFile()
+	second.Approval.Name = "latest.iso"
+	o.answer(bus.ApprovedSigned, "", first, nil)
+	for _, x := range []*evidencetest.Approved{first, second} {
+		dir := t.TempDir()
+		approval := &approve.Approval{SigningApproval: x.Approval, Envelope: x.Approve(t)}
+		misnamed := filepath.Join(dir, second.Approval.Name)
+		testkit.Check(t, os.WriteFile(misnamed, x.Content, 0o600))
+		_, err := approve.Sign(t.Context(), o.client, approval, approve.Signing{File: misnamed, Timeout: time.Minute})
+		expectError(t, err, failure.Refused, "signed under the name "+evidencetest.ImageName)
+
+		renamed := filepath.Join(dir, evidencetest.ImageName)
+		testkit.Check(t, os.Rename(misnamed, renamed))
+		testkit.Must(approve.Sign(t.Context(), o.client, approval, approve.Signing{File: renamed, Timeout: time.Minute}))
+		testkit.Check(t, testkit.Must(verify.Directory(dir, o.client.Trust, verify.Expected{}, verify.Approvals{Accept: true})).Err())
+	}
 }
