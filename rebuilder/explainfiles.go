@@ -65,7 +65,7 @@ func (a *Agent) uploadPublished(ctx context.Context, f bus.BuildFile) error {
 	if !a.downloads.allow(f, time.Now()) {
 		return &missing{reason: fmt.Sprintf("it was requested more than %d times within an hour; the agent's log says what failed", maxDownloads)}
 	}
-	file, err := os.CreateTemp(a.Spool.path(f.Release), fetch.Unfinished)
+	file, err := os.CreateTemp(a.Spool.path(f.Release), ".download-")
 	if err != nil {
 		return err
 	}

@@ -471,9 +471,9 @@ func TestACrashBetweenCheckpointAndListLosesNothing(t *testing.T) {
 	log := newHistory(t, logKey(t, origin, 1), "writer", 5)
 	h := newHouse(t, log.key)
 	list := filepath.Join(h.config.Dir, "cosigned")
-	testkit.Check(t, os.MkdirAll(list+".new/in-the-way", 0o700)) // where the list would be written
+	testkit.Check(t, os.RemoveAll(list), os.Mkdir(list, 0o700)) // where the list would be written
 	h.want(t, "without a list", log.request(t, 0, 3), http.StatusInternalServerError)
-	testkit.Check(t, os.RemoveAll(list+".new"))
+	testkit.Check(t, os.Remove(list))
 	h.open(t)
 	h.want(t, "from the beginning", log.request(t, 0, 3), http.StatusConflict)
 	h.want(t, "from where it was", log.request(t, 3, 5), http.StatusOK)
@@ -488,11 +488,11 @@ func TestNothingIsAnsweredThatTheDiskDoesNotHave(t *testing.T) {
 	h.want(t, "first", log.request(t, 0, 3), http.StatusOK)
 	file := filepath.Join(h.config.Dir, attest.SHA256([]byte(origin)).String()+".checkpoint")
 	// A directory where the new file would be written.
-	testkit.Check(t, os.MkdirAll(file+".new/in-the-way", 0o700))
+	testkit.Check(t, os.Rename(file, file+".kept"), os.Mkdir(file, 0o700))
 	if text := h.want(t, "disk broken", log.request(t, 3, 5), http.StatusInternalServerError); strings.Contains(text, "—") || strings.Contains(text, h.config.Dir) {
 		t.Errorf("answer with a broken disk: %q", text)
 	}
-	testkit.Check(t, os.RemoveAll(file+".new"))
+	testkit.Check(t, os.Remove(file), os.Rename(file+".kept", file))
 	// What a crash leaves of a write that never ended is no memory.
 	testkit.Check(t, os.WriteFile(file+".new", []byte("half a checkp"), 0o600))
 	h.open(t)

@@ -365,7 +365,7 @@ func TestIndexSignKeepsTheOldSignaturesIfThereAreNoNewOnes(t *testing.T) {
 		{"other evidence", failure.Unverified, func() { p.signing.with(func(s *indexSigner) { s.away, s.swap = 0, true }) }, "evidence not verified: file: "},
 		{"no room", failure.Failed, func() {
 			p.signing.with(func(s *indexSigner) { s.swap = false })
-			write(t, filepath.Join(p.dir, "Release.gpg.new", "full"), nil, nil)
+			write(t, filepath.Join(p.dir, "Release.gpg", "full"), nil, nil)
 		}, "writing the signatures"},
 		{"a list that is another", failure.Failed, func() { write(t, filepath.Join(p.dir, "main/binary-amd64/Packages"), []byte("newer"), nil) }, "does not match its checksum"},
 	} {

@@ -191,7 +191,7 @@ func (p Approver) approve(ctx context.Context, a *Approval, from string, review 
 	if err := p.Confirm(ctx, append(lines, a.describeTerms(a.tally(team))...)); err != nil {
 		return nil, err
 	}
-	if err := p.store(a, from, keys); err != nil {
+	if err := p.store(ctx, a, from, keys); err != nil {
 		return nil, err
 	}
 	return &Result{a, cmp.Or(p.Out, from), a.tally(team)}, nil

@@ -1,10 +1,10 @@
 package approve
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
-	"path/filepath"
 	"slices"
 
 	"github.com/reprosign/reprosign/attest/evidence"
@@ -65,7 +65,11 @@ func isByApproval(armored []byte) bool {
 
 // write replaces the files, the signature last, so that it is never there without its evidence.
 func (o outputs) write(evidence, signature []byte) error {
-	defer lock(filepath.Dir(o.evidence))()
+	unlock, err := userfile.Lock(context.Background(), o.evidence)
+	if err != nil {
+		return err
+	}
+	defer unlock()
 	if err := o.check(); err != nil { // again, after the wait
 		return err
 	}

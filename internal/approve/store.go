@@ -1,11 +1,11 @@
 package approve
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
-	"syscall"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence"
@@ -53,15 +53,16 @@ func (p Approver) checkReplaced(path, approved string) error {
 
 // store signs the approval and writes it, whole or not at all. from is the file that it was read
 // from, or empty.
-func (p Approver) store(a *Approval, from string, keys []attest.SigningKey) error {
+func (p Approver) store(ctx context.Context, a *Approval, from string, keys []attest.SigningKey) error {
 	path, inPlace := p.Out, p.Out == "" || p.Out == from
 	if inPlace {
 		path = from
 	}
-	if target, err := filepath.EvalSymlinks(path); err == nil {
-		path = target
+	unlock, err := userfile.Lock(ctx, path)
+	if err != nil {
+		return err
 	}
-	defer lock(filepath.Dir(path))()
+	defer unlock()
 	if inPlace { // somebody else may have signed while this person's copy was read
 		switch now, err := Read(path); {
 		case err != nil:
@@ -79,7 +80,7 @@ func (p Approver) store(a *Approval, from string, keys []attest.SigningKey) erro
 	}
 	data, err := a.Envelope.Encode()
 	if err == nil {
-		err = durable.Replace(path, append(data, '\n'), userfile.Mode)
+		err = durable.File{Path: path, Data: append(data, '\n'), Mode: userfile.Mode, Preserve: true}.Write()
 	}
 	if err != nil {
 		return failure.Advise(fmt.Errorf("writing the approval: %w", err), "--out names another place for it")
@@ -100,15 +101,4 @@ func (a *Approval) sign(keys []attest.SigningKey) (err error) {
 		}
 	}
 	return nil
-}
-
-// lock keeps other runs from replacing files in a directory at the same time. Where a directory
-// cannot be locked, as on NFS, the command works without.
-func lock(dir string) (unlock func()) {
-	d, err := os.Open(dir)
-	if err != nil {
-		return func() {}
-	}
-	_ = syscall.Flock(int(d.Fd()), syscall.LOCK_EX)
-	return func() { _ = d.Close() }
 }

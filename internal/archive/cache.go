@@ -15,6 +15,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/buildenv"
+	"github.com/reprosign/reprosign/internal/durable"
 	"github.com/reprosign/reprosign/internal/fetch"
 )
 
@@ -38,7 +39,8 @@ func openCache(c Config) (*cache, error) {
 // directory, as reprosign import does its state.
 func isDownload(f fs.DirEntry) bool {
 	_, err := attest.ParseDigest(f.Name())
-	return f.Type().IsRegular() && (err == nil || strings.HasPrefix(f.Name(), fetch.Unfinished))
+	unfinished := durable.IsPartial(f.Name()) || strings.HasPrefix(f.Name(), ".new-") // the name in earlier versions
+	return f.Type().IsRegular() && (err == nil || unfinished)
 }
 
 // forget removes those of the cache's own entries from a directory that have not changed for long.

@@ -248,7 +248,7 @@ func (b *writer) addArea(ctx context.Context, archive archiveWriter, a area) err
 			return unlessMissing(err)
 		case e.IsDir() && a.omit(name):
 			return fs.SkipDir
-		case e.IsDir(), a.omit(name), strings.HasSuffix(name, durable.Unfinished):
+		case e.IsDir(), a.omit(name), durable.IsPartial(e.Name()):
 			return ctx.Err()
 		case !e.Type().IsRegular():
 			b.Warn("%s is not in the backup, because it is not a regular file", filepath.Join(a.dir, name))

@@ -231,7 +231,7 @@ func storeDraft(file string, d policyedit.Draft) error {
 	if err != nil {
 		return err
 	}
-	return durable.Replace(file, content, public)
+	return durable.Install(file, content, public)
 }
 
 func removeDrafts(p setup.Place) error {

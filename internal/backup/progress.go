@@ -6,7 +6,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"syscall"
 	"time"
 
 	"filippo.io/age"
@@ -31,10 +30,10 @@ const (
 func workFile(p setup.Place, name string) string { return p.Public(filepath.Join(workDir, name)) }
 
 func makeWorkDir(p setup.Place) error {
-	if err := os.MkdirAll(p.Public(""), publicDir); err != nil {
+	if err := durable.InstallDirectory(p.Public(""), publicDir); err != nil {
 		return err
 	}
-	return os.MkdirAll(workFile(p, ""), privateDir)
+	return durable.InstallDirectory(workFile(p, ""), privateDir)
 }
 
 // removeWorkDir deletes the progress last: without it, a ticket could be used again.
@@ -113,7 +112,6 @@ func Prepare(dir string) (string, error) {
 		if ticket, err = age.GenerateX25519Identity(); err != nil {
 			return "", err
 		}
-		defer syscall.Umask(syscall.Umask(umask))
 		if err := errors.Join(makeWorkDir(place), durable.Replace(workFile(place, ticketName), []byte(ticket.String()), private)); err != nil {
 			return "", fmt.Errorf("storing the ticket: %w", err)
 		}

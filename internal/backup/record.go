@@ -38,7 +38,7 @@ func Last(place setup.Place) (r Record, err error) {
 func (r Record) store(data setup.Data) error {
 	text, err := json.Marshal(r)
 	if err == nil {
-		err = durable.Replace(filepath.Join(data.Backup, recordName), append(text, '\n'), public)
+		err = durable.Install(filepath.Join(data.Backup, recordName), append(text, '\n'), public)
 	}
 	if err != nil {
 		return fmt.Errorf("the backup is written, but recording its time failed: %w", err)
@@ -48,7 +48,7 @@ func (r Record) store(data setup.Data) error {
 
 // lockBackups lets one backup or restore of an installation run at a time.
 func lockBackups(data setup.Data) (*durable.Locked, error) {
-	if err := os.MkdirAll(data.Backup, publicDir); err != nil {
+	if err := durable.InstallDirectory(data.Backup, publicDir); err != nil {
 		return nil, err
 	}
 	lock, err := durable.OpenAppend(filepath.Join(data.Backup, "lock"), private)

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"syscall"
 	"time"
 
 	"filippo.io/age"
@@ -18,9 +17,6 @@ import (
 	"github.com/reprosign/reprosign/internal/hsmbackup"
 	"github.com/reprosign/reprosign/internal/setup"
 )
-
-// umask lets modes mean what they say: the processes may run as other users.
-const umask = 0o022
 
 // maxAnswers is the largest size of [setup.AnswersFile], in bytes.
 const maxAnswers = 64 << 10
@@ -70,7 +66,6 @@ func Restore(ctx context.Context, file string, o RestoreOptions) (Restored, erro
 	} else if err != nil || o.DryRun {
 		return r.result, err
 	}
-	defer syscall.Umask(syscall.Umask(umask))
 	lock, err := r.lock()
 	if err != nil {
 		return r.result, err
@@ -266,7 +261,6 @@ func RestoreInPlace(ctx context.Context, o RestoreOptions) (Restored, error) {
 	if err != nil {
 		return Restored{}, err
 	}
-	defer syscall.Umask(syscall.Umask(umask))
 	lock, err := lockBackups(in.Data)
 	if err != nil {
 		return Restored{}, err

@@ -3,11 +3,10 @@ package backup
 import (
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"strings"
-	"syscall"
 
+	"github.com/reprosign/reprosign/internal/durable"
 	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/internal/setup"
 )
@@ -24,14 +23,7 @@ func checkStopped(in setup.Existing, db database) error {
 	return failure.Advise(fmt.Errorf("the installation in %s is running", in.Public("")), "stop it first: %s; nothing was changed", how)
 }
 
-func locked(path string) bool {
-	file, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NOFOLLOW|syscall.O_NONBLOCK, 0)
-	if err != nil {
-		return false
-	}
-	defer file.Close()
-	return errors.Is(syscall.Flock(int(file.Fd()), syscall.LOCK_SH|syscall.LOCK_NB), syscall.EWOULDBLOCK)
-}
+func locked(path string) bool { return errors.Is(durable.CheckUnlocked(path), durable.ErrInUse) }
 
 // inPlaceCommand returns the command for [RestoreInPlace], for a shell.
 func inPlaceCommand(p setup.Place) string {

@@ -19,7 +19,7 @@ import (
 // datedName is the name of a backup in a directory, as a layout of package time.
 const datedName = "reprosign-20060102T150405Z.age"
 
-// dated matches these names, and what an interrupted backup has left.
+// dated matches these names, and what an interrupted backup of an earlier version has left.
 var dated = regexp.MustCompile(`^reprosign-\d{8}T\d{6}Z\.age(\.new)?$`)
 
 // ageMagic begins every file that age has encrypted.
@@ -65,15 +65,9 @@ func encrypted(file string) bool {
 
 // write stores what fill writes, completely or not at all, and returns its size in bytes.
 func (t target) write(fill func(io.Writer) error) (int64, error) {
-	r, w := io.Pipe()
-	filled := make(chan struct{})
-	go func() {
-		defer close(filled)
-		w.CloseWithError(fill(w))
-	}()
-	err := durable.Copy(t.file, r, private)
-	_ = r.CloseWithError(err) // ends fill if the disk is full
-	if <-filled; err != nil {
+	_ = durable.RemovePartial(filepath.Dir(t.file)) // in a shared directory they may be another user's
+	err := durable.File{Path: t.file, Mode: private, Fill: func(f *os.File) error { return fill(f) }}.Write()
+	if err != nil {
 		return 0, err
 	}
 	info, err := os.Stat(t.file)
@@ -94,7 +88,7 @@ func (t target) prune(keep int) error {
 	for _, e := range slices.Backward(entries) {
 		switch name := e.Name(); {
 		case !dated.MatchString(name) || name == filepath.Base(t.file):
-		case keep > 1 && filepath.Ext(name) != durable.Unfinished:
+		case keep > 1 && filepath.Ext(name) == ".age":
 			keep--
 		default:
 			err = errors.Join(err, os.Remove(filepath.Join(dir, name)))

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/reprosign/reprosign/internal/box"
+	"github.com/reprosign/reprosign/internal/durable"
 	"github.com/reprosign/reprosign/internal/setup"
 )
 
@@ -66,7 +67,7 @@ func (e entry) extract(dir string) error {
 	if e.area == deviceArea { // everybody may see when the last one was made
 		dirMode = publicDir
 	}
-	if err := os.MkdirAll(dir, dirMode); err != nil {
+	if err := durable.InstallDirectory(dir, dirMode); err != nil {
 		return err
 	}
 	root, err := box.OpenState(dir)
@@ -74,7 +75,7 @@ func (e entry) extract(dir string) error {
 		return err
 	}
 	defer root.Close()
-	if err := root.MkdirAll(path.Dir(e.path), dirMode); err != nil {
+	if err := durable.InstallDirectoryIn(root, path.Dir(e.path), dirMode); err != nil {
 		return err
 	}
 	file, err := root.OpenFile(e.path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, mode)
@@ -83,7 +84,7 @@ func (e entry) extract(dir string) error {
 	}
 	_, err = io.Copy(file, e.content)
 	// The agent deletes old statements by this time.
-	return errors.Join(err, file.Close(), root.Chtimes(e.path, e.changed, e.changed))
+	return errors.Join(err, file.Chmod(mode), file.Close(), root.Chtimes(e.path, e.changed, e.changed))
 }
 
 // syncFilesystem is much faster than a sync of each file of a spool.

@@ -8,7 +8,6 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"syscall"
 
 	"github.com/reprosign/reprosign/internal/durable"
 )
@@ -20,13 +19,8 @@ const blockName = "blocked.txt"
 // Block makes [CheckBlocked] fail for a coordinator's state directory. The reason is for a person,
 // and says what to do.
 func Block(state, reason string) error {
-	// Root writes here into a directory of the coordinator's user.
-	file, err := os.OpenFile(filepath.Join(state, blockName), os.O_WRONLY|os.O_CREATE|os.O_TRUNC|syscall.O_NOFOLLOW|syscall.O_NONBLOCK, 0o644) //nolint:gosec // G302: the coordinator's user reads it
-	if err == nil {
-		_, err = file.WriteString(reason + "\n")
-		err = errors.Join(err, file.Sync(), file.Close(), durable.SyncDirectory(state))
-	}
-	if err != nil {
+	// Root writes it, and the coordinator's user reads it.
+	if err := durable.Install(filepath.Join(state, blockName), []byte(reason+"\n"), 0o644); err != nil {
 		return fmt.Errorf("blocking the coordinator: %w", err)
 	}
 	return nil

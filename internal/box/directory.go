@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"syscall"
+
+	"github.com/reprosign/reprosign/internal/durable"
 )
 
 const (
@@ -43,7 +45,7 @@ func openDir(ctx context.Context, dir string, as account) (*os.File, error) {
 		return nil, err
 	}
 	// Parents are made passable, since the account may not be ours.
-	if err := os.MkdirAll(filepath.Dir(dir), 0o755); err != nil { //nolint:gosec // G301: the cluster directory itself is 0700
+	if err := durable.InstallDirectory(filepath.Dir(dir), 0o755); err != nil {
 		return nil, fmt.Errorf("creating the parent directories of the cluster: %w", err)
 	}
 	if err := os.Mkdir(dir, 0o700); err != nil && !errors.Is(err, os.ErrExist) {

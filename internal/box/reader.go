@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+
+	"github.com/reprosign/reprosign/internal/durable"
 )
 
 // Reader lets a process of another system user into a private cluster, with one login to one
@@ -59,16 +61,12 @@ func (p *Postgres) access() ([]string, error) {
 // write makes a file that the account can read. The account's directory may hold a link in its
 // place, which root must not follow.
 func (a account) write(path, text string) error {
-	if err := os.Remove(path); err != nil && !errors.Is(err, os.ErrNotExist) {
+	fill := func(f *os.File) error {
+		_, err := f.WriteString(text)
+		if err == nil && a.credential != nil {
+			err = f.Chown(int(a.uid), int(a.gid))
+		}
 		return err
 	}
-	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
-	if err != nil {
-		return err
-	}
-	_, err = f.WriteString(text)
-	if err == nil && a.credential != nil {
-		err = f.Chown(int(a.uid), int(a.gid))
-	}
-	return errors.Join(err, f.Close())
+	return durable.File{Path: path, Fill: fill, Mode: 0o600}.Write()
 }

@@ -8,6 +8,8 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+
+	"github.com/reprosign/reprosign/internal/durable"
 )
 
 const (
@@ -137,27 +139,12 @@ func CheckSecretFlag(flag string, values ...string) error {
 
 // WriteSecretFile writes a new file of mode 0600 and returns when it is on the
 // disk. An existing file is never replaced: it may be the only copy of a key.
-func WriteSecretFile(path string, data []byte) (err error) {
-	const mode = 0o600
-	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, mode)
+func WriteSecretFile(path string, data []byte) error {
+	err := durable.File{Path: path, Data: data, Mode: 0o600, NoReplace: true}.Write()
 	if errors.Is(err, os.ErrExist) {
 		return fmt.Errorf("writing a secret: %s exists already and is not replaced; rename or remove it first if it is not needed", path)
 	}
 	if err != nil {
-		return fmt.Errorf("writing a secret: %w", err)
-	}
-	_, err = f.Write(data)
-	if err == nil {
-		err = f.Sync()
-	}
-	if err = errors.Join(err, f.Close()); err != nil {
-		return fmt.Errorf("writing a secret: %w", errors.Join(err, os.Remove(path)))
-	}
-	dir, err := os.Open(filepath.Dir(path))
-	if err != nil {
-		return fmt.Errorf("writing a secret: %w", err)
-	}
-	if err := errors.Join(dir.Sync(), dir.Close()); err != nil {
 		return fmt.Errorf("writing a secret: %w", err)
 	}
 	return nil

@@ -1,101 +1,105 @@
-// Package durable reads and writes files that must survive a crash.
+// Package durable writes files that must survive a crash, and locks files.
 //
-// Call [Replace] to write a whole file.
+// Call [Replace] to write a whole file; [File] has the options. After a crash or a failure the file
+// has either the old or the new content. After a success the new content is on the disk.
 //
-// After a crash the file has either the old or the new content. When [Replace] returns
-// without an error, the new content is on disk. For a file that grows, use [OpenAppend],
-// and [ReadLine] to read it after a crash.
+// For a file that grows, use [OpenAppend], and [ReadLine] to read it after a crash. To keep other
+// processes from changing something at the same time, use [Lock].
 package durable
 
 import (
-	"bytes"
 	"errors"
 	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
-	"syscall"
 )
-
-// Unfinished ends the name of a file that is being written beside the one it
-// will replace. A crash may leave it behind; the next Replace takes its place.
-const Unfinished = ".new"
 
 // File is a file that is to be written.
 type File struct {
 	Path string
+	// Root, if not nil, is the directory that Path is relative to, and cannot lead out of.
+	Root *os.Root
+
 	Data []byte
-	Mode os.FileMode
+	// Fill, if not nil, writes the content in place of Data. It may read back what it wrote.
+	Fill func(*os.File) error
+
+	Mode fs.FileMode
+	// IgnoreUmask is for files that processes of other users must read.
+	IgnoreUmask bool
+	// Preserve keeps the mode of an existing file, and its owner and group as far as this user may.
+	// Without Root, a symbolic link stays too, and its target is replaced.
+	Preserve bool
+	// NoReplace makes an existing file an error that wraps [fs.ErrExist].
+	NoReplace bool
 }
 
-// Replace puts data in the place of the file at path, whole or not at all, and
-// returns when it is on the disk. The caller must prevent concurrent calls for one
-// path.
-func Replace(path string, data []byte, mode os.FileMode) error {
-	return ReplaceAll(File{path, data, mode})
+// Write writes the file, whole or not at all, and returns when it is on the disk. Of several
+// concurrent writers, the last one wins.
+func (f File) Write() error { return ReplaceAll(f) }
+
+// Replace is [File.Write] without options. A symbolic link at path is replaced, not followed.
+func Replace(path string, data []byte, mode fs.FileMode) error {
+	return File{Path: path, Data: data, Mode: mode}.Write()
 }
 
-// ReplaceAll is [Replace] for files that belong together. None is replaced before all
+// Install is [Replace] with exactly this mode, whatever the umask is.
+func Install(path string, data []byte, mode fs.FileMode) error {
+	return File{Path: path, Data: data, Mode: mode, IgnoreUmask: true}.Write()
+}
+
+// Copy is [Replace] with what from gives, which may be long.
+func Copy(path string, from io.Reader, mode fs.FileMode) error {
+	fill := func(to *os.File) error {
+		_, err := io.Copy(to, from)
+		return err
+	}
+	return File{Path: path, Fill: fill, Mode: mode}.Write()
+}
+
+// ReplaceAll is [File.Write] for files that belong together. None is replaced before all
 // are on the disk, so that a full disk leaves the old ones. They then take their
 // places in order; only a crash at that moment can part them.
 func ReplaceAll(files ...File) error {
-	for i, f := range files {
-		if err := f.write(); err != nil {
-			for _, begun := range files[:i+1] {
-				_ = os.Remove(begun.Path + Unfinished) // the next time takes its place, if this fails
-			}
-			return err
-		}
-	}
+	var prepared []*Pending
 	for _, f := range files {
-		if err := os.Rename(f.Path+Unfinished, f.Path); err != nil {
+		p, err := f.Prepare()
+		if err != nil {
 			return err
 		}
-		if err := SyncDirectory(filepath.Dir(f.Path)); err != nil {
+		defer p.Close()
+		prepared = append(prepared, p)
+	}
+	for _, p := range prepared {
+		if err := p.Commit(); err != nil {
 			return err
+		}
+		if err := syncDirectory(p.dir, "."); err != nil {
+			return p.named(err)
 		}
 	}
 	return nil
 }
 
-// write puts the new content on the disk, beside the file.
-func (f File) write() error { return fill(f.Path+Unfinished, bytes.NewReader(f.Data), f.Mode) }
-
-func fill(path string, from io.Reader, mode os.FileMode) error {
-	// Another user may have left a link here, or a file that they can read.
-	_ = syscall.Unlink(path) // if something stays, creating the file fails
-	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, mode)
-	if err != nil {
-		return err
-	}
-	_, err = io.Copy(f, from)
-	if err == nil {
-		err = f.Sync()
-	}
-	return errors.Join(err, f.Close())
-}
-
-// Copy is [Replace] with what from gives, which may be long.
-func Copy(path string, from io.Reader, mode os.FileMode) error {
-	if err := fill(path+Unfinished, from, mode); err != nil {
-		return errors.Join(err, os.Remove(path+Unfinished))
-	}
-	if err := os.Rename(path+Unfinished, path); err != nil {
-		return err
-	}
-	return SyncDirectory(filepath.Dir(path))
-}
-
-// ReplaceLink lets the symbolic link at path point to target, in one step: whoever
-// opens it finds the old target or the new one.
+// ReplaceLink lets the symbolic link at path point to target, in one step: whoever opens it
+// finds the old target or the new one. The caller must prevent concurrent calls for one path.
 func ReplaceLink(path, target string) error {
-	if err := os.Remove(path + Unfinished); err != nil && !errors.Is(err, os.ErrNotExist) {
+	dir, name := filepath.Split(path)
+	partial := dir + partialName(name)
+	if err := os.Remove(partial); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	if err := os.Symlink(target, path+Unfinished); err != nil {
+	if err := os.Symlink(target, partial); err != nil {
 		return err
 	}
-	if err := os.Rename(path+Unfinished, path); err != nil {
-		return err
+	if err := os.Rename(partial, path); err != nil {
+		return errors.Join(err, os.Remove(partial))
 	}
 	return SyncDirectory(filepath.Dir(path))
+}
+
+// Put is [Replace] with what fill writes.
+func Put(path string, mode fs.FileMode, fill func(*os.File) error) error {
+	return File{Path: path, Fill: fill, Mode: mode}.Write()
 }

@@ -14,9 +14,7 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/reprosign/reprosign/internal/config"
-	"github.com/reprosign/reprosign/internal/durable"
 	"github.com/reprosign/reprosign/internal/failure"
-	"github.com/reprosign/reprosign/internal/userfile"
 )
 
 const (
@@ -56,7 +54,7 @@ func (m manifest) write(root *os.Root) error {
 	if err != nil {
 		return err
 	}
-	return replace(root, File{manifestFile, append(data, '\n')})
+	return File{manifestFile, append(data, '\n')}.write(root, true)
 }
 
 // update makes a directory hold these files in place of those of the export before. Other files
@@ -87,7 +85,7 @@ func update(dir string, files []File, packages edition, before manifest, force b
 		return err
 	}
 	for _, f := range changed {
-		if err := replace(root, f); err != nil {
+		if err := f.write(root, true); err != nil {
 			return err
 		}
 	}
@@ -97,17 +95,6 @@ func update(dir string, files []File, packages edition, before manifest, force b
 		}
 	}
 	return now.write(root)
-}
-
-// replace writes a file in one step, because a web server may be serving the directory.
-func replace(root *os.Root, f File) error {
-	if err := root.MkdirAll(path.Dir(f.Name), dirMode); err != nil {
-		return fmt.Errorf("creating a directory: %w", err)
-	}
-	if err := userfile.WriteIn(root, f.Name+durable.Unfinished, f.Data, true); err != nil {
-		return err
-	}
-	return root.Rename(f.Name+durable.Unfinished, f.Name)
 }
 
 // remove removes a file, and the directories that are empty without it.

@@ -27,14 +27,18 @@ func Write(dir string, files []File, force bool) error {
 	}
 	defer root.Close()
 	for _, f := range files {
-		if err := root.MkdirAll(path.Dir(f.Name), dirMode); err != nil {
-			return fmt.Errorf("creating a directory: %w", err)
-		}
-		if err := userfile.WriteIn(root, f.Name, f.Data, force); err != nil {
+		if err := f.write(root, force); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+func (f File) write(root *os.Root, force bool) error {
+	if err := root.MkdirAll(path.Dir(f.Name), dirMode); err != nil {
+		return fmt.Errorf("creating a directory: %w", err)
+	}
+	return userfile.WriteIn(root, f.Name, f.Data, force)
 }
 
 // openDirectory creates a directory if it does not exist.

@@ -7,14 +7,11 @@ import (
 	"hash"
 	"io"
 	"os"
-	"path/filepath"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/buildenv"
+	"github.com/reprosign/reprosign/internal/durable"
 )
-
-// Unfinished begins the name of a file that [Store] is writing. A crash may leave one behind.
-const Unfinished = ".new-"
 
 // Store writes r to path, whole or not at all, with mode 0644. Several processes may store the
 // same path at once.
@@ -25,24 +22,16 @@ func Store(path string, r io.Reader) error {
 // StoreChecked is [Store] for a file that gets its name only if check accepts it. check reads
 // from the start of the file.
 func StoreChecked(path string, r io.Reader, check func(*os.File) error) error {
-	f, err := os.CreateTemp(filepath.Dir(path), Unfinished+"*")
-	if err != nil {
-		return err
+	fill := func(f *os.File) error {
+		if _, err := io.Copy(f, r); err != nil {
+			return err
+		}
+		if _, err := f.Seek(0, io.SeekStart); err != nil {
+			return err
+		}
+		return check(f)
 	}
-	defer func() { _ = os.Remove(f.Name()) }() // fails after the rename
-	if _, err = io.Copy(f, r); err == nil {
-		_, err = f.Seek(0, io.SeekStart)
-	}
-	if err == nil {
-		err = check(f)
-	}
-	if err == nil {
-		err = errors.Join(f.Chmod(0o644), f.Sync())
-	}
-	if err := errors.Join(err, f.Close()); err != nil {
-		return err
-	}
-	return os.Rename(f.Name(), path)
+	return durable.File{Path: path, Fill: fill, Mode: 0o644, IgnoreUmask: true}.Write()
 }
 
 // Verified returns a reader of r that ends with [ErrMismatch] in place of [io.EOF] unless r has

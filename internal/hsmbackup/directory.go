@@ -25,11 +25,9 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
-	"syscall"
 	"time"
 
 	"github.com/reprosign/reprosign/internal/durable"
-	"github.com/reprosign/reprosign/internal/retry"
 )
 
 // DefaultKeep is how many backups of each kind stay in a directory.
@@ -41,7 +39,7 @@ const (
 	timeLayout = "20060102T150405Z"
 )
 
-// ownName matches the files of a backup, and what an interrupted one has left.
+// ownName matches the files of a backup, and what an interrupted one of an earlier version has left.
 var ownName = regexp.MustCompile(`^(\d{6,9})-(\d{8}T\d{6}Z)(-change)?(\.bkp|\.json)(\.new)?$`)
 
 // Dir is a directory with the backups of one signer's device. Other files may be in it.
@@ -131,11 +129,12 @@ func (d Dir) Store(ctx context.Context, b Backup, afterChange bool, keep int) (S
 	if err != nil {
 		return Stored{}, err
 	}
-	unlock, err := d.lock(ctx)
+	lock, err := d.lock(ctx)
 	if err != nil {
 		return Stored{}, err
 	}
-	defer unlock()
+	defer lock.Close()
+	_ = durable.RemovePartial(string(d)) // one that root left must not stop the timer's backups
 	before, err := d.list()
 	if err != nil {
 		return Stored{}, err
@@ -150,7 +149,9 @@ func (d Dir) Store(ctx context.Context, b Backup, afterChange bool, keep int) (S
 	}
 	s.File = filepath.Join(string(d), name+extension)
 	// In this order, a backup never lacks its description.
-	err = durable.ReplaceAll(durable.File{Path: descriptionOf(s.File), Data: description, Mode: 0o644}, durable.File{Path: s.File, Data: b.Data, Mode: 0o600})
+	err = durable.ReplaceAll(
+		durable.File{Path: descriptionOf(s.File), Data: description, Mode: 0o644, IgnoreUmask: true},
+		durable.File{Path: s.File, Data: b.Data, Mode: 0o600})
 	if err != nil {
 		return Stored{}, err
 	}
@@ -183,28 +184,19 @@ func prune(before []Stored, afterChange bool, keep int) error {
 
 // lock creates the directory, and waits until nobody else writes in it. The lock is on the
 // directory itself, because root and the timer's user could not share a file.
-func (d Dir) lock(ctx context.Context) (unlock func(), err error) {
-	if err := os.MkdirAll(string(d), 0o755); err != nil { //nolint:gosec // G301: everybody may see the names, for doctor
+func (d Dir) lock(ctx context.Context) (*durable.Locked, error) {
+	if err := durable.InstallDirectory(string(d), 0o755); err != nil { // everybody may see the names, for doctor
 		return nil, err
 	}
 	if err := durable.SyncDirectory(filepath.Dir(string(d))); err != nil {
 		return nil, err
 	}
-	dir, err := os.Open(string(d))
-	if err != nil {
-		return nil, err
-	}
 	// A backup holds the lock only while it writes two small files.
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
-	pauses := retry.Pauses{First: 10 * time.Millisecond, Longest: time.Second}
-	for {
-		err := syscall.Flock(int(dir.Fd()), syscall.LOCK_EX|syscall.LOCK_NB)
-		if err == nil {
-			return func() { _, _ = syscall.Flock(int(dir.Fd()), syscall.LOCK_UN), dir.Close() }, nil
-		}
-		if !errors.Is(err, syscall.EWOULDBLOCK) || pauses.Wait(ctx) != nil {
-			return nil, errors.Join(fmt.Errorf("locking %s, which another backup may be using: %w", d, err), dir.Close())
-		}
+	lock, err := durable.Lock(ctx, string(d), durable.Directory, nil)
+	if err != nil {
+		return nil, fmt.Errorf("locking %s, which another backup may be using: %w", d, err)
 	}
+	return lock, nil
 }

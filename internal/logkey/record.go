@@ -5,7 +5,6 @@ import (
 	"context"
 	_ "embed" // the README
 	"fmt"
-	"os"
 	"path/filepath"
 	"strings"
 	"text/template"
@@ -131,12 +130,12 @@ type file struct {
 // write writes files into the directory of the record, in their order.
 func (s *change) write(files ...file) error {
 	const dirMode, mode = 0o755, 0o644
-	if err := os.MkdirAll(s.Dir, dirMode); err != nil {
+	if err := durable.InstallDirectory(s.Dir, dirMode); err != nil {
 		return fmt.Errorf("creating the directory: %w", err)
 	}
 	list := make([]durable.File, len(files))
 	for i, f := range files {
-		list[i] = durable.File{Path: filepath.Join(s.Dir, f.name), Data: f.data, Mode: mode}
+		list[i] = durable.File{Path: filepath.Join(s.Dir, f.name), Data: f.data, Mode: mode, IgnoreUmask: true}
 	}
 	return durable.ReplaceAll(list...)
 }

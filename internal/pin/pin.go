@@ -17,11 +17,8 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"syscall"
-	"time"
 
 	"github.com/reprosign/reprosign/internal/durable"
-	"github.com/reprosign/reprosign/internal/retry"
 )
 
 // MarkFile is the name of the mark in the directory of a [Guard].
@@ -212,39 +209,21 @@ func (g *Guard) lock(ctx context.Context) (release func(), err error) {
 	if g.directory == "" {
 		return func() { <-g.turn }, nil
 	}
-	unlock, err := lockDirectory(ctx, g.directory)
+	lock, err := lockDirectory(ctx, g.directory)
 	if err != nil {
 		<-g.turn
 		return nil, fmt.Errorf("waiting for the turn to try a PIN: %w", err)
 	}
-	return func() { unlock(); <-g.turn }, nil
+	return func() {
+		_ = lock.Close()
+		<-g.turn
+	}, nil
 }
 
 // lockDirectory locks the directory itself: a lock file that root creates would shut out the service.
-func lockDirectory(ctx context.Context, directory string) (unlock func(), err error) {
+func lockDirectory(ctx context.Context, directory string) (*durable.Locked, error) {
 	if err := os.MkdirAll(directory, 0o700); err != nil {
 		return nil, err
 	}
-	d, err := os.Open(directory)
-	if err != nil {
-		return nil, err
-	}
-	pauses := retry.Pauses{First: 5 * time.Millisecond, Longest: 200 * time.Millisecond}
-	for {
-		err := syscall.Flock(int(d.Fd()), syscall.LOCK_EX|syscall.LOCK_NB)
-		if err == nil {
-			break
-		}
-		if errors.Is(err, syscall.EWOULDBLOCK) {
-			err = pauses.Wait(ctx)
-		}
-		if err != nil {
-			return nil, errors.Join(err, d.Close())
-		}
-	}
-	return func() {
-		// A child that is being started shares the descriptor, so closing alone would keep the lock.
-		_ = syscall.Flock(int(d.Fd()), syscall.LOCK_UN)
-		_ = d.Close()
-	}, nil
+	return durable.Lock(ctx, directory, durable.Directory, nil)
 }

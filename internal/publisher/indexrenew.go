@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -16,6 +15,7 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/durable"
 	"github.com/reprosign/reprosign/internal/indexformat"
+	"github.com/reprosign/reprosign/internal/userfile"
 )
 
 // signersOf returns the fingerprints of the certificates that sign an index under the newest
@@ -185,12 +185,6 @@ func replacing(path string, data []byte) (f durable.File, err error) {
 	if path, err = filepath.Abs(path); err != nil {
 		return f, err
 	}
-	if path, err = filepath.EvalSymlinks(path); err != nil {
-		return f, err
-	}
-	info, err := os.Stat(path)
-	if err != nil {
-		return f, err
-	}
-	return durable.File{Path: path, Data: data, Mode: info.Mode().Perm()}, nil
+	path, err = filepath.EvalSymlinks(path)
+	return durable.File{Path: path, Data: data, Mode: userfile.Mode, Preserve: true}, err
 }

@@ -15,6 +15,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/reprosign/reprosign/internal/durable"
 )
 
 // entries are the descriptions of the packages in a database, by their directories.
@@ -116,12 +118,11 @@ func writeEmpty(w io.Writer, date time.Time) error {
 }
 
 func writeFile(path string, write func(io.Writer) error) error {
-	f, err := os.Create(path)
-	if err != nil {
-		return err
+	fill := func(f *os.File) error {
+		w := bufio.NewWriter(f)
+		return errors.Join(write(w), w.Flush())
 	}
-	w := bufio.NewWriter(f)
-	return errors.Join(write(w), w.Flush(), f.Sync(), f.Close())
+	return durable.File{Path: path, Fill: fill, Mode: fileMode}.Write()
 }
 
 // database is an archive that is being written.

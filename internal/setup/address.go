@@ -65,7 +65,6 @@ func (i Installer) ChangeAddress(ctx context.Context, o AddressOptions) (Moved, 
 	if err := m.checkPorts(ctx); err != nil {
 		return Moved{}, err
 	}
-	defer syscall.Umask(syscall.Umask(umask))
 	if m.System() {
 		err = makeDirectory(Directory{m.dropIns(), publicDir})
 	}

@@ -68,7 +68,7 @@ func (in Installation) Adopt(ctx context.Context, from Place) error {
 	for _, f := range files {
 		data, err := f.Make(ctx)
 		if err == nil {
-			err = durable.Replace(f.Path, data, f.Mode)
+			err = durable.Install(f.Path, data, f.Mode)
 		}
 		if err != nil {
 			return fmt.Errorf("creating %s (%s): %w", f.Path, f.What, err)
@@ -157,7 +157,7 @@ func (in Installation) adoptProcesses(from Place) error {
 	if err != nil {
 		return err
 	}
-	return durable.Replace(file, data, public)
+	return durable.Install(file, data, public)
 }
 
 // initial returns the settings of a part as init writes them.
@@ -192,7 +192,7 @@ func (p part) edit(ctx context.Context, change func(f, initial *settingsFile)) e
 
 // Pin replaces the pinned policy of the installation, and has all its processes read it there.
 func (in Installation) Pin(ctx context.Context, trust []byte) error {
-	if err := durable.Replace(in.PolicyFile(), trust, public); err != nil {
+	if err := durable.Install(in.PolicyFile(), trust, public); err != nil {
 		return err
 	}
 	for _, p := range in.allParts() {
@@ -209,7 +209,7 @@ func (in Installation) Pin(ctx context.Context, trust []byte) error {
 
 // ReplaceLogKey gives the coordinator a log key, in PEM, and leaves it no other.
 func (in Installation) ReplaceLogKey(ctx context.Context, key []byte) error {
-	if err := durable.Replace(in.Private(coordinatorName, "log.pem"), key, private); err != nil {
+	if err := durable.Install(in.Private(coordinatorName, "log.pem"), key, private); err != nil {
 		return err
 	}
 	return in.coordinator().edit(ctx, func(f, initial *settingsFile) {

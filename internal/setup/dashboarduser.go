@@ -74,22 +74,22 @@ func SeparateDashboard() ([]string, error) {
 	if err != nil {
 		return nil, fmt.Errorf("reading the dashboard's settings: %w", err)
 	}
-	files := []durable.File{{Path: readerDropInFile, Data: []byte(readerDropIn), Mode: public}}
+	files := []durable.File{{Path: readerDropInFile, Data: []byte(readerDropIn), Mode: public, IgnoreUmask: true}}
 	switch {
 	case sharedDSN.Match(settings):
-		files = append(files, durable.File{Path: path, Data: sharedDSN.ReplaceAllLiteral(settings, []byte("dsn = '"+readerDSN+"'")), Mode: public})
+		files = append(files, durable.File{Path: path, Data: sharedDSN.ReplaceAllLiteral(settings, []byte("dsn = '"+readerDSN+"'")), Mode: public, IgnoreUmask: true})
 	case !ownDSN.Match(settings):
 		return nil, failure.Advise(fmt.Errorf("the dashboard runs as the coordinator's user, and %s names its database in an unexpected way", path),
 			"replace dsn_file there with dsn = '%s', and run reprosign upgrade again", readerDSN)
 	}
 	// The unit comes last, so that an interrupted run is repeated.
 	unit = sharedComment.ReplaceAllLiteral(sharedUser.ReplaceAll(unit, nil), []byte("# The coordinator's PostgreSQL requires no password."))
-	files = append(files, durable.File{Path: dashboardDropInFile, Data: unit, Mode: public})
+	files = append(files, durable.File{Path: dashboardDropInFile, Data: unit, Mode: public, IgnoreUmask: true})
 	return replacePublic(files)
 }
 
 func replacePublic(files []durable.File) (paths []string, err error) {
-	if err := errors.Join(os.MkdirAll(filepath.Dir(readerDropInFile), publicDir), durable.ReplaceAll(files...)); err != nil {
+	if err := errors.Join(durable.InstallDirectory(filepath.Dir(readerDropInFile), publicDir), durable.ReplaceAll(files...)); err != nil {
 		return nil, failure.Advise(fmt.Errorf("giving the dashboard its own user: %w", err), "run reprosign upgrade again, as root")
 	}
 	for _, f := range files {

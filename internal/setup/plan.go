@@ -97,7 +97,7 @@ func (p Plan) Make(ctx context.Context) ([]File, error) {
 	for i, f := range missing {
 		data, err := f.Make(ctx)
 		if err == nil {
-			err = durable.Replace(f.Path, data, f.Mode)
+			err = durable.Install(f.Path, data, f.Mode)
 		}
 		if err != nil {
 			return missing[:i], fmt.Errorf("creating %s (%s): %w", f.Path, f.What, err)
@@ -108,15 +108,9 @@ func (p Plan) Make(ctx context.Context) ([]File, error) {
 
 // makeDirectory makes a directory with its mode, whatever the umask. One that is there stays as it is.
 func makeDirectory(d Directory) error {
-	if err := os.MkdirAll(filepath.Dir(d.Path), publicDir); err != nil {
-		return fmt.Errorf("creating a directory: %w", err)
-	}
-	err := os.Mkdir(d.Path, d.Mode)
-	if errors.Is(err, fs.ErrExist) {
-		return nil
-	}
+	err := durable.InstallDirectory(filepath.Dir(d.Path), publicDir)
 	if err == nil {
-		err = os.Chmod(d.Path, d.Mode)
+		err = durable.InstallDirectory(d.Path, d.Mode)
 	}
 	if err != nil {
 		return fmt.Errorf("creating a directory: %w", err)

@@ -1,6 +1,7 @@
 package setup
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -9,7 +10,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/reprosign/reprosign/internal/durable"
@@ -61,27 +61,20 @@ func (p Process) lockFile(dir string) string {
 
 // takeLock retries briefly, because [Process.MayRun] holds the lock for a moment.
 func takeLock(file string) (*durable.Locked, error) {
-	const tries, pause = 10, 25 * time.Millisecond
-	ticker := time.NewTicker(pause)
-	defer ticker.Stop()
-	for try := 1; ; try++ {
-		lock, err := durable.OpenAppend(file, private)
-		if try == tries || !errors.Is(err, durable.ErrInUse) {
-			return lock, err
-		}
-		<-ticker.C
+	ctx, cancel := context.WithTimeout(context.Background(), 250*time.Millisecond)
+	defer cancel()
+	lock, err := durable.Lock(ctx, file, private, nil)
+	if errors.Is(err, durable.ErrInUse) {
+		return durable.TryLock(file, private) // its error says nothing of a time-out
 	}
+	return lock, err
 }
 
 // MayRun is false if reprosign run has not started the process of the installation in a directory,
 // and no process of this machine has its settings file as --config. Whatever answers at its
 // address is then something else.
 func (p Process) MayRun(dir string) bool {
-	lock, err := os.Open(p.lockFile(dir))
-	if err == nil {
-		err = errors.Join(syscall.Flock(int(lock.Fd()), syscall.LOCK_SH|syscall.LOCK_NB), lock.Close())
-	}
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err := durable.CheckUnlocked(p.lockFile(dir)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return true // it is locked, or this user cannot tell
 	}
 	settings, err := os.Stat(p.settings())

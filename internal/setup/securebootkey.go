@@ -10,7 +10,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/reprosign/reprosign/internal/failure"
@@ -108,7 +107,6 @@ func (p Place) x509Of(name string) string {
 // holdX509 takes the results of [Installer.resolve]. First the device gets the key, then the
 // certificate is written, then the settings name it.
 func (i Installer) holdX509(ctx context.Context, s *Signer, k SecureBootKey, c signingkey.X509) (signingkey.X509, error) {
-	defer syscall.Umask(syscall.Umask(umask))
 	file := c.File
 	id, c, err := i.askForX509(ctx, s, k, c)
 	if err != nil {

@@ -4,10 +4,8 @@ import (
 	"bytes"
 	"fmt"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
 	"unicode/utf8"
 
 	"github.com/pelletier/go-toml/v2"
@@ -199,30 +197,14 @@ func rewrite(files ...content) (changed []string, err error) {
 		if old, err := os.ReadFile(f.Path); err == nil && bytes.Equal(old, f.Data) {
 			continue
 		}
-		if err := replaceContent(f); err != nil {
+		f.Preserve = true
+		f.IgnoreUmask = true
+		if err := f.Write(); err != nil {
 			return changed, fmt.Errorf("writing %s: %w", f.Path, err)
 		}
 		changed = append(changed, f.Path)
 	}
 	return changed, nil
-}
-
-func replaceContent(f content) error {
-	info, err := os.Stat(f.Path)
-	if err != nil {
-		return durable.Replace(f.Path, f.Data, f.Mode)
-	}
-	path, err := filepath.EvalSymlinks(f.Path)
-	if err != nil {
-		return err
-	}
-	if err := durable.Replace(path, f.Data, info.Mode().Perm()); err != nil {
-		return err
-	}
-	if owner, ok := info.Sys().(*syscall.Stat_t); ok {
-		return os.Chown(path, int(owner.Uid), int(owner.Gid))
-	}
-	return nil
 }
 
 // Rewrite gives a file its content in one step. If it exists, its mode and owner stay, and so does

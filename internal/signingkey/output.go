@@ -8,7 +8,6 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
-	"syscall"
 
 	"github.com/reprosign/reprosign/internal/durable"
 )
@@ -44,17 +43,19 @@ func checkNew(file string) error {
 }
 
 func checkWritable(file string) error {
-	f, err := os.CreateTemp(filepath.Dir(file), ".reprosign-*")
+	f, err := durable.File{Path: file, Mode: private}.Prepare()
 	if err != nil {
 		return fmt.Errorf("%s cannot be written: %w; choose another place", file, errors.Unwrap(err))
 	}
-	return errors.Join(f.Close(), os.Remove(f.Name()))
+	f.Close()
+	return nil
 }
 
 // write writes files with their modes, whatever the umask: the signer may run as another user.
 func write(files ...durable.File) error {
-	const keepsModes = 0o022
-	defer syscall.Umask(syscall.Umask(keepsModes))
+	for i := range files {
+		files[i].IgnoreUmask = true
+	}
 	if err := durable.ReplaceAll(files...); err != nil {
 		return fmt.Errorf("writing %s: %w; fix this and run the command again", files[0].Path, err)
 	}

@@ -4,10 +4,8 @@ package userfile
 
 import (
 	"crypto/sha256"
-	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
@@ -16,9 +14,6 @@ import (
 	"github.com/reprosign/reprosign/internal/config"
 	"github.com/reprosign/reprosign/internal/failure"
 )
-
-// Mode is the mode of the files that commands write. They are public; internal/config writes secrets.
-const Mode = 0o644
 
 // IsPiped reports whether a path is standard input or the end of a pipe that a shell made.
 // Its name says nothing about the file, and it can be read only once.
@@ -57,31 +52,4 @@ func Digest(path string) (attest.Digest, error) {
 		return attest.Digest{}, fmt.Errorf("hashing %s: %w", path, err)
 	}
 	return attest.Digest(h.Sum(nil)), nil
-}
-
-// Write writes a public file. It replaces an existing one only if force is set.
-func Write(name string, data []byte, force bool) error { return write(os.OpenFile, name, data, force) }
-
-// WriteIn is [Write] for a name that must not lead out of a directory.
-func WriteIn(root *os.Root, name string, data []byte, force bool) error {
-	return write(root.OpenFile, name, data, force)
-}
-
-func write(open func(string, int, fs.FileMode) (*os.File, error), name string, data []byte, force bool) error {
-	flags := os.O_WRONLY | os.O_CREATE | os.O_EXCL
-	if force {
-		flags = os.O_WRONLY | os.O_CREATE | os.O_TRUNC
-	}
-	f, err := open(name, flags, Mode)
-	if errors.Is(err, fs.ErrExist) {
-		return failure.Advise(fmt.Errorf("writing %s: it exists already and is not replaced", name), "choose another place, or give --force")
-	}
-	if err != nil {
-		return fmt.Errorf("writing a file: %w", err)
-	}
-	_, err = f.Write(data)
-	if err := errors.Join(err, f.Close()); err != nil {
-		return fmt.Errorf("writing %s: %w", name, err)
-	}
-	return nil
 }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 	"slices"
 
 	"github.com/reprosign/reprosign/attest"
@@ -153,10 +152,6 @@ func unreachable(err error) error {
 
 // replace replaces the file that a path leads to, and keeps its mode.
 func replace(path string, data []byte) error {
-	path, err := filepath.EvalSymlinks(path)
-	if err != nil {
-		return err
-	}
 	info, err := os.Stat(path)
 	if err != nil {
 		return err
@@ -164,7 +159,7 @@ func replace(path string, data []byte) error {
 	if !info.Mode().IsRegular() {
 		return errors.New("it is not a regular file")
 	}
-	return durable.Replace(path, data, info.Mode().Perm())
+	return durable.File{Path: path, Data: data, Mode: info.Mode().Perm(), Preserve: true}.Write()
 }
 
 // endsPolicy reports whether a proof claims to be about the end of a policy.

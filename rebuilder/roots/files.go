@@ -13,6 +13,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/buildenv"
+	"github.com/reprosign/reprosign/internal/durable"
 	"github.com/reprosign/reprosign/internal/fetch"
 )
 
@@ -34,8 +35,6 @@ type kept struct {
 	size  int64
 	until time.Time // zero until an archive has vouched for a list with this file
 }
-
-const partial = ".part-"
 
 // unchecked is the modification time of a file until an archive has vouched for it.
 var unchecked = time.Unix(0, 0)
@@ -103,25 +102,23 @@ func (f *files) pin(l buildenv.List) (unpin func()) {
 
 // store keeps what r holds if it has the wanted size and digest, else nothing.
 func (f *files) store(r io.Reader, want buildenv.File) error {
-	part, err := os.CreateTemp(f.dir, partial)
+	fill := func(to *os.File) error {
+		_, err := io.Copy(to, fetch.Verified(r, want))
+		return err
+	}
+	// Builds' installers read it as other users.
+	part, err := durable.File{Path: f.path(want.SHA256), Fill: fill, Mode: 0o644, IgnoreUmask: true}.Prepare()
 	if err != nil {
 		return err
 	}
-	defer func() { _ = os.Remove(part.Name()) }()
-	_, err = io.Copy(part, fetch.Verified(r, want))
-	if err := errors.Join(err, part.Sync(), part.Close()); err != nil {
-		return err
-	}
-	if err := os.Chmod(part.Name(), 0o644); err != nil { // builds' installers read it as other users
-		return err
-	}
+	defer part.Close()
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	k := cmp.Or(f.known[want.SHA256], &kept{})
 	if err := os.Chtimes(part.Name(), time.Time{}, cmp.Or(k.until, unchecked)); err != nil {
 		return err
 	}
-	if err := os.Rename(part.Name(), f.path(want.SHA256)); err != nil {
+	if err := part.Commit(); err != nil {
 		return err
 	}
 	f.total += want.Size - k.size // it may replace a damaged file

@@ -11,9 +11,9 @@ import (
 	"strings"
 
 	"github.com/go-json-experiment/json"
-	"golang.org/x/sys/unix"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/durable"
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
 
@@ -39,15 +39,12 @@ type mark struct {
 	Shared bool          `json:"shared,omitzero"` // it is a base itself
 }
 
-func lockDirectory(dir string) (*os.File, error) {
-	f, err := os.Open(dir)
-	if err != nil {
-		return nil, err
+func lockDirectory(dir string) (*durable.Locked, error) {
+	lock, err := durable.TryLock(dir, durable.Directory)
+	if errors.Is(err, durable.ErrInUse) {
+		return nil, fmt.Errorf("directory %s is %w", dir, err)
 	}
-	if err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
-		return nil, errors.Join(fmt.Errorf("directory %s is in use by another process: %w", dir, err), f.Close())
-	}
-	return f, nil
+	return lock, err
 }
 
 func (s *Store) rootDir(d attest.Digest) string {

@@ -14,12 +14,12 @@ import (
 	"time"
 
 	"golang.org/x/sync/semaphore"
-	"golang.org/x/sys/unix"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/buildenv"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/archive"
+	"github.com/reprosign/reprosign/internal/durable"
 	"github.com/reprosign/reprosign/internal/fetch"
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
@@ -61,7 +61,7 @@ type Store struct {
 	cfg     Config
 	files   *files
 	metrics *metrics
-	lock    *os.File
+	lock    *durable.Locked
 	boot    string // changes when the machine starts
 
 	mu    sync.Mutex
@@ -151,8 +151,7 @@ func Open(ctx context.Context, cfg Config) (*Store, error) {
 // Close lets another process open the directory. No root may be in use.
 func (s *Store) Close() error {
 	fetch.Client{HTTP: s.cfg.Client}.Close()
-	// A process that is being started shares the descriptor for a moment, and would keep the lock.
-	return errors.Join(unix.Flock(int(s.lock.Fd()), unix.LOCK_UN), s.lock.Close())
+	return s.lock.Close()
 }
 
 // Root returns the root directory for a list, and makes it if need be. What the installation

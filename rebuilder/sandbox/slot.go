@@ -11,21 +11,20 @@ import (
 	"strconv"
 	"strings"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/durable"
 )
 
 // Slot is the place of one build: a directory of the host that no other build shares and, at levels uid and bwrap, a uid
 // that nothing else on the host has. A slot runs one command at a time. It is good for one build and then closed.
 type Slot struct {
 	box    *Sandbox
-	dir    string    // host directory of everything below
-	etc    string    // passwd, group and hosts as the build sees them
-	inUse  *os.File  // dir, locked while the slot lives
-	uid    uint32    // of the build, as the host sees it
-	claim  *uidClaim // of the uid, at levels uid and bwrap
-	marker string    // value of markerName at level none
+	dir    string          // host directory of everything below
+	etc    string          // passwd, group and hosts as the build sees them
+	inUse  *durable.Locked // dir, locked while the slot lives
+	uid    uint32          // of the build, as the host sees it
+	claim  *uidClaim       // of the uid, at levels uid and bwrap
+	marker string          // value of markerName at level none
 }
 
 // Access says who may write in a directory of a slot.
@@ -193,15 +192,12 @@ func removeAbandoned(ctx context.Context, cfg Config) error {
 }
 
 // lockDir fails when another process or slot has locked dir.
-func lockDir(dir string) (*os.File, error) {
-	f, err := os.Open(dir)
+func lockDir(dir string) (*durable.Locked, error) {
+	lock, err := durable.TryLock(dir, durable.Directory)
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("locking %s: %w", dir, err)
 	}
-	if err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
-		return nil, errors.Join(fmt.Errorf("locking %s: %w", dir, err), f.Close())
-	}
-	return f, nil
+	return lock, nil
 }
 
 // removeTree also removes directories that a build made unreadable, as Go does with its module cache. Nothing of the

@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/reprosign/reprosign/internal/durable"
 )
 
 // claimGrace is more than the kernel needs to end the process that holds a dead agent's claim.
@@ -30,7 +32,7 @@ var errTaken = errors.New("uid is in use")
 // process table itself. So each claim also has a process in it: root's, which no build can end, with the uid as its group.
 type uidClaim struct {
 	uid    uint32
-	lock   *os.File
+	lock   *durable.Locked
 	holder *exec.Cmd
 	hold   io.Closer // the holder's input; it ends with that, also when the agent is killed
 }
@@ -42,7 +44,11 @@ func claimUID(lockDir string, uid uint32) (_ *uidClaim, err error) {
 	}
 	c := &uidClaim{uid: uid}
 	name := filepath.Join(lockDir, "build-uid-"+strconv.FormatUint(uint64(uid), 10))
-	if c.lock, err = os.OpenFile(name, os.O_RDWR|os.O_CREATE|unix.O_NOFOLLOW, 0o600); err != nil {
+	c.lock, err = durable.TryLock(name, 0o600)
+	if errors.Is(err, durable.ErrInUse) {
+		return nil, errTaken
+	}
+	if err != nil {
 		return nil, fmt.Errorf("locking a build uid: %w", err)
 	}
 	defer func() {
@@ -50,9 +56,6 @@ func claimUID(lockDir string, uid uint32) (_ *uidClaim, err error) {
 			err = errors.Join(err, c.release())
 		}
 	}()
-	if err := unix.Flock(int(c.lock.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
-		return nil, errTaken
-	}
 	holder := exec.Command("/bin/cat") //nolint:noctx // it lives as long as the claim
 	holder.Env, holder.Dir = []string{}, "/"
 	holder.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: 0, Gid: uid}}
@@ -76,8 +79,7 @@ func (c *uidClaim) release() error {
 		_ = c.hold.Close()
 		_ = c.holder.Wait() // however it ended, it is gone
 	}
-	// A process that is being started shares the descriptor for a moment, and would keep the lock.
-	return errors.Join(unix.Flock(int(c.lock.Fd()), unix.LOCK_UN), c.lock.Close())
+	return c.lock.Close()
 }
 
 // takeUID claims the first uid of the range that nothing on the host uses. Processes that run under one without a claim are

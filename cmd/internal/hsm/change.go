@@ -6,11 +6,9 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"time"
 
 	"github.com/reprosign/reprosign/internal/durable"
 	"github.com/reprosign/reprosign/internal/failure"
-	"github.com/reprosign/reprosign/internal/retry"
 )
 
 // Lock keeps other commands from changing the device or its passphrases until [Device.Close].
@@ -29,22 +27,19 @@ func (d *Device) awaitLock(ctx context.Context, file string) error {
 	if err := os.MkdirAll(filepath.Dir(file), privateDirMode); err != nil {
 		return err
 	}
-	pauses := retry.Pauses{First: 50 * time.Millisecond, Longest: time.Second}
-	for first := true; ; first = false {
-		lock, err := durable.OpenAppend(file, privateMode)
-		if !errors.Is(err, durable.ErrInUse) {
-			if d.lock = lock; err == nil && !first && d.Settings.DeviceReplaced() {
-				return failure.Advise(errors.New("the settings name another device by now"), "run this command again")
-			}
-			return err
-		}
-		if first {
-			d.access.Hint("waiting for another reprosign command that changes the HSM; it has locked %s", file)
-		}
-		if err := pauses.Wait(ctx); err != nil {
-			return err
-		}
+	waited := false
+	lock, err := durable.Lock(ctx, file, privateMode, func() {
+		waited = true
+		d.access.Hint("waiting for another reprosign command that changes the HSM; it has locked %s", file)
+	})
+	if err != nil {
+		return err
 	}
+	d.lock = lock
+	if waited && d.Settings.DeviceReplaced() {
+		return failure.Advise(errors.New("the settings name another device by now"), "run this command again")
+	}
+	return nil
 }
 
 // changing is called before the device is changed. If the command is then interrupted, the next

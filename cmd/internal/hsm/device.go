@@ -155,7 +155,7 @@ func (d *Device) Expected() (string, error) {
 
 // Expect records the id of the device.
 func (d *Device) Expect(id string) error {
-	if err := durable.Replace(d.place.HSMDeviceID(), []byte(id+"\n"), publicMode); err != nil {
+	if err := durable.Install(d.place.HSMDeviceID(), []byte(id+"\n"), publicMode); err != nil {
 		return fmt.Errorf("recording the id of the HSM: %w", err)
 	}
 	return nil

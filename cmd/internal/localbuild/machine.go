@@ -9,10 +9,8 @@ import (
 	"path/filepath"
 	"time"
 
-	"golang.org/x/sys/unix"
-
+	"github.com/reprosign/reprosign/internal/durable"
 	"github.com/reprosign/reprosign/internal/failure"
-	"github.com/reprosign/reprosign/internal/retry"
 	"github.com/reprosign/reprosign/rebuilder/roots"
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
@@ -39,7 +37,7 @@ type machine struct {
 	Options
 
 	dir, scratch string
-	lock         *os.File
+	lock         *durable.Locked
 	box          *sandbox.Sandbox
 	sharedWork   string       // a work directory outside the cache, if one was needed
 	roots        *roots.Store // nil until an environment is needed
@@ -73,24 +71,12 @@ func lockMachine(ctx context.Context, o Options) (_ *machine, err error) {
 	}
 	m.scratch = filepath.Join(m.dir, scratchDir)
 	if err = os.MkdirAll(m.dir, 0o700); err == nil {
-		m.lock, err = os.Open(m.dir)
+		m.lock, err = durable.Lock(ctx, m.dir, durable.Directory, func() { o.Progress.Wait("another reprosign build uses " + m.dir) })
 	}
 	if err != nil {
 		return nil, failure.Advise(fmt.Errorf("opening the cache: %w", err), "give another directory with --cache")
 	}
-	for {
-		err := unix.Flock(int(m.lock.Fd()), unix.LOCK_EX|unix.LOCK_NB)
-		if err == nil {
-			return m, nil
-		}
-		if errors.Is(err, unix.EWOULDBLOCK) {
-			o.Progress.Wait("another reprosign build uses " + m.dir)
-			err = retry.Sleep(ctx, 200*time.Millisecond)
-		}
-		if err != nil {
-			return nil, errors.Join(fmt.Errorf("locking %s: %w", m.dir, err), m.lock.Close())
-		}
-	}
+	return m, nil
 }
 
 func (m *machine) close() error {

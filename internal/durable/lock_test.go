@@ -1,6 +1,7 @@
 package durable_test
 
 import (
+	"context"
 	"errors"
 	"os"
 	"path/filepath"
@@ -8,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/reprosign/reprosign/internal/durable"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 func TestOpenAppendIsForOneAtATimeAndAddsToTheEnd(t *testing.T) {
@@ -57,4 +59,20 @@ func TestAClosedFileIsFreeThoughAChildHasItsDescriptor(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer f.Close()
+}
+
+func TestLockWaitsForTheHolderOrTheContext(t *testing.T) {
+	dir := t.TempDir()
+	for path, mode := range map[string]os.FileMode{dir: durable.Directory, filepath.Join(dir, "lock"): 0o600} {
+		holder := testkit.Must(durable.TryLock(path, mode))
+		if err := durable.CheckUnlocked(path); !errors.Is(err, durable.ErrInUse) {
+			t.Errorf("checking %s: %v", path, err)
+		}
+		ctx, cancel := context.WithCancel(t.Context())
+		if _, err := durable.Lock(ctx, path, mode, cancel); !errors.Is(err, durable.ErrInUse) || !errors.Is(err, context.Canceled) {
+			t.Errorf("giving up on %s: %v", path, err)
+		}
+		next := testkit.Must(durable.Lock(t.Context(), path, mode, func() { holder.Close() }))
+		testkit.Check(t, next.Close(), durable.CheckUnlocked(path))
+	}
 }

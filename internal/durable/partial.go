@@ -1,0 +1,84 @@
+package durable
+
+import (
+	"crypto/rand"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"strings"
+	"syscall"
+)
+
+// A file has such a name until it is complete. No artifact's name begins with a dot.
+const (
+	partialPrefix = ".reprosign-"
+	partialSuffix = ".partial"
+)
+
+// IsPartial reports whether a name in a directory is that of a file that is being written, or that a
+// crash has left unfinished.
+func IsPartial(name string) bool {
+	return strings.HasPrefix(name, partialPrefix) && strings.HasSuffix(name, partialSuffix)
+}
+
+// partialName has a fixed length, because the name may be as long as the file system allows.
+func partialName(name string) string {
+	return fmt.Sprintf("%s%.12x%s", partialPrefix, sha256.Sum256([]byte(name)), partialSuffix)
+}
+
+// createPartial creates and locks the hidden file for a name. It first tries the same hidden name as
+// the last writer, so that crashes do not fill a directory. If that is taken, it uses a random one.
+func createPartial(dir *os.Root, name string, mode fs.FileMode) (*Locked, string, error) {
+	const tries = 5
+	partial := partialName(name)
+	_ = removeAbandoned(dir, partial) // what stays makes the first try fail
+	for range tries {
+		f, err := dir.OpenFile(partial, os.O_RDWR|os.O_CREATE|os.O_EXCL, mode)
+		if err == nil {
+			// Where there are no locks, nobody can take the file for abandoned either.
+			if !errors.Is(acquire(dir, partial, f), ErrInUse) {
+				return &Locked{f}, partial, nil
+			}
+			err = f.Close() // another process took it for abandoned, and removes it
+		}
+		if err != nil && !errors.Is(err, fs.ErrExist) {
+			return nil, "", err
+		}
+		partial = partialName(rand.Text())
+	}
+	return nil, "", ErrInUse
+}
+
+// removeAbandoned removes a hidden file, unless its writer still runs.
+func removeAbandoned(dir *os.Root, partial string) error {
+	if info, err := dir.Lstat(partial); err != nil || !info.Mode().IsRegular() {
+		return err
+	}
+	f, err := openLocked(dir, partial, os.O_RDWR|syscall.O_NONBLOCK, 0)
+	if err != nil {
+		return err
+	}
+	return errors.Join(dir.Remove(partial), f.Close())
+}
+
+// RemovePartial removes the unfinished files that killed processes have left in a directory.
+func RemovePartial(dir string) error {
+	root, err := os.OpenRoot(dir)
+	if err != nil {
+		return err
+	}
+	defer root.Close()
+	entries, err := os.ReadDir(dir)
+	for _, e := range entries {
+		if !IsPartial(e.Name()) {
+			continue
+		}
+		err := removeAbandoned(root, e.Name())
+		if err != nil && !errors.Is(err, ErrInUse) && !errors.Is(err, fs.ErrNotExist) {
+			return fmt.Errorf("removing an unfinished file from %s: %w", dir, err)
+		}
+	}
+	return err
+}

@@ -1,0 +1,149 @@
+package durable
+
+import (
+	"cmp"
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"syscall"
+)
+
+var errNotRegular = errors.New("not a regular file")
+
+// Pending is the new content of a [File]. It is on the disk, under a hidden name.
+type Pending struct {
+	want    File
+	dir     *os.Root
+	name    string // in dir
+	partial string // the hidden name in dir; empty if there is none
+	file    *Locked
+}
+
+// Prepare is the first half of [File.Write]. The caller must close the result.
+func (f File) Prepare() (*Pending, error) {
+	p := &Pending{want: f}
+	if err := p.openDirectory(); err != nil {
+		return nil, p.named(err)
+	}
+	if err := p.create(); err != nil {
+		p.Close()
+		return nil, p.named(err)
+	}
+	if err := p.fill(); err != nil {
+		p.Close()
+		return nil, err
+	}
+	return p, nil
+}
+
+func (p *Pending) openDirectory() (err error) {
+	path := p.want.Path
+	open := os.OpenRoot
+	if p.want.Root != nil {
+		open = p.want.Root.OpenRoot
+	} else if p.want.Preserve {
+		path = Target(path)
+	}
+	dir, name := filepath.Split(path)
+	p.name = cmp.Or(name, ".")
+	p.dir, err = open(cmp.Or(dir, "."))
+	return err
+}
+
+// Target returns the file that a path leads to through symbolic links, or the path if there is none.
+func Target(path string) string {
+	// Only Stat lets the kernel refuse another user's link in a directory like /tmp.
+	if _, err := os.Stat(path); err != nil {
+		return path
+	}
+	target, _ := filepath.EvalSymlinks(path)
+	return cmp.Or(target, path)
+}
+
+// create makes the hidden file, with its final owner and mode.
+func (p *Pending) create() error {
+	old, err := p.dir.Lstat(p.name)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+	case err != nil:
+		return err
+	case p.want.NoReplace:
+		return fs.ErrExist
+	case old.Mode().Type() == fs.ModeSymlink:
+	case !old.Mode().IsRegular():
+		return errNotRegular
+	case p.want.Preserve:
+		// Until it has the old group, the old mode would let the wrong users open it.
+		if p.file, p.partial, err = createPartial(p.dir, p.name, 0o600); err != nil {
+			return err
+		}
+		return copyAccess(p.file.File, old)
+	}
+	p.file, p.partial, err = createPartial(p.dir, p.name, p.want.Mode)
+	if err == nil && p.want.IgnoreUmask {
+		err = setMode(p.file.File, p.want.Mode)
+	}
+	return err
+}
+
+func (p *Pending) fill() (err error) {
+	if p.want.Fill != nil {
+		err = p.want.Fill(p.file.File)
+	} else {
+		_, err = p.file.Write(p.want.Data)
+	}
+	if err == nil {
+		err = p.file.Sync()
+	}
+	if e, ok := errors.AsType[*fs.PathError](err); ok && e.Path == p.Name() {
+		e.Path = p.want.Path
+	}
+	return err
+}
+
+// Name returns the path of the hidden file.
+func (p *Pending) Name() string { return p.file.Name() }
+
+// Commit gives the file its name. A crash can undo this until [SyncDirectory] has returned.
+func (p *Pending) Commit() error {
+	if p.want.NoReplace {
+		if p.dir.Link(p.partial, p.name) == nil {
+			p.removePartial()
+			return nil
+		}
+		// Either the name is taken, or the file system has no links, like FAT.
+		if _, err := p.dir.Lstat(p.name); !errors.Is(err, fs.ErrNotExist) {
+			return p.named(cmp.Or(err, fs.ErrExist))
+		}
+	}
+	if err := p.dir.Rename(p.partial, p.name); err != nil {
+		return p.named(err)
+	}
+	p.partial = ""
+	return nil
+}
+
+// Close discards the content, unless it was committed.
+func (p *Pending) Close() {
+	p.removePartial()
+	if p.file != nil {
+		_ = p.file.Close() // Sync has reported what could fail
+	}
+	_ = p.dir.Close()
+}
+
+func (p *Pending) removePartial() {
+	if p.partial != "" {
+		_ = p.dir.Remove(p.partial) // else the next write does
+		p.partial = ""
+	}
+}
+
+// named returns an error with the path that the caller knows, not with the hidden name.
+func (p *Pending) named(err error) error {
+	if errno, ok := errors.AsType[syscall.Errno](err); ok {
+		err = errno
+	}
+	return &fs.PathError{Op: "write", Path: p.want.Path, Err: err}
+}
