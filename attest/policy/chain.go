@@ -37,7 +37,7 @@ type Version struct {
 type Chain struct {
 	mu       sync.RWMutex
 	versions []*Version
-	signedBy map[[2]attest.Digest]bool // whether the admins of one signed another, for To
+	signedBy map[signing]bool // what To has verified
 }
 
 // Pin starts a chain with a policy that the caller trusts, such as one in a trust file

@@ -23,28 +23,27 @@ func (c *Chain) To(target attest.Digest, also ...attest.Digest) []*attest.Envelo
 	if last < 0 {
 		return nil
 	}
-	// kept[i] is how many policies a chain to policy i needs at least, and
-	// before[i] the last of them but policy i itself.
-	kept, before := make([]int, last+1), make([]int, last+1)
-	first := 0 // the newest policy so far that the admins before it did not sign: no chain leads to it
-	fixed := 0 // the newest policy so far that cannot be left out
+	before := make([]int, last+1) // the policy before each one in the shortest chain to it
+	first := 0                    // the newest policy so far that the admins before it did not sign: no chain leads to it
+	// The terms since the newest policy that cannot be left out.
+	terms := []term{c.termOf(0, 0)}
 	wanted := func(v *Version) bool { return slices.Contains(also, v.Digest) }
 	oldest := slices.IndexFunc(c.versions[:last+1], wanted)
 	unbroken := oldest >= 0 && last-oldest <= maxUnbroken
 	for i := 1; i <= last; i++ {
-		if !c.signedUnder(i-1, i) {
-			first, fixed = i, i
-			continue
+		from, found := c.shortestFrom(terms, c.versions[i])
+		if !found {
+			first = i
 		}
-		before[i] = i - 1
-		for j := i - 1; j >= fixed && c.signedUnder(j, i); j-- {
-			if kept[j] < kept[before[i]] {
-				before[i] = j
-			}
-		}
-		kept[i] = kept[before[i]] + 1
-		if wanted(c.versions[i]) || unbroken && i >= oldest {
-			fixed = i
+		before[i] = from.best
+		own := c.termOf(i, from.steps+1)
+		switch current := &terms[len(terms)-1]; {
+		case !found || wanted(c.versions[i]) || unbroken && i >= oldest:
+			terms = append(terms[:0], own)
+		case own.Threshold != current.Threshold || !slices.Equal(own.fingerprints, current.fingerprints):
+			terms = append(terms, own)
+		case own.steps <= current.steps:
+			*current = own
 		}
 	}
 	chain := []*attest.Envelope{c.versions[last].Envelope}
@@ -55,17 +54,62 @@ func (c *Chain) To(target attest.Digest, also ...attest.Digest) []*attest.Envelo
 	return chain
 }
 
-// signedUnder reports whether the admins of policy j signed policy i. It checks
-// signatures once for each pair. The caller holds the lock.
-func (c *Chain) signedUnder(j, i int) bool {
-	pair := [2]attest.Digest{c.versions[j].Digest, c.versions[i].Digest}
-	signed, known := c.signedBy[pair]
-	if !known {
-		signed = c.versions[j].Admins.signed(c.versions[i].Envelope) == nil
-		if c.signedBy == nil {
-			c.signedBy = map[[2]attest.Digest]bool{}
-		}
-		c.signedBy[pair] = signed
+// term is a run of policies with the same admins. A later policy follows from all of them or from none.
+type term struct {
+	Admins
+
+	fingerprints []attest.Digest // of the admins' keys
+	best         int             // the newest of its policies that need the fewest steps
+	steps        int             // from the start of the chain to best
+}
+
+func (c *Chain) termOf(i, steps int) term {
+	t := term{Admins: c.versions[i].Admins, best: i, steps: steps}
+	for _, key := range t.Keys {
+		t.fingerprints = append(t.fingerprints, key.Fingerprint())
 	}
-	return signed
+	return t
+}
+
+// shortestFrom returns the term from which the chain to v is shortest. It goes back only as far as
+// the admins of each term signed v, because somebody may have pinned any of their policies.
+func (c *Chain) shortestFrom(terms []term, v *Version) (shortest term, found bool) {
+	for _, t := range slices.Backward(terms) {
+		if !c.signedIn(t, v) {
+			break
+		}
+		if !found || t.steps < shortest.steps {
+			shortest = t
+			found = true
+		}
+	}
+	return shortest, found
+}
+
+// signing is a policy's digest and a key's fingerprint.
+type signing struct{ policy, key attest.Digest }
+
+// signedIn reports whether the admins of a term signed v. It verifies signatures only if the known
+// signers of v are too few, so their cost does not grow with the chain. The caller holds the lock.
+func (c *Chain) signedIn(t term, v *Version) bool {
+	if c.signedBy == nil {
+		c.signedBy = map[signing]bool{}
+	}
+	missing := t.Threshold
+	for _, key := range t.fingerprints {
+		if c.signedBy[signing{v.Digest, key}] {
+			missing--
+		}
+	}
+	for i, key := range t.fingerprints {
+		pair := signing{v.Digest, key}
+		if _, known := c.signedBy[pair]; known || missing <= 0 {
+			continue
+		}
+		c.signedBy[pair] = len(v.Envelope.SignedBy(t.Keys[i:i+1])) > 0
+		if c.signedBy[pair] {
+			missing--
+		}
+	}
+	return missing <= 0
 }

@@ -1,6 +1,7 @@
 package export
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -99,11 +100,13 @@ func (p *policies) followExport(dir string) error {
 type savedPolicy struct {
 	file   string
 	serial uint64
+	chain  []*attest.Envelope
 }
 
 // readSaved remembers the policies that the admins' commands saved in directories, and returns the
 // newest one of this installation. That is not followed: it may never have been submitted.
-func (p *policies) readSaved(dirs ...string) (newest savedPolicy) {
+func (p *policies) readSaved(dirs ...string) savedPolicy {
+	var all []savedPolicy
 	for _, dir := range dirs {
 		for _, file := range filesIn(dir, "policy", ".json") {
 			saved, err := verify.ReadTrust(file)
@@ -111,15 +114,19 @@ func (p *policies) readSaved(dirs ...string) (newest savedPolicy) {
 				continue // a draft, or another file
 			}
 			p.seen = append(p.seen, policiesOf(saved)...)
-			if _, err := verify.Follow(p.trust, policiesOf(saved)); err != nil {
-				continue
-			}
-			if head, err := policy.ReadHead(saved.Policy.Payload); err == nil && head.Serial > newest.serial {
-				newest = savedPolicy{file, head.Serial}
+			if head, err := policy.ReadHead(saved.Policy.Payload); err == nil {
+				all = append(all, savedPolicy{file, head.Serial, policiesOf(saved)})
 			}
 		}
 	}
-	return newest
+	// The newest comes first, because each try reads the whole history.
+	slices.SortStableFunc(all, func(a, b savedPolicy) int { return cmp.Compare(b.serial, a.serial) })
+	for _, saved := range all {
+		if _, err := verify.Follow(p.trust, saved.chain); err == nil {
+			return saved
+		}
+	}
+	return savedPolicy{}
 }
 
 // filesIn returns the paths of the files in a directory whose names begin and end as given. A
