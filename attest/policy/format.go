@@ -3,6 +3,7 @@ package policy
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/go-json-experiment/json"
 
@@ -27,6 +28,10 @@ var later = []func(*Policy) bool{
 	func(p *Policy) bool {
 		return p.tiesIndexes() || p.sharesArtifacts() || p.signsAnIndexTwice() || p.Stolen != nil || p.locatesWitnesses() || p.usesGit() ||
 			p.extendsArchives() || p.usesApprovals() || p.usesDerivations()
+	},
+	// 4: suites that release only signed tags.
+	func(p *Policy) bool {
+		return slices.ContainsFunc(p.Suites, func(s Suite) bool { return s.SignedTagsOnly })
 	},
 }
 

@@ -69,7 +69,10 @@ func (p *Policy) Sentences() []string {
 		for j := range s.Tags {
 			say("  %s", s.Tags[j].sentence())
 		}
-		if slices.Contains(s.Backends, attest.GitBackend) && !slices.ContainsFunc(s.Tags, func(r TagRule) bool { return r.Source == "*" }) {
+		if s.SignedTagsOnly {
+			say("  A source without tag keys is not released.")
+		}
+		if slices.Contains(s.Backends, attest.GitBackend) && !s.RequiresSignedTags() {
 			say("  For a source without tag keys, the publisher chooses the commit.")
 		}
 		for j := range s.Indexes {

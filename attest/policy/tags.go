@@ -51,7 +51,7 @@ func (s *Suite) narrowest(name string, covers func(pattern, name string) bool) *
 }
 
 // TagKeys returns the keys of which one must have signed the tag of a source. If there are
-// none, the publisher chooses the commit.
+// none, the publisher chooses the commit, unless the suite has SignedTagsOnly.
 func (s *Suite) TagKeys(source string) []TagKey {
 	if rule := s.TagRule(source); rule != nil {
 		return rule.Keys
@@ -59,10 +59,21 @@ func (s *Suite) TagKeys(source string) []TagKey {
 	return nil
 }
 
+// RequiresSignedTags reports whether each release of the suite needs a signed tag. Otherwise a
+// publisher can release some source without one, and its packages can have any name inside.
+func (s *Suite) RequiresSignedTags() bool {
+	return s.SignedTagsOnly || slices.ContainsFunc(s.Tags, func(r TagRule) bool { return r.Source == "*" })
+}
+
 // admitGit reports why the suite's tag rules or images forbid a request.
 func (s *Suite) admitGit(r *attest.Request) error {
 	from, isGit := r.Recipe.Git()
-	if rule := s.TagRule(r.Source); rule != nil && !isGit {
+	rule := s.TagRule(r.Source)
+	if rule == nil && s.SignedTagsOnly {
+		return fmt.Errorf("suite %q releases only signed Git tags, and has no tag key for source %q; "+
+			"the admins add one with: reprosign policy edit --suite %[1]s --tag-key SOURCE=FILE --key KEY", s.Name, clip(r.Source))
+	}
+	if rule != nil && !isGit {
 		return fmt.Errorf("suite %q releases source %q only from a signed Git tag (tag rule %q), not with back-end %q; submit git+URL@TAG",
 			s.Name, clip(r.Source), rule.Source, clip(r.Recipe.Backend))
 	}
@@ -129,8 +140,8 @@ func (p *Policy) usesGit() bool {
 
 // checkGit checks the members that only the back-end git uses.
 func (s *Suite) checkGit() error {
-	if (s.Tags != nil || s.Images != nil) && !slices.Contains(s.Backends, attest.GitBackend) {
-		return malformed("tags and images require the back-end %s", attest.GitBackend)
+	if (s.SignedTagsOnly || s.Tags != nil || s.Images != nil) && !slices.Contains(s.Backends, attest.GitBackend) {
+		return malformed("signed_tags_only, tags and images require the back-end %s", attest.GitBackend)
 	}
 	if s.Images != nil {
 		if err := checkList("image", s.Images, CheckImage); err != nil {

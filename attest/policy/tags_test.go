@@ -77,6 +77,30 @@ func TestTagRulesAndImagesDecideAdmission(t *testing.T) {
 	}
 }
 
+func TestASuiteOfSignedTagsAdmitsNoSourceWithoutARule(t *testing.T) {
+	t.Parallel()
+	closed := gitPolicy(tagRule("hello", "ann"))
+	closed.Suites[0].SignedTagsOnly = true
+	p := testkit.Must(policy.ParseYAML(testkit.Must(closed.YAML())))
+	p = testkit.Must(policy.Parse(testkit.Must(p.Encode())))
+	if p.Format() != 4 {
+		t.Errorf("format %d, want 4", p.Format())
+	}
+	admit := func(source, backend string) error {
+		return p.Admit(attest.Request{Publisher: "builds", Suite: "stable", Source: source, Architecture: "amd64", Recipe: attest.Recipe{Backend: backend}})
+	}
+	testkit.Check(t, admit("Hello", "git"))
+	for _, backend := range p.Suites[0].Backends {
+		if err := admit("hello-extras", backend); err == nil || !strings.Contains(err.Error(), "--suite stable --tag-key") {
+			t.Errorf("another source with %s: %v", backend, err)
+		}
+	}
+	p.Suites[0].Tags = nil
+	if err := p.Check(); err != nil || admit("hello", "git") == nil {
+		t.Errorf("without its last rule the suite is open or invalid: %v", err)
+	}
+}
+
 func TestATagRuleReservesTheFileNamesOfItsSources(t *testing.T) {
 	t.Parallel()
 	s := policy.Suite{Tags: []policy.TagRule{

@@ -87,6 +87,7 @@ type suiteDocument struct {
 	Archives         []string           `json:"archives,omitzero"`
 	KeepPackages     duration           `json:"keep_packages,omitzero"`
 	Images           []string           `json:"images,omitzero"`
+	SignedTagsOnly   bool               `json:"signed_tags_only,omitzero"`
 	Tags             []tagDocument      `json:"tags,omitzero"`
 }
 
@@ -97,7 +98,8 @@ func (d *suiteDocument) suite() (Suite, error) {
 	suite := Suite{
 		Archives: d.Archives, Backends: d.Backends, Certificates: d.Certificates, Deadline: Seconds(d.Deadline),
 		Images: d.Images, KeepPackages: Seconds(d.KeepPackages), Kinds: d.Kinds, RPMHeaders: d.RPMHeaders, SecureBoot: d.SecureBoot,
-		MaxDissent: d.MaxDissent, MinIsolation: d.MinIsolation, Mode: d.Mode, Name: d.Name, Rebuilders: d.Rebuilders,
+		SignedTagsOnly: d.SignedTagsOnly,
+		MaxDissent:     d.MaxDissent, MinIsolation: d.MinIsolation, Mode: d.Mode, Name: d.Name, Rebuilders: d.Rebuilders,
 		Recipes: d.Recipes, Retries: d.Retries, Settle: Seconds(*d.Settle), Threshold: d.Threshold,
 	}
 	for _, x := range d.Indexes {
@@ -289,6 +291,7 @@ func (p Policy) YAML() ([]byte, error) {
 			Settle: &settle, Deadline: duration(s.Deadline), Retries: s.Retries, MinIsolation: s.MinIsolation,
 			Backends: s.Backends, Recipes: s.Recipes, Kinds: s.Kinds, Certificates: s.Certificates,
 			Archives: s.Archives, KeepPackages: duration(s.KeepPackages), Images: s.Images, RPMHeaders: s.RPMHeaders, SecureBoot: s.SecureBoot,
+			SignedTagsOnly: s.SignedTagsOnly,
 		}
 		if age != 0 {
 			suite.MaxCheckpointAge = &age

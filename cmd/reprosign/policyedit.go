@@ -89,7 +89,7 @@ threshold is given. An admin or approver who is removed leaves all rules, and th
 
 --tag-key adds keys that may sign the Git tags of a source. A key with the same fingerprint is replaced in the whole policy,
 so give a renewed or revoked key again, without SOURCE. Only the narrowest rule for a source counts: a key for hello takes
-hello away from the keys for *.
+hello away from the keys for *. --signed-tags-only on makes a suite refuse all sources that have no tag key.
 
 --snapshots debian adds snapshot.debian.org and buildinfos.debian.net to Debian's archives, with the earlier archive keys
 that this machine has. Published packages are then rebuilt in their recorded environments.

@@ -26,7 +26,8 @@ func (a *app) suiteAddCommand() *cobra.Command {
 gives it a repository index.
 
 With --git the suite releases from Git tags, and signs all kinds of files. --tag-key names the keys that must have signed
-the tags; without it, the publisher chooses the commit. --image allows builds in a container image.
+the tags. The suite then releases no source that lacks a tag key, unless you give --signed-tags-only off. Without --tag-key,
+the publisher chooses the commit. --image allows builds in a container image.
 
 With --git --rpm it signs only rpm packages, and also makes the signatures that rpm and dnf read; reprosign attach inserts
 them. A new key is then of type rsa4096 by default.
@@ -45,7 +46,7 @@ Without --key, it signs with the admin's key that reprosign init or reprosign jo
 				return err
 			}
 			if git.Suite = args[0]; !fromGit && !git.IsZero() {
-				return failure.Usagef("--tag-key and --image require --git")
+				return failure.Usagef("--tag-key, --signed-tags-only and --image require --git")
 			}
 			if rpm && !fromGit {
 				return failure.Usagef("--rpm requires --git; for another suite, run reprosign policy edit --suite NAME --rpm-headers on")
@@ -86,6 +87,7 @@ type gitFlags struct {
 func (g *gitFlags) define(cmd *cobra.Command) {
 	cmd.Flags().StringArrayVar(&g.tagKeys, "tag-key", nil,
 		"[SOURCE=]FILE with public OpenPGP or SSH keys, one of which must have signed the tags of SOURCE: a name, or a prefix and * (default all); may be given several times")
+	cmd.Flags().Func("signed-tags-only", "`on|off`: release no source that lacks a tag key (default on for a new suite with --tag-key)", onOrOff(&g.SignedTagsOnly))
 	cmd.Flags().StringArrayVar(&g.Images, "image", nil, "container image that builds may run in, as REGISTRY/NAME@sha256:DIGEST; may be given several times")
 }
 

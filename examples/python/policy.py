@@ -17,7 +17,7 @@ GRACE = 600  # seconds
 # Patterns of files: * and ?, sets such as [a-z] and [^a-z], and a backslash before a character that stands for itself.
 PATTERN = r"([^\\\[]|\\.|\[(\^|(?!\^))(([^\\\]-]|\\.)(-([^\\\]-]|\\.))?)+\])*"
 PATH = r"(?=.{1,128}$)[0-9A-Za-z][!-.0-\[\]-~]*(/[0-9A-Za-z][!-.0-\[\]-~]*)*"
-FORMAT = 3  # the latest that is read here
+FORMAT = 4  # the latest that is read here
 RECORDED = {"buildinfo", "builtIn", "snapshotKeys"}  # members of an archive that repeat recorded builds
 
 
@@ -112,6 +112,8 @@ class Policy:
 
     def lowest_format(self, v: Object) -> int:
         suites = self.suites.values()
+        if any("signedTagsOnly" in s for s in suites):
+            return 4
         if any({"architecture", "publishedAs", "relations"} & set(x) for s in suites for x in s.get("indexes", [])):
             return 3
         if any(c["use"] == "artifacts" and "shared" in c for s in suites for c in s["certificates"]):
@@ -153,7 +155,7 @@ class Policy:
     def suite(self, s: JSON, fingerprints: dict[str, Object]) -> None:
         shape(s, "suite", [
             "backends", "certificates", "deadline", "kinds", "maxDissent", "minIsolation", "mode", "name", "rebuilders", "retries", "settle", "threshold",
-        ], ["approvals", "archives", "images", "indexes", "keepPackages", "maxCheckpointAge", "recipes", "rpmHeaders", "secureBoot", "tags"])
+        ], ["approvals", "archives", "images", "indexes", "keepPackages", "maxCheckpointAge", "recipes", "rpmHeaders", "secureBoot", "signedTagsOnly", "tags"])
         need(name(s["name"]) not in self.suites, "two suites of one name")
         need(s["mode"] == "enforce", "suite: mode")
         words(s["backends"], "backends", name)

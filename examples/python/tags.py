@@ -13,8 +13,9 @@ SOURCES = r"(?=[!-~]{1,128}$)[^*]*\*?"
 
 
 def check(suite: Object) -> None:
-    """Checks the members images and tags of a suite."""
-    need("git" in suite["backends"] or not {"images", "tags"} & set(suite), "suite: tags and images require the back-end git")
+    """Checks the members images, signedTagsOnly and tags of a suite."""
+    need("git" in suite["backends"] or not {"images", "signedTagsOnly", "tags"} & set(suite), "suite: tags and images require the back-end git")
+    need(suite.get("signedTagsOnly", True) is True, "suite: signedTagsOnly")
     images = [string(image, IMAGE, "image") for image in items(suite.get("images", []), "images", 0, 1024)]
     need(len(set(images)) == len(images), "an image is listed twice")
     patterns = []
@@ -62,6 +63,7 @@ def among(keys: list[Object], others: list[Object]) -> bool:
 
 def admit(suite: Object, request: Object) -> None:
     recipe = request["recipe"]
+    need("signedTagsOnly" not in suite or bool(keys_of(suite, request["source"])), "the suite has no tag key for the source")
     if recipe["backend"] != "git":
         need(not keys_of(suite, request["source"]), "the suite releases the source only from a signed Git tag")
     elif image := recipe["parameters"].get("image"):

@@ -109,7 +109,7 @@ func directions() map[string][2]bool {
 		{false, false}: `Serial Previous Issued Expires SLSAProperties Suites[].KeepPackages Witnesses.Keys[].URL`,
 		{false, true}: `Admins.Threshold Stolen Witnesses.Quorum Rebuilders[].ValidFrom
 			Suites[].Approvals[].Threshold Suites[].Tags Suites[].Threshold Suites[].Settle Suites[].MinIsolation Suites[].Indexes[].Rule
-			Suites[].Indexes[].Relations`,
+			Suites[].Indexes[].Relations Suites[].SignedTagsOnly`,
 		{true, false}: `Insecure Stolen[].Since Admins.Keys Coordinators Signers Witnesses.Keys
 			Archives Archives[].Components Archives[].Keys Archives[].URLs Archives[].With Archives[].BuiltIn Archives[].SnapshotKeys
 			Publishers Publishers[].Quota Publishers[].Sources Publishers[].Suites Rebuilders Rebuilders[].Architectures Rebuilders[].ValidUntil
@@ -259,6 +259,10 @@ func TestTagKeysAreShownByFingerprintAndUserID(t *testing.T) {
 		p.Suites[0].Tags = rules
 		return p
 	}
+	closed := func(p *policy.Policy) *policy.Policy {
+		p.Suites[0].SignedTagsOnly = true
+		return p
+	}
 	all, hello := evidencetest.TagRule("*", "bob"), policy.TagRule{Source: "hello", Keys: []policy.TagKey{{OpenPGP: ann.Binary()}}}
 	const trustPacket = "\xb0\x02\x00\x00" // other bytes, the same key
 	renewed := policy.TagRule{Source: "hello", Keys: []policy.TagKey{{OpenPGP: []byte(string(ann.Binary()) + trustPacket)}}}
@@ -267,6 +271,7 @@ func TestTagKeysAreShownByFingerprintAndUserID(t *testing.T) {
 		first         string
 	}{
 		"the first rule":  {with(), with(hello), "suite word1: tag rule hello is new"},
+		"a new source":    {closed(with()), closed(with(hello)), "! suite word1: tag rule hello is new"},
 		"a narrower rule": {with(all), with(all, hello), "! suite word1: tag rule hello is new"},
 		"a renewed key":   {with(hello), with(renewed), "! suite word1, tag rule hello: key " + ann.Fingerprint() + " changes from"},
 	} {

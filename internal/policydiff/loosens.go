@@ -67,7 +67,7 @@ func (e edit) loosens() bool {
 		return slices.Index(rules, attest.IndexRule(e.after.String())) < slices.Index(rules, attest.IndexRule(e.before.String()))
 	case "Policy.Insecure", "Policy.LinkKey", "Certificate.Shared", "Archive.Snapshots", "Archive.Buildinfo", "Suite.RPMHeaders":
 		return !e.after.IsZero()
-	case "Log.Operator", "Index.PublishedAs", "Index.Architecture", "Index.Relations":
+	case "Log.Operator", "Index.PublishedAs", "Index.Architecture", "Index.Relations", "Suite.SignedTagsOnly":
 		return !e.before.IsZero()
 	case "Policy.Approvers", "Policy.Archives", "Policy.Coordinators", "Policy.Publishers", "Policy.Rebuilders", "Policy.Signers", "Policy.Suites",
 		"Admins.Keys", "Publisher.Suites", "Rebuilder.Architectures",
@@ -81,13 +81,22 @@ func (e edit) loosens() bool {
 		return e.kind == added && e.before.Len() > 0
 	case "Suite.Recipes": // without a list all are allowed
 		return e.kind == added && e.before.Len() > 0 || e.after.Len() == 0
-	case "Suite.Tags": // a new rule is a new condition, unless it takes its sources from a wider one
-		before := normal(names(e.before))
-		return e.kind == removed || e.kind == added && slices.ContainsFunc(without(normal(names(e.after)), before), func(s string) bool { return covered(s, before) })
+	case "Suite.Tags":
+		return e.kind == removed || e.kind == added && e.tagRuleLoosens()
 	case "Publisher.Sources":
 		return e.kind == added && slices.ContainsFunc(names(e.after), func(s string) bool { return !covered(s, names(e.before)) })
 	}
 	return true
+}
+
+// tagRuleLoosens reports whether a new tag rule is more than a new condition: it admits a source to a
+// suite of signed tags, or takes its sources from a wider rule.
+func (e edit) tagRuleLoosens() bool {
+	wasClosed := slices.ContainsFunc(e.earlier.Suites, func(s policy.Suite) bool {
+		return s.SignedTagsOnly && reflect.DeepEqual(s.Tags, e.before.Interface())
+	})
+	before := normal(names(e.before))
+	return wasClosed || slices.ContainsFunc(without(normal(names(e.after)), before), func(s string) bool { return covered(s, before) })
 }
 
 // covered reports whether patterns of source names admit all that another pattern admits.

@@ -15,7 +15,7 @@ import (
 )
 
 // AddGitSuite is [Installer.AddSuite] for a suite that releases from Git tags. git names the
-// suite, and its first tag keys and images.
+// suite, and its first tag keys and images. With tag keys it releases only signed tags, unless git says otherwise.
 func (i Installer) AddGitSuite(ctx context.Context, a Addition, git policyedit.Git, like string) (Added, error) {
 	return i.addGitSuite(ctx, a, git, like, false)
 }
@@ -68,7 +68,14 @@ func (i Installer) addGitSuite(ctx context.Context, a Addition, git policyedit.G
 				return err
 			}
 		}
-		return git.Apply(next)
+		if err := git.Apply(next); err != nil {
+			return err
+		}
+		// With a rule for * the member would change nothing, but older programs could not read the policy.
+		if git.SignedTagsOnly == nil && s.Tags != nil && !s.RequiresSignedTags() {
+			s.SignedTagsOnly = true
+		}
+		return nil
 	}
 	return i.add(ctx, a, it)
 }

@@ -55,8 +55,20 @@ func FromGit(rules ...policy.TagRule) Options {
 	}}
 }
 
+// fromSignedTags is [FromGit] for a suite that releases no other source than [Source].
+func fromSignedTags() Options {
+	o := FromGit(TagRule(Source, "ann"))
+	addRule := o.Change
+	o.Change = func(p *policy.Policy) {
+		addRule(p)
+		p.Suites[0].SignedTagsOnly = true
+	}
+	return o
+}
+
 func soundGit() []Sound {
 	return []Sound{
+		{Name: "from a suite of signed tags", World: fromSignedTags(), Unwitnessed: true},
 		{Name: "from a commit that the publisher chose", World: FromGit(TagRule("other", "ann")), Unwitnessed: true},
 		{Name: "from a signed tag", World: FromGit(TagRule("*", "ann"), TagRule("hello-*", "dan"), TagRule("Hello", "bob", "cem")), Unwitnessed: true},
 	}
@@ -80,6 +92,9 @@ func spoiledGit() []Spoil {
 		{Name: "another back-end for a source with tag keys", World: FromGit(TagRule(Source, "ann")), Step: "request", Why: "signed Git tag", Spoil: request(func(r *attest.Request) {
 			r.Source, r.Recipe.Backend = strings.ToUpper(Source), "command"
 		})},
+		{Name: "a source without tag keys in a suite of signed tags", World: fromSignedTags(), Step: "request", Why: "no tag key", Spoil: request(func(r *attest.Request) {
+			r.Source += "-extras"
+		})},
 		{Name: "the file name of another source", World: FromGit(TagRule("*", "ann"), TagRule(Source, "bob")), Step: "artifacts", Why: "reserved", Spoil: func(_ testing.TB, _ *Release, b *evidence.Bundle) {
 			b.Artifacts[len(b.Artifacts)-1].Name = "other_1.0_amd64.deb"
 		}},
@@ -90,6 +105,7 @@ func gitChanges() []change {
 	tags := func(now ...policy.TagRule) step {
 		return rules(func(_ *policy.Policy, s *policy.Suite) { s.Tags = now })
 	}
+	closed := rules(func(_ *policy.Policy, s *policy.Suite) { s.SignedTagsOnly = true })
 	const unsigned = "may lack a signature"
 	return []change{
 		{name: "one more tag key", world: FromGit(TagRule(Source, "ann")), step: tags(TagRule("*", "ann", "bob"))},
@@ -97,6 +113,7 @@ func gitChanges() []change {
 		{name: "a tag key removed", world: FromGit(TagRule(Source, "ann", "bob")), step: tags(TagRule(Source, "ann")), proof: unsigned},
 		{name: "a narrower rule for the file name", world: FromGit(TagRule("*", "ann")), step: tags(TagRule("*", "ann"), TagRule(Source+"-0*", "bob")), proof: "reserved"},
 		{name: "a file name reserved", world: FromGit(), step: tags(TagRule(Source+"-0*", "ann")), proof: "reserved"},
+		{name: "only signed tags", world: FromGit(TagRule("other", "ann")), step: closed, proof: "no tag key"},
 		{name: "an image removed", world: FromGit(), step: rules(func(_ *policy.Policy, s *policy.Suite) { s.Images = nil }), proof: "image"},
 	}
 }

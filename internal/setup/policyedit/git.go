@@ -61,11 +61,12 @@ type Git struct {
 	RemoveTagRules []string // sources, as the rules name them
 	Images         []string
 	RemoveImages   []string
+	SignedTagsOnly *bool // nil leaves it as it is
 }
 
 // IsZero reports whether nothing is to be changed.
 func (g Git) IsZero() bool {
-	return len(g.TagKeys) == 0 && len(slices.Concat(g.RemoveTagKeys, g.RemoveTagRules, g.Images, g.RemoveImages)) == 0
+	return len(g.TagKeys) == 0 && g.SignedTagsOnly == nil && len(slices.Concat(g.RemoveTagKeys, g.RemoveTagRules, g.Images, g.RemoveImages)) == 0
 }
 
 // Apply is a [Change]. A key replaces each key with its fingerprint in the whole policy, so
@@ -79,6 +80,9 @@ func (g Git) Apply(p *policy.Policy) error {
 	s, err := gitSuite(p, g.Suite)
 	if err != nil {
 		return err
+	}
+	if g.SignedTagsOnly != nil {
+		s.SignedTagsOnly = *g.SignedTagsOnly
 	}
 	for _, step := range []struct {
 		args  []string

@@ -38,11 +38,24 @@ func tagKeyFault(key policy.TagKey, now attest.Time) string {
 	}
 }
 
+// BypassableTagRules returns a warning, and the command that ends it, if a suite has tag rules but
+// also releases sources without one. Otherwise both are empty.
+func BypassableTagRules(s *policy.Suite) (warning, command string) {
+	if s.Tags == nil || s.RequiresSignedTags() {
+		return "", ""
+	}
+	warning = fmt.Sprintf("suite %s also releases sources without tag keys, so a publisher alone can release a package that replaces %s", s.Name, s.Tags[0].Source)
+	return warning, fmt.Sprintf("reprosign policy edit --suite %s --signed-tags-only on", s.Name)
+}
+
 // tagWarnings returns what keeps tag rules from protecting their sources.
 func tagWarnings(p *policy.Policy, now attest.Time) []string {
 	warnings := EndingTagKeys(p, now)
 	for i := range p.Suites {
 		s := &p.Suites[i]
+		if warning, command := BypassableTagRules(s); warning != "" {
+			warnings = append(warnings, warning+"; to prevent this, run "+command)
+		}
 		for j := range p.Suites {
 			other := &p.Suites[j]
 			source, weaker := weakerRule(s, other)

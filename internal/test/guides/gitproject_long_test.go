@@ -18,6 +18,7 @@ func TestLongRealProjectsAreReleasedFromTheirTagsByThreeAgents(t *testing.T) {
 	t.Parallel()
 	one := threeOperators(t)
 	_, printed := one.Guide.Follow(t, "guides/release-from-git.md", func(*harness.Machine, string) {})
+	one.Run(t, "reprosign policy edit --signed-tags-only off --key "+firstAdmin) // for the other projects
 	harness.Expect(t, printed, "hello-1.2-py3-none-any.whl", "hello-1.2-source.tar.gz", "signed, verified", "https://example.org/hello.git")
 	if strings.Contains(printed, "publisher chose") {
 		t.Errorf("the tag is signed by a key of the policy, but:\n%s", printed)
