@@ -24,50 +24,23 @@ const (
 // signApproved has the signer decide about approvals and, when the log shows the decision, sign
 // what they name.
 func (c *Coordinator) signApproved(ctx context.Context) error {
-	return workOff(ctx, &c.approved.jobs, c.store.ClaimApproved, func(j ApprovedJob) {
-		if err := c.approvedJob(ctx, j); err != nil && ctx.Err() == nil {
-			c.metrics.failures.WithLabelValues(string(TopicApproval)).Inc()
-			c.log.WarnContext(ctx, "signing by approval interrupted, retrying when the lease ends", slog.Any("approval", j.Envelope.Digest()), slog.Any("reason", err))
-		}
-	})
+	return workOff(ctx, c.approved, c.store.ClaimApproved, func(j ApprovedJob) { c.runLeased(ctx, c.approved, c.approvedJob(j)) })
 }
 
-// approvedJob does one step for an approval. Only an unavailable store is an error; everything
-// else puts the approval back, or ends it, with a reason.
-func (c *Coordinator) approvedJob(ctx context.Context, j ApprovedJob) error {
-	id := j.Envelope.Digest()
-	log := c.log.With(slog.Any("approval", id))
-	held, release := c.holdLease(ctx, func(ctx context.Context, until time.Time) error {
-		return c.store.RetryApproved(ctx, j, "", until, false)
-	})
-	err := c.approvedStep(held, j)
-	lost := errors.Is(context.Cause(held), ErrFenced)
-	release()
-	if c.approved.givesUp(id, err) {
-		err = bus.Errorf(bus.KindDenied, "the signer did not answer about this approval %d times; check its log for a crash, then run reprosign sign again", silentAttempts)
+func (c *Coordinator) approvedJob(j ApprovedJob) job {
+	return job{
+		id:             j.Envelope.Digest(),
+		attempts:       j.Attempts,
+		mayDecideAgain: j.Decisions < decidedOften,
+		step:           func(ctx context.Context) error { return c.approvedStep(ctx, j) },
+		retry: func(ctx context.Context, reason string, at time.Time, anew bool) error {
+			return c.store.RetryApproved(ctx, j, reason, at, anew)
+		},
+		refuse: func(ctx context.Context, why error) error {
+			c.metrics.approved.WithLabelValues(bus.ApprovedRefused).Inc()
+			return c.store.RefuseApproved(ctx, j, answer(why).Message)
+		},
 	}
-	switch {
-	case err == nil:
-		return nil
-	case lost, errors.Is(err, ErrFenced):
-		log.WarnContext(ctx, "lease of the approval lost to another worker", slog.Any("reason", err))
-		return nil
-	case errors.Is(err, ErrUnavailable) || ctx.Err() != nil:
-		return err
-	}
-	refusal := answer(err)
-	log.WarnContext(ctx, "approval not signed", slog.Any("kind", refusal.Kind), slog.Any("reason", err))
-	anew := refusal.Kind == bus.KindConflict && j.Decisions < decidedOften
-	if !anew && isFinal(refusal.Kind, j.Attempts) {
-		c.metrics.approved.WithLabelValues(bus.ApprovedRefused).Inc()
-		return c.unlessFenced(c.store.RefuseApproved(ctx, j, refusal.Message))
-	}
-	c.metrics.unsigned.WithLabelValues(string(refusal.Kind)).Inc()
-	now, timeErr := c.store.Now(ctx)
-	if timeErr != nil {
-		return timeErr
-	}
-	return c.unlessFenced(c.store.RetryApproved(ctx, j, "not signed yet: "+err.Error(), now.Add(stepPause(j.Attempts)), anew))
 }
 
 func (c *Coordinator) approvedStep(ctx context.Context, j ApprovedJob) error {
@@ -172,13 +145,7 @@ func (c *Coordinator) proveApproved(ctx context.Context, approval *attest.Envelo
 	if d.Approved().SHA512 != a.SHA512 {
 		return p, fmt.Errorf("signer names the decision at log entry %d, which is about other bytes", index)
 	}
-	proof, err := c.prover.Proof(ctx, index, version)
-	switch {
-	case errors.Is(err, ErrNotFound) && version.Digest != c.trust.Newest().Digest: // no such checkpoint may ever come
-		return p, bus.Errorf(bus.KindConflict, "the witnesses or the log key of policy %d were replaced before the decision was cosigned", version.Serial)
-	case errors.Is(err, ErrNotFound):
-		return p, errNotWitnessed(index, version)
-	}
+	proof, err := c.proveDecision(ctx, index, version)
 	return provenApproved{evidence.Logged{Envelope: sealed, Proof: proof}, version}, err
 }
 
@@ -228,20 +195,8 @@ func (c *Coordinator) readSignedApproved(reply bus.SignReply, made attest.Approv
 	if made.LogIndex != p.Proof.Index || made.Signature != attest.SHA256(s.Signature) {
 		return s, fmt.Errorf("signer's statement is not about this signature on the decision at log entry %d", p.Proof.Index)
 	}
-	signers := p.under.SignerKey
-	_, err := attest.OpenApprovedSigned(reply.Made, signers)
-	if err != nil { // the decision may be older than the signer's key
-		signers = c.trust.Newest().SignerKey
-		_, err = attest.OpenApprovedSigned(reply.Made, signers)
-	}
-	if err != nil {
-		return s, err
-	}
-	key, err := signers(made.Signer)
-	if err != nil {
-		return s, err
-	}
-	if s.Entry, err = entry(reply.Made, key); err != nil {
+	var err error
+	if _, s.Entry, err = openSigned(reply.Made, attest.OpenApprovedSigned, p.under, c.trust.Newest()); err != nil {
 		return s, err
 	}
 	certificate, err := certificateOf(s.Certificate, made.Certificate)

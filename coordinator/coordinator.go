@@ -85,7 +85,8 @@ type Coordinator struct {
 	// before its evidence is shown without.
 	unsignedAfter time.Duration
 	retryAfter    time.Duration // the first pause after an attempt that machines failed
-	jobs          jobs
+	decisions     failures      // of requests to decide a release
+	releases      *queue
 	indexes       *queue
 	approved      *queue
 	checks        *semaphore.Weighted // indexes that are to be checked
@@ -113,9 +114,9 @@ func New(c Config) (*Coordinator, error) {
 		metrics: newMetrics(), events: newBroadcast(), grown: newBroadcast(), batch: cmp.Or(c.Batch, ingestBatch),
 		unsignedAfter: cmp.Or(c.UnsignedAfter, UnsignedAfter), dashboard: c.Dashboard,
 		retryAfter: cmp.Or(c.RetryAfter, RetryAfter),
-		jobs:       jobs{room: semaphore.NewWeighted(signAtOnce)},
-		indexes:    newQueue(indexesAtOnce),
-		approved:   newQueue(approvedAtOnce),
+		releases:   newQueue(TopicSign, "release", signAtOnce),
+		indexes:    newQueue(TopicIndex, "index", indexesAtOnce),
+		approved:   newQueue(TopicApproval, "approval", approvedAtOnce),
 		checks:     semaphore.NewWeighted(checksWaiting),
 		checking:   semaphore.NewWeighted(1),
 		reading:    semaphore.NewWeighted(readsAtOnce),
@@ -135,7 +136,7 @@ func (c *Coordinator) Prepare(ctx context.Context) error {
 
 // Run works until ctx ends or a fault that no repetition can mend.
 func (c *Coordinator) Run(ctx context.Context) error {
-	defer c.jobs.running.Wait()
+	defer c.releases.running.Wait()
 	defer c.indexes.running.Wait()
 	defer c.approved.running.Wait()
 	group, ctx := errgroup.WithContext(ctx)

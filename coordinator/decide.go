@@ -13,6 +13,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/reason"
 	"github.com/reprosign/reprosign/internal/retry"
 )
 
@@ -152,7 +153,7 @@ func (c *Coordinator) conclude(ctx context.Context, cases []Undecided, results [
 			err = fromTheFuture(d.Decision.Decided, now)
 		}
 		if err != nil {
-			if err := c.undecideAll(ctx, cases[i:i+1], err); err != nil {
+			if err := c.undecide(ctx, u, err); err != nil {
 				return err
 			}
 			continue
@@ -262,6 +263,19 @@ func leavesOut(u Undecided, version *policy.Version, d attest.Decision) error {
 	return nil
 }
 
+// undecide puts back a case that the signer has answered without a usable decision, or ends it if
+// the signer refuses it for good. Whether a deadline has passed is left to the database's clock.
+func (c *Coordinator) undecide(ctx context.Context, u Undecided, why error) error {
+	refused := isRefusal(why) && !strings.HasPrefix(why.Error(), string(policy.Expired)) && c.signerCanKnow(ctx) == nil
+	if !c.decisions.refusedForGood(u.Release, refused) {
+		return c.undecideAll(ctx, []Undecided{u}, why)
+	}
+	c.log.WarnContext(ctx, "release refused", slog.Any("release", u.Release), slog.Any("reason", why))
+	said := reason.NotSigned + withoutSecrets(why.Error(), u.Artifacts)
+	reopen := u.Terms.Policy != c.trust.Newest().Digest
+	return c.unlessFenced(c.store.Undecide(ctx, u.Release, u.Fence, said, time.Time{}, true, reopen))
+}
+
 // undecideAll puts cases back, with the reason shown to everybody who waits,
 // or ends them when no decision can come any more.
 func (c *Coordinator) undecideAll(ctx context.Context, cases []Undecided, why error) error {
@@ -271,22 +285,22 @@ func (c *Coordinator) undecideAll(ctx context.Context, cases []Undecided, why er
 	}
 	kind := answer(why).Kind
 	pause := refusedPause
-	if kind == bus.KindNotReady || kind == bus.KindUnavailable {
+	if kind == bus.KindNotReady || kind == bus.KindUnavailable || isRefusal(why) {
 		pause = notReadyPause
 	}
 	for _, u := range cases {
 		c.metrics.undecided.WithLabelValues(string(kind)).Inc()
 		c.log.WarnContext(ctx, "release not decided", slog.Any("release", u.Release), slog.Any("kind", kind), slog.Any("reason", why))
 		expire := attest.At(now) > u.Terms.Deadline.Add(policy.Grace)
-		reason := "the vote set is closed, but the signer has not decided"
+		said := "the vote set is closed, but the signer has not decided"
 		if expire {
-			reason = fmt.Sprintf("the deadline of %v passed before the signer decided", u.Terms.Deadline)
+			said = fmt.Sprintf("the deadline of %v passed before the signer decided", u.Terms.Deadline)
 		}
-		reason += ": " + withoutSecrets(attest.CleanReason(why.Error()), u.Artifacts)
+		said += ": " + withoutSecrets(attest.CleanReason(why.Error()), u.Artifacts)
 		if delay := c.prover.Delay(); delay != "" && kind == bus.KindNotReady {
-			reason += "; the log is " + delay
+			said += "; the log is " + delay
 		}
-		if err := c.unlessFenced(c.store.Undecide(ctx, u.Release, u.Fence, reason, now.Add(retry.Jitter(2*pause)), expire, expire)); err != nil {
+		if err := c.unlessFenced(c.store.Undecide(ctx, u.Release, u.Fence, said, now.Add(retry.Jitter(2*pause)), expire, expire)); err != nil {
 			return err
 		}
 	}

@@ -51,6 +51,8 @@ type ExaminerConfig struct {
 		DiskFull() bool
 		// Signing counts the releases whose decisions are logged and that wait for signatures.
 		Signing(ctx context.Context) (int, error)
+		// Unsignable describes at most limit logged releases whose signatures keep failing or were refused.
+		Unsignable(ctx context.Context, limit int) (Stuck, error)
 	}
 	// Directories are those whose disks must not be full, by what is stored there.
 	Directories map[string]string

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -19,7 +20,7 @@ func (e *Examiner) examineWork(ctx context.Context) []health.Finding {
 	p, now := &e.config.Trust.Newest().Policy, attest.At(time.Now())
 	work, err := e.config.Reader.Work(ctx)
 	var counts map[string]map[State]int
-	var stuck Stuck
+	var stuck, unsigned Stuck
 	var signing int
 	if err == nil {
 		counts, err = e.config.Reader.Counts(ctx)
@@ -29,6 +30,9 @@ func (e *Examiner) examineWork(ctx context.Context) []health.Finding {
 	}
 	if err == nil {
 		stuck, err = FindStuck(ctx, e.config.Reader, p, work, now)
+	}
+	if err == nil {
+		unsigned, err = e.config.Store.Unsignable(ctx, stuckListed)
 	}
 	if err != nil {
 		return []health.Finding{{Level: health.Problem, Topic: health.Releases, Text: "releases and rebuilders cannot be read from the database", Detail: err.Error()}}
@@ -46,6 +50,8 @@ func (e *Examiner) examineWork(ctx context.Context) []health.Finding {
 		}
 	}
 	findings = append(findings, waitingReleases(counts, signing))
+	stuck.Releases = slices.Concat(unsigned.Releases, stuck.Releases)
+	stuck.Count += unsigned.Count
 	if stuck.Count > 0 {
 		findings = append(findings, ofStuck(stuck))
 	}

@@ -4,9 +4,7 @@ import (
 	"context"
 	"crypto/sha512"
 	"log/slog"
-	"strings"
 	"testing"
-	"time"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
@@ -24,6 +22,8 @@ func (fullStore) MissingFiles(context.Context, []bus.RepositoryFile) ([]attest.D
 func (fullStore) Policies(context.Context, uint64) ([]*attest.Envelope, error) { return nil, nil }
 
 func (fullStore) UnpublishedPolicy(context.Context) (uint64, error) { return 0, nil }
+
+func (fullStore) UnpublishedWithdrawal(context.Context) (bool, error) { return false, nil }
 
 // slowSigner answers when it is told to.
 type slowSigner struct {
@@ -86,64 +86,5 @@ func TestChecksOfIndexesLeaveRoomAtTheSigner(t *testing.T) {
 		if err := <-results; err != nil {
 			t.Error(err)
 		}
-	}
-}
-
-// leasingStore notes whether a request was refused.
-type leasingStore struct {
-	Store
-
-	refused *string
-}
-
-func (leasingStore) Now(context.Context) (time.Time, error) { return evidencetest.Opened.Time(), nil }
-
-func (leasingStore) UnpublishedPolicy(context.Context) (uint64, error) { return 0, nil }
-
-func (leasingStore) RetryIndex(context.Context, IndexJob, string, time.Time, bool) error { return nil }
-
-func (s leasingStore) RefuseIndex(_ context.Context, _ IndexJob, reason string, _ *bus.IndexVerdict) error {
-	*s.refused = reason
-	return nil
-}
-
-// failingSigner fails with the error that it is given.
-type failingSigner struct {
-	Bus
-
-	err *error
-}
-
-func (s failingSigner) Sign(context.Context, bus.SignRequest) (bus.SignReply, error) {
-	return bus.SignReply{}, *s.err
-}
-
-func TestARequestThatKeepsCrashingTheSignerIsGivenUp(t *testing.T) {
-	t.Parallel()
-	w := evidencetest.New(t, evidencetest.Options{Index: policy.IndexApt})
-	trust, err := policy.Pin(w.Envelope)
-	if err != nil {
-		t.Fatal(err)
-	}
-	var refused string
-	var fault error
-	c, err := New(Config{Store: leasingStore{refused: &refused}, Bus: failingSigner{err: &fault}, Trust: trust, Key: w.Coordinator, Log: slog.New(slog.DiscardHandler)})
-	if err != nil {
-		t.Fatal(err)
-	}
-	request := w.NewIndex().Sign(t).SealedRequest
-	job := IndexJob{Request: request.Digest(), Envelope: request}
-	away, crashed := bus.Errorf(bus.KindUnavailable, "nobody is there"), bus.Unanswered{Err: bus.Errorf(bus.KindUnavailable, "no answer")}
-	for _, fault = range []error{away, away, away, away, away, away, crashed, away, crashed, away, crashed} {
-		if refused != "" {
-			t.Fatalf("given up after %d attempts: %s", job.Attempts, refused)
-		}
-		job.Attempts++
-		if err := c.indexJob(t.Context(), job); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if !strings.Contains(refused, "did not answer about this index 3 times") {
-		t.Errorf("after three crashes: %q", refused)
 	}
 }

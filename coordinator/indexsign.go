@@ -34,68 +34,46 @@ var errNoVerdict = errors.New("signer answered without a verdict on the index")
 // signIndexes has the signer decide about requested indexes and, when the log shows
 // the decision, sign them.
 func (c *Coordinator) signIndexes(ctx context.Context) error {
-	err := workOff(ctx, &c.indexes.jobs, c.store.ClaimIndexes, func(j IndexJob) {
-		if err := c.indexJob(ctx, j); err != nil && ctx.Err() == nil {
-			c.metrics.failures.WithLabelValues(string(TopicIndex)).Inc()
-			c.log.WarnContext(ctx, "signing of an index interrupted, retrying when the lease ends", slog.Any("request", j.Request), slog.Any("reason", err))
-		}
-	})
+	err := workOff(ctx, c.indexes, c.store.ClaimIndexes, func(j IndexJob) { c.runLeased(ctx, c.indexes, c.indexJob(j)) })
 	if err != nil {
 		return err
 	}
 	return c.store.DropFiles(ctx)
 }
 
-// indexJob does one step for an index. Only a store that is away is an error;
-// everything else puts the request back, or ends it, with a reason.
-func (c *Coordinator) indexJob(ctx context.Context, j IndexJob) error {
+func (c *Coordinator) indexJob(j IndexJob) job {
+	return job{
+		id:             j.Request,
+		attempts:       j.Attempts,
+		mayDecideAgain: j.Decision != nil && j.Overtaken < overtakenOften,
+		step:           func(ctx context.Context) error { return c.indexStep(ctx, j) },
+		retry: func(ctx context.Context, reason string, at time.Time, anew bool) error {
+			return c.store.RetryIndex(ctx, j, reason, at, anew)
+		},
+		refuse: func(ctx context.Context, why error) error {
+			if refused, ok := errors.AsType[*refusedIndex](why); ok {
+				return c.store.RefuseIndex(ctx, j, why.Error(), &refused.verdict)
+			}
+			return c.store.RefuseIndex(ctx, j, why.Error(), nil)
+		},
+	}
+}
+
+func (c *Coordinator) indexStep(ctx context.Context, j IndexJob) error {
 	request, err := attest.ParseIndexRequest(j.Envelope.Payload)
 	if err != nil {
 		return err
 	}
-	log := c.log.With(slog.Any("suite", request.Suite), slog.Any("index", request.Index), slog.Any("request", j.Request))
-	held, release := c.holdLease(ctx, func(ctx context.Context, until time.Time) error {
-		return c.store.RetryIndex(ctx, j, "", until, false)
-	})
 	if j.Decision == nil {
-		err = c.decideIndex(held, j, request)
+		err = c.decideIndex(ctx, j, request)
 	} else {
-		err = c.finishIndex(held, j)
+		err = c.finishIndex(ctx, j)
 	}
-	lost := errors.Is(context.Cause(held), ErrFenced)
-	release()
-	if c.indexes.givesUp(j.Request, err) {
-		err = bus.Errorf(bus.KindDenied, "the signer did not answer about this index %d times; check its log for a crash, then request the index again", silentAttempts)
+	if err == nil {
+		c.log.InfoContext(ctx, "index decided or signed",
+			slog.Any("suite", request.Suite), slog.Any("index", request.Index), slog.Any("request", j.Request), slog.Any("signed", j.Decision != nil))
 	}
-	var refused *refusedIndex
-	switch {
-	case err == nil:
-		log.InfoContext(ctx, "index decided or signed", slog.Any("signed", j.Decision != nil))
-		return nil
-	case lost, errors.Is(err, ErrFenced):
-		log.WarnContext(ctx, "lease of the index lost to another worker", slog.Any("reason", err))
-		return nil
-	case errors.Is(err, ErrUnavailable) || ctx.Err() != nil:
-		return err
-	case errors.As(err, &refused):
-		log.WarnContext(ctx, "index refused", slog.Any("reason", err))
-		return c.unlessFenced(c.store.RefuseIndex(ctx, j, err.Error(), &refused.verdict))
-	}
-	kind := answer(err).Kind
-	c.metrics.unsigned.WithLabelValues(string(kind)).Inc()
-	log.WarnContext(ctx, "index not signed", slog.Any("kind", kind), slog.Any("reason", err))
-	anew := kind == bus.KindConflict && j.Decision != nil && j.Overtaken < overtakenOften
-	if !anew && isFinal(kind, j.Attempts) {
-		return c.unlessFenced(c.store.RefuseIndex(ctx, j, err.Error(), nil))
-	}
-	now, timeErr := c.store.Now(ctx)
-	if timeErr != nil {
-		return timeErr
-	}
-	if !anew {
-		now = now.Add(stepPause(j.Attempts))
-	}
-	return c.unlessFenced(c.store.RetryIndex(ctx, j, "not signed yet: "+err.Error(), now, anew))
+	return err
 }
 
 // refusedIndex is the signer's verdict that an index breaks its rule.
@@ -109,6 +87,9 @@ func (r *refusedIndex) Error() string {
 	}
 	return fmt.Sprintf("%d of %d packages may not be listed: %s", r.verdict.Refused, r.verdict.Packages, first)
 }
+
+// Unwrap gives the verdict its kind.
+func (r *refusedIndex) Unwrap() error { return bus.Errorf(bus.KindDenied, "%s", r.Error()) }
 
 // askIndex makes one of the signer's calls about a requested index.
 func (c *Coordinator) askIndex(ctx context.Context, request *attest.Envelope, call func(context.Context, *attest.Envelope) (bus.SignReply, error)) (bus.SignReply, error) {
@@ -170,12 +151,9 @@ func (c *Coordinator) finishIndex(ctx context.Context, j IndexJob) error {
 	if err != nil {
 		return err
 	}
-	proof, err := c.prover.Proof(ctx, j.LogIndex, version)
-	if errors.Is(err, ErrNotFound) && version.Digest != c.trust.Newest().Digest { // no such checkpoint may ever come
-		return bus.Errorf(bus.KindDenied, "the witnesses or the log key of policy %d were replaced before the decision was cosigned; %s", version.Serial, indexformat.LaterDate)
-	}
-	if errors.Is(err, ErrNotFound) {
-		return errNotWitnessed(j.LogIndex, version)
+	proof, err := c.proveDecision(ctx, j.LogIndex, version)
+	if bus.KindOf(err) == bus.KindConflict { // its date is used up, so it cannot be decided again
+		return bus.Errorf(bus.KindDenied, "%v; %s", err, indexformat.LaterDate)
 	}
 	if err != nil {
 		return err
@@ -186,12 +164,12 @@ func (c *Coordinator) finishIndex(ctx context.Context, j IndexJob) error {
 	if err != nil {
 		return err
 	}
-	signed, err := readSignedIndex(bus.IndexSignatures{Signatures: reply.Signatures, Made: reply.Made, Certificate: reply.Certificate}, j, version)
+	signed, err := c.readSignedIndex(bus.IndexSignatures{Signatures: reply.Signatures, Made: reply.Made, Certificate: reply.Certificate}, j, version)
 	if err != nil {
 		return err
 	}
 	if reply.Second != nil {
-		second, err := readSignedIndex(*reply.Second, j, version)
+		second, err := c.readSignedIndex(*reply.Second, j, version)
 		if err != nil {
 			return err
 		}
@@ -239,25 +217,20 @@ func (s *SignedIndex) parts() (*openpgp.Certificate, []evidence.IndexSignature, 
 
 // readSignedIndex checks that the signer's statement is about the decision that was
 // asked about, and names exactly the signatures beside it.
-func readSignedIndex(reply bus.IndexSignatures, j IndexJob, version *policy.Version) (SignedIndex, error) {
-	s, err := attest.OpenIndexSigned(reply.Made, version.SignerKey)
+func (c *Coordinator) readSignedIndex(reply bus.IndexSignatures, j IndexJob, version *policy.Version) (SignedIndex, error) {
+	s, logged, err := openSigned(reply.Made, attest.OpenIndexSigned, version, c.trust.Newest())
 	if err != nil {
 		return SignedIndex{}, err
 	}
 	if s.Decision != j.Decision.Digest() || s.LogIndex != j.LogIndex || len(s.Signatures) != len(reply.Signatures) {
 		return SignedIndex{}, fmt.Errorf("signer's statement is not about the decision on the index at log entry %d", j.LogIndex)
 	}
-	out := SignedIndex{Fingerprint: s.Certificate, Certificate: reply.Certificate, Signatures: reply.Signatures, Envelope: reply.Made}
+	out := SignedIndex{Fingerprint: s.Certificate, Certificate: reply.Certificate, Signatures: reply.Signatures, Envelope: reply.Made, Entry: logged}
 	for i, g := range s.Signatures {
 		if g.Signature != attest.SHA256(reply.Signatures[i]) {
 			return SignedIndex{}, fmt.Errorf("signer's statement names another %s signature of the index", g.Kind)
 		}
 		out.Kinds = append(out.Kinds, g.Kind)
 	}
-	key, err := version.SignerKey(s.Signer)
-	if err != nil {
-		return SignedIndex{}, err
-	}
-	out.Entry, err = entry(reply.Made, key)
-	return out, err
+	return out, nil
 }

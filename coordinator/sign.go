@@ -7,10 +7,7 @@ import (
 	"log/slog"
 	"maps"
 	"slices"
-	"sync"
 	"time"
-
-	"golang.org/x/sync/semaphore"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence"
@@ -19,155 +16,55 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/translog"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/retry"
+	"github.com/reprosign/reprosign/internal/reason"
 )
 
 // Bounds of the signing jobs.
 const (
 	// signAtOnce is as many requests as a signer handles at one time.
 	signAtOnce = 4
-	// signLease is how long a crash of the coordinator delays a signature;
-	// whoever works on a job extends its lease well before it ends.
-	signLease = 30 * time.Second
 	// signPatience and perSignature bound the wait for the signer: one that
 	// died with the request in hand must not hold the job for long. The slowest
 	// device makes an RSA signature in well under perSignature.
 	signPatience = 20 * time.Second
 	perSignature = time.Second
-
-	firstRetry    = time.Second
-	longestRetry  = 30 * time.Second
-	refusedRetry  = time.Minute
-	retryDoubling = 5 // doublings until longestRetry
 )
-
-// jobs bounds the signing jobs in hand, and waits for them at the end.
-type jobs struct {
-	room    *semaphore.Weighted
-	running sync.WaitGroup
-}
-
-// take waits for room for one job and takes all that there is.
-func (j *jobs) take(ctx context.Context) (n int, err error) {
-	if err := j.room.Acquire(ctx, 1); err != nil {
-		return 0, err
-	}
-	for n = 1; j.room.TryAcquire(1); n++ {
-	}
-	return n, nil
-}
-
-// workOff leases jobs while there is room, and starts each, until none is due. A slow job holds
-// up nobody else: when one is done, the next is claimed.
-func workOff[J any](ctx context.Context, in *jobs, claim func(ctx context.Context, limit int, lease time.Duration) ([]J, error), do func(J)) error {
-	for {
-		room, err := in.take(ctx)
-		if err != nil {
-			return err
-		}
-		claimed, err := claim(ctx, room, signLease)
-		in.room.Release(int64(room - len(claimed)))
-		if err != nil || len(claimed) == 0 {
-			return err
-		}
-		for _, j := range claimed {
-			in.running.Go(func() {
-				defer in.room.Release(1)
-				do(j)
-			})
-		}
-	}
-}
 
 // sign has the signer make the signatures of logged decisions.
 func (c *Coordinator) sign(ctx context.Context) error {
-	return workOff(ctx, &c.jobs, c.store.ClaimJobs, func(j Job) {
-		if err := c.signJob(ctx, j); err != nil && ctx.Err() == nil {
-			c.metrics.failures.WithLabelValues(string(TopicSign)).Inc()
-			c.log.WarnContext(ctx, "signing interrupted, retrying when the lease ends", slog.Any("release", j.Release), slog.Any("reason", err))
-		}
-	})
+	return workOff(ctx, c.releases, c.store.ClaimJobs, func(j Job) { c.runLeased(ctx, c.releases, c.releaseJob(j)) })
 }
 
-// signJob does one job. Only a store that is away is an error; everything else
-// puts the job back with a reason.
-func (c *Coordinator) signJob(ctx context.Context, j Job) error {
-	held, release := c.holdLease(ctx, func(ctx context.Context, until time.Time) error {
-		return c.store.RetryJob(ctx, j, "", until) // the release keeps the reason of the last try
-	})
-	made, err := c.make(held, j)
-	if err == nil {
-		err = c.untilStored(held, func() error { return c.store.FinishJob(held, made) })
+func (c *Coordinator) releaseJob(j Job) job {
+	return job{
+		id:          j.Release,
+		attempts:    j.Attempts,
+		certificate: j.Certificate,
+		step:        func(ctx context.Context) error { return c.signRelease(ctx, j) },
+		retry: func(ctx context.Context, why string, at time.Time, _ bool) error {
+			if why != "" {
+				why = "logged, but " + why
+			}
+			return c.store.RetryJob(ctx, j, why, at)
+		},
+		refuse: func(ctx context.Context, why error) error {
+			return c.store.RefuseJob(ctx, j, reason.NotSigned+why.Error())
+		},
 	}
-	lost := errors.Is(context.Cause(held), ErrFenced)
-	release()
-	switch {
-	case err == nil:
-		c.metrics.signed.Inc()
-		c.log.InfoContext(ctx, "release signed", slog.Any("release", j.Release), slog.Any("certificate", j.Certificate), slog.Any("signatures", len(made.Signatures)))
-		return nil
-	case lost, errors.Is(err, ErrFenced), errors.Is(err, ErrTooLate):
-		c.log.WarnContext(ctx, "signatures not stored", slog.Any("release", j.Release), slog.Any("certificate", j.Certificate), slog.Any("reason", err))
-		return nil
-	case errors.Is(err, ErrUnavailable) || ctx.Err() != nil:
+}
+
+// signRelease gets the signatures of one certificate, and stores them with the evidence.
+func (c *Coordinator) signRelease(ctx context.Context, j Job) error {
+	made, err := c.make(ctx, j)
+	if err != nil {
 		return err
 	}
-	c.metrics.unsigned.WithLabelValues(string(answer(err).Kind)).Inc()
-	c.log.WarnContext(ctx, "release not signed", slog.Any("release", j.Release), slog.Any("certificate", j.Certificate), slog.Any("reason", err))
-	now, timeErr := c.store.Now(ctx)
-	if timeErr != nil {
-		return timeErr
+	if err := c.untilStored(ctx, func() error { return c.store.FinishJob(ctx, made) }); err != nil {
+		return err
 	}
-	pause := min(firstRetry<<min(j.Attempts, retryDoubling), longestRetry)
-	if k := answer(err).Kind; k == bus.KindDenied || k == bus.KindInvalid {
-		pause = refusedRetry
-	}
-	return c.unlessFenced(c.store.RetryJob(ctx, j, "logged, but not signed yet: "+attest.CleanReason(err.Error()), now.Add(retry.Jitter(pause))))
-}
-
-// holdLease extends a lease of [signLease] until it is released. The context it
-// returns ends if the lease is lost, with [ErrFenced] as its cause.
-func (c *Coordinator) holdLease(ctx context.Context, extend func(ctx context.Context, until time.Time) error) (held context.Context, release func()) {
-	held, lose := context.WithCancelCause(ctx)
-	var extending sync.WaitGroup
-	extending.Go(func() {
-		ticker := time.NewTicker(signLease / 3)
-		defer ticker.Stop()
-		for {
-			select {
-			case <-held.Done():
-				return
-			case <-ticker.C:
-			}
-			now, err := c.store.Now(held)
-			if err == nil {
-				err = extend(held, now.Add(signLease))
-			}
-			if errors.Is(err, ErrFenced) {
-				lose(err)
-			}
-		}
-	})
-	return held, func() {
-		lose(nil)
-		extending.Wait()
-	}
-}
-
-// untilStored stores what the signer made. While the database is away it keeps it:
-// asking the signer again would have the device sign a second time.
-func (c *Coordinator) untilStored(ctx context.Context, store func() error) error {
-	pauses := retry.Pauses{First: firstPause, Longest: longPause}
-	for {
-		err := store()
-		if !errors.Is(err, ErrUnavailable) {
-			return err
-		}
-		c.log.WarnContext(ctx, "storing signatures failed, retrying", slog.Any("reason", err))
-		if pauses.Wait(ctx) != nil {
-			return err
-		}
-	}
+	c.metrics.signed.Inc()
+	c.log.InfoContext(ctx, "release signed", slog.Any("release", j.Release), slog.Any("certificate", j.Certificate), slog.Any("signatures", len(made.Signatures)))
+	return nil
 }
 
 // make asks the signer for the missing signatures and builds the evidence.
@@ -203,11 +100,10 @@ func (c *Coordinator) prove(ctx context.Context, envelope *attest.Envelope, inde
 	if err != nil {
 		return p, err
 	}
-	var known bool
-	if p.under, known = c.trust.ByDigest(decision.Policy); !known {
-		return p, bus.Errorf(bus.KindNotReady, "policy of the decision is not loaded yet")
+	if p.under, err = c.decidedUnder(ctx, decision.Policy, decision.PolicySerial); err != nil {
+		return p, err
 	}
-	if p.decision, err = c.prover.Proof(ctx, index, p.under); err != nil {
+	if p.decision, err = c.proveDecision(ctx, index, p.under); err != nil {
 		return p, err
 	}
 	p.opening, err = c.prover.Proof(ctx, opening, p.under)
@@ -232,11 +128,12 @@ func (c *Coordinator) ask(ctx context.Context, made *Made, parts *Parts, p prove
 		Claim: parts.Claim.Beside(j.Artifacts), Votes: parts.Votes, Certificate: j.Certificate, Only: j.Missing,
 		Proof: shown(p.decision), OpeningProof: shown(p.opening),
 	}
-	reply, err := c.askSignatures(ctx, req)
+	patience := min(signPatience+time.Duration(len(req.Only))*perSignature, bus.MaxSignerTime)
+	reply, err := c.askSigner(ctx, "the release", patience, func(ctx context.Context) (bus.SignReply, error) { return c.bus.Sign(ctx, req) })
 	if err != nil {
 		return err
 	}
-	statement, err := attest.OpenSignaturesMade(reply.Made, p.under.SignerKey)
+	statement, logged, err := openSigned(reply.Made, attest.OpenSignaturesMade, p.under, c.trust.Newest())
 	if err != nil {
 		return err
 	}
@@ -249,14 +146,6 @@ func (c *Coordinator) ask(ctx context.Context, made *Made, parts *Parts, p prove
 			return fmt.Errorf("signer's statement names another signature of %s", j.Missing[i])
 		}
 		made.Signatures[s.Artifact] = reply.Signatures[i]
-	}
-	key, err := p.under.SignerKey(statement.Signer)
-	if err != nil {
-		return err
-	}
-	logged, err := entry(reply.Made, key)
-	if err != nil {
-		return err
 	}
 	made.Envelope, made.Entry, made.Certificate = reply.Made, &logged, reply.Certificate
 	made.Links, err = linksOf(j, p.under.LinkKey, reply.Links)
@@ -275,19 +164,6 @@ func linksOf(j Job, key attest.VerifierKey, signatures [][]byte) (map[attest.Dig
 		}
 	}
 	return links, nil
-}
-
-func (c *Coordinator) askSignatures(ctx context.Context, req bus.SignRequest) (bus.SignReply, error) {
-	ctx, cancel := context.WithTimeout(ctx, min(signPatience+time.Duration(len(req.Only))*perSignature, bus.MaxSignerTime))
-	defer cancel()
-	reply, err := c.bus.Sign(ctx, req)
-	if refusal, ok := errors.AsType[*bus.Error](err); ok && bus.Answered(err) {
-		return reply, refusal // it becomes the release's reason, which needs no subject of the bus
-	}
-	if err != nil {
-		return reply, fmt.Errorf("asking the signer: %w", err)
-	}
-	return reply, nil
 }
 
 // bundle builds the release's evidence with all signatures known so far.

@@ -153,6 +153,12 @@ type Store interface {
 	// RetryJob moves the end of a lease, and notes why there are no signatures yet,
 	// unless reason is empty.
 	RetryJob(ctx context.Context, j Job, reason string, again time.Time) error
+	// RefuseJob ends a logged release that will not be signed. If its policy has been superseded,
+	// its request gets another attempt. ErrFenced if the lease was lost.
+	RefuseJob(ctx context.Context, j Job, reason string) error
+	// UnpublishedWithdrawal reports whether no published checkpoint covers an admin's withdrawal of
+	// files yet, or the lifting of a withdrawal.
+	UnpublishedWithdrawal(ctx context.Context) (bool, error)
 
 	// Withdraw stores a withdrawal with its log entry. From then on no
 	// decision and no signature of that release can be stored, and no other release

@@ -105,7 +105,7 @@ func (c *Coordinator) openAttempt(ctx context.Context, s Submission, attempt int
 		if err := c.refresh(ctx); err != nil {
 			return attest.Digest{}, 0, err
 		}
-		if err := c.trust.Newest().Admit(s.Request); err != nil {
+		if err := c.stillAdmits(s); err != nil {
 			return attest.Digest{}, 0, bus.Errorf(bus.KindDenied, "%v", err)
 		}
 		return c.openAttempt(ctx, s, attempt)
@@ -184,7 +184,7 @@ func (c *Coordinator) openNext(ctx context.Context) error {
 			return err
 		}
 		for i, s := range submissions {
-			if err := c.trust.Newest().Admit(s.Request); err != nil {
+			if err := c.stillAdmits(s); err != nil {
 				if err := c.store.Abandon(ctx, s.Digest, "the policy now in force does not admit it: "+err.Error()); err != nil {
 					return err
 				}
@@ -195,6 +195,18 @@ func (c *Coordinator) openNext(ctx context.Context) error {
 			}
 		}
 	}
+}
+
+// stillAdmits checks a stored request by the newest policy, in which its publisher may have another key.
+func (c *Coordinator) stillAdmits(s Submission) error {
+	newest := c.trust.Newest()
+	if err := newest.Admit(s.Request); err != nil {
+		return err
+	}
+	if _, err := attest.OpenRequest(s.Envelope, newest.PublisherKey); err != nil {
+		return fmt.Errorf("publisher %s has another key now, and must submit it again", s.Request.Publisher)
+	}
+	return nil
 }
 
 // publishTasks hands openings to the rebuilders. A task may be published

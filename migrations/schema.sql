@@ -508,7 +508,7 @@ CASE state
     WHEN 'logged'::text THEN ((logged_at IS NOT NULL) AND (signed_at IS NULL) AND (ended_at IS NULL))
     WHEN 'signed'::text THEN ((signed_at IS NOT NULL) AND (ended_at IS NULL))
     WHEN 'conflict'::text THEN ((ended_at IS NOT NULL) AND (decided_at IS NULL))
-    WHEN 'expired'::text THEN ((ended_at IS NOT NULL) AND (logged_at IS NULL))
+    WHEN 'expired'::text THEN ((ended_at IS NOT NULL) AND (signed_at IS NULL))
     WHEN 'withdrawn'::text THEN (ended_at IS NOT NULL)
     ELSE false
 END),
@@ -518,12 +518,13 @@ WITH (fillfactor='70');
 ALTER TABLE ONLY reprosign.releases
     ADD CONSTRAINT releases_pkey PRIMARY KEY (id);
 CREATE INDEX releases_due ON reprosign.releases USING btree (due_at) WHERE (due_at IS NOT NULL);
+CREATE INDEX releases_refused ON reprosign.releases USING btree (ended_at) WHERE ((state = 'expired'::text) AND (logged_at IS NOT NULL));
 CREATE INDEX releases_reword ON reprosign.releases USING btree (reword_at) WHERE (reword_at IS NOT NULL);
 CREATE INDEX releases_unannounced ON reprosign.releases USING btree (id) WHERE (announced_at IS NULL);
 CREATE INDEX releases_undecided ON reprosign.releases USING btree (claimable_at) WHERE (claimable_at IS NOT NULL);
 CREATE TRIGGER closed_stays BEFORE UPDATE OF id, fence, closed_at, agreed_set ON reprosign.releases FOR EACH ROW WHEN ((((new.id)::bytea <> (old.id)::bytea) OR (new.fence < old.fence) OR ((old.closed_at IS NOT NULL) AND (new.closed_at IS DISTINCT FROM old.closed_at)) OR ((old.agreed_set IS NOT NULL) AND ((new.agreed_set)::bytea IS DISTINCT FROM (old.agreed_set)::bytea)))) EXECUTE FUNCTION reprosign.closed_release_stays();
 CREATE TRIGGER moved AFTER UPDATE ON reprosign.releases REFERENCING OLD TABLE AS before NEW TABLE AS after FOR EACH STATEMENT EXECUTE FUNCTION reprosign.releases_moved();
-CREATE TRIGGER moves_forward BEFORE UPDATE OF state ON reprosign.releases FOR EACH ROW WHEN (((new.state <> old.state) AND ((((((((((((((((((old.state <> 'building'::text) OR (new.state <> 'agreed'::text)) AND ((old.state <> 'building'::text) OR (new.state <> 'held'::text))) AND ((old.state <> 'building'::text) OR (new.state <> 'conflict'::text))) AND ((old.state <> 'building'::text) OR (new.state <> 'expired'::text))) AND ((old.state <> 'building'::text) OR (new.state <> 'withdrawn'::text))) AND ((old.state <> 'held'::text) OR (new.state <> 'building'::text))) AND ((old.state <> 'held'::text) OR (new.state <> 'conflict'::text))) AND ((old.state <> 'held'::text) OR (new.state <> 'expired'::text))) AND ((old.state <> 'held'::text) OR (new.state <> 'withdrawn'::text))) AND ((old.state <> 'agreed'::text) OR (new.state <> 'logged'::text))) AND ((old.state <> 'agreed'::text) OR (new.state <> 'expired'::text))) AND ((old.state <> 'agreed'::text) OR (new.state <> 'withdrawn'::text))) AND ((old.state <> 'logged'::text) OR (new.state <> 'signed'::text))) AND ((old.state <> 'logged'::text) OR (new.state <> 'withdrawn'::text))) AND ((old.state <> 'signed'::text) OR (new.state <> 'withdrawn'::text))) AND ((old.state <> 'conflict'::text) OR (new.state <> 'withdrawn'::text))) AND ((old.state <> 'expired'::text) OR (new.state <> 'withdrawn'::text))))) EXECUTE FUNCTION reprosign.no_way_for_release();
+CREATE TRIGGER moves_forward BEFORE UPDATE OF state ON reprosign.releases FOR EACH ROW WHEN (((new.state <> old.state) AND (((((((((((((((((((old.state <> 'building'::text) OR (new.state <> 'agreed'::text)) AND ((old.state <> 'building'::text) OR (new.state <> 'held'::text))) AND ((old.state <> 'building'::text) OR (new.state <> 'conflict'::text))) AND ((old.state <> 'building'::text) OR (new.state <> 'expired'::text))) AND ((old.state <> 'building'::text) OR (new.state <> 'withdrawn'::text))) AND ((old.state <> 'held'::text) OR (new.state <> 'building'::text))) AND ((old.state <> 'held'::text) OR (new.state <> 'conflict'::text))) AND ((old.state <> 'held'::text) OR (new.state <> 'expired'::text))) AND ((old.state <> 'held'::text) OR (new.state <> 'withdrawn'::text))) AND ((old.state <> 'agreed'::text) OR (new.state <> 'logged'::text))) AND ((old.state <> 'agreed'::text) OR (new.state <> 'expired'::text))) AND ((old.state <> 'agreed'::text) OR (new.state <> 'withdrawn'::text))) AND ((old.state <> 'logged'::text) OR (new.state <> 'signed'::text))) AND ((old.state <> 'logged'::text) OR (new.state <> 'expired'::text))) AND ((old.state <> 'logged'::text) OR (new.state <> 'withdrawn'::text))) AND ((old.state <> 'signed'::text) OR (new.state <> 'withdrawn'::text))) AND ((old.state <> 'conflict'::text) OR (new.state <> 'withdrawn'::text))) AND ((old.state <> 'expired'::text) OR (new.state <> 'withdrawn'::text))))) EXECUTE FUNCTION reprosign.no_way_for_release();
 CREATE TRIGGER opened AFTER INSERT ON reprosign.releases FOR EACH ROW EXECUTE FUNCTION reprosign.release_event();
 CREATE CONSTRAINT TRIGGER progress_is_told AFTER UPDATE OF reason, views ON reprosign.releases DEFERRABLE INITIALLY DEFERRED FOR EACH ROW WHEN (((old.state = new.state) AND ((old.reason <> new.reason) OR (regexp_replace((old.views)::text, 'agrees|differs|equivocated'::text, 'reported'::text, 'g'::text) IS DISTINCT FROM regexp_replace((new.views)::text, 'agrees|differs|equivocated'::text, 'reported'::text, 'g'::text))))) EXECUTE FUNCTION reprosign.progress_is_told();
 CREATE TRIGGER stays BEFORE DELETE OR TRUNCATE ON reprosign.releases FOR EACH STATEMENT EXECUTE FUNCTION reprosign.refuse_change();
@@ -2022,6 +2023,7 @@ CREATE VIEW public_face.releases WITH (security_barrier='true') AS
             WHEN 'logged'::text THEN (NOT (EXISTS ( SELECT
                FROM reprosign.signing_jobs j
               WHERE ((j.release)::bytea = (o.id)::bytea))))
+            WHEN 'expired'::text THEN ((NOT p.wanted) AND (newest.state <> ALL (ARRAY['building'::text, 'held'::text, 'agreed'::text])))
             ELSE e.over
         END AS final,
     concat_ws('; '::text,

@@ -45,12 +45,6 @@ func (w *Writer) ClaimApproved(ctx context.Context, limit int, lease time.Durati
 	return jobs, nil
 }
 
-// lockApproved locks a leased approval. ErrFenced if the lease was lost.
-func lockApproved(ctx context.Context, tx pgx.Tx, approval attest.Digest, fence int64) error {
-	return fenced(tx.QueryRow(ctx, `
-		SELECT FROM approval_progress WHERE approval = $1 AND fence = $2 AND state = 'waiting' FOR NO KEY UPDATE`, approval[:], fence).Scan())
-}
-
 // DecideApproved stores a decision with its log entry. ErrSuperseded if its policy has ended.
 func (w *Writer) DecideApproved(ctx context.Context, j coordinator.ApprovedJob, d coordinator.ApprovedDecision) error {
 	id, decision := j.Envelope.Digest(), d.Envelope.Digest()
@@ -65,7 +59,7 @@ func (w *Writer) DecideApproved(ctx context.Context, j coordinator.ApprovedJob, 
 		if err := lockApprovals(ctx, tx); err != nil {
 			return err
 		}
-		if err := lockApproved(ctx, tx, id, j.Fence); err != nil {
+		if err := approvalLease(j).end(ctx, tx); err != nil {
 			return err
 		}
 		if err := maySign(ctx, tx, d.Decision.Approved(), d.Decision.Decided); err != nil {
@@ -74,10 +68,8 @@ func (w *Writer) DecideApproved(ctx context.Context, j coordinator.ApprovedJob, 
 		if err := logApprovedDecision(ctx, tx, d); err != nil {
 			return err
 		}
-		// The new fence ends the lease: extending it late must not delay the next step.
 		if _, err := tx.Exec(ctx, `
-			UPDATE approval_progress SET decision = $2::bytea, reason = $3, claimable_at = now(), attempts = 0, fence = fence + 1
-			 WHERE approval = $1`, id[:], decision[:], awaitsLog); err != nil {
+			UPDATE approval_progress SET decision = $2::bytea, reason = $3 WHERE approval = $1`, id[:], decision[:], awaitsLog); err != nil {
 			return err
 		}
 		return notify(ctx, tx, coordinator.TopicOutbox, coordinator.TopicApproval)
@@ -108,12 +100,12 @@ func logApprovedDecision(ctx context.Context, tx pgx.Tx, d coordinator.ApprovedD
 func (w *Writer) RetryApproved(ctx context.Context, j coordinator.ApprovedJob, reason string, again time.Time, anew bool) error {
 	id := j.Envelope.Digest()
 	return w.mark(ctx, "ending the lease of approval "+id.Short(), func(tx pgx.Tx) error {
-		if err := lockApproved(ctx, tx, id, j.Fence); err != nil {
+		if err := approvalLease(j).extend(ctx, tx, again); err != nil {
 			return err
 		}
 		if _, err := tx.Exec(ctx, `
-			UPDATE approval_progress SET reason = CASE WHEN $5 THEN reason ELSE $2 END, claimable_at = $3, decision = CASE WHEN NOT $4 THEN decision END
-			 WHERE approval = $1`, id[:], attest.CleanReason(reason), again, anew, reason == ""); err != nil {
+			UPDATE approval_progress SET reason = CASE WHEN $3 THEN reason ELSE $2 END, decision = CASE WHEN NOT $4 THEN decision END
+			 WHERE approval = $1`, id[:], attest.CleanReason(reason), reason == "", anew); err != nil {
 			return err
 		}
 		return notify(ctx, tx, coordinator.TopicApproval) // who waits is told the reason
@@ -129,7 +121,7 @@ func (w *Writer) RefuseApproved(ctx context.Context, j coordinator.ApprovedJob, 
 	}
 	id := j.Envelope.Digest()
 	return w.tx(ctx, "refusing approval "+id.Short(), func(tx pgx.Tx) error {
-		if err := lockApproved(ctx, tx, id, j.Fence); err != nil {
+		if err := approvalLease(j).end(ctx, tx); err != nil {
 			return err
 		}
 		b := &pgx.Batch{}
@@ -137,7 +129,7 @@ func (w *Writer) RefuseApproved(ctx context.Context, j coordinator.ApprovedJob, 
 			UPDATE approval_progress SET state = 'refused', reason = $3, claimable_at = NULL, hash_state = NULL
 			 WHERE approval = $1 AND envelope = $2`, id[:], judged, attest.CleanReason(reason))
 		exec(b, `
-			UPDATE approval_progress SET reason = $3, decision = NULL, attempts = 0, claimable_at = now()
+			UPDATE approval_progress SET reason = $3, decision = NULL
 			 WHERE approval = $1 AND envelope <> $2`, id[:], judged, awaitsDecision)
 		if err := send(ctx, tx, b); err != nil {
 			return err

@@ -266,13 +266,16 @@ func queueArtifacts(b *pgx.Batch, due []verdict) {
 		releases, positions, suites, sources, names, kinds, sizes, sha256s, sha512s)
 }
 
+// isSuperseded holds if there is a newer policy than that of release $1.
+const isSuperseded = `EXISTS (SELECT FROM openings o JOIN policies p ON p.serial > o.policy_serial WHERE o.id = $1)`
+
 // Undecide ends a lease without a decision. ErrFenced if it was lost before.
 func (w *Writer) Undecide(ctx context.Context, release attest.Digest, fence int64, reason string, again time.Time, expire, retry bool) error {
 	reason = attest.CleanReason(reason)
 	return w.mark(ctx, "ending the lease of release "+release.Short(), func(tx pgx.Tx) error {
 		var superseded bool
 		if err := tx.QueryRow(ctx, `
-			SELECT EXISTS (SELECT FROM openings o JOIN policies p ON p.serial > o.policy_serial WHERE o.id = $1)
+			SELECT `+isSuperseded+`
 			  FROM releases WHERE id = $1 AND fence = $2 AND claimable_at IS NOT NULL FOR NO KEY UPDATE`, release[:], fence).Scan(&superseded); err != nil {
 			return fenced(err)
 		}

@@ -126,12 +126,6 @@ func (w *Writer) ClaimIndexes(ctx context.Context, limit int, lease time.Duratio
 	return jobs, nil
 }
 
-// lockIndex locks a leased request. ErrFenced if the lease was lost.
-func lockIndex(ctx context.Context, tx pgx.Tx, j coordinator.IndexJob) error {
-	return fenced(tx.QueryRow(ctx, `
-		SELECT FROM index_progress WHERE request = $1 AND fence = $2 AND state = 'waiting' FOR NO KEY UPDATE`, j.Request[:], j.Fence).Scan())
-}
-
 // DecideIndex stores a decision with its log entry. ErrTooLate if it does not follow on
 // the newest one about the index, ErrSuperseded if its policy has ended.
 func (w *Writer) DecideIndex(ctx context.Context, j coordinator.IndexJob, d coordinator.IndexDecision) error {
@@ -143,7 +137,7 @@ func (w *Writer) DecideIndex(ctx context.Context, j coordinator.IndexJob, d coor
 		if held.ended(d.Decision.PolicySerial, d.Expires) != "" {
 			return coordinator.ErrSuperseded
 		}
-		if err := lockIndex(ctx, tx, j); err != nil {
+		if err := indexLease(j).end(ctx, tx); err != nil {
 			return err
 		}
 		var newest attest.Digest
@@ -164,7 +158,7 @@ func (w *Writer) DecideIndex(ctx context.Context, j coordinator.IndexJob, d coor
 		exec(b, `INSERT INTO index_decisions (digest, request, suite, index, body, leaf) VALUES ($1::bytea, $2::bytea, $3, $4, $5::bytea, $6)`,
 			decision[:], j.Request[:], d.Decision.Suite, d.Decision.Index, body[:], leaf)
 		exec(b, `
-			UPDATE index_progress SET decision = $2::bytea, verdict = $3, reason = 'decided, waiting for the log', claimable_at = now(), attempts = 0
+			UPDATE index_progress SET decision = $2::bytea, verdict = $3, reason = 'decided, waiting for the log'
 			 WHERE request = $1`, j.Request[:], decision[:], d.Verdict)
 		if err := send(ctx, tx, b); err != nil {
 			return err
@@ -178,7 +172,7 @@ func (w *Writer) DecideIndex(ctx context.Context, j coordinator.IndexJob, d coor
 func (w *Writer) FinishIndex(ctx context.Context, j coordinator.IndexJob, s coordinator.SignedIndex) error {
 	decision := j.Decision.Digest()
 	return w.tx(ctx, "storing the signatures of the index of request "+j.Request.Short(), func(tx pgx.Tx) error {
-		if err := lockIndex(ctx, tx, j); err != nil {
+		if err := indexLease(j).end(ctx, tx); err != nil {
 			var stored bool
 			again := tx.QueryRow(ctx, `
 				SELECT EXISTS (SELECT FROM index_signed WHERE decision = $1 AND signatures = $2::bytea[])`, decision[:], s.Signatures).Scan(&stored)
@@ -239,13 +233,13 @@ func logSigner(ctx context.Context, tx pgx.Tx, b *pgx.Batch, s *coordinator.Sign
 // An empty reason keeps the last one.
 func (w *Writer) RetryIndex(ctx context.Context, j coordinator.IndexJob, reason string, again time.Time, anew bool) error {
 	return w.mark(ctx, "ending the lease of the index of request "+j.Request.Short(), func(tx pgx.Tx) error {
-		if err := lockIndex(ctx, tx, j); err != nil {
+		if err := indexLease(j).extend(ctx, tx, again); err != nil {
 			return err
 		}
 		_, err := tx.Exec(ctx, `
-			UPDATE index_progress SET reason = CASE WHEN $5 THEN reason ELSE $2 END, claimable_at = $3,
+			UPDATE index_progress SET reason = CASE WHEN $3 THEN reason ELSE $2 END,
 			       decision = CASE WHEN NOT $4 THEN decision END, overtaken = overtaken + $4::integer
-			 WHERE request = $1`, j.Request[:], attest.CleanReason(reason), again, anew, reason == "")
+			 WHERE request = $1`, j.Request[:], attest.CleanReason(reason), reason == "", anew)
 		if err != nil {
 			return err
 		}
@@ -257,7 +251,7 @@ func (w *Writer) RetryIndex(ctx context.Context, j coordinator.IndexJob, reason 
 // the next index follows on it.
 func (w *Writer) RefuseIndex(ctx context.Context, j coordinator.IndexJob, reason string, verdict *bus.IndexVerdict) error {
 	return w.tx(ctx, "refusing the index of request "+j.Request.Short(), func(tx pgx.Tx) error {
-		if err := lockIndex(ctx, tx, j); err != nil {
+		if err := indexLease(j).end(ctx, tx); err != nil {
 			return err
 		}
 		b := &pgx.Batch{}

@@ -143,18 +143,39 @@ func (w *Writer) RetryJob(ctx context.Context, j coordinator.Job, reason string,
 		if _, err := tx.Exec(ctx, `SELECT FROM releases WHERE id = $1 FOR NO KEY UPDATE`, j.Release[:]); err != nil {
 			return err
 		}
-		tag, err := tx.Exec(ctx, `
-			UPDATE signing_jobs SET claimable_at = $4 WHERE release = $1 AND certificate = $2 AND fence = $3 AND state = 'open'`,
-			j.Release[:], j.Certificate, j.Fence, again)
+		err := releaseLease(j).extend(ctx, tx, again)
 		if err != nil {
 			return err
-		}
-		if tag.RowsAffected() != 1 {
-			return coordinator.ErrFenced
 		}
 		if reason != "" {
 			_, err = tx.Exec(ctx, `UPDATE releases SET reason = $2 WHERE id = $1 AND state = 'logged'`, j.Release[:], attest.CleanReason(reason))
 		}
 		return errors.Join(err, suspend(ctx, tx, j.Release))
+	})
+}
+
+// RefuseJob ends a logged release that will not be signed. If its policy has been superseded, its
+// request gets another attempt. Signatures of other certificates stay. ErrFenced if the lease was lost.
+func (w *Writer) RefuseJob(ctx context.Context, j coordinator.Job, reason string) error {
+	reason = attest.CleanReason(reason)
+	return w.tx(ctx, "ending release "+j.Release.Short(), func(tx pgx.Tx) error {
+		var superseded bool
+		if err := tx.QueryRow(ctx, `SELECT `+isSuperseded+` FROM releases WHERE id = $1 FOR NO KEY UPDATE`, j.Release[:]).Scan(&superseded); err != nil {
+			return err
+		}
+		if err := releaseLease(j).end(ctx, tx); err != nil {
+			return err
+		}
+		if _, err := tx.Exec(ctx, `
+			UPDATE signing_jobs SET state = 'cancelled', claimable_at = NULL, finished_at = now() WHERE release = $1 AND state = 'open'`, j.Release[:]); err != nil {
+			return err
+		}
+		end := transitions{{release: j.Release, Transition: coordinator.Transition{
+			State: coordinator.Expired, Reason: reason, Explanation: reason, Retry: superseded, PolicyEnded: superseded,
+		}}}
+		if err := end.apply(ctx, tx); err != nil {
+			return err
+		}
+		return notify(ctx, tx, coordinator.TopicSign) // releases of the same bytes have waited for this one
 	})
 }

@@ -174,3 +174,30 @@ func TestSameBytesAreSignedOnce(t *testing.T) {
 	refusedWith(t, w.connect(""), restrictViolation, `
 		INSERT INTO signatures (sha512, certificate, kind, signature, release) SELECT sha512, certificate, kind, 'another', release FROM signatures`)
 }
+
+// A worker may extend its lease just after it has stored its result. That must not delay the next step.
+func TestStoringTheResultEndsEveryKindOfLease(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	ctx := t.Context()
+	w.logged(1, fingerprint)
+	releaseJob := w.jobs()[0]
+	testkit.Check(t, w.writer.FinishJob(ctx, w.made(releaseJob)))
+	index := w.request(randomFile(10))
+	indexJob := w.claimIndex(index)
+	testkit.Check(t, w.writer.DecideIndex(ctx, indexJob, w.indexDecision(index)))
+	a := w.fileApproval("image", "monthly")
+	testkit.Check(t, w.deliverApproval(a))
+	approvedJob := w.claimApproval(a)
+	testkit.Check(t, w.writer.DecideApproved(ctx, approvedJob, w.approvedDecision(a, a.At)))
+	later := w.now().Add(time.Hour)
+	for kind, err := range map[string]error{
+		"release":  w.writer.RetryJob(ctx, releaseJob, "", later),
+		"index":    w.writer.RetryIndex(ctx, indexJob, "", later, false),
+		"approval": w.writer.RetryApproved(ctx, approvedJob, "", later, false),
+	} {
+		if !errors.Is(err, coordinator.ErrFenced) {
+			t.Errorf("extending the lease of the %s: got %v, want ErrFenced", kind, err)
+		}
+	}
+}

@@ -152,9 +152,9 @@ func (r *Reader) NewestOfSource(ctx context.Context, source string) (attest.Dige
 }
 
 // ByArtifact returns the release whose decision, first in the log, holds an
-// artifact with this SHA-256; one that is withdrawn only if all are.
+// artifact with this SHA-256; one that is withdrawn or expired only if all are.
 func (r *Reader) ByArtifact(ctx context.Context, sha256 attest.Digest) (attest.Digest, error) {
-	return r.one(ctx, "looking for an artifact", `SELECT release FROM artifacts a WHERE sha256 = $1 ORDER BY `+isWithdrawn+`, log_index LIMIT 1`, sha256[:])
+	return r.one(ctx, "looking for an artifact", `SELECT release FROM artifacts a WHERE sha256 = $1 ORDER BY `+bestFirst+` LIMIT 1`, sha256[:])
 }
 
 // ReleasesWith returns at most limit releases whose logged decision holds a file with this SHA-512,

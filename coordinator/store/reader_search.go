@@ -27,7 +27,7 @@ func (r *Reader) MatchDigests(ctx context.Context, first, last attest.Digest, li
 			   FROM releases WHERE request BETWEEN $1::bytea AND $2::bytea ORDER BY request, attempt DESC LIMIT $3)
 			UNION ALL
 			(SELECT DISTINCT ON (sha256) 2, 'file', release, sha256, name
-			   FROM artifacts a WHERE sha256 BETWEEN $1::bytea AND $2::bytea ORDER BY sha256, `+isWithdrawn+`, log_index LIMIT $3)
+			   FROM artifacts a WHERE sha256 BETWEEN $1::bytea AND $2::bytea ORDER BY sha256, `+bestFirst+` LIMIT $3)
 			UNION ALL
 			(SELECT DISTINCT ON (sha256) 3, 'file', NULL, sha256, ''
 			   FROM file_withdrawals WHERE sha256 BETWEEN $1::bytea AND $2::bytea ORDER BY sha256 LIMIT $3)

@@ -13,6 +13,10 @@ import (
 const isWithdrawn = `(EXISTS (SELECT FROM withdrawn_files w WHERE w.release = a.release)
 	OR (SELECT r.state = 'withdrawn' FROM releases r WHERE r.id = a.release))`
 
+// bestFirst orders the artifacts a of the same bytes: first those of releases that are signed or
+// still can be, and the withdrawn ones last.
+const bestFirst = isWithdrawn + `, (SELECT l.state = 'expired' FROM listing l WHERE l.id = a.release), log_index`
+
 // showWithdrawn puts into views what withdrawals of other releases mean for them: a
 // decided release with a file that one covers is shown as withdrawn, though its own
 // state stays, for as long as the withdrawal is not lifted. Of a withdrawn release it

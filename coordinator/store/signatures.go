@@ -30,27 +30,21 @@ func (w *Writer) FinishJob(ctx context.Context, m coordinator.Made) error {
 	})
 }
 
-// lockJob locks a job and its release, and reports whether it is finished already.
+// lockJob locks a job's release, and ends its lease unless it is finished already.
 func lockJob(ctx context.Context, tx pgx.Tx, j coordinator.Job) (done bool, err error) {
-	var release, state string
-	var fence int64
+	var release coordinator.State
 	b := &pgx.Batch{}
 	b.Queue(`SELECT state FROM releases WHERE id = $1 FOR NO KEY UPDATE`, j.Release[:]).
 		QueryRow(func(row pgx.Row) error { return row.Scan(&release) })
-	b.Queue(`SELECT state, fence FROM signing_jobs WHERE release = $1 AND certificate = $2 FOR NO KEY UPDATE`, j.Release[:], j.Certificate).
-		QueryRow(func(row pgx.Row) error { return row.Scan(&state, &fence) })
-	if err := send(ctx, tx, b); err != nil {
-		return false, err
+	b.Queue(`SELECT state = 'done' FROM signing_jobs WHERE release = $1 AND certificate = $2`, j.Release[:], j.Certificate).
+		QueryRow(func(row pgx.Row) error { return row.Scan(&done) })
+	if err := send(ctx, tx, b); err != nil || done {
+		return done, err
 	}
-	switch {
-	case fence != j.Fence:
-		return false, coordinator.ErrFenced
-	case state == "done":
-		return true, nil
-	case release != string(coordinator.Logged):
+	if release != coordinator.Logged {
 		return false, coordinator.ErrTooLate
 	}
-	return false, nil
+	return false, releaseLease(j).end(ctx, tx)
 }
 
 func insertSignatures(ctx context.Context, tx pgx.Tx, m coordinator.Made) error {

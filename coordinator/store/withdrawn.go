@@ -89,3 +89,19 @@ func suspend(ctx context.Context, tx pgx.Tx, release attest.Digest) error {
 		 WHERE release = $1 AND state = 'open' AND EXISTS (SELECT FROM covered_artifacts WHERE release = $1)`, release[:])
 	return err
 }
+
+// UnpublishedWithdrawal reports whether no published checkpoint covers an admin's withdrawal of
+// files yet, or the lifting of a withdrawal. Those of publishers do not count: with a stream of
+// them, one publisher could keep everything from being signed.
+func (w *Writer) UnpublishedWithdrawal(ctx context.Context) (waits bool, err error) {
+	err = w.pool.QueryRow(ctx, `
+		WITH unpublished AS (
+		       SELECT leaf FROM log_entries WHERE index >= (SELECT COALESCE(max(size), 0) FROM log_checkpoints)
+		       UNION ALL SELECT min(leaf) FROM log_pending),
+		     oldest AS MATERIALIZED (SELECT min(leaf) AS leaf FROM unpublished)
+		SELECT EXISTS (SELECT FROM withdrawals w WHERE w.leaf >= oldest.leaf
+		                  AND EXISTS (SELECT FROM withdrawn_files f WHERE f.withdrawal = w.digest AND f.role = 'admin' OFFSET 0))
+		       OR EXISTS (SELECT FROM lifted_withdrawals l WHERE l.leaf >= oldest.leaf)
+		  FROM oldest`).Scan(&waits)
+	return waits, wrap("asking whether all withdrawals are published", err)
+}

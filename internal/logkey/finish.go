@@ -96,7 +96,7 @@ func (s *change) takeNewer(ctx context.Context, signed []byte) error {
 		"stop, and publish %s and %s: together they prove it", filepath.Join(s.Dir, fileLast), filepath.Join(s.Dir, fileRival))
 }
 
-// tellLost names the releases that the change of the key has left unsigned for good.
+// tellLost names the releases that the change of the key has left unsigned, and that have no next attempt yet.
 func (s *change) tellLost(ctx context.Context) {
 	chain, err := s.Chain(ctx, s.before.Envelope)
 	var left []release
@@ -108,7 +108,7 @@ func (s *change) tellLost(ctx context.Context) {
 	}
 	for _, r := range left {
 		if r.Policy.Serial <= s.before.Serial && r.State == logged {
-			s.tell(Lost, "%v, and never will be signed: withdraw it with --only-release, and submit a changed request for it", r)
+			s.tell(Lost, "%v, and must be built again: the coordinator opens its next attempt", r)
 		}
 	}
 }

@@ -110,7 +110,7 @@ func (s *change) recall(ctx context.Context) error {
 // awaitSigned returns when no release would be lost by a change of the key.
 func (s *change) awaitSigned(ctx, deadline context.Context) error {
 	if s.AtOnce {
-		s.tell(Lost, "releases that are agreed or logged will not be signed")
+		s.tell(Lost, "releases that are agreed or logged must be built again")
 		return nil
 	}
 	chain, err := s.Chain(ctx, s.before.Envelope)

@@ -15,6 +15,9 @@ import (
 // MaxShort is the most characters that [Short] returns.
 const MaxShort = 60
 
+// NotSigned begins the reason of a release on which the operators agreed, and that the signer did not sign.
+const NotSigned = "the signer does not sign it: "
+
 // How sentences begin.
 const (
 	headPublished  = "a rebuilt file differs from the published one"
@@ -68,6 +71,8 @@ func essence(text string) string {
 		return "differs from the publisher's file"
 	case begins(headRefused):
 		return "the policy does not admit it"
+	case begins(NotSigned):
+		return "the signer does not sign it"
 	case begins(headSuite):
 		return "the suite does not admit the built files"
 	case begins(headWithdrawn), begins(headTaken), agree.MatchString(text):

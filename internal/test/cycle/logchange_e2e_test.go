@@ -206,6 +206,7 @@ func TestE2EWhatAChangeAtOnceLeavesUnsignedIsNamedAndCanBeRequestedAgain(t *test
 	stranded, b := h.Submit(t, h.Request(t, "1.0", nil)), harness.Build(t, "1.0", "")
 	h.VoteAll(t, stranded, b)
 	h.AwaitState(t, stranded, coordinator.Logged)
+	h.StopSigner() // so that it is still logged when the command lists it
 
 	next, err := harness.LaterKey(harness.NextOrigin)
 	if err != nil {
@@ -214,7 +215,7 @@ func TestE2EWhatAChangeAtOnceLeavesUnsignedIsNamedAndCanBeRequestedAgain(t *test
 	o.types(t, 0, "log", "end", o.url, "--policy", "policy.json", "--key", next.VerifierKey.String(), "--out", "policy-2.yaml")
 	o.types(t, 0, "policy", "sign", "policy-2.yaml", "--previous", "policy.json", "--key", "admin-1.pem", "--key", "admin-2.pem", "--out", "policy-2.json")
 	_, told := o.types(t, 0, "log", "switch", o.url, "--policy", "policy.json", "--next", "policy-2.json", "--dir", "record", "--at-once")
-	if !strings.Contains(told, "release "+stranded.String()+", is logged, and never will be signed: withdraw it with --only-release") {
+	if !strings.Contains(told, "release "+stranded.String()+", is logged, and must be built again: the coordinator opens its next attempt") {
 		t.Errorf("what is stranded is not named: %s", told)
 	}
 	second, err := attest.ParseEnvelope(bytes.TrimSpace(o.read(t, "policy-2.json")))
@@ -224,9 +225,8 @@ func TestE2EWhatAChangeAtOnceLeavesUnsignedIsNamedAndCanBeRequestedAgain(t *test
 	h.Use(t, second)
 	<-h.Admitted
 	h.Device.Recover()
-	o.types(t, 0, "withdraw", stranded.String(), "--only-release", "--reason", "its log has ended", "--as", "admin", "--key", "admin-1.pem", "--trust", "policy-2.json")
-	again := h.Request(t, "1.0", b.Artifacts) // with a claim, it is another request
-	release := h.Submit(t, again)
+	h.StartSigner(t)
+	release := nextAttempt(t, h, stranded)
 	h.VoteAll(t, release, b)
 	h.AwaitState(t, release, coordinator.Signed)
 	h.Verify(t, bundleOf(t, h, release), b)

@@ -1,0 +1,118 @@
+package coordinator
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/openpgp"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/attest/translog"
+	"github.com/reprosign/reprosign/internal/bus"
+)
+
+// askSigner makes a call that the signer answers under the newest policy.
+func (c *Coordinator) askSigner(ctx context.Context, about string, patience time.Duration, call func(context.Context) (bus.SignReply, error)) (bus.SignReply, error) {
+	if err := c.signerCanKnow(ctx); err != nil {
+		return bus.SignReply{}, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	reply, err := call(ctx)
+	if refusal, ok := errors.AsType[*bus.Error](err); ok && bus.Answered(err) {
+		return reply, refusal // people read it, and need no subject of the bus
+	}
+	if err != nil {
+		return reply, fmt.Errorf("asking the signer about %s: %w", about, err)
+	}
+	return reply, nil
+}
+
+// signerCanKnow returns an error while the published log, which is all that the signer reads,
+// lacks what admins have said. The signer would sign what they have stopped, or refuse what they allow.
+func (c *Coordinator) signerCanKnow(ctx context.Context) error {
+	switch serial, err := c.store.UnpublishedPolicy(ctx); {
+	case err != nil:
+		return err
+	case serial > 0:
+		return bus.Errorf(bus.KindNotReady, "policy %d is not in the published log yet", serial)
+	}
+	if waits, err := c.store.UnpublishedWithdrawal(ctx); err != nil || !waits {
+		return err
+	}
+	return bus.Errorf(bus.KindNotReady, "a withdrawal, or its lifting, is not in the published log yet")
+}
+
+// decidedUnder returns the policy that a decision names.
+func (c *Coordinator) decidedUnder(ctx context.Context, digest attest.Digest, serial uint64) (*policy.Version, error) {
+	if version, known := c.trust.ByDigest(digest); known {
+		return version, nil
+	}
+	if err := c.refresh(ctx); err != nil { // the signer may have read it in the log before us
+		return nil, err
+	}
+	if version, known := c.trust.ByDigest(digest); known {
+		return version, nil
+	}
+	return nil, bus.Errorf(bus.KindNotReady, "policy %d, under which the signer decided, is not loaded yet", serial)
+}
+
+// decisionEntry makes the log entry of a verified decision, unless that is from the future.
+func (c *Coordinator) decisionEntry(ctx context.Context, sealed *attest.Envelope, under *policy.Version, signer string, decided attest.Time) (Entry, error) {
+	now, err := c.store.Now(ctx)
+	if err != nil {
+		return Entry{}, err
+	}
+	if err := fromTheFuture(decided, now); err != nil {
+		return Entry{}, err
+	}
+	key, err := under.SignerKey(signer)
+	if err != nil {
+		return Entry{}, err
+	}
+	return entry(sealed, key)
+}
+
+// proveDecision proves a decision under a checkpoint that its policy accepts. The error is of
+// [bus.KindConflict] if no such checkpoint may ever come.
+func (c *Coordinator) proveDecision(ctx context.Context, index int64, under *policy.Version) (translog.Proof, error) {
+	proof, err := c.prover.Proof(ctx, index, under)
+	switch {
+	case !errors.Is(err, ErrNotFound):
+		return proof, err
+	case under.Digest != c.trust.Newest().Digest:
+		return proof, bus.Errorf(bus.KindConflict, "the witnesses or the log key of policy %d were replaced before the decision was cosigned", under.Serial)
+	}
+	return proof, bus.Errorf(bus.KindNotReady, "no checkpoint over entry %d, the decision, is witnessed as policy %d requires", index, under.Serial)
+}
+
+// openSigned verifies the signer's statement about its signatures, and makes its log entry. The
+// key may be one of the newest policy: another signer may have taken over since the decision.
+func openSigned[S any](e *attest.Envelope, open func(*attest.Envelope, attest.Keys) (S, error), decidedUnder, newest *policy.Version) (statement S, logged Entry, err error) {
+	for _, version := range []*policy.Version{decidedUnder, newest} {
+		var key attest.VerifierKey
+		statement, err = open(e, func(name string) (_ attest.VerifierKey, err error) {
+			key, err = version.SignerKey(name)
+			return key, err
+		})
+		if err == nil {
+			logged, err = entry(e, key)
+			break
+		}
+	}
+	return statement, logged, err
+}
+
+// certificateOf parses the certificate that the signer sent, which must be the one in its statement.
+func certificateOf(sent []byte, fingerprint string) (*openpgp.Certificate, error) {
+	certificate, err := openpgp.ParseCertificate(sent)
+	if err != nil {
+		return nil, fmt.Errorf("certificate from the signer: %w", err)
+	}
+	if certificate.Fingerprint() != fingerprint {
+		return nil, fmt.Errorf("signer's statement is about certificate %s, but it sent %s", fingerprint, certificate.Fingerprint())
+	}
+	return certificate, nil
+}

@@ -1,0 +1,132 @@
+package coordinator
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/retry"
+)
+
+const (
+	// signLease is how long a crash of the coordinator delays a signature;
+	// whoever works on a job extends its lease well before it ends.
+	signLease = 30 * time.Second
+
+	longestRetry  = 30 * time.Second
+	retryDoubling = 10 // enough doublings of firstPause to pass longestRetry
+)
+
+// job is a leased step towards the signatures of a release, an index or an approval.
+type job struct {
+	id       attest.Digest
+	attempts int // at this step, this one included
+	// certificate is set for a release, which has a job for each.
+	certificate string
+	// mayDecideAgain says that a conflict is answered with another decision.
+	mayDecideAgain bool
+
+	// step asks the signer, and stores the answer, which ends the lease.
+	step func(context.Context) error
+	// retry moves the end of the lease; with anew it drops the decision. An empty reason keeps the last one.
+	retry func(ctx context.Context, reason string, at time.Time, anew bool) error
+	// refuse ends the job unsigned.
+	refuse func(ctx context.Context, why error) error
+}
+
+// runLeased does a job's step. If that fails, it puts the job back or ends it, with the reason.
+func (c *Coordinator) runLeased(ctx context.Context, q *queue, j job) {
+	log := c.log.With(slog.Any(q.kind, j.id))
+	held, release := c.holdLease(ctx, func(ctx context.Context, until time.Time) error { return j.retry(ctx, "", until, false) })
+	err := j.step(held)
+	lost := errors.Is(context.Cause(held), ErrFenced)
+	release()
+	switch {
+	case err == nil:
+		q.failures.succeeded(j)
+	case lost:
+		err = ErrFenced
+	case !errors.Is(err, ErrFenced) && !errors.Is(err, ErrUnavailable) && ctx.Err() == nil:
+		log.WarnContext(ctx, "not signed", slog.Any("kind", answer(err).Kind), slog.Any("reason", err))
+		err = c.retryOrRefuse(ctx, q, j, err)
+	}
+	switch {
+	case errors.Is(err, ErrFenced):
+		log.WarnContext(ctx, "lease lost to another worker")
+	case err != nil && ctx.Err() == nil:
+		c.metrics.failures.WithLabelValues(string(q.topic)).Inc()
+		log.WarnContext(ctx, "signing interrupted, retrying when the lease ends", slog.Any("reason", err))
+	}
+}
+
+// retryOrRefuse stores what follows from a failed step. Its error is the store's.
+func (c *Coordinator) retryOrRefuse(ctx context.Context, q *queue, j job, why error) error {
+	kind := answer(why).Kind
+	c.metrics.unsigned.WithLabelValues(string(kind)).Inc()
+	if q.failures.silences(j, why) {
+		return j.refuse(ctx, bus.Errorf(bus.KindDenied,
+			"the signer did not answer about this %s %d times; check its log for a crash, then submit the %[1]s again", q.kind, silentAttempts))
+	}
+	anew := kind == bus.KindConflict && j.mayDecideAgain
+	if !anew && q.failures.isFinal(j, why) {
+		return j.refuse(ctx, why)
+	}
+	pause := min(firstPause<<min(j.attempts, retryDoubling), longestRetry)
+	if isRefusal(why) { // it was not final, and the next try tells
+		pause = notReadyPause
+	}
+	now, err := c.store.Now(ctx)
+	if err != nil {
+		return err
+	}
+	return j.retry(ctx, "not signed yet: "+why.Error(), now.Add(retry.Jitter(pause)), anew)
+}
+
+// holdLease extends a lease of [signLease] until it is released. The context it
+// returns ends if the lease is lost, with [ErrFenced] as its cause.
+func (c *Coordinator) holdLease(ctx context.Context, extend func(ctx context.Context, until time.Time) error) (held context.Context, release func()) {
+	held, lose := context.WithCancelCause(ctx)
+	var extending sync.WaitGroup
+	extending.Go(func() {
+		ticker := time.NewTicker(signLease / 3)
+		defer ticker.Stop()
+		for {
+			select {
+			case <-held.Done():
+				return
+			case <-ticker.C:
+			}
+			now, err := c.store.Now(held)
+			if err == nil {
+				err = extend(held, now.Add(signLease))
+			}
+			if errors.Is(err, ErrFenced) {
+				lose(err)
+			}
+		}
+	})
+	return held, func() {
+		lose(nil)
+		extending.Wait()
+	}
+}
+
+// untilStored stores what the signer made. While the database is away it keeps it:
+// asking the signer again would have the device sign a second time.
+func (c *Coordinator) untilStored(ctx context.Context, store func() error) error {
+	pauses := retry.Pauses{First: firstPause, Longest: longPause}
+	for {
+		err := store()
+		if !errors.Is(err, ErrUnavailable) {
+			return err
+		}
+		c.log.WarnContext(ctx, "storing signatures failed, retrying", slog.Any("reason", err))
+		if pauses.Wait(ctx) != nil {
+			return err
+		}
+	}
+}

@@ -1,0 +1,122 @@
+package coordinator
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/test/testkit"
+)
+
+// leasingStore notes why a job was put back last, or refused.
+type leasingStore struct {
+	Store
+
+	waits, refused string
+}
+
+func (*leasingStore) Now(context.Context) (time.Time, error) { return evidencetest.Opened.Time(), nil }
+
+func note(to *string, reason string) error {
+	*to = reason
+	return nil
+}
+
+func (s *leasingStore) RetryJob(_ context.Context, _ Job, reason string, _ time.Time) error {
+	return note(&s.waits, reason)
+}
+
+func (s *leasingStore) RetryIndex(_ context.Context, _ IndexJob, reason string, _ time.Time, _ bool) error {
+	return note(&s.waits, reason)
+}
+
+func (s *leasingStore) RetryApproved(_ context.Context, _ ApprovedJob, reason string, _ time.Time, _ bool) error {
+	return note(&s.waits, reason)
+}
+
+func (s *leasingStore) RefuseJob(_ context.Context, _ Job, reason string) error {
+	return note(&s.refused, reason)
+}
+
+func (s *leasingStore) RefuseIndex(_ context.Context, _ IndexJob, reason string, _ *bus.IndexVerdict) error {
+	return note(&s.refused, reason)
+}
+
+func (s *leasingStore) RefuseApproved(_ context.Context, _ ApprovedJob, reason string) error {
+	return note(&s.refused, reason)
+}
+
+var (
+	errAway   = bus.Errorf(bus.KindUnavailable, "nobody is there")
+	errSilent = bus.Unanswered{Err: bus.Errorf(bus.KindUnavailable, "no answer")}
+	errDenied = bus.Errorf(bus.KindDenied, "a key is stolen")
+)
+
+// runFailing has the step of a job fail with each error in turn; for nil, another job succeeds. It
+// returns after how many of them the job was refused, and why; or 0.
+func runFailing(t *testing.T, kind string, faults ...error) (int, string) {
+	t.Helper()
+	w := evidencetest.New(t, evidencetest.Options{})
+	store := &leasingStore{}
+	c := testkit.Must(New(Config{Store: store, Trust: testkit.Must(policy.Pin(w.Envelope)), Key: w.Coordinator}))
+	q := map[string]*queue{"release": c.releases, "index": c.indexes, "approval": c.approved}[kind]
+	for i, fault := range faults {
+		j := map[string]job{
+			"release":  c.releaseJob(Job{Certificate: "A", Attempts: i + 1}),
+			"index":    c.indexJob(IndexJob{Attempts: i + 1}),
+			"approval": c.approvedJob(ApprovedJob{Envelope: w.Envelope, Attempts: i + 1}),
+		}[kind]
+		j.step = func(context.Context) error { return fault }
+		if fault == nil {
+			j.id = attest.Digest{1}
+		}
+		c.runLeased(t.Context(), q, j)
+		if store.refused != "" {
+			return i + 1, store.refused
+		}
+		if fault != nil && !strings.HasSuffix(store.waits, fault.Error()) {
+			t.Errorf("after %q, the %s waits with %q", fault, kind, store.waits)
+		}
+	}
+	return 0, ""
+}
+
+func TestARequestThatKeepsCrashingTheSignerIsGivenUp(t *testing.T) {
+	t.Parallel()
+	faults := append(slices.Repeat([]error{errAway}, 6), errSilent, errAway, nil, errSilent, errAway, nil, errSilent)
+	for _, kind := range []string{"release", "index", "approval"} {
+		if n, why := runFailing(t, kind, faults...); n != len(faults) || !strings.Contains(why, "did not answer about this "+kind+" 3 times") {
+			t.Errorf("%s: given up after %d of %d steps: %q", kind, n, len(faults), why)
+		}
+	}
+}
+
+func TestARefusalEndsEveryKindOfJob(t *testing.T) {
+	t.Parallel()
+	for kind, want := range map[string]int{"release": refusedAttempts, "index": 1, "approval": 1} {
+		if n, why := runFailing(t, kind, errDenied, errDenied, errDenied); n != want || !strings.Contains(why, errDenied.Message) {
+			t.Errorf("%s: ended after %d refusals, want %d: %q", kind, n, want, why)
+		}
+	}
+}
+
+func TestNoOutageEndsALoggedRelease(t *testing.T) {
+	t.Parallel()
+	for name, faults := range map[string][]error{
+		"the device hangs":          {errSilent},
+		"the signer is restarted":   {errDenied, errAway},
+		"the policy has expired":    {bus.Errorf(bus.KindDenied, "%v", (&policy.Policy{}).InForce(1))},
+		"the coordinator has a bug": {errors.New("unforeseen")},
+	} {
+		if n, why := runFailing(t, "release", slices.Repeat(faults, 10)...); n > 0 {
+			t.Errorf("%s: ended after %d steps: %s", name, n, why)
+		}
+	}
+}

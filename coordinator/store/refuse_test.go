@@ -1,0 +1,77 @@
+package store_test
+
+import (
+	"errors"
+	"strings"
+	"testing"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/test/testkit"
+)
+
+func TestARefusedReleaseIsOpenedAgainOnlyUnderANewerPolicy(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.logged(2, fingerprint, second)
+	const why = "certificate " + fingerprint + " is removed"
+	for i, j := range w.jobs() {
+		superseded := i == 1
+		if superseded {
+			w.addPolicy(2)
+		}
+		testkit.Check(t, w.writer.RefuseJob(t.Context(), j, why))
+		if v := w.view(j.Release); v.State != coordinator.Expired || v.Final == superseded || !strings.HasPrefix(v.Reason, why) {
+			t.Errorf("superseded %t: %s, final %t: %s", superseded, v.State, v.Final, v.Reason)
+		}
+		if err := w.writer.FinishJob(t.Context(), w.made(j)); !errors.Is(err, coordinator.ErrTooLate) {
+			t.Errorf("signatures after the refusal: got %v, want ErrTooLate", err)
+		}
+	}
+	if wanted, jobs := w.count(`SELECT count(*) FROM request_progress WHERE wanted`), len(w.jobs()); wanted != 1 || jobs != 0 {
+		t.Errorf("%d attempts follow and %d jobs are left, want 1 and 0", wanted, jobs)
+	}
+}
+
+func TestAReleaseThatIsNotSignedIsReportedUntilItIsRequestedAgain(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	want := func(n int, why string) {
+		t.Helper()
+		if s := testkit.Must(w.writer.Unsignable(t.Context(), 5)); s.Count != n || n > 0 && s.Releases[0].Why != why {
+			t.Errorf("got %+v, want %d with %q", s, n, why)
+		}
+	}
+	v := w.view(w.logged(1, fingerprint)[0])
+	testkit.Check(t, w.writer.RetryJob(t.Context(), w.jobs()[0], "revoked", w.now()))
+	j := w.jobs()[0]
+	want(0, "")
+	testkit.Must(w.owner.Exec(t.Context(), `UPDATE releases SET logged_at = logged_at - interval '1 minute'`))
+	want(1, "revoked")
+	testkit.Check(t, w.writer.RefuseJob(t.Context(), j, "removed"))
+	want(1, "removed")
+	again := w.submission(v.Source, v.Version, &attest.Claim{Salt: attest.Digest{1}, Set: attest.Digest{2}})
+	_, _, err := w.writer.Submit(t.Context(), again, 10)
+	testkit.Check(t, err)
+	testkit.Check(t, w.writer.Open(t.Context(), w.newRelease(again, rules{invited: operators("alpha"), threshold: 1})))
+	want(0, "")
+}
+
+func TestWhatAdminsWithdrawOrLiftIsUnpublishedUntilACheckpointCoversIt(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	publish := func(what string, want bool) {
+		t.Helper()
+		before := testkit.Must(w.writer.UnpublishedWithdrawal(t.Context()))
+		w.publish()
+		if after := testkit.Must(w.writer.UnpublishedWithdrawal(t.Context())); before != want || after {
+			t.Errorf("%s: unpublished %t, and %t after the checkpoint", what, before, after)
+		}
+	}
+	testkit.Must(w.withdraw(attest.Withdrawal{Release: w.logged(1, fingerprint)[0], Role: attest.RolePublisher, By: "publisher-1"}))
+	publish("a publisher's withdrawal", false)
+	withdrawal := testkit.Must(w.withdrawFile(attest.Digest{1}, attest.At(w.now())))
+	publish("an admin's withdrawal", true)
+	testkit.Check(t, w.lift(1, withdrawal))
+	publish("its lifting", true)
+}
