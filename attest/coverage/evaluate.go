@@ -22,6 +22,11 @@ type History interface {
 	Barred(decision attest.Digest, file attest.Key) bool
 }
 
+// stops is a [History] that also knows why a decided file is not covered any more. The signer's does.
+type stops interface {
+	Stopped(suite, name string) error
+}
+
 // Question says which index is evaluated, and when.
 type Question struct {
 	Suite     string
@@ -195,8 +200,19 @@ func (e *evaluation) uncovered(p *listed) string {
 		case version != "" && (source != p.called.source() || version != p.called.sourceVersion()):
 			why = fmt.Sprintf("the index gives it the source %s %s, but it was built from %s %s", p.called.source(), p.called.sourceVersion(), source, version)
 		default:
-			return ""
+			if why = e.stopped(suite, file); why == "" {
+				return ""
+			}
 		}
 	}
 	return why
+}
+
+func (e *evaluation) stopped(suite, file string) string {
+	if log, ok := e.log.(stops); ok {
+		if err := log.Stopped(suite, file); err != nil {
+			return err.Error()
+		}
+	}
+	return ""
 }

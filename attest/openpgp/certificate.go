@@ -90,6 +90,9 @@ func (c *Certificate) KeyCreated() time.Time { return moment(c.signing.created) 
 // Expires returns when the certificate expires, in UTC, or false if it never does.
 func (c *Certificate) Expires() (time.Time, bool) { return c.expires, !c.expires.IsZero() }
 
+// ValidFrom returns the earliest time that a signature can have, in UTC.
+func (c *Certificate) ValidFrom() time.Time { return c.validFrom }
+
 // Renewed returns the time of the newest self-signature, in UTC.
 func (c *Certificate) Renewed() time.Time { return c.renewed }
 

@@ -28,11 +28,15 @@ type approvals struct {
 	decisions  map[attest.Digest]*ApprovedState   // by their statement
 	byApproval map[attest.Digest][]*ApprovedState // in the log's order
 	byTag      map[tagName][]*ApprovedState       // without the late ones, which are never signed
+	byCommit   map[taggedCommit][]*ApprovedState  // the same ones
 	signed     map[signedBytes]*ApprovedState
 }
 
 // tagName is the name of a tag in a project of a suite.
 type tagName struct{ suite, source, name string }
+
+// taggedCommit is a tag as a request for a release names it.
+type taggedCommit struct{ tag, commit string }
 
 // signedBytes are bytes that a certificate has signed.
 type signedBytes struct {
@@ -43,7 +47,7 @@ type signedBytes struct {
 func newApprovals() approvals {
 	return approvals{
 		decisions: map[attest.Digest]*ApprovedState{}, byApproval: map[attest.Digest][]*ApprovedState{},
-		byTag: map[tagName][]*ApprovedState{}, signed: map[signedBytes]*ApprovedState{},
+		byTag: map[tagName][]*ApprovedState{}, byCommit: map[taggedCommit][]*ApprovedState{}, signed: map[signedBytes]*ApprovedState{},
 	}
 }
 
@@ -82,6 +86,12 @@ func (f *Follower) DecisionsOn(approval attest.Digest) []ApprovedState {
 // file has no source, so there are none for it.
 func (f *Follower) DecisionsOnTag(a attest.SigningApproval) []ApprovedState {
 	return statesOf(f.index.approvals.byTag[tagNameOf(a)])
+}
+
+// DecisionsOnCommit is [Follower.DecisionsOnTag] for the tags with a name and a commit, in all
+// suites and sources.
+func (f *Follower) DecisionsOnCommit(tag, commit string) []ApprovedState {
+	return statesOf(f.index.approvals.byCommit[taggedCommit{tag, commit}])
 }
 
 // SignedByApproval returns the one decision on which a certificate has signed the bytes with
@@ -208,6 +218,12 @@ func (x *approvals) learnDecision(at int64, fact *Fact) error {
 	if s.Approval.Kind == attest.ApprovedTag && !s.Late {
 		name := tagNameOf(s.Approval)
 		x.byTag[name] = append(x.byTag[name], s)
+		tag, err := attest.ParseTag(s.Approval.Text)
+		if err != nil {
+			return err
+		}
+		commit := taggedCommit{tag.Name, tag.Commit}
+		x.byCommit[commit] = append(x.byCommit[commit], s)
 	}
 	return nil
 }

@@ -18,14 +18,15 @@ var (
 
 // Release is what the log contains about a release.
 type Release struct {
-	Index     int64 // number of the opening's log entry, from 0
-	Request   attest.Digest
-	Policy    *policy.Version // in force at the opening
-	Attempt   int
-	Publisher string
-	Suite     string
-	Source    string
-	Decision  *Decided // nil if there is none
+	Index       int64 // number of the opening's log entry, from 0
+	Request     attest.Digest
+	Policy      *policy.Version // in force at the opening
+	Attempt     int
+	Publisher   string
+	Suite       string
+	Source      string
+	Tag, Commit string   // empty unless it is a release from Git
+	Decision    *Decided // nil if there is none
 	// Withdrawn says that this release, or an earlier attempt at its request, was withdrawn.
 	Withdrawn bool
 	// Reopened says that there was a later attempt at its request, since this release had
@@ -63,7 +64,7 @@ func (f *Follower) Release(id attest.Digest) (Release, bool) {
 	r := &x.releases[i]
 	return Release{
 		Index: r.opened, Request: r.request, Policy: x.versions[r.version], Attempt: int(r.attempt),
-		Publisher: x.words[r.publisher], Suite: x.words[r.suite], Source: x.words[r.source],
+		Publisher: x.words[r.publisher], Suite: x.words[r.suite], Source: x.words[r.source], Tag: x.words[r.tag], Commit: x.words[r.commit],
 		Decision: x.decisionOf(r), Withdrawn: x.isWithdrawn(r),
 		Reopened:     x.isReopened(r),
 		Equivocators: slices.Clone(x.equivocators[id]), Complainants: slices.Clone(x.complainants[id]), Refused: x.refused[id],
@@ -111,10 +112,16 @@ func (x *index) isReopened(r *entryRelease) bool {
 // before. If the release was opened again, or its policy had ended, the decision counts only if
 // the log has signatures on it.
 func (f *Follower) FirstDecision(sha512 attest.Digest512, certificate string) (Decided, bool) {
+	return f.FirstDecisionSince(sha512, certificate, 0)
+}
+
+// FirstDecisionSince is [Follower.FirstDecision] for a certificate that is valid from a time on. It
+// cannot have signed on an earlier decision.
+func (f *Follower) FirstDecisionSince(sha512 attest.Digest512, certificate string, from attest.Time) (Decided, bool) {
 	x := &f.index
 	for _, i := range x.deciding(sha512) {
 		r := &x.releases[i]
-		if !x.counts(r) {
+		if !x.counts(r) || r.at < from {
 			continue
 		}
 		suite, err := x.versions[r.version].Suite(x.words[r.suite])
@@ -123,4 +130,36 @@ func (f *Follower) FirstDecision(sha512 attest.Digest512, certificate string) (D
 		}
 	}
 	return Decided{}, false
+}
+
+// Deciding returns the releases of a suite that have decided the bytes of [Follower.DecidedFile], and
+// whether the log has signatures on a release with these bytes in any suite.
+func (f *Follower) Deciding(suite, name string) (releases []Release, signed bool) {
+	x := &f.index
+	o, known := x.names[keyOfName(suite, name)]
+	if !known {
+		return nil, false
+	}
+	deciding := []uint32{o.release}
+	if sha512, shared := x.shared[x.files[o.file]]; shared {
+		deciding = x.deciding(sha512)
+	}
+	for _, i := range deciding {
+		r := &x.releases[i]
+		signed = signed || r.signed
+		if x.counts(r) && x.words[r.suite] == suite {
+			release, _ := f.Release(r.id)
+			releases = append(releases, release)
+		}
+	}
+	return releases, signed
+}
+
+// DecidedIn returns the SHA-256 of each artifact in the decision about a release.
+func (f *Follower) DecidedIn(release attest.Digest) []attest.Digest {
+	i, known := f.index.byID[release]
+	if !known {
+		return nil
+	}
+	return slices.Clone(f.index.decidedIn(&f.index.releases[i]))
 }

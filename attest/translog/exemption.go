@@ -1,6 +1,11 @@
 package translog
 
-import "github.com/reprosign/reprosign/attest"
+import (
+	"slices"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
+)
 
 // Exemption is the approval that sets the end of a file's exemption from the rules of
 // repository indexes.
@@ -25,8 +30,50 @@ func (f *Follower) Exempt(sha256 attest.Digest, at attest.Time) (exempt, ended b
 	return at < e.Until, known && at >= e.Until
 }
 
-// exempted learns of an approval that exempts files.
-func (x *index) exempted(record *RecordFact) {
+// exemption is an approval of the admins, at an entry of the log.
+type exemption struct {
+	record *RecordFact
+	entry  int64
+	policy *policy.Version // in force then
+}
+
+// lacksAdmins reports whether an exemption needed a key that a later policy declares stolen.
+func (e *exemption) lacksAdmins(newest *policy.Version) bool {
+	left := len(e.record.Admins)
+	for _, key := range e.policy.Admins.Keys {
+		if _, stolen := newest.StolenAt(key, e.entry); stolen && slices.Contains(e.record.Admins, key.Name()) {
+			left--
+		}
+	}
+	return e.record.Admins != nil && left < e.policy.Admins.Threshold
+}
+
+// exempted learns of an approval, which may exempt files.
+func (x *index) exempted(e exemption) {
+	if len(e.record.Exempts) > 0 {
+		x.exemptions = append(x.exemptions, e)
+		x.applyExemption(e.record)
+	}
+}
+
+// reviewExemptions ends the exemptions that rest on keys which a new policy declares stolen. A
+// later approval can exempt their files again.
+func (x *index) reviewExemptions(newest *policy.Version) {
+	x.exemptions = slices.DeleteFunc(x.exemptions, func(e exemption) bool {
+		if !e.lacksAdmins(newest) {
+			return false
+		}
+		for _, file := range e.record.Exempts {
+			if approval := e.record.Bodies[0]; x.exempt[file].Approval == approval {
+				// At stays, so that no older approval counts again.
+				x.exempt[file] = Exemption{attest.Period{At: e.record.At}, approval}
+			}
+		}
+		return true
+	})
+}
+
+func (x *index) applyExemption(record *RecordFact) {
 	period := attest.Period{At: record.At, Until: record.Until}
 	for _, file := range record.Exempts {
 		e, known := x.exempt[file]

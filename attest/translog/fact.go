@@ -79,6 +79,9 @@ type OpeningFact struct {
 	Suite     string        `json:"suite"`
 	Source    string        `json:"source"`
 	Version   string        `json:"version,omitzero"` // of the source; absent in facts that older programs stored
+	// Tag and Commit are those of a release from Git. They are absent in older facts too.
+	Tag    string `json:"tag,omitzero"`
+	Commit string `json:"commit,omitzero"`
 }
 
 // DecisionFact is a decision.
@@ -125,6 +128,9 @@ type RecordFact struct {
 	At      attest.Time      `json:"at,omitzero"`
 	Until   attest.Time      `json:"until,omitzero"`
 	Policy  *attest.Envelope `json:"policy,omitzero"`
+	// Admins are the names of those who signed an exemption. They are absent in
+	// facts that older programs stored.
+	Admins []string `json:"admins,omitzero"`
 	// Contradicts says that the admins signed two different policies with this serial number.
 	Contradicts bool `json:"contradicts,omitzero"`
 }

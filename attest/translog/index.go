@@ -40,9 +40,10 @@ type index struct {
 	refused         map[attest.Digest]string
 	contradicted    string // why nobody knows which policy is in force
 
-	indexes map[indexName]*history      // repository indexes
-	listed  map[attest.Digest]*indexed  // their decisions, by statement
-	exempt  map[attest.Digest]Exemption // by SHA-256
+	indexes    map[indexName]*history      // repository indexes
+	listed     map[attest.Digest]*indexed  // their decisions, by statement
+	exempt     map[attest.Digest]Exemption // by SHA-256
+	exemptions []exemption                 // in the order of the log
 
 	approvals approvals
 }
@@ -55,6 +56,7 @@ type entryRelease struct {
 	version                  uint32
 	publisher, suite, source uint32
 	sourceVersion, ground    uint32
+	tag, commit              uint32
 	files                    uint32 // place of the first one in index.files
 	before                   uint32 // the release that was opened before for the same request; itself if there is none
 	attempt                  int32
@@ -156,7 +158,7 @@ func (x *index) signed(at int64, s *SignaturesFact) error {
 
 func (x *index) recorded(p *policies, at int64, kind Kind, record *RecordFact) error {
 	if kind == KindApproval {
-		x.exempted(record)
+		x.exempted(exemption{record, at, p.inForce()})
 		return x.lift(record.Lifts)
 	}
 	if kind == KindWithdrawal && !record.File.IsZero() {
@@ -170,6 +172,7 @@ func (x *index) recorded(p *policies, at int64, kind Kind, record *RecordFact) e
 		changed, err := p.learn(at, record.Policy)
 		if changed {
 			x.contradicted = "" // the admins have explained themselves
+			x.reviewExemptions(p.inForce())
 		}
 		return err
 	}
@@ -219,6 +222,7 @@ func (x *index) opened(p *policies, at int64, fact *Fact) error {
 	x.releases = append(x.releases, entryRelease{
 		id: fact.Statement, request: o.Request, opened: at, decided: -1, version: uint32(v), before: before,
 		publisher: x.word(o.Publisher), suite: x.word(o.Suite), source: x.word(o.Source), sourceVersion: x.word(o.Version), attempt: int32(o.Attempt),
+		tag: x.word(o.Tag), commit: x.word(o.Commit),
 	})
 	return nil
 }

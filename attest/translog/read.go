@@ -154,9 +154,11 @@ func (r *reader) opening() error {
 	if known, there := r.f.Release(r.fact.Statement); there {
 		return problemf("opening is in the log already, at entry %d", known.Index)
 	}
+	git, _ := request.Recipe.Git()
 	r.fact.Opening = &OpeningFact{
 		Request: o.Request, Policy: o.Policy, Attempt: o.Attempt,
 		Publisher: request.Publisher, Suite: request.Suite, Source: request.Source, Version: request.Version,
+		Tag: git.Tag, Commit: git.Commit,
 	}
 	return nil
 }

@@ -139,6 +139,9 @@ func (r *reader) approval(body *attest.Envelope) error {
 	}
 	if a.Kind == attest.ApprovalListing {
 		r.fact.Record.Exempts, r.fact.Record.At, r.fact.Record.Until = a.Digests, a.At, a.Until
+		for _, key := range body.SignedBy(admins.Keys) {
+			r.fact.Record.Admins = append(r.fact.Record.Admins, key.Name())
+		}
 		return nil
 	}
 	for _, d := range a.Digests {

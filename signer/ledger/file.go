@@ -23,7 +23,7 @@ const (
 	maxLine = 64 << 20
 	// fileForm is the form of the file. It changes with what facts hold or with
 	// what entries mean: a file of an earlier form is read anew from the log.
-	fileForm = 5
+	fileForm = 6
 )
 
 // line is one line of the file: exactly one of its members is there.
