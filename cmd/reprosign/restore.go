@@ -25,7 +25,7 @@ signs the policy for it with the admin key in the backup and those that you name
 and prints the steps for the admins. The signing keys stay the same, so clients of the repository notice nothing.
 
 Name the newest trust file with --trust: otherwise policy changes since the backup are lost. With --evidence the command
-lists what was signed since.
+lists what was signed since, and the signer refuses another content for these names.
 
 --in-place takes no FILE. It starts a next log in a stopped installation: after an old copy of its files was put back
 ("log forked"), after a failed move, or when the admins have signed the draft.

@@ -78,6 +78,7 @@ func (a *app) explainLoss(r backup.Restored) {
 	for _, file := range lost.Evidence {
 		a.warn("the decision in %s is lost: submit its release, publish its index, or approve its file or tag again", file)
 	}
+	a.print("A file or tag name that was signed after entry %d stays taken only if --evidence has shown it.", r.Entries)
 	for _, id := range lost.Unsigned {
 		a.warn("release %s is decided and now gets no signature: withdraw it with --only-release, and submit a changed request", id)
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/reprosign/reprosign/internal/config"
 	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/internal/logkey"
+	"github.com/reprosign/reprosign/internal/lostnames"
 	"github.com/reprosign/reprosign/internal/setup"
 )
 
@@ -52,8 +53,7 @@ func checkExist(paths []string) error {
 	return nil
 }
 
-// findLost compares the database with what others have. It only informs: nothing that the
-// restore does depends on it.
+// findLost compares the database with what others have.
 func (o RestoreOptions) findLost(ctx context.Context, in setup.Existing, db database, newest *policy.Version) (lost Lost, err error) {
 	for _, w := range newest.Witnesses.Keys {
 		name := w.Key.Name()
@@ -87,6 +87,20 @@ func (o RestoreOptions) findLost(ctx context.Context, in setup.Existing, db data
 	}
 	lost.Unsigned, err = db.unsigned(ctx)
 	return lost, err
+}
+
+// keepNames has the signer refuse another content for the names in lost evidence.
+func (o RestoreOptions) keepNames(in setup.Existing, lost Lost, chain *policy.Chain) error {
+	var all []lostnames.Name
+	policies := chain.Since(0)
+	for _, file := range lost.Evidence {
+		names, err := lostnames.InEvidence(file, policies)
+		if err != nil {
+			o.Warn("the names in %s can get a second content: %v", file, err)
+		}
+		all = append(all, names...)
+	}
+	return lostnames.Add(in.Data.Signer, all)
 }
 
 func askWitness(ctx context.Context, p *policy.Version, address string) (translog.Checkpoint, error) {

@@ -94,6 +94,9 @@ func (o RestoreOptions) nextLog(ctx context.Context, in setup.Existing) (r Resto
 	if r.Lost, err = o.findLost(ctx, in, db, chain.Newest()); err != nil {
 		return r, err
 	}
+	if err := o.keepNames(in, r.Lost, chain); err != nil {
+		return r, err
+	}
 	if err := errors.Join(makeWorkDir(in.Place), os.MkdirAll(in.Data.Coordinator, privateDir)); err != nil {
 		return r, err
 	}

@@ -27,7 +27,7 @@ type RestoreOptions struct {
 	Identities []string // files with age identities
 	Keys       []string // files with admins' keys, besides those of the installation
 	Trust      []string // files with policies that may be newer than the backup
-	Evidence   []string // evidence files, and directories with some; they show what was lost
+	Evidence   []string // evidence files, and directories with some; the names in them stay taken
 	// DryRun checks the backup and the options, and changes nothing.
 	DryRun bool
 	// Hint gets the step that begins, and Warn what could not be found out. Both are required.
