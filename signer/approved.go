@@ -31,11 +31,8 @@ func (s *Signer) DecideApproved(ctx context.Context, approval *attest.Envelope, 
 	return reply
 }
 
-func (s *Signer) refuseApproved(ctx context.Context, err error) bus.SignReply {
-	e := answer(err)
-	s.metrics.refused.WithLabelValues("approval", string(e.Kind)).Inc()
-	s.log.WarnContext(ctx, "approval refused", slog.Any("reason", err))
-	return bus.SignReply{Error: e}
+func (s *Signer) refuseApproved(ctx context.Context, err error, about ...slog.Attr) bus.SignReply {
+	return s.refuse(ctx, "approval", "approval refused", err, about...)
 }
 
 func (s *Signer) decideApproved(v ledger.View, envelope *attest.Envelope, state attest.State) (*bus.ApprovedAnswer, error) {
@@ -45,7 +42,7 @@ func (s *Signer) decideApproved(v ledger.View, envelope *attest.Envelope, state 
 	}
 	for _, d := range v.DecisionsOn(envelope.Digest()) {
 		if d.Signed { // its end does not undo a signature
-			return &bus.ApprovedAnswer{Signed: d.Statement}, nil
+			return &bus.ApprovedAnswer{Signed: d.Statement}, stillNamable(v, d)
 		}
 	}
 	approved, err := s.stillApproved(v, c)
@@ -58,7 +55,7 @@ func (s *Signer) decideApproved(v ledger.View, envelope *attest.Envelope, state 
 	}
 	fingerprint := certificate.Certificate.Fingerprint()
 	if d, signed := v.SignedByApproval(c.approval.SHA512, fingerprint); signed {
-		return &bus.ApprovedAnswer{Signed: d.Statement}, nil
+		return &bus.ApprovedAnswer{Signed: d.Statement}, stillNamable(v, d)
 	}
 	// A decision would be of no use if these keep it from being signed.
 	if _, _, err := s.promisedApproved(v, fingerprint, c.approval); err != nil {
@@ -111,8 +108,7 @@ func (s *Signer) approvedCase(v ledger.View, envelope *attest.Envelope, state at
 		return nil, refusal(bus.KindDenied, "%s was withdrawn by %s %s at log entry %d; approve other content, or have the admins lift the withdrawal",
 			c.approval.Subject(), w.Role, w.By, w.Index)
 	}
-	m := recollection{newest: c.version, seen: v.Seen, problem: v.Contradiction()}
-	return c, m.inForce(c.suite, c.at)
+	return c, statusOf(v).inForce(c.suite, c.at)
 }
 
 // stillApproved reports why the approval permits no new signature now.
@@ -139,11 +135,6 @@ func (s *Signer) approvedCertificate(suite *policy.Suite, at attest.Time) (Certi
 	usable, err := s.usableCertificates(named, false, at)
 	if err != nil {
 		return Certificate{}, err
-	}
-	// Found only when signing, this would leave a promise that can never be kept.
-	if c := usable[0].Certificate; at.Time().Before(c.KeyCreated()) {
-		return Certificate{}, refusal(bus.KindNotReady, "the key of certificate %s is from %v, which is later than %v; check the signer's clock",
-			c.Fingerprint(), attest.At(c.KeyCreated()), at)
 	}
 	return usable[0], nil
 }

@@ -1,16 +1,18 @@
 package signer
 
 import (
+	"cmp"
 	"context"
-	"errors"
+	"crypto"
 	"log/slog"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/attest/openpgp"
+	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/translog"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/signer/key"
+	"github.com/reprosign/reprosign/internal/stop"
 	"github.com/reprosign/reprosign/signer/ledger"
 	"github.com/reprosign/reprosign/signer/promise"
 )
@@ -20,20 +22,16 @@ import (
 // bytes, the signature and the statement about it name that one.
 func (s *Signer) SignApproved(ctx context.Context, decision *attest.Envelope, state attest.State) bus.SignReply {
 	w, err := s.approvedWarrant(ctx, decision, state)
-	if err == nil {
-		err = s.promiseApproved(w.named)
-	}
 	if err != nil {
 		return s.refuseApproved(ctx, err)
 	}
 	d := w.named.Decision
-	log := s.log.With(slog.Any("approval", d.Approval.Digest()), slog.Any("decision", w.named.Statement))
-	signature, err := s.made.signature(ctx, approvedSubject(w.named), func() ([]byte, error) { return s.askApproved(ctx, w) })
+	approval, named := slog.Any("approval", d.Approval.Digest()), slog.Any("decision", w.named.Statement)
+	signatures, err := s.execute(ctx, &w.warrant)
 	if err != nil {
-		s.metrics.failed.Inc()
-		log.ErrorContext(ctx, "signing failed", slog.Any("reason", err))
-		return bus.SignReply{Error: answer(err)}
+		return s.refuseApproved(ctx, err, approval, named)
 	}
+	signature := signatures[0]
 	if w.named.Signed && attest.SHA256(signature) != w.named.Signature {
 		return s.refuseApproved(ctx, refusal(bus.KindDenied, "the log names another signature on the decision at entry %d; "+
 			"a signer's statement key may be stolen", w.named.Index))
@@ -45,17 +43,14 @@ func (s *Signer) SignApproved(ctx context.Context, decision *attest.Envelope, st
 		return s.refuseApproved(ctx, refusal(bus.KindInternal, "%w", err))
 	}
 	s.ledger.Own(translog.OwnLeaf(made, s.key.VerifierKey))
-	log.InfoContext(ctx, "signed by approval", slog.String("subject", w.named.Approval.Subject()), slog.String("certificate", d.Certificate))
-	return bus.SignReply{Signatures: [][]byte{signature}, Made: made, Certificate: w.certificate.Certificate.Binary()}
+	s.log.InfoContext(ctx, "signed by approval", approval, named, slog.String("subject", w.named.Approval.Subject()), slog.String("certificate", d.Certificate))
+	return bus.SignReply{Signatures: signatures, Made: made, Certificate: w.certificate.encoded()}
 }
 
-func approvedSubject(d translog.ApprovedState) string {
-	return subjectOf(d.Decision.Certificate, d.Approval.SHA512, d.Statement)
-}
-
-// approvedWarrant is the permission to sign one approved file or tag. Nothing approved reaches the
-// device without one, and [Signer.approvedWarrant] is the way to it.
+// approvedWarrant permits the signature of one approved file or tag.
 type approvedWarrant struct {
+	warrant
+
 	named       translog.ApprovedState // the decision that the signature names
 	certificate Certificate
 	state       attest.State
@@ -63,7 +58,7 @@ type approvedWarrant struct {
 
 // approvedWarrant finds the decision in the signer's copy of the log, and judges its approval once
 // more: a withdrawal or its end may have come since.
-func (s *Signer) approvedWarrant(ctx context.Context, sealed *attest.Envelope, state attest.State) (*approvedWarrant, error) {
+func (s *Signer) approvedWarrant(ctx context.Context, sealed *attest.Envelope, state attest.State) (w *approvedWarrant, err error) {
 	if sealed == nil {
 		return nil, refusal(bus.KindInvalid, "decision missing")
 	}
@@ -72,43 +67,75 @@ func (s *Signer) approvedWarrant(ctx context.Context, sealed *attest.Envelope, s
 	if err != nil {
 		return nil, err
 	}
-	statement, w := sealed.Digest(), &approvedWarrant{}
-	logged := func(v ledger.View) bool { _, there := v.ApprovedDecision(statement); return there }
-	err = s.judge(ctx, logged, func(v ledger.View) error {
+	statement := sealed.Digest()
+	published := func(v ledger.View) bool { _, there := v.ApprovedDecision(statement); return there }
+	err = s.judge(ctx, published, func(v ledger.View) error {
 		c, err := s.approvedCase(v, decision.Approval, state)
 		if err != nil {
 			return err
 		}
-		w.state = c.state
 		d, there := v.ApprovedDecision(statement)
-		// A signature that exists is given again, so that the log can explain the device's count.
-		// The log alone does not prove that it exists: a key of any earlier policy can say so.
-		p, _ := s.promises.Given(decision.Certificate, c.approval.SHA512)
-		if there && p.Statement == statement && (d.Signed || s.made.has(approvedSubject(d))) {
-			w.named = d
-			w.certificate, err = s.certificateAgain(c, decision.Certificate)
-			return err
-		}
-		// This comes first, because it names the cause for which the log refuses a decision.
-		if _, err := s.stillApproved(v, c); err != nil {
-			return err
-		}
 		if !there {
-			return refusal(bus.KindNotReady, "the published log has no valid decision %s about an approval", statement.Short())
+			_, err := s.stillApproved(v, c) // it names the cause for which the log refuses a decision
+			return cmp.Or(err, refusal(bus.KindNotReady, "the published log has no valid decision %s about an approval", statement.Short()))
 		}
-		if w.certificate, err = s.stillDecided(v, c, d); err != nil {
-			return err
-		}
-		var promised bool
-		if w.named, promised, err = s.promisedApproved(v, decision.Certificate, c.approval); !promised {
-			w.named = d
-		}
+		w, err = s.orderApproved(v, c, d)
 		return err
 	})
+	return w, err
+}
+
+// orderApproved makes the warrant for a logged decision.
+func (s *Signer) orderApproved(v ledger.View, c *approvedCase, d translog.ApprovedState) (*approvedWarrant, error) {
+	w := &approvedWarrant{named: d, state: c.state, warrant: warrant{
+		suite: c.suite.Name, decided: d.Decision.Decided, maySign: (*policy.Suite).MaySignApproved, promisedOther: errBeingSigned,
+		logged: logged{Decision: stop.Approved(v.Follower, d), late: d.Late, advice: "approve it again"},
+	}}
+	w.stopped = func(v ledger.View) error { return cmp.Or(stop.Approval(v.Follower, d), stillNamable(v, w.named)) }
+	// A signature that exists is given again, so that the log can explain the device's count.
+	// The log alone does not prove that it exists: a key of any earlier policy can say so.
+	p, _ := s.promises.Given(d.Decision.Certificate, c.approval.SHA512)
+	w.signed = p.Statement == d.Statement && (d.Signed || s.made.has(w.order().subject()))
+	var err error
+	if w.signed {
+		w.certificate, err = s.certificateAgain(c, d.Decision.Certificate)
+	} else {
+		w.certificate, err = s.stillDecided(v, c, d)
+	}
 	if err != nil {
 		return nil, err
 	}
+	earlier, promised, err := s.promisedApproved(v, d.Decision.Certificate, c.approval)
+	if err != nil {
+		return nil, err
+	}
+	if promised {
+		w.named = earlier
+	}
+	w.orders = []order{w.order()}
 	return w, nil
+}
+
+func (w *approvedWarrant) order() order {
+	d, a := w.named.Decision, w.named.Approval
+	return order{
+		name: a.Subject(), certificate: d.Certificate, kind: attest.DetachedBinary, created: d.Decided,
+		promise: promise.Promise{SHA512: a.SHA512, Decision: promise.Decision{Release: d.Approval.Digest(), Statement: w.named.Statement}},
+		sign: func(k crypto.Signer) ([]byte, error) {
+			return openpgp.SignState(w.certificate.Certificate, k, w.state, uint64(a.Size), a.SHA512, openpgp.Options{
+				Created: d.Decided.Time(), Notations: evidence.ApprovedNotations(a.Log, w.named.Statement, d, a.SHA512),
+			})
+		},
+	}
+}
+
+// stillNamable refuses the decision that the one signature over some bytes names, if it rests on a
+// stolen key. A new approval cannot help: the evidence of the signature has only this decision.
+func stillNamable(v ledger.View, d translog.ApprovedState) error {
+	if err := cmp.Or(stop.Approval(v.Follower, d), stop.Approved(v.Follower, d).Stolen(v.Chain().Newest())); err != nil {
+		return refusal(bus.KindDenied, "%w; a certificate signs the same bytes on only one decision, so approve other bytes, or rotate the key for approvals", err)
+	}
+	return nil
 }
 
 // certificateAgain returns the certificate for a signature that exists already, as long as
@@ -126,28 +153,22 @@ func (s *Signer) certificateAgain(c *approvedCase, fingerprint string) (Certific
 
 // stillDecided refuses an unsigned decision that the signer would not make now, and returns its
 // certificate. A conflict has the coordinator ask for a new decision.
-func (s *Signer) stillDecided(v ledger.View, c *approvedCase, logged translog.ApprovedState) (Certificate, error) {
-	d := logged.Decision
+func (s *Signer) stillDecided(v ledger.View, c *approvedCase, state translog.ApprovedState) (Certificate, error) {
+	if _, err := s.stillApproved(v, c); err != nil {
+		return Certificate{}, err
+	}
+	d := state.Decision
 	switch other, signed := v.SignedByApproval(c.approval.SHA512, d.Certificate); {
-	case logged.Late || d.Policy != c.version.Digest:
+	case state.Late || d.Policy != c.version.Digest:
 		return Certificate{}, refusal(bus.KindConflict, "policy %d of the decision has ended; the approval must be decided again under policy %d", d.PolicySerial, c.version.Serial)
 	case signed:
 		return Certificate{}, refusal(bus.KindConflict, "the same bytes were signed on the decision at log entry %d, and get no second signature", other.Index)
-	case d.Decided > c.at.Add(MaxClockSkew):
-		return Certificate{}, refusal(bus.KindNotReady, "decision is from %v, which is later than the signer's clock (%v)", d.Decided, c.at)
 	}
-	// The signature has the time of the decision, and its users need a certificate that is valid now.
-	var certificate Certificate
-	for _, at := range []attest.Time{c.at, d.Decided} {
-		var err error
-		if certificate, err = s.approvedCertificate(c.suite, at); err != nil {
-			return Certificate{}, err
-		}
-		if first := certificate.Certificate.Fingerprint(); first != d.Certificate {
-			return Certificate{}, refusal(bus.KindConflict, "the decision names certificate %s, but %s signs; the approval must be decided again", d.Certificate, first)
-		}
+	certificate, err := s.approvedCertificate(c.suite, c.at)
+	if err == nil && certificate.fingerprint() != d.Certificate {
+		err = refusal(bus.KindConflict, "the decision names certificate %s, but %s signs; the approval must be decided again", d.Certificate, certificate.fingerprint())
 	}
-	return certificate, nil
+	return certificate, err
 }
 
 // promisedApproved returns the decision that a certificate's one signature over the approved bytes
@@ -161,29 +182,5 @@ func (s *Signer) promisedApproved(v ledger.View, certificate string, a attest.Si
 	if !there || d.Late {
 		return d, true, refusal(bus.KindDenied, "%s: its one signature by certificate %s names decision %s, %s", a.Subject(), certificate, p.Statement, notInThisLog)
 	}
-	return d, true, nil
-}
-
-// promiseApproved makes durable which decision the signature will name.
-func (s *Signer) promiseApproved(d translog.ApprovedState) error {
-	err := s.give(d.Decision.Certificate, promise.Promise{
-		SHA512: d.Approval.SHA512, Decision: promise.Decision{Release: d.Decision.Approval.Digest(), Statement: d.Statement},
-	})
-	if errors.Is(err, promise.ErrOther) { // between the look at the log and now
-		return refusal(bus.KindNotReady, "the same bytes are being signed on another decision: %w", err)
-	}
-	return err
-}
-
-// askApproved has the device make the signature of a warrant.
-func (s *Signer) askApproved(ctx context.Context, w *approvedWarrant) ([]byte, error) {
-	d, a := w.named.Decision, w.named.Approval
-	s.metrics.asked.Inc()
-	signature, err := openpgp.SignState(w.certificate.Certificate, key.Signer(ctx, w.certificate.Key), w.state, uint64(a.Size), a.SHA512, openpgp.Options{
-		Created: d.Decided.Time(), Notations: evidence.ApprovedNotations(a.Log, w.named.Statement, d, a.SHA512),
-	})
-	if err == nil {
-		s.counted(d.Certificate, a.SHA512)
-	}
-	return signature, err
+	return d, true, stillNamable(v, d)
 }

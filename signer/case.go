@@ -9,8 +9,8 @@ import (
 )
 
 // openCase binds what a message says of a release to what the log says, and returns
-// the case, still without votes, with the rules of its suite. Neither the release nor
-// its files are withdrawn. The opening's signature was verified with its entry in the
+// the case, still without votes, with the rules of its suite. Nothing on which it rests
+// is stopped. The opening's signature was verified with its entry in the
 // log, and its digest is the release's id.
 func (m *recollection) openCase(request, opening *attest.Envelope, claim *attest.Claim, at attest.Time) (*policy.Case, *policy.Suite, error) {
 	if request == nil || opening == nil {
@@ -30,12 +30,8 @@ func (m *recollection) openCase(request, opening *attest.Envelope, claim *attest
 	switch {
 	case k.Opening.Request != k.RequestDigest:
 		return nil, nil, fmt.Errorf("opening is of request %s, not of %s", k.Opening.Request.Short(), k.RequestDigest.Short())
-	case m.Withdrawn:
-		return nil, nil, refusal(bus.KindDenied, "release %s was withdrawn according to the log", k.Release.Short())
-	case m.files != nil:
-		return nil, nil, refusal(bus.KindDenied, "%w", m.files)
-	case m.Reopened:
-		return nil, nil, refusal(bus.KindDenied, "release %s had expired: a later attempt at its request is in the log", k.Release.Short())
+	case m.stopped != nil:
+		return nil, nil, m.stopped
 	case k.Opening.Opened > at.Add(MaxClockSkew):
 		return nil, nil, refusal(bus.KindNotReady, "opening is from %v, which is later than the signer's clock (%v)", k.Opening.Opened, at)
 	}

@@ -2,10 +2,7 @@ package signer
 
 import (
 	"fmt"
-	"strings"
 
-	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/signer/key"
 )
@@ -53,46 +50,17 @@ func (s *Signer) certificate(fingerprint string) (Certificate, bool) {
 	return c, true
 }
 
+// revoked reports whether the signer holds a certificate as revoked.
+func (s *Signer) revoked(fingerprint string) bool {
+	found, _ := s.certificates.Load(fingerprint)
+	c, _ := found.(Certificate)
+	return c.Revoked
+}
+
 // unheld says why [Signer.certificate] does not return a certificate.
 func (s *Signer) unheld(fingerprint string) error {
-	if _, revoked := s.certificates.Load(fingerprint); revoked {
+	if s.revoked(fingerprint) {
 		return refusal(bus.KindUnavailable, "certificate %s is revoked; the admins must replace it in the policy: reprosign policy edit --remove-certificate %[1]s", fingerprint)
 	}
 	return refusal(bus.KindUnavailable, "certificate %s is not held by this signer; its operator must add it to the signer's settings", fingerprint)
-}
-
-// usableCertificates returns those of the named certificates that sign on a decision of some time:
-// at least one, and more only if several may sign, in their order.
-//
-// One that has expired or is revoked is left out. The first of the others is the one that all
-// clients have, so the signature waits until it is held. A second one must not hold it back.
-func (s *Signer) usableCertificates(named []policy.Certificate, several bool, decided attest.Time) ([]Certificate, error) {
-	var signing []Certificate
-	var ended []string
-	for _, n := range named {
-		c, usable := s.certificate(n.Fingerprint)
-		_, held := s.certificates.Load(n.Fingerprint)
-		switch {
-		case !held && len(signing) > 0:
-		case !held && len(named) > 1:
-			return nil, refusal(bus.KindUnavailable, "%w, or the admins remove it: reprosign policy edit --remove-certificate %s", s.unheld(n.Fingerprint), n.Fingerprint)
-		case !held:
-			return nil, s.unheld(n.Fingerprint)
-		case !usable:
-			ended = append(ended, s.unheld(n.Fingerprint).Error())
-		case hasExpired(c, decided):
-			ended = append(ended, "certificate "+n.Fingerprint+" has expired; the signer's operator must run reprosign-signer key extend")
-		case len(signing) == 0, several && !decided.Time().Before(c.Certificate.KeyCreated()): // no signature is older than its key
-			signing = append(signing, c)
-		}
-	}
-	if len(signing) == 0 {
-		return nil, refusal(bus.KindDenied, "%s", strings.Join(ended, "; and "))
-	}
-	return signing, nil
-}
-
-func hasExpired(c Certificate, at attest.Time) bool {
-	end, ends := c.Certificate.Expires()
-	return ends && !at.Time().Before(end)
 }

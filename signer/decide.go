@@ -1,6 +1,7 @@
 package signer
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"runtime"
@@ -32,7 +33,7 @@ func (s *Signer) Decide(ctx context.Context, req bus.DecideRequest) bus.DecideRe
 	log := make([]*recollection, len(req.Cases))
 	err := s.recall(ctx, func(v ledger.View) bool { return allOpened(v, req.Cases) }, func(v ledger.View) {
 		for i, c := range req.Cases {
-			log[i] = recollect(v, c.Opening, c.Artifacts)
+			log[i] = s.recollect(v, c.Opening, c.Artifacts)
 		}
 	})
 	if err != nil {
@@ -121,8 +122,8 @@ func (s *Signer) decide(c bus.DecideCase, log *recollection) (*attest.Envelope, 
 	if err := suite.CheckRelease(k.Request.Source, c.Artifacts); err != nil {
 		return nil, err
 	}
-	if log.names != nil {
-		return nil, refusal(bus.KindDenied, "%w", log.names)
+	if err := cmp.Or(log.names, s.validForFiles(suite, at)); err != nil {
+		return nil, err
 	}
 	if err := s.pending.claim(suite.Name, k.Request.Source, c.Artifacts, at); err != nil {
 		return nil, err
@@ -149,4 +150,28 @@ func kindOf(v policy.Verdict) bus.Kind {
 		return bus.KindNotReady
 	}
 	return bus.KindDenied
+}
+
+// mayDecide refuses decisions under any other policy than the newest: who may
+// vote or request is what the admins say now. And a release is decided once.
+func (m *recollection) mayDecide(own attest.SigningKey) error {
+	newest := m.newest
+	if newest.Digest != m.Policy.Digest {
+		return refusal(bus.KindDenied, "policy %d is superseded by policy %d; open the release again", m.Policy.Serial, newest.Serial)
+	}
+	if err := mayState(own, newest); err != nil {
+		return err
+	}
+	if d := m.Decision; d != nil {
+		return refusal(bus.KindDenied, "release %s is decided already, at log entry %d", d.Release.Short(), d.Index)
+	}
+	return nil
+}
+
+// mayState refuses a statement key that a policy does not list.
+func mayState(own attest.SigningKey, v *policy.Version) error {
+	if key, err := v.SignerKey(own.Name()); err != nil || key.Fingerprint() != own.Fingerprint() {
+		return refusal(bus.KindUnavailable, "statement key %q of this signer is not in policy %d", own.Name(), v.Serial)
+	}
+	return nil
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/reprosign/reprosign/attest/translog"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/indexformat"
+	"github.com/reprosign/reprosign/internal/stop"
 	"github.com/reprosign/reprosign/signer/ledger"
 )
 
@@ -57,10 +58,7 @@ func (s *Signer) answerIndex(ctx context.Context, work func(context.Context) (bu
 		err = refusal(bus.KindInternal, "timeout: the signer did not finish the index within %v; its lists are too long, or download too slowly: %w", indexTime, err)
 	}
 	if err != nil {
-		e := answer(err)
-		s.metrics.refused.WithLabelValues("index", string(e.Kind)).Inc()
-		s.log.WarnContext(ctx, "repository index refused", slog.Any("reason", err))
-		return bus.SignReply{Error: e}
+		return s.refuse(ctx, "index", "repository index refused", err)
 	}
 	return reply
 }
@@ -109,8 +107,7 @@ func (c *indexCase) bind(sealed *attest.Envelope, v ledger.View) error {
 	if c.suite, c.rules, err = c.version.AdmitIndex(c.request.Publisher, c.request.Suite, c.request.Index); err != nil {
 		return refusal(bus.KindDenied, "policy %d: %w", c.version.Serial, err)
 	}
-	m := recollection{newest: c.version, seen: v.Seen, problem: v.Contradiction()}
-	if err := m.inForce(c.suite, c.at); err != nil {
+	if err := statusOf(v).inForce(c.suite, c.at); err != nil {
 		return err
 	}
 	c.newest, c.decided = v.Newest(c.request.Suite, c.request.Index)
@@ -161,7 +158,7 @@ func decidedUnder(v ledger.View, d attest.IndexDecision) (*decidedIndex, error) 
 // evaluate judges the packages of an index by what the log says now.
 func (c *indexCase) evaluate(v ledger.View, now *repository, e earlier) coverage.Result {
 	q := coverage.Question{Suite: c.suite.Name, Index: c.rules, Publisher: c.request.Publisher, At: c.at, Previous: c.previous, MayStay: e.signed.listing}
-	return coverage.Judge(v, q, now.listing, e.decided.listing)
+	return coverage.Judge(stop.History{Follower: v.Follower}, q, now.listing, e.decided.listing)
 }
 
 func verdictOf(rule attest.IndexRule, r coverage.Result) bus.IndexVerdict {

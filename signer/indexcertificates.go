@@ -1,9 +1,11 @@
 package signer
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/indexformat"
 )
 
 // stillNamed returns the certificates that the policy of a decision names for the index, and the
@@ -13,8 +15,15 @@ func (c *indexCase) stillNamed(under *policy.Version) ([]policy.Certificate, err
 	if err != nil {
 		return nil, err
 	}
-	newest := c.suite.IndexCertificates(c.rules.Name)
 	return slices.DeleteFunc(suite.IndexCertificates(c.rules.Name), func(was policy.Certificate) bool {
-		return !slices.ContainsFunc(newest, func(is policy.Certificate) bool { return is.Fingerprint == was.Fingerprint })
+		return c.maySign(c.suite, was.Fingerprint) != nil
 	}), nil
+}
+
+// maySign reports why a suite does not let a certificate sign the index.
+func (c *indexCase) maySign(suite *policy.Suite, fingerprint string) error {
+	if !slices.ContainsFunc(suite.IndexCertificates(c.request.Index), func(named policy.Certificate) bool { return named.Fingerprint == fingerprint }) {
+		return fmt.Errorf("certificate %s does not sign index %s; %s", fingerprint, c.request.Index, indexformat.LaterDate)
+	}
+	return nil
 }

@@ -2,28 +2,26 @@ package signer
 
 import (
 	"context"
-	"errors"
+	"crypto"
 	"log/slog"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/attest/openpgp"
-	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/translog"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/indexformat"
-	"github.com/reprosign/reprosign/signer/key"
+	"github.com/reprosign/reprosign/internal/stop"
 	"github.com/reprosign/reprosign/signer/ledger"
 	"github.com/reprosign/reprosign/signer/promise"
 )
 
-// indexWarrant is the permission to sign one repository index. Nothing about an
-// index reaches the device without one, and [Signer.indexWarrant] is the way to it.
+// indexWarrant permits the signatures of one repository index.
 type indexWarrant struct {
+	warrant
+
 	decision     translog.IndexState
-	origin       string        // of the log
-	certificates []Certificate // one or two
-	index        *indexformat.Index
+	certificates []Certificate // one or two; the orders of each follow one another
 }
 
 func (s *Signer) signIndex(ctx context.Context, request *attest.Envelope, decision attest.Digest) (bus.SignReply, error) {
@@ -31,19 +29,17 @@ func (s *Signer) signIndex(ctx context.Context, request *attest.Envelope, decisi
 	if err != nil {
 		return bus.SignReply{}, err
 	}
-	// All promises come first: a signature is of no use if the other one cannot be made.
-	for _, c := range w.certificates {
-		if err := s.promiseIndex(w, c); err != nil {
-			return bus.SignReply{}, err
-		}
+	signatures, err := s.execute(ctx, &w.warrant)
+	if err != nil {
+		return bus.SignReply{}, err
 	}
-	first, err := s.signIndexWith(ctx, w, w.certificates[0])
+	first, err := s.indexStatement(w, w.certificates[0], signatures)
 	if err != nil {
 		return bus.SignReply{}, err
 	}
 	reply := bus.SignReply{Signatures: first.Signatures, Made: first.Made, Certificate: first.Certificate}
 	if len(w.certificates) > 1 {
-		if reply.Second, err = s.signIndexWith(ctx, w, w.certificates[1]); err != nil {
+		if reply.Second, err = s.indexStatement(w, w.certificates[1], signatures); err != nil {
 			return bus.SignReply{}, err
 		}
 	}
@@ -53,33 +49,16 @@ func (s *Signer) signIndex(ctx context.Context, request *attest.Envelope, decisi
 	return reply, nil
 }
 
-// promiseIndex makes durable which decision the signatures of a certificate will name.
-func (s *Signer) promiseIndex(w *indexWarrant, c Certificate) error {
-	d := w.decision.Decision
-	err := s.give(c.Certificate.Fingerprint(), promise.Promise{
-		SHA512: d.File.SHA512, Decision: promise.Decision{Release: d.Request, Statement: w.decision.Statement},
-	})
-	if errors.Is(err, promise.ErrOther) {
-		return refusal(bus.KindDenied, "%w: %w", errSignedBefore, err)
-	}
-	return err
-}
-
-// signIndexWith returns the signatures of one certificate, and the statement about them.
-func (s *Signer) signIndexWith(ctx context.Context, w *indexWarrant, c Certificate) (*bus.IndexSignatures, error) {
-	fingerprint := c.Certificate.Fingerprint()
-	out := &bus.IndexSignatures{Certificate: c.Certificate.Binary()}
-	made := attest.IndexSigned{Signer: s.key.Name(), Decision: w.decision.Statement, LogIndex: w.decision.Index, Certificate: fingerprint}
-	for _, wanted := range w.index.Format.Signatures {
-		kind := wanted.Kind()
-		subject := subjectOf(fingerprint, w.decision.Decision.File.SHA512, w.decision.Statement) + string(kind)
-		signature, err := s.made.signature(ctx, subject, func() ([]byte, error) { return s.askIndex(ctx, w, c, wanted) })
-		if err != nil {
-			s.metrics.failed.Inc()
-			return nil, err
+// indexStatement returns those of a warrant's signatures that are by one certificate, and the
+// statement about them.
+func (s *Signer) indexStatement(w *indexWarrant, c Certificate, signatures [][]byte) (*bus.IndexSignatures, error) {
+	out := &bus.IndexSignatures{Certificate: c.encoded()}
+	made := attest.IndexSigned{Signer: s.key.Name(), Decision: w.decision.Statement, LogIndex: w.decision.Index, Certificate: c.fingerprint()}
+	for i, o := range w.orders {
+		if o.certificate == made.Certificate {
+			out.Signatures = append(out.Signatures, signatures[i])
+			made.Signatures = append(made.Signatures, attest.IndexSignature{Kind: o.kind, Signature: attest.SHA256(signatures[i])})
 		}
-		out.Signatures = append(out.Signatures, signature)
-		made.Signatures = append(made.Signatures, attest.IndexSignature{Kind: kind, Signature: attest.SHA256(signature)})
 	}
 	var err error
 	if out.Made, err = made.Seal(s.key); err != nil {
@@ -89,52 +68,15 @@ func (s *Signer) signIndexWith(ctx context.Context, w *indexWarrant, c Certifica
 	return out, nil
 }
 
-// askIndex has the device make one signature over an index.
-func (s *Signer) askIndex(ctx context.Context, w *indexWarrant, c Certificate, wanted indexformat.Signature) ([]byte, error) {
-	d := w.decision.Decision
-	s.metrics.asked.Inc()
-	signature, err := wanted.Sign(c.Certificate, key.Signer(ctx, c.Key), w.index.Content, openpgp.Options{
-		Created: d.Decided.Time(), Notations: evidence.Notations(w.origin, w.decision.Statement, attest.GroundCoverage, d.File.SHA512),
-	})
-	if err == nil {
-		s.counted(c.Certificate.Fingerprint(), d.File.SHA512)
-	}
-	return signature, err
-}
-
-// indexWarrant looks at the log once more: the decision must be the newest about its
-// index, and the packages must still be allowed. That the decision says so is not
-// enough, since a statement key can get out.
+// indexWarrant requires that the decision is the newest about its index, and that the packages are
+// still allowed. That the decision says so is not enough, since a statement key can get out.
 func (s *Signer) indexWarrant(ctx context.Context, request *attest.Envelope, decision attest.Digest) (*indexWarrant, error) {
-	logged := func(v ledger.View) bool { _, there := v.IndexDecision(decision); return there }
 	w := &indexWarrant{}
-	var named []policy.Certificate
-	look := func(c *indexCase, v ledger.View) error {
-		var there bool
-		if w.decision, there = v.IndexDecision(decision); !there {
-			return refusal(bus.KindNotReady, "the published log has no valid decision %s about an index", decision.Short())
-		}
-		if d := w.decision.Decision; d.Request != c.digest || d.File != c.request.File {
-			return refusal(bus.KindDenied, "decision %s is about another request", decision.Short())
-		}
-		if c.newest.Statement != decision {
-			return refusal(bus.KindConflict, "a later decision about index %s of %s is in the log, at entry %d", c.rules.Name, c.suite.Name, c.newest.Index)
-		}
-		if v.SignedIndex(c.suite.Name, c.rules.Name, c.request.File, decision) {
-			return errSignedBefore
-		}
-		if err := c.follow(v, w.decision.Decision.Previous); err != nil {
-			return err
-		}
-		under, err := c.stillValid(v, w.decision.Decision)
-		if err != nil {
-			return err
-		}
-		w.origin = under.Log.Origin
-		named, err = c.stillNamed(under)
+	published := func(v ledger.View) bool { _, there := v.IndexDecision(decision); return there }
+	c, err := s.indexCase(ctx, request, published, func(c *indexCase, v ledger.View) (err error) {
+		w.logged, err = c.decidedAs(v, decision)
 		return err
-	}
-	c, err := s.indexCase(ctx, request, logged, look)
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -142,18 +84,66 @@ func (s *Signer) indexWarrant(ctx context.Context, request *attest.Envelope, dec
 	if err != nil {
 		return nil, err
 	}
-	w.index = now.index
-	_, err = s.indexCase(ctx, request, logged, func(c *indexCase, v ledger.View) error {
-		if err := look(c, v); err != nil {
-			return err
-		}
-		return c.confirm(v, now, before)
-	})
+	named, err := c.stillNamed(w.Policy)
 	if err != nil {
 		return nil, err
 	}
-	w.certificates, err = s.usableCertificates(named, now.index.Format.SeveralSigners, w.decision.Decision.Decided)
-	return w, err
+	w.decision = c.newest
+	w.suite = c.suite.Name
+	w.decided = c.newest.Decision.Decided
+	w.maySign = c.maySign
+	w.promisedOther = errSignedBefore
+	w.stopped = func(v ledger.View) error {
+		c.at = attest.At(s.now())
+		if err := c.bind(request, v); err != nil {
+			return err
+		}
+		if _, err := c.decidedAs(v, decision); err != nil {
+			return err
+		}
+		return c.confirm(v, now, before)
+	}
+	if w.certificates, err = s.usableCertificates(named, now.index.Format.SeveralSigners, w.decided); err != nil {
+		return nil, err
+	}
+	w.order(now.index)
+	return w, nil
+}
+
+// order orders each signature of the index's format from each certificate.
+func (w *indexWarrant) order(index *indexformat.Index) {
+	d, statement := w.decision.Decision, w.decision.Statement
+	options := openpgp.Options{Created: d.Decided.Time(), Notations: evidence.Notations(w.Policy.Log.Origin, statement, attest.GroundCoverage, d.File.SHA512)}
+	for _, c := range w.certificates {
+		for _, wanted := range index.Format.Signatures {
+			w.orders = append(w.orders, order{
+				name: "index " + d.Index, certificate: c.fingerprint(), kind: wanted.Kind(), created: d.Decided,
+				promise: promise.Promise{SHA512: d.File.SHA512, Decision: promise.Decision{Release: d.Request, Statement: statement}},
+				sign:    func(k crypto.Signer) ([]byte, error) { return wanted.Sign(c.Certificate, k, index.Content, options) },
+			})
+		}
+	}
+}
+
+// decidedAs requires that a decision is about the request, is the newest about its index, and can
+// still be signed on.
+func (c *indexCase) decidedAs(v ledger.View, decision attest.Digest) (logged, error) {
+	state, there := v.IndexDecision(decision)
+	d := state.Decision
+	switch {
+	case !there:
+		return logged{}, refusal(bus.KindNotReady, "the published log has no valid decision %s about an index", decision.Short())
+	case d.Request != c.digest || d.File != c.request.File:
+		return logged{}, refusal(bus.KindDenied, "decision %s is about another request", decision.Short())
+	case c.newest.Statement != decision:
+		return logged{}, refusal(bus.KindConflict, "a later decision about index %s of %s is in the log, at entry %d", c.rules.Name, c.suite.Name, c.newest.Index)
+	case v.SignedIndex(c.suite.Name, c.rules.Name, c.request.File, decision):
+		return logged{}, errSignedBefore
+	}
+	if err := c.follow(v, d.Previous); err != nil {
+		return logged{}, err
+	}
+	return c.stillValid(v, d)
 }
 
 // confirm compares the newest decision with the index itself, and with a new evaluation of it.
@@ -168,8 +158,6 @@ func (c *indexCase) confirm(v ledger.View, now *repository, e earlier) error {
 	}
 	var wrong string
 	switch date, until := now.index.Dates.Recorded(); {
-	case d.Decided > c.at.Add(MaxClockSkew):
-		return refusal(bus.KindNotReady, "decision is from %v, which is later than the signer's clock (%v)", d.Decided, c.at)
 	case d.Date != date || d.ValidUntil != until:
 		wrong = "has other dates than the index"
 	case d.Counts.Packages != result.Counts.Packages || d.Counts.Covered > result.Counts.Covered || result.Overstated(d.Counts):
@@ -184,28 +172,29 @@ func (c *indexCase) confirm(v ledger.View, now *repository, e earlier) error {
 }
 
 // stillValid refuses a decision whose policy has ended, or whose statement key or certificates the
-// newest policy has replaced. It returns the decision's policy.
-func (c *indexCase) stillValid(v ledger.View, d attest.IndexDecision) (*policy.Version, error) {
+// newest policy has replaced. It must be the newest about its index.
+func (c *indexCase) stillValid(v ledger.View, d attest.IndexDecision) (logged, error) {
 	under, known := v.Chain().ByDigest(d.Policy)
 	if !known {
-		return nil, refusal(bus.KindDenied, "policy %d of the decision is not known", d.PolicySerial)
+		return logged{}, refusal(bus.KindDenied, "policy %d of the decision is not known", d.PolicySerial)
 	}
-	if err := stillTrusted(d.Signer, under, c.version); err != nil {
-		return nil, err
+	l := logged{
+		Decision: stop.Decision{Policy: under, Entry: c.newest.Index, Signer: d.Signer, Publisher: c.request.Publisher},
+		late:     c.newest.Late, advice: indexformat.LaterDate,
+	}
+	if err := l.counts(c.version); err != nil {
+		return logged{}, err
 	}
 	// Evidence is judged by the decision's own policy.
-	if c.newest.Late { // d is the newest decision
-		return nil, refusal(bus.KindDenied, "the decision was logged after its policy %d had ended; %s", under.Serial, indexformat.LaterDate)
-	}
 	if err := under.InForce(c.at); err != nil {
-		return nil, refusal(bus.KindDenied, "%w; %s", err, indexformat.LaterDate)
+		return logged{}, refusal(bus.KindDenied, "%w; %s", err, indexformat.LaterDate)
 	}
 	named, err := c.stillNamed(under)
 	if err != nil {
-		return nil, err
+		return logged{}, err
 	}
 	if len(named) == 0 {
-		return nil, refusal(bus.KindDenied, "policy %d names another certificate for it than policy %d, under which it was decided; %s", c.version.Serial, under.Serial, indexformat.LaterDate)
+		return logged{}, refusal(bus.KindDenied, "policy %d names another certificate for it than policy %d, under which it was decided; %s", c.version.Serial, under.Serial, indexformat.LaterDate)
 	}
-	return under, nil
+	return l, nil
 }

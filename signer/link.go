@@ -10,7 +10,7 @@ import (
 
 // links signs the files of a warrant for rebuilderd's clients, if the admins want that. A
 // missing key is only a warning, so that it does not hold up the OpenPGP signatures.
-func (s *Signer) links(ctx context.Context, w *warrant) ([][]byte, error) {
+func (s *Signer) links(ctx context.Context, w *releaseWarrant) ([][]byte, error) {
 	if w.linkKey.IsZero() {
 		return nil, nil
 	}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"sync"
 
-	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
@@ -37,19 +36,14 @@ func newMade() *made {
 	return &made{signatures: map[string]*making{}, oldest: make([]string, mostMade)}
 }
 
-// subjectOf names a signature: what it says follows from certificate and decision.
-func subjectOf(certificate string, sha512 attest.Digest512, decision attest.Digest) string {
-	return certificate + string(sha512[:]) + string(decision[:])
-}
-
 // signature returns the signature about a subject, and has it made unless it is
 // known. Who asks while it is being made waits for the same one.
-func (m *made) signature(ctx context.Context, subject string, make func() ([]byte, error)) ([]byte, error) {
+func (m *made) signature(ctx context.Context, subject string, sign func() ([]byte, error)) ([]byte, error) {
 	for {
 		s, own := m.join(subject)
 		if own {
 			defer m.settle(subject, s)
-			s.signature, s.err = make()
+			s.signature, s.err = sign()
 			return s.signature, s.err
 		}
 		select {
@@ -68,6 +62,21 @@ func (m *made) signature(ctx context.Context, subject string, make func() ([]byt
 func (m *made) has(subject string) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	return m.settled(subject)
+}
+
+// forget drops the signature about a subject, and reports whether there was one.
+func (m *made) forget(subject string) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if !m.settled(subject) {
+		return false
+	}
+	delete(m.signatures, subject)
+	return true
+}
+
+func (m *made) settled(subject string) bool {
 	s, known := m.signatures[subject]
 	if !known {
 		return false

@@ -2,8 +2,6 @@ package signer
 
 import (
 	"github.com/prometheus/client_golang/prometheus"
-
-	"github.com/reprosign/reprosign/attest"
 )
 
 // metrics are what an operator of the signer alarms on.
@@ -28,16 +26,8 @@ func newMetrics() *metrics {
 		}, []string{"step", "kind"}),
 		asked:      counter("signatures_asked_total", "Signatures that the device was asked for; its own count may not grow faster."),
 		signatures: counter("signatures_total", "Signatures that the device made and that verified."),
-		repeated:   counter("signatures_repeated_total", "Signatures that an earlier process of this signer may have had made too: the device counts them twice."),
+		repeated:   counter("signatures_repeated_total", "Signatures that an earlier process of this signer may have had made too, or that were stopped while the device made them: the log does not show them."),
 		failed:     counter("signing_failures_total", "Releases, indexes and approvals that could not be signed because the device failed."),
-	}
-}
-
-// counted notes a signature of the device.
-func (s *Signer) counted(certificate string, sha512 attest.Digest512) {
-	s.metrics.signatures.Inc()
-	if s.promises.Earlier(certificate, sha512) {
-		s.metrics.repeated.Inc()
 	}
 }
 

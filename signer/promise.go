@@ -1,18 +1,18 @@
 package signer
 
 import (
-	"errors"
-
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/translog"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/signer/ledger"
-	"github.com/reprosign/reprosign/signer/promise"
 )
 
 // notInThisLog ends the refusal of bytes whose promised decision is lost.
 const notInThisLog = "which is not in this log, and another signature over the same bytes is never made; " +
 	"docs/operate/troubleshooting.md, \"The signer keeps another promise\", says what to do"
+
+// errBeingSigned says that another request has promised the bytes since this one looked at the log.
+var errBeingSigned = refusal(bus.KindNotReady, "the same bytes are being signed on another decision")
 
 // naming is the decision that the one signature over some bytes names, or why
 // there can be none.
@@ -27,9 +27,9 @@ type naming struct {
 func (s *Signer) named(v ledger.View, certificate string, sha512 attest.Digest512) naming {
 	promised, given := s.promises.Given(certificate, sha512)
 	if !given {
-		d, decided := v.FirstDecision(sha512, certificate)
+		d, decided := v.FirstDecisionSince(sha512, certificate, s.validFrom(certificate))
 		if !decided {
-			return naming{problem: refusal(bus.KindDenied, "the log has no decision about its bytes that permits a signature by this certificate")}
+			return naming{problem: refusal(bus.KindDenied, "the log has no decision about its bytes that permits a signature by this certificate; "+againAdvice)}
 		}
 		return naming{decision: d}
 	}
@@ -39,26 +39,4 @@ func (s *Signer) named(v ledger.View, certificate string, sha512 attest.Digest51
 			certificate, promised.Statement, promised.Release, notInThisLog)}
 	}
 	return naming{decision: *r.Decision}
-}
-
-// promise makes durable which decisions the signatures will name. The device is
-// asked only afterwards: whatever happens then, no other signature is made.
-func (s *Signer) promise(w *warrant) error {
-	promises := make([]promise.Promise, len(w.artifacts))
-	for i, a := range w.artifacts {
-		promises[i] = promise.Promise{SHA512: a.SHA512, Decision: promise.Decision{Release: w.named[i].Release, Statement: w.named[i].Statement}}
-	}
-	err := s.give(w.certificate.fingerprint(), promises...)
-	if errors.Is(err, promise.ErrOther) { // between the look at the log and now
-		return refusal(bus.KindNotReady, "the same bytes are being signed for another release: %w", err)
-	}
-	return err
-}
-
-// give stores promises. What an error that wraps [promise.ErrOther] means is for the caller to say.
-func (s *Signer) give(certificate string, promises ...promise.Promise) error {
-	if err := s.promises.Give(certificate, promises); err != nil {
-		return refusal(bus.KindUnavailable, "%w", err)
-	}
-	return nil
 }

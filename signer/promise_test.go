@@ -202,7 +202,7 @@ func TestWhoPromisesSecondKeepsTheFirstsPromise(t *testing.T) {
 			t.Error(err)
 		}
 	})
-	wantRefusal(t, b.signer.Sign(t.Context(), req).Error, bus.KindNotReady, "being signed for another release")
+	wantRefusal(t, b.signer.Sign(t.Context(), req).Error, bus.KindNotReady, "being signed on another decision")
 	if b.device.asked.Load() != 0 {
 		t.Error("the device was asked")
 	}

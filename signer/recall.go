@@ -9,6 +9,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/translog"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/stop"
 	"github.com/reprosign/reprosign/signer/ledger"
 )
 
@@ -31,14 +32,26 @@ type Ledger interface {
 // recollection is what the log says, at one moment, of what one release needs.
 type recollection struct {
 	translog.Release
+	status
 
 	logged  bool  // the opening is in the log
-	files   error // why one of the artifacts is not signed in any release
-	names   error
+	stopped error // why the admins, or a later attempt, forbid any decision and signature
+	names   error // why an artifact may not have its name
+}
+
+// status is what the log says, at one moment, about all that could be signed.
+type status struct {
 	newest  *policy.Version
 	seen    attest.Time // when the witnesses saw the newest checkpoint; zero without witnesses
 	problem string      // why nobody knows which policy is in force
 }
+
+func statusOf(v ledger.View) status {
+	return status{newest: v.Chain().Newest(), seen: v.Seen, problem: v.Contradiction()}
+}
+
+// errNoLog says that the ledger gave no answer.
+var errNoLog = refusal(bus.KindUnavailable, "signer does not know the log")
 
 // recall asks the ledger. Whatever keeps it from answering keeps the signer
 // from deciding and signing.
@@ -50,7 +63,7 @@ func (s *Signer) recall(ctx context.Context, ready func(ledger.View) bool, use f
 		return nil
 	})
 	if err != nil {
-		return refusal(bus.KindUnavailable, "signer does not know the log: %w", err)
+		return fmt.Errorf("%w: %w", errNoLog, err)
 	}
 	return nil
 }
@@ -65,36 +78,32 @@ func (s *Signer) judge(ctx context.Context, ready func(ledger.View) bool, use fu
 }
 
 // recollect picks out of a view what is about a release and its artifacts.
-func recollect(v ledger.View, opening *attest.Envelope, artifacts attest.Artifacts) *recollection {
-	m := &recollection{newest: v.Chain().Newest(), seen: v.Seen, problem: v.Contradiction()}
+func (s *Signer) recollect(v ledger.View, opening *attest.Envelope, artifacts attest.Artifacts) *recollection {
+	m := &recollection{status: statusOf(v)}
 	if opening == nil {
 		return m
 	}
-	if m.Release, m.logged = v.Release(opening.Digest()); !m.logged {
+	id := opening.Digest()
+	if m.Release, m.logged = v.Release(id); !m.logged {
 		return m
 	}
 	for _, a := range artifacts {
-		if m.names = v.CheckName(m.Suite, m.Source, a.Name, a.SHA256); m.names != nil {
+		if err := s.lost.CheckName(v.Follower, m.Suite, m.Source, a.Name, a.SHA256); err != nil {
+			m.names = refusal(bus.KindDenied, "%w", err)
 			break
 		}
 	}
-	for _, a := range artifacts {
-		if w, withdrawn := v.WithdrawnFile(a.SHA256); withdrawn {
-			m.files = fmt.Errorf("the file %s was withdrawn by %s %s at log entry %d; "+
-				"build other files, or have the admins lift the withdrawal", a.Name, w.Role, w.By, w.Index)
-			break
-		}
-		if w, covered := v.Covered(a.SHA512, m.Publisher); covered {
-			m.files = fmt.Errorf("the file %s was withdrawn by %s %s with release %s at log entry %d; "+
-				"build other files, or have the admins lift the withdrawal", a.Name, w.Role, w.By, w.Release.Short(), w.Index)
-			break
-		}
+	switch err := stop.Release(v.Follower, id, attest.AgreedOf(artifacts), s.revoked); {
+	case err != nil:
+		m.stopped = refusal(bus.KindDenied, "%w", err)
+	case m.Reopened:
+		m.stopped = refusal(bus.KindDenied, "release %s had expired: a later attempt at its request is in the log", id.Short())
 	}
 	return m
 }
 
 // inForce reports why nothing may be decided or signed now, whatever it is.
-func (m *recollection) inForce(suite *policy.Suite, at attest.Time) error {
+func (m status) inForce(suite *policy.Suite, at attest.Time) error {
 	if m.problem != "" {
 		return refusal(bus.KindDenied, "the admins signed contradicting policies (%s); they must sign one that follows", m.problem)
 	}

@@ -2,6 +2,7 @@ package signer
 
 import (
 	"context"
+	"crypto"
 	"fmt"
 
 	"github.com/reprosign/reprosign/attest"
@@ -36,8 +37,10 @@ func (b secureBoot) fingerprint() string { return b.certificate.Fingerprint() }
 
 func (b secureBoot) encoded() []byte { return b.certificate.DER() }
 
+func (b secureBoot) deviceKey(ctx context.Context) crypto.Signer { return key.SHA256Signer(ctx, b.key) }
+
 // sign takes the Authenticode digest from its hash state, which contains all of so short a value.
-func (b secureBoot) sign(ctx context.Context, a attest.Artifact, state attest.State, named translog.Decided) ([]byte, error) {
+func (b secureBoot) sign(k crypto.Signer, a attest.Artifact, state attest.State, named translog.Decided) ([]byte, error) {
 	digest, err := state.Content(a)
 	if err != nil {
 		return nil, err
@@ -45,5 +48,5 @@ func (b secureBoot) sign(ctx context.Context, a attest.Artifact, state attest.St
 	if len(digest) != len(attest.Digest{}) {
 		return nil, refusal(bus.KindDenied, "the rebuilders voted on %d bytes, which is no Authenticode digest", len(digest))
 	}
-	return authenticode.Sign(b.certificate, key.SHA256Signer(ctx, b.key), attest.Digest(digest), evidence.Reference(named.Origin, named.Statement))
+	return authenticode.Sign(b.certificate, k, attest.Digest(digest), evidence.Reference(named.Origin, named.Statement))
 }

@@ -1,23 +1,24 @@
 package signer
 
 import (
+	"cmp"
 	"context"
+	"crypto"
 	"fmt"
 	"log/slog"
 	"slices"
-
-	"golang.org/x/sync/errgroup"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/translog"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/stop"
 	"github.com/reprosign/reprosign/signer/ledger"
+	"github.com/reprosign/reprosign/signer/promise"
 )
 
-// maxParallel bounds the signatures of one release that are asked for at a
-// time. The device has its own, lower limit; this keeps its queue full.
-const maxParallel = 8
+// againAdvice ends the refusal of a decision that will never be signed.
+const againAdvice = "request the release again, with reprosign submit --again"
 
 // Sign has the device sign artifacts of a decision that is in the log. The signature
 // depends only on decision, artifact and certificate, and which decision it names is
@@ -26,21 +27,14 @@ func (s *Signer) Sign(ctx context.Context, req bus.SignRequest) bus.SignReply {
 	if req.Index != nil || req.Approved != nil { // released versions took indexes here; the bus calls their own methods
 		return req.Dispatch(ctx, s)
 	}
-	w, err := s.warrant(ctx, req)
-	if err == nil {
-		err = s.promise(w)
-	}
+	certificate := slog.String("certificate", req.Certificate)
+	w, err := s.releaseWarrant(ctx, req)
 	if err != nil {
-		e := answer(err)
-		s.metrics.refused.WithLabelValues("sign", string(e.Kind)).Inc()
-		s.log.WarnContext(ctx, "signature refused", slog.Any("certificate", req.Certificate), slog.Any("reason", err))
-		return bus.SignReply{Error: e}
+		return s.refuse(ctx, "sign", "signature refused", err, certificate)
 	}
-	signatures, err := s.execute(ctx, w)
+	signatures, err := s.execute(ctx, &w.warrant)
 	if err != nil {
-		s.metrics.failed.Inc()
-		s.log.ErrorContext(ctx, "signing failed", slog.Any("release", w.decision.Release), slog.Any("certificate", req.Certificate), slog.Any("reason", err))
-		return bus.SignReply{Error: answer(err)}
+		return s.refuse(ctx, "sign", "signature refused", err, slog.Any("release", w.decision.Release), certificate)
 	}
 	links, err := s.links(ctx, w)
 	if err != nil {
@@ -50,34 +44,29 @@ func (s *Signer) Sign(ctx context.Context, req bus.SignRequest) bus.SignReply {
 	if err != nil {
 		return bus.SignReply{Error: answer(refusal(bus.KindInternal, "%w", err))}
 	}
-	s.log.InfoContext(ctx, "signed", slog.Any("release", w.decision.Release), slog.Any("certificate", req.Certificate), slog.Any("signatures", len(signatures)))
+	s.log.InfoContext(ctx, "signed", slog.Any("release", w.decision.Release), certificate, slog.Any("signatures", len(signatures)))
 	return bus.SignReply{Signatures: signatures, Links: links, Made: made, Certificate: w.certificate.encoded()}
 }
 
-// warrant is the permission to sign artifacts of one decision with one
-// certificate. Nothing reaches the device but through a warrant, and the one
-// way to a warrant is [Signer.warrant].
-type warrant struct {
+// releaseWarrant permits one certificate to sign artifacts of a release.
+type releaseWarrant struct {
+	warrant
+
 	decision    attest.Decision
 	digest      attest.Digest // of the decision
-	logIndex    int64
 	certificate signatory
 	linkKey     attest.VerifierKey // zero unless the policy of the decision and the newest one name it
-	artifacts   []attest.Artifact
-	states      []attest.State
-	// named are the decisions that the signatures name, one for each artifact. They
-	// may be about earlier releases.
-	named []translog.Decided
+	artifacts   []attest.Artifact  // one for each order
 }
 
-func (s *Signer) warrant(ctx context.Context, req bus.SignRequest) (*warrant, error) {
+func (s *Signer) releaseWarrant(ctx context.Context, req bus.SignRequest) (*releaseWarrant, error) {
 	if req.Decision == nil || req.Opening == nil {
 		return nil, refusal(bus.KindInvalid, "decision or opening missing")
 	}
 	var log *recollection
 	named := map[attest.Digest512]naming{}
 	err := s.recall(ctx, func(v ledger.View) bool { return v.Size() > req.Proof.Index }, func(v ledger.View) {
-		log = recollect(v, req.Opening, req.Artifacts)
+		log = s.recollect(v, req.Opening, req.Artifacts)
 		for _, a := range req.Artifacts {
 			named[a.SHA512] = s.named(v, req.Certificate, a.SHA512)
 		}
@@ -85,36 +74,29 @@ func (s *Signer) warrant(ctx context.Context, req bus.SignRequest) (*warrant, er
 	if err != nil {
 		return nil, err
 	}
-	at := attest.At(s.now())
-	k, suite, err := log.openCase(req.Request, req.Opening, req.Claim, at)
+	k, d, err := log.decidedCase(req, attest.At(s.now()))
 	if err != nil {
 		return nil, err
 	}
-	w := &warrant{digest: req.Decision.Digest(), logIndex: req.Proof.Index}
-	if err := w.logged(req, log); err != nil {
-		return nil, err
-	}
-	if w.decision.Decided > at.Add(MaxClockSkew) {
-		return nil, refusal(bus.KindNotReady, "decision is from %v, which is later than the signer's clock (%v)", w.decision.Decided, at)
-	}
-	if err := w.decision.Decides(req.Artifacts); err != nil {
-		return nil, err
-	}
-	k.Lists = map[attest.Digest]attest.Artifacts{w.decision.Set: req.Artifacts}
-	if err := log.follows(w.decision, req, k); err != nil {
-		return nil, err
-	}
-	if err := suite.CheckRelease(k.Request.Source, req.Artifacts); err != nil {
-		return nil, err
-	}
-	if err := attest.CheckStates(req.Artifacts, req.States); err != nil {
-		return nil, err
-	}
-	if err := log.maySign(w.decision, req.Certificate); err != nil {
-		return nil, err
+	w := &releaseWarrant{decision: d, digest: req.Decision.Digest(), warrant: warrant{
+		suite: log.Suite, decided: d.Decided, maySign: (*policy.Suite).MaySign, promisedOther: errBeingSigned,
+		logged: logged{late: log.Decision.Late, advice: againAdvice, Decision: stop.Decision{
+			Policy: log.Policy, Entry: log.Decision.Index, Signer: d.Signer, Publisher: log.Publisher, Coordinator: k.Opening.Coordinator,
+		}},
+	}}
+	w.stopped = func(v ledger.View) error {
+		now := s.recollect(v, req.Opening, req.Artifacts)
+		if err := w.Quorum(now.newest, *k, d); err != nil {
+			return refusal(bus.KindDenied, "%w; %s", err, againAdvice)
+		}
+		return cmp.Or(now.stopped, now.names)
 	}
 	if log.Policy.LinkKey.Fingerprint() == log.newest.LinkKey.Fingerprint() {
 		w.linkKey = log.Policy.LinkKey
+	}
+	// These come first: they are final, and the cause if no certificate or decision is found below.
+	if err := cmp.Or(w.counts(log.newest), w.names(log.newest, req.Certificate)); err != nil {
+		return nil, err
 	}
 	if w.certificate, err = s.signatory(req.Certificate); err != nil {
 		return nil, err
@@ -122,21 +104,41 @@ func (s *Signer) warrant(ctx context.Context, req bus.SignRequest) (*warrant, er
 	return w, w.choose(req, named)
 }
 
-// logged takes the decision, if exactly it stands in the log where the request
-// says. Its signature was verified with its entry.
-func (w *warrant) logged(req bus.SignRequest, log *recollection) error {
-	d, release := log.Decision, req.Opening.Digest().Short()
-	switch {
-	case d == nil && log.Refused != "":
-		return refusal(bus.KindDenied, "the log has no valid decision about release %s: %s", release, log.Refused)
-	case d == nil:
-		return refusal(bus.KindNotReady, "the published log has no decision about release %s", release)
-	case d.Statement != w.digest || d.Index != w.logIndex:
-		return refusal(bus.KindDenied, "the decision about release %s in the log is another one, at entry %d", release, d.Index)
+// decidedCase verifies all that a request for signatures says, under the release's own policy.
+func (m *recollection) decidedCase(req bus.SignRequest, at attest.Time) (k *policy.Case, d attest.Decision, err error) {
+	k, suite, err := m.openCase(req.Request, req.Opening, req.Claim, at)
+	if err != nil {
+		return nil, d, err
 	}
-	var err error
-	w.decision, err = attest.ParseDecision(req.Decision.Payload)
-	return err
+	if d, err = m.loggedDecision(req); err != nil {
+		return nil, d, err
+	}
+	if err := d.Decides(req.Artifacts); err != nil {
+		return nil, d, err
+	}
+	k.Lists = map[attest.Digest]attest.Artifacts{d.Set: req.Artifacts}
+	if err := m.follows(d, req, k); err != nil {
+		return nil, d, err
+	}
+	if err := suite.CheckRelease(k.Request.Source, req.Artifacts); err != nil {
+		return nil, d, err
+	}
+	return k, d, attest.CheckStates(req.Artifacts, req.States)
+}
+
+// loggedDecision returns the decision, if exactly it stands in the log where the request
+// says. Its signature was verified with its entry.
+func (m *recollection) loggedDecision(req bus.SignRequest) (none attest.Decision, _ error) {
+	d, release := m.Decision, req.Opening.Digest().Short()
+	switch {
+	case d == nil && m.Refused != "":
+		return none, refusal(bus.KindDenied, "the log has no valid decision about release %s: %s", release, m.Refused)
+	case d == nil:
+		return none, refusal(bus.KindNotReady, "the published log has no decision about release %s", release)
+	case d.Statement != req.Decision.Digest() || d.Index != req.Proof.Index:
+		return none, refusal(bus.KindDenied, "the decision about release %s in the log is another one, at entry %d", release, d.Index)
+	}
+	return attest.ParseDecision(req.Decision.Payload)
 }
 
 // follows checks that the decision follows from the votes at its own time, also
@@ -163,9 +165,9 @@ func (m *recollection) follows(d attest.Decision, req bus.SignRequest, k *policy
 	return nil
 }
 
-// choose takes the artifacts that are asked for, in the order of the set, each
+// choose orders the artifacts that are asked for, in the order of the set, each
 // with the decision that its signature names.
-func (w *warrant) choose(req bus.SignRequest, named map[attest.Digest512]naming) error {
+func (w *releaseWarrant) choose(req bus.SignRequest, named map[attest.Digest512]naming) error {
 	kind := attest.SignatureKindOf(req.Certificate)
 	for i, a := range req.Artifacts {
 		if !kind.Signs(a.Name) || len(req.Only) > 0 && !slices.Contains(req.Only, a.Name) {
@@ -175,8 +177,12 @@ func (w *warrant) choose(req bus.SignRequest, named map[attest.Digest512]naming)
 		if n.problem != nil {
 			return fmt.Errorf("artifact %s: %w", a.Name, n.problem)
 		}
-		w.artifacts, w.named = append(w.artifacts, a), append(w.named, n.decision)
-		w.states = append(w.states, req.States[i])
+		w.artifacts = append(w.artifacts, a)
+		w.orders = append(w.orders, order{
+			name: a.Name, certificate: req.Certificate, kind: kind, created: n.decision.At,
+			promise: promise.Promise{SHA512: a.SHA512, Decision: promise.Decision{Release: n.decision.Release, Statement: n.decision.Statement}},
+			sign:    func(k crypto.Signer) ([]byte, error) { return w.certificate.sign(k, a, req.States[i], n.decision) },
+		})
 	}
 	if len(w.artifacts) < max(len(req.Only), 1) {
 		return refusal(bus.KindInvalid, "a requested name is not in the artifact set, is listed twice, or is not signed by this certificate")
@@ -184,41 +190,10 @@ func (w *warrant) choose(req bus.SignRequest, named map[attest.Digest512]naming)
 	return nil
 }
 
-func (s *Signer) execute(ctx context.Context, w *warrant) ([][]byte, error) {
-	signatures := make([][]byte, len(w.artifacts))
-	group, ctx := errgroup.WithContext(ctx)
-	group.SetLimit(maxParallel)
-	for i, a := range w.artifacts {
-		group.Go(func() error {
-			subject := subjectOf(w.certificate.fingerprint(), a.SHA512, w.named[i].Statement)
-			err := s.guard(ctx, func() (err error) {
-				signatures[i], err = s.made.signature(ctx, subject, func() ([]byte, error) { return s.ask(ctx, w, i) })
-				return err
-			})
-			if err != nil {
-				return fmt.Errorf("signing %s: %w", a.Name, err)
-			}
-			return nil
-		})
-	}
-	return signatures, group.Wait()
-}
-
-// ask has the device make the signature over one artifact of a warrant.
-func (s *Signer) ask(ctx context.Context, w *warrant, i int) ([]byte, error) {
-	a := w.artifacts[i]
-	s.metrics.asked.Inc()
-	signature, err := w.certificate.sign(ctx, a, w.states[i], w.named[i])
-	if err == nil {
-		s.counted(w.certificate.fingerprint(), a.SHA512)
-	}
-	return signature, err
-}
-
 // statement seals what was signed, to be logged.
-func (s *Signer) statement(w *warrant, signatures [][]byte) (*attest.Envelope, error) {
+func (s *Signer) statement(w *releaseWarrant, signatures [][]byte) (*attest.Envelope, error) {
 	made := attest.SignaturesMade{
-		Signer: s.key.Name(), Release: w.decision.Release, Decision: w.digest, LogIndex: w.logIndex,
+		Signer: s.key.Name(), Release: w.decision.Release, Decision: w.digest, LogIndex: w.Entry,
 		Certificate: w.certificate.fingerprint(), Kind: attest.SignatureKindOf(w.certificate.fingerprint()),
 	}
 	for i, a := range w.artifacts {

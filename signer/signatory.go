@@ -13,12 +13,14 @@ import (
 	"github.com/reprosign/reprosign/signer/key"
 )
 
-// signatory is a certificate that signs artifacts of releases, with its key: OpenPGP or X.509.
+// signatory is a certificate with its key: OpenPGP or X.509.
 type signatory interface {
 	fingerprint() string
 	encoded() []byte
-	// sign asks the device. The same arguments give the same bytes.
-	sign(ctx context.Context, a attest.Artifact, state attest.State, named translog.Decided) ([]byte, error)
+	// deviceKey is only for [Signer.ask].
+	deviceKey(ctx context.Context) crypto.Signer
+	// sign signs an artifact of a release. The same arguments give the same bytes.
+	sign(k crypto.Signer, a attest.Artifact, state attest.State, named translog.Decided) ([]byte, error)
 }
 
 // signatory returns a certificate of either kind that is held and not revoked.
@@ -50,8 +52,10 @@ func (c Certificate) fingerprint() string { return c.Certificate.Fingerprint() }
 
 func (c Certificate) encoded() []byte { return c.Certificate.Binary() }
 
-func (c Certificate) sign(ctx context.Context, a attest.Artifact, state attest.State, named translog.Decided) ([]byte, error) {
-	return openpgp.SignState(c.Certificate, key.Signer(ctx, c.Key), state, uint64(a.Size), a.SHA512, openpgp.Options{
+func (c Certificate) deviceKey(ctx context.Context) crypto.Signer { return key.Signer(ctx, c.Key) }
+
+func (c Certificate) sign(k crypto.Signer, a attest.Artifact, state attest.State, named translog.Decided) ([]byte, error) {
+	return openpgp.SignState(c.Certificate, k, state, uint64(a.Size), a.SHA512, openpgp.Options{
 		Created:   named.At.Time(),
 		Notations: evidence.Notations(named.Origin, named.Statement, named.Ground, a.SHA512),
 	})

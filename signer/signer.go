@@ -17,6 +17,7 @@ package signer
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -27,6 +28,7 @@ import (
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/lostnames"
 	"github.com/reprosign/reprosign/signer/key"
 	"github.com/reprosign/reprosign/signer/promise"
 )
@@ -54,6 +56,9 @@ type Config struct {
 	Ledger Ledger
 	// Promises are what the signer said that its signatures name.
 	Promises *promise.Book
+	// State is the directory in which a restore leaves the names that the log has lost. They stay
+	// taken. It can be empty.
+	State string
 	// Files are those of repositories whose indexes it signs; nil if it signs none.
 	Files Files
 	// Key is the statement key; every policy it decides under must list it.
@@ -71,6 +76,7 @@ type Config struct {
 type Signer struct {
 	ledger      Ledger
 	promises    *promise.Book
+	lost        lostnames.Set
 	pending     pending
 	pendingTags pendingTags
 	made        *made
@@ -106,12 +112,30 @@ func New(c Config) (*Signer, error) {
 		ledger: c.Ledger, promises: c.Promises, pending: pending{names: map[suiteName]claimed{}}, made: newMade(), files: c.Files, key: c.Key,
 		pendingTags: pendingTags{names: map[tagName]pendingTag{}}, linkKey: c.LinkKey, now: c.Now, log: c.Log, metrics: newMetrics(),
 	}
+	if c.State != "" {
+		var err error
+		if s.lost, err = lostnames.Read(c.State); err != nil {
+			return nil, err
+		}
+	}
 	for _, cert := range c.Certificates {
 		if err := s.Hold(cert); err != nil {
 			return nil, err
 		}
 	}
 	return s, nil
+}
+
+// refuse reports why a step gave no result, and returns the reply for it.
+func (s *Signer) refuse(ctx context.Context, step, message string, err error, about ...slog.Attr) bus.SignReply {
+	e, level := answer(err), slog.LevelWarn
+	if errors.As(err, new(deviceError)) {
+		message, level = "signing failed", slog.LevelError
+	} else {
+		s.metrics.refused.WithLabelValues(step, string(e.Kind)).Inc()
+	}
+	s.log.LogAttrs(ctx, level, message, append(about, slog.Any("reason", err))...) //nolint:sloglint // all callers give constants
+	return bus.SignReply{Error: e}
 }
 
 // refusal is an error with the kind that the coordinator acts on.

@@ -161,7 +161,7 @@ func (b *bench) startSigner(t testing.TB, pinned *attest.Envelope) *signer.Signe
 	}
 	t.Cleanup(func() { _ = b.book.Close() })
 	s, err := signer.New(signer.Config{
-		Trust: trust, Ledger: watched{memory, b}, Promises: b.book, Key: b.Signer, Now: func() time.Time { return b.now() }, Files: b.files, LinkKey: b.linkKey,
+		Trust: trust, Ledger: watched{memory, b}, Promises: b.book, State: b.state, Key: b.Signer, Now: func() time.Time { return b.now() }, Files: b.files, LinkKey: b.linkKey,
 		Certificates: append([]signer.Certificate{{Certificate: b.Certificate, Key: b.device}}, b.certificates...),
 	})
 	if err != nil {

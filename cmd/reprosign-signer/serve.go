@@ -133,7 +133,7 @@ func serve(ctx context.Context, s settings, from config.Source) error {
 		defer memory.Close()
 		following(memory.Ready)
 		service, err := signer.New(signer.Config{
-			Trust: trust, Ledger: memory, Promises: book, Files: conn, Key: statementKey, LinkKey: linkKey, Now: time.Now, Log: p.Log,
+			Trust: trust, Ledger: memory, Promises: book, State: s.State, Files: conn, Key: statementKey, LinkKey: linkKey, Now: time.Now, Log: p.Log,
 		})
 		if err != nil {
 			return err

@@ -44,7 +44,7 @@ func TestE2EAnInstallationIsRestoredMovedAndRepairedAsThePageSays(t *testing.T) 
 		case m == witness:
 			restored.Run(t, "cp /srv/restored/policy.json .")
 		case strings.Contains(text, "--prepare"):
-			harness.Expect(t, restored.In(t, "/srv/restored", afterRestore+clientUpdates), "verified, unwitnessed: ")
+			harness.Expect(t, restored.In(t, "/srv/restored", afterRestore+clientUpdates), "has other content in this suite already (signed before a restore)", "verified, unwitnessed: ")
 		case strings.Contains(text, "restore move.age"):
 			harness.Expect(t, restored.In(t, "/srv/restored", afterLastBackup), "has moved")
 		case strings.Contains(text, "--in-place"):
@@ -71,7 +71,14 @@ refused env PG_BINDIR=/srv/postgresql reprosign restore nightly.age -i identity.
 cat $D/state/coordinator/blocked.txt
 `
 
+// afterRestore also submits the lost version with another content.
 const afterRestore = `refused publish 1.2
+rm -rf /srv/source && mkdir /srv/source
+tar -C /srv/source --strip-components=1 -xf $D/sample/reprosign-sample_1.0.tar.gz
+sed -i "s/(1.0)/(1.2)/" /srv/source/debian/changelog
+sed -i 's/^Description: /&other /' /srv/source/debian/control
+(cd $D/sample && dpkg-source -b /srv/source)
+refused reprosign submit $D/sample/reprosign-sample_1.2.dsc --suite stable --wait --timeout 2m
 release 1.2
 publish 1.2
 reprosign trust export --dir trust

@@ -1,0 +1,41 @@
+package stop
+
+import (
+	"cmp"
+	"fmt"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/translog"
+)
+
+// Release is [Withdrawn] and [Tag], and also refuses file names that a tag rule has reserved since.
+func Release(log *translog.Follower, id attest.Digest, files []attest.Agreed, revoked func(certificate string) bool) error {
+	if err := cmp.Or(Withdrawn(log, id, files), Tag(log, id, revoked)); err != nil {
+		return err
+	}
+	r, _ := log.Release(id)
+	for _, a := range files {
+		if err := reserved(log.InForce(), r, a.Name); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Withdrawn returns an error if a release in the log, or one of its files, is withdrawn.
+func Withdrawn(log *translog.Follower, id attest.Digest, files []attest.Agreed) error {
+	const advice = "build other files, or have the admins lift the withdrawal"
+	r, _ := log.Release(id)
+	if r.Withdrawn {
+		return fmt.Errorf("release %s was withdrawn according to the log", id.Short())
+	}
+	for _, a := range files {
+		if w, withdrawn := log.WithdrawnFile(a.SHA256); withdrawn {
+			return fmt.Errorf("the file %s was withdrawn by %s %s at log entry %d; %s", a.Name, w.Role, w.By, w.Index, advice)
+		}
+		if w, covered := log.Covered(a.SHA512, r.Publisher); covered {
+			return fmt.Errorf("the file %s was withdrawn by %s %s with release %s at log entry %d; %s", a.Name, w.Role, w.By, w.Release.Short(), w.Index, advice)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,122 @@
+package stop
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/openpgp"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/attest/translog"
+)
+
+// reserved refuses a file name that a tag rule has reserved for other keys since a release was opened.
+func reserved(newest *policy.Version, r translog.Release, file string) error {
+	if newest.Digest == r.Policy.Digest || attest.IsDerived(file) {
+		return nil
+	}
+	suite, err := newest.Suite(r.Suite)
+	if err == nil {
+		err = suite.CheckFileName(r.Source, file)
+	}
+	if err != nil {
+		return fmt.Errorf("policy %d: %w", newest.Serial, err)
+	}
+	return nil
+}
+
+// Tag returns an error if the tag rules in force do not admit a release in the log, or if its Git tag
+// was signed by an approval that is stopped. revoked tells of certificates by their fingerprints, and
+// may be nil: the log does not know of revocations.
+func Tag(log *translog.Follower, id attest.Digest, revoked func(certificate string) bool) error {
+	r, known := log.Release(id)
+	if !known {
+		return fmt.Errorf("release %s is not in the log", id.Short())
+	}
+	newest := log.InForce()
+	then, err := r.Policy.Suite(r.Suite)
+	if err != nil {
+		return err
+	}
+	now, err := newest.Suite(r.Suite)
+	if err == nil {
+		err = sameRule(r.Source, then, now)
+	}
+	if err != nil {
+		return fmt.Errorf("policy %d: %w", newest.Serial, err)
+	}
+	return approvedTag(log, r, then.TagKeys(r.Source), revoked)
+}
+
+// sameRule refuses a source whose tag the agents may have accepted for a reason that has ended. Their
+// votes do not say which key signed it, so all keys must still count.
+func sameRule(source string, then, now *policy.Suite) error {
+	before, after := then.TagKeys(source), now.TagKeys(source)
+	if len(before) == 0 && (len(after) > 0 || now.SignedTagsOnly) {
+		return fmt.Errorf("source %s now requires a signed tag, which nobody has checked; submit a tag that a key of the policy has signed", source)
+	}
+	if slices.EqualFunc(before, after, policy.TagKey.Equal) {
+		return nil
+	}
+	for _, key := range before {
+		if !kept(key, after) {
+			return fmt.Errorf("tag key %s of source %s was removed or revoked; if another key signed the tag, run reprosign submit --again", key.Fingerprint(), source)
+		}
+	}
+	return nil
+}
+
+// kept reports whether keys accept all that an earlier one did. For agents, one version of a
+// certificate with a revocation outweighs all others.
+func kept(earlier policy.TagKey, keys []policy.TagKey) bool {
+	fingerprint, found := earlier.Fingerprint(), false
+	for _, key := range keys {
+		switch {
+		case key.Equal(earlier):
+			found = true
+		case key.Fingerprint() != fingerprint:
+		case renews(key, earlier):
+			found = true
+		default:
+			return false
+		}
+	}
+	return found
+}
+
+func renews(key, earlier policy.TagKey) bool {
+	now, err := openpgp.ParsePersonalKey(key.OpenPGP)
+	then, errThen := openpgp.ParsePersonalKey(earlier.OpenPGP)
+	return cmp.Or(err, errThen) == nil && now.Includes(then)
+}
+
+// approvedTag refuses a release of a tag that was approved, unless one of these approvals stands. A tag
+// is known by name and commit, because a publisher can submit it as any source. Approvals in other
+// suites count only if their certificate is one of the tag keys.
+func approvedTag(log *translog.Follower, r translog.Release, keys []policy.TagKey, revoked func(string) bool) error {
+	var stopped error
+	for _, s := range log.DecisionsOnCommit(r.Tag, r.Commit) {
+		certificate := s.Decision.Certificate
+		if s.Approval.Suite != r.Suite && !slices.ContainsFunc(keys, func(k policy.TagKey) bool { return signsWith(k, certificate) }) {
+			continue
+		}
+		err := Approval(log, s)
+		if err == nil && revoked != nil && revoked(certificate) {
+			err = fmt.Errorf("%s was signed by certificate %s, which is revoked", s.Approval.Subject(), certificate)
+		}
+		if err == nil && s.Signed {
+			return nil
+		}
+		stopped = cmp.Or(err, stopped)
+	}
+	if stopped != nil {
+		return fmt.Errorf("%w; have a new tag approved, and release that", stopped)
+	}
+	return nil
+}
+
+func signsWith(key policy.TagKey, fingerprint string) bool {
+	parsed, err := openpgp.ParsePersonalKey(key.OpenPGP)
+	return err == nil && parsed.SignsWith(fingerprint)
+}
