@@ -110,14 +110,14 @@ func withdrawFile(t *testing.T, l *monitortest.Log, file attest.Digest) {
 	l.Record(t, attest.RecordWithdrawal, e)
 }
 
-func TestAWithdrawalBetweenDecisionAndSignatureIsNoAlarm(t *testing.T) {
+func TestAWithdrawalBetweenDecisionAndSignatureIsReportedButNoViolation(t *testing.T) {
 	t.Parallel()
 	s := newScene(t, withApprovers(t, 0), nil)
 	x := s.NewApprovedFile().Sign(t)
 	withdrawFile(t, s.Log, x.Approval.SHA256)
 	x.Made(t)
 	s.Publish(t)
-	s.wants(t, "not rebuilt", monitor.Approved)
+	s.wants(t, "not rebuilt", monitor.Approved, monitor.SignedAfterStop)
 }
 
 func TestAnApprovedSignatureWithoutItsEvidenceIsAnAlarmUntilThatIsServed(t *testing.T) {

@@ -14,17 +14,18 @@ import (
 // auditor reads the entries of one log, from the first one on, and says what is
 // wrong with them.
 type auditor struct {
-	log      *Log
-	trust    evidence.Trust
-	follower *translog.Follower
-	signed   map[string]int64 // signatures that the log explains, by certificate
+	log         *Log
+	trust       evidence.Trust
+	follower    *translog.Follower
+	signed      map[string]int64            // signatures that the log explains, by certificate
+	signedUnder map[subject]*policy.Version // see [auditor.learnStolen]
 
 	exemptions []exemption
 	complaints []complaint // read, and not taken yet
 }
 
 func newAuditor(l *Log, trust evidence.Trust, chain *policy.Chain) *auditor {
-	return &auditor{log: l, trust: trust, follower: translog.NewFollower(chain), signed: map[string]int64{}}
+	return &auditor{log: l, trust: trust, follower: translog.NewFollower(chain), signed: map[string]int64{}, signedUnder: map[subject]*policy.Version{}}
 }
 
 // read reads the entries that follow and says what they mean, and what is wrong
@@ -50,7 +51,8 @@ func (a *auditor) learn(fact translog.Fact) error {
 	if err := a.follower.Learn(fact); err != nil {
 		return err
 	}
-	if _, made := signaturesOf(&fact); made.Count > 0 {
+	if on, made := signaturesOf(&fact); made.Count > 0 {
+		a.learnStolen(on)
 		a.signed[made.Certificate] += int64(made.Count)
 	}
 	a.learnExemption(&fact)

@@ -1,6 +1,7 @@
 package monitor
 
 import (
+	"cmp"
 	"context"
 	"errors"
 
@@ -54,7 +55,7 @@ func (a *auditor) check(ctx context.Context, p pending) error {
 	if err := verify(a.trustIn(f, d.policy)); err != nil {
 		return err
 	}
-	return checkShown(f, p.Signatures)
+	return cmp.Or(checkShown(f, p.Signatures), a.checkStolen(f, d))
 }
 
 // trustIn is what evidence is held against: the decision's own
@@ -95,6 +96,8 @@ func (a *auditor) judge(p pending, err error) Alarm {
 	switch {
 	case errors.Is(err, ErrMissing), errors.Is(err, ErrUnreachable), errors.Is(err, context.Canceled):
 		return d.alarm(MissingEvidence, "%s is %s, but its evidence is not served", d.name, state)
+	case errors.Is(err, errStolenBefore):
+		return d.alarm(SignedAfterStop, "%s: %v", d.name, err)
 	case errors.Is(err, evidence.ErrUnsigned):
 		return d.alarm(MissingEvidence, "%s is signed, but the served evidence lacks the signatures", d.name)
 	case errors.Is(err, openpgp.ErrNotValidThen):

@@ -42,9 +42,12 @@ func signaturesOf(fact *translog.Fact) (subject, signatures) {
 // examineSignatures is [auditor.examine] for signatures of every kind.
 func (a *auditor) examineSignatures(entry int64, fact *translog.Fact) []Alarm {
 	on, made := signaturesOf(fact)
-	err := a.checkAllowed(fact)
+	kind, err := LoneSignature, a.checkAllowed(fact)
 	if err == nil {
 		err = a.signedThoughWithdrawn(on)
+	}
+	if err == nil {
+		kind, err = SignedAfterStop, a.stopped(on, made.Certificate)
 	}
 	if err == nil {
 		return nil
@@ -53,7 +56,7 @@ func (a *auditor) examineSignatures(entry int64, fact *translog.Fact) []Alarm {
 	if !on.Release.IsZero() {
 		what += " for " + a.name(on.Release)
 	}
-	return []Alarm{alarm(LoneSignature, fmt.Sprintf("entry %d", entry), "log entry %d: %s: %v", entry, what, err).at(entry, on.Release)}
+	return []Alarm{alarm(kind, fmt.Sprintf("entry %d", entry), "log entry %d: %s: %v", entry, what, err).at(entry, on.Release)}
 }
 
 // checkAllowed returns an error unless a fact's signatures are on a valid decision, and by a certificate

@@ -424,6 +424,7 @@ func (v *verification) complaints(ctx context.Context) error {
 
 func (v *verification) signatures(context.Context) (string, error) {
 	v.foundOf(LoneSignature)
+	v.foundOf(SignedAfterStop)
 	v.foundOf(Approved) // last, so that many of them cannot keep a violation from being listed
 	return fmt.Sprintf("%d by %d certificates, each for a decision earlier in the log", v.report.Signatures, len(v.auditor.signed)), nil
 }

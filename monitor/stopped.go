@@ -1,0 +1,75 @@
+package monitor
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/evidencefile"
+	"github.com/reprosign/reprosign/internal/stop"
+)
+
+// errStolenBefore says that a key was declared stolen before signatures that rest on it were logged.
+var errStolenBefore = errors.New("its signatures were logged after a key was declared stolen")
+
+// stopped returns an error if the entries so far forbid the signatures that come next. Who voted is
+// only in the evidence, so stolen keys are left to [auditor.checkStolen].
+func (a *auditor) stopped(on subject, certificate string) error {
+	log := a.follower
+	inForce := log.InForce()
+	named := func(s policy.Suite) bool {
+		return slices.Contains(s.SecureBoot, certificate) ||
+			slices.ContainsFunc(s.Certificates, func(c policy.Certificate) bool { return c.Fingerprint == certificate })
+	}
+	if !slices.ContainsFunc(inForce.Suites, named) {
+		return fmt.Errorf("policy %d no longer has the certificate", inForce.Serial)
+	}
+	if approved, known := log.ApprovedDecision(on.Approved); known {
+		return stop.Approval(log, approved)
+	}
+	if on.Release.IsZero() {
+		return nil // the log does not say what an index lists
+	}
+	var files []attest.Agreed
+	for _, sha256 := range log.DecidedIn(on.Release) {
+		files = append(files, attest.Agreed{Name: sha256.String(), SHA256: sha256})
+	}
+	return cmp.Or(stop.Withdrawn(log, on.Release, files), stop.Tag(log, on.Release, nil))
+}
+
+// learnStolen notes the policy under which signatures are logged, if that is a later one than
+// their decision's and declares keys stolen.
+func (a *auditor) learnStolen(on subject) {
+	inForce := a.follower.InForce()
+	if inForce.Stolen == nil {
+		return
+	}
+	if d, err := a.decision(on); err == nil && d.policy.Serial < inForce.Serial {
+		a.signedUnder[on] = inForce
+	}
+}
+
+// checkStolen holds evidence against the policy that [auditor.learnStolen] has noted.
+func (a *auditor) checkStolen(f *evidencefile.File, d *decision) error {
+	later := a.signedUnder[d.subject]
+	if later == nil {
+		return nil
+	}
+	trust := evidence.Trust{Policy: later.Envelope}
+	for _, v := range a.follower.Policies() {
+		if v.Serial >= d.policy.Serial && v.Serial < later.Serial {
+			trust.History = append(trust.History, v.Envelope)
+		}
+	}
+	if err := f.Verify(trust); errors.Is(err, evidence.ErrStolen) {
+		return fmt.Errorf("%w: %w", errStolenBefore, err)
+	}
+	return nil
+}
+
+// SignedAfterStop is for signatures that were logged after the admins had stopped what they rest on.
+const SignedAfterStop Kind = "signed-after-stop"
