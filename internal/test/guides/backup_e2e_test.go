@@ -79,6 +79,7 @@ sed -i "s/(1.0)/(1.2)/" /srv/source/debian/changelog
 sed -i 's/^Description: /&other /' /srv/source/debian/control
 (cd $D/sample && dpkg-source -b /srv/source)
 refused reprosign submit $D/sample/reprosign-sample_1.2.dsc --suite stable --wait --timeout 2m
+rm $D/state/rebuilder/spool/*/out/*_1.2_all.deb
 release 1.2
 publish 1.2
 reprosign trust export --dir trust
