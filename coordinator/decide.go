@@ -297,8 +297,8 @@ func (c *Coordinator) undecideAll(ctx context.Context, cases []Undecided, why er
 			said = fmt.Sprintf("the deadline of %v passed before the signer decided", u.Terms.Deadline)
 		}
 		said += ": " + withoutSecrets(attest.CleanReason(why.Error()), u.Artifacts)
-		if delay := c.prover.Delay(); delay != "" && kind == bus.KindNotReady {
-			said += "; the log is " + delay
+		if kind == bus.KindNotReady {
+			said = c.withDelay(said)
 		}
 		if err := c.unlessFenced(c.store.Undecide(ctx, u.Release, u.Fence, said, now.Add(retry.Jitter(2*pause)), expire, expire)); err != nil {
 			return err

@@ -17,7 +17,7 @@ import (
 
 // leasingStore notes why a job was put back last, or refused.
 type leasingStore struct {
-	Store
+	fullStore
 
 	waits, refused string
 }
@@ -53,6 +53,26 @@ func (s *leasingStore) RefuseApproved(_ context.Context, _ ApprovedJob, reason s
 	return note(&s.refused, reason)
 }
 
+func (s *leasingStore) Undecide(_ context.Context, _ attest.Digest, _ int64, reason string, _ time.Time, expire, _ bool) error {
+	if expire {
+		return note(&s.refused, reason)
+	}
+	return note(&s.waits, reason)
+}
+
+// promptLog publishes without delay.
+type promptLog struct{ Prover }
+
+func (promptLog) Delay() string { return "" }
+
+func newLeasing(t *testing.T) (*Coordinator, *leasingStore) {
+	t.Helper()
+	w := evidencetest.New(t, evidencetest.Options{})
+	store := &leasingStore{}
+	c := testkit.Must(New(Config{Store: store, Prover: promptLog{}, Trust: testkit.Must(policy.Pin(w.Envelope)), Key: w.Coordinator}))
+	return c, store
+}
+
 var (
 	errAway   = bus.Errorf(bus.KindUnavailable, "nobody is there")
 	errSilent = bus.Unanswered{Err: bus.Errorf(bus.KindUnavailable, "no answer")}
@@ -63,15 +83,13 @@ var (
 // returns after how many of them the job was refused, and why; or 0.
 func runFailing(t *testing.T, kind string, faults ...error) (int, string) {
 	t.Helper()
-	w := evidencetest.New(t, evidencetest.Options{})
-	store := &leasingStore{}
-	c := testkit.Must(New(Config{Store: store, Trust: testkit.Must(policy.Pin(w.Envelope)), Key: w.Coordinator}))
+	c, store := newLeasing(t)
 	q := map[string]*queue{"release": c.releases, "index": c.indexes, "approval": c.approved}[kind]
 	for i, fault := range faults {
 		j := map[string]job{
 			"release":  c.releaseJob(Job{Certificate: "A", Attempts: i + 1}),
 			"index":    c.indexJob(IndexJob{Attempts: i + 1}),
-			"approval": c.approvedJob(ApprovedJob{Envelope: w.Envelope, Attempts: i + 1}),
+			"approval": c.approvedJob(ApprovedJob{Envelope: &attest.Envelope{}, Attempts: i + 1}),
 		}[kind]
 		j.step = func(context.Context) error { return fault }
 		if fault == nil {
@@ -117,6 +135,23 @@ func TestNoOutageEndsALoggedRelease(t *testing.T) {
 	} {
 		if n, why := runFailing(t, "release", slices.Repeat(faults, 10)...); n > 0 {
 			t.Errorf("%s: ended after %d steps: %s", name, n, why)
+		}
+	}
+}
+
+func TestAReleaseThatTheSignerKeepsRefusingToDecideEndsBeforeItsDeadline(t *testing.T) {
+	t.Parallel()
+	for why, ends := range map[error]bool{
+		errDenied: true,
+		errAway:   false,
+		bus.Errorf(bus.KindDenied, "%s: by a wrong clock", policy.Expired): false,
+	} {
+		c, store := newLeasing(t)
+		for range refusedAttempts {
+			testkit.Check(t, c.undecide(t.Context(), Undecided{Terms: attest.Opening{Deadline: evidencetest.Opened + 1}}, why))
+		}
+		if !strings.HasSuffix(store.waits, why.Error()) || strings.HasSuffix(store.refused, why.Error()) != ends {
+			t.Errorf("%v: waited with %q, ended with %q", why, store.waits, store.refused)
 		}
 	}
 }

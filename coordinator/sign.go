@@ -43,7 +43,7 @@ func (c *Coordinator) releaseJob(j Job) job {
 		step:        func(ctx context.Context) error { return c.signRelease(ctx, j) },
 		retry: func(ctx context.Context, why string, at time.Time, _ bool) error {
 			if why != "" {
-				why = "logged, but " + why
+				why = c.withDelay("logged, but " + why)
 			}
 			return c.store.RetryJob(ctx, j, why, at)
 		},

@@ -204,7 +204,7 @@ func (c *Coordinator) stillAdmits(s Submission) error {
 		return err
 	}
 	if _, err := attest.OpenRequest(s.Envelope, newest.PublisherKey); err != nil {
-		return fmt.Errorf("publisher %s has another key now, and must submit it again", s.Request.Publisher)
+		return fmt.Errorf("publisher %s has another key now, and must submit it with --again", s.Request.Publisher)
 	}
 	return nil
 }

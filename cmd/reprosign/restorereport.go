@@ -80,7 +80,7 @@ func (a *app) explainLoss(r backup.Restored) {
 	}
 	a.print("A file or tag name that was signed after entry %d stays taken only if --evidence has shown it.", r.Entries)
 	for _, id := range lost.Unsigned {
-		a.warn("release %s is decided and now gets no signature: withdraw it with --only-release, and submit a changed request", id)
+		a.warn("release %s is decided and now gets no signature: the coordinator has it built again", id)
 	}
 	a.print("Repeat what was done after entry %d, in this order:", r.Entries)
 	a.print("  1. changes of the policy after policy %d, above all the removal of stolen keys", r.Before.Serial)

@@ -49,6 +49,10 @@ Any other problem is a warning.
 bytes. The coordinator keeps your claim secret until the release is decided. Add --claim-public if the files
 are public already: rebuilders could copy them instead of building, and the evidence will say so.
 
+--again requests a new release of what was signed, has failed or was withdrawn: for example, to get the signature
+of the suite's next key. Files that were signed must be built to the same bytes, and withdrawn files stay refused.
+While the new release is open, the same command continues with it.
+
 --policy submits a policy that enough admins have signed. If it changes the log's key, use reprosign log switch.`,
 		Example: `  reprosign submit git+https://example.org/hello.git@v1.2 --suite releases --wait --out dist
   reprosign submit pkg:deb/debian/hello@2.10-5 --suite stable --wait
@@ -82,6 +86,7 @@ are public already: rebuilders could copy them instead of building, and the evid
 	debianFlags(cmd, &s.Debian, "default the directory of the .dsc")
 	archiveFlags(cmd, &s.Archives)
 	f.BoolVar(&s.NoEnvironment, "no-environment", false, "build a tag or a .dsc with what the rebuilders have installed")
+	f.BoolVar(&s.Again, "again", false, "request a new release even if an earlier one is signed, has failed or was withdrawn")
 	f.StringVar(&s.Inputs, "inputs", "", "file that describes the build inputs, for example a .buildinfo")
 	f.StringArrayVar(&s.Claim, "claim", nil, "file of your own build, a pattern for such files, or their directory; may be given several times")
 	f.StringVar(&s.ClaimSet, "claim-set", "", "file with the artifact set of your own build, in canonical JSON")
@@ -93,6 +98,7 @@ are public already: rebuilders could copy them instead of building, and the evid
 	cmd.MarkFlagsMutuallyExclusive("recipe", "policy")
 	cmd.MarkFlagsMutuallyExclusive("claim", "claim-set")
 	cmd.MarkFlagsMutuallyExclusive("wait", "policy")
+	cmd.MarkFlagsMutuallyExclusive("again", "policy")
 	return cmd
 }
 

@@ -76,7 +76,7 @@ func (c *Client) submitPublished(ctx context.Context, s Source, t archive.Target
 	}
 	plans, err := catalog.Plan(ctx, t)
 	if err == nil {
-		releases, err = c.submitPlans(ctx, template, plans)
+		releases, err = c.submitPlans(ctx, template, plans, s.Again)
 	} else {
 		err = fmt.Errorf("%s: %w", s.Name, err)
 	}
@@ -87,7 +87,7 @@ func (c *Client) submitPublished(ctx context.Context, s Source, t archive.Target
 	return Batch{Releases: releases, Catalogs: archive.Catalogs{t.Format: catalog}, Template: template}, nil
 }
 
-func (c *Client) submitPlans(ctx context.Context, template attest.Request, plans []archive.Plan) ([]Submitted, error) {
+func (c *Client) submitPlans(ctx context.Context, template attest.Request, plans []archive.Plan, again bool) ([]Submitted, error) {
 	requests, err := c.RequestsFor(ctx, template, plans...)
 	if err != nil {
 		return nil, err
@@ -95,6 +95,7 @@ func (c *Client) submitPlans(ctx context.Context, template attest.Request, plans
 	releases := make([]Submitted, len(plans))
 	for i, p := range plans {
 		c.Progress.Hintf("%v: installs %s, must reproduce %s", &p, words.Count(len(p.List.Packages), "package"), words.Count(len(p.Published), "published file"))
+		requests[i].again = again
 		if releases[i], err = c.Submit(ctx, requests[i]); err != nil {
 			return nil, err
 		}

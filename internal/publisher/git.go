@@ -49,7 +49,7 @@ func (c *Client) submitGit(ctx context.Context, s Source, t gitsource.Target) (S
 	}
 	defer g.Close()
 
-	r := Request{Statement: s.Statement}
+	r := Request{Statement: s.Statement, again: s.Again}
 	q := &r.Statement
 	q.Source, q.Version, q.Architecture, q.Recipe = g.Source, g.Version, g.Architecture, g.Recipe
 	if err := c.admitGit(*q, suite, g, s.NoEnvironment); err != nil {

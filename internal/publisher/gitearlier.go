@@ -17,6 +17,11 @@ import (
 type earlier struct {
 	status  *bus.ReleaseStatus
 	request attest.Request
+	sealed  *attest.Envelope // the request
+}
+
+func (e earlier) hasPackages() bool {
+	return slices.ContainsFunc(e.request.Recipe.Sources, func(s attest.Source) bool { return s.Name == buildenv.SourceName })
 }
 
 // continueGit returns the release that stands for a request already, or nil.
@@ -30,6 +35,9 @@ func (c *Client) continueGit(ctx context.Context, r *Request, withPackages bool)
 	if err != nil {
 		return nil, fmt.Errorf("looking for an earlier release of this commit: %w", err)
 	}
+	if r.again {
+		return c.againGit(ctx, r, withPackages, all)
+	}
 	all, outdated, err := c.splitOutdated(ctx, all)
 	if err != nil {
 		return nil, err
@@ -42,10 +50,9 @@ func (c *Client) continueGit(ctx context.Context, r *Request, withPackages bool)
 	tries := inputsOfTries(given, len(all)+len(outdated)+1)
 	decided := func(e earlier) bool { return bus.Reached(e.status.State, "agreed") }
 	alike := func(e earlier) bool {
-		hasPackages := slices.ContainsFunc(e.request.Recipe.Sources, func(s attest.Source) bool { return s.Name == buildenv.SourceName })
-		// Inputs are how a publisher asks for a new release in place of one that is stuck.
+		// Other inputs ask for another release.
 		otherInputs := !given.IsZero() && !slices.Contains(tries, e.request.Inputs)
-		return e.request.Publisher == c.Name && e.request.Claim == claim && hasPackages == withPackages && !otherInputs
+		return e.request.Publisher == c.Name && e.request.Claim == claim && e.hasPackages() == withPackages && !otherInputs
 	}
 	for _, stands := range []func(earlier) bool{
 		func(e earlier) bool { return decided(e) && (r.Claim == nil || e.request.Claim == claim) },
@@ -81,8 +88,9 @@ func (c *Client) resume(ctx context.Context, e earlier, claim *attest.Claim) (*S
 	}
 	c.Progress.Hintf("this commit was requested at %v; continuing with that release", s.Opened)
 	if s.State == "withdrawn" && s.LogIndex == nil {
-		c.Progress.Hintf("it was withdrawn before its decision; to request the commit again, add --inputs with any new file")
+		c.Progress.Hintf("it was withdrawn before its decision; to request the commit again, add --again")
 	}
+	c.hintAtNewCertificates(s)
 	return &Submitted{Statement: e.request, Request: s.Request, Release: s.Release, Attempt: s.Attempt, Earlier: true}, nil
 }
 
@@ -103,7 +111,7 @@ func (c *Client) earlierReleases(ctx context.Context, q attest.Request) ([]earli
 			if err != nil {
 				return nil, err
 			}
-			e := earlier{status: o.status}
+			e := earlier{status: o.status, sealed: o.request}
 			if e.request, err = attest.ParseRequest(o.request.Payload); err != nil {
 				return nil, err
 			}

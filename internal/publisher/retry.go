@@ -50,7 +50,7 @@ func adviceOnUploads(r attest.Recipe) string {
 	if r.Backend == attest.GitBackend {
 		return "run the same reprosign submit command again, which makes a new request"
 	}
-	return "use reprosign submit again; for a recipe or a .dsc, add --inputs with any new file, which makes a new request"
+	return "use reprosign submit --again, which makes a new request"
 }
 
 // opened is a release with the request that it was opened for.
@@ -65,7 +65,7 @@ type opened struct {
 func askOpened(ctx context.Context, conn *bus.Conn, release attest.Digest) (opened, error) {
 	reply, err := conn.Status(ctx, bus.StatusRequest{Release: release, Task: true})
 	if bus.KindOf(err) == bus.KindInvalid {
-		return opened{}, failure.Advise(err, "the coordinator is older than this command and does not return requests; until it is upgraded, submit the source again with another --inputs file, which makes a new request")
+		return opened{}, failure.Advise(err, "the coordinator is older than this command and does not return requests; until it is upgraded, submit the source with --again, which makes a new request")
 	}
 	if err != nil {
 		return opened{}, err

@@ -29,6 +29,8 @@ type Source struct {
 	// NoEnvironment has a .dsc or a tag built with what the rebuilders have installed, and not with
 	// packages from the suite's archives.
 	NoEnvironment bool
+	// Again requests a new release even if an earlier one is signed or withdrawn. One that is open is continued.
+	Again bool
 
 	Inputs   string   // file that describes the build inputs
 	Claim    []string // files of the publisher's own build, patterns for them, or their directories
@@ -115,7 +117,7 @@ func (s Source) target() (*archive.Target, error) {
 
 // localRequest returns the request for a recipe or a .dsc.
 func (c *Client) localRequest(s Source) (Request, error) {
-	r := Request{Statement: s.Statement}
+	r := Request{Statement: s.Statement, again: s.Again}
 	if info, err := os.Stat(s.Name); err == nil && info.IsDir() {
 		return r, failure.Usagef("%s is a directory, but not the top of a Git checkout, and has no PKGBUILD", s.Name)
 	}

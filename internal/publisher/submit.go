@@ -18,6 +18,7 @@ type Request struct {
 	Files     []File         // sources that rebuilders get from the coordinators, not from a URL
 	Try       archive.Try    // zero unless other ways to build it may follow
 
+	again      bool             // see [Source].Again
 	claimedSet attest.Artifacts // behind a Claim about all files
 }
 
@@ -65,6 +66,11 @@ func (c *Client) submit(ctx context.Context, r Request) (Submitted, error) {
 	statement, err := c.statementOf(r)
 	if err != nil {
 		return Submitted{}, err
+	}
+	if r.again {
+		if statement.Inputs, err = c.unusedInputs(ctx, statement); err != nil {
+			return Submitted{}, err
+		}
 	}
 	s, err := c.signAndSubmit(ctx, statement, r.Claim, r.Files)
 	s.Try = r.Try

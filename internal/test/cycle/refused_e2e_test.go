@@ -12,6 +12,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/signer"
@@ -47,6 +48,7 @@ func adoptPolicy(t *testing.T, h *harness.Installation, change func(*policy.Poli
 	h.SubmitPolicy(t, e)
 	h.Use(t, e)
 	<-h.Admitted
+	h.SubmitPolicy(t, e) // until the coordinator answers on the restarted bus
 	harness.Settle(t, h.DSN)
 }
 
@@ -69,6 +71,42 @@ func TestE2EAReleaseWhoseCertificateIsRemovedIsSignedByTheNextOne(t *testing.T) 
 	if made := h.Device.Made.Load(); made != 0 {
 		t.Errorf("the removed key made %d signatures", made)
 	}
+}
+
+func TestE2EAReleaseThatRestsOnAStolenVoteIsBuiltAgainAndSigned(t *testing.T) {
+	t.Parallel()
+	h := harness.Start(t, harness.Options{})
+	first, b := waitingForTheDevice(t, h)
+	adoptPolicy(t, h, func(p *policy.Policy) {
+		p.Stolen = []policy.Stolen{{Key: p.Rebuilders[0].Key}}
+		h.Rebuilders[0] = evidencetest.Ed25519Key(t, "next", h.Rebuilders[0].Name())
+		p.Rebuilders[0].Key = h.Rebuilders[0].VerifierKey
+	})
+	awaitReason(t, h, first, "declares stolen")
+	h.Device.Recover()
+	second := nextAttempt(t, h, first)
+	h.VoteAll(t, second, b)
+	wantSignedBy(t, h, second, b, h.Certificate.Fingerprint())
+}
+
+func TestE2EAReleaseOfAStolenPublisherKeyEndsAndSoDoesTheWait(t *testing.T) {
+	t.Parallel()
+	h := harness.Start(t, harness.Options{})
+	shop := (&harness.Repository{Installation: h, IndexCertificate: h.Certificate}).NewWorkspace(t)
+	release, b := waitingForTheDevice(t, h)
+	adoptPolicy(t, h, func(p *policy.Policy) {
+		p.Stolen = []policy.Stolen{{Key: p.Publishers[0].Key}}
+		h.Publisher = evidencetest.Ed25519Key(t, "next", h.Publisher.Name())
+		p.Publishers[0].Key = h.Publisher.VerifierKey
+	})
+	out := shop.Run(t, failure.Refused, "reprosign", "wait", release.String(), "--timeout", "2m")
+	if !strings.Contains(out, "declares stolen") || !strings.Contains(out, "has another key now") {
+		t.Errorf("the reasons are missing in:\n%s", out)
+	}
+	h.Device.Recover()
+	again := h.Submit(t, h.Request(t, "1.0", b.Artifacts)) // with a claim, it is another request
+	h.VoteAll(t, again, b)
+	wantSignedBy(t, h, again, b, h.Certificate.Fingerprint())
 }
 
 func TestE2EALoggedReleaseWaitsWhileNoPolicyIsInForce(t *testing.T) {

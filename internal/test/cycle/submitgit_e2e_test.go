@@ -3,6 +3,7 @@
 package cycle_test
 
 import (
+	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -11,6 +12,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/google/go-cmp/cmp"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
@@ -22,6 +25,8 @@ import (
 	"github.com/reprosign/reprosign/internal/gitsource"
 	"github.com/reprosign/reprosign/internal/gitsource/gitsourcetest"
 	"github.com/reprosign/reprosign/internal/test/harness"
+	"github.com/reprosign/reprosign/internal/test/storetest"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // tagger submits tags to a real coordinator. The test gives the rebuilders' answers.
@@ -47,7 +52,7 @@ func newTagger(t *testing.T) *tagger {
 	}
 	u.Installation = harness.Start(t, harness.Options{Change: func(p *policy.Policy) {
 		s := &p.Suites[0]
-		s.Backends, s.Kinds, s.Tags = []string{"git"}, []string{"file"}, []policy.TagRule{{Source: "signed", Keys: keys}}
+		s.Backends, s.Kinds, s.Tags = []string{"command", "git"}, []string{"file"}, []policy.TagRule{{Source: "signed", Keys: keys}}
 		p.Archives, s.Archives = []policy.Archive{u.packages.Policy}, []string{"trixie"}
 		p.Publishers[0].Sources = []string{"*"}
 	}})
@@ -187,7 +192,7 @@ func TestE2ESubmitOfATag(t *testing.T) {
 		u.shop.Run(t, failure.OK, "reprosign", "withdraw", release.String(), "--as", "publisher", "--reason", "its packages are gone")
 		u.AwaitState(t, release, coordinator.Withdrawn)
 		u.update(t, "5")
-		u.submit(t, failure.Refused, "--inputs", r.Dir)
+		u.submit(t, failure.Refused, "--again", r.Dir)
 		again := []string{r.Dir, "--inputs", "trust.json"}
 		u.fail(t, u.submit(t, failure.OK, "is open", again...))
 		release = u.submit(t, failure.OK, "requesting a new one", again...)
@@ -196,6 +201,7 @@ func TestE2ESubmitOfATag(t *testing.T) {
 		u.shop.Run(t, failure.OK, "reprosign", "withdraw", release.String(), "--as", "publisher", "--reason", "it has a fault")
 		u.AwaitState(t, release, coordinator.Withdrawn)
 		u.submit(t, failure.Refused, "withdrawn", again...)
+		u.submit(t, failure.OK, "is open", r.Dir, "--again")
 	})
 
 	t.Run("whose build has a file named as a signature does not pass the gate", func(t *testing.T) {
@@ -221,4 +227,48 @@ func TestE2ESubmitOfATag(t *testing.T) {
 		r.Tag("v1.0")
 		u.submit(t, failure.Refused, first, r.Dir)
 	})
+}
+
+func TestE2EWhatWasSignedGetsTheSignatureOfTheNextKeyWithAgain(t *testing.T) {
+	t.Parallel()
+	u := newTagger(t)
+	u.shop.Write(t, "source.txt", "source")
+	u.shop.Write(t, "recipe.yaml", fmt.Sprintf("backend: command\nparameters: {command: copy, sha256: '%v'}\nsources: [{name: source.txt, sha256: '%[1]v', size: 6}]\n",
+		attest.SHA256([]byte("source"))))
+	sources := map[string][]string{
+		"tag":    {tagged(t, "name: tag").Dir},
+		"recipe": {"recipe.yaml", "--source", "recipe", "--version", "1.0", "--arch", evidencetest.Architecture},
+	}
+	// sign has a release built, and returns its recipe.
+	sign := func(name string, release attest.Digest, certificate string) attest.Recipe {
+		b := harness.Build(t, "1.0", "", name+"-1.0.tar.gz")
+		b.Artifacts[0].Kind = "file"
+		u.VoteAll(t, release, b)
+		wantSignedBy(t, u.Installation, release, b, certificate)
+		return testkit.Must(attest.ParseRequest(testkit.Must(u.Writer.Release(t.Context(), release)).Body.Payload)).Recipe
+	}
+	recipes := map[string]attest.Recipe{}
+	for name, args := range sources {
+		recipes[name] = sign(name, u.submit(t, failure.OK, "is open", args...), u.Certificate.Fingerprint())
+	}
+
+	next, _ := harness.AnotherCertificate(t)
+	testkit.Check(t, u.RunningSigner.Hold(next))
+	fingerprint := next.Certificate.Fingerprint()
+	adoptPolicy(t, u.Installation, func(p *policy.Policy) { p.Suites[0].Certificates[0].Fingerprint = fingerprint })
+	u.update(t, "3")
+	u.submit(t, failure.OK, "no signature by certificate "+fingerprint+"; to get one, add --again", sources["tag"]...)
+	for name, args := range sources {
+		args = append(args, "--again")
+		release := u.submit(t, failure.OK, "is open", args...)
+		if second := u.submit(t, failure.OK, "", args...); second != release {
+			t.Errorf("%s: while %v is open, %v was opened", name, release, second)
+		}
+		if diff := cmp.Diff(recipes[name], sign(name, release, fingerprint)); diff != "" {
+			t.Errorf("%s is built in another way (-first +again):\n%s", name, diff)
+		}
+	}
+
+	testkit.Must(storetest.Open(t, u.DSN).Owner.Exec(t.Context(), `DELETE FROM request_files; DELETE FROM index_files`))
+	sign("tag", u.submit(t, failure.OK, "today's packages", append(sources["tag"], "--again")...), fingerprint)
 }
