@@ -96,15 +96,16 @@ func TestE2EAnApprovalSaysWhyItWaitsAndStopsWhenItEndsOrIsWithdrawn(t *testing.T
 	x, state = a.image(t, "a withdrawn image")
 	withdrawn := a.submitApproved(t, a.signedBy(t, x, state, 0, 1))
 	a.awaitApproved(t, withdrawn, bus.ApprovedWaiting, "decided, waiting for the log; the log is waiting for cosignatures")
-	if _, err := a.PublisherConn.Withdraw(t.Context(), fileWithdrawal(t, x.SHA256, a.Admins[0])); err != nil {
-		t.Fatal(err)
-	}
-	a.awaitApproved(t, withdrawn, bus.ApprovedRefused, "a backdoor")
+	withdrawal := fileWithdrawal(t, x.SHA256, a.Admins[0])
 
 	x, state = a.image(t, "an image whose approval ends")
 	x.Until = attest.At(time.Now().Add(time.Minute))
 	ending := a.submitApproved(t, a.signedBy(t, x, state, 0, 1))
 	a.awaitApproved(t, ending, bus.ApprovedWaiting, "decided")
+	if _, err := a.PublisherConn.Withdraw(t.Context(), withdrawal); err != nil {
+		t.Fatal(err)
+	}
+	a.awaitApproved(t, withdrawn, bus.ApprovedRefused, "a backdoor")
 	a.SignerAhead.Store(int64(time.Minute + time.Second))
 	a.WitnessServers[0].Away.Store(false)
 	a.awaitApproved(t, ending, bus.ApprovedRefused, "ended")

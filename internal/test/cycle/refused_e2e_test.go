@@ -109,6 +109,26 @@ func TestE2EAReleaseOfAStolenPublisherKeyEndsAndSoDoesTheWait(t *testing.T) {
 	wantSignedBy(t, h, again, b, h.Certificate.Fingerprint())
 }
 
+func TestE2ENothingIsSignedWhileTheSignerCannotReadAWithdrawal(t *testing.T) {
+	t.Parallel()
+	a := harness.StartRepository(t, attest.IndexReport, harness.Options{Witnesses: 2})
+	release, _ := waitingForTheDevice(t, a.Installation)
+	hello := harness.PackageNamed("hello")
+	a.IndexDevice.Fail(harness.ErrDeviceUnavailable)
+	index := a.RequestIndex(t, harness.WriteIndex(0, hello))
+	a.AwaitReason(t, index, "device is unavailable")
+	a.WitnessServers[0].Away.Store(true)
+	testkit.Must(a.PublisherConn.Withdraw(t.Context(), fileWithdrawal(t, attest.SHA256([]byte(hello.Content)), a.Admins[0])))
+	const reason = "is not in the published log yet; the log is waiting for cosignatures"
+	awaitReason(t, a.Installation, release, reason)
+	a.AwaitReason(t, index, reason)
+	a.Device.Recover()
+	a.IndexDevice.Recover()
+	a.WitnessServers[0].Away.Store(false)
+	a.AwaitIndex(t, index, bus.IndexRefused)
+	a.AwaitState(t, release, coordinator.Signed)
+}
+
 func TestE2EALoggedReleaseWaitsWhileNoPolicyIsInForce(t *testing.T) {
 	t.Parallel()
 	h := harness.Start(t, harness.Options{})
