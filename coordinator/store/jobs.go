@@ -148,10 +148,27 @@ func (w *Writer) RetryJob(ctx context.Context, j coordinator.Job, reason string,
 			return err
 		}
 		if reason != "" {
-			_, err = tx.Exec(ctx, `UPDATE releases SET reason = $2 WHERE id = $1 AND state = 'logged'`, j.Release[:], attest.CleanReason(reason))
+			err = showWait(ctx, tx, j, reason)
 		}
 		return errors.Join(err, suspend(ctx, tx, j.Release))
 	})
+}
+
+// showWait gives the reason to a job's release, and to later ones with the same bytes, whose jobs
+// are not tried before this one is done.
+func showWait(ctx context.Context, tx pgx.Tx, j coordinator.Job, reason string) error {
+	b := &pgx.Batch{}
+	exec(b, `UPDATE releases SET reason = $2 WHERE id = $1 AND state = 'logged'`, j.Release[:], attest.CleanReason(reason))
+	exec(b, `
+		WITH behind AS MATERIALIZED (
+		       SELECT r.id FROM artifacts a
+		         JOIN artifacts same ON same.sha512 = a.sha512
+		         JOIN signing_jobs k ON k.release = same.release AND k.certificate = $2 AND k.state = 'open' AND k.attempts = 0
+		         JOIN releases r ON r.id = k.release AND r.state = 'logged'
+		        WHERE a.release = $1 FOR NO KEY UPDATE OF r SKIP LOCKED)
+		UPDATE releases SET reason = $3 WHERE id IN (SELECT id FROM behind)`, j.Release[:], j.Certificate,
+		attest.CleanReason("waiting for release "+j.Release.Short()+", which has the same bytes and is "+reason))
+	return send(ctx, tx, b)
 }
 
 // RefuseJob ends a logged release that will not be signed. If its policy has been superseded, its

@@ -3,6 +3,7 @@ package store_test
 import (
 	"errors"
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -145,6 +146,10 @@ func TestSameBytesAreSignedOnce(t *testing.T) {
 	}
 	if due, err := w.writer.NextDue(t.Context(), coordinator.TopicSign); err != nil || !due.After(w.now()) {
 		t.Errorf("the blocked job keeps the loop awake: due %v, %v", due, err)
+	}
+	testkit.Check(t, w.writer.RetryJob(t.Context(), jobs[0], "without its device", w.now()))
+	if reason := w.view(ids[1]).Reason; !strings.HasSuffix(reason, ids[0].Short()+", which has the same bytes and is without its device") {
+		t.Errorf("the later release waits with %q", reason)
 	}
 	testkit.Check(t, w.writer.FinishJob(t.Context(), w.made(jobs[0])))
 	jobs = w.jobs()

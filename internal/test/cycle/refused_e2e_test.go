@@ -87,6 +87,11 @@ func TestE2EAReleaseThatRestsOnAStolenVoteIsBuiltAgainAndSigned(t *testing.T) {
 	second := nextAttempt(t, h, first)
 	h.VoteAll(t, second, b)
 	wantSignedBy(t, h, second, b, h.Certificate.Fingerprint())
+	harness.Settle(t, h.DSN)
+	_, m, _ := h.StartMonitor(t)
+	if pass, err := m.Once(t.Context()); err != nil || pass.Alarming() {
+		t.Errorf("monitor: %v, %+v", err, pass)
+	}
 }
 
 func TestE2EAReleaseOfAStolenPublisherKeyEndsAndSoDoesTheWait(t *testing.T) {

@@ -40,10 +40,11 @@ func TestE2ETheLogGoesOnAfterAFailoverToAStandbyThatWasCutOff(t *testing.T) {
 	holder := testkit.Must(pgx.Connect(t.Context(), pair.DSN))
 	testkit.Must(holder.Exec(t.Context(), `SELECT pg_advisory_lock(x'726570726f6c6f67'::bigint)`))
 	if err := sequencer.Drain(t.Context()); err == nil {
-		t.Error("that tree was signed")
+		t.Error("that tree was published")
 	}
 	testkit.Check(t, holder.Close(t.Context()))
 
+	// If the witnesses have seen that tree, the log cannot go on.
 	pair.FailOver(t)
 	next := h.Submit(t, h.Request(t, "3.0", nil))
 	h.VoteAll(t, next, harness.Build(t, "3.0", ""))
