@@ -34,9 +34,12 @@ func TestOnlySmallRegularFilesOfTheCoordinatorAreRead(t *testing.T) {
 				t.Fatalf("%s: %.200v", kind, err)
 			}
 		}
-		if err := box.Block(state, "moved"); (err == nil) != (kind == "large") {
+		if err := box.Block(state, "moved"); (err != nil) != (kind == "pipe") {
 			t.Errorf("blocking with a %s: %v", kind, err)
 		}
+	}
+	if got := testkit.Must(os.ReadFile(secret)); string(got) != "secret" {
+		t.Errorf("the link was followed: its target has %q", got)
 	}
 }
 
