@@ -42,6 +42,18 @@ func TestPublishSwapsInWhatWasSigned(t *testing.T) {
 	}
 }
 
+func TestPublishFailsWhileItListsAWithdrawnPackage(t *testing.T) {
+	t.Parallel()
+	p := newPublisher(t, policy.IndexApt)
+	hello := p.deb(t, "hello")
+	p.run(t, failure.OK, "publish", p.dir, hello)
+	p.signing.with(func(s *indexSigner) { s.withdrawn = true })
+	if out := p.run(t, failure.Refused, "publish", p.dir); !strings.Contains(out, "it was withdrawn") || !strings.Contains(out, "--remove") {
+		t.Errorf("it says:\n%s", out)
+	}
+	p.run(t, failure.OK, "publish", p.dir, "--remove", hello)
+}
+
 func TestAFilesDatabaseThatIsRefusedDoesNotHoldBackTheDatabase(t *testing.T) {
 	t.Parallel()
 	p := newPublisher(t, policy.IndexPacman)

@@ -24,6 +24,9 @@ import (
 // ten seconds for right.
 const maxAhead = 5 * time.Second
 
+// checkTime bounds the check of an index that is published already. The signer takes at most 50 seconds.
+const checkTime = time.Minute
+
 // Publication is a change to a repository that [repository] manages.
 type Publication struct {
 	Dir         string
@@ -33,7 +36,8 @@ type Publication struct {
 
 // Publish changes a repository, has its index signed, and shows it to clients. Before that it
 // publishes or discards the index of an earlier call that was interrupted. If no index had to be
-// signed, result and error are nil. After [ErrRefused] the repository is as it was.
+// signed, result and error are nil, unless the published one lists a package that the signer now
+// refuses. After [ErrRefused] the repository is as it was.
 func (c *Client) Publish(ctx context.Context, p Publication) (result *IndexResult, err error) {
 	name, err := p.format()
 	if err != nil {
@@ -68,7 +72,11 @@ func (c *Client) Publish(ctx context.Context, p Publication) (result *IndexResul
 			return nil, err
 		}
 		if path == "" {
-			return result, r.Publish()
+			if err := r.Publish(); err != nil {
+				return result, err
+			}
+			refused, err := c.checkPublished(ctx, r.Current(), t)
+			return cmp.Or(refused, result), err
 		}
 		q, err := c.keep(r, path, t)
 		if err != nil {
@@ -82,6 +90,26 @@ func (c *Client) Publish(ctx context.Context, p Publication) (result *IndexResul
 		// waited for the next second.
 		c.Progress.Warnf("another run or directory has published %v with this Date or a later one, or the policy has changed; retrying", t.Name())
 	}
+}
+
+// checkPublished returns a result and [ErrRefused] if a signed index lists a package that must not be
+// listed any more. Other failures are warnings: a run that changes nothing needs no signer.
+func (c *Client) checkPublished(ctx context.Context, path string, t IndexTarget) (*IndexResult, error) {
+	x, err := ReadIndex(path)
+	if err != nil {
+		return nil, err
+	}
+	within, cancel := context.WithTimeout(ctx, checkTime)
+	defer cancel()
+	result, err := c.CheckIndex(within, x, t)
+	switch {
+	case err == nil || ctx.Err() != nil:
+		return nil, ctx.Err()
+	case result != nil && result.Verdict != nil:
+		return result, failure.Advise(err, "clients still get the published index; take a package out with --remove FILE")
+	}
+	c.Progress.Warnf("the published index was not checked for withdrawn packages: %v", err)
+	return nil, nil
 }
 
 // format tells by the packages for whom the repository is, or by what is there. It is empty if
