@@ -77,6 +77,7 @@ func Attach(ctx context.Context, q Request) (*Result, error) {
 	}
 	r.removeDetached(to.given, bundle)
 	r.removeDetached(to.path, bundle)
+	r.noteRefusals(to.path)
 	return r, nil
 }
 
@@ -112,7 +113,7 @@ func (q Request) choose(from *os.File, report *evidence.Report) (*embedded.File,
 		return nil, nil, err
 	}
 	if !embedded.HasSignatureFor(report, built.Artifact.Name) {
-		return nil, nil, notSwitchedOn(file.Derivation, report.Request.Suite)
+		return nil, nil, noSignature(file.Derivation, report)
 	}
 	chosen, err := report.CheckDerived(built.Artifact.Name, file.Derivation, file.Value())
 	if err != nil {
@@ -167,10 +168,17 @@ func adviseFetch(err error, report *evidence.Report) error {
 	return failure.Advise(err, "start from the file as it was built: reprosign fetch %v --out DIRECTORY", report.Release)
 }
 
-func notSwitchedOn(d attest.Derivation, suite string) error {
+// noSignature says how to get a release with the signature that this one lacks.
+func noSignature(d attest.Derivation, report *evidence.Report) error {
+	suite := report.Request.Suite
 	what, how := "for Secure Boot", "reprosign secure-boot enable --suite "+suite+" --key ADMINKEY"
 	if d == attest.DeriveRPMHeader {
 		what, how = "over its rpm header", "reprosign policy edit --suite "+suite+" --rpm-headers on --key ADMINKEY"
 	}
-	return failure.Advise(failure.Newf(failure.Refused, "its release has no signature %s", what), "the admins switch that on with %s; then submit the source again, and use the evidence of that release", how)
+	err := failure.Newf(failure.Refused, "its release has no signature %s", what)
+	if embedded.Allowed(report, d) {
+		return failure.Advise(err, "the suite allows one, but the request did not ask for it; submit the source again with --trust and without "+
+			"the recipe's parameter %s, and use the evidence of that release", attest.DeriveParameter)
+	}
+	return failure.Advise(err, "the admins switch that on with %s; then submit the source again, and use the evidence of that release", how)
 }

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/internal/attach"
@@ -21,6 +22,7 @@ import (
 	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/internal/rpmfile/rpmtest"
 	"github.com/reprosign/reprosign/internal/test/testkit"
+	"github.com/reprosign/reprosign/internal/verify"
 )
 
 const program, rpm = embeddedtest.Program, embeddedtest.Package
@@ -121,6 +123,7 @@ func TestBadInputIsRefusedWithItsCauseAndNothingChanges(t *testing.T) {
 	without := embeddedtest.With(t)
 	refused(request(t, without, program), failure.Refused, "secure-boot enable --suite stable")
 	refused(request(t, without, rpm), failure.Refused, "--rpm-headers on")
+	refused(request(t, embeddedtest.With(t, attest.DeriveRPMHeader), program), failure.Refused, "the request did not ask for it")
 
 	with := func(change func(*attach.Request)) attach.Request {
 		q := request(t, r, program)
@@ -175,5 +178,25 @@ func TestOutLeavesTheFileAloneAndGivesTheSameBytesEachTime(t *testing.T) {
 	q.Force, q.Trust = true, evidence.Trust{}
 	if !bytes.Equal(attached(t, q), first) || !maps.Equal(beside(q.File), before) {
 		t.Error("the results differ, or the directory of the file has changed")
+	}
+}
+
+func TestWhatTheGateWouldRefuseIsSaid(t *testing.T) {
+	t.Parallel()
+	q := request(t, embeddedtest.New(t), program)
+	q.Out = filepath.Join(t.TempDir(), "BOOTX64.EFI")
+	write(t, q.Out+".sig", []byte("by the author"))
+	said := strings.Join(testkit.Must(attach.Attach(t.Context(), q)).Caveats, "\n")
+	if !strings.Contains(said, "only under the name "+program) || !strings.Contains(said, "refuses "+q.Out+".sig") {
+		t.Errorf("it says:\n%s", said)
+	}
+}
+
+func TestAProgramThatGotNoSignatureForSecureBootIsNoted(t *testing.T) {
+	t.Parallel()
+	q := request(t, embeddedtest.With(t, attest.DeriveRPMHeader), program)
+	r := verify.Files([]string{q.File}, q.Evidence, q.Trust, verify.Options{})[0]
+	if !r.Verified || !strings.Contains(strings.Join(r.Caveats, "\n"), "no signature for Secure Boot") {
+		t.Errorf("verified: %v, with %q", r.Verified, r.Caveats)
 	}
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/internal/userfile"
 	"github.com/reprosign/reprosign/internal/verify"
+	"github.com/reprosign/reprosign/internal/words"
 )
 
 // destination is where the signed file goes.
@@ -98,5 +99,18 @@ func (r *Result) removeDetached(path string, bundle *evidence.Bundle) {
 			continue
 		}
 		r.Removed = append(r.Removed, stale)
+	}
+}
+
+// noteRefusals says what verify --dir would refuse. That is no error: firmware prescribes names, and
+// other people's signatures are not ours to remove.
+func (r *Result) noteRefusals(path string) {
+	if filepath.Base(path) != r.Artifact.Name {
+		r.Caveats = append(r.Caveats, fmt.Sprintf("verify --dir accepts this file only under the name %s; check it with reprosign verify --name", r.Artifact.Name))
+	}
+	for _, ending := range []string{verify.ArmoredEnding, verify.BinaryEnding} {
+		if _, err := os.Lstat(path + ending); err == nil {
+			r.Caveats = append(r.Caveats, fmt.Sprintf("verify --dir refuses %s beside the signed file; remove it", words.Plain(path+ending)))
+		}
 	}
 }

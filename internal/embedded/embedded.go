@@ -155,3 +155,9 @@ func HasSignatureFor(report *evidence.Report, file string) bool {
 		return a.Name == attest.DeriveAuthenticode.NameFor(file) || a.Name == attest.DeriveRPMHeader.NameFor(file)
 	})
 }
+
+// Allowed reports whether the policy of a release let its request ask for a derivation.
+func Allowed(report *evidence.Report, d attest.Derivation) bool {
+	suite, err := report.Policy.Suite(report.Request.Suite)
+	return err == nil && slices.Contains(report.Policy.Derivations(suite), d)
+}

@@ -13,6 +13,7 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/internal/config"
+	"github.com/reprosign/reprosign/internal/efi"
 	"github.com/reprosign/reprosign/internal/embedded"
 	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/internal/words"
@@ -74,8 +75,12 @@ func (r *Result) checkArtifact(report *evidence.Report, path, name string) error
 	}
 	r.Artifact, r.Attached = &file.Artifact, file.attached
 	r.addSignatures(file)
-	if r.Attached == "" && embedded.HasSignatureFor(report, r.Artifact.Name) {
+	switch {
+	case r.Attached != "":
+	case embedded.HasSignatureFor(report, r.Artifact.Name):
 		r.Caveats = append(r.Caveats, "not attached: "+r.Artifact.Name+" does not contain its signature yet; reprosign attach puts it in")
+	case embedded.Allowed(report, attest.DeriveAuthenticode) && efi.Is(f, r.Artifact.Size):
+		r.Caveats = append(r.Caveats, r.Artifact.Name+" is an EFI program, but its release has no signature for Secure Boot; reprosign attach says how to get one")
 	}
 	return nil
 }
