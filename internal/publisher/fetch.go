@@ -14,6 +14,7 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/internal/retry"
+	"github.com/reprosign/reprosign/internal/verify"
 )
 
 // uploadPatience is how long rebuilders may be silent before that is told as a reason to wait,
@@ -74,7 +75,15 @@ func (c *Client) saveRelease(ctx context.Context, r *WaitResult, dir string, loc
 	if err := c.download(ctx, out, remote); err != nil {
 		return nil, err
 	}
-	return out.finish()
+	paths, err := out.finish()
+	if err != nil {
+		return nil, err
+	}
+	c.Progress.Activityf("checking %s", dir)
+	if err := verify.Written(dir, r.Report.Release, paths, c.Trust); err != nil {
+		return nil, err
+	}
+	return paths, nil
 }
 
 // download has rebuilders upload the artifacts, and downloads each when the coordinators have it.

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"sync/atomic"
 
 	"golang.org/x/sync/errgroup"
@@ -38,6 +37,17 @@ type WaitOptions struct {
 	OutDir string
 	// Local are files that are copied to OutDir if they are artifacts.
 	Local []string
+}
+
+// completed returns the one of Directories that has a file and gets its signature and evidence, or "".
+func (o WaitOptions) completed(file string) string {
+	for _, dir := range o.Directories {
+		below, err := filepath.Rel(dir, file)
+		if file != "" && err == nil && filepath.IsLocal(below) && (sameFile(dir, o.EvidenceDir) || sameFile(dir, o.OutDir)) {
+			return dir
+		}
+	}
+	return ""
 }
 
 // WaitResult is what became of one target.
@@ -78,6 +88,9 @@ func (c *Client) Wait(ctx context.Context, targets []lookup.Target, o WaitOption
 		}
 		if r.Err = r.saveSignature(o); r.Err == nil && o.EvidenceDir != "" {
 			r.Err = r.saveEvidence(o.EvidenceDir)
+		}
+		if dir := o.completed(r.Target.File); dir != "" && r.Err == nil {
+			r.Err = verify.Written(dir, r.Report.Release, []string{r.Target.File}, c.Trust)
 		}
 	}
 	return results
@@ -121,10 +134,7 @@ func (r WaitResult) Caveats() []string {
 // saveSignature writes the signatures of the target beside it, if the options ask for it. It keeps
 // a file that is there.
 func (r WaitResult) saveSignature(o WaitOptions) error {
-	if r.Target.File == "" || !slices.ContainsFunc(o.Directories, func(dir string) bool {
-		below, err := filepath.Rel(dir, r.Target.File)
-		return err == nil && filepath.IsLocal(below) && (sameFile(dir, o.EvidenceDir) || sameFile(dir, o.OutDir))
-	}) {
+	if o.completed(r.Target.File) == "" {
 		return nil
 	}
 	if !hasArtifact(r.Report, r.Target.Digest) { // it has its signature inside, so a detached one is not valid for it

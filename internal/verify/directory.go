@@ -41,10 +41,15 @@ const (
 // Each artifact is hashed in constant memory. The error says that the directory cannot be
 // listed; all other faults are in the result.
 func Directory(dir string, trust evidence.Trust, want Expected, approvals Approvals) (*Gate, error) {
-	d := &directory{path: dir, entries: map[string]*GateFile{}, gate: &Gate{Releases: []*GateRelease{}, Files: []*GateFile{}}}
+	d := newDirectory(dir)
 	if err := d.list(); err != nil {
 		return nil, err
 	}
+	return d.check(trust, want, approvals), nil
+}
+
+// check gives the verdict on the files that were added.
+func (d *directory) check(trust evidence.Trust, want Expected, approvals Approvals) *Gate {
 	// An artifact may have any name, also that of a signature or of evidence. So the evidence
 	// is read first, and then decides what each file is.
 	for _, f := range d.gate.Files {
@@ -76,8 +81,8 @@ func Directory(dir string, trust evidence.Trust, want Expected, approvals Approv
 	for _, r := range d.gate.Releases {
 		d.takeStock(r)
 	}
-	d.gate.end(dir)
-	return d.gate, nil
+	d.gate.end(d.path)
+	return d.gate
 }
 
 // directory is one call of [Directory].
@@ -85,6 +90,10 @@ type directory struct {
 	path    string
 	entries map[string]*GateFile // by their paths
 	gate    *Gate
+}
+
+func newDirectory(path string) *directory {
+	return &directory{path: path, entries: map[string]*GateFile{}, gate: &Gate{Releases: []*GateRelease{}, Files: []*GateFile{}}}
 }
 
 func (d *directory) pathOf(f *GateFile) string { return filepath.Join(d.path, f.name) }
@@ -102,22 +111,27 @@ func (d *directory) list() error {
 		if unreadable == nil && entry.IsDir() {
 			return nil
 		}
-		name, err := filepath.Rel(d.path, at)
-		if err != nil {
-			return err
-		}
-		f := &GateFile{Path: words.Plain(name), name: name}
-		switch {
-		case unreadable != nil:
-			f.Kind, f.err = KindOther, unreadable
-		case entry.Type()&fs.ModeSymlink != 0:
-			f.Kind, f.err = KindOther, failure.Advise(refusedf("it is a symbolic link"), "remove it, or replace it by the file")
-		case !entry.Type().IsRegular():
-			f.Kind, f.err = KindOther, refusedf("it is not a regular file")
-		}
-		d.entries[name], d.gate.Files = f, append(d.gate.Files, f)
-		return nil
+		return d.add(at, entry, unreadable)
 	})
+}
+
+// add adds the file at a path below the directory, or the reason why it cannot be read.
+func (d *directory) add(at string, entry fs.DirEntry, unreadable error) error {
+	name, err := filepath.Rel(d.path, at)
+	if err != nil {
+		return err
+	}
+	f := &GateFile{Path: words.Plain(name), name: name}
+	switch {
+	case unreadable != nil:
+		f.Kind, f.err = KindOther, unreadable
+	case entry.Type()&fs.ModeSymlink != 0:
+		f.Kind, f.err = KindOther, failure.Advise(refusedf("it is a symbolic link"), "remove it, or replace it by the file")
+	case !entry.Type().IsRegular():
+		f.Kind, f.err = KindOther, refusedf("it is not a regular file")
+	}
+	d.entries[name], d.gate.Files = f, append(d.gate.Files, f)
+	return nil
 }
 
 // readEvidence adds the release or approval of a file of evidence, or the reason why it does not verify.
