@@ -13,6 +13,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/reprosign/reprosign/attest"
@@ -49,6 +50,9 @@ type Reference struct {
 	Digest     attest.Digest // of a manifest, or of an index of manifests for several platforms
 }
 
+// dockerHub has the names of that registry.
+var dockerHub = []string{"docker.io", "index.docker.io", "registry-1.docker.io"}
+
 // ParseReference reads REGISTRY/NAME[:TAG]@sha256:DIGEST, and ignores the tag. Errors are those
 // of [policy.CheckImage].
 func ParseReference(s string) (Reference, error) {
@@ -58,6 +62,9 @@ func ParseReference(s string) (Reference, error) {
 	name, hex, _ := strings.Cut(s, "@sha256:")
 	registry, name, _ := strings.Cut(name, "/")
 	repository, _, _ := strings.Cut(name, ":")
+	if slices.Contains(dockerHub, registry) && !strings.Contains(repository, "/") {
+		repository = "library/" + repository // where its official images are
+	}
 	digest, err := attest.ParseDigest(hex)
 	return Reference{Registry: registry, Repository: repository, Digest: digest}, err
 }

@@ -124,3 +124,18 @@ func TestOnlyTheCredentialsForAnImageAreSent(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyTheOfficialImagesOfDockerHubGetAPrefix(t *testing.T) {
+	t.Parallel()
+	for name, want := range map[string]string{
+		"docker.io/debian:13":         "library/debian",
+		"index.docker.io/debian":      "library/debian",
+		"docker.io/library/debian":    "library/debian",
+		"docker.io/team/builder":      "team/builder",
+		"registry.example.org/debian": "debian",
+	} {
+		if ref, err := image.ParseReference(name + "@sha256:" + strings.Repeat("ab", 32)); err != nil || ref.Repository != want {
+			t.Errorf("%s: got %+v, %v", name, ref, err)
+		}
+	}
+}
