@@ -36,11 +36,18 @@ func (d *Device) Generate(ctx context.Context, id string, t KeyType) (crypto.Pub
 	}
 	return d.ensure(ctx, id, func(ctx context.Context, s *session, name template) error {
 		generate := func(mechanism, kind uint, parameters ...cryptoki.Attribute) error {
-			_, err := s.call(ctx, fmt.Sprintf("generating the %s key %q", t, id), cryptoki.Request{
+			doing := fmt.Sprintf("generating the %s key %q", t, id)
+			request := cryptoki.Request{
 				Call: cryptoki.Generate, Mechanism: mechanism,
 				Public:   slices.Concat(publicTemplate(kind), name, parameters),
 				Template: slices.Concat(privateTemplate(kind), otherUses, name),
-			})
+			}
+			_, err := s.call(ctx, doing, request)
+			if answered(err, ckrAttributeTypeInvalid) {
+				// AWS CloudHSM does not list this attribute. The other uses stay forbidden.
+				request.Template = slices.DeleteFunc(request.Template, func(a cryptoki.Attribute) bool { return a.Type == ckaSignRecover })
+				_, err = s.call(ctx, doing, request)
+			}
 			return err
 		}
 		if isRSA {
@@ -79,18 +86,24 @@ func (d *Device) ensure(ctx context.Context, id string, create func(context.Cont
 		if o, err := s.findKey(ctx, label); !errors.Is(err, errNoKey) {
 			return o, err
 		}
-		unused, err := s.unusedID(ctx)
-		if err != nil {
-			return object{}, err
-		}
-		if err := create(ctx, s, template{nameOf(label), unused}); errors.Is(err, key.ErrMisconfigured) {
-			return object{}, fmt.Errorf("%w; create the key with the vendor's tool, with the label %q", err, label)
-		} else if err != nil {
-			return object{}, err
-		}
-		return s.findKey(ctx, label)
+		o, err := s.addKey(ctx, label, create)
+		return o, s.adviseOnModule(err)
 	})
 	return o.public, err
+}
+
+// addKey has create make a key with a label, and returns it.
+func (s *session) addKey(ctx context.Context, label string, create func(context.Context, *session, template) error) (object, error) {
+	unused, err := s.unusedID(ctx)
+	if err != nil {
+		return object{}, err
+	}
+	if err := create(ctx, s, template{nameOf(label), unused}); errors.Is(err, key.ErrMisconfigured) {
+		return object{}, fmt.Errorf("%w; create the key with the vendor's tool, with the label %q", err, label)
+	} else if err != nil {
+		return object{}, err
+	}
+	return s.findKey(ctx, label)
 }
 
 // unusedID returns a CKA_ID of two bytes. A YubiHSM 2 needs a further object, and the right to store

@@ -45,6 +45,8 @@ func (e *moduleError) meaning() (string, error) {
 		return "the PIN has expired; change it with the vendor's tool", key.ErrLocked
 	case ckrMechanismInvalid, ckrKeySizeRange, ckrKeyTypeInconsistent, ckrCurveNotSupported, ckrFunctionNotSupported:
 		return "the token does not support this for this type of key", key.ErrMisconfigured
+	case ckrDataInvalid, ckrDataLenRange:
+		return "the key does not sign this digest; OpenPGP requires a key for SHA-512, and Secure Boot one for SHA-256", key.ErrMisconfigured
 	case ckrKeyFunctionNotPermitted, ckrFunctionRejected, ckrTokenWriteProtected, ckrSessionReadOnly:
 		return "the token does not permit it; check the rights of the user and of the key", key.ErrMisconfigured
 	case ckrAttributeTypeInvalid, ckrAttributeValueInvalid, ckrTemplateIncomplete, ckrTemplateInconsistent, ckrDomainParamsInvalid:
@@ -58,4 +60,13 @@ func (e *moduleError) meaning() (string, error) {
 func answered(err error, codes ...uint) bool {
 	e, ok := errors.AsType[*moduleError](err)
 	return ok && slices.Contains(codes, e.code)
+}
+
+// adviseOnModule adds to a failure of the NetHSM's module that this device needs none. Version 2 of
+// that module names a new key after its CKA_ID, and announces too few bytes for an Ed25519 signature.
+func (s *session) adviseOnModule(err error) error {
+	if err == nil || s.token.Model != "NetHSM" {
+		return err
+	}
+	return fmt.Errorf("%w; use a NetHSM without its PKCS #11 module: --hsm https://ADDRESS, or nethsm.url in the signer's settings", err)
 }

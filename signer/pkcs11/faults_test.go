@@ -58,12 +58,19 @@ type faulty struct {
 func newFaulty(t *testing.T) *faulty {
 	t.Helper()
 	f := &faulty{SoftHSM: pkcs11test.New(t, "signing"), orders: t.TempDir()}
-	f.config = config(t, f.URI("token=signing"))
-	d := open(t, f.config)
+	f.config = f.selecting(t, "token=signing")
+	d := open(t, config(t, f.URI("token=signing")))
 	testkit.Check(t, errors.Join(d.Import(t.Context(), "release", oldKey), d.Close()))
-	f.config.URI.Module = testkit.Must(faultyModule())
-	f.config.URI.Env = append(f.config.URI.Env, "REAL="+f.Module, "FAULTS="+f.orders)
 	return f
+}
+
+// selecting returns the configuration for some tokens behind the module.
+func (f *faulty) selecting(t *testing.T, selection string) pkcs11.Config {
+	t.Helper()
+	c := config(t, f.URI(selection))
+	c.URI.Module = testkit.Must(faultyModule())
+	c.URI.Env = append(c.URI.Env, "REAL="+f.Module, "FAULTS="+f.orders)
+	return c
 }
 
 func (f *faulty) order(t *testing.T, name string, value int) {

@@ -36,7 +36,7 @@ func (d *Device) connect(ctx context.Context, writable bool) (*session, error) {
 	}
 	s := &session{module: m, writable: writable, found: map[string]bool{}}
 	if s.token, err = m.findToken(ctx, d.config.URI); err == nil {
-		_, err = m.call(ctx, "opening a session", cryptoki.Request{Call: cryptoki.Open, Slot: s.token.Slot, Writable: writable})
+		err = s.open(ctx)
 	}
 	if err == nil && (len(secret) > 0 || s.token.Flags&ckfLoginRequired != 0) {
 		err = d.login(ctx, s, ckuUser, d.userPIN)
@@ -47,6 +47,18 @@ func (d *Device) connect(ctx context.Context, writable bool) (*session, error) {
 	}
 	s.began = time.Now()
 	return s, nil
+}
+
+// open opens the session. Before version 5.5, the module of AWS CloudHSM has none that only reads.
+func (s *session) open(ctx context.Context) error {
+	_, err := s.call(ctx, "opening a session", cryptoki.Request{Call: cryptoki.Open, Slot: s.token.Slot, Writable: s.writable})
+	if !s.writable && answered(err, ckrFunctionFailed) {
+		s.writable = true
+		if s.open(ctx) == nil { // else the first error counts: a token may permit no writing
+			return nil
+		}
+	}
+	return err
 }
 
 // findToken never chooses among several tokens: the PIN would go to the wrong one. Its errors have no
@@ -62,7 +74,7 @@ func (m *module) findToken(ctx context.Context, u URI) (cryptoki.Token, error) {
 	case len(selected) == 1:
 		return selected[0], nil
 	case len(selected) > 1:
-		return cryptoki.Token{}, fmt.Errorf("%w: %d tokens match the URI; add serial= to it, as pkcs11-tool --list-slots shows it; their labels: %s", key.ErrLocked, len(selected), labels(selected))
+		return cryptoki.Token{}, fmt.Errorf("%w: %d tokens match the URI; add %s= to it, as pkcs11-tool --list-slots shows it; their labels: %s", key.ErrLocked, len(selected), distinguishing(selected), labels(selected))
 	case len(present) > 0:
 		return cryptoki.Token{}, fmt.Errorf("%w: no token matches the URI; connect it, or correct the URI; the module has: %s", key.ErrUnavailable, labels(present))
 	default:

@@ -73,5 +73,5 @@ func (k *tokenKey) sign(ctx context.Context, s *session, mechanism uint, message
 		}
 	}
 	a, err := s.call(ctx, doing, cryptoki.Request{Call: cryptoki.Sign, Data: message})
-	return a.Data, err
+	return a.Data, s.adviseOnModule(err)
 }

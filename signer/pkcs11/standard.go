@@ -64,10 +64,13 @@ const (
 	ckuUser            = 1
 	ckuContextSpecific = 2
 
+	ckrFunctionFailed          = 0x006
 	ckrArgumentsBad            = 0x007
 	ckrAttributeSensitive      = 0x011
 	ckrAttributeTypeInvalid    = 0x012
 	ckrAttributeValueInvalid   = 0x013
+	ckrDataInvalid             = 0x020
+	ckrDataLenRange            = 0x021
 	ckrDeviceMemory            = 0x031
 	ckrDeviceRemoved           = 0x032
 	ckrFunctionNotSupported    = 0x054

@@ -136,15 +136,32 @@ func (u *URI) setQuery(name, value string) error {
 
 func (u URI) label(id string) string { return cmp.Or(u.labels[id], id) }
 
-func (u URI) selects(t cryptoki.Token) bool {
-	has := map[string]string{
+// attributesOf returns the values of the [selectors] for a token.
+func attributesOf(t cryptoki.Token) map[string]string {
+	return map[string]string{
 		"token": t.Label, "manufacturer": t.Manufacturer, "model": t.Model, "serial": t.Serial,
 		"slot-id": strconv.FormatUint(uint64(t.Slot), 10),
 	}
+}
+
+func (u URI) selects(t cryptoki.Token) bool {
+	has := attributesOf(t)
 	for name, value := range u.selection {
 		if has[name] != value {
 			return false
 		}
 	}
 	return true
+}
+
+// distinguishing returns a selector in which some tokens differ. OpenSC shows an OpenPGP card as two
+// tokens with one serial number. The slot comes last, because its number can change.
+func distinguishing(tokens []cryptoki.Token) string {
+	first := attributesOf(tokens[0])
+	for _, name := range []string{"serial", "token"} {
+		if slices.ContainsFunc(tokens, func(t cryptoki.Token) bool { return attributesOf(t)[name] != first[name] }) {
+			return name
+		}
+	}
+	return "slot-id"
 }

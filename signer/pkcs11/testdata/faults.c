@@ -7,6 +7,7 @@
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <unistd.h>
 
 #include "pkcs11go.h"
@@ -57,17 +58,24 @@ static CK_RV initialize(CK_VOID_PTR args)
 	return real.C_Initialize(args);
 }
 
-// The order "flags" holds bits to invert.
+// The order "flags" holds bits to invert. "serial" gives all tokens the same one, and "nethsm" that model.
 static CK_RV token_info(CK_SLOT_ID slot, CK_TOKEN_INFO_PTR info)
 {
 	CK_RV rv = real.C_GetTokenInfo(slot, info);
 	info->flags ^= order("flags");
+	if (order("serial"))
+		memset(info->serialNumber, '1', sizeof info->serialNumber);
+	if (order("nethsm"))
+		memcpy(info->model, "NetHSM          ", sizeof info->model);
 	return rv;
 }
 
+// The order "writable" refuses sessions that only read.
 static CK_RV open_session(CK_SLOT_ID slot, CK_FLAGS flags, CK_VOID_PTR app, CK_NOTIFY notify, CK_SESSION_HANDLE_PTR s)
 {
 	FAULT("C_OpenSession");
+	if (!(flags & CKF_RW_SESSION) && order("writable"))
+		return CKR_FUNCTION_FAILED;
 	return real.C_OpenSession(slot, flags, app, notify, s);
 }
 
@@ -115,11 +123,14 @@ static CK_RV create(CK_SESSION_HANDLE s, CK_ATTRIBUTE_PTR t, CK_ULONG n, CK_OBJE
 	return real.C_CreateObject(s, t, n, o);
 }
 
-// The order "generated" takes effect when the key exists.
+// The order "generated" takes effect when the key exists. "unknown" holds an attribute to refuse.
 static CK_RV generate(CK_SESSION_HANDLE s, CK_MECHANISM_PTR m, CK_ATTRIBUTE_PTR public, CK_ULONG n, CK_ATTRIBUTE_PTR private,
 		      CK_ULONG k, CK_OBJECT_HANDLE_PTR a, CK_OBJECT_HANDLE_PTR b)
 {
 	FAULT("C_GenerateKeyPair");
+	for (CK_ULONG i = 0, unknown = order("unknown"); unknown && i < k; i++)
+		if (private[i].type == unknown)
+			return CKR_ATTRIBUTE_TYPE_INVALID;
 	CK_RV rv = real.C_GenerateKeyPair(s, m, public, n, private, k, a, b);
 	return rv ? rv : order("generated");
 }
