@@ -196,9 +196,9 @@ func (k Kind) Next() string {
 	case IndexUnknown:
 		return "check the index with reprosign verify; if its signature is valid, somebody else has the key"
 	case DeviceCount:
-		return "treat the HSM's operator credential as stolen until its audit log explains the difference"
+		return "treat the HSM's operator credential as stolen until its audit log explains the difference; for an OpenPGP card, ask who has used or replaced it"
 	case DeviceUnreachable:
-		return "check the signer's metrics listener"
+		return "check the signer's metrics listener, and its device with reprosign doctor"
 	case DeviceUncounted:
 		return "limit who can use the device, and watch the published indexes with the setting indexes"
 	case DeviceCountLost:

@@ -20,6 +20,8 @@ const (
 	deviceCount = "reprosign_hsm_signatures"
 	// deviceUncounted stands in its place if the device has no count.
 	deviceUncounted = "reprosign_hsm_uncounted"
+	// deviceUnread stands in its place if the device did not give it, as when a card is pulled out.
+	deviceUnread = "reprosign_hsm_count_unread"
 	// deviceRequests counts the signer's requests by what was asked and answered. Each
 	// one to sign that got no answer may be a signature that only the device knows of.
 	deviceRequests = "reprosign_hsm_requests_total"
@@ -44,6 +46,7 @@ const (
 type counts struct {
 	made      map[string]int64  // signatures by certificate
 	uncounted []string          // certificates whose device has no count
+	unread    []string          // certificates whose count the signer could not read
 	keys      map[string]string // ids in the device, by certificate
 	recorded  map[string]int64  // signatures by id in the device
 	unseen    int64             // signatures that the device may count though the signer never saw them
@@ -98,6 +101,11 @@ func parseCounts(data []byte) (counts, error) {
 	}
 	for _, m := range families[deviceUncounted].GetMetric() {
 		c.uncounted = append(c.uncounted, r.certificate(m))
+	}
+	for _, m := range families[deviceUnread].GetMetric() {
+		certificate := r.certificate(m)
+		c.keys[certificate] = label(m, "key") // another certificate of the key may have a count
+		c.unread = append(c.unread, certificate)
 	}
 	for _, m := range families[deviceRequests].GetMetric() {
 		if label(m, "request") == "sign" && label(m, "status") == "none" {

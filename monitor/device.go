@@ -27,7 +27,11 @@ func (w *watch) device(ctx context.Context) error {
 		w.stands(alarm(DeviceUnreachable, "metrics", "the signer's count of signatures cannot be read: %v", err))
 		return nil
 	}
-	w.over(DeviceUnreachable)
+	w.over(DeviceUnreachable, c.unread...)
+	for _, certificate := range c.unread {
+		w.miss(fmt.Errorf("the signer's count of signatures: its device gives none for certificate %s", certificate))
+		w.stands(alarm(DeviceUnreachable, certificate, "the signer cannot read the count of signatures for certificate %s from its device", certificate))
+	}
 	for _, certificate := range c.uncounted {
 		w.uncounted(certificate)
 	}

@@ -8,7 +8,6 @@ import (
 	"maps"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -26,6 +25,8 @@ var (
 		"Signatures by the device's own count, by certificate. The log and recorded attempts explain all of them.", []string{"certificate", "key"}, nil)
 	uncountedMetric = prometheus.NewDesc("reprosign_hsm_uncounted",
 		"1 for each certificate whose device does not count signatures.", []string{"certificate", "key"}, nil)
+	unreadMetric = prometheus.NewDesc("reprosign_hsm_count_unread",
+		"1 for each certificate whose count the device did not give just now.", []string{"certificate", "key"}, nil)
 	recordedMetric = prometheus.NewDesc("reprosign_hsm_recorded_signatures",
 		"Signatures that commands have recorded because they are not in the log, such as extensions of certificates, by key.", []string{"key"}, nil)
 	restoreBegunMetric = prometheus.NewDesc("reprosign_hsm_restore_begun_seconds",
@@ -43,7 +44,7 @@ var (
 // deviceCounts is a metric: how often each certificate's key was used, by the
 // device's own count. `reprosign log monitor` compares it with the log and the recorded signatures
 // (docs/design/invariants.md, 11). The device is asked each time the metrics are read. If
-// it does not answer, the count is left out.
+// it does not answer, a metric says so in place of the count.
 type deviceCounts struct {
 	ctx    context.Context // ends with the program; collecting has none of its own
 	device key.Device
@@ -53,9 +54,11 @@ type deviceCounts struct {
 	// the old one until it is restarted.
 	replaced func() bool
 
-	// uncounted is set if the settings or the device say that it has no count. That stays true while
-	// it is unplugged or locked, so it is not asked again.
-	uncounted atomic.Bool
+	// neverCounts is set before the first collection if no device of this kind has a count.
+	neverCounts bool
+	// uncounted has the ids of the keys whose last answer was that they have no count. That stays true
+	// while the device is unplugged or locked.
+	uncounted sync.Map
 
 	// configured is like ids, for a device without a count that may never have answered. It is
 	// complete before the first collection.
@@ -72,7 +75,7 @@ func newDeviceCounts(ctx context.Context, device key.Device, state signingkey.St
 // withoutCount says that the device has no count for these certificates. Monitors then learn that
 // also from a signer that has started without its device.
 func (d *deviceCounts) withoutCount(u signingkey.Uses) {
-	d.uncounted.Store(true)
+	d.neverCounts = true
 	for _, entry := range slices.Concat(u.OpenPGP, u.SecureBoot) {
 		if fingerprint, err := signingkey.Fingerprint(entry.File); err == nil { // else the loader reports it
 			d.configured[fingerprint] = entry.ID
@@ -100,7 +103,7 @@ func (d *deviceCounts) Collectors() []prometheus.Collector { return []prometheus
 // Describe implements prometheus.Collector.
 func (d *deviceCounts) Describe(descs chan<- *prometheus.Desc) {
 	for _, desc := range []*prometheus.Desc{
-		madeMetric, uncountedMetric, recordedMetric,
+		madeMetric, uncountedMetric, unreadMetric, recordedMetric,
 		restoreBegunMetric, restoreFinishedMetric, restoreMadeMetric, restoreRecordedMetric, restoreEntriesMetric,
 	} {
 		descs <- desc
@@ -141,21 +144,36 @@ func (d *deviceCounts) ask(ctx context.Context) []prometheus.Metric {
 	d.mu.Unlock()
 	var all []prometheus.Metric
 	for certificate, id := range ids {
-		n, err := uint64(0), key.ErrNoCount
-		if !d.uncounted.Load() {
-			n, err = d.device.Signatures(ctx, id)
-		}
-		switch {
+		switch n, err := d.count(ctx, id); {
 		case errors.Is(err, key.ErrNoCount):
-			d.uncounted.Store(true)
 			all = append(all, gauge(uncountedMetric, 1, certificate, id))
 		case err != nil:
 			d.log.WarnContext(ctx, "reading the device's signature count failed", slog.String("certificate", certificate), slog.Any("reason", err))
+			if !errors.Is(err, key.ErrMisconfigured) { // a retired key may have been deleted
+				all = append(all, gauge(unreadMetric, 1, certificate, id))
+			}
 		default:
 			all = append(all, gauge(madeMetric, n, certificate, id))
 		}
 	}
 	return all
+}
+
+// count asks for the count of one key. gpg-agent can have keys with and without one, and a key can
+// move from its files to a card.
+func (d *deviceCounts) count(ctx context.Context, id string) (uint64, error) {
+	if d.neverCounts {
+		return 0, key.ErrNoCount
+	}
+	n, err := d.device.Signatures(ctx, id)
+	switch _, uncounted := d.uncounted.Load(id); {
+	case err == nil:
+		d.uncounted.Delete(id)
+	case uncounted || errors.Is(err, key.ErrNoCount):
+		d.uncounted.Store(id, true)
+		return 0, key.ErrNoCount
+	}
+	return n, err
 }
 
 func restoreMetrics(r signingkey.Restore) []prometheus.Metric {

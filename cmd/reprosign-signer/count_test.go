@@ -45,7 +45,8 @@ func TestTheDevicesOwnCountIsAMetricOfEachCertificate(t *testing.T) {
 	keyRun(t, "extend", in.stable, "--until", inYears(5))
 	want(map[string]float64{stable: 3, lapsed: 2, "reprosign_hsm_recorded_signatures stable": 1})
 	in.machine.close()
-	want(map[string]float64{"reprosign_hsm_recorded_signatures stable": 1})
+	unread := strings.NewReplacer("_signatures", "_count_unread").Replace
+	want(map[string]float64{unread(stable): 1, unread(lapsed): 1, "reprosign_hsm_recorded_signatures stable": 1})
 }
 
 // gather returns a function that returns the values of metrics, by their name and last label.
@@ -145,4 +146,33 @@ func TestADeviceWithoutACountIsAMetricBeforeItHasEverAnswered(t *testing.T) {
 	if got := gather(t, counts)(); !maps.Equal(got, map[string]float64{"uncounted stable": 1}) {
 		t.Errorf("got %v, expected that stable has no count", got)
 	}
+}
+
+// mixed is a device whose keys have the count 7, or an error.
+type mixed struct {
+	key.Device
+
+	errs map[string]error // by id
+}
+
+func (d mixed) Signatures(_ context.Context, id string) (uint64, error) { return 7, d.errs[id] }
+
+func TestAKeyWithoutACountDoesNotHideThatOfACard(t *testing.T) {
+	t.Parallel()
+	device := mixed{errs: map[string]error{"file": key.ErrNoCount}}
+	counts := newDeviceCounts(t.Context(), device, signingkey.State(t.TempDir()), nil, slog.New(slog.DiscardHandler))
+	counts.add("A", "file")
+	counts.add("B", "card")
+	values := gather(t, counts)
+	expect := func(expected map[string]float64) {
+		t.Helper()
+		if got := values(); !maps.Equal(got, expected) {
+			t.Errorf("with %v: got %v, expected %v", device.errs, got, expected)
+		}
+	}
+	expect(map[string]float64{"uncounted file": 1, "signatures card": 7})
+	device.errs["card"] = key.ErrUnavailable
+	expect(map[string]float64{"uncounted file": 1, "count_unread card": 1})
+	clear(device.errs) // the other key has moved to a card too
+	expect(map[string]float64{"signatures file": 7, "signatures card": 7})
 }

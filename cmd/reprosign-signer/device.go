@@ -37,7 +37,7 @@ func (s settings) deviceLocation() string {
 }
 
 // deviceHasCount reports whether the configured kind of device can count its signatures.
-func (s settings) deviceHasCount() bool { return s.GPGAgent.Socket == "" && s.PKCS11.URI == "" }
+func (s settings) deviceHasCount() bool { return s.PKCS11.URI == "" }
 
 // openDevice opens the one device that is configured.
 func openDevice(s settings, log *slog.Logger) (key.Device, error) {

@@ -18,6 +18,7 @@ type holder struct {
 	token  bool // a card or a TPM, which locks after wrong PINs; otherwise the key is in a file
 	locked bool // it may ask for its PIN or passphrase
 	tries  int  // wrong PINs until the card locks, or unknownTries
+	counts bool // it is the signing slot of an OpenPGP card; the other slots count no signatures
 }
 
 // locate asks where a key is, and whether its card is there. Asked to sign without the card, the
@@ -42,6 +43,7 @@ func (s *session) locate(grip string) (holder, error) {
 	if err := s.findCard(grip, serial); err != nil {
 		return h, err
 	}
+	h.counts = slot == "OPENPGP.1"
 	if strings.HasPrefix(slot, "OPENPGP.") {
 		h.tries = s.tries(grip)
 	}

@@ -31,7 +31,7 @@ func (a *agent) expectPINs(n int) {
 func TestACardGetsItsPINOnlyWhenItAsks(t *testing.T) {
 	a, id := withCard(t, card{Tries: 3})
 	d := a.device(cardPIN)
-	expect(t, health(t, d, id), key.ErrNoCount, "")
+	testkit.Check(t, health(t, d, id))
 	a.expectPINs(0)
 	testkit.Check(t, sign(t, d, id))
 	testkit.Check(t, sign(t, d, id))
@@ -112,7 +112,7 @@ func TestAMissedTouchIsNoWrongPIN(t *testing.T) {
 	}
 	a.changeCard(func(c *card) { c.Fault = "" })
 	testkit.Check(t, sign(t, d, id))
-	expect(t, health(t, d, id), key.ErrNoCount, "")
+	testkit.Check(t, health(t, d, id))
 }
 
 func TestACardThatIsPulledOutDuringASignature(t *testing.T) {

@@ -4,7 +4,7 @@
 // Call [Open] first, then [Device.Open] with a keygrip for each key. [Keygrip] computes one.
 //
 // Each call makes a new connection, so the agent may be restarted and the card inserted again at
-// any time. The device has no count of signatures.
+// any time. Only the signing key of an OpenPGP card has a count of signatures.
 package gpgagent
 
 import (
@@ -18,6 +18,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/reprosign/reprosign/internal/pin"
 	"github.com/reprosign/reprosign/signer/key"
@@ -58,8 +60,9 @@ type Device struct {
 	// pinAccepted says that the agent has asked for the PIN of [Config], and it was right.
 	pinAccepted atomic.Bool
 	// turn is full during a signature. A card makes one at a time, and a person answers one question.
-	turn     chan struct{}
-	failures sync.Map // of type failure, by keygrip
+	turn       chan struct{}
+	failures   sync.Map // of type failure, by keygrip
+	unanswered prometheus.Counter
 }
 
 var _ key.SHA256Device = (*Device)(nil)
@@ -73,7 +76,7 @@ func Open(config Config) *Device {
 	if config.Waiting == nil {
 		config.Waiting = func(string) {}
 	}
-	return &Device{config: config, guard: pin.NewGuard(config.State), turn: make(chan struct{}, 1)}
+	return &Device{config: config, guard: pin.NewGuard(config.State), turn: make(chan struct{}, 1), unanswered: newUnanswered()}
 }
 
 // Ping returns nil if the agent answers at a socket that is not restricted.
@@ -124,30 +127,6 @@ func (d *Device) OpenSHA256(ctx context.Context, id string) (key.SHA256Key, erro
 	return key.NewSHA256Key(id, k.public, func(ctx context.Context, digest []byte) ([]byte, error) {
 		return k.ask(ctx, sha256ID, digest)
 	})
-}
-
-// Signatures implements [key.Device]. It returns key.ErrNoCount if the key can sign, as far as
-// that is known without a signature. It sends no PIN.
-func (d *Device) Signatures(ctx context.Context, id string) (uint64, error) {
-	grip := strings.ToUpper(id)
-	err := d.talkAbout(ctx, id, func(ctx context.Context, s *session) error {
-		h, err := s.locate(grip)
-		if err != nil || !h.locked {
-			return err
-		}
-		secret, err := d.readPIN()
-		if err != nil {
-			return err
-		}
-		if err := d.guard.Check(ctx, secret); err != nil {
-			return withheld(err)
-		}
-		if h.tries == 1 && len(secret) > 0 {
-			return errLastTry
-		}
-		return d.recentFailure(grip, len(secret) > 0)
-	})
-	return 0, fmt.Errorf("key %q of gpg-agent: %w", id, cmp.Or(err, key.ErrNoCount))
 }
 
 // Generate has the agent create a key in its own directory, not on a card, and returns its keygrip.
@@ -223,7 +202,7 @@ func (d *Device) talk(ctx context.Context, f func(context.Context, *session) err
 	defer cancel()
 	err := d.connect(within, f)
 	const causes = "it may wait for a touch of the card, or for a PIN in a pinentry"
-	switch kinds := []error{key.ErrUnavailable, key.ErrLocked, key.ErrUnauthorized, key.ErrMisconfigured, key.ErrWrongSignature}; {
+	switch kinds := []error{key.ErrUnavailable, key.ErrLocked, key.ErrUnauthorized, key.ErrMisconfigured, key.ErrWrongSignature, key.ErrNoCount}; {
 	case err == nil:
 		return nil
 	case errors.Is(ctx.Err(), context.Canceled):

@@ -46,6 +46,8 @@ type card struct {
 	ForceSig bool   // each signature needs the PIN
 	Fault    string // after the PIN: a line ERR, "pull", "hang" or "garble"
 	PINs     int    // how many it has received
+	Count    int    // of signatures; negative if it cannot be read
+	Slot     int    // of the key, if it is not 1
 }
 
 func readCard(home string) (c card) {
@@ -65,7 +67,7 @@ func (c *card) write(home string) {
 func (a *agent) insertCard(c card) string {
 	public, _ := cardKey.Public().(ed25519.PublicKey)
 	id := gpgagent.Keygrip(public)
-	a.store(id, "(20:shadowed-private-key(3:ecc(5:curve7:Ed25519)(5:flags5:eddsa)(1:q33:@%s)(8:shadowed5:t1-v1(16:%s9:OPENPGP.1))))", []byte(public), unhex(ownSerial))
+	a.store(id, "(20:shadowed-private-key(3:ecc(5:curve7:Ed25519)(5:flags5:eddsa)(1:q33:@%s)(8:shadowed5:t1-v1(16:%s9:OPENPGP.%d))))", []byte(public), unhex(ownSerial), cmp.Or(c.Slot, 1))
 	c.write(a.home)
 	return id
 }
@@ -124,6 +126,10 @@ func (s *scdaemon) serve(from io.Reader, out io.Writer) {
 			answer = "ERR 100696144 No such device <SCD>"
 		case command == "SERIALNO":
 			answer = "S SERIALNO " + c.Serial + "\nOK"
+		case strings.HasPrefix(argument, "SIG-COUNTER") && c.Count < 0:
+			answer = "ERR 100663404 Card error <SCD>"
+		case strings.HasPrefix(argument, "SIG-COUNTER"):
+			answer = fmt.Sprintf("S SIG-COUNTER %d\nOK", c.Count)
 		case command == "GETATTR":
 			answer = fmt.Sprintf("S CHV-STATUS +1+127+127+127+%d+0+3\nOK", c.Tries)
 		case c.Serial != ownSerial:
@@ -173,6 +179,8 @@ func (s *scdaemon) sign(in *bufio.Scanner, out io.Writer, digest []byte) string 
 		inquire(in, out, "POPUPPINPADPROMPT --ack")
 		inquire(in, out, "DISMISSPINPADPROMPT")
 	}
+	c.Count++
+	c.write(s.home)
 	return "D " + url.PathEscape(string(ed25519.Sign(cardKey, digest))) + "\nOK"
 }
 

@@ -128,7 +128,11 @@ func (r *request) sign(ctx context.Context, hashID int, digest []byte) ([]byte, 
 	reason := r.waitsFor()
 	defer time.AfterFunc(min(quietTime, r.device.config.Patience/2), func() { r.device.config.Waiting(reason) }).Stop()
 	answer, err := r.session.command("PKSIGN", func(question string) ([]byte, error) { return r.answer(ctx, question) })
-	return answer.data, r.conclude(ctx, err)
+	err = r.conclude(ctx, err)
+	if r.holder.counts && mayHaveSigned(err) {
+		r.device.unanswered.Inc()
+	}
+	return answer.data, err
 }
 
 // prepare finds the key, and decides who gives the PIN.

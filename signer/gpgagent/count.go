@@ -1,0 +1,87 @@
+package gpgagent
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/reprosign/reprosign/signer/key"
+)
+
+// Signatures implements [key.Device]. It fails unless the key can sign, as far as that is known without
+// a signature, and sends no PIN. The count is that of the card which is inserted now.
+func (d *Device) Signatures(ctx context.Context, id string) (uint64, error) {
+	grip := strings.ToUpper(id)
+	var count uint64
+	err := d.talkAbout(ctx, id, func(ctx context.Context, s *session) error {
+		h, err := s.locate(grip)
+		if err != nil {
+			return err
+		}
+		if err := d.checkUnlockable(ctx, h, grip); err != nil {
+			return err
+		}
+		if !h.counts {
+			return key.ErrNoCount
+		}
+		count, err = s.count(grip)
+		return err
+	})
+	if err != nil {
+		return 0, fmt.Errorf("key %q of gpg-agent: %w", id, err)
+	}
+	return count, nil
+}
+
+// checkUnlockable returns why the next signature may lack its PIN or its touch.
+func (d *Device) checkUnlockable(ctx context.Context, h holder, grip string) error {
+	if !h.locked {
+		return nil
+	}
+	secret, err := d.readPIN()
+	if err != nil {
+		return err
+	}
+	if err := d.guard.Check(ctx, secret); err != nil {
+		return withheld(err)
+	}
+	if h.tries == 1 && len(secret) > 0 {
+		return errLastTry
+	}
+	return d.recentFailure(grip, len(secret) > 0)
+}
+
+// count reads the counter that every OpenPGP card has; scdaemon does not cache it. A failure is never
+// [key.ErrNoCount], because monitors would then forget the count that they know.
+func (s *session) count(grip string) (uint64, error) {
+	r, err := s.command("SCD GETATTR SIG-COUNTER "+grip, nil)
+	if err != nil {
+		return 0, fmt.Errorf("reading the card's count of signatures: %w", err)
+	}
+	n, err := strconv.ParseUint(r.status["SIG-COUNTER"], 10, 32)
+	if err != nil {
+		return 0, fmt.Errorf("%w: SIG-COUNTER without a number", errProtocol)
+	}
+	return n, nil
+}
+
+// newUnanswered has the name and the labels by which monitors know such requests to a NetHSM.
+func newUnanswered() prometheus.Counter {
+	return prometheus.NewCounter(prometheus.CounterOpts{
+		Name: "reprosign_hsm_requests_total", ConstLabels: prometheus.Labels{"device": "gpg-agent", "request": "sign", "status": "none"},
+		Help: "Requests for a signature that an OpenPGP card may have counted, though the signer got none.",
+	})
+}
+
+// Collectors returns the device's metrics.
+func (d *Device) Collectors() []prometheus.Collector { return []prometheus.Collector{d.unanswered} }
+
+// mayHaveSigned reports whether a card may have signed in spite of an error, as when it was touched too
+// late. A request without PIN or touch must not count: it would explain a secret signature.
+func mayHaveSigned(err error) bool {
+	return err != nil && !errors.Is(err, errNoTouch) && !errors.Is(err, key.ErrLocked) && !errors.Is(err, key.ErrUnauthorized)
+}
