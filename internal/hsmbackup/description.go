@@ -49,13 +49,19 @@ type document struct {
 	Description
 
 	SHA256 attest.Digest `json:"sha256"` // of the backup
+	// Entries is from [countEntries]. It is kept here because the timer's user cannot read root's backups.
+	Entries int `json:"entries,omitzero"`
 }
 
 func descriptionOf(file string) string { return strings.TrimSuffix(file, extension) + ".json" }
 
 func (b Backup) describe() ([]byte, error) {
 	b.Time = b.Time.UTC().Truncate(time.Second)
-	data, err := json.Marshal(document{schema, b.Description, attest.SHA256(b.Data)}, jsontext.Multiline(true))
+	entries, err := countEntries(b.Data)
+	if err != nil {
+		return nil, err
+	}
+	data, err := json.Marshal(document{schema, b.Description, attest.SHA256(b.Data), entries}, jsontext.Multiline(true))
 	return append(data, '\n'), err
 }
 

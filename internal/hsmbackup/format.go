@@ -30,20 +30,26 @@ var errDamaged = errors.New("the backup is truncated or damaged")
 // checkComplete checks all that can be checked without the backup passphrase. An unknown version
 // passes: after an update of the firmware, an unchecked backup is better than none.
 func checkComplete(data []byte) error {
+	_, err := countEntries(data)
+	return err
+}
+
+// countEntries returns how many keys, users and settings a backup has; 0 for an unknown version.
+func countEntries(data []byte) (int, error) {
 	rest, ok := bytes.CutPrefix(data, []byte(header))
 	switch {
 	case len(data) > maxSize:
-		return fmt.Errorf("the backup has more than %d bytes", maxSize)
+		return 0, fmt.Errorf("the backup has more than %d bytes", maxSize)
 	case !ok && !bytes.HasPrefix([]byte(header), data):
-		return errors.New("not a backup of a NetHSM")
+		return 0, errors.New("not a backup of a NetHSM")
 	case !ok || len(rest) == 0:
-		return fmt.Errorf("%w: it ends in its header", errDamaged)
+		return 0, fmt.Errorf("%w: it ends in its header", errDamaged)
 	case int(rest[0]) >= len(formats):
-		return nil
+		return 0, nil
 	}
 	format := formats[rest[0]]
 	if rest, ok = bytes.CutSuffix(rest[1:], []byte(format.end)); !ok {
-		return fmt.Errorf("%w: the mark at its end is missing", errDamaged)
+		return 0, fmt.Errorf("%w: the mark at its end is missing", errDamaged)
 	}
 	fields := 0
 	for ; len(rest) > 0; fields++ {
@@ -52,12 +58,12 @@ func checkComplete(data []byte) error {
 			size = int(rest[0])<<16 | int(rest[1])<<8 | int(rest[2])
 		}
 		if size == 0 || size > len(rest)-lengthSize {
-			return fmt.Errorf("%w: field %d is incomplete", errDamaged, fields+1)
+			return 0, fmt.Errorf("%w: field %d is incomplete", errDamaged, fields+1)
 		}
 		rest = rest[lengthSize+size:]
 	}
 	if fields <= format.firstFields {
-		return fmt.Errorf("%w: it has no content", errDamaged)
+		return 0, fmt.Errorf("%w: it has no content", errDamaged)
 	}
-	return nil
+	return fields - format.firstFields, nil
 }

@@ -81,6 +81,8 @@ func (d *Device) storeBackup(ctx context.Context, o BackupOptions, afterChange b
 	stored, err := d.Settings.HSMBackups().Store(ctx, hsmbackup.Backup{Description: description, Data: data}, afterChange, o.Keep)
 	if err != nil {
 		err = fmt.Errorf("storing the backup of the HSM: %w", err)
+	} else if shrunk := d.Settings.HSMBackups().Shrunk(); shrunk != "" {
+		d.access.Warn("the backup may lack keys: %s; %s", shrunk, hsmbackup.ShrunkAdvice)
 	}
 	if errors.Is(err, fs.ErrPermission) {
 		err = failure.Advise(err, "run the command as the user who installed the signer")
