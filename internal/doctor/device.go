@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/reprosign/reprosign/internal/health"
+	"github.com/reprosign/reprosign/internal/hsmbackup"
 	"github.com/reprosign/reprosign/internal/pin"
 	"github.com/reprosign/reprosign/internal/setup"
 	"github.com/reprosign/reprosign/internal/signingkey"
@@ -32,13 +33,23 @@ func (in installation) examineDevice(ctx context.Context, now time.Time) []healt
 	}
 	findings := in.examineModes(s)
 	if s.Kind() != setup.NetHSM {
-		return slices.Concat(findings, []health.Finding{health.Uncounted}, examinePIN(ctx, string(s.State)))
+		return slices.Concat(findings, []health.Finding{uncounted(s.Kind())}, examinePIN(ctx, string(s.State)))
 	}
-	backup := health.Merge(examineHSMBackupContent(s), []health.Finding{ExamineHSMBackup(s, now)})[0]
+	backup := health.Merge(examineHSMBackupContent(s), examineHSMBackupSize(s), []health.Finding{ExamineHSMBackup(s, now)})[0]
 	if isSoftware(s.NetHSM.URL) && backup.Level != health.OK { // reprosign backup has its keys
 		backup.Level = health.Note
 	}
 	return slices.Concat(findings, []health.Finding{backup}, in.examineSealing(s), examineRotation(s.Place()), examineRestore(s.State))
+}
+
+// uncounted returns the note about a device that is no NetHSM. The settings do not say which keys of
+// gpg-agent are on a card.
+func uncounted(kind setup.Kind) health.Finding {
+	f := health.Uncounted
+	if kind == setup.GPGAgent {
+		f.Text = "gpg-agent counts signatures only for the signing key of an OpenPGP card; with any other key, no monitor can detect one that is made outside the signer"
+	}
+	return f
 }
 
 // isSoftware reports whether the address is that of the software HSM which init installs.
@@ -95,6 +106,18 @@ func examineHSMBackupContent(s *setup.Signer) []health.Finding {
 	return []health.Finding{{
 		Level: health.Warning, Topic: health.Backup, Name: "hsm", Text: "the last backup of the HSM cannot be used", Detail: err.Error(),
 		Advice: "run `reprosign hsm backup`, and check the disk",
+	}}
+}
+
+// examineHSMBackupSize repeats the warning of the last backup, which nobody sees if a timer made it.
+func examineHSMBackupSize(s *setup.Signer) []health.Finding {
+	shrunk := s.HSMBackups().Shrunk()
+	if shrunk == "" {
+		return nil
+	}
+	return []health.Finding{{
+		Level: health.Warning, Topic: health.Backup, Name: "hsm", Text: "the last backup of the HSM may lack keys", Detail: shrunk,
+		Advice: hsmbackup.ShrunkAdvice + "; then run `reprosign hsm backup`",
 	}}
 }
 

@@ -1,10 +1,13 @@
 package doctor
 
 import (
+	"fmt"
 	"maps"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/reprosign/reprosign/attest"
 )
 
 func TestTheSignersFilesTellAboutItsDevice(t *testing.T) {
@@ -21,6 +24,11 @@ func TestTheSignersFilesTellAboutItsDevice(t *testing.T) {
 	backup := func(ago time.Duration) string {
 		return "state/hsm-backup/000001-" + time.Now().Add(-ago).UTC().Format("20060102T150405Z") + ".bkp"
 	}
+	earlier := strings.TrimSuffix(backup(0), ".bkp")
+	later := strings.Replace(earlier, "000001", "000002", 1)
+	description := func(entries int) string {
+		return fmt.Sprintf(`{"schema":"reprosign/hsm-backup/v1","sha256":"%v","entries":%d}`, attest.SHA256([]byte(intact)), entries)
+	}
 	type files = map[string]string
 	for name, test := range map[string]struct {
 		device           string
@@ -36,6 +44,11 @@ func TestTheSignersFilesTellAboutItsDevice(t *testing.T) {
 		"passphrases in files":     {netHSM, files{admin: ""}, "note: administrator passphrases", "other users"},
 		"sealed":                   {netHSM, files{sealed: ""}, "no backup", "administrator passphrases"},
 		"sealed and left in files": {netHSM, files{sealed: "", admin: ""}, "warning: administrator passphrases", "other users"},
+		"smaller backup": {
+			netHSM,
+			files{earlier + ".bkp": intact, earlier + ".json": description(9), later + ".bkp": intact, later + ".json": description(8)},
+			"warning: the last backup of the HSM may lack keys", "ok: the last",
+		},
 		"unfinished rotation": {
 			netHSM,
 			files{backup(0): "", "private/hsm/backup-due": "", "private/hsm/rotating": ""},
@@ -46,7 +59,7 @@ func TestTheSignersFilesTellAboutItsDevice(t *testing.T) {
 			files{"state/signer/key-signatures.jsonl": `{"time":"2040-01-02T03:04:05Z","restore":"begun"}`},
 			"warning: a restore of the HSM began on 2040-01-02 03:04 UTC", "PIN",
 		},
-		"gpg-agent":    {agent, nil, "note: the signing device does not count", "backup"},
+		"gpg-agent":    {agent, nil, "note: gpg-agent counts signatures only", "backup"},
 		"refused PIN":  {token, files{"state/signer/pin-withheld": "refused\n"}, "stopped: the signer does not send its PIN to the signing device (the device refused", "backup"},
 		"readable PIN": {token, files{"pin": "123456"}, "warning: other users have access", "stopped"},
 	} {
