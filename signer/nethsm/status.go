@@ -29,6 +29,9 @@ var (
 	// ErrNewerBackup is a backup in a format that the device does not know yet.
 	ErrNewerBackup = errors.New("the backup is of newer firmware than the device's")
 
+	// ErrOldFirmware is an id that firmware before 3.0 refuses. The advice skips 3.0, whose RSA signatures are invalid.
+	ErrOldFirmware = errors.New("the firmware takes only letters and digits in ids: update it to 3.1 or later")
+
 	// ErrProvisioned means that the device is in use, and so takes no backup.
 	ErrProvisioned = errors.New("the device is provisioned already")
 )
@@ -44,6 +47,9 @@ func statusError(a *answer, secret bool) error {
 	}
 	advice, kind := meaning(a.status)
 	words := deviceMessage(a.body)
+	if a.status == http.StatusBadRequest && strings.Contains(words, "ID may only contain alphanumeric characters.") {
+		return fmt.Errorf("%w: %w", kind, ErrOldFirmware)
+	}
 	if a.status == http.StatusInternalServerError && strings.HasPrefix(words, "Could not write to") {
 		advice = "the device cannot write to its store, which is full or faulty: check its log, and delete keys that nobody needs"
 	}

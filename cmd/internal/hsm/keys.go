@@ -33,8 +33,8 @@ func Recorder(state signingkey.State) func(id, purpose string) error {
 
 func (d *Device) step(what string) { d.access.Step("%s", what) }
 
-// enter opens the namespace to add a key to it.
-func (d *Device) enter(ctx context.Context) (*ceremony.Held, error) {
+// enter opens the namespace to add the key with an id to it.
+func (d *Device) enter(ctx context.Context, id string) (*ceremony.Held, error) {
 	if err := d.Lock(ctx); err != nil {
 		return nil, err
 	}
@@ -55,8 +55,14 @@ func (d *Device) enter(ctx context.Context) (*ceremony.Held, error) {
 	if err != nil {
 		return nil, err
 	}
-	if _, err := d.NamespaceAdmin(ctx); err != nil {
+	inside, err := d.NamespaceAdmin(ctx)
+	if err != nil {
 		return nil, err
+	}
+	// The device is asked about the id, because this user may not read its version.
+	if _, err := inside.Key(ctx, id); errors.Is(err, nethsm.ErrOldFirmware) {
+		return nil, failure.Advise(fmt.Errorf("the HSM cannot have a key %s: %w", id, nethsm.ErrOldFirmware),
+			"this key was not created; run reprosign hsm backup before the update, and this command again after it")
 	}
 	held, err := ceremony.Enter(ceremony.Users{
 		Operator:        d.config(d.Wanted.Operator, operator),
@@ -72,7 +78,7 @@ func (d *Device) enter(ctx context.Context) (*ceremony.Held, error) {
 
 // Certify implements [setup.HSM].
 func (d *Device) Certify(ctx context.Context, k setup.SigningKey, lifetime time.Duration) (*openpgp.Certificate, error) {
-	held, err := d.enter(ctx)
+	held, err := d.enter(ctx, k.ID)
 	if err != nil {
 		return nil, err
 	}
@@ -126,7 +132,7 @@ func typeOf(info nethsm.KeyInfo) setup.KeyType {
 
 // Import implements [setup.HSM].
 func (d *Device) Import(ctx context.Context, id string, old *oldkey.Key) error {
-	held, err := d.enter(ctx)
+	held, err := d.enter(ctx, id)
 	if err != nil {
 		return err
 	}

@@ -14,7 +14,7 @@ import (
 // CertifyX509 implements [setup.HSM]. The device keeps a copy of the certificate. So a command that
 // was interrupted continues with the same one, and the key gets none for OpenPGP.
 func (d *Device) CertifyX509(ctx context.Context, id string, selfSign setup.SelfSign) (_ string, c signingkey.X509, err error) {
-	held, err := d.enter(ctx)
+	held, err := d.enter(ctx, id)
 	if err != nil {
 		return "", c, err
 	}

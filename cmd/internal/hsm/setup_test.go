@@ -82,6 +82,19 @@ func TestFirmwareThatWouldCopyAKeyKeepsItsTags(t *testing.T) {
 	s.unchanged(func() { s.refused(s.setup(hsm.SetupOptions{}), "update the firmware") })
 }
 
+func TestAnIDThatOldFirmwareRefusesChangesNothing(t *testing.T) {
+	t.Parallel()
+	s := newSealedSite(t, nethsmtest.WithVersion("2.2"))
+	add := func(id string) error {
+		return s.command(func(d *hsm.Device) error {
+			_, err := d.Certify(t.Context(), setup.SigningKey{ID: id, UserID: "Example"}, time.Hour)
+			return err
+		})
+	}
+	s.unchanged(func() { s.refused(add("stable.apt"), "3.1 or later") })
+	s.must(add("testing"))
+}
+
 func TestAKeyThatLeavesTheSettingsStaysAndCanBeRetiredAndTakenBack(t *testing.T) {
 	t.Parallel()
 	s, retire := newSealedSite(t), hsm.SetupOptions{RetireKeys: []string{"stable"}}

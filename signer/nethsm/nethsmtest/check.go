@@ -149,6 +149,9 @@ func (c *call) checkAccept() *reply {
 }
 
 func (c *call) checkExistence() *reply {
+	if refusal := c.checkOldID(c.arguments["key"]); refusal != nil {
+		return refusal
+	}
 	if c.method.needs != nil && !c.method.needs(c) {
 		return new(empty(http.StatusNotFound))
 	}

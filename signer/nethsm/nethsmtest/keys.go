@@ -83,7 +83,18 @@ func generateKey(c *call) reply {
 	return created("keys", id, true)
 }
 
+// checkOldID refuses the id of a key as version 2 of the firmware does.
+func (c *call) checkOldID(id string) *reply {
+	if strings.HasPrefix(c.version, "2.") && strings.ContainsAny(id, "_.-") {
+		return new(message(http.StatusBadRequest, "ID may only contain alphanumeric characters."))
+	}
+	return nil
+}
+
 func (c *call) checkNewKey(id string, tags []string, label string) *reply {
+	if refusal := c.checkOldID(id); refusal != nil {
+		return refusal
+	}
 	if !idPattern.MatchString(id) {
 		return new(message(http.StatusBadRequest, "Invalid key id"))
 	}

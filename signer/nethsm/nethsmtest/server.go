@@ -64,7 +64,7 @@ func WithClock(now func() time.Time) Option {
 }
 
 // WithVersion has the device report another version of its firmware than 5.0. Before 4.0 it also writes and reads only
-// the first format of backups. Nothing else changes.
+// the first format of backups. Version 2 takes only letters and digits in the ids of keys. Nothing else changes.
 func WithVersion(version string) Option {
 	return func(s *Server) { s.version = version }
 }
