@@ -89,6 +89,12 @@ func (d *attached) CertifyX509(ctx context.Context, name string, selfSign setup.
 	return id, c, err
 }
 
+// ImportX509 implements [setup.HSM].
+func (d *attached) ImportX509(ctx context.Context, name string, c signingkey.X509, private crypto.Signer) (string, error) {
+	id := d.keyID(name, c.PublicKey())
+	return id, hsm.ImportX509(ctx, d.device, d.State, id, c, func() error { return d.store(ctx, id, private) })
+}
+
 // FindX509 implements [setup.HSM].
 func (d *attached) FindX509(ctx context.Context, name string, c signingkey.X509) (string, error) {
 	id := d.keyID(name, c.PublicKey())

@@ -16,7 +16,8 @@ func (a *app) secureBootCommand() *cobra.Command {
 
 func secureBootKeyFlags(cmd *cobra.Command, k *setup.SecureBootKey, signer *signerFlags) {
 	cmd.Flags().StringVar(&k.Subject, "subject", "", "name in a new certificate, which firmware shows (default the installation's owner and the key's id)")
-	cmd.Flags().StringVar(&k.Certificate, "certificate", "", "file with an X.509 certificate, PEM or DER, of a key that the device has already")
+	cmd.Flags().StringVar(&k.Certificate, "certificate", "", "file with an X.509 certificate, PEM or DER, of a key that the device has already, or gets from --import-key")
+	cmd.Flags().StringVar(&k.Import, "import-key", "", "private key of --certificate, PEM or DER: a file of mode 0600, or /dev/stdin")
 	cmd.MarkFlagsMutuallyExclusive("subject", "certificate")
 	signer.flags(cmd)
 }
@@ -32,6 +33,8 @@ func (a *app) secureBootEnableCommand() *cobra.Command {
 and its X.509 certificate. A running signer loads them. Then the command creates the next policy as reprosign policy edit
 does. That policy names the certificate, and lets the suite admit executables.
 
+To go on with a key that machines have enrolled already, give --certificate and --import-key.
+
 A suite that has a certificate gets a second one with --key-id or --certificate. Both then sign each program.
 
 If the signer is on another machine, the command prints what to run there. Copy the certificate back, and run the
@@ -39,7 +42,8 @@ command again with --certificate. After an interruption, run it again: it contin
 
 Without --key, it signs with the admin's key that reprosign init or reprosign join has put beside the settings.`,
 		Example: `  reprosign secure-boot enable --suite stable --key alice.pem
-  reprosign secure-boot enable --suite stable --certificate issued.crt --key alice.pem`,
+  reprosign secure-boot enable --suite stable --certificate issued.crt --key alice.pem
+  reprosign secure-boot enable --suite stable --certificate db.crt --import-key db.key --key alice.pem`,
 		Args: cobra.NoArgs,
 		RunE: a.do(func(ctx context.Context, _ []string) error {
 			return a.withAddition(ctx, f, func(i setup.Installer, addition setup.Addition) (setup.Added, error) {
@@ -62,7 +66,8 @@ func (a *app) secureBootAddKeyCommand() *cobra.Command {
 		Use:   "add-key ID",
 		Short: "Give the signer a key for Secure Boot, on the signer's machine",
 		Long: `Have the HSM create an RSA-2048 key and its X.509 certificate, and add both to the signer's settings. With --certificate,
-add another certificate of a key that the device has already, such as one from your certificate authority.
+add another certificate of a key that the device has already, such as one from your certificate authority. With
+--import-key too, the device imports that key first.
 
 The certificate is written to certificates/ beside the settings, and its fingerprint is printed on standard output. It
 signs nothing until a policy names it. reprosign secure-boot enable does all this itself if the signer is on its machine.

@@ -1,6 +1,7 @@
 // Package oldkey reads an OpenPGP key that users trust already, so that it can move into an HSM.
 //
 // Call [Read] with what gpg --export-secret-keys wrote, and [Key.Forget] when the key has moved.
+// [ReadRSA] reads a key for Secure Boot.
 package oldkey
 
 import (
@@ -33,7 +34,7 @@ type Key struct {
 
 // Read reads a key. If none or several can sign, the error says what to do.
 func Read(from Source) (*Key, error) {
-	all, err := readSecretKeys(from.File)
+	all, err := parseSecret(from.File, func(data []byte) ([]openpgp.SecretKey, error) { return openpgp.ParseSecretKeys(data, time.Now()) })
 	if err != nil {
 		return nil, err
 	}
@@ -74,33 +75,34 @@ func (k *Key) Forget() {
 	}
 }
 
-// readSecretKeys reads the file of an exported key. A pipe will do. Unlike other
-// secrets it may be binary, and then its last byte counts even if it is a line break.
-func readSecretKeys(path string) ([]openpgp.SecretKey, error) {
+// parseSecret parses the file of an exported key, and overwrites what it has read. A pipe will do.
+// Unlike other secrets it may be binary, and then its last byte counts even if it is a line break.
+func parseSecret[T any](path string, parse func([]byte) (T, error)) (T, error) {
+	var none T
 	f, err := os.Open(path)
 	if err != nil {
-		return nil, fmt.Errorf("reading the secret key: %w", err)
+		return none, fmt.Errorf("reading the secret key: %w", err)
 	}
 	defer f.Close()
 	info, err := f.Stat()
 	if err != nil {
-		return nil, fmt.Errorf("reading the secret key: %w", err)
+		return none, fmt.Errorf("reading the secret key: %w", err)
 	}
 	const others = 0o077
 	if mode := info.Mode(); mode.IsRegular() && mode.Perm()&others != 0 {
-		return nil, fmt.Errorf("reading the secret key: %s has mode %04o, others can read it: if somebody may have done so, create a new key; otherwise run chmod 600 %s", path, mode.Perm(), path)
+		return none, fmt.Errorf("reading the secret key: %s has mode %04o, others can read it: if somebody may have done so, create a new key; otherwise run chmod 600 %s", path, mode.Perm(), path)
 	}
 	data := make([]byte, openpgp.MaxExportedKey+1) // at once: a buffer that grows leaves copies behind
 	defer clear(data)
 	n, err := io.ReadFull(f, data)
 	if err != nil && !errors.Is(err, io.EOF) && !errors.Is(err, io.ErrUnexpectedEOF) {
-		return nil, fmt.Errorf("reading the secret key: %w", err)
+		return none, fmt.Errorf("reading the secret key: %w", err)
 	}
-	keys, err := openpgp.ParseSecretKeys(data[:n], time.Now())
+	secret, err := parse(data[:n])
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", path, err)
+		return none, fmt.Errorf("%s: %w", path, err)
 	}
-	return keys, nil
+	return secret, nil
 }
 
 // choose returns the one key that can sign, or the one that is named.

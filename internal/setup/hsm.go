@@ -44,6 +44,9 @@ type HSM interface {
 	// CertifyX509 creates an [RSA2048] key unless the name has an RSA key, and lets selfSign make its
 	// certificate unless the device keeps one. The signature is recorded. It also returns the key's id in the device.
 	CertifyX509(ctx context.Context, name string, selfSign SelfSign) (id string, c signingkey.X509, err error)
+	// ImportX509 stores the key of a certificate under a name, unless it is there already, and tests that
+	// it signs. It returns the key's id in the device.
+	ImportX509(ctx context.Context, name string, c signingkey.X509, private crypto.Signer) (id string, err error)
 	// FindX509 returns the id in the device of the key with a name. It fails unless that is the key of the certificate.
 	FindX509(ctx context.Context, name string, c signingkey.X509) (id string, err error)
 	// Finish is called when a key is complete, before its certificate is written. A NetHSM is backed up.

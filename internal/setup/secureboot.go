@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/sha256"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -48,7 +49,7 @@ func addSecureBoot(s *policy.Suite, fingerprint string) policyedit.Change {
 
 // secureBootCertificate returns the fingerprint for the policy. A signer on this machine then has that certificate.
 func (i Installer) secureBootCertificate(ctx context.Context, a Addition, suite *policy.Suite, k SecureBootKey) (string, error) {
-	if suite.SecureBoot != nil && k.ID == "" && k.Certificate == "" {
+	if suite.SecureBoot != nil && k.ID == "" && k.Certificate == "" && k.Import == "" {
 		return suite.SecureBoot[0], nil
 	}
 	k.ID = cmp.Or(k.ID, suite.Name+secureBootSuffix)
@@ -58,6 +59,9 @@ func (i Installer) secureBootCertificate(ctx context.Context, a Addition, suite 
 	}
 	s, here, err := a.signer()
 	switch {
+	case !here && k.Import != "":
+		return "", failure.Advise(cmp.Or(err, errors.New("the signer is not on this machine, so nothing was imported")),
+			"on its machine, run reprosign secure-boot add-key %s with --certificate and --import-key; then run this command without --import-key", k.ID)
 	case !here && c.Certificate != nil && (err == nil || !a.SignerIsHere): // an admin need not have access to the signer's files
 		i.Warn("the signer's keys cannot be checked from here; releases with an EFI program wait unless it has %s in a table [[secure_boot]]", c.File)
 		return c.Fingerprint(), nil

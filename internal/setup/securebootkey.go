@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/reprosign/reprosign/internal/failure"
+	"github.com/reprosign/reprosign/internal/oldkey"
 	"github.com/reprosign/reprosign/internal/signingkey"
 )
 
@@ -20,15 +21,33 @@ import (
 type SecureBootKey struct {
 	ID          string // the key's name; the device creates it unless Certificate is set
 	Subject     string // of a new certificate; empty means the installation's owner and ID
-	Certificate string // file with a certificate of a key that the device has already
+	Certificate string // file with a certificate of a key that the device has already, or gets from Import
+	Import      string // file with the private key of Certificate
+
+	private crypto.Signer // what Import contains, once it is read
 }
 
-// given reads the file of Certificate. Without one the result is zero.
-func (k SecureBootKey) given() (signingkey.X509, error) {
-	if k.Certificate == "" {
+// given reads the files of Certificate and Import. Without them the result is zero.
+func (k *SecureBootKey) given() (signingkey.X509, error) {
+	switch {
+	case k.Certificate == "" && k.Import != "":
+		return signingkey.X509{}, failure.Usagef("--import-key requires --certificate, with the certificate that machines have enrolled")
+	case k.Certificate == "":
 		return signingkey.X509{}, nil
 	}
-	return signingkey.ReadX509(k.Certificate)
+	c, err := signingkey.ReadX509(k.Certificate)
+	if err != nil || k.Import == "" {
+		return c, err
+	}
+	private, err := oldkey.ReadRSA(k.Import)
+	if err != nil {
+		return c, err
+	}
+	if !c.HasKey(private.Public()) {
+		return c, failure.Usagef("%s is not the key of %s; nothing was imported", k.Import, k.Certificate)
+	}
+	k.private = private
+	return c, nil
 }
 
 // subject returns the name in a new certificate, or "" if the owner is not known.
@@ -127,7 +146,8 @@ func (i Installer) holdX509(ctx context.Context, s *Signer, k SecureBootKey, c s
 	return c, i.awaitSigner(ctx, s, c.Fingerprint())
 }
 
-// askForX509 has the device make a certificate, or show that it has the key of one. It returns the key's id.
+// askForX509 has the device make a certificate, import the key of one, or show that it has that key.
+// It returns the key's id.
 func (i Installer) askForX509(ctx context.Context, s *Signer, k SecureBootKey, c signingkey.X509) (string, signingkey.X509, error) {
 	stop, err := s.wakeSoftHSM(ctx)
 	if err != nil {
@@ -141,8 +161,12 @@ func (i Installer) askForX509(ctx context.Context, s *Signer, k SecureBootKey, c
 	defer hsm.Close()
 	if c.Certificate != nil {
 		c.File = cmp.Or(k.Certificate, c.File) // for errors
+		if k.private != nil {
+			id, err := i.importX509(ctx, hsm, k, c)
+			return id, c, err
+		}
 		id, err := hsm.FindX509(ctx, k.ID, c)
-		return id, c, failure.Advise(err, "the device must have the key of %s; if that is not key %s, name its id", c.File, k.ID)
+		return id, c, failure.Advise(err, "the device must have the key of %s; if that is not key %s, name its id, or give the key with --import-key", c.File, k.ID)
 	}
 	id, c, err := hsm.CertifyX509(ctx, k.ID, func(signer crypto.Signer) (signingkey.X509, error) {
 		if err := s.uses().CheckSecureBoot(k.ID, signer.Public()); err != nil {
@@ -154,4 +178,17 @@ func (i Installer) askForX509(ctx context.Context, s *Signer, k SecureBootKey, c
 		return "", c, err
 	}
 	return id, c, hsm.Finish(ctx)
+}
+
+// importX509 brings the key of a certificate into the device, and returns its id there.
+func (i Installer) importX509(ctx context.Context, hsm HSM, k SecureBootKey, c signingkey.X509) (string, error) {
+	id, err := hsm.ImportX509(ctx, k.ID, c, k.private)
+	if err != nil {
+		return "", err
+	}
+	if err := hsm.Finish(ctx); err != nil {
+		return "", err
+	}
+	i.Warn("the device has the key now, but every other copy of it can still sign without a rebuild; delete those, or take them offline")
+	return id, nil
 }

@@ -30,13 +30,17 @@ func (d *Device) CertifyX509(ctx context.Context, id string, selfSign setup.Self
 	case stored == nil:
 		c, err = d.storeX509(ctx, id, selfSign)
 	case !signingkey.LooksLikeX509(stored):
-		err = failure.Usagef("key %s has an OpenPGP certificate in the HSM; Secure Boot requires a key that signs nothing else", id)
+		err = errOpenPGPKey(id)
 	default:
 		if c, err = signingkey.ParseX509("its certificate in the HSM", stored); err == nil {
 			_, err = d.FindX509(ctx, id, c)
 		}
 	}
 	return id, c, err
+}
+
+func errOpenPGPKey(id string) error {
+	return failure.Usagef("key %s has an OpenPGP certificate in the HSM; Secure Boot requires a key that signs nothing else", id)
 }
 
 // storeX509 has a key sign its certificate, and stores that in the device.

@@ -42,6 +42,8 @@ reprosign suite add testing --key reprosign/private/admin/example.pem
 reprosign-signer key extend reprosign/certificates/stable.asc --until $(date -d "+4 years" +%F)`), "signed a test text", "the token created key testing")
 
 	harness.Expect(t, one.Run(t, "reprosign secure-boot enable --suite stable && reprosign-signer check --config reprosign/signer.toml | grep crt"), "for Secure Boot")
+	harness.Expect(t, one.Run(t, `openssl req -x509 -newkey rsa:2048 -nodes -keyout db.key -out db.crt -subj /CN=db
+reprosign secure-boot enable --suite testing --certificate db.crt --import-key db.key`), "the device has the key now")
 
 	// After a wrong PIN the signer sends none, until a person has removed the mark.
 	harness.Expect(t, one.Run(t, `check() { reprosign-signer check --config reprosign/signer.toml 2>&1 | grep stable.asc; }

@@ -9,7 +9,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/reprosign/reprosign/internal/efi/efitest"
 	"github.com/reprosign/reprosign/internal/test/harness"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 func TestLongFirmwareStartsTheSignedLoaderAndRefusesTheUnsignedOne(t *testing.T) {
@@ -56,4 +58,23 @@ func TestLongFirmwareStartsTheSignedLoaderAndRefusesTheUnsignedOne(t *testing.T)
 			t.Errorf("%s: want %q, and no derived value:\n%s", step.script, step.want, said)
 		}
 	}
+}
+
+func TestLongAnImportedKeySignsAProgramWithALateHeader(t *testing.T) {
+	t.Parallel()
+	one := operators(t)
+	testkit.Check(t, os.WriteFile(filepath.Join(one.Guide.Dir, "home", "program"), efitest.LateHeader(), 0o644))
+	harness.Expect(t, one.Run(t, `openssl req -x509 -newkey rsa:4096 -nodes -keyout db.key -out db.crt -subj /CN=db
+reprosign suite add boot --git --tag-key '*=maintainer.pub' --key `+firstAdmin+`
+reprosign secure-boot enable --suite boot --certificate db.crt --import-key db.key --key `+firstAdmin+`
+git init -q shell
+cp program shell/
+printf 'command: cp program shell-1.0.efi\noutputs: [shell-1.0.efi]\n' >shell/.reprosign.yaml
+git -C shell add .
+git -C shell commit -qm 'Add the program'
+git -C shell tag -sm 'shell 1.0' v1.0
+reprosign submit shell@v1.0 --suite boot --wait --out dist
+reprosign attach dist/shell-1.0.efi
+sbverify --cert db.crt dist/shell-1.0.efi
+reprosign verify --dir dist`), "with a valid signature attached")
 }

@@ -184,6 +184,15 @@ func (h *Held) Signer(ctx context.Context, id, purpose string) (crypto.Signer, e
 	return key.Signer(ctx, k), nil
 }
 
+// ImportKey brings a key into the device, with the operator's tags. The id must be unused.
+func (h *Held) ImportKey(ctx context.Context, id string, private crypto.Signer) error {
+	tags, err := h.tags(ctx)
+	if err != nil {
+		return err
+	}
+	return h.inside.ImportKey(ctx, nethsm.KeyImport{ID: id, Private: private, Tags: tags})
+}
+
 // OldKey is a key that was made elsewhere.
 type OldKey interface {
 	// Certificate returns the one that users have.
