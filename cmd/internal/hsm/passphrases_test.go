@@ -74,7 +74,7 @@ func TestAnEarlierInstallationGetsBackupsAndLaterSealedPassphrases(t *testing.T)
 	s.write(setup.SignerFile, s.read(setup.SignerFile)+s.table("testing"))
 	s.refused(s.rotate(), "not sealed", "--holder")
 	s.must(s.setup(hsm.SetupOptions{}, s.withKnown))
-	s.expectSaid("backup-passphrase; store a copy")
+	s.expectSaid("store copies elsewhere")
 
 	s.write("typo", "not the unlock passphrase")
 	s.refused(s.setup(hsm.SetupOptions{}, s.withHolders, s.withKnown, func(a *hsm.Access) { a.Files[hsm.Unlock] = s.path("typo") }), "another unlock passphrase")
