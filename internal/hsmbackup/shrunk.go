@@ -12,7 +12,7 @@ import (
 )
 
 // ShrunkAdvice says what to do about a result of [Dir.Shrunk].
-const ShrunkAdvice = "unless somebody has deleted a key or a user, read the device's log, and keep a copy of the earlier backup"
+const ShrunkAdvice = "unless a restore or the deletion of a key or a user explains this, read the device's log, and keep a copy of the earlier backup"
 
 // Shrunk returns a sentence if the newest backup has fewer entries than the one before, and else "".
 // A device leaves out what it cannot read from its store, and still marks the backup as complete.

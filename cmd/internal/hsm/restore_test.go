@@ -202,7 +202,7 @@ func TestARestoreNamesTheKeyThatAnOldBackupLacksAndDoesNotReplaceIt(t *testing.T
 	if err == nil || !strings.Contains(err.Error(), "restored, but the HSM does not have key testing") || !r.Moved || len(spare.Signatures()) != 1 {
 		t.Errorf("got %+v, %v, keys %v", r, err, spare.Signatures())
 	}
-	if len(s.warned) != 1 || !strings.Contains(s.warned[0], "key testing") {
+	if len(s.warned) != 2 || !strings.Contains(s.warned[0], "key testing") || !strings.Contains(s.warned[1], "may lack keys") {
 		t.Errorf("warned %q", s.warned)
 	}
 }
