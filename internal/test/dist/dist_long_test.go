@@ -193,7 +193,7 @@ func mains(t *testing.T) []string {
 		t.Fatalf("got %q, %v", files, err)
 	}
 	for i := range files {
-		files[i] = filepath.Dir(files[i])
+		files[i] = filepath.Base(filepath.Dir(files[i]))
 	}
 	return slices.DeleteFunc(files, func(name string) bool { return name == cgoProgram })
 }

@@ -26,8 +26,8 @@ func TestLongOperatorsJoinWithOneCommandOnEachSide(t *testing.T) {
 	g := harness.NewGuide(t, "one", "two", "three")
 	one, two, three := g.Machines["one"], g.Machines["two"], g.Machines["three"]
 	const dir = "'/srv/re prosign'"
-	installed := one.Run(t, "reprosign init --name log.example.org --user-id Example --hsm software --dir "+dir)
-	moved := one.Run(t, strings.Replace(printedCommand(t, installed, "address"), "IP", "192.0.2.1", 1)+" && cp "+dir+"/invitation.json ~")
+	one.Run(t, "reprosign init --name log.example.org --user-id Example --hsm software --dir "+dir)
+	moved := one.Run(t, "reprosign address 192.0.2.1 --dir "+dir+" && cp "+dir+"/invitation.json ~")
 	one.Start(t, printedCommand(t, moved, "run"))
 	joined := map[*harness.Machine]string{}
 	for name, m := range map[string]*harness.Machine{"gamma": two, "delta": three} {
