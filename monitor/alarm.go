@@ -46,6 +46,9 @@ const (
 	// LoneSignature: signatures were made without a decision in the log, on an invalid one, or by a
 	// certificate that was not allowed or not valid.
 	LoneSignature Kind = "signature-without-decision"
+	// SignedAfterStop: signatures were logged after the admins had stopped what they rest on. They may
+	// have been made a moment before, so it does not count as a violation.
+	SignedAfterStop Kind = "signed-after-stop"
 	// LoneDecision: a decision that does not follow from its votes.
 	LoneDecision Kind = "decision-without-votes"
 	// ForbiddenIndex: the numbers or dates in a decision about an index break the policy's rules.
@@ -157,6 +160,8 @@ func (k Kind) Next() string {
 		return "ask the operator who else holds the opening or statement key, and replace it"
 	case LoneSignature:
 		return "assume that the signing key was used without a decision: stop the signer and check the HSM's audit log"
+	case SignedAfterStop:
+		return "do not use the files, and tell the admins that these signatures exist; unless they were made just before the stop, upgrade the signer or stop it"
 	case LoneDecision:
 		return "do not install its artifacts, stop the signer, and ask the admins to withdraw the release"
 	case Approved:

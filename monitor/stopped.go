@@ -70,6 +70,3 @@ func (a *auditor) checkStolen(f *evidencefile.File, d *decision) error {
 	}
 	return nil
 }
-
-// SignedAfterStop is for signatures that were logged after the admins had stopped what they rest on.
-const SignedAfterStop Kind = "signed-after-stop"
