@@ -19,9 +19,10 @@ const (
 	typeUserRevocation = 0x30
 )
 
-// Hash algorithms (RFC 9580 §9.5). Only certificates made elsewhere may use the
-// first two.
+// Hash algorithms (RFC 9580 §9.5). Only certificates made elsewhere may use
+// SHA-256 and SHA-384. SHA-1 is refused.
 const (
+	hashSHA1   = 2
 	hashSHA256 = 8
 	hashSHA384 = 9
 	hashSHA512 = 10

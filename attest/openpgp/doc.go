@@ -65,7 +65,8 @@
 //
 // [ParsePublished] reads a certificate as its users get it, with revocations and with
 // certifications by others. [Published.Extend], [Published.Merge] and [Revoke] only add
-// signatures, so that earlier ones stay valid.
+// signatures, so that earlier ones stay valid. Each has one signing key. [Revocations] carry a
+// revocation to all that have the same primary key, and [Join] makes one certificate of them.
 //
 // [ParseSecretKeys] reads a secret key that gpg exported, to import it into an HSM. Its
 // certificate stays the same.

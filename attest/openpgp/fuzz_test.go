@@ -92,6 +92,14 @@ func FuzzAPublishedCertificateIsReadAgainAndMergesWithItself(f *testing.F) {
 	f.Add(p.Armor())
 	f.Add(revocation)
 	f.Fuzz(func(t *testing.T, data []byte) {
+		openpgp.ListKeys(data)
+		var revocations openpgp.Revocations
+		revocations.Collect(data)
+		joined := openpgp.Join(p.WithRevocations(revocations))[0]
+		joined.AddSubkeys(data)
+		if err := publish(t, joined.Armor()).CheckReplaces(p); err != nil {
+			t.Fatal(err)
+		}
 		if merged, err := p.Merge(data); err == nil {
 			if err := merged.CheckReplaces(p); err != nil {
 				t.Fatal(err)

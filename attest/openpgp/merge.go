@@ -32,7 +32,7 @@ func (p *Published) merge(file []byte) (*Published, error) {
 	if err != nil {
 		return nil, err
 	}
-	w := whole{primary: p.primary, userIDs: slices.Clone(p.userIDs), subkeys: slices.Clone(p.subkeys)}
+	w := p.clone()
 	found := false
 	for _, data := range certificates {
 		other, err := cutWhole(data)
@@ -49,6 +49,11 @@ func (p *Published) merge(file []byte) (*Published, error) {
 		return nil, fmt.Errorf("the file is about another key: %w", ErrOtherKey)
 	}
 	return w.evaluate()
+}
+
+// clone returns a copy that can take more signatures.
+func (w whole) clone() whole {
+	return whole{primary: w.primary, userIDs: slices.Clone(w.userIDs), subkeys: slices.Clone(w.subkeys)}
 }
 
 // take adds what another version of the certificate has.
@@ -81,7 +86,7 @@ func (p *part) take(other part) {
 		}
 	}
 	slices.SortStableFunc(p.signatures, func(a, b packet) int {
-		return cmp.Or(bytes.Compare(claimed(a, subCreationTime), claimed(b, subCreationTime)), bytes.Compare(a.body, b.body))
+		return cmp.Or(byTime(a, b), bytes.Compare(a.body, b.body))
 	})
 }
 
@@ -114,7 +119,7 @@ func (p *Published) CheckReplaces(earlier *Published) error {
 		for _, s := range old.signatures {
 			switch {
 			case !issuedBy(s, was.primary.fingerprint) || i >= 0 && all[i].has(s):
-			case ofType(typeKeyRevocation)(s) || ofType(typeSubRevocation)(s):
+			case revokesKey(s):
 				return fmt.Errorf("%w: it lacks the revocation", ErrInvalidates)
 			default:
 				return fmt.Errorf("%w: it lacks a self-signature, without which earlier signatures are invalid", ErrInvalidates)

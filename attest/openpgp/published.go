@@ -5,6 +5,8 @@ import (
 	"encoding/binary"
 	"fmt"
 	"slices"
+
+	pgp "github.com/ProtonMail/go-crypto/openpgp/packet"
 )
 
 // Limits of published certificates.
@@ -38,15 +40,20 @@ type whole struct {
 //
 // What remains must meet the rules of [ParseCertificate], whose errors it returns. An expired or
 // revoked certificate is no error.
-func ParsePublished(data []byte) (*Published, error) {
-	p, err := parsePublished(data)
+func ParsePublished(data []byte) (*Published, error) { return ParsePublishedKey(data, "") }
+
+// ParsePublishedKey is [ParsePublished] for the certificate in which the key with a fingerprint
+// signs, unless that is empty. All other subkeys are left out. The error wraps [ErrOtherKey] if there
+// is no such key.
+func ParsePublishedKey(data []byte, signing string) (*Published, error) {
+	p, err := parsePublished(data, signing)
 	if err != nil {
 		return nil, fmt.Errorf("parsing OpenPGP certificate: %w", err)
 	}
 	return p, nil
 }
 
-func parsePublished(data []byte) (*Published, error) {
+func parsePublished(data []byte, signing string) (*Published, error) {
 	if len(bytes.TrimSpace(data)) == 0 {
 		return nil, unsuitable("it is empty; gpg --export writes nothing if no key has the name")
 	}
@@ -67,11 +74,35 @@ func parsePublished(data []byte) (*Published, error) {
 	if w.primary.raw == nil {
 		return nil, unsuitable("no primary key; a revocation certificate must be merged with its certificate")
 	}
+	if signing != "" {
+		w.subkeys = slices.DeleteFunc(w.subkeys, func(s part) bool { return !s.isKey(signing) })
+		if len(w.subkeys) == 0 && !w.primary.isKey(signing) {
+			return nil, fmt.Errorf("key %s is %w", signing, ErrOtherKey)
+		}
+		return w.evaluate()
+	}
 	w.subkeys = slices.DeleteFunc(w.subkeys, func(s part) bool { return !slices.ContainsFunc(s.signatures, permitsSigning) })
 	if len(w.subkeys) > 1 {
 		return nil, unsuitable("%d signing subkeys; export one of them (gpg --export 'SUBKEY!')", len(w.subkeys))
 	}
 	return w.evaluate()
+}
+
+func (p packet) isKey(fingerprint string) bool {
+	key, err := read[*pgp.PublicKey](p.raw)
+	return err == nil && fingerprintOf(key) == fingerprint
+}
+
+// cutKeyring cuts the certificates of a keyring, and leaves out what it cannot read.
+func cutKeyring(data []byte) []whole {
+	var all []whole
+	certificates, _ := SplitKeyring(data)
+	for _, certificate := range certificates {
+		if w, err := cutWhole(certificate); err == nil {
+			all = append(all, w)
+		}
+	}
+	return all
 }
 
 // cutWhole cuts a certificate. In a revocation certificate, which is a signature alone, the
@@ -129,12 +160,12 @@ func (w whole) evaluate() (*Published, error) {
 			return nil, err
 		}
 		if !revoked {
-			own.userIDs = append(own.userIDs, id)
+			own.userIDs = append(own.userIDs, withoutReplacedSHA1(id))
 		}
 	}
 	for _, subkey := range w.subkeys {
 		subkey.signatures = slices.DeleteFunc(slices.Clone(subkey.signatures), ofType(typeSubRevocation))
-		own.subkeys = append(own.subkeys, subkey)
+		own.subkeys = append(own.subkeys, withoutReplacedSHA1(subkey))
 	}
 	p := &Published{whole: w}
 	if p.certificate, err = parseCertificate(own.encode()); err != nil {
@@ -144,6 +175,19 @@ func (w whole) evaluate() (*Published, error) {
 		return nil, err
 	}
 	return p, nil
+}
+
+// withoutReplacedSHA1 leaves out the self-signatures with SHA-1 that are older than another one. A
+// repaired certificate gets them back whenever it is merged with an old copy.
+func withoutReplacedSHA1(p part) part {
+	if len(p.signatures) == 0 {
+		return p
+	}
+	newest := slices.MaxFunc(p.signatures, byTime)
+	p.signatures = slices.DeleteFunc(slices.Clone(p.signatures), func(s packet) bool {
+		return (usesSHA1(s.body) || usesSHA1(claimed(s, subEmbedded))) && byTime(s, newest) < 0
+	})
+	return p
 }
 
 func (w whole) encode() []byte {

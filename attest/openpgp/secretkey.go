@@ -27,6 +27,8 @@ type SecretKey struct {
 	// existing certificate, without other subkeys, revoked user ids, pictures and signatures
 	// by other people. It can be nil if Unfit is set.
 	Certificate *Certificate
+	// Public is the binary certificate with all its subkeys. It is not verified.
+	Public []byte
 	// Unfit says why this key cannot be used to sign, nil if it can.
 	Unfit error
 	// Locked says that the key is encrypted with a passphrase.
@@ -71,14 +73,20 @@ func parseSecretKeys(data []byte, now time.Time) ([]SecretKey, error) {
 	if err != nil {
 		return nil, err
 	}
+	var public []byte
+	for _, part := range list {
+		if part.key != nil || !part.spare {
+			public = append(public, part.certificate...)
+		}
+	}
 	var keys []SecretKey
-	for i, part := range list {
+	for _, part := range list {
 		if part.key == nil {
 			continue
 		}
-		k := SecretKey{Fingerprint: fmt.Sprintf("%X", part.key.Fingerprint), packet: bytes.Clone(part.packet.raw)}
+		k := SecretKey{Fingerprint: fmt.Sprintf("%X", part.key.Fingerprint), Public: public, packet: bytes.Clone(part.packet.raw)}
 		if k.Locked, k.Unfit = protection(part.secret); k.Unfit == nil {
-			k.Certificate, k.Unfit = ParseCertificate(certificateOf(list, i))
+			k.Certificate, k.Unfit = certificateOf(public, k.Fingerprint)
 		}
 		if k.Unfit == nil {
 			k.Unfit = k.Certificate.checkValidAt(now)
@@ -88,15 +96,16 @@ func parseSecretKeys(data []byte, now time.Time) ([]SecretKey, error) {
 	return keys, nil
 }
 
-// certificateOf puts the certificate together in which the key at a place signs.
-func certificateOf(list []exported, signing int) []byte {
-	var raw []byte
-	for i, part := range list {
-		if i == 0 || i == signing || part.key == nil && !part.spare {
-			raw = append(raw, part.certificate...)
-		}
+// certificateOf returns the certificate in which a key signs, unless it is revoked.
+func certificateOf(public []byte, signing string) (*Certificate, error) {
+	p, err := ParsePublishedKey(public, signing)
+	if err != nil {
+		return nil, err
 	}
-	return raw
+	if p.revocation != nil {
+		return nil, unsuitable("it is revoked (%v)", p.revocation.Reason)
+	}
+	return p.certificate, nil
 }
 
 // protection reads how a secret is protected (RFC 9580 §3.7.2.1). gpg exports

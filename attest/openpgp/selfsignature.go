@@ -27,6 +27,9 @@ func parseSelfSignature(data []byte, issuer fingerprint) (*selfSignature, error)
 	if err != nil {
 		return nil, err
 	}
+	if b.hash == hashSHA1 {
+		return nil, unsuitable("self-signature with hash 2 (SHA-1); only SHA-2 is used")
+	}
 	if b.hash != hashSHA256 && b.hash != hashSHA384 && b.hash != hashSHA512 {
 		return nil, unsuitable("self-signature with hash %d; only SHA-2 is used", b.hash)
 	}

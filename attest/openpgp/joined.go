@@ -1,0 +1,84 @@
+package openpgp
+
+import (
+	"bytes"
+	"slices"
+
+	pgp "github.com/ProtonMail/go-crypto/openpgp/packet"
+)
+
+// Joined is a certificate with any number of subkeys. Clients need this form: rpm 4 keeps one
+// certificate for each primary key, and ignores a second one.
+type Joined struct {
+	whole
+	key publicKey // the primary one
+}
+
+// Join returns one certificate for each primary key, in the order of the list, with all that the
+// list says about it.
+func Join(list ...*Published) []*Joined {
+	var all []*Joined
+	for _, p := range list {
+		key := p.certificate.primary
+		i := slices.IndexFunc(all, func(j *Joined) bool { return j.key.fingerprint == key.fingerprint })
+		if i < 0 {
+			all = append(all, &Joined{p.clone(), key})
+			continue
+		}
+		all[i].take(p.whole)
+		for _, subkey := range p.subkeys {
+			all[i].add(subkey)
+		}
+	}
+	return all
+}
+
+// AddSubkeys adds the subkeys that the primary key has in a keyring, binary or armored, except those
+// with the given fingerprints. They may be of any use, expired or revoked. The keyring is not
+// trusted: a signature that does not verify is left out, and so is a subkey without one.
+func (j *Joined) AddSubkeys(keyring []byte, except ...string) {
+	for _, other := range cutKeyring(keyring) {
+		if !bytes.Equal(other.primary.body, j.primary.body) {
+			continue
+		}
+		for _, subkey := range other.subkeys {
+			key, err := read[*pgp.PublicKey](subkey.raw)
+			if err != nil || slices.Contains(except, fingerprintOf(key)) {
+				continue
+			}
+			subkey.signatures = slices.DeleteFunc(subkey.signatures, func(s packet) bool { return !j.bindsOrRevokes(key, s) })
+			if len(subkey.signatures) > 0 {
+				j.add(subkey)
+			}
+		}
+	}
+}
+
+func (j *Joined) bindsOrRevokes(subkey *pgp.PublicKey, signature packet) bool {
+	primary, s, err := secondReader(j.key, signature.raw)
+	if err != nil {
+		return false
+	}
+	if s.SigType == pgp.SigTypeSubkeyRevocation {
+		return primary.VerifySubkeyRevocationSignature(s, subkey) == nil
+	}
+	return s.SigType == pgp.SigTypeSubkeyBinding && primary.VerifyKeySignature(subkey, s) == nil
+}
+
+// add keeps the subkeys in the order of their bytes, which begin with the time of their creation.
+func (j *Joined) add(subkey part) {
+	i, found := slices.BinarySearchFunc(j.subkeys, subkey, func(a, b part) int { return bytes.Compare(a.body, b.body) })
+	if !found {
+		j.subkeys = slices.Insert(j.subkeys, i, part{packet: subkey.packet})
+	}
+	j.subkeys[i].take(subkey)
+}
+
+// Fingerprint returns that of the primary key.
+func (j *Joined) Fingerprint() string { return j.key.fingerprint.String() }
+
+// Binary returns the certificate without armor.
+func (j *Joined) Binary() []byte { return j.encode() }
+
+// Armor returns [Joined.Binary] in armored form. The result is always the same.
+func (j *Joined) Armor() []byte { return encodeArmor(blockCertificate, j.encode()) }

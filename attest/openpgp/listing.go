@@ -1,0 +1,85 @@
+package openpgp
+
+import (
+	"bytes"
+	"encoding/binary"
+	"slices"
+	"time"
+
+	pgp "github.com/ProtonMail/go-crypto/openpgp/packet"
+)
+
+// ListedKey is what the newest self-signatures claim about a primary key or a subkey. Nothing is
+// verified, so use it only to choose a key or to give advice.
+type ListedKey struct {
+	Fingerprint string
+	Created     time.Time
+	Renewed     time.Time // of the newest self-signature
+	Expires     time.Time // zero: never
+	Supported   bool      // see [ParseCertificate] for the algorithms
+	Signs       bool
+	Revoked     bool
+	// SHA1 says that a self-signature uses SHA-1, and SHA1Back that a subkey's back-signature does.
+	SHA1, SHA1Back bool
+}
+
+// ListKeys returns the keys of one certificate, binary or armored, with the primary key first. It
+// also reads certificates that [ParsePublished] refuses. For anything else it returns nil.
+func ListKeys(certificate []byte) []ListedKey {
+	all := cutKeyring(certificate)
+	if len(all) != 1 {
+		return nil
+	}
+	w := all[0]
+	primary, err := read[*pgp.PublicKey](w.primary.raw)
+	if err != nil || primary.Version != version4 {
+		return nil
+	}
+	issuer := fingerprint(primary.Fingerprint)
+	keys := []ListedKey{listKey(primary, w.primary, issuer, w.userIDs...)}
+	for _, subkey := range w.subkeys {
+		if key, err := read[*pgp.PublicKey](subkey.raw); err == nil {
+			keys = append(keys, listKey(key, subkey, issuer, subkey))
+		}
+	}
+	return keys
+}
+
+// listKey describes a key. described are the parts that have its self-signatures.
+func listKey(key *pgp.PublicKey, own part, issuer fingerprint, described ...part) ListedKey {
+	_, err := parsePublicKey(own.body)
+	k := ListedKey{Fingerprint: fingerprintOf(key), Created: key.CreationTime.UTC(), Supported: err == nil, Revoked: slices.ContainsFunc(own.signatures, revokesKey)}
+	for _, p := range described {
+		signatures := slices.DeleteFunc(slices.Clone(p.signatures), func(s packet) bool { return !issuedBy(s, issuer) || revokesKey(s) })
+		if len(signatures) == 0 || slices.ContainsFunc(signatures, ofType(typeUserRevocation)) {
+			continue
+		}
+		s := slices.MaxFunc(signatures, byTime)
+		if at := moment(claimedNumber(s, subCreationTime)); at.After(k.Renewed) {
+			k.Renewed = at
+		}
+		end := k.Created.Add(time.Duration(claimedNumber(s, subKeyLifetime)) * time.Second)
+		if end.After(k.Created) && (k.Expires.IsZero() || end.Before(k.Expires)) {
+			k.Expires = end
+		}
+		k.Signs = k.Signs || permitsSigning(s)
+		k.SHA1 = k.SHA1 || usesSHA1(s.body)
+		k.SHA1Back = usesSHA1(claimed(s, subEmbedded))
+	}
+	return k
+}
+
+// claimedNumber is [claimed] for a subpacket of four bytes. It returns 0 if there is none.
+func claimedNumber(s packet, kind byte) uint32 {
+	if content := claimed(s, kind); len(content) == 4 {
+		return binary.BigEndian.Uint32(content)
+	}
+	return 0
+}
+
+func byTime(a, b packet) int {
+	return bytes.Compare(claimed(a, subCreationTime), claimed(b, subCreationTime))
+}
+
+// usesSHA1 looks at the body of a signature packet.
+func usesSHA1(body []byte) bool { return len(body) > 3 && body[0] == version4 && body[3] == hashSHA1 }
