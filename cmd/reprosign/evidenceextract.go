@@ -17,7 +17,7 @@ func (a *app) evidenceExtractCommand() *cobra.Command {
 		Short: "Write the parts of a bundle to files that other tools read",
 		Long: `Write the parts of an evidence bundle to files that other tools read, and print their names:
 
-  NAME.sig, NAME.asc          OpenPGP signatures over artifact NAME, binary and armored
+  NAME.sig, NAME.asc          an OpenPGP signature over artifact NAME, binary and armored
   certificate.pgp             the OpenPGP certificates to verify them with
   NAME.FINGERPRINT.p7s        the signature for Secure Boot of EFI program NAME, for sbattach --attach
   decision.sigstore.json      the decision as a Sigstore bundle

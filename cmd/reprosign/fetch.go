@@ -21,7 +21,7 @@ func (a *app) fetchCommand() *cobra.Command {
 of --trust. If a release is not signed yet, the command waits for it. One of a release's files, or its SHA-256,
 names the release too.
 
-The directory then has each file, its signatures as NAME.asc, and the evidence as RELEASE.evidence.json. A pacman
+The directory then has each file, its signature as NAME.asc, and the evidence as RELEASE.evidence.json. A pacman
 package also gets NAME.sig. Files that are there already are checked and not downloaded again. Another file with
 the same name is an error. After an interruption, run the command again. A file that reprosign attach has signed
 is kept, and gets no NAME.asc.
@@ -48,6 +48,9 @@ together. Agents keep them until 7 days after the release's deadline, unless the
 				return err
 			}
 			defer c.Conn.Close()
+			if c.Policy, err = a.newestPolicy(ctx, c.Conn); err != nil {
+				a.warn("a signature may be by a retired key, because the newest policy is unavailable: %v", err)
+			}
 			defer a.watchHealth(ctx, c.Conn)()
 			if targets, err = lookup.ResolveAll(ctx, targets, c.Conn, lookup.ToWait, a.hint); err != nil {
 				return err

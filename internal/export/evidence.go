@@ -4,12 +4,10 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/attest/openpgp"
-	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/failure"
 )
@@ -48,7 +46,7 @@ func (c *collection) addBundle(b *evidence.Bundle, report *evidence.Report) erro
 	if keyring := bytes.Join(b.Certificates, nil); len(keyring) > 0 {
 		c.add("certificate.pgp", keyring)
 	}
-	if err := c.addSignatures(b, &last); err != nil {
+	if err := c.addSignatures(b, &policy.Version{Policy: last}); err != nil {
 		return err
 	}
 	if report != nil {
@@ -76,40 +74,28 @@ func (c *collection) addPolicies(policies []*attest.Envelope) (last policy.Polic
 	return last, nil
 }
 
-// addSignatures adds the signatures over each artifact. Those by several certificates are
-// concatenated, as gpg and sqv expect. But pacman requires the keys of all signatures in a .sig,
-// so its packages get only the one by the certificate that all clients have: the policy's first.
-func (c *collection) addSignatures(b *evidence.Bundle, p *policy.Policy) error {
+// addSignatures adds one OpenPGP signature over each file, and all those for Secure Boot.
+func (c *collection) addSignatures(b *evidence.Bundle, p *policy.Version) error {
+	q, err := attest.ParseRequest(b.Request.Payload)
+	if err != nil {
+		return err
+	}
+	chosen := Signatures(b, Preferred(q.Suite, p))
 	byArtifact := map[string][]evidence.Signature{}
 	for _, s := range b.Signatures {
 		byArtifact[s.Artifact] = append(byArtifact[s.Artifact], s)
 	}
-	place, err := placeOfCertificate(b.Request, p)
-	if err != nil {
-		return err
-	}
 	for _, a := range b.Artifacts {
-		signatures := byArtifact[a.Name]
-		delete(byArtifact, a.Name)
 		if a.Derivation() == attest.DeriveAuthenticode {
-			if err := c.addAuthenticode(signatures); err != nil {
+			if err := c.addAuthenticode(byArtifact[a.Name]); err != nil {
 				return err
 			}
 		}
-		if signatures == nil || attest.IsDerived(a.Name) {
-			continue
+		delete(byArtifact, a.Name)
+		if signature := chosen[a.Name]; signature != nil && !attest.IsDerived(a.Name) {
+			c.add(a.Name+".sig", signature)
+			c.add(a.Name+".asc", openpgp.Armor(signature))
 		}
-		var all []byte
-		for _, s := range signatures {
-			all = append(all, s.Signature...)
-		}
-		if a.Kind == packaging.Pacman {
-			first := slices.MinFunc(signatures, func(s, t evidence.Signature) int { return place(s.Certificate) - place(t.Certificate) })
-			c.add(a.Name+".sig", first.Signature)
-		} else {
-			c.add(a.Name+".sig", all)
-		}
-		c.add(a.Name+".asc", openpgp.Armor(all))
 	}
 	if len(byArtifact) > 0 {
 		return errors.New("a signature is not over one of the artifacts")
@@ -128,21 +114,6 @@ func (c *collection) addAuthenticode(signatures []evidence.Signature) error {
 		c.add(file+"."+s.Certificate+".p7s", s.Signature)
 	}
 	return nil
-}
-
-// placeOfCertificate returns where the suite of a request lists a certificate for files.
-func placeOfCertificate(request *attest.Envelope, p *policy.Policy) (func(fingerprint string) int, error) {
-	q, err := attest.ParseRequest(request.Payload)
-	if err != nil {
-		return nil, err
-	}
-	suite, err := p.Suite(q.Suite)
-	if err != nil {
-		return nil, err
-	}
-	return func(fingerprint string) int {
-		return slices.IndexFunc(suite.Certificates, func(c policy.Certificate) bool { return c.Fingerprint == fingerprint && c.Use == policy.UseArtifacts })
-	}, nil
 }
 
 func (c *collection) addTrustedRoot(p *policy.Version) {

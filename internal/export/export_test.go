@@ -11,7 +11,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
-	"github.com/reprosign/reprosign/attest/packaging"
+	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/export"
 	"github.com/reprosign/reprosign/internal/failure"
@@ -79,19 +79,21 @@ func TestWriteStaysInItsDirectory(t *testing.T) {
 	}
 }
 
-func TestAPackageForPacmanGetsOnlyTheSignatureOfTheFirstCertificate(t *testing.T) {
+func TestAFileGetsOnlyTheSignatureOfTheFirstCertificate(t *testing.T) {
 	t.Parallel()
 	w := evidencetest.New(t, evidencetest.Options{Change: func(p *policy.Policy) {
 		p.Suites[0].Certificates = append(p.Suites[0].Certificates, policy.Certificate{Fingerprint: strings.Repeat("0", 40), Use: policy.UseArtifacts})
 	}})
 	b := evidencetest.New(t, evidencetest.Options{}).Release(t, 1).Bundle(t)
-	b.Policies, b.Artifacts = []*attest.Envelope{w.Envelope}, slices.Clone(b.Artifacts)
-	b.Artifacts[0].Kind = packaging.Pacman
+	b.Policies = []*attest.Envelope{w.Envelope}
 	first := b.Signatures[0]
 	second := evidence.Signature{Artifact: first.Artifact, Certificate: strings.Repeat("0", 40), Signature: []byte("second")}
 	b.Signatures = []evidence.Signature{second, first}
 	files, err := export.Evidence(b, nil)
 	if err != nil || !bytes.Equal(contentOf(files, first.Artifact+".sig"), first.Signature) {
 		t.Errorf("error %v, or the .sig is not exactly the first certificate's signature", err)
+	}
+	if !bytes.Equal(contentOf(files, first.Artifact+".asc"), openpgp.Armor(first.Signature)) {
+		t.Error("the .asc is not exactly the first certificate's signature")
 	}
 }

@@ -37,13 +37,13 @@ type outDir struct {
 }
 
 // openOutDir creates the directory, and removes what killed commands have left in it.
-func openOutDir(path string, report *evidence.Report, data []byte, progress Progress) (*outDir, error) {
+func openOutDir(path string, report *evidence.Report, data []byte, preferred []string, progress Progress) (*outDir, error) {
 	bundle, err := evidence.Parse(data)
 	if err != nil {
 		return nil, err
 	}
 	o := &outDir{path: path, report: report, artifacts: bundle.Artifacts.Files(), attached: map[string]bool{}, progress: progress}
-	if o.beside, err = signatureFiles(bundle); err != nil {
+	if o.beside, err = signatureFiles(bundle, preferred); err != nil {
 		return nil, err
 	}
 	o.beside = append(o.beside, export.File{Name: report.Release.String() + ".evidence.json", Data: data})
@@ -54,23 +54,33 @@ func openOutDir(path string, report *evidence.Report, data []byte, progress Prog
 	return o, durable.RemovePartial(path)
 }
 
+// preferred returns the certificates whose signatures go beside the files of a release. The newest
+// policy comes first: it may have removed a certificate since the decision.
+func (c *Client) preferred(r *evidence.Report) []string {
+	return export.Preferred(r.Request.Suite, c.Policy, r.Policy)
+}
+
 // signatureFiles returns NAME.asc for each artifact, and NAME.sig where pacman needs it.
-func signatureFiles(b *evidence.Bundle) ([]export.File, error) {
-	files, err := export.Evidence(b, nil)
-	if err != nil {
-		return nil, err
-	}
-	wanted := map[string]bool{}
+func signatureFiles(b *evidence.Bundle, preferred []string) ([]export.File, error) {
+	var files []export.File
+	chosen := export.Signatures(b, preferred)
 	for _, a := range b.Artifacts.Files() {
-		wanted[a.Name+".asc"], wanted[a.Name+".sig"] = true, a.Kind == packaging.Pacman
+		signature := chosen[a.Name]
+		if signature == nil {
+			continue
+		}
+		if a.Kind == packaging.Pacman {
+			files = append(files, export.File{Name: a.Name + ".sig", Data: signature})
+		}
+		files = append(files, export.File{Name: a.Name + ".asc", Data: openpgp.Armor(signature)})
 	}
-	for _, a := range b.Artifacts.Files() {
-		if wanted[a.Name] {
-			return nil, failure.Advise(fmt.Errorf("the release has a file %s, which is also the name of another file's signature", a.Name),
+	for _, f := range files {
+		if _, taken := b.Artifacts.Find(f.Name); taken {
+			return nil, failure.Advise(fmt.Errorf("the release has a file %s, which is also the name of another file's signature", f.Name),
 				"leave signatures out of the build's outputs, and submit it again")
 		}
 	}
-	return slices.DeleteFunc(files, func(f export.File) bool { return !wanted[f.Name] }), nil
+	return files, nil
 }
 
 // missing returns the artifacts that the directory does not have. It fails if another file is in

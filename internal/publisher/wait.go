@@ -14,6 +14,7 @@ import (
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/evidencefile"
+	"github.com/reprosign/reprosign/internal/export"
 	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/internal/lookup"
 	"github.com/reprosign/reprosign/internal/userfile"
@@ -86,7 +87,7 @@ func (c *Client) Wait(ctx context.Context, targets []lookup.Target, o WaitOption
 		if r.Report == nil || r.Err != nil {
 			continue
 		}
-		if r.Err = r.saveSignature(o); r.Err == nil && o.EvidenceDir != "" {
+		if r.Err = r.saveSignature(o, c.preferred(r.Report)); r.Err == nil && o.EvidenceDir != "" {
 			r.Err = r.saveEvidence(o.EvidenceDir)
 		}
 		if dir := o.completed(r.Target.File); dir != "" && r.Err == nil {
@@ -131,9 +132,9 @@ func (r WaitResult) Caveats() []string {
 	return c
 }
 
-// saveSignature writes the signatures of the target beside it, if the options ask for it. It keeps
+// saveSignature writes the signature of the target beside it, if the options ask for it. It keeps
 // a file that is there.
-func (r WaitResult) saveSignature(o WaitOptions) error {
+func (r WaitResult) saveSignature(o WaitOptions, preferred []string) error {
 	if o.completed(r.Target.File) == "" {
 		return nil
 	}
@@ -148,16 +149,11 @@ func (r WaitResult) saveSignature(o WaitOptions) error {
 	if err != nil {
 		return err
 	}
-	var all []byte
-	for _, s := range bundle.Signatures {
-		if s.Artifact == filepath.Base(r.Target.File) {
-			all = append(all, s.Signature...)
-		}
-	}
-	if all == nil { // it has the name that apt gives it
+	signature := export.Signatures(bundle, preferred)[filepath.Base(r.Target.File)]
+	if signature == nil { // it has the name that apt gives it
 		return nil
 	}
-	return userfile.Write(path, openpgp.Armor(all), false)
+	return userfile.Write(path, openpgp.Armor(signature), false)
 }
 
 func sameFile(a, b string) bool {

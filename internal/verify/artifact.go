@@ -1,7 +1,6 @@
 package verify
 
 import (
-	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
@@ -120,15 +119,14 @@ func Describe(f io.ReaderAt, size int64, name string, q attest.Request) (packagi
 // hasSignature requires the very bytes that are in the evidence: a certificate signs an
 // artifact only once.
 func hasSignature(b *evidence.Bundle, artifact string, signature []byte) error {
+	if isAmong(b.Signatures, artifact, BinaryEnding, signature) {
+		return nil
+	}
 	var signers []string
 	for _, s := range b.Signatures {
-		if s.Artifact != artifact {
-			continue
+		if s.Artifact == artifact {
+			signers = append(signers, s.Certificate)
 		}
-		if bytes.Equal(s.Signature, signature) {
-			return nil
-		}
-		signers = append(signers, s.Certificate)
 	}
 	return fmt.Errorf("%w: detached signature: it is not the one in the evidence, by %s", evidence.ErrNotVerified, strings.Join(signers, ", "))
 }
