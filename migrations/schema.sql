@@ -2104,6 +2104,21 @@ CREATE VIEW public_face.replaced_counts AS
    FROM reprosign.replaced_counts;
 GRANT SELECT ON TABLE public_face.replaced_counts TO reprosign_dashboard;
 
+CREATE TABLE reprosign.revocations (
+    digest bytea NOT NULL,
+    signature bytea NOT NULL,
+    CONSTRAINT revocations_check CHECK ((digest = sha256(signature)))
+);
+ALTER TABLE ONLY reprosign.revocations
+    ADD CONSTRAINT revocations_pkey PRIMARY KEY (digest);
+CREATE TRIGGER append_only BEFORE DELETE OR UPDATE OR TRUNCATE ON reprosign.revocations FOR EACH STATEMENT EXECUTE FUNCTION reprosign.refuse_change();
+GRANT SELECT,INSERT ON TABLE reprosign.revocations TO reprosign_coordinator;
+
+CREATE VIEW public_face.revocations WITH (security_barrier='true') AS
+ SELECT revocations.signature
+   FROM reprosign.revocations;
+GRANT SELECT ON TABLE public_face.revocations TO reprosign_dashboard;
+
 CREATE TABLE reprosign.schema_version (
     id integer NOT NULL,
     version_id bigint NOT NULL,

@@ -211,10 +211,10 @@ func (w *watch) certificateEnd(ctx context.Context, fingerprint string) (until a
 	if err != nil {
 		return 0, false, err
 	}
-	c, err := openpgp.ParseCertificate(data)
-	if err != nil || c.Fingerprint() != fingerprint {
+	c, err := openpgp.ParsePublishedKey(data, fingerprint)
+	if err != nil {
 		return 0, false, fmt.Errorf("certificate %s: another one is served: %w", fingerprint, err)
 	}
-	end, ends := c.Expires()
+	end, ends := c.Certificate().Expires()
 	return attest.At(end), ends, nil
 }

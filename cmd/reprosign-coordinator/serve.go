@@ -159,6 +159,7 @@ func work(ctx context.Context, p *program.Program, s settings, trust *policy.Cha
 	group.Go(func() error { return seq.Run(ctx) })
 	group.Go(func() error { return domain.Run(ctx) })
 	group.Go(func() error { return examiner.Run(ctx) })
+	group.Go(func() error { return publishRevocations(ctx, conn, w, p.Log) })
 	group.Go(func() error { return anchoring(ctx) })
 	group.Go(func() error { return telling(ctx) })
 	group.Go(func() error { return conn.ServeAPI(ctx, examiner.Answering(domain.API())) })

@@ -26,7 +26,7 @@ on standard error, nothing on standard output, and exits with status 1. It does 
 A request never causes a signature. The command asks only the dashboard, and needs no secret. Do not run it on the
 signer's host, which should have no SSH server.
 
-The dashboard does not show revocations. So replace the file of --certificate when the key is extended or revoked.`,
+A dashboard could withhold a revocation. So replace the file of --certificate when the key is extended or revoked.`,
 		Example: `  reprosign signstar --dashboard https://releases.example.org --trust trust.json --suite stable --certificate stable.asc <request.json`,
 		Args:    cobra.NoArgs,
 		RunE: a.do(func(ctx context.Context, _ []string) error {

@@ -42,7 +42,8 @@ type Board struct {
 	standings    standingReader
 	approved     approvedReader
 	marks        *marks
-	proofs       EvidenceReader // nil if the reader is none
+	proofs       EvidenceReader   // nil if the reader is none
+	revocations  revocationReader // the same
 	waiting      *waiting
 	updates      *stream
 	kept         kept
@@ -88,12 +89,13 @@ func New(c Config) (*Board, error) {
 		approved = withoutApprovals{}
 	}
 	proofs, _ := c.Reader.(EvidenceReader)
+	revocations, _ := c.Reader.(revocationReader)
 	looks, err := sharedLooks()
 	if err != nil {
 		return nil, fmt.Errorf("loading the dashboard's pages: %w", err)
 	}
 	return &Board{
-		reader: reader, withdrawals: withdrawals, proofs: proofs, standings: standings, approved: approved, marks: &marks{reader: reader},
+		reader: reader, withdrawals: withdrawals, proofs: proofs, revocations: revocations, standings: standings, approved: approved, marks: &marks{reader: reader},
 		waiting: newWaiting(c.Changes), updates: newStream(reader), inventories: newInventories(reader), log: c.Logger, looks: looks,
 		policies: policies{read: c.Reader.Policies}, recent: remembered[overview]{fresh: overviewFresh, usable: overviewFresh},
 		concerning: remembered[concerns]{fresh: overviewFresh, usable: overviewFresh},

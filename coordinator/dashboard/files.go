@@ -86,7 +86,12 @@ func signatureFile(signature []byte, name string, armored bool, cache string) fi
 	return file{data: signature, contentType: typeBinary, cache: cache, name: name + endBinary}
 }
 
-// certificate serves an OpenPGP certificate, or one for Secure Boot.
+// revocationReader is a [Reader] that has the OpenPGP revocations which signers have reported.
+type revocationReader interface {
+	Revocations(ctx context.Context) ([][]byte, error)
+}
+
+// certificate serves an OpenPGP certificate with its revocations, or one for Secure Boot.
 func (b *Board) certificate(r *http.Request) (any, error) {
 	if fingerprint, ok := strings.CutSuffix(r.PathValue("file"), ".der"); ok && attest.IsX509(fingerprint) {
 		data, err := b.reader.Certificate(r.Context(), fingerprint)
@@ -103,9 +108,16 @@ func (b *Board) certificate(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	c, err := openpgp.ParseCertificate(data)
+	c, err := openpgp.ParsePublished(data)
 	if err != nil {
 		return nil, err
+	}
+	if b.revocations != nil {
+		revocations, err := b.revocations.Revocations(r.Context())
+		if err != nil {
+			return nil, err
+		}
+		c = c.WithRevocations(revocations)
 	}
 	return file{data: c.Armor(), contentType: "application/pgp-keys", cache: cacheCheck, name: fingerprint + endArmored}, nil
 }

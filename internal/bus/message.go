@@ -43,6 +43,8 @@ type DecideRequest struct {
 	FileWithdrawals bool `json:"fileWithdrawals,omitzero"`
 	// Health, without cases, asks what is wrong with the signer. Older ones refuse the member.
 	Health bool `json:"health,omitzero"`
+	// Revocations, without cases, asks for those in the signer's files. Older ones refuse the member.
+	Revocations bool `json:"revocations,omitzero"`
 }
 
 // DecideCase is one release as the coordinator closed it.
@@ -58,6 +60,8 @@ type DecideCase struct {
 type DecideReply struct {
 	Results []DecideResult `json:"results"`
 	Health  *Health        `json:"health,omitzero"` // if it was asked for
+	// Revocations are binary OpenPGP signatures, if they were asked for.
+	Revocations [][]byte `json:"revocations,omitzero"`
 }
 
 // DecideResult is a sealed decision or the reason why there is none.

@@ -27,7 +27,7 @@ type Service struct {
 	Dashboard string // URL
 	Trust     string // file
 	Suite     string
-	// Certificate is a file, as users get it. Neither evidence nor dashboard show a revocation.
+	// Certificate is a file, as users get it. A dashboard could withhold its revocation.
 	Certificate string
 	Timeout     time.Duration
 }
@@ -62,10 +62,12 @@ type answering struct {
 }
 
 // open reads the service's files and the policies, and checks that they fit together.
-func (a *answering) open(ctx context.Context, s Service, now time.Time) (err error) {
-	if a.certificate, err = readCertificate(s.Certificate, now); err != nil {
+func (a *answering) open(ctx context.Context, s Service, now time.Time) error {
+	published, err := readCertificate(s.Certificate, now)
+	if err != nil {
 		return err
 	}
+	a.certificate = published.Certificate()
 	trust, err := verify.ReadTrust(s.Trust)
 	if err != nil {
 		return err
@@ -88,11 +90,24 @@ func (a *answering) open(ctx context.Context, s Service, now time.Time) (err err
 		return failure.Advise(fmt.Errorf("policy %d: %w", chain.Newest().Serial, err),
 			"the operator must correct --suite or --certificate in the forced command, as after a rotation")
 	}
+	served, err := a.dashboard.Certificate(ctx, a.certificate.Fingerprint())
+	if err != nil && !errors.Is(err, monitor.ErrMissing) {
+		return err
+	}
+	var revocations openpgp.Revocations
+	revocations.Collect(served)
+	return checkNotRevoked(published.WithRevocations(revocations))
+}
+
+func checkNotRevoked(p *openpgp.Published) error {
+	if _, revoked := p.Revocation(); revoked {
+		return failure.Advise(fmt.Errorf("certificate %s is revoked", p.Certificate().Fingerprint()), "the operator must name the next certificate in the forced command")
+	}
 	return nil
 }
 
 // readCertificate returns a certificate whose signatures clients accept now.
-func readCertificate(file string, now time.Time) (*openpgp.Certificate, error) {
+func readCertificate(file string, now time.Time) (*openpgp.Published, error) {
 	data, err := config.ReadFile(file, openpgp.MaxPublishedFile)
 	if err != nil {
 		return nil, err
@@ -107,13 +122,13 @@ func readCertificate(file string, now time.Time) (*openpgp.Certificate, error) {
 		return nil, failure.Advise(fmt.Errorf("%s: %w", file, err), "the operator must name a file with one certificate, such as keys/FINGERPRINT.txt of reprosign trust export")
 	}
 	c := published.Certificate()
-	if _, revoked := published.Revocation(); revoked {
-		return nil, failure.Advise(fmt.Errorf("certificate %s is revoked", c.Fingerprint()), "the operator must name the next certificate in the forced command")
+	if err := checkNotRevoked(published); err != nil {
+		return nil, err
 	}
 	if end, ends := c.Expires(); ends && !now.Before(end) {
 		return nil, failure.Advise(fmt.Errorf("certificate %s expired at %v", c.Fingerprint(), attest.At(end)), "the operator must replace %s by the extended certificate", file)
 	}
-	return c, nil
+	return published, nil
 }
 
 // answer tries the suite's releases of the file, newest first. If none gives a signature, the error

@@ -31,6 +31,7 @@ type scene struct {
 	file        []byte
 	suite       string
 	certificate []byte
+	served      []byte // the dashboard's certificate
 	bundle      *evidence.Bundle
 	approved    *evidence.ApprovedBundle // if not nil, it is served in place of the bundle
 	policies    []*attest.Envelope
@@ -62,6 +63,8 @@ func (s *scene) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	switch {
 	case s.hangs:
 		<-r.Context().Done()
+	case strings.HasPrefix(r.URL.Path, "/certificates/"):
+		_, _ = w.Write(s.served)
 	case r.URL.Path == "/api/v1/policies":
 		_ = json.MarshalWrite(w, map[string]any{"policies": s.policies})
 	case strings.HasSuffix(r.URL.Path, "/evidence") && s.approved != nil:
@@ -162,6 +165,11 @@ func TestNoSignatureIsHandedOutOnTheWordOfTheDashboard(t *testing.T) {
 			next := evidencetest.Certify(t, "next")
 			revocation := testkit.Must(openpgp.Revoke(next, evidencetest.Ed25519("openpgp next"), openpgp.Revocation{Created: s.now}))
 			s.certificate = testkit.Must(testkit.Must(openpgp.ParsePublished(next.Armor())).Merge(revocation)).Armor()
+		}},
+		{"service unavailable", "is revoked", func(s *scene) {
+			next := evidencetest.Certify(t, "next")
+			s.certificate = next.Armor()
+			s.served = testkit.Must(openpgp.Revoke(next, evidencetest.Ed25519("openpgp next"), openpgp.Revocation{Created: s.now}))
 		}},
 		{"service unavailable", "expired", func(s *scene) { s.now = s.now.AddDate(50, 0, 0) }},
 		{"service unavailable", "nightly", func(s *scene) { s.suite = "nightly" }},
