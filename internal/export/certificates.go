@@ -35,15 +35,6 @@ func (all certificates) of(fingerprints []string) []*openpgp.Published {
 	return found
 }
 
-// join returns a binary keyring.
-func (all certificates) join(fingerprints []string) []byte {
-	var keyring []byte
-	for _, c := range all.of(fingerprints) {
-		keyring = append(keyring, c.Binary()...)
-	}
-	return keyring
-}
-
 func isRevoked(c *openpgp.Published) bool {
 	_, revoked := c.Revocation()
 	return revoked
@@ -54,27 +45,54 @@ func (k *keys) inUse() []*openpgp.Published {
 	return k.certificates.of(k.history.inUse().fingerprints())
 }
 
-// take adds a certificate that a policy names. All versions of it are merged, so that an outdated
-// file cannot undo an extension or a revocation. Its fingerprint is added to source, unless that is nil.
+// take adds the keys of a certificate that a policy names. All versions of each are merged, so that an
+// outdated file cannot undo an extension or a revocation. Their fingerprints are added to source, unless
+// that is nil.
 func (k *keys) take(raw []byte, source map[string]bool) error {
-	c, err := openpgp.ParsePublished(raw)
-	if err != nil {
+	k.found = append(k.found, raw)
+	listed := openpgp.ListKeys(raw)
+	if listed == nil {
+		_, err := openpgp.ParsePublished(raw) // it says what is wrong
 		return err
 	}
-	fingerprint := c.Certificate().Fingerprint()
-	if !slices.Contains(k.history.fingerprints(), fingerprint) {
-		return fmt.Errorf("signing key %s %w of policy %d", fingerprint, errNotNamed, k.policy.Serial)
-	}
-	if known := k.certificates[fingerprint]; known != nil {
-		if c, err = known.Merge(raw); err != nil {
-			return err
+	var results []error
+	for _, key := range listed {
+		if slices.Contains(k.history.fingerprints(), key.Fingerprint) {
+			results = append(results, k.takeKey(raw, key.Fingerprint, source))
 		}
+	}
+	if results == nil {
+		return fmt.Errorf("signing key %s %w of policy %d", listed[len(listed)-1].Fingerprint, errNotNamed, k.policy.Serial)
+	}
+	return errors.Join(results...)
+}
+
+func (k *keys) takeKey(raw []byte, fingerprint string, source map[string]bool) (err error) {
+	c := k.certificates[fingerprint]
+	if c == nil {
+		c, err = openpgp.ParsePublishedKey(raw, fingerprint)
+	} else {
+		c, err = c.Merge(raw)
+	}
+	if err != nil {
+		return err
 	}
 	k.certificates[fingerprint] = c
 	if source != nil {
 		source[fingerprint] = true
 	}
 	return nil
+}
+
+// shareRevocations gives each certificate its revocations, in whichever file they were found.
+func (k *keys) shareRevocations() {
+	var revocations openpgp.Revocations
+	for _, raw := range k.found {
+		revocations.Collect(raw)
+	}
+	for fingerprint, c := range k.certificates {
+		k.certificates[fingerprint] = c.WithRevocations(revocations)
+	}
 }
 
 // readKeyring takes the certificates in a file that a policy names, and ignores others beside them.
@@ -135,12 +153,18 @@ func (k *keys) readGiven(files []string, bundle *verify.Evidence) error {
 // readExported takes the certificates of the export before. A damaged file is an error, because
 // it may hold the only copy of a revocation.
 func (k *keys) readExported(dir string) error {
-	// Both places: the file of a key moves when a policy first names it for approvals.
-	for _, file := range slices.Concat(filesIn(filepath.Join(dir, "keys"), "", ".txt"), filesIn(filepath.Join(dir, approvedDir, "keys"), "", ".txt")) {
-		if !slices.Contains(k.history.fingerprints(), strings.TrimSuffix(filepath.Base(file), ".txt")) {
-			continue
+	var files []string
+	// Both places: the files of a key move when a policy first names it for approvals.
+	for _, place := range []string{dir, filepath.Join(dir, approvedDir)} {
+		for _, file := range filesIn(filepath.Join(place, "keys"), "", ".txt") {
+			if slices.Contains(k.history.fingerprints(), strings.TrimSuffix(filepath.Base(file), ".txt")) {
+				files = append(files, file)
+			}
 		}
-		if err := k.readKeyring(file, nil); err != nil {
+		files = append(files, filesIn(filepath.Join(place, primaryDir), "", ".asc")...)
+	}
+	for _, file := range files {
+		if err := k.readKeyring(file, nil); err != nil && !errors.Is(err, errNotNamed) {
 			return failure.Advise(err, "restore the file from the published directory, or remove it and give the newest certificate with --certificate")
 		}
 	}
@@ -187,7 +211,7 @@ func (k *keys) review(o Options) {
 			switch end, ends := c.Certificate().Expires(); {
 			case !slices.Contains(r.current, fingerprint):
 				if k.fromEvidence[fingerprint] && !k.fromFile[fingerprint] && !isRevoked(c) {
-					o.Warn("retired key %s may be revoked: dashboard and evidence never show that; give the admins' certificate with --certificate", fingerprint)
+					o.Warn("retired key %s may be revoked: evidence never shows that, and a dashboard only if the signer got the revocation; give the admins' certificate with --certificate", fingerprint)
 				}
 			case isRevoked(c):
 				o.Warn("key %s is revoked, but policy %d uses it for the %v; remove it with reprosign policy edit --remove-certificate", fingerprint, k.policy.Serial, r.purpose)

@@ -27,9 +27,9 @@ func (p *packages) addDebian(to *collection, v version) {
 	c.encode("usr/share/"+source.Name+"/"+trustFile, p.trust.Encode)
 	for _, r := range p.history.keyrings() {
 		if len(r.current) > 0 {
-			c.add("usr/share/keyrings/"+p.name+"-"+r.name()+".gpg", p.certificates.join(r.current))
+			c.add("usr/share/keyrings/"+p.name+"-"+r.name()+".gpg", p.only(r.current).binary())
 		}
-		if retired := p.certificates.join(r.retired); len(retired) > 0 {
+		if retired := p.only(r.retired).binary(); len(retired) > 0 {
 			c.add("usr/share/"+source.Name+"/retired/"+r.name()+".pgp", retired)
 		}
 	}

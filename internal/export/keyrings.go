@@ -157,14 +157,11 @@ func appendOnce(list []string, s string) []string {
 // returns the name of the first keyring for files, if there is one.
 func (k *keys) addKeyrings(to *collection) (first string) {
 	for _, r := range k.history.keyrings() {
-		if current := k.certificates.join(r.current); len(current) > 0 {
-			to.add(r.dir()+r.name()+".pgp", current)
-			if r.use == policy.UseArtifacts {
-				first = cmp.Or(first, r.name()+".pgp")
-			}
-		}
-		if retired := k.certificates.join(r.retired); len(retired) > 0 {
-			to.add(r.dir()+"retired/"+r.name()+".pgp", retired)
+		current := k.only(r.current)
+		to.addKeyring(r.dir()+r.name(), current)
+		to.addKeyring(r.dir()+"retired/"+r.name(), k.only(r.retired))
+		if len(current) > 0 && r.use == policy.UseArtifacts {
+			first = cmp.Or(first, r.name()+".pgp")
 		}
 	}
 	return first

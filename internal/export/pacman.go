@@ -28,7 +28,7 @@ func (p *packages) addPacman(to *collection, v version) {
 			Purpose      purpose
 			Files        []File
 		}{name, p.policy.Log.Origin, v, r.purpose, []File{
-			{name + ".gpg", p.certificates.join(slices.Concat(r.current, r.retired))},
+			{name + ".gpg", p.pacmanKeys(r).binary()},
 			{name + "-trusted", lines(trusted, neverIntroduces)},
 			{name + "-revoked", lines(disabled, "")},
 		}}
@@ -39,6 +39,16 @@ func (p *packages) addPacman(to *collection, v version) {
 			to.add(dir+f.Name, f.Data)
 		}
 	}
+}
+
+// pacmanKeys returns the certificates of a package. Packages from before an import keep the
+// signatures of earlier subkeys; an index is signed again.
+func (p *packages) pacmanKeys(r keyring) joined {
+	named := slices.Concat(r.current, r.retired)
+	if r.index == "" {
+		return p.withUnnamed(named)
+	}
+	return p.only(named)
 }
 
 // isForPacman reports whether any policy had pacman's files signed for a purpose. If the purpose

@@ -100,6 +100,7 @@ type keys struct {
 	witnesses    policy.Witnesses
 	history      history
 	certificates certificates
+	found        [][]byte // all certificates that were read, not verified
 	boot         bootCertificates
 	// fromFile and fromEvidence say, by fingerprint, where certificates were found. A dashboard has
 	// those of its evidence. The previous export counts as neither.
@@ -147,6 +148,7 @@ func collect(ctx context.Context, trust evidence.Trust, o Options) (*keys, error
 	if err := k.findSecureBoot(ctx, o); err != nil {
 		return nil, err
 	}
+	k.shareRevocations()
 	k.review(o)
 	k.reviewApproved(o.Warn)
 	return k, nil
@@ -193,6 +195,7 @@ func (k *keys) addFiles(c *collection, logURL string) {
 	c.encode("tlog-policy", k.tlogPolicy(logURL).Marshal)
 	k.addReadme(c, signer, k.addKeyrings(c))
 	k.addKeyFiles(c)
+	k.addPrimaryKeys(c)
 	k.addSecureBoot(c)
 	k.withoutApproved().addWebKeyDirectory(c)
 }

@@ -1,0 +1,63 @@
+package export
+
+import (
+	"github.com/reprosign/reprosign/attest/openpgp"
+)
+
+// primaryDir has one certificate for each primary key, with all its subkeys.
+const primaryDir = "primary-keys/"
+
+// joined has one certificate for each primary key.
+type joined []*openpgp.Joined
+
+func (j joined) binary() []byte {
+	var keyring []byte
+	for _, c := range j {
+		keyring = append(keyring, c.Binary()...)
+	}
+	return keyring
+}
+
+// only returns certificates in which no other subkeys sign than the given ones.
+func (k *keys) only(fingerprints []string) joined {
+	return openpgp.Join(k.certificates.of(fingerprints)...)
+}
+
+// withUnnamed is [keys.only] with the subkeys that no policy names, such as those that signed before
+// the key was imported.
+func (k *keys) withUnnamed(fingerprints []string) joined {
+	all := k.only(fingerprints)
+	named := historyOf(k.policies).fingerprints() // k.history may lack the keys for approvals
+	for _, c := range all {
+		for _, found := range k.found {
+			c.AddSubkeys(found, named...)
+		}
+	}
+	return all
+}
+
+// addPrimaryKeys adds each primary key with its subkeys. Those for approvals stay apart.
+func (k *keys) addPrimaryKeys(to *collection) {
+	add := func(dir string, h history) {
+		for _, c := range k.withUnnamed(h.fingerprints()) {
+			to.addKeyring(dir+c.Fingerprint(), joined{c})
+		}
+	}
+	approved, others := k.history.split()
+	add(primaryDir, others)
+	add(approvedDir+primaryDir, approved)
+}
+
+// addKeyring adds NAME.pgp and NAME.asc, unless they would be empty. Each certificate gets an armored
+// block of its own.
+func (c *collection) addKeyring(name string, keyring joined) {
+	if len(keyring) == 0 {
+		return
+	}
+	var armored []byte
+	for _, certificate := range keyring {
+		armored = append(armored, certificate.Armor()...)
+	}
+	c.add(name+".pgp", keyring.binary())
+	c.add(name+".asc", armored)
+}
