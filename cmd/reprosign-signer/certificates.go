@@ -36,8 +36,11 @@ type loader struct {
 
 	holdSecureBoot func(*authenticode.Certificate, key.SHA256Key) error
 
-	loaded map[certificate][sha256.Size]byte // digests of the files
-	told   string                            // the last error
+	listed      []signingkey.Key                  // in the last settings that could be read
+	loaded      map[certificate][sha256.Size]byte // digests of the files
+	held        map[string]signingkey.Certificate // by fingerprint; also those that left the settings
+	revocations openpgp.Revocations
+	told        string // the last error
 }
 
 // watch returns when ctx ends.
@@ -50,6 +53,8 @@ func (l *loader) watch(ctx context.Context) error {
 		s, err := config.Load(l.from, defaults())
 		if err == nil {
 			err = l.loadAll(ctx, s)
+		} else { // a mistake in the settings must not hold back a revocation
+			err = errors.Join(err, l.revoke(ctx))
 		}
 		if l.report(ctx, err); err == nil {
 			pauses.Reset()
@@ -77,8 +82,11 @@ func (l *loader) report(ctx context.Context, err error) {
 func (l *loader) loadAll(ctx context.Context, s settings) error {
 	if l.loaded == nil {
 		l.loaded = map[certificate][sha256.Size]byte{}
+		l.held = map[string]signingkey.Certificate{}
 	}
-	var errs []error
+	l.listed = s.uses().OpenPGP
+	// First, because loading a file can fail, or wait for the device.
+	errs := []error{l.revoke(ctx)}
 	for _, entry := range s.Certificates {
 		data, err := config.ReadFile(entry.File, openpgp.MaxPublishedFile)
 		if digest := sha256.Sum256(data); err == nil && digest != l.loaded[entry] {
@@ -94,6 +102,25 @@ func (l *loader) loadAll(ctx context.Context, s settings) error {
 	return errors.Join(errs...)
 }
 
+// revoke stops each held certificate that any of the signer's files revokes.
+func (l *loader) revoke(ctx context.Context) error {
+	l.revocations = signingkey.Revocations(l.listed, l.state)
+	var errs []error
+	for fingerprint, before := range l.held {
+		c := before.With(l.revocations)
+		if c == before {
+			continue
+		}
+		if err := errors.Join(l.replace(signer.Certificate{Certificate: c.Certificate(), Revoked: true}), l.state.Use(c)); err != nil {
+			errs = append(errs, err)
+			continue
+		}
+		l.held[fingerprint] = c
+		l.log.WarnContext(ctx, "certificate revoked", slog.String("certificate", fingerprint), slog.String("validity", c.Validity()))
+	}
+	return errors.Join(errs...)
+}
+
 func (l *loader) load(ctx context.Context, entry certificate, data []byte) error {
 	c, err := signingkey.Parse(entry.File, data)
 	if err != nil {
@@ -102,21 +129,22 @@ func (l *loader) load(ctx context.Context, entry certificate, data []byte) error
 	if id := l.counts.keyOf(c.Fingerprint()); id != "" && id != entry.Key {
 		return fmt.Errorf("certificate %s is named twice, for keys %q and %q; remove one table and restart the signer", c.Fingerprint(), id, entry.Key)
 	}
-	c, refusal, err := l.state.Choose(c)
+	c, refusal, err := l.state.Choose(c.With(l.revocations))
 	if err != nil {
 		return err
 	}
 	if refusal != "" {
 		l.log.ErrorContext(ctx, "certificate refused, using its earlier version", slog.String("reason", refusal))
 	}
+	l.held[c.Fingerprint()] = c
 	// Stored first, so that no restart goes back behind a version that has signed.
 	stored := l.state.Use(c)
 	return errors.Join(stored, l.hold(ctx, c, entry.Key))
 }
 
 func (l *loader) hold(ctx context.Context, c signingkey.Certificate, id string) error {
-	held := signer.Certificate{Certificate: c.Certificate()}
-	if _, held.Revoked = c.Revocation(); held.Revoked { // at once, even if the device is unavailable
+	held := signer.Certificate{Certificate: c.Certificate(), Revoked: c.Revoked()}
+	if held.Revoked { // at once, even if the device is unavailable
 		if err := l.replace(held); err != nil {
 			return err
 		}

@@ -78,11 +78,11 @@ func TestTheSignerTakesAnExtensionAndNeverGoesBehindIt(t *testing.T) {
 	wantExtended(s)
 	wantText(t, s.logged.String(), "certificate refused", "key merge "+in.stable)
 	wantExtended(in.start(t))
-	if _, err := readCertificate(in.stable, s.state); err == nil {
+	if _, err := readCertificate(in.stable, in.machine.settings); err == nil {
 		t.Error("check accepts the file")
 	}
 	keyRun(t, "merge", in.stable, in.path("state/certificates/"+published(t, in.stable).Fingerprint()+".asc"))
-	if _, err := readCertificate(in.stable, s.state); err != nil {
+	if _, err := readCertificate(in.stable, in.machine.settings); err != nil {
 		t.Errorf("after the merge that the log names: %v", err)
 	}
 }

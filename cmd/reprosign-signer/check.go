@@ -14,7 +14,6 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/config"
 	"github.com/reprosign/reprosign/internal/program"
-	"github.com/reprosign/reprosign/internal/signingkey"
 	"github.com/reprosign/reprosign/signer/key"
 	"github.com/reprosign/reprosign/signer/ledger"
 )
@@ -58,7 +57,7 @@ func check(ctx context.Context, c *program.Checkup, s settings) {
 	if c.Report("device", s.deviceLocation(), err) {
 		defer device.Close()
 		for _, configured := range s.Certificates {
-			found, err := checkCertificate(ctx, device, configured, signingkey.State(s.State), newest)
+			found, err := checkCertificate(ctx, device, configured, s, newest)
 			c.Report("certificate "+configured.File, found, err)
 		}
 		for _, configured := range s.SecureBoot {
@@ -83,8 +82,8 @@ func checkLinkKey(s settings, version *policy.Version) error {
 
 // checkCertificate checks that the device has the key of a certificate, and that the policy
 // has the certificate.
-func checkCertificate(ctx context.Context, device key.Device, configured certificate, state signingkey.State, version *policy.Version) (string, error) {
-	c, err := readCertificate(configured.File, state)
+func checkCertificate(ctx context.Context, device key.Device, configured certificate, s settings, version *policy.Version) (string, error) {
+	c, err := readCertificate(configured.File, s)
 	if err != nil {
 		return "", err
 	}

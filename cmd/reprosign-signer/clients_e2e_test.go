@@ -12,6 +12,10 @@ import (
 	"github.com/reprosign/reprosign/attest/openpgp"
 )
 
+// repositories writes an index for apt and one for pacman.
+const repositories = `mkdir a-1-1 && printf '%%NAME%%\na\n\n%%VERSION%%\n1-1\n' >a-1-1/desc && tar -czf main.db a-1-1
+touch Packages && printf 'Date: Sat, 01 Jan 2000 00:00:00 UTC\nSHA256:\n %s 0 Packages\n' $(sha256sum <Packages | cut -c -64) >Release`
+
 // The scripts update from a repository whose index is in the working directory, as a new client
 // that has the certificate $1, whose fingerprint is $2.
 const (
@@ -30,6 +34,12 @@ cp main.db main.db.sig $client/sync
 pacman --config $client/pacman.conf -Sl main`
 )
 
+// aptUsesSqv reports whether this is apt 3.
+func aptUsesSqv() bool {
+	_, err := os.Stat("/usr/lib/apt/methods/sqv")
+	return err == nil
+}
+
 func TestE2EAptAndPacmanAcceptEarlierSignaturesAfterAnExtensionAndNoneAfterARevocation(t *testing.T) {
 	in := install(t)
 	c := published(t, in.lapsed).Certificate()
@@ -41,8 +51,7 @@ func TestE2EAptAndPacmanAcceptEarlierSignaturesAfterAnExtensionAndNoneAfterARevo
 		}
 		return nil
 	}
-	if err := shell(`mkdir a-1-1 && printf '%%NAME%%\na\n\n%%VERSION%%\n1-1\n' >a-1-1/desc && tar -czf main.db a-1-1
-touch Packages && printf 'Date: Sat, 01 Jan 2000 00:00:00 UTC\nSHA256:\n %s 0 Packages\n' $(sha256sum <Packages | cut -c -64) >Release`); err != nil {
+	if err := shell(repositories); err != nil {
 		t.Fatal(err)
 	}
 	k, err := in.machine.openKey(t.Context(), "lapsed")
@@ -58,19 +67,25 @@ touch Packages && printf 'Date: Sat, 01 Jan 2000 00:00:00 UTC\nSHA256:\n %s 0 Pa
 	}
 	write(t, in.path("Release.gpg"), string(openpgp.Armor(sign("Release"))))
 	write(t, in.path("main.db.sig"), string(sign("main.db")))
-	want := func(when, certificate string, accepted bool) {
+	want := func(when, certificate string, byGPG, bySqv bool) {
 		t.Helper()
 		for name, client := range map[string]string{"apt": aptClient, "pacman": pacmanClient} {
+			accepted := byGPG
+			if name == "apt" && aptUsesSqv() {
+				accepted = bySqv
+			}
 			if err := shell(client, certificate, c.Fingerprint()); (err == nil) != accepted {
 				t.Errorf("%s, %s: got error %v", name, when, err)
 			}
 		}
 	}
-	want("expired", in.lapsed, false)
+	want("expired", in.lapsed, false, true)
 	for years := range 12 {
 		keyRun(t, "extend", in.lapsed, "--until", inYears(1+years))
 	}
-	want("extended", in.lapsed, true)
+	want("extended", in.lapsed, true, true)
 	keyRun(t, "revoke", in.lapsed, "--reason", "superseded", "--out", in.path("revoked.asc"))
-	want("superseded", in.path("revoked.asc"), false)
+	want("superseded", in.path("revoked.asc"), false, true)
+	keyRun(t, "revoke", in.lapsed, "--reason", "compromised", "--out", in.path("stolen.asc"))
+	want("compromised", in.path("stolen.asc"), false, false)
 }

@@ -88,12 +88,12 @@ func checkDevice(device key.Device, list []certificate) func(context.Context) er
 const devicePause = 3 * time.Second
 
 // readCertificate reads a certificate that the signer can sign with, unless it has expired.
-func readCertificate(file string, state signingkey.State) (*openpgp.Certificate, error) {
+func readCertificate(file string, s settings) (*openpgp.Certificate, error) {
 	c, err := signingkey.Read(file)
 	if err != nil {
 		return nil, err
 	}
-	c, refusal, err := state.Choose(c)
+	c, refusal, err := signingkey.State(s.State).Choose(c.With(s.revocations()))
 	if err != nil {
 		return nil, err
 	}

@@ -13,7 +13,6 @@ import (
 	"github.com/reprosign/reprosign/attest/translog"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/health"
-	"github.com/reprosign/reprosign/internal/signingkey"
 	"github.com/reprosign/reprosign/signer"
 	"github.com/reprosign/reprosign/signer/key"
 	"github.com/reprosign/reprosign/signer/ledger"
@@ -46,6 +45,15 @@ func (e *examiner) report(ctx context.Context) bus.Health {
 		h.Checkpoint = *checkpoint
 	}
 	return h
+}
+
+// revocations reads the files, and not what is loaded: the signer may still wait for its device.
+func (e *examiner) revocations() [][]byte {
+	s := e.settings
+	if current, err := e.file.read(); err == nil {
+		s.Certificates = current.Certificates
+	}
+	return s.revocations()
 }
 
 func (e *examiner) examine(ctx context.Context) []health.Finding {
@@ -113,8 +121,9 @@ func (e *examiner) certificates(ctx context.Context, loaded []*openpgp.Certifica
 	for _, c := range loaded {
 		held = append(held, health.Held{Certificate: c})
 	}
+	revocations := e.revocations()
 	for _, c := range configured {
-		file, err := health.ReadCertificate(c.File)
+		file, err := health.ReadCertificate(c.File, revocations)
 		if err != nil {
 			unusable = append(unusable, health.Unusable(c.File, err))
 			continue
@@ -129,7 +138,7 @@ func (e *examiner) certificates(ctx context.Context, loaded []*openpgp.Certifica
 			}
 			continue
 		}
-		if _, err := readCertificate(c.File, signingkey.State(e.settings.State)); err != nil {
+		if _, err := readCertificate(c.File, e.settings); err != nil {
 			unusable = append(unusable, health.Unusable(c.File, err)) // an earlier version may still sign
 		}
 		err = key.ErrUnavailable

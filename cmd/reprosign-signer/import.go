@@ -36,7 +36,7 @@ func importCommand(environ []string) *cobra.Command {
 		Short: "Move an OpenPGP key that users trust already into the HSM",
 		Long: `Move an OpenPGP key that users trust already into the NetHSM that the settings name. SECRET-KEY-FILE is the output of
 gpg --export-secret-keys. Use /dev/stdin to read it from a pipe, so that there is no other copy of it. The certificate
-does not change, so users have nothing to do.
+does not change, so users have nothing to do. If it must be repaired first, the command prints how.
 
 The HSM signs a test text once. The certificate is written to a file, armored.
 The fingerprint of its signing key is printed on standard output; add it to the policy. If the command
@@ -101,6 +101,9 @@ func (m move) run(ctx context.Context, environ []string, stdout, stderr io.Write
 	}
 	defer held.Close()
 	if err := held.Import(ctx, m.key, old, written); err != nil {
+		return err
+	}
+	if err := old.KeepSubkeys(m.out, func(format string, args ...any) { fmt.Fprintf(stderr, format+"\n", args...) }); err != nil {
 		return err
 	}
 	if !written { // the file comes last: where it is, the device has been seen to sign

@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/config"
 	"github.com/reprosign/reprosign/internal/program"
@@ -49,6 +50,11 @@ func (s settings) uses() signingkey.Uses {
 		u.OpenPGP = append(u.OpenPGP, signingkey.Key{File: c.File, ID: c.Key})
 	}
 	return u
+}
+
+// revocations returns all that the signer's files have now.
+func (s settings) revocations() openpgp.Revocations {
+	return signingkey.Revocations(s.uses().OpenPGP, signingkey.State(s.State))
 }
 
 // certificate is an OpenPGP certificate and the id of its key in the device.
@@ -152,7 +158,8 @@ func serve(ctx context.Context, s settings, from config.Source) error {
 			p.Diagnose(examiner.Findings)
 			group.Go(func() error { return memory.Run(ctx) })
 			group.Go(func() error { return book.Watch(ctx) })
-			group.Go(func() error { return conn.ServeSigner(ctx, bus.WithHealth(waiting, examiner.report)) })
+			answering := bus.WithRevocations(bus.WithHealth(waiting, examiner.report), examiner.revocations)
+			group.Go(func() error { return conn.ServeSigner(ctx, answering) })
 		})
 		group.Go(func() error {
 			err := awaitDevice(ctx, device, s.Certificates[0].Key, p.Log, func(reason error) {

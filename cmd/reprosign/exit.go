@@ -3,11 +3,13 @@ package main
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/reprosign/reprosign/internal/failure"
+	"github.com/reprosign/reprosign/internal/oldkey"
 	"github.com/reprosign/reprosign/internal/program"
 	"github.com/reprosign/reprosign/monitor"
 )
@@ -32,7 +34,12 @@ func exitCode(err error) int {
 
 // report tells a person what went wrong and what to do.
 func (a *app) report(err error) {
+	repair, repairable := errors.AsType[*oldkey.RepairError](err)
 	for line := range strings.Lines(err.Error()) {
+		if command := strings.TrimSpace(line); repairable && slices.Contains(repair.Commands, command) {
+			fmt.Fprintln(a.stderr, "  "+command) // without a label, so that it can be pasted
+			continue
+		}
 		a.say("error", strings.TrimRight(line, "\n"))
 	}
 	for _, advice := range failure.Advice(err) {

@@ -40,8 +40,9 @@ func (in installation) examineFiles(known []health.Finding, now time.Time) []hea
 	}
 	if p, here := in.find(signer); here && !reports(known, health.Certificate) {
 		var held []health.Held
+		revocations := signingkey.Revocations(p.settings.Certificates, signingkey.State(p.settings.State))
 		for _, c := range p.settings.Certificates {
-			if h, err := health.ReadCertificate(c.File); err != nil {
+			if h, err := health.ReadCertificate(c.File, revocations); err != nil {
 				problems = append(problems, health.Unusable(c.File, err))
 			} else {
 				held = append(held, h)

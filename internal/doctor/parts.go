@@ -63,10 +63,8 @@ type settings struct {
 	Softkey struct {
 		Directory string `toml:"directory"`
 	} `toml:"softkey"`
-	Certificates []struct {
-		File string `toml:"file"`
-	} `toml:"certificate"`
-	SecureBoot []signingkey.Key `toml:"secure_boot"`
+	Certificates []signingkey.Key `toml:"certificate"`
+	SecureBoot   []signingkey.Key `toml:"secure_boot"`
 }
 
 // installation is what is installed in one place of this machine.

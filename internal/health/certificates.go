@@ -22,8 +22,8 @@ type Held struct {
 	Revoked bool
 }
 
-// ReadCertificate reads a file that a signer's settings name.
-func ReadCertificate(file string) (Held, error) {
+// ReadCertificate reads a file that a signer's settings name. revocations are all that the signer knows.
+func ReadCertificate(file string, revocations openpgp.Revocations) (Held, error) {
 	data, err := config.ReadFile(file, openpgp.MaxPublishedFile)
 	if err != nil {
 		return Held{}, err
@@ -32,7 +32,7 @@ func ReadCertificate(file string) (Held, error) {
 	if err != nil {
 		return Held{}, fmt.Errorf("certificate %s: %w", file, err)
 	}
-	_, revoked := published.Revocation()
+	_, revoked := published.WithRevocations(revocations).Revocation()
 	return Held{published.Certificate(), file, revoked}, nil
 }
 

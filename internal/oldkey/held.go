@@ -2,34 +2,53 @@ package oldkey
 
 import (
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/reprosign/reprosign/attest/openpgp"
+	"github.com/reprosign/reprosign/internal/config"
 	"github.com/reprosign/reprosign/internal/signingkey"
 )
 
 // Held returns the key of a certificate, which a device holds already. It has no secret to use.
 func Held(c *openpgp.Certificate) *Key { return &Key{chosen: openpgp.SecretKey{Certificate: c}} }
 
-// ReadCertificate is [Held] for what gpg --export wrote. It refuses a certificate that is revoked or
-// has expired, and one in which another key than that of fingerprint signs, unless that is empty.
+// ReadCertificate is [Held] for what gpg --export wrote. fingerprint names the key that signs, and may
+// be empty unless several subkeys can. It refuses a certificate that is revoked or has expired.
 func ReadCertificate(file, fingerprint string) (*Key, error) {
-	published, err := signingkey.Read(file)
+	data, err := config.ReadFile(file, openpgp.MaxPublishedFile)
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("reading certificate: %w", err)
 	}
-	if err := published.CheckNotRevoked(); err != nil {
-		return nil, err
+	wanted := plain(fingerprint)
+	if wanted == "" {
+		if subkeys := signingSubkeys(data); len(subkeys) > 1 {
+			return nil, fmt.Errorf("%s: %w", file, errSeveral(subkeys))
+		}
 	}
-	c := published.Certificate()
-	if wanted := strings.ToUpper(strings.ReplaceAll(fingerprint, " ", "")); wanted != "" && wanted != c.Fingerprint() {
-		return nil, fmt.Errorf("%s: key %s signs in this certificate; export the other one alone: gpg --export '%s!'", file, c.Fingerprint(), wanted)
+	c, err := signingkey.ParseKey(file, data, wanted)
+	if err == nil {
+		err = checkValid(c)
 	}
-	if end, ever := c.Expires(); ever && !time.Now().Before(end) {
-		return nil, fmt.Errorf("%s: the certificate expired on %s; extend it with gpg --quick-set-expire, and export it again", file, end.Format(time.DateOnly))
+	if err != nil {
+		return nil, withRepair(err, data, wanted)
 	}
-	return Held(c), nil
+	return &Key{chosen: openpgp.SecretKey{Certificate: c.Certificate(), Public: data}}, nil
+}
+
+func signingSubkeys(certificate []byte) (fingerprints []string) {
+	for i, k := range openpgp.ListKeys(certificate) {
+		if i > 0 && k.Signs {
+			fingerprints = append(fingerprints, k.Fingerprint)
+		}
+	}
+	return fingerprints
+}
+
+func checkValid(c signingkey.Certificate) error {
+	if end, ever := c.Certificate().Expires(); ever && !time.Now().Before(end) && !c.Revoked() {
+		return fmt.Errorf("%s: the certificate expired on %s", c.File, end.Format(time.DateOnly))
+	}
+	return c.CheckNotRevoked()
 }
 
 // HasSecret reports whether the key came with its secret, so that it can be imported.

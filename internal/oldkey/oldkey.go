@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/reprosign/reprosign/attest/openpgp"
+	"github.com/reprosign/reprosign/internal/signingkey"
 )
 
 // Source says where a key is.
@@ -48,6 +49,20 @@ func Read(from Source) (*Key, error) {
 
 // Certificate returns the certificate in which the key signs.
 func (k *Key) Certificate() *openpgp.Certificate { return k.chosen.Certificate }
+
+// KeepSubkeys stores the public part of the other subkeys beside file, which is for the key's
+// certificate. Users need them for what they signed. It tells note if it writes a file.
+func (k *Key) KeepSubkeys(file string, note func(format string, args ...any)) error {
+	c, err := signingkey.Parse(file, k.Certificate().Binary())
+	if err != nil {
+		return err
+	}
+	kept, err := c.KeepSubkeys(k.chosen.Public)
+	if err == nil && kept != "" {
+		note("%s has all subkeys of the primary key; keep it beside the certificate, and reprosign trust export publishes them", kept)
+	}
+	return err
+}
 
 // Use hands the private key to use, after asking for its passphrase if it has one.
 func (k *Key) Use(ctx context.Context, use func(crypto.Signer) error) error {
@@ -107,7 +122,7 @@ func parseSecret[T any](path string, parse func([]byte) (T, error)) (T, error) {
 
 // choose returns the one key that can sign, or the one that is named.
 func choose(keys []openpgp.SecretKey, fingerprint string) (openpgp.SecretKey, error) {
-	wanted := strings.ToUpper(strings.ReplaceAll(fingerprint, " ", ""))
+	wanted := plain(fingerprint)
 	var fit []openpgp.SecretKey
 	var good, reasons []string
 	for _, k := range keys {
@@ -123,10 +138,20 @@ func choose(keys []openpgp.SecretKey, fingerprint string) (openpgp.SecretKey, er
 	case len(fit) == 1:
 		return fit[0], nil
 	case len(fit) > 1:
-		return openpgp.SecretKey{}, fmt.Errorf("several keys can sign: choose the one that signs your packages with --fingerprint %s", strings.Join(good, " or "))
+		return openpgp.SecretKey{}, errSeveral(good)
 	case len(reasons) == 0:
 		return openpgp.SecretKey{}, fmt.Errorf("no key has the fingerprint %s", wanted)
 	default:
-		return openpgp.SecretKey{}, fmt.Errorf("no key that can sign; docs/operate/hsm.md says what to do about each reason:%s", strings.Join(reasons, ""))
+		refusal := fmt.Errorf("no key that can sign; docs/operate/hsm.md says what to do about each reason:%s", strings.Join(reasons, ""))
+		return openpgp.SecretKey{}, withRepair(refusal, keys[0].Public, wanted)
 	}
+}
+
+// plain returns a fingerprint without the spaces with which gpg shows it, in upper case.
+func plain(fingerprint string) string {
+	return strings.ToUpper(strings.ReplaceAll(fingerprint, " ", ""))
+}
+
+func errSeveral(fingerprints []string) error {
+	return fmt.Errorf("several keys can sign: choose the one that signs your packages with --fingerprint %s", strings.Join(fingerprints, " or "))
 }

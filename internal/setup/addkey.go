@@ -73,6 +73,9 @@ func (i Installer) addKey(ctx context.Context, s *Signer, k SigningKey, old *old
 		defer hsm.Close()
 		return i.provide(ctx, revocable{hsm, s.Place(), i.Hint}, k, old)
 	})
+	if err == nil && k.Imported {
+		err = old.KeepSubkeys(c.File, i.Hint)
+	}
 	if err != nil {
 		return c, failure.Advise(err, "nothing is lost: run the command again, and it continues")
 	}

@@ -106,6 +106,11 @@ func (i Installer) install(ctx context.Context, in Installation, key KeyImport) 
 			}
 			hsm = prepared
 		}
+		if k.Imported {
+			if err := old.KeepSubkeys(in.certificateOf(k.ID), i.Hint); err != nil {
+				return nil, err
+			}
+		}
 		return i.provide(ctx, hsm, k, old)
 	}
 	return i.create(ctx, in.Plan(), "reprosign init")

@@ -80,11 +80,11 @@ func (y Ceremony) current(file string) (Certificate, error) {
 		return Certificate{}, err
 	}
 	for _, v := range versions {
-		if c, err = c.merge(v.File); err != nil {
+		if c, err = c.merge(v.File, v.Binary()); err != nil {
 			return Certificate{}, err
 		}
 	}
-	return c, nil
+	return c.With(Revocations(y.Keys, y.State)), nil
 }
 
 // deviceKey is a key in the device.

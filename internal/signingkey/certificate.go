@@ -27,16 +27,19 @@ func Read(file string) (Certificate, error) {
 }
 
 // Parse is [Read] for the content of a file.
-func Parse(file string, data []byte) (Certificate, error) {
+func Parse(file string, data []byte) (Certificate, error) { return ParseKey(file, data, "") }
+
+// ParseKey is [Parse] for the certificate in which the key with a fingerprint signs, unless that is empty.
+func ParseKey(file string, data []byte, signing string) (Certificate, error) {
 	if err := checkNotEmpty(file, data); err != nil {
 		return Certificate{}, err
 	}
-	p, err := openpgp.ParsePublished(data)
+	p, err := openpgp.ParsePublishedKey(data, signing)
 	if err != nil && LooksLikeX509(data) {
 		return Certificate{}, fmt.Errorf("certificate %s is X.509, not OpenPGP; one for Secure Boot is not extended or revoked, "+
 			"but added and removed with reprosign secure-boot (docs/operate/secure-boot.md)", file)
 	}
-	if errors.Is(err, openpgp.ErrUnsuitable) {
+	if errors.Is(err, openpgp.ErrUnsuitable) || errors.Is(err, openpgp.ErrOtherKey) {
 		return Certificate{}, fmt.Errorf("certificate %s: %w", file, err)
 	}
 	if err != nil {
@@ -94,15 +97,17 @@ func (c Certificate) name() string {
 	return c.primary()
 }
 
-// merge adds what a file says about the certificate.
-func (c Certificate) merge(file string) (Certificate, error) {
+// readAddition reads a file for [Certificate.merge]. It may be a pipe.
+func readAddition(file string) ([]byte, error) {
 	data, err := config.ReadFile(file, openpgp.MaxKeyring)
 	if err != nil {
-		return Certificate{}, fmt.Errorf("reading certificate: %w", err)
+		return nil, fmt.Errorf("reading certificate: %w", err)
 	}
-	if err := checkNotEmpty(file, data); err != nil {
-		return Certificate{}, err
-	}
+	return data, checkNotEmpty(file, data)
+}
+
+// merge adds what the content of a file says about the certificate.
+func (c Certificate) merge(file string, data []byte) (Certificate, error) {
 	merged, err := c.Merge(data)
 	if err != nil {
 		return Certificate{}, fmt.Errorf("%s: %w; expected what gpg --export %s writes, or a revocation certificate with no text before its BEGIN line", file, err, c.primary())

@@ -64,7 +64,11 @@ func CheckRevocationCertificate(c *openpgp.Certificate, file string) error {
 	if err != nil {
 		return err
 	}
-	if merged, err := parsed.merge(file); err != nil || merged.CheckNotRevoked() == nil {
+	data, err := readAddition(file)
+	if err != nil {
+		return err
+	}
+	if merged, err := parsed.merge(file, data); err != nil || merged.CheckNotRevoked() == nil {
 		return fmt.Errorf("%s does not revoke key %s; move it away", file, c.Fingerprint())
 	}
 	return nil

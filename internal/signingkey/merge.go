@@ -31,8 +31,12 @@ func (y Ceremony) Merge(m Merging) error {
 		return err
 	}
 	merged := c
-	for _, file := range m.Additions {
-		if merged, err = merged.merge(file); err != nil {
+	additions := make([][]byte, len(m.Additions))
+	for i, file := range m.Additions {
+		if additions[i], err = readAddition(file); err != nil {
+			return err
+		}
+		if merged, err = merged.merge(file, additions[i]); err != nil {
 			return err
 		}
 	}
@@ -49,14 +53,35 @@ func (y Ceremony) Merge(m Merging) error {
 		}
 	}
 	y.notef("%s: certificate %s is %s.", merged.File, c.name(), merged.Validity())
+	kept, err := y.keepSubkeys(merged, additions)
+	if err != nil {
+		return err
+	}
 	y.reportAttestations(merged, admins)
 	y.warnOfLapse(merged, c)
-	if changed {
+	y.reportOthers(merged, additions...)
+	if changed || kept {
 		y.advisePublishing(merged)
 	} else if len(m.Additions) > 0 {
 		y.notef("It has everything in the other files already, and is unchanged.")
 	}
 	return nil
+}
+
+// keepSubkeys stores the other subkeys in the additions, and reports whether any of that is new. It does
+// so only for the signer's own file: work on a copy must not give the signer a revocation.
+func (y Ceremony) keepSubkeys(c Certificate, additions [][]byte) (bool, error) {
+	if len(additions) == 0 || y.install(c) != "" {
+		return false, nil
+	}
+	k, _, _ := Find(y.Keys, c.Fingerprint())
+	c.File = k.File // the signer looks beside this name, which may be a link
+	file, err := c.KeepSubkeys(additions...)
+	if err != nil || file == "" {
+		return false, err
+	}
+	y.notef("%s has all subkeys of the primary key.", file)
+	return true, nil
 }
 
 // checkMerged returns an error if the result of a merge must not replace the certificate.

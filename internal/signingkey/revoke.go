@@ -1,6 +1,7 @@
 package signingkey
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
@@ -29,7 +30,11 @@ func (y Ceremony) Revoke(ctx context.Context, r Revoking) error {
 	if err := checkNew(r.Out); err != nil {
 		return err
 	}
-	if c, err = y.revoked(ctx, c, r); err != nil {
+	addition, err := y.revocation(ctx, c, r)
+	if err != nil {
+		return err
+	}
+	if c, err = c.merge(cmp.Or(r.Stored, c.File), addition); err != nil {
 		return err
 	}
 	revocation, revoked := c.Revocation()
@@ -44,6 +49,7 @@ func (y Ceremony) Revoke(ctx context.Context, r Revoking) error {
 		y.notef("warning: %v", err)
 	}
 	y.notef("%s: certificate %s is %s.\n%s", c.File, c.name(), c.Validity(), consequences(revocation.Reason))
+	y.reportOthers(c, addition)
 	y.notef("Nothing has changed yet. Keep the file private until you revoke the key: a revocation cannot be undone.")
 	y.advisePublishing(c)
 	why := "If the policy still names the key, remove it, or new releases will wait for it"
@@ -54,12 +60,33 @@ func (y Ceremony) Revoke(ctx context.Context, r Revoking) error {
 	return nil
 }
 
-func (y Ceremony) revoked(ctx context.Context, c Certificate, r Revoking) (Certificate, error) {
+// reportOthers names the signer's other keys that a certificate revokes, and warns of those that only
+// the additions revoke: the certificate has no place for another subkey.
+func (y Ceremony) reportOthers(c Certificate, additions ...[]byte) {
+	var given openpgp.Revocations
+	for _, addition := range additions {
+		given.Collect(addition)
+	}
+	known := Revocations(y.Keys, y.State)
+	known.Collect(c.Binary())
+	for _, k := range y.Keys {
+		switch other, err := Read(k.File); {
+		case err != nil || other.Fingerprint() == c.Fingerprint() || other.Revoked() || !other.With(given).Revoked():
+		case other.With(known).Revoked():
+			y.notef("The revocation also holds for key %s. To list what it signed:\n  reprosign-signer key revoke %s --list", other.Fingerprint(), quote(k.File))
+		default:
+			y.notef("warning: your file also revokes key %s, which still signs; run this command for %s too", other.Fingerprint(), k.File)
+		}
+	}
+}
+
+// revocation reads the stored one, or has the device make one.
+func (y Ceremony) revocation(ctx context.Context, c Certificate, r Revoking) ([]byte, error) {
 	if r.Stored != "" {
-		return c.merge(r.Stored)
+		return readAddition(r.Stored)
 	}
 	if c.offline() {
-		return c, fmt.Errorf(`certificate %[1]s can be revoked only by its primary key, which is not in the HSM. Where that key is, run:
+		return nil, fmt.Errorf(`certificate %[1]s can be revoked only by its primary key, which is not in the HSM. Where that key is, run:
   gpg --edit-key %[2]s 'key %[3]s' revkey save
   gpg --armor --export %[2]s >revocation.asc
 Then, here:
@@ -67,20 +94,15 @@ Then, here:
 	}
 	k, err := y.key(ctx, c)
 	if err != nil {
-		return c, err
+		return nil, err
 	}
-	revocation, err := openpgp.Revoke(c.Certificate(), y.use(k, "revocation"), openpgp.Revocation{Created: y.Now, Reason: r.Reason})
-	if err != nil {
-		return c, err
-	}
-	merged, err := c.Merge(revocation)
-	return Certificate{merged, c.File}, err
+	return openpgp.Revoke(c.Certificate(), y.use(k, "revocation"), openpgp.Revocation{Created: y.Now, Reason: r.Reason})
 }
 
 func consequences(reason openpgp.Reason) string {
-	const clients = " apt and pacman refuse every signature by a revoked key, so clients need the next key, and indexes signed by it, first."
+	const clients = " apt 2 and pacman refuse every signature by a revoked key, so clients need the next key, and indexes signed by it, first."
 	if reason.KeepsEarlier() {
-		return "With this reason, signatures from before the revocation stay valid for sqv." + clients
+		return "With this reason, signatures from before the revocation stay valid for sqv and apt 3." + clients
 	}
 	return "With this reason, all its signatures are invalid, also the earlier ones. Evidence still shows which of them the signer made." + clients
 }

@@ -150,7 +150,7 @@ func (s State) Choose(c Certificate) (chosen Certificate, refusal string, err er
 	if problem == nil {
 		return c, "", nil
 	}
-	if _, revoked := c.Revocation(); !revoked {
+	if !c.Revoked() {
 		return used, problem.Error(), nil
 	}
 	if merged, err := used.Merge(c.Binary()); err == nil {

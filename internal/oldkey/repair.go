@@ -1,0 +1,129 @@
+package oldkey
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/reprosign/reprosign/attest/openpgp"
+)
+
+// extensionYears is for how long a repair extends a key that has expired.
+const extensionYears = 2
+
+// RepairError is the refusal of a key that gpg can repair.
+type RepairError struct {
+	refusal error
+	// Commands are lines for a shell. Of the key they contain only fingerprints and dates.
+	Commands []string
+}
+
+// Error implements error. Each command is an indented line.
+func (e *RepairError) Error() string {
+	return fmt.Sprintf("%v\nTo repair it, run this where the primary key's secret is:\n  %s\n"+
+		"Then export and import the key again, and give users the repaired certificate: reprosign trust export writes it",
+		e.refusal, strings.Join(e.Commands, "\n  "))
+}
+
+// Unwrap returns why the key was refused.
+func (e *RepairError) Unwrap() error { return e.refusal }
+
+// withRepair adds to the refusal of a certificate what to do about it. wanted is the fingerprint of
+// the key that is to sign; if it is empty, that is the last one that could.
+func withRepair(refusal error, certificate []byte, wanted string) error {
+	keys := openpgp.ListKeys(certificate)
+	if keys == nil {
+		return refusal
+	}
+	if keys[0].Revoked || !keys[0].Supported {
+		return fmt.Errorf("%w\nThe primary key cannot be repaired. Run the command without this key, so that it creates one, and give users the new certificate", refusal)
+	}
+	commands := repair{keys[0], time.Now()}.commands(keys, wanted)
+	if commands == nil {
+		return refusal
+	}
+	return &RepairError{refusal, commands}
+}
+
+// repair writes commands for gpg 2.2 and 2.4.
+type repair struct {
+	primary openpgp.ListedKey
+	now     time.Time
+}
+
+// commands returns lines for a shell, or nil if none would help.
+func (r repair) commands(keys []openpgp.ListedKey, wanted string) []string {
+	usable := slices.DeleteFunc(slices.Clone(keys), func(k openpgp.ListedKey) bool { return !k.Signs || !k.Supported || k.Revoked })
+	i := len(usable) - 1
+	if wanted != "" && len(usable) > 0 {
+		if i = slices.IndexFunc(usable, func(k openpgp.ListedKey) bool { return k.Fingerprint == wanted }); i < 0 {
+			return nil
+		}
+	}
+	lines := r.renew(r.primary)
+	switch {
+	case len(usable) == 0:
+		lines = append(lines, "gpg --cert-digest-algo SHA512 --quick-add-key "+r.primary.Fingerprint+" ed25519 sign never")
+	case usable[i] != r.primary:
+		lines = append(lines, r.renew(usable[i])...)
+	}
+	if lines == nil {
+		return nil
+	}
+	saved := r.primary.Fingerprint + ".before.pgp"
+	if r.hasExpired(r.primary) && !r.primary.SHA1 {
+		lines = append(lines, "gpg --import "+saved) // gpg has removed self-signatures that sqv may need
+	}
+	// It appends, so that a second attempt does not lose the first copy.
+	return slices.Insert(lines, 0, "gpg --export "+r.primary.Fingerprint+" >>"+saved)
+}
+
+// renew returns the commands that replace the self-signatures of a key, if it needs that. They are
+// dated a second after the old ones: sqv refuses what was signed before a key's self-signature.
+func (r repair) renew(k openpgp.ListedKey) []string {
+	if !k.SHA1 && !k.SHA1Back && !r.hasExpired(k) {
+		return nil
+	}
+	command := fmt.Sprintf("%s --quick-set-expire %s %s", gpgAt(k.Renewed.Add(time.Second)), r.primary.Fingerprint, r.expiry(k))
+	if k != r.primary {
+		command += " " + k.Fingerprint
+	}
+	if k.SHA1Back {
+		return append(r.bindAgain(k), command)
+	}
+	return []string{command}
+}
+
+// bindAgain returns the commands that remove a subkey and add it again, at the time of its creation so
+// that it keeps its fingerprint. Only then does gpg make a new back-signature.
+func (r repair) bindAgain(k openpgp.ListedKey) []string {
+	answers := k.Fingerprint + ".answers"
+	return []string{
+		fmt.Sprintf("grip=$(gpg --with-colons --with-keygrip --list-keys %[1]s | grep -A1 %[1]s | grep ^grp | cut -d: -f10)", k.Fingerprint),
+		fmt.Sprintf(`printf '%%s\n' 'key %s' delkey y addkey keygrip "$grip" '=s' 0 save >%s`, k.Fingerprint, answers),
+		fmt.Sprintf("%s --expert --command-file %s --edit-key %s", gpgAt(k.Created), answers, r.primary.Fingerprint),
+	}
+}
+
+// expiry returns the expiry that a key keeps or gets, as gpg takes it.
+func (r repair) expiry(k openpgp.ListedKey) string {
+	switch {
+	case k.Expires.IsZero():
+		return "never"
+	case r.hasExpired(k):
+		return r.now.AddDate(extensionYears, 0, 0).Format(time.DateOnly)
+	}
+	return k.Expires.Format(gpgTime)
+}
+
+func (r repair) hasExpired(k openpgp.ListedKey) bool {
+	return !k.Expires.IsZero() && !r.now.Before(k.Expires)
+}
+
+// gpgTime is the layout of a time in UTC for gpg.
+const gpgTime = "20060102T150405"
+
+func gpgAt(t time.Time) string {
+	return "gpg --cert-digest-algo SHA512 --faked-system-time '" + t.Format(gpgTime) + "!'"
+}
