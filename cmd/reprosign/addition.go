@@ -55,7 +55,7 @@ func (a *app) withAddition(ctx context.Context, f additionFlags, add func(setup.
 			return nil, err
 		}
 		doc := a.reportProposed(f.proposal, addition.Proposal, added.Result)
-		if added.Certificate.File != "" {
+		if added.Certificate.File != "" && !f.proposal.dryRun {
 			explain(added)
 		}
 		return doc, nil

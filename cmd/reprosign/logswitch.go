@@ -60,6 +60,11 @@ to name several. The last checkpoint is the largest one that enough of them have
 			if err != nil {
 				return err
 			}
+			if c.DryRun {
+				return a.withResult(output, func() (any, error) {
+					return a.reportDryRun(c.Policies.Oldest(), c.Policies.Newest()), nil
+				})
+			}
 			a.tellSwitched(c, next)
 			if newest := c.Policies.Newest(); output == "json" {
 				return a.printJSON(switchDocument{"reprosign/log-switch/v1", newest.Digest, newest.Log.Key.String(), c.Dir})
@@ -73,6 +78,7 @@ to name several. The last checkpoint is the largest one that enough of them have
 	cmd.Flags().StringArrayVar(&c.LastSeen, "last", nil, "file with the last checkpoint of the old key, or address of a witness, if the database was lost; may be given several times")
 	cmd.Flags().BoolVar(&c.Wait, "wait", false, "wait until all decided releases are signed")
 	cmd.Flags().BoolVar(&c.AtOnce, "at-once", false, "do not check for decided releases without signatures, which are then lost")
+	dryRunFlag(cmd, &c.DryRun)
 	durationFlag(cmd, &c.Timeout, "timeout", time.Hour, "how long to wait in total; 0 checks once")
 	cmd.MarkFlagsMutuallyExclusive("wait", "at-once")
 	outputFlag(cmd, &output, "text", "json")

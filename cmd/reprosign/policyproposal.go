@@ -23,6 +23,7 @@ type proposalFlags struct {
 	keys    []string
 	out     string
 	yes     bool
+	dryRun  bool
 	output  string
 
 	ownKey    bool             // without keys, the admin's key beside the settings signs
@@ -36,9 +37,17 @@ func (a *app) proposalFlags(cmd *cobra.Command, p *proposalFlags) {
 	f.StringArrayVar(&p.keys, "key", nil, "file with an admin's key; may be given several times")
 	f.StringVar(&p.out, "out", "", "file for the result (default policy-SERIAL.json)")
 	f.BoolVar(&p.yes, "yes", false, "sign without asking; without a terminal, the command never asks")
+	dryRunFlag(cmd, &p.dryRun)
 	outputFlag(cmd, &p.output, "text", "json")
 	a.takes(cmd, append(connection, "trust")...)
 }
+
+// dryRunFlag is for each command that signs or submits a policy.
+func dryRunFlag(cmd *cobra.Command, to *bool) {
+	cmd.Flags().BoolVar(to, "dry-run", false, "show the change of the policy and whose key would be used, and change nothing")
+}
+
+func (a *app) hintDryRun() { a.hint("dry run: nothing was created, signed or submitted") }
 
 // editDocument tells programs how far the next policy has come.
 type editDocument struct {
@@ -46,6 +55,15 @@ type editDocument struct {
 	Serial uint64           `json:"serial"`
 	File   string           `json:"file"`
 	State  policyedit.State `json:"state"`
+}
+
+const schemaPolicyEdit = "reprosign/policy-edit/v1"
+
+// reportDryRun shows what a signed policy would change, and returns the result for programs.
+func (a *app) reportDryRun(current, next *policy.Version) editDocument {
+	a.explainChanges(a.stdout, current.Policy, next.Policy)
+	a.hintDryRun()
+	return editDocument{Schema: schemaPolicyEdit, Serial: next.Serial, State: policyedit.Shown}
 }
 
 // withProposal calls propose with the proposal that the flags describe, and prints its result.
@@ -66,7 +84,7 @@ func (a *app) withProposal(ctx context.Context, f proposalFlags, propose func(po
 // proposal connects a proposal with the person, and with the policy in force.
 func (a *app) proposal(ctx context.Context, f proposalFlags) (p policyedit.Proposal, err error) {
 	p = policyedit.Proposal{
-		Keys: f.keys, Out: f.out, SignedAlready: a.signedAlready,
+		Keys: f.keys, Out: f.out, DryRun: f.dryRun, Hint: a.hint, SignedAlready: a.signedAlready,
 		Review: func(before, after policy.Policy) { a.explainChanges(a.stdout, before, after) },
 	}
 	if a.interactive() && !f.yes {
@@ -97,7 +115,6 @@ func (a *app) ownAdminKeys(current *policy.Version) []string {
 	if _, err := policyedit.LoadKeyOf(file, current.Admins.Keys); settings == "" || err != nil {
 		return nil
 	}
-	a.hint("no --key was given; using %s", shellWord(file))
 	return []string{file}
 }
 
@@ -144,6 +161,11 @@ func (a *app) reportProposed(f proposalFlags, p policyedit.Proposal, r policyedi
 	switch {
 	case r.Present != "":
 		a.print("Nothing to do: policy %d has %s.", r.Serial, r.Present)
+	case r.State == policyedit.Shown:
+		if len(p.Keys) == 0 {
+			a.hint("no key would sign; name one with --key %s", a.adminKey(f))
+		}
+		a.hintDryRun()
 	case r.State == policyedit.Unsigned:
 		state := "is not signed"
 		if r.Unchanged {
@@ -171,7 +193,7 @@ func (a *app) reportProposed(f proposalFlags, p policyedit.Proposal, r policyedi
 		}
 		a.hintConsequences(f, p.Current.Policy, r)
 	}
-	return editDocument{"reprosign/policy-edit/v1", r.Serial, r.File, r.State}
+	return editDocument{schemaPolicyEdit, r.Serial, r.File, r.State}
 }
 
 // hintConsequences says what else is to be done under a policy that has come into force.

@@ -16,7 +16,7 @@ import (
 func (a *app) policySignCommand() *cobra.Command {
 	var keys []string
 	var previous, out string
-	var force bool
+	var force, dryRun bool
 	cmd := &cobra.Command{
 		Use:   "sign FILE --key KEY…",
 		Short: "Sign a policy as an admin",
@@ -41,7 +41,15 @@ explains the whole policy there.`,
 				explainPolicy(a.stderr, c.Policy)
 				a.hintPrevious(c.Policy)
 			}
-			if err := c.Sign(keys, c.Before, a.signedAlready); err != nil {
+			loaded, err := c.LoadKeys(keys, c.Before, a.hint)
+			if err != nil {
+				return err
+			}
+			if dryRun {
+				a.hintDryRun()
+				return nil
+			}
+			if err := c.Sign(loaded, a.signedAlready); err != nil {
 				return err
 			}
 			content, err := c.Content()
@@ -59,6 +67,7 @@ explains the whole policy there.`,
 	cmd.Flags().StringVar(&previous, "previous", "", "file with the previous signed policy")
 	cmd.Flags().StringVar(&out, "out", "", "file for the signed policy (default standard output)")
 	cmd.Flags().BoolVar(&force, "force", false, "replace the file if it exists")
+	dryRunFlag(cmd, &dryRun)
 	program.Require(cmd, "key")
 	return cmd
 }

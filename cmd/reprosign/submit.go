@@ -13,6 +13,7 @@ import (
 func (a *app) submitCommand() *cobra.Command {
 	var s publisher.Source
 	var policyFile string
+	var dryRun bool
 	var after afterwards
 	var cmd *cobra.Command
 	cmd = &cobra.Command{
@@ -64,10 +65,14 @@ While the new release is open, the same command continues with it.
 			switch {
 			case cmd.Flags().Changed("commit") && s.Commit == "": // a variable that is not set must not turn the check off
 				return failure.Usagef("--commit is empty")
+			case dryRun && policyFile == "":
+				return failure.Usagef("--dry-run requires --policy; reprosign build tries a release")
 			case len(args) == 1 && s.Name+policyFile != "":
 				return failure.Usagef("%s and %s are both given; submit one", args[0], s.Name+policyFile)
 			case len(args) == 1:
 				s.Name = args[0]
+			case dryRun:
+				return a.tryPolicy(ctx, policyFile, after.output)
 			case policyFile != "":
 				return a.submitPolicy(ctx, policyFile, after.output)
 			case s.Name == "":
@@ -92,6 +97,7 @@ While the new release is open, the same command continues with it.
 	f.StringVar(&s.ClaimSet, "claim-set", "", "file with the artifact set of your own build, in canonical JSON")
 	f.BoolVar(&s.Statement.ClaimPublic, "claim-public", false, "the files that you claim are public already")
 	f.StringVar(&policyFile, "policy", "", "signed policy to submit")
+	dryRunFlag(cmd, &dryRun)
 	after.flags(cmd)
 	a.sourceCheckFlag(cmd)
 	a.takes(cmd, append(connection, "key", "trust")...)

@@ -19,6 +19,17 @@ func (a *app) submitPolicy(ctx context.Context, file, output string) error {
 	return err
 }
 
+// tryPolicy shows what submitPolicy would change.
+func (a *app) tryPolicy(ctx context.Context, file, output string) error {
+	return a.withResult(output, func() (any, error) {
+		current, next, err := a.admin().TryPolicy(ctx, file, a.settings.Name)
+		if err != nil {
+			return nil, err
+		}
+		return a.reportDryRun(current, next), nil
+	})
+}
+
 // hintSeparateBus says nothing where the coordinator is known to run the bus itself.
 func (a *app) hintSeparateBus() {
 	if settings, _ := a.configFile(); setup.DirOfSettings(settings) == "" {

@@ -24,14 +24,10 @@ func (c Client) SubmitPolicy(ctx context.Context, file, publisher string) (*poli
 		return nil, err
 	}
 	defer conn.Close()
-	changesKey, err := logkey.ChangedBy(ctx, conn, p.Policy)
-	if err != nil {
+	if err := checkSameLogKey(ctx, conn, p, file); err != nil {
 		return nil, err
 	}
-	if changesKey {
-		return nil, failure.Advise(failure.Usagef("policy %d changes the log's key: what is decided and not signed would be lost", p.Serial),
-			"use reprosign log switch --next %s", file)
-	}
+	c.Hint("%s", policyedit.DescribeSubmission(p, publisher))
 	accepted, err := conn.SubmitPolicy(ctx, publisher, p.Envelope)
 	switch {
 	case bus.KindOf(err) == bus.KindUnavailable:
@@ -42,4 +38,39 @@ func (c Client) SubmitPolicy(ctx context.Context, file, publisher string) (*poli
 		return nil, fmt.Errorf("the coordinator accepted policy %v, expected %v", accepted, p.Digest)
 	}
 	return p, nil
+}
+
+// TryPolicy is [Client.SubmitPolicy] without the submission. It returns the policy in force too.
+func (c Client) TryPolicy(ctx context.Context, file, publisher string) (current, next *policy.Version, err error) {
+	if next, err = policyedit.ReadSigned(file, "--policy"); err != nil {
+		return nil, nil, err
+	}
+	conn, err := c.Connect(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	defer conn.Close()
+	if current, err = c.Newest(ctx, conn); err != nil {
+		return nil, nil, err
+	}
+	if err := policy.ChainOf(current).Check(next.Envelope); err != nil {
+		return nil, nil, err
+	}
+	if next.Digest != current.Digest && next.Previous != current.Digest {
+		return nil, nil, fmt.Errorf("policy %d does not follow policy %d, which is in force; submit the policies between them first", next.Serial, current.Serial)
+	}
+	c.Hint("%s", policyedit.DescribeSubmission(next, publisher))
+	return current, next, checkSameLogKey(ctx, conn, next, file)
+}
+
+func checkSameLogKey(ctx context.Context, conn *bus.Conn, p *policy.Version, file string) error {
+	changesKey, err := logkey.ChangedBy(ctx, conn, p.Policy)
+	if err != nil {
+		return err
+	}
+	if changesKey {
+		return failure.Advise(failure.Usagef("policy %d changes the log's key: what is decided and not signed would be lost", p.Serial),
+			"use reprosign log switch --next %s", file)
+	}
+	return nil
 }

@@ -85,7 +85,11 @@ func (o RestoreOptions) nextLog(ctx context.Context, in setup.Existing) (r Resto
 		return r, err
 	}
 	r = Restored{Installation: in.Installation, Before: chain.Newest()}
-	if r.Entries, err = db.entries(ctx); err != nil || o.DryRun {
+	if r.Entries, err = db.entries(ctx); err != nil {
+		return r, err
+	}
+	if o.DryRun {
+		_, err = o.loadKeys(in.Place, policyedit.Draft{Policy: r.Before.Policy})
 		return r, err
 	}
 	if err := giveUpMove(in.Place); err != nil {
@@ -117,7 +121,11 @@ func (o RestoreOptions) change(ctx context.Context, in setup.Existing, chain *po
 	if err != nil {
 		return next, err
 	}
-	if err := draft.Sign(slices.Concat(adminKeys(in.Place, before.Admins), o.Keys), &before, func(string) {}); err != nil {
+	keys, err := o.loadKeys(in.Place, before)
+	if err != nil {
+		return next, err
+	}
+	if err := draft.Sign(keys, func(string) {}); err != nil {
 		return next, err
 	}
 	next = NextLog{Policy: draft.Policy, File: in.Public(unsignedDraft), Signed: in.Public(signedDraft)}
@@ -210,6 +218,11 @@ func beginLog(next *policy.Policy, key crypto.PublicKey) error {
 	next.Log.Origin = setup.RestoredOrigin(next.Serial, next.Log.Origin)
 	next.Log.Key, err = attest.NewVerifierKey(next.Log.Origin, key)
 	return err
+}
+
+// loadKeys returns the keys that sign the policy of the next log, and says whose they are.
+func (o RestoreOptions) loadKeys(p setup.Place, before policyedit.Draft) ([]attest.SigningKey, error) {
+	return before.LoadKeys(slices.Concat(adminKeys(p, before.Admins), o.Keys), &before, o.Hint)
 }
 
 // adminKeys returns the files of the installation that have the key of one of these admins.

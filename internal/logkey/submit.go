@@ -12,6 +12,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/failure"
+	"github.com/reprosign/reprosign/internal/setup/policyedit"
 )
 
 // submit submits the next policy as soon as no release is lost by it, unless that
@@ -32,10 +33,11 @@ func (s *change) submit(ctx, deadline context.Context) error {
 		s.tell(Done, "policy %d is in force already", s.next.Serial)
 		return s.recall(ctx)
 	}
+	s.tell(Done, "%s", policyedit.DescribeSubmission(s.next, conn.Identity().Name))
 	if s.last, err = s.lastCheckpoint(ctx); err != nil {
 		return err
 	}
-	if err := s.awaitSigned(ctx, deadline); err != nil {
+	if err := s.awaitSigned(ctx, deadline); err != nil || s.DryRun {
 		return err
 	}
 	// The log may have grown while signatures were waited for.

@@ -36,6 +36,8 @@ type Change struct {
 	// Wait waits until all decided releases are signed. Without it, Switch returns an
 	// error if one is not. AtOnce does not ask, and gives these releases up.
 	Wait, AtOnce bool
+	// DryRun stops before the policy is submitted, and writes nothing.
+	DryRun bool
 	// Timeout bounds the waiting. With 0, Switch looks once.
 	Timeout time.Duration
 	// Tell is told what happens meanwhile. It may be nil.
@@ -91,7 +93,7 @@ func Switch(ctx context.Context, log monitor.Source, c Change) error {
 	s.tell(Done, "policy %d follows policy %d, and %s", s.next.Serial, s.before.Serial, s.what())
 	deadline, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
-	if err := s.submit(ctx, deadline); err != nil {
+	if err := s.submit(ctx, deadline); err != nil || c.DryRun {
 		return err
 	}
 	return s.finish(ctx, deadline)

@@ -45,7 +45,7 @@ func (a Addition) checkPublishers() error {
 type Added struct {
 	policyedit.Result
 
-	// Certificate has no File if there was nothing to do and its file is not on this machine.
+	// Certificate has no File after a dry run, or if there was nothing to do and its file is not on this machine.
 	Certificate Certificate
 	// Repository describes an index. It is empty for a suite, and if Certificate has no File.
 	Repository Repository
@@ -198,6 +198,10 @@ func (i Installer) add(ctx context.Context, a Addition, it item) (Added, error) 
 		i.Warn("%s gets a new key, which the clients of an existing repository do not trust; "+
 			"to keep their key, give --import-key FILE, and --shared if the policy has that key already", it.what)
 	}
+	if a.Proposal.DryRun {
+		result, err := a.Proposal.Apply(ctx, change(i.previewKey(a, it, c)))
+		return Added{Result: result}, err
+	}
 	if a.Certificate == "" {
 		c, err = i.keyFor(ctx, a, it, old)
 	} else {
@@ -211,6 +215,25 @@ func (i Installer) add(ctx context.Context, a Addition, it item) (Added, error) 
 	}
 	result, err := a.Proposal.Apply(ctx, change(c))
 	return Added{Result: result, Certificate: c}, err
+}
+
+// wouldCreate is what a dry run says of a key that does not exist yet.
+const wouldCreate = "the signer would get the new key %s; a placeholder stands for its fingerprint"
+
+// previewKey returns the certificate that an item would get, without asking the device. It is empty
+// for a key that must still be created.
+func (i Installer) previewKey(a Addition, it item, given Certificate) Certificate {
+	if a.hasKey() {
+		return given
+	}
+	id := it.key("").ID
+	if s, err := ReadSigner(a.Signer); err == nil {
+		if c, err := readCertificate(s.entryOf(id).File); err == nil { // an earlier call has created it
+			return c
+		}
+	}
+	i.Hint(wouldCreate, id)
+	return Certificate{}
 }
 
 // existingKey returns the certificate of the key that an addition names, which is empty if it

@@ -57,7 +57,7 @@ func (i Installer) EnableApprovals(ctx context.Context, a Addition, x Approvals)
 	case err != nil:
 	case it.present != nil:
 		added.Result, err = x.amend(ctx, a, it, added.Certificate)
-	default:
+	case !a.Proposal.DryRun:
 		reviewApprovedKey(added.Certificate.Certificate, i.Warn)
 	}
 	return added, err

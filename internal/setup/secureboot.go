@@ -21,6 +21,9 @@ import (
 // no underscores, so no other key has that id.
 const secureBootSuffix = "_secureboot"
 
+// noX509 stands for the fingerprint of a certificate that does not exist yet.
+var noX509 = strings.Repeat("00", sha256.Size)
+
 // EnableSecureBoot proposes a policy in which a suite signs EFI programs. A suite that has a
 // certificate gets a second one only if k names a key or a certificate. Of a, only the proposal and
 // the signer count. It can be called again after an interruption.
@@ -40,6 +43,9 @@ func (i Installer) EnableSecureBoot(ctx context.Context, a Addition, suite strin
 		i.Warn("the policy has %d signers; each needs the certificate in a table [[secure_boot]] of its settings", n)
 	}
 	result, err := a.Proposal.Apply(ctx, addSecureBoot(s, fingerprint))
+	if a.Proposal.DryRun {
+		return result, err
+	}
 	return result, failure.Advise(err, "the signer keeps its key and certificate; run the command again, and it continues")
 }
 
@@ -80,6 +86,13 @@ func (i Installer) secureBootCertificate(ctx context.Context, a Addition, suite 
 	if c.Certificate != nil && k.Certificate == "" && !slices.Contains(suite.SecureBoot, c.Fingerprint()) {
 		i.Warn("key %s exists already and is used; for a new key, give another id with --key-id", k.ID)
 	}
+	if a.Proposal.DryRun {
+		if c.Certificate != nil {
+			return c.Fingerprint(), nil
+		}
+		i.Hint(wouldCreate, k.ID)
+		return noX509, nil
+	}
 	if c, err = i.holdX509(ctx, s, k, c); err != nil {
 		return "", err
 	}
@@ -90,7 +103,7 @@ func (i Installer) secureBootCertificate(ctx context.Context, a Addition, suite 
 // trySecureBoot finds mistakes before the signer gets a key that nothing would use.
 func trySecureBoot(p policyedit.Proposal, s *Signer, suite *policy.Suite, c signingkey.X509) error {
 	if c.Certificate == nil {
-		return p.Try(addSecureBoot(suite, strings.Repeat("00", sha256.Size)))
+		return p.Try(addSecureBoot(suite, noX509))
 	}
 	// A policy has only fingerprints, so it cannot see that two certificates have one key.
 	for i := range p.Current.Suites {

@@ -141,6 +141,17 @@ func (s *Signer) find(fingerprint string) (Certificate, bool) {
 	return Certificate{}, false
 }
 
+// entryOf returns the table of the settings for the key with this id, or the one that it would get.
+func (s *Signer) entryOf(id string) HeldCertificate {
+	entry := HeldCertificate{File: s.Place().certificateOf(id), Key: id}
+	for _, held := range s.Certificates {
+		if held.Key == id || s.keyID != nil && held.File == entry.File {
+			entry = held
+		}
+	}
+	return entry
+}
+
 // addKey gives the signer the key with this id: certify has the HSM make or import it, then the
 // certificate is written, then the settings name it. Steps that are done already are left out.
 //
@@ -153,12 +164,7 @@ func (s *Signer) addKey(ctx context.Context, id, imported string, certify func(c
 	if err := s.uses().CheckOpenPGP(id, nil); err != nil {
 		return Certificate{}, err
 	}
-	entry := HeldCertificate{File: s.Place().certificateOf(id), Key: id}
-	for _, held := range s.Certificates {
-		if held.Key == id || s.keyID != nil && held.File == entry.File {
-			entry = held
-		}
-	}
+	entry := s.entryOf(id)
 	if s.keyID != nil && slices.Contains(s.Certificates, entry) {
 		certify = s.onlyFor(id, entry, certify)
 	}

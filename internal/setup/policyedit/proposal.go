@@ -13,7 +13,6 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/failure"
-	"github.com/reprosign/reprosign/internal/userfile"
 )
 
 // Validity is how long a new policy is in force.
@@ -39,6 +38,7 @@ type State string
 
 // The states, in their order.
 const (
+	Shown        State = "dry-run"       // nothing was signed or written
 	Unsigned     State = "unsigned"      // it is in YAML
 	PartlySigned State = "partly-signed" // signatures are missing
 	Signed       State = "signed"        // it has enough signatures, but was not submitted
@@ -50,7 +50,7 @@ type Result struct {
 	Draft
 
 	State State
-	File  string // that holds the draft; empty if Present is set
+	File  string // that holds the draft; empty if Present is set, and after a dry run
 	Out   string // for the signed policy
 	// Unchanged says that nothing was written, because an earlier call got as far as State.
 	Unchanged bool
@@ -64,9 +64,12 @@ type Proposal struct {
 	Earlier []*attest.Envelope // policies before Current, not verified; see [Proposal.Known]
 	Keys    []string           // files with admins' keys; without any, the result is YAML for others to sign
 	Out     string             // file for the result; empty means policy-SERIAL.json
+	DryRun  bool               // stop before anything is signed, written or created
 
 	// Review shows what changes. It is called before anything is signed or written.
 	Review func(before, after policy.Policy)
+	// Hint is told whose key each of Keys is, before Confirm is called.
+	Hint func(format string, args ...any)
 	// Confirm asks whether to sign. If it is nil, nobody is asked.
 	Confirm func(ctx context.Context, serial uint64) (bool, error)
 	// SignedAlready gets each admin in Keys whose signature the policy has.
@@ -95,7 +98,7 @@ func (p Proposal) Apply(ctx context.Context, change Change) (Result, error) {
 	if begun, ok := p.begun(p.Out, change); ok {
 		return p.complete(ctx, begun)
 	}
-	if begun, ok := p.begun(yamlFile(p.Out), change); ok && len(p.Keys) == 0 {
+	if begun, ok := p.begun(yamlFile(p.Out), change); ok && len(p.Keys) == 0 && !p.DryRun {
 		return Result{Draft: begun, State: Unsigned, File: yamlFile(p.Out), Out: p.Out, Unchanged: true}, nil
 	}
 	next, err := p.valid(attest.At(time.Now()), change)
@@ -199,7 +202,14 @@ func (p Proposal) begin(ctx context.Context, next policy.Policy) (Result, error)
 // complete shows what changes, adds the signatures, and submits the policy when it has enough.
 func (p Proposal) complete(ctx context.Context, next Draft) (Result, error) {
 	p.Review(p.Current.Policy, next.Policy)
-	if len(p.Keys) > 0 && p.Confirm != nil {
+	keys, err := next.LoadKeys(p.Keys, new(p.current()), p.Hint)
+	if err != nil {
+		return Result{}, err
+	}
+	if p.DryRun {
+		return Result{Draft: next, State: Shown, Out: p.Out}, nil
+	}
+	if len(keys) > 0 && p.Confirm != nil {
 		yes, err := p.Confirm(ctx, next.Serial)
 		if err != nil {
 			return Result{}, err
@@ -208,19 +218,15 @@ func (p Proposal) complete(ctx context.Context, next Draft) (Result, error) {
 			return Result{}, errors.New("not signed; nothing was written")
 		}
 	}
-	if err := next.Sign(p.Keys, new(p.current()), p.SignedAlready); err != nil {
-		return Result{}, err
-	}
-	content, err := next.Content()
-	if err != nil {
+	if err := next.Sign(keys, p.SignedAlready); err != nil {
 		return Result{}, err
 	}
 	r := Result{Draft: next, State: Unsigned, File: p.Out, Out: p.Out}
 	if next.Envelope == nil {
 		r.File = yamlFile(p.Out)
-		return r, userfile.Write(r.File, content, false)
+		return r, next.write(r.File, false)
 	}
-	if err := userfile.Write(r.File, content, true); err != nil {
+	if err := p.store(ctx, next); err != nil {
 		return r, err
 	}
 	switch {

@@ -15,6 +15,7 @@ import (
 	"github.com/reprosign/reprosign/internal/config"
 	"github.com/reprosign/reprosign/internal/indexformat"
 	"github.com/reprosign/reprosign/internal/setup/policyedit"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // newProposal returns a proposal that writes to a new directory, and the files with the keys of
@@ -27,7 +28,7 @@ func newProposal(t *testing.T) (p policyedit.Proposal, admins []string) {
 	}
 	return policyedit.Proposal{
 		Current: evidencetest.New(t, evidencetest.Options{}).Version, Out: filepath.Join(dir, "next.json"),
-		Review: func(_, _ policy.Policy) {}, SignedAlready: func(string) {},
+		Review: func(_, _ policy.Policy) {}, Hint: t.Logf, SignedAlready: func(string) {},
 	}, admins
 }
 
@@ -70,6 +71,32 @@ func TestAPolicyIsSubmittedWithTheLastSignatureAndNotBefore(t *testing.T) {
 	}
 	if c, err := policyedit.Check(p.Out, "", nil, p.Current.Issued); err != nil || c.Err() != nil || c.Previous != p.Current.Digest {
 		t.Errorf("the result follows %v: %v, %v", c.Previous, err, c.Err())
+	}
+}
+
+func TestASignatureThatIsMadeMeanwhileIsNotLost(t *testing.T) {
+	t.Parallel()
+	for _, samePolicy := range []bool{true, false} {
+		first, admins := newProposal(t)
+		draft := testkit.Must(first.Edit(t.Context(), setQuota(7))).File
+		second := first
+		first.Keys = admins[:1]
+		second.Keys = admins[1:]
+		first.Confirm = func(ctx context.Context, _ uint64) (_ bool, err error) {
+			if samePolicy {
+				_, err = second.Continue(ctx, draft)
+			} else {
+				_, err = second.Edit(ctx, setQuota(8))
+			}
+			return true, err
+		}
+		r, err := first.Continue(t.Context(), draft)
+		if (err == nil && r.State == policyedit.Signed) != samePolicy {
+			t.Errorf("the same policy: %t; got %s, %v", samePolicy, r.State, err)
+		}
+		if stored := testkit.Must(policyedit.Read(first.Out)); !policyedit.HasSigned(stored.Envelope, stored.Admins.Keys[1]) {
+			t.Errorf("the same policy: %t; the other admin's signature is lost", samePolicy)
+		}
 	}
 }
 

@@ -40,6 +40,11 @@ func Count(admins policy.Admins, e *attest.Envelope) Tally {
 	return t
 }
 
+// DescribeSubmission says whose keys bring a signed policy into force.
+func DescribeSubmission(v *policy.Version, publisher string) string {
+	return fmt.Sprintf("policy %d is signed by its admins %s; using the bus key of publisher %s", v.Serial, words.Names(v.Envelope.SignedBy(v.Admins.Keys)), publisher)
+}
+
 // HasSigned reports whether an envelope, which may be nil, has a valid signature by a key.
 func HasSigned(e *attest.Envelope, key attest.VerifierKey) bool {
 	return e != nil && len(e.SignedBy([]attest.VerifierKey{key})) > 0
@@ -72,20 +77,35 @@ func KeyOf(file string, private crypto.Signer, owners []attest.VerifierKey) (att
 	return attest.SigningKey{}, ErrUnknownKey
 }
 
-// Sign adds a signature for each file with an admin's key: one of the draft's own admins, or of
-// the policy before, which may be nil. It calls again for each admin who has signed already.
-func (d *Draft) Sign(files []string, before *Draft, again func(admin string)) error {
+// LoadKeys reads files with admins' keys: of the draft's own admins, or of those of the policy
+// before, which may be nil. It tells hint whose key each is.
+func (d Draft) LoadKeys(files []string, before *Draft, hint func(format string, args ...any)) ([]attest.SigningKey, error) {
 	admins := d.Admins.Keys
 	advice := "an admin of the previous policy signs with --previous"
 	if before != nil {
-		admins, advice = slices.Concat(admins, before.Admins.Keys), "give --key the key of an admin: "+words.Names(d.Admins.Keys)
+		admins = slices.Concat(admins, before.Admins.Keys)
+		advice = "give --key the key of an admin: " + words.Names(d.Admins.Keys)
 	}
+	var keys []attest.SigningKey
 	for _, file := range files {
 		key, err := LoadKeyOf(file, admins)
+		if errors.Is(err, ErrUnknownKey) {
+			return nil, failure.Advise(fmt.Errorf("%s: the key does not belong to an admin of this policy", file), "%s", advice)
+		}
+		if err != nil {
+			return nil, err
+		}
+		hint("using the key of admin %s in %s", key.Name(), file)
+		keys = append(keys, key)
+	}
+	return keys, nil
+}
+
+// Sign adds a signature for each key of [Draft.LoadKeys]. It calls again for each admin who has
+// signed already.
+func (d *Draft) Sign(keys []attest.SigningKey, again func(admin string)) (err error) {
+	for _, key := range keys {
 		switch {
-		case errors.Is(err, ErrUnknownKey):
-			return failure.Advise(fmt.Errorf("%s: the key does not belong to an admin of this policy", file), "%s", advice)
-		case err != nil:
 		case d.Envelope == nil:
 			d.Envelope, err = d.Seal(key)
 		case HasSigned(d.Envelope, key.VerifierKey):
