@@ -94,7 +94,7 @@ func (m move) run(ctx context.Context, environ []string, stdout, stderr io.Write
 	old.Describe(stderr)
 	held, err := ceremony.Enter(ceremony.Users{Operator: c, Admin: m.admin, Record: here.ceremony(stdout).Record, AdminPassphrase: func() (string, error) {
 		text, err := readPassphrase(ctx, m.adminPassphrase, "admin-passphrase", "Passphrase of "+m.admin+" on the device")
-		return string(text), err
+		return loginOf(text), err
 	}})
 	if err != nil {
 		return err
@@ -141,7 +141,7 @@ func readPassphrase(ctx context.Context, file, flag, question string) ([]byte, e
 		if err := config.CheckSecretFlag(flag, file); err != nil {
 			return nil, err
 		}
-		return config.ReadSecretFile(file)
+		return config.ReadPassphraseFile(file)
 	}
 	text, err := prompt.Secret(ctx, question)
 	if errors.Is(err, prompt.ErrNoTerminal) {

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 
 	"github.com/reprosign/reprosign/internal/config"
+	"github.com/reprosign/reprosign/internal/secrettext"
 	"github.com/reprosign/reprosign/signer/key"
 	"github.com/reprosign/reprosign/signer/nethsm"
 )
@@ -51,9 +52,22 @@ var errPassphraseFile = errors.New("passphrase of the device's operator")
 // readPassphrase is called each time the passphrase is needed, so that it can be replaced while
 // the signer runs.
 func (s netHSMSettings) readPassphrase() (string, error) {
-	data, err := config.ReadSecretFile(s.Passphrase)
+	data, err := config.ReadPassphraseFile(s.Passphrase)
 	if err != nil {
 		return "", fmt.Errorf("%w: %w: %w", key.ErrMisconfigured, errPassphraseFile, err)
 	}
-	return string(data), nil
+	return loginOf(data), nil
+}
+
+// loginOf returns what the client logs in with. If a file can be read in several ways, it tries two.
+func loginOf(saved []byte) string {
+	whole := string(secrettext.Whole(saved))
+	if _, next := nethsm.SplitChanging(whole); next != "" {
+		return whole
+	}
+	possible := secrettext.ForNetHSM(saved)
+	if len(possible) == 1 {
+		return possible[0]
+	}
+	return nethsm.Changing(possible[0], possible[1])
 }

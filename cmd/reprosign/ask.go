@@ -28,13 +28,13 @@ func confirm(ctx context.Context, question, usual string) (bool, error) {
 }
 
 // readPassphrase reads a passphrase from a file, or asks for it if no file is named. Flag is the
-// one that names the file. A new passphrase is typed twice.
+// one that names the file. A new passphrase is typed twice. The result is for package secrettext.
 func readPassphrase(ctx context.Context, file, flag, question string, isNew bool) ([]byte, error) {
 	if file != "" {
 		if err := config.CheckSecretFlag(strings.TrimPrefix(flag, "--"), file); err != nil {
 			return nil, failure.New(failure.Usage, err)
 		}
-		return config.ReadSecretFile(file)
+		return config.ReadPassphraseFile(file)
 	}
 	text, err := prompt.Secret(ctx, question)
 	if errors.Is(err, prompt.ErrNoTerminal) {

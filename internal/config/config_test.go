@@ -283,9 +283,9 @@ func TestSecretThatOthersCanReadIsRefused(t *testing.T) {
 	}
 }
 
-func TestOneLineBreakIsNotPartOfASecret(t *testing.T) {
+func TestBlanksAroundASecretAreNotPartOfIt(t *testing.T) {
 	t.Parallel()
-	for text, want := range map[string]string{"a\n": "a", "a\r\n": "a", "a": "a", "a\n\n": "a\n", " a \n": " a ", "\ufeffa\r\n": "a"} {
+	for text, want := range map[string]string{"a\n": "a", "a\r\n": "a", "a": "a", "a\n\n": "a", " a \n": "a", "\ufeffa\r\n": "a"} {
 		if got, err := config.ReadSecretFile(write(t, text)); err != nil || string(got) != want {
 			t.Errorf("%q: got %q, %v", text, got, err)
 		}

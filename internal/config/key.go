@@ -103,7 +103,7 @@ func LoadPrivateKey(path string) (crypto.Signer, error) {
 // OpenSSH public key, it returns that key in the agent of SSH_AUTH_SOCK instead, without asking
 // the agent. Such a file may have any mode.
 func ReadKeyFile(path string) (secret []byte, held *sshagent.Key, err error) {
-	data, err := readSecret(path, sshagent.IsPublicKey)
+	data, err := readCleaned(path, sshagent.IsPublicKey)
 	if err != nil || !sshagent.IsPublicKey(data) {
 		return data, nil, err
 	}

@@ -1,7 +1,6 @@
 package config
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -10,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/reprosign/reprosign/internal/durable"
+	"github.com/reprosign/reprosign/internal/secrettext"
 )
 
 const (
@@ -26,15 +26,34 @@ const (
 	notForOthers os.FileMode = 0o007 // the same for a credential
 )
 
-// ReadSecretFile returns the content of a secret file, without a line break at the end.
+// ReadSecretFile returns the content of a file with a key, a seed or the like; see [secrettext.Clean].
 // Path is a file that only its owner can access, a pipe, "-" for standard input, or "credential:ID" for a credential that
 // systemd passed to this unit (LoadCredential= or LoadCredentialEncrypted=). The content
 // must have 1 to MaxSecret bytes. Errors never contain it.
 func ReadSecretFile(path string) ([]byte, error) {
-	return readSecret(path, func([]byte) bool { return false })
+	return readCleaned(path, neverPublic)
 }
 
-// readSecret is [ReadSecretFile], but others may read a file whose content is public.
+// ReadPassphraseFile is [ReadSecretFile] for a passphrase or a PIN, in which every byte may count. It
+// returns the file as it was saved, for [secrettext.Passphrases] or [secrettext.PIN].
+func ReadPassphraseFile(path string) ([]byte, error) { return readSecret(path, neverPublic) }
+
+func neverPublic([]byte) bool { return false }
+
+func readCleaned(path string, isPublic func([]byte) bool) ([]byte, error) {
+	saved, err := readSecret(path, isPublic)
+	if err != nil {
+		return nil, err
+	}
+	defer clear(saved)
+	text := secrettext.Clean(saved)
+	if len(text) == 0 {
+		return nil, fmt.Errorf("reading a secret: %s %w", path, errEmpty)
+	}
+	return text, nil
+}
+
+// readSecret returns a file as it was saved. Others may read one whose content is public.
 func readSecret(path string, isPublic func([]byte) bool) ([]byte, error) {
 	forbidden := ownerOnly
 	if strings.HasPrefix(path, credentialScheme) {
@@ -66,30 +85,23 @@ func readSecret(path string, isPublic func([]byte) bool) ([]byte, error) {
 	if len(data) > MaxSecret {
 		return nil, fmt.Errorf("reading a secret: %s has more than %d bytes", path, MaxSecret)
 	}
-	data = bytes.TrimPrefix(data, []byte(byteOrderMark))
-	if mode := info.Mode().Perm(); mode&forbidden != 0 && !isPublic(data) {
+	if mode := info.Mode().Perm(); mode&forbidden != 0 && !isPublic(secrettext.Clean(data)) {
 		clear(data)
 		return nil, fmt.Errorf("reading a secret: %s has mode %04o, others can read it: replace the secret, or if you are sure that nobody has read it, run chmod 600 %s", path, mode, path)
 	}
-	if n := len(data); n > 0 && data[n-1] == '\n' {
-		data = data[:n-1]
-		if n := len(data); n > 0 && data[n-1] == '\r' {
-			data = data[:n-1]
-		}
-	}
-	if len(data) == 0 {
+	if len(secrettext.Whole(data)) == 0 {
 		return nil, fmt.Errorf("reading a secret: %s %w", path, errEmpty)
 	}
 	return data, nil
 }
 
-// ReadOptionalSecret is [ReadSecretFile] for a secret that there need not be. It returns nil for an
+// ReadOptionalSecret is [ReadPassphraseFile] for a secret that there need not be. It returns nil for an
 // empty path and for an empty file.
 func ReadOptionalSecret(path string) ([]byte, error) {
 	if path == "" {
 		return nil, nil
 	}
-	data, err := ReadSecretFile(path)
+	data, err := ReadPassphraseFile(path)
 	if errors.Is(err, errEmpty) {
 		return nil, nil
 	}

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/reprosign/reprosign/attest/openpgp"
+	"github.com/reprosign/reprosign/internal/secrettext"
 	"github.com/reprosign/reprosign/internal/signingkey"
 )
 
@@ -77,7 +78,7 @@ func (k *Key) Use(ctx context.Context, use func(crypto.Signer) error) error {
 		}
 		defer clear(passphrase)
 	}
-	return k.chosen.Use(passphrase, use)
+	return secrettext.Try(passphrase, openpgp.ErrPassphrase, func(p []byte) error { return k.chosen.Use(p, use) })
 }
 
 // Forget overwrites all secret keys of the file in memory. It does nothing for nil.
@@ -113,7 +114,12 @@ func parseSecret[T any](path string, parse func([]byte) (T, error)) (T, error) {
 	if err != nil && !errors.Is(err, io.EOF) && !errors.Is(err, io.ErrUnexpectedEOF) {
 		return none, fmt.Errorf("reading the secret key: %w", err)
 	}
-	secret, err := parse(data[:n])
+	if n == len(data) {
+		return none, fmt.Errorf("reading the secret key: %s has more than %d bytes", path, openpgp.MaxExportedKey)
+	}
+	cleaned := secrettext.Clean(data[:n])
+	defer clear(cleaned)
+	secret, err := parse(cleaned)
 	if err != nil {
 		return none, fmt.Errorf("%s: %w", path, err)
 	}

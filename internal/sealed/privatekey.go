@@ -17,6 +17,7 @@ import (
 
 	"github.com/reprosign/reprosign/internal/config"
 	"github.com/reprosign/reprosign/internal/failure"
+	"github.com/reprosign/reprosign/internal/secrettext"
 )
 
 const ageAdvice = "let age decrypt the share: reprosign share export SEALED HOLDER | age -d -i KEY"
@@ -95,7 +96,10 @@ func parseSSHKey(text []byte, passphrase func() ([]byte, error)) (*PrivateKey, e
 			return nil, err
 		}
 		defer clear(secret)
-		private, err = ssh.ParseRawPrivateKeyWithPassphrase(text, secret)
+		err = secrettext.Try(secret, x509.IncorrectPasswordError, func(passphrase []byte) (err error) {
+			private, err = ssh.ParseRawPrivateKeyWithPassphrase(text, passphrase)
+			return err
+		})
 		if errors.Is(err, x509.IncorrectPasswordError) || len(secret) == 0 {
 			return nil, failure.Newf(failure.Denied, "the passphrase is wrong")
 		}

@@ -13,6 +13,7 @@ import (
 	"github.com/reprosign/reprosign/internal/config"
 	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/internal/pin"
+	"github.com/reprosign/reprosign/internal/secrettext"
 	"github.com/reprosign/reprosign/internal/signingkey"
 )
 
@@ -143,7 +144,7 @@ func (in Installation) checkGivenPIN() error {
 		return err
 	}
 	stored, err := config.ReadOptionalSecret(in.HSMOperator())
-	if err != nil || bytes.Equal(given, stored) {
+	if err != nil || bytes.Equal(secrettext.Passphrase(given), secrettext.Passphrase(stored)) {
 		return err
 	}
 	return failure.Advise(failure.Usagef("--hsm-pin differs from the stored PIN, which init does not replace"),

@@ -18,7 +18,7 @@ func (d *Device) ConfirmPIN(ctx context.Context, id string) (confirmed bool, err
 		if err := r.prepare(ctx); err != nil || r.holder.token || !r.loopback {
 			return err
 		}
-		_, err := s.command("PASSWD --verify "+r.grip, func(question string) ([]byte, error) { return r.answer(ctx, question) })
+		_, err := r.command(ctx, "PASSWD --verify "+r.grip)
 		return r.conclude(ctx, err)
 	})
 	if err != nil {

@@ -42,7 +42,7 @@ func (d *Device) checkUnlockable(ctx context.Context, h holder, grip string) err
 	if !h.locked {
 		return nil
 	}
-	secret, err := d.readPIN()
+	secret, _, err := d.readPIN(h)
 	if err != nil {
 		return err
 	}

@@ -22,6 +22,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/reprosign/reprosign/internal/pin"
+	"github.com/reprosign/reprosign/internal/secrettext"
 	"github.com/reprosign/reprosign/signer/key"
 )
 
@@ -42,6 +43,7 @@ type Config struct {
 	Socket string
 	// PIN returns the PIN of the card or the passphrase of the keys. It is called for each use, so
 	// the PIN can change. If it is nil or returns nothing, the agent asks a person with its pinentry.
+	// It may return a file as it was saved. A card gets its first line, unless that looks mistaken.
 	PIN func() ([]byte, error)
 	// State is the directory for the file that stops further tries after a wrong PIN, usually the
 	// signer's state. If it is empty, only this Device remembers a wrong PIN.
@@ -132,7 +134,7 @@ func (d *Device) OpenSHA256(ctx context.Context, id string) (key.SHA256Key, erro
 // Generate has the agent create a key in its own directory, not on a card, and returns its keygrip.
 // The key is RSA with this many bits, or Ed25519 for 0. The PIN, if there is one, is its passphrase.
 func (d *Device) Generate(ctx context.Context, rsaBits int) (id string, err error) {
-	secret, err := d.readPIN()
+	secret, _, err := d.readPIN(holder{})
 	if err != nil {
 		return "", err
 	}
@@ -173,15 +175,23 @@ func (d *Device) Close() error {
 	return nil
 }
 
-func (d *Device) readPIN() ([]byte, error) {
-	secret, err := d.config.PIN()
-	if err == nil && len(secret) > MaxPIN {
+// readPIN returns the PIN for a key, which is empty if a person enters it. A key in a file counts no
+// wrong tries, so it also gets the other passphrases that the text may mean.
+func (d *Device) readPIN(h holder) (secret []byte, others [][]byte, err error) {
+	saved, err := d.config.PIN()
+	all := secrettext.Passphrases(saved)
+	if err == nil && h.token {
+		secret, err = secrettext.PIN(saved)
+		all = [][]byte{secret}
+	}
+	all = slices.DeleteFunc(all, func(p []byte) bool { return len(p) > MaxPIN })
+	if err == nil && len(all) == 0 {
 		err = fmt.Errorf("it has more than %d bytes", MaxPIN)
 	}
 	if err != nil { // not ErrMisconfigured, which would mean that the key is gone
-		return nil, fmt.Errorf("%w: reading the PIN: %w", key.ErrLocked, err)
+		return nil, nil, fmt.Errorf("%w: reading the PIN: %w", key.ErrLocked, err)
 	}
-	return secret, nil
+	return all[0], all[1:], nil
 }
 
 // talkAbout is talk, if id can be put into a command as a keygrip.

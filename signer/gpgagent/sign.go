@@ -111,6 +111,8 @@ type request struct {
 
 	holder   holder
 	secret   []byte   // the PIN; empty if a person enters it
+	others   [][]byte // to try if a key in a file refuses secret
+	answered bool     // secret was sent
 	loopback bool     // the agent asks this program, not a pinentry
 	try      *pin.Try // not nil once the PIN was sent
 }
@@ -127,7 +129,7 @@ func (r *request) sign(ctx context.Context, hashID int, digest []byte) ([]byte, 
 	}
 	reason := r.waitsFor()
 	defer time.AfterFunc(min(quietTime, r.device.config.Patience/2), func() { r.device.config.Waiting(reason) }).Stop()
-	answer, err := r.session.command("PKSIGN", func(question string) ([]byte, error) { return r.answer(ctx, question) })
+	answer, err := r.command(ctx, "PKSIGN")
 	err = r.conclude(ctx, err)
 	if r.holder.counts && mayHaveSigned(err) {
 		r.device.unanswered.Inc()
@@ -135,12 +137,25 @@ func (r *request) sign(ctx context.Context, hashID int, digest []byte) ([]byte, 
 	return answer.data, err
 }
 
+// command sends a line for which the agent may need the PIN.
+func (r *request) command(ctx context.Context, line string) (reply, error) {
+	for {
+		answer, err := r.session.command(line, func(question string) ([]byte, error) { return r.answer(ctx, question) })
+		if len(r.others) == 0 || !r.answered || !refusalIn(err).is(codeBadPassphrase) {
+			return answer, err
+		}
+		r.secret = r.others[0]
+		r.others = r.others[1:]
+		r.answered = false
+	}
+}
+
 // prepare finds the key, and decides who gives the PIN.
 func (r *request) prepare(ctx context.Context) (err error) {
 	if r.holder, err = r.session.locate(r.grip); err != nil {
 		return err
 	}
-	if r.secret, err = r.device.readPIN(); err != nil {
+	if r.secret, r.others, err = r.device.readPIN(r.holder); err != nil {
 		return err
 	}
 	if len(r.secret) == 0 {
@@ -184,15 +199,18 @@ func (r *request) answer(ctx context.Context, question string) (data []byte, err
 		return nil, fmt.Errorf("%w: gpg-agent asks a person to insert the card, or to confirm the use of the key", key.ErrUnavailable)
 	case keyword != "PASSPHRASE" || len(r.secret) == 0:
 		return nil, unexpected(question)
-	case r.try != nil: // it asks again, so the first answer was wrong
+	case r.answered: // it asks again, so the first answer was wrong
 		return nil, refusal{code: codeBadPassphrase}
 	}
 	if r.holder.tries == 1 {
 		return nil, cmp.Or(withheld(r.device.guard.Check(ctx, r.secret)), errLastTry)
 	}
-	if r.try, err = r.device.guard.Begin(ctx, r.secret, r.holder.tries); err != nil {
-		return nil, withheld(err)
+	if r.try == nil {
+		if r.try, err = r.device.guard.Begin(ctx, r.secret, r.holder.tries); err != nil {
+			return nil, withheld(err)
+		}
 	}
+	r.answered = true
 	return r.secret, nil
 }
 

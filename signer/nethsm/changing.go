@@ -1,8 +1,14 @@
 package nethsm
 
 import (
+	"context"
 	"crypto/sha256"
+	"errors"
 	"strings"
+	"time"
+
+	"github.com/reprosign/reprosign/internal/retry"
+	"github.com/reprosign/reprosign/signer/key"
 )
 
 // nextMark precedes the second of two passphrases.
@@ -37,4 +43,30 @@ func (c *client) choose(text string) (string, error) {
 		return current, c.mayLogIn(other)
 	}
 	return current, nil
+}
+
+// withEither sends a request. If the device refuses one of two passphrases, it has done nothing, so
+// the request is sent again with the other.
+func (c *client) withEither(ctx context.Context, r request) (*answer, error) {
+	a, err := c.once(ctx, r)
+	if !errors.Is(err, key.ErrUnauthorized) || r.public || r.stream != nil || !c.hasUntried() {
+		return a, err
+	}
+	if err := retry.Sleep(ctx, time.Second); err != nil { // so long, the device refuses all logins of the user
+		return nil, err
+	}
+	return c.once(ctx, r)
+}
+
+// hasUntried reports whether there are two passphrases, of which the device has refused exactly one.
+func (c *client) hasUntried() bool {
+	text, err := c.config.Passphrase()
+	current, next := SplitChanging(text)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	refused := func(passphrase string) bool {
+		sum := sha256.Sum256([]byte(passphrase))
+		return sum == c.refused || sum == c.refusedBefore
+	}
+	return err == nil && next != "" && refused(current) != refused(next)
 }

@@ -39,8 +39,8 @@ func TestOfTwoPassphrasesTheAcceptedOneIsUsedAndRefusedOnesAreSentOnceAMinute(t 
 					}
 					return n
 				}
-				if n := refusals(100); n > 1 {
-					t.Errorf("%d refusals, expected at most 1", n)
+				if n := refusals(100); n > 0 {
+					t.Errorf("%d refusals, expected none", n)
 				}
 				logins := 0
 				s.SetFault(func(r *http.Request) *nethsmtest.Fault {

@@ -125,7 +125,7 @@ type answer struct {
 func (c *client) do(ctx context.Context, r request) (*answer, error) {
 	pause := firstPause
 	for attempt := 1; ; attempt++ {
-		a, err := c.once(ctx, r)
+		a, err := c.withEither(ctx, r)
 		if !r.public {
 			c.metrics.judge(err)
 		}

@@ -89,6 +89,18 @@ func (f *faulty) expectLogins(t *testing.T, expected int) {
 	testkit.Check(t, os.RemoveAll(file))
 }
 
+func TestABadlySavedPINCostsTheTokenNoTry(t *testing.T) {
+	t.Parallel()
+	f := newFaulty(t)
+	saved := pkcs11test.PIN + " \r\n"
+	f.config.PIN = func() ([]byte, error) { return []byte(saved), nil }
+	d := open(t, f.config)
+	expect(t, sign(t, d, "release"), key.ErrLocked, "not sent")
+	saved = "\ufeff" + pkcs11test.PIN + "\r\n\r\n"
+	testkit.Check(t, sign(t, d, "release"))
+	f.expectLogins(t, 1)
+}
+
 func TestAWrongPINIsSentOnceUntilAPersonRemovesTheMark(t *testing.T) {
 	t.Parallel()
 	f := newFaulty(t)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/reprosign/reprosign/internal/cryptoki"
 	"github.com/reprosign/reprosign/internal/pin"
+	"github.com/reprosign/reprosign/internal/secrettext"
 	"github.com/reprosign/reprosign/signer/key"
 )
 
@@ -105,6 +106,9 @@ func (d *Device) readPIN() ([]byte, error) {
 		return nil, nil
 	}
 	secret, err := d.config.PIN()
+	if err == nil {
+		secret, err = secrettext.PIN(secret)
+	}
 	if err != nil {
 		// Not ErrMisconfigured: the signer waits for this, and does not take its keys for deleted.
 		return nil, fmt.Errorf("%w: PIN of the token: %w", key.ErrLocked, err)

@@ -11,6 +11,7 @@ import (
 	"os"
 	"syscall"
 
+	"github.com/reprosign/reprosign/internal/secrettext"
 	"github.com/reprosign/reprosign/signer/key"
 )
 
@@ -70,9 +71,9 @@ func readSecret(root *os.Root, name string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+	defer clear(data)
 	if len(data) > maxKeyFileBytes {
-		clear(data)
 		return nil, errors.New(name + " is too large for a key file")
 	}
-	return data, nil
+	return secrettext.Clean(data), nil
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/reprosign/reprosign/internal/config"
 	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/internal/hsmbackup"
+	"github.com/reprosign/reprosign/internal/secrettext"
 	"github.com/reprosign/reprosign/signer/key"
 	"github.com/reprosign/reprosign/signer/nethsm"
 )
@@ -94,11 +95,11 @@ func (d *Device) backupUserWith(file string) (*nethsm.Admin, error) {
 	if file == "" {
 		return d.BackupUser()
 	}
-	passphrase, err := config.ReadSecretFile(file)
+	passphrase, err := config.ReadPassphraseFile(file)
 	if err != nil {
 		return nil, failure.New(failure.Usage, err)
 	}
-	return d.client(d.Wanted.BackupUser, string(passphrase))
+	return d.client(d.Wanted.BackupUser, string(secrettext.Passphrase(passphrase)))
 }
 
 // describe says what a backup of the device has now.

@@ -85,7 +85,7 @@ type Device struct {
 	lock    *durable.Locked  // nil until Lock
 
 	vault     *vault            // nil until the sealed file is opened
-	given     map[Kind]string   // passphrases from files or the terminal
+	given     map[Kind][]string // passphrases from files or the terminal
 	typed     string            // the operator's passphrase, if it is in no file
 	typedNext string            // the one that it is to get then
 	accepted  map[string]string // by user: the passphrase with which an administrator has logged in
@@ -97,7 +97,7 @@ func Open(s *setup.Signer, a Access) (*Device, error) {
 	if err != nil {
 		return nil, failure.Advise(failure.New(failure.Usage, err), "this is nethsm.trust in the signer's settings; reprosign hsm pin %s shows what the device presents", s.NetHSM.URL)
 	}
-	d := &Device{Settings: s, Wanted: wantedBy(s), access: a, place: s.Place(), trust: trust, given: map[Kind]string{}, accepted: map[string]string{}}
+	d := &Device{Settings: s, Wanted: wantedBy(s), access: a, place: s.Place(), trust: trust, given: map[Kind][]string{}, accepted: map[string]string{}}
 	if d.public, err = d.client("", ""); err != nil {
 		return nil, failure.New(failure.Usage, err)
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/reprosign/reprosign/internal/config"
 	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/internal/retry"
+	"github.com/reprosign/reprosign/internal/secrettext"
 	"github.com/reprosign/reprosign/signer/key"
 	"github.com/reprosign/reprosign/signer/nethsm"
 )
@@ -42,11 +43,11 @@ func (d *Device) BackupUser() (*nethsm.Admin, error) {
 	if !exists(file) {
 		return nil, failure.Advise(ErrNoBackupUser, "reprosign hsm setup creates it")
 	}
-	passphrase, err := config.ReadSecretFile(file)
+	passphrase, err := config.ReadPassphraseFile(file)
 	if err != nil {
 		return nil, err
 	}
-	return d.client(d.Wanted.BackupUser, string(passphrase))
+	return d.client(d.Wanted.BackupUser, string(secrettext.Passphrase(passphrase)))
 }
 
 // Admin returns a client that has logged in as the device's administrator.

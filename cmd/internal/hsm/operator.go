@@ -9,6 +9,7 @@ import (
 
 	"github.com/reprosign/reprosign/internal/config"
 	"github.com/reprosign/reprosign/internal/failure"
+	"github.com/reprosign/reprosign/internal/secrettext"
 	"github.com/reprosign/reprosign/internal/setup"
 	"github.com/reprosign/reprosign/signer/key"
 	"github.com/reprosign/reprosign/signer/nethsm"
@@ -36,9 +37,7 @@ func (d *Device) operatorPassphrase(ctx context.Context) (string, error) {
 // file: the signer may have an encrypted credential.
 func (d *Device) operatorPassphrases(ctx context.Context, isNew bool) (current, next string, err error) {
 	if file := d.Settings.OperatorPassphrase(); exists(file) {
-		text, err := config.ReadSecretFile(file)
-		current, next = nethsm.SplitChanging(string(text))
-		return current, next, err
+		return d.readOperatorFile(ctx, file)
 	}
 	if d.typed == "" {
 		text, err := d.access.Read(ctx, "", "nethsm.passphrase", "Passphrase of the HSM's user "+d.Wanted.Operator, isNew)
@@ -56,6 +55,25 @@ func (d *Device) tryOperator(ctx context.Context, passphrase string) error {
 		_, err = c.ListKeys(ctx)
 	}
 	return err
+}
+
+// readOperatorFile asks the device if the file can be read in several ways. Like the signer, it tries two.
+func (d *Device) readOperatorFile(ctx context.Context, file string) (current, next string, err error) {
+	saved, err := config.ReadPassphraseFile(file)
+	if err != nil {
+		return "", "", err
+	}
+	if current, next = nethsm.SplitChanging(string(secrettext.Whole(saved))); next != "" {
+		return current, next, nil
+	}
+	possible := secrettext.ForNetHSM(saved)
+	if len(possible) > 1 {
+		accepted, err := tryEach(ctx, possible[:2], key.ErrUnauthorized, func(passphrase string) error { return d.tryOperator(ctx, passphrase) })
+		if err == nil {
+			return accepted, "", nil
+		}
+	}
+	return possible[0], "", nil // the user may not exist yet
 }
 
 // acceptedOperator returns the passphrase in the signer's file. It fails if the device refuses it:

@@ -5,6 +5,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/reprosign/reprosign/internal/secrettext"
 	"github.com/reprosign/reprosign/internal/setup"
 )
 
@@ -79,14 +80,16 @@ func (d *Device) passphrases(ctx context.Context, kind Kind, isNew bool) ([]stri
 	if err != nil {
 		return nil, err
 	}
-	if !slices.Contains(list, given) {
-		list = append(list, given)
+	for _, passphrase := range given {
+		if !slices.Contains(list, passphrase) {
+			list = append(list, passphrase)
+		}
 	}
 	return list, nil
 }
 
-// read returns a passphrase from its file or from the terminal. A pipe can be read only once.
-func (d *Device) read(ctx context.Context, kind Kind, isNew bool) (string, error) {
+// read returns the passphrases that a file or a typed line may mean. A pipe can be read only once.
+func (d *Device) read(ctx context.Context, kind Kind, isNew bool) ([]string, error) {
 	if _, known := d.given[kind]; !known {
 		s := d.sourceOf(kind)
 		if isNew && kind == Unlock {
@@ -94,9 +97,9 @@ func (d *Device) read(ctx context.Context, kind Kind, isNew bool) (string, error
 		}
 		text, err := d.access.Read(ctx, s.file, s.flag, s.question, isNew)
 		if err != nil {
-			return "", err
+			return nil, err
 		}
-		d.given[kind] = string(text)
+		d.given[kind] = secrettext.ForNetHSM(text)
 	}
 	return d.given[kind], nil
 }

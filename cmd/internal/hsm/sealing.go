@@ -48,25 +48,30 @@ func (d *Device) checkSameHolders() error {
 // become an old generation.
 func (s *survey) seal(ctx context.Context, holders sealed.Group) error {
 	content := secrets{Generations: []generation{newGeneration()}}
-	old := generation{}
+	var old []generation // several if a file can be read in several ways
 	for _, kind := range kinds {
 		// Files may also hold what the backups of an earlier device need.
 		if _, known := s.given[kind]; known || s.sourceOf(kind).file != "" || kind == Unlock && !s.isNew {
-			var err error
-			if old[kind], err = s.read(ctx, kind, false); err != nil {
+			given, err := s.read(ctx, kind, false)
+			if err != nil {
 				return err
+			}
+			for i, passphrase := range given {
+				if i == len(old) {
+					old = append(old, generation{})
+				}
+				old[i][kind] = passphrase
 			}
 		}
 	}
-	if len(old) > 0 {
-		content.Generations = append(content.Generations, old)
-	}
+	content.Generations = append(content.Generations, old...)
 	if !s.isNew { // a mistake is found now, while correcting it needs no shares
 		admin, err := s.Admin(ctx)
 		if err != nil {
 			return err
 		}
-		if err := admin.SetUnlockPassphrase(ctx, old[Unlock], old[Unlock]); err != nil {
+		keep := func(passphrase string) error { return admin.SetUnlockPassphrase(ctx, passphrase, passphrase) }
+		if _, err := tryEach(ctx, s.given[Unlock], nethsm.ErrWrongPassphrase, keep); err != nil {
 			return err
 		}
 	}
@@ -145,9 +150,10 @@ func (d *Device) replacePassphrase(ctx context.Context, kind Kind, set func(ctx 
 	if !errors.Is(err, nethsm.ErrWrongPassphrase) {
 		return err
 	}
-	current, err := d.read(ctx, kind, false)
+	var current string
+	given, err := d.read(ctx, kind, false)
 	if err == nil {
-		err = set(ctx, current, current)
+		current, err = tryEach(ctx, given, nethsm.ErrWrongPassphrase, func(passphrase string) error { return set(ctx, passphrase, passphrase) })
 	}
 	if err != nil {
 		return failure.Advise(fmt.Errorf("the HSM's %s passphrase is not a sealed one: %w", kind, err),

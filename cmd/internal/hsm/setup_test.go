@@ -141,6 +141,17 @@ func TestAnEarlierInstallationKnowsItsDeviceByItsCertificates(t *testing.T) {
 	s.unchanged(func() { s.refused(s.setup(hsm.SetupOptions{}, s.withKnown), "not the expected device", "stable.asc") })
 }
 
+func TestAFileWithABlankLineLogsInHoweverItsPassphraseWasSet(t *testing.T) {
+	t.Parallel()
+	for how, passphrase := range map[string]string{"typed": knownPassphrase, "by an earlier version": knownPassphrase + "\r\n"} {
+		t.Run(how, func(t *testing.T) {
+			t.Parallel()
+			s := newEarlierSiteWith(t, passphrase, "\ufeff"+knownPassphrase+"\r\n\r\n")
+			s.must(s.setup(hsm.SetupOptions{}, s.withKnown), s.setup(hsm.SetupOptions{}, s.withKnown, s.withHolders))
+		})
+	}
+}
+
 func TestBadInputIsRefusedWithItsReasonAndChangesNothing(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {

@@ -74,8 +74,14 @@ func newSealedSite(t *testing.T, options ...nethsmtest.Option) *site {
 // passphrases that a person had to remember.
 func newEarlierSite(t *testing.T) *site {
 	t.Helper()
+	return newEarlierSiteWith(t, knownPassphrase, knownPassphrase+"\n")
+}
+
+// newEarlierSiteWith gives the device one passphrase for everything, and the files this text.
+func newEarlierSiteWith(t *testing.T, passphrase, saved string) *site {
+	t.Helper()
 	s := newSite(t)
-	known := func() (string, error) { return knownPassphrase, nil }
+	known := func() (string, error) { return passphrase, nil }
 	c := s.config("", "")
 	held, err := ceremony.Hold(t.Context(), ceremony.Device{
 		URL: c.URL, Trust: c.Trust, Namespace: "releases", Unlock: known, Administrator: known, NamespaceAdmin: known, Operator: known,
@@ -86,7 +92,7 @@ func newEarlierSite(t *testing.T) *site {
 	s.must(err)
 	s.write("certificates/stable.asc", string(certificate.Armor()))
 	for _, name := range []string{"known", passphraseFile, "private/hsm/namespace-admin"} {
-		s.write(name, knownPassphrase+"\n")
+		s.write(name, saved)
 	}
 	return s
 }
@@ -217,7 +223,7 @@ func (s *site) command(work func(*hsm.Device) error, flags ...func(*hsm.Access))
 			if file == "" {
 				return nil, fmt.Errorf("%s is required", flag)
 			}
-			return config.ReadSecretFile(file)
+			return config.ReadPassphraseFile(file)
 		},
 	}
 	if _, err := os.Stat(s.path(sealedFile)); err == nil {

@@ -239,12 +239,12 @@ func (d *Device) setBackupPassphrase(ctx context.Context, admin *nethsm.Admin) e
 			return fmt.Errorf("storing the backup passphrase: %w", err)
 		}
 	}
-	passphrase, err := d.read(ctx, Backup, false)
+	given, err := d.read(ctx, Backup, false)
 	if err != nil {
 		return err
 	}
-	_, err = tryEach(ctx, []string{"", passphrase}, nethsm.ErrWrongPassphrase, func(current string) error {
-		return admin.SetBackupPassphrase(ctx, current, passphrase)
+	_, err = tryEach(ctx, append([]string{""}, given...), nethsm.ErrWrongPassphrase, func(current string) error {
+		return admin.SetBackupPassphrase(ctx, current, cmp.Or(current, given[0]))
 	})
 	switch wrong := errors.Is(err, nethsm.ErrWrongPassphrase); {
 	case wrong && generated:
