@@ -11,8 +11,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/internal/health"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // examine examines a directory with these files, and returns what a person would read.
@@ -81,6 +83,20 @@ func TestEachProcessIsReportedWhateverIsWrongWithTheOthers(t *testing.T) {
 		"problem: the settings of rebuilder-1 cannot be read", "note: process rebuilder-2 is not examined", "problem: the pinned policy cannot be read")
 	if strings.Contains(said, "signer-old") || !strings.HasSuffix(said, "(hsm: locked)\n") {
 		t.Errorf("the worst finding is not the last, or a spare file counts:\n%s", said)
+	}
+}
+
+func TestATagRuleThatAPublisherCanBypassIsAWarning(t *testing.T) {
+	t.Parallel()
+	for source, warned := range map[string]bool{"hello": true, "*": false} {
+		w := evidencetest.New(t, evidencetest.FromGit(evidencetest.TagRule(source, "ann")))
+		said := examine(t, map[string]string{
+			"rebuilder.toml": "policy = 'DIR/policy.json'",
+			"policy.json":    string(testkit.Must(w.Version.Envelope.Encode())),
+		})
+		if strings.Contains(said, "warning: suite stable also releases sources without tag keys") != warned {
+			t.Errorf("with a rule for %s:\n%s", source, said)
+		}
 	}
 }
 

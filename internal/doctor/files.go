@@ -52,12 +52,7 @@ func (in installation) examineFiles(known []health.Finding, now time.Time) []hea
 		// Only the signer can ask its device.
 		dated = append(dated, health.OfSecureBoot(newest, p.settings.SecureBoot, func(string, signingkey.X509) error { return nil })...)
 	}
-	for _, text := range policyedit.EndingTagKeys(newest, attest.At(now)) {
-		dated = append(dated, health.Finding{
-			Level: health.Warning, Topic: health.Policy, Name: text, Text: text,
-			Advice: "ask its holder for the renewed key or a new one; an admin adds it with `reprosign policy edit --tag-key FILE`",
-		})
-	}
+	dated = append(dated, examineTagRules(newest, now)...)
 	if pinned != "" {
 		dated = perhapsOutdated(pinned, dated)
 	}
@@ -140,6 +135,24 @@ func (in installation) newestPolicy() (newest *policy.Policy, pinned string, pro
 		}
 	}
 	return newest, pinned, problems
+}
+
+// examineTagRules reports tag keys that end, and rules that a publisher can bypass.
+func examineTagRules(p *policy.Policy, now time.Time) (findings []health.Finding) {
+	for _, text := range policyedit.EndingTagKeys(p, attest.At(now)) {
+		findings = append(findings, health.Finding{
+			Level: health.Warning, Topic: health.Policy, Name: text, Text: text,
+			Advice: "ask its holder for the renewed key or a new one; an admin adds it with `reprosign policy edit --tag-key FILE`",
+		})
+	}
+	for i := range p.Suites {
+		if text, command := policyedit.BypassableTagRules(&p.Suites[i]); text != "" {
+			findings = append(findings, health.Finding{
+				Level: health.Warning, Topic: health.Policy, Name: text, Text: text, Advice: "an admin runs `" + command + "`",
+			})
+		}
+	}
+	return findings
 }
 
 // perhapsOutdated marks findings that follow from a pinned policy: a newer one may be in force.
