@@ -108,7 +108,7 @@ func (m move) run(ctx context.Context, environ []string, stdout, stderr io.Write
 	}
 	if !written { // the file comes last: where it is, the device has been seen to sign
 		const mode = 0o644
-		if err := durable.Replace(m.out, old.Certificate().Armor(), mode); err != nil {
+		if err := durable.Install(m.out, old.Certificate().Armor(), mode); err != nil {
 			return fmt.Errorf("the key is imported, but writing the certificate failed; run the command again: %w", err)
 		}
 	}

@@ -64,8 +64,8 @@ func isByApproval(armored []byte) bool {
 }
 
 // write replaces the files, the signature last, so that it is never there without its evidence.
-func (o outputs) write(evidence, signature []byte) error {
-	unlock, err := userfile.Lock(context.Background(), o.evidence)
+func (o outputs) write(ctx context.Context, evidence, signature []byte) error {
+	unlock, err := userfile.Lock(ctx, o.evidence)
 	if err != nil {
 		return err
 	}

@@ -110,7 +110,7 @@ func (q *request) signFile(ctx context.Context) (*Signed, error) {
 	if err := f.unchanged(os.Stat(q.File)); err != nil {
 		return nil, err
 	}
-	if err := out.write(e.data, openpgp.Armor(e.signature)); err != nil {
+	if err := out.write(ctx, e.data, openpgp.Armor(e.signature)); err != nil {
 		return nil, err
 	}
 	return &Signed{e.report, []string{out.signature, out.evidence}}, nil
@@ -150,7 +150,7 @@ func (q *request) signTag(ctx context.Context) (*Signed, error) {
 	if err := q.approval.createTag(ctx, repository, e.report.Tag()); err != nil {
 		return nil, err
 	}
-	if err := out.write(e.data, nil); err != nil {
+	if err := out.write(ctx, e.data, nil); err != nil {
 		return nil, err
 	}
 	return &Signed{e.report, []string{out.evidence}}, nil

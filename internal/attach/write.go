@@ -9,7 +9,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"syscall"
 
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/internal/durable"
@@ -22,10 +21,9 @@ import (
 
 // destination is where the signed file goes.
 type destination struct {
-	given    string
-	path     string      // what given leads to, if it is a symbolic link
-	mode     fs.FileMode // before the umask
-	replaced fs.FileInfo // nil for a new file
+	given string
+	path  string      // what given leads to, if it is a symbolic link
+	mode  fs.FileMode // of a new file, before the umask
 }
 
 func (q Request) destination() (destination, error) {
@@ -45,7 +43,6 @@ func (q Request) destination() (destination, error) {
 	case q.Out != "" && !q.Force:
 		return to, failure.Advise(fmt.Errorf("%s exists already and is not replaced", q.Out), "choose another place, or give --force")
 	}
-	to.replaced, to.mode = info, info.Mode().Perm()
 	to.path, err = filepath.EvalSymlinks(to.given)
 	return to, err
 }
@@ -56,9 +53,8 @@ func (to destination) write(ctx context.Context, file *embedded.File, chosen *ev
 	if err != nil {
 		return err
 	}
-	dir := filepath.Dir(to.path)
-	_ = durable.RemovePartial(dir) // in a shared directory they may be another user's
-	err = durable.Put(to.path, to.mode, func(f *os.File) error {
+	_ = durable.RemovePartial(filepath.Dir(to.path)) // in a shared directory they may be another user's
+	fill := func(f *os.File) error {
 		if _, err := io.Copy(f, content); err != nil {
 			return err
 		}
@@ -69,25 +65,13 @@ func (to destination) write(ctx context.Context, file *embedded.File, chosen *ev
 		if err != nil {
 			return fmt.Errorf("checking the result: %w", err)
 		}
-		return errors.Join(to.keepAccess(f), ctx.Err())
-	})
+		return ctx.Err()
+	}
+	err = durable.File{Path: to.path, Fill: fill, Mode: to.mode, Preserve: true}.Write()
 	if err != nil {
 		return fmt.Errorf("writing %s: %w", to.given, err)
 	}
-	return durable.SyncDirectory(dir)
-}
-
-// keepAccess gives a file the permissions of the one that it replaces, and its group and owner as
-// far as this user may.
-func (to destination) keepAccess(f *os.File) error {
-	if to.replaced == nil {
-		return nil
-	}
-	if old, ok := to.replaced.Sys().(*syscall.Stat_t); ok {
-		_ = f.Chown(-1, int(old.Gid))
-		_ = f.Chown(int(old.Uid), -1)
-	}
-	return f.Chmod(to.mode)
+	return nil
 }
 
 // removeDetached removes the signatures of the unsigned file from beside the signed one, where gpg

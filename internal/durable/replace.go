@@ -98,8 +98,3 @@ func ReplaceLink(path, target string) error {
 	}
 	return SyncDirectory(filepath.Dir(path))
 }
-
-// Put is [Replace] with what fill writes.
-func Put(path string, mode fs.FileMode, fill func(*os.File) error) error {
-	return File{Path: path, Fill: fill, Mode: mode}.Write()
-}

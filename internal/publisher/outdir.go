@@ -240,7 +240,7 @@ func (o *outDir) finish() (paths []string, err error) {
 
 // put gives a file its name when fill has succeeded and the content is on the disk.
 func (o *outDir) put(name string, mode fs.FileMode, fill func(*os.File) error) error {
-	return adviseOnSpace(durable.Put(filepath.Join(o.path, name), mode, fill), o.path)
+	return adviseOnSpace(durable.File{Path: filepath.Join(o.path, name), Fill: fill, Mode: mode}.Write(), o.path)
 }
 
 func adviseOnSpace(err error, dir string) error {

@@ -64,7 +64,6 @@ func (i Installer) addKey(ctx context.Context, s *Signer, k SigningKey, old *old
 	if d, ok := i.Devices[s.Kind()]; ok {
 		s.keyID = d.KeyID
 	}
-	defer syscall.Umask(syscall.Umask(umask))
 	c, err := s.addKey(ctx, k.ID, imported, func(ctx context.Context) ([]byte, error) {
 		hsm, err := i.openDevice(ctx, s)
 		if err != nil {
@@ -98,7 +97,6 @@ func (i Installer) awaitSigner(ctx context.Context, s *Signer, fingerprint strin
 // CreateKey has an HSM create a key that the settings name, unless it has it. It writes the key's
 // revocation certificate, and then its certificate.
 func (s *Signer) CreateKey(ctx context.Context, hsm HSM, held HeldCertificate, hint func(format string, args ...any)) (Certificate, error) {
-	defer syscall.Umask(syscall.Umask(umask))
 	return s.addKey(ctx, held.Key, "", func(ctx context.Context) ([]byte, error) {
 		return certify(ctx, revocable{hsm, s.Place(), hint}, SigningKey{ID: held.Key, UserID: held.UserID, Type: held.Type})
 	})

@@ -3,7 +3,6 @@ package setup
 import (
 	"context"
 	"io"
-	"syscall"
 
 	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/internal/oldkey"
@@ -37,13 +36,8 @@ type Outcome struct {
 	Missing []File
 }
 
-// umask lets modes mean what they say: everybody may read a policy or a certificate, and the
-// processes may run as other users.
-const umask = 0o022
-
 // create creates the missing files of a plan. Command is the one that continues after an error.
 func (i Installer) create(ctx context.Context, plan Plan, command string) error {
-	defer syscall.Umask(syscall.Umask(umask))
 	created, err := plan.Make(ctx)
 	i.Created(created)
 	return failure.Advise(err, "nothing is lost: run %s again, and it continues", command)

@@ -168,7 +168,7 @@ func (s State) Use(c Certificate) error {
 	const ownerOnly = 0o700
 	err := os.MkdirAll(s.path(usedDir), ownerOnly)
 	if err == nil {
-		err = errors.Join(durable.Replace(file, c.Armor(), public), durable.SyncDirectory(string(s)))
+		err = errors.Join(durable.Install(file, c.Armor(), public), durable.SyncDirectory(string(s)))
 	}
 	if err != nil {
 		return fmt.Errorf("storing certificate %s: %w", c.Fingerprint(), err)

@@ -1,0 +1,66 @@
+package rules_test
+
+import (
+	"io/fs"
+	"os"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/reprosign/reprosign/internal/test/testkit"
+)
+
+// fileRules lists the calls that internal/durable replaces, and the files and directories that may
+// make them nevertheless.
+var fileRules = []struct {
+	call    *regexp.Regexp
+	instead string
+	except  []string
+}{
+	{regexp.MustCompile(`\.(Fcntl)?Flock\(`), "durable.Lock", []string{
+		"internal/box/lock.go", // PostgreSQL inherits this lock, and must keep it
+	}},
+	{regexp.MustCompile(`\.Umask\(`), "durable.Install", []string{
+		"cmd/reprosign-demo/place.go", // once, for the programs that it starts
+	}},
+	{regexp.MustCompile(`\.WriteFile\(|\b(os|root)\.Create(Temp)?\(|\.O_(CREATE?|TRUNC)\b`), "durable.Replace or userfile.Write", []string{
+		// These fill new directories, which are not used after a failure.
+		"cmd/internal/localbuild/job.go", "cmd/internal/localbuild/source.go", "cmd/reprosign-demo", "deploy/package",
+		"internal/archive/pacmanpackaging.go", "internal/backup/unpack.go", "internal/gitsource/checkout.go",
+		"internal/gitsource/packwrite.go", "internal/gomodules/download.go",
+		"rebuilder/backend", "rebuilder/compare/compare.go", "rebuilder/roots", "rebuilder/sandbox",
+		// Temporary files.
+		"internal/box/lock.go", "internal/config/file.go", "internal/image/image.go", "internal/setup/policyedit/editor.go",
+		"rebuilder/explainfiles.go",
+		// Files that grow, and devices.
+		"cmd/reprosign/waitresult.go", "internal/signingkey/state.go", "internal/userfile/write.go", "monitor/state.go", "rebuilder/spool.go",
+		// The soft HSM saves its state at each signature, and need not survive a power cut.
+		"signer/nethsm/nethsmtest/contents.go",
+	}},
+}
+
+func TestFilesAreWrittenAndLockedInOnePlace(t *testing.T) {
+	t.Parallel()
+	tree := os.DirFS(testkit.Path())
+	testkit.Check(t, fs.WalkDir(tree, ".", func(name string, entry fs.DirEntry, err error) error {
+		if err != nil {
+			return err
+		}
+		if entry.IsDir() && (servesTests(name) || slices.Contains([]string{".git", "demo", "internal/durable"}, name)) {
+			return fs.SkipDir
+		}
+		if path.Ext(name) != ".go" || strings.HasSuffix(name, "_test.go") {
+			return nil
+		}
+		text, err := fs.ReadFile(tree, name)
+		for _, rule := range fileRules {
+			excepted := slices.ContainsFunc(rule.except, func(parent string) bool { return under(name, parent) })
+			if call := rule.call.Find(text); call != nil && !excepted {
+				t.Errorf("%s has %q: use %s", name, call, rule.instead)
+			}
+		}
+		return err
+	}))
+}
