@@ -19,13 +19,13 @@ func installSubkeys(t *testing.T, k oldKey, secretKey string) *installation {
 	in.settings = in.path("signer.toml")
 	in.stable = in.path("stable.asc")
 	in.lapsed = in.path("lapsed.asc")
-	settings := fmt.Sprintf("state = %q\n%s\n", in.path("state"), content(t, i.settings))
+	settings := fmt.Appendf(nil, "state = %q\n%s\n", in.path("state"), content(t, i.settings))
 	for n, id := range []string{"stable", "lapsed"} {
 		_, err := i.run(t, "--key", id, "--out", in.path(id+".asc"), "--fingerprint", k.fingerprints[1+n])
 		testkit.Check(t, err)
-		settings += fmt.Sprintf("[[certificate]]\nfile = %q\nkey = %q\n", in.path(id+".asc"), id)
+		settings = fmt.Appendf(settings, "[[certificate]]\nfile = %q\nkey = %q\n", in.path(id+".asc"), id)
 	}
-	write(t, in.settings, settings)
+	write(t, in.settings, string(settings))
 	in.machine = testkit.Must(openMachine(in.settings, os.Environ(), io.Discard))
 	t.Cleanup(in.machine.close)
 	testkit.Must(in.machine.openKey(t.Context(), "stable"))

@@ -20,11 +20,12 @@ func TestEveryInvariantHasATestThatCIRuns(t *testing.T) {
 		runsInCI[test.name] = test.tag == "" || test.tag == "e2e"
 	}
 
-	if n := len(regexp.MustCompile(`(?m)^\| \d+ \|`).FindAll(page, -1)); n != 19 {
-		t.Errorf("%d invariants are listed, the design has 19", n)
+	if n := len(regexp.MustCompile(`(?m)^\| \d+ \|`).FindAll(page, -1)); n != 20 {
+		t.Errorf("%d invariants are listed, the design has 20", n)
 	}
 	named := regexp.MustCompile("`(Test\\w+)`")
-	for row := range strings.Lines(string(page)) {
+	promises, _, _ := strings.Cut(string(page), "\n## ")
+	for row := range strings.Lines(promises) {
 		if !strings.HasPrefix(row, "|") || strings.HasPrefix(row, "| ---") || strings.HasSuffix(row, "| Tests |\n") {
 			continue
 		}
