@@ -25,7 +25,7 @@ func (s Signature) CheckValidity() error {
 	if s.by == nil {
 		return nil
 	}
-	if end, ends := s.by.Expires(); s.created.Before(s.by.KeyCreated()) || ends && !s.created.Before(end) {
+	if end, ends := s.by.Expires(); s.created.Before(s.by.ValidFrom()) || ends && !s.created.Before(end) {
 		return fmt.Errorf("certificate %s: %w: created %v", s.Certificate, openpgp.ErrNotValidThen, attest.At(s.created))
 	}
 	return nil
