@@ -25,6 +25,10 @@ func (c api) Status(ctx context.Context, r bus.StatusRequest) bus.StatusReply {
 	if r.Proof != nil {
 		return c.proofOf(ctx, *r.Proof)
 	}
+	if r.Items != nil {
+		items, err := c.items(ctx, *r.Items)
+		return bus.StatusReply{Items: items, Error: answer(err)}
+	}
 	if r.WaitFor != "" && !slices.Contains([]State{Agreed, Logged, Signed}, State(r.WaitFor)) {
 		return bus.StatusReply{Error: bus.Errorf(bus.KindInvalid, "invalid state to wait for, expected agreed, logged or signed")}
 	}

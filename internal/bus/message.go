@@ -170,6 +170,8 @@ type StatusRequest struct {
 	List *ListRequest `json:"list,omitzero"`
 	// Search asks instead for the releases that a text names; see [Conn.Search].
 	Search string `json:"search,omitzero"`
+	// Items asks instead for items of all kinds; see [Conn.Items].
+	Items *ItemsRequest `json:"items,omitzero"`
 	// Health asks about the installation instead. Older coordinators refuse it, as [KindInvalid].
 	Health *HealthRequest `json:"health,omitzero"`
 	// Proof asks instead for the proof that the entry at this index of the log came before the next
@@ -227,6 +229,7 @@ type StatusReply struct {
 	Approved    *ApprovedStatus  `json:"approved,omitzero"`    // if it was asked for
 	List        []*ReleaseStatus `json:"list,omitzero"`        // if it was asked for
 	Found       *Found           `json:"found,omitzero"`       // if it was asked for
+	Items       *Items           `json:"items,omitzero"`       // if it was asked for
 	Health      *Health          `json:"health,omitzero"`      // if it was asked for
 	Requested   []attest.Digest  `json:"requested,omitempty"`  // if it was asked for
 	Error       *Error           `json:"error,omitzero"`

@@ -20,7 +20,7 @@ const (
 // StatusAPI is what a coordinator answers on api.v1.status. The methods of [Conn] with the same
 // names call it.
 type StatusAPI interface {
-	// Status gets a request about one release. It answers at once, or waits as the request
+	// Status gets a request about one release, a proof or items. It answers at once, or waits as the request
 	// asks, at most [MaxWait] seconds.
 	Status(ctx context.Context, q StatusRequest) StatusReply
 	ListReleases(ctx context.Context, q ListRequest) ([]*ReleaseStatus, *Error)
@@ -57,9 +57,9 @@ func (q StatusRequest) Dispatch(ctx context.Context, api StatusAPI) (r StatusRep
 // check reports why the request asks for nothing or for too much.
 func (q StatusRequest) check() *Error {
 	keys := countTrue(!q.Release.IsZero(), !q.Request.IsZero(), !q.Artifact.IsZero(), q.Source != "", !q.Index.IsZero(), !q.Approved.IsZero(),
-		q.List != nil, q.Search != "", q.Health != nil, q.Proof != nil, q.Requested)
+		q.List != nil, q.Search != "", q.Items != nil, q.Health != nil, q.Proof != nil, q.Requested)
 	if keys != 1 {
-		return Errorf(KindInvalid, "status request names %d of release, request, artifact, source, index, approved, list, search, health, proof and requested, must name one", keys)
+		return Errorf(KindInvalid, "status request names %d of release, request, artifact, source, index, approved, list, search, items, health, proof and requested, must name one", keys)
 	}
 	if q.WaitSeconds < 0 || q.WaitSeconds > MaxWait {
 		return Errorf(KindInvalid, "status request waits %d seconds, at most %d allowed", q.WaitSeconds, MaxWait)

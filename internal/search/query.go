@@ -1,6 +1,8 @@
 // Package search finds releases by what people copy and type: the start of a digest,
 // NAME=VERSION, or a package URL. Coordinators and dashboards give the same results, because
 // both call [Query.Run]. They search only public data, so the embargo holds.
+//
+// For coordinators it also finds approvals, indexes and exemptions, and all that rests on a key.
 package search
 
 import (

@@ -1,0 +1,152 @@
+package store
+
+import (
+	"context"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/search"
+)
+
+var _ search.ItemIndex = (*Writer)(nil)
+
+// itemQuery selects the items of one kind, with the columns of [scanItem].
+type itemQuery struct {
+	position   string // unique
+	rest       string // the other columns, and the tables
+	withDigest string // condition
+}
+
+const (
+	inRange       = ` BETWEEN $2::bytea AND $3::bytea`
+	adminWithdrew = `EXISTS (SELECT FROM covered_files c WHERE c.sha256 = f.sha256 AND c.role = 'admin')`
+	// loggedDecision is the envelope of the decision d, if it has the log entry i.
+	loggedDecision = `(SELECT envelope FROM log_bodies WHERE digest = d.body AND i.index IS NOT NULL LIMIT 1)`
+	noVotes        = `NULL::bytea[], NULL::text[]`
+)
+
+var itemQueries = map[bus.ItemKind]itemQuery{
+	// A decision is under embargo until logged_at. From then on only an admin's withdrawal takes the
+	// release off the list: it may be signed in part, and a thief of the publisher's key can withdraw it too.
+	bus.ItemRelease: {
+		position: `o.id`,
+		rest: `o.id, NULL::bytea, concat_ws(' ', q.source, q.version, q.architecture), q.suite, q.source, q.git_commit,
+		       r.state, COALESCE(d.stored_at, o.opened_at), i.index,
+		       CASE WHEN d.release IS NOT NULL THEN NOT EXISTS (SELECT FROM artifacts f WHERE f.release = o.id AND NOT ` + adminWithdrew + `)
+		            WHEN r.state IN ('expired', 'conflict') THEN NOT (p.wanted AND o.attempt = p.attempts)
+		            ELSE r.state = 'withdrawn' END,
+		       q.publisher, '', o.envelope, ` + loggedDecision + `, d.certificates, v.digests, v.rebuilders
+		  FROM openings o
+		  JOIN releases r ON r.id = o.id
+		  JOIN requests q ON q.digest = o.request
+		  JOIN request_progress p ON p.request = o.request
+		  LEFT JOIN decisions d ON d.release = o.id AND r.logged_at IS NOT NULL
+		  LEFT JOIN log_entries i ON i.leaf = d.leaf
+		 CROSS JOIN LATERAL (SELECT array_agg(s.digest::bytea) AS digests, array_agg(s.rebuilder) AS rebuilders FROM statements s
+		                      WHERE s.release = o.id AND s.outcome = 'built' AND (d.release IS NULL OR s.set_digest = d.set_digest)) v`,
+		withDigest: `o.id IN (SELECT id FROM openings WHERE id` + inRange + `
+		                UNION SELECT id FROM openings JOIN request_progress USING (request) WHERE attempt = attempts AND request` + inRange + `
+		                UNION SELECT id FROM decisions JOIN releases ON id = release WHERE logged_at IS NOT NULL AND digest` + inRange + `)`,
+	},
+	bus.ItemApproval: {
+		position: `f.digest`,
+		rest: `f.digest, f.sha256, concat_ws(' ', f.kind, f.name, 'of ' || NULLIF(f.source, '')), f.suite, f.source,
+		       COALESCE(substring(f.tag_text FROM '^object ([0-9a-f]+)'), ''),
+		       CASE WHEN ` + adminWithdrew + ` THEN 'withdrawn' ELSE p.state END, COALESCE(d.stored_at, p.waits_since), i.index,
+		       p.state = 'refused' OR ` + adminWithdrew + `,
+		       '', '', p.envelope, ` + loggedDecision + `, NULL::text[], ` + noVotes + `
+		  FROM signing_approvals f
+		  JOIN approval_progress p ON p.approval = f.digest
+		  LEFT JOIN approved_decisions d ON d.digest = COALESCE(p.signed_under, p.decision)
+		  LEFT JOIN log_entries i ON i.leaf = d.leaf`,
+		withDigest: `f.digest IN (SELECT digest FROM signing_approvals WHERE digest` + inRange + ` OR sha256` + inRange + `
+		                    UNION SELECT approval FROM approved_decisions WHERE digest` + inRange + `)`,
+	},
+	bus.ItemIndex: {
+		position: `f.digest`,
+		rest: `f.digest, f.sha256, 'index ' || f.index, f.suite, '', '',
+		       p.state, COALESCE(d.stored_at, p.waits_since), i.index, p.state = 'refused',
+		       f.publisher, f.index, NULL::bytea, ` + loggedDecision + `,
+		       array_remove(ARRAY[s.certificate::text, s.second_certificate::text], NULL), ` + noVotes + `
+		  FROM index_requests f
+		  JOIN index_progress p ON p.request = f.digest
+		  LEFT JOIN index_decisions d ON d.digest = p.decision
+		  LEFT JOIN index_signed s ON s.decision = d.digest
+		  LEFT JOIN log_entries i ON i.leaf = d.leaf`,
+		withDigest: `f.digest IN (SELECT digest FROM index_requests WHERE digest` + inRange + ` OR sha256` + inRange + `
+		                    UNION SELECT request FROM index_decisions WHERE digest` + inRange + `)`,
+	},
+	// Also after its end, since an index may keep a file that it listed before.
+	bus.ItemExemption: allowedFiles(`'exempt file'`, `index_exemptions`),
+	bus.ItemLift: allowedFiles(`'file whose withdrawal was lifted'`,
+		`(SELECT DISTINCT l.approval, w.sha256, l.leaf, l.stored_at FROM lifted_withdrawals l JOIN withdrawn_files w USING (withdrawal))`),
+}
+
+// allowedFiles selects the files that approvals of the admins name.
+func allowedFiles(title, table string) itemQuery {
+	return itemQuery{
+		position: `(f.approval || f.sha256)`,
+		rest: `f.approval, f.sha256, ` + title + `, '', '', '',
+		       CASE WHEN ` + adminWithdrew + ` THEN 'withdrawn' ELSE 'allowed' END, f.stored_at, i.index, ` + adminWithdrew + `,
+		       '', '', b.envelope, NULL::bytea, NULL::text[], ` + noVotes + `
+		  FROM ` + table + ` f
+		 CROSS JOIN LATERAL (SELECT envelope FROM log_bodies WHERE digest = f.approval LIMIT 1) b
+		  LEFT JOIN log_entries i ON i.leaf = f.leaf`,
+		withDigest: `f.approval` + inRange + ` OR f.sha256` + inRange,
+	}
+}
+
+// ItemsWithDigest returns the items of a kind with an id, a request, a decision or a file from first to last.
+func (w *Writer) ItemsWithDigest(ctx context.Context, kind bus.ItemKind, first, last attest.Digest, limit int) ([]search.ItemRow, error) {
+	return w.items(ctx, kind, limit, itemQueries[kind].withDigest, first[:], last[:])
+}
+
+// ItemsAfter returns the items of a kind after a position, or the first ones for nil.
+func (w *Writer) ItemsAfter(ctx context.Context, kind bus.ItemKind, position []byte, limit int) ([]search.ItemRow, error) {
+	return w.items(ctx, kind, limit, itemQueries[kind].position+` > COALESCE($2::bytea, '')`, position)
+}
+
+// ApprovedTags returns the approvals of a tag.
+func (w *Writer) ApprovedTags(ctx context.Context, source, name string, limit int) ([]search.ItemRow, error) {
+	return w.items(ctx, bus.ItemApproval, limit, `f.kind = 'tag' AND f.source = $2 AND f.name = $3`, source, name)
+}
+
+func (w *Writer) items(ctx context.Context, kind bus.ItemKind, limit int, where string, args ...any) ([]search.ItemRow, error) {
+	q := itemQueries[kind]
+	// Planned each time: only the values tell the planner how few rows match.
+	rows, err := w.pool.Query(ctx, `SELECT `+q.position+`, `+q.rest+` WHERE `+where+` ORDER BY 1 LIMIT $1`,
+		append([]any{pgx.QueryExecModeCacheDescribe, limit}, args...)...)
+	found, err := collect(rows, err, scanItem)
+	for i := range found {
+		found[i].Kind = kind
+	}
+	return found, wrap("listing items of the kind "+string(kind), err)
+}
+
+func scanItem(row pgx.CollectableRow) (r search.ItemRow, err error) {
+	var at time.Time
+	var statement, decision []byte
+	var votes [][]byte
+	var rebuilders []string
+	err = row.Scan(&r.Position, digest{&r.ID}, digest{&r.File}, &r.Title, &r.Suite, &r.Source, &r.Commit,
+		&r.State, &at, &r.LogIndex, &r.Over,
+		&r.Publisher, &r.Index, &statement, &decision, &r.Certificates, &votes, &rebuilders)
+	if err != nil {
+		return r, err
+	}
+	r.At = attest.At(at)
+	r.Votes = map[attest.Digest]string{}
+	for i, vote := range votes {
+		r.Votes[attest.Digest(vote)] = rebuilders[i]
+	}
+	if statement != nil {
+		r.Statement, err = attest.ParseEnvelope(statement)
+	}
+	if decision != nil && err == nil {
+		r.Decision, err = attest.ParseEnvelope(decision)
+	}
+	return r, err
+}

@@ -1,0 +1,78 @@
+package bus
+
+import (
+	"context"
+
+	"github.com/reprosign/reprosign/attest"
+)
+
+// ItemKind is the kind of an [Item].
+type ItemKind string
+
+// The kinds of items.
+const (
+	ItemApproval  ItemKind = "approval" // of a file or a Git tag
+	ItemRelease   ItemKind = "release"
+	ItemIndex     ItemKind = "index"
+	ItemExemption ItemKind = "exemption" // of one file
+	ItemLift      ItemKind = "lift"      // of the withdrawal of one file
+)
+
+// ItemKinds returns all kinds. Approvals come first, since releases can rest on approved tags.
+func ItemKinds() []ItemKind {
+	return []ItemKind{ItemApproval, ItemRelease, ItemIndex, ItemExemption, ItemLift}
+}
+
+// Item is anything that is signed, waits for a signature, or allows one.
+type Item struct {
+	Kind ItemKind      `json:"kind"`
+	ID   attest.Digest `json:"id"`            // of the release, the index request or the approval
+	File attest.Digest `json:"file,omitzero"` // SHA-256; zero for a release
+
+	Title    string      `json:"title"` // for people
+	Suite    string      `json:"suite,omitzero"`
+	Source   string      `json:"source,omitzero"`
+	Commit   string      `json:"commit,omitzero"` // of an approved tag, or of a release from Git
+	State    string      `json:"state"`
+	At       attest.Time `json:"at"`                // of the decision, or else of the request
+	LogIndex *int64      `json:"logIndex,omitzero"` // of the decision
+	// Over says that no withdrawal is needed: it was refused or ended undecided, or an admin has withdrawn all its files.
+	Over bool `json:"over,omitzero"`
+	// Holds says that it has enough votes or approvers without the keys that were asked about.
+	Holds bool `json:"holds,omitzero"`
+}
+
+// ItemsRequest has either Named, or Keys and Kind.
+type ItemsRequest struct {
+	// Named is 8 to 64 digits of an id or of a file's SHA-256, or SOURCE=TAG. Releases are not found by their files.
+	Named string `json:"named,omitzero"`
+
+	Keys  *ItemKeys `json:"keys,omitzero"`
+	Kind  ItemKind  `json:"kind,omitzero"`
+	After []byte    `json:"after,omitempty"` // Next of the last reply
+}
+
+// ItemKeys selects the items in which one of these took part.
+type ItemKeys struct {
+	Parties      []string `json:"parties,omitempty"`      // verifier keys
+	Fingerprints []string `json:"fingerprints,omitempty"` // of certificates and tag keys
+	Commits      []string `json:"commits,omitempty"`      // of approved tags
+}
+
+// Items is a part of a list. More may follow an empty part.
+type Items struct {
+	List []Item `json:"list,omitempty"`
+	Next []byte `json:"next,omitempty"` // empty at the end
+}
+
+// Items finds items of all kinds, by a name or by keys. Older coordinators refuse with [KindInvalid].
+func (c *Conn) Items(ctx context.Context, q ItemsRequest) (Items, error) {
+	r, err := c.statusOnce(ctx, StatusRequest{Items: &q})
+	if err != nil {
+		return Items{}, err
+	}
+	if r.Items == nil {
+		return Items{}, Errorf(KindInternal, "the coordinator's answer has no list of items")
+	}
+	return *r.Items, nil
+}

@@ -1,0 +1,226 @@
+package search
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/bus"
+)
+
+// MaxKeys bounds the keys of parties in a [ByKeys]. Each costs verifications of signatures.
+const MaxKeys = 32
+
+// ByKeys finds the items in which some keys took part.
+type ByKeys struct {
+	// These are as in [bus.ItemKeys].
+	Parties               []attest.VerifierKey
+	Fingerprints, Commits []string
+
+	Policies Policies
+	Newest   *policy.Policy // judges the approvals and indexes that are not decided yet
+}
+
+// part is what the keys mean to an item.
+type part int
+
+const (
+	none     part = iota
+	spare         // enough others have voted or approved
+	required      // or nobody can tell yet
+)
+
+// Page looks at the next [MaxMatches] items of a kind.
+func (k ByKeys) Page(ctx context.Context, x ItemIndex, kind bus.ItemKind, after []byte) (*bus.Items, error) {
+	rows, err := x.ItemsAfter(ctx, kind, after, MaxMatches)
+	if err != nil {
+		return nil, err
+	}
+	found := &bus.Items{}
+	if len(rows) == MaxMatches {
+		found.Next = rows[len(rows)-1].Position
+	}
+	for i := range rows {
+		r := &rows[i]
+		p, err := k.partIn(ctx, r)
+		if err != nil {
+			return nil, fmt.Errorf("%s %s: %w", r.Kind, r.ID.Short(), err)
+		}
+		if p != none {
+			r.Holds = p == spare
+			found.List = append(found.List, r.Item)
+		}
+	}
+	return found, nil
+}
+
+func (k ByKeys) partIn(ctx context.Context, r *ItemRow) (part, error) {
+	if slices.ContainsFunc(r.Certificates, k.hasFingerprint) {
+		return required, nil
+	}
+	switch r.Kind {
+	case bus.ItemRelease:
+		return k.inRelease(ctx, r)
+	case bus.ItemApproval:
+		return k.inApproval(ctx, r)
+	case bus.ItemIndex:
+		return k.inIndex(ctx, r)
+	case bus.ItemExemption, bus.ItemLift:
+	}
+	return requiredIf(k.signed(r.Statement)), nil
+}
+
+func (k ByKeys) inRelease(ctx context.Context, r *ItemRow) (part, error) {
+	opening, err := attest.ParseOpening(r.Statement.Payload)
+	if err != nil {
+		return none, err
+	}
+	p, err := k.Policies(ctx, opening.Policy)
+	if err != nil {
+		return none, err
+	}
+	if k.isOf(p.PublisherKey, r.Publisher) || k.isOf(p.CoordinatorKey, opening.Coordinator) || k.mayHaveTagged(p, r) {
+		return required, nil
+	}
+	if r.Decision == nil {
+		voted := false
+		for _, name := range r.Votes {
+			voted = voted || k.isOf(p.RebuilderKey, name)
+		}
+		return requiredIf(voted || k.isToSign(p, r, policy.UseArtifacts)), nil
+	}
+	d, err := attest.ParseDecision(r.Decision.Payload)
+	if err != nil {
+		return none, err
+	}
+	if k.decided(p, d.Signer) {
+		return required, nil
+	}
+	var voters []voter
+	for _, statement := range d.Votes {
+		if rebuilder, err := p.Rebuilder(r.Votes[statement]); err == nil {
+			voters = append(voters, voter{rebuilder.Key, rebuilder.Operator})
+		}
+	}
+	return k.among(voters, d.Threshold, *r.LogIndex), nil
+}
+
+func (k ByKeys) inApproval(ctx context.Context, r *ItemRow) (part, error) {
+	if r.Decision == nil {
+		return requiredIf(k.signed(r.Statement) || k.isToSign(k.Newest, r, policy.UseApproved)), nil
+	}
+	d, err := attest.ParseApprovedDecision(r.Decision.Payload)
+	if err != nil {
+		return none, err
+	}
+	p, err := k.Policies(ctx, d.Policy)
+	if err != nil {
+		return none, err
+	}
+	if k.decided(p, d.Signer) || k.hasFingerprint(d.Certificate) {
+		return required, nil
+	}
+	var voters []voter
+	for _, key := range slices.Concat(p.Admins.Keys, p.Approvers) {
+		if slices.Contains(d.Approvers, key.Name()) {
+			voters = append(voters, voter{key, key.Name()})
+		}
+	}
+	return k.among(voters, d.Threshold, *r.LogIndex), nil
+}
+
+func (k ByKeys) inIndex(ctx context.Context, r *ItemRow) (part, error) {
+	p := k.Newest
+	if r.Decision != nil {
+		d, err := attest.ParseIndexDecision(r.Decision.Payload)
+		if err != nil {
+			return none, err
+		}
+		if p, err = k.Policies(ctx, d.Policy); err != nil {
+			return none, err
+		}
+		if k.decided(p, d.Signer) {
+			return required, nil
+		}
+	}
+	return requiredIf(k.isOf(p.PublisherKey, r.Publisher) || len(r.Certificates) == 0 && k.isToSign(p, r, policy.UseIndex)), nil
+}
+
+func requiredIf(is bool) part {
+	if is {
+		return required
+	}
+	return none
+}
+
+// voter is a rebuilder or an approver. Those of one operator count once.
+type voter struct {
+	key      attest.VerifierKey
+	operator string
+}
+
+// among counts the voters of a decision without the keys, and without those that are declared stolen.
+func (k ByKeys) among(voters []voter, threshold int, entry int64) part {
+	if !slices.ContainsFunc(voters, func(v voter) bool { return k.has(v.key) }) {
+		return none
+	}
+	others := map[string]bool{}
+	for _, v := range voters {
+		if _, stolen := k.Newest.StolenAt(v.key, entry); !stolen && !k.has(v.key) {
+			others[v.operator] = true
+		}
+	}
+	if len(others) < threshold {
+		return required
+	}
+	return spare
+}
+
+// decided reports whether a key is that of a decision's signer, of its log, or of one of the log's witnesses.
+func (k ByKeys) decided(p *policy.Policy, signer string) bool {
+	return k.isOf(p.SignerKey, signer) || k.has(p.Log.Key) ||
+		slices.ContainsFunc(p.Witnesses.Keys, func(w policy.Witness) bool { return k.has(w.Key) })
+}
+
+// mayHaveTagged reports whether a key was allowed to sign the tag of a release. Which of several did is not stored.
+func (k ByKeys) mayHaveTagged(p *policy.Policy, r *ItemRow) bool {
+	suite, err := p.Suite(r.Suite)
+	if err != nil || len(k.Fingerprints)+len(k.Commits) == 0 {
+		return false
+	}
+	return slices.ContainsFunc(suite.TagKeys(r.Source), func(key policy.TagKey) bool {
+		return slices.Contains(k.Commits, r.Commit) || k.hasFingerprint(key.Fingerprint())
+	})
+}
+
+// isToSign reports whether a policy names one of the certificates for an item.
+func (k ByKeys) isToSign(p *policy.Policy, r *ItemRow, use policy.Use) bool {
+	suite, err := p.Suite(r.Suite)
+	if err != nil {
+		return false
+	}
+	if use == policy.UseArtifacts && slices.ContainsFunc(suite.SecureBoot, k.hasFingerprint) {
+		return true
+	}
+	return slices.ContainsFunc(suite.Certificates, func(c policy.Certificate) bool {
+		return c.Use == use && c.Index == r.Index && k.hasFingerprint(c.Fingerprint)
+	})
+}
+
+func (k ByKeys) signed(e *attest.Envelope) bool { return len(e.SignedBy(k.Parties)) > 0 }
+
+func (k ByKeys) isOf(role attest.Keys, name string) bool {
+	key, err := role(name)
+	return err == nil && k.has(key)
+}
+
+// has compares keys whatever their names are.
+func (k ByKeys) has(key attest.VerifierKey) bool {
+	return slices.ContainsFunc(k.Parties, func(p attest.VerifierKey) bool { return p.Fingerprint() == key.Fingerprint() })
+}
+
+func (k ByKeys) hasFingerprint(fingerprint string) bool {
+	return slices.Contains(k.Fingerprints, fingerprint)
+}
