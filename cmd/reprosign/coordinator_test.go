@@ -154,6 +154,9 @@ var errNotFound = bus.Errorf(bus.KindNotFound, "no such release, or none that ma
 
 // Status implements bus.Coordinator.
 func (c *coordinator) Status(ctx context.Context, q bus.StatusRequest) bus.StatusReply {
+	if q.Items != nil { // as an older coordinator
+		return bus.StatusReply{Error: bus.Errorf(bus.KindInvalid, `message is malformed: unknown object member name "items"`)}
+	}
 	c.mu.Lock()
 	if c.onStatus != nil {
 		c.onStatus()

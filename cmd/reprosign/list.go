@@ -8,6 +8,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/admin"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/failure"
 	"github.com/reprosign/reprosign/internal/query"
@@ -23,6 +24,7 @@ type listDocument struct {
 
 func (a *app) listCommand() *cobra.Command {
 	var filter query.Filter
+	var keys []string
 	var since, output string
 	cmd := &cobra.Command{
 		Use:   "list",
@@ -31,17 +33,26 @@ func (a *app) listCommand() *cobra.Command {
 its policy is marked so. If the setting dashboard is set, the dashboard is asked, which needs no key. Otherwise the
 coordinator is asked over the bus.
 
+--rests-on lists instead all that is signed or waiting, and rests on a key: releases, approved files and tags,
+indexes, exempt files and lifted withdrawals. KEY is the NAME, ROLE:NAME or verifier key of a party, or the file or
+fingerprint of a certificate or a tag key. What has enough other votes or approvers is left out, and so is what an admin
+has withdrawn. --since may then be an entry of the log. This always asks the coordinator, and has no limit.
+
 This command prints what the server answers. To verify the evidence, use reprosign wait or reprosign verify.`,
 		Example: `  reprosign list --state building
   reprosign list --suite stable --source hello --since 7d
-  reprosign list --dashboard https://releases.example.org --limit 0 -o json`,
+  reprosign list --dashboard https://releases.example.org --limit 0 -o json
+  reprosign list --rests-on rebuilder:gamma --since 1200 -o ids`,
 		Args: cobra.NoArgs,
 		RunE: a.do(func(ctx context.Context, _ []string) error {
-			if err := oneOf("output", output, "text", "json"); err != nil {
+			if err := oneOf("output", output, "text", "json", "ids"); err != nil {
 				return err
 			}
 			if err := oneOf("state", filter.State, releaseStates...); filter.State != "" && err != nil {
 				return err
+			}
+			if len(keys) > 0 {
+				return a.listResting(ctx, admin.Reliance{Keys: keys, Suite: filter.Suite, Source: filter.Source, State: filter.State}, since, output)
 			}
 			var err error
 			if filter.Since, err = parseSince(since, time.Now()); err != nil {
@@ -60,8 +71,10 @@ This command prints what the server answers. To verify the evidence, use reprosi
 	f.StringVar(&filter.State, "state", "", "only releases in this state, such as building or signed")
 	f.StringVar(&since, "since", "", "only releases opened since a date such as 2027-03-01, a time in RFC 3339, or a duration such as 7d")
 	f.IntVar(&filter.Limit, "limit", bus.MaxList, "how many releases to list; 0 lists all")
+	f.StringArrayVar(&keys, "rests-on", nil, "list all that rests on this `KEY`; may be given several times")
+	cmd.MarkFlagsMutuallyExclusive("rests-on", "limit")
 	complete(cmd, "state", releaseStates...)
-	outputFlag(cmd, &output, "text", "json")
+	outputFlag(cmd, &output, "text", "json", "ids")
 	a.takes(cmd, append(connection, "dashboard")...)
 	return cmd
 }
@@ -105,6 +118,10 @@ func (a *app) printList(releases []query.Listed, output string) error {
 		return a.printJSON(listDocument{"reprosign/list/v1", releases})
 	}
 	for _, r := range releases {
+		if output == "ids" {
+			a.print("%v", r.Release)
+			continue
+		}
 		mark := ""
 		if r.Insecure {
 			mark = " insecure"

@@ -37,6 +37,7 @@ func (a *app) statusCommand() *cobra.Command {
 		Short: "Show the state of a release",
 		Long: `Show the state of a release: the result of each rebuilder, and why the release is not signed yet. You can
 name an artifact by its digest or its file once its release is decided. The name of a source means its newest release.
+Evidence and signatures stand for what they are about. For an approval or an index, one line is printed.
 
 This command prints what the coordinator answers. To verify the evidence, use reprosign wait or reprosign verify.` + releaseHelp,
 		Example: `  reprosign status 2c26b46b68ff
@@ -64,23 +65,31 @@ This command prints what the coordinator answers. To verify the evidence, use re
 				}
 				t = lookup.Submitted(newest.Release, newest.Request)
 			}
-			targets := []lookup.Target{t}
-			if output == "text" { // JSON is one document, about one release
-				if targets, err = lookup.ResolveAll(ctx, targets, conn, lookup.ToShow, a.hint); err != nil {
-					return err
-				}
+			err = a.statusOfAll(ctx, conn, t, output)
+			if other, ok := errors.AsType[*lookup.NoReleaseError](err); ok {
+				return a.printItems([]bus.Item{other.Item}, output)
 			}
-			for _, t := range targets {
-				if err := a.status(ctx, conn, t, output); err != nil {
-					return err
-				}
-			}
-			return nil
+			return err
 		}),
 	}
 	outputFlag(cmd, &output, "text", "json")
 	a.takes(cmd, connection...)
 	return cmd
+}
+
+func (a *app) statusOfAll(ctx context.Context, conn *bus.Conn, t lookup.Target, output string) (err error) {
+	targets := []lookup.Target{t}
+	if output == "text" { // JSON is one document, about one release
+		if targets, err = lookup.ResolveAll(ctx, targets, conn, lookup.ToShow, a.hint); err != nil {
+			return err
+		}
+	}
+	for _, t := range targets {
+		if err := a.status(ctx, conn, t, output); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (a *app) status(ctx context.Context, conn *bus.Conn, t lookup.Target, output string) error {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/spf13/cobra"
@@ -27,7 +28,9 @@ An admin can also withdraw a file that no release decided, such as an exempt one
 whatever its rule, and no release with it is signed. An unknown digest may be a mistyped release id, so it needs
 --only-file. For a decided file, this flag leaves the other files of its release alone.
 
-If an admin names the approval of a file or a tag, or its evidence, what it approves is withdrawn.
+Evidence, a signature, an approval, and the id of a request, a decision or an approval stand for what they are
+about. An approved tag can be named as SOURCE=TAG. Only an admin withdraws what was approved. The command says what
+it stopped, and warns if the bytes are unknown. reprosign list --rests-on finds all that rests on a key.
 
 A withdrawn release is never signed. Signatures that were made before stay valid for everybody who has a copy.
 The admins together can allow the files again: reprosign withdraw lift.
@@ -55,9 +58,9 @@ Without --by, the name is found by the key, in the policy of --trust and those a
 				return err
 			}
 			if output == "json" {
-				return a.printJSON(withdrawDocument{"reprosign/withdraw/v1", w.Release, w.File, string(w.Role), w.By, words.Plain(w.Reason), w.OnlyRelease})
+				return a.printJSON(withdrawDocument{"reprosign/withdraw/v1", w.Release, w.File, string(w.Role), w.By, words.Plain(w.Reason), w.OnlyRelease, w.Stopped})
 			}
-			a.printWithdrawn(w, q.Approved)
+			a.printWithdrawn(w)
 			return nil
 		}),
 	}
@@ -83,23 +86,25 @@ type withdrawDocument struct {
 	By          string        `json:"by"`
 	Reason      string        `json:"reason"`
 	OnlyRelease bool          `json:"only_release"`
+	Stopped     []string      `json:"stopped"` // for people; empty if the bytes are unknown
 }
 
-// printWithdrawn says what a withdrawal does. approved is what it is about if it was named by an approval.
-func (a *app) printWithdrawn(w attest.Withdrawal, approved string) {
-	if approved != "" {
-		a.print("%v", w.File)
-		a.hint("the %s is withdrawn by %s %s; no approval has these bytes signed, and reprosign sign refuses them", approved, w.Role, w.By)
-		a.hint("if it is signed already, copies of that signature stay valid: remove it wherever it is published")
+// printWithdrawn says what a withdrawal does.
+func (a *app) printWithdrawn(w *admin.Withdrawn) {
+	a.print("%v", cmp.Or(w.File, w.Release))
+	for _, what := range w.Stopped {
+		a.hint("stopped: %s", what)
+	}
+	if w.Approved != "" {
+		a.hint("the %s is withdrawn by %s %s; no approval has these bytes signed, and reprosign sign refuses them", w.Approved, w.Role, w.By)
+		a.hint("if it is signed already, copies of that signature stay valid: remove it wherever it is published, and withdraw what was released from it")
 		return
 	}
 	if !w.File.IsZero() {
-		a.print("%v", w.File)
 		a.hint("the file with this SHA-256 is withdrawn by %s %s; no index may list it, and no release with it is signed", w.Role, w.By)
 		a.hint("indexes that were signed before stay valid: remove the file from every repository")
 		return
 	}
-	a.print("%v", w.Release)
 	a.hint("withdrawn by %s %s; it gets no further signature and no further attempt", w.Role, w.By)
 	switch {
 	case w.OnlyRelease:

@@ -14,8 +14,8 @@ func (a *app) liftCommand() *cobra.Command {
 		Long: `Lift the withdrawals of a file, or of the files of a release. The files may then be signed again, in new
 releases, and indexes may list them as their rules allow. The withdrawn release itself stays withdrawn.
 
-This requires as many admins as a new policy. The first admin names what is to be lifted and gives the reason,
-which is public. The result is a file, the approval, with one signature for each key. The next admin signs that
+This requires as many admins as a new policy. The first admin names what is to be lifted, as for reprosign withdraw, and
+gives the public reason. The result is a file, the approval, with one signature for each key. The next admin signs that
 file. With the last required signature, the command sends it to the coordinator, and it goes into the log.
 
 The command shows each admin which withdrawals are lifted. A withdrawal that is made later is not lifted.` + exactReleaseHelp,

@@ -1,5 +1,5 @@
 // Package admin sends an admin's statements to the coordinator: withdrawals, approvals that lift
-// them or exempt files, and signed policies.
+// them or exempt files, and signed policies. It also lists what rests on a key.
 //
 // One admin may stop a release or a file, but permitting something takes as many admins as a new
 // policy. So [Client.Withdraw] acts at once, while [Client.Lift] and [Client.Exempt] return an

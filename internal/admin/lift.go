@@ -43,9 +43,9 @@ func (c Client) Lift(ctx context.Context, what, reason string, keys []string) (*
 
 // newLift returns the approval that lifts all withdrawals of a target.
 func (c Client) newLift(ctx context.Context, conn *bus.Conn, what, reason string) (*Approval, error) {
-	t, _, err := parseTarget(what)
+	t, err := lookup.ParseRelease(what)
 	if err == nil {
-		t, err = t.Resolve(ctx, conn, lookup.ToChange, c.Hint)
+		t, err = t.Identify(ctx, conn, lookup.ToChange, c.Hint)
 	}
 	if err != nil {
 		return nil, err

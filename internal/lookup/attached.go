@@ -32,7 +32,9 @@ func FileTarget(path string) (Target, error) {
 	}
 	if file, unfit := embedded.Read(f); unfit == nil && file.LooksAttached() {
 		t.Derived, err = digestOf(file.Value())
+		return t, err
 	}
+	t.document, err = readDocument(f)
 	return t, err
 }
 

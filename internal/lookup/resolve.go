@@ -64,6 +64,7 @@ const (
 	// ToShow takes the newest try of a package, and the release that built a file.
 	ToShow Purpose = iota
 	// ToWait is like ToShow, but a file stands for itself: its release may be signed with other bytes.
+	// It takes only names that can be compared with the evidence afterwards.
 	ToWait
 	// ToChange is like ToWait, but requires a version or 12 digits, and only one request may match.
 	ToChange
@@ -74,10 +75,27 @@ type Searcher interface {
 	Search(ctx context.Context, text string) (bus.Found, error)
 }
 
-// Resolve returns the target with the digest that it means, and tells hint which release that is.
-// It leaves a target alone that has a digest. If nothing matches, the error wraps [ErrUnknown]. If
-// several releases match, it is a usage error that lists them.
+// Resolve is [Target.Identify] for a command that requires a release. For other items it returns a [*NoReleaseError].
 func (t Target) Resolve(ctx context.Context, s Searcher, purpose Purpose, hint func(format string, args ...any)) (Target, error) {
+	t, err := t.Identify(ctx, s, purpose, hint)
+	if err != nil {
+		return t, err
+	}
+	return t, t.checkRelease()
+}
+
+func (t Target) checkRelease() error {
+	if t.Item == nil || t.isRelease {
+		return nil
+	}
+	return &NoReleaseError{t.Given, *t.Item}
+}
+
+// Identify returns the target with the digest that it means, and tells hint which release that is.
+// Evidence, signatures and approvals mean what they are about. Other files and unknown digests stay as
+// they are. If nothing matches a name, the error wraps [ErrUnknown]. If several things match, it is a usage
+// error that lists them.
+func (t Target) Identify(ctx context.Context, s Searcher, purpose Purpose, hint func(format string, args ...any)) (Target, error) {
 	resolved, err := t.resolve(ctx, s, purpose, false, hint)
 	if err != nil {
 		return t, err
@@ -91,6 +109,9 @@ func ResolveAll(ctx context.Context, targets []Target, s Searcher, purpose Purpo
 	var all []Target
 	for _, t := range targets {
 		resolved, err := t.resolve(ctx, s, purpose, purpose != ToChange, hint)
+		if err == nil {
+			err = resolved[0].checkRelease()
+		}
 		if err != nil {
 			return nil, err
 		}
@@ -101,9 +122,18 @@ func ResolveAll(ctx context.Context, targets []Target, s Searcher, purpose Purpo
 
 // resolve returns one target, or with bothParts perhaps more.
 func (t Target) resolve(ctx context.Context, s Searcher, purpose Purpose, bothParts bool, hint func(format string, args ...any)) ([]Target, error) {
-	if !t.Unresolved() {
+	switch {
+	case t.Unresolved():
+		return t.search(ctx, s, purpose, bothParts, hint)
+	case purpose == ToWait:
 		return []Target{t}, nil
 	}
+	t, err := t.identify(ctx, s)
+	return []Target{t}, err
+}
+
+// search is [Target.resolve] for a name or a short id. Releases come before other items.
+func (t Target) search(ctx context.Context, s Searcher, purpose Purpose, bothParts bool, hint func(format string, args ...any)) ([]Target, error) {
 	found, err := s.Search(ctx, t.query.String())
 	if bus.KindOf(err) == bus.KindInvalid {
 		return nil, failure.Advise(fmt.Errorf("%s: the coordinator is older than this program, and knows only ids of 64 digits", t.Given),
@@ -111,6 +141,15 @@ func (t Target) resolve(ctx context.Context, s Searcher, purpose Purpose, bothPa
 	}
 	if err != nil {
 		return nil, err
+	}
+	if len(found.Matches) == 0 && purpose != ToWait {
+		switch items, err := Items(ctx, s, t.query.String()); {
+		case err != nil:
+			return nil, err
+		case len(items) > 0:
+			t, err = t.chooseItem(items, purpose)
+			return []Target{t}, err
+		}
 	}
 	matches, err := t.choose(found, purpose, bothParts)
 	if err != nil {
@@ -161,7 +200,10 @@ func (t Target) Show(ctx context.Context, conn *bus.Conn, hint func(format strin
 	}
 	// Only the search knows files that were not agreed on. Its errors say no more than err.
 	whole := Target{Given: t.Given, query: search.Query{Prefix: t.Digest.String()}}
-	if other, unknown := whole.Resolve(ctx, conn, ToShow, hint); unknown == nil {
+	if other, unknown := whole.Identify(ctx, conn, ToShow, hint); unknown == nil {
+		if err := other.checkRelease(); err != nil {
+			return nil, err
+		}
 		return other.Find(ctx, conn)
 	}
 	return nil, failure.Advise(err, "a release is found by its files only after it is decided; until then, use the id that submit printed")

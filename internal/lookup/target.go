@@ -1,4 +1,5 @@
-// Package lookup finds a release by what a person names, and describes it for output.
+// Package lookup finds what a person names by any id or file that reprosign prints or writes, and
+// describes it for output.
 //
 // Everything here is what a coordinator answers. Nothing is verified.
 package lookup
@@ -42,7 +43,10 @@ type Target struct {
 	Request attest.Digest
 	// Build is any or all, if one name or one submission stands for both builds of a Debian source.
 	Build string
+	// Item is what [Target.Identify] has found for an id or a document. Digest is then its file, or the release.
+	Item *bus.Item
 
+	document  *document    // if the file is about something else
 	isRelease bool         // Digest is known to be a release id
 	query     search.Query // what was typed in place of a digest or a file
 }
@@ -94,7 +98,7 @@ func ParseDigest(s string) (attest.Digest, error) {
 // MayBeRelease reports whether the digest was typed or looked up, and not computed from a file.
 func (t Target) MayBeRelease() bool {
 	_, err := ParseDigest(t.Given)
-	return err == nil || t.query != search.Query{}
+	return t.isRelease || t.Item == nil && (err == nil || t.query != search.Query{})
 }
 
 // IsRelease reports whether the digest is known to be a release id.

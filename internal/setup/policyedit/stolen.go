@@ -131,14 +131,7 @@ func (o *Operators) remove(h holder) error {
 // findHolder returns the one key that has or had a name. Of several, it is the one that the next
 // policy is the first to lack.
 func findHolder(name string, known []*policy.Version, next *policy.Policy) (holder, error) {
-	var found []holder
-	for _, v := range slices.Backward(known) {
-		for _, h := range holders(&v.Policy) {
-			if slices.Contains([]string{h.key.Name(), h.label(), h.key.String()}, name) && !slices.ContainsFunc(found, h.is) {
-				found = append(found, h)
-			}
-		}
-	}
+	found := holdersNamed(name, known)
 	current := known[len(known)-1]
 	replaced := slices.DeleteFunc(slices.Clone(found), func(h holder) bool {
 		return h.serial != current.Serial || slices.ContainsFunc(holders(next), h.is)
@@ -183,14 +176,10 @@ var openPGPFingerprint = regexp.MustCompile(`^[[:xdigit:]]{40}$`)
 func unknownHolder(name string, known []*policy.Version) error {
 	if openPGPFingerprint.MatchString(name) {
 		return failure.Advise(failure.Usagef("--stolen does not take an OpenPGP key"),
-			"replace it with reprosign-signer key rotate, and revoke it with reprosign-signer key revoke (docs/operate/signing-key.md)")
+			"replace it with reprosign-signer key rotate, and revoke it with reprosign-signer key revoke (docs/operate/stolen-key.md)")
 	}
 	oldest, current := known[0], known[len(known)-1]
-	var labels []string
-	for _, h := range holders(&current.Policy) {
-		labels = append(labels, h.label())
-	}
-	advice := fmt.Sprintf("policy %d has %s", current.Serial, strings.Join(labels, ", "))
+	advice := fmt.Sprintf("policy %d has %s", current.Serial, strings.Join(labels(&current.Policy), ", "))
 	if !oldest.Previous.IsZero() {
 		advice += "; for the keys of earlier policies, give --policy the trust.json of reprosign trust export"
 	}
