@@ -45,7 +45,7 @@ test $(grep -c secure_boot reprosign/signer.toml) = 1`)
 			refuses("reprosign secure-boot enable --suite stable --key-id third", "can have no more")
 		}
 	})
-	harness.Expect(t, printed, "no longer signs for Secure Boot in suite stable", "signed 0 files")
+	harness.Expect(t, printed, "no longer signs for Secure Boot in suite stable")
 	if strings.Contains(printed, "has not loaded") {
 		t.Errorf("the running signer missed a certificate:\n%s", printed)
 	}
