@@ -113,6 +113,12 @@ func fingerprintsOfFile(file string) (all []string) {
 	if err != nil {
 		return all
 	}
+	certificates, _ := openpgp.SplitKeyring(data) // it may be another kind of file
+	for _, c := range certificates {
+		for _, key := range openpgp.ListKeys(c) { // with all subkeys
+			all = append(all, key.Fingerprint)
+		}
+	}
 	keys, _ := gitsource.ReadKeys(data) // the caller reports a file without keys
 	for _, key := range keys {
 		all = append(all, key.Fingerprint())
