@@ -16,7 +16,7 @@ import (
 // ErrInUse says that another process holds the file.
 var ErrInUse = errors.New("in use by another process")
 
-// Directory, as the mode of [Lock] and [TryLock], locks an existing directory. Unlike a lock file,
+// Directory is the mode with which [Lock] and [TryLock] lock an existing directory. Unlike a lock file,
 // this leaves nothing behind that root could own.
 const Directory = fs.ModeDir
 

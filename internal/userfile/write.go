@@ -20,7 +20,7 @@ const Mode = 0o644
 // and keeps its mode, its owner and symbolic links to it. With force it also writes to a pipe or a device.
 func Write(name string, data []byte, force bool) error {
 	if force && isStream(name) {
-		return os.WriteFile(name, data, Mode) //nolint:gosec // G306: it exists, and keeps its mode
+		return os.WriteFile(name, data, Mode) // it exists, and keeps its mode
 	}
 	return WriteIn(nil, name, data, force)
 }
