@@ -60,7 +60,7 @@ func (s *Signer) revoked(fingerprint string) bool {
 // unheld says why [Signer.certificate] does not return a certificate.
 func (s *Signer) unheld(fingerprint string) error {
 	if s.revoked(fingerprint) {
-		return refusal(bus.KindUnavailable, "certificate %s is revoked; the admins must replace it in the policy: reprosign policy edit --remove-certificate %[1]s", fingerprint)
+		return refusal(bus.KindUnavailable, "certificate %s is revoked; the admins must add the next one to the policy (docs/operate/stolen-key.md), and remove this one: reprosign policy edit --remove-certificate %[1]s --key KEY", fingerprint)
 	}
 	return refusal(bus.KindUnavailable, "certificate %s is not held by this signer; its operator must add it to the signer's settings", fingerprint)
 }

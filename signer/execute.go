@@ -5,7 +5,6 @@ import (
 	"crypto"
 	"errors"
 	"fmt"
-	"time"
 
 	"golang.org/x/sync/errgroup"
 
@@ -15,14 +14,9 @@ import (
 	"github.com/reprosign/reprosign/signer/promise"
 )
 
-const (
-	// maxParallel bounds the signatures of one warrant that are asked for at a
-	// time. The device has its own, lower limit; this keeps its queue full.
-	maxParallel = 8
-	// slowDevice is how long the device may take before the log is read once more. A device that
-	// hangs, or waits for a touch, can answer after an admin has said stop.
-	slowDevice = time.Second
-)
+// maxParallel bounds the signatures of one warrant that are asked for at a
+// time. The device has its own, lower limit; this keeps its queue full.
+const maxParallel = 8
 
 // order is one signature that the device is to make.
 type order struct {
@@ -54,7 +48,6 @@ func (s *Signer) execute(ctx context.Context, w *warrant) ([][]byte, error) {
 	if err := s.judge(ctx, nil, stands); err != nil {
 		return nil, err
 	}
-	checked := s.now()
 	if err := s.promise(w); err != nil {
 		return nil, err
 	}
@@ -63,9 +56,7 @@ func (s *Signer) execute(ctx context.Context, w *warrant) ([][]byte, error) {
 		s.metrics.failed.Inc()
 		return nil, deviceError{err}
 	}
-	if s.now().Sub(checked) < slowDevice {
-		return signatures, nil
-	}
+	// A device that hangs, is retried or waits for a touch can answer after an admin has said stop.
 	if err := s.judge(ctx, nil, stands); err != nil {
 		if !errors.Is(err, errNoLog) { // else they are kept for the next try
 			s.discard(w.orders)

@@ -93,7 +93,12 @@ func (s *Signer) indexWarrant(ctx context.Context, request *attest.Envelope, dec
 	w.decided = c.newest.Decision.Decided
 	w.maySign = c.maySign
 	w.promisedOther = errSignedBefore
+	var judged int64 // size of the log
 	w.stopped = func(v ledger.View) error {
+		if v.Size() == judged { // a large index takes long to judge
+			return nil
+		}
+		judged = v.Size()
 		c.at = attest.At(s.now())
 		if err := c.bind(request, v); err != nil {
 			return err

@@ -18,7 +18,7 @@ import (
 )
 
 // againAdvice ends the refusal of a decision that will never be signed.
-const againAdvice = "request the release again, with reprosign submit --again"
+const againAdvice = "the release must be built and decided again"
 
 // Sign has the device sign artifacts of a decision that is in the log. The signature
 // depends only on decision, artifact and certificate, and which decision it names is

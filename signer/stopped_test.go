@@ -49,10 +49,7 @@ func TestAStolenKeyStopsDecisionsFromItsEntryOn(t *testing.T) {
 
 func TestASignatureThatIsStoppedWhileTheDeviceHangsDoesNotLeaveTheSigner(t *testing.T) {
 	b := newBench(t, evidencetest.Options{})
-	b.device.before = sync.OnceFunc(func() {
-		b.next(t, stealRebuilders(t, 0))
-		b.clock += 20
-	})
+	b.device.before = sync.OnceFunc(func() { b.next(t, stealRebuilders(t, 0)) })
 	wantRefusal(t, b.signer.Sign(t.Context(), b.signRequest(t)).Error, bus.KindDenied, "declares stolen")
 	if told, made := b.repeated(t), b.device.asked.Load(); told != float64(made) || made == 0 {
 		t.Errorf("monitors are told of %v of the device's %d signatures", told, made)
@@ -93,7 +90,7 @@ func TestADecisionFromBeforeTheKeyWasMadeDoesNotBlockItsFiles(t *testing.T) {
 		request.Certificate = ahead.Fingerprint()
 		return b.signer.Sign(t.Context(), request).Error
 	}
-	wantRefusal(t, sign(), bus.KindDenied, "--again")
+	wantRefusal(t, sign(), bus.KindDenied, "decided again")
 	b.Options.Claimed = 1 // another request for the same files
 	b.release = b.Release(t, 2)
 	b.clock = b.release.Decided().Decided
