@@ -36,7 +36,8 @@ type Item struct {
 	State    string      `json:"state"`
 	At       attest.Time `json:"at"`                // of the decision, or else of the request
 	LogIndex *int64      `json:"logIndex,omitzero"` // of the decision
-	// Over says that no withdrawal is needed: it was refused or ended undecided, or an admin has withdrawn all its files.
+	// Over says that no withdrawal is needed: it was refused or ended undecided, a later release stands for it,
+	// or an admin has withdrawn all its files.
 	Over bool `json:"over,omitzero"`
 	// Holds says that it has enough votes or approvers without the keys that were asked about.
 	Holds bool `json:"holds,omitzero"`

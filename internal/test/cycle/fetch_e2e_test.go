@@ -80,12 +80,12 @@ func TestE2EReleasesShareADirectoryAndNoOtherFileIsReplaced(t *testing.T) {
 	}
 	d.wantFiles(t, "dist", "empty", "empty.asc", "hello.tar", "hello.tar.asc", "own", "own.asc", one.String()+".evidence.json", two.String()+".evidence.json")
 	d.run(t, 0, "verify", "--dir", "dist")
-	for _, certificate := range [][]byte{d.Certificate.Armor(), second.Certificate.Armor()} {
+	for i, certificate := range [][]byte{d.Certificate.Armor(), second.Certificate.Armor()} {
 		keyring := filepath.Join(d.work, "certificate.asc")
 		testkit.Check(t, os.WriteFile(keyring, certificate, 0o644))
 		path := filepath.Join(d.work, "dist", shared.name)
-		if out, err := exec.CommandContext(t.Context(), "sqv", "--keyring", keyring, path+".asc", path).CombinedOutput(); err != nil {
-			t.Errorf("sqv: %v\n%s", err, out)
+		if out, err := exec.CommandContext(t.Context(), "sqv", "--keyring", keyring, path+".asc", path).CombinedOutput(); (err == nil) != (i == 0) {
+			t.Errorf("sqv with certificate %d, of which only the first signs the .asc: %v\n%s", i, err, out)
 		}
 	}
 

@@ -77,6 +77,8 @@ func TestE2EAReleaseThatRestsOnAStolenVoteIsBuiltAgainAndSigned(t *testing.T) {
 	t.Parallel()
 	h := harness.Start(t, harness.Options{})
 	first, b := waitingForTheDevice(t, h)
+	admin, stolen := newAdminClient(t, h), h.Rebuilders[0].VerifierKey.String()
+	admin.wantResting(t, stolen, 0, first)
 	adoptPolicy(t, h, func(p *policy.Policy) {
 		p.Stolen = []policy.Stolen{{Key: p.Rebuilders[0].Key}}
 		h.Rebuilders[0] = evidencetest.Ed25519Key(t, "next", h.Rebuilders[0].Name())
@@ -85,8 +87,10 @@ func TestE2EAReleaseThatRestsOnAStolenVoteIsBuiltAgainAndSigned(t *testing.T) {
 	awaitReason(t, h, first, "declares stolen")
 	h.Device.Recover()
 	second := nextAttempt(t, h, first)
+	admin.wantResting(t, stolen, 0) // to withdraw the first attempt would stop the second
 	h.VoteAll(t, second, b)
 	wantSignedBy(t, h, second, b, h.Certificate.Fingerprint())
+	admin.wantResting(t, stolen, 0)
 	harness.Settle(t, h.DSN)
 	_, m, _ := h.StartMonitor(t)
 	if pass, err := m.Once(t.Context()); err != nil || pass.Alarming() {
