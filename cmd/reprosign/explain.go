@@ -158,7 +158,7 @@ func (a *app) printExplainedRelease(x query.Explanation) {
 	case d.Git != nil:
 		a.hint("reprosign fetch %v downloads its files", d.Release)
 	default:
-		a.hint("an index may list it; to add it, use reprosign publish or the repository's own tool")
+		a.hint("an index may list it, unless it rests on a key that is declared stolen; to add it, use reprosign publish or the repository's own tool")
 	}
 }
 

@@ -4,8 +4,9 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"math"
 	"path/filepath"
-	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -204,10 +205,19 @@ func (a *app) hintConsequences(f proposalFlags, before policy.Policy, r policyed
 	if policyedit.IndexKeysDiffer(before, r.Policy) {
 		a.hint("the certificates of an index have changed; run reprosign publish, or your hook, once for each repository")
 	}
-	if slices.EqualFunc(before.Stolen, r.Stolen, func(x, y policy.Stolen) bool { return x.Since == y.Since && x.Key.String() == y.Key.String() }) {
+	var keys strings.Builder
+	since := int64(math.MaxInt64)
+	for _, s := range r.Stolen {
+		if _, known := before.StolenAt(s.Key, s.Since); !known {
+			keys.WriteString(" --rests-on " + shellWord(s.Key.String()))
+			since = min(since, s.Since)
+		}
+	}
+	if keys.Len() == 0 {
 		return
 	}
-	a.hint("releases that were decided from that entry on are affected if their decision needs the stolen key; list the candidates with %s list --state signed --limit 0", a.self())
+	a.hint("to see what rests on the stolen key: %s list%s --since %d", a.self(), keys.String(), since)
+	a.hint("to keep a release that you know to be good, have it rebuilt with submit --again")
 	a.hint("after the export, this fails for an affected release: %s wait RELEASE --trust trust/trust.json", a.self())
 	a.hint("indexes may list its files until you withdraw it: %s withdraw RELEASE --reason 'stolen key' --as admin --key %s", a.self(), a.adminKey(f))
 	a.hint("then remove its files from each repository, as with publish --remove; to have the package signed again, submit it with a higher version")

@@ -97,7 +97,7 @@ func (a *app) printWithdrawn(w *admin.Withdrawn) {
 	}
 	if w.Approved != "" {
 		a.hint("the %s is withdrawn by %s %s; no approval has these bytes signed, and reprosign sign refuses them", w.Approved, w.Role, w.By)
-		a.hint("if it is signed already, copies of that signature stay valid: remove it wherever it is published, and withdraw what was released from it")
+		a.hint("if it is signed already, copies of that signature stay valid: remove it wherever it is published, and withdraw what was released from it, which list --source NAME shows")
 		return
 	}
 	if !w.File.IsZero() {

@@ -37,7 +37,7 @@ func (e Ended) NextStep() string {
 	case begins(headRefused), strings.Contains(e.Reason, clauseNoAttempt):
 		return "change the request, or have the admins change the policy, as the reason says; then submit it again"
 	case begins(NotSigned):
-		return "fix what the reason names; then submit it with `--again`, or use " + e.retry()
+		return "do what the reason says; if the source stays the same, then submit it with `--again`, or use " + e.retry()
 	case begins(headSuite), begins(headTaken):
 		return "these files cannot be signed in this suite; change what the reason names, and submit that"
 	case begins(headClaimed):

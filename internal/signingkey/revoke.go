@@ -52,11 +52,11 @@ func (y Ceremony) Revoke(ctx context.Context, r Revoking) error {
 	y.reportOthers(c, addition)
 	y.notef("Nothing has changed yet. Keep the file private until you revoke the key: a revocation cannot be undone.")
 	y.advisePublishing(c)
-	why := "If the policy still names the key, remove it, or new releases will wait for it"
+	why := "If the policy still names the key, new releases will wait for it. Add the next key (docs/operate/stolen-key.md), and remove this one"
 	if y.Policy().ApprovedUses(c.Fingerprint()) > 0 {
 		why = "When the policy has the next key for approvals (docs/operate/approvals.md), remove this one"
 	}
-	y.notef("%s:\n  reprosign policy edit --remove-certificate %s", why, c.Fingerprint())
+	y.notef("%s:\n  reprosign policy edit --remove-certificate %s --key KEY", why, c.Fingerprint())
 	return nil
 }
 

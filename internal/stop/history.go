@@ -72,5 +72,8 @@ func impossible(newest *policy.Version, r translog.Release) error {
 		oneCounts("signer", r.Policy.Signers) && oneCounts("coordinator", r.Policy.Coordinators) {
 		return nil
 	}
-	return cause
+	if cause == nil {
+		return nil
+	}
+	return fmt.Errorf("%w, so it needs reprosign submit --again", cause)
 }

@@ -61,7 +61,7 @@ func sameRule(source string, then, now *policy.Suite) error {
 	}
 	for _, key := range before {
 		if !kept(key, after) {
-			return fmt.Errorf("tag key %s of source %s was removed or revoked; if another key signed the tag, run reprosign submit --again", key.Fingerprint(), source)
+			return fmt.Errorf("tag key %s of source %s was removed or revoked, so the rebuilders must check the tag again", key.Fingerprint(), source)
 		}
 	}
 	return nil
