@@ -105,7 +105,8 @@ func checkHints(t *testing.T, printed string) {
 		t.Fatalf("the demo ends with %d commands", commands)
 	}
 	out := command(t, "", "sh", "-ec", strings.TrimSpace(script)+` || echo "status $?"`)
-	harness.Expect(t, out, misconfigured, fmt.Sprint("status ", exitUnverified))
+	// The evidence may lack the dissent, because the decision does not wait for it.
+	harness.Expect(t, out, "alpha, isolation ", fmt.Sprint("status ", exitUnverified))
 }
 
 func checkReleases(t *testing.T, dir, reprosign string, s summary) {
