@@ -32,7 +32,7 @@ var (
 // The test reads the source, since many of them are not exported.
 func TestThePageOfLimitsAgreesWithTheCode(t *testing.T) {
 	t.Parallel()
-	page, err := os.ReadFile(filepath.Join(root, "docs/spec/limits.md"))
+	page, err := os.ReadFile(filepath.Join(root, "docs/reference/limits.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
