@@ -16,7 +16,8 @@ import (
 )
 
 // Guide runs the commands of a page of docs, on machines that are network namespaces. Blocks that
-// begin with "```sh NAME" are for the machine NAME.
+// begin with "```sh NAME" are for the machine NAME. Rendered Markdown hides that name, so a comment in
+// the first line, such as "# On the server", repeats it for readers.
 type Guide struct {
 	Dir      string // bin, and what the machines have
 	Machines map[string]*Machine
@@ -104,7 +105,7 @@ func (g *Guide) Said() string {
 }
 
 var (
-	block      = regexp.MustCompile("(?ms)^```sh (\\w+)\n(.*?)^```$")
+	block      = regexp.MustCompile("(?ms)^```sh (\\w+)\n(?:# On [^\n]*\n)?(.*?)^```$")
 	foreground = regexp.MustCompile(`(?m)^(reprosign run|nats-server) .*\n\z`)
 	exported   = regexp.MustCompile(`(?m)^export (.*)$`)
 )
